@@ -1,0 +1,37 @@
+package leaks
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func TestMain(m *testing.M) { Main(m) }
+
+func TestALeakedGoroutineIsNamed(t *testing.T) {
+	check := Baseline()
+	go func() { <-t.Context().Done() }()
+	if err := check(); err == nil || !strings.Contains(err.Error(), t.Name()) {
+		t.Errorf("got %v, want the goroutine's stack", err)
+	}
+}
+
+func TestALeakedDescriptorIsNamedUntilItIsClosed(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("descriptors are checked on Linux only")
+	}
+	check := Baseline()
+	file, err := os.Create(filepath.Join(t.TempDir(), "forgotten"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := check(); err == nil || !strings.Contains(err.Error(), "forgotten") {
+		t.Errorf("got %v, want the file's name", err)
+	}
+	file.Close()
+	if err := check(); err != nil {
+		t.Errorf("after closing the file: %v", err)
+	}
+}
