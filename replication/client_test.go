@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 func connect(t *testing.T, addr string) *client.Client {
@@ -85,7 +86,7 @@ func TestOneHolderAtATimeWhileConnectionsDrop(t *testing.T) {
 func TestALockOutlivesAPlannedRestart(t *testing.T) {
 	t.Parallel()
 	storage := new(memory)
-	s := serve(t, "127.0.0.1:0", storage)
+	s := serve(t, ports.Free(t), storage)
 	c := connect(t, s.addr())
 	l, err := c.Acquire(t.Context(), "kept")
 	if err != nil {

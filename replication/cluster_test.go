@@ -17,6 +17,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // clusterNode is one node of a cluster on the loopback.
@@ -48,12 +49,7 @@ func newCluster(t *testing.T, size int, change func(*replication.Options)) []*cl
 	nodes := make([]*clusterNode, size)
 	var peers []string
 	for range nodes {
-		free, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		peers = append(peers, free.Addr().String())
-		free.Close()
+		peers = append(peers, ports.Free(t))
 	}
 	for i := range nodes {
 		nodes[i] = &clusterNode{t: t, addr: peers[i], peers: peers, options: options, storage: &memory{}, log: zap.NewNop()}
@@ -133,7 +129,9 @@ func (n *clusterNode) kill() {
 }
 
 func (n *clusterNode) close() {
-	n.listener.Close()
+	if n.listener != nil { // nil after a failed start
+		n.listener.Close()
+	}
 	n.mu.Lock()
 	for sock := range n.socks {
 		sock.Close()

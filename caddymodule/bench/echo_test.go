@@ -5,6 +5,8 @@ import (
 	"net"
 	"os"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 const roleEcho = "echo"
@@ -58,5 +60,5 @@ func echo(conn net.Conn) {
 
 func startEcho(b *testing.B) *process {
 	b.Helper()
-	return startProcess(b, roleEcho, freeAddress(b))
+	return startProcess(b, roleEcho, ports.Free(b))
 }

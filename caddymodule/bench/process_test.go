@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 const (
@@ -184,23 +186,12 @@ func (p *process) ask(question string) (usage, error) {
 	return u, nil
 }
 
-// freeAddress returns a loopback address that nobody listened at a moment ago.
-func freeAddress(b *testing.B) string {
-	b.Helper()
-	return freeAddresses(b, 1)[0]
-}
-
-// freeAddresses returns several, all different.
+// freeAddresses reserves n loopback addresses.
 func freeAddresses(b *testing.B, n int) []string {
 	b.Helper()
 	addrs := make([]string, n)
 	for i := range addrs {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			b.Fatal(err)
-		}
-		defer listener.Close()
-		addrs[i] = listener.Addr().String()
+		addrs[i] = ports.Free(b)
 	}
 	return addrs
 }

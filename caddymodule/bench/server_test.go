@@ -10,6 +10,7 @@ import (
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 const roleServer = "server"
@@ -43,7 +44,7 @@ const caddyfile = `{
 // startServer starts a lock server that is alone.
 func startServer(b *testing.B) *process {
 	b.Helper()
-	return startNode(b, freeAddress(b), "")
+	return startNode(b, ports.Free(b), "")
 }
 
 // startNode starts a lock server with storage of its own, and perhaps more listeners.

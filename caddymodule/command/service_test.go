@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 func TestOperatorsFindTheServiceWithoutNamingItsSocket(t *testing.T) {
@@ -15,7 +17,7 @@ func TestOperatorsFindTheServiceWithoutNamingItsSocket(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	path := filepath.Join(dir, "admin.sock")
-	usual, err := net.Listen("tcp", "127.0.0.1:0")
+	usual, err := net.Listen("tcp", ports.Free(t))
 	if err != nil {
 		t.Fatal(err)
 	}

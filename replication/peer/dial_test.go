@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // answering is a Dial to something that reads, says a line, and so on, and then
@@ -40,14 +42,6 @@ func answering(lines ...string) func(context.Context, string) (net.Conn, error) 
 
 func TestAFailedDialSaysWhatItMeans(t *testing.T) {
 	t.Parallel()
-	closed := func() string {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ln.Close()
-		return ln.Addr().String()
-	}
 	challenge := answer{1, newRandom(), newRandom()}.String()
 	failing := func(err error) func(context.Context, string) (net.Conn, error) {
 		return func(context.Context, string) (net.Conn, error) { return nil, err }
@@ -58,7 +52,7 @@ func TestAFailedDialSaysWhatItMeans(t *testing.T) {
 		want Failure
 		logs string
 	}{
-		"nobody listens":           {nil, closed(), Refused, ""},
+		"nobody listens":           {nil, ports.Free(t), Refused, ""},
 		"refused, wrapped":         {failing(fmt.Errorf("dial: %w", &net.OpError{Err: syscall.ECONNREFUSED})), "b", Refused, ""},
 		"no such name":             {nil, "nobody.invalid:1", Silent, ""},
 		"reset":                    {failing(syscall.ECONNRESET), "b", Silent, ""},

@@ -1,0 +1,67 @@
+// Package ports reserves loopback addresses for tests that must know an address before
+// a server listens there, or that restart a server at its address.
+//
+// Listening at port 0 and closing the listener does not reserve anything: the system may
+// give the same port to the next listener or connection.
+package ports
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync/atomic"
+	"testing"
+)
+
+// The ports, and the markers above them, are below the range from which systems choose.
+const (
+	first = 10_000
+	count = 10_000
+)
+
+// turn goes round the ports, so that a late client of one test does not reach the server
+// of the next.
+var turn atomic.Uint32
+
+func init() { turn.Store(rand.Uint32N(count)) }
+
+// Free returns a loopback address without a listener. Until the test ends, Free gives the
+// address to no other test, in this process or in another.
+func Free(tb testing.TB) string {
+	tb.Helper()
+	var err error
+	for range count {
+		port := first + turn.Add(1)%count
+		if err = reserve(tb, port); err == nil {
+			return address(port)
+		}
+	}
+	tb.Fatalf("no port is free: %v", err)
+	return ""
+}
+
+// reserve binds the port's marker, a UDP socket that the system also frees after a crash.
+// The marker has another number because an HTTP/3 server binds its port for UDP, too.
+func reserve(tb testing.TB, port uint32) error {
+	marker, err := net.ListenPacket("udp", address(port+count))
+	if err != nil {
+		return err
+	}
+	if err := probe(address(port)); err != nil {
+		_ = marker.Close()
+		return err
+	}
+	tb.Cleanup(func() { _ = marker.Close() })
+	return nil
+}
+
+// probe returns an error if a server could not listen at addr.
+func probe(addr string) error {
+	listener, err := net.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+	return listener.Close()
+}
+
+func address(port uint32) string { return fmt.Sprintf("127.0.0.1:%d", port) }

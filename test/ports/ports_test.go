@@ -1,0 +1,33 @@
+package ports
+
+import (
+	"net"
+	"testing"
+)
+
+// rewind makes Free try its last port again, as another process could.
+func rewind() { turn.Store(turn.Load() - 1) }
+
+func TestAReservedPortIsNotGivenAgain(t *testing.T) {
+	addr := Free(t)
+	rewind()
+	if Free(t) == addr {
+		t.Errorf("%s was given twice", addr)
+	}
+}
+
+func TestAPortWithAListenerIsNotGiven(t *testing.T) {
+	var addr string
+	t.Run("a listener outlives its reservation", func(inner *testing.T) {
+		addr = Free(inner)
+		listener, err := net.Listen("tcp", addr)
+		if err != nil {
+			inner.Fatal(err)
+		}
+		t.Cleanup(func() { _ = listener.Close() })
+	})
+	rewind()
+	if Free(t) == addr {
+		t.Errorf("%s was given although it has a listener", addr)
+	}
+}
