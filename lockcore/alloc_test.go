@@ -16,7 +16,7 @@ func steady() (t *Table, a, b *line, token uint64) {
 // noAllocs measures; it must not run in parallel with anything.
 func noAllocs(t *testing.T, f func()) {
 	t.Helper()
-	if allocs := testing.AllocsPerRun(5000, f); allocs != 0 {
+	if allocs := testing.AllocsPerRun(scaled(5000), f); allocs != 0 {
 		t.Errorf("%v allocations each time", allocs)
 	}
 }

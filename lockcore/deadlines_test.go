@@ -66,7 +66,7 @@ func (m *marks) check(t *testing.T) {
 
 func TestTheEarliestDeadlineIsAlwaysFirst(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(100) {
+	for seed := range scaled[uint64](100) {
 		choose := rand.New(rand.NewPCG(seed, 1))
 		m := newMarks()
 		for range 300 {
@@ -123,7 +123,7 @@ func TestARemovedItemHasNoPlace(t *testing.T) {
 func TestDeadlinesGiveTheirMemoryBackAfterAPeak(t *testing.T) {
 	t.Parallel()
 	m := newMarks()
-	const peak = 100_000
+	peak := scaled(100_000)
 	for i := range peak {
 		m.set(&mark{place: unplaced}, Instant(i))
 	}

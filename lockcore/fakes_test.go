@@ -139,3 +139,12 @@ func numbered(i int) []byte {
 	}
 	return key
 }
+
+// scaled returns a count of rounds or items: a tenth of it with -short, because mutation
+// testing runs this package hundreds of times.
+func scaled[N int | uint64](count N) N {
+	if testing.Short() {
+		return count / 10
+	}
+	return count
+}

@@ -43,7 +43,7 @@ func TestTableDoesWhatItsTwinDoes(t *testing.T) {
 func histories() uint64 {
 	switch {
 	case testing.Short():
-		return 2_000
+		return 400
 	case raceEnabled:
 		return 4_000
 	default:

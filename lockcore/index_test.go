@@ -9,7 +9,7 @@ import (
 // wrap around the end, and grow and shrink the index all the time.
 func TestTheIndexFindsWhatIsInItAndNothingElse(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range scaled[uint64](20) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		x, reference := newIndex(), make(map[string]*lock)
 		for range 20_000 {

@@ -45,7 +45,7 @@ func TestAScanHandsOutEveryKeyOnce(t *testing.T) {
 // Others come and go, and the index grows and shrinks, while somebody looks.
 func TestAScanHandsOutWhatStaysOnce(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range scaled[uint64](20) {
 		table, _ := newRoomy()
 		random := rand.New(rand.NewPCG(seed, 0))
 		ann := dial("ann", "ann")

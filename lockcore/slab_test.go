@@ -17,10 +17,10 @@ func TestASlabKeepsWhatItWasGiven(t *testing.T) {
 		key   string
 		owner *Owner
 	}
-	for seed := range uint64(20) {
+	for seed := range scaled[uint64](20) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		s, reference := newSlab(), make(map[*lock]given)
-		owners := make([]Owner, 1+seed*seed)
+		owners := make([]Owner, []int{2, 3 * perPage, 1, 10, perPage}[seed%5])
 		for step := range 20_000 {
 			if grows := step/2000%2 == 0; random.IntN(4) == 0 == grows {
 				for l := range reference { // any of them
