@@ -55,7 +55,7 @@ func TestAnAcquireAndAReleaseAllocateTheLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx := t.Context()
-	allocs := testing.AllocsPerRun(5000, func() {
+	allocs := testing.AllocsPerRun(scaled(5000, 500), func() {
 		lock, err := c.Acquire(ctx, "orders/42")
 		if err == nil {
 			err = lock.Release(ctx)

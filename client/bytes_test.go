@@ -56,7 +56,7 @@ func TestAConnectionMayBreakAtEveryByte(t *testing.T) {
 	t.Parallel()
 	up, down := said(t)
 	for links := 1; links <= 2; links++ {
-		for at := 1; at <= max(up, down)+1; at++ {
+		for at := 1; at <= max(up, down)+1; at += scaled(1, 11) {
 			breakAt(t, links, at, at <= up+1, at <= down+1)
 		}
 	}

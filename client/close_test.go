@@ -222,7 +222,7 @@ func TestCloseWithAContextThatIsOverReleases(t *testing.T) {
 	play(t, []string{nodeA}, func(t *testing.T, w *world) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		for range 50 {
+		for range scaled(50, 5) {
 			c := w.client([]string{nodeA})
 			for i := range 20 {
 				w.acquire(c, fmt.Sprint(i), client.WithLease(time.Hour))

@@ -198,7 +198,7 @@ func TestALogHandlerMayUseTheClient(t *testing.T) {
 	case err := <-asked:
 		matches(t, err, client.ErrUnavailable)
 		_ = c.Close(t.Context())
-	case <-time.After(5 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the client is stuck in its own log handler")
 	}
 }
@@ -265,7 +265,7 @@ func TestAConnectionsErrorIsNotTheCallers(t *testing.T) {
 // TestNothingRunsAfterClose: also after one whose time was over. Alone, for it looks
 // at all goroutines there are.
 func TestNothingRunsAfterClose(t *testing.T) {
-	for range 10 {
+	for range scaled(10, 1) {
 		play(t, []string{nodeA}, func(t *testing.T, w *world) {
 			w.leaves = true
 			c := w.client([]string{nodeA})

@@ -5,12 +5,15 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime/debug"
 	"testing"
 )
 
 // TestMain has a server for the examples, in LOCK_ADDR, so that they read as a
 // program does.
 func TestMain(m *testing.M) {
+	// The tests open thousands of connections over a small live heap, so collection dominates.
+	debug.SetGCPercent(400)
 	sock, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "listening for the examples:", err)

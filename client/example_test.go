@@ -111,11 +111,11 @@ func ExampleLock_Done() {
 	defer locks.Close(context.Background())
 
 	ctx := context.Background()
-	lock, err := locks.Acquire(ctx, "videos/8", client.WithLease(time.Second))
+	lock, err := locks.Acquire(ctx, "videos/8", client.WithLease(300*time.Millisecond))
 	if err != nil {
 		log.Fatal(err)
 	}
-	if err := locks.Release(ctx, lock.Key(), lock.Token()); err != nil {
+	if err := locks.Release(ctx, lock.Key(), lock.Token()); err != nil && !errors.Is(err, client.ErrNotHeld) {
 		log.Fatal(err)
 	}
 

@@ -104,7 +104,7 @@ func useAll(t *testing.T, c *client.Client) {
 // inTime makes a call that must not outlive its context. What it returns can be shown.
 func inTime(t *testing.T, name string, call func(ctx context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(scaled(20, 2))*time.Second)
 	defer cancel()
 	ended := make(chan struct{})
 	go func() {
@@ -169,8 +169,9 @@ func TestAServerThatReadsNothingLosesItsConnection(t *testing.T) {
 				return
 			}
 			_, err := l.server.Write([]byte("H lock/1 active - 7\n"))
-			for token := 1; err == nil && token < 1_000_000; token++ {
-				_, err = fmt.Fprintf(l.server, "A %d k\n", token)
+			key := strings.Repeat("k", 1000)
+			for token := 1; err == nil && token < 10_000; token++ {
+				_, err = fmt.Fprintf(l.server, "A %d %s\n", token, key)
 			}
 			ended <- err
 		})
@@ -179,7 +180,7 @@ func TestAServerThatReadsNothingLosesItsConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := <-ended; err == nil {
-			t.Error("after a million grants the client still listens")
+			t.Error("after 10 MB of grants the client still listens")
 		}
 		_ = c.Close(t.Context())
 	})

@@ -39,7 +39,7 @@ func TestARefusedRepetitionLeavesNothing(t *testing.T) {
 // Close or the one who holds it and was just told that the client closes.
 func TestAReleaseThatRacesCloseReachesTheServer(t *testing.T) {
 	t.Parallel()
-	for range 20 {
+	for range scaled(20, 1) {
 		play(t, []string{nodeA}, func(t *testing.T, w *world) {
 			c := w.client([]string{nodeA})
 			var locks []*client.Lock

@@ -307,7 +307,7 @@ func TestAHandoffUnderLoadIsSeenByNobody(t *testing.T) {
 		for i := range 20 {
 			go func() { done <- pairs(ctx, t, c, fmt.Sprint(i%5)) }()
 		}
-		for i := range 40 {
+		for i := range scaled(40, 3) {
 			time.Sleep(time.Second)
 			w.move([]string{nodeA, nodeB, nodeC}[i%3])
 		}
@@ -331,7 +331,7 @@ func pairs(ctx context.Context, t *testing.T, c *client.Client, key string) (n i
 			}
 			continue
 		}
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(40 * time.Millisecond)
 		if err := lock.Release(t.Context()); err != nil {
 			t.Errorf("release: %v", err)
 		}

@@ -253,7 +253,7 @@ func TestOldReleasesAreNotSentAgain(t *testing.T) {
 func TestAReleaseAfterTheLeaseIsALoss(t *testing.T) {
 	t.Parallel()
 	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		for range 100 {
+		for range scaled(100, 20) {
 			c := w.client([]string{nodeA})
 			lock := w.acquire(c, "k", client.WithoutRenewal(), client.WithLease(time.Second))
 			w.on("", times(1, wire.OpRelease, action{cutBefore: true}))
@@ -281,7 +281,7 @@ func TestAReleaseGoesOnUntilTheLeaseIsOver(t *testing.T) {
 		if waited := time.Since(start); waited > 10*time.Second {
 			t.Errorf("it took %s", waited)
 		}
-		time.Sleep(10 * time.Minute)
+		time.Sleep(time.Duration(scaled(10, 1)) * time.Minute)
 		w.start(nodeA)
 		time.Sleep(5 * time.Second)
 		w.checkIdle("after the server came back")

@@ -27,7 +27,7 @@ func TestReleasesAreRepeatedUntilAllAreDone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			play(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, w *world) {
 				c := w.client([]string{nodeA, nodeB, nodeC})
-				const pairs = 1000
+				pairs := scaled(1000, 200)
 				for range pairs {
 					w.release(w.acquire(c, "k"))
 				}

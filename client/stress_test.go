@@ -169,7 +169,11 @@ func (s *storm) weather(done <-chan struct{}) {
 func TestNothingIsLeftAndNobodyHoldsTwice(t *testing.T) {
 	t.Parallel()
 	seeds := []uint64{*stormSeed}
-	if *stormSeed == 0 {
+	switch {
+	case *stormSeed != 0:
+	case testing.Short():
+		seeds = []uint64{2}
+	default:
 		seeds = []uint64{rand.Uint64(), rand.Uint64(), rand.Uint64()}
 	}
 	for _, seed := range seeds {
@@ -184,7 +188,7 @@ func runStorm(t *testing.T, seed uint64) {
 		w.on("", s.fate)
 		clients := []*client.Client{w.client([]string{nodeA, nodeB}), w.client([]string{nodeB, nodeA})}
 		var workers sync.WaitGroup
-		for i := range 200 {
+		for i := range scaled(200, 20) {
 			workers.Go(func() { s.work(clients[i%2], 15) })
 		}
 		done := make(chan struct{})
@@ -197,7 +201,7 @@ func runStorm(t *testing.T, seed uint64) {
 		// How many it is depends on the weather: if both nodes point at each other
 		// for most of the time, a few dozen.
 		if s.granted.Load() == 0 {
-			t.Error("no grant in 3000 rounds: nothing was tested")
+			t.Error("no grant in any round: nothing was tested")
 		}
 	})
 }

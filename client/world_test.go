@@ -174,3 +174,12 @@ func matches(t *testing.T, err error, targets ...error) {
 		}
 	}
 }
+
+// scaled returns the size of a test's load: full, or short under -short. Mutation testing
+// runs the short tests once for each mutant.
+func scaled(full, short int) int {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
