@@ -24,12 +24,6 @@ func heldUpHost(t *testing.T) (*host, *phone) {
 	return h, p
 }
 
-func (t *trail) countHeldUp() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.heldUp)
-}
-
 // TestWhoWaitsForTheAuditTrailIsToldThatTheNodeEnds, so that it asks another one.
 func TestWhoWaitsForTheAuditTrailIsToldThatTheNodeEnds(t *testing.T) {
 	t.Parallel()

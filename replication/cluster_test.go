@@ -138,6 +138,7 @@ func (n *clusterNode) close() {
 	}
 	n.mu.Unlock()
 	n.serving.Wait()
+	replication.AwaitIdle(n.t, n.node)
 	n.node = nil
 }
 

@@ -46,7 +46,7 @@ func startCold(t *testing.T, h *host, world World) {
 		events = e
 		return noLinks{}
 	}
-	h.node = NewNodeIn(world)
+	h.replaceNode(world)
 	env := h.env()
 	env.Options.Heartbeat = ShortestHeartbeat
 	env.Cluster = clusterOf(here, there)

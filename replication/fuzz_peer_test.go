@@ -78,7 +78,7 @@ func newImpostors(t *testing.T, setting uint8) *impostors {
 		i.events = events
 		return noLinks{}
 	}
-	h.node = NewNodeIn(world)
+	h.replaceNode(world)
 	h.options.Sync = setting&waitsForPeer != 0
 	h.options.FailbackDelay = h.options.Heartbeat
 	env := h.env()

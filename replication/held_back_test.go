@@ -118,7 +118,7 @@ func TestNoReplyHeldBackLeavesOnceTheNodeHasEnded(t *testing.T) {
 	other := followed(t, h)
 	h.phone().say("A 30 0 k")
 	heldBack(t, h.node)
-	h.node.endControl()
+	h.kill()
 	other.events.Down(other, nil)
 	if !h.node.hold.holds() {
 		t.Error("a grant is answered that only this node knows")

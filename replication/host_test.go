@@ -28,16 +28,19 @@ type host struct {
 	log     *zap.Logger
 	audit   *zap.Logger
 	served  sync.WaitGroup
+	// checks look for leaks in each node that the machine has had.
+	checks []func()
 }
 
 // newHost returns a machine whose node is not started yet. What runs on it at
-// the end of the test is killed.
+// the end of the test is killed, and checked for leaks.
 func newHost(tb testing.TB) *host {
 	core, logs := observer.New(zapcore.InfoLevel)
 	h := &host{
-		tb: tb, node: NewNode(), options: DefaultOptions(), storage: newFakeStorage(), logs: logs, log: zap.New(core),
+		tb: tb, options: DefaultOptions(), storage: newFakeStorage(), logs: logs, log: zap.New(core),
 	}
-	tb.Cleanup(h.kill)
+	h.replaceNode(realWorld())
+	tb.Cleanup(h.end)
 	return h
 }
 
@@ -56,7 +59,7 @@ func (h *host) env() Env {
 func (h *host) start() {
 	h.tb.Helper()
 	if h.node.phase == ended {
-		h.node = NewNode()
+		h.replaceNode(realWorld())
 	}
 	if err := h.node.Start(context.Background(), h.env()); err != nil {
 		h.tb.Fatalf("starting the node: %v", err)
@@ -74,23 +77,28 @@ func (h *host) stop() error {
 
 // kill ends the node as kill -9 does: nothing is stored, no goodbye is said.
 func (h *host) kill() {
-	h.node.lifecycle.Lock()
-	defer h.node.lifecycle.Unlock()
-	if h.node.phase == serving {
-		h.node.stop()
-		h.node.running.Wait()
-	}
-	if h.node.phase != ended {
-		for i := range h.node.shards {
-			h.node.shards[i].freeze()
-			h.node.shards[i].mu.Unlock()
-		}
-		h.node.phase = ended
-		over, cancel := context.WithCancel(context.Background())
-		cancel()
-		h.node.closeConns(over)
-	}
+	h.node.Kill()
+	over, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = h.node.Shutdown(over) // Kill ignores a node that was not started.
 	h.served.Wait()
+}
+
+// end is the last step of a test. The clients have hung up by then, so the node must close their
+// connections by itself: the kill would hide a connection that hangs.
+func (h *host) end() {
+	AwaitIdle(h.tb, h.node)
+	h.kill()
+	for _, check := range h.checks {
+		check()
+	}
+}
+
+// replaceNode gives the machine a new node that is not started yet.
+func (h *host) replaceNode(world World) {
+	var check func()
+	h.node, check = newCheckedNode(h.tb, world)
+	h.checks = append(h.checks, check)
 }
 
 // serve has the node serve one connection, and closes it then, as Caddy does.

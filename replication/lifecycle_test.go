@@ -272,7 +272,7 @@ func TestAPeerMayComeDuringTheStart(t *testing.T) {
 		h := newHost(t)
 		world := realWorld()
 		world.Links = func(LinkEvents) Transport { return noLinks{} }
-		h.node = NewNodeIn(world)
+		h.replaceNode(world)
 		h.phone().say(wire.PeerPrefix)
 		env := h.env()
 		env.Cluster = clusterOf(here, there)

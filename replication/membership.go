@@ -195,6 +195,9 @@ func (n *Node) endControl() (last bool) {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
+	if n.reunion.timer != nil {
+		n.reunion.timer.Stop()
+	}
 	c.farewell, c.machine = c.machine.Farewell(), nil
 	if m := n.mode.Load(); m.kind != redirects {
 		n.setMode(mode{kind: refuses})
@@ -295,21 +298,6 @@ func (n *Node) Walk(held func(*lockcore.Held), waiting func(*lockcore.Waiting)) 
 		s.table.Snapshot(max(s.latest, n.now()), held, waiting)
 		s.mu.Unlock()
 	}
-}
-
-// Check verifies the invariants of the tables, and what is counted of them for each identity. It looks
-// at everything, so it is for tests.
-func (n *Node) Check() error {
-	for i := range n.shards {
-		n.shards[i].mu.Lock()
-		defer n.shards[i].mu.Unlock()
-	}
-	for i := range n.shards {
-		if err := n.shards[i].table.Check(); err != nil {
-			return err
-		}
-	}
-	return n.identities.check(n.shards[:])
 }
 
 // Kill ends the node as the death of its process does, as far as others can tell:

@@ -103,5 +103,6 @@ func (s *server) stop() {
 		}
 		s.drop()
 		s.serving.Wait()
+		replication.AwaitIdle(s.t, s.node)
 	})
 }

@@ -239,7 +239,7 @@ func TestAReloadDoesNotTakeTheStoredGenerationBack(t *testing.T) {
 	before := stored(listens)
 	world := realWorld()
 	world.Links = func(LinkEvents) Transport { return noLinks{} }
-	listens.node = NewNodeIn(world)
+	listens.replaceNode(world)
 	env := listens.env()
 	env.Cluster = clusterOf(there, here)
 	if err := listens.node.Start(context.Background(), env); err != nil {

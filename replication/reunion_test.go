@@ -54,7 +54,7 @@ func startBeside(t *testing.T, h *host, links Transport, env Env) *puppet {
 		other.events = events
 		return links
 	}
-	h.node = NewNodeIn(world)
+	h.replaceNode(world)
 	if err := h.node.Start(context.Background(), env); err != nil {
 		t.Fatal(err)
 	}

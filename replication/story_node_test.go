@@ -13,7 +13,7 @@ import (
 func (s *story) nodeIsMade([]string) {
 	s.settled()
 	if s.host.node.phase == ended {
-		s.host.node = NewNode()
+		s.host.replaceNode(realWorld())
 	}
 	s.tokens["not started"] = "yes"
 }
