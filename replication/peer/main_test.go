@@ -3,12 +3,7 @@ package peer
 import (
 	"testing"
 
-	"go.uber.org/goleak"
+	"github.com/caddylock/caddylock/test/leaks"
 )
 
-// loop is what the event loops run, which last as long as the process.
-const loop = "github.com/caddylock/caddylock/replication/eventloop.(*loop)."
-
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction(loop+"run"), goleak.IgnoreAnyFunction(loop+"guard"))
-}
+func TestMain(m *testing.M) { leaks.Main(m) }
