@@ -27,7 +27,7 @@ func (m *Machine) evaluateActive() {
 	if next := m.heir(); next != "" {
 		within := m.cfg.FailureTimeout
 		if m.stopping {
-			within = m.handoff.within
+			within = m.stopWithin
 		}
 		m.beginHandoff(next, within, 0)
 	}

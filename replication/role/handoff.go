@@ -13,8 +13,6 @@ type handoff struct {
 	id uint64
 	// until is when it has failed, or the fenced node waits no longer.
 	until lockcore.Instant
-	// within is how long one may last while the node stops.
-	within time.Duration
 	// notBefore is when the next one may begin by itself.
 	notBefore lockcore.Instant
 }
@@ -55,7 +53,7 @@ func (m *Machine) Handoff(at Moment, to string, keep time.Duration) ([]Output, e
 // far the log goes.
 func (m *Machine) beginHandoff(to string, within time.Duration, keep time.Duration) {
 	m.round++
-	m.handoff = handoff{to: to, id: m.round, until: m.later(within), within: within}
+	m.handoff = handoff{to: to, id: m.round, until: m.later(within)}
 	m.role = Handing
 	m.note(false, "handoff-started", "handing off", to)
 	m.emit(Output{Kind: Freeze})
@@ -75,7 +73,7 @@ func (m *Machine) evaluateHanding() {
 	if m.stopping {
 		pause = m.cfg.Heartbeat
 	}
-	m.handoff = handoff{within: m.handoff.within, notBefore: m.later(pause)}
+	m.handoff = handoff{notBefore: m.later(pause)}
 	m.emit(Output{Kind: Thaw})
 }
 

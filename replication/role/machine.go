@@ -51,6 +51,8 @@ type Machine struct {
 	peers []*peer
 
 	stopping, unreachable bool
+	// stopWithin is how long each handoff may take while the node stops.
+	stopWithin time.Duration
 	// removed: the active node that this one followed has taken it off its list.
 	removed bool
 
@@ -328,7 +330,7 @@ func (m *Machine) Reachable(at Moment, reachable bool) []Output {
 func (m *Machine) Stop(at Moment, within time.Duration) []Output {
 	m.begin(at)
 	m.stopping = true
-	m.handoff.within = within
+	m.stopWithin = within
 	return m.finish()
 }
 
