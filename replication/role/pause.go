@@ -37,7 +37,8 @@ func (m *Machine) wokeUp() {
 	if m.role == Candidate {
 		m.becomeStandby()
 	}
-	if !m.role.decides() {
+	// A node that is already checking starts over: the answers it has are stale now.
+	if !m.role.decides() && m.role != Checking {
 		return
 	}
 	if m.role == Active {

@@ -149,3 +149,33 @@ func TestANodeThatIsHeardInStepIsNotTakenForPaused(t *testing.T) {
 	}
 	a.expect()
 }
+
+// A peer can become active during the second pause, so its earlier answer is stale.
+func TestASecondPauseDuringTheCheckStartsANewCheck(t *testing.T) {
+	pausedTwice := func() *node {
+		a := woken(t)
+		a.answers("b", Heartbeat{Generation: clock, Active: "a"})
+		a.pass(time.Minute)
+		a.tick()
+		a.after(2*heartbeat, "b")
+		a.expect("ask b")
+		return a
+	}
+	a := pausedTwice()
+	a.answers("b", Heartbeat{Role: Active, Generation: clock + 70})
+	a.expect("demote rival", "park", "redirect b 1800000070", "join b 1800000070")
+
+	a = pausedTwice()
+	a.answers("b", Heartbeat{Generation: clock, Active: "a"})
+	a.expect("thaw paused")
+}
+
+func TestAPausedCandidateAsksAllPeersAgain(t *testing.T) {
+	a := candidate(t)
+	for range 2 {
+		a.answers("b", at(5, 10))
+		a.pass(time.Minute)
+		a.answers("c", at(5, 10))
+		a.expect("ask b", "ask c")
+	}
+}
