@@ -97,6 +97,14 @@ func (m *Machine) outbids() bool {
 	return p == nil || !m.hears(p)
 }
 
+// raiseIfMoved takes a new generation if the active node's place in the peers list has
+// changed, because tokens carry the place.
+func (m *Machine) raiseIfMoved() {
+	if m.role.decides() && m.place() != m.tokenPlace {
+		m.raise("its place in the peers list changed")
+	}
+}
+
 // raise takes a generation above all others before anything else is decided.
 func (m *Machine) raise(why string) {
 	m.generation = m.nextGeneration()
@@ -106,6 +114,7 @@ func (m *Machine) raise(why string) {
 	for _, p := range m.peers {
 		p.synced = false
 	}
+	m.tokenPlace = m.place()
 	m.at.Copy = stream.Position{Generation: m.generation}
 	m.note(true, "generation-raised", fmt.Sprintf("this node takes a new generation: %s", why), m.cfg.Self)
 	m.emit(Output{Kind: Raise, Generation: m.generation})

@@ -1,6 +1,9 @@
 package role
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // A node whose list lacks the active one hears of it from others, and does not
 // become active beside it.
@@ -202,4 +205,32 @@ func TestAPeerThatListsNobodyDoesNotKeepTheOthersFromGoingOn(t *testing.T) {
 	b.expect("redirect a 7", "join a 7")
 	b.crashed("a")
 	b.expect("park", "promote 1800000000")
+}
+
+func TestAPlaceThatChangesDuringTheCheckAfterAPauseIsAnotherGeneration(t *testing.T) {
+	a := woken(t)
+	a.take(a.Configure(a.at, a.config("a", "b", "a")))
+	a.expect()
+	a.answers("b", Heartbeat{Generation: clock, Active: "a"})
+	a.after(heartbeat, "b")
+	a.expect("thaw paused", "raise 1800000060")
+
+	a.pass(time.Minute)
+	a.tick()
+	a.answers("b", Heartbeat{Generation: clock + 60, Active: "a"})
+	a.after(heartbeat, "b")
+	a.expect("freeze", "ask b", "thaw paused")
+}
+
+// The shorter timeout makes the peer dead, so the same reload forgets it.
+func TestAReloadRemovesThePeerWhoseCopyIsBeingFetched(t *testing.T) {
+	a := candidate(t)
+	a.answers("b", at(5, 11))
+	a.answers("c", at(5, 12))
+	a.expect("fetch c")
+	a.after(timeout/2, "b")
+	cfg := a.config("a", "a", "b")
+	cfg.FailureTimeout = timeout / 2
+	a.take(a.Configure(a.at, cfg))
+	a.expect("fetch b")
 }

@@ -45,6 +45,8 @@ type Machine struct {
 	// generation is the greatest one that this node has had or followed: it
 	// follows nobody of a smaller one. seen is the greatest heard of at all.
 	generation, seen uint64
+	// tokenPlace is the place that this node had when it last took a generation.
+	tokenPlace int
 	// following is the active node as far as is known; empty for none.
 	following string
 	// peers are the others, in the order of their addresses.
@@ -178,17 +180,13 @@ func (m *Machine) Start(at Moment, stored uint64) []Output {
 // Configure makes another configuration count. Self must be the same.
 func (m *Machine) Configure(at Moment, cfg Config) []Output {
 	m.begin(at)
-	before := m.place()
 	m.setConfig(cfg)
 	for _, p := range m.peers {
 		if p.beat != nil {
 			m.compareLists(p, p.beat.Peers)
 		}
 	}
-	if m.role.decides() && m.place() != before {
-		// Tokens carry the place: the next grant needs another generation.
-		m.raise("its place in the peers list changed")
-	}
+	m.raiseIfMoved()
 	return m.finish()
 }
 

@@ -70,5 +70,6 @@ func (m *Machine) evaluateChecking() {
 	m.role = Active
 	m.note(false, "still-active", "still active after the pause", m.cfg.Self)
 	m.emit(Output{Kind: Thaw, Paused: true})
+	m.raiseIfMoved()
 	m.evaluateActive()
 }

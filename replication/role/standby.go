@@ -121,7 +121,7 @@ func (m *Machine) evaluateCandidate() {
 	if !late && m.unanswered() {
 		return
 	}
-	if m.fetching != "" && (late || !m.lives(m.peer(m.fetching))) {
+	if p := m.peer(m.fetching); m.fetching != "" && (late || p == nil || !m.lives(p)) {
 		m.tried = append(m.tried, m.fetching)
 		m.fetching = ""
 	}
@@ -172,6 +172,7 @@ func (m *Machine) promote(planned bool) {
 	for _, p := range m.peers {
 		p.synced = false
 	}
+	m.tokenPlace = m.place()
 	m.at.Copy = stream.Position{Generation: m.generation}
 	m.note(false, "became-active", "this node is active", m.cfg.Self)
 	m.emit(Output{Kind: Promote, Generation: m.generation, Planned: planned})
