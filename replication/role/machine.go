@@ -75,6 +75,8 @@ type Machine struct {
 	// fetching is whom the fuller copy is taken from, missed who had one that this
 	// node has not got.
 	fetching, missed string
+	// missedCopy is how far the copy of missed has got.
+	missedCopy stream.Position
 	// tried are those it could not be taken from in this round.
 	tried []string
 
@@ -299,10 +301,10 @@ func (m *Machine) Fetched(at Moment, from string, ok bool) []Output {
 	m.begin(at)
 	if m.fetching == from && from != "" {
 		m.fetching = ""
-		if ok {
-			m.missed = ""
-		} else {
+		if !ok {
 			m.tried = append(m.tried, from)
+		} else if from == m.missed {
+			m.missed = ""
 		}
 	}
 	return m.finish()

@@ -90,3 +90,18 @@ func TestTheLogSaysWhenAStandbyIsInSync(t *testing.T) {
 	a.take(a.Synced(a.at, "b", true))
 	a.expectNotes("a standby has all the locks")
 }
+
+// The fullest copy, at b, cannot be fetched. The copy at c can.
+func TestTheLogWarnsUnlessTheFetchedCopyIsAsFullAsTheFullest(t *testing.T) {
+	const warning = "the fuller copy of a peer cannot be had, so some grants may be lost"
+	for number, want := range map[uint64][]string{11: {warning, "this node is active"}, 12: {"this node is active"}} {
+		a := candidate(t)
+		a.answers("b", at(5, 12))
+		a.answers("c", at(5, number))
+		a.take(a.Fetched(a.at, "b", false))
+		a.expect("fetch b", "fetch c")
+		a.notes, a.at.Copy.Number = nil, number
+		a.take(a.Fetched(a.at, "c", true))
+		a.expectNotes(want...)
+	}
+}

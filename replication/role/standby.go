@@ -129,7 +129,9 @@ func (m *Machine) evaluateCandidate() {
 		return
 	}
 	if fullest := m.fullest(); fullest != "" {
-		m.missed = fullest
+		if position := m.peer(fullest).beat.Position; m.missed == "" || !position.Before(m.missedCopy) {
+			m.missed, m.missedCopy = fullest, position
+		}
 		if !late {
 			m.fetching = fullest
 			m.note(false, "fetching-copy", "taking the fuller copy of a peer before becoming active", fullest)
