@@ -7,8 +7,8 @@ import (
 
 // steady makes a table of two connections of which the first holds key. A key of one byte
 // would not do: Go does not allocate strings of one.
-func steady() (t *Table, a, b *line, token uint64) {
-	t, _ = newRoomy()
+func steady(tb testing.TB) (t *audited, a, b *line, token uint64) {
+	t, _ = newRoomy(tb)
 	a, b = dial("ann", "ann"), dial("bob", "bob")
 	return t, a, b, t.Acquire(0, a.acquire("key", 1, time.Hour, 0))[0].Token
 }
@@ -22,7 +22,7 @@ func noAllocs(t *testing.T, f func()) {
 }
 
 func TestAcquireAndReleaseOfAKnownKeyDoNotAllocate(t *testing.T) {
-	table, a, _, _ := steady()
+	table, a, _, _ := steady(t)
 	acquire, release := a.acquire("known", 2, time.Hour, 0), a.release("known", 0)
 	noAllocs(t, func() {
 		release.Token = table.Acquire(0, acquire)[0].Token
@@ -31,7 +31,7 @@ func TestAcquireAndReleaseOfAKnownKeyDoNotAllocate(t *testing.T) {
 }
 
 func TestAcquireAndReleaseOfManyKnownKeysDoNotAllocate(t *testing.T) {
-	table, a, _, _ := steady()
+	table, a, _, _ := steady(t)
 	var acquires [idleSlots / 2]*Acquire
 	for i := range acquires {
 		acquires[i] = a.acquire(string(numbered(i)), 2, time.Hour, 0)
@@ -57,7 +57,7 @@ func TestAKnownKeyDoesNotAllocateAfterAPeakEither(t *testing.T) {
 }
 
 func TestAHandoverDoesNotAllocate(t *testing.T) {
-	table, a, b, token := steady()
+	table, a, b, token := steady(t)
 	requests := [2]*Acquire{a.acquire("key", 1, time.Hour, time.Minute), b.acquire("key", 1, time.Hour, time.Minute)}
 	release := a.release("key", token)
 	turn := 0
@@ -71,7 +71,7 @@ func TestAHandoverDoesNotAllocate(t *testing.T) {
 }
 
 func TestAHandoverByExpiryDoesNotAllocate(t *testing.T) {
-	table, a, b, _ := steady()
+	table, a, b, _ := steady(t)
 	requests := [2]*Acquire{a.acquire("key", 1, time.Hour, Forever), b.acquire("key", 1, time.Hour, Forever)}
 	turn, now := 0, Instant(0)
 	noAllocs(t, func() {
@@ -83,13 +83,13 @@ func TestAHandoverByExpiryDoesNotAllocate(t *testing.T) {
 }
 
 func TestAKeepDoesNotAllocate(t *testing.T) {
-	table, a, _, token := steady()
+	table, a, _, token := steady(t)
 	keep := &Keep{Conn: a, Token: token, Lease: time.Minute, Key: []byte("key")}
 	noAllocs(t, func() { expect(t, table.Keep(0, keep), Kept) })
 }
 
 func TestAQueryDoesNotAllocate(t *testing.T) {
-	table, a, _, _ := steady()
+	table, a, _, _ := steady(t)
 	held, free := &Query{Conn: a, Key: []byte("key")}, &Query{Conn: a, Key: []byte("free")}
 	noAllocs(t, func() {
 		expect(t, table.Query(0, held), Queried)
@@ -98,7 +98,7 @@ func TestAQueryDoesNotAllocate(t *testing.T) {
 }
 
 func TestADisconnectAndAReturnDoNotAllocate(t *testing.T) {
-	table, _, b, _ := steady()
+	table, _, b, _ := steady(t)
 	again := b.acquire("key", 1, time.Hour, time.Minute)
 	noAllocs(t, func() {
 		expect(t, table.Acquire(0, again), Queued)
@@ -107,8 +107,8 @@ func TestADisconnectAndAReturnDoNotAllocate(t *testing.T) {
 }
 
 func TestWhatIsNotGrantedDoesNotAllocate(t *testing.T) {
-	table, a, b, token := steady()
-	table.SetLimits(Limits{MaxWaiters: 1})
+	table, a, b, token := steady(t)
+	table.SetLimits(table.books.counting(Limits{MaxWaiters: 1}))
 	try, waits := b.acquire("key", 1, time.Hour, 0), b.acquire("key", 2, time.Hour, time.Millisecond)
 	tooMany, cancel := a.acquire("key", 3, time.Hour, Forever), b.cancel("key", 2)
 	taken, free := b.release("key", token+1), b.release("other", token)
@@ -127,7 +127,7 @@ func TestWhatIsNotGrantedDoesNotAllocate(t *testing.T) {
 }
 
 func TestARepeatedAcquireDoesNotAllocate(t *testing.T) {
-	table, a, b, _ := steady()
+	table, a, b, _ := steady(t)
 	held, waits := a.acquire("key", 1, time.Hour, 0), b.acquire("key", 1, time.Hour, Forever)
 	expect(t, table.Acquire(0, waits), Queued)
 	noAllocs(t, func() {

@@ -11,7 +11,7 @@ import (
 const million = 1_000_000
 
 func BenchmarkAcquireAndReleaseOfAKnownKey(b *testing.B) {
-	table, _ := newRoomy()
+	table := unaudited()
 	l := dial("ann", "ann")
 	acquire, release := l.acquire("key/000000000000", 1, time.Hour, 0), l.release("key/000000000000", 0)
 	b.ReportAllocs()
@@ -22,7 +22,7 @@ func BenchmarkAcquireAndReleaseOfAKnownKey(b *testing.B) {
 }
 
 func BenchmarkAcquireAndReleaseOfANewKey(b *testing.B) {
-	table, _ := newRoomy()
+	table := unaudited()
 	l := dial("ann", "ann")
 	acquire, release := l.acquire("", 1, time.Hour, 0), l.release("", 0)
 	key := numbered(0)
@@ -49,7 +49,7 @@ func increase(key []byte) {
 // BenchmarkHandover releases a key with 64 in line; the one that had it goes to
 // the end.
 func BenchmarkHandover(b *testing.B) {
-	table, _ := newRoomy()
+	table := unaudited()
 	const waiters = 64
 	requests := make([]*Acquire, waiters+1)
 	for i := range requests {
@@ -199,4 +199,11 @@ func heapInUse() int64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
+}
+
+// unaudited returns a table that counts keys and memory, but nothing for identities.
+func unaudited() *Table {
+	limits := roomy
+	limits.Memory = &purse{max: 1 << 60}
+	return NewTable(&counter{}, &bound{max: 1 << 30}, limits)
 }

@@ -104,14 +104,7 @@ func (l *line) cancel(key string, target uint64) *Cancel {
 // roomy are limits that no test reaches by accident.
 var roomy = Limits{MaxWaiters: 1 << 20, Grace: 5 * time.Second}
 
-func newRoomy() (*Table, *bound) {
-	quota := &bound{max: 1 << 30}
-	limits := roomy
-	limits.Memory = &purse{max: 1 << 60}
-	return NewTable(&counter{}, quota, limits), quota
-}
-
-func check(tb testing.TB, t *Table) {
+func check(tb testing.TB, t interface{ Check() error }) {
 	tb.Helper()
 	if err := t.Check(); err != nil {
 		tb.Fatal(err)

@@ -17,52 +17,63 @@ func seeded(seed uint64) *history {
 	return newHistory(rand.New(rand.NewPCG(seed, 0)))
 }
 
-// TestTableDoesWhatItsTwinDoes replays random histories. A failure names its
-// seed; -seed prints the history of one.
 func TestTableDoesWhatItsTwinDoes(t *testing.T) {
 	t.Parallel()
-	if *seedFlag != 0 {
+	replayAll(t, 20_000, func(h *history) error { return h.run(stepsPerHistory) })
+}
+
+func TestTableThatChangesRolesDoesWhatItsTwinDoes(t *testing.T) {
+	t.Parallel()
+	replayAll(t, 8000, func(h *history) error { return h.runInCluster(stepsPerHistory) })
+}
+
+// With 48 keys the heaps are six levels deep.
+func TestTableWithManyLocksDoesWhatItsTwinDoes(t *testing.T) {
+	t.Parallel()
+	replayAll(t, 640, func(h *history) error {
+		if err := h.widen(48); err != nil {
+			return err
+		}
+		return h.runInCluster(2 * stepsPerHistory)
+	})
+}
+
+// replayAll runs so many random histories, or fewer with -short or the race detector. A failure
+// names its seed; -seed prints the history of one.
+func replayAll(t *testing.T, histories uint64, run func(*history) error) {
+	switch {
+	case *seedFlag != 0:
 		h := seeded(*seedFlag)
 		h.log = t.Logf
-		if err := runOrPanic(h); err != nil {
+		if err := runOrPanic(h, run); err != nil {
 			t.Fatal(err)
 		}
 		return
+	case testing.Short():
+		histories /= 80
+	case raceEnabled:
+		histories /= 16
 	}
 	const shards = 8
+	name := t.Name()
 	for shard := range uint64(shards) {
 		t.Run(fmt.Sprintf("shard %d", shard), func(t *testing.T) {
 			t.Parallel()
-			for i := range histories() / shards {
-				replay(t, 1+i*shards+shard)
+			for seed := 1 + shard; seed <= histories; seed += shards {
+				if err := runOrPanic(seeded(seed), run); err != nil {
+					t.Fatalf("seed %d: %v\nsee its steps: go test ./lockcore -v -run %s -seed %d", seed, err, name, seed)
+				}
 			}
 		})
 	}
 }
 
-func histories() uint64 {
-	switch {
-	case testing.Short():
-		return 400
-	case raceEnabled:
-		return 4_000
-	default:
-		return 60_000
-	}
-}
-
-func replay(t *testing.T, seed uint64) {
-	if err := runOrPanic(seeded(seed)); err != nil {
-		t.Fatalf("seed %d: %v\nsee its steps: go test ./lockcore -v -run TestTableDoesWhatItsTwinDoes -seed %d", seed, err, seed)
-	}
-}
-
 // runOrPanic makes an error of a panic, so that its seed is known.
-func runOrPanic(h *history) (err error) {
+func runOrPanic(h *history, run func(*history) error) (err error) {
 	defer func() {
 		if why := recover(); why != nil {
 			err = fmt.Errorf("panic: %v\n%s", why, debug.Stack())
 		}
 	}()
-	return h.run(stepsPerHistory)
+	return run(h)
 }

@@ -31,7 +31,7 @@ func listed(effects []Effect) string {
 var kindNames = map[Kind]string{
 	Granted: "granted", Regranted: "regranted", Queued: "queued", TimedOut: "timed out", Withdrawn: "withdrawn",
 	Abandoned: "abandoned", Released: "released", Expired: "expired", Kept: "kept", Cancelled: "cancelled",
-	Queried: "queried", Refused: "refused",
+	Queried: "queried", Refused: "refused", Redirected: "redirected", Conflicted: "conflicted",
 }
 
 // plain prints an effect with every field, for people who look for a bug.
@@ -43,6 +43,14 @@ func plain(e *Effect) string {
 	if e.Owner != nil {
 		owner = e.Owner.Addr
 	}
-	return fmt.Sprintf("%s %s conn=%s owner=%s tag=%d acquire=%d token=%d lease=%d wait=%d waiters=%d refusal=%d op=%d echo=%t age=%d",
-		kindNames[e.Kind], e.Key, conn, owner, e.Tag, e.Acquire, e.Token, e.Lease, e.Wait, e.Waiters, e.Refusal, e.Op, e.Echo, e.Age)
+	return fmt.Sprintf("%s %s conn=%s owner=%s tag=%d acquire=%d token=%d lease=%d wait=%d waiters=%d refusal=%d op=%d echo=%t age=%d term=%d waited=%t lost=%s",
+		kindNames[e.Kind], e.Key, conn, owner, e.Tag, e.Acquire, e.Token, e.Lease, e.Wait, e.Waiters, e.Refusal, e.Op, e.Echo, e.Age,
+		e.Term, e.Waited, heldText(e.Lost))
+}
+
+func heldText(h *Held) string {
+	if h == nil {
+		return "-"
+	}
+	return fmt.Sprintf("%s of %s tag %d token %d lease %d left %d", h.Key, h.Owner.Addr, h.Tag, h.Token, h.Lease, h.Left)
 }

@@ -21,15 +21,16 @@ type history struct {
 
 	now    Instant
 	tokens *counter
-	quota  *bound
-	// waiters bounds all of them.
-	waiters bound
-	table   *Table
-	twin    *twin
-	trace   *trace
-	// accounts are those of the identities.
-	accounts map[string]*ledger
-	lines    [6]*line
+	*books
+	table *Table
+	twin  *twin
+	trace *trace
+	// keys are the keys to choose from, and scale multiplies the limits of identities.
+	keys  []string
+	scale int
+	// follows reports whether the table is a standby's.
+	follows bool
+	lines   [6]*line
 	// key is the buffer of every call's key: the table must not hold on to it.
 	key     []byte
 	owners  int
@@ -37,7 +38,6 @@ type history struct {
 }
 
 var (
-	allKeys    = []string{"a", "b", "b/longer than a lock has room for"}
 	someKeys   = []string{"a", "a", "b", "b/longer than a lock has room for"}
 	someLeases = []time.Duration{1, 2, 3, 5, 8, 12, 20, Forever - 2, Forever}
 	someWaits  = []time.Duration{0, 0, 1, 2, 3, 5, 8, 12, 20, 30, Forever - 2, Forever, Forever}
@@ -47,13 +47,13 @@ var (
 )
 
 func newHistory(choose chooser) *history {
-	h := &history{choose: choose, tokens: &counter{}, trace: newTrace()}
-	h.quota = &bound{max: pick(choose, []int{1, 2, 3, 3, 3, 3})}
+	h := &history{choose: choose, tokens: &counter{}, trace: newTrace(), books: newBooks(), keys: someKeys, scale: 1}
+	h.quota.max = pick(choose, []int{1, 2, 3, 3, 3, 3})
 	h.waiters.max = pick(choose, []int{2, 4, 100, 100})
 	limits := h.someLimits()
-	h.table = NewTable(h.tokens, h.quota, limits)
+	h.table = NewTable(h.tokens, &h.quota, limits)
 	h.accounts = map[string]*ledger{"blue": {}, "red": {}, "": {}}
-	h.twin = &twin{limits: limits, maxKeys: h.quota.max, accounts: h.accounts}
+	h.twin = &twin{limits: limits, maxKeys: h.quota.max, accounts: h.accounts, lastTokens: make(map[string]uint64)}
 	h.boundAccounts()
 	for i := range h.lines {
 		h.redial(i)
@@ -82,8 +82,8 @@ func (o only) MayEnd(holder *Owner, _ []byte) bool { return holder.Identity == s
 // boundAccounts sets how much each identity may have.
 func (h *history) boundAccounts() {
 	for _, identity := range []string{"blue", "red", ""} {
-		h.accounts[identity].maxKeys = pick(h.choose, []int{0, 1, 2, 8, 8, 8})
-		h.accounts[identity].maxWaiters = pick(h.choose, []int{0, 1, 2, 8, 8, 8})
+		h.accounts[identity].maxKeys = h.scale * pick(h.choose, []int{0, 1, 2, 8, 8, 8})
+		h.accounts[identity].maxWaiters = h.scale * pick(h.choose, []int{0, 1, 2, 8, 8, 8})
 	}
 }
 
@@ -136,7 +136,7 @@ func (h *history) someLine() *line { return pick(h.choose, h.lines[:]) }
 func (h *history) someTag() uint64 { return pick(h.choose, []uint64{0, 1, 1, 2, 3}) }
 
 func (h *history) someKey() []byte {
-	h.key = append(h.key[:0], pick(h.choose, someKeys)...)
+	h.key = append(h.key[:0], pick(h.choose, h.keys)...)
 	return h.key
 }
 
@@ -165,7 +165,7 @@ func (h *history) someKnown() *twinAcquire {
 func (h *history) someLimits() Limits {
 	return Limits{
 		MaxWaiters: pick(h.choose, someCounts), Grace: pick(h.choose, someGraces),
-		Waiters: &h.waiters, Accounts: func(identity string) Account { return h.accounts[identity] },
+		Waiters: &h.waiters, Accounts: h.account, Memory: &h.memory,
 		Counted: h.choose.IntN(4) > 0,
 	}
 }
@@ -179,10 +179,15 @@ func (h *history) someToken(key []byte) uint64 {
 	return uint64(h.choose.IntN(int(min(h.tokens.last, 200)) + 2))
 }
 
+// newOwner returns an owner for one acquire of a connection. It has no account yet.
+func (h *history) newOwner(l *line) *Owner {
+	h.owners++
+	return &Owner{Client: l.owner.Client, Identity: l.owner.Identity, Addr: l.name + "." + strconv.Itoa(h.owners)}
+}
+
 func (h *history) acquire() error {
 	l, tag, key := h.somebody()
-	h.owners++
-	owner := &Owner{Client: l.owner.Client, Identity: l.owner.Identity, Addr: l.name + "." + strconv.Itoa(h.owners)}
+	owner := h.newOwner(l)
 	owner.Account = h.accounts[owner.Identity]
 	a := &Acquire{
 		Conn: l, Owner: owner, Tag: tag, Lease: pick(h.choose, someLeases), Wait: pick(h.choose, someWaits), Key: key,
@@ -248,6 +253,10 @@ func (h *history) compare(got, want []Effect) error {
 	if err := h.trace.done(got); err != nil {
 		return fmt.Errorf("%w\n after %s", err, listed(got))
 	}
+	return h.compareWithTwin(got, want)
+}
+
+func (h *history) compareWithTwin(got, want []Effect) error {
 	if err := h.table.Check(); err != nil {
 		return fmt.Errorf("%w\n after %s", err, listed(got))
 	}
@@ -280,24 +289,32 @@ func sameEffect(a, b Effect) bool {
 	return bytes.Equal(a.Key, b.Key) &&
 		a.Kind == b.Kind && a.Refusal == b.Refusal && a.Op == b.Op && a.Echo == b.Echo && a.Conn == b.Conn &&
 		a.Owner == b.Owner && a.Tag == b.Tag && a.Acquire == b.Acquire && a.Token == b.Token &&
-		a.Lease == b.Lease && a.Wait == b.Wait && a.Waiters == b.Waiters && a.Age == b.Age
+		a.Lease == b.Lease && a.Wait == b.Wait && a.Waiters == b.Waiters && a.Age == b.Age &&
+		a.Term == b.Term && a.Waited == b.Waited &&
+		(a.Lost == b.Lost || a.Lost != nil && b.Lost != nil && sameHeld(*a.Lost, *b.Lost))
+}
+
+func (h *history) compareSnapshots() error {
+	held, waiting := sortedSnapshot(h.table, h.now)
+	wantHeld, wantWaiting := h.twin.snapshot(h.now)
+	if !slices.EqualFunc(held, wantHeld, sameHeld) || !slices.EqualFunc(waiting, wantWaiting, sameWaiting) {
+		return fmt.Errorf("twin: at %d a snapshot of\n     %+v %+v\nwant %+v %+v", h.now, held, waiting, wantHeld, wantWaiting)
+	}
+	return nil
 }
 
 // move takes a snapshot and goes on with a fresh table and another clock.
 func (h *history) move() error {
 	h.logf("the table moves")
 	held, waiting := sortedSnapshot(h.table, h.now)
-	wantHeld, wantWaiting := h.twin.snapshot(h.now)
-	if !slices.EqualFunc(held, wantHeld, sameHeld) || !slices.EqualFunc(waiting, wantWaiting, sameWaiting) {
-		return fmt.Errorf("twin: at %d a snapshot of\n     %+v %+v\nwant %+v %+v", h.now, held, waiting, wantHeld, wantWaiting)
+	if err := cmp.Or(h.compareSnapshots(), h.clearAndCheck(h.table)); err != nil {
+		return err
 	}
-	h.table.Clear()
 	for _, a := range h.twin.all {
 		a.owner.Account = nil // It does not travel.
 	}
 	then := Instant(h.choose.IntN(20))
-	h.quota = &bound{max: h.quota.max}
-	h.table = NewTable(h.tokens, h.quota, h.twin.limits)
+	h.table = NewTable(h.tokens, &h.quota, h.twin.limits)
 	h.twin.moveTo(h.now, then)
 	h.trace.moved()
 	h.now = then
@@ -350,7 +367,7 @@ func (h *history) drain() error {
 			return err
 		}
 	}
-	for _, key := range allKeys {
+	for _, key := range h.keys {
 		if holder := h.twin.holder(key); holder != nil {
 			r := h.lines[0].release(key, holder.token)
 			if err := h.compare(h.table.Release(h.now, r), h.twin.release(h.now, r)); err != nil {
@@ -363,8 +380,8 @@ func (h *history) drain() error {
 	if err := h.compare(h.table.Tick(h.now), h.twin.tick(h.now)); err != nil {
 		return err
 	}
-	if len(h.table.acquires.m)+len(h.table.asks.m) > 0 || h.table.locks.count > len(allKeys) {
+	if h.table.locks.count > len(slices.Compact(slices.Clone(h.keys))) {
 		return fmt.Errorf("no-leak: the table is not empty: %+v", h.table)
 	}
-	return h.trace.drained()
+	return cmp.Or(h.trace.drained(), h.checkEmpty(h.table), h.clearAndCheck(h.table))
 }

@@ -16,7 +16,7 @@ func dialAs(identity, client, name string) *line {
 // neither its token nor its place, and cancels nothing.
 func TestAnIDBelongsToItsIdentity(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	holder, waiter := dialAs("backup", "ann", "1"), dialAs("backup", "ann", "2")
 	thief, nobody := dialAs("deploy", "ann", "3"), dial("ann", "4")
 	token := table.Acquire(0, holder.acquire("k", 1, time.Hour, 0))[0].Token
@@ -40,7 +40,7 @@ func TestAnIDBelongsToItsIdentity(t *testing.T) {
 // others go on waiting.
 func TestWhoWaitsAndMayNoMoreIsTold(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	holder, one, two := dial("ann", "1"), dial("bob", "2"), dial("bob", "3")
 	for _, key := range []string{"mine", "yours", "ours"} {
 		expect(t, table.Acquire(0, holder.acquire(key, 1, 10, 0)), Granted)
@@ -63,7 +63,7 @@ func TestWhoWaitsAndMayNoMoreIsTold(t *testing.T) {
 // TestManyWhoMayNoMoreAreToldAPartAtATime: others want the table meanwhile.
 func TestManyWhoMayNoMoreAreToldAPartAtATime(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	table.Acquire(0, dial("ann", "1").acquire("k", 1, time.Hour, 0))
 	bob := dial("bob", "2")
 	const waiters = 2*maxDisconnected + 1

@@ -6,7 +6,7 @@ import (
 )
 
 // use grants and releases a key.
-func use(tb testing.TB, t *Table, l *line, key []byte) {
+func use(tb testing.TB, t *audited, l *line, key []byte) {
 	tb.Helper()
 	granted := t.Acquire(0, &Acquire{Conn: l, Owner: l.owner, Lease: time.Second, Key: key})
 	expect(tb, granted, Granted)
@@ -16,7 +16,7 @@ func use(tb testing.TB, t *Table, l *line, key []byte) {
 
 func TestOfTheKeysReleasedOnlyTheLastAreRemembered(t *testing.T) {
 	t.Parallel()
-	table, quota := newRoomy()
+	table, quota := newRoomy(t)
 	l := dial("ann", "ann")
 	const many = 3*idleSlots + 7
 	for i := range many {
@@ -40,7 +40,7 @@ func TestOfTheKeysReleasedOnlyTheLastAreRemembered(t *testing.T) {
 
 func TestAKeyUsedAgainIsNotForgottenForThoseReleasedSince(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	l := dial("ann", "ann")
 	use(t, table, l, numbered(0))
 	held := table.Acquire(0, l.acquire(string(numbered(0)), 0, time.Second, 0))[0].Token
@@ -53,31 +53,31 @@ func TestAKeyUsedAgainIsNotForgottenForThoseReleasedSince(t *testing.T) {
 }
 
 // Each way for a key to become unused, each with the key held at first.
-var endings = map[string]func(*Table, *line, uint64){
-	"released": func(t *Table, l *line, token uint64) { t.Release(1, l.release("k", token)) },
-	"expired":  func(t *Table, _ *line, _ uint64) { t.Tick(10) },
-	"cancelled": func(t *Table, l *line, _ uint64) {
+var endings = map[string]func(*audited, *line, uint64){
+	"released": func(t *audited, l *line, token uint64) { t.Release(1, l.release("k", token)) },
+	"expired":  func(t *audited, _ *line, _ uint64) { t.Tick(10) },
+	"cancelled": func(t *audited, l *line, _ uint64) {
 		t.Cancel(1, l.cancel("k", 1))
 	},
-	"the last waiter is abandoned": func(t *Table, l *line, token uint64) {
+	"the last waiter is abandoned": func(t *audited, l *line, token uint64) {
 		leaveOneAway(t, l, token, Forever)
 		t.Tick(Instant(time.Hour))
 	},
-	"the last waiter times out": func(t *Table, l *line, token uint64) {
+	"the last waiter times out": func(t *audited, l *line, token uint64) {
 		leaveOneAway(t, l, token, 2)
 		t.Tick(Instant(time.Hour))
 	},
-	"the last waiter is cancelled": func(t *Table, l *line, token uint64) {
+	"the last waiter is cancelled": func(t *audited, l *line, token uint64) {
 		leaveOneAway(t, l, token, Forever)
 		t.Cancel(3, dial("bob", "bob").cancel("k", 1))
 	},
-	"the last waiter comes back and releases": func(t *Table, l *line, token uint64) {
+	"the last waiter comes back and releases": func(t *audited, l *line, token uint64) {
 		leaveOneAway(t, l, token, Forever)
 		bob := dial("bob", "bob")
 		t.Acquire(3, bob.acquire("k", 1, 10, 0))
 		t.Cancel(3, bob.cancel("k", 1))
 	},
-	"a newcomer releases after the last waiter is gone": func(t *Table, l *line, token uint64) {
+	"a newcomer releases after the last waiter is gone": func(t *audited, l *line, token uint64) {
 		leaveOneAway(t, l, token, Forever)
 		eve := dial("eve", "eve")
 		t.Acquire(3, eve.acquire("k", 1, 10, 0))
@@ -87,7 +87,7 @@ var endings = map[string]func(*Table, *line, uint64){
 }
 
 // leaveOneAway frees the key k with a waiter left for it that is away.
-func leaveOneAway(t *Table, holder *line, token uint64, wait time.Duration) {
+func leaveOneAway(t *audited, holder *line, token uint64, wait time.Duration) {
 	bob := dial("bob", "bob")
 	t.Acquire(1, bob.acquire("k", 1, 10, wait))
 	t.Disconnect(1, bob)
@@ -99,7 +99,7 @@ func TestAKeyThatNobodyUsesDoesNotCountHoweverItEnded(t *testing.T) {
 	for name, end := range endings {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			table, quota := newRoomy()
+			table, quota := newRoomy(t)
 			l := dial("ann", "ann")
 			token := table.Acquire(0, l.acquire("k", 1, 10, 0))[0].Token
 			if quota.used != 1 {
@@ -134,9 +134,9 @@ func TestSparesAreFewAndHoldOnToNothing(t *testing.T) {
 }
 
 // afterAPeak returns a table in which one long lease a page is left of very many.
-func afterAPeak(t *testing.T) (*Table, *line) {
+func afterAPeak(t *testing.T) (*audited, *line) {
 	t.Helper()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	l := dial("ann", "ann")
 	for i := range manyKeys {
 		table.Acquire(0, &Acquire{Conn: l, Owner: l.owner, Lease: Forever, Key: numbered(i)})

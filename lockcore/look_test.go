@@ -10,7 +10,7 @@ import (
 )
 
 // scanAll goes over all keys and returns them in the order they are handed out.
-func scanAll(table *Table, now Instant, between func()) (keys []string) {
+func scanAll(table *audited, now Instant, between func()) (keys []string) {
 	all := func([]byte, bool, bool) bool { return true }
 	for place := Place(0); place < End; between() {
 		place = table.Scan(now, place, all, func(s *Seen) { keys = append(keys, string(s.Key)) })
@@ -21,7 +21,7 @@ func scanAll(table *Table, now Instant, between func()) (keys []string) {
 func TestAScanHandsOutEveryKeyOnce(t *testing.T) {
 	t.Parallel()
 	for _, count := range []int{0, 1, 70, 5000} {
-		table, _ := newRoomy()
+		table, _ := newRoomy(t)
 		ann := dial("ann", "ann")
 		var want []string
 		for i := range count {
@@ -46,7 +46,7 @@ func TestAScanHandsOutEveryKeyOnce(t *testing.T) {
 func TestAScanHandsOutWhatStaysOnce(t *testing.T) {
 	t.Parallel()
 	for seed := range scaled[uint64](20) {
-		table, _ := newRoomy()
+		table, _ := newRoomy(t)
 		random := rand.New(rand.NewPCG(seed, 0))
 		ann := dial("ann", "ann")
 		const stays = 3000
@@ -86,7 +86,7 @@ func TestAScanHandsOutWhatStaysOnce(t *testing.T) {
 // The keys of a page come behind the last one of the page before.
 func TestAScanGoesOnBehindAKey(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann := dial("ann", "ann")
 	for i := range 2000 {
 		table.Acquire(0, ann.acquire(fmt.Sprint(i), 0, time.Hour, 0))
@@ -104,7 +104,7 @@ func TestAScanGoesOnBehindAKey(t *testing.T) {
 
 func TestATableTellsWhatItKnowsOfAKey(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann, bob, cem := dial("ann", "ann"), dial("bob", "bob"), dial("cem", "cem")
 	token := table.Acquire(100, ann.acquire("k", 1, time.Minute, 0))[0].Token
 	table.Acquire(200, bob.acquire("k", 1, time.Minute, time.Second))
@@ -136,7 +136,7 @@ func TestATableTellsWhatItKnowsOfAKey(t *testing.T) {
 // Whoever waits may be away, or have come back, wherever it stands in the queue.
 func TestTheHeadOfAQueueIsTheFirstOfAll(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	table.Acquire(0, dial("ann", "ann").acquire("k", 1, time.Hour, 0))
 	var want []*Owner
 	for i := range 20 {
@@ -164,7 +164,7 @@ func TestTheHeadOfAQueueIsTheFirstOfAll(t *testing.T) {
 
 func TestWhatIsWaitedForIsFoundWithoutAScan(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann, bob := dial("ann", "ann"), dial("bob", "bob")
 	const contended = 3 * scanned
 	tokens := make(map[string]uint64)
@@ -208,7 +208,7 @@ func TestWhatIsWaitedForIsFoundWithoutAScan(t *testing.T) {
 func TestKeysWithLongQueuesAreSeenAFewAtATime(t *testing.T) {
 	t.Parallel()
 	const keys, waiters = 50, 100
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	for i := range keys * waiters {
 		if err := table.FollowQueue(0, &Waiting{
 			Key: numbered(i % keys), Owner: &Owner{Client: "ann"}, Tag: uint64(i + 1), Lease: Forever, Left: Forever,

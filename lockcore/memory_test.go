@@ -18,10 +18,11 @@ func (p *purse) Use(locks, waiters int) {
 func (p *purse) LockFits() bool   { return p.locks+p.waiters < p.max }
 func (p *purse) WaiterFits() bool { return p.locks+p.waiters < p.max }
 
-func tableWith(memory *purse) *Table {
-	limits := roomy
-	limits.Memory = memory
-	return NewTable(&counter{}, &bound{max: 1 << 30}, limits)
+// tableWith returns a table that may take so many bytes.
+func tableWith(t *testing.T, bytes int) (*audited, *purse) {
+	table, _ := newRoomy(t)
+	table.books.memory.max = bytes
+	return table, &table.books.memory
 }
 
 // heap returns what is live.
@@ -35,7 +36,7 @@ func heap() int {
 
 // It does not run beside other tests, which would count, too.
 func TestMemoryIsCounted(t *testing.T) {
-	const unlimited = 1 << 60
+	alone := anonymous()
 	for _, c := range []struct {
 		name  string
 		count int
@@ -67,10 +68,9 @@ func TestMemoryIsCounted(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			before := heap()
-			memory := purse{max: unlimited}
-			table := tableWith(&memory)
+			table, memory := tableWith(t, 1<<60)
 			for i := range c.count {
-				c.do(table, i)
+				c.do(table.Table, i) // The ledgers of identities would count as heap.
 			}
 			actual := heap() - before
 			counted := memory.locks + memory.waiters
@@ -78,18 +78,17 @@ func TestMemoryIsCounted(t *testing.T) {
 			if counted < actual*9/10 || counted > 3*actual {
 				t.Errorf("%d bytes are counted, %d taken", counted, actual)
 			}
-			table.Clear()
-			if memory.locks != 0 || memory.waiters != 0 {
-				t.Errorf("%d and %d bytes are counted for an empty table", memory.locks, memory.waiters)
+			if err := table.books.clearAndCheck(table.Table); err != nil {
+				t.Error(err)
 			}
 		})
 	}
 }
 
-var alone = dial("", "10.0.0.1:50000")
+func anonymous() *line { return dial("", "10.0.0.1:50000") }
 
 // fill acquires keys that nobody holds until one is refused.
-func fill(t *testing.T, table *Table, key func(i int) string) (tokens []uint64) {
+func fill(t *testing.T, table *audited, alone *line, key func(i int) string) (tokens []uint64) {
 	t.Helper()
 	for i := range 1_000_000 {
 		e := table.Acquire(0, alone.acquire(key(i), 0, time.Hour, 0))[0]
@@ -113,9 +112,9 @@ func TestAFullMemoryRefusesKeysAndTakesThemAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			memory := purse{max: 1 << 20}
-			table := tableWith(&memory)
-			tokens := fill(t, table, key)
+			table, memory := tableWith(t, 1<<20)
+			alone := anonymous()
+			tokens := fill(t, table, alone, key)
 			if memory.locks < memory.max || memory.locks > memory.max+2*memoryStep {
 				t.Errorf("%d bytes of %d are taken", memory.locks, memory.max)
 			}
@@ -136,8 +135,8 @@ func TestAFullMemoryRefusesKeysAndTakesThemAgain(t *testing.T) {
 
 func TestAFullMemoryRefusesWaiters(t *testing.T) {
 	t.Parallel()
-	memory := purse{max: 1 << 20}
-	table := tableWith(&memory)
+	table, memory := tableWith(t, 1<<20)
+	alone := anonymous()
 	token := table.Acquire(0, alone.acquire("k", 0, time.Hour, 0))[0].Token
 	for i := range 1_000_000 {
 		e := table.Acquire(0, alone.acquire("k", 0, time.Hour, time.Hour))[0]

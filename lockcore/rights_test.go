@@ -20,7 +20,7 @@ func (o *over) MayEnd(holder *Owner, key []byte) bool {
 // TestTheTokenAloneEndsNoLockOfAnotherIdentity: neither at once nor by a lease that is shorter.
 func TestTheTokenAloneEndsNoLockOfAnotherIdentity(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	holder := dialAs("backup", "ann", "1")
 	token := table.Acquire(0, holder.acquire("k", 1, time.Hour, 0))[0].Token
 	for _, identity := range []string{"deploy", ""} {
@@ -49,7 +49,7 @@ func TestTheTokenAloneEndsNoLockOfAnotherIdentity(t *testing.T) {
 // TestRightsAreAskedOnlyIfTheTokenIsRight: who lost a lock hears why, whoever has it now.
 func TestRightsAreAskedOnlyIfTheTokenIsRight(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	holder, rights := dialAs("backup", "ann", "1"), &over{}
 	token := table.Acquire(0, holder.acquire("k", 1, time.Hour, 0))[0].Token
 	for _, wrong := range []struct {

@@ -107,7 +107,7 @@ func TestASlabGivesItsPagesBack(t *testing.T) {
 // effects are read.
 func TestTheKeysOfEffectsAreRightHoweverManyLocksEnded(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	l := dial("ann", "ann")
 	const many = 3 * idleSlots
 	for round := range 3 {
@@ -134,7 +134,7 @@ func TestTheKeysOfEffectsAreRightHoweverManyLocksEnded(t *testing.T) {
 // A table that follows is told of ends without a call that has effects.
 func TestATableThatFollowsGivesItsLocksBack(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	owner := &Owner{Client: "ann"}
 	for i := range uint64(20 * idleSlots) {
 		key := numbered(int(i))

@@ -8,9 +8,9 @@ import (
 )
 
 // busy makes a table with a bit of everything in it, at 10.
-func busy(t *testing.T) *Table {
+func busy(t *testing.T) *audited {
 	t.Helper()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann, bob, cat := dial("ann", "ann"), dial("bob", "bob"), dial("cat", "cat")
 	table.Acquire(0, ann.acquire("held", 1, Forever, 0))
 	table.Acquire(1, ann.acquire("queued", 2, 100, 0))
@@ -29,13 +29,13 @@ func busy(t *testing.T) *Table {
 func TestARestoredTableHasTheSameSnapshot(t *testing.T) {
 	t.Parallel()
 	const now, then = 10, 1000
-	held, waiting := sortedSnapshot(busy(t), now)
-	restored, quota := newRoomy()
-	if err := restore(restored, then, held, waiting); err != nil {
+	held, waiting := sortedSnapshot(busy(t).Table, now)
+	restored, quota := newRoomy(t)
+	if err := restore(restored.Table, then, held, waiting); err != nil {
 		t.Fatal(err)
 	}
 	check(t, restored)
-	gotHeld, gotWaiting := sortedSnapshot(restored, then)
+	gotHeld, gotWaiting := sortedSnapshot(restored.Table, then)
 	survivors := slices.DeleteFunc(waiting, func(w Waiting) bool { return !w.Survives() })
 	for i := range survivors {
 		survivors[i].Away = true
@@ -51,8 +51,8 @@ func TestARestoredTableHasTheSameSnapshot(t *testing.T) {
 func TestASnapshotLetsNothingFire(t *testing.T) {
 	t.Parallel()
 	table := busy(t)
-	held, waiting := sortedSnapshot(table, 10)
-	again, _ := sortedSnapshot(table, 10)
+	held, waiting := sortedSnapshot(table.Table, 10)
+	again, _ := sortedSnapshot(table.Table, 10)
 	if !slices.EqualFunc(held, again, sameHeld) {
 		t.Error("a second snapshot differs")
 	}
@@ -60,8 +60,8 @@ func TestASnapshotLetsNothingFire(t *testing.T) {
 	if due < 0 || held[due].Left != 0 {
 		t.Fatalf("what is due is not in the snapshot as due: %+v", held)
 	}
-	restored, _ := newRoomy()
-	if err := restore(restored, 50, held, waiting); err != nil {
+	restored, _ := newRoomy(t)
+	if err := restore(restored.Table, 50, held, waiting); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, restored.Tick(50), Expired)
@@ -70,7 +70,7 @@ func TestASnapshotLetsNothingFire(t *testing.T) {
 
 func TestASnapshotListsTheQueueInTheOrderOfArrival(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	table.Acquire(0, dial("ann", "ann").acquire("k", 1, Forever, 0))
 	lines := make([]*line, 9)
 	for i := range lines {
@@ -80,7 +80,7 @@ func TestASnapshotListsTheQueueInTheOrderOfArrival(t *testing.T) {
 	for _, i := range []int{7, 0, 3, 4, 8} {
 		table.Disconnect(10, lines[i])
 	}
-	_, waiting := sortedSnapshot(table, 10)
+	_, waiting := sortedSnapshot(table.Table, 10)
 	for i, w := range waiting {
 		if w.Tag != uint64(i+1) {
 			t.Errorf("waiter %d is listed at %d", w.Tag, i+1)
@@ -90,7 +90,7 @@ func TestASnapshotListsTheQueueInTheOrderOfArrival(t *testing.T) {
 
 func TestAKeyIsRestoredOnce(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann := &Owner{Client: "ann"}
 	held := &Held{Key: []byte("k"), Token: 5, Owner: ann, Tag: 1, Lease: 10, Left: 5}
 	waiting := &Waiting{Key: []byte("k"), Owner: ann, Tag: 2, Lease: 10, Left: Forever}
@@ -101,8 +101,10 @@ func TestAKeyIsRestoredOnce(t *testing.T) {
 	}{
 		{"waits", table.RestoreWaiting(0, waiting), nil},
 		{"waits twice", table.RestoreWaiting(0, waiting), ErrWaitsTwice},
+		{"holds while it waits", table.RestoreHeld(0, &Held{Key: held.Key, Token: 5, Owner: ann, Tag: 2, Lease: 10}), ErrWaitsTwice},
 		{"held", table.RestoreHeld(0, held), nil},
 		{"held twice", table.RestoreHeld(0, held), ErrHeldTwice},
+		{"waits while it holds", table.RestoreWaiting(0, &Waiting{Key: held.Key, Owner: ann, Tag: 1, Lease: 10}), ErrWaitsTwice},
 	}
 	for _, s := range steps {
 		if !errors.Is(s.got, s.want) {
@@ -115,7 +117,7 @@ func TestAKeyIsRestoredOnce(t *testing.T) {
 func TestValuesOutOfRangeAreNotRestored(t *testing.T) {
 	t.Parallel()
 	ann := &Owner{Client: "ann"}
-	table, quota := newRoomy()
+	table, quota := newRoomy(t)
 	for name, broken := range map[string]func(*Held){
 		"no token":       func(h *Held) { h.Token = 0 },
 		"no owner":       func(h *Held) { h.Owner = nil },
@@ -126,8 +128,11 @@ func TestValuesOutOfRangeAreNotRestored(t *testing.T) {
 	} {
 		h := &Held{Key: []byte("k"), Token: 5, Owner: ann, Tag: 1, Lease: 10, Left: 5}
 		broken(h)
-		if err := table.RestoreHeld(0, h); !errors.Is(err, ErrBadSnapshot) {
-			t.Errorf("held with %s: %v", name, err)
+		_, merged := table.Merge(0, h)
+		for call, err := range map[string]error{"RestoreHeld": table.RestoreHeld(0, h), "FollowGrant": table.FollowGrant(0, h), "Merge": merged} {
+			if !errors.Is(err, ErrBadSnapshot) {
+				t.Errorf("%s with %s: %v", call, name, err)
+			}
 		}
 	}
 	for name, broken := range map[string]func(*Waiting){
@@ -140,8 +145,10 @@ func TestValuesOutOfRangeAreNotRestored(t *testing.T) {
 	} {
 		w := &Waiting{Key: []byte("k"), Owner: ann, Tag: 1, Lease: 10, Left: 5}
 		broken(w)
-		if err := table.RestoreWaiting(0, w); !errors.Is(err, ErrBadSnapshot) {
-			t.Errorf("waiting with %s: %v", name, err)
+		for call, err := range map[string]error{"RestoreWaiting": table.RestoreWaiting(0, w), "FollowQueue": table.FollowQueue(0, w)} {
+			if !errors.Is(err, ErrBadSnapshot) {
+				t.Errorf("%s with %s: %v", call, name, err)
+			}
 		}
 	}
 	check(t, table)
@@ -152,7 +159,7 @@ func TestValuesOutOfRangeAreNotRestored(t *testing.T) {
 
 func TestIdleKeysAreRestoredToo(t *testing.T) {
 	t.Parallel()
-	table, quota := newRoomy()
+	table, quota := newRoomy(t)
 	l := dial("ann", "ann")
 	use(t, table, l, []byte("held"))
 	use(t, table, l, []byte("waited for"))
@@ -169,8 +176,8 @@ func TestIdleKeysAreRestoredToo(t *testing.T) {
 
 func TestWhatWasGrantedOnceIsRestoredPastTheLimitOfKeys(t *testing.T) {
 	t.Parallel()
-	quota := &bound{max: 1}
-	table := NewTable(&counter{last: 100}, quota, roomy)
+	table, quota := newRoomy(t)
+	quota.max = 1
 	for i := range 3 {
 		h := &Held{Key: numbered(i), Token: uint64(i + 1), Owner: &Owner{}, Lease: time.Second, Left: time.Second}
 		if err := table.RestoreHeld(0, h); err != nil {

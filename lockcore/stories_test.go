@@ -72,6 +72,9 @@ func replayStory(t *testing.T, text string) string {
 			t.Fatalf("%q is neither a statement, an effect nor a comment", line)
 		}
 	}
+	if err := s.books.endAndCheck(s.table); err != nil {
+		t.Error(err)
+	}
 	return out.String()
 }
 

@@ -13,7 +13,7 @@ import (
 type story struct {
 	t      *testing.T
 	limits Limits
-	quota  *bound
+	books  *books
 	tokens *counter
 	table  *Table
 	// clock is what the node's clock shows at 0s: every node has its own.
@@ -25,8 +25,9 @@ type story struct {
 }
 
 func newStory(t *testing.T) *story {
+	b := newBooks()
 	s := &story{
-		t: t, limits: roomy, quota: &bound{max: 1000},
+		t: t, limits: b.counting(roomy), books: b,
 		tokens: &counter{last: Token(1_796_097_600, 0, 512)}, lines: make(map[string]*line),
 	}
 	s.newNode(0)
@@ -35,8 +36,7 @@ func newStory(t *testing.T) *story {
 
 func (s *story) newNode(clock Instant) {
 	s.clock = clock
-	s.quota = &bound{max: s.quota.max}
-	s.table = NewTable(s.tokens, s.quota, s.limits)
+	s.table = NewTable(s.tokens, &s.books.quota, s.limits)
 }
 
 func (s *story) instant() Instant { return s.clock.Add(s.now) }
@@ -121,6 +121,7 @@ func (s *story) who(name string) *line {
 		client = ""
 	}
 	s.lines[name] = dial(client, name)
+	s.lines[name].owner.Account = s.books.account(client)
 	return s.lines[name]
 }
 
@@ -174,7 +175,7 @@ func (s *story) changeLimits(options map[string]string) {
 	for name, value := range options {
 		switch name {
 		case "keys":
-			s.quota.max = int(s.number(value))
+			s.books.quota.max = int(s.number(value))
 		case "waiters":
 			s.limits.MaxWaiters = int(s.number(value))
 		case "grace":
@@ -195,8 +196,10 @@ func (s *story) takeOver() (told []string) {
 	for i := range waiting {
 		told = append(told, s.waitingLine(&waiting[i]))
 	}
+	err := s.books.clearAndCheck(s.table)
+	s.mustf(err == nil, "%v", err)
 	s.newNode(s.clock + Instant(12345*time.Hour))
-	err := restore(s.table, s.instant(), held, waiting)
+	err = restore(s.table, s.instant(), held, waiting)
 	s.mustf(err == nil, "%v", err)
 	clear(s.lines)
 	return told

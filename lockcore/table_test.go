@@ -12,7 +12,7 @@ const manyKeys = 16 * minShrinking
 
 func TestATableGivesItsMemoryBackAfterAPeak(t *testing.T) {
 	t.Parallel()
-	table, quota := newRoomy()
+	table, quota := newRoomy(t)
 	l := dial("ann", "ann")
 	for i := range manyKeys {
 		table.Acquire(0, &Acquire{Conn: l, Owner: l.owner, Lease: time.Duration(i + 1), Key: numbered(i)})
@@ -34,7 +34,7 @@ func TestATableGivesItsMemoryBackAfterAPeak(t *testing.T) {
 
 func TestATableForgetsWhoWaited(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	holder := dial("ann", "ann")
 	table.Acquire(0, holder.acquire("k", 1, time.Hour, 0))
 	for i := range manyKeys {
@@ -53,7 +53,7 @@ func TestATableForgetsWhoWaited(t *testing.T) {
 
 func TestManyEffectsAtOnceAreNotKeptRoomFor(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	l := dial("ann", "ann")
 	for i := range manyKeys {
 		table.Acquire(0, &Acquire{Conn: l, Owner: l.owner, Lease: 1, Key: numbered(i)})
@@ -76,7 +76,7 @@ func TestManyEffectsAtOnceAreNotKeptRoomFor(t *testing.T) {
 // The locks released last are on pages far apart.
 func TestIdleLocksKeepFewPages(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	l := dial("ann", "ann")
 	tokens := make([]uint64, manyKeys)
 	for i := range tokens {
@@ -95,7 +95,7 @@ func TestIdleLocksKeepFewPages(t *testing.T) {
 
 func TestEverybodyAwayComesBackToTheirPlaces(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann := dial("ann", "ann")
 	token := table.Acquire(0, ann.acquire("k", 1, Forever, 0))[0].Token
 	const many = 50
@@ -125,7 +125,7 @@ func TestEverybodyAwayComesBackToTheirPlaces(t *testing.T) {
 
 func TestAConnectionIsToldOnceForEachOfItsAcquires(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann, bob := dial("ann", "ann"), dial("bob", "bob")
 	table.Acquire(0, ann.acquire("k", 1, 10, 0))
 	for tag := range uint64(5) {
@@ -146,7 +146,7 @@ func TestAConnectionIsToldOnceForEachOfItsAcquires(t *testing.T) {
 
 func TestATableDoesNotHoldOnToTheKeyOfACommand(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann := dial("ann", "ann")
 	a := ann.acquire("k", 1, 10, 0)
 	token := table.Acquire(0, a)[0].Token
@@ -157,7 +157,7 @@ func TestATableDoesNotHoldOnToTheKeyOfACommand(t *testing.T) {
 
 func TestTheGrantOfAHeldKeyIsAPanic(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann := dial("ann", "ann")
 	table.Acquire(0, ann.acquire("k", 1, 10, 0))
 	defer func() {
@@ -170,7 +170,7 @@ func TestTheGrantOfAHeldKeyIsAPanic(t *testing.T) {
 
 func TestADisconnectDealsWithManyAcquiresInParts(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	holder, waiter := dial("ann", "ann"), dial("bob", "bob")
 	table.Acquire(0, holder.acquire("k", 1, time.Hour, 0))
 	const many = 3*maxDisconnected + 1
@@ -189,7 +189,7 @@ func TestADisconnectDealsWithManyAcquiresInParts(t *testing.T) {
 
 func TestALockThatRanOutUnseenDoesNotPassToWhoDeparted(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	ann, bob, cat := dial("ann", "ann"), dial("bob", "bob"), dial("cat", "cat")
 	table.Acquire(0, ann.acquire("k", 1, 10, 0))
 	table.Acquire(0, bob.acquire("k", 1, 10, Forever))

@@ -57,6 +57,24 @@ func (r *trace) moved() {
 	}
 }
 
+// restart makes the trace go on from these holders and waiters.
+func (r *trace) restart(all []*twinAcquire) {
+	r.open = nil
+	clear(r.holders)
+	for _, a := range all {
+		if !a.waits() {
+			r.holders[a.key] = Effect{Token: a.token, Owner: a.owner, Acquire: a.tag}
+			continue
+		}
+		r.arrivals++
+		open := &asked{key: a.key, owner: a.owner, tag: a.tag, arrival: r.arrivals}
+		for _, ask := range a.asks {
+			open.conns = append(open.conns, ask.conn)
+		}
+		r.open = append(r.open, open)
+	}
+}
+
 // done takes the effects of the call and looks at what is left.
 func (r *trace) done(effects []Effect) error {
 	for i := range effects {

@@ -8,7 +8,7 @@ import (
 // TestTokensWhoseLeasesRanOutAreKnown also when the key was released very often since.
 func TestTokensWhoseLeasesRanOutAreKnown(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	l := dial("ann", "1")
 	var lapsed []uint64
 	for i := range Instant(maxLapsed + 10) {
@@ -40,7 +40,7 @@ func TestTokensWhoseLeasesRanOutAreKnown(t *testing.T) {
 // TestTheLastTokenOfAForgottenKeyIsKnown as long as there is room for it.
 func TestTheLastTokenOfAForgottenKeyIsKnown(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy()
+	table, _ := newRoomy(t)
 	l := dial("ann", "1")
 	token := table.Acquire(0, l.acquire("k", 0, time.Hour, 0))[0].Token
 	table.Release(0, l.release("k", token))

@@ -73,7 +73,7 @@ func (w *twin) grantAnew(now Instant, holder *twinAcquire, a *Acquire) {
 	}
 	w.say(Effect{
 		Kind: Regranted, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag,
-		Key: a.Key, Token: holder.token, Lease: left(now, holder.end),
+		Key: a.Key, Token: holder.token, Lease: left(now, holder.end), Term: holder.lease,
 	})
 }
 
@@ -117,7 +117,7 @@ func (w *twin) keep(now Instant, k *Keep) []Effect {
 	if holder := w.owned(OpKeep, k.Conn, k.Tag, k.Token, k.Identity, k.Rights, k.Key); holder != nil {
 		holder.lease = k.Lease
 		w.setDeadline(holder, after(now, k.Lease))
-		w.say(Effect{Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: k.Key, Token: k.Token, Lease: k.Lease})
+		w.say(Effect{Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: k.Key, Token: k.Token, Lease: k.Lease, Term: k.Lease})
 	}
 	return w.out
 }
@@ -149,6 +149,10 @@ func (w *twin) query(now Instant, q *Query) []Effect {
 
 func (w *twin) disconnect(now Instant, conn Conn) []Effect {
 	w.tick(now)
+	return w.hangUp(now, conn)
+}
+
+func (w *twin) hangUp(now Instant, conn Conn) []Effect {
 	for {
 		a, i := w.lastAsk(conn)
 		if a == nil {
@@ -211,14 +215,9 @@ func (w *twin) snapshot(now Instant) (held []Held, waiting []Waiting) {
 // nobody can be told any more, so those who cannot come back are gone.
 func (w *twin) moveTo(now, then Instant) {
 	held, waiting := w.snapshot(now)
-	w.all = nil
-	for _, h := range held {
-		a := &twinAcquire{
-			key: string(h.Key), owner: h.Owner, tag: h.Tag, lease: h.Lease, token: h.Token,
-			since: then - Instant(h.Age),
-		}
-		w.setDeadline(a, after(then, h.Left))
-		w.all = append(w.all, a)
+	w.clear()
+	for i := range held {
+		w.followGrant(then, &held[i])
 	}
 	for _, v := range waiting {
 		if v.Owner.Client == "" || v.Tag == 0 {

@@ -14,6 +14,8 @@ type twin struct {
 	// accounts say how much each identity may have; what it has is counted anew each time.
 	accounts map[string]*ledger
 	token    uint64
+	// lastTokens has the token of the last grant of each key.
+	lastTokens map[string]uint64
 	// sets and asks number the deadlines set and the connections to answer.
 	sets, asks int
 	// all holds the acquires that wait or hold, nothing else.
@@ -222,28 +224,34 @@ func (w *twin) grantWaiting(now Instant, a *twinAcquire) (granted bool) {
 		w.grant(now, a)
 		return true
 	}
+	w.refuse(a, OwnKeys)
+	return false
+}
+
+func (w *twin) refuse(a *twinAcquire, why Refusal) {
 	w.say(Effect{Kind: Withdrawn, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)})
 	w.answer(a, Effect{
-		Kind: Refused, Op: OpAcquire, Refusal: OwnKeys, Tag: a.tag, Acquire: a.tag, Key: []byte(a.key),
+		Kind: Refused, Op: OpAcquire, Refusal: why, Tag: a.tag, Acquire: a.tag, Key: []byte(a.key),
 	})
 	w.drop(a)
-	return false
 }
 
 func (w *twin) grant(now Instant, a *twinAcquire) {
 	w.token++
+	w.lastTokens[a.key] = w.token
 	waited := now.Since(a.since)
 	a.token, a.since = w.token, now
 	w.setDeadline(a, after(now, a.lease))
 	w.answer(a, Effect{
 		Kind: Granted, Tag: a.tag, Owner: a.owner, Acquire: a.tag,
-		Key: []byte(a.key), Token: a.token, Lease: a.lease, Age: waited,
+		Key: []byte(a.key), Token: a.token, Lease: a.lease, Term: a.lease, Age: waited,
 	})
 }
 
 func (w *twin) timeOut(now Instant, a *twinAcquire) {
 	w.answer(a, Effect{
 		Kind: TimedOut, Tag: a.tag, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key), Age: now.Since(a.since),
+		Waited: a.set != 0, // A try never gets a deadline.
 	})
 	w.drop(a)
 }

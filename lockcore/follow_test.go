@@ -1,0 +1,106 @@
+package lockcore
+
+import (
+	"errors"
+	"testing"
+	"time"
+)
+
+// standbyKeys fill several pages.
+const standbyKeys = 4 * perPage
+
+// fillStandby replicates many keys of several identities to a table. A quarter each is held, held
+// and waited for, only waited for, and idle. Their leases have less than a second left.
+func fillStandby(t *testing.T, table *audited) {
+	t.Helper()
+	for i := range standbyKeys {
+		key, token := append(numbered(i), make([]byte, i%5*10)...), uint64(i+1)
+		owner := &Owner{Client: "ann", Identity: []string{"blue", "red", ""}[i%3]}
+		left := time.Duration(i*37%1000) * time.Millisecond
+		err := table.FollowGrant(0, &Held{Key: key, Token: token, Owner: owner, Lease: time.Minute, Left: left})
+		for tag := range uint64(i % 2 * 2) {
+			err = errors.Join(err, table.FollowQueue(0, &Waiting{Key: key, Owner: owner, Tag: tag + 1, Lease: 1, Left: Forever}))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i%4 >= 2 {
+			table.FollowRelease(key, token)
+		}
+	}
+	check(t, table)
+}
+
+func TestProlongExtendsEachOfManyLeases(t *testing.T) {
+	t.Parallel()
+	table, _ := newRoomy(t)
+	fillStandby(t, table)
+	table.Promote(0)
+	for _, floor := range []time.Duration{time.Second, 2 * time.Second} {
+		effects := table.Prolong(0, func(time.Duration) time.Duration { return floor })
+		if len(effects) != standbyKeys/2 || table.Due() != Instant(floor) {
+			t.Fatalf("%d of %d leases were extended to %s, and the first ends after %s",
+				len(effects), standbyKeys/2, floor, time.Duration(table.Due()))
+		}
+	}
+}
+
+func TestClearReturnsTheQuotaOfKeysInEveryState(t *testing.T) {
+	t.Parallel()
+	table, quota := newRoomy(t)
+	for range 3 {
+		fillStandby(t, table)
+		if waiters := table.books.waiters.used; quota.used != standbyKeys*3/4 || waiters != standbyKeys {
+			t.Fatalf("%d keys and %d waiters are counted, want %d and %d", quota.used, waiters, standbyKeys*3/4, standbyKeys)
+		}
+		if err := table.books.clearAndCheck(table.Table); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestEveryPromotionGivesEveryWaiterANewGrace(t *testing.T) {
+	t.Parallel()
+	table, _ := newRoomy(t)
+	fillStandby(t, table)
+	now := Instant(0)
+	for range 3 {
+		table.Demote(now)
+		now = now.Add(time.Hour)
+		table.Promote(now)
+		now = now.Add(roomy.Grace - 1)
+		if table.Tick(now); table.Waiting() != standbyKeys {
+			t.Fatalf("%d of %d waiters are left before the grace is over", table.Waiting(), standbyKeys)
+		}
+	}
+	if table.Tick(now + 1); table.Waiting() != 0 {
+		t.Errorf("%d waiters are left after the grace", table.Waiting())
+	}
+}
+
+func TestAStandbyFreesTheSlotsOfKeysWhoseLastWaiterLeft(t *testing.T) {
+	t.Parallel()
+	table, _ := newRoomy(t)
+	owner := &Owner{Client: "ann"}
+	for i := range 3 * idleSlots {
+		if err := table.FollowQueue(0, &Waiting{Key: numbered(i), Owner: owner, Tag: 1, Lease: 1}); err != nil {
+			t.Fatal(err)
+		}
+		table.FollowLeave(numbered(i), owner, 1)
+	}
+	if slots := table.locks.size(); slots > idleSlots+1 {
+		t.Errorf("%d slots are in use for %d idle locks", slots, idleSlots)
+	}
+}
+
+func TestAStandbyRejectsAKeepOutOfRange(t *testing.T) {
+	t.Parallel()
+	table, _, _, token := steady(t)
+	table.Demote(0)
+	for _, c := range []struct{ lease, left time.Duration }{{0, 1}, {-1, 1}, {1, -1}} {
+		err := table.FollowKeep(0, []byte("key"), token, c.lease, c.left)
+		if !errors.Is(err, ErrBadSnapshot) || table.Due() != Instant(time.Hour) {
+			t.Errorf("a keep with %+v returns %v, and the lease ends at %d", c, err, table.Due())
+		}
+	}
+}
