@@ -68,8 +68,12 @@ func fitting(line string) error {
 
 func TestAKeyTooLongToRepeatIsMalformed(t *testing.T) {
 	t.Parallel()
+	ends := []string{"\r\r", "k", "\x00", " "}
+	if testing.Short() {
+		ends = ends[:1]
+	}
 	for _, before := range beforeKey {
-		for _, end := range []string{"k", "\r\r", "\x00", " "} {
+		for _, end := range ends {
 			for n := 3900; len(before)+n+len(end) < MaxLine; n++ {
 				line := before + keyOf(n) + end
 				if err := fitting(line); err != nil {

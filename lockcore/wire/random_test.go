@@ -11,6 +11,14 @@ import (
 // seeds are how many random messages each test makes; a failure names its seed.
 const seeds = 20_000
 
+// rounds returns n, or a twentieth of it with -short: mutation testing runs the tests for every mutant.
+func rounds(n uint64) uint64 {
+	if testing.Short() {
+		return n / 20
+	}
+	return n
+}
+
 func dice(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
 
 // anyOf deals one of them.
@@ -133,7 +141,7 @@ func anyAnswer(r *rand.Rand, p Reply) Reply {
 
 func TestARequestIsReadAsItWasWritten(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(seeds) {
+	for seed := range rounds(seeds) {
 		want := anyRequest(dice(seed))
 		line := request(want)
 		var got Request
@@ -146,7 +154,7 @@ func TestARequestIsReadAsItWasWritten(t *testing.T) {
 
 func TestAReplyIsReadAsItWasWritten(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(seeds) {
+	for seed := range rounds(seeds) {
 		want := anyReply(dice(seed))
 		line := reply(want)
 		var got Reply
@@ -160,7 +168,7 @@ func TestAReplyIsReadAsItWasWritten(t *testing.T) {
 func TestNoTimeIsReadAsLessThanItWas(t *testing.T) {
 	t.Parallel()
 	r := dice(2)
-	for range 20_000 {
+	for range rounds(seeds) {
 		d := time.Duration(r.Int64N(int64(maxTime))) >> r.IntN(63)
 		got := parseTime(appendTime(nil, d))
 		if got < d || got-d >= time.Millisecond || got != parseTime(appendTime(nil, got)) {
@@ -172,7 +180,7 @@ func TestNoTimeIsReadAsLessThanItWas(t *testing.T) {
 // Mostly right lines, a little spoilt, reach more of the parser than noise.
 func TestSpoiltRequestsAreReadAsTheTwinReadsThem(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(5 * seeds) {
+	for seed := range rounds(5 * seeds) {
 		r := dice(seed)
 		line := strings.TrimSuffix(request(anyRequest(r)), "\n")
 		for range r.IntN(4) {

@@ -140,7 +140,7 @@ func TestTheVerdictOnNoiseIsFinal(t *testing.T) {
 	t.Parallel()
 	const alphabet = "HXARKCQPPEER##0123456789  .\r\n-a\x00\xff"
 	random := rand.New(rand.NewPCG(7, 1))
-	for range 20_000 {
+	for range rounds(seeds) {
 		noise := make([]byte, random.IntN(40))
 		for i := range noise {
 			noise[i] = alphabet[random.IntN(len(alphabet))]

@@ -27,6 +27,9 @@ var (
 // TestTokensAreStringsInLogsAndJSON goes through all code that is shipped, so that a new
 // log line or field cannot have a token that its readers round.
 func TestTokensAreStringsInLogsAndJSON(t *testing.T) {
+	if testing.Short() {
+		t.Skip("parses the whole module")
+	}
 	t.Parallel()
 	places, seen := token.NewFileSet(), 0
 	module := os.DirFS("../..")

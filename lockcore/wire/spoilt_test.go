@@ -78,7 +78,7 @@ func anyBadKey(r *rand.Rand) []byte {
 
 func TestARefusalOfABadKeyIsReadAsItWasWritten(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(seeds) {
+	for seed := range rounds(seeds) {
 		r := dice(seed)
 		q := anyRequest(r)
 		if q.Op.hasKey() {
