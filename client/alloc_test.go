@@ -46,7 +46,7 @@ func grantAll(sock net.Conn) {
 
 // TestAnAcquireAndAReleaseAllocateTheLock must not run in parallel with anything.
 func TestAnAcquireAndAReleaseAllocateTheLock(t *testing.T) {
-	c, err := client.New([]string{nodeA}, client.WithDialer(func(context.Context, string, string) (net.Conn, error) {
+	c, err := newClient(t, []string{nodeA}, client.WithDialer(func(context.Context, string, string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go grantAll(theirs)
 		return ours, nil

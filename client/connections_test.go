@@ -282,7 +282,7 @@ func TestAddressesAreChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := newFakeNet()
 		for _, addrs := range [][]string{nil, {}, {""}, {"a.test:7301", ""}, {"a.test:7301,"}, {"unix/"}, {"a b:1:2"}} {
-			if c, err := client.New(addrs, client.WithDialer(net.dial)); err == nil {
+			if c, err := newClient(t, addrs, client.WithDialer(net.dial)); err == nil {
 				t.Errorf("%q is accepted", addrs)
 				_ = c.Close(t.Context())
 			}
@@ -292,7 +292,7 @@ func TestAddressesAreChecked(t *testing.T) {
 			"ping": client.WithPing(0, time.Second), "dial timeout": client.WithDialTimeout(0),
 			"unavailable": client.WithUnavailableAfter(-1),
 		} {
-			if c, err := client.New([]string{nodeA}, client.WithDialer(net.dial), opt); err == nil {
+			if c, err := newClient(t, []string{nodeA}, client.WithDialer(net.dial), opt); err == nil {
 				t.Errorf("a bad %s is accepted", what)
 				_ = c.Close(t.Context())
 			}
@@ -309,7 +309,7 @@ func TestEveryAddressOfAListIsDialled(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			net := newFakeNet()
-			c, err := client.New(addrs, client.WithDialer(net.dial))
+			c, err := newClient(t, addrs, client.WithDialer(net.dial))
 			if err != nil {
 				t.Fatalf("%q: %v", addrs, err)
 			}
@@ -336,7 +336,7 @@ func TestAServerThatIsListedTwiceIsLogged(t *testing.T) {
 	for list, want := range map[string]int64{"a.test,b.test": 0, "a.test,A.test:7301": 1} {
 		synctest.Test(t, func(t *testing.T) {
 			var lines atomic.Int64
-			c, err := client.New([]string{list}, client.WithDialer(hang), client.WithLogger(countingLogger(&lines)))
+			c, err := newClient(t, []string{list}, client.WithDialer(hang), client.WithLogger(countingLogger(&lines)))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -354,7 +354,7 @@ func TestAddressesThatOnlyTheDialerKnowsAreLeftToIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const odd = "zone/a!b:primary"
 		net := newFakeNet()
-		c, err := client.New([]string{odd}, client.WithDialer(net.dial))
+		c, err := newClient(t, []string{odd}, client.WithDialer(net.dial))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -363,7 +363,7 @@ func TestAddressesThatOnlyTheDialerKnowsAreLeftToIt(t *testing.T) {
 		if len(net.dials) == 0 || net.dials[0].addr != odd {
 			t.Errorf("dialled are %v", net.dials)
 		}
-		if _, err := client.New([]string{odd}); err == nil || !strings.Contains(err.Error(), "cannot be in an address") {
+		if _, err := newClient(t, []string{odd}); err == nil || !strings.Contains(err.Error(), "cannot be in an address") {
 			t.Errorf("without a dialer of its own: %v", err)
 		}
 	})

@@ -183,7 +183,7 @@ func TestALogHandlerMayUseTheClient(t *testing.T) {
 		<-ready
 		return nil, errors.New("nobody listens")
 	}
-	c, err := client.New([]string{nodeA}, client.WithDialer(refuse), client.WithLogger(slog.New(h)), client.WithUnavailableAfter(0))
+	c, err := newClient(t, []string{nodeA}, client.WithDialer(refuse), client.WithLogger(slog.New(h)), client.WithUnavailableAfter(0))
 	if err != nil {
 		t.Fatal(err)
 	}

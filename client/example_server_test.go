@@ -7,6 +7,8 @@ import (
 	"os"
 	"runtime/debug"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/leaks"
 )
 
 // TestMain has a server for the examples, in LOCK_ADDR, so that they read as a
@@ -25,7 +27,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	go serveLoopback(sock, newCluster(breachPrinter{}, newFakeNet(), addr))
-	os.Exit(m.Run())
+	leaks.Main(m)
 }
 
 // serveLoopback has a cluster's one node serve what comes over TCP.

@@ -38,7 +38,7 @@ func FuzzServer(f *testing.F) {
 			for _, addr := range []string{nodeA, nodeB} {
 				net.listen(addr, func(l *link) { impostor(l, script) })
 			}
-			c, err := client.New([]string{nodeA}, client.WithDialer(net.dial))
+			c, err := newClient(t, []string{nodeA}, client.WithDialer(net.dial))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -141,7 +141,7 @@ func TestAServerCannotHaveTheClientDialWithoutAPause(t *testing.T) {
 			}
 			_, _ = requests.ReadSlice(0)
 		})
-		c, err := client.New([]string{nodeA}, client.WithDialer(net.dial))
+		c, err := newClient(t, []string{nodeA}, client.WithDialer(net.dial))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -175,7 +175,7 @@ func TestAServerThatReadsNothingLosesItsConnection(t *testing.T) {
 			}
 			ended <- err
 		})
-		c, err := client.New([]string{nodeA}, client.WithDialer(net.dial))
+		c, err := newClient(t, []string{nodeA}, client.WithDialer(net.dial))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -97,7 +97,7 @@ func TestTheAccessTokenIsSentOnEveryConnection(t *testing.T) {
 		}
 	})
 	for _, bad := range []string{"", "short", "with-a-space in-it-is-no-access-token", strings.Repeat("x", 257)} {
-		if _, err := client.New([]string{nodeA}, client.WithAccessToken(bad)); err == nil || bad != "" && strings.Contains(err.Error(), bad) {
+		if _, err := newClient(t, []string{nodeA}, client.WithAccessToken(bad)); err == nil || bad != "" && strings.Contains(err.Error(), bad) {
 			t.Errorf("the access token %q: %v", bad, err)
 		}
 	}

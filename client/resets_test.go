@@ -45,7 +45,7 @@ func TestNoCallFailsForAListenerThatCloses(t *testing.T) {
 				waiting <- conn
 				return conn, err
 			}
-			c, err := client.New([]string{nodeA}, client.WithDialer(dial))
+			c, err := newClient(t, []string{nodeA}, client.WithDialer(dial))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -114,7 +114,7 @@ func (s *storm) options() []client.LockOption {
 }
 
 func (s *storm) use(ctx context.Context, lock *client.Lock) {
-	s.hold(lock)
+	s.hold(s.track(lock))
 	time.Sleep(time.Duration(s.n(300)) * time.Millisecond)
 	if s.chance(10) {
 		if err := lock.Keep(ctx, 10*time.Second); err != nil && !documented(err) {

@@ -100,7 +100,7 @@ func TestAServerThatDoesNotSpeakTLSIsNamedInTheError(t *testing.T) {
 					conn.Close()
 				}
 			}()
-			c, err := client.New([]string{listener.Addr().String()}, client.WithTLS(new(tls.Config)), client.WithUnavailableAfter(0))
+			c, err := newClient(t, []string{listener.Addr().String()}, client.WithTLS(new(tls.Config)), client.WithUnavailableAfter(0))
 			if err != nil {
 				t.Fatal(err)
 			}

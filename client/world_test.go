@@ -26,6 +26,7 @@ type world struct {
 	*cluster
 	mu      sync.Mutex
 	clients []*client.Client
+	locks   []*client.Lock
 	// leaves: the test leaves something locked on purpose.
 	leaves bool
 }
@@ -48,8 +49,15 @@ func (w *world) end() {
 	if !w.leaves && w.acceptAll() {
 		time.Sleep(30 * time.Second)
 	}
+	synctest.Wait()
+	for _, c := range w.clients {
+		checkLeftovers(w.t, c)
+	}
 	w.closeClients()
 	synctest.Wait()
+	for _, lock := range w.locks {
+		checkLeftovers(w.t, lock)
+	}
 	if left := w.idle(); left != "" && !w.leaves {
 		w.t.Errorf("left behind:\n%s", left)
 	}
@@ -57,6 +65,49 @@ func (w *world) end() {
 	w.shutDown()
 	if w.t.Failed() {
 		w.locked(w.history.print)
+	}
+}
+
+// checkLeftovers runs the conservation check of a client or a lock.
+func checkLeftovers(t *testing.T, of interface{ Leftovers() []string }) {
+	t.Helper()
+	for _, left := range of.Leftovers() {
+		t.Errorf("left behind: %s", left)
+	}
+}
+
+// newClient is client.New for tests. It closes and checks the client when the test ends.
+func newClient(t *testing.T, addrs []string, opts ...client.Option) (*client.Client, error) {
+	c, err := client.New(addrs, opts...)
+	if err == nil {
+		t.Cleanup(func() {
+			_ = c.Close(context.Background())
+			checkLeftovers(t, c)
+		})
+	}
+	return c, err
+}
+
+// track has a lock checked when the test ends.
+func (w *world) track(lock *client.Lock) *client.Lock {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.locks = append(w.locks, lock)
+	return lock
+}
+
+// within returns a context that ends after d.
+func (w *world) within(d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(w.t.Context(), d)
+	w.t.Cleanup(cancel)
+	return ctx
+}
+
+// equal fails the test unless got is want.
+func equal[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %v, want %v", what, got, want)
 	}
 }
 
@@ -76,7 +127,7 @@ func (w *world) closeClients() {
 // client starts a client of the addresses and waits until it has settled.
 func (w *world) client(addrs []string, opts ...client.Option) *client.Client {
 	w.t.Helper()
-	c, err := client.New(addrs, append([]client.Option{client.WithDialer(w.dial)}, opts...)...)
+	c, err := newClient(w.t, addrs, append([]client.Option{client.WithDialer(w.dial)}, opts...)...)
 	if err != nil {
 		w.t.Fatalf("starting a client: %v", err)
 	}
@@ -103,7 +154,7 @@ func (w *world) acquire(c *client.Client, key string, opts ...client.LockOption)
 	if err != nil {
 		w.t.Fatalf("acquiring %q: %v", key, err)
 	}
-	return lock
+	return w.track(lock)
 }
 
 // release must succeed.
@@ -139,7 +190,7 @@ func (w *world) granted(got <-chan result) *client.Lock {
 	if r.err != nil {
 		w.t.Fatalf("acquire in the background: %v", r.err)
 	}
-	return r.lock
+	return w.track(r.lock)
 }
 
 // await waits for a result, but not for ever: time would pass without an end.
