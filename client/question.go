@@ -43,6 +43,23 @@ type question struct {
 	first, sent int64
 	// unanswered are the connections of tries that may be acted on yet.
 	unanswered []uint64
+	// keeps is the lock whose lease a keep changes, or nil. deadline is its deadline
+	// before the keep.
+	keeps    *Lock
+	deadline int64
+}
+
+// countTry adds a try that a server may act on (+1), or takes back one that had no effect
+// (-1). While a try of a keep counts, the lock ends no later than that try would end it.
+func (q *question) countTry(change int) {
+	q.tries += change
+	switch {
+	case q.keeps == nil:
+	case q.tries == 0:
+		q.keeps.setDeadline(q.deadline)
+	default:
+		q.keeps.setDeadline(min(q.deadline, q.first+int64(q.lease)))
+	}
 }
 
 // try is a call and where it was sent.
@@ -81,11 +98,11 @@ func (q *question) decides(n *conn, got *answer) bool {
 		q.unanswered = append(q.unanswered, n.n)
 		return false
 	case got.kind == wire.KindMoved:
-		q.tries--
+		q.countTry(-1)
 		q.client.routes.redirected(n, got.addr)
 		return false
 	case got.undone():
-		q.tries--
+		q.countTry(-1)
 		q.client.routes.complained(n, got.code)
 		return false
 	}
@@ -113,12 +130,14 @@ func (q *question) try(ctx context.Context) (try, error) {
 		return try{}, err
 	}
 	t := try{n, q.call(tag)}
+	if q.tries == 0 {
+		q.first = t.k.sent
+	}
+	q.countTry(1)
 	if n.send(ctx, t.k, q.gone) != nil {
+		q.countTry(-1)
 		q.client.free(t.k)
 		return try{n: n}, ctx.Err()
-	}
-	if q.tries++; q.tries == 1 {
-		q.first = t.k.sent
 	}
 	what, err := t.k.wait(ctx, q.others)
 	switch {
@@ -168,7 +187,10 @@ func (q *question) linger(t try) (answered bool) {
 		q.others = make(chan *call, maxLingering)
 	}
 	if len(q.lingering) == maxLingering {
-		return t.n.forget(t.k)
+		if answered = t.n.forget(t.k); !answered {
+			q.unanswered = append(q.unanswered, t.n.n)
+		}
+		return answered
 	}
 	if t.n.linger(t.k, q.others) {
 		return true
@@ -196,6 +218,9 @@ func (q *question) endLingering() {
 		}
 	}
 	for _, t := range q.lingering {
+		if t.k.answer.err != nil {
+			q.unanswered = append(q.unanswered, t.n.n)
+		}
 		q.client.free(t.k)
 	}
 	q.lingering, q.others = nil, nil

@@ -96,6 +96,12 @@ func (l *Lock) currentLease() time.Duration {
 	return l.lease
 }
 
+func (l *Lock) currentDeadline() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.deadline
+}
+
 // Keep makes the lease end at now + lease, whether that is later or earlier than
 // it was, and renewals, if any, are for that lease from now on.
 //
@@ -103,7 +109,8 @@ func (l *Lock) currentLease() time.Duration {
 // returns [ErrLost] if the lock is lost, also if the server says so now;
 // [ErrReleased] if it was released or detached; [ErrRefused] if the server does
 // not allow the lease. An error that matches ctx's, or [ErrUnavailable], means
-// that no answer came: the lock goes on until the earlier of both ends.
+// that no answer came: the lock goes on until the earlier of both ends. The
+// earlier end also counts while Keep waits for the answer.
 func (l *Lock) Keep(ctx context.Context, lease time.Duration) error {
 	lease, err := wireDuration("lease", lease)
 	if err == nil {
@@ -142,17 +149,19 @@ func (l *Lock) keep(ctx context.Context, lease time.Duration) error {
 		}
 	}
 	q := question{op: wire.OpKeep, key: l.key, token: l.token, lease: lease, client: l.client}
+	q.keeps, q.deadline = l, l.currentDeadline()
 	got, err := l.askToKeep(ctx, &q)
-	switch {
-	case err != nil && q.tries > 0:
-		l.mayEnd(q.first + int64(lease))
-		return err
-	case err != nil:
-		return err
-	case got.kind == wire.KindError:
-		return l.refused(q.refusal(&got))
+	if err == nil && got.kind != wire.KindError {
+		return l.kept(q.sent, lease)
 	}
-	return l.kept(q.sent, lease)
+	if err == nil {
+		err = l.refused(q.refusal(&got))
+		q.countTry(-1) // Only this try was refused: an earlier one may have been carried out.
+	}
+	if l.renews && l.currentDeadline() < q.deadline {
+		l.renewNow()
+	}
+	return err
 }
 
 // askToKeep asks q. A keep for less that is still on its way must not overtake it,
@@ -216,16 +225,12 @@ func (l *Lock) kept(sent int64, lease time.Duration) error {
 	return nil
 }
 
-// mayEnd notes that the lease may end at an earlier moment than was known. A renewal
-// at once makes sure that it does not.
-func (l *Lock) mayEnd(at int64) {
+// setDeadline moves the end of the lock, unless it has ended.
+func (l *Lock) setDeadline(at int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.err == nil && at < l.deadline {
+	if l.err == nil && at != l.deadline {
 		l.deadline = at
-		if l.renews {
-			l.renewAt = min(l.renewAt, l.client.now())
-		}
 		l.resetTimer()
 	}
 }

@@ -266,3 +266,16 @@ func TestAfterASuspensionAllLocksAreRenewed(t *testing.T) {
 		}
 	})
 }
+
+func TestEachSuspensionOfMoreThanASecondRenewsALockOnce(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		c := w.client([]string{nodeA})
+		w.acquire(c, "k", client.WithLease(time.Hour))
+		for want, d := range []time.Duration{time.Second, time.Minute, 2 * time.Second} {
+			c.Suspend(d)
+			time.Sleep(11 * time.Second)
+			equal(t, "renewals", len(w.requests(wire.OpKeep)), want)
+		}
+	})
+}

@@ -70,3 +70,25 @@ func notReady(_ *session, r *wire.Request) action {
 		Kind: wire.KindError, Code: wire.CodeNotReady, Tag: r.Tag, Op: r.Op, Target: r.Target, Key: r.Key,
 	})}
 }
+
+func TestAllRecentReleasesAreRepeatedAfterEveryMove(t *testing.T) {
+	t.Parallel()
+	nodes := []string{nodeA, nodeB}
+	play(t, nodes, func(t *testing.T, w *world) {
+		c := w.client(nodes)
+		for move := range 3 {
+			w.on("", inTurn(wire.OpRelease, func(r *wire.Request) action {
+				return action{say: fmt.Sprintf("R#%d %d %s", r.Tag, r.Token, r.Key)}
+			}))
+			// The list of recent releases wraps around and grows in the second round.
+			for i := range 40 * (move + 1) {
+				w.release(w.acquire(c, fmt.Sprint(i)))
+			}
+			w.on("", nil)
+			w.move(nodes[(move+1)%2])
+			time.Sleep(6 * time.Second)
+			w.checkIdle(fmt.Sprint("after move ", move))
+		}
+		equal(t, "moves", c.Stats().Moves, 3)
+	})
+}
