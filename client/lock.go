@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -270,12 +271,18 @@ func (l *Lock) orLost(err error) error {
 }
 
 // releaseLost releases what is lost by this client's clock only: a renewal whose
-// answer did not come may have reached the server.
+// answer did not come may have reached the server. It also abandons the orphan of
+// any lost lock.
 func (l *Lock) releaseLost(ctx context.Context) {
 	l.mu.Lock()
 	unreleased := l.unreleased
 	l.unreleased = false
+	var left *orphan
+	if errors.Is(l.err, ErrLost) { // A cancel would release a detached lock.
+		left, l.orphan = l.orphan, nil
+	}
 	l.mu.Unlock()
+	l.client.abandon(left)
 	if !unreleased || l.client.begin() != nil {
 		return
 	}
