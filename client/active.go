@@ -62,8 +62,8 @@ func (r *routes) learn(addr string, generation uint64) (stale []*conn) {
 		r.note(slog.LevelInfo, "the active lock server moved", "addr", addr, "generation", generation)
 	}
 	r.generation, r.hearsay = generation, addr
-	for _, l := range r.links() {
-		if n := l.conn; n != nil && l.addr != addr && n.busy() {
+	for n := range r.open {
+		if n.link.addr != addr && n.busy() {
 			stale = append(stale, n)
 		}
 	}

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 // TestOfTwoActivesTheGreaterGenerationCounts: whichever was met first.
@@ -137,5 +140,82 @@ func TestOfTwoActiveNodesOneIsUsed(t *testing.T) {
 			released += 11
 			w.locked(func() { table.hold(table.lockOf("k"), acquireID{"stranger", 0}, time.Hour) })
 		}
+	})
+}
+
+// An open connection is a sign of its generation until it drops, however old its hello is.
+func TestAnOlderActiveCountsOnly15SecondsAfterTheNewerOneWasLost(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		w.claim(nodeB, w.generation+10)
+		c := w.client([]string{nodeA, nodeB}, client.WithUnavailableAfter(time.Minute))
+		for range 2 {
+			time.Sleep(time.Minute)
+			w.stop(nodeB)
+			start := time.Now()
+			// A lost connection to the older node is no sign of the newer one.
+			time.Sleep(5 * time.Second)
+			w.reset(nodeA)
+			time.Sleep(10*time.Second - time.Millisecond)
+			_, err := c.Query(w.within(time.Millisecond), "k")
+			matches(t, err, client.ErrUnavailable)
+			w.release(w.acquire(c, "k"))
+			equal(t, "time until the older node is used", time.Since(start), 15*time.Second)
+			w.start(nodeB)
+		}
+	})
+}
+
+func TestANoticeOfTheNewerActiveIsASignOfItsGeneration(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, w *world) {
+		w.claim(nodeB, w.generation+10)
+		c := w.client([]string{nodeA, nodeB, nodeC})
+		w.stop(nodeB)
+		time.Sleep(10 * time.Second)
+		w.say(nodeC, fmt.Sprintf("M %s %d", nodeB, w.generation+10))
+		time.Sleep(9 * time.Second)
+		_, err := c.Query(t.Context(), "k")
+		matches(t, err, client.ErrUnavailable)
+	})
+}
+
+func TestWaitersOnAllConnectionsLeaveAReplacedActiveAtOnce(t *testing.T) {
+	t.Parallel()
+	for name, replace := range map[string]bool{"current connections": false, "replaced connections": true} {
+		t.Run(name, func(t *testing.T) {
+			play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+				c := w.client([]string{nodeA})
+				w.on(nodeA, inTurn(wire.OpAcquire, ignored))
+				var all []<-chan result
+				for i := range 6 {
+					all = append(all, w.acquireLater(w.within(time.Minute), c, fmt.Sprint(i)))
+				}
+				if replace {
+					w.askForOthers(nodeA)
+				}
+				w.moveSilently(nodeB)
+				start, hellos := time.Now(), w.requests(wire.OpHello)
+				hellos[len(hellos)-1].s.sayLater(fmt.Sprintf("M %s %d", nodeB, w.generation))
+				for _, got := range all {
+					w.release(w.granted(got))
+				}
+				equal(t, "time until all are granted", time.Since(start), 0)
+			})
+		})
+	}
+}
+
+func TestAWaiterOnAReplacedConnectionLeavesTheSecondOfTwoEqualActives(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		w.claim(nodeB, w.generation)
+		w.stop(nodeA)
+		w.on(nodeB, inTurn(wire.OpAcquire, ignored))
+		got := w.acquireLater(w.within(5*time.Second), w.client([]string{nodeA, nodeB}), "k")
+		w.askForOthers(nodeB)
+		equal(t, "acquires sent before the first node is back", len(w.requests(wire.OpAcquire)), 1)
+		w.start(nodeA)
+		w.release(w.granted(got))
 	})
 }

@@ -144,9 +144,8 @@ func ofOneNode(active []*conn) []*conn {
 // outdone returns the connections on which calls wait at nodes that count no more,
 // because n leads to one that is active in the same generation.
 func (r *routes) outdone(n *conn) (stale []*conn) {
-	for _, l := range r.links() {
-		other := l.conn
-		if other != nil && other.active && other.generation == n.generation && l.addr > n.link.addr && other.busy() {
+	for other := range r.open {
+		if other.active && other.generation == n.generation && other.link.addr > n.link.addr && other.busy() {
 			stale = append(stale, other)
 		}
 	}
