@@ -49,7 +49,7 @@ func TestHandlerAnswers(t *testing.T) {
 	t.Parallel()
 	const notDecimal = "not a fencing token: not a decimal from 1 to 9223372036854775807\n"
 	s := new(store)
-	h := Handler(new(Memory), byPath, s)
+	h := Handler(newMemory(t), byPath, s)
 	for i, step := range []struct {
 		path   string
 		tokens []string
@@ -76,7 +76,7 @@ func TestHandlerAnswers(t *testing.T) {
 
 func TestHandlerDoesNotTellTheTokenOfAnother(t *testing.T) {
 	t.Parallel()
-	h := Handler(new(Memory), byPath, new(store))
+	h := Handler(newMemory(t), byPath, new(store))
 	put(h, "/a", "987654321")
 	if w := put(h, "/a", "1"); w.Code != 412 || strings.Contains(w.Body.String(), "987654321") {
 		t.Errorf("got %d %q", w.Code, w.Body)

@@ -13,7 +13,7 @@ import (
 
 func TestMemoryJudgesTokens(t *testing.T) {
 	t.Parallel()
-	var m Memory
+	m := newMemory(t)
 	for i, step := range []struct {
 		resource string
 		token    uint64
@@ -43,7 +43,7 @@ func TestMemoryJudgesTokens(t *testing.T) {
 
 func TestMemoryTellsTheGreatestToken(t *testing.T) {
 	t.Parallel()
-	var m Memory
+	m := newMemory(t)
 	if err := m.Check("a", 9); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestMemoryTellsTheGreatestToken(t *testing.T) {
 
 func TestMemoryRemembersTokensOfWorkThatFailed(t *testing.T) {
 	t.Parallel()
-	var m Memory
+	m := newMemory(t)
 	failure := errors.New("disk full")
 	if err := m.Do("a", 2, func() error { return failure }); err != failure {
 		t.Errorf("got %v, want the error of the function as it is", err)
@@ -77,7 +77,7 @@ func TestMemoryRemembersTokensOfWorkThatFailed(t *testing.T) {
 func TestMemoryWritesNeverGoBackwards(t *testing.T) {
 	t.Parallel()
 	const writers, writes, resources, tokens = 16, 300, 4, 5000
-	var m Memory
+	m := newMemory(t)
 	written := make([][]uint64, resources)
 	var greatest [resources]atomic.Uint64
 	var running sync.WaitGroup
@@ -124,14 +124,15 @@ func assertNeverBackwards(t *testing.T, written []uint64, last uint64) {
 
 func TestMemoryExcludesPerResourceOnly(t *testing.T) {
 	t.Parallel()
-	var m Memory
+	m := newMemory(t)
 	end := make(chan struct{})
 	var ran atomic.Bool
 	var running sync.WaitGroup
-	running.Go(func() { _ = m.Do("a", 1, func() error { <-end; return nil }) })
-	awaitUsers(t, &m, "a", 1)
+	entered := make(chan struct{})
+	running.Go(func() { _ = m.Do("a", 1, func() error { close(entered); <-end; return nil }) })
+	<-entered
 	running.Go(func() { _ = m.Do("a", 2, func() error { ran.Store(true); return nil }) })
-	awaitUsers(t, &m, "a", 2)
+	awaitUsers(t, m, "a", 2)
 	if err := m.Check("b", 1); err != nil {
 		t.Errorf("another resource: %v", err)
 	}
@@ -166,7 +167,7 @@ func (m *Memory) usersOf(resource string) int {
 
 func TestMemoryForgets(t *testing.T) {
 	t.Parallel()
-	var m Memory
+	m := newMemory(t)
 	_ = m.Check("a", 9)
 	m.Forget("a")
 	m.Forget("never seen")
@@ -183,7 +184,7 @@ func TestMemoryForgets(t *testing.T) {
 func TestMemoryExcludesWhileForgetting(t *testing.T) {
 	t.Parallel()
 	const writers, writes = 8, 500
-	var m Memory
+	m := newMemory(t)
 	var inside atomic.Int32
 	var running sync.WaitGroup
 	for range writers {
@@ -212,7 +213,8 @@ func TestMemoryExcludesWhileForgetting(t *testing.T) {
 
 func TestMemoryRefusesMoreResourcesThanItMayRemember(t *testing.T) {
 	t.Parallel()
-	m := Memory{MaxResources: 2}
+	m := newMemory(t)
+	m.MaxResources = 2
 	_ = m.Check("a", 5)
 	_ = m.Check("b", 5)
 	if err := m.Check("c", 6); !errors.Is(err, ErrFull) {
@@ -227,5 +229,25 @@ func TestMemoryRefusesMoreResourcesThanItMayRemember(t *testing.T) {
 	m.Forget("b")
 	if err := m.Check("c", 6); err != nil {
 		t.Errorf("in the place of one forgotten: %v", err)
+	}
+}
+
+func TestMemoryHasAllItsRoomBackAfterEveryKindOfFailure(t *testing.T) {
+	t.Parallel()
+	m := newMemory(t)
+	m.MaxResources = 1
+	for _, resource := range []string{"a", "b", "c"} {
+		_ = m.Check("bad token", 0)
+		if err := m.Check(resource, 5); err != nil {
+			t.Fatal(err)
+		}
+		_ = m.Check(resource, 4)
+		_ = m.Check("one too many", 5)
+		_ = m.Do(resource, 6, func() error { return errors.New("disk full") })
+		m.Forget(resource)
+		m.Forget(resource)
+		if m.Len() != 0 {
+			t.Errorf("%d resources left after %q", m.Len(), resource)
+		}
 	}
 }

@@ -184,3 +184,76 @@ func TestAHandlerCanTakeTheConnectionOver(t *testing.T) {
 		t.Errorf("got %v, %q, %v", response, body, err)
 	}
 }
+
+// spyWriter notes the statuses and the lengths of the writes that reach the server.
+type spyWriter struct {
+	header http.Header
+	calls  []string
+	err    error
+}
+
+func (w *spyWriter) Header() http.Header    { return w.header }
+func (w *spyWriter) WriteHeader(status int) { w.calls = append(w.calls, fmt.Sprint(status)) }
+func (w *spyWriter) Flush()                 { w.calls = append(w.calls, "flush") }
+
+func (w *spyWriter) Write(p []byte) (int, error) {
+	w.calls = append(w.calls, fmt.Sprint(len(p), "B"))
+	return len(p), w.err
+}
+
+func (w *spyWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) { return nil, nil, w.err }
+
+// perform carries out one step of a handler: a status, a write such as 4B, a flush or a hijack.
+func perform(w http.ResponseWriter, step string) (err error) {
+	var n int
+	_, _ = fmt.Sscanf(step, "%d", &n)
+	switch {
+	case step == "flush":
+		err = http.NewResponseController(w).Flush()
+	case step == "hijack":
+		_, _, err = http.NewResponseController(w).Hijack()
+	case strings.HasSuffix(step, "B"):
+		_, err = w.Write(make([]byte, n))
+	default:
+		w.WriteHeader(n)
+	}
+	return err
+}
+
+func TestHandlerHoldsBackExactlyTheFinalStatusAnd64KiB(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		method, steps string
+		err           error
+		want          string // the bar marks the return of the handler
+	}{
+		{"PUT", "100 103 201 500 4B", nil, "100 103 | 201 4B"},
+		{"PUT", "101 flush", nil, "| 101"},
+		{"PUT", "204 4B", nil, "error | 204"},
+		{"PUT", "304 4B", nil, "error | 304"},
+		{"PUT", "65535B 1B", nil, "| 200 65536B"},
+		{"PUT", "65535B 2B 3B", nil, "200 65535B 2B 3B |"},
+		{"PUT", "1B flush 2B flush 500", nil, "200 1B flush 2B flush 500 |"},
+		{"HEAD", "65537B flush", nil, "| 200 65537B"},
+		{"PUT", "1B 65536B", io.ErrClosedPipe, "200 1B error |"},
+		{"PUT", "1B flush", io.ErrClosedPipe, "200 1B error |"},
+		{"PUT", "201 hijack", nil, "|"},
+		{"PUT", "hijack 1B", nil, "1B |"},
+		{"PUT", "hijack 201", http.ErrNotSupported, "error | 201"},
+	} {
+		spy := &spyWriter{header: make(http.Header), err: test.err}
+		r := httptest.NewRequest(test.method, "/a", http.NoBody)
+		SetHeader(r.Header, 3)
+		Handler(newMemory(t), byPath, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			for step := range strings.FieldsSeq(test.steps) {
+				if perform(w, step) != nil {
+					spy.calls = append(spy.calls, "error")
+				}
+			}
+			spy.calls = append(spy.calls, "|")
+		})).ServeHTTP(spy, r)
+		if got := strings.Join(spy.calls, " "); got != test.want {
+			t.Errorf("%s %s: got %q, want %q", test.method, test.steps, got, test.want)
+		}
+	}
+}

@@ -16,6 +16,9 @@ type script struct {
 	row      int64
 	err      error
 	said     []string
+	// beginErr and commitErr fail those steps. ended notes how each transaction ended.
+	beginErr, commitErr error
+	ended               []string
 }
 
 var (
@@ -52,12 +55,19 @@ func (c scriptConn) QueryContext(_ context.Context, query string, args []driver.
 
 func (scriptConn) Prepare(string) (driver.Stmt, error) { return nil, errors.ErrUnsupported }
 func (scriptConn) Close() error                        { return nil }
-func (scriptConn) Begin() (driver.Tx, error)           { return scriptTx{}, nil }
+func (c scriptConn) Begin() (driver.Tx, error)         { return scriptTx(c), c.beginErr }
 
-type scriptTx struct{}
+type scriptTx struct{ *script }
 
-func (scriptTx) Commit() error   { return nil }
-func (scriptTx) Rollback() error { return nil }
+func (tx scriptTx) Commit() error {
+	tx.ended = append(tx.ended, "commit")
+	return tx.commitErr
+}
+
+func (tx scriptTx) Rollback() error {
+	tx.ended = append(tx.ended, "rollback")
+	return nil
+}
 
 // scriptRows is one row of one token.
 type scriptRows struct {

@@ -191,3 +191,46 @@ func TestSQLRefusesAPoolInPlaceOfATransaction(t *testing.T) {
 		t.Errorf("got %v after %q", err, db.said)
 	}
 }
+
+func TestSQLDoEndsItsTransactionOnEveryExit(t *testing.T) {
+	t.Parallel()
+	failure := errors.New("failure")
+	succeed := func() error { return nil }
+	for name, test := range map[string]struct {
+		db    script
+		work  func() error // nil if it must not run
+		want  error
+		ended string
+	}{
+		"success":      {script{row: 5}, succeed, nil, "commit"},
+		"begin fails":  {script{beginErr: failure}, nil, failure, ""},
+		"check fails":  {script{err: failure}, nil, failure, "rollback"},
+		"stale token":  {script{row: 6}, nil, ErrStale, "rollback"},
+		"work fails":   {script{row: 5}, func() error { return failure }, failure, "rollback"},
+		"work panics":  {script{row: 5}, func() error { panic(failure) }, failure, "rollback"},
+		"commit fails": {script{row: 5, commitErr: failure}, succeed, failure, "commit"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			guard, err := NewSQL(SQLConfig{Dialect: Postgres})
+			if err != nil {
+				t.Fatal(err)
+			}
+			pool := sql.OpenDB(&test.db)
+			defer func() { _ = pool.Close() }()
+			func() {
+				defer func() {
+					if panicked, ok := recover().(error); ok {
+						err = panicked
+					}
+				}()
+				err = guard.Do(t.Context(), pool, strings.Repeat("a", MaxResourceBytes), 5, func(*sql.Tx) error { return test.work() })
+			}()
+			if ended := strings.Join(test.db.ended, " "); !errors.Is(err, test.want) || ended != test.ended {
+				t.Errorf("got %v and %q, want %v and %q", err, ended, test.want, test.ended)
+			}
+			if n := pool.Stats().InUse; n != 0 {
+				t.Errorf("%d connections are still in use", n)
+			}
+		})
+	}
+}
