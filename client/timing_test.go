@@ -1,0 +1,167 @@
+package client_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// These tests compare exact virtual times, because a retry timer or the next ping would
+// hide a missed wake-up.
+
+func TestAllCallsGoOnAsSoonAsAConnectionIsUp(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		const delay = 30 * time.Millisecond
+		w.trouble(func(*link) { time.Sleep(delay) })
+		c := w.client([]string{nodeA})
+		for range 3 {
+			start := time.Now()
+			for _, got := range []<-chan result{w.acquireLater(t.Context(), c, "a"), w.acquireLater(t.Context(), c, "b")} {
+				w.release(w.granted(got))
+			}
+			equal(t, "time until both are granted", time.Since(start), delay)
+			time.Sleep(3*time.Second - delay)
+			w.reset(nodeA)
+			synctest.Wait()
+		}
+	})
+}
+
+func TestACallHasTheClientDialAtOnceInEveryOutage(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		w.moveSilently(nodeB)
+		w.stop(nodeA)
+		c := w.client([]string{nodeA, nodeB})
+		for range 3 {
+			w.stop(nodeB)
+			time.Sleep(time.Second)
+			w.start(nodeB)
+			start := time.Now()
+			w.release(w.acquire(c, "k"))
+			equal(t, "time until the grant", time.Since(start), 0)
+			time.Sleep(10 * time.Second)
+		}
+	})
+}
+
+func TestEveryCancellationIsNoticedWithin5ms(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		c := w.client([]string{nodeA, nodeB})
+		w.hold("k", time.Minute)
+		for range 3 {
+			ctx, cancel := context.WithCancel(t.Context())
+			start, got := time.Now(), w.acquireLater(ctx, c, "k")
+			cancel()
+			if took := await(t, got).at.Sub(start); took > 5*time.Millisecond {
+				t.Errorf("the acquire returned after %s", took)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		w.let("k")
+	})
+}
+
+func TestShortDeadlinesAreMetExactly(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		c := w.client([]string{nodeA})
+		w.on("", inTurn(wire.OpQuery, ignored))
+		for _, ms := range []time.Duration{1, 4, 10, 11, 100} {
+			time.Sleep(time.Second)
+			start := time.Now()
+			_, err := c.Query(w.within(ms*time.Millisecond), "k")
+			matches(t, err, context.DeadlineExceeded)
+			equal(t, "duration of the query", time.Since(start), ms*time.Millisecond)
+		}
+	})
+}
+
+func TestAllUnansweredAcquiresAreWithdrawnJustBeforeTheirDeadline(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		c := w.client([]string{nodeA, nodeB})
+		w.on("", inTurn(wire.OpAcquire, ignored))
+		time.Sleep(time.Second)
+		start := time.Now()
+		want := make(map[<-chan result]time.Duration)
+		for deadline, ms := range map[time.Duration]time.Duration{100: 90, 1000: 950, 2000: 1950} {
+			for range 3 {
+				want[w.acquireLater(w.within(deadline*time.Millisecond), c, "k")] = ms * time.Millisecond
+			}
+		}
+		for got, took := range want {
+			equal(t, "duration of the acquire", await(t, got).at.Sub(start), took)
+		}
+		equal(t, "dials", c.Stats().Dials, 2)
+	})
+}
+
+func TestEachLateTryDoublesTheTimeAndChangesTheConnection(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		c, start := w.client([]string{nodeA}), time.Now()
+		w.on("", inTurn(wire.OpQuery, ignored, ignored, served))
+		_, err := c.Query(t.Context(), "k")
+		matches(t, err, nil)
+		tries := w.requests(wire.OpQuery)
+		for i, at := range []time.Duration{time.Second, 3 * time.Second} {
+			equal(t, "time of the try", tries[i+1].at.Sub(start), at)
+			equal(t, "same connection", tries[i+1].s == tries[i].s, false)
+		}
+	})
+}
+
+func TestCloseWakesACallThatLooksForAServer(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		w.set(nodeA, hangs)
+		c, start := w.client([]string{nodeA}), time.Now()
+		got := w.acquireLater(t.Context(), c, "k")
+		matches(t, c.Close(t.Context()), nil)
+		matches(t, await(t, got).err, client.ErrClosed)
+		equal(t, "duration of Close", time.Since(start), 0)
+	})
+}
+
+func TestAWaiterHasItsFullPatienceInEveryOutage(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		w.hold("k", time.Hour)
+		got := w.acquireLater(t.Context(), w.client([]string{nodeA}), "k")
+		for range 3 {
+			w.stop(nodeA)
+			time.Sleep(4 * time.Second)
+			w.start(nodeA)
+			time.Sleep(time.Second / 2)
+			pending(t, got)
+			sent := w.requests(wire.OpAcquire)
+			time.Sleep(time.Until(sent[len(sent)-1].at.Add(time.Second)))
+		}
+		w.let("k")
+		w.release(w.granted(got))
+	})
+}
+
+func TestEverySilentConnectionIsClosedAtItsPingTimeout(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		w.client([]string{nodeA, nodeB}, client.WithPing(time.Second, 2500*time.Millisecond))
+		for range 2 {
+			l := w.open(nodeA)[0]
+			time.Sleep(3500 * time.Millisecond)
+			l.vanish()
+			time.Sleep(3*time.Second - 1)
+			equal(t, "closed before the timeout", l.client.isClosed(), false)
+			time.Sleep(1)
+			synctest.Wait()
+			equal(t, "closed at the timeout", l.client.isClosed(), true)
+		}
+	})
+}
