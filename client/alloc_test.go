@@ -46,6 +46,9 @@ func grantAll(sock net.Conn) {
 
 // TestAnAcquireAndAReleaseAllocateTheLock must not run in parallel with anything.
 func TestAnAcquireAndAReleaseAllocateTheLock(t *testing.T) {
+	if testing.Short() {
+		t.Skip("mutation testing builds the short tests without inlining, which adds allocations")
+	}
 	c, err := newClient(t, []string{nodeA}, client.WithDialer(func(context.Context, string, string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go grantAll(theirs)
@@ -55,7 +58,7 @@ func TestAnAcquireAndAReleaseAllocateTheLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx := t.Context()
-	allocs := testing.AllocsPerRun(scaled(5000, 500), func() {
+	allocs := testing.AllocsPerRun(5000, func() {
 		lock, err := c.Acquire(ctx, "orders/42")
 		if err == nil {
 			err = lock.Release(ctx)

@@ -221,7 +221,7 @@ func matches(t *testing.T, err error, targets ...error) {
 	t.Helper()
 	for _, target := range targets {
 		if !errors.Is(err, target) {
-			t.Errorf("error is %v, want one that matches %q", err, target)
+			t.Errorf("error is %v, want one that matches %v", err, target)
 		}
 	}
 }
