@@ -134,6 +134,9 @@ func (s *SQL) Do(ctx context.Context, db *sql.DB, resource string, token uint64,
 		return err
 	}
 	if err := tx.Commit(); err != nil {
+		if errors.Is(err, sql.ErrTxDone) && ctx.Err() != nil {
+			err = fmt.Errorf("%w (%w)", err, ctx.Err())
+		}
 		return fmt.Errorf("commit fenced transaction: %w", err)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 func TestNewSQLRefusesWhatIsNotATable(t *testing.T) {
@@ -230,6 +231,37 @@ func TestSQLDoEndsItsTransactionOnEveryExit(t *testing.T) {
 			}
 			if n := pool.Stats().InUse; n != 0 {
 				t.Errorf("%d connections are still in use", n)
+			}
+		})
+	}
+}
+
+// database/sql rolls back in the background when the context ends. If that is done before the
+// commit, the commit's error does not name the context.
+func TestSQLDoReportsTheContextThatRolledItsTransactionBack(t *testing.T) {
+	t.Parallel()
+	for _, cancelled := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			guard, err := NewSQL(SQLConfig{Dialect: Postgres})
+			if err != nil {
+				t.Fatal(err)
+			}
+			pool := sql.OpenDB(&script{row: 5})
+			defer func() { _ = pool.Close() }()
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			want := "commit fenced transaction: " + sql.ErrTxDone.Error()
+			err = guard.Do(ctx, pool, "a", 5, func(tx *sql.Tx) error {
+				if !cancelled {
+					return tx.Rollback()
+				}
+				want += " (context canceled)"
+				cancel()
+				synctest.Wait()
+				return nil
+			})
+			if !errors.Is(err, sql.ErrTxDone) || errors.Is(err, context.Canceled) != cancelled || err.Error() != want {
+				t.Errorf("got %v, want %s", err, want)
 			}
 		})
 	}

@@ -9,12 +9,16 @@ import (
 	_ "modernc.org/sqlite" // the driver
 
 	"github.com/caddylock/caddylock/client/fence"
+	"github.com/caddylock/caddylock/test/leaks"
 )
 
+func TestMain(m *testing.M) { leaks.Main(m) }
+
 // Options of a connection. patient waits for other writers up to a minute, which
-// no test needs; impatient is told at once that the database is busy.
+// no test needs; impatient is told at once that the database is busy. No test
+// loses power, so patient does not wait for the disk.
 const (
-	patient   = "?_pragma=journal_mode(wal)&_pragma=busy_timeout(60000)"
+	patient   = "?_pragma=journal_mode(wal)&_pragma=busy_timeout(60000)&_pragma=synchronous(off)"
 	impatient = "?_pragma=journal_mode(wal)&_pragma=busy_timeout(0)"
 )
 
