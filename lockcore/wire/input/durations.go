@@ -35,7 +35,7 @@ const longestDuration = 100
 func Duration(text string) (time.Duration, error) {
 	rest := Word(text)
 	if rest == "" || len(rest) > longestDuration {
-		return 0, errors.New("expected a duration, such as 10s or 1m30s")
+		return 0, errNoDuration
 	}
 	if number, err := strconv.ParseFloat(rest, 64); err == nil && number != 0 && isDigit(rest[len(rest)-1]) {
 		return 0, fmt.Errorf("it needs a unit: write %ss for seconds", rest)
@@ -47,8 +47,11 @@ func Duration(text string) (time.Duration, error) {
 	case '+':
 		rest = rest[1:]
 	}
-	if rest == "0" {
+	switch rest {
+	case "0":
 		return 0, nil
+	case "":
+		return 0, errNoDuration
 	}
 	sum := time.Duration(0)
 	for rest != "" {
@@ -66,7 +69,10 @@ func Duration(text string) (time.Duration, error) {
 
 func isDigit(b byte) bool { return '0' <= b && b <= '9' }
 
-var errTooLong = errors.New("it is too long; write at most 290 years")
+var (
+	errNoDuration = errors.New("expected a duration, such as 10s or 1m30s")
+	errTooLong    = errors.New("it is too long; write at most 290 years")
+)
 
 // durationPart reads one number and its unit, and returns what follows.
 func durationPart(text string) (part time.Duration, rest string, err error) {
@@ -81,7 +87,7 @@ func durationPart(text string) (part time.Duration, rest string, err error) {
 	u, known := units[word]
 	switch {
 	case number == "":
-		return 0, "", errors.New("expected a duration, such as 10s or 1m30s")
+		return 0, "", errNoDuration
 	case strings.HasPrefix(behind, ","):
 		return 0, "", errors.New("it has a comma in it; write a point, such as 1.5h")
 	case word == "":
