@@ -17,6 +17,7 @@ func TestAddressesMeanWhatPeopleType(t *testing.T) {
 		{[]string{"[::1]"}, []string{"[::1]:7301"}}, {[]string{"[fe80::1%eth0]:99"}, []string{"[fe80::1%eth0]:99"}},
 		{[]string{"Lock_A-1.internal.:7301"}, []string{"Lock_A-1.internal.:7301"}}, {[]string{"lock1:07301"}, []string{"lock1:7301"}},
 		{[]string{"lock1:https"}, []string{"lock1:443"}},
+		{[]string{"0"}, []string{"0:7301"}}, {[]string{"421337009911"}, []string{"421337009911:7301"}}, // names that cannot be ports
 		{[]string{"tcp://h:1"}, []string{"h:1"}}, {[]string{"http://h:1/"}, []string{"h:1"}}, {[]string{"tcp/h:1"}, []string{"h:1"}}, {[]string{"TCP://h"}, []string{"h:7301"}},
 		{[]string{"a:1,b:2"}, two}, {[]string{"a:1, b:2"}, two}, {[]string{"a:1 b:2"}, two}, {[]string{"a:1;b:2"}, two}, {[]string{"a:1\r\nb:2\r\n"}, two},
 		{[]string{"a:1", " b:2"}, two}, {[]string{"a:1,", "b:2"}, two}, {[]string{"a:1", ",", "b:2"}, two}, {[]string{"a:1;", "b:2"}, two},
@@ -42,6 +43,7 @@ func TestAddressesAreRefusedWithWhatToWriteInstead(t *testing.T) {
 		"h:1-3": "the port is a range; write one port", "::1": "with an IPv6 address in brackets, as [::1]:7301", "::1:7301": "in brackets", "[::1": "in brackets", "h 7301": `"7301": a port needs its host; write host:7301`,
 		"10.0.0.256:1": "the host is no IPv4 address", "-h:1": "the host is neither a name nor an IP address", "unix/": "has no path; write unix//run/lock.sock", "unix://": "has no path",
 		"http://h": "has no port; write h:7301", "https://h:1": "an address does not turn TLS on; write h:1, and TLS as an option of its own", "redis://h:1": "lock servers do not speak redis; write h:1",
+		"|a":                 "the character | cannot be in an address",
 		"http://me:hush@h:1": "has a name or a password before an @", ",http://me:hush@h:1": "list: there is no address on one side of a comma",
 	} {
 		got, err := Addresses(text)
@@ -54,6 +56,26 @@ func TestAddressesAreRefusedWithWhatToWriteInstead(t *testing.T) {
 	}
 	if _, err := Addresses("a:1", ""); err == nil {
 		t.Error("an empty address beside another one is passed over")
+	}
+}
+
+func TestASpaceInOneAddressIsNamed(t *testing.T) {
+	t.Parallel()
+	if got, err := Address("lock a:1"); err == nil || !strings.Contains(err.Error(), "cannot be in an address") {
+		t.Errorf("got %q, error %v", got, err)
+	}
+}
+
+func TestOnlyLoopbackAndSocketsAreOnThisMachine(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]bool{
+		"localhost:1": false, "127.0.0.2:1": false, "[::1]:1": false, "[::ffff:127.0.0.1]:1": false,
+		"unix//run/lock.sock": false, "unix//run/lock:1": false,
+		"lock-a:1": true, "192.0.2.1:1": true, "[2001:db8::1]:1": true,
+	} {
+		if got := IsElsewhere(addr); got != want {
+			t.Errorf("IsElsewhere(%q) = %t", addr, got)
+		}
 	}
 }
 
@@ -107,6 +129,7 @@ func TestDurationsMeanWhatPeopleType(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"30s": 30 * time.Second, "1m30s": 90 * time.Second, "1.5h": 90 * time.Minute, "250ms": 250 * time.Millisecond, "10µs": 10 * time.Microsecond,
 		"1d": day, "1d02h": 26 * time.Hour, "0.1d": 144 * time.Minute, "2w": 14 * day, "0": 0, "0s": 0, "-5s": -5 * time.Second, "+.5s": time.Second / 2,
+		"1 week": 7 * day, "2 weeks": 14 * day, strings.Repeat("1s", longestDuration/2): longestDuration / 2 * time.Second,
 		" 30 s\r": 30 * time.Second, "“30s”": 30 * time.Second, "5min": 5 * time.Minute, "2 hours 1 minute": 121 * time.Minute, "３０s": 30 * time.Second, "۳۰s": 30 * time.Second, "30\u00a0s\u200b": 30 * time.Second,
 	} {
 		if got, err := Duration(text); err != nil || got != want {
@@ -116,6 +139,8 @@ func TestDurationsMeanWhatPeopleType(t *testing.T) {
 	for text, want := range map[string]string{
 		"30": "it needs a unit: write 30s for seconds", "1.5": "write 1.5s for seconds", "1m30": "30 needs a unit: write 30s for seconds", "0.0": "0.0 needs a unit",
 		"": "expected a duration, such as 10s or 1m30s", "soon": "expected a duration", "1.2.3s": `"1.2.3" is no number`, ".s": `"." is no number`,
+		"-": "expected a duration", "+": "expected a duration", "inf": "expected a duration", "1" + strings.Repeat("1s", longestDuration/2): "expected a duration",
+		"29": "it needs a unit", "1 30s": "1 needs a unit", "999999999.5h": "it is too long",
 		"5M": `there is no unit "M"; write ms, s, m, h or d, such as 1m30s`, "1,5h": "it has a comma in it; write a point", "999999999h": "it is too long", "200000d": "it is too long", "200y": `there is no unit "y"`,
 	} {
 		if got, err := Duration(text); err == nil || !strings.Contains(err.Error(), want) {
@@ -167,7 +192,7 @@ func TestWhatDoesNotBelongToAWordIsNamed(t *testing.T) {
 	t.Parallel()
 	for word, want := range map[string]string{
 		"backup/db,": "the character ,", "a,b": "the character ,", "“backup/db”": "the character “ (U+201C)", "'x'": "the character '", "x、y": "the character 、 (U+3001)",
-		"a\u200bb": "an invisible character (U+200B)", "１": "the character １ (U+FF11)", "backup/＊": "the character ＊ (U+FF0A)", "می\u200c\u200c": "an invisible character (U+200C)",
+		"０": "the character ０ (U+FF10)", "a\u200bb": "an invisible character (U+200B)", "１": "the character １ (U+FF11)", "backup/＊": "the character ＊ (U+FF0A)", "می\u200c\u200c": "an invisible character (U+200C)",
 	} {
 		if got := Stray(word, ","); got != want {
 			t.Errorf("%q: %q, want %q", word, got, want)
