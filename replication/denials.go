@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/logline"
 )
@@ -164,19 +165,25 @@ func (c *Conn) noteDenial(r *wire.Request, why DenialReason) { c.noteDenialBy(r,
 
 // noteDenialBy is noteDenial with the option of a quota that was in the way.
 func (c *Conn) noteDenialBy(r *wire.Request, why DenialReason, limit string) {
-	client := c.owner.Client
+	c.node.noteDenialOf(c.owner, &c.permission, r, why, limit)
+}
+
+// noteDenialOf notes a denied request. An ended access token or a revoked certificate replaces the
+// given reason.
+func (n *Node) noteDenialOf(owner *lockcore.Owner, p *permission, r *wire.Request, why DenialReason, limit string) {
+	client := owner.Client
 	if r.Op == wire.OpHello {
 		client = string(r.Client)
 	}
-	identity := c.owner.Identity
-	if former, is := c.endedToken(); is {
+	identity := owner.Identity
+	if former, is := n.endedToken(p); is {
 		why, identity = DeniedEndedToken, former
 	}
 	certificate := zap.Skip()
-	if revoked := c.permission.revoked; revoked != nil {
+	if revoked := p.revoked; revoked != nil {
 		why, certificate = DeniedCertificate, zap.String("certificate", revokedName(revoked))
 	}
-	c.node.noteDenial(Denial{Reason: why, Limit: limit, Op: r.Op, Identity: identity, Client: client, Addr: c.owner.Addr}, r.Key, certificate)
+	n.noteDenial(Denial{Reason: why, Limit: limit, Op: r.Op, Identity: identity, Client: client, Addr: owner.Addr}, r.Key, certificate)
 }
 
 // noteRefusedTurn is noteDenial for an acquire that has waited, and whose client has as many keys as

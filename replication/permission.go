@@ -116,8 +116,8 @@ func (c *Conn) showToken(token []byte) {
 }
 
 // review holds what waits against the rules that count now. A change of them ends with it, so that
-// a client that they deny is granted nothing any more. The sweep does it again, for shards that did
-// not decide then.
+// a client that they deny is granted nothing any more. A shard that does not decide then catches up
+// before its next decision. The sweep repeats the review, so that the denials are not late.
 func (n *Node) review() {
 	n.reviewing.Lock()
 	defer n.reviewing.Unlock()
@@ -151,25 +151,65 @@ func (c *Conn) review(now lockcore.Instant) {
 	}
 }
 
+// reviewIn ends the connection's denied waiters in one shard, or has the shard do it later. It is
+// called with busy held.
 func (c *Conn) reviewIn(s *shard, now lockcore.Instant) (done bool) {
 	for more := true; more; {
-		at, ok := s.lock(now)
-		if !ok {
-			waits := s.table.Waits(c)
+		if _, ok := s.lock(now); !ok {
+			waits := s.postponeReview(c)
 			s.mu.Unlock()
 			return !waits
 		}
 		var denied []lockcore.Effect
-		denied, more = s.table.Deny(at, c, func(key []byte) bool { return !c.may(wire.OpAcquire, key) })
-		for i := range denied {
-			if e := &denied[i]; e.Refusal == lockcore.Denied && e.Conn == lockcore.Conn(c) {
-				c.noteDenial(&wire.Request{Op: wire.OpAcquire, Key: e.Key}, DeniedRight)
-				if c.permission.revoked != nil {
-					e.Refusal = lockcore.Revoked
-				}
-			}
-		}
+		denied, more = s.denyWaiters(c, &c.permission)
 		s.unlock(denied, nil)
 	}
 	return true
+}
+
+// postponeReview reports whether the connection has waiters in the shard, and notes it for
+// reviewPostponed if so. It is called with busy and the mutex held.
+func (s *shard) postponeReview(c *Conn) (waits bool) {
+	if !s.table.Waits(c) {
+		return false
+	}
+	if s.unreviewed == nil {
+		s.unreviewed = make(map[*Conn]*permission)
+	}
+	s.unreviewed[c] = &permission{credentials: c.permission.credentials}
+	return true
+}
+
+// reviewPostponed applies the rules that changed while the shard did not decide. It is called with
+// the mutex held.
+func (s *shard) reviewPostponed() {
+	for c, p := range s.unreviewed {
+		for more := true; more; {
+			var denied []lockcore.Effect
+			denied, more = s.denyWaiters(c, p)
+			s.handOut(denied, nil)
+		}
+	}
+	s.unreviewed = nil
+}
+
+// beforeAllDeadlines is an instant at which nothing in a table is due.
+const beforeAllDeadlines lockcore.Instant = 0
+
+// denyWaiters ends a batch of the connection's waiters that the rules deny. It lets no lease end
+// first, because that could pass the key to one of them. It is called with the mutex held.
+func (s *shard) denyWaiters(c *Conn, p *permission) (denied []lockcore.Effect, more bool) {
+	o := s.node.options.Load()
+	denied, more = s.table.Deny(beforeAllDeadlines, c, func(key []byte) bool {
+		return p.isRevoked(o.Revoked) || o.Access != nil && !p.by(o.Access).May(access.Acquire, key)
+	})
+	for i := range denied {
+		if e := &denied[i]; e.Refusal == lockcore.Denied && e.Conn == lockcore.Conn(c) {
+			s.node.noteDenialOf(c.seen.Load(), p, &wire.Request{Op: wire.OpAcquire, Key: e.Key}, DeniedRight, "")
+			if p.revoked != nil {
+				e.Refusal = lockcore.Revoked
+			}
+		}
+	}
+	return denied, more
 }

@@ -171,7 +171,7 @@ func (n *Node) demote(rival bool) {
 			e.Key = append([]byte(nil), e.Key...)
 			again = append(again, e)
 		}
-		s.departed = nil
+		s.departed, s.unreviewed = nil, nil
 		s.mu.Unlock()
 	}
 	n.hold.release(^uint64(0))

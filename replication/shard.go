@@ -30,6 +30,9 @@ type shard struct {
 	// departed are connections that ended while the shard did not decide, and that
 	// acquires waited on.
 	departed []*Conn
+	// unreviewed are connections that had waiters when the access rules changed while the shard
+	// did not decide. Each has a copy of its permission, because the shard cannot take Conn.busy.
+	unreviewed map[*Conn]*permission
 
 	tally Tally
 	// forces: what is being handed out is an operator's release, for forcedBy.
@@ -61,6 +64,9 @@ func (s *shard) lock(now lockcore.Instant) (at lockcore.Instant, ok bool) {
 	}
 	if s.serving && len(s.departed) > 0 {
 		s.dismissDeparted()
+	}
+	if s.serving && s.unreviewed != nil {
+		s.reviewPostponed()
 	}
 	return s.latest, s.serving
 }

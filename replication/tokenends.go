@@ -54,9 +54,8 @@ func (n *Node) tellOfEnd(end access.TokenEnd, wall time.Time) {
 	log.Warn("an access token has ended: its client is denied what it asks for with it", zap.String("event", "access-token-ended"))
 }
 
-// endedToken returns the name of the client that the access token of this connection was for
-// until it ended. It is called with busy held.
-func (c *Conn) endedToken() (identity string, is bool) {
-	end, is := c.node.options.Load().Access.Ended(c.permission.credentials.Token, c.node.wall())
+// endedToken reports whether the client's access token has ended, and which identity it was for.
+func (n *Node) endedToken(p *permission) (identity string, is bool) {
+	end, is := n.options.Load().Access.Ended(p.credentials.Token, n.wall())
 	return end.Identity, is
 }
