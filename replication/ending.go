@@ -57,7 +57,7 @@ var longAgo = time.Unix(1, 0)
 
 // leaveShards takes the connection out of every queue: what can be repeated
 // goes away for the grace, the rest ends. Nothing is queued for it meanwhile: it
-// is gone.
+// is gone, or is not read any more.
 func (c *Conn) leaveShards(now lockcore.Instant) {
 	for i := range c.node.shards {
 		for c.leave(&c.node.shards[i], now) {

@@ -302,7 +302,7 @@ func (c *Conn) armParked(now, at lockcore.Instant) {
 
 // finishParked has what waits carried out: a client may end its side as soon as it has sent a
 // release. So does one that has died, which must not be granted anything later: its acquires are
-// answered at once.
+// answered at once, and its waiters leave their queues.
 func (c *Conn) finishParked() {
 	c.ends.Store(true)
 	c.busy.Lock()
@@ -318,7 +318,11 @@ func (c *Conn) finishParked() {
 		return true
 	})
 	c.countParked()
+	lingers := c.waited && len(p.requests) > 0
 	c.busy.Unlock()
+	if lingers {
+		c.leaveShards(c.node.now())
+	}
 	_ = c.flush()
 	for !c.aborted.Load() && !c.gone.Load() && c.parkedBytes() > 0 {
 		select {
