@@ -41,6 +41,8 @@ func (n *Node) noteConflicts(l *link, effects []lockcore.Effect) {
 		}
 		if len(l.conflicts) < maxReleases {
 			l.conflicts = append(l.conflicts, event)
+		} else {
+			n.conflicts.total.Add(1) // It counts even if the peer's releases would excuse it.
 		}
 	}
 }

@@ -163,8 +163,7 @@ func (n *Node) tick() {
 	c := &n.control
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Whoever comes before the start has this called, too: background is there once the
-	// machine is.
+	// A request before the start causes a tick, too.
 	if c.machine == nil || n.background.Err() != nil {
 		return
 	}
@@ -226,8 +225,7 @@ func (n *Node) carryOut(o *role.Output) {
 		n.sendControl(o)
 	case role.CloseLink:
 		if l := c.links[o.Peer]; l != nil {
-			delete(c.links, o.Peer)
-			n.dropStandby(l)
+			n.forgetLink(l)
 			l.wire.Close(errSilent)
 		}
 	case role.Join:

@@ -138,11 +138,16 @@ func (e events) Down(w Link, _ error) {
 		// Once the node has ended, no reply that waits for the peer leaves any more.
 		return
 	}
-	delete(c.links, w.Addr())
+	n.forgetLink(l)
+	n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Unlinked(at, w.Addr()) })
+}
+
+// forgetLink ends everything that waits for a link. It is called with control.mu held.
+func (n *Node) forgetLink(l *link) {
+	delete(n.control.links, l.addr)
 	n.dropStandby(l)
 	n.reportConflicts(l)
 	n.merged(l.addr)
-	n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Unlinked(at, w.Addr()) })
 }
 
 // DialFailed implements [LinkEvents].

@@ -113,6 +113,7 @@ func (n *Node) rejoin() {
 	for _, addr := range slices.Sorted(maps.Keys(c.links)) {
 		l := c.links[addr]
 		delete(c.links, addr)
+		n.reportConflicts(l)
 		l.wire.Close(errAnew)
 	}
 	n.dropStandbys()
@@ -197,6 +198,9 @@ func (n *Node) endControl() (last bool) {
 	}
 	if n.reunion.timer != nil {
 		n.reunion.timer.Stop()
+	}
+	for _, addr := range slices.Sorted(maps.Keys(c.links)) {
+		n.reportConflicts(c.links[addr])
 	}
 	c.farewell, c.machine = c.machine.Farewell(), nil
 	if m := n.mode.Load(); m.kind != redirects {
