@@ -36,7 +36,6 @@ func (n *Node) Start(ctx context.Context, env Env) error {
 			c.identifyAnew() // It came before the rules.
 		}
 	}
-	n.background, n.stop = context.WithCancel(context.Background())
 	startup, cancel := context.WithTimeout(ctx, storageTimeout)
 	defer cancel()
 	n.startup = startup

@@ -147,8 +147,8 @@ func NewNodeIn(world World) *Node {
 		clients:     clients{byName: make(map[string]*client)},
 		conns:       conns{begun: make(chan struct{}), empty: make(chan struct{}), networks: make(map[string]int)},
 		boundWanted: make(chan struct{}, 1),
-		background:  context.Background(),
 	}
+	n.background, n.stop = context.WithCancel(context.Background())
 	n.identities = newIdentities(&n.quota, &n.waiters, &n.memory)
 	n.log.Tail = world.LogTail
 	n.trail.node = n
