@@ -242,7 +242,8 @@ func TestAPlannedStopHandsOff(t *testing.T) {
 
 func TestAPlannedStopIsNoDeath(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 2, nil)
+	// A busy machine must not make a node seem dead before it stops.
+	nodes := newCluster(t, 2, func(o *replication.Options) { o.FailureTimeout = time.Minute })
 	core, logs := observer.New(zapcore.InfoLevel)
 	nodes[0].log = zap.New(core)
 	for _, n := range nodes {

@@ -23,6 +23,7 @@ type dialler struct {
 	// Guarded by Links.mu:
 	abort   context.CancelFunc // of the connection being made, or nil
 	shaking chan struct{}      // closed when the handshake in progress is over, or nil
+	proving bool               // that handshake has got as far as this node's proof
 	brief   time.Duration      // the next pause, if a link has ended lately; else 0
 
 	turn   uint64 // the slot's claims when the last dial began
@@ -195,7 +196,18 @@ func (d *dialler) shake() (shaken func()) {
 func (d *dialler) setShaking(over chan struct{}) {
 	d.links.mu.Lock()
 	defer d.links.mu.Unlock()
-	d.shaking = over
+	d.shaking, d.proving = over, false
+}
+
+// beginProof makes Close wait for the rest of the handshake. It fails once Close has begun.
+func (d *dialler) beginProof() error {
+	d.links.mu.Lock()
+	defer d.links.mu.Unlock()
+	if d.links.closed {
+		return ErrClosed
+	}
+	d.proving = true
+	return nil
 }
 
 // link makes a link out of the connection.
@@ -203,7 +215,7 @@ func (d *dialler) link(ctx context.Context, conn net.Conn, set *settings) (*Link
 	tune(conn)
 	release := interrupt(ctx, conn)
 	hs := handshake{conn: conn, in: bufio.NewReaderSize(conn, maxLine), set: set, mine: d.links.incarnation}
-	incarnation, err := hs.dial(d.slot.addr)
+	incarnation, err := hs.dial(d.slot.addr, d.beginProof)
 	if !release() && err == nil {
 		err = context.Cause(ctx)
 	}

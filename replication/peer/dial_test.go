@@ -244,7 +244,7 @@ func TestWhatIsNoticedOnlyByTheDialler(t *testing.T) {
 			conn := &scripted{in: bytes.NewReader([]byte(c.answer))}
 			set := newSettings(Config{Self: "a", Peers: []string{"b"}, Secrets: []string{secret}})
 			hs := handshake{conn: conn, in: bufio.NewReaderSize(conn, maxLine), set: set, mine: mine}
-			_, err := hs.dial(c.addr)
+			_, err := hs.dial(c.addr, func() error { return nil })
 			var rejected *rejection
 			if !errors.As(err, &rejected) || rejected.Error() != c.want {
 				t.Errorf("dial returned %v, want %q", err, c.want)
@@ -259,5 +259,23 @@ func TestAFailureHasAName(t *testing.T) {
 		if f.String() != want {
 			t.Errorf("%d is %q, want %q", f, f, want)
 		}
+	}
+}
+
+// The usual pause between dials is an hour in these tests.
+func TestAPeerIsDialledQuicklyAfterEveryBrokenLink(t *testing.T) {
+	t.Parallel()
+	_, nodes := clusterOf(t, "a", "b")
+	a, b := nodes[0], nodes[1]
+	startInOrder(t, a, b)
+	b.mute.Store(true)
+	for range maxHasty {
+		before := len(a.failed())
+		a.mute.Store(true)
+		a.link("b").Close(errors.New("reset"))
+		eventually(t, "two dials have failed", func() bool { return len(a.failed()) >= before+2 })
+		eventually(t, "b has lost the link", func() bool { return b.link("a") == nil })
+		a.mute.Store(false)
+		awaitLink(t, a, b)
 	}
 }

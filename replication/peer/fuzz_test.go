@@ -64,7 +64,7 @@ func FuzzDial(f *testing.F) {
 	f.Fuzz(func(t *testing.T, answers []byte) {
 		conn := &scripted{in: bytes.NewReader(answers)}
 		hs := handshake{conn: conn, in: bufio.NewReaderSize(conn, maxLine), set: set, mine: newRandom()}
-		if _, err := hs.dial("b"); err == nil {
+		if _, err := hs.dial("b", func() error { return nil }); err == nil {
 			t.Error("linked")
 		}
 		if conn.out.Len() > 2*maxLine {

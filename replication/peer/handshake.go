@@ -49,8 +49,9 @@ func (hs *handshake) send(line string) error {
 }
 
 // dial is the dialler's side. It returns the peer's incarnation once the peer has
-// proved that it knows the secret.
-func (hs *handshake) dial(addr string) (incarnation string, err error) {
+// proved that it knows the secret. An error of beginProof ends the handshake before this
+// side's proof.
+func (hs *handshake) dial(addr string, beginProof func() error) (incarnation string, err error) {
 	asked := hello{
 		lowest: lowestVersion, highest: highestVersion,
 		self: hs.set.self, target: addr, incarnation: hs.mine, nonce: newRandom(),
@@ -67,6 +68,9 @@ func (hs *handshake) dial(addr string) (incarnation string, err error) {
 		return "", dialError(err)
 	}
 	if err := hs.acceptable(told); err != nil {
+		return "", err
+	}
+	if err := beginProof(); err != nil {
 		return "", err
 	}
 	return told.incarnation, hs.prove(asked, line)

@@ -82,6 +82,7 @@ type node struct {
 	mu      sync.Mutex
 	ln      net.Listener
 	conns   []net.Conn
+	dialled []net.Conn
 	wrap    func(net.Conn) net.Conn // of accepted connections; nil leaves them bare
 	ended   []error                 // of Accept
 }
@@ -98,7 +99,13 @@ func (w *network) newNode(t *testing.T, name string, peers ...string) *node {
 		if n.mute.Load() {
 			return nil, errors.New("mute")
 		}
-		return w.dial(ctx, addr)
+		conn, err := w.dial(ctx, addr)
+		if err == nil {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.dialled = append(n.dialled, conn)
+		}
+		return conn, err
 	}
 	n.links = New(n.witness)
 	n.ln = w.listen(t, name)
@@ -106,6 +113,7 @@ func (w *network) newNode(t *testing.T, name string, peers ...string) *node {
 	t.Cleanup(func() {
 		n.kill(w)
 		n.check(t)
+		n.checkClosed()
 	})
 	return n
 }
@@ -158,6 +166,18 @@ func (n *node) kill(w *network) {
 	}
 	n.mu.Unlock()
 	n.serving.Wait()
+}
+
+// checkClosed fails the test if closed links have left something behind.
+func (n *node) checkClosed() {
+	if slots, handshakes := len(n.links.slots), n.links.handshakes.count(); slots+handshakes > 0 {
+		n.t.Errorf("%s has %d slots and %d handshakes after Close", n.name, slots, handshakes)
+	}
+	for _, conn := range n.dialled {
+		if conn.Close() == nil {
+			n.t.Errorf("%s has not closed its connection to %s", n.name, conn.RemoteAddr())
+		}
+	}
 }
 
 // accepts are the results of Accept up to now.

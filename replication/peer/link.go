@@ -224,7 +224,7 @@ const lastWords = 100 * time.Millisecond
 func (l *Link) finish() {
 	l.finishing.Store(true)
 	l.Wake()
-	time.AfterFunc(lastWords, func() { l.Close(ErrClosed) })
+	time.AfterFunc(l.links.lastWords, func() { l.Close(ErrClosed) })
 }
 
 // run serves a link that has claimed its slot, until it has ended. Its connection
@@ -261,7 +261,7 @@ func (l *Link) run() {
 func (l *Link) awaitReader() {
 	select {
 	case <-l.stop:
-	case <-time.After(lastWords):
+	case <-time.After(l.links.lastWords):
 	}
 }
 
@@ -380,9 +380,11 @@ func (l *Link) writeAll() error {
 		l.rest = nil
 		// Whoever wakes the writer from here on causes another Pull.
 		l.writer.Store(awake)
+		// Only a Pull that begins after finish is sure to see the last frames.
+		last := l.finishing.Load()
 		buf = l.links.handler.Pull(l, buf[:0], pullSize)
 		if len(buf) == 0 {
-			if l.finishing.Load() {
+			if last {
 				return ErrClosed
 			}
 			l.sleep()

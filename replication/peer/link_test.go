@@ -414,9 +414,10 @@ func BenchmarkWake(b *testing.B) {
 // A node that ends says so last, and is else taken for dead.
 func TestWhatIsQueuedBeforeTheEndIsWritten(t *testing.T) {
 	t.Parallel()
-	for tries, busy := 0, 0; tries < 20; {
+	for range 20 {
 		_, nodes := clusterOf(t, "a", "b")
 		a, b := nodes[0], nodes[1]
+		a.links.lastWords = patience
 		came := make(chan struct{})
 		const last = 99
 		b.onFrame = func(_ *Link, frame []byte) error {
@@ -429,15 +430,7 @@ func TestWhatIsQueuedBeforeTheEndIsWritten(t *testing.T) {
 		for i := range last + 1 {
 			a.send("b", numbered(i))
 		}
-		began := time.Now()
 		a.links.Close()
-		if time.Since(began) >= lastWords {
-			if busy++; busy == 100 {
-				t.Fatal("what was queued is never written in time")
-			}
-			continue // The machine was too busy.
-		}
-		tries++
 		select {
 		case <-came:
 		case <-time.After(patience):

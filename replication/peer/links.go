@@ -30,6 +30,7 @@ type Links struct {
 	handshakes  handshakes      // accepted ones in progress
 	ctx         context.Context // ends with Close
 	cancel      context.CancelFunc
+	lastWords   time.Duration  // the constant, unless a test needs more time
 	running     sync.WaitGroup // diallers and Accepts
 
 	mu     sync.Mutex // taken before Link.mu; not held while the handler is called
@@ -40,7 +41,7 @@ type Links struct {
 // New makes the links of a node that is not configured yet: it dials nobody, and
 // Accept returns at once.
 func New(h Handler) *Links {
-	ls := &Links{handler: h, incarnation: newRandom(), slots: make(map[string]*slot), reports: newReports()}
+	ls := &Links{handler: h, incarnation: newRandom(), slots: make(map[string]*slot), reports: newReports(), lastWords: lastWords}
 	ls.ctx, ls.cancel = context.WithCancel(context.Background())
 	ls.settings.Store(newSettings(Config{}))
 	return ls
@@ -72,14 +73,38 @@ func (ls *Links) Configure(cfg Config) {
 // goroutine has ended, the calls of Accept included. It must not be called from inside a call of the Handler. It may
 // be called more than once.
 func (ls *Links) Close() {
+	grace, cancel := context.WithTimeout(ls.ctx, ls.lastWords)
+	defer cancel()
+	for _, over := range ls.beginClose() {
+		select {
+		case <-over:
+		case <-grace.Done():
+		}
+	}
 	ls.mu.Lock()
-	ls.closed = true
 	for _, s := range ls.slots {
 		ls.unlist(s, ErrClosed)
 	}
 	ls.mu.Unlock()
 	ls.cancel()
 	ls.running.Wait()
+}
+
+// beginClose closes the links, except to peers that have this node's proof in a handshake. Such a
+// peer may have dropped the old link for the new one, so the last frames need the new one. The
+// channels close when these handshakes are over.
+func (ls *Links) beginClose() (handshakes []chan struct{}) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.closed = true
+	for _, s := range ls.slots {
+		if s.dialler != nil && s.dialler.proving {
+			handshakes = append(handshakes, s.dialler.shaking)
+		} else {
+			ls.unlist(s, ErrClosed)
+		}
+	}
+	return handshakes
 }
 
 // Accept serves a connection that somebody else made and whose first bytes, which

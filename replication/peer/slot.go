@@ -41,7 +41,7 @@ type slot struct {
 func (ls *Links) claim(l *Link, self string) error {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	if ls.closed {
+	if ls.closed && !l.mine { // Close waits for a link that this node has dialled.
 		return ErrClosed
 	}
 	s := ls.slots[l.addr]
