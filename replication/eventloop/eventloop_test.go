@@ -3,6 +3,7 @@ package eventloop_test
 import (
 	"bytes"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -40,6 +41,7 @@ func move(t *testing.T, here net.Conn) eventloop.Conn {
 	t.Helper()
 	moved := eventloop.Move(here)
 	if moved == nil {
+		_ = here.Close()
 		t.Skip("this machine has no event loops: it has one core, or is no Linux")
 	}
 	t.Cleanup(func() { _ = moved.Close() })
@@ -67,6 +69,7 @@ func write(t *testing.T, conn net.Conn, text string) {
 
 func TestAConnBehavesLikeThoseOfPackageNet(t *testing.T) {
 	t.Parallel()
+	pair(t) // Without event loops this skips the test, which a subtest of nettest cannot do.
 	for network, addr := range map[string]string{
 		"tcp": "127.0.0.1:0", "unix": filepath.Join(t.TempDir(), "socket"),
 	} {
@@ -265,12 +268,66 @@ func TestWhatIsNoSocketStaysAsItIs(t *testing.T) {
 		}
 	}
 	write(t, here, "still open")
-	closed, _, err := connect("tcp", "127.0.0.1:0")
+	closed, far, err := connect("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer far.Close()
 	_ = closed.Close()
 	if eventloop.Move(closed) != nil {
 		t.Error("a closed connection has been taken")
+	}
+}
+
+func TestConcurrentClosesCloseTheSocketOnceAndEndServeAndWrite(t *testing.T) {
+	t.Parallel()
+	here, there := pair(t)
+	var running sync.WaitGroup
+	defer running.Wait()
+	served := make(chan struct{})
+	running.Go(func() {
+		here.Serve(func() (more bool) {
+			if n, _ := here.TryRead(make([]byte, 1)); n > 0 {
+				close(served)
+			}
+			return true
+		})
+	})
+	write(t, there, "x")
+	<-served
+	part := make([]byte, 1<<16)
+	for here.TryWrite(part) > 0 {
+	}
+	running.Go(func() {
+		var err error
+		for err == nil {
+			_, err = here.Write(part)
+		}
+		if !errors.Is(err, net.ErrClosed) {
+			t.Errorf("Write returned %v, want net.ErrClosed", err)
+		}
+	})
+	results := make(chan error)
+	for range 2 {
+		running.Go(func() { results <- here.Close() })
+	}
+	if a, b := <-results, <-results; a != nil && b != nil || !errors.Is(errors.Join(a, b), net.ErrClosed) {
+		t.Errorf("Close returned %v and %v, want nil and net.ErrClosed", a, b)
+	}
+}
+
+func TestAFailedTLSHandshakeClosesTheConnection(t *testing.T) {
+	t.Parallel()
+	here, there, err := connect("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer there.Close()
+	write(t, there, "this server does not speak TLS\n")
+	if _, err := eventloop.Secure(t.Context(), here, here.RemoteAddr().String(), &tls.Config{}); err == nil {
+		t.Error("the handshake succeeded")
+	}
+	if here.Close() == nil {
+		t.Error("the connection was still open")
 	}
 }

@@ -106,6 +106,36 @@ func TestLogDropsWhatIsOld(t *testing.T) {
 	}
 }
 
+func TestLogKeepsAWholeTailInEveryGeneration(t *testing.T) {
+	l := Log{Tail: 8 * chunkSize}
+	const size, last = 1000, 2000
+	tail := uint64(l.Tail / size)
+	for generation := range uint64(3) {
+		l.Reset(generation, 0)
+		fill(&l, last, size)
+		if !l.Has(generation, last-tail*3/4) || l.Has(generation, last-2*tail) {
+			t.Errorf("generation %d does not keep about %d entries", generation, tail)
+		}
+	}
+}
+
+func TestLogRecordsEveryChangeOfABatch(t *testing.T) {
+	var l Log
+	query := lockcore.Effect{Kind: lockcore.Queried, Key: []byte("k")}
+	release := func(number uint64) lockcore.Effect {
+		return lockcore.Effect{Kind: lockcore.Released, Owner: &lockcore.Owner{}, Key: []byte("k"), Token: number + 1}
+	}
+	if last, added := l.Record([]lockcore.Effect{release(1), query, release(2), release(3), query}); last != 3 || !added {
+		t.Errorf("three releases: Record returned %d, %t", last, added)
+	}
+	if last, added := l.Record([]lockcore.Effect{query}); last != 3 || added {
+		t.Errorf("a query after them: Record returned %d, %t", last, added)
+	}
+	if got := readAll(t, &l, &Reader{}); !slices.Equal(got, []uint64{1, 2, 3}) {
+		t.Errorf("the log has the entries %v", got)
+	}
+}
+
 // A log that nobody may read counts, and holds nothing.
 func TestLogThatIsNotKept(t *testing.T) {
 	var l Log

@@ -1,0 +1,25 @@
+package eventloop
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/leaks"
+)
+
+// TestMain also fails if a loop remembers a socket after all tests have closed theirs.
+func TestMain(m *testing.M) {
+	code := leaks.Run(m)
+	loops.Lock()
+	for _, l := range loops.all {
+		l.mu.Lock()
+		if l.members != 0 || len(l.sockets)+len(l.preferred) > 0 {
+			fmt.Fprintf(os.Stderr, "FAIL: a loop still has %d members, %d watched and %d preferred sockets\n", l.members, len(l.sockets), len(l.preferred))
+			code = 1
+		}
+		l.mu.Unlock()
+	}
+	loops.Unlock()
+	os.Exit(code)
+}
