@@ -18,3 +18,9 @@ func bubble(t *testing.T, test func(t *testing.T)) {
 	}
 	synctest.Test(t, test)
 }
+
+// bubbleRun runs a subtest in virtual time.
+func bubbleRun(t *testing.T, name string, test func(t *testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { bubble(t, test) })
+}

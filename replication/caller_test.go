@@ -4,7 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"slices"
+	"strings"
 	"sync"
+	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -166,4 +170,31 @@ func (c *caller) isCut() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ended
+}
+
+// tell sends whole lines and lets the node react. It needs a bubble.
+func (c *caller) tell(lines ...string) *caller {
+	c.send(strings.Join(lines, "\n") + "\n")
+	synctest.Wait()
+	return c
+}
+
+// expect takes the new replies and fails the test unless each begins with its prefix. It ignores
+// notices of a new generation. It needs a bubble and lets no time pass, so a reply that waits for
+// a timer is missing.
+func (c *caller) expect(t *testing.T, prefixes ...string) (replies []string) {
+	t.Helper()
+	synctest.Wait()
+	replies = slices.DeleteFunc(c.take(), func(line string) bool { return strings.HasPrefix(line, "M ") })
+	if !slices.EqualFunc(replies, prefixes, strings.HasPrefix) {
+		t.Fatalf("got %d replies %q, want %d that begin with %q",
+			len(replies), replies[:min(len(replies), 5)], len(prefixes), prefixes[:min(len(prefixes), 5)])
+	}
+	return replies
+}
+
+// acquire takes a free key and returns the request that releases it. It needs a bubble.
+func (c *caller) acquire(t *testing.T, lease, key string) (release string) {
+	t.Helper()
+	return "R " + tokenOf(t, c.tell("A "+lease+" try "+key).expect(t, "A ")[0]) + " " + key
 }

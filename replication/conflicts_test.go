@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -63,4 +64,60 @@ func TestManyKeysWithTwoHoldersAreCountedAndSomeAreTold(t *testing.T) {
 	if told := len(watcher.C); told != maxConflicts {
 		t.Errorf("%d events are told, want %d", told, maxConflicts)
 	}
+}
+
+// The peer's lock has replaced the other one by then, so the next link finds no conflict.
+func TestAConflictIsReportedOnceIfTheLinkEndsAfterTheGrants(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*host){
+		"the link breaks":    func(*host) {},
+		"the peer is silent": func(h *host) { time.Sleep(2 * h.options.FailureTimeout) },
+		"the node leaves the cluster": func(h *host) {
+			h.cluster = Cluster{}
+			h.node.Reconfigure(h.env())
+		},
+		"the node stops": func(h *host) {
+			over, cancel := context.WithCancel(context.Background())
+			cancel()
+			_ = h.node.Shutdown(over)
+		},
+	} {
+		bubbleRun(t, name, func(t *testing.T) {
+			h := newHost(t)
+			other := withStandbys(t, h, there)[0]
+			h.dial().acquire(t, "60", "k")
+			theirs := grantedElsewhere(h)
+			other.reigns(t, h)
+			other.says(t, stream.AppendHeld([]byte{byte(stream.Grants)}, &theirs))
+			end(h)
+			other.disconnects()
+			if got := h.node.Stats().Conflicts; got != 1 {
+				t.Errorf("%d conflicts are counted, want 1", got)
+			}
+		})
+	}
+}
+
+func TestTheLimitOfLoggedConflictsStartsAgainEveryMinute(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := patientHost(t)
+		other, c := withStandbys(t, h, there)[0], h.dial()
+		for minute := 1; minute <= 3; minute++ {
+			var grants []lockcore.Held
+			for i := range uint64(maxConflicts + 5) {
+				theirs := grantedElsewhere(h)
+				theirs.Key, theirs.Token = fmt.Appendf(nil, "%d/%d", minute, i), theirs.Token+i
+				c.acquire(t, "60", string(theirs.Key))
+				grants = append(grants, theirs)
+			}
+			other.reigns(t, h)
+			other.sendsGrants(t, h, grants...)
+			other.standsBy(t, h)
+			if named, cut := h.logged("conflict"), h.logged("conflicts-left-out"); named != minute*maxConflicts || cut != minute {
+				t.Fatalf("in %d minutes the log names %d conflicts and reports the limit %d times", minute, named, cut)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
 }

@@ -2,10 +2,8 @@ package replication
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -86,7 +84,6 @@ func newImpostors(t *testing.T, setting uint8) *impostors {
 	if setting&peerFirst != 0 {
 		env.Cluster = clusterOf(there, here, yonder)
 	}
-	env.Cluster.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
 	if err := h.node.Start(context.Background(), env); err != nil {
 		t.Fatal(err)
 	}

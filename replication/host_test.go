@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -23,6 +24,7 @@ type host struct {
 	tb      testing.TB
 	node    *Node
 	options Options
+	cluster Cluster
 	storage *fakeStorage
 	logs    *observer.ObservedLogs
 	log     *zap.Logger
@@ -52,7 +54,7 @@ func startedHost(tb testing.TB) *host {
 }
 
 func (h *host) env() Env {
-	return Env{Options: h.options, Storage: h.storage, Log: h.log, Audit: h.audit}
+	return Env{Options: h.options, Cluster: h.cluster, Storage: h.storage, Log: h.log, Audit: h.audit}
 }
 
 // start starts the node, a new one if the last one has ended.
@@ -144,6 +146,16 @@ func (h *host) check() {
 	}
 }
 
+// checkIdle fails the test if closed connections have left something behind. It needs a bubble,
+// and lets no time pass.
+func (h *host) checkIdle() {
+	h.tb.Helper()
+	synctest.Wait()
+	if err := h.node.CheckIdle(); err != nil {
+		h.tb.Error(err)
+	}
+}
+
 // count returns how many locks are held and how many acquires wait.
 func (h *host) count() (held, waiting int) {
 	for i := range h.node.shards {
@@ -181,3 +193,6 @@ func (h *host) warnings() []string {
 	}
 	return messages
 }
+
+// logged counts the log lines of an event.
+func (h *host) logged(event string) int { return h.logs.FilterField(zap.String("event", event)).Len() }

@@ -178,3 +178,24 @@ func TestAStandbyThatIsMuchTooSmallKeepsNobodyFromNewKeys(t *testing.T) {
 		t.Errorf("%d more keys were granted, then %.40q", granted, refusal)
 	}
 }
+
+func TestTheSmallestConnectedStandbyLimitsTheMemory(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := patientHost(t)
+		standbys := withStandbys(t, h, "medium:1", "small:1", "large:1")
+		rooms := []int64{2 << 30, 1 << 30, 3 << 30}
+		for i, p := range standbys {
+			p.says(t, stream.AppendControl(nil, memoryMessage{Memory: &rooms[i]}))
+		}
+		for _, smallest := range []int{1, 0, 2} {
+			if got := h.node.Memory().Standbys; got != rooms[smallest] {
+				t.Errorf("the limit is %d bytes, want %d", got, rooms[smallest])
+			}
+			standbys[smallest].disconnects()
+		}
+		if got := h.node.Memory().Standbys; got != 0 {
+			t.Errorf("without standbys the limit is %d bytes, want none", got)
+		}
+	})
+}

@@ -250,3 +250,51 @@ func TestRulesCountForWhoHasConnectedBeforeThem(t *testing.T) {
 		}
 	})
 }
+
+func TestRulesThatChangeDuringAFailedHandoffApplyBeforeTheNextGrant(t *testing.T) {
+	t.Parallel()
+	for name, free := range map[string]func(holder *caller, release string){
+		"the lease ends":      func(*caller, string) { time.Sleep(2 * time.Second) },
+		"the holder releases": func(holder *caller, release string) { holder.tell(release) },
+	} {
+		bubbleRun(t, name, func(t *testing.T) {
+			h := patientHost(t)
+			standby := withStandbys(t, h, there)[0]
+			holder := h.dialWith(certificate{name: "backup"})
+			release := holder.acquire(t, "1", "backup/db")
+			one, many := h.dial().tell("A 30 0 backup/db"), h.dial().tell(times(manyAcquires, "A 30 0 backup/db")...)
+			allowed := h.dialWith(certificate{name: "backup"}).tell("A 30 0 backup/db")
+
+			h.beginHandoff()
+			h.options.Access = officeRules()
+			h.node.Reconfigure(h.env())
+			free(holder, release)
+			standby.disconnects()
+
+			one.expect(t, "E A denied backup/db")
+			many.expect(t, times(manyAcquires, "E A denied backup/db")...)
+			allowed.expect(t, "A ")
+			if got := h.node.Denials(); len(got) != 1 || got[0].Count != 1+manyAcquires {
+				t.Errorf("the denials are %+v, want %d of one kind", got, 1+manyAcquires)
+			}
+		})
+	}
+}
+
+func TestRulesThatAreWithdrawnDuringAFailedHandoffDenyNoWaiter(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := patientHost(t)
+		standby, holder := withStandbys(t, h, there)[0], h.dial()
+		release := holder.acquire(t, "30", "k")
+		waiter := h.dial().tell("A 30 0 k")
+		h.beginHandoff()
+		for _, rules := range []*access.Rules{officeRules(), nil} {
+			h.options.Access = rules
+			h.node.Reconfigure(h.env())
+		}
+		standby.disconnects()
+		holder.tell(release)
+		waiter.expect(t, "A ")
+	})
+}

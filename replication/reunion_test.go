@@ -1,137 +1,18 @@
 package replication
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/peer"
-	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/stream"
 )
-
-const here, there = "here:7301", "there:7301"
-
-// puppet is a peer that a test speaks for, and the link with it. What it is sent is
-// passed over.
-type puppet struct{ events LinkEvents }
-
-func (*puppet) Addr() string { return there }
-func (*puppet) Wake()        {}
-func (*puppet) WakeSoon()    {}
-func (*puppet) Send()        {}
-func (*puppet) Answer()      {}
-func (*puppet) Close(error)  {}
-
-func (p *puppet) says(t *testing.T, frame []byte) {
-	t.Helper()
-	if err := p.events.Frame(p, frame); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// noLinks is a transport that makes no links by itself.
-type noLinks struct{}
-
-func (noLinks) Configure(peer.Config)         {}
-func (noLinks) Accept(net.Conn, []byte) error { return nil }
-func (noLinks) Close()                        {}
-
-// startBeside starts a node whose peer the test plays, over the links of a transport.
-func startBeside(t *testing.T, h *host, links Transport, env Env) *puppet {
-	t.Helper()
-	other := &puppet{}
-	world := realWorld()
-	world.Links = func(events LinkEvents) Transport {
-		other.events = events
-		return links
-	}
-	h.replaceNode(world)
-	if err := h.node.Start(context.Background(), env); err != nil {
-		t.Fatal(err)
-	}
-	return other
-}
-
-// withPeer starts a node that is active and has a link with a peer.
-func withPeer(t *testing.T, h *host) *puppet {
-	t.Helper()
-	env := h.env()
-	env.Options.Heartbeat = ShortestHeartbeat
-	env.Cluster = clusterOf(here, there)
-	other := startBeside(t, h, noLinks{}, env)
-	other.events.DialFailed(there, peer.Refused, syscall.ECONNREFUSED)
-	for end := time.Now().Add(patience); !h.node.Serving(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the node is never active")
-		}
-	}
-	other.events.Up(other)
-	return other
-}
-
-// standbyOf starts a node that follows a peer, over the links of a transport.
-func standbyOf(t *testing.T, h *host, links Transport) *puppet {
-	t.Helper()
-	env := h.env()
-	env.Cluster = clusterOf(there, here)
-	other := startBeside(t, h, links, env)
-	other.leads(t, h)
-	return other
-}
-
-// leads has the node follow the peer, which has the higher priority.
-func (p *puppet) leads(t *testing.T, h *host) {
-	t.Helper()
-	p.events.Up(p)
-	p.says(t, stream.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
-		Role: role.Active, Generation: reignThere, Active: there, Peers: []string{there, here},
-	}}))
-	if active := h.node.Status().Active; active != there {
-		t.Fatalf("the node follows %q", active)
-	}
-}
-
-// reignThere is the generation of a peer that leads.
-const reignThere = 1 << 31
-
-// clusterOf is one of the node here and others, in the order of their priority.
-func clusterOf(peers ...string) Cluster {
-	return Cluster{Advertise: here, Peers: peers, Secrets: []string{"a secret of this test"}}
-}
-
-// patientHost is a machine whose node does not take a busy one for a pause, after which it
-// would ask the other node who is active.
-func patientHost(t *testing.T) *host {
-	h := newHost(t)
-	h.options.FailureTimeout = time.Hour
-	return h
-}
-
-// besideAnother starts a node that is active, and has it hear of another one that is,
-// too, in a greater generation.
-func besideAnother(t *testing.T, h *host) *puppet {
-	t.Helper()
-	other := withPeer(t, h)
-	other.reigns(t, h)
-	return other
-}
-
-// reigns has the peer say that it is active, in a greater generation.
-func (p *puppet) reigns(t *testing.T, h *host) {
-	t.Helper()
-	p.says(t, stream.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
-		Role: role.Active, Generation: h.node.Status().Generation + 2, Active: there, Peers: []string{here, there},
-	}}))
-}
 
 // grantedElsewhere is a lock that a node granted in a greater generation.
 func grantedElsewhere(h *host) lockcore.Held {
@@ -394,4 +275,38 @@ func TestWhatAPeerGrantedIsTakenUpThoughItIsNotInTheListAnyMore(t *testing.T) {
 	if lock, _, _ := h.node.Lock("k"); lock.Token != granted.Token {
 		t.Errorf("the lock is %+v, want that of the other node", lock)
 	}
+}
+
+func TestEveryReunionDelaysClientsUntilItEndsAndNoLonger(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*testing.T, *host, *puppet){
+		"the grants arrive": func(t *testing.T, h *host, p *puppet) { p.sendsGrants(t, h) },
+		"the link breaks":   func(_ *testing.T, _ *host, p *puppet) { p.disconnects() },
+		"it times out":      func(*testing.T, *host, *puppet) { time.Sleep(longestReunion) },
+	} {
+		bubbleRun(t, name, func(t *testing.T) {
+			h := patientHost(t)
+			other, c := withStandbys(t, h, there)[0], h.dial()
+			for range 3 {
+				other.reigns(t, h)
+				c.tell("Q k").expect(t)
+				end(t, h, other)
+				c.expect(t, "Q 0 ")
+				other.disconnects()
+				other.connects(t, h)
+				time.Sleep(2 * longestReunion)
+			}
+		})
+	}
+}
+
+func TestAStopDuringAReunionLeavesNothingBehind(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := patientHost(t)
+		withStandbys(t, h, there)[0].reigns(t, h)
+		h.dial().tell("A 30 0 k", "Q k").expect(t)
+		h.kill()
+		h.checkIdle()
+	})
 }

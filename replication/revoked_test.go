@@ -178,3 +178,19 @@ func TestACertificateThatIsNotRevokedAnyMoreCounts(t *testing.T) {
 		}
 	})
 }
+
+func TestACertificateRevokedDuringAFailedHandoffIsGrantedNothing(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		ca, h := newPaperAuthority(t), patientHost(t)
+		standby, holder := withStandbys(t, h, there)[0], h.dial()
+		release := holder.acquire(t, "30", "k")
+		thief, good := h.dialAs(ca, 7).tell("A 30 0 k"), h.dialAs(ca, 8).tell("A 30 0 k")
+		h.beginHandoff()
+		h.node.SetRevoked(ca.revoke(7))
+		holder.tell(release)
+		standby.disconnects()
+		thief.expect(t, "E A cert-revoked k")
+		good.expect(t, "A ")
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -41,4 +42,48 @@ func TestAStorageThatIgnoresItsContextDelaysAStartAndAStopByTheirBoundsOnly(t *t
 			t.Errorf("stopping took %s and ended with %v", took, err)
 		}
 	})
+}
+
+func TestEveryStorageFailureIsRetriedUntilTheStorageWorks(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := startedHost(t)
+		for failure := 1; failure <= 3; failure++ {
+			time.Sleep(5 * boundRetry / 2) // The retry timer fires with nothing to do.
+			h.storage = newFakeStorage()
+			h.storage.breakAt("store", "generation", fails)
+			h.node.Reconfigure(h.env())
+			time.Sleep(5 * boundRetry / 2)
+			if h.node.Status().StorageError == "" {
+				t.Fatalf("failure %d is not in the status", failure)
+			}
+			h.storage.repair()
+			time.Sleep(boundRetry)
+			synctest.Wait()
+			if got := h.node.Status().StorageError; got != "" || !h.storage.has("generation") {
+				t.Fatalf("failure %d was not retried: the status says %q", failure, got)
+			}
+		}
+	})
+}
+
+func TestAStopThatCannotStoreTheStateStillClosesEverything(t *testing.T) {
+	t.Parallel()
+	for _, how := range []fault{fails, hangs} {
+		bubble(t, func(t *testing.T) {
+			h := newHost(t)
+			h.cluster = clusterOf(here, there)
+			h.start() // The bubble fails if the goroutine that dials the peer stays.
+			eventually(t, "the node is active", h.node.Serving)
+			for _, key := range []string{"a", "b"} {
+				h.dial().acquire(t, "600", key)
+				h.node.Watch(Watch{Buffer: 10})
+			}
+			h.storage.breakAt("store", "state", how)
+			if h.stop() == nil {
+				t.Errorf("the storage %s, and the stop reports no error", how)
+			}
+			h.checkIdle()
+		})
+	}
 }
