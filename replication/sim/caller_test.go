@@ -36,11 +36,17 @@ func rulesFor(names []string) *access.Rules {
 	return access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, clients)
 }
 
-// dial gives up the connection in use for another one.
-func (c *caller) dial(h *host) {
+// hangUp closes the caller's connection, if it has one.
+func (c *caller) hangUp() {
 	if c.sock != nil {
 		c.sock.leave(false)
+		c.sock = nil
 	}
+}
+
+// dial gives up the connection in use for another one.
+func (c *caller) dial(h *host) {
+	c.hangUp()
 	c.rest = ""
 	c.dialled++
 	c.sock = c.w.dialNode(c, h)
@@ -72,18 +78,18 @@ func (c *caller) receive(s *socket, data []byte) {
 	lines := strings.Split(c.rest+string(data), "\n")
 	c.rest = lines[len(lines)-1]
 	c.lines = append(c.lines, lines[:len(lines)-1]...)
-	c.w.tracef("%s < %s: %q", c.name, s.host.name, data)
+	c.w.tracef("%s < %s: %.200q", c.name, s.host.name, data)
 }
 
 func (c *caller) park(*socket, *process) {}
 
-// send sends one line. It returns false if there is no connection.
-func (c *caller) send(line string) bool {
+// send sends lines in one write. It returns false if there is no connection.
+func (c *caller) send(lines string) bool {
 	if c.sock == nil || !c.sock.welcomed {
 		return false
 	}
-	c.w.tracef("%s > %s: %s", c.name, c.sock.host.name, line)
-	c.sock.send([]byte(line + "\n"))
+	c.w.tracef("%s > %s: %.200q", c.name, c.sock.host.name, lines)
+	c.sock.send([]byte(lines + "\n"))
 	return true
 }
 

@@ -9,6 +9,9 @@ import (
 
 // decided is told every effect of a table that decides.
 func (w *world) decided(p *process, e *lockcore.Effect) {
+	if isBulk(e.Key) {
+		return
+	}
 	w.returns.gaveUp(e)
 	if e.Echo || e.Kind == lockcore.Queried || e.Kind == lockcore.Cancelled {
 		return

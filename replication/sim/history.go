@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -24,6 +25,10 @@ const (
 	probeKeys = 4
 	maxProbes = 8
 )
+
+// isBulk reports whether a key is one of the many that a story may use besides keyNames. The
+// simulator keeps no history of these keys, but it compares them between copies.
+func isBulk(key []byte) bool { return bytes.HasPrefix(key, []byte("jobs/")) }
 
 func (w *world) keyIndex(key []byte) int {
 	for i, name := range keyNames {
@@ -137,9 +142,15 @@ func newReign(p *process, generation uint64) *reign {
 		r.keys[i].grantedAt = -1
 	}
 	p.node.Walk(func(h *lockcore.Held) {
+		if isBulk(h.Key) {
+			return
+		}
 		k := &r.keys[p.host.w.keyIndex(h.Key)]
 		k.held, k.client, k.tag = h.Token, h.Owner.Client, h.Tag
 	}, func(a *lockcore.Waiting) {
+		if isBulk(a.Key) {
+			return
+		}
 		k := &r.keys[p.host.w.keyIndex(a.Key)]
 		k.queue = append(k.queue, &waiting{owner: a.Owner, tag: a.Tag, away: a.Away, unsure: !a.Away})
 	})

@@ -30,6 +30,8 @@ type host struct {
 	notTakenUp []string
 	// member: it belongs to the cluster. Others are spare.
 	member bool
+	// standalone reports whether the node is configured without a cluster.
+	standalone bool
 }
 
 // process is one life of a node.
@@ -62,6 +64,10 @@ type process struct {
 	handing *handing
 	frozen  bool
 	sockets []*socket
+	// goroutines counts the goroutines that the node has started and that have not ended.
+	goroutines int
+	// nextDelay is how late its next goroutine starts. Only stories set it.
+	nextDelay time.Duration
 	// closing gets a value for each connection that the node cuts while it ends.
 	closing chan struct{}
 }
@@ -84,9 +90,11 @@ func (p *process) world() replication.World {
 	return replication.World{
 		Clock: func() (time.Duration, time.Time) { return h.mono(), h.wall() },
 		AfterFunc: func(d time.Duration, f func()) replication.Timer {
-			return h.newTimer(d, func() { p.call(f) })
+			t := h.newTimer(d, func() { p.call(f) })
+			t.ofNode = true
+			return t
 		},
-		Go: func(f func()) { h.soon(func() { p.call(f) }) },
+		Go: p.spawn,
 		Links: func(events replication.LinkEvents) replication.Transport {
 			p.events = events
 			p.transport = &transport{p: p}
@@ -97,8 +105,26 @@ func (p *process) world() replication.World {
 	}
 }
 
+// spawn runs a goroutine of the node.
+func (p *process) spawn(f func()) {
+	p.goroutines++
+	run := func() {
+		p.call(f)
+		p.goroutines--
+	}
+	if p.nextDelay == 0 {
+		p.host.soon(run)
+		return
+	}
+	p.host.newTimer(p.nextDelay, run)
+	p.nextDelay = 0
+}
+
 func (h *host) env(log *zap.Logger) replication.Env {
 	env := replication.Env{Options: h.options, Storage: h.disk, Prefix: "node-", Log: log}
+	if h.standalone {
+		return env
+	}
 	env.Cluster = replication.Cluster{Advertise: h.addr, Peers: h.peers, Secrets: []string{"secret"}}
 	return env
 }
@@ -108,7 +134,7 @@ func (h *host) boot() {
 	if h.proc != nil || h.vanished {
 		return
 	}
-	if !slices.Contains(h.peers, h.addr) {
+	if !h.standalone && !slices.Contains(h.peers, h.addr) {
 		h.peers = h.w.peers
 	}
 	h.lives++
@@ -231,6 +257,7 @@ func (h *host) await(p *process, until time.Duration, then func()) {
 		return
 	}
 	p.finishShutdown()
+	p.checkStopped()
 	h.w.tracef("%s has stopped", h.name)
 	p.end()
 	if p.transport != nil {
@@ -248,6 +275,11 @@ func (h *host) await(p *process, until time.Duration, then func()) {
 // ended here meanwhile. Nobody else does anything while either side does.
 func (p *process) finishShutdown() {
 	open := p.openSockets()
+	if known := p.node.Stats().Connections; known > len(open) {
+		// The stop would wait for the leaked connections for ever.
+		p.host.w.fail("conservation", "%s counts %d connections, and %d are open", p.host.name, known, len(open))
+		return
+	}
 	p.closing = make(chan struct{}, 4*len(open)+1)
 	done := make(chan struct{})
 	go func() {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -12,6 +13,8 @@ type inventory struct {
 	at    time.Duration
 	held  map[string]heldLock
 	queue map[string][]acquire
+	// keys are the keys of held and queue, in a reproducible order.
+	keys []string
 }
 
 type heldLock struct {
@@ -30,9 +33,13 @@ type acquire struct {
 func takeInventory(p *process) *inventory {
 	inv := &inventory{at: p.host.w.now, held: map[string]heldLock{}, queue: map[string][]acquire{}}
 	p.node.Walk(func(h *lockcore.Held) {
+		inv.keys = append(inv.keys, string(h.Key))
 		inv.held[string(h.Key)] = heldLock{h.Token, h.Owner.Client, h.Tag, h.Lease, h.Left}
 	}, func(a *lockcore.Waiting) {
 		if a.Survives() {
+			if len(inv.queue[string(a.Key)]) == 0 {
+				inv.keys = append(inv.keys, string(a.Key))
+			}
 			inv.queue[string(a.Key)] = append(inv.queue[string(a.Key)], acquire{a.Owner.Client, a.Tag})
 		}
 	})
@@ -42,7 +49,7 @@ func takeInventory(p *process) *inventory {
 // differs says what a copy lacks or has too much; empty for nothing. Times are not
 // compared: clocks need not agree.
 func (inv *inventory) differs(of *inventory) string {
-	for _, key := range keyNames {
+	for _, key := range slices.Concat(of.keys, inv.keys) {
 		a, held := of.held[key]
 		b, copied := inv.held[key]
 		switch {

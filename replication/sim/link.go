@@ -155,7 +155,7 @@ func (e *linkEnd) send(frame []byte) {
 // frameText is a frame for people to read.
 func frameText(frame []byte) string {
 	if stream.Kind(frame[0]) == stream.Control {
-		return string(frame)
+		return string(frame[:min(len(frame), 1000)])
 	}
 	return fmt.Sprintf("%c %x (%d bytes)", frame[0], frame[1:min(len(frame), 24)], len(frame))
 }

@@ -146,6 +146,8 @@ type timer struct {
 	place int
 	// round tells a firing that is under way from a later one.
 	round int
+	// ofNode reports whether the node set the timer, and not the simulator.
+	ofNode bool
 }
 
 func (m *machine) newTimer(d time.Duration, f func()) *timer {

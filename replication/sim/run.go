@@ -103,6 +103,7 @@ func (w *world) run() {
 	w.windDown()
 	w.probe()
 	w.drain()
+	w.checkConservation()
 }
 
 // runFor lets virtual time go by.

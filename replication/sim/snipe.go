@@ -32,21 +32,29 @@ const (
 	targetGrants
 	targetEnd
 	targetAck
+	targetBegin
+	targetHeartbeat
+	targetReleases
+	targetClaims
 )
 
 // begins is how the frames of the targets begin.
 var begins = [...][]byte{
-	targetOffer:    append([]byte{byte(stream.Control)}, `{"Offer"`...),
-	targetReady:    append([]byte{byte(stream.Control)}, `{"Ready"`...),
-	targetTakeOver: append([]byte{byte(stream.Control)}, `{"TakeOver"`...),
-	targetSnapshot: {byte(stream.Snapshot)},
-	targetEntries:  {byte(stream.Entries)},
-	targetGrant:    {byte(stream.Entries)},
-	targetJoin:     {byte(stream.Join)},
-	targetFetch:    {byte(stream.Join)},
-	targetGrants:   {byte(stream.Grants)},
-	targetEnd:      {byte(stream.End)},
-	targetAck:      {byte(stream.Ack)},
+	targetOffer:     append([]byte{byte(stream.Control)}, `{"Offer"`...),
+	targetReady:     append([]byte{byte(stream.Control)}, `{"Ready"`...),
+	targetTakeOver:  append([]byte{byte(stream.Control)}, `{"TakeOver"`...),
+	targetSnapshot:  {byte(stream.Snapshot)},
+	targetEntries:   {byte(stream.Entries)},
+	targetGrant:     {byte(stream.Entries)},
+	targetJoin:      {byte(stream.Join)},
+	targetFetch:     {byte(stream.Join)},
+	targetGrants:    {byte(stream.Grants)},
+	targetEnd:       {byte(stream.End)},
+	targetAck:       {byte(stream.Ack)},
+	targetBegin:     {byte(stream.Begin)},
+	targetHeartbeat: append([]byte{byte(stream.Control)}, `{"Heartbeat"`...),
+	targetReleases:  append([]byte{byte(stream.Control)}, `{"Released"`...),
+	targetClaims:    append([]byte{byte(stream.Control)}, `{"Claimed"`...),
 }
 
 // is reports whether a frame is one of the target's.

@@ -24,10 +24,23 @@ func TestStories(t *testing.T) {
 	}
 }
 
+// largeStories is the file whose stories fill a node's fixed limits. Each is played once.
+const largeStories = "limits.txt"
+
 func playFile(t *testing.T, file string) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
+	}
+	seeds := *storySeeds
+	if testing.Short() {
+		seeds = 1
+	}
+	if filepath.Base(file) == largeStories {
+		if testing.Short() {
+			t.Skip("these stories make hundreds of thousands of requests")
+		}
+		seeds = 1
 	}
 	title, lines := "", []storyLine(nil)
 	tell := func() {
@@ -36,7 +49,7 @@ func playFile(t *testing.T, file string) {
 			return
 		}
 		t.Run(title, func(t *testing.T) {
-			for seed := range uint64(storySeeds) {
+			for seed := range seeds {
 				play(t, told, seed+1)
 			}
 		})

@@ -1,14 +1,15 @@
 package sim
 
 import (
+	"errors"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/caddylock/caddylock/replication"
 )
 
-// The steps of a story that are about nodes and what lies between them.
+// The steps of a story that are about nodes.
 
 // names reads "a, b and c".
 func names(text string) []string {
@@ -44,9 +45,22 @@ func (s *story) newNode(addr string, peers []string) *host {
 
 // optionsAre sets options for the nodes that are made from now on.
 func (s *story) optionsAre(args []string) {
-	for _, option := range strings.Split(args[0], ", ") {
+	s.setOptions(&s.options, args[0])
+	s.w.plan.options = s.options
+}
+
+func (s *story) logKeeps(args []string) { s.w.plan.logTail = s.number(args[0]) }
+
+func (s *story) nodeIsReloaded(args []string) {
+	h := s.node(args[0])
+	s.setOptions(&h.options, args[1])
+	h.reconfigure()
+}
+
+func (s *story) setOptions(o *replication.Options, text string) {
+	for _, option := range strings.Split(text, ", ") {
 		name, value, _ := strings.Cut(option, " ")
-		switch o := &s.options; name {
+		switch name {
 		case "heartbeat":
 			o.Heartbeat = s.duration(value)
 		case "failure_timeout":
@@ -55,6 +69,10 @@ func (s *story) optionsAre(args []string) {
 			o.FailbackDelay = s.duration(value)
 		case "reconnect_grace":
 			o.ReconnectGrace = s.duration(value)
+		case "max_keys":
+			o.MaxKeys = s.number(value)
+		case "memory":
+			o.Memory = int64(s.number(value))
 		case "identities":
 			o.Access = rulesFor(strings.Fields(value))
 		case "replication":
@@ -63,10 +81,9 @@ func (s *story) optionsAre(args []string) {
 			s.fail("there is no option %q", option)
 		}
 	}
-	if err := s.options.Validate(); err != nil {
+	if err := o.Validate(); err != nil {
 		s.fail("%v", err)
 	}
-	s.w.plan.options = s.options
 }
 
 // clusterIs starts the nodes and waits until the first one is active and the others
@@ -112,14 +129,22 @@ func (s *story) running(name string) *process {
 
 // inventory is what a node holds; that of the active one if none is named.
 func (s *story) inventory(name string) *inventory {
-	if name != "" {
-		return takeInventory(s.running(name))
+	if name == "" {
+		name = s.active().name
 	}
+	p := s.running(name)
+	if inv := s.inventories[p]; inv == nil || inv.at != s.w.now {
+		s.inventories[p] = takeInventory(p)
+	}
+	return s.inventories[p]
+}
+
+func (s *story) active() *host {
 	active := s.w.active()
 	if active == nil {
 		s.fail("nobody is active")
 	}
-	return takeInventory(active.proc)
+	return active
 }
 
 func (s *story) holds(args []string) {
@@ -183,6 +208,20 @@ func (s *story) nodeIsStopped(args []string) {
 	})
 }
 
+// slowStop is how long a node that stops slowly takes at least.
+const slowStop = 200 * time.Millisecond
+
+func (s *story) nodeBeginsToStop(args []string) {
+	p := s.running(args[0])
+	if args[1] == "" {
+		p.host.stop(nil)
+		return
+	}
+	p.stopping = true
+	p.call(p.node.BeginShutdown)
+	p.host.newTimer(slowStop, func() { p.host.await(p, p.host.mono()+shutdownTimeout, nil) })
+}
+
 func (s *story) nodeStarts(args []string) {
 	h := s.node(args[0])
 	h.powerOn()
@@ -196,11 +235,55 @@ func (s *story) nodeIsPaused(args []string) {
 
 func (s *story) nodeGoesOn(args []string) { s.node(args[0]).resume() }
 
+// nodeReadsFirst ends a pause so that the node reads its sockets before its timers fire.
+func (s *story) nodeReadsFirst(args []string) {
+	h := s.node(args[0])
+	backlog := h.backlog
+	h.backlog = slices.DeleteFunc(slices.Clone(backlog), func(t task) bool { return t.lane != nil })
+	h.resume()
+	for _, t := range backlog {
+		if t.lane != nil {
+			h.do(t)
+		}
+	}
+}
+
+func (s *story) operatorFindsFree(args []string) {
+	p := s.active().proc
+	p.call(func() {
+		if _, err := p.node.ForceRelease(args[0], s.token(args[1])); !errors.Is(err, replication.ErrNotHeld) {
+			s.fail("the release returned %v, want %v", err, replication.ErrNotHeld)
+		}
+	})
+}
+
+func (s *story) goroutineIsLate(args []string) { s.running(args[0]).nextDelay = s.duration(args[1]) }
+
 func (s *story) clockIsSet(args []string) { s.node(args[0]).wallOffset += s.duration(args[1]) }
 
 func (s *story) diskIsLost(args []string) {
 	s.node(args[0]).disk.lose()
 	s.w.troubled = true
+}
+
+func (s *story) diskFails(args []string) {
+	s.node(args[0]).disk.broken = args[1] == "fails"
+	s.w.troubled = true
+}
+
+func (s *story) cannotHandOff(args []string) {
+	wish := replication.Handover{}
+	if args[1] != "" {
+		wish.To = addr(args[1])
+	}
+	p := s.running(args[0])
+	p.call(func() {
+		err := p.node.RequestHandoff(wish)
+		known := errors.Is(err, replication.ErrNoSuccessor) || errors.Is(err, replication.ErrNotActive) || errors.Is(err, replication.ErrUnderWay)
+		if !known || !strings.Contains(err.Error(), args[2]) {
+			s.fail("the handoff of %s returned %v, want an error with %q", args[0], err, args[2])
+		}
+	})
 }
 
 func (s *story) nodeHandsOff(args []string) {
@@ -228,44 +311,17 @@ func (s *story) nodeHasPeers(args []string) {
 	if h == nil {
 		h = s.newNode(addr(args[0]), list)
 	}
-	h.peers = list
+	h.peers, h.standalone = list, false
 	h.reconfigure()
 }
 
-// machine returns that of a node or of a caller.
-func (s *story) machine(name string) *machine {
-	if h := s.w.hostAt(addr(name)); h != nil {
-		return &h.machine
-	}
-	return &s.caller(name).machine
-}
-
-// cannotHear holds up what the second one sends.
-func (s *story) cannotHear(args []string) {
+// nodeHasNoPeers is nodeHasPeers for a configuration without a cluster.
+func (s *story) nodeHasNoPeers(args []string) {
 	s.w.plan.class = wild
-	s.w.setCut(s.machine(args[1]), s.machine(args[0]), true)
-}
-
-func (s *story) cannotHearEachOther(args []string) {
-	for _, a := range names(args[0]) {
-		for _, b := range names(args[1]) {
-			s.cannotHear([]string{a, b})
-			s.cannotHear([]string{b, a})
-		}
+	h := s.w.hostAt(addr(args[0]))
+	if h == nil {
+		h = s.newNode(addr(args[0]), nil)
 	}
-}
-
-func (s *story) everybodyHears([]string) {
-	for i := range s.w.net.cut {
-		clear(s.w.net.cut[i])
-	}
-	s.w.flushPipes()
-}
-
-func (s *story) linksCarry(args []string) {
-	bandwidth, err := strconv.ParseFloat(args[0], 64)
-	if err != nil {
-		s.fail("%v", err)
-	}
-	s.w.net.bandwidth = bandwidth
+	h.standalone = true
+	h.reconfigure()
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"fmt"
 	"regexp"
 	"slices"
@@ -24,6 +25,12 @@ type story struct {
 	// tokens are the values of $names; newest is the greatest of them.
 	tokens map[string]string
 	newest uint64
+	// logged counts the log events that no step has asked for yet.
+	logged map[logEvent]int
+	// triggers are the steps that wait for a frame or a log event.
+	triggers []*trigger
+	// inventories spare a loop of steps from reading all locks again and again.
+	inventories map[*process]*inventory
 	// at is the place of the step, for failures.
 	at string
 }
@@ -31,89 +38,51 @@ type story struct {
 // storyLine is a line of a story's file.
 type storyLine struct{ at, text string }
 
-// steps is the language: what a line looks like, and what it does.
-var steps = []struct {
-	form *regexp.Regexp
-	do   func(s *story, args []string)
-}{
-	{regexp.MustCompile(`^options (.+)$`), (*story).optionsAre},
-	{regexp.MustCompile(`^the cluster is (.+)$`), (*story).clusterIs},
-	{regexp.MustCompile(`^\+ (\S+)$`), (*story).timePasses},
-
-	{regexp.MustCompile(`^(\w+) dials (\w+)$`), (*story).callerDials},
-	{regexp.MustCompile(`^(\w+)> (.*)$`), (*story).callerSends},
-	{regexp.MustCompile(`^(\w+)< (.*)$`), (*story).callerReads},
-	{regexp.MustCompile(`^(\w+) is cut off$`), (*story).callerIsCut},
-	{regexp.MustCompile(`^(\w+) reads (\S+) with (\$\w+)$`), (*story).callerLooks},
-	{regexp.MustCompile(`^(\w+) writes (\S+) with (\$\w+)$`), (*story).callerWrites},
-	{regexp.MustCompile(`^(\w+) may not write (\S+) with (\$\w+)$`), (*story).callerMayNotWrite},
-
-	{regexp.MustCompile(`^(.+) (?:is|are) active$`), (*story).areActive},
-	{regexp.MustCompile(`^(\w+) follows (\w+)$`), (*story).follows},
-	{regexp.MustCompile(`^(\w+) holds (\S+)(?: at (\w+))?$`), (*story).holds},
-	{regexp.MustCompile(`^(.+) waits? for (\S+)(?: at (\w+))?$`), (*story).waitFor},
-
-	{regexp.MustCompile(`^(\w+) does not take up (.+)$`), (*story).doesNotTakeUp},
-	{regexp.MustCompile(`^(\w+) reports no more conflicts$`), (*story).reportsNoMore},
-	{regexp.MustCompile(`^(\w+) reports a conflict: (\S+) is held with (\$\w+), (\$\w+) is void$`), (*story).reportsConflict},
-
-	{regexp.MustCompile(`^(\w+) dies$`), (*story).nodeDies},
-	{regexp.MustCompile(`^(\w+) loses power$`), (*story).nodeLosesPower},
-	{regexp.MustCompile(`^(\w+) is stopped$`), (*story).nodeIsStopped},
-	{regexp.MustCompile(`^(\w+) starts$`), (*story).nodeStarts},
-	{regexp.MustCompile(`^(\w+) is paused$`), (*story).nodeIsPaused},
-	{regexp.MustCompile(`^(\w+) goes on$`), (*story).nodeGoesOn},
-	{regexp.MustCompile(`^the wall clock of (\w+) is set by (\S+)$`), (*story).clockIsSet},
-	{regexp.MustCompile(`^the disk of (\w+) is lost$`), (*story).diskIsLost},
-	{regexp.MustCompile(`^(\w+) hands off(?: to (\w+))?(?: for (\S+))?$`), (*story).nodeHandsOff},
-	{regexp.MustCompile(`^(\w+) has the peers (.+)$`), (*story).nodeHasPeers},
-	{regexp.MustCompile(`^(\w+) cannot hear (\w+)$`), (*story).cannotHear},
-	{regexp.MustCompile(`^(.+) and (.+) cannot hear each other$`), (*story).cannotHearEachOther},
-	{regexp.MustCompile(`^everybody hears everybody$`), (*story).everybodyHears},
-	{regexp.MustCompile(`^links carry (\d+) bytes a second$`), (*story).linksCarry},
-}
-
 // storySeeds are the chances that a story is played with: how long packets take, and
 // what comes first of things that happen at once. What it tells holds with each.
-const storySeeds = 5
+var storySeeds = flag.Uint64("sim.plays", 5, "with how many seeds to play each story")
 
 // moment is how long a step takes: all that follows from it at once has happened
 // then. A node that is asked answers within a tenth of it.
 const moment = 20 * time.Millisecond
 
-// play tells a story.
-func play(t *testing.T, lines []storyLine, seed uint64) {
+func newStory(t *testing.T, seed uint64) *story {
 	s := &story{t: t, options: replication.DefaultOptions(), callers: map[string]*caller{}, tokens: map[string]string{}}
 	s.w = newWorld(plan{seed: seed, class: crashes, options: s.options, latency: 300 * time.Microsecond, bandwidth: 10e6, window: widest}, true)
 	s.w.net = newNetwork(maxMachines)
 	s.w.net.latency, s.w.net.bandwidth = s.w.plan.latency, s.w.plan.bandwidth
 	s.guarded = resources{s.w, map[uint64]uint64{}}
+	s.logged, s.inventories = map[logEvent]int{}, map[*process]*inventory{}
+	s.w.onSend, s.w.onLog = s.frameSent, s.eventLogged
 	s.w.sample()
+	return s
+}
+
+// play tells a story.
+func play(t *testing.T, lines []storyLine, seed uint64) {
+	s := newStory(t, seed)
 	for _, line := range lines {
 		s.at = line.at
-		s.w.tracef("--- %s", line.text)
-		s.step(line.text)
+		s.do(line.text)
 	}
 	s.settled()
+	s.allTriggered()
+	s.end()
+}
+
+// do plays one line.
+func (s *story) do(text string) {
+	s.w.tracef("--- %s", text)
+	s.parse(text)()
+	s.pass(moment)
 }
 
 // maxMachines is how many nodes and callers a story may have.
-const maxMachines = 16
+const maxMachines = 80
 
 // newMachine returns the next one in the network.
 func (s *story) newMachine(name string) machine {
 	return machine{w: s.w, name: name, index: len(s.w.hosts) + len(s.callers), rate: 1, base: s.w.between(0, time.Hour)}
-}
-
-func (s *story) step(text string) {
-	for _, step := range steps {
-		if args := step.form.FindStringSubmatch(text); args != nil {
-			step.do(s, args[1:])
-			s.pass(moment)
-			return
-		}
-	}
-	s.fail("no step looks like %q", text)
 }
 
 func (s *story) fail(format string, args ...any) {
@@ -148,7 +117,7 @@ func (s *story) settled() {
 	s.t.Helper()
 	for name, c := range s.callers {
 		if len(c.lines) > 0 {
-			s.fail("before this, %s also got:\n%s", name, strings.Join(c.lines, "\n"))
+			s.fail("before this, %s also got:\n%.2000s", name, strings.Join(c.lines, "\n"))
 		}
 	}
 }
@@ -162,6 +131,8 @@ func (s *story) caller(name string) *caller {
 }
 
 func (s *story) callerDials(args []string) { s.caller(args[0]).dial(s.node(args[1])) }
+
+func (s *story) callerHangsUp(args []string) { s.caller(args[0]).hangUp() }
 
 func (s *story) callerSends(args []string) {
 	if !s.caller(args[0]).send(s.filled(args[1])) {
@@ -209,6 +180,14 @@ func (s *story) callerMayNotWrite(args []string) {
 	}
 }
 
+func (s *story) number(text string) int {
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		s.fail("%v", err)
+	}
+	return n
+}
+
 func (s *story) token(name string) uint64 {
 	token, err := strconv.ParseUint(s.tokens[name], 10, 64)
 	if err != nil {
@@ -221,6 +200,9 @@ var tokenName = regexp.MustCompile(`\$\w+`)
 
 // filled puts the values of $names into a line.
 func (s *story) filled(text string) string {
+	if !strings.Contains(text, "$") {
+		return text
+	}
 	return tokenName.ReplaceAllStringFunc(text, func(name string) string {
 		if value, known := s.tokens[name]; known {
 			return value
@@ -233,7 +215,7 @@ func (s *story) filled(text string) string {
 // stands for a token greater than all before, and * for anything.
 func (s *story) matches(line, want string) bool {
 	return slices.EqualFunc(strings.Split(line, " "), strings.Split(s.filled(want), " "), func(got, want string) bool {
-		if tokenName.MatchString(want) {
+		if strings.HasPrefix(want, "$") {
 			return s.learn(want, got)
 		}
 		return want == "*" || got == want

@@ -83,6 +83,9 @@ var counted = map[string]sometimes{
 // heard is told every line that a node logs. Some say that its role has changed.
 func (w *world) heard(p *process, event, addr string, fields []zapcore.Field) {
 	p.changed = true
+	if w.onLog != nil {
+		w.onLog(p.host, event)
+	}
 	if s, ok := counted[event]; ok {
 		w.count(s)
 	}
@@ -209,6 +212,9 @@ func (w *world) sending(e *linkEnd, frame []byte) {
 	case stream.Control:
 		w.handoffFrame(e, frame, false)
 	}
+	if w.onSend != nil {
+		w.onSend(e, frame)
+	}
 	if len(w.snipes) > 0 {
 		w.fire(e, frame)
 	}
@@ -233,7 +239,7 @@ func (w *world) arrived(e *linkEnd, frame []byte) {
 func (w *world) grantsArrived(p *process, records []byte) {
 	var owners stream.Owners
 	_ = stream.ReadRecords(records, &owners, func(h *lockcore.Held) error {
-		if p.reign != nil && p.reign.keys[w.keyIndex(h.Key)].held > h.Token {
+		if p.reign != nil && !isBulk(h.Key) && p.reign.keys[w.keyIndex(h.Key)].held > h.Token {
 			w.count(sometimesMergeRefused)
 		}
 		return nil

@@ -25,6 +25,9 @@ type world struct {
 	history history
 	returns returns
 	snipes  []snipe
+	// onSend and onLog let a story observe frames and log events. They are nil in a schedule.
+	onSend func(e *linkEnd, frame []byte)
+	onLog  func(h *host, event string)
 
 	// healed: there are no faults any more. winding: clients begin nothing new.
 	healed, winding bool

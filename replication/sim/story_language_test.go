@@ -1,0 +1,145 @@
+package sim
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// steps is the language: what a line looks like, and what it does.
+var steps = []struct {
+	form *regexp.Regexp
+	do   func(s *story, args []string)
+}{
+	{regexp.MustCompile(`^options (.+)$`), (*story).optionsAre},
+	{regexp.MustCompile(`^the cluster is (.+)$`), (*story).clusterIs},
+	{regexp.MustCompile(`^\+ (\S+)$`), (*story).timePasses},
+	{regexp.MustCompile(`^time passes until then$`), (*story).awaitTriggers},
+	{regexp.MustCompile(`^the log keeps (\d+) bytes$`), (*story).logKeeps},
+
+	{regexp.MustCompile(`^(\w+) dials (\w+)$`), (*story).callerDials},
+	{regexp.MustCompile(`^(\w+) hangs up$`), (*story).callerHangsUp},
+	{regexp.MustCompile(`^(\w+)> (.*)$`), (*story).callerSends},
+	{regexp.MustCompile(`^(\w+)< (.*)$`), (*story).callerReads},
+	{regexp.MustCompile(`^(\w+) is cut off$`), (*story).callerIsCut},
+	{regexp.MustCompile(`^(\w+) reads (\S+) with (\$\w+)$`), (*story).callerLooks},
+	{regexp.MustCompile(`^(\w+) writes (\S+) with (\$\w+)$`), (*story).callerWrites},
+	{regexp.MustCompile(`^(\w+) may not write (\S+) with (\$\w+)$`), (*story).callerMayNotWrite},
+
+	{regexp.MustCompile(`^(.+) (?:is|are) active$`), (*story).areActive},
+	{regexp.MustCompile(`^(\w+) follows (\w+)$`), (*story).follows},
+	{regexp.MustCompile(`^(.+) (?:is|are) in sync$`), (*story).areInSync},
+	{regexp.MustCompile(`^(\w+) has the role (\w+)$`), (*story).hasRole},
+	{regexp.MustCompile(`^(\w+) counts (\d+) (.+)$`), (*story).counts},
+	{regexp.MustCompile(`^(\w+) logs (\S+)(?: (\d+) times)?$`), (*story).logs},
+	{regexp.MustCompile(`^(\w+) logs (\S+) once$`), (*story).logsOnce},
+	{regexp.MustCompile(`^(\w+) does not log (\S+)$`), (*story).doesNotLog},
+	{regexp.MustCompile(`^(\w+) reports (a|no) storage failure$`), (*story).reportsStorage},
+	{regexp.MustCompile(`^(\w+) holds (\S+)(?: at (\w+))?$`), (*story).holds},
+	{regexp.MustCompile(`^(.+) waits? for (\S+)(?: at (\w+))?$`), (*story).waitFor},
+
+	{regexp.MustCompile(`^(\w+) does not take up (.+)$`), (*story).doesNotTakeUp},
+	{regexp.MustCompile(`^(\w+) reports no more conflicts$`), (*story).reportsNoMore},
+	{regexp.MustCompile(`^(\w+) reports a conflict: (\S+) is held with (\$\w+), (\$\w+) is void$`), (*story).reportsConflict},
+
+	{regexp.MustCompile(`^(\w+) dies$`), (*story).nodeDies},
+	{regexp.MustCompile(`^(\w+) loses power$`), (*story).nodeLosesPower},
+	{regexp.MustCompile(`^(\w+) is stopped$`), (*story).nodeIsStopped},
+	{regexp.MustCompile(`^(\w+) begins to stop( slowly)?$`), (*story).nodeBeginsToStop},
+	{regexp.MustCompile(`^(\w+) has stopped$`), (*story).hasStopped},
+	{regexp.MustCompile(`^(\w+) is reloaded with (.+)$`), (*story).nodeIsReloaded},
+	{regexp.MustCompile(`^(\w+) starts$`), (*story).nodeStarts},
+	{regexp.MustCompile(`^(\w+) is paused$`), (*story).nodeIsPaused},
+	{regexp.MustCompile(`^(\w+) goes on$`), (*story).nodeGoesOn},
+	{regexp.MustCompile(`^(\w+) goes on, and reads its links first$`), (*story).nodeReadsFirst},
+	{regexp.MustCompile(`^the next goroutine of (\w+) is (\S+) late$`), (*story).goroutineIsLate},
+	{regexp.MustCompile(`^an operator finds (\S+) free when releasing (\$\w+)$`), (*story).operatorFindsFree},
+	{regexp.MustCompile(`^the wall clock of (\w+) is set by (\S+)$`), (*story).clockIsSet},
+	{regexp.MustCompile(`^the disk of (\w+) is lost$`), (*story).diskIsLost},
+	{regexp.MustCompile(`^the disk of (\w+) (fails|works again)$`), (*story).diskFails},
+	{regexp.MustCompile(`^(\w+) hands off(?: to (\w+))?(?: for (\S+))?$`), (*story).nodeHandsOff},
+	{regexp.MustCompile(`^(\w+) cannot hand off(?: to (\w+))?: (.+)$`), (*story).cannotHandOff},
+	{regexp.MustCompile(`^(\w+) has the peers (.+)$`), (*story).nodeHasPeers},
+	{regexp.MustCompile(`^(\w+) has no peers$`), (*story).nodeHasNoPeers},
+	{regexp.MustCompile(`^(\w+) cannot hear (\w+)$`), (*story).cannotHear},
+	{regexp.MustCompile(`^(.+) and (.+) cannot hear each other$`), (*story).cannotHearEachOther},
+	{regexp.MustCompile(`^everybody hears everybody$`), (*story).everybodyHears},
+	{regexp.MustCompile(`^(\w+) hears (\w+) again$`), (*story).hearsAgain},
+	{regexp.MustCompile(`^(.+) and (.+) meet$`), (*story).nodesMeet},
+	{regexp.MustCompile(`^the link between (\w+) and (\w+) breaks$`), (*story).linkBreaks},
+	{regexp.MustCompile(`^the acknowledgements of (\w+) (are lost|arrive again)$`), (*story).acksAreLost},
+	{regexp.MustCompile(`^links carry (\d+) bytes a second$`), (*story).linksCarry},
+}
+
+// The forms of the steps that contain other steps.
+var (
+	loopForm  = regexp.MustCompile(`^for n from (\d+) to (\d+): (.+)$`)
+	frameForm = regexp.MustCompile(`^before (\w+) gets the (?:(\d+)th )?(.+?) from (\w+): (.+)$`)
+	logForm   = regexp.MustCompile(`^when (\w+) logs (\S+): (.+)$`)
+	sendForm  = regexp.MustCompile(`^(\w+)> (.*)$`)
+)
+
+// padding replaces {long}. It makes a key nearly as long as the protocol allows.
+var padding = strings.Repeat("x", 1000)
+
+// parse returns the action of a line.
+func (s *story) parse(text string) func() {
+	text = strings.ReplaceAll(text, "{long}", padding)
+	if args := frameForm.FindStringSubmatch(text); args != nil {
+		return func() { s.beforeFrame(args[1:]) }
+	}
+	if args := logForm.FindStringSubmatch(text); args != nil {
+		return func() { s.whenLogged(args[1:]) }
+	}
+	if first, rest, found := strings.Cut(text, ", then "); found {
+		doFirst, doRest := s.parse(first), s.parse(rest)
+		return func() {
+			doFirst()
+			doRest()
+		}
+	}
+	if args := loopForm.FindStringSubmatch(text); args != nil {
+		return func() { s.loop(s.number(args[1]), s.number(args[2]), args[3]) }
+	}
+	do, args := s.lookUp(text)
+	return func() { do(s, args) }
+}
+
+func (s *story) lookUp(text string) (do func(*story, []string), args []string) {
+	for _, step := range steps {
+		if args := step.form.FindStringSubmatch(text); args != nil {
+			return step.do, args[1:]
+		}
+	}
+	s.fail("no step looks like %q", text)
+	return nil, nil
+}
+
+// linesPerWrite is how many lines of a loop a caller pipelines.
+const linesPerWrite = 50
+
+// loop does a step for each number of a range, all at one instant.
+func (s *story) loop(from, to int, text string) {
+	const placeholder = "_n_" // It is a word, so it may be part of a name.
+	if from > to {
+		s.fail("the range from %d to %d is empty", from, to)
+	}
+	do, args := s.lookUp(strings.ReplaceAll(text, "{n}", placeholder))
+	pipelined := sendForm.MatchString(text) // One caller sends all lines.
+	var lines []string
+	for n := from; n <= to; n++ {
+		numbered := make([]string, len(args))
+		for i, arg := range args {
+			numbered[i] = strings.ReplaceAll(arg, placeholder, strconv.Itoa(n))
+		}
+		if pipelined {
+			lines = append(lines, numbered[1])
+		} else {
+			do(s, numbered)
+		}
+	}
+	for write := range slices.Chunk(lines, linesPerWrite) {
+		do(s, []string{args[0], strings.Join(write, "\n")})
+	}
+}
