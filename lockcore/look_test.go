@@ -11,9 +11,8 @@ import (
 
 // scanAll goes over all keys and returns them in the order they are handed out.
 func scanAll(table *audited, now Instant, between func()) (keys []string) {
-	all := func([]byte, bool, bool) bool { return true }
 	for place := Place(0); place < End; between() {
-		place = table.Scan(now, place, all, func(s *Seen) { keys = append(keys, string(s.Key)) })
+		place = table.Scan(now, place, anyKey, func(s *Seen) { keys = append(keys, string(s.Key)) })
 	}
 	return keys
 }
@@ -216,11 +215,10 @@ func TestKeysWithLongQueuesAreSeenAFewAtATime(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all := func([]byte, bool, bool) bool { return true }
 	for name, look := range map[string]func(see func(*Seen)) (calls int){
 		"a scan": func(see func(*Seen)) (calls int) {
 			for place := Place(0); place < End; calls++ {
-				place = table.Scan(0, place, all, see)
+				place = table.Scan(0, place, anyKey, see)
 			}
 			return calls
 		},
@@ -244,5 +242,95 @@ func TestKeysWithLongQueuesAreSeenAFewAtATime(t *testing.T) {
 		if most := scanned + waiters; calls < keys*waiters/most {
 			t.Errorf("%s looks at all who wait in %d calls", name, calls)
 		}
+	}
+}
+
+// queueAway adds so many absent waiters for a key.
+func queueAway(t *testing.T, table *audited, key []byte, waiters uint64) {
+	t.Helper()
+	owner := &Owner{Client: "ann"}
+	for tag := range waiters {
+		if err := table.FollowQueue(0, &Waiting{Key: key, Owner: owner, Tag: tag + 1, Lease: 1, Left: Forever}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func anyKey([]byte, bool, bool) bool { return true }
+
+func TestAKeyThatUsesUpTheBudgetOfACallIsSeenAlone(t *testing.T) {
+	t.Parallel()
+	table, _ := newRoomy(t)
+	queueAway(t, table, []byte("a"), scanned-1)
+	queueAway(t, table, []byte("b"), scanned-1)
+	place, from := Place(0), -1
+	for range 2 {
+		scans, contended := 0, 0
+		place = table.Scan(0, place, anyKey, func(*Seen) { scans++ })
+		from = table.Contended(0, from, func(*Seen) { contended++ })
+		if scans != 1 || contended != 1 {
+			t.Fatalf("Scan sees %d keys in one call and Contended %d, want 1", scans, contended)
+		}
+	}
+	if place != End || from != -1 {
+		t.Errorf("after all keys Scan is at %d and Contended at %d", place, from)
+	}
+}
+
+// A scan that stopped between them would start at the first one again, for ever.
+func TestKeysOfOnePlaceAreScannedInOneCall(t *testing.T) {
+	t.Parallel()
+	table, _ := newRoomy(t)
+	numbers := make(map[Place]int)
+	for i := 0; table.Waiting() == 0; i++ { // Two of some 80,000 keys share a place.
+		place := table.PlaceOf(numbered(i))
+		if other, found := numbers[place]; found {
+			queueAway(t, table, numbered(i), scanned)
+			queueAway(t, table, numbered(other), scanned)
+		}
+		numbers[place] = i
+	}
+	var keys []string
+	next := table.Scan(0, 0, anyKey, func(s *Seen) { keys = append(keys, string(s.Key)) })
+	if next != End || len(keys) != 2 || !slices.IsSorted(keys) {
+		t.Errorf("the scan sees %q and goes on at %d", keys, next)
+	}
+}
+
+// The hashes are chosen here, because a random seed rarely puts a key at the edge of a part.
+func TestEachPartOfAScanHasTheKeysAtItsEdges(t *testing.T) {
+	t.Parallel()
+	const parts, width = 4, End / 4
+	x := newIndex()
+	x.resize(parts * scanned)
+	for part := range Place(parts) {
+		for i, hash := range []Place{part * width, (part+1)*width - 2, (part+1)*width - 1} {
+			x.put(slot{uint32(hash), x.take(fmt.Append(nil, part, i)).id})
+		}
+	}
+	// Only a scan that reads far beyond its part finds this misplaced slot.
+	x.slots[3*scanned-10] = slot{uint32(width), x.take([]byte("misplaced")).id}
+	for part := range Place(parts) {
+		found, next := x.from(part*width, func(*lock) bool { return true })
+		if len(found) != 3 || next != (part+1)*width {
+			t.Fatalf("part %d has %d keys and ends at %d", part, len(found), next)
+		}
+		for i, l := range found {
+			if got, want := string(x.key(l)), fmt.Sprint(part, i); got != want {
+				t.Errorf("got the key %q, want %q", got, want)
+			}
+		}
+	}
+}
+
+func TestALookAtAKeyWithoutAbsentWaiters(t *testing.T) {
+	t.Parallel()
+	table, _, bob, token := steady(t)
+	if seen, queue, _ := table.Look(0, []byte("key"), 10); seen.Token != token || len(queue) != 0 {
+		t.Errorf("a key without waiters looks like %+v, %+v", seen, queue)
+	}
+	table.Acquire(100, bob.acquire("key", 1, 10, Forever))
+	if seen, _, _ := table.Look(500, []byte("key"), 0); seen.Waited != 400 {
+		t.Errorf("the waiter has waited for %d, want 400", seen.Waited)
 	}
 }

@@ -155,3 +155,54 @@ func TestAFullMemoryRefusesWaiters(t *testing.T) {
 	expect(t, table.Acquire(0, alone.acquire("k", 0, time.Hour, time.Hour)), Queued)
 	check(t, table)
 }
+
+// Nodes compute from these figures how many keys fit into the memory of a standby.
+func TestTheEstimatedSizeOfALock(t *testing.T) {
+	t.Parallel()
+	const slice = longBytes / perPage
+	for length, extra := range map[int]int{1: 0, shortKey: 0, shortKey + 1: slice + 30, 1024: slice + 1152} {
+		if got := LockBytes(length) - LockBytes(0); got != extra || ExtraBytes(make([]byte, length)) != extra {
+			t.Errorf("a key of %d bytes adds %d to its lock and %d to its account, want %d",
+				length, got, ExtraBytes(make([]byte, length)), extra)
+		}
+	}
+	s := newSlab()
+	for range perPage {
+		s.take(make([]byte, shortKey))
+	}
+	if each := s.bytes / perPage; each != LockBytes(shortKey) {
+		t.Errorf("a lock with the longest short key counts as %d bytes, want %d", each, LockBytes(shortKey))
+	}
+}
+
+func TestMemoryIsReportedInStepsAndReturnedLate(t *testing.T) {
+	t.Parallel()
+	var reported told
+	for _, c := range []struct{ bytes, steps int }{
+		{0, 0}, {1, 1}, {memoryStep, 0}, {memoryStep + 1, 1}, {4 * memoryStep, 2},
+		{2*memoryStep + 1, 0}, {2 * memoryStep, -2}, {0, -2},
+	} {
+		if change := reported.follow(c.bytes); change != c.steps*memoryStep {
+			t.Fatalf("at %d bytes the report changes by %d, want %d steps", c.bytes, change, c.steps)
+		}
+	}
+}
+
+func TestWithAFullMemoryATableUsesExactlyTheBytesItHasReported(t *testing.T) {
+	t.Parallel()
+	short, long := strings.Repeat("k", shortKey), strings.Repeat("k", 800)
+	for _, c := range []struct {
+		key   string
+		spare int
+		want  Kind
+	}{
+		{short, 0, Granted}, {long, 900, Granted}, {long, 899, Refused},
+		{"key", waiterBytes + queueBytes, Queued}, {"key", waiterBytes + queueBytes - 1, Refused},
+	} {
+		table, _, bob, _ := steady(t)
+		expect(t, table.Acquire(0, bob.acquire("key", 0, 10, Forever)), Queued)
+		full := purse{locks: table.locks.bytes + c.spare, waiters: waiterBytes + queueBytes + c.spare}
+		table.books.memory, table.lockMemory, table.waiterMemory = full, told(full.locks), told(full.waiters)
+		expect(t, table.Acquire(0, bob.acquire(c.key, 0, 10, Forever)), c.want)
+	}
+}

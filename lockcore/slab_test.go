@@ -165,3 +165,23 @@ func TestPagesHaveNoPointers(t *testing.T) {
 		}
 	}
 }
+
+func TestASlabReusesItsPageNumbersAfterEveryPeak(t *testing.T) {
+	t.Parallel()
+	s := newSlab()
+	locks := make([]*lock, 2*perPage+1)
+	for range 3 {
+		for i := range locks {
+			locks[i] = s.take(nil)
+		}
+		if s.there() != 3 || len(s.vacant) != 0 {
+			t.Fatalf("%d pages and %d unused numbers, want 3 and 0", s.there(), len(s.vacant))
+		}
+		if s.isNext(locks[0]) || !s.isNext(locks[2*perPage]) {
+			t.Error("the only page with room is not the next one")
+		}
+		for _, l := range locks {
+			s.giveBack(l)
+		}
+	}
+}

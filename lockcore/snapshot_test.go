@@ -168,6 +168,9 @@ func TestIdleKeysAreRestoredToo(t *testing.T) {
 	if err := errors.Join(table.RestoreHeld(0, held), table.RestoreWaiting(0, waiting)); err != nil {
 		t.Fatal(err)
 	}
+	for i := range idleSlots { // They would evict a restored key that still counted as idle.
+		use(t, table, l, numbered(i))
+	}
 	check(t, table)
 	if quota.used != 2 {
 		t.Errorf("%d keys are counted, want 2", quota.used)

@@ -65,7 +65,7 @@ func TestManyEffectsAtOnceAreNotKeptRoomFor(t *testing.T) {
 		t.Fatal("their memory stays until somebody has a request")
 	}
 	table.Tick(1)
-	if room, pages := cap(table.effects), table.locks.there(); room > maxKeptEffects || pages > fewPages {
+	if room, pages := max(cap(table.effects), cap(table.forgotten)), table.locks.there(); room > maxKeptEffects || pages > fewPages {
 		t.Errorf("room for %d effects is kept, and %d pages for no lock", room, pages)
 	}
 	if due := table.Due(); due != Never {
@@ -201,5 +201,54 @@ func TestALockThatRanOutUnseenDoesNotPassToWhoDeparted(t *testing.T) {
 	check(t, table)
 	if last := effects[len(effects)-1]; last.Kind != Granted || last.Conn != Conn(cat) {
 		t.Errorf("%+v", effects)
+	}
+}
+
+func TestTheListOfQueuesShrinksOnlyWhenLargeAndMostlyEmpty(t *testing.T) {
+	t.Parallel()
+	table, _ := newRoomy(t)
+	l := dial("ann", "ann")
+	const peak = 2 * minHeap
+	table.queues = make([]*queue, 0, peak)
+	for i := range 2 * peak {
+		table.Acquire(0, l.acquire(string(numbered(i/2)), 0, Forever, time.Duration(i)))
+	}
+	for table.Waiting() > 0 {
+		expect(t, table.Tick(table.Due()), TimedOut)
+		want := peak
+		if table.Waiting() < peak/4 {
+			want = minHeap
+		}
+		if cap(table.queues) != want {
+			t.Fatalf("%d queues have room for %d, want %d", table.Waiting(), cap(table.queues), want)
+		}
+	}
+}
+
+// An effect refers to a connection, an owner and a page, which the garbage collector must free.
+func TestOldEffectsAreErased(t *testing.T) {
+	t.Parallel()
+	table, _ := newRoomy(t)
+	for i := range fewEffects + 1 {
+		table.Acquire(0, anonymous().acquire(string(numbered(i)), 0, 1, 0))
+	}
+	old := table.Tick(1)
+	table.Tick(1)
+	if e := old[fewEffects]; e.Owner != nil || e.Key != nil {
+		t.Errorf("the table keeps the old effect %+v", e)
+	}
+}
+
+func TestAReleaseThatRefusesAWaiterIsNotRefusedItself(t *testing.T) {
+	t.Parallel()
+	table, ann, bob, token := steady(t)
+	table.Acquire(0, bob.acquire("key", 1, 10, Forever))
+	table.books.accounts["bob"].maxKeys = 0
+	effects := table.Release(0, ann.release("key", token))
+	expect(t, effects, Released, Withdrawn, Refused)
+	for i, e := range effects {
+		if e.Refuses(OpRelease) || e.Refuses(OpAcquire) != (i == 2) {
+			t.Errorf("effect %d refuses a release: %t, an acquire: %t", i, e.Refuses(OpRelease), e.Refuses(OpAcquire))
+		}
 	}
 }

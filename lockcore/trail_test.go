@@ -22,7 +22,7 @@ func TestTokensWhoseLeasesRanOutAreKnown(t *testing.T) {
 		table.Release(maxLapsed+10, l.release("k", released))
 	}
 	for token, want := range map[uint64]bool{
-		lapsed[0]: false, lapsed[10]: true, lapsed[len(lapsed)-1]: true, released: true, released + 1: false, 0: false,
+		lapsed[0]: false, lapsed[9]: false, lapsed[10]: true, lapsed[len(lapsed)-1]: true, released: true, released + 1: false, 0: false,
 	} {
 		if got := table.HasHeld([]byte("k"), token); got != want {
 			t.Errorf("the token %d has held the key: %t, want %t", token, got, want)

@@ -1,0 +1,87 @@
+package lockcore
+
+import (
+	"strings"
+	"testing"
+)
+
+// specimen is a sound table with one of everything that Check looks at.
+type specimen struct {
+	*Table
+	// held has the queue q; free has one waiter, which is away.
+	held, free, unused *lock
+	q                  *queue
+	// These wait in q.
+	first, last, returned, away *waiter
+}
+
+func newSpecimen(t *testing.T) *specimen {
+	s := &specimen{Table: unaudited()}
+	ann, bob := dial("ann", "ann"), dial("bob", "bob")
+	for _, key := range []string{"held", "free", "unused"} {
+		s.Acquire(0, ann.acquire(key, 1, 10, 0))
+	}
+	for _, a := range []*Acquire{bob.acquire("free", 1, 10, 10), bob.acquire("held", 1, 10, 10), bob.acquire("held", 2, 10, 10)} {
+		s.Acquire(0, a)
+	}
+	s.Disconnect(0, bob)
+	s.Cancel(0, ann.cancel("free", 1))
+	s.Cancel(0, ann.cancel("unused", 1))
+	for tag := range uint64(3) {
+		s.Acquire(0, bob.acquire("held", tag+2, 10, 10))
+	}
+	check(t, s)
+	s.held, s.free, s.unused = s.locks.find([]byte("held")), s.locks.find([]byte("free")), s.locks.find([]byte("unused"))
+	s.q = s.queue(s.held)
+	s.first, s.last, s.returned, s.away = s.q.first, s.q.last, s.q.returned.first().item, s.q.firstAway
+	return s
+}
+
+// damages are ways to break a table, each with a part of the error that Check must return.
+var damages = []struct {
+	want string
+	do   func(s *specimen)
+}{
+	{"locks in pages", func(s *specimen) { s.locks.count++ }},
+	{"the locks take", func(s *specimen) { s.locks.bytes++ }},
+	{"acquires indexed", func(s *specimen) { s.acquires.set(acquireID{}, s.first) }},
+	{"waiters counted", func(s *specimen) { s.waiters++ }},
+	{"locks listed as waited for", func(s *specimen) { s.queues = append(s.queues, s.q) }},
+	{"asks by waiter", func(s *specimen) { clear(s.asks.m) }},
+	{"is not found", func(s *specimen) { s.held.short[0]++ }},
+	{"misplaced", func(s *specimen) { s.leases.heap[0].item++ }},
+	{"held by nobody", func(s *specimen) { s.held.lease = 0 }},
+	{"nor idle", func(s *specimen) { s.unused.place++ }},
+	{"is not listed as waited for", func(s *specimen) { s.q.lock = s.free }},
+	{"empty queue", func(s *specimen) { *s.q = queue{lock: s.held} }},
+	{"no-stall", func(s *specimen) { s.held.token = 0 }},
+	{"out of order", func(s *specimen) { s.last.arrival = s.first.arrival }},
+	{"is not the last", func(s *specimen) { s.q.last = s.first }},
+	{"in line twice", func(s *specimen) { s.first.line = 0 }},
+	{"wrong place", func(s *specimen) { s.returned.line++ }},
+	{"away with a connection", func(s *specimen) { s.away.asks = s.first.asks }},
+	{"miscounts its waiters", func(s *specimen) { s.q.absent++ }},
+	{"present without a connection", func(s *specimen) { s.first.asks = nil }},
+	{"wrong queue", func(s *specimen) { s.first.lock = s.free }},
+	{"not found by its name", func(s *specimen) { s.first.tag = 99 }},
+	{"will not end", func(s *specimen) { s.first.place = s.last.place }},
+	{"will not end", func(s *specimen) { s.first.waitEnd++ }},
+	{"belongs to another waiter", func(s *specimen) { s.first.asks.waiter = s.last }},
+	{"mislinked", func(s *specimen) { s.first.asks.prevOfConn = nil }},
+	{"miscounts the locks", func(s *specimen) { s.locks.pages[1].owned[0]++ }},
+	{"owner of no lock", func(s *specimen) { s.locks.refs[1].owners = append(s.locks.refs[1].owners, &Owner{}) }},
+	{"2 leases, 1 held", func(s *specimen) { s.leases.heap = append(s.leases.heap, s.leases.heap[0]) }},
+	{"waits on the clock", func(s *specimen) { s.first.waitEnd = Never }},
+}
+
+// Tests at every level rely on Check, so each of its checks must be able to fail.
+func TestCheckReportsADamagedTable(t *testing.T) {
+	t.Parallel()
+	for _, damage := range damages {
+		s := newSpecimen(t)
+		damage.do(s)
+		if err := s.Check(); err == nil || !strings.Contains(err.Error(), damage.want) {
+			t.Errorf("got %v, want an error with %q", err, damage.want)
+		}
+	}
+}
