@@ -2,6 +2,7 @@ package role
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -58,9 +59,7 @@ type Machine struct {
 	// removed: the active node that this one followed has taken it off its list.
 	removed bool
 
-	// started is when the machine began to listen; lastTick and lastWall when it
-	// last looked at the clock.
-	started  lockcore.Instant
+	// lastTick and lastWall are when the machine last looked at the clock.
 	lastTick lockcore.Instant
 	lastWall time.Time
 
@@ -119,18 +118,8 @@ func (m *Machine) setConfig(cfg Config) {
 			peers = append(peers, p)
 		}
 	}
-	slices.SortFunc(peers, func(a, b *peer) int { return compare(a.addr, b.addr) })
+	slices.SortFunc(peers, func(a, b *peer) int { return strings.Compare(a.addr, b.addr) })
 	m.peers = peers
-}
-
-func compare(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }
 
 // begin starts an input. Whatever comes first after a pause, it is noticed before
@@ -168,7 +157,7 @@ func (m *Machine) dismiss() {
 
 // Start begins to listen. stored is the last generation in the storage.
 func (m *Machine) Start(at Moment, stored uint64) []Output {
-	m.started, m.lastTick, m.lastWall = at.Now, at.Now, at.Wall
+	m.lastTick, m.lastWall = at.Now, at.Wall
 	m.begin(at)
 	m.seen = max(m.seen, stored)
 	m.generation = max(m.generation, at.Copy.Generation)
