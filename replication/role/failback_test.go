@@ -83,12 +83,7 @@ func TestAPlannedStopDoublesNothing(t *testing.T) {
 
 // An operator says for how long the giver does not want the role back.
 func TestTheRoleStaysForAsLongAsTheOperatorSaid(t *testing.T) {
-	b := successor(t)
-	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10, Keep: 10 * time.Minute}})
-	b.gets("a", Message{TakeOver: 3})
-	b.expect("ready a", "promote 1800000000 planned")
-	b.hears("a", Heartbeat{Generation: b.Generation(), Active: "b"})
-	b.take(b.Synced(b.at, "a", true))
+	b := relieving(t, 10*time.Minute)
 	b.handsOffAfter(10*time.Minute, "a")
 }
 
@@ -162,4 +157,66 @@ func TestTheRoleIsNotPressedOnALowerPriority(t *testing.T) {
 	a := active(t)
 	a.after(time.Minute, "b")
 	a.expect()
+}
+
+// relieving returns the second of two nodes after an operator's handoff to it. The first one is
+// in sync, and held off for this time.
+func relieving(t *testing.T, keep time.Duration) *node {
+	b := successor(t)
+	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10, Keep: keep}})
+	b.gets("a", Message{TakeOver: 3})
+	b.expect("ready a", "promote 1800000000 planned")
+	b.hears("a", Heartbeat{Generation: b.Generation(), Active: "b"})
+	b.take(b.Synced(b.at, "a", true))
+	return b
+}
+
+func TestANodeIsPreferredAgainWhenItsHoldOffEnds(t *testing.T) {
+	b := relieving(t, timeout)
+	b.take(b.Configure(b.at, b.config("b", "a", "b", "c")))
+	b.returns("c")
+	b.after(timeout, "a", "c")
+	b.gets("c", Message{Ask: 1})
+	if to, held := b.Successor(), b.told["c"].HeldOff; to != "a" || len(held) > 0 {
+		t.Errorf("the successor is %q and %v are held off, want a and none", to, held)
+	}
+}
+
+func TestAHeldOffSuccessorIsPreferredToAnUnreachableOne(t *testing.T) {
+	b := relieving(t, time.Minute)
+	b.take(b.Configure(b.at, b.config("b", "c", "b", "a")))
+	b.returns("c")
+	b.hears("c", Heartbeat{Generation: clock, Active: "b", Unreachable: true})
+	if to := b.Successor(); to != "a" {
+		t.Errorf("the successor is %q, want a", to)
+	}
+}
+
+func TestASecondOfferReplacesTheHoldOffOfTheFirst(t *testing.T) {
+	b := successor(t)
+	for i, keep := range []time.Duration{time.Hour, time.Minute, 0} {
+		b.gets("a", Message{Offer: &Offer{ID: uint64(i + 1), Generation: 7, Keep: keep}})
+		b.expect("ready a")
+		if held := b.Known("a").HeldOff; held != keep || b.Offered() {
+			t.Errorf("a is held off for %s, want %s; b waits for entries: %t", held, keep, b.Offered())
+		}
+	}
+}
+
+func TestACrashAfterALongTimeCountsAsTheFirst(t *testing.T) {
+	b := deputy(t, 3)
+	b.after(crashMemory)
+	b.linked("a")
+	b.hears("a", Heartbeat{Role: Active, Generation: b.Generation() + 2})
+	b.crashed("a")
+	b.wants = nil
+	b.returns("a")
+	b.handsOffAfter(2*failback, "a")
+}
+
+func TestALongerFailbackDelayEndsWhenTheCrashesAreForgotten(t *testing.T) {
+	b := deputy(t, 3)
+	b.after(crashMemory - 2*failback)
+	b.returns("a")
+	b.handsOffAfter(2*failback, "a")
 }

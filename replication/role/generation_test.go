@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/stream"
 )
 
@@ -40,6 +41,7 @@ func TestUnbelievableGenerations(t *testing.T) {
 	a.hears("b", Heartbeat{Role: Active, Generation: stream.MaxGeneration + 1})
 	a.hears("b", Heartbeat{Role: Active, Generation: 7, Seen: stream.MaxGeneration + 1})
 	a.expect()
+	a.expectEvents("warn peer-generation-invalid b", "warn peer-generation-invalid b")
 	a.hears("b", Heartbeat{Role: Active, Generation: stream.MaxGeneration})
 	a.expect("redirect b 8581545983", "join b 8581545983")
 
@@ -68,5 +70,34 @@ func TestAnActiveNodeKeepsTheGreatestGeneration(t *testing.T) {
 			a.hears("b", c.peer)
 			a.expect(c.want...)
 		})
+	}
+}
+
+func TestTheLatestBelievableClockChoosesTheGeneration(t *testing.T) {
+	a := newNode(t, "a", "a")
+	a.at.Wall = time.Unix(lockcore.MaxGeneration-1<<24, 0)
+	a.take(a.Start(a.at, 41))
+	a.expect("park", "promote 8573157375")
+}
+
+func TestTheGenerationOfAPeerCountsAfterThePeerHasForgottenIt(t *testing.T) {
+	b := successor(t)
+	b.hears("a", Heartbeat{Role: Active, Generation: 7, Seen: clock + 10})
+	b.hears("a", Heartbeat{Role: Starting})
+	b.crashed("a")
+	b.expect("park", "promote 1800000011")
+}
+
+func TestTheFirstHeartbeatOfAGenerationDescribesIt(t *testing.T) {
+	a := fetching(t)
+	for i, begin := range []func(){
+		func() { a.crashed("b") },
+		func() { a.hears("c", Heartbeat{Generation: clock + 5}) },
+	} {
+		begin()
+		want := clock + 7*uint64(i)
+		if h := a.told["c"]; h.Generation != want || h.Seen != want || h.Position != (stream.Position{Generation: want}) {
+			t.Errorf("the first heartbeat of generation %d is %+v", want, h)
+		}
 	}
 }

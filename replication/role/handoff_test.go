@@ -204,6 +204,7 @@ func TestTheSuccessorInAHandoff(t *testing.T) {
 		b.hears("a", Heartbeat{Role: Active, Generation: 7})
 		b.expect("redirect a 7", "join a 7")
 		b.at.Copy.Generation = 7
+		b.hears("c", Heartbeat{Generation: 7, Active: "a"})
 		b.gets("c", Message{Offer: &Offer{ID: 3, Generation: 7}})
 		b.gets("c", Message{TakeOver: 3})
 		b.expect()
@@ -334,4 +335,52 @@ func TestNoHandoffFromANodeThatHasNotSaidWhatItIs(t *testing.T) {
 	b.gets("a", Message{TakeOver: 1})
 	b.expect()
 	b.expectRole(Standby)
+}
+
+func TestTheGiverAcceptsReadyOnlyForTheHandoffUnderWay(t *testing.T) {
+	a := activeAlone(t, "a", "a", "b", "c")
+	a.returns("b")
+	a.returns("c")
+	a.take(a.Stop(a.at, timeout))
+	first := a.offered()
+	a.after(timeout+heartbeat, "b", "c")
+	a.gets("b", Message{Ready: first})
+	a.gets("c", Message{Ready: a.offered()})
+	a.expect("freeze", "offer b", "thaw", "freeze", "offer b")
+	a.gets("b", Message{Ready: a.offered()})
+	a.linked("c")
+	a.expect("take over b", "demote", "park", "ask b")
+}
+
+func TestAHandoffFailsIfAReloadRemovesTheDeadSuccessor(t *testing.T) {
+	a := handing(t)
+	a.after(timeout - heartbeat)
+	a.pass(heartbeat)
+	a.take(a.Configure(a.at, a.config("a", "a")))
+	a.expect("thaw")
+}
+
+func TestAStandbyMustCatchUpAgainToBeASuccessor(t *testing.T) {
+	relinked := active(t)
+	relinked.linked("b")
+	activeAgain := fenced(t)
+	for range 2 {
+		activeAgain.answers("b", Heartbeat{Generation: clock})
+	}
+	for name, a := range map[string]*node{"on a new link": relinked, "in a new reign": activeAgain} {
+		if a.expectRole(Active); a.Successor() != "" {
+			t.Errorf("%s, b still counts as in sync", name)
+		}
+	}
+}
+
+func TestAnOfferEndsWithItsGiver(t *testing.T) {
+	c := started(t, "c", "a", "b", "c")
+	c.linked("a")
+	c.hears("a", Heartbeat{Role: Active, Generation: 7})
+	c.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 1}})
+	c.crashed("a")
+	c.at.Copy = stream.Position{Generation: 7, Number: 1}
+	c.take(c.Progress(c.at))
+	c.expect("redirect a 7", "join a 7", "park")
 }

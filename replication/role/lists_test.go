@@ -1,6 +1,7 @@
 package role
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -66,7 +67,7 @@ func TestAnActiveNodeOutbidsOneThatItDoesNotHearOnceATimeout(t *testing.T) {
 	outbid(clock + 7)
 	a.after(timeout/2, "c")
 	a.expect()
-	a.after(timeout, "c")
+	a.after(timeout/2, "c")
 	a.expect("raise 1800000009")
 
 	// What the other one granted is taken over at once when it has stepped down.
@@ -233,4 +234,49 @@ func TestAReloadRemovesThePeerWhoseCopyIsBeingFetched(t *testing.T) {
 	cfg.FailureTimeout = timeout / 2
 	a.take(a.Configure(a.at, cfg))
 	a.expect("fetch b")
+}
+
+func TestAReloadThatKeepsThePlaceKeepsTheGeneration(t *testing.T) {
+	b := activeAlone(t, "b", "a", "b")
+	b.take(b.Configure(b.at, b.config("b", "a", "b", "c")))
+	b.expect()
+}
+
+func TestEachOfSeveralUnlistedPeersIsKeptWhileItLives(t *testing.T) {
+	a := activeAlone(t, "a", "a", "b", "c", "d")
+	for _, addr := range []string{"b", "c", "d"} {
+		a.returns(addr)
+	}
+	a.take(a.Configure(a.at, a.config("a", "a", "c")))
+	if got := a.Unlisted(); !slices.Equal(got, []string{"b", "d"}) {
+		t.Errorf("the unlisted peers are %q, want b and d", got)
+	}
+	a.after(timeout, "c")
+	a.expect("close b", "close d", "dismiss b", "dismiss d")
+}
+
+func TestARemovedNodeServesAtOnceWhenItsLastPeerCrashes(t *testing.T) {
+	b := removed(t)
+	b.crashed("a")
+	b.expect("park", "promote 1800000000")
+}
+
+func TestARemovedNodeWaitsOneTimeoutForAHeartbeatOnANewLink(t *testing.T) {
+	b := removed(t)
+	b.after(timeout)
+	b.linked("a")
+	b.after(timeout - time.Millisecond)
+	b.expect("park")
+	b.after(time.Millisecond)
+	b.expectRole(Active)
+}
+
+func TestASecondRemovalFromTheListIsLoggedAgain(t *testing.T) {
+	b := removed(t)
+	b.linked("a")
+	b.hears("a", Heartbeat{Role: Active, Generation: 7})
+	b.events = nil
+	b.take(b.Unlinked(b.at, "a"))
+	b.take(b.Disowned(b.at, "a"))
+	b.expectEvents("warn taken-off-list a")
 }

@@ -28,7 +28,8 @@ type node struct {
 	// are in told.
 	wants []string
 	told  map[string]*Heartbeat
-	notes []string
+	// notes and events are the texts and the names of the log lines.
+	notes, events []string
 }
 
 // newNode returns a machine that has not been started. The first of the peers has
@@ -59,6 +60,7 @@ func (n *node) take(outputs []Output) {
 		switch {
 		case o.Kind == Note:
 			n.notes = append(n.notes, o.Text)
+			n.events = append(n.events, mark(o.Warn, "warn ")+o.Event+" "+o.Peer)
 			continue
 		case o.Kind == Send && o.Message.Heartbeat != nil:
 			n.told[o.Peer] = o.Message.Heartbeat

@@ -105,3 +105,74 @@ func TestTheLogWarnsUnlessTheFetchedCopyIsAsFullAsTheFullest(t *testing.T) {
 		a.expectNotes(want...)
 	}
 }
+
+// expectEvents is expectNotes for the stable names of the notes, with their peers and levels.
+func (n *node) expectEvents(want ...string) {
+	n.t.Helper()
+	if !slices.Equal(n.events, want) {
+		n.t.Fatalf("%s logs %q, want %q", n.cfg.Self, n.events, want)
+	}
+	n.events = nil
+}
+
+func TestTheLogReportsEveryFailoverAndReturn(t *testing.T) {
+	b := successor(t)
+	b.expectEvents("peer-alive a", "following a")
+	for range 2 {
+		b.crashed("a")
+		b.expectEvents("warn peer-dead a", "warn alone b", "warn active-lost a", "became-active b")
+		b.linked("a")
+		b.hears("a", Heartbeat{Role: Active, Generation: b.Generation() + 2})
+		b.expectEvents("peer-alive a", "warn stepped-down a", "following a")
+	}
+}
+
+func TestTheLogReportsEachEventOnce(t *testing.T) {
+	starting := func(t *testing.T) *node { return started(t, "a", "a", "b") }
+	for _, c := range []struct {
+		from func(*testing.T) *node
+		do   func(*node)
+		want []string
+	}{
+		{starting, func(a *node) { a.take(a.DialFailed(a.at, "b", false, true)) }, []string{"warn held-back-by-peer b"}},
+		{successor, func(b *node) { b.take(b.Unlinked(b.at, "a")); b.take(b.Disowned(b.at, "a")) }, []string{"warn taken-off-list a"}},
+		{candidate, func(a *node) { a.answers("b", at(6, 1)); a.answers("c", at(5, 1)) }, []string{"fetching-copy b"}},
+		{active, func(a *node) { a.hears("b", Heartbeat{Generation: clock + 5}) }, []string{"warn generation-raised a"}},
+		{active, func(a *node) { a.take(a.Reachable(a.at, false)) }, []string{"warn unreachable a", "handoff-started b"}},
+		{handing, func(a *node) { a.after(timeout, "b") }, []string{"warn handoff-failed b"}},
+		{handing, func(a *node) { a.gets("b", Message{Ready: a.offered()}) }, []string{"handoff-done b"}},
+		{woken, func(a *node) { a.answers("b", Heartbeat{}); a.after(heartbeat) }, []string{"still-active a"}},
+		{
+			woken, func(a *node) { a.answers("b", Heartbeat{Role: Active, Generation: clock + 2}) },
+			[]string{"warn stepped-down-after-pause b", "following b"},
+		},
+	} {
+		t.Run(c.want[0], func(t *testing.T) {
+			n := c.from(t)
+			n.events = nil
+			c.do(n)
+			n.expectEvents(c.want...)
+			c.do(n)
+			n.expectEvents()
+		})
+	}
+}
+
+func TestTheLogReportsEveryChangeOfReachability(t *testing.T) {
+	a := started(t, "a", "a", "b")
+	for range 2 {
+		a.take(a.Reachable(a.at, false))
+		a.take(a.Reachable(a.at, true))
+		a.expectEvents("warn unreachable a", "reachable a")
+	}
+}
+
+func TestTheLogBlamesTheWallClockUnlessThePauseWasLongEnough(t *testing.T) {
+	for pause, want := range map[time.Duration]string{timeout / 2: "warn clock-jumped a", timeout/2 + 1: "warn paused a"} {
+		a := started(t, "a", "a", "b")
+		a.pass(pause)
+		a.at.Wall = a.at.Wall.Add(time.Hour)
+		a.tick()
+		a.expectEvents(want)
+	}
+}

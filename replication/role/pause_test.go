@@ -53,6 +53,7 @@ func TestAPauseIsNoticedByEitherClock(t *testing.T) {
 		"a long pause":           {limit + 1, limit + 1, Checking},
 		"a suspended machine":    {0, time.Hour, Checking},
 		"a wall clock set back":  {heartbeat, -time.Hour, Checking},
+		"a short step back":      {heartbeat, -limit, Active},
 		"a wall clock set right": {heartbeat, limit, Active},
 	} {
 		a := active(t)
@@ -87,6 +88,7 @@ func TestAfterAPause(t *testing.T) {
 		a := woken(t)
 		a.answers("b", Heartbeat{Role: Active, Generation: clock + 2})
 		a.expect("demote rival", "park", "redirect b 1800000002", "join b 1800000002")
+		a.expectRole(Standby)
 	})
 	t.Run("it waits for a peer until that is dead", func(t *testing.T) {
 		a := woken(t)

@@ -1,6 +1,9 @@
 package role
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // What a peer said before it died says nothing about its next life.
 func TestThePastOfAPeerThatReturnsDoesNotCount(t *testing.T) {
@@ -45,4 +48,79 @@ func TestANodeIsHeardOftenEnoughForAPeerThatWaitsForLess(t *testing.T) {
 			t.Fatalf("b hears nothing for %s", heartbeat/2)
 		}
 	}
+}
+
+func TestANodeAnnouncesOnlyAnUnusuallyShortTimeout(t *testing.T) {
+	for configured, want := range map[time.Duration]time.Duration{timeout: timeout, usualTimeout: 0, time.Minute: 0} {
+		a := started(t, "a", "a", "b")
+		cfg := a.config("a", "a", "b")
+		cfg.FailureTimeout = configured
+		a.take(a.Configure(a.at, cfg))
+		if a.linked("b"); a.told["b"].Timeout != want {
+			t.Errorf("with the timeout %s it announces %s, want %s", configured, a.told["b"].Timeout, want)
+		}
+	}
+}
+
+func TestEveryQuestionIsAnswered(t *testing.T) {
+	a := active(t)
+	for _, question := range []uint64{4, 5} {
+		if a.gets("b", Message{Ask: question}); a.told["b"].Answers != question {
+			t.Errorf("the answer to question %d is %+v", question, a.told["b"])
+		}
+	}
+}
+
+func TestInputsAboutAStrangerAreIgnored(t *testing.T) {
+	a := active(t)
+	a.events = nil
+	a.linked("x")
+	a.Heard(a.at.Now, "x")
+	a.hears("x", Heartbeat{Role: Active, Generation: clock + 2})
+	a.take(a.Synced(a.at, "x", true))
+	a.crashed("x")
+	a.take(a.Disowned(a.at, "x"))
+	a.expect()
+	a.expectEvents()
+}
+
+func TestMessagesOfAnEndedLinkAreNoSignOfLife(t *testing.T) {
+	b := successor(t)
+	b.take(b.Unlinked(b.at, "a"))
+	b.after(timeout/2, "a")
+	b.hears("a", Heartbeat{Role: Active, Generation: 7})
+	b.after(timeout/2, "a")
+	b.expect("park", "promote 1800000001")
+}
+
+// A link that breaks is no proof that the peer's process has ended.
+func TestDialsThatFailedBeforeOrDuringALinkDoNotCountAfterIt(t *testing.T) {
+	b := started(t, "b", "a", "b")
+	b.crashed("a")
+	b.linked("a")
+	b.hears("a", Heartbeat{Role: Active, Generation: 7})
+	b.take(b.DialFailed(b.at, "a", true, false))
+	b.take(b.Unlinked(b.at, "a"))
+	b.expect("redirect a 7", "join a 7")
+}
+
+func TestEachOfSeveralSilentPeersIsDeclaredDead(t *testing.T) {
+	a := activeAlone(t, "a", "a", "b", "c", "d")
+	for range 2 {
+		for _, addr := range []string{"b", "c", "d"} {
+			a.returns(addr)
+		}
+		a.after(timeout, "b")
+		a.expect("close c", "close d")
+	}
+}
+
+// The clock of a real node starts near zero, and zero also stands for "never".
+func TestNoPeerCountsAsRejectingWhenTheClockStartsAtZero(t *testing.T) {
+	a := newNode(t, "a", "a", "b")
+	a.at.Now = 0
+	a.take(a.Start(a.at, 0))
+	a.crashed("b")
+	a.after(3 * heartbeat)
+	a.expectRole(Active)
 }

@@ -101,7 +101,7 @@ func TestTheGreatestGenerationIsFollowed(t *testing.T) {
 // Who is not on the list comes after all that are, and strangers come in the order of
 // their addresses.
 func TestPriorities(t *testing.T) {
-	ranks := []string{"c", "a", "b", "x", "y"}
+	ranks := []string{"x", "a", "c", "b", "y"}
 	m := New(Config{Self: "a", Peers: ranks[:3]})
 	for i, p := range ranks {
 		for j, q := range ranks {

@@ -1,0 +1,91 @@
+package role
+
+import (
+	"testing"
+	"time"
+)
+
+// wakesAfter ticks the machine only when it asks. It fails the test unless one tick comes after
+// exactly this time, and the machine asks for no needless tick right after it.
+func (n *node) wakesAfter(d time.Duration, alive ...string) {
+	n.t.Helper()
+	n.nextBeat = n.at.Now.Add(7 * time.Millisecond) // No heartbeat falls on the deadline.
+	end := n.at.Now.Add(d)
+	for n.at.Now < end {
+		n.after(n.Due().Since(n.at.Now), alive...)
+	}
+	if n.at.Now != end {
+		n.t.Fatalf("the machine wakes %s after its deadline", n.at.Now.Since(end))
+	}
+	if next := n.Due().Since(end); next <= time.Millisecond {
+		n.t.Fatalf("the machine wakes again %s after its deadline", next)
+	}
+}
+
+func TestTheMachineWakesAtTheDeadlinesOfItsPeers(t *testing.T) {
+	t.Run("silent", func(t *testing.T) {
+		a := active(t)
+		a.wakesAfter(timeout)
+		a.expect("close b")
+	})
+	t.Run("refused at the start", func(t *testing.T) {
+		a := started(t, "a", "a", "b")
+		a.crashed("b")
+		a.wakesAfter(2 * heartbeat)
+		a.expectRole(Active)
+	})
+	t.Run("silent since it rejected the node", func(t *testing.T) {
+		a := started(t, "a", "a", "b")
+		a.take(a.DialFailed(a.at, "b", false, true))
+		a.wakesAfter(timeout + 2*heartbeat)
+		a.expectRole(Active)
+	})
+	t.Run("in sync for the failback delay", func(t *testing.T) {
+		b := deputy(t, 1)
+		b.returns("a")
+		b.wakesAfter(2*failback, "a")
+		b.expectRole(Handing)
+	})
+	t.Run("held off by an operator", func(t *testing.T) {
+		b := relieving(t, 2*failback)
+		b.wakesAfter(2*failback, "a")
+		b.expectRole(Handing)
+	})
+}
+
+func TestTheMachineWakesAtTheDeadlinesOfItsRole(t *testing.T) {
+	t.Run("candidate", func(t *testing.T) {
+		a := candidate(t)
+		a.wakesAfter(timeout, "b", "c")
+		a.expectRole(Active)
+	})
+	t.Run("checking", func(t *testing.T) {
+		a := woken(t)
+		a.answers("b", Heartbeat{Generation: clock, Active: "a"})
+		a.wakesAfter(heartbeat, "b")
+		a.expectRole(Active)
+	})
+	t.Run("handing, and then active", func(t *testing.T) {
+		a := handing(t)
+		a.wakesAfter(timeout, "b")
+		a.expect("thaw")
+		a.wakesAfter(timeout, "b")
+		a.expect()
+	})
+	t.Run("fenced, counted from the takeover", func(t *testing.T) {
+		a := handing(t)
+		a.after(timeout/4, "b")
+		a.gets("b", Message{Ready: a.offered()})
+		a.wakesAfter(timeout, "b")
+		a.expectRole(Candidate)
+	})
+}
+
+func TestTheMachineIgnoresAClockThatGoesBack(t *testing.T) {
+	a := active(t)
+	latest := a.at.Now
+	a.at.Now -= 5
+	if a.tick(); a.Known("a").Heard != latest {
+		t.Errorf("the machine is at %d, want %d", a.Known("a").Heard, latest)
+	}
+}
