@@ -3,9 +3,12 @@ package replication
 import (
 	"context"
 	"errors"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/caddylock/caddylock/replication/peer"
 )
 
 // deafStorage hangs until it is released, whatever its context says.
@@ -65,6 +68,30 @@ func TestEveryStorageFailureIsRetriedUntilTheStorageWorks(t *testing.T) {
 			}
 		}
 	})
+}
+
+// These writes do not come from the goroutine that retries, so nothing but its timer wakes it.
+func TestAStorageFailureAtALateChangeOfRoleIsRetried(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*testing.T, *host, *puppet){
+		"standby": func(t *testing.T, h *host, p *puppet) { p.leads(t, h) },
+		"active":  func(_ *testing.T, _ *host, p *puppet) { p.events.DialFailed(there, peer.Refused, syscall.ECONNREFUSED) },
+	} {
+		bubbleRun(t, name, func(t *testing.T) {
+			h := patientHost(t)
+			h.cluster = clusterOf(there, here)
+			other := startBeside(t, h, noLinks{}, h.env())
+			time.Sleep(5 * boundRetry / 2)
+			h.storage.breakAt("store", "generation", fails)
+			change(t, h, other)
+			eventually(t, "the write fails", func() bool { return h.node.Status().StorageError != "" })
+			h.storage.repair()
+			time.Sleep(boundRetry)
+			if !h.storage.has("generation") {
+				t.Error("the write was not retried")
+			}
+		})
+	}
 }
 
 func TestAStopThatCannotStoreTheStateStillClosesEverything(t *testing.T) {
