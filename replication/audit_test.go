@@ -350,8 +350,12 @@ func TestTheAuditTrailNamesEachKeyThatAClientWasDenied(t *testing.T) {
 		if err := h.stop(); err != nil {
 			t.Fatal(err)
 		}
+		lines := make(map[any]int)
+		for _, line := range trail.All() {
+			lines[line.ContextMap()["key"]]++
+		}
 		for i := range 3 * maxDeniedKinds {
-			if n := trail.FilterField(zap.String("key", fmt.Sprintf("payroll/%d", i))).Len(); n != 2 {
+			if n := lines[fmt.Sprintf("payroll/%d", i)]; n != 2 {
 				t.Fatalf("the audit trail has %d lines for payroll/%d, want 2", n, i)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"io"
 	"testing"
+	"time"
 
 	"go.uber.org/zap"
 )
@@ -27,15 +28,18 @@ func heldUpHost(t *testing.T) (*host, *phone) {
 // TestWhoWaitsForTheAuditTrailIsToldThatTheNodeEnds, so that it asks another one.
 func TestWhoWaitsForTheAuditTrailIsToldThatTheNodeEnds(t *testing.T) {
 	t.Parallel()
-	h, p := heldUpHost(t)
-	heard := make(chan string)
-	go func() { heard <- p.hear() }()
-	if err := h.stop(); err != nil {
-		t.Error(err)
-	}
-	if got := <-heard; got != "E A not-ready k" {
-		t.Errorf("the client hears %q", got)
-	}
+	bubble(t, func(t *testing.T) {
+		h, p := heldUpHost(t)
+		heard := make(chan string)
+		go func() { heard <- p.hear() }()
+		if err := h.stop(); err != nil {
+			t.Error(err)
+		}
+		if got := <-heard; got != "E A not-ready k" {
+			t.Errorf("the client hears %q", got)
+		}
+		time.Sleep(2 * auditRetry) // The writer of the trail gives up after its pause.
+	})
 }
 
 // TestAConnectionEndsThatWaitsForTheAuditTrail: what it has asked for is not carried out.

@@ -43,11 +43,13 @@ func TestANodeDoesNotStartWithBadOptions(t *testing.T) {
 // A listener can be there before the node is started. The race detector watches.
 func TestWhoComesBeforeTheStartIsServedAfterIt(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	early := h.phone()
-	early.expect("A 30 0 k", "E A not-ready k")
-	h.start()
-	early.acquire("30", "k")
+	bubble(t, func(t *testing.T) {
+		h := newHost(t)
+		early := h.phone()
+		early.expect("A 30 0 k", "E A not-ready k")
+		h.start()
+		early.acquire("30", "k")
+	})
 }
 
 func TestShuttingDownTwiceIsTheSameAsOnce(t *testing.T) {
@@ -67,20 +69,22 @@ func TestShuttingDownTwiceIsTheSameAsOnce(t *testing.T) {
 
 func TestShuttingDownWithoutAStartStoresNothing(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	p := h.phone()
-	p.say("A 30 0 k")
-	stopped := make(chan error)
-	go func() { stopped <- h.stop() }()
-	if got := p.hear(); got != "E A not-ready k" {
-		t.Errorf("the client reads %q", got)
-	}
-	if err := <-stopped; err != nil {
-		t.Fatal(err)
-	}
-	if h.storage.has("state") || h.storage.has("generation") {
-		t.Error("a node that never served stored something")
-	}
+	bubble(t, func(t *testing.T) {
+		h := newHost(t)
+		p := h.phone()
+		p.say("A 30 0 k")
+		stopped := make(chan error)
+		go func() { stopped <- h.stop() }()
+		if got := p.hear(); got != "E A not-ready k" {
+			t.Errorf("the client reads %q", got)
+		}
+		if err := <-stopped; err != nil {
+			t.Fatal(err)
+		}
+		if h.storage.has("state") || h.storage.has("generation") {
+			t.Error("a node that never served stored something")
+		}
+	})
 }
 
 func TestServeAfterTheShutdownTurnsTheClientAway(t *testing.T) {
@@ -268,19 +272,21 @@ func TestAConnectionThatCannotBeHalfClosedEndsWithItsLastWord(t *testing.T) {
 // A peer may come as early. The race detector watches here, too.
 func TestAPeerMayComeDuringTheStart(t *testing.T) {
 	t.Parallel()
-	for range rounds() / 10 {
-		h := newHost(t)
-		world := realWorld()
-		world.Links = func(LinkEvents) Transport { return noLinks{} }
-		h.replaceNode(world)
-		h.phone().say(wire.PeerPrefix)
-		env := h.env()
-		env.Cluster = clusterOf(here, there)
-		if err := h.node.Start(context.Background(), env); err != nil {
-			t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		for range rounds() / 10 {
+			h := newHost(t)
+			world := realWorld()
+			world.Links = func(LinkEvents) Transport { return noLinks{} }
+			h.replaceNode(world)
+			h.phone().say(wire.PeerPrefix)
+			env := h.env()
+			env.Cluster = clusterOf(here, there)
+			if err := h.node.Start(context.Background(), env); err != nil {
+				t.Fatal(err)
+			}
+			h.kill()
 		}
-		h.kill()
-	}
+	})
 }
 
 // orderedLinks is a transport that looks who is still connected when it is closed.

@@ -60,7 +60,9 @@ func TestADayOfANoisyClientIsWorthALineAMinuteOfEachEvent(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		const minutes = 24 * 60
-		h := hostWithRules(t, officeRules())
+		h := patientHost(t)
+		h.options.Access, h.options.Heartbeat = officeRules(), time.Minute // A day of ticks is slow.
+		h.start()
 		before := h.logs.Len()
 		for range minutes {
 			for range 3 {

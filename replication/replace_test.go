@@ -59,7 +59,7 @@ func TestAnAgeThatIsSetLaterCountsFromThen(t *testing.T) {
 		h := startedHost(t)
 		c := h.dial()
 		c.send("P\n")
-		time.Sleep(10 * time.Hour)
+		time.Sleep(61 * time.Minute)
 		h.options.MaxConnectionAge = time.Hour
 		h.node.Reconfigure(h.env())
 		time.Sleep(40 * time.Minute)
