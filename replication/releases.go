@@ -67,7 +67,8 @@ const disorder = 1 << 10
 // has become active.
 func (c *Conn) refused(token uint64, key []byte) {
 	n := c.node
-	own := lockcore.TokenGeneration(token) == n.tokens.generation()
+	// The place counts too: both sides of a partition can have the same generation.
+	own := token>>lockcore.CounterBits == n.tokens.last()>>lockcore.CounterBits
 	if n.records.Load() && !own && token+disorder > n.releases.known.Load() {
 		n.releases.claim(token, key, c.claimant(key))
 	}

@@ -310,3 +310,17 @@ func TestAStopDuringAReunionLeavesNothingBehind(t *testing.T) {
 		h.checkIdle()
 	})
 }
+
+func TestAReleasedLockOfAnotherNodeInTheSameGenerationIsNotTakenUp(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := patientHost(t)
+		other, c := withStandbys(t, h, there)[0], h.dial()
+		theirs := grantedElsewhere(h)
+		theirs.Token = lockcore.Token(h.node.Status().Generation, 1, 1)
+		c.tell(fmt.Sprintf("R %d k", theirs.Token)).expect(t, "E R not-held k")
+		other.reigns(t, h)
+		other.sendsGrants(t, h, theirs)
+		c.acquire(t, "60", "k")
+	})
+}
