@@ -320,6 +320,7 @@ func (m *Machine) Stop(at Moment, within time.Duration) []Output {
 	m.begin(at)
 	m.stopping = true
 	m.stopWithin = within
+	m.handoff.notBefore = min(m.handoff.notBefore, m.later(m.cfg.Heartbeat))
 	return m.finish()
 }
 

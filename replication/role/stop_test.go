@@ -87,3 +87,10 @@ func TestOnlyAStoppingNodeHasAFarewell(t *testing.T) {
 		t.Errorf("a stopping node has the farewell %+v", h)
 	}
 }
+
+func TestAStopShortensTheWaitAfterAFailedHandoff(t *testing.T) {
+	a := handing(t)
+	a.givesUpAfter(timeout, "b")
+	a.take(a.Stop(a.at, stopLimit))
+	a.handsOffAfter(heartbeat, "b")
+}
