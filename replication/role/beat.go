@@ -9,16 +9,16 @@ import (
 	"github.com/caddylock/caddylock/replication/stream"
 )
 
-// beat sends heartbeats when they are due, and at once when what they say has
-// changed.
+// beat sends heartbeats when they are due, and at once when their content or their pace
+// has changed.
 func (m *Machine) beat() {
-	h := m.describe()
-	summary := fmt.Sprint(h.Role, h.Generation, h.Active, h.Hears, h.Peers, h.Candidate, h.Stopping, h.Unreachable)
+	h, pace := m.describe(), m.pace()
+	summary := fmt.Sprint(h.Role, h.Generation, h.Active, h.Hears, h.Peers, h.Candidate, h.Stopping, h.Unreachable, h.Timeout, pace)
 	if summary == m.told && m.at.Now < m.nextBeat {
 		return
 	}
 	m.told = summary
-	m.nextBeat = m.at.Now.Add(m.pace())
+	m.nextBeat = m.at.Now.Add(pace)
 	for _, p := range m.peers {
 		if p.linked {
 			m.send(p.addr, Message{Heartbeat: h})

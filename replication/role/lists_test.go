@@ -223,13 +223,15 @@ func TestAPlaceThatChangesDuringTheCheckAfterAPauseIsAnotherGeneration(t *testin
 	a.expect("freeze", "ask b", "thaw paused")
 }
 
-// The shorter timeout makes the peer dead, so the same reload forgets it.
+// With a shorter timeout the peer dies before the fetch times out, so the reload forgets it.
 func TestAReloadRemovesThePeerWhoseCopyIsBeingFetched(t *testing.T) {
 	a := candidate(t)
 	a.answers("b", at(5, 11))
 	a.answers("c", at(5, 12))
 	a.expect("fetch c")
-	a.after(timeout/2, "b")
+	a.reloadTimeout(timeout / 2)
+	a.after(timeout/2-heartbeat, "b")
+	a.pass(heartbeat)
 	cfg := a.config("a", "a", "b")
 	cfg.FailureTimeout = timeout / 2
 	a.take(a.Configure(a.at, cfg))

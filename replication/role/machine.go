@@ -171,6 +171,7 @@ func (m *Machine) Start(at Moment, stored uint64) []Output {
 // Configure makes another configuration count. Self must be the same.
 func (m *Machine) Configure(at Moment, cfg Config) []Output {
 	m.begin(at)
+	m.forgiveSilence(m.cfg.FailureTimeout - cfg.FailureTimeout)
 	m.setConfig(cfg)
 	for _, p := range m.peers {
 		if p.beat != nil {

@@ -167,6 +167,17 @@ func (m *Machine) silent(p *peer) bool {
 	return p.silentSince.Add(m.cfg.FailureTimeout) <= m.at.Now
 }
 
+// forgiveSilence is called before the failure timeout gets shorter by d. A live peer sends
+// heartbeats for the old timeout until it learns the new one. So the new one counts from
+// now, unless the old one ends first. A negative d changes nothing.
+func (m *Machine) forgiveSilence(d time.Duration) {
+	for _, p := range m.peers {
+		if m.lives(p) {
+			p.hear(min(m.at.Now, p.silentSince.Add(d)))
+		}
+	}
+}
+
 // hears reports whether this node hears the peer itself.
 func (m *Machine) hears(p *peer) bool { return p.linked && m.lives(p) }
 

@@ -53,9 +53,7 @@ func TestANodeIsHeardOftenEnoughForAPeerThatWaitsForLess(t *testing.T) {
 func TestANodeAnnouncesOnlyAnUnusuallyShortTimeout(t *testing.T) {
 	for configured, want := range map[time.Duration]time.Duration{timeout: timeout, usualTimeout: 0, time.Minute: 0} {
 		a := started(t, "a", "a", "b")
-		cfg := a.config("a", "a", "b")
-		cfg.FailureTimeout = configured
-		a.take(a.Configure(a.at, cfg))
+		a.reloadTimeout(configured)
 		if a.linked("b"); a.told["b"].Timeout != want {
 			t.Errorf("with the timeout %s it announces %s, want %s", configured, a.told["b"].Timeout, want)
 		}
@@ -123,4 +121,44 @@ func TestNoPeerCountsAsRejectingWhenTheClockStartsAtZero(t *testing.T) {
 	a.crashed("b")
 	a.after(3 * heartbeat)
 	a.expectRole(Active)
+}
+
+// reloadTimeout changes the failure timeout alone.
+func (n *node) reloadTimeout(d time.Duration) {
+	cfg := n.cfg
+	cfg.FailureTimeout = d
+	n.take(n.Configure(n.at, cfg))
+}
+
+// The peer sent its heartbeats for the old timeout, so it needs time to speed up.
+func TestAShorterTimeoutCountsFromTheReload(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct{ silence, reloaded, left time.Duration }{
+		"a shorter timeout":               {500 * ms, 300 * ms, 300 * ms},
+		"the old timeout ends first":      {900 * ms, 300 * ms, 100 * ms},
+		"the same timeout":                {500 * ms, timeout, 500 * ms},
+		"a longer timeout counts at once": {500 * ms, 2 * timeout, 1500 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := active(t)
+			a.after(c.silence)
+			a.reloadTimeout(c.reloaded)
+			a.after(c.left - ms)
+			a.expect()
+			a.after(ms)
+			a.expect("close b")
+		})
+	}
+}
+
+func TestAShorterTimeoutIsAnnouncedAndAnsweredAtOnce(t *testing.T) {
+	b := successor(t)
+	if b.reloadTimeout(heartbeat); b.told["a"].Timeout != heartbeat {
+		t.Errorf("b announces the timeout %s, want %s", b.told["a"].Timeout, heartbeat)
+	}
+	a := active(t)
+	clear(a.told)
+	if a.hears("b", Heartbeat{Generation: clock, Active: "a", Timeout: heartbeat}); a.told["b"] == nil {
+		t.Error("a keeps its old pace until the next heartbeat")
+	}
 }
