@@ -81,3 +81,15 @@ func TestManyWhoMayNoMoreAreToldAPartAtATime(t *testing.T) {
 	}
 	check(t, table)
 }
+
+// The server denies with the instant 0, so that an overdue lock cannot pass to a denied waiter.
+func TestADenyAtInstantZeroLetsNothingFire(t *testing.T) {
+	t.Parallel()
+	table, _ := newRoomy(t)
+	bob := dial("bob", "2")
+	table.Acquire(5, dial("ann", "1").acquire("k", 1, 10, 0))
+	table.Acquire(6, bob.acquire("k", 1, 10, Forever))
+	denied, _ := table.Deny(0, bob, func([]byte) bool { return true })
+	expect(t, denied, Withdrawn, Refused)
+	expect(t, table.Tick(20), Expired)
+}

@@ -253,7 +253,8 @@ func (t *Table) disconnect(now Instant, conn Conn) {
 
 // Deny ends the acquires that wait for their answer on the connection and whose keys
 // are denied to it from now on. Like [Table.Disconnect] it ends maxDisconnected at most:
-// call it until there are no more.
+// call it until there are no more. now serves only to fire deadlines first, and may be 0 to
+// fire none that is later.
 func (t *Table) Deny(now Instant, conn Conn, denied func(key []byte) bool) (effects []Effect, more bool) {
 	t.begin(now)
 	ended := 0
