@@ -61,3 +61,16 @@ func FuzzPrintable(f *testing.F) {
 		}
 	})
 }
+
+func TestBackslashesAreDoubledOnlyInANameWithAnEscape(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{
+		`c:\docs\old`:  `c:\docs\old`,
+		`c:\docs\new`:  `c:\\docs\\new`,
+		"\ufffd\\docs": "\ufffd\\docs", // the replacement character is text
+	} {
+		if got := PrintableName(name); got != want {
+			t.Errorf("%q: got %s, want %s", name, got, want)
+		}
+	}
+}

@@ -231,3 +231,10 @@ func fits(t *testing.T, line string) {
 		}
 	}
 }
+
+func TestAQueryReplyWithoutItsTokenIsRejected(t *testing.T) {
+	t.Parallel()
+	if err := ParseReply([]byte("Q 1.5 0 k"), new(Reply)); err != wantQueried {
+		t.Errorf("got %v, want %v", err, wantQueried)
+	}
+}

@@ -40,6 +40,13 @@ func TestATokenWithAnyOtherByteIsReadAsTheTwinReadsIt(t *testing.T) {
 	}
 }
 
+func TestATokenOfEightEqualBytesIsReadAsTheTwinReadsIt(t *testing.T) {
+	t.Parallel()
+	for b := range 256 {
+		likeTwin(t, "R "+strings.Repeat(string([]byte{byte(b)}), 8)+" k")
+	}
+}
+
 // Otherwise comparing with the twin would prove less than it seems to.
 func TestSpoiltRequestsMeetEveryOutcome(t *testing.T) {
 	t.Parallel()
