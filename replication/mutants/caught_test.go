@@ -3,6 +3,7 @@ package mutants
 import (
 	"errors"
 	"flag"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -96,8 +97,10 @@ func (b *builder) build(t *testing.T, pkg string) string {
 	t.Helper()
 	if b.built[pkg] == "" {
 		program := filepath.Join(b.dir, filepath.Base(pkg)+".test")
-		build := exec.Command("go", "test", "-c", "-ldflags=-s -w", "-overlay", b.overlay, "-o", program, "./"+pkg)
-		build.Dir = root
+		// Building takes most of the time: no debug information, no inlining, few collections.
+		build := exec.Command("go", "test", "-c", "-gcflags=./...=-dwarf=false -l", "-ldflags=-s -w",
+			"-overlay", b.overlay, "-o", program, "./"+pkg)
+		build.Dir, build.Env = root, append(os.Environ(), "GOGC=400")
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("the mutant cannot be built: %v\n%s", err, out)
 		}
