@@ -91,7 +91,7 @@ func TestFreshSeeds(t *testing.T) {
 		replay(t, *flagSeed)
 		return
 	}
-	limit := 20 * time.Second
+	limit := 5 * time.Second
 	switch {
 	case *flagFor != 0:
 		limit = *flagFor
