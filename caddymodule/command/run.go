@@ -147,7 +147,7 @@ func (r *run) under(lock *client.Lock, name, path string, argv []string) error {
 	}
 	r.connection.logger().Info("command started", "path", path)
 	w := &watch{run: r, name: name, lock: lock, job: started}
-	return w.finish(w.untilGone())
+	return w.finish(w.untilGone(started.stopped, started.ended))
 }
 
 // withLock adds the lock to an environment, in the place of one around it.

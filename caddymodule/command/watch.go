@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -29,12 +30,36 @@ type commandEnded struct {
 
 func (s *commandEnded) Error() string { return fmt.Sprintf("the command exited with code %d", s.code) }
 
+// processGroup is the part of a [job] that a watch uses.
+type processGroup interface {
+	pass(os.Signal)
+	end()
+	kill()
+	alive() bool
+	code() int
+	leaveTerminal()
+	interruptOthers()
+	suspend(signals chan os.Signal) (suspended bool)
+	mayResume() bool
+	resume()
+}
+
+// heldLock is the part of a [client.Lock] that a watch uses.
+type heldLock interface {
+	Key() string
+	Done() <-chan struct{}
+	Err() error
+	Deadline() time.Time
+	Detach()
+	Release(context.Context) error
+}
+
 // watch is a command that runs under a lock.
 type watch struct {
 	run  *run
 	name string // of the subcommand, for what it says
-	lock *client.Lock
-	job  *job
+	lock heldLock
+	job  processGroup
 	// lost says that the lock ended while something of the command ran.
 	lost bool
 	// steps is what is done next to end the group, and when.
@@ -51,20 +76,20 @@ type step struct {
 }
 
 // untilGone waits until nothing of the command's group is left, and reports
-// whether that came about.
-func (w *watch) untilGone() (gone bool) {
+// whether that came about. The channels say when the command stops and when it ends.
+func (w *watch) untilGone(stopped, ended <-chan struct{}) (gone bool) {
 	w.timer, w.ticker = time.NewTimer(0), time.NewTicker(pollInterval)
 	w.timer.Stop()
 	w.ticker.Stop()
 	defer w.timer.Stop()
 	defer w.ticker.Stop()
-	lost, ended := w.lock.Done(), w.job.ended
+	lost := w.lock.Done()
 	for stuck := false; !stuck; {
 		select {
 		case sig := <-w.run.signals:
 			w.log().Info("passing a signal on", "signal", sig)
 			w.job.pass(sig)
-		case <-w.job.stopped:
+		case <-stopped:
 			w.suspend()
 		case <-lost:
 			lost = nil
