@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"syscall"
@@ -157,6 +158,36 @@ func TestNoNodeStartsAtAnAddressOfAnotherProcess(t *testing.T) {
 	}
 	if h.file != nil {
 		t.Error("the node runs")
+	}
+}
+
+// Every handler claims all addresses again, and a configuration can fail after that.
+func TestAConfigurationGivesUpAllItsClaims(t *testing.T) {
+	dir := newHome(t).dir
+	run(t, nothing)
+	servers := func(names ...string) string {
+		for i, name := range names {
+			names[i] = fmt.Sprintf(`%q: {"listen": ["unix/%s/%[1]s"], "routes": [{"handle": [{"handler": "lock"}]}]}`, name, dir)
+		}
+		return `"layer4": {"servers": {` + strings.Join(names, ",") + `}}`
+	}
+	for i, step := range []struct{ config, claimed string }{
+		{lockApp("", servers("a", "b", "c")), "abc"},
+		{lockApp("", servers("c", "d", "e"), failing("start")), "abc"},
+		{lockApp("", servers("c", "d", "e"), failing("provision")), "abc"},
+		{lockApp("", servers("c", "d")), "cd"},
+		{lockApp(""), ""},
+	} {
+		loadErr := caddy.Load([]byte(step.config), true)
+		files, err := filepath.Glob(dir + "/*.lock")
+		mustDo(t, err)
+		claimed := ""
+		for _, file := range files {
+			claimed += strings.TrimSuffix(filepath.Base(file), ".lock")
+		}
+		if claimed != step.claimed {
+			t.Fatalf("step %d: the process claims %q, want %q (loading: %v)", i, claimed, step.claimed, loadErr)
+		}
 	}
 }
 

@@ -2,10 +2,14 @@ package caddymodule
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"net"
+	"os"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"go.uber.org/zap"
@@ -27,9 +31,16 @@ func newApp(t *testing.T, h *host) *App {
 type memoryStorage struct {
 	mu      sync.Mutex
 	entries map[string][]byte
+	// full makes every Store fail.
+	full atomic.Bool
 }
 
+var errDiskFull = errors.New("the disk is full")
+
 func (s *memoryStorage) Store(_ context.Context, key string, value []byte) error {
+	if s.full.Load() {
+		return errDiskFull
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.entries[key] = slices.Clone(value)
@@ -143,6 +154,54 @@ func TestEndingIsForOnce(t *testing.T) {
 	file, err := lockNodeFile()
 	mustDo(t, err)
 	mustDo(t, file.Unlock())
+}
+
+func TestTheNextConfigurationStartsAfterAStopThatCouldNotStoreItsState(t *testing.T) {
+	freshFolders(t)
+	reused := newHost()
+	for _, h := range []*host{newHost(), reused, reused, newHost()} {
+		app := newApp(t, h)
+		mustDo(t, h.add(app))
+		s := dialHost(t, h)
+		s.acquire("k", "3600")
+		mustDo(t, s.conn.Close())
+		app.settings.storage.(*memoryStorage).full.Store(true)
+		// The garbage collector would close a forgotten file, and so unlock it.
+		defer runtime.KeepAlive(h.file)
+		if err := h.remove(app); !errors.Is(err, errDiskFull) {
+			t.Fatalf("stopping with a full disk: %v, want %v", err, errDiskFull)
+		}
+	}
+}
+
+func TestAHostStartsAfterEveryKindOfFailedStart(t *testing.T) {
+	freshFolders(t)
+	h := newHost()
+	wantRejected := func(app *App, reason string) {
+		t.Helper()
+		if err := h.add(app); err == nil {
+			t.Fatalf("the node started with %s", reason)
+		}
+	}
+	for range 2 { // The second time, the host has run a node before.
+		file, err := lockNodeFile()
+		mustDo(t, err)
+		wantRejected(newApp(t, h), "a locked file")
+		mustDo(t, file.Unlock())
+
+		mustDo(t, os.WriteFile(nodeFile(".id"), []byte("x"), 0o600))
+		wantRejected(newApp(t, h), "a damaged identity")
+		mustDo(t, os.Remove(nodeFile(".id")))
+
+		wantRejected(&App{host: h, settings: settings{log: zap.NewNop()}}, "no options")
+
+		app := newApp(t, h)
+		mustDo(t, h.add(app))
+		s := dialHost(t, h)
+		wantLocks(s)
+		mustDo(t, h.remove(app))
+		s.wantClosed()
+	}
 }
 
 func TestTheIdentityIsMadeOnce(t *testing.T) {

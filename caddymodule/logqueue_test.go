@@ -58,6 +58,30 @@ func TestALogThatKeepsWaitingIsWrittenLater(t *testing.T) {
 	})
 }
 
+func TestEveryStallOfTheLogReportsItsOwnMissingEntries(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		held, log := newHeldLog()
+		var queue logQueue
+		log = queue.put(log)
+		for _, missing := range []int{5, 1} {
+			held.freed, held.lines = make(chan struct{}), nil
+			log.Info("first")
+			synctest.Wait()
+			for range maxLogEntries + missing {
+				log.Info("later")
+			}
+			close(held.freed)
+			queue.flush()
+			if len(held.lines) != maxLogEntries+2 {
+				t.Fatalf("the log has %d lines, want %d", len(held.lines), maxLogEntries+2)
+			}
+			if last := held.lines[maxLogEntries+1]; !strings.HasSuffix(last, fmt.Sprintf(`{"missing": %d}`, missing)) {
+				t.Errorf("the last line is %q, want %d missing", last, missing)
+			}
+		}
+	})
+}
+
 func TestAfterAReloadTheNodeWritesToTheNewLogWhateverHoldsUpTheOldOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package caddymodule
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -143,9 +144,9 @@ func TestListsThatCannotCountAreRefusedWithWhatToWrite(t *testing.T) {
 }
 
 // observed returns the lists of a file as they are before the first change, and their log.
-func observed(t *testing.T, ca *authority, path string) (r *revocations, logged func() []string) {
+func observed(t *testing.T, ca *authority, paths ...string) (r *revocations, logged func() []string) {
 	t.Helper()
-	r, err := readRevocations(caddy.NewReplacer(), []string{path})
+	r, err := readRevocations(caddy.NewReplacer(), paths)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,6 +198,80 @@ func TestWhileAFileIsDamagedItsLastListCounts(t *testing.T) {
 	if lists, _ := r.lists(); !strings.HasPrefix(lists.Digest(), "2 revoked") {
 		t.Errorf("what counts is %s", lists.Digest())
 	}
+}
+
+func TestEveryChangedFileCountsBesideADamagedOne(t *testing.T) {
+	t.Parallel()
+	ca, dir := newAuthority(t), t.TempDir()
+	paths := []string{dir + "/a.pem", dir + "/b.pem", dir + "/c.pem"}
+	for _, path := range paths {
+		replace(t, path, ca.revoke())
+	}
+	r, _ := observed(t, ca, paths...)
+	replace(t, paths[0], ca.revoke(ca.issue("x.example.com")))
+	replace(t, paths[1], []byte("damaged"))
+	replace(t, paths[2], ca.revoke(ca.issue("y.example.com")))
+	if got := r.renew().Digest(); !strings.HasPrefix(got, "2 revoked") {
+		t.Errorf("the lists have %s, want 2 revoked", got)
+	}
+}
+
+func TestEveryChangeOfAListIsApplied(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		ca, path := newAuthority(t), filepath.Join(t.TempDir(), "crl.pem")
+		replace(t, path, ca.revoke())
+		r, _ := observed(t, ca, path)
+		lists, err := r.lists()
+		mustDo(t, err)
+		applied := make(chan string, 1)
+		go r.watch(t.Context(), lists, func(l *revocation.Lists) { applied <- l.Digest() })
+		var revoked []tls.Certificate
+		for range 3 {
+			revoked = append(revoked, ca.issue("x.example.com"))
+			replace(t, path, ca.revoke(revoked...))
+			select {
+			case got := <-applied:
+				if !strings.HasPrefix(got, fmt.Sprint(len(revoked), " revoked")) {
+					t.Errorf("the lists have %s, want %d revoked", got, len(revoked))
+				}
+			case <-time.After(2 * crlInterval):
+				t.Fatalf("change %d was not applied", len(revoked))
+			}
+		}
+	})
+}
+
+// An operator replaces a list and reloads. The old configuration may be reading the list while
+// Caddy cleans it up.
+func TestAListReadDuringTheCleanupOfItsAppIsIgnored(t *testing.T) {
+	freshFolders(t)
+	ca, path := newAuthority(t), filepath.Join(t.TempDir(), "crl.pem")
+	replace(t, path, ca.revoke())
+	changed := ca.revoke(ca.issue("x.example.com"))
+	h := referHost()
+	old := newApp(t, h)
+	old.revocations, _ = observed(t, ca, path)
+	current := newApp(t, referHost())
+	defer releaseHost()
+	mustDo(t, h.add(current))
+	bubble(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		held, log := newHeldLog()
+		old.ctx, old.settings.log = caddy.Context{Context: ctx}, log
+		watch, err := old.startRevocations()
+		mustDo(t, err)
+		watch()
+		replace(t, path, changed)
+		time.Sleep(2 * crlInterval) // The watcher has read the list, and waits for the log.
+		cancel()
+		mustDo(t, old.Cleanup())
+		close(held.freed)
+	})
+	if lists := h.node.Load().Options().Revoked; lists != nil {
+		t.Errorf("the node uses the old configuration's lists: %s", lists.Digest())
+	}
+	mustDo(t, h.remove(current))
 }
 
 func TestTheOperatorIsToldOnceOfAListThatIsOutOfDate(t *testing.T) {

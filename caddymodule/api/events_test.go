@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -150,13 +151,37 @@ func TestEventsEndWithTheNode(t *testing.T) {
 
 func TestEventsEndWhenTheServerShutsDown(t *testing.T) {
 	s := newServer(t)
-	events := s.follow(t.Context(), "")
+	streams := []<-chan Event{s.follow(t.Context(), ""), s.follow(t.Context(), ""), s.follow(t.Context(), "")}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := s.http.Config.Shutdown(ctx); err != nil {
 		t.Errorf("the server cannot shut down: %v", err)
 	}
-	wantEnd(t, events)
+	for _, events := range streams {
+		wantEnd(t, events)
+	}
+	s.handler.EndStreams() // Caddy ends the streams in both ways.
+}
+
+func TestABurstOfEventsIsWrittenInOrderBeforeTheStreamEnds(t *testing.T) {
+	s := newServer(t)
+	const buffer = 2*maxBatch + 10
+	watcher := s.node.Watch(replication.Watch{Buffer: buffer, Wants: func(e *replication.Event) bool { return e.Kind != replication.EventRole }})
+	defer watcher.Close()
+	for i := range cap(watcher.C) + 1 {
+		s.acquire(strconv.Itoa(i))
+	}
+	w := httptest.NewRecorder()
+	(&stream{w, http.NewResponseController(w)}).pump(t.Context(), nil, watcher, func() bool { return true })
+	rest, found := w.Body.String(), false
+	for i := range buffer {
+		if _, rest, found = strings.Cut(rest, `"key":"`+strconv.Itoa(i)+`"`); !found {
+			t.Fatalf("grant %d is missing or out of order", i)
+		}
+	}
+	if !strings.Contains(rest, "event: "+Missed) {
+		t.Errorf("the stream does not report the overflow: it ends with %q", rest)
+	}
 }
 
 // A reader that does not read must neither disturb the node nor keep the server.

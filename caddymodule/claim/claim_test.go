@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/leaks"
 )
 
 // asClaimer makes this test binary a process that claims the addresses it is given as
@@ -23,7 +25,7 @@ const asClaimer = "CADDYLOCK_TEST_AS_CLAIMER"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asClaimer) == "" {
-		os.Exit(m.Run())
+		leaks.Main(m)
 	}
 	_, err := Take(atOnce(), pairs(os.Args[1:]), true)
 	fmt.Println(err)
@@ -180,7 +182,7 @@ func TestAClaimEndsWithItsProcess(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	time.AfterFunc(10*pollInterval, func() { _ = o.cmd.Process.Kill() })
+	time.AfterFunc(3*pollInterval, func() { _ = o.cmd.Process.Kill() })
 	release, err := Take(ctx, pairs(words), true)
 	if err != nil {
 		t.Fatal(err)
@@ -211,6 +213,46 @@ func TestAClaimEndsWithItsLastUse(t *testing.T) {
 	second()
 	if said := begin(t, words...).says(t); said != "<nil>" {
 		t.Errorf("after the last use another process is told %q", said)
+	}
+}
+
+func TestAFailedClaimGivesUpAllItsNewAddressesAndNoOthers(t *testing.T) {
+	t.Parallel()
+	for name, block := range map[string]func(t *testing.T, path string){
+		"claimed by another process": func(t *testing.T, path string) { begin(t, "unix", path).says(t) },
+		"used without a claim": func(t *testing.T, path string) {
+			listener, err := net.Listen("unix", path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = listener.Close() })
+		},
+	} {
+		dir := t.TempDir()
+		sockets := func(names string) (words []string) {
+			for _, name := range names {
+				words = append(words, "unix", dir+"/"+string(name))
+			}
+			return words
+		}
+		isFree := func(names string) bool { return begin(t, sockets(names)...).says(t) == "<nil>" }
+		release, err := Take(atOnce(), pairs(sockets("b")), true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		block(t, dir+"/d")
+		if _, err := Take(atOnce(), pairs(sockets("abcde")), false); err == nil {
+			t.Fatalf("%s: the claim succeeded", name)
+		}
+		if !isFree("ace") {
+			t.Errorf("%s: the failed claim kept an address", name)
+		}
+		if isFree("b") {
+			t.Errorf("%s: the failed claim ended an earlier one", name)
+		}
+		if release(); !isFree("b") {
+			t.Errorf("%s: the earlier claim outlasts its release", name)
+		}
 	}
 }
 

@@ -49,9 +49,12 @@ func TestAnOpenPageDelaysNoReloadAndNoStop(t *testing.T) {
 		node.Reload()
 	}
 	configure("")
-	before := openStream(t, addr)
-	configure("header X-Changed yes")
-	before.wantEnd()
+	for _, change := range []string{"once", "twice"} {
+		first, second := openStream(t, addr), openStream(t, addr)
+		configure("header X-Changed " + change)
+		first.wantEnd()
+		second.wantEnd()
+	}
 	after := openStream(t, addr)
 	node.Run("stop")
 	after.wantEnd()
