@@ -62,6 +62,8 @@ type watch struct {
 	job  processGroup
 	// lost says that the lock ended while something of the command ran.
 	lost bool
+	// terminated reports whether the group was sent TERM. Nothing postpones its KILL then.
+	terminated bool
 	// steps is what is done next to end the group, and when.
 	steps []step
 	timer *time.Timer
@@ -95,7 +97,7 @@ func (w *watch) untilGone(stopped, ended <-chan struct{}) (gone bool) {
 			lost = nil
 			w.endBecauseLost()
 		case <-ended:
-			ended = nil
+			stopped, ended = nil, nil
 			if w.commandEnded(); !w.job.alive() {
 				return true
 			}
@@ -115,6 +117,10 @@ func (w *watch) log() *slog.Logger { return w.run.connection.logger() }
 // endBecauseLost ends whatever of the group still runs.
 func (w *watch) endBecauseLost() {
 	w.lost = true
+	if w.terminated {
+		return
+	}
+	w.terminated = true
 	w.job.end()
 	w.escalate(step{w.run.grace, w.job.kill}, step{killTimeout, nil})
 }
@@ -123,14 +129,16 @@ func (w *watch) endBecauseLost() {
 func (w *watch) commandEnded() {
 	w.log().Info("command ended", "code", w.job.code())
 	w.job.leaveTerminal()
+	w.paused = false // Resuming would stop the ticker, which now watches the leftovers.
 	w.ticker.Reset(pollInterval)
-	if !w.lost {
+	if !w.terminated {
 		w.escalate(step{w.run.grace, w.endLeftovers}, step{w.run.grace, w.job.kill}, step{killTimeout, nil})
 	}
 }
 
 func (w *watch) endLeftovers() {
 	w.run.sys.say(w.name, "the command has ended and left processes behind, which are ended now")
+	w.terminated = true
 	w.job.end()
 }
 
