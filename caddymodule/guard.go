@@ -101,6 +101,7 @@ func (g *Guard) Handle(cx *layer4.Connection, next layer4.Handler) error {
 	}
 	defer s.leave()
 	cx.SetVar(slotVar, s)
+	defer cx.SetVar(slotVar, nil) // A handler in a later route needs a slot of its own.
 	if err := cx.SetDeadline(time.Now().Add(g.timeout)); err != nil {
 		return nil // it is closed already
 	}
