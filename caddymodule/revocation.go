@@ -176,7 +176,8 @@ func (a *App) startRevocations() (begin func(), err error) {
 	}
 	r.log = a.settings.log
 	a.settings.options.Revoked = lists
+	h := a.host // Cleanup clears the field, perhaps while a list is being read.
 	return func() {
-		go r.watch(a.ctx, lists, func(lists *revocation.Lists) { a.host.revoke(a, lists) })
+		go r.watch(a.ctx, lists, func(lists *revocation.Lists) { h.revoke(a, lists) })
 	}, nil
 }
