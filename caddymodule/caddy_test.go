@@ -1,6 +1,7 @@
 package caddymodule
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 	// The adapter, and its global options.
 	_ "github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
+
+	"github.com/caddylock/caddylock/caddymodule/clustertest"
 )
 
 // adapt turns a Caddyfile into JSON.
@@ -33,7 +36,10 @@ func run(t *testing.T, config string) {
 	t.Helper()
 	freshFolders(t)
 	mustLoad(t, config)
-	t.Cleanup(func() { stop(t) })
+	t.Cleanup(func() {
+		// Stop alone leaves the admin endpoint open.
+		clustertest.StopIdle(t, func() error { return errors.Join(load(nothing), caddy.Stop()) })
+	})
 }
 
 func mustLoad(t *testing.T, config string) {

@@ -7,14 +7,18 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/certmagic"
+
+	"github.com/caddylock/caddylock/caddymodule/clustertest"
 )
 
 // freshFolders gives the test a data and a configuration folder of its own, and
-// returns the folder that both are in.
+// returns the folder that both are in. Tests that run Caddy or a node in this process begin
+// with it, so it also checks that they leak nothing.
 func freshFolders(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	useFolders(dir, func(name, value string) error { t.Setenv(name, value); return nil })
+	clustertest.WantNoLeaks(t)
 	return dir
 }
 

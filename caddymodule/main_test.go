@@ -10,6 +10,8 @@ import (
 	// What a custom Caddy is built from.
 	_ "github.com/caddyserver/caddy/v2/modules/standard"
 	_ "github.com/mholt/caddy-l4"
+
+	"github.com/caddylock/caddylock/caddymodule/clustertest"
 )
 
 // asCaddy makes this test binary a caddy: process tests run it again as one.
@@ -17,6 +19,7 @@ const asCaddy = "CADDYLOCK_TEST_AS_CADDY"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asCaddy) != "" {
+		clustertest.AnswerLeakProbe()
 		caddycmd.Main()
 		return
 	}

@@ -39,6 +39,9 @@ type home struct {
 	addr string
 	// descriptors is the processes' limit of open files; 0 leaves it as it is.
 	descriptors int
+
+	probe     *clustertest.LeakProbe
+	processes []*process
 }
 
 func newHome(t *testing.T) *home {
@@ -48,7 +51,22 @@ func newHome(t *testing.T) *home {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return &home{t: t, dir: dir, addr: clustertest.FreeAddr(t)}
+	h := &home{t: t, dir: dir, addr: clustertest.FreeAddr(t), probe: clustertest.NewLeakProbe(t)}
+	t.Cleanup(h.clean)
+	return h
+}
+
+// clean checks the running processes for leaks, and kills them. The test's clients are closed
+// by then, including those that are older than a process.
+func (h *home) clean() {
+	for _, p := range h.processes {
+		defer p.clean()
+	}
+	for _, p := range h.processes {
+		if !isClosed(p.ended) {
+			clustertest.AwaitNoLeaks(h.t, func() error { return h.probe.Check(p.cmd) })
+		}
+	}
 }
 
 // config is a configuration that serves locks in the clear.
@@ -101,6 +119,7 @@ func (h *home) start(config string) *process {
 	defer func() { _ = log.Close() }()
 	p.log = log.Name()
 	p.cmd.Stdout, p.cmd.Stderr = log, log
+	h.probe.Attach(p.cmd)
 	if err := p.cmd.Start(); err != nil {
 		h.t.Fatal(err)
 	}
@@ -108,7 +127,7 @@ func (h *home) start(config string) *process {
 		p.err = p.cmd.Wait()
 		close(p.ended)
 	}()
-	h.t.Cleanup(p.clean)
+	h.processes = append(h.processes, p)
 	return p
 }
 

@@ -211,6 +211,35 @@ func TestAReaderOfEventsThatSleepsIsCutOff(t *testing.T) {
 	})
 }
 
+// watchSpy passes on the watchers that a handler opens.
+type watchSpy struct {
+	Node
+	opened chan *replication.Watcher
+}
+
+func (n watchSpy) Watch(watch replication.Watch) *replication.Watcher {
+	watcher := n.Node.Watch(watch)
+	n.opened <- watcher
+	return watcher
+}
+
+func TestAStreamClosesItsWatcherWhenItsReaderLeaves(t *testing.T) {
+	s := newServer(t)
+	spy := watchSpy{s.node, make(chan *replication.Watcher, 1)}
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
+	r := httptest.NewRequestWithContext(gone, http.MethodGet, "/events?kinds=forced", nil)
+	New(Config{Node: func() (Node, error) { return spy, nil }}).ServeHTTP(httptest.NewRecorder(), r)
+	select {
+	case e, open := <-(<-spy.opened).C:
+		if open {
+			t.Errorf("unexpected event %+v", e)
+		}
+	default:
+		t.Error("the watcher is still open")
+	}
+}
+
 func TestEventsHaveAMostOfReaders(t *testing.T) {
 	s := newServer(t)
 	ctx, cancel := context.WithCancel(t.Context())

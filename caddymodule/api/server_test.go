@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
 )
@@ -43,7 +44,9 @@ func newServer(t *testing.T) *server {
 	if err := s.node.Start(t.Context(), env); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(s.wantIdle)
 	t.Cleanup(s.stop)
+	t.Cleanup(s.wantIdle)
 	s.locks = s.newClient()
 	s.handler = New(Config{
 		Node: func() (Node, error) { return s.node, nil },
@@ -54,6 +57,12 @@ func newServer(t *testing.T) *server {
 	s.http = httptest.NewServer(mux)
 	t.Cleanup(s.http.Close)
 	return s
+}
+
+// wantIdle waits until the node and the handler have given back what their clients used.
+func (s *server) wantIdle() {
+	clustertest.AwaitNoLeaks(s.t, s.node.CheckIdle)
+	s.eventually("no stream is open", func() bool { return s.handler.streams.Load() == 0 })
 }
 
 func (s *server) stop() {
@@ -73,7 +82,10 @@ func (s *server) newClient() *client.Client {
 	}
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-			go func() { _ = s.node.Serve(conn) }()
+			go func() {
+				_ = s.node.Serve(conn)
+				_ = conn.Close()
+			}()
 		}
 	}()
 	locks, err := client.New([]string{listener.Addr().String()})

@@ -34,6 +34,7 @@ var (
 
 func TestMain(m *testing.M) {
 	if clustertest.IsCaddy() {
+		clustertest.AnswerLeakProbe()
 		caddycmd.Main()
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
 	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/replication/mutants"
+	"github.com/caddylock/caddylock/test/leaks"
 )
 
 var (
@@ -30,10 +31,11 @@ var (
 
 func TestMain(m *testing.M) {
 	if clustertest.IsCaddy() {
+		clustertest.AnswerLeakProbe()
 		caddycmd.Main()
 		return
 	}
-	os.Exit(m.Run())
+	leaks.Main(m)
 }
 
 const (

@@ -28,6 +28,8 @@
 //   - No call fails. When the cluster is whole again, every client is served.
 //   - Two programs that believe to hold one key at once are counted where a crash or a
 //     partition allows it, and wrong elsewhere.
+//   - After each round every node has given back the connections, slots, quota, waiters,
+//     parked requests, descriptors and goroutines of its clients.
 //   - In the end the processes need no more descriptors, goroutines and memory than at
 //     first.
 package chaos

@@ -66,7 +66,11 @@ func (w *world) round(p *plan, found *findings) error {
 		harm = twoActives
 		found.stalled++
 	}
-	return callers.check(harm, whole, found)
+	if err := callers.check(harm, whole, found); err != nil {
+		return err
+	}
+	w.cluster.AwaitIdle()
+	return nil
 }
 
 func (f *findings) count(p *plan, c *callers) {

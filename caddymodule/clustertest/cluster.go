@@ -47,7 +47,8 @@ type Cluster struct {
 	configure func(n *Node, usual string) string
 }
 
-// Start starts a cluster and waits until it is whole.
+// Start starts a cluster and waits until it is whole. The test has to close its connections
+// in its cleanup at the latest, see [Cluster.AwaitIdle].
 func Start(tb testing.TB, config Config) *Cluster {
 	tb.Helper()
 	c := &Cluster{tb: tb, options: config.Options, configure: config.Configure}
@@ -76,6 +77,7 @@ func Start(tb testing.TB, config Config) *Cluster {
 		n.Start()
 	}
 	c.AwaitWhole()
+	tb.Cleanup(c.AwaitIdle)
 	return c
 }
 

@@ -11,6 +11,13 @@
 // then ([IsCaddy]), or the binary that CADDYLOCK_BINARY names. They end with the
 // test.
 //
+// # Leaks
+//
+// At the end of a test, a [LeakProbe] asks every running node whether it has given back its
+// clients' connections, slots, quota, waiters, parked requests, descriptors and goroutines.
+// Only test binaries answer ([AnswerLeakProbe]). [StopIdle] and [WantNoLeaks] check a Caddy
+// in the test's process.
+//
 // # Callers
 //
 // [Callers] use the Go client as programs do. Some contend for a few keys and update

@@ -41,6 +41,9 @@ func (p *fullPipe) fill(t *testing.T) {
 	}
 }
 
+// drain lets the writer go on.
+func (p *fullPipe) drain() { _, _ = syscall.Read(p.fd, make([]byte, 1<<20)) }
+
 func TestProcessServesThoughNobodyReadsItsLog(t *testing.T) {
 	pipes := make(map[*Node]*fullPipe)
 	cluster := Start(t, Config{Options: "failure_timeout 2s", Configure: func(n *Node, usual string) string {
@@ -51,6 +54,7 @@ func TestProcessServesThoughNobodyReadsItsLog(t *testing.T) {
 	callers := Call(t, cluster.Addrs()...)
 	active := cluster.Active()
 	pipes[active].fill(t)
+	defer pipes[active].drain()
 	other := cluster.Others(active)[0]
 	wantSynced := func(value int) {
 		t.Helper()

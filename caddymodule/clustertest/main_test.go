@@ -1,7 +1,6 @@
 package clustertest
 
 import (
-	"os"
 	"testing"
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
@@ -9,12 +8,14 @@ import (
 	_ "github.com/caddyserver/caddy/v2/modules/metrics" // the admin endpoint's /metrics
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
+	"github.com/caddylock/caddylock/test/leaks"
 )
 
 func TestMain(m *testing.M) {
 	if IsCaddy() {
+		AnswerLeakProbe()
 		caddycmd.Main()
 		return
 	}
-	os.Exit(m.Run())
+	leaks.Main(m)
 }

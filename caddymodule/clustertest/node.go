@@ -40,8 +40,9 @@ type Node struct {
 	// dial connects to where it serves.
 	dial func(addr string) (net.Conn, error)
 	// dir holds its configuration, its data, and the socket of its admin endpoint.
-	dir string
-	cmd *exec.Cmd
+	dir   string
+	cmd   *exec.Cmd
+	probe *LeakProbe
 	// ended is closed when the process has ended.
 	ended chan struct{}
 }
@@ -53,7 +54,7 @@ func newNode(tb testing.TB, addr string) *Node {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	n := &Node{Addr: addr, tb: tb, dir: dir}
+	n := &Node{Addr: addr, tb: tb, dir: dir, probe: NewLeakProbe(tb)}
 	tb.Cleanup(func() {
 		n.clean()
 		_ = os.RemoveAll(dir)
@@ -161,6 +162,7 @@ func (n *Node) Start() {
 	defer func() { _ = log.Close() }()
 	n.cmd = n.Command("run", "--config", n.path("Caddyfile"), "--adapter", "caddyfile")
 	n.cmd.Stdout, n.cmd.Stderr = log, log
+	n.probe.Attach(n.cmd)
 	if n.host != nil {
 		err = n.host.start(n.cmd)
 	} else {

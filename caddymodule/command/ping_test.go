@@ -3,6 +3,7 @@
 package command
 
 import (
+	"context"
 	"io"
 	"net"
 	"strings"
@@ -35,6 +36,7 @@ func answering(t *testing.T, says string) (addr string) {
 			}
 			go func() {
 				defer func() { _ = conn.Close() }()
+				defer context.AfterFunc(t.Context(), func() { _ = conn.Close() })()
 				// To answer before it is asked is a fault in HTTP.
 				_, _ = conn.Read(make([]byte, 1))
 				_, _ = io.WriteString(conn, says)

@@ -18,6 +18,7 @@ import (
 
 	_ "github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/leaks"
 )
 
 // asCaddy makes this test binary a caddy.
@@ -28,10 +29,11 @@ const patience = 30 * time.Second
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asCaddy) != "" {
+		clustertest.AnswerLeakProbe()
 		caddycmd.Main()
 		return
 	}
-	os.Exit(m.Run())
+	leaks.Main(m)
 }
 
 // shell runs "caddy lock" against a server of its own, in processes: this test
@@ -41,12 +43,30 @@ type shell struct {
 	dir, addr string
 	// admin is the address of Caddy's admin endpoint; empty for none.
 	admin string
+
+	probe   *clustertest.LeakProbe
+	servers []*exec.Cmd
 }
 
 func newShell(t *testing.T) *shell {
 	t.Helper()
 	t.Parallel()
-	return &shell{t: t, dir: t.TempDir(), addr: clustertest.FreeAddr(t)}
+	s := &shell{t: t, dir: t.TempDir(), addr: clustertest.FreeAddr(t), probe: clustertest.NewLeakProbe(t)}
+	t.Cleanup(s.clean)
+	return s
+}
+
+// clean checks the running servers for leaks, and kills them. Their clients have ended by then.
+func (s *shell) clean() {
+	defer func() {
+		for _, server := range s.servers {
+			_ = server.Process.Kill()
+			_ = server.Wait()
+		}
+	}()
+	for _, server := range s.servers {
+		clustertest.AwaitNoLeaks(s.t, func() error { return s.probe.Check(server) })
+	}
 }
 
 func (s *shell) caddy(args ...string) *exec.Cmd {
@@ -81,13 +101,11 @@ func (s *shell) serveWith(options string) *exec.Cmd {
 		s.t.Fatal(err)
 	}
 	server := s.caddy("run", "--config", config)
+	s.probe.Attach(server)
 	if err := server.Start(); err != nil {
 		s.t.Fatal(err)
 	}
-	s.t.Cleanup(func() {
-		_ = server.Process.Kill()
-		_ = server.Wait()
-	})
+	s.servers = append(s.servers, server)
 	s.eventually("the server answers", func() bool {
 		_, _, code := s.lock("query", "nobodys")
 		return code == 0

@@ -18,6 +18,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if clustertest.IsCaddy() {
+		clustertest.AnswerLeakProbe()
 		caddycmd.Main()
 		return
 	}
@@ -43,6 +44,7 @@ func siteWith(t *testing.T, options, directives string) (locks, url string) {
 	for _, name := range []string{"HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME"} {
 		t.Setenv(name, dir)
 	}
+	clustertest.WantNoLeaks(t)
 	caddy.DefaultStorage = &certmagic.FileStorage{Path: caddy.AppDataDir()}
 	caddy.ConfigAutosavePath = filepath.Join(dir, "autosave.json")
 	locks, addr := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
@@ -69,10 +71,6 @@ http://%s {
 	if err := caddy.Load(json, true); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if err := caddy.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Cleanup(func() { clustertest.StopIdle(t, caddy.Stop) })
 	return locks, "http://" + addr
 }

@@ -144,7 +144,7 @@ func TestWhoIsNoOperatorIsToldWhatToWrite(t *testing.T) {
 // A login elsewhere names its user in a header, which who asks can send, too.
 func TestAnOperatorIsKnownByALoginElsewhere(t *testing.T) {
 	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Remote-User", "anna") }))
-	t.Cleanup(login.Close)
+	defer login.Close()
 	_, address := siteWith(t, office, strings.Replace(ssoDirectives, "localhost:9091", strings.TrimPrefix(login.URL, "http://"), 1))
 	answer, body := ask(t, http.MethodGet, address+"/status", "Remote-User", "ops")
 	if answer.StatusCode != http.StatusOK || !strings.Contains(body, `"operator":{"name":"anna"`) {

@@ -10,14 +10,16 @@ import (
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
 	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/leaks"
 )
 
 func TestMain(m *testing.M) {
 	if clustertest.IsCaddy() {
+		clustertest.AnswerLeakProbe()
 		caddycmd.Main()
 		return
 	}
-	code := m.Run()
+	code := leaks.Run(m)
 	if build.dir != "" {
 		_ = os.RemoveAll(build.dir)
 	}

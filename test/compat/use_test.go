@@ -48,6 +48,7 @@ type user struct {
 func use(t *testing.T) *user {
 	u := &user{t: t, found: make(offers), site: clustertest.FreeAddr(t)}
 	cluster := clustertest.Start(t, clustertest.Config{Size: 2, Options: options, Configure: u.addSite})
+	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	u.active = cluster.Active()
 	u.standby = cluster.Others(u.active)[0]
 	u.found.help(func(args ...string) string {

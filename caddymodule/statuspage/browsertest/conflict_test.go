@@ -23,8 +23,8 @@ const conflict = `window.EventSource = class {
 };`
 
 func TestAKeyThatHadTwoHoldersIsTold(t *testing.T) {
-	browser := startBrowser(t)
 	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	browser := startBrowser(t)
 	url := cluster.urls[cluster.Nodes[0]]
 	p := open(t, browser, url, desktop)
 	if _, err := chromedp.Call(p.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: conflict}); err != nil {

@@ -13,6 +13,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if clustertest.IsCaddy() {
+		clustertest.AnswerLeakProbe()
 		caddycmd.Main()
 		return
 	}

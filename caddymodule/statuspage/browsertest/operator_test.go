@@ -31,8 +31,8 @@ access {
 }`
 
 func TestEachOperatorIsShownWhatItMayDo(t *testing.T) {
-	browser := startBrowser(t)
 	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: office})
+	browser := startBrowser(t)
 	all := cluster.urls[cluster.Nodes[0]]
 	some := strings.Replace(all, "ops:", "anna:", 1)
 	c := newClient(t, cluster)

@@ -32,6 +32,8 @@ func startPages(t *testing.T) pages {
 	return startPagesOf(t, clustertest.Config{})
 }
 
+// startPagesOf is called before startBrowser, so that the browser has closed its connections when
+// the nodes are checked for leaks.
 func startPagesOf(t *testing.T, config clustertest.Config) pages {
 	t.Helper()
 	p := pages{clustertest.Start(t, config), make(map[*clustertest.Node]string)}
@@ -76,8 +78,8 @@ func hold(t *testing.T, c *client.Client, keys ...string) (locks []*client.Lock)
 }
 
 func TestStatusPage(t *testing.T) {
-	browser := startBrowser(t)
 	cluster := startPages(t)
+	browser := startBrowser(t)
 	active, standby := cluster.Active(), cluster.Nodes[2]
 
 	t.Run("An empty cluster says so", func(t *testing.T) {

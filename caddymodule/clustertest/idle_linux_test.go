@@ -1,0 +1,60 @@
+package clustertest
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/inuse"
+)
+
+func TestTheLeakProbeNamesAllThatAnOpenConnectionUses(t *testing.T) {
+	t.Setenv("CADDYLOCK_BINARY", "")
+	cluster := Start(t, Config{Size: 2})
+	cluster.AwaitIdle()
+	active := cluster.Active()
+	conn, err := active.dial(active.Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, "A 3600 0 k\nA 3600 0 k\n")
+	Eventually(t, func() error {
+		report := fmt.Sprint(active.checkIdle())
+		for _, want := range []string{"connections: 1 left", "waiters", "1 goroutines", "slots are taken", conn.LocalAddr().String()} {
+			if !strings.Contains(report, want) {
+				return fmt.Errorf("the report lacks %q: %s", want, report)
+			}
+		}
+		return nil
+	})
+}
+
+func TestCountersThatDidNotReturnAreLeaks(t *testing.T) {
+	for _, state := range []inuse.State{{}, {Slots: 1}, {Slots: -1}, {Pending: 1}, {Proved: 1}, {References: 2}} {
+		if err := (census{State: state}).check(); (err == nil) != (state == inuse.State{}) {
+			t.Errorf("checking %+v: %v", state, err)
+		}
+	}
+}
+
+func TestASecondGoroutineOfALastingKindIsALeak(t *testing.T) {
+	if _, extra := matchGoroutines([]string{"sweep()", "sweep()"}, map[string]int{"sweep(": 1}); len(extra) != 1 {
+		t.Errorf("the leaked goroutines are %q, want one", extra)
+	}
+}
+
+func TestAFileThatIsOpenTwiceIsALeak(t *testing.T) {
+	before := openDescriptors()
+	for _, leaked := range []bool{false, true} {
+		file, err := os.Open("doc.go")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		if err := checkDescriptors(before, openDescriptors(), 0); strings.Contains(fmt.Sprint(err), "doc.go") != leaked {
+			t.Errorf("the file has leaked: %t, but the check returns %v", leaked, err)
+		}
+	}
+}

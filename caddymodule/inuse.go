@@ -1,0 +1,32 @@
+package caddymodule
+
+import (
+	"github.com/caddylock/caddylock/caddymodule/claim"
+	"github.com/caddylock/caddylock/caddymodule/internal/inuse"
+)
+
+func init() { inuse.Read = readInUse }
+
+func readInUse() (s inuse.State) {
+	if h := currentHost(); h != nil {
+		s.Node, s.Addresses = h.node.Load(), h.countAddresses()
+	}
+	s.References, _ = hosts.References(nodeName)
+	connections.mu.Lock()
+	defer connections.mu.Unlock()
+	s.Slots, s.Proved = connections.open, connections.clients
+	s.Pending = connections.pending.Len() + connections.strangers.Len()
+	return s
+}
+
+func (h *host) countAddresses() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	addrs := make(map[claim.Address]bool)
+	for _, a := range h.apps {
+		for _, addr := range a.addrs {
+			addrs[addr] = true
+		}
+	}
+	return len(addrs)
+}
