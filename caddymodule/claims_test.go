@@ -118,8 +118,9 @@ func TestProcessLeavesTheSocketsOfTheNextOne(t *testing.T) {
 
 // The other program can be a release that makes no claims, or another Caddy.
 func TestAnAddressWhereAnotherProgramListensIsRefused(t *testing.T) {
-	freshFolders(t)
-	addr := clustertest.FreeAddr(t)
+	t.Parallel()
+	h := newHome(t)
+	addr := h.addr
 	parsed, err := caddy.ParseNetworkAddress(addr)
 	if err != nil {
 		t.Fatal(err)
@@ -130,8 +131,9 @@ func TestAnAddressWhereAnotherProgramListensIsRefused(t *testing.T) {
 	}
 	defer func() { _ = listener.(net.Listener).Close() }()
 	want := "cannot serve locks at " + addr + ": another process listens there"
-	if err := load(plain(addr, "")); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("loading: %v, want %s", err, want)
+	p := h.start(plain(addr, ""))
+	if status := p.wantEnd(); status == 0 || !strings.Contains(p.output(), want) {
+		t.Errorf("caddy ended with status %d, want the error: %s", status, want)
 	}
 }
 
@@ -173,9 +175,10 @@ func TestAConfigurationGivesUpAllItsClaims(t *testing.T) {
 	}
 	for i, step := range []struct{ config, claimed string }{
 		{lockApp("", servers("a", "b", "c")), "abc"},
-		{lockApp("", servers("c", "d", "e"), failing("start")), "abc"},
-		{lockApp("", servers("c", "d", "e"), failing("provision")), "abc"},
-		{lockApp("", servers("c", "d")), "cd"},
+		// Caddy cannot reuse a Unix socket that a configuration has shared and then failed to start.
+		{lockApp("", servers("d", "e"), failing("start")), "abc"},
+		{lockApp("", servers("c", "e"), failing("provision")), "abc"},
+		{lockApp("", servers("c", "f")), "cf"},
 		{lockApp(""), ""},
 	} {
 		loadErr := caddy.Load([]byte(step.config), true)

@@ -13,6 +13,7 @@ import (
 // TestProcessTheOperatorIsToldWhatIsOpenToOthers: what anybody may do who can connect from
 // another machine, and what they can read.
 func TestProcessTheOperatorIsToldWhatIsOpenToOthers(t *testing.T) {
+	t.Parallel()
 	h := newHome(t)
 	certified := func(mode string) string {
 		return "tls {\nconnection_policy {\nclient_auth {\nmode " + mode + "\n}\n}\n}\n"

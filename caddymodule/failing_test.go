@@ -9,6 +9,7 @@ import (
 
 func init() {
 	caddy.RegisterModule(&failingApp{})
+	caddy.RegisterModule(failingLoader{})
 }
 
 // failingApp is an app that fails when it is told to, so that a configuration
@@ -36,3 +37,16 @@ func (f *failingApp) failIn(where string) error {
 	}
 	return nil
 }
+
+// failingLoader fails to load the next configuration, which Caddy does after all apps have
+// started. Caddy's HTTP loader would retry for seconds.
+type failingLoader struct{}
+
+// failingLoad is the JSON of admin options with that loader.
+const failingLoad = `"disabled": true, "config": {"load": {"module": "failing"}}`
+
+func (failingLoader) CaddyModule() caddy.ModuleInfo {
+	return caddy.ModuleInfo{ID: "caddy.config_loaders.failing", New: func() caddy.Module { return new(failingLoader) }}
+}
+
+func (failingLoader) LoadConfig(caddy.Context) ([]byte, error) { return nil, errFailing }

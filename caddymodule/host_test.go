@@ -85,25 +85,29 @@ func dialHost(t *testing.T, h *host) *speaker {
 // Caddy starts apps in random order, so a listener can be there first.
 func TestAConnectionThatCameBeforeTheStartIsServedAfterIt(t *testing.T) {
 	freshFolders(t)
-	h := newHost()
-	s := dialHost(t, h)
-	s.expect("A 30 0 k", "E A not-ready k")
-	app := newApp(t, h)
-	mustDo(t, h.add(app))
-	wantLocks(s)
-	mustDo(t, h.remove(app))
-	s.wantClosed()
+	bubble(t, func(t *testing.T) {
+		h := newHost()
+		s := dialHost(t, h)
+		s.expect("A 30 0 k", "E A not-ready k")
+		app := newApp(t, h)
+		mustDo(t, h.add(app))
+		wantLocks(s)
+		mustDo(t, h.remove(app))
+		s.wantClosed()
+	})
 }
 
 // A configuration that fails to start leaves a host that nobody refers to. Its
 // clients must come back to the next one, not hear not-ready for ever.
 func TestAHostThatWasNeverStartedClosesItsConnections(t *testing.T) {
 	freshFolders(t)
-	h := referHost()
-	s := dialHost(t, h)
-	s.expect("A 30 0 k", "E A not-ready k")
-	releaseHost()
-	s.wantClosed()
+	bubble(t, func(t *testing.T) {
+		h := referHost()
+		s := dialHost(t, h)
+		s.expect("A 30 0 k", "E A not-ready k")
+		releaseHost()
+		s.wantClosed()
+	})
 }
 
 func TestTheNewestStartedAppCounts(t *testing.T) {

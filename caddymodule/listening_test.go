@@ -48,8 +48,7 @@ func TestAConfigurationRefusedAfterItsAppsStartedListensNoMore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	load := `"disabled": true, "config": {"load": {"module": "http", "url": "http://` + clustertest.FreeAddr(t) + `/"}}`
-	refusal := caddy.Load([]byte(strings.Replace(string(config), `"disabled":true`, load, 1)), true)
+	refusal := caddy.Load([]byte(strings.Replace(string(config), `"disabled":true`, failingLoad, 1)), true)
 	if refusal == nil || !strings.Contains(refusal.Error(), "loading dynamic config") {
 		t.Fatalf("loading a configuration that loads another one from nowhere: %v", refusal)
 	}

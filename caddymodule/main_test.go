@@ -41,5 +41,6 @@ func runTests(m *testing.M) int {
 	defer func() { _ = os.RemoveAll(dir) }()
 	useFolders(dir, os.Setenv)
 	scratch = dir
+	clustertest.OverlapWaits()
 	return m.Run()
 }

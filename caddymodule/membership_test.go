@@ -1,7 +1,10 @@
 package caddymodule
 
 import (
+	"context"
+	"net"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/caddyserver/caddy/v2"
@@ -16,6 +19,7 @@ func appIn(t *testing.T, h *host, most int, peers ...string) *App {
 	app := newApp(t, h)
 	app.settings.options.MaxKeyBytes = most
 	app.settings.cluster = replication.Cluster{Peers: peers, Secrets: []string{secretText}}
+	app.settings.cluster.Dial = func(context.Context, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }
 	if len(peers) > 0 {
 		app.settings.cluster.Advertise = peers[0]
 	}
@@ -67,18 +71,20 @@ func TestAnotherMembershipWaitsForTheOldConfigurationToStop(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			freshFolders(t)
-			h := newHost()
-			old, other := appIn(t, h, 1, c.before...), appIn(t, h, 2, c.after...)
-			before, after := strings.Join(c.before, " "), strings.Join(c.after, " ")
-			takeSteps(t, h, []step{
-				{h.add, old, counts{1, before}},
-				{h.add, other, counts{2, before}}, // a reload that fails
-				{h.remove, other, counts{1, before}},
-				{h.add, other, counts{2, before}}, // a reload that does not
-				{h.remove, old, counts{2, after}},
-				{h.remove, old, counts{2, after}}, // again, as Cleanup does
+			bubble(t, func(t *testing.T) { // A node that has joined waits for a successor when it stops.
+				h := newHost()
+				old, other := appIn(t, h, 1, c.before...), appIn(t, h, 2, c.after...)
+				before, after := strings.Join(c.before, " "), strings.Join(c.after, " ")
+				takeSteps(t, h, []step{
+					{h.add, old, counts{1, before}},
+					{h.add, other, counts{2, before}}, // a reload that fails
+					{h.remove, other, counts{1, before}},
+					{h.add, other, counts{2, before}}, // a reload that does not
+					{h.remove, old, counts{2, after}},
+					{h.remove, old, counts{2, after}}, // again, as Cleanup does
+				})
+				mustDo(t, h.remove(other))
 			})
-			mustDo(t, h.remove(other))
 		})
 	}
 	t.Run("other peers do not wait", func(t *testing.T) {

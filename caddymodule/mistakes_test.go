@@ -102,6 +102,7 @@ func TestProcessNodesThatAreConfiguredDifferently(t *testing.T) {
 // Whoever connects as a peer and is none costs the log a few lines, however often it
 // comes, and the clients nothing.
 func TestProcessStrangersDoNotFillTheLog(t *testing.T) {
+	t.Parallel()
 	h, other := newHome(t), newHome(t)
 	node := h.serve(clusterNode(h, h.addr, secretText, h.addr, other.addr))
 	s := speak(t, h.addr)

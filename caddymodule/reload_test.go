@@ -106,8 +106,7 @@ func TestAConfigurationThatFailsAfterAllItsAppsStartedChangesNothing(t *testing.
 	addr := clustertest.FreeAddr(t)
 	run(t, plain(addr, "max_lease 1h"))
 	s := speak(t, addr)
-	config := strings.Replace(lockApp(`"max_lease": "1m"`), `"disabled": true`,
-		`"disabled": true, "config": {"load": {"module": "http", "url": "http://`+clustertest.FreeAddr(t)+`/"}}`, 1)
+	config := strings.Replace(lockApp(`"max_lease": "1m"`), `"disabled": true`, failingLoad, 1)
 	if err := caddy.Load([]byte(config), true); err == nil {
 		t.Fatal("the configuration does not fail")
 	}

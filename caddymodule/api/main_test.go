@@ -3,7 +3,11 @@ package api
 import (
 	"testing"
 
+	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
-func TestMain(m *testing.M) { leaks.Main(m) }
+func TestMain(m *testing.M) {
+	clustertest.OverlapWaits()
+	leaks.Main(m)
+}

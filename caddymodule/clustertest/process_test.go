@@ -27,6 +27,7 @@ func (r Report) wantFlawless(t *testing.T) {
 }
 
 func TestProcessThatIsActiveIsKilled(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	cluster.Active().Kill()
@@ -36,6 +37,7 @@ func TestProcessThatIsActiveIsKilled(t *testing.T) {
 }
 
 func TestProcessThatIsActiveIsKilledAndNoGrantIsLostInSync(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{Options: "replication sync"})
 	callers := Call(t, cluster.Addrs()...)
 	cluster.Active().Kill()
@@ -57,6 +59,7 @@ func TestProcessThatWasPausedFollows(t *testing.T) {
 }
 
 func TestProcessesRestartOneAfterTheOther(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{Options: "failback_delay 500ms"})
 	callers := Call(t, cluster.Addrs()...)
 	for _, node := range cluster.Nodes {
@@ -72,6 +75,7 @@ func TestProcessesRestartOneAfterTheOther(t *testing.T) {
 }
 
 func TestProcessIsStoppedByCaddyStop(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	active := cluster.Active()
@@ -82,6 +86,7 @@ func TestProcessIsStoppedByCaddyStop(t *testing.T) {
 }
 
 func TestProcessHandsOffWhenAReloadRemovesTheLocks(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	active := cluster.Active()
@@ -95,6 +100,7 @@ func TestProcessHandsOffWhenAReloadRemovesTheLocks(t *testing.T) {
 }
 
 func TestProcessesTakeAPeerOffTheListAndOnAgain(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	last := cluster.Nodes[2]
@@ -116,6 +122,7 @@ func TestProcessesTakeAPeerOffTheListAndOnAgain(t *testing.T) {
 }
 
 func TestProcessesWithoutAdminEndpointsObeySignals(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{Options: "failback_delay 500ms"})
 	addrs := cluster.Addrs()
 	withoutAdmin := func(n *Node, peers ...string) {

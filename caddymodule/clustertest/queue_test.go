@@ -74,6 +74,7 @@ func (q *queue) wantOrder(ctx context.Context) {
 }
 
 func TestProcessHandsOffAQueueInItsOrder(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
 	defer cancel()

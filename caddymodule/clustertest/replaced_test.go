@@ -8,6 +8,7 @@ import (
 // TestProcessesReplaceConnectionsWhileTheRoleMoves: each connection lasts for a second at
 // most, and nobody notices.
 func TestProcessesReplaceConnectionsWhileTheRoleMoves(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{Options: "failback_delay 500ms\nmax_connection_age 1s"})
 	callers := Call(t, cluster.Addrs()...)
 	for _, node := range cluster.Nodes[:2] {

@@ -45,6 +45,7 @@ func (c *Cluster) restart(n *Node) {
 }
 
 func TestRollingChangeOfTheSecret(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	for _, secrets := range []string{`"known to all nodes" "known to all tomorrow"`, `"known to all tomorrow" "known to all nodes"`, `"known to all tomorrow"`} {
@@ -129,6 +130,7 @@ func trusting(cas ...*authority) string {
 }
 
 func TestRollingChangeToTLSAndThenToOtherCertificates(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{})
 	first := newAuthority(t, cluster.Nodes[0].path("first.pem"))
 	second := newAuthority(t, cluster.Nodes[0].path("second.pem"))

@@ -24,6 +24,7 @@ func nextRelease(t *testing.T) (binary string) {
 }
 
 func TestRollingUpgradeToTheNextRelease(t *testing.T) {
+	t.Parallel()
 	next := nextRelease(t)
 	cluster := Start(t, Config{Options: "failback_delay 500ms"})
 	callers := Call(t, cluster.Addrs()...)

@@ -3,9 +3,11 @@
 package command
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,6 +35,7 @@ func TestMain(m *testing.M) {
 		caddycmd.Main()
 		return
 	}
+	clustertest.OverlapWaits()
 	leaks.Main(m)
 }
 
@@ -106,11 +109,25 @@ func (s *shell) serveWith(options string) *exec.Cmd {
 		s.t.Fatal(err)
 	}
 	s.servers = append(s.servers, server)
-	s.eventually("the server answers", func() bool {
-		_, _, code := s.lock("query", "nobodys")
-		return code == 0
-	})
+	s.eventually("the server answers", s.isReady)
 	return server
+}
+
+// isReady reports whether the server answers a query. It costs much less than a process.
+func (s *shell) isReady() bool {
+	network, addr := "tcp", s.addr
+	if path, is := strings.CutPrefix(addr, "unix/"); is {
+		network, addr = "unix", path
+	}
+	conn, err := net.DialTimeout(network, addr, patience)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(patience))
+	fmt.Fprintln(conn, "Q nobodys")
+	reply, _ := bufio.NewReader(conn).ReadString('\n')
+	return strings.HasPrefix(reply, "Q 0 ")
 }
 
 func (s *shell) eventually(what string, is func() bool) {

@@ -81,6 +81,7 @@ func answers(t *testing.T, addr, token string) (all []string) {
 
 // Rules of the earlier commit allow and deny the same now, to every client.
 func TestRollingOldAccessRulesMeanWhatTheyMeant(t *testing.T) {
+	t.Parallel()
 	program := earlierProgram(t)
 	for seed := range uint64(3) {
 		var told [2][][]string

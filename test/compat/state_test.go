@@ -16,6 +16,7 @@ import (
 
 // A node that is alone finds the locks of its last stop, whichever program wrote them.
 func TestRollingStateOfALoneNodeIsTakenUpByAnotherCommit(t *testing.T) {
+	t.Parallel()
 	program := earlierProgram(t)
 	cluster := clustertest.Start(t, lone(program))
 	node := cluster.Nodes[0]

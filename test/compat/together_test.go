@@ -45,6 +45,7 @@ func replace(cluster *clustertest.Cluster, node *clustertest.Node, program strin
 
 // A cluster is upgraded one node after the other, and one of them is put back.
 func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
+	t.Parallel()
 	program := earlierProgram(t)
 	cluster := clustertest.Start(t, clustertest.Config{Options: "failback_delay 500ms", Binaries: []string{program, program, program}})
 	clients := call(t, cluster)
@@ -60,6 +61,7 @@ func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 // Two nodes, one of each, hand the active role to and fro, and each crashes while it is
 // active and while it follows.
 func TestRollingNodesOfTwoCommitsAreOneCluster(t *testing.T) {
+	t.Parallel()
 	program := earlierProgram(t)
 	cluster := clustertest.Start(t, clustertest.Config{
 		Size: 2, Binaries: []string{program}, Options: "replication sync\nfailback_delay 1h",
@@ -87,6 +89,7 @@ func TestRollingNodesOfTwoCommitsAreOneCluster(t *testing.T) {
 
 // Operators and scripts have the command line of one commit, and servers that of another.
 func TestRollingCommandLineAsksServersOfAnotherCommit(t *testing.T) {
+	t.Parallel()
 	program := earlierProgram(t)
 	for name, programs := range map[string]struct{ server, line string }{
 		"earlier server": {program, ""}, "earlier command line": {"", program},
