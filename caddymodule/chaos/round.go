@@ -27,7 +27,9 @@ type findings struct {
 	// recovery is the longest time from the end of the faults until the cluster was whole
 	// and every client served.
 	recovery time.Duration
-	tokens   tokens
+	// idle is the longest time that the nodes took to give back what the clients had used.
+	idle   time.Duration
+	tokens tokens
 }
 
 func newFindings() *findings {
@@ -69,7 +71,9 @@ func (w *world) round(p *plan, found *findings) error {
 	if err := callers.check(harm, whole, found); err != nil {
 		return err
 	}
+	checked := time.Now()
 	w.cluster.AwaitIdle()
+	found.idle = max(found.idle, time.Since(checked))
 	return nil
 }
 
@@ -193,6 +197,7 @@ func (f *findings) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d rounds, %d acquires, %d of them granted; the order was certain of %d neighbours in queues\n", f.rounds, f.calls, f.grants, f.certain)
 	fmt.Fprintf(&b, "after the faults the cluster was whole and every client served within %s\n\n", f.recovery.Round(time.Millisecond))
+	fmt.Fprintf(&b, "after a round the nodes were idle within %s\n\n", f.idle.Round(time.Millisecond))
 	if f.stalled > 0 {
 		fmt.Fprintf(&b, "%d rounds count as ones with two active nodes because this machine was too busy for the nodes\n\n", f.stalled)
 	}

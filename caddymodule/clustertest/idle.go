@@ -59,7 +59,7 @@ func StopIdle(tb testing.TB, stop func() error) {
 // because such a test may not have closed its clients.
 func AwaitNoLeaks(tb testing.TB, check func() error) {
 	tb.Helper()
-	const maxPause = 250 * time.Millisecond   // A check stops the world.
+	const maxPause = 250 * time.Millisecond // A check stops the world.
 	deadline := time.Now().Add(Patience)
 	for pause := time.Millisecond; !tb.Failed(); pause = min(2*pause, maxPause) {
 		err := check()
