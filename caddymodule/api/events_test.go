@@ -174,7 +174,7 @@ func TestABurstOfEventsIsWrittenInOrderBeforeTheStreamEnds(t *testing.T) {
 	w := httptest.NewRecorder()
 	(&stream{w, http.NewResponseController(w)}).pump(t.Context(), nil, watcher, func() bool { return true })
 	rest, found := w.Body.String(), false
-	for i := range buffer {
+	for i := range cap(watcher.C) {
 		if _, rest, found = strings.Cut(rest, `"key":"`+strconv.Itoa(i)+`"`); !found {
 			t.Fatalf("grant %d is missing or out of order", i)
 		}
