@@ -114,13 +114,14 @@ func takeCensus() census {
 }
 
 // belongsToServer reports whether a goroutine runs code of the server, or was started by it.
-// Event loops do not count: they last as long as the process.
 func belongsToServer(stack string) bool {
-	has := func(text string) bool { return strings.Contains(stack, text) }
-	return has(module) && !slices.ContainsFunc([]string{
-		"_test.go:", module + "caddymodule/clustertest.", "created by " + module + "replication/eventloop.",
-	}, has)
+	ofTest := strings.Contains(stack, "_test.go:") || strings.Contains(stack, module+"caddymodule/clustertest.")
+	return strings.Contains(stack, module) && !ofTest && !permanent.MatchString(stack)
 }
+
+// permanent matches goroutines that last as long as the process: event loops, and goroutines
+// that an init function starts.
+var permanent = regexp.MustCompile(`created by \S+(/eventloop\.|\.init\.\d+ )`)
 
 // acceptedLink is the function that serves a link that the peer has dialled. Such a link has a slot.
 const acceptedLink = "(*Links).Accept("
