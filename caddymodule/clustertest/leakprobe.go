@@ -71,7 +71,7 @@ func AnswerLeakProbe() {
 		return
 	}
 	socket = fmt.Sprint(socket, os.Getpid())
-	_ = os.Remove(socket) // #nosec G703 -- an earlier process of the test may have had the same number
+	_ = os.Remove(socket) // An earlier process of the test may have had the same number.
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		panic(err)

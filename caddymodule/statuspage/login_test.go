@@ -12,6 +12,7 @@ import (
 
 // Whoever opens such a page can take locks away.
 func TestAnOpenPageThatTakesLocksAwayIsWarnedOf(t *testing.T) {
+	open.Clear() // A process warns of each address once.
 	const page = "lock_status {\nforce_release\n}\n"
 	const login = "basic_auth {\nops $2a$14$aCnNGJtgVIWsPJZZ2jTj5OfRfFu1Qdc8hjvJgx5b4wAr2Vsf2.0nq\n}\n"
 	const certificates = "tls internal {\nclient_auth {\nmode require_and_verify\n}\n}\n"
