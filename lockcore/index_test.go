@@ -65,3 +65,12 @@ func checkFill(t *testing.T, x *index) {
 		t.Fatalf("%d locks in %d slots", x.count, slots)
 	}
 }
+
+func TestTheSmallestIndexIsNotRebuiltByARemoval(t *testing.T) {
+	t.Parallel()
+	x := newIndex()
+	before := &x.slots[0]
+	if x.remove(x.add(numbered(0))); &x.slots[0] != before {
+		t.Error("the index has allocated new slots")
+	}
+}

@@ -334,3 +334,12 @@ func TestALookAtAKeyWithoutAbsentWaiters(t *testing.T) {
 		t.Errorf("the waiter has waited for %d, want 400", seen.Waited)
 	}
 }
+
+func TestAScanOfAWholeIndexReadsItsFirstSlotOnce(t *testing.T) {
+	t.Parallel()
+	x := newIndex()
+	x.put(slot{0, x.take([]byte("first")).id})
+	if found, next := x.from(0, func(*lock) bool { return true }); len(found) != 1 || next != End {
+		t.Errorf("the scan finds %d keys and ends at %d", len(found), next)
+	}
+}

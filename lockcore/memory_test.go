@@ -2,6 +2,7 @@ package lockcore
 
 import (
 	"fmt"
+	"math/bits"
 	"runtime"
 	"strings"
 	"testing"
@@ -159,7 +160,10 @@ func TestAFullMemoryRefusesWaiters(t *testing.T) {
 // Nodes compute from these figures how many keys fit into the memory of a standby.
 func TestTheEstimatedSizeOfALock(t *testing.T) {
 	t.Parallel()
-	const slice = longBytes / perPage
+	if bits.UintSize == 64 && pageBytes != 16_584 {
+		t.Errorf("a page of locks counts as %d bytes, want 16584", pageBytes)
+	}
+	const slice = 3 * bits.UintSize / 8
 	for length, extra := range map[int]int{1: 0, shortKey: 0, shortKey + 1: slice + 30, 1024: slice + 1152} {
 		if got := LockBytes(length) - LockBytes(0); got != extra || ExtraBytes(make([]byte, length)) != extra {
 			t.Errorf("a key of %d bytes adds %d to its lock and %d to its account, want %d",

@@ -88,7 +88,7 @@ func TestIdleLocksKeepFewPages(t *testing.T) {
 	table.Tick(0)
 	check(t, table)
 	// Some may keep theirs: those on the page that was next when they were released.
-	if pages := table.locks.there(); pages > 2*fewPages {
+	if pages := table.locks.there(); pages*perPage > 4*idleSlots {
 		t.Errorf("%d pages are kept for no lock", pages)
 	}
 }
@@ -250,5 +250,15 @@ func TestAReleaseThatRefusesAWaiterIsNotRefusedItself(t *testing.T) {
 		if e.Refuses(OpRelease) || e.Refuses(OpAcquire) != (i == 2) {
 			t.Errorf("effect %d refuses a release: %t, an acquire: %t", i, e.Refuses(OpRelease), e.Refuses(OpAcquire))
 		}
+	}
+}
+
+// A table that is due at once, but keeps the buffer, would make its timer spin.
+func TestTheLargestBufferOfEffectsThatIsKeptSetsNoTimer(t *testing.T) {
+	t.Parallel()
+	table, _ := newRoomy(t)
+	table.effects = make([]Effect, 0, maxKeptEffects)
+	if room := cap(table.Tick(0)); room != maxKeptEffects || table.Due() != Never {
+		t.Errorf("room for %d effects is kept, and the table is due at %d", room, table.Due())
 	}
 }

@@ -45,7 +45,7 @@ func TestUnbelievableGenerations(t *testing.T) {
 	a.hears("b", Heartbeat{Role: Active, Generation: stream.MaxGeneration})
 	a.expect("redirect b 8581545983", "join b 8581545983")
 
-	for _, seconds := range []int64{-5, believable + 1} {
+	for _, seconds := range []int64{-5, believable + 1, lockcore.MaxGeneration} {
 		a := newNode(t, "a", "a")
 		a.at.Wall = time.Unix(seconds, 0)
 		a.take(a.Start(a.at, 41))

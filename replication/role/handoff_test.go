@@ -384,3 +384,11 @@ func TestAnOfferEndsWithItsGiver(t *testing.T) {
 	c.take(c.Progress(c.at))
 	c.expect("redirect a 7", "join a 7", "park")
 }
+
+func TestALateAnswerToAnEarlierQuestionDoesNotEndTheFence(t *testing.T) {
+	a := handing(t)
+	earlier := a.peer("b").asked
+	a.gets("b", Message{Ready: a.offered()})
+	a.hears("b", Heartbeat{Generation: clock, Answers: earlier})
+	a.expectRole(Fenced)
+}

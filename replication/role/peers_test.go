@@ -162,3 +162,16 @@ func TestAShorterTimeoutIsAnnouncedAndAnsweredAtOnce(t *testing.T) {
 		t.Error("a keeps its old pace until the next heartbeat")
 	}
 }
+
+func TestThePaceOfHeartbeatsHasLimits(t *testing.T) {
+	for announced, want := range map[time.Duration]time.Duration{0: time.Second, time.Nanosecond: 5 * time.Millisecond} {
+		a := active(t)
+		cfg := a.cfg
+		cfg.Heartbeat, cfg.FailureTimeout = time.Minute, time.Hour
+		a.take(a.Configure(a.at, cfg))
+		a.hears("b", Heartbeat{Generation: clock, Active: "a", Timeout: announced})
+		if next := a.Due().Since(a.at.Now); next != want {
+			t.Errorf("for a peer that announces %s the next heartbeat is due in %s, want %s", announced, next, want)
+		}
+	}
+}
