@@ -32,6 +32,8 @@ type disk struct {
 	mu    sync.Mutex
 	text  bytes.Buffer
 	fails bool
+	// room is how many bytes the disk takes before fails counts; failures counts the failed writes.
+	room, failures int
 }
 
 func newDisk() (*disk, zapcore.Core) {
@@ -45,7 +47,8 @@ var errDiskFull = errors.New("no space left on device")
 func (d *disk) Write(line []byte) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.fails {
+	if d.fails && d.text.Len() >= d.room {
+		d.failures++
 		d.text.Write(line[:len(line)/2])
 		return len(line) / 2, errDiskFull
 	}
@@ -60,12 +63,18 @@ func (d *disk) setFails(fails bool) {
 	d.fails = fails
 }
 
+func (d *disk) hasFailed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failures > 0
+}
+
 // count returns how many whole lines have an event.
 func (d *disk) count(event string) (lines int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for line := range strings.Lines(d.text.String()) {
-		if strings.HasPrefix(line, `{"msg":"`+event+`",`) && strings.Count(line, `"msg"`) == 1 {
+		if strings.HasPrefix(line, `{"msg":"`+event+`",`) && strings.Count(line, `"msg"`) == 1 && strings.HasSuffix(line, "\n") {
 			lines++
 		}
 	}
@@ -160,13 +169,12 @@ func TestABurstIsWholeInTheAuditTrailOverReloadsAndAFullDisk(t *testing.T) {
 	t.Parallel()
 	const clients, times = 8, 5000
 	one, core := newDisk()
+	one.fails, one.room = true, 50_000 // some hundred lines
 	other, otherCore := newDisk()
 	h := auditedHost(t, core)
 	addr := h.listen()
 	done := burst(t, addr, clients, times)
-	eventually(t, "the burst has begun", func() bool { return one.count(auditGranted) > 100 })
-	one.setFails(true)
-	eventually(t, "clients wait for the disk", func() bool { return h.node.trail.full.Load() })
+	eventually(t, "clients wait for the disk", func() bool { return one.hasFailed() && h.node.trail.full.Load() })
 	waiting := func() int {
 		h.node.trail.mu.Lock()
 		defer h.node.trail.mu.Unlock()
