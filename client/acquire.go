@@ -142,7 +142,7 @@ func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 // ever only if the wait is.
 func (a *acquisition) prepare() {
 	req, now := &a.call.req, a.began
-	if a.missed > 0 || !a.since.IsZero() {
+	if !a.since.IsZero() {
 		now = a.client.now()
 	}
 	a.call.sent = now

@@ -219,3 +219,16 @@ func TestAWaiterOnAReplacedConnectionLeavesTheSecondOfTwoEqualActives(t *testing
 		w.release(w.granted(got))
 	})
 }
+
+func TestAWaiterStaysWhenAnOlderActiveConnects(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		w.moveSilently(nodeB)
+		w.claim(nodeA, w.generation-1)
+		w.hold("k", time.Second)
+		got := w.acquireLater(t.Context(), w.client([]string{nodeA, nodeB}), "k")
+		w.reset(nodeA)
+		w.release(w.granted(got))
+		equal(t, "acquires sent", len(w.requests(wire.OpAcquire)), 1)
+	})
+}

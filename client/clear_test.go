@@ -26,11 +26,13 @@ func TestAnAccessTokenInTheClearIsLogged(t *testing.T) {
 		{"by a dialer of the program's", options{accessToken: token, ownDialer: true}, "lock1:7301", false},
 		{"no token", options{}, "lock1:7301", false},
 	} {
-		log.Reset()
-		c.o.log = logger
-		c.o.warnOfClearToken([]string{"localhost:7301", c.addr})
-		if got := log.String(); strings.Contains(got, "addr="+c.addr) != c.logged || strings.Contains(got, string(token)) {
-			t.Errorf("%s: the log has %q", c.name, got)
+		for _, addrs := range [][]string{{c.addr}, {"localhost:7301", c.addr}} {
+			log.Reset()
+			c.o.log = logger
+			c.o.warnOfClearToken(addrs)
+			if got := log.String(); strings.Contains(got, "addr="+c.addr) != c.logged || strings.Contains(got, string(token)) {
+				t.Errorf("%s: the log has %q", c.name, got)
+			}
 		}
 	}
 }

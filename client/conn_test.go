@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -153,6 +154,105 @@ func TestAGrantThatCloseOvertakesIsReleased(t *testing.T) {
 		synctest.Wait()
 		if sent := string(n.takeOut()); !errors.Is(err, ErrClosed) || sent != "R#2 7 k\n" {
 			t.Errorf("got %v and sent %q", err, sent)
+		}
+	})
+}
+
+// Listening to a context that many callers share is costly, so a call puts it off if it can.
+func TestACallListensToItsContextAtOnceOnlyIfTheDeadlineIsNear(t *testing.T) {
+	t.Parallel()
+	withIdleConn(t, func(t *testing.T, c *Client, n *conn) {
+		c.running.Go(n.watch)
+		const ms = time.Millisecond
+		for deadline, want := range map[time.Duration]time.Duration{0: 5 * ms, 10 * ms: 0, 11 * ms: 5 * ms} {
+			time.Sleep(time.Second)
+			ctx, cancel := context.WithCancel(t.Context())
+			if deadline > 0 {
+				var stop func()
+				ctx, stop = context.WithTimeout(ctx, deadline)
+				defer stop()
+			}
+			cancel()
+			start, q := time.Now(), question{op: wire.OpQuery, key: "k", client: c, prefer: n, attempt: time.Second}
+			if _, err := q.ask(ctx); !errors.Is(err, context.Canceled) || time.Since(start) != want {
+				t.Errorf("deadline %s: got %v after %s, want %s", deadline, err, time.Since(start), want)
+			}
+		}
+	})
+}
+
+// politeConn writes before it closes, as TLS does.
+type politeConn struct{ net.Conn }
+
+func (c politeConn) Close() error {
+	_, _ = c.Write([]byte("bye"))
+	return c.Conn.Close()
+}
+
+func TestOnlyCloseWaitsForABlockedGoodbyeAndOnlyFor100ms(t *testing.T) {
+	t.Parallel()
+	for why, want := range map[error]time.Duration{ErrClosed: 100 * time.Millisecond, errLate: 0} {
+		withIdleConn(t, func(t *testing.T, _ *Client, n *conn) {
+			n.nc = politeConn{n.raw}
+			start := time.Now()
+			if n.close(why); time.Since(start) != want {
+				t.Errorf("%v: closing took %s, want %s", why, time.Since(start), want)
+			}
+		})
+	}
+}
+
+func TestStrayGrantsAreReleasedUntilTheBufferIsTwiceFull(t *testing.T) {
+	t.Parallel()
+	withIdleConn(t, func(t *testing.T, _ *Client, n *conn) {
+		n.out = make([]byte, 2*maxOut, 2*maxOut+100)
+		for _, want := range []error{nil, errReadsNothing} {
+			if err := n.take([]byte("A 7 k"), 0); err != want {
+				t.Errorf("got %v, want %v", err, want)
+			}
+		}
+	})
+}
+
+func TestTheTurnOfAnAvoidedConnectionPassesToTheNext(t *testing.T) {
+	t.Parallel()
+	var r routes
+	conns := []*conn{{n: 0}, {n: 1}, {n: 2}}
+	r.usable.Store(&conns)
+	for _, n := range conns {
+		if got := r.next(n.n, n); got.n != (n.n+1)%3 {
+			t.Errorf("the turn of connection %d passed to %d", n.n, got.n)
+		}
+	}
+}
+
+func TestUnavailableNamesEachAddressOnceWithItsFailure(t *testing.T) {
+	t.Parallel()
+	for _, errs := range [][]error{{errNotYet, errHungUp}, {errHungUp, errNotYet}} {
+		r := routes{given: []*link{{addr: "a", err: errs[0]}, {addr: "a", err: errs[1]}}, extra: &link{addr: "b"}}
+		if got, want := r.unavailable().Addrs, []AddrError{{"a", errHungUp}, {"b", errLate}}; !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
+// A second message would reach the next user of the call.
+func TestTheWatchTellsOnlyDueCallsOnceAndThenRests(t *testing.T) {
+	t.Parallel()
+	withIdleConn(t, func(t *testing.T, c *Client, n *conn) {
+		const now = int64(time.Second)
+		late, fresh := c.newCall(wire.OpAcquire, 1, "k"), c.newCall(wire.OpAcquire, 2, "k")
+		late.limit, fresh.sent, fresh.limit = now, now-1, noLimit
+		for _, k := range []*call{fresh, late} {
+			if err := n.send(t.Context(), k, nil); err != nil {
+				t.Fatal(err)
+			}
+			if after := time.Duration(n.soonest - k.sent); after != rest {
+				t.Errorf("the watch is due %s after the request", after)
+			}
+		}
+		if pause := time.Duration(n.failLate(now) - now); pause != rest || len(late.told) != 1 || len(fresh.told) != 0 {
+			t.Errorf("the late call got %d messages, the fresh one %d; the watch rests for %s", len(late.told), len(fresh.told), pause)
 		}
 	})
 }

@@ -66,3 +66,24 @@ func TestJitterSpansAFifthEitherWay(t *testing.T) {
 		t.Errorf("10ns became %s to %s", least, most)
 	}
 }
+
+// Most locks are released before they need a timer, which saves its allocation.
+func TestALockGetsItsOwnTimerAfter100ms(t *testing.T) {
+	t.Parallel()
+	withIdleConn(t, func(t *testing.T, c *Client, _ *conn) {
+		l := &Lock{client: c, token: 7, deadline: noLimit, renewAt: noLimit}
+		c.locks.add(l)
+		defer l.Detach()
+		for _, want := range []bool{false, true} {
+			time.Sleep(99 * time.Millisecond)
+			l.mu.Lock()
+			if got := l.timer != nil; got != want {
+				t.Errorf("after %s the lock has a timer: %t", time.Since(c.born), got)
+			}
+			l.mu.Unlock()
+			if !c.locks.holds(7) || c.locks.holds(8) {
+				t.Error("the client does not know which token it holds")
+			}
+		}
+	})
+}

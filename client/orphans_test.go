@@ -41,7 +41,6 @@ func (w *world) reunite() {
 
 func TestAllAcquiresOrphanedByOneConnectionAreCancelled(t *testing.T) {
 	t.Parallel()
-	timedOut := func(r *wire.Request) action { return action{say: fmt.Sprintf("T#%d %s", r.Tag, r.Key)} }
 	for name, test := range map[string]struct {
 		atB  fate
 		want error

@@ -304,3 +304,15 @@ func TestCloseDoesNotWaitForAReleaseThatHadItsTime(t *testing.T) {
 		}
 	})
 }
+
+func TestAReleaseThatOutlastsItsLeaseFailsOnce(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		c := w.client([]string{nodeA})
+		lock := w.acquire(c, "k", client.WithLease(5*time.Second))
+		w.stop(nodeA)
+		matches(t, lock.Release(t.Context()), client.ErrUnavailable)
+		time.Sleep(time.Second)
+		equal(t, "calls without a server", c.Stats().Unavailable, 1)
+	})
+}

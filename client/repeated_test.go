@@ -92,3 +92,49 @@ func TestAllRecentReleasesAreRepeatedAfterEveryMove(t *testing.T) {
 		equal(t, "moves", c.Stats().Moves, 3)
 	})
 }
+
+func TestReleasesAreRepeated64EachMillisecond(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		const pairs = 140
+		c, start := w.client([]string{nodeA, nodeB}), time.Now()
+		for range pairs {
+			w.release(w.acquire(c, "k"))
+		}
+		w.move(nodeB)
+		time.Sleep(time.Second)
+		batches := make(map[time.Duration]int)
+		for _, r := range w.requests(wire.OpRelease)[pairs:] {
+			batches[r.at.Sub(start)]++
+		}
+		equal(t, "batches", fmt.Sprint(batches), "map[0s:64 1ms:64 2ms:12]")
+	})
+}
+
+func TestAReleaseIsRepeatedOnceForEachMove(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, w *world) {
+		c := w.client([]string{nodeA, nodeB, nodeC})
+		w.release(w.acquire(c, "k"))
+		for i, addr := range []string{nodeB, nodeC} {
+			w.move(addr)
+			time.Sleep(time.Second)
+			w.reset(addr)
+			time.Sleep(time.Second)
+			equal(t, "releases", len(w.requests(wire.OpRelease)), 2+i)
+		}
+	})
+}
+
+func TestReleasesAreRepeatedToAStandbyThatBeginsToAnswer(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		c := w.client([]string{nodeA, nodeB})
+		w.release(w.acquire(c, "k"))
+		w.moveSilently(nodeB)
+		w.announce(nodeA, nodeB, 0)
+		w.timeQuery(c)
+		synctest.Wait()
+		equal(t, "releases at the new active", nodesOf(w.requests(wire.OpRelease))[nodeB], 1)
+	})
+}

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -163,5 +164,76 @@ func TestEverySilentConnectionIsClosedAtItsPingTimeout(t *testing.T) {
 			synctest.Wait()
 			equal(t, "closed at the timeout", l.client.isClosed(), true)
 		}
+	})
+}
+
+func TestAYoungConnectionIsRedialledAtOnceOnlyOnceIn3Seconds(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+		c := w.client([]string{nodeA, nodeB})
+		for range 2 {
+			for _, want := range []int{1, 0} {
+				w.reset(nodeA)
+				synctest.Wait()
+				equal(t, "connections after the drop", len(w.open(nodeA)), want)
+			}
+			time.Sleep(2 * time.Second)
+			time.Sleep(time.Second - w.timeQuery(c))
+		}
+	})
+}
+
+// lingeringConn stays usable for a moment after Close is called.
+type lingeringConn struct{ net.Conn }
+
+func (c lingeringConn) Close() error {
+	time.Sleep(time.Millisecond)
+	return c.Conn.Close()
+}
+
+func TestAHelloAnsweredAsTheDialTimesOutIsAFailedDial(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		c := w.client([]string{nodeA}, client.WithDialTimeout(time.Second),
+			client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := w.dial(ctx, network, addr)
+				<-ctx.Done()
+				return lingeringConn{conn}, err
+			}))
+		time.Sleep(2 * time.Second)
+		equal(t, "counters", c.Stats(), client.Stats{Dials: 2, DialFailures: 2})
+	})
+}
+
+func TestARefusedRenewalIsRetriedAfterATenthOfTheLease(t *testing.T) {
+	t.Parallel()
+	// Of a long lease only the remainder counts.
+	for lease, want := range map[time.Duration]time.Duration{time.Second: 101 * time.Millisecond, 30 * time.Second: 2 * time.Second} {
+		play(t, []string{nodeA}, func(t *testing.T, w *world) {
+			w.on("", inTurn(wire.OpKeep, denied, served))
+			w.acquire(w.client([]string{nodeA}), "k", client.WithLease(lease))
+			time.Sleep(lease / 2)
+			keeps := w.requests(wire.OpKeep)
+			equal(t, "pause", keeps[1].at.Sub(keeps[0].at), want)
+		})
+	}
+}
+
+func TestAnUnansweredRenewalIsRetriedAfterASixthOfAShortLease(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		w.on("", inTurn(wire.OpKeep, ignored, served))
+		lock, start := w.acquire(w.client([]string{nodeA}), "k", client.WithLease(600*time.Millisecond)), time.Now()
+		time.Sleep(400 * time.Millisecond)
+		equal(t, "deadline", lock.Deadline().Sub(start), 900*time.Millisecond)
+	})
+}
+
+func TestPingTimesMayBeOneMillisecond(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		w.client([]string{nodeA}, client.WithPing(time.Millisecond, time.Millisecond))
+		time.Sleep(3500 * time.Microsecond)
+		equal(t, "pings on two connections", len(w.requests(wire.OpPing)), 6)
 	})
 }

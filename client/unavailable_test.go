@@ -208,3 +208,28 @@ func TestAServerThatAnswersAllButAcquiresIsUnavailable(t *testing.T) {
 		})
 	}
 }
+
+func TestACallWithoutPatienceTriesEachNodeOnce(t *testing.T) {
+	t.Parallel()
+	nodes := []string{nodeA, nodeB, nodeC}
+	play(t, nodes, func(t *testing.T, w *world) {
+		w.moveSilently("")
+		_, err := w.client(nodes, client.WithUnavailableAfter(0)).Query(t.Context(), "k")
+		matches(t, err, client.ErrUnavailable)
+		for _, addr := range nodes {
+			equal(t, "queries at "+addr, nodesOf(w.requests(wire.OpQuery))[addr], 1)
+		}
+	})
+}
+
+func TestACallEndsExactlyWithItsPatience(t *testing.T) {
+	t.Parallel()
+	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+		const patience = 1100 * time.Millisecond
+		w.stop(nodeA)
+		start := time.Now()
+		_, err := w.client([]string{nodeA}, client.WithUnavailableAfter(patience)).Query(t.Context(), "k")
+		matches(t, err, client.ErrUnavailable)
+		equal(t, "duration of the query", time.Since(start), patience)
+	})
+}

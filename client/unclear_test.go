@@ -284,3 +284,15 @@ func TestALockLostByTheClockIsReleasedOnceBecauseARenewalMayHaveArrived(t *testi
 		equal(t, "releases", len(w.requests(wire.OpRelease)), 1)
 	})
 }
+
+func TestAReplyForAnotherKeyOrRequestIsNotBelieved(t *testing.T) {
+	t.Parallel()
+	for _, reply := range []string{"A#1 7 other", "K#1 7 k"} {
+		play(t, []string{nodeA}, func(t *testing.T, w *world) {
+			w.on("", once(wire.OpAcquire, action{say: reply}))
+			lock := w.acquire(w.client([]string{nodeA}), "k")
+			token, _ := w.holder("k")
+			equal(t, "token after "+reply, lock.Token(), token)
+		})
+	}
+}
