@@ -41,7 +41,7 @@ func TestAWithdrawalIsGivenUpAndLogged20SecondsAfterTheLease(t *testing.T) {
 		matches(t, await(t, got).err, client.ErrUnavailable)
 		time.Sleep(23*time.Second - 1)
 		equal(t, "warnings before the limit", log.count("could not withdraw"), 0)
-		time.Sleep(2)
+		time.Sleep(2 * time.Nanosecond)
 		equal(t, "warnings after the limit", log.count("could not withdraw"), 1)
 	})
 }

@@ -160,7 +160,7 @@ func TestEverySilentConnectionIsClosedAtItsPingTimeout(t *testing.T) {
 			l.vanish()
 			time.Sleep(3*time.Second - 1)
 			equal(t, "closed before the timeout", l.client.isClosed(), false)
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			synctest.Wait()
 			equal(t, "closed at the timeout", l.client.isClosed(), true)
 		}
