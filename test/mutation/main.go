@@ -46,7 +46,7 @@ func main() {
 	flag.StringVar(&o.seed, "seed", "", "any text; the same seed gives the same sample")
 	flag.IntVar(&o.workers, "workers", runtime.NumCPU(), "mutants tested at a time")
 	flag.IntVar(&o.tries, "tries", 1, "how often the tests must pass for a mutant to survive")
-	flag.DurationVar(&o.limit, "limit", 24*time.Hour, "stop after this time, and say how many mutants were not tried")
+	flag.DurationVar(&o.limit, "limit", 24*time.Hour, "stop testing after this time, and say how many mutants were not tried")
 	flag.Parse()
 	o.paths = flag.Args()
 	if err := run(o); err != nil {
@@ -67,12 +67,12 @@ func run(o options) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, o.limit)
-	defer cancel()
 	chosen, err := o.choose(ctx, tool)
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, o.limit)
+	defer cancel()
 	survivors := 0
 	for _, pkg := range packages {
 		mutants := slices.DeleteFunc(slices.Clone(chosen), func(m mutant) bool { return m.pkg() != pkg })
