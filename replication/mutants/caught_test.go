@@ -57,13 +57,14 @@ func TestMutantsAreCaught(t *testing.T) {
 		t.Skip("takes minutes; -mutants.run does it")
 	}
 	mutants, known := load(t), readTable(t)
-	if !t.Run("Without a fault nothing fails", known.pass) {
+	chosen := selected(t, mutants)
+	if !t.Run("Without a fault nothing fails", func(t *testing.T) { known.pass(t, chosen) }) {
 		return // so a failure says nothing about a mutant
 	}
 	if *flagUpdate {
 		t.Cleanup(func() { known.write(t, mutants) })
 	}
-	for _, m := range mutants {
+	for _, m := range chosen {
 		t.Run(m.Sentence, func(t *testing.T) {
 			t.Parallel()
 			b := newBuilder(t, m)

@@ -63,14 +63,16 @@ func (k *table) set(m *Mutant, by test) {
 	k.by[m.Sentence] = by
 }
 
-// pass runs the tests of the table with nothing changed, but for schedules at random:
+// pass runs the mutants' tests with nothing changed, but for schedules at random:
 // nothing runs more often without a fault.
-func (k *table) pass(t *testing.T) {
+func (k *table) pass(t *testing.T, mutants []*Mutant) {
 	t.Helper()
 	names := map[string][]string{}
-	for _, by := range k.by {
-		top, _, _ := strings.Cut(by.name, "/")
-		names[by.pkg] = append(names[by.pkg], top)
+	for _, m := range mutants {
+		if by, is := k.get(m); is {
+			top, _, _ := strings.Cut(by.name, "/")
+			names[by.pkg] = append(names[by.pkg], top)
+		}
 	}
 	b := newBuilder(t, &Mutant{})
 	for pkg, tops := range names {
