@@ -1,4 +1,7 @@
 // Package leaks fails a package's tests if they leave goroutines or descriptors behind.
+//
+// It uses the standard library only, and so not goleak: the client's tests import it, and
+// "go mod tidy" fetches their imports for every program that uses the client.
 package leaks
 
 import (
@@ -6,27 +9,27 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"go.uber.org/goleak"
 )
 
 // patience is how long goroutines may take to end on a busy machine.
 const patience = 10 * time.Second
 
-// eventLoop is the receiver of the event loops' goroutines, which last as long as the process.
-const eventLoop = "github.com/caddylock/caddylock/replication/eventloop.(*loop)."
+// permanent matches the goroutines that last as long as the process: the event loops, and Go's
+// receiver of signals.
+var permanent = regexp.MustCompile(`/eventloop\.\(\*loop\)\.(run|guard)\(|os/signal\.loop\(|runtime\.ensureSigM`)
 
 // Main runs the tests, checks for leaks if they pass, and exits. Call it from TestMain.
-// The options name goroutines that may stay.
-func Main(m *testing.M, options ...goleak.Option) { os.Exit(Run(m, options...)) }
+func Main(m *testing.M) { os.Exit(Run(m)) }
 
 // Run is Main for a TestMain that cleans up afterwards. It returns the exit code.
-func Run(m *testing.M, options ...goleak.Option) int {
-	check := Baseline(options...)
+func Run(m *testing.M) int {
+	check := Baseline()
 	// The fuzzing engine leaves a signal handler and pipes of its own.
 	if code := m.Run(); code != 0 || flag.Lookup("test.fuzz").Value.String() != "" {
 		return code
@@ -45,12 +48,14 @@ func Run(m *testing.M, options ...goleak.Option) int {
 
 // Baseline notes the goroutines and descriptors that the process has now. The function
 // that it returns names the ones added since. Descriptors are checked on Linux only.
-func Baseline(options ...goleak.Option) (check func() error) {
-	options = append(slices.Clip(options), goleak.IgnoreCurrent(),
-		goleak.IgnoreAnyFunction(eventLoop+"run"), goleak.IgnoreAnyFunction(eventLoop+"guard"))
-	before := descriptors()
-	return func() error {
-		err := goleak.Find(options...)
+func Baseline() (check func() error) {
+	running, before := goroutines(), descriptors()
+	return func() (err error) {
+		for id, stack := range goroutines() {
+			if running[id] == "" && !permanent.MatchString(stack) {
+				err = errors.Join(err, fmt.Errorf("still running: %s", stack))
+			}
+		}
 		for _, open := range descriptors() {
 			if !slices.Contains(before, open) {
 				err = errors.Join(err, fmt.Errorf("descriptor %s is still open", open))
@@ -58,6 +63,18 @@ func Baseline(options ...goleak.Option) (check func() error) {
 		}
 		return err
 	}
+}
+
+// goroutines returns the stacks of all goroutines by their numbers.
+func goroutines() map[string]string {
+	var dump strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&dump, 2)
+	stacks := map[string]string{}
+	for stack := range strings.SplitSeq(dump.String(), "\n\n") {
+		id, _, _ := strings.Cut(strings.TrimPrefix(stack, "goroutine "), " ")
+		stacks[id] = stack
+	}
+	return stacks
 }
 
 // descriptors lists the open files, sockets and pipes, each with its number. It leaves
