@@ -46,7 +46,8 @@ func TestBranchesAreCountedFromGoCoverage(t *testing.T) {
 		"sample/s_test.go": {Data: []byte(`package sample; import "testing"; func Test(*testing.T) { new(box).sort(0, 1, 1, 2, 2, 2, 3, 4, 4) }`)},
 	}
 	must(t, os.CopyFS(dir, files))
-	must(t, execute(dir, "go", "test", "-vet=off", "-covermode=count", "-coverprofile=out", "./sample"))
+	// Without -count, Go adds the counters of an expired cached run to the profile.
+	must(t, execute(dir, "go", "test", "-count=1", "-vet=off", "-covermode=count", "-coverprofile=out", "./sample"))
 	text, err := os.ReadFile(filepath.Join(dir, "out"))
 	must(t, err)
 	counted := profile{}
