@@ -40,7 +40,7 @@ func (o *Owner) account() Account {
 // before any table has the owner.
 func (t *Table) adopt(owner *Owner) {
 	if owner.Account == nil && t.limits.Accounts != nil {
-		owner.Account = t.limits.Accounts(owner.Identity)
+		owner.Account = t.limits.Accounts.Of(owner.Identity)
 	}
 }
 
@@ -159,4 +159,10 @@ func (t *Table) setCounted(counted bool) {
 			waiter(w.owner.account())
 		}
 	}
+}
+
+// Accounts finds the account of each identity.
+type Accounts interface {
+	// Of returns the identity's account.
+	Of(identity string) Account
 }

@@ -31,7 +31,7 @@ func (b *books) account(identity string) Account {
 
 // counting returns the limits, changed so that a table counts everything in the books.
 func (b *books) counting(limits Limits) Limits {
-	limits.Memory, limits.Waiters, limits.Accounts, limits.Counted = &b.memory, &b.waiters, b.account, true
+	limits.Memory, limits.Waiters, limits.Accounts, limits.Counted = &b.memory, &b.waiters, accountsFunc(b.account), true
 	return limits
 }
 

@@ -165,7 +165,7 @@ func (h *history) someKnown() *twinAcquire {
 func (h *history) someLimits() Limits {
 	return Limits{
 		MaxWaiters: pick(h.choose, someCounts), Grace: pick(h.choose, someGraces),
-		Waiters: &h.waiters, Accounts: h.account, Memory: &h.memory,
+		Waiters: &h.waiters, Accounts: accountsFunc(h.account), Memory: &h.memory,
 		Counted: h.choose.IntN(4) > 0,
 	}
 }
@@ -385,3 +385,7 @@ func (h *history) drain() error {
 	}
 	return cmp.Or(h.trace.drained(), h.checkEmpty(h.table), h.clearAndCheck(h.table))
 }
+
+type accountsFunc func(identity string) Account
+
+func (f accountsFunc) Of(identity string) Account { return f(identity) }

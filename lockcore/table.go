@@ -33,7 +33,7 @@ type Limits struct {
 	Waiters Quota
 	// Accounts returns the account of an identity; nil for none. Only if Counted is set, accounts
 	// count and bound what there is: it costs time.
-	Accounts func(identity string) Account
+	Accounts Accounts
 	Counted  bool
 }
 

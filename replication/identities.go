@@ -231,3 +231,6 @@ func (h *holdings) differs(actual *holdings) error {
 	}
 	return nil
 }
+
+// Of implements [lockcore.Accounts].
+func (ids *identities) Of(identity string) lockcore.Account { return ids.of(identity) }

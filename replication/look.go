@@ -47,12 +47,18 @@ type Listing struct {
 	// May chooses among the keys that are wished for; nil takes all. It is called while locks
 	// are held, so it must neither block nor call the node, and the key is its own for the
 	// call only.
-	May func(key []byte) bool
+	May KeyFilter
+}
+
+// KeyFilter selects keys.
+type KeyFilter interface {
+	// Includes reports whether the key is selected.
+	Includes(key []byte) bool
 }
 
 func (l *Listing) wants(key []byte, held, waited bool) bool {
 	begins := len(key) >= len(l.Prefix) && string(key[:len(l.Prefix)]) == l.Prefix
-	return begins && (l.Held == nil || *l.Held == held) && (l.Waiting == nil || *l.Waiting == waited) && (l.May == nil || l.May(key))
+	return begins && (l.Held == nil || *l.Held == held) && (l.Waiting == nil || *l.Waiting == waited) && (l.May == nil || l.May.Includes(key))
 }
 
 // Locks returns a page of the keys that are held or waited for, and whether there are

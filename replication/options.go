@@ -138,7 +138,7 @@ func (o Options) Validate() error {
 func (n *Node) limits(o *Options) lockcore.Limits {
 	return lockcore.Limits{
 		MaxWaiters: o.MaxWaitersPerKey, Grace: o.ReconnectGrace, Memory: &n.memory, Waiters: &n.waiters,
-		Accounts: func(identity string) lockcore.Account { return n.identities.of(identity) }, Counted: o.Access != nil,
+		Accounts: n.identities, Counted: o.Access != nil,
 	}
 }
 

@@ -83,9 +83,14 @@ func (v *view) choice() func(key []byte) bool {
 }
 
 func (v *view) locks(ctx context.Context, l replication.Listing) (locks []replication.Lock, more bool, err error) {
-	l.May = v.choice()
+	if v.choice() != nil {
+		l.May = v
+	}
 	return v.node.Locks(ctx, l)
 }
+
+// Includes implements [replication.KeyFilter].
+func (v *view) Includes(key []byte) bool { return v.sees(key) }
 
 // chooser is a [Node] that looks for the keys that are wanted most among some.
 type chooser interface {

@@ -10,7 +10,13 @@ import (
 	"database/sql"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/fence"
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/stream"
+	"go.uber.org/zap"
 	"log/slog"
 	"net"
 	"net/http"
@@ -250,3 +256,766 @@ var _ = func(x interface {
 }
 var _ func(fence.Tx, context.Context, string, ...any) (sql.Result, error) = fence.Tx.ExecContext
 var _ func(fence.Tx, context.Context, string, ...any) *sql.Row = fence.Tx.QueryRowContext
+
+// Package github.com/caddylock/caddylock/lockcore.
+const _ lockcore.Kind = lockcore.Abandoned
+
+var _ = map[bool]int{false: 0, lockcore.Abandoned == 6: 0}
+
+var _ lockcore.Acquire
+var _ = func(x *lockcore.Acquire) *lockcore.Conn { return &x.Conn }
+var _ = func(x *lockcore.Acquire) **lockcore.Owner { return &x.Owner }
+var _ = func(x *lockcore.Acquire) *uint64 { return &x.Tag }
+var _ = func(x *lockcore.Acquire) *time.Duration { return &x.Lease }
+var _ = func(x *lockcore.Acquire) *time.Duration { return &x.Wait }
+var _ = func(x *lockcore.Acquire) *[]byte { return &x.Key }
+
+var _ lockcore.Cancel
+var _ = func(x *lockcore.Cancel) *lockcore.Conn { return &x.Conn }
+var _ = func(x *lockcore.Cancel) **lockcore.Owner { return &x.Owner }
+var _ = func(x *lockcore.Cancel) *uint64 { return &x.Tag }
+var _ = func(x *lockcore.Cancel) *uint64 { return &x.Target }
+var _ = func(x *lockcore.Cancel) *[]byte { return &x.Key }
+
+const _ lockcore.Kind = lockcore.Cancelled
+
+var _ = map[bool]int{false: 0, lockcore.Cancelled == 10: 0}
+
+var _ lockcore.Conn
+var _ = func(x interface{}) lockcore.Conn { return x }
+
+const _ int = lockcore.CounterBits
+
+var _ = map[bool]int{false: 0, lockcore.CounterBits == 26: 0}
+
+const _ lockcore.Refusal = lockcore.Denied
+
+var _ = map[bool]int{false: 0, lockcore.Denied == 5: 0}
+
+var _ lockcore.Effect
+var _ = func(x *lockcore.Effect) *lockcore.Kind { return &x.Kind }
+var _ = func(x *lockcore.Effect) *lockcore.Refusal { return &x.Refusal }
+var _ = func(x *lockcore.Effect) *lockcore.Op { return &x.Op }
+var _ = func(x *lockcore.Effect) *bool { return &x.Echo }
+var _ = func(x *lockcore.Effect) *lockcore.Conn { return &x.Conn }
+var _ = func(x *lockcore.Effect) **lockcore.Owner { return &x.Owner }
+var _ = func(x *lockcore.Effect) *uint64 { return &x.Tag }
+var _ = func(x *lockcore.Effect) *uint64 { return &x.Acquire }
+var _ = func(x *lockcore.Effect) *[]byte { return &x.Key }
+var _ = func(x *lockcore.Effect) *uint64 { return &x.Token }
+var _ = func(x *lockcore.Effect) *time.Duration { return &x.Lease }
+var _ = func(x *lockcore.Effect) *time.Duration { return &x.Wait }
+var _ = func(x *lockcore.Effect) *time.Duration { return &x.Term }
+var _ = func(x *lockcore.Effect) *bool { return &x.Waited }
+var _ = func(x *lockcore.Effect) *time.Duration { return &x.Age }
+var _ = func(x *lockcore.Effect) *int { return &x.Waiters }
+
+const _ lockcore.Place = lockcore.End
+
+var _ = map[bool]int{false: 0, lockcore.End == 4294967296: 0}
+var _ *error = &lockcore.ErrBadSnapshot
+var _ *error = &lockcore.ErrHeldTwice
+var _ *error = &lockcore.ErrWaitsTwice
+
+const _ lockcore.Kind = lockcore.Expired
+
+var _ = map[bool]int{false: 0, lockcore.Expired == 8: 0}
+
+const _ time.Duration = lockcore.Forever
+
+var _ = map[bool]int{false: 0, lockcore.Forever == 9223372036854775807: 0}
+
+const _ int = lockcore.GenerationBits
+
+var _ = map[bool]int{false: 0, lockcore.GenerationBits == 33: 0}
+
+const _ lockcore.Kind = lockcore.Granted
+
+var _ = map[bool]int{false: 0, lockcore.Granted == 1: 0}
+
+var _ lockcore.Held
+var _ = func(x *lockcore.Held) *[]byte { return &x.Key }
+var _ = func(x *lockcore.Held) *uint64 { return &x.Token }
+var _ = func(x *lockcore.Held) **lockcore.Owner { return &x.Owner }
+var _ = func(x *lockcore.Held) *uint64 { return &x.Tag }
+var _ = func(x *lockcore.Held) *time.Duration { return &x.Lease }
+var _ = func(x *lockcore.Held) *time.Duration { return &x.Left }
+var _ = func(x *lockcore.Held) *time.Duration { return &x.Age }
+
+var _ lockcore.Instant
+var _ = func(x int64) lockcore.Instant { return lockcore.Instant(x) }
+var _ func(lockcore.Instant, time.Duration) lockcore.Instant = lockcore.Instant.Add
+var _ func(lockcore.Instant, lockcore.Instant) time.Duration = lockcore.Instant.Since
+var _ func(lockcore.Instant, lockcore.Instant) time.Duration = lockcore.Instant.Until
+var _ func(*lockcore.Instant, time.Duration) lockcore.Instant = (*lockcore.Instant).Add
+var _ func(*lockcore.Instant, lockcore.Instant) time.Duration = (*lockcore.Instant).Since
+var _ func(*lockcore.Instant, lockcore.Instant) time.Duration = (*lockcore.Instant).Until
+
+var _ lockcore.Keep
+var _ = func(x *lockcore.Keep) *lockcore.Conn { return &x.Conn }
+var _ = func(x *lockcore.Keep) *uint64 { return &x.Tag }
+var _ = func(x *lockcore.Keep) *uint64 { return &x.Token }
+var _ = func(x *lockcore.Keep) *time.Duration { return &x.Lease }
+var _ = func(x *lockcore.Keep) *[]byte { return &x.Key }
+
+const _ lockcore.Kind = lockcore.Kept
+
+var _ = map[bool]int{false: 0, lockcore.Kept == 9: 0}
+
+var _ lockcore.Kind
+var _ = func(x uint8) lockcore.Kind { return lockcore.Kind(x) }
+
+var _ lockcore.Limits
+var _ = func(x *lockcore.Limits) *int { return &x.MaxWaiters }
+var _ = func(x *lockcore.Limits) *time.Duration { return &x.Grace }
+var _ map[lockcore.Limits]bool
+
+const _ int = lockcore.MaxGeneration
+
+var _ = map[bool]int{false: 0, lockcore.MaxGeneration == 8589934591: 0}
+
+const _ int = lockcore.MaxPlaces
+
+var _ = map[bool]int{false: 0, lockcore.MaxPlaces == 16: 0}
+
+const _ lockcore.Instant = lockcore.Never
+
+var _ = map[bool]int{false: 0, lockcore.Never == 9223372036854775807: 0}
+var _ func(lockcore.Tokens, lockcore.Quota, lockcore.Limits) *lockcore.Table = lockcore.NewTable
+
+const _ lockcore.Refusal = lockcore.NotHeld
+
+var _ = map[bool]int{false: 0, lockcore.NotHeld == 1: 0}
+
+var _ lockcore.Op
+var _ = func(x uint8) lockcore.Op { return lockcore.Op(x) }
+
+const _ lockcore.Op = lockcore.OpAcquire
+
+var _ = map[bool]int{false: 0, lockcore.OpAcquire == 1: 0}
+
+const _ lockcore.Op = lockcore.OpKeep
+
+var _ = map[bool]int{false: 0, lockcore.OpKeep == 3: 0}
+
+const _ lockcore.Op = lockcore.OpRelease
+
+var _ = map[bool]int{false: 0, lockcore.OpRelease == 2: 0}
+
+var _ lockcore.Owner
+var _ = func(x *lockcore.Owner) *string { return &x.Client }
+var _ = func(x *lockcore.Owner) *string { return &x.Identity }
+var _ = func(x *lockcore.Owner) *string { return &x.Addr }
+var _ map[lockcore.Owner]bool
+
+var _ lockcore.Place
+var _ = func(x uint64) lockcore.Place { return lockcore.Place(x) }
+
+const _ int = lockcore.PlaceBits
+
+var _ = map[bool]int{false: 0, lockcore.PlaceBits == 4: 0}
+
+const _ lockcore.Kind = lockcore.Queried
+
+var _ = map[bool]int{false: 0, lockcore.Queried == 11: 0}
+
+var _ lockcore.Query
+var _ = func(x *lockcore.Query) *lockcore.Conn { return &x.Conn }
+var _ = func(x *lockcore.Query) *uint64 { return &x.Tag }
+var _ = func(x *lockcore.Query) *[]byte { return &x.Key }
+
+const _ lockcore.Kind = lockcore.Queued
+
+var _ = map[bool]int{false: 0, lockcore.Queued == 3: 0}
+
+var _ lockcore.Quota
+var _ = func(x interface {
+	Force()
+	Return()
+	Take() bool
+}) lockcore.Quota {
+	return x
+}
+var _ func(lockcore.Quota) = lockcore.Quota.Force
+var _ func(lockcore.Quota) = lockcore.Quota.Return
+var _ func(lockcore.Quota) bool = lockcore.Quota.Take
+
+const _ lockcore.Kind = lockcore.Redirected
+
+var _ = map[bool]int{false: 0, lockcore.Redirected == 13: 0}
+
+var _ lockcore.Refusal
+var _ = func(x uint8) lockcore.Refusal { return lockcore.Refusal(x) }
+
+const _ lockcore.Kind = lockcore.Refused
+
+var _ = map[bool]int{false: 0, lockcore.Refused == 12: 0}
+
+const _ lockcore.Kind = lockcore.Regranted
+
+var _ = map[bool]int{false: 0, lockcore.Regranted == 2: 0}
+
+var _ lockcore.Release
+var _ = func(x *lockcore.Release) *lockcore.Conn { return &x.Conn }
+var _ = func(x *lockcore.Release) *uint64 { return &x.Tag }
+var _ = func(x *lockcore.Release) *uint64 { return &x.Token }
+var _ = func(x *lockcore.Release) *[]byte { return &x.Key }
+
+const _ lockcore.Kind = lockcore.Released
+
+var _ = map[bool]int{false: 0, lockcore.Released == 7: 0}
+
+var _ lockcore.Seen
+var _ = func(x *lockcore.Seen) *lockcore.Held { return &x.Held }
+var _ = func(x *lockcore.Seen) *int { return &x.Waiters }
+var _ = func(x *lockcore.Seen) *time.Duration { return &x.Waited }
+
+var _ lockcore.Table
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Acquire) []lockcore.Effect = (*lockcore.Table).Acquire
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Cancel) []lockcore.Effect = (*lockcore.Table).Cancel
+var _ func(*lockcore.Table) error = (*lockcore.Table).Check
+var _ func(*lockcore.Table) = (*lockcore.Table).Clear
+var _ func(*lockcore.Table, lockcore.Instant, int, func(*lockcore.Seen)) int = (*lockcore.Table).Contended
+var _ func(*lockcore.Table, lockcore.Instant) []lockcore.Effect = (*lockcore.Table).Demote
+var _ func(*lockcore.Table, lockcore.Instant, lockcore.Conn, func(key []byte) bool) ([]lockcore.Effect, bool) = (*lockcore.Table).Deny
+var _ func(*lockcore.Table, lockcore.Instant, lockcore.Conn) []lockcore.Effect = (*lockcore.Table).Departed
+var _ func(*lockcore.Table, lockcore.Instant, lockcore.Conn) []lockcore.Effect = (*lockcore.Table).Disconnect
+var _ func(*lockcore.Table) lockcore.Instant = (*lockcore.Table).Due
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Held) error = (*lockcore.Table).FollowGrant
+var _ func(*lockcore.Table, lockcore.Instant, []byte, uint64, time.Duration, time.Duration) error = (*lockcore.Table).FollowKeep
+var _ func(*lockcore.Table, []byte, *lockcore.Owner, uint64) = (*lockcore.Table).FollowLeave
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Waiting) error = (*lockcore.Table).FollowQueue
+var _ func(*lockcore.Table, []byte, uint64) = (*lockcore.Table).FollowRelease
+var _ func(*lockcore.Table) int = (*lockcore.Table).Held
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Keep) []lockcore.Effect = (*lockcore.Table).Keep
+var _ func(*lockcore.Table, lockcore.Instant, []byte, int) (lockcore.Seen, []lockcore.Waiting, bool) = (*lockcore.Table).Look
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Held) ([]lockcore.Effect, error) = (*lockcore.Table).Merge
+var _ func(*lockcore.Table, []byte) lockcore.Place = (*lockcore.Table).PlaceOf
+var _ func(*lockcore.Table, lockcore.Instant, func(lease time.Duration) time.Duration) []lockcore.Effect = (*lockcore.Table).Prolong
+var _ func(*lockcore.Table, lockcore.Instant) = (*lockcore.Table).Promote
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Query) []lockcore.Effect = (*lockcore.Table).Query
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Release) []lockcore.Effect = (*lockcore.Table).Release
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Held) error = (*lockcore.Table).RestoreHeld
+var _ func(*lockcore.Table, lockcore.Instant, *lockcore.Waiting) error = (*lockcore.Table).RestoreWaiting
+var _ func(*lockcore.Table, lockcore.Instant, lockcore.Place, func(key []byte, held bool, waited bool) bool, func(*lockcore.Seen)) lockcore.Place = (*lockcore.Table).Scan
+var _ func(*lockcore.Table, lockcore.Limits) = (*lockcore.Table).SetLimits
+var _ func(*lockcore.Table, lockcore.Instant, func(*lockcore.Held), func(*lockcore.Waiting)) = (*lockcore.Table).Snapshot
+var _ func(*lockcore.Table, lockcore.Instant) []lockcore.Effect = (*lockcore.Table).Tick
+var _ func(*lockcore.Table) int = (*lockcore.Table).Waiting
+var _ func(*lockcore.Table, lockcore.Conn) bool = (*lockcore.Table).Waits
+
+const _ lockcore.Refusal = lockcore.Taken
+
+var _ = map[bool]int{false: 0, lockcore.Taken == 2: 0}
+
+const _ lockcore.Kind = lockcore.TimedOut
+
+var _ = map[bool]int{false: 0, lockcore.TimedOut == 4: 0}
+var _ func(uint64, int, uint64) uint64 = lockcore.Token
+var _ func(uint64) uint64 = lockcore.TokenGeneration
+
+var _ lockcore.Tokens
+var _ = func(x interface{ Next() uint64 }) lockcore.Tokens { return x }
+var _ func(lockcore.Tokens) uint64 = lockcore.Tokens.Next
+
+const _ lockcore.Refusal = lockcore.TooManyKeys
+
+var _ = map[bool]int{false: 0, lockcore.TooManyKeys == 3: 0}
+
+const _ lockcore.Refusal = lockcore.TooManyWaiters
+
+var _ = map[bool]int{false: 0, lockcore.TooManyWaiters == 4: 0}
+
+var _ lockcore.Waiting
+var _ = func(x *lockcore.Waiting) *[]byte { return &x.Key }
+var _ = func(x *lockcore.Waiting) **lockcore.Owner { return &x.Owner }
+var _ = func(x *lockcore.Waiting) *uint64 { return &x.Tag }
+var _ = func(x *lockcore.Waiting) *time.Duration { return &x.Lease }
+var _ = func(x *lockcore.Waiting) *time.Duration { return &x.Left }
+var _ = func(x *lockcore.Waiting) *time.Duration { return &x.Age }
+var _ = func(x *lockcore.Waiting) *bool { return &x.Away }
+var _ func(*lockcore.Waiting) bool = (*lockcore.Waiting).Survives
+
+const _ lockcore.Kind = lockcore.Withdrawn
+
+var _ = map[bool]int{false: 0, lockcore.Withdrawn == 5: 0}
+
+// Package github.com/caddylock/caddylock/lockcore/wire.
+var _ func([]byte, uint64, uint64, []byte) []byte = wire.AppendGranted
+var _ func([]byte, *wire.Reply) []byte = wire.AppendReply
+var _ func([]byte, *wire.Request) []byte = wire.AppendRequest
+
+var _ wire.Code
+var _ = func(x string) wire.Code { return wire.Code(x) }
+var _ func(wire.Code) string = wire.Code.Error
+var _ func(*wire.Code) string = (*wire.Code).Error
+
+const _ wire.Code = wire.CodeBadKey
+
+var _ = map[bool]int{false: 0, wire.CodeBadKey == "bad-key": 0}
+
+const _ wire.Code = wire.CodeBadLease
+
+var _ = map[bool]int{false: 0, wire.CodeBadLease == "bad-lease": 0}
+
+const _ wire.Code = wire.CodeBadWait
+
+var _ = map[bool]int{false: 0, wire.CodeBadWait == "bad-wait": 0}
+
+const _ wire.Code = wire.CodeClientInUse
+
+var _ = map[bool]int{false: 0, wire.CodeClientInUse == "client-in-use": 0}
+
+const _ wire.Code = wire.CodeDenied
+
+var _ = map[bool]int{false: 0, wire.CodeDenied == "denied": 0}
+
+const _ wire.Code = wire.CodeNeedHello
+
+var _ = map[bool]int{false: 0, wire.CodeNeedHello == "need-hello": 0}
+
+const _ wire.Code = wire.CodeNotHeld
+
+var _ = map[bool]int{false: 0, wire.CodeNotHeld == "not-held": 0}
+
+const _ wire.Code = wire.CodeNotReady
+
+var _ = map[bool]int{false: 0, wire.CodeNotReady == "not-ready": 0}
+
+const _ wire.Code = wire.CodeTaken
+
+var _ = map[bool]int{false: 0, wire.CodeTaken == "taken": 0}
+
+const _ wire.Code = wire.CodeTooManyKeys
+
+var _ = map[bool]int{false: 0, wire.CodeTooManyKeys == "too-many-keys": 0}
+
+const _ wire.Code = wire.CodeTooManyWaiters
+
+var _ = map[bool]int{false: 0, wire.CodeTooManyWaiters == "too-many-waiters": 0}
+var _ func() []wire.Code = wire.Codes
+
+const _ wire.Malformed = wire.ErrHelloFirst
+
+var _ = map[bool]int{false: 0, wire.ErrHelloFirst == "H must be the first request, and only once": 0}
+
+const _ wire.Malformed = wire.ErrLineTooLong
+
+var _ = map[bool]int{false: 0, wire.ErrLineTooLong == "line longer than 4096 bytes": 0}
+
+const _ time.Duration = wire.Forever
+
+var _ = map[bool]int{false: 0, wire.Forever == 9223372036854775807: 0}
+var _ func([]byte) bool = wire.IsAccessToken
+var _ func(string) bool = wire.IsAccessToken
+
+var _ wire.Kind
+var _ = func(x byte) wire.Kind { return wire.Kind(x) }
+
+const _ wire.Kind = wire.KindCancelled
+
+var _ = map[bool]int{false: 0, wire.KindCancelled == 67: 0}
+
+const _ wire.Kind = wire.KindError
+
+var _ = map[bool]int{false: 0, wire.KindError == 69: 0}
+
+const _ wire.Kind = wire.KindGaveUp
+
+var _ = map[bool]int{false: 0, wire.KindGaveUp == 88: 0}
+
+const _ wire.Kind = wire.KindGranted
+
+var _ = map[bool]int{false: 0, wire.KindGranted == 65: 0}
+
+const _ wire.Kind = wire.KindHello
+
+var _ = map[bool]int{false: 0, wire.KindHello == 72: 0}
+
+const _ wire.Kind = wire.KindKept
+
+var _ = map[bool]int{false: 0, wire.KindKept == 75: 0}
+
+const _ wire.Kind = wire.KindMoved
+
+var _ = map[bool]int{false: 0, wire.KindMoved == 77: 0}
+
+const _ wire.Kind = wire.KindPong
+
+var _ = map[bool]int{false: 0, wire.KindPong == 80: 0}
+
+const _ wire.Kind = wire.KindQueried
+
+var _ = map[bool]int{false: 0, wire.KindQueried == 81: 0}
+
+const _ wire.Kind = wire.KindReleased
+
+var _ = map[bool]int{false: 0, wire.KindReleased == 82: 0}
+
+const _ wire.Kind = wire.KindTimeout
+
+var _ = map[bool]int{false: 0, wire.KindTimeout == 84: 0}
+
+var _ wire.Malformed
+var _ = func(x string) wire.Malformed { return wire.Malformed(x) }
+var _ func(wire.Malformed) string = wire.Malformed.Error
+var _ func(*wire.Malformed) string = (*wire.Malformed).Error
+
+const _ int = wire.MaxAccessToken
+
+var _ = map[bool]int{false: 0, wire.MaxAccessToken == 256: 0}
+
+const _ int = wire.MaxClientID
+
+var _ = map[bool]int{false: 0, wire.MaxClientID == 64: 0}
+
+const _ int = wire.MaxKey
+
+var _ = map[bool]int{false: 0, wire.MaxKey == 1024: 0}
+
+const _ int = wire.MaxLine
+
+var _ = map[bool]int{false: 0, wire.MaxLine == 4096: 0}
+
+const _ int = wire.MaxToken
+
+var _ = map[bool]int{false: 0, wire.MaxToken == 9223372036854775807: 0}
+
+const _ time.Duration = wire.MaxWait
+
+var _ = map[bool]int{false: 0, wire.MaxWait == 2147483648000000000: 0}
+
+const _ int = wire.MinAccessToken
+
+var _ = map[bool]int{false: 0, wire.MinAccessToken == 24: 0}
+
+const _ int = wire.MinClientID
+
+var _ = map[bool]int{false: 0, wire.MinClientID == 16: 0}
+
+var _ wire.Op
+var _ = func(x byte) wire.Op { return wire.Op(x) }
+
+const _ wire.Op = wire.OpAcquire
+
+var _ = map[bool]int{false: 0, wire.OpAcquire == 65: 0}
+
+const _ wire.Op = wire.OpCancel
+
+var _ = map[bool]int{false: 0, wire.OpCancel == 67: 0}
+
+const _ wire.Op = wire.OpGiveUp
+
+var _ = map[bool]int{false: 0, wire.OpGiveUp == 88: 0}
+
+const _ wire.Op = wire.OpHello
+
+var _ = map[bool]int{false: 0, wire.OpHello == 72: 0}
+
+const _ wire.Op = wire.OpKeep
+
+var _ = map[bool]int{false: 0, wire.OpKeep == 75: 0}
+
+const _ wire.Op = wire.OpPing
+
+var _ = map[bool]int{false: 0, wire.OpPing == 80: 0}
+
+const _ wire.Op = wire.OpQuery
+
+var _ = map[bool]int{false: 0, wire.OpQuery == 81: 0}
+
+const _ wire.Op = wire.OpRelease
+
+var _ = map[bool]int{false: 0, wire.OpRelease == 82: 0}
+var _ func([]byte, *wire.Reply) error = wire.ParseReply
+var _ func([]byte, *wire.Request) error = wire.ParseRequest
+
+const _ string = wire.PeerPrefix
+
+var _ = map[bool]int{false: 0, wire.PeerPrefix == "PEER": 0}
+var _ func([]byte) (bool, bool) = wire.Recognize
+
+var _ wire.Reply
+var _ = func(x *wire.Reply) *wire.Kind { return &x.Kind }
+var _ = func(x *wire.Reply) *uint64 { return &x.Tag }
+var _ = func(x *wire.Reply) *wire.Op { return &x.Op }
+var _ = func(x *wire.Reply) *uint64 { return &x.Token }
+var _ = func(x *wire.Reply) *time.Duration { return &x.Left }
+var _ = func(x *wire.Reply) *int { return &x.Waiters }
+var _ = func(x *wire.Reply) *uint64 { return &x.Target }
+var _ = func(x *wire.Reply) *uint64 { return &x.N }
+var _ = func(x *wire.Reply) *wire.Role { return &x.Role }
+var _ = func(x *wire.Reply) *[]byte { return &x.Active }
+var _ = func(x *wire.Reply) *[]byte { return &x.Addr }
+var _ = func(x *wire.Reply) *uint64 { return &x.Generation }
+var _ = func(x *wire.Reply) *wire.Code { return &x.Code }
+var _ = func(x *wire.Reply) *[]byte { return &x.Text }
+var _ = func(x *wire.Reply) *[]byte { return &x.Key }
+
+var _ wire.Request
+var _ = func(x *wire.Request) *wire.Op { return &x.Op }
+var _ = func(x *wire.Request) *uint64 { return &x.Tag }
+var _ = func(x *wire.Request) *[]byte { return &x.Client }
+var _ = func(x *wire.Request) *uint64 { return &x.N }
+var _ = func(x *wire.Request) *[]byte { return &x.AccessToken }
+var _ = func(x *wire.Request) *uint64 { return &x.Token }
+var _ = func(x *wire.Request) *time.Duration { return &x.Lease }
+var _ = func(x *wire.Request) *time.Duration { return &x.Wait }
+var _ = func(x *wire.Request) *uint64 { return &x.Target }
+var _ = func(x *wire.Request) *[]byte { return &x.Key }
+
+var _ wire.Role
+var _ = func(x byte) wire.Role { return wire.Role(x) }
+var _ func(wire.Role) string = wire.Role.String
+var _ func(*wire.Role) string = (*wire.Role).String
+
+const _ wire.Role = wire.RoleActive
+
+var _ = map[bool]int{false: 0, wire.RoleActive == 1: 0}
+
+const _ wire.Role = wire.RoleStandby
+
+var _ = map[bool]int{false: 0, wire.RoleStandby == 2: 0}
+
+const _ time.Duration = wire.Try
+
+var _ = map[bool]int{false: 0, wire.Try == 0: 0}
+
+// Package github.com/caddylock/caddylock/replication.
+var _ *[18]time.Duration = &replication.Bounds
+
+var _ replication.Certified
+var _ = func(x interface{ ClientCertificate() access.Certificate }) replication.Certified { return x }
+var _ func(replication.Certified) access.Certificate = replication.Certified.ClientCertificate
+
+var _ replication.Cluster
+var _ = func(x *replication.Cluster) *string { return &x.Advertise }
+var _ = func(x *replication.Cluster) *[]string { return &x.Peers }
+var _ = func(x *replication.Cluster) *[]string { return &x.Secrets }
+var _ = func(x *replication.Cluster) *func(ctx context.Context, addr string) (net.Conn, error) { return &x.Dial }
+var _ func(*replication.Cluster) error = (*replication.Cluster).Validate
+var _ func() replication.Options = replication.DefaultOptions
+
+var _ replication.Durations
+var _ = func(x *replication.Durations) *uint64 { return &x.Count }
+var _ = func(x *replication.Durations) *time.Duration { return &x.Total }
+var _ map[replication.Durations]bool
+
+var _ replication.Env
+var _ = func(x *replication.Env) *replication.Options { return &x.Options }
+var _ = func(x *replication.Env) *replication.Cluster { return &x.Cluster }
+var _ = func(x *replication.Env) *replication.Storage { return &x.Storage }
+var _ = func(x *replication.Env) *string { return &x.Prefix }
+var _ = func(x *replication.Env) **zap.Logger { return &x.Log }
+var _ *error = &replication.ErrHandoffFailed
+var _ *error = &replication.ErrHandoffUnsure
+var _ *error = &replication.ErrNoSuccessor
+var _ *error = &replication.ErrNotActive
+var _ *error = &replication.ErrNotHeld
+var _ *error = &replication.ErrStarted
+var _ *error = &replication.ErrStopped
+var _ *error = &replication.ErrTaken
+var _ *error = &replication.ErrTooManyConnections
+var _ *error = &replication.ErrUnderWay
+
+var _ replication.Event
+var _ = func(x *replication.Event) *uint64 { return &x.ID }
+var _ = func(x *replication.Event) *time.Time { return &x.Time }
+var _ = func(x *replication.Event) *replication.EventKind { return &x.Kind }
+var _ = func(x *replication.Event) *string { return &x.Key }
+var _ = func(x *replication.Event) *uint64 { return &x.Token }
+var _ = func(x *replication.Event) *lockcore.Owner { return &x.Owner }
+var _ = func(x *replication.Event) *time.Duration { return &x.For }
+var _ = func(x *replication.Event) *int { return &x.Waiters }
+var _ = func(x *replication.Event) *role.Role { return &x.Role }
+var _ = func(x *replication.Event) *string { return &x.Active }
+var _ = func(x *replication.Event) *uint64 { return &x.Generation }
+var _ map[replication.Event]bool
+var _ func(*replication.Event) bool = (*replication.Event).Notable
+
+const _ replication.EventKind = replication.EventExpired
+
+var _ = map[bool]int{false: 0, replication.EventExpired == "expired": 0}
+
+const _ replication.EventKind = replication.EventForced
+
+var _ = map[bool]int{false: 0, replication.EventForced == "forced": 0}
+
+const _ replication.EventKind = replication.EventGranted
+
+var _ = map[bool]int{false: 0, replication.EventGranted == "granted": 0}
+
+var _ replication.EventKind
+var _ = func(x string) replication.EventKind { return replication.EventKind(x) }
+
+const _ replication.EventKind = replication.EventReleased
+
+var _ = map[bool]int{false: 0, replication.EventReleased == "released": 0}
+
+const _ replication.EventKind = replication.EventRole
+
+var _ = map[bool]int{false: 0, replication.EventRole == "role": 0}
+
+var _ replication.Handover
+var _ = func(x *replication.Handover) *string { return &x.To }
+var _ = func(x *replication.Handover) *time.Duration { return &x.Keep }
+var _ map[replication.Handover]bool
+
+var _ replication.Histogram
+var _ = func(x *replication.Histogram) *[19]uint64 { return &x.Counts }
+var _ = func(x *replication.Histogram) *float64 { return &x.Sum }
+var _ map[replication.Histogram]bool
+
+const _ int = replication.LeastMaxOutbox
+
+var _ = map[bool]int{false: 0, replication.LeastMaxOutbox == 65536: 0}
+
+var _ replication.Listing
+var _ = func(x *replication.Listing) *string { return &x.Prefix }
+var _ = func(x *replication.Listing) *string { return &x.After }
+var _ = func(x *replication.Listing) *int { return &x.Limit }
+var _ = func(x *replication.Listing) **bool { return &x.Held }
+var _ = func(x *replication.Listing) **bool { return &x.Waiting }
+var _ map[replication.Listing]bool
+
+var _ replication.Lock
+var _ = func(x *replication.Lock) *string { return &x.Key }
+var _ = func(x *replication.Lock) *uint64 { return &x.Token }
+var _ = func(x *replication.Lock) *lockcore.Owner { return &x.Holder }
+var _ = func(x *replication.Lock) *time.Duration { return &x.Lease }
+var _ = func(x *replication.Lock) *time.Duration { return &x.Left }
+var _ = func(x *replication.Lock) *time.Duration { return &x.Age }
+var _ = func(x *replication.Lock) *int { return &x.Waiters }
+var _ = func(x *replication.Lock) *time.Duration { return &x.Waited }
+var _ map[replication.Lock]bool
+
+const _ time.Duration = replication.LongestMaxLease
+
+var _ = map[bool]int{false: 0, replication.LongestMaxLease == 3153600000000000000: 0}
+
+var _ replication.Moves
+var _ = func(x *replication.Moves) *replication.Durations { return &x.Handoffs }
+var _ = func(x *replication.Moves) *uint64 { return &x.FailedHandoffs }
+var _ = func(x *replication.Moves) *replication.Durations { return &x.Takeovers }
+var _ = func(x *replication.Moves) *replication.Durations { return &x.Failovers }
+var _ = func(x *replication.Moves) *uint64 { return &x.Unreceived }
+var _ map[replication.Moves]bool
+var _ func() *replication.Node = replication.NewNode
+
+var _ replication.Node
+var _ func(*replication.Node) = (*replication.Node).BeginShutdown
+var _ func(*replication.Node, int) ([]replication.Lock, []replication.Lock) = (*replication.Node).Contended
+var _ func(*replication.Node, string, uint64) (replication.Lock, error) = (*replication.Node).ForceRelease
+var _ func(*replication.Node, context.Context, replication.Handover) (string, error) = (*replication.Node).Handoff
+var _ func(*replication.Node) bool = (*replication.Node).Leaving
+var _ func(*replication.Node, string) (replication.Lock, []replication.Waiter, bool) = (*replication.Node).Lock
+var _ func(*replication.Node, context.Context, replication.Listing) ([]replication.Lock, bool, error) = (*replication.Node).Locks
+var _ func(*replication.Node) replication.Options = (*replication.Node).Options
+var _ func(*replication.Node, replication.Env) = (*replication.Node).Reconfigure
+var _ func(*replication.Node, replication.Handover) error = (*replication.Node).RequestHandoff
+var _ func(*replication.Node, net.Conn) error = (*replication.Node).Serve
+var _ func(*replication.Node) bool = (*replication.Node).Serving
+var _ func(*replication.Node, context.Context) error = (*replication.Node).Shutdown
+var _ func(*replication.Node, context.Context, replication.Env) error = (*replication.Node).Start
+var _ func(*replication.Node) replication.Stats = (*replication.Node).Stats
+var _ func(*replication.Node) replication.Status = (*replication.Node).Status
+var _ func(*replication.Node, replication.Watch) *replication.Watcher = (*replication.Node).Watch
+
+var _ replication.Options
+var _ = func(x *replication.Options) *time.Duration { return &x.MaxLease }
+var _ = func(x *replication.Options) *int { return &x.MaxKeys }
+var _ = func(x *replication.Options) *int { return &x.MaxWaitersPerKey }
+var _ = func(x *replication.Options) *int { return &x.MaxConnections }
+var _ = func(x *replication.Options) *int { return &x.MaxKeyBytes }
+var _ = func(x *replication.Options) *int { return &x.MaxOutbox }
+var _ = func(x *replication.Options) *time.Duration { return &x.ReconnectGrace }
+var _ = func(x *replication.Options) *time.Duration { return &x.ClientTimeout }
+var _ = func(x *replication.Options) *time.Duration { return &x.MaxConnectionAge }
+var _ = func(x *replication.Options) **access.Rules { return &x.Access }
+var _ = func(x *replication.Options) *bool { return &x.Sync }
+var _ = func(x *replication.Options) *time.Duration { return &x.Heartbeat }
+var _ = func(x *replication.Options) *time.Duration { return &x.FailureTimeout }
+var _ = func(x *replication.Options) *time.Duration { return &x.FailbackDelay }
+var _ map[replication.Options]bool
+var _ func(replication.Options) error = replication.Options.Validate
+var _ func(*replication.Options) error = (*replication.Options).Validate
+
+var _ replication.Peer
+var _ = func(x *replication.Peer) *string { return &x.Address }
+var _ = func(x *replication.Peer) *bool { return &x.This }
+var _ = func(x *replication.Peer) *role.Role { return &x.Role }
+var _ = func(x *replication.Peer) *bool { return &x.Linked }
+var _ = func(x *replication.Peer) *bool { return &x.Synced }
+var _ = func(x *replication.Peer) *bool { return &x.Measured }
+var _ = func(x *replication.Peer) *uint64 { return &x.Missing }
+var _ = func(x *replication.Peer) *time.Duration { return &x.Behind }
+var _ = func(x *replication.Peer) *string { return &x.Trouble }
+var _ map[replication.Peer]bool
+
+const _ time.Duration = replication.ShortestHeartbeat
+
+var _ = map[bool]int{false: 0, replication.ShortestHeartbeat == 5000000: 0}
+
+var _ replication.Stats
+var _ = func(x *replication.Stats) *replication.Tally { return &x.Tally }
+var _ = func(x *replication.Stats) *map[wire.Code]uint64 { return &x.Refused }
+var _ = func(x *replication.Stats) *uint64 { return &x.BytesIn }
+var _ = func(x *replication.Stats) *uint64 { return &x.BytesOut }
+var _ = func(x *replication.Stats) *uint64 { return &x.Overflows }
+var _ = func(x *replication.Stats) *int { return &x.Held }
+var _ = func(x *replication.Stats) *int { return &x.Waiting }
+var _ = func(x *replication.Stats) *int { return &x.Contended }
+var _ = func(x *replication.Stats) *time.Duration { return &x.LongestWait }
+var _ = func(x *replication.Stats) *int { return &x.Connections }
+
+var _ replication.Status
+var _ = func(x *replication.Status) *role.Role { return &x.Role }
+var _ = func(x *replication.Status) *time.Time { return &x.Since }
+var _ = func(x *replication.Status) *uint64 { return &x.Generation }
+var _ = func(x *replication.Status) *string { return &x.Active }
+var _ = func(x *replication.Status) *stream.Position { return &x.Position }
+var _ = func(x *replication.Status) *[]string { return &x.Synced }
+var _ = func(x *replication.Status) *[]string { return &x.Linked }
+var _ = func(x *replication.Status) *[]replication.Peer { return &x.Peers }
+var _ = func(x *replication.Status) *replication.Moves { return &x.Moves }
+
+var _ replication.Storage
+var _ = func(x interface {
+	Delete(ctx context.Context, key string) error
+	Load(ctx context.Context, key string) ([]byte, error)
+	Store(ctx context.Context, key string, value []byte) error
+}) replication.Storage {
+	return x
+}
+var _ func(replication.Storage, context.Context, string) error = replication.Storage.Delete
+var _ func(replication.Storage, context.Context, string) ([]byte, error) = replication.Storage.Load
+var _ func(replication.Storage, context.Context, string, []byte) error = replication.Storage.Store
+
+var _ replication.Tally
+var _ = func(x *replication.Tally) *uint64 { return &x.Granted }
+var _ = func(x *replication.Tally) *uint64 { return &x.TimedOut }
+var _ = func(x *replication.Tally) *uint64 { return &x.Released }
+var _ = func(x *replication.Tally) *uint64 { return &x.Forced }
+var _ = func(x *replication.Tally) *uint64 { return &x.Expired }
+var _ = func(x *replication.Tally) *uint64 { return &x.ExpiredWaited }
+var _ = func(x *replication.Tally) *replication.Histogram { return &x.Waits }
+var _ = func(x *replication.Tally) *replication.Histogram { return &x.Holds }
+var _ map[replication.Tally]bool
+
+var _ replication.Waiter
+var _ = func(x *replication.Waiter) *lockcore.Owner { return &x.Owner }
+var _ = func(x *replication.Waiter) *time.Duration { return &x.Lease }
+var _ = func(x *replication.Waiter) *time.Duration { return &x.Left }
+var _ = func(x *replication.Waiter) *time.Duration { return &x.Age }
+var _ = func(x *replication.Waiter) *bool { return &x.Away }
+var _ map[replication.Waiter]bool
+
+var _ replication.Watch
+var _ = func(x *replication.Watch) *int { return &x.Buffer }
+var _ = func(x *replication.Watch) *bool { return &x.Notable }
+var _ = func(x *replication.Watch) *func(e *replication.Event) bool { return &x.Wants }
+
+var _ replication.Watcher
+var _ = func(x *replication.Watcher) *<-chan replication.Event { return &x.C }
+var _ func(*replication.Watcher) = (*replication.Watcher).Close
+var _ func(*replication.Watcher) bool = (*replication.Watcher).Slow

@@ -18,6 +18,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 
 	"golang.org/x/tools/go/packages"
@@ -27,8 +28,9 @@ func main() {
 	name := flag.String("name", "", "what the packages are a state of")
 	dir := flag.String("dir", ".", "the folder of their module")
 	fields := flag.Bool("fields", false, "use only types and their fields")
+	skip := flag.String("skip", "^$", "leave out the names and methods that match, such as pkg.Type or (*pkg.Type).Method")
 	flag.Parse()
-	w := &writer{imports: make(map[string]string), fields: *fields}
+	w := &writer{imports: make(map[string]string), fields: *fields, skip: regexp.MustCompile(*skip)}
 	text, err := w.file(*name, *dir, flag.Args())
 	if err == nil {
 		_, err = os.Stdout.Write(text)
@@ -44,13 +46,14 @@ type writer struct {
 	bytes.Buffer
 	imports map[string]string // names, by path
 	fields  bool              // of all that is exported, only types and their fields
+	skip    *regexp.Regexp
 }
 
 func (w *writer) line(format string, args ...any) { fmt.Fprintf(w, format+"\n", args...) }
 
 // file returns the whole file.
 func (w *writer) file(state, dir string, patterns []string) ([]byte, error) {
-	config := &packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedSyntax | packages.NeedTypesInfo | packages.NeedImports | packages.NeedDeps}
+	config := &packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedSyntax | packages.NeedTypesInfo | packages.NeedImports}
 	found, err := packages.Load(config, patterns...)
 	if err != nil {
 		return nil, err
@@ -103,6 +106,9 @@ func (w *writer) object(object types.Object) {
 		return
 	}
 	name := w.qualify(object.Pkg()) + "." + object.Name()
+	if w.skip.MatchString(name) {
+		return
+	}
 	switch object := object.(type) {
 	case *types.Const:
 		w.line("const _ %s = %s", w.text(types.Default(object.Type())), name)
@@ -111,6 +117,10 @@ func (w *writer) object(object types.Object) {
 	case *types.Var:
 		w.line("var _ *%s = &%s", w.text(object.Type()), name)
 	case *types.Func:
+		if object.Signature().TypeParams().Len() > 0 {
+			w.instances(object.Signature(), name)
+			return
+		}
 		w.line("var _ %s = %s", w.text(nameless(object.Type().(*types.Signature), nil)), name)
 	case *types.TypeName:
 		w.use(object.Type(), name)
@@ -163,7 +173,7 @@ func (w *writer) signature(s *types.Signature, name string) {
 
 func (w *writer) methods(t types.Type, name string) {
 	for method := range types.NewMethodSet(t).Methods() {
-		if !method.Obj().Exported() {
+		if !method.Obj().Exported() || w.skip.MatchString(name+"."+method.Obj().Name()) {
 			continue
 		}
 		s := nameless(method.Type().(*types.Signature), t)
@@ -185,4 +195,16 @@ func nameless(s *types.Signature, receiver types.Type) *types.Signature {
 		results = append(results, types.NewParam(0, nil, "", r.Type()))
 	}
 	return types.NewSignatureType(nil, nil, nil, types.NewTuple(params...), types.NewTuple(results...), s.Variadic())
+}
+
+// instances uses a generic function with each type in the union that constrains its one type parameter.
+func (w *writer) instances(s *types.Signature, name string) {
+	constraint := s.TypeParams().At(0).Constraint().Underlying().(*types.Interface)
+	for term := range constraint.EmbeddedType(0).(*types.Union).Terms() {
+		instance, err := types.Instantiate(nil, s, []types.Type{term.Type()}, true)
+		if err != nil {
+			panic(err)
+		}
+		w.line("var _ %s = %s", w.text(nameless(instance.(*types.Signature), nil)), name)
+	}
 }
