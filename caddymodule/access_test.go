@@ -15,8 +15,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // accessToken is that of these tests.

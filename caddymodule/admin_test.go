@@ -14,8 +14,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // fakeNode hands off, or fails to, and notes what it was asked for.

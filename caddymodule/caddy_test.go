@@ -12,7 +12,7 @@ import (
 	// The adapter, and its global options.
 	_ "github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // adapt turns a Caddyfile into JSON.

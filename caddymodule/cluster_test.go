@@ -12,8 +12,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 func TestClusterCaddyfilesAreRefusedWithWhatToWriteInstead(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // segment is how much of a client's first bytes one Ethernet packet takes. A greeting of

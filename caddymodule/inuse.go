@@ -2,7 +2,7 @@ package caddymodule
 
 import (
 	"github.com/caddylock/caddylock/caddymodule/claim"
-	"github.com/caddylock/caddylock/caddymodule/internal/inuse"
+	"github.com/caddylock/caddylock/caddymodule/inuse"
 )
 
 func init() { inuse.Read = readInUse }

@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // contend acquires and releases a key that others want too, over one connection,

@@ -11,7 +11,7 @@ import (
 	_ "github.com/caddyserver/caddy/v2/modules/standard"
 	_ "github.com/mholt/caddy-l4"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // asCaddy makes this test binary a caddy: process tests run it again as one.

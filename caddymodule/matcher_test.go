@@ -8,7 +8,7 @@ import (
 	"github.com/mholt/caddy-l4/layer4"
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 func TestTheMatcherKnowsTheProtocolByItsFirstBytes(t *testing.T) {

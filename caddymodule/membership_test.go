@@ -9,8 +9,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // appIn is an app outside of Caddy in a cluster; its first node is this one.

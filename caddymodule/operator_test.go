@@ -13,9 +13,9 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/revocation"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 func TestOperatorsAreRefusedWithWhatToWriteInstead(t *testing.T) {

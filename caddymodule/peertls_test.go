@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // tlsPeer is a listener with TLS that lets only clients with a certificate in, and

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // process is a caddy in a process of its own: this test binary, or the one that

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // TestWhatATokenIsGoodForThatWasReadAtTheAdminEndpoint tries it at the lock port, with access

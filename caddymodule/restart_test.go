@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // Names of clients, as the protocol wants them.

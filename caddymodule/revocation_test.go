@@ -19,8 +19,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/replication/revocation"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // revoke returns a list, in PEM, of the certificates that the authority has revoked.

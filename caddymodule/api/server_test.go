@@ -16,9 +16,9 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // patience is how long a test waits for what must come.

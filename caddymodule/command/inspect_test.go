@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // operator is a shell against a lock server whose Caddy has an admin endpoint.

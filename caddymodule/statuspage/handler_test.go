@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 func TestTheDirectiveNeedsNoOrder(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/caddyserver/certmagic"
 	_ "github.com/mholt/caddy-l4"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 func TestMain(m *testing.M) {

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // earlier is the commit whose program nodes and clients of today work together with.

@@ -9,7 +9,7 @@ import (
 	_ "github.com/caddyserver/caddy/v2/modules/metrics" // the admin endpoint's /metrics
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // A node that is alone finds the locks of its last stop, whichever program wrote them.

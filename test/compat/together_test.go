@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // both are clients of today and of the earlier commit.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // office has an operator who may do everything, and one who may not.

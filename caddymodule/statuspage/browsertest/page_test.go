@@ -10,8 +10,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // pages is a cluster whose nodes have a status page each, for an operator with a password.

@@ -1,7 +1,7 @@
 // Command compare puts the same load on the lock server, on others that are installed, and
 // on a bare echo server, and prints how they do:
 //
-//	go run -C caddymodule/bench/compare .
+//	go run -C test/bench/compare .
 //
 // It is a module of its own, so that nobody who uses the lock server gets to know the clients
 // of others. It needs Linux, and takes Redis and etcd from the PATH (Debian has them in

@@ -2,15 +2,15 @@
 // plugin in one process, a load generator in another, lines over loopback
 // between them. It holds benchmarks only, and needs Linux.
 //
-//	go test -run '^$' -bench EndToEnd ./caddymodule/bench
-//	go test -run '^$' -bench Goroutines ./caddymodule/bench
-//	go test -run '^$' -bench Memory ./caddymodule/bench
-//	go test -run '^$' -bench Parked ./caddymodule/bench
-//	go test -run '^$' -bench Neighbour ./caddymodule/bench
-//	go test -run '^$' -bench 'Failover|Handoff|Vanished' -benchtime 1x ./caddymodule/bench
-//	go test -run '^$' -bench Cluster ./caddymodule/bench
-//	go test -run '^$' -bench Join ./caddymodule/bench
-//	go test -run '^$' -bench Soak -benchtime 1x -timeout 0 ./caddymodule/bench -bench.soak=20m
+//	go test -run '^$' -bench EndToEnd ./test/bench
+//	go test -run '^$' -bench Goroutines ./test/bench
+//	go test -run '^$' -bench Memory ./test/bench
+//	go test -run '^$' -bench Parked ./test/bench
+//	go test -run '^$' -bench Neighbour ./test/bench
+//	go test -run '^$' -bench 'Failover|Handoff|Vanished' -benchtime 1x ./test/bench
+//	go test -run '^$' -bench Cluster ./test/bench
+//	go test -run '^$' -bench Join ./test/bench
+//	go test -run '^$' -bench Soak -benchtime 1x -timeout 0 ./test/bench -bench.soak=20m
 //
 // # What is compared with what
 //
@@ -70,7 +70,7 @@
 //
 // Whether everything still works takes twenty seconds; the figures say little then:
 //
-//	go test -run '^$' -bench . ./caddymodule/bench -bench.slice=50ms -bench.rounds=1 -bench.held=10000 -bench.keys=100000 -bench.window=1s -bench.soak=2s -bench.moves=1
+//	go test -run '^$' -bench . ./test/bench -bench.slice=50ms -bench.rounds=1 -bench.held=10000 -bench.keys=100000 -bench.window=1s -bench.soak=2s -bench.moves=1
 //
 // With CADDYLOCK_BENCH_CPUPROFILE=file in the environment the lock server writes
 // a profile of itself, from its start to its end, to file.pid: one for each

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // usage is what a process needs while nobody uses it.

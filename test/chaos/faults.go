@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // faults are all that can go wrong. Their order is part of what a seed means.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // keptRole keeps the role where it is until it is to move, which silence does as soon as by

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/fence"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 const (

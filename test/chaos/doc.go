@@ -1,8 +1,8 @@
 // Package chaos lets everything go wrong at a cluster of real caddy processes, while
 // clients use it, and holds what these were told against the rules.
 //
-//	go test -v -timeout 0 ./caddymodule/chaos -args -chaos.for 40m -chaos.clock   # seeds 1, 2, …
-//	go test -v ./caddymodule/chaos -args -chaos.seed 17 -chaos.clock              # one again
+//	go test -v -timeout 0 ./test/chaos -args -chaos.for 40m -chaos.clock   # seeds 1, 2, …
+//	go test -v ./test/chaos -args -chaos.seed 17 -chaos.clock              # one again
 //
 // Three nodes, the clients and some strangers have hosts of their own, in network
 // namespaces, and speak TLS with certificates on both sides. A run is made of rounds. The

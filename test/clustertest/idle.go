@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/inuse"
+	"github.com/caddylock/caddylock/caddymodule/inuse"
 )
 
 // WantNoLeaks fails a test that runs Caddy in its own process, and so is not parallel, if it
@@ -115,7 +115,7 @@ func takeCensus() census {
 
 // belongsToServer reports whether a goroutine runs code of the server, or was started by it.
 func belongsToServer(stack string) bool {
-	ofTest := strings.Contains(stack, "_test.go:") || strings.Contains(stack, module+"caddymodule/clustertest.")
+	ofTest := strings.Contains(stack, "_test.go:") || strings.Contains(stack, module+"test/clustertest.")
 	return strings.Contains(stack, module) && !ofTest && !permanent.MatchString(stack)
 }
 

@@ -15,8 +15,8 @@ import (
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
 	"github.com/caddylock/caddylock/replication/mutants"
+	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 

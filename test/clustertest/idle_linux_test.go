@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/inuse"
+	"github.com/caddylock/caddylock/caddymodule/inuse"
 )
 
 func TestTheLeakProbeNamesAllThatAnOpenConnectionUses(t *testing.T) {

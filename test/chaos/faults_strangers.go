@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 var strangerFaults = []*fault{

@@ -1,4 +1,4 @@
-module github.com/caddylock/caddylock/caddymodule/bench/compare
+module github.com/caddylock/caddylock/test/bench/compare
 
 go 1.26.0
 

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/clustertest"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 // authority signs the certificates of a cluster and its clients.
