@@ -86,7 +86,7 @@ func TestTheEventsOfTheAuditTrailAreExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	manual, err := os.ReadFile("OPERATING.md")
+	manual, err := os.ReadFile("../docs/audit.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestTheEventsOfTheAuditTrailAreExplained(t *testing.T) {
 	for _, line := range all {
 		_, event, _ := strings.Cut(line, "= ")
 		if !strings.Contains(section, "`"+strings.Trim(event, `"`)+"`") {
-			t.Errorf("OPERATING.md does not explain the event %s of the audit trail", event)
+			t.Errorf("docs/audit.md does not explain the event %s of the audit trail", event)
 		}
 	}
 	if len(all) < 10 {

@@ -26,7 +26,7 @@ func TestEventsOfLogLinesKeepTheirNames(t *testing.T) {
 			t.Errorf("no line is logged with the event %q: programs wait for it", event)
 		}
 		if !slices.Contains(explained, event) {
-			t.Errorf("the table of log lines in OPERATING.md lacks the event %q", event)
+			t.Errorf("the table of log lines in docs/logs.md lacks the event %q", event)
 		}
 	}
 }
@@ -34,7 +34,7 @@ func TestEventsOfLogLinesKeepTheirNames(t *testing.T) {
 // explainedEvents are those in the table of log lines.
 func explainedEvents(t *testing.T) (events []string) {
 	t.Helper()
-	manual, err := os.ReadFile("OPERATING.md")
+	manual, err := os.ReadFile("../docs/logs.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestEveryLogLineHasAnEvent(t *testing.T) {
 		if event, is := eventOf(call); is {
 			lines++
 			if !slices.Contains(explained, event) {
-				t.Errorf(`%s: give the line a field, zap.String("event", "a-short-name"), and write that name into the table of log lines in OPERATING.md; the event is %q`,
+				t.Errorf(`%s: give the line a field, zap.String("event", "a-short-name"), and write that name into the table of log lines in docs/logs.md; the event is %q`,
 					places.Position(call.Pos()), event)
 			}
 		}

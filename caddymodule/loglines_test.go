@@ -57,7 +57,7 @@ func warningOf(call *ast.CallExpr) (line string, is bool) {
 
 func TestEveryWarningIsExplained(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("OPERATING.md")
+	manual, err := os.ReadFile("../docs/logs.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestEveryWarningIsExplained(t *testing.T) {
 	found := warnings(t)
 	for line, place := range found {
 		if !isExplained(line, explained) {
-			t.Errorf("%s: OPERATING.md does not say what to do about %q", place, line)
+			t.Errorf("%s: docs/logs.md does not say what to do about %q", place, line)
 		}
 	}
 	if len(found) < 30 {
@@ -123,7 +123,7 @@ func TestEveryReasonOfADenialIsExplained(t *testing.T) {
 	if len(reasons) < 5 {
 		t.Fatalf("only %d reasons were found in the code", len(reasons))
 	}
-	for _, name := range []string{"OPERATING.md", "api/denials.go", "command/denials.go", "statuspage/page/denials.js"} {
+	for _, name := range []string{"../docs/logs.md", "api/denials.go", "command/denials.go", "statuspage/page/denials.js"} {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

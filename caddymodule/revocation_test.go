@@ -296,9 +296,9 @@ func TestTheListThatOpensslMakesCounts(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed")
 	}
-	manual, err := os.ReadFile("OPERATING.md")
+	manual, err := os.ReadFile("../docs/access.md")
 	mustDo(t, err)
-	_, section, _ := strings.Cut(string(manual), "### Revoked certificates")
+	_, section, _ := strings.Cut(string(manual), "## Revoked certificates")
 	blocks := strings.Split(section, "\n```\n")
 	config, commands := blocks[3], blocks[5]
 

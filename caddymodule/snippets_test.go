@@ -36,7 +36,7 @@ func TestEverySnippetOfTheDocumentationIsValid(t *testing.T) {
 			t.Errorf("%s: %v in\n%s", s.place, err, s.text)
 		}
 	}
-	for _, name := range []string{"README.md", "OPERATING.md", "guard.go"} {
+	for _, name := range []string{"README.md", "operating.md", "guard.go"} {
 		if found[name] == 0 {
 			t.Errorf("no snippet was found in %s", name)
 		}

@@ -106,7 +106,7 @@ func TestProcessTheExampleOfAcquireReleasesAfterASignal(t *testing.T) {
 // Both have the example of acquire.
 func TestDocsReleaseAfterASignalToo(t *testing.T) {
 	t.Parallel()
-	for _, file := range []string{"README.md", "../../README.md"} {
+	for _, file := range []string{"../../docs/command-line.md", "../../README.md"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

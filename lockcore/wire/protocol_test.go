@@ -11,7 +11,7 @@ import (
 // page reads PROTOCOL.md.
 func page(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("PROTOCOL.md")
+	text, err := os.ReadFile("../../docs/protocol.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // promises has the sentences of the documents about who may do what.
-const promises = "docs/PROMISES.md"
+const promises = "docs/promises.md"
 
 var (
 	sectionLink  = regexp.MustCompile(`^## \[[^\]]+\]\(([^)]+)\)$`)

@@ -74,7 +74,7 @@ func (c *Cluster) secured(n *Node, peers, alsoClear string) string {
 // the clear.
 func documentedRoutes(tb testing.TB) string {
 	tb.Helper()
-	manual, err := os.ReadFile("../../caddymodule/OPERATING.md")
+	manual, err := os.ReadFile("../../docs/operating.md")
 	if err != nil {
 		tb.Fatal(err)
 	}
