@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	frames "github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
-	frames "github.com/caddylock/caddylock/replication/stream"
 )
 
 // liar is a peer that knows the secret, says that it is a standby, and then one of its lies.

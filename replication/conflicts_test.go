@@ -7,18 +7,18 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // sendsGrants has the peer tell what it granted, and follow the node.
 func (p *puppet) sendsGrants(t *testing.T, h *host, grants ...lockcore.Held) {
 	t.Helper()
-	frame := []byte{byte(stream.Grants)}
+	frame := []byte{byte(oplog.Grants)}
 	for i := range grants {
-		frame = stream.AppendHeld(frame, &grants[i])
+		frame = oplog.AppendHeld(frame, &grants[i])
 	}
 	p.says(t, frame)
-	p.says(t, stream.AppendJoin(nil, stream.JoinFrame{Generation: h.node.Status().Generation}))
+	p.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
 }
 
 func TestAKeyWithTwoHoldersIsCountedAndTold(t *testing.T) {
@@ -88,7 +88,7 @@ func TestAConflictIsReportedOnceIfTheLinkEndsAfterTheGrants(t *testing.T) {
 			h.dial().acquire(t, "60", "k")
 			theirs := grantedElsewhere(h)
 			other.reigns(t, h)
-			other.says(t, stream.AppendHeld([]byte{byte(stream.Grants)}, &theirs))
+			other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &theirs))
 			end(h)
 			other.disconnects()
 			if got := h.node.Stats().Conflicts; got != 1 {

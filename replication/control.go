@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // governor is a node's part in its cluster: the machine that decides about roles,
@@ -54,7 +54,7 @@ type governor struct {
 	// reign names the log of the present or the last reign, and base is the copy that
 	// it began with: who has just that needs only what was decided since.
 	reign uint64
-	base  stream.Position
+	base  oplog.Position
 	// joins numbers the copies asked for.
 	joins uint64
 	// reigns: the tables are ones that decide, if they are not frozen.
@@ -83,26 +83,26 @@ type governor struct {
 func (c *governor) clustered() bool { return len(c.cluster.Peers) > 1 }
 
 // moment is the present one for the machine.
-func (n *Node) moment() role.Moment {
+func (n *Node) moment() role.Observed {
 	mono, wall := n.world.Clock()
 	// A full counter has gone on to the next generation by itself.
 	seen := max(n.seen.Load(), n.tokens.generation())
-	return role.Moment{Now: lockcore.Instant(mono), Wall: wall, Copy: n.position(), Seen: seen}
+	return role.Observed{Now: lockcore.Instant(mono), Wall: wall, Copy: n.position(), Seen: seen}
 }
 
 // position is how far the node's copy has got; while it is active, the end of its
 // log.
-func (n *Node) position() stream.Position {
+func (n *Node) position() oplog.Position {
 	c := &n.control
 	if c.machine != nil && c.reigns {
 		generation, last := n.log.End()
-		return stream.Position{Generation: generation, Number: last, Reign: c.reign}
+		return oplog.Position{Generation: generation, Index: last, LogID: c.reign}
 	}
 	return c.copy.position
 }
 
 // input is one for the machine.
-type input func(m *role.Machine, at role.Moment) []role.Output
+type input func(m *role.Machine, at role.Observed) []role.Output
 
 // step gives the machine an input and does what it wants. It is called with
 // control.mu held.
@@ -121,7 +121,7 @@ func (n *Node) step(input input) {
 	for c.after = append(c.after, input); len(c.after) > 0; {
 		next := c.after[0]
 		c.after = c.after[1:]
-		c.moves.remember(c.machine.Known(c.moves.followed))
+		c.moves.remember(c.machine.PeerInfo(c.moves.followed))
 		outputs := slices.Clone(next(c.machine, n.moment()))
 		n.meetRivals()
 		for _, o := range outputs {
@@ -168,7 +168,7 @@ func (n *Node) tick() {
 		return
 	}
 	at := n.moment()
-	n.step(func(m *role.Machine, _ role.Moment) []role.Output { return m.Tick(at) })
+	n.step(func(m *role.Machine, _ role.Observed) []role.Output { return m.Tick(at) })
 	n.trustSince(at)
 	n.takePostponed()
 	n.lookAfterStandbys()
@@ -183,7 +183,7 @@ func (n *Node) tick() {
 func (n *Node) trust() { n.trustSince(n.moment()) }
 
 // trustSince is trust for a moment at which the machine has looked at the clock.
-func (n *Node) trustSince(at role.Moment) {
+func (n *Node) trustSince(at role.Observed) {
 	limit := n.options.Load().FailureTimeout / 2
 	n.trustedUntil.Store(int64(at.Now.Add(limit)))
 	n.trustedWall.Store(at.Wall.UnixNano())
@@ -234,11 +234,11 @@ func (n *Node) carryOut(o *role.Output) {
 		n.join(o.Peer, 0, true)
 	case role.Redirect:
 		n.redirect(o.Peer, o.Generation)
-	case role.Park:
+	case role.Buffer:
 		n.setMode(mode{kind: parks})
 	case role.Promote:
 		n.promote(o.Generation, o.Planned)
-	case role.Raise:
+	case role.BumpGeneration:
 		n.raise(o.Generation)
 	case role.Freeze:
 		n.freezeShards()
@@ -246,9 +246,9 @@ func (n *Node) carryOut(o *role.Output) {
 		n.thaw(o.Paused)
 	case role.Demote:
 		n.demote(o.Rival)
-	case role.Dismiss:
+	case role.ForgetPeer:
 		c.transport.Configure(n.peerConfig())
-	case role.Note:
+	case role.Log:
 		n.logNote(o)
 	}
 }
@@ -261,16 +261,16 @@ func (n *Node) sendControl(o *role.Output) {
 	msg := o.Message
 	if msg.Offer != nil {
 		offer := *msg.Offer
-		offer.Number = n.log.Last()
+		offer.Index = n.log.Last()
 		msg.Offer = &offer
 		n.bequeath(l)
 	}
 	if msg.Heartbeat != nil {
 		msg.Heartbeat = n.complete(msg.Heartbeat, o.Peer)
-		l.queue(stream.AppendControl(nil, controlMessage{Message: msg, latecomerMessage: n.tells(), settingsMessage: n.tellSettings(l)}))
+		l.queue(oplog.AppendControl(nil, controlMessage{Message: msg, latecomerMessage: n.tells(), settingsMessage: n.tellSettings(l)}))
 		return
 	}
-	l.queue(stream.AppendControl(nil, msg))
+	l.queue(oplog.AppendControl(nil, msg))
 }
 
 // roleConfig is what the machine is run with.

@@ -4,9 +4,9 @@ import (
 	"math"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // standby is a peer that gets a copy from this node: for good, because this node is
@@ -15,10 +15,10 @@ type standby struct {
 	generation, reign uint64
 	// fetches: it gets what there is now, up to position, and no more.
 	fetches  bool
-	position stream.Position
+	position oplog.Position
 	// reader is where it stands in the log. unlogged: the log is of another
 	// generation than the copy, so that the shards are all there is to send.
-	reader   stream.Reader
+	reader   oplog.Reader
 	unlogged bool
 	// shard is the next one to be sent whole; parts are those of the last one that
 	// have not been sent.
@@ -41,37 +41,37 @@ type standby struct {
 
 // admit begins to send a copy to a peer that asks for one, if this is the node to
 // ask. If not, a heartbeat says so.
-func (n *Node) admit(l *link, f stream.JoinFrame) {
+func (n *Node) admit(l *link, f oplog.JoinFrame) {
 	c := &n.control
 	n.endLatecomer(l)
 	s := &standby{generation: f.Generation, fetches: f.Fetch, ackedAt: n.now()}
 	switch {
 	case f.Fetch && !c.reigns:
 		s.position = c.copy.position
-		s.generation, s.reign = s.position.Generation, s.position.Reign
-		s.reader.Number = s.position.Number
-		s.unlogged = !n.log.Has(s.generation, s.reader.Number)
+		s.generation, s.reign = s.position.Generation, s.position.LogID
+		s.reader.Index = s.position.Index
+		s.unlogged = !n.log.Has(s.generation, s.reader.Index)
 	case !f.Fetch && c.reigns && f.Generation == c.machine.Generation():
 		s.reign = c.reign
-		s.reader.Number = n.log.Last()
+		s.reader.Index = n.log.Last()
 		n.reportConflicts(l)
 		n.merged(l.addr) // what it granted came before
 	default:
-		n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Progress(at) })
+		n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Progress(at) })
 		return
 	}
-	s.lag = lag{whole: s.ackedAt, mark: s.reader.Number, marked: s.ackedAt}
+	s.lag = lag{whole: s.ackedAt, mark: s.reader.Index, marked: s.ackedAt}
 	s.reader.Generation = s.generation
 	after, resumes := n.resume(s, f.Position)
 	if resumes {
-		s.reader.Number, s.shard = after, numShards
+		s.reader.Index, s.shard = after, numShards
 	}
 	s.prompt = n.options.Load().Sync && !s.fetches
-	begin := stream.BeginFrame{
-		ID: f.ID, Generation: s.generation, Number: s.reader.Number, Reign: s.reign, Resume: resumes, Prompt: s.prompt,
+	begin := oplog.BeginFrame{
+		ID: f.ID, Generation: s.generation, Index: s.reader.Index, LogID: s.reign, Resume: resumes, AckEachFrame: s.prompt,
 	}
 	n.dropStandby(l)
-	l.queue(stream.AppendBegin(nil, begin))
+	l.queue(oplog.AppendBegin(nil, begin))
 	l.mu.Lock()
 	l.standby = s
 	l.mu.Unlock()
@@ -81,12 +81,12 @@ func (n *Node) admit(l *link, f stream.JoinFrame) {
 
 // resume returns after which entry a copy can go on that has got to the position, if
 // it needs nothing else.
-func (n *Node) resume(s *standby, p stream.Position) (after uint64, ok bool) {
+func (n *Node) resume(s *standby, p oplog.Position) (after uint64, ok bool) {
 	switch {
-	case p.Reign == 0 || p.Partial != 0 || s.position.Partial != 0:
+	case p.LogID == 0 || p.SyncingGeneration != 0 || s.position.SyncingGeneration != 0:
 		return 0, false
-	case p.Reign == s.reign && p.Number <= s.reader.Number:
-		after = p.Number
+	case p.LogID == s.reign && p.Index <= s.reader.Index:
+		after = p.Index
 	case s.fetches || p != n.control.base:
 		return 0, false
 	}
@@ -105,7 +105,7 @@ func (n *Node) dropStandby(l *link) {
 	n.releases.share(n.tokens.last())
 	n.listStandbys()
 	if was.synced {
-		n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Synced(at, l.addr, false) })
+		n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Synced(at, l.addr, false) })
 	}
 }
 
@@ -153,23 +153,23 @@ func (n *Node) releaseReplies() {
 }
 
 // acknowledged notes how far a standby has got.
-func (n *Node) acknowledged(l *link, f stream.AckFrame) {
+func (n *Node) acknowledged(l *link, f oplog.AckFrame) {
 	s := l.standby
 	if s == nil || s.fetches || f.Generation != s.generation || !n.control.reigns {
 		return
 	}
 	last := n.log.Last()
-	if f.Number > s.acked || f.Number == last {
+	if f.Index > s.acked || f.Index == last {
 		s.ackedAt = n.now()
 	}
-	s.acked = max(s.acked, f.Number)
+	s.acked = max(s.acked, f.Index)
 	if f.Complete {
 		s.lag.measure(s.ackedAt, s.acked, last)
 	}
 	if f.Complete && !s.synced {
 		s.synced = true
 		n.isBack(l.addr)
-		n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Synced(at, l.addr, true) })
+		n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Synced(at, l.addr, true) })
 	}
 	n.releaseReplies()
 }
@@ -234,7 +234,7 @@ func (n *Node) feedFrame(l *link, buf []byte, most int) []byte {
 	}
 	if s.fetches {
 		s.ended = true
-		buf = peer.EndFrame(stream.AppendEnd(peer.BeginFrame(buf), stream.EndFrame{Position: s.position}), start)
+		buf = peer.EndFrame(oplog.AppendEnd(peer.BeginFrame(buf), oplog.EndFrame{Position: s.position}), start)
 	}
 	return buf
 }
@@ -243,13 +243,13 @@ func (n *Node) feedFrame(l *link, buf []byte, most int) []byte {
 // more.
 func (n *Node) feedEntries(s *standby, buf []byte, most int) (out []byte, ok bool) {
 	start := len(buf)
-	body := stream.AppendEntriesHead(peer.BeginFrame(buf), s.generation, s.reader.Number+1)
+	body := oplog.AppendEntriesHead(peer.BeginFrame(buf), s.generation, s.reader.Index+1)
 	body, count, ok := n.log.Read(&s.reader, body, most)
 	if count == 0 {
 		return body[:start], ok
 	}
 	if s.prompt && s.shard == numShards && s.parts.empty() {
-		s.flying = s.reader.Number
+		s.flying = s.reader.Index
 		n.pacing.flies.Store(true)
 	}
 	return peer.EndFrame(body, start), ok

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // stubLink is a link to a peer that there is not.
@@ -20,27 +20,27 @@ func (l *stubLink) Close(why error) { l.closed = why }
 // A node that was about to get a newer copy when the active one died has the fullest
 // there is, though its log does not go with it.
 func TestACopyThatIsNotCompleteCanBeFetched(t *testing.T) {
-	for name, position := range map[string]stream.Position{
-		"on the way to another": {Generation: 5, Number: 100, Partial: 7, Shards: 10},
+	for name, position := range map[string]oplog.Position{
+		"on the way to another": {Generation: 5, Index: 100, SyncingGeneration: 7, SyncedShards: 10},
 		"from a state file":     {Generation: 5},
 	} {
 		n := NewNode()
 		n.control.copy.position = position
-		n.log.Reset(position.Partial, 3*position.Number)
+		n.log.Reset(position.SyncingGeneration, 3*position.Index)
 		wire := &stubLink{}
 		l := &link{wire: wire, addr: wire.Addr()}
-		n.admit(l, stream.JoinFrame{Fetch: true})
-		shards, end := 0, stream.Position{}
+		n.admit(l, oplog.JoinFrame{Fetch: true})
+		shards, end := 0, oplog.Position{}
 		for buf := n.feedFrame(l, nil, 1000); len(buf) > 0; buf = n.feedFrame(l, nil, 1000) {
 			frame := buf[4:]
 			if int(binary.BigEndian.Uint32(buf)) != len(frame) {
 				t.Fatalf("%s: not one frame: %x", name, buf)
 			}
-			switch stream.Kind(frame[0]) {
-			case stream.Snapshot:
+			switch oplog.Kind(frame[0]) {
+			case oplog.Snapshot:
 				shards++
-			case stream.End:
-				f, err := stream.ReadEnd(frame[1:])
+			case oplog.End:
+				f, err := oplog.ReadEnd(frame[1:])
 				if err != nil {
 					t.Fatal(err)
 				}

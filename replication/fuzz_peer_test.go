@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // FuzzPeer reads bytes as what two peers do that have proved themselves, and lie: they send
@@ -239,7 +239,7 @@ func (s script) frame(frame []byte) script {
 	return append(s, frame...)
 }
 
-func (s script) control(m role.Message) script { return s.frame(stream.AppendControl(nil, m)) }
+func (s script) control(m role.Message) script { return s.frame(oplog.AppendControl(nil, m)) }
 
 // then adds bytes that are no frames.
 func (s script) then(steps ...byte) script { return append(slices.Clip(s), steps...) }
@@ -276,19 +276,19 @@ func peerSeeds() (seeds []peerSeed) {
 	greatest := held
 	greatest.Token = math.MaxInt64
 	waiting := lockcore.Waiting{Key: held.Key, Owner: owner, Tag: 2, Lease: time.Minute, Left: lockcore.Forever}
-	granted := stream.Entry{Kind: stream.Granted, Key: []byte("k"), Token: held.Token + 1, Owner: owner, Tag: 3, Lease: time.Second, Rest: time.Second}
-	entries := func(first uint64, entry stream.Entry) []byte {
-		return stream.AppendEntry(stream.AppendEntriesHead(nil, lyingGeneration, first), &entry)
+	granted := oplog.Entry{Kind: oplog.Granted, Key: []byte("k"), Token: held.Token + 1, Owner: owner, Tag: 3, Lease: time.Second, Remaining: time.Second}
+	entries := func(first uint64, entry oplog.Entry) []byte {
+		return oplog.AppendEntry(oplog.AppendEntriesHead(nil, lyingGeneration, first), &entry)
 	}
 	// copied sends a whole copy, with a lock.
 	copied := func(s script, number uint64, held *lockcore.Held) script {
-		s = s.frame(stream.AppendBegin(nil, stream.BeginFrame{ID: 1, Generation: lyingGeneration, Number: number, Reign: 5}))
+		s = s.frame(oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: lyingGeneration, Index: number, LogID: 5}))
 		for shard := range numShards {
-			part := stream.AppendSnapshotHead(nil, &stream.SnapshotFrame{
-				Generation: lyingGeneration, Number: number, Shard: shard, Begins: true, Ends: true,
+			part := oplog.AppendSnapshotHead(nil, &oplog.SnapshotFrame{
+				Generation: lyingGeneration, Index: number, Shard: shard, First: true, Last: true,
 			})
 			if shard == shardIndex(held.Key) {
-				part = stream.AppendWaiting(stream.AppendHeld(part, held), &waiting)
+				part = oplog.AppendWaiting(oplog.AppendHeld(part, held), &waiting)
 			}
 			s = s.frame(part)
 		}
@@ -298,7 +298,7 @@ func peerSeeds() (seeds []peerSeed) {
 	// It is active, and hands off.
 	active := script{}.control(beat(role.Active, nil))
 	add(peerFirst|peerIsThere, copied(active, 0, &held).frame(entries(1, granted)).
-		control(role.Message{Offer: &role.Offer{ID: 9, Generation: lyingGeneration, Number: 1}}).
+		control(role.Message{Offer: &role.Offer{ID: 9, Generation: lyingGeneration, Index: 1}}).
 		control(role.Message{TakeOver: 9}).then(clientAsks, timePasses))
 	add(peerFirst, copied(active, 0, &greatest))
 	add(peerIsThere, copied(active, math.MaxUint64, &held).frame(entries(0, granted)).frame(entries(1, granted)))
@@ -311,18 +311,18 @@ func peerSeeds() (seeds []peerSeed) {
 
 	// Its copy is ahead when the node is about to be active.
 	ahead := func(h *role.Heartbeat) {
-		h.Position, h.Answers = stream.Position{Generation: lyingGeneration, Number: 7}, 1
+		h.Position, h.Answers = oplog.Position{Generation: lyingGeneration, Index: 7}, 1
 	}
 	fetched := copied(script{}.control(beat(role.Standby, nil)).control(beat(role.Standby, ahead)), 7, &held)
-	add(peerIsThere, fetched.frame(stream.AppendEnd(nil, stream.EndFrame{Position: stream.Position{Generation: lyingGeneration, Number: 7}})))
+	add(peerIsThere, fetched.frame(oplog.AppendEnd(nil, oplog.EndFrame{Position: oplog.Position{Generation: lyingGeneration, Index: 7}})))
 
 	// It follows the node, which has taken the next generation but one, and gets the role.
 	const next = lyingGeneration + 2
-	join := stream.AppendJoin(nil, stream.JoinFrame{ID: 1, Generation: next})
+	join := oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: next})
 	first := func(h *role.Heartbeat) { h.Peers = []string{there, here, yonder} }
 	follows := script{}.control(beat(role.Standby, first)).then(timePasses).frame(join)
 	for _, number := range []uint64{0, 1, math.MaxUint64} {
-		ack := stream.AppendAck(nil, stream.AckFrame{Generation: next, Number: number, Complete: true})
+		ack := oplog.AppendAck(nil, oplog.AckFrame{Generation: next, Index: number, Complete: true})
 		s := follows.frame(ack).then(clientAsks, timePasses).frame(ack).control(beat(role.Standby, first)).then(clientAsks, timePasses)
 		add(waitsForPeer, s)
 		add(peerFirst, s.control(role.Message{Ready: 2}).then(timePasses).control(beat(role.Active, first)))
@@ -330,7 +330,7 @@ func peerSeeds() (seeds []peerSeed) {
 
 	// It was active beside the node.
 	for _, held := range []*lockcore.Held{&held, &greatest} {
-		add(0, active.then(timePasses).frame(stream.AppendHeld([]byte{byte(stream.Grants)}, held)).frame(join))
+		add(0, active.then(timePasses).frame(oplog.AppendHeld([]byte{byte(oplog.Grants)}, held)).frame(join))
 	}
 
 	// What it says of itself cannot be.
@@ -341,7 +341,7 @@ func peerSeeds() (seeds []peerSeed) {
 			h.HeldOff = map[string]time.Duration{here: math.MinInt64, there: math.MaxInt64}
 		},
 		func(h *role.Heartbeat) { h.Role, h.Active, h.Peers = "king", "nowhere:1", nil },
-		func(h *role.Heartbeat) { h.Position.Number, h.Position.Generation = math.MaxUint64, lyingGeneration },
+		func(h *role.Heartbeat) { h.Position.Index, h.Position.Generation = math.MaxUint64, lyingGeneration },
 	} {
 		add(0, script{}.control(beat(role.Standby, lie)).then(timePasses, clientAsks).control(beat(role.Active, lie)).then(timePasses, clientAsks))
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // alarm is a link that notes when it is woken first.
@@ -37,12 +37,12 @@ func framesOf(queued []byte) iter.Seq[[]byte] {
 // countGrants reads what is queued.
 func countGrants(t *testing.T, frames []byte) (held int) {
 	t.Helper()
-	var owners stream.Owners
+	var owners oplog.Owners
 	for frame := range framesOf(frames) {
-		if stream.Kind(frame[0]) != stream.Grants {
+		if oplog.Kind(frame[0]) != oplog.Grants {
 			t.Fatalf("a frame of kind %q among the grants", frame[0])
 		}
-		err := stream.ReadRecords(frame[1:], &owners, func(*lockcore.Held) error { held++; return nil }, nil)
+		err := oplog.ReadRecords(frame[1:], &owners, func(*lockcore.Held) error { held++; return nil }, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

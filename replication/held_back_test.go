@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // followed starts a node that is active, and whose replies wait for a peer in sync.
@@ -22,7 +22,7 @@ func followed(t *testing.T, h *host) *puppet {
 // follows has the peer be in sync, and know nothing that is decided from now on.
 func (p *puppet) follows(t *testing.T, n *Node) {
 	t.Helper()
-	p.says(t, stream.AppendJoin(nil, stream.JoinFrame{Generation: n.Status().Generation}))
+	p.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: n.Status().Generation}))
 	p.acknowledges(t, n)
 }
 
@@ -30,7 +30,7 @@ func (p *puppet) follows(t *testing.T, n *Node) {
 func (p *puppet) acknowledges(t *testing.T, n *Node) {
 	t.Helper()
 	generation, last := n.log.End()
-	p.says(t, stream.AppendAck(nil, stream.AckFrame{Generation: generation, Number: last, Complete: true}))
+	p.says(t, oplog.AppendAck(nil, oplog.AckFrame{Generation: generation, Index: last, Complete: true}))
 }
 
 // heldBack waits until a connection waits for the peer, and returns it.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // decisionsMessage is a part of what a node remembers for latecomers. One that hands off sends it
@@ -38,7 +38,7 @@ func (n *Node) bequeath(l *link) {
 	}
 	send := func(shard uint, decided []byte) {
 		part := decisionsMessage{First: late.first, Oldest: late.oldest, For: n.now().Since(late.began), Shard: shard, Decided: decided}
-		l.queue(stream.AppendControl(nil, latecomerMessage{Decisions: &part}))
+		l.queue(oplog.AppendControl(nil, latecomerMessage{Decisions: &part}))
 	}
 	send(0, nil) // There may be none.
 	for i := range uint(numShards) {

@@ -2,7 +2,7 @@ package replication
 
 import (
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // lag measures for how long a copy has not had everything. Under load some entry is
@@ -28,12 +28,12 @@ func (g *lag) measure(now lockcore.Instant, has, last uint64) {
 
 // missing is how many entries of a log a copy lacks: all of them, if it has got nowhere
 // in that log yet.
-func missing(has, log stream.Position) uint64 {
+func missing(has, log oplog.Position) uint64 {
 	switch {
-	case has.Reign != log.Reign:
-		return log.Number
-	case has.Number >= log.Number:
+	case has.LogID != log.LogID:
+		return log.Index
+	case has.Index >= log.Index:
 		return 0
 	}
-	return log.Number - has.Number
+	return log.Index - has.Index
 }

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // latecomers are nodes that return after the whole cluster was stopped, and another node became
@@ -115,7 +115,7 @@ func (n *Node) tellStored(l *link) bool {
 	c.untold = !l.takesUp
 	if l.told && !c.untold {
 		_, wall := n.world.Clock()
-		l.queue(stream.AppendControl(nil, latecomerMessage{
+		l.queue(oplog.AppendControl(nil, latecomerMessage{
 			Stored: c.copy.position.Generation, Stopped: max(0, wall.Sub(c.stoppedAt)),
 		}))
 		n.sendGrants(l)

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // A node of the release before would merge them without knowing who has given up.
@@ -20,7 +20,7 @@ func TestStoredLocksAreSentOnlyToANodeThatTakesThemUp(t *testing.T) {
 		env.Cluster = clusterOf(there, here)
 		other := startBeside(t, h, noLinks{}, env)
 		other.events.Up(other)
-		other.says(t, stream.AppendControl(nil, controlMessage{
+		other.says(t, oplog.AppendControl(nil, controlMessage{
 			Message: role.Message{Heartbeat: &role.Heartbeat{
 				Role: role.Active, Generation: reignThere, Active: there, Peers: []string{there, here},
 			}},
@@ -62,8 +62,8 @@ func TestDecisionsWhoseLinkBrokeAreNotThoseOfTheNextOffer(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := standbyOf(t, h, noLinks{})
-	offer := stream.AppendControl(nil, role.Message{Offer: &role.Offer{ID: 1, Generation: reignThere}})
-	decisions := stream.AppendControl(nil, latecomerMessage{Decisions: &decisionsMessage{First: 1, Oldest: 1}})
+	offer := oplog.AppendControl(nil, role.Message{Offer: &role.Offer{ID: 1, Generation: reignThere}})
+	decisions := oplog.AppendControl(nil, latecomerMessage{Decisions: &decisionsMessage{First: 1, Oldest: 1}})
 	other.says(t, decisions)
 	other.says(t, offer)
 	if len(h.node.latecomers.inherited) != 1 {

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // link is the connection to a peer, and what is to be sent on it.
@@ -27,7 +27,7 @@ type link struct {
 	// nothing. It is guarded by control.mu.
 	memory int64
 	// ack is what the peer has to be told of this node's copy.
-	ack    stream.AckFrame
+	ack    oplog.AckFrame
 	ackDue bool
 	// secretDiffers: the peer proves a secret that this node does not know. It is guarded by
 	// control.mu.
@@ -110,7 +110,7 @@ func (e events) Up(w Link) {
 	c.links[w.Addr()] = l
 	delete(c.failures, w.Addr())
 	n.pulling.Store(w, l)
-	n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Linked(at, w.Addr()) })
+	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Linked(at, w.Addr()) })
 }
 
 // sayFarewell is for a link that comes up once the node has ended. It may replace another one, and
@@ -123,7 +123,7 @@ func (n *Node) sayFarewell(l *link) {
 		return
 	}
 	n.pulling.Store(l.wire, l)
-	l.queue(stream.AppendControl(nil, role.Message{Heartbeat: n.complete(farewell, l.addr)}))
+	l.queue(oplog.AppendControl(nil, role.Message{Heartbeat: n.complete(farewell, l.addr)}))
 }
 
 // Down implements [LinkEvents].
@@ -139,7 +139,7 @@ func (e events) Down(w Link, _ error) {
 		return
 	}
 	n.forgetLink(l)
-	n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Unlinked(at, w.Addr()) })
+	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Unlinked(at, w.Addr()) })
 }
 
 // forgetLink ends everything that waits for a link. It is called with control.mu held.
@@ -156,7 +156,7 @@ func (e events) DialFailed(addr string, why peer.Failure, err error) {
 	n.control.mu.Lock()
 	defer n.control.mu.Unlock()
 	n.control.failures[addr] = err
-	n.step(func(m *role.Machine, at role.Moment) []role.Output {
+	n.step(func(m *role.Machine, at role.Observed) []role.Output {
 		if why == peer.Unlisted {
 			return m.Disowned(at, addr)
 		}
@@ -181,8 +181,8 @@ func (e events) Frame(w Link, frame []byte) error {
 // takeInOrder is takeIn, but for grants that this node cannot take up now: they wait,
 // and so does the peer's wish for a copy, which has to have them.
 func (n *Node) takeInOrder(l *link, frame []byte) error {
-	kind := stream.Kind(frame[0])
-	if len(l.postponed) == 0 || kind != stream.Grants && kind != stream.Join {
+	kind := oplog.Kind(frame[0])
+	if len(l.postponed) == 0 || kind != oplog.Grants && kind != oplog.Join {
 		err := n.takeIn(l, kind, frame[1:])
 		if !errors.Is(err, errNotNow) {
 			return err
@@ -221,11 +221,11 @@ type controlMessage struct {
 }
 
 // takeIn deals with one frame of a peer.
-func (n *Node) takeIn(l *link, kind stream.Kind, body []byte) error {
+func (n *Node) takeIn(l *link, kind oplog.Kind, body []byte) error {
 	switch kind {
-	case stream.Control:
+	case oplog.Control:
 		var msg controlMessage
-		if err := stream.ReadControl(body, &msg); err != nil {
+		if err := oplog.ReadControl(body, &msg); err != nil {
 			return err
 		}
 		if msg.Memory != nil {
@@ -254,27 +254,27 @@ func (n *Node) takeIn(l *link, kind stream.Kind, body []byte) error {
 			n.compareSecrets(l, msg.Heartbeat.SecretMark)
 			n.compareSettings(l, msg.settingsMessage)
 		}
-		n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Receive(at, l.addr, msg.Message) })
+		n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Receive(at, l.addr, msg.Message) })
 		n.joinAtLast(l)
 		return nil
-	case stream.Join:
-		f, err := stream.ReadJoin(body)
+	case oplog.Join:
+		f, err := oplog.ReadJoin(body)
 		if err == nil {
 			n.admit(l, f)
 		}
 		return err
-	case stream.Ack:
-		f, err := stream.ReadAck(body)
+	case oplog.Ack:
+		f, err := oplog.ReadAck(body)
 		if err == nil {
 			n.acknowledged(l, f)
 		}
 		return err
-	case stream.Grants:
+	case oplog.Grants:
 		return n.merge(l, body)
-	case stream.Begin, stream.Entries, stream.Snapshot, stream.End:
+	case oplog.Begin, oplog.Entries, oplog.Snapshot, oplog.End:
 		return n.receiveCopy(l, kind, body)
 	default:
-		return fmt.Errorf("%w: kind %q", stream.ErrMalformed, byte(kind))
+		return fmt.Errorf("%w: kind %q", oplog.ErrMalformed, byte(kind))
 	}
 }
 
@@ -299,7 +299,7 @@ func (e events) Pull(w Link, buf []byte, most int) []byte {
 	if l.ackDue {
 		l.ackDue = false
 		start := len(buf)
-		buf = peer.EndFrame(stream.AppendAck(peer.BeginFrame(buf), l.ack), start)
+		buf = peer.EndFrame(oplog.AppendAck(peer.BeginFrame(buf), l.ack), start)
 	}
 	if l.standby != nil {
 		buf = n.feed(l, buf, most)

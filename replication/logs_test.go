@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 func TestALeaseThatExpiresIsLoggedIfSomebodyWaited(t *testing.T) {
@@ -121,7 +121,7 @@ func TestAPeerThatSaysNowThisAndNowThatDoesNotFillTheLog(t *testing.T) {
 	other := withPeer(t, h)
 	before := h.logs.Len()
 	for i := range 5000 {
-		other.says(t, stream.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+		other.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
 			Role: role.Standby, Peers: []string{here, there, fmt.Sprintf("elsewhere:%d", i)},
 		}}))
 	}

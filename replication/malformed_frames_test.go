@@ -7,22 +7,22 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 func TestAnActiveNodeRejectsMalformedFrames(t *testing.T) {
 	t.Parallel()
 	waiter := lockcore.Waiting{Key: []byte("k"), Owner: &lockcore.Owner{Client: "anna............"}, Tag: 1, Lease: time.Hour, Left: time.Hour}
 	for name, frame := range map[string][]byte{
-		"an empty join":            {byte(stream.Join)},
-		"an empty acknowledgement": {byte(stream.Ack)},
-		"a waiter among grants":    stream.AppendWaiting([]byte{byte(stream.Grants)}, &waiter),
-		"a release of a long key":  stream.AppendControl(nil, releasesMessage{Released: []releasedLock{{1, make([]byte, wire.MaxKey+1)}}}),
+		"an empty join":            {byte(oplog.Join)},
+		"an empty acknowledgement": {byte(oplog.Ack)},
+		"a waiter among grants":    oplog.AppendWaiting([]byte{byte(oplog.Grants)}, &waiter),
+		"a release of a long key":  oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{1, make([]byte, wire.MaxKey+1)}}}),
 	} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := patientHost(t)
 			other := withStandbys(t, h, there)[0]
-			if err := other.events.Frame(other, frame); !errors.Is(err, stream.ErrMalformed) {
+			if err := other.events.Frame(other, frame); !errors.Is(err, oplog.ErrMalformed) {
 				t.Errorf("Frame returned %v, want ErrMalformed", err)
 			}
 			h.dial().acquire(t, "30", "k")
@@ -32,12 +32,12 @@ func TestAnActiveNodeRejectsMalformedFrames(t *testing.T) {
 
 func TestAStandbyRejectsMalformedFramesAndKeepsItsCopy(t *testing.T) {
 	t.Parallel()
-	release := stream.AppendEntry(nil, &stream.Entry{Kind: stream.Released, Key: []byte("k0"), Token: lockcore.Token(ofAnother, 0, 1)})
+	release := oplog.AppendEntry(nil, &oplog.Entry{Kind: oplog.Released, Key: []byte("k0"), Token: lockcore.Token(ofAnother, 0, 1)})
 	for name, frame := range map[string][]byte{
-		"an empty begin":        {byte(stream.Begin)},
-		"an entry after a gap":  append(stream.AppendEntriesHead(nil, ofAnother, 4), release...),
-		"an entry number again": append(stream.AppendEntriesHead(nil, ofAnother, 2), release...),
-		"a truncated entry":     append(stream.AppendEntriesHead(nil, ofAnother, 3), release[:len(release)-1]...),
+		"an empty begin":        {byte(oplog.Begin)},
+		"an entry after a gap":  append(oplog.AppendEntriesHead(nil, ofAnother, 4), release...),
+		"an entry number again": append(oplog.AppendEntriesHead(nil, ofAnother, 2), release...),
+		"a truncated entry":     append(oplog.AppendEntriesHead(nil, ofAnother, 3), release[:len(release)-1]...),
 	} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := newHost(t)

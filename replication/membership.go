@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // startControl has the node take its part in its cluster. left is what it left in
@@ -29,7 +29,7 @@ func (n *Node) startControl(cluster Cluster, stored uint64, left *state) {
 		c.restored, c.unvoided, c.stoppedAt = true, true, left.written
 		// It belongs to no log that anybody could go on with, which Partial says: the
 		// bound may by chance be the generation of one.
-		c.copy.position = stream.Position{Generation: left.generation, Partial: left.generation}
+		c.copy.position = oplog.Position{Generation: left.generation, SyncingGeneration: left.generation}
 	}
 	if c.clustered() && stored > 0 {
 		stored++ // What others stored in this generation is not as new as what this node decides.
@@ -43,7 +43,7 @@ func (n *Node) beginListening(stored uint64) {
 	c.machine = role.New(n.roleConfig())
 	c.moves.since, c.moves.followed = n.wall(), ""
 	n.trust()
-	n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Start(at, stored) })
+	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Start(at, stored) })
 	if !c.clustered() {
 		return
 	}
@@ -85,7 +85,7 @@ func (n *Node) reconfigureCluster(cluster Cluster) {
 	}
 	n.renewMemory()
 	n.listStandbys()
-	n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Configure(at, n.roleConfig()) })
+	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Configure(at, n.roleConfig()) })
 	if c.transport != nil {
 		c.transport.Configure(n.peerConfig())
 	}
@@ -96,7 +96,7 @@ func (n *Node) reconfigureCluster(cluster Cluster) {
 func (n *Node) handOffFirst() {
 	c := &n.control
 	timeout := n.options.Load().FailureTimeout
-	n.step(func(m *role.Machine, at role.Moment) []role.Output {
+	n.step(func(m *role.Machine, at role.Observed) []role.Output {
 		out, _ := m.Handoff(at, "", 0)
 		return out
 	})
@@ -134,7 +134,7 @@ func (n *Node) BeginShutdown() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	within := min(longestHandoff, n.options.Load().FailureTimeout)
-	n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Stop(at, within) })
+	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Stop(at, within) })
 }
 
 // longestHandoff is how long a handoff may take while the node is stopping.
@@ -155,10 +155,10 @@ func (n *Node) leaving() bool {
 		return true
 	}
 	switch n.control.machine.Role() {
-	case role.Handing, role.Fenced, role.Checking:
+	case role.HandingOff, role.Fenced, role.Verifying:
 		return true
 	case role.Active:
-		return n.control.machine.Successor() != "" || n.control.machine.Expects()
+		return n.control.machine.Successor() != "" || n.control.machine.ExpectsSuccessor()
 	default:
 		return false
 	}
@@ -202,7 +202,7 @@ func (n *Node) endControl() (last bool) {
 	for _, addr := range slices.Sorted(maps.Keys(c.links)) {
 		n.reportConflicts(c.links[addr])
 	}
-	c.farewell, c.machine = c.machine.Farewell(), nil
+	c.farewell, c.machine = c.machine.FinalHeartbeat(), nil
 	if m := n.mode.Load(); m.kind != redirects {
 		n.setMode(mode{kind: refuses})
 	}
@@ -255,7 +255,7 @@ func (n *Node) RequestHandoff(h Handover) (err error) {
 	if c.machine == nil {
 		return ErrNotActive
 	}
-	n.step(func(m *role.Machine, at role.Moment) (out []role.Output) {
+	n.step(func(m *role.Machine, at role.Observed) (out []role.Output) {
 		out, err = m.Handoff(at, h.To, h.Keep)
 		return out
 	})

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // memory counts about how many bytes a node takes for its clients. Many limits are for one
@@ -228,7 +228,7 @@ func (m *memory) forCopy() int64 {
 
 // tellMemory tells a node that is followed how many bytes there are for its copy; 0 for no bound.
 func (n *Node) tellMemory(l *link) {
-	l.queue(stream.AppendControl(nil, memoryMessage{Memory: &n.control.copy.room}))
+	l.queue(oplog.AppendControl(nil, memoryMessage{Memory: &n.control.copy.room}))
 }
 
 // renewMemory is called after the options have changed, with control.mu held.
@@ -272,7 +272,7 @@ func (n *Node) refuseCopy(l *link) {
 	r.refused, r.again = true, n.now().Add(copyRetry)
 	r.begun, r.received, r.parts = false, 0, nil
 	clear(r.have[:])
-	r.position = stream.Position{}
+	r.position = oplog.Position{}
 	n.clearTables()
 	if n.control.unvoided {
 		n.endStored() // The active node has had it, and it must not count weeks later.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // smallMemory is room for some thousand locks.
@@ -134,8 +134,8 @@ func TestTheActiveNodeLeavesStandbysRoomForTheirCopies(t *testing.T) {
 	h := patientHost(t)
 	h.options.Memory = 100 * smallMemory
 	other := withPeer(t, h)
-	other.says(t, stream.AppendControl(nil, memoryMessage{Memory: new(int64(smallMemory))}))
-	other.says(t, stream.AppendJoin(nil, stream.JoinFrame{ID: 1, Generation: h.node.Status().Generation}))
+	other.says(t, oplog.AppendControl(nil, memoryMessage{Memory: new(int64(smallMemory))}))
+	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.node.Status().Generation}))
 	granted, refusal := h.phone().fill("%01024d", 10_000)
 	if !strings.HasPrefix(refusal, "E A too-many-keys ") || granted < 2000 || granted > 4000 {
 		t.Errorf("%d keys were granted, then %.40q", granted, refusal)
@@ -172,8 +172,8 @@ func TestAStandbyThatIsMuchTooSmallKeepsNobodyFromNewKeys(t *testing.T) {
 	if granted, refusal := p.fill("%01024d", 7000); refusal != "" {
 		t.Fatalf("%d keys were granted, then %.40q", granted, refusal)
 	}
-	other.says(t, stream.AppendControl(nil, memoryMessage{Memory: new(int64(smallMemory))}))
-	other.says(t, stream.AppendJoin(nil, stream.JoinFrame{ID: 1, Generation: h.node.Status().Generation}))
+	other.says(t, oplog.AppendControl(nil, memoryMessage{Memory: new(int64(smallMemory))}))
+	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.node.Status().Generation}))
 	if granted, refusal := p.fill("more/%01000d", 1000); refusal != "" {
 		t.Errorf("%d more keys were granted, then %.40q", granted, refusal)
 	}
@@ -186,7 +186,7 @@ func TestTheSmallestConnectedStandbyLimitsTheMemory(t *testing.T) {
 		standbys := withStandbys(t, h, "medium:1", "small:1", "large:1")
 		rooms := []int64{2 << 30, 1 << 30, 3 << 30}
 		for i, p := range standbys {
-			p.says(t, stream.AppendControl(nil, memoryMessage{Memory: &rooms[i]}))
+			p.says(t, oplog.AppendControl(nil, memoryMessage{Memory: &rooms[i]}))
 		}
 		for _, smallest := range []int{1, 0, 2} {
 			if got := h.node.Memory().Standbys; got != rooms[smallest] {

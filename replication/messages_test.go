@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // controlMessages are the control messages as nodes of every release send and read them. A
@@ -20,7 +20,7 @@ var controlMessages = []struct {
 }{
 	{role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Standby, Generation: 1, Seen: 2, Active: "a:1",
-		Position: stream.Position{Generation: 3, Number: 4, Reign: 5, Partial: 6, Shards: 7},
+		Position: oplog.Position{Generation: 3, Index: 4, LogID: 5, SyncingGeneration: 6, SyncedShards: 7},
 		Hears:    []string{"a:1"}, Peers: []string{"a:1", "b:2"}, Timeout: time.Second,
 		Candidate: true, Stopping: true, Unreachable: true,
 		HeldOff: map[string]time.Duration{"b:2": time.Minute}, Waiting: new(0), SecretMark: "m", Answers: 8,
@@ -31,7 +31,7 @@ var controlMessages = []struct {
 	{role.Message{Heartbeat: &role.Heartbeat{}}, `{"Heartbeat":{"Role":"","Generation":0,"Seen":0,` +
 		`"Position":{"Generation":0,"Number":0},"Peers":null,"Candidate":false}}`},
 	{role.Message{Ask: 1<<64 - 1}, `{"Ask":18446744073709551615}`},
-	{role.Message{Offer: &role.Offer{ID: 1, Generation: 2, Number: 3, Keep: time.Second}}, `{"Offer":{"ID":1,"Generation":2,"Number":3,"Keep":1000000000}}`},
+	{role.Message{Offer: &role.Offer{ID: 1, Generation: 2, Index: 3, Keep: time.Second}}, `{"Offer":{"ID":1,"Generation":2,"Number":3,"Keep":1000000000}}`},
 	{role.Message{Offer: &role.Offer{}}, `{"Offer":{"ID":0,"Generation":0,"Number":0}}`},
 	{role.Message{Ready: 1}, `{"Ready":1}`},
 	{role.Message{TakeOver: 1}, `{"TakeOver":1}`},
@@ -55,11 +55,11 @@ var controlMessages = []struct {
 func TestControlMessagesStayTheSameBytes(t *testing.T) {
 	t.Parallel()
 	for _, c := range controlMessages {
-		if got := string(stream.AppendControl(nil, c.message)); got != "C"+c.text {
+		if got := string(oplog.AppendControl(nil, c.message)); got != "C"+c.text {
 			t.Errorf("%T is sent as\n%s, want\nC%s", c.message, got, c.text)
 		}
 		read := reflect.New(reflect.TypeOf(c.message))
-		if err := stream.ReadControl([]byte(c.text), read.Interface()); err != nil || !reflect.DeepEqual(read.Elem().Interface(), c.message) {
+		if err := oplog.ReadControl([]byte(c.text), read.Interface()); err != nil || !reflect.DeepEqual(read.Elem().Interface(), c.message) {
 			t.Errorf("%s is read as %+v (%v), want %+v", c.text, read.Elem(), err, c.message)
 		}
 	}

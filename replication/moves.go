@@ -54,10 +54,10 @@ type moves struct {
 	followed string
 	// lost is what was last known of it before the present input: the machine forgets a node
 	// that is lost and on no list.
-	lost role.Known
+	lost role.PeerInfo
 }
 
-func (v *moves) remember(followed role.Known) {
+func (v *moves) remember(followed role.PeerInfo) {
 	if followed.Heard != 0 {
 		v.lost = followed
 	}
@@ -69,16 +69,16 @@ func (n *Node) noteMove(o *role.Output) {
 	v := &n.control.moves
 	switch o.Kind {
 	case role.Freeze:
-		if n.control.machine.Role() == role.Handing {
+		if n.control.machine.Role() == role.HandingOff {
 			v.handing = n.now()
 		}
 	case role.Redirect:
-		v.followed, v.lost = o.Peer, role.Known{}
+		v.followed, v.lost = o.Peer, role.PeerInfo{}
 		if v.handing != 0 {
 			v.counts.Handoffs.add(n.now().Since(v.handing))
 			v.handing = 0
 		}
-	case role.Thaw, role.Raise:
+	case role.Thaw, role.BumpGeneration:
 		v.endHandoff()
 	case role.Demote:
 		v.since = n.wall()

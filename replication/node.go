@@ -13,7 +13,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/logline"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // Env is what a node is run with. It may change while the node runs.
@@ -83,7 +83,7 @@ type Node struct {
 
 	// log is what was decided. records: it is kept, for there may be standbys, which
 	// are those listed.
-	log      stream.Log
+	log      oplog.Log
 	records  atomic.Bool
 	standbys atomic.Pointer[[]*link]
 	hold     hold

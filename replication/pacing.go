@@ -92,5 +92,5 @@ func (l *link) land() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.standby.flying = 0
-	return l.standby.reader.Number
+	return l.standby.reader.Index
 }

@@ -3,7 +3,7 @@ package replication
 import (
 	"testing"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // follower is a standby that replies wait for, as far as the active node knows it.
@@ -28,7 +28,7 @@ func addFollowers(n *Node, count int) []*follower {
 func (f *follower) isSent(n *Node) bool { return len(n.feed(f.link, nil, 1<<20)) > 0 }
 
 func (f *follower) acknowledge(n *Node) {
-	f.standby.acked = f.standby.reader.Number
+	f.standby.acked = f.standby.reader.Index
 	n.endRound()
 }
 
@@ -36,7 +36,7 @@ func (f *follower) acknowledge(n *Node) {
 func TestEntriesGoToStandbysInRounds(t *testing.T) {
 	n := NewNode()
 	both := addFollowers(n, 2)
-	decide := func() { n.log.Append(&stream.Entry{Kind: stream.Released, Key: []byte("k"), Token: 1}) }
+	decide := func() { n.log.Append(&oplog.Entry{Kind: oplog.Released, Key: []byte("k"), Token: 1}) }
 	for round := range 3 {
 		decide()
 		for i, f := range both {
@@ -59,13 +59,13 @@ func TestEntriesGoToStandbysInRounds(t *testing.T) {
 func TestARoundEndsWithoutAStandbyThatIsLost(t *testing.T) {
 	n := NewNode()
 	both := addFollowers(n, 2)
-	n.log.Append(&stream.Entry{Kind: stream.Released, Key: []byte("k"), Token: 1})
+	n.log.Append(&oplog.Entry{Kind: oplog.Released, Key: []byte("k"), Token: 1})
 	both[0].isSent(n)
 	both[1].isSent(n)
 	both[0].acknowledge(n)
 	n.standbys.Store(&[]*link{both[0].link})
 	n.endRound()
-	n.log.Append(&stream.Entry{Kind: stream.Released, Key: []byte("k"), Token: 2})
+	n.log.Append(&oplog.Entry{Kind: oplog.Released, Key: []byte("k"), Token: 2})
 	if !both[0].isSent(n) {
 		t.Error("the standby that is left gets nothing more")
 	}

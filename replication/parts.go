@@ -2,8 +2,8 @@ package replication
 
 import (
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 const (
@@ -47,30 +47,30 @@ func (n *Node) snapshot(s *standby) {
 	sh := &n.shards[s.shard]
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	head := stream.SnapshotFrame{Generation: s.generation, Number: n.log.Last(), Shard: s.shard, Begins: true}
+	head := oplog.SnapshotFrame{Generation: s.generation, Index: n.log.Last(), Shard: s.shard, First: true}
 	if s.fetches {
-		head.Number = s.position.Number
+		head.Index = s.position.Index
 	}
-	part := stream.AppendSnapshotHead(s.parts.buffer(), &head)
+	part := oplog.AppendSnapshotHead(s.parts.buffer(), &head)
 	next := func() {
 		if len(part) >= partSize {
 			s.parts.unsent = append(s.parts.unsent, part)
-			head.Begins = false
-			part = stream.AppendSnapshotHead(s.parts.buffer(), &head)
+			head.First = false
+			part = oplog.AppendSnapshotHead(s.parts.buffer(), &head)
 		}
 	}
 	sh.table.Snapshot(max(sh.latest, n.now()), func(h *lockcore.Held) {
-		part = stream.AppendHeld(part, h)
+		part = oplog.AppendHeld(part, h)
 		next()
 	}, func(w *lockcore.Waiting) {
 		if w.Survives() {
-			part = stream.AppendWaiting(part, w)
+			part = oplog.AppendWaiting(part, w)
 			next()
 		}
 	})
 	// The head of the last part is written anew, in the place of the old one: it is as
 	// long.
-	head.Ends = true
-	stream.AppendSnapshotHead(part[:0], &head)
+	head.Last = true
+	oplog.AppendSnapshotHead(part[:0], &head)
 	s.parts.unsent = append(s.parts.unsent, part)
 }

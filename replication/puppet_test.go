@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 const here, there = "here:7301", "there:7301"
@@ -97,7 +97,7 @@ func standbyOf(t *testing.T, h *host, links Transport) *puppet {
 func (p *puppet) leads(t *testing.T, h *host) {
 	t.Helper()
 	p.events.Up(p)
-	p.says(t, stream.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+	p.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Active, Generation: reignThere, Active: there, Peers: []string{there, here},
 	}}))
 	if active := h.node.Status().Active; active != there {
@@ -137,7 +137,7 @@ func besideAnother(t *testing.T, h *host) *puppet {
 // reigns has the peer say that it is active, in a greater generation.
 func (p *puppet) reigns(t *testing.T, h *host) {
 	t.Helper()
-	p.says(t, stream.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+	p.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Active, Generation: h.node.Status().Generation + 2, Active: there, Peers: []string{here, there},
 	}}))
 }
@@ -170,7 +170,7 @@ func (p *puppet) connects(t *testing.T, h *host) {
 // standsBy sends the heartbeat of a standby that follows the node.
 func (p *puppet) standsBy(t *testing.T, h *host) {
 	t.Helper()
-	p.says(t, stream.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+	p.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Standby, Generation: h.node.Status().Generation, Active: here, Peers: h.cluster.Peers, Candidate: true,
 	}}))
 }
@@ -189,8 +189,8 @@ func (p *puppet) takesOver(t *testing.T, h *host) {
 	t.Helper()
 	for frame := range framesOf(p.receives()) {
 		var msg role.Message
-		if stream.Kind(frame[0]) == stream.Control && stream.ReadControl(frame[1:], &msg) == nil && msg.Offer != nil {
-			p.says(t, stream.AppendControl(nil, role.Message{Ready: msg.Offer.ID}))
+		if oplog.Kind(frame[0]) == oplog.Control && oplog.ReadControl(frame[1:], &msg) == nil && msg.Offer != nil {
+			p.says(t, oplog.AppendControl(nil, role.Message{Ready: msg.Offer.ID}))
 		}
 	}
 	p.reigns(t, h)

@@ -6,8 +6,8 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // promote makes the node active in a generation.
@@ -227,7 +227,7 @@ func (n *Node) tellMoved() {
 // are collected: a peer must not take this node for dead meanwhile.
 func (n *Node) sendGrants(l *link) {
 	var full parts
-	part := append(full.buffer(), byte(stream.Grants))
+	part := append(full.buffer(), byte(oplog.Grants))
 	for i := range n.shards {
 		if n.control.copy.taken[i] {
 			continue
@@ -235,9 +235,9 @@ func (n *Node) sendGrants(l *link) {
 		s := &n.shards[i]
 		s.mu.Lock()
 		s.table.Snapshot(max(s.latest, n.now()), func(h *lockcore.Held) {
-			if part = stream.AppendHeld(part, h); len(part) >= partSize {
+			if part = oplog.AppendHeld(part, h); len(part) >= partSize {
 				full.unsent = append(full.unsent, part)
-				part = append(full.buffer(), byte(stream.Grants))
+				part = append(full.buffer(), byte(oplog.Grants))
 			}
 		}, func(*lockcore.Waiting) {})
 		s.mu.Unlock()
@@ -268,8 +268,8 @@ func (n *Node) merge(l *link, records []byte) error {
 	if merges, err := n.merges(); !merges {
 		return err
 	}
-	var owners stream.Owners
-	err := stream.ReadRecords(records, &owners, func(h *lockcore.Held) error {
+	var owners oplog.Owners
+	err := oplog.ReadRecords(records, &owners, func(h *lockcore.Held) error {
 		n.sawToken(h.Token)
 		s := n.shardOf(h.Key)
 		at, ok := s.lock(n.now())
@@ -286,7 +286,7 @@ func (n *Node) merge(l *link, records []byte) error {
 		n.noteConflicts(l, effects)
 		s.unlock(effects, nil)
 		return err
-	}, func(*lockcore.Waiting) error { return stream.ErrMalformed })
+	}, func(*lockcore.Waiting) error { return oplog.ErrMalformed })
 	if err != nil {
 		return fmt.Errorf("taking up the grants of %s: %w", l.addr, err)
 	}

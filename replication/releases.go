@@ -8,7 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // releases are those that another node may know nothing of, which holds on to the lock:
@@ -169,12 +169,12 @@ func (n *Node) sendReleases(l *link) {
 		}
 		// Four letters of JSON stand for three bytes of a key, and 60 for the rest.
 		if size += 60 + len(past.Key)*4/3 + len(past.by); size >= releasedBytes {
-			l.queue(stream.AppendControl(nil, msg))
+			l.queue(oplog.AppendControl(nil, msg))
 			msg.Released, msg.Claimed, size = msg.Released[:0], msg.Claimed[:0], 0
 		}
 	}
 	if size > 0 {
-		l.queue(stream.AppendControl(nil, msg))
+		l.queue(oplog.AppendControl(nil, msg))
 	}
 }
 
@@ -210,7 +210,7 @@ func (n *Node) mergeReleases(l *link, msg *releasesMessage) error {
 
 func (n *Node) mergeRelease(r *lockcore.Release) error {
 	if len(r.Key) > wire.MaxKey {
-		return fmt.Errorf("%w: a key of %d bytes was released", stream.ErrMalformed, len(r.Key))
+		return fmt.Errorf("%w: a key of %d bytes was released", oplog.ErrMalformed, len(r.Key))
 	}
 	s := n.shardOf(r.Key)
 	at, ok := s.lock(n.now())

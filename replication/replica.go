@@ -5,15 +5,15 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // replica is the node's copy of what the active node holds, while it is not active
 // itself. A shard that has not been received keeps its former content.
 type replica struct {
 	// position is how far the copy has got.
-	position stream.Position
+	position oplog.Position
 
 	// from is the peer that the copy is taken from; fetches: once, and not for
 	// good. begun: the peer has begun to send.
@@ -41,10 +41,10 @@ type replica struct {
 	parts []byte
 	// prompt: the peer's replies wait for acknowledgements.
 	prompt  bool
-	acked   stream.AckFrame
+	acked   oplog.AckFrame
 	ackedAt lockcore.Instant
 	lag     lag
-	owners  stream.Owners
+	owners  oplog.Owners
 	// room is how many bytes the peer was told that there are for the copy; 0 for no bound.
 	room int64
 	// refused: the copy took more memory than there is. Until again, none is asked for.
@@ -85,48 +85,48 @@ func (n *Node) join(addr string, generation uint64, fetches bool) {
 	}
 	c.joins++
 	c.copy.from, c.copy.fetches, c.copy.join = addr, fetches, c.joins
-	l.queue(stream.AppendJoin(nil, stream.JoinFrame{
+	l.queue(oplog.AppendJoin(nil, oplog.JoinFrame{
 		ID: c.joins, Generation: generation, Position: c.copy.position, Fetch: fetches,
 	}))
 }
 
 // fetched tells the machine what became of a fetch.
 func (n *Node) fetched(from string, ok bool) {
-	n.step(func(m *role.Machine, at role.Moment) []role.Output { return m.Fetched(at, from, ok) })
+	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Fetched(at, from, ok) })
 }
 
 // receiveCopy takes in a frame of the copy that this node has asked for. What comes
 // of another one, or of another generation, is passed over.
-func (n *Node) receiveCopy(l *link, kind stream.Kind, body []byte) error {
+func (n *Node) receiveCopy(l *link, kind oplog.Kind, body []byte) error {
 	r := &n.control.copy
 	if n.control.reigns || l.addr != r.from {
 		return nil
 	}
 	switch kind {
-	case stream.Begin:
-		f, err := stream.ReadBegin(body)
+	case oplog.Begin:
+		f, err := oplog.ReadBegin(body)
 		if err != nil {
 			return err
 		}
 		n.beginCopy(f)
-	case stream.Entries:
-		f, err := stream.ReadEntries(body)
+	case oplog.Entries:
+		f, err := oplog.ReadEntries(body)
 		if err != nil || !r.begun || f.Generation != r.generation {
 			return err
 		}
 		if err := n.receiveEntries(f); err != nil {
 			return err
 		}
-	case stream.Snapshot:
-		f, err := stream.ReadSnapshot(body, numShards)
+	case oplog.Snapshot:
+		f, err := oplog.ReadSnapshot(body, numShards)
 		if err != nil || !r.begun || f.Generation != r.generation {
 			return err
 		}
 		if err := n.receiveShard(f); err != nil {
 			return err
 		}
-	case stream.End:
-		f, err := stream.ReadEnd(body)
+	case oplog.End:
+		f, err := oplog.ReadEnd(body)
 		if err != nil || !r.begun || !r.fetches {
 			return err
 		}
@@ -142,40 +142,40 @@ func (n *Node) receiveCopy(l *link, kind stream.Kind, body []byte) error {
 }
 
 // beginCopy is for the first frame of a copy.
-func (n *Node) beginCopy(f stream.BeginFrame) {
+func (n *Node) beginCopy(f oplog.BeginFrame) {
 	r := &n.control.copy
 	if f.ID != r.join {
 		return // The node has asked again since.
 	}
-	r.begun, r.resumed, r.prompt, r.parts = true, f.Resume, f.Prompt, nil
-	r.generation, r.reign, r.number, r.need = f.Generation, f.Reign, f.Number, f.Number
-	r.acked = stream.AckFrame{}
-	r.lag = lag{whole: n.now(), mark: f.Number, marked: n.now()}
-	if !f.Resume || f.Reign != r.position.Reign {
-		n.log.Reset(f.Generation, f.Number)
+	r.begun, r.resumed, r.prompt, r.parts = true, f.Resume, f.AckEachFrame, nil
+	r.generation, r.reign, r.number, r.need = f.Generation, f.LogID, f.Index, f.Index
+	r.acked = oplog.AckFrame{}
+	r.lag = lag{whole: n.now(), mark: f.Index, marked: n.now()}
+	if !f.Resume || f.LogID != r.position.LogID {
+		n.log.Reset(f.Generation, f.Index)
 	}
 	if f.Resume {
 		r.received = numShards
 		for i := range r.have {
-			r.have[i], r.at[i] = true, f.Number
+			r.have[i], r.at[i] = true, f.Index
 		}
 		return
 	}
 	r.received = 0
 	clear(r.have[:])
-	r.position.Partial, r.position.Shards = f.Generation, 0
+	r.position.SyncingGeneration, r.position.SyncedShards = f.Generation, 0
 }
 
 // receiveEntries applies a run of entries, in order and without gaps.
-func (n *Node) receiveEntries(f stream.EntriesFrame) error {
+func (n *Node) receiveEntries(f oplog.EntriesFrame) error {
 	r := &n.control.copy
 	if f.First != r.number+1 {
 		return fmt.Errorf("%w: entry %d came after %d", errGap, f.First, r.number)
 	}
 	now := n.now()
 	for raw := f.Raw; len(raw) > 0; {
-		var e stream.Entry
-		rest, err := stream.ReadEntry(raw, &e, &r.owners)
+		var e oplog.Entry
+		rest, err := oplog.ReadEntry(raw, &e, &r.owners)
 		if err != nil {
 			return err
 		}
@@ -189,7 +189,7 @@ func (n *Node) receiveEntries(f stream.EntriesFrame) error {
 	return nil
 }
 
-func (n *Node) applyEntry(now lockcore.Instant, e *stream.Entry) error {
+func (n *Node) applyEntry(now lockcore.Instant, e *oplog.Entry) error {
 	r := &n.control.copy
 	i := shardIndex(e.Key)
 	if !r.have[i] || r.number <= r.at[i] {
@@ -213,13 +213,13 @@ func (n *Node) sawToken(token uint64) {
 
 // receiveShard collects the parts of a shard and replaces the former content once
 // all are there.
-func (n *Node) receiveShard(f stream.SnapshotFrame) error {
+func (n *Node) receiveShard(f oplog.SnapshotFrame) error {
 	r := &n.control.copy
-	if f.Begins {
+	if f.First {
 		r.parts = r.parts[:0]
 	}
 	r.parts = append(r.parts, f.Records...)
-	if !f.Ends {
+	if !f.Last {
 		return nil
 	}
 	if err := n.replaceShard(f.Shard, r.parts); err != nil {
@@ -233,9 +233,9 @@ func (n *Node) receiveShard(f stream.SnapshotFrame) error {
 	if r.received == numShards {
 		r.parts = nil
 	}
-	r.at[f.Shard] = f.Number
-	r.need = max(r.need, f.Number)
-	r.position.Shards = r.received
+	r.at[f.Shard] = f.Index
+	r.need = max(r.need, f.Index)
+	r.position.SyncedShards = r.received
 	return nil
 }
 
@@ -246,7 +246,7 @@ func (n *Node) replaceShard(i int, records []byte) error {
 	now := max(s.latest, n.now())
 	s.latest = now
 	s.table.Clear()
-	return stream.ReadRecords(records, &n.control.copy.owners, func(h *lockcore.Held) error {
+	return oplog.ReadRecords(records, &n.control.copy.owners, func(h *lockcore.Held) error {
 		n.sawToken(h.Token)
 		return s.table.RestoreHeld(now, h)
 	}, func(w *lockcore.Waiting) error {
@@ -259,7 +259,7 @@ func (n *Node) replaceShard(i int, records []byte) error {
 func (n *Node) progress(l *link) {
 	c := &n.control
 	r := &c.copy
-	position := stream.Position{Generation: r.generation, Number: r.number, Reign: r.reign}
+	position := oplog.Position{Generation: r.generation, Index: r.number, LogID: r.reign}
 	if !r.complete() {
 		if r.begun && r.resumed {
 			// A fetch may break off anywhere.
@@ -268,7 +268,7 @@ func (n *Node) progress(l *link) {
 		n.acknowledge(false, l)
 		return
 	}
-	fresh := r.position.Partial != 0 || r.position.Reign != r.reign
+	fresh := r.position.SyncingGeneration != 0 || r.position.LogID != r.reign
 	r.position = position
 	if fresh && c.unvoided {
 		n.endStored()
@@ -280,7 +280,7 @@ func (n *Node) progress(l *link) {
 	if fresh || c.machine.Offered() {
 		n.step((*role.Machine).Progress)
 	}
-	n.acknowledge(fresh || r.acked == stream.AckFrame{}, l)
+	n.acknowledge(fresh || r.acked == oplog.AckFrame{}, l)
 }
 
 // ackEvery is how often a copy is acknowledged at most, if nobody waits for it.
@@ -295,7 +295,7 @@ func (n *Node) acknowledge(now bool, heard *link) {
 	if l == nil || n.control.reigns || !r.begun || r.fetches {
 		return
 	}
-	ack := stream.AckFrame{Generation: r.generation, Number: r.number, Complete: r.complete()}
+	ack := oplog.AckFrame{Generation: r.generation, Index: r.number, Complete: r.complete()}
 	if ack == r.acked || !now && !r.prompt && r.ackedAt.Add(ackEvery) > n.now() {
 		return
 	}
@@ -311,7 +311,7 @@ func (n *Node) acknowledge(now bool, heard *link) {
 }
 
 // endFetch is for the last frame of a copy that was taken once.
-func (n *Node) endFetch(f stream.EndFrame) {
+func (n *Node) endFetch(f oplog.EndFrame) {
 	r := &n.control.copy
 	from := r.from
 	whole := r.received == numShards

@@ -11,7 +11,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // grantedElsewhere is a lock that a node granted in a greater generation.
@@ -65,8 +65,8 @@ func TestClientsWaitForWhatAnotherActiveNodeGranted(t *testing.T) {
 	for _, p := range []*phone{holder, newcomer} {
 		p.expect("P", "P") // what came before has been looked at
 	}
-	other.says(t, stream.AppendHeld([]byte{byte(stream.Grants)}, &held))
-	other.says(t, stream.AppendJoin(nil, stream.JoinFrame{Generation: generation}))
+	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: generation}))
 	if got, want := holder.hear(), fmt.Sprintf("K %d k", held.Token); got != want {
 		t.Errorf("the holder is answered by %q, want %q", got, want)
 	}
@@ -93,8 +93,8 @@ func TestALockReleasedBeforeItIsHeardOfIsNotTakenUp(t *testing.T) {
 	held := grantedElsewhere(h)
 	h.phone().expect(fmt.Sprintf("R %d k", held.Token), "E R not-held k")
 	other.reigns(t, h)
-	other.says(t, stream.AppendHeld([]byte{byte(stream.Grants)}, &held))
-	other.says(t, stream.AppendJoin(nil, stream.JoinFrame{Generation: h.node.Status().Generation}))
+	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
 	h.phone().acquire("60", "k")
 }
 
@@ -110,7 +110,7 @@ func TestAReleaseOfAnotherKeyDoesNotCount(t *testing.T) {
 	p.expect(fmt.Sprintf("R %d k", held.Token), "E R denied k")
 	p.expect(fmt.Sprintf("R %d mine", held.Token), "E R not-held mine")
 	other.reigns(t, h)
-	other.says(t, stream.AppendHeld([]byte{byte(stream.Grants)}, &held))
+	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
 	if lock, _, _ := h.node.Lock("k"); lock.Token != held.Token {
 		t.Errorf("the lock is %+v, want that of the other node", lock)
 	}
@@ -126,8 +126,8 @@ func TestALockReleasedAtAnotherActiveNodeIsReleased(t *testing.T) {
 	next.say("A 60 60 k")
 	next.expect("P", "P")
 	other.reigns(t, h)
-	other.says(t, stream.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}, {token, []byte("unknown")}}}))
-	other.says(t, stream.AppendJoin(nil, stream.JoinFrame{Generation: h.node.Status().Generation}))
+	other.says(t, oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}, {token, []byte("unknown")}}}))
+	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
 	if got := number(t, tokenOf(t, next.answer())); got <= token {
 		t.Errorf("the next holder has the token %d, the one before had %d", got, token)
 	}
@@ -144,9 +144,9 @@ func TestAKeyReleasedAndGrantedAtAnotherActiveNodeIsNotPassedOn(t *testing.T) {
 	next.expect("P", "P")
 	granted := grantedElsewhere(h)
 	other.reigns(t, h)
-	other.says(t, stream.AppendHeld([]byte{byte(stream.Grants)}, &granted))
-	other.says(t, stream.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}}}))
-	other.says(t, stream.AppendJoin(nil, stream.JoinFrame{Generation: h.node.Status().Generation}))
+	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted))
+	other.says(t, oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}}}))
+	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
 	if got := next.answer(); got != "T k" {
 		t.Errorf("who waited is answered by %q, want T", got)
 	}
@@ -162,9 +162,9 @@ func TestWhatAnotherActiveNodeReleasedComesAfterItsGrants(t *testing.T) {
 	other.reigns(t, h)
 	l := h.node.control.links[there]
 	h.node.control.mu.Lock()
-	l.postponed = [][]byte{stream.AppendHeld([]byte{byte(stream.Grants)}, &granted)}
+	l.postponed = [][]byte{oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted)}
 	h.node.control.mu.Unlock()
-	other.says(t, stream.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}}}))
+	other.says(t, oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}}}))
 	if lock, _, _ := h.node.Lock("k"); lock.Token != token {
 		t.Errorf("the lock is %+v, want that of before until the grants are taken up", lock)
 	}
@@ -189,8 +189,8 @@ func TestALockReleasedWhileAnotherNodeWasCutOffIsNotTakenUpFromIt(t *testing.T) 
 	other.events.Up(other)
 	other.reigns(t, h)
 	held := lockcore.Held{Key: []byte("k"), Token: token, Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
-	other.says(t, stream.AppendHeld([]byte{byte(stream.Grants)}, &held))
-	other.says(t, stream.AppendJoin(nil, stream.JoinFrame{Generation: h.node.Status().Generation}))
+	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
 	h.phone().acquire("60", "k")
 }
 
@@ -208,7 +208,7 @@ func TestANodeThatStepsDownTellsItsReleases(t *testing.T) {
 	n.sendReleases(l)
 	for frame := range framesOf(l.queued) {
 		var msg releasesMessage
-		if err := stream.ReadControl(frame[1:], &msg); err != nil {
+		if err := oplog.ReadControl(frame[1:], &msg); err != nil {
 			t.Fatal(err)
 		}
 		for _, past := range msg.Released {
@@ -252,7 +252,7 @@ func TestANodeThatStepsDownDoesNotStopBeforeTheOtherHasItsGrants(t *testing.T) {
 	if !h.node.Leaving() {
 		t.Error("it stops at once")
 	}
-	other.says(t, stream.AppendBegin(nil, stream.BeginFrame{ID: 1, Generation: reignThere, Resume: true}))
+	other.says(t, oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: reignThere, Resume: true}))
 	if h.node.Leaving() {
 		t.Error("it does not stop though the other node has its grants")
 	}
@@ -266,7 +266,7 @@ func TestWhatAPeerGrantedIsTakenUpThoughItIsNotInTheListAnyMore(t *testing.T) {
 	granted := grantedElsewhere(h)
 	other.reigns(t, h)
 	h.node.control.mu.Lock()
-	h.node.control.links[there].postponed = [][]byte{stream.AppendHeld([]byte{byte(stream.Grants)}, &granted)}
+	h.node.control.links[there].postponed = [][]byte{oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted)}
 	h.node.control.mu.Unlock()
 	env := h.env()
 	env.Cluster = clusterOf(here, "another:7301")

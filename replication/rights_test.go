@@ -12,7 +12,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // tokenOfTeam is the access token of an identity of these tests.
@@ -261,7 +261,7 @@ func TestALockOfAnotherNodeIsNotEndedBeforeItIsKnown(t *testing.T) {
 			held.Key, held.Owner = []byte("shared/db"), &lockcore.Owner{Identity: "team-a"}
 			h.phoneOf(identity).expect(fmt.Sprintf("R %d shared/db", held.Token), "E R not-held shared/db")
 			other.reigns(t, h)
-			other.says(t, stream.AppendHeld([]byte{byte(stream.Grants)}, &held))
+			other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
 			if _, _, is := h.node.Lock("shared/db"); is == ends {
 				t.Errorf("the lock of the other node is held: %t", is)
 			}
@@ -284,7 +284,7 @@ func TestAClaimFromAnotherNodeEndsOnlyTheLocksOfItsIdentity(t *testing.T) {
 	for identity, token := range locks {
 		msg.Claimed = append(msg.Claimed, claimedLock{releasedLock{token, []byte("shared/" + identity)}, "team-b"})
 	}
-	other.says(t, stream.AppendControl(nil, msg))
+	other.says(t, oplog.AppendControl(nil, msg))
 	for identity := range locks {
 		if _, _, held := h.node.Lock("shared/" + identity); held != (identity == "team-a") {
 			t.Errorf("the lock of %q is held: %t", identity, held)

@@ -44,7 +44,7 @@ const (
 // A connection that a peer has made is served here, too: its first bytes tell. An
 // error is one that the operator may want to know of and that was not logged.
 func (n *Node) Serve(sock net.Conn) error {
-	eventloop.TellCuts(sock)
+	eventloop.DetectTruncation(sock)
 	n.awaitStart()
 	_ = sock.SetDeadline(time.Time{})
 	c, err := n.Open(sock)

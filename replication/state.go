@@ -12,7 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // A state file is what a node that was stopped leaves to its next start:
@@ -80,7 +80,7 @@ func (w *stateWriter) duration(d time.Duration) { w.uint(uint64(max(0, d))) }
 func (w *stateWriter) acquire(key []byte, owner *lockcore.Owner, tag uint64) {
 	w.bytes(key)
 	w.bytes([]byte(owner.Client))
-	w.buf = stream.AppendOrigin(w.buf, owner)
+	w.buf = oplog.AppendOrigin(w.buf, owner)
 	w.uint(tag)
 }
 
@@ -193,7 +193,7 @@ const maxOrigin = 512
 
 func (r *stateReader) owner() *lockcore.Owner {
 	o := lockcore.Owner{Client: string(r.bytes(wire.MaxClientID))}
-	addr, identity := stream.CutOrigin(r.bytes(maxOrigin))
+	addr, identity := oplog.CutOrigin(r.bytes(maxOrigin))
 	o.Addr, o.Identity = string(addr), string(identity)
 	shared := r.owners[o]
 	if shared == nil {

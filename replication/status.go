@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/stream"
 )
@@ -80,7 +81,7 @@ func (n *Node) Status() Status {
 	}
 	s := Status{
 		Role: c.machine.Role(), Since: c.moves.since, Generation: c.machine.Generation(),
-		Active: c.machine.Following(), Position: n.position(), Moves: c.moves.counts,
+		Active: c.machine.Following(), Position: stream.PositionOf(n.position()), Moves: c.moves.counts,
 		IsCopy: c.clustered() && !c.reigns,
 	}
 	if failure := n.storageError.Load(); failure != nil {
@@ -93,7 +94,7 @@ func (n *Node) Status() Status {
 		return s
 	}
 	if s.IsCopy {
-		s.Waiting = c.machine.Known(s.Active).Waiting
+		s.Waiting = c.machine.PeerInfo(s.Active).Waiting
 	}
 	for _, addr := range c.cluster.Peers {
 		p := n.peerStatus(addr)
@@ -112,7 +113,7 @@ func (n *Node) Status() Status {
 // held.
 func (n *Node) peerStatus(addr string) Peer {
 	c := &n.control
-	known := c.machine.Known(addr)
+	known := c.machine.PeerInfo(addr)
 	p := Peer{
 		Address: addr, This: addr == c.cluster.Advertise, Role: known.Role, HeldOff: known.HeldOff, Trouble: known.Trouble,
 	}
@@ -159,31 +160,31 @@ func (n *Node) measureStandby(p *Peer, s *standby) {
 
 // measureFollower is for this node while it is a standby, and for what others say of
 // themselves then.
-func (n *Node) measureFollower(p *Peer, position stream.Position) {
+func (n *Node) measureFollower(p *Peer, position oplog.Position) {
 	r := &n.control.copy
 	if p.This {
 		position = r.position
 		p.Measured = r.begun
 	}
-	p.Synced = p.Role != "" && position.Partial == 0 && position.Generation == n.control.machine.Generation()
+	p.Synced = p.Role != "" && position.SyncingGeneration == 0 && position.Generation == n.control.machine.Generation()
 	if !p.Measured {
 		return
 	}
-	p.Missing = missing(stream.Position{Number: r.number, Reign: r.reign}, n.announced())
+	p.Missing = missing(oplog.Position{Index: r.number, LogID: r.reign}, n.announced())
 	if !p.Synced || p.Missing > 0 {
 		p.Behind = n.now().Since(r.lag.whole)
 	}
 }
 
 // announced is how far the log of the active node went by its last heartbeat.
-func (n *Node) announced() stream.Position {
-	return n.control.machine.Known(n.control.machine.Following()).Position
+func (n *Node) announced() oplog.Position {
+	return n.control.machine.PeerInfo(n.control.machine.Following()).Position
 }
 
 // measureOwnLag is called now and then while the node may be a standby, with control.mu
 // held.
 func (n *Node) measureOwnLag() {
 	if r := &n.control.copy; !n.control.reigns && r.complete() {
-		r.lag.measure(n.now(), r.number, n.announced().Number)
+		r.lag.measure(n.now(), r.number, n.announced().Index)
 	}
 }

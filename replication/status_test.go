@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // behindAnother starts a node that follows an active one, which is not heard again for
@@ -23,8 +23,8 @@ func behindAnother(t *testing.T, h *host) *puppet {
 	env.Cluster = clusterOf(there, here)
 	other := startBeside(t, h, noLinks{}, env)
 	other.events.Up(other)
-	other.announces(t, stream.Position{})
-	other.says(t, stream.AppendBegin(nil, stream.BeginFrame{ID: 1, Generation: ofAnother, Reign: 7, Resume: true}))
+	other.announces(t, oplog.Position{})
+	other.says(t, oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: ofAnother, LogID: 7, Resume: true}))
 	return other
 }
 
@@ -32,9 +32,9 @@ func behindAnother(t *testing.T, h *host) *puppet {
 const ofAnother = 5
 
 // announces has the peer say that it is active, and how far its log has got.
-func (p *puppet) announces(t *testing.T, at stream.Position) {
+func (p *puppet) announces(t *testing.T, at oplog.Position) {
 	t.Helper()
-	p.says(t, stream.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+	p.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Active, Generation: ofAnother, Active: there, Peers: []string{there, here}, Candidate: true, Position: at,
 	}}))
 }
@@ -42,11 +42,11 @@ func (p *puppet) announces(t *testing.T, at stream.Position) {
 // decides has the peer send that many grants, the first of its log.
 func (p *puppet) decides(t *testing.T, grants int) {
 	t.Helper()
-	frame := stream.AppendEntriesHead(nil, ofAnother, 1)
+	frame := oplog.AppendEntriesHead(nil, ofAnother, 1)
 	for i := range grants {
-		frame = stream.AppendEntry(frame, &stream.Entry{
-			Kind: stream.Granted, Key: fmt.Appendf(nil, "k%d", i), Token: lockcore.Token(ofAnother, 0, uint64(i+1)),
-			Owner: &lockcore.Owner{}, Lease: time.Hour, Rest: time.Hour,
+		frame = oplog.AppendEntry(frame, &oplog.Entry{
+			Kind: oplog.Granted, Key: fmt.Appendf(nil, "k%d", i), Token: lockcore.Token(ofAnother, 0, uint64(i+1)),
+			Owner: &lockcore.Owner{}, Lease: time.Hour, Remaining: time.Hour,
 		})
 	}
 	p.says(t, frame)
@@ -57,7 +57,7 @@ func TestAStandbyKnowsWhatItLacksAndWhatIsLostWithTheActiveNode(t *testing.T) {
 	h := newHost(t)
 	other := behindAnother(t, h)
 	other.decides(t, 5)
-	other.announces(t, stream.Position{Generation: ofAnother, Number: 7, Reign: 7})
+	other.announces(t, oplog.Position{Generation: ofAnother, Index: 7, LogID: 7})
 
 	s := h.node.Status()
 	active, this := s.Peers[0], s.Peers[1]
@@ -86,7 +86,7 @@ func TestAFailoverFromANodeThatIsNoPeerAnyMore(t *testing.T) {
 	h := newHost(t)
 	other := behindAnother(t, h)
 	other.decides(t, 5)
-	other.announces(t, stream.Position{Generation: ofAnother, Number: 7, Reign: 7})
+	other.announces(t, oplog.Position{Generation: ofAnother, Index: 7, LogID: 7})
 	env := h.env()
 	env.Options.Heartbeat, env.Options.FailureTimeout = 10*time.Millisecond, time.Hour
 	env.Cluster = clusterOf(here, "elsewhere:7301")
@@ -166,7 +166,7 @@ func TestAStatusTellsThatSecretsDiffer(t *testing.T) {
 		if secret != "" {
 			beat.SecretMark = secretMark(secret, there, here)
 		}
-		other.says(t, stream.AppendControl(nil, role.Message{Heartbeat: &beat}))
+		other.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &beat}))
 		return h.node.Status().Peers[0].Trouble
 	}
 	for _, secret := range []string{"", "another secret than that", clusterOf(there, here).Secrets[0]} {
@@ -183,7 +183,7 @@ func TestAStandbyTellsWhatTheActiveNodeSaysOfWaitersAndOfNodesHeldOff(t *testing
 	t.Parallel()
 	h := newHost(t)
 	other := behindAnother(t, h)
-	other.says(t, stream.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+	other.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Active, Generation: ofAnother, Active: there, Peers: []string{there, here},
 		HeldOff: map[string]time.Duration{here: time.Hour}, Waiting: new(3),
 	}}))

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // syncHost returns a machine whose replies wait for a standby at each address. It needs a bubble.
@@ -42,7 +42,7 @@ func TestEachReplyLeavesWithTheAcknowledgementOfItsOwnEntry(t *testing.T) {
 		c := h.dial().tell("A#1 30 0 a").tell("A#2 30 0 b").tell("A#3 30 0 c")
 		c.expect(t)
 		for entry := uint64(1); entry <= 3; entry++ {
-			standbys[0].says(t, stream.AppendAck(nil, stream.AckFrame{Generation: h.node.Status().Generation, Number: entry, Complete: true}))
+			standbys[0].says(t, oplog.AppendAck(nil, oplog.AckFrame{Generation: h.node.Status().Generation, Index: entry, Complete: true}))
 			c.expect(t, fmt.Sprintf("A#%d ", entry))
 		}
 	})
@@ -131,7 +131,7 @@ func TestEveryRoundOfEntriesIsSentToAllStandbysWithoutDelay(t *testing.T) {
 			}
 			return func() {
 				for _, p := range standbys {
-					p.says(t, stream.AppendAck(nil, stream.AckFrame{Generation: at.Generation, Number: at.Number, Complete: true}))
+					p.says(t, oplog.AppendAck(nil, oplog.AckFrame{Generation: at.Generation, Index: at.Number, Complete: true}))
 				}
 			}
 		}

@@ -12,7 +12,7 @@ var ErrCut = errors.New("the connection ended without the goodbye of TLS")
 
 // TellCuts has a connection with TLS end in ErrCut instead of io.EOF if it was cut off. Package
 // tls tells them apart only in the middle of a record. Nobody may use the connection meanwhile.
-func TellCuts(conn net.Conn) {
+func DetectTruncation(conn net.Conn) {
 	layered, is := conn.(Layered)
 	if !is {
 		return

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // evaluateActive looks for other active nodes first, and then for a reason to hand
@@ -20,7 +20,7 @@ func (m *Machine) evaluateActive() {
 		m.outbidAt = m.at.Now
 		m.raise("another node has a greater one")
 	}
-	if m.role == Handing {
+	if m.role == HandingOff {
 		m.evaluateHanding()
 		return
 	}
@@ -115,9 +115,9 @@ func (m *Machine) raise(why string) {
 		p.synced = false
 	}
 	m.tokenPlace = m.place()
-	m.at.Copy = stream.Position{Generation: m.generation}
+	m.at.Copy = oplog.Position{Generation: m.generation}
 	m.note(true, "generation-raised", fmt.Sprintf("this node takes a new generation: %s", why), m.cfg.Self)
-	m.emit(Output{Kind: Raise, Generation: m.generation})
+	m.emit(Output{Kind: BumpGeneration, Generation: m.generation})
 }
 
 // stepDown gives way to another active node. Until that one, or whom it gives way to
@@ -128,7 +128,7 @@ func (m *Machine) stepDown(rival claim) {
 	m.generation++
 	m.handoff = handoff{}
 	m.emit(Output{Kind: Demote, Rival: true})
-	m.emit(Output{Kind: Park})
+	m.emit(Output{Kind: Buffer})
 	m.becomeStandby()
 	m.follow()
 }

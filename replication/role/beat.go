@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // beat sends heartbeats when they are due, and at once when their content or their pace
@@ -48,7 +48,7 @@ func (m *Machine) pace() time.Duration {
 
 // heartbeat takes in what a peer tells of itself.
 func (m *Machine) heartbeat(p *peer, h *Heartbeat) {
-	if max(h.Generation, h.Seen) > stream.MaxGeneration {
+	if max(h.Generation, h.Seen) > oplog.MaxGeneration {
 		m.note(true, "peer-generation-invalid", "a peer names a generation that cannot be, so it is not believed", p.addr)
 		return
 	}

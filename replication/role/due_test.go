@@ -44,12 +44,12 @@ func TestTheMachineWakesAtTheDeadlinesOfItsPeers(t *testing.T) {
 		b := deputy(t, 1)
 		b.returns("a")
 		b.wakesAfter(2*failback, "a")
-		b.expectRole(Handing)
+		b.expectRole(HandingOff)
 	})
 	t.Run("held off by an operator", func(t *testing.T) {
 		b := relieving(t, 2*failback)
 		b.wakesAfter(2*failback, "a")
-		b.expectRole(Handing)
+		b.expectRole(HandingOff)
 	})
 }
 
@@ -85,7 +85,7 @@ func TestTheMachineIgnoresAClockThatGoesBack(t *testing.T) {
 	a := active(t)
 	latest := a.at.Now
 	a.at.Now -= 5
-	if a.tick(); a.Known("a").Heard != latest {
-		t.Errorf("the machine is at %d, want %d", a.Known("a").Heard, latest)
+	if a.tick(); a.PeerInfo("a").Heard != latest {
+		t.Errorf("the machine is at %d, want %d", a.PeerInfo("a").Heard, latest)
 	}
 }

@@ -73,7 +73,7 @@ func TestTheFailbackDelayBeginsInSync(t *testing.T) {
 func TestAPlannedStopDoublesNothing(t *testing.T) {
 	b := successor(t)
 	b.hears("a", Heartbeat{Role: Active, Generation: 7, Stopping: true})
-	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10}})
+	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
 	b.gets("a", Message{TakeOver: 3})
 	b.expect("ready a", "promote 1800000000 planned")
 	b.crashed("a")
@@ -90,12 +90,12 @@ func TestTheRoleStaysForAsLongAsTheOperatorSaid(t *testing.T) {
 // The handoff failed, or an operator gave the role back.
 func TestANodeThatIsActiveAgainIsNotHeldOff(t *testing.T) {
 	b := successor(t)
-	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10, Keep: time.Hour}})
-	if held := b.Known("a").HeldOff; held != time.Hour {
+	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10, Keep: time.Hour}})
+	if held := b.PeerInfo("a").HeldOff; held != time.Hour {
 		t.Errorf("before, a is held off for %s", held)
 	}
 	b.hears("a", Heartbeat{Role: Active, Generation: 7})
-	if held := b.Known("a").HeldOff; held != 0 {
+	if held := b.PeerInfo("a").HeldOff; held != 0 {
 		t.Errorf("the active node is held off for %s", held)
 	}
 	b.wants = nil
@@ -130,7 +130,7 @@ func TestTheNextActiveNodeKnowsWhatTheOperatorSaid(t *testing.T) {
 func TestTheSuccessorIsOneThatWasNotRelieved(t *testing.T) {
 	b := successor(t)
 	b.take(b.Configure(b.at, b.config("b", "a", "b", "c")))
-	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10, Keep: time.Minute}})
+	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10, Keep: time.Minute}})
 	b.gets("a", Message{TakeOver: 3})
 	b.expect("ready a", "promote 1800000000 planned")
 	b.returns("a")
@@ -163,7 +163,7 @@ func TestTheRoleIsNotPressedOnALowerPriority(t *testing.T) {
 // in sync, and held off for this time.
 func relieving(t *testing.T, keep time.Duration) *node {
 	b := successor(t)
-	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10, Keep: keep}})
+	b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10, Keep: keep}})
 	b.gets("a", Message{TakeOver: 3})
 	b.expect("ready a", "promote 1800000000 planned")
 	b.hears("a", Heartbeat{Generation: b.Generation(), Active: "b"})
@@ -197,7 +197,7 @@ func TestASecondOfferReplacesTheHoldOffOfTheFirst(t *testing.T) {
 	for i, keep := range []time.Duration{time.Hour, time.Minute, 0} {
 		b.gets("a", Message{Offer: &Offer{ID: uint64(i + 1), Generation: 7, Keep: keep}})
 		b.expect("ready a")
-		if held := b.Known("a").HeldOff; held != keep || b.Offered() {
+		if held := b.PeerInfo("a").HeldOff; held != keep || b.Offered() {
 			t.Errorf("a is held off for %s, want %s; b waits for entries: %t", held, keep, b.Offered())
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // Whoever becomes active takes a generation above all it knows of.
@@ -38,11 +38,11 @@ func TestGenerations(t *testing.T) {
 func TestUnbelievableGenerations(t *testing.T) {
 	a := started(t, "a", "a", "b")
 	a.linked("b")
-	a.hears("b", Heartbeat{Role: Active, Generation: stream.MaxGeneration + 1})
-	a.hears("b", Heartbeat{Role: Active, Generation: 7, Seen: stream.MaxGeneration + 1})
+	a.hears("b", Heartbeat{Role: Active, Generation: oplog.MaxGeneration + 1})
+	a.hears("b", Heartbeat{Role: Active, Generation: 7, Seen: oplog.MaxGeneration + 1})
 	a.expect()
 	a.expectEvents("warn peer-generation-invalid b", "warn peer-generation-invalid b")
-	a.hears("b", Heartbeat{Role: Active, Generation: stream.MaxGeneration})
+	a.hears("b", Heartbeat{Role: Active, Generation: oplog.MaxGeneration})
 	a.expect("redirect b 8581545983", "join b 8581545983")
 
 	for _, seconds := range []int64{-5, believable + 1, lockcore.MaxGeneration} {
@@ -96,7 +96,7 @@ func TestTheFirstHeartbeatOfAGenerationDescribesIt(t *testing.T) {
 	} {
 		begin()
 		want := clock + 7*uint64(i)
-		if h := a.told["c"]; h.Generation != want || h.Seen != want || h.Position != (stream.Position{Generation: want}) {
+		if h := a.told["c"]; h.Generation != want || h.Seen != want || h.Position != (oplog.Position{Generation: want}) {
 			t.Errorf("the first heartbeat of generation %d is %+v", want, h)
 		}
 	}

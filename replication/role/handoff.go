@@ -26,7 +26,7 @@ var (
 
 // Handoff passes the role on to a node that is in sync, or to the best one if to is
 // empty. For keep the giver does not want it back.
-func (m *Machine) Handoff(at Moment, to string, keep time.Duration) ([]Output, error) {
+func (m *Machine) Handoff(at Observed, to string, keep time.Duration) ([]Output, error) {
 	m.begin(at)
 	best := m.successor()
 	if to != "" {
@@ -37,7 +37,7 @@ func (m *Machine) Handoff(at Moment, to string, keep time.Duration) ([]Output, e
 	}
 	var err error
 	switch {
-	case m.role == Handing:
+	case m.role == HandingOff:
 		err = ErrUnderWay
 	case m.role != Active:
 		err = ErrNotActive
@@ -54,7 +54,7 @@ func (m *Machine) Handoff(at Moment, to string, keep time.Duration) ([]Output, e
 func (m *Machine) beginHandoff(to string, within time.Duration, keep time.Duration) {
 	m.round++
 	m.handoff = handoff{to: to, id: m.round, until: m.later(within)}
-	m.role = Handing
+	m.role = HandingOff
 	m.note(false, "handoff-started", "handing off", to)
 	m.emit(Output{Kind: Freeze})
 	m.send(to, Message{Offer: &Offer{ID: m.handoff.id, Generation: m.generation, Keep: keep}})
@@ -80,13 +80,13 @@ func (m *Machine) evaluateHanding() {
 // successorReady is step 3: from here on this node is fenced, whatever answer gets
 // lost. It can become active again only as any node can.
 func (m *Machine) successorReady(p *peer, id uint64) {
-	if m.role != Handing || p.addr != m.handoff.to || id != m.handoff.id {
+	if m.role != HandingOff || p.addr != m.handoff.to || id != m.handoff.id {
 		return
 	}
 	m.send(p.addr, Message{TakeOver: id})
 	m.note(false, "handoff-done", "handed off", p.addr)
 	m.emit(Output{Kind: Demote})
-	m.emit(Output{Kind: Park})
+	m.emit(Output{Kind: Buffer})
 	m.role = Fenced
 	m.handoff.until = m.later(m.cfg.FailureTimeout)
 	m.round++
@@ -123,7 +123,7 @@ func (m *Machine) answerOffer() {
 		return
 	}
 	c := m.at.Copy
-	if c.Generation != o.Generation || c.Number < o.Number {
+	if c.Generation != o.Generation || c.Index < o.Index {
 		return
 	}
 	m.ready = true

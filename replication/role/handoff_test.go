@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // handing returns the first of two nodes while it hands off to the other one.
@@ -17,7 +17,7 @@ func handing(t *testing.T) *node {
 	}
 	a.take(out)
 	a.expect("freeze", "offer b")
-	a.expectRole(Handing)
+	a.expectRole(HandingOff)
 	return a
 }
 
@@ -60,7 +60,7 @@ func TestTheGiverOfAHandoff(t *testing.T) {
 		a.gets("b", Message{Ready: a.offered() + 1})
 		a.gets("b", Message{TakeOver: a.offered()})
 		a.expect()
-		a.expectRole(Handing)
+		a.expectRole(HandingOff)
 	})
 	t.Run("gives way at once to another active node", func(t *testing.T) {
 		b := started(t, "b", "a", "b", "c")
@@ -168,19 +168,19 @@ func successor(t *testing.T) *node {
 	b.linked("a")
 	b.hears("a", Heartbeat{Role: Active, Generation: 7})
 	b.expect("redirect a 7", "join a 7")
-	b.at.Copy = stream.Position{Generation: 7, Number: 10}
+	b.at.Copy = oplog.Position{Generation: 7, Index: 10}
 	return b
 }
 
 func TestTheSuccessorInAHandoff(t *testing.T) {
 	t.Run("is ready once it has everything, and then active", func(t *testing.T) {
 		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 11}})
+		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 11}})
 		b.expect()
 		if !b.Offered() {
 			t.Error("it does not say that it waits for the rest")
 		}
-		b.at.Copy.Number = 11
+		b.at.Copy.Index = 11
 		b.take(b.Progress(b.at))
 		b.expect("ready a")
 		b.gets("a", Message{TakeOver: 3})
@@ -188,7 +188,7 @@ func TestTheSuccessorInAHandoff(t *testing.T) {
 		b.expectRole(Active)
 	})
 	for name, m := range map[string]Message{
-		"an offer of another generation": {Offer: &Offer{ID: 3, Generation: 6, Number: 1}},
+		"an offer of another generation": {Offer: &Offer{ID: 3, Generation: 6, Index: 1}},
 		"a take over without an offer":   {TakeOver: 3},
 	} {
 		t.Run("passes over "+name, func(t *testing.T) {
@@ -212,30 +212,30 @@ func TestTheSuccessorInAHandoff(t *testing.T) {
 	t.Run("takes no offer while it stops", func(t *testing.T) {
 		b := successor(t)
 		b.take(b.Stop(b.at, timeout))
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10}})
+		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
 		b.gets("a", Message{TakeOver: 3})
 		b.expect()
 	})
 	t.Run("does not take over what it was not ready for", func(t *testing.T) {
 		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 11}})
+		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 11}})
 		b.gets("a", Message{TakeOver: 3})
 		b.expect()
-		b.gets("a", Message{Offer: &Offer{ID: 4, Generation: 7, Number: 10}})
+		b.gets("a", Message{Offer: &Offer{ID: 4, Generation: 7, Index: 10}})
 		b.expect("ready a")
 		b.gets("a", Message{TakeOver: 3})
 		b.expect()
 	})
 	t.Run("takes over as after a crash if the giver dies", func(t *testing.T) {
 		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10}})
+		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
 		b.expect("ready a")
 		b.crashed("a")
 		b.expect("park", "promote 1800000000")
 	})
 	t.Run("forgets an offer when another node is active", func(t *testing.T) {
 		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10}})
+		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
 		b.expect("ready a")
 		b.hears("a", Heartbeat{Role: Active, Generation: 9})
 		b.expect("redirect a 9", "join a 9")
@@ -293,31 +293,31 @@ func TestWhoStopsHandsOff(t *testing.T) {
 // A node that stops waits for a peer that may soon be its successor.
 func TestWhoMayBeASuccessorSoon(t *testing.T) {
 	a := active(t)
-	if a.Expects() {
+	if a.ExpectsSuccessor() {
 		t.Error("one that is in sync is still expected to be")
 	}
 	a.take(a.Synced(a.at, "b", false))
-	if !a.Expects() {
+	if !a.ExpectsSuccessor() {
 		t.Error("one that lives is not expected to be in sync")
 	}
 	a.hears("b", Heartbeat{Generation: clock, Active: "a", Stopping: true})
-	if a.Expects() {
+	if a.ExpectsSuccessor() {
 		t.Error("one that stops is expected to be in sync")
 	}
 	a.crashed("b")
 	a.linked("b")
-	if !a.Expects() {
+	if !a.ExpectsSuccessor() {
 		t.Error("one that has just come back is not expected to be in sync")
 	}
 	a.after(timeout)
-	if a.Expects() {
+	if a.ExpectsSuccessor() {
 		t.Error("one that is silent is expected to be in sync")
 	}
 	a = active(t)
 	a.hears("b", Heartbeat{Generation: clock, Active: "a", Stopping: true})
 	a.take(a.Unlinked(a.at, "b"))
 	a.linked("b")
-	if !a.Expects() {
+	if !a.ExpectsSuccessor() {
 		t.Error("one that was restarted so fast that nobody missed it is not expected to be in sync")
 	}
 }
@@ -330,7 +330,7 @@ func TestNoHandoffFromANodeThatHasNotSaidWhatItIs(t *testing.T) {
 	b.hears("c", Heartbeat{Generation: 7, Active: "a", Hears: []string{"a", "b"}})
 	b.linked("a")
 	b.expect("redirect a 7", "join a 7", "join a 7")
-	b.at.Copy = stream.Position{Generation: 7}
+	b.at.Copy = oplog.Position{Generation: 7}
 	b.gets("a", Message{Offer: &Offer{ID: 1, Generation: 7}})
 	b.gets("a", Message{TakeOver: 1})
 	b.expect()
@@ -378,9 +378,9 @@ func TestAnOfferEndsWithItsGiver(t *testing.T) {
 	c := started(t, "c", "a", "b", "c")
 	c.linked("a")
 	c.hears("a", Heartbeat{Role: Active, Generation: 7})
-	c.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 1}})
+	c.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 1}})
 	c.crashed("a")
-	c.at.Copy = stream.Position{Generation: 7, Number: 1}
+	c.at.Copy = oplog.Position{Generation: 7, Index: 1}
 	c.take(c.Progress(c.at))
 	c.expect("redirect a 7", "join a 7", "park")
 }

@@ -4,26 +4,26 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 const unreachableTrouble = "clients cannot reach it at its own address"
 
-func (n *node) expectKnown(addr string, want Known) {
+func (n *node) expectKnown(addr string, want PeerInfo) {
 	n.t.Helper()
-	if got := n.Known(addr); got != want {
+	if got := n.PeerInfo(addr); got != want {
 		n.t.Fatalf("%s is known as %+v, want %+v", addr, got, want)
 	}
 }
 
 func TestKnownDescribesAPeer(t *testing.T) {
 	b := started(t, "b", "a", "b")
-	b.expectKnown("x", Known{})
-	b.expectKnown("a", Known{Heard: b.at.Now})
+	b.expectKnown("x", PeerInfo{})
+	b.expectKnown("a", PeerInfo{Heard: b.at.Now})
 
 	b.linked("a")
-	h := Heartbeat{Role: Active, Generation: 7, Position: stream.Position{Generation: 7, Number: 3}, Waiting: new(5)}
-	want := Known{Role: Active, Position: h.Position, Waiting: h.Waiting, Heard: b.at.Now}
+	h := Heartbeat{Role: Active, Generation: 7, Position: oplog.Position{Generation: 7, Index: 3}, Waiting: new(5)}
+	want := PeerInfo{Role: Active, Position: h.Position, Waiting: h.Waiting, Heard: b.at.Now}
 	b.hears("a", h)
 	b.expectKnown("a", want)
 
@@ -36,19 +36,19 @@ func TestKnownDescribesAPeer(t *testing.T) {
 	b.expectKnown("a", want)
 
 	b.after(timeout)
-	b.expectKnown("a", Known{Position: h.Position, Heard: want.Heard})
+	b.expectKnown("a", PeerInfo{Position: h.Position, Heard: want.Heard})
 }
 
 func TestKnownDescribesTheNodeItself(t *testing.T) {
 	b := started(t, "b", "a", "b", "c")
-	b.expectKnown("b", Known{Role: Starting, Heard: b.at.Now})
+	b.expectKnown("b", PeerInfo{Role: Starting, Heard: b.at.Now})
 
 	b.linked("a", "c")
 	b.hears("c", Heartbeat{Generation: 7, Active: "a", Hears: []string{"a"}})
-	b.expectKnown("b", Known{Role: Standby, Heard: b.at.Now})
+	b.expectKnown("b", PeerInfo{Role: Standby, Heard: b.at.Now})
 
 	b.hears("a", Heartbeat{Role: Active, Generation: 7, HeldOff: map[string]time.Duration{"b": time.Minute}})
 	b.after(heartbeat)
 	b.take(b.Reachable(b.at, false))
-	b.expectKnown("b", Known{Role: Standby, Heard: b.at.Now, HeldOff: time.Minute - heartbeat, Trouble: unreachableTrouble})
+	b.expectKnown("b", PeerInfo{Role: Standby, Heard: b.at.Now, HeldOff: time.Minute - heartbeat, Trouble: unreachableTrouble})
 }

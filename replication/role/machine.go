@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // Config is what a machine is run with.
@@ -25,14 +25,14 @@ type Config struct {
 
 // Moment is when an input comes, and what the node's copy of the locks is like
 // then.
-type Moment struct {
+type Observed struct {
 	Now lockcore.Instant
 	// Wall is the wall clock's time. It chooses generations and notices pauses, and
 	// nothing else.
 	Wall time.Time
 	// Copy is how far the node's copy has got; while it is active, the end of its
 	// log.
-	Copy stream.Position
+	Copy oplog.Position
 	// Seen is the greatest generation of any token issued or received.
 	Seen uint64
 }
@@ -41,7 +41,7 @@ type Moment struct {
 type Machine struct {
 	cfg Config
 	// at is the moment of the input that is being dealt with.
-	at   Moment
+	at   Observed
 	role Role
 	// generation is the greatest one that this node has had or followed: it
 	// follows nobody of a smaller one. seen is the greatest heard of at all.
@@ -75,7 +75,7 @@ type Machine struct {
 	// node has not got.
 	fetching, missed string
 	// missedCopy is how far the copy of missed has got.
-	missedCopy stream.Position
+	missedCopy oplog.Position
 	// tried are those it could not be taken from in this round.
 	tried []string
 
@@ -124,7 +124,7 @@ func (m *Machine) setConfig(cfg Config) {
 
 // begin starts an input. Whatever comes first after a pause, it is noticed before
 // anything is decided or told: others would believe that this node is active.
-func (m *Machine) begin(at Moment) {
+func (m *Machine) begin(at Observed) {
 	m.out = m.out[:0]
 	at.Now = max(at.Now, m.at.Now)
 	m.at = at
@@ -150,13 +150,13 @@ func (m *Machine) dismiss() {
 		if m.lives(p) || slices.Contains(m.cfg.Peers, p.addr) {
 			return false
 		}
-		m.emit(Output{Kind: Dismiss, Peer: p.addr})
+		m.emit(Output{Kind: ForgetPeer, Peer: p.addr})
 		return true
 	})
 }
 
 // Start begins to listen. stored is the last generation in the storage.
-func (m *Machine) Start(at Moment, stored uint64) []Output {
+func (m *Machine) Start(at Observed, stored uint64) []Output {
 	m.lastTick, m.lastWall = at.Now, at.Wall
 	m.begin(at)
 	m.seen = max(m.seen, stored)
@@ -164,12 +164,12 @@ func (m *Machine) Start(at Moment, stored uint64) []Output {
 	for _, p := range m.peers {
 		p.silentSince = at.Now
 	}
-	m.emit(Output{Kind: Park})
+	m.emit(Output{Kind: Buffer})
 	return m.finish()
 }
 
 // Configure makes another configuration count. Self must be the same.
-func (m *Machine) Configure(at Moment, cfg Config) []Output {
+func (m *Machine) Configure(at Observed, cfg Config) []Output {
 	m.begin(at)
 	m.forgiveSilence(m.cfg.FailureTimeout - cfg.FailureTimeout)
 	m.setConfig(cfg)
@@ -184,14 +184,14 @@ func (m *Machine) Configure(at Moment, cfg Config) []Output {
 
 // Tick is to be called when Due says so, and at least four times in a failure
 // timeout: a pause is noticed by it.
-func (m *Machine) Tick(at Moment) []Output {
+func (m *Machine) Tick(at Observed) []Output {
 	m.begin(at)
 	m.lastTick, m.lastWall = m.at.Now, at.Wall
 	return m.finish()
 }
 
 // Receive takes in a message of a peer that there is a link with.
-func (m *Machine) Receive(at Moment, from string, msg Message) []Output {
+func (m *Machine) Receive(at Observed, from string, msg Message) []Output {
 	m.begin(at)
 	p := m.peer(from)
 	if p == nil || !p.linked {
@@ -223,13 +223,13 @@ func (m *Machine) Heard(now lockcore.Instant, from string) {
 }
 
 // Progress is called when the node's copy has got further.
-func (m *Machine) Progress(at Moment) []Output {
+func (m *Machine) Progress(at Observed) []Output {
 	m.begin(at)
 	return m.finish()
 }
 
 // Linked notes that there is a link with a peer.
-func (m *Machine) Linked(at Moment, addr string) []Output {
+func (m *Machine) Linked(at Observed, addr string) []Output {
 	m.begin(at)
 	if p := m.peer(addr); p != nil {
 		m.linked(p)
@@ -238,7 +238,7 @@ func (m *Machine) Linked(at Moment, addr string) []Output {
 }
 
 // Unlinked notes that the link with a peer has ended.
-func (m *Machine) Unlinked(at Moment, addr string) []Output {
+func (m *Machine) Unlinked(at Observed, addr string) []Output {
 	m.begin(at)
 	if p := m.peer(addr); p != nil {
 		p.linked, p.synced = false, false
@@ -253,7 +253,7 @@ func (m *Machine) Unlinked(at Moment, addr string) []Output {
 
 // DialFailed notes that a peer could not be linked with. Refused: nobody listens
 // there. Rejected: a node is there, but does not accept this one.
-func (m *Machine) DialFailed(at Moment, addr string, refused, rejected bool) []Output {
+func (m *Machine) DialFailed(at Observed, addr string, refused, rejected bool) []Output {
 	m.begin(at)
 	if p := m.peer(addr); p != nil && !p.linked {
 		m.dialFailed(p, refused, rejected)
@@ -262,7 +262,7 @@ func (m *Machine) DialFailed(at Moment, addr string, refused, rejected bool) []O
 }
 
 // Disowned notes that a peer is there but does not have this node among its peers.
-func (m *Machine) Disowned(at Moment, addr string) []Output {
+func (m *Machine) Disowned(at Observed, addr string) []Output {
 	m.begin(at)
 	if p := m.peer(addr); p != nil && !p.linked {
 		if addr == m.following && !m.removed {
@@ -275,7 +275,7 @@ func (m *Machine) Disowned(at Moment, addr string) []Output {
 }
 
 // Synced notes whether a peer that follows this node has all it needs.
-func (m *Machine) Synced(at Moment, addr string, synced bool) []Output {
+func (m *Machine) Synced(at Observed, addr string, synced bool) []Output {
 	m.begin(at)
 	if p := m.peer(addr); p != nil && p.synced != synced {
 		p.synced, p.syncedSince = synced, m.at.Now
@@ -287,7 +287,7 @@ func (m *Machine) Synced(at Moment, addr string, synced bool) []Output {
 }
 
 // Fetched notes that the copy of a peer was taken, or could not be.
-func (m *Machine) Fetched(at Moment, from string, ok bool) []Output {
+func (m *Machine) Fetched(at Observed, from string, ok bool) []Output {
 	m.begin(at)
 	if m.fetching == from && from != "" {
 		m.fetching = ""
@@ -301,7 +301,7 @@ func (m *Machine) Fetched(at Moment, from string, ok bool) []Output {
 }
 
 // Reachable notes whether this node's clients can reach it.
-func (m *Machine) Reachable(at Moment, reachable bool) []Output {
+func (m *Machine) Reachable(at Observed, reachable bool) []Output {
 	m.begin(at)
 	if m.unreachable == reachable {
 		m.unreachable = !reachable
@@ -317,7 +317,7 @@ func (m *Machine) Reachable(at Moment, reachable bool) []Output {
 // Stop ends the node soon: it is no candidate any more, and hands off if it can,
 // each time within the time given. It has done so once its role is Standby and it
 // follows somebody.
-func (m *Machine) Stop(at Moment, within time.Duration) []Output {
+func (m *Machine) Stop(at Observed, within time.Duration) []Output {
 	m.begin(at)
 	m.stopping = true
 	m.stopWithin = within
@@ -352,7 +352,7 @@ func (m *Machine) Offered() bool { return m.offered != nil && !m.ready }
 func (m *Machine) Successor() string { return m.successor() }
 
 // Expects reports whether a live peer may soon have all it needs to be active.
-func (m *Machine) Expects() bool {
+func (m *Machine) ExpectsSuccessor() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {
 		stopping := m.lives(p) && p.beat.Stopping
 		return p.linked && !m.silent(p) && !p.synced && !stopping
@@ -370,9 +370,9 @@ func (m *Machine) Due() lockcore.Instant {
 		due = min(due, m.peerDue(p))
 	}
 	switch m.role {
-	case Candidate, Checking:
+	case Candidate, Verifying:
 		due = min(due, m.askedUntil)
-	case Handing, Fenced:
+	case HandingOff, Fenced:
 		due = min(due, m.handoff.until)
 	case Active:
 		if m.handoff.notBefore > m.at.Now {
@@ -390,7 +390,7 @@ func (m *Machine) send(to string, msg Message) {
 
 // note has a line logged. Programs know it by its event, whatever the text says.
 func (m *Machine) note(warn bool, event, text, peer string) {
-	m.emit(Output{Kind: Note, Event: event, Text: text, Peer: peer, Warn: warn, Generation: m.generation})
+	m.emit(Output{Kind: Log, Event: event, Text: text, Peer: peer, Warn: warn, Generation: m.generation})
 }
 
 // believable is the greatest generation that a clock is believed: a broken one must not

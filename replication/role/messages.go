@@ -3,7 +3,7 @@ package role
 import (
 	"time"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // Role is what a node is to its cluster.
@@ -11,30 +11,30 @@ type Role string
 
 // The roles. To others, who is handing off is still active.
 const (
-	Starting  Role = "starting"
-	Standby   Role = "standby"
-	Candidate Role = "candidate"
-	Active    Role = "active"
-	Handing   Role = "handing"
+	Starting   Role = "starting"
+	Standby    Role = "standby"
+	Candidate  Role = "candidate"
+	Active     Role = "active"
+	HandingOff Role = "handing"
 	// Fenced: "take over" was sent. The node decides nothing, and waits to hear that
 	// its successor is active.
 	Fenced Role = "fenced"
 	// Checking: it was paused, and asks whether it still is active.
-	Checking Role = "checking"
+	Verifying Role = "checking"
 )
 
 // Roles returns all roles there are.
 func Roles() []Role {
-	return []Role{Starting, Standby, Candidate, Active, Handing, Fenced, Checking}
+	return []Role{Starting, Standby, Candidate, Active, HandingOff, Fenced, Verifying}
 }
 
 // reigns reports whether the role is one of the active node: while no other has a
 // greater generation, it is the one to follow.
-func (r Role) reigns() bool { return r.decides() || r == Fenced || r == Checking }
+func (r Role) reigns() bool { return r.decides() || r == Fenced || r == Verifying }
 
 // decides reports whether a node of this role is active for sure, and so a rival of
 // any other.
-func (r Role) decides() bool { return r == Active || r == Handing }
+func (r Role) decides() bool { return r == Active || r == HandingOff }
 
 // Message is a control message between two nodes. Exactly one field is set. The JSON
 // names, here and in what the fields hold, are the peer protocol: nodes of other releases
@@ -60,7 +60,7 @@ type Heartbeat struct {
 	// Active is whom it follows, or itself if it reigns; empty if nobody is known.
 	Active string `json:"Active,omitempty"`
 	// Position is how far its copy has got; for an active node the end of its log.
-	Position stream.Position `json:"Position"`
+	Position oplog.Position `json:"Position"`
 	// Hears are the peers it hears itself.
 	Hears []string `json:"Hears,omitempty"`
 	// Peers is its peers list.
@@ -92,7 +92,15 @@ type Offer struct {
 	Generation uint64 `json:"Generation"`
 	// Number is the end of the log, which nothing is added to any more. The shell
 	// fills it in.
-	Number uint64 `json:"Number"`
+	Index uint64 `json:"Number"`
 	// Keep is for how long the giver does not want the role back.
 	Keep time.Duration `json:"Keep,omitempty"`
 }
+
+// Other names of two roles.
+const (
+	// Deprecated: Use HandingOff.
+	Handing = HandingOff
+	// Deprecated: Use Verifying.
+	Checking = Verifying
+)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // The times of every test. The generation of a node that becomes active first is
@@ -23,7 +23,7 @@ const (
 type node struct {
 	*Machine
 	t  *testing.T
-	at Moment
+	at Observed
 	// wants are the outputs that were not looked at yet, but for heartbeats, which
 	// are in told.
 	wants []string
@@ -36,7 +36,7 @@ type node struct {
 // the highest priority.
 func newNode(t *testing.T, self string, peers ...string) *node {
 	n := &node{t: t, told: map[string]*Heartbeat{}}
-	n.at = Moment{Now: lockcore.Instant(time.Hour), Wall: time.Unix(clock, 0)}
+	n.at = Observed{Now: lockcore.Instant(time.Hour), Wall: time.Unix(clock, 0)}
 	n.Machine = New(n.config(self, peers...))
 	return n
 }
@@ -58,15 +58,15 @@ func (n *node) take(outputs []Output) {
 	for i := range outputs {
 		o := &outputs[i]
 		switch {
-		case o.Kind == Note:
+		case o.Kind == Log:
 			n.notes = append(n.notes, o.Text)
 			n.events = append(n.events, mark(o.Warn, "warn ")+o.Event+" "+o.Peer)
 			continue
 		case o.Kind == Send && o.Message.Heartbeat != nil:
 			n.told[o.Peer] = o.Message.Heartbeat
 			continue
-		case o.Kind == Promote, o.Kind == Raise:
-			n.at.Copy = stream.Position{Generation: o.Generation}
+		case o.Kind == Promote, o.Kind == BumpGeneration:
+			n.at.Copy = oplog.Position{Generation: o.Generation}
 		}
 		n.wants = append(n.wants, text(o))
 	}
@@ -92,19 +92,19 @@ func text(o *Output) string {
 		return fmt.Sprintf("join %s %d", o.Peer, o.Generation)
 	case Redirect:
 		return fmt.Sprintf("redirect %s %d", o.Peer, o.Generation)
-	case Park:
+	case Buffer:
 		return "park"
 	case Fetch:
 		return "fetch " + o.Peer
 	case Promote:
 		return fmt.Sprintf("promote %d%s", o.Generation, mark(o.Planned, " planned"))
-	case Raise:
+	case BumpGeneration:
 		return fmt.Sprintf("raise %d", o.Generation)
 	case Freeze:
 		return "freeze"
 	case Thaw:
 		return "thaw" + mark(o.Paused, " paused")
-	case Dismiss:
+	case ForgetPeer:
 		return "dismiss " + o.Peer
 	case Demote:
 		return "demote" + mark(o.Rival, " rival")

@@ -100,7 +100,7 @@ func TestTheLogWarnsUnlessTheFetchedCopyIsAsFullAsTheFullest(t *testing.T) {
 		a.answers("c", at(5, number))
 		a.take(a.Fetched(a.at, "b", false))
 		a.expect("fetch b", "fetch c")
-		a.notes, a.at.Copy.Number = nil, number
+		a.notes, a.at.Copy.Index = nil, number
 		a.take(a.Fetched(a.at, "c", true))
 		a.expectNotes(want...)
 	}

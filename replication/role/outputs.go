@@ -15,7 +15,7 @@ const (
 	// Redirect: requests are pointed to the peer, active in the generation.
 	Redirect
 	// Park: nobody is known to be active; requests wait.
-	Park
+	Buffer
 	// Fetch: the peer's copy is fuller; it is taken before anything else. The
 	// machine is told by Fetched.
 	Fetch
@@ -23,7 +23,7 @@ const (
 	// that leases go on with what is left of them.
 	Promote
 	// Raise: the node stays active, in a new generation.
-	Raise
+	BumpGeneration
 	// Freeze: nothing may be decided; requests wait. It is followed by Thaw,
 	// Demote or Raise.
 	Freeze
@@ -35,9 +35,9 @@ const (
 	Demote
 	// Dismiss: the peer was taken off the list and is dead. There is to be no link
 	// with it any more.
-	Dismiss
+	ForgetPeer
 	// Note: a line for the log.
-	Note
+	Log
 )
 
 // Output is one thing that must be done.

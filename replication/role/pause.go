@@ -38,14 +38,14 @@ func (m *Machine) wokeUp() {
 		m.becomeStandby()
 	}
 	// A node that is already checking starts over: the answers it has are stale now.
-	if !m.role.decides() && m.role != Checking {
+	if !m.role.decides() && m.role != Verifying {
 		return
 	}
 	if m.role == Active {
 		m.emit(Output{Kind: Freeze})
 	}
 	m.handoff = handoff{}
-	m.role = Checking
+	m.role = Verifying
 	wait := time.Duration(0)
 	if len(m.peers) > 0 {
 		wait = m.cfg.Heartbeat
@@ -59,7 +59,7 @@ func (m *Machine) evaluateChecking() {
 	if best, ok := m.best(); ok && best.addr != m.cfg.Self && best.decides {
 		m.note(true, "stepped-down-after-pause", "another node became active during the pause: this one steps down", best.addr)
 		m.emit(Output{Kind: Demote, Rival: true})
-		m.emit(Output{Kind: Park})
+		m.emit(Output{Kind: Buffer})
 		m.becomeStandby()
 		m.follow()
 		return

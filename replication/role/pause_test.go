@@ -32,8 +32,8 @@ func TestAPauseIsNoticedWhateverComesFirst(t *testing.T) {
 			a := active(t)
 			a.pass(timeout/2 + time.Millisecond)
 			input(a)
-			a.expectRole(Checking)
-			if told := a.told["b"]; told.Role != Checking {
+			a.expectRole(Verifying)
+			if told := a.told["b"]; told.Role != Verifying {
 				t.Errorf("b is told that a is %s", told.Role)
 			}
 		})
@@ -50,9 +50,9 @@ func TestAPauseIsNoticedByEitherClock(t *testing.T) {
 	}{
 		"nothing":                {0, 0, Active},
 		"a short pause":          {limit, limit, Active},
-		"a long pause":           {limit + 1, limit + 1, Checking},
-		"a suspended machine":    {0, time.Hour, Checking},
-		"a wall clock set back":  {heartbeat, -time.Hour, Checking},
+		"a long pause":           {limit + 1, limit + 1, Verifying},
+		"a suspended machine":    {0, time.Hour, Verifying},
+		"a wall clock set back":  {heartbeat, -time.Hour, Verifying},
 		"a short step back":      {heartbeat, -limit, Active},
 		"a wall clock set right": {heartbeat, limit, Active},
 	} {
@@ -111,7 +111,7 @@ func TestAfterAPause(t *testing.T) {
 		a.pass(timeout)
 		a.gets("b", Message{Ready: id})
 		a.expect("ask b")
-		a.expectRole(Checking)
+		a.expectRole(Verifying)
 		a.answers("b", Heartbeat{Generation: clock, Active: "a"})
 		a.after(heartbeat, "b")
 		a.expect("thaw paused")

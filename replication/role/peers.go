@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // peer is what a machine knows of another node.
@@ -41,12 +41,12 @@ type peer struct {
 }
 
 // Known is what a machine knows of a node of its cluster.
-type Known struct {
+type PeerInfo struct {
 	// Role is the node's by its own last word; empty while it is not heard.
 	Role Role
 	// Position is how far its copy had got by then, also if it is not heard any more;
 	// for an active node the end of its log.
-	Position stream.Position
+	Position oplog.Position
 	// Heard is when it last gave a sign of life.
 	Heard lockcore.Instant
 	// Waiting is how many acquires wait there; nil unless it is active and says so.
@@ -59,17 +59,17 @@ type Known struct {
 
 // Known returns what is known of a node, which may be this one; nothing of one that is
 // no peer.
-func (m *Machine) Known(addr string) Known {
+func (m *Machine) PeerInfo(addr string) PeerInfo {
 	if addr == m.cfg.Self {
-		return Known{
+		return PeerInfo{
 			Role: m.role, Position: m.at.Copy, Heard: m.at.Now, HeldOff: m.selfHeldOff(), Trouble: unreachable(m.unreachable),
 		}
 	}
 	p := m.peer(addr)
 	if p == nil {
-		return Known{}
+		return PeerInfo{}
 	}
-	k := Known{Heard: p.silentSince}
+	k := PeerInfo{Heard: p.silentSince}
 	if p.holdOff > m.at.Now {
 		k.HeldOff = p.holdOff.Until(m.at.Now)
 	}
@@ -125,7 +125,7 @@ func (m *Machine) linked(p *peer) {
 	}
 	p.hear(m.at.Now)
 	m.send(p.addr, Message{Heartbeat: m.describe()})
-	if m.role == Candidate || m.role == Checking || m.role == Fenced && p.addr == m.handoff.to {
+	if m.role == Candidate || m.role == Verifying || m.role == Fenced && p.addr == m.handoff.to {
 		m.ask(p)
 	}
 	if p.addr == m.following {

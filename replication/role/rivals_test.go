@@ -63,7 +63,7 @@ func TestOfTwoActiveNodesOfOneGenerationTheFirstIsFollowed(t *testing.T) {
 
 func TestAfterAPauseANodeDoesNotStepDownForAPeerThatChecksToo(t *testing.T) {
 	a := woken(t)
-	a.answers("b", Heartbeat{Role: Checking, Generation: clock + 2})
+	a.answers("b", Heartbeat{Role: Verifying, Generation: clock + 2})
 	a.after(heartbeat)
 	a.expect("thaw paused", "raise 1800000060")
 }

@@ -3,7 +3,7 @@ package role
 import (
 	"slices"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // evaluate lets follow what follows from what is known now.
@@ -16,11 +16,11 @@ func (m *Machine) evaluate() {
 		m.evaluateStandby()
 	case Candidate:
 		m.evaluateCandidate()
-	case Active, Handing:
+	case Active, HandingOff:
 		m.evaluateActive()
 	case Fenced:
 		m.evaluateFenced()
-	case Checking:
+	case Verifying:
 		m.evaluateChecking()
 	}
 }
@@ -99,7 +99,7 @@ func (m *Machine) lost() {
 	}
 	m.following = ""
 	m.offered, m.ready = nil, false
-	m.emit(Output{Kind: Park})
+	m.emit(Output{Kind: Buffer})
 }
 
 // becomeCandidate asks all live peers how far their copies have got, before it
@@ -175,7 +175,7 @@ func (m *Machine) promote(planned bool) {
 		p.synced = false
 	}
 	m.tokenPlace = m.place()
-	m.at.Copy = stream.Position{Generation: m.generation}
+	m.at.Copy = oplog.Position{Generation: m.generation}
 	m.note(false, "became-active", "this node is active", m.cfg.Self)
 	m.emit(Output{Kind: Promote, Generation: m.generation, Planned: planned})
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 func TestANodeAloneIsActiveAtOnce(t *testing.T) {
@@ -134,7 +134,7 @@ func TestWhoStopsIsPassedOver(t *testing.T) {
 // copy of generation 5 up to 10.
 func candidate(t *testing.T) *node {
 	a := newNode(t, "a", "a", "b", "c")
-	a.at.Copy = stream.Position{Generation: 5, Number: 10}
+	a.at.Copy = oplog.Position{Generation: 5, Index: 10}
 	a.take(a.Start(a.at, 0))
 	a.linked("b", "c")
 	a.hears("b", Heartbeat{})
@@ -144,7 +144,7 @@ func candidate(t *testing.T) *node {
 }
 
 func at(generation, number uint64) Heartbeat {
-	return Heartbeat{Position: stream.Position{Generation: generation, Number: number}}
+	return Heartbeat{Position: oplog.Position{Generation: generation, Index: number}}
 }
 
 func TestACandidateTakesTheFullestCopy(t *testing.T) {
@@ -162,7 +162,7 @@ func TestACandidateTakesTheFullestCopy(t *testing.T) {
 		a.expect("fetch c")
 		a.after(timeout/2, "b", "c")
 		a.expect()
-		a.at.Copy = stream.Position{Generation: 5, Number: 12}
+		a.at.Copy = oplog.Position{Generation: 5, Index: 12}
 		a.take(a.Fetched(a.at, "c", true))
 		a.expect("promote 1800000000")
 	})

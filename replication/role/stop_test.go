@@ -69,7 +69,7 @@ func TestEveryHandoffOfAStoppingNodeGetsTheFullTime(t *testing.T) {
 	})
 	t.Run("after it took over during its stop", func(t *testing.T) {
 		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Number: 10}})
+		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
 		b.take(b.Stop(b.at, stopLimit))
 		b.gets("a", Message{TakeOver: 3})
 		b.hears("a", Heartbeat{Generation: clock, Active: "b"})
@@ -80,10 +80,10 @@ func TestEveryHandoffOfAStoppingNodeGetsTheFullTime(t *testing.T) {
 }
 
 func TestOnlyAStoppingNodeHasAFarewell(t *testing.T) {
-	if h := active(t).Farewell(); h != nil {
+	if h := active(t).FinalHeartbeat(); h != nil {
 		t.Errorf("a running node has the farewell %+v", h)
 	}
-	if h := stopping(t).Farewell(); h == nil || !h.Stopping || h.Candidate {
+	if h := stopping(t).FinalHeartbeat(); h == nil || !h.Stopping || h.Candidate {
 		t.Errorf("a stopping node has the farewell %+v", h)
 	}
 }

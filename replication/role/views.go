@@ -157,7 +157,7 @@ func (m *Machine) comesBefore(p *peer) bool {
 }
 
 // Farewell returns the last heartbeat of a node that stops as planned; nil for any other.
-func (m *Machine) Farewell() *Heartbeat {
+func (m *Machine) FinalHeartbeat() *Heartbeat {
 	if !m.stopping {
 		return nil
 	}

@@ -116,14 +116,14 @@ func TestPriorities(t *testing.T) {
 // while nobody else is active it is the one to follow.
 func TestANodeThatAsksWhetherItIsActive(t *testing.T) {
 	b := successor(t)
-	b.hears("a", Heartbeat{Role: Checking, Generation: 7})
+	b.hears("a", Heartbeat{Role: Verifying, Generation: 7})
 	b.after(timeout/2, "a")
 	b.expect()
 	b.expectRole(Standby)
 
 	b = deputy(t, 1)
 	b.linked("a")
-	b.hears("a", Heartbeat{Role: Checking, Generation: clock})
+	b.hears("a", Heartbeat{Role: Verifying, Generation: clock})
 	b.expect()
 	b.expectRole(Active)
 }
@@ -155,7 +155,7 @@ func TestRivals(t *testing.T) {
 	for _, c := range []struct {
 		peer Role
 		want int
-	}{{Standby, 0}, {Active, 1}, {Handing, 1}, {Fenced, 0}, {Checking, 0}} {
+	}{{Standby, 0}, {Active, 1}, {HandingOff, 1}, {Fenced, 0}, {Verifying, 0}} {
 		a.hears("b", Heartbeat{Role: c.peer, Generation: clock - 5})
 		if got := a.Rivals(); len(got) != c.want {
 			t.Errorf("beside a peer that is %s the rivals are %q", c.peer, got)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // state is how far an end of a link has got.
@@ -133,7 +133,7 @@ func (e *linkEnd) pump() {
 }
 
 func (e *linkEnd) send(frame []byte) {
-	if stream.Kind(frame[0]) == stream.Ack && e.w.net.stalled[e.slot.t.p.host.index] > 0 {
+	if oplog.Kind(frame[0]) == oplog.Ack && e.w.net.stalled[e.slot.t.p.host.index] > 0 {
 		return
 	}
 	size := len(frame) + 4
@@ -154,7 +154,7 @@ func (e *linkEnd) send(frame []byte) {
 
 // frameText is a frame for people to read.
 func frameText(frame []byte) string {
-	if stream.Kind(frame[0]) == stream.Control {
+	if oplog.Kind(frame[0]) == oplog.Control {
 		return string(frame[:min(len(frame), 1000)])
 	}
 	return fmt.Sprintf("%c %x (%d bytes)", frame[0], frame[1:min(len(frame), 24)], len(frame))

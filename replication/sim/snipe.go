@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/stream"
+	"github.com/caddylock/caddylock/replication/oplog"
 )
 
 // snipe is a fault that waits for a certain frame.
@@ -40,21 +40,21 @@ const (
 
 // begins is how the frames of the targets begin.
 var begins = [...][]byte{
-	targetOffer:     append([]byte{byte(stream.Control)}, `{"Offer"`...),
-	targetReady:     append([]byte{byte(stream.Control)}, `{"Ready"`...),
-	targetTakeOver:  append([]byte{byte(stream.Control)}, `{"TakeOver"`...),
-	targetSnapshot:  {byte(stream.Snapshot)},
-	targetEntries:   {byte(stream.Entries)},
-	targetGrant:     {byte(stream.Entries)},
-	targetJoin:      {byte(stream.Join)},
-	targetFetch:     {byte(stream.Join)},
-	targetGrants:    {byte(stream.Grants)},
-	targetEnd:       {byte(stream.End)},
-	targetAck:       {byte(stream.Ack)},
-	targetBegin:     {byte(stream.Begin)},
-	targetHeartbeat: append([]byte{byte(stream.Control)}, `{"Heartbeat"`...),
-	targetReleases:  append([]byte{byte(stream.Control)}, `{"Released"`...),
-	targetClaims:    append([]byte{byte(stream.Control)}, `{"Claimed"`...),
+	targetOffer:     append([]byte{byte(oplog.Control)}, `{"Offer"`...),
+	targetReady:     append([]byte{byte(oplog.Control)}, `{"Ready"`...),
+	targetTakeOver:  append([]byte{byte(oplog.Control)}, `{"TakeOver"`...),
+	targetSnapshot:  {byte(oplog.Snapshot)},
+	targetEntries:   {byte(oplog.Entries)},
+	targetGrant:     {byte(oplog.Entries)},
+	targetJoin:      {byte(oplog.Join)},
+	targetFetch:     {byte(oplog.Join)},
+	targetGrants:    {byte(oplog.Grants)},
+	targetEnd:       {byte(oplog.End)},
+	targetAck:       {byte(oplog.Ack)},
+	targetBegin:     {byte(oplog.Begin)},
+	targetHeartbeat: append([]byte{byte(oplog.Control)}, `{"Heartbeat"`...),
+	targetReleases:  append([]byte{byte(oplog.Control)}, `{"Released"`...),
+	targetClaims:    append([]byte{byte(oplog.Control)}, `{"Claimed"`...),
 }
 
 // is reports whether a frame is one of the target's.
@@ -64,15 +64,15 @@ func (t target) is(frame []byte) bool {
 	}
 	switch t {
 	case targetFetch:
-		f, err := stream.ReadJoin(frame[1:])
+		f, err := oplog.ReadJoin(frame[1:])
 		return err == nil && f.Fetch
 	case targetGrant:
-		var first stream.Entry
-		f, err := stream.ReadEntries(frame[1:])
+		var first oplog.Entry
+		f, err := oplog.ReadEntries(frame[1:])
 		if err == nil {
-			_, err = stream.ReadEntry(f.Raw, &first, new(stream.Owners))
+			_, err = oplog.ReadEntry(f.Raw, &first, new(oplog.Owners))
 		}
-		return err == nil && first.Kind == stream.Granted
+		return err == nil && first.Kind == oplog.Granted
 	}
 	return true
 }

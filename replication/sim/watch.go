@@ -11,9 +11,9 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // ear is a zap core that listens to what a node logs.
@@ -193,23 +193,23 @@ type copying struct{ snapshot, entries, complete bool }
 
 // sending is told of every frame before it goes out.
 func (w *world) sending(e *linkEnd, frame []byte) {
-	switch stream.Kind(frame[0]) {
-	case stream.Snapshot:
+	switch oplog.Kind(frame[0]) {
+	case oplog.Snapshot:
 		e.copies.snapshot = true
 		if key := [2]string{e.slot.t.p.host.name, e.slot.addr}; w.interrupted[key] {
 			delete(w.interrupted, key)
 			w.count(sometimesSnapshotRestarted)
 		}
-	case stream.Entries:
+	case oplog.Entries:
 		if !e.copies.snapshot && !e.copies.entries {
 			w.count(sometimesResumed)
 		}
 		e.copies.entries = true
-	case stream.Join:
+	case oplog.Join:
 		if w.handed != nil && w.handed.receiver == e.slot.t.p {
 			w.handed = nil // It has not heard that it is to take over, and follows another one.
 		}
-	case stream.Control:
+	case oplog.Control:
 		w.handoffFrame(e, frame, false)
 	}
 	if w.onSend != nil {
@@ -222,14 +222,14 @@ func (w *world) sending(e *linkEnd, frame []byte) {
 
 // arrived is told of every frame that a node takes in.
 func (w *world) arrived(e *linkEnd, frame []byte) {
-	switch stream.Kind(frame[0]) {
-	case stream.Ack:
-		if f, err := stream.ReadAck(frame[1:]); err == nil && f.Complete {
+	switch oplog.Kind(frame[0]) {
+	case oplog.Ack:
+		if f, err := oplog.ReadAck(frame[1:]); err == nil && f.Complete {
 			e.copies.complete = true
 		}
-	case stream.Grants:
+	case oplog.Grants:
 		w.grantsArrived(e.slot.t.p, frame[1:])
-	case stream.Control:
+	case oplog.Control:
 		w.handoffFrame(e, frame, true)
 	}
 }
@@ -237,8 +237,8 @@ func (w *world) arrived(e *linkEnd, frame []byte) {
 // grantsArrived counts the grants of another node that have to give way to this
 // one's.
 func (w *world) grantsArrived(p *process, records []byte) {
-	var owners stream.Owners
-	_ = stream.ReadRecords(records, &owners, func(h *lockcore.Held) error {
+	var owners oplog.Owners
+	_ = oplog.ReadRecords(records, &owners, func(h *lockcore.Held) error {
 		if p.reign != nil && !isBulk(h.Key) && p.reign.keys[w.keyIndex(h.Key)].held > h.Token {
 			w.count(sometimesMergeRefused)
 		}
@@ -349,10 +349,10 @@ func (w *world) afterStep(p *process) {
 	switch {
 	case serving && (p.reign == nil || p.reign.generation != st.Generation):
 		w.beginReign(p, before, st.Generation)
-	case !serving && st.Role != role.Active && st.Role != role.Handing && st.Role != role.Checking:
+	case !serving && st.Role != role.Active && st.Role != role.HandingOff && st.Role != role.Verifying:
 		w.endReign(p)
 	}
-	if p.frozen && st.Role == role.Handing && p.handing != nil {
+	if p.frozen && st.Role == role.HandingOff && p.handing != nil {
 		p.handing.before = takeInventory(p)
 	}
 	p.frozen = false

@@ -1,39 +1,28 @@
+// Package stream holds the type of the field Position in a node's status. The replication log
+// itself is in package oplog.
 package stream
 
-import "github.com/caddylock/caddylock/lockcore"
+import "github.com/caddylock/caddylock/replication/oplog"
 
-// MaxGeneration is the greatest generation that a peer is believed, in tokens, too: a
-// broken one must not use up the range for ever. It is more than what a clock is believed,
-// for nodes count on from there.
-const MaxGeneration = lockcore.MaxGeneration - 1<<23
-
-// Position is how far a copy of the locks has got. Control messages hold it under these
-// JSON names, so none may change.
+// Position says how far a copy of the locks has got. It is an [oplog.Position] under the field
+// names of the public API: Number is the index, Reign the log ID, Partial the generation being
+// loaded, and Shards the number of shards loaded.
 type Position struct {
-	// Generation and Number are those of the last entry of the last log that the
-	// copy was complete in; 0 if it never was.
 	Generation uint64 `json:"Generation"`
 	Number     uint64 `json:"Number"`
-	// Reign names that log. A generation does not: two nodes that do not hear each
-	// other can have the same.
-	Reign uint64 `json:"Reign,omitempty"`
-	// Partial is the generation that the copy is on the way to, and Shards how
-	// much of it has come: those are fresher than Generation says.
-	Partial uint64 `json:"Partial,omitempty"`
-	Shards  int    `json:"Shards,omitempty"`
+	Reign      uint64 `json:"Reign,omitempty"`
+	Partial    uint64 `json:"Partial,omitempty"`
+	Shards     int    `json:"Shards,omitempty"`
 }
 
-// Before reports whether p is less of a copy than q: the other one lacks nothing
-// that this one has, as far as numbers tell.
-func (p Position) Before(q Position) bool {
-	switch {
-	case p.Generation != q.Generation:
-		return p.Generation < q.Generation
-	case p.Number != q.Number:
-		return p.Number < q.Number
-	case p.Partial != q.Partial:
-		return p.Partial < q.Partial
-	default:
-		return p.Shards < q.Shards
-	}
+// PositionOf converts a position in the log.
+func PositionOf(p oplog.Position) Position {
+	return Position{p.Generation, p.Index, p.LogID, p.SyncingGeneration, p.SyncedShards}
+}
+
+// Before reports whether the copy at p is less complete than the copy at q.
+func (p Position) Before(q Position) bool { return p.inLog().Before(q.inLog()) }
+
+func (p Position) inLog() oplog.Position {
+	return oplog.Position{Generation: p.Generation, Index: p.Number, LogID: p.Reign, SyncingGeneration: p.Partial, SyncedShards: p.Shards}
 }

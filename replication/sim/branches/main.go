@@ -34,7 +34,7 @@ var scope = []string{
 	"replication/pacing.go",
 	"replication/parts.go",
 	"replication/replica.go",
-	"replication/stream/*.go",
+	"replication/oplog/*.go",
 	// Merging after a partition or a restart.
 	"replication/claims.go",
 	"replication/conflicts.go",

@@ -1,4 +1,4 @@
-package stream
+package oplog
 
 import (
 	"encoding/json"
@@ -49,17 +49,17 @@ type EntriesFrame struct {
 
 // SnapshotFrame is a part of a shard at a number of the log.
 type SnapshotFrame struct {
-	Generation, Number uint64
-	Shard              int
+	Generation, Index uint64
+	Shard             int
 	// Begins and Ends: the first part, the last part.
-	Begins, Ends bool
-	Records      []byte
+	First, Last bool
+	Records     []byte
 }
 
 // AckFrame says how far a standby has got. Complete: it has every shard.
 type AckFrame struct {
-	Generation, Number uint64
-	Complete           bool
+	Generation, Index uint64
+	Complete          bool
 }
 
 // EndFrame ends a fetched copy.
@@ -90,14 +90,14 @@ func ReadControl(body []byte, into any) error {
 }
 
 func appendPosition(buf []byte, p Position) []byte {
-	buf = appendUint(appendUint(appendUint(buf, p.Generation), p.Number), p.Reign)
-	return appendUint(appendUint(buf, p.Partial), uint64(p.Shards))
+	buf = appendUint(appendUint(appendUint(buf, p.Generation), p.Index), p.LogID)
+	return appendUint(appendUint(buf, p.SyncingGeneration), uint64(p.SyncedShards))
 }
 
 func (r *reader) position() Position {
 	return Position{
-		Generation: r.uint(MaxGeneration), Number: r.uint(math.MaxUint64), Reign: r.uint(math.MaxUint64),
-		Partial: r.uint(MaxGeneration), Shards: int(r.uint(math.MaxInt32)),
+		Generation: r.uint(MaxGeneration), Index: r.uint(math.MaxUint64), LogID: r.uint(math.MaxUint64),
+		SyncingGeneration: r.uint(MaxGeneration), SyncedShards: int(r.uint(math.MaxInt32)),
 	}
 }
 
@@ -118,14 +118,14 @@ func ReadJoin(body []byte) (f JoinFrame, err error) {
 
 // AppendAck appends the frame.
 func AppendAck(buf []byte, f AckFrame) []byte {
-	buf = appendUint(appendUint(append(buf, byte(Ack)), f.Generation), f.Number)
+	buf = appendUint(appendUint(append(buf, byte(Ack)), f.Generation), f.Index)
 	return append(buf, flag(f.Complete))
 }
 
 // ReadAck decodes what follows the kind.
 func ReadAck(body []byte) (f AckFrame, err error) {
 	r := reader{rest: body}
-	f = AckFrame{Generation: r.uint(MaxGeneration), Number: r.uint(math.MaxUint64), Complete: r.byte() == 1}
+	f = AckFrame{Generation: r.uint(MaxGeneration), Index: r.uint(math.MaxUint64), Complete: r.byte() == 1}
 	return f, r.end()
 }
 
@@ -156,17 +156,17 @@ func ReadEntries(body []byte) (f EntriesFrame, err error) {
 
 // AppendSnapshotHead appends the beginning of the frame; records follow.
 func AppendSnapshotHead(buf []byte, f *SnapshotFrame) []byte {
-	buf = appendUint(appendUint(append(buf, byte(Snapshot)), f.Generation), f.Number)
-	return append(appendUint(buf, uint64(f.Shard)), flag(f.Begins)|flag(f.Ends)<<1)
+	buf = appendUint(appendUint(append(buf, byte(Snapshot)), f.Generation), f.Index)
+	return append(appendUint(buf, uint64(f.Shard)), flag(f.First)|flag(f.Last)<<1)
 }
 
 // ReadSnapshot decodes what follows the kind.
 func ReadSnapshot(body []byte, shards int) (f SnapshotFrame, err error) {
 	r := reader{rest: body}
-	f = SnapshotFrame{Generation: r.uint(MaxGeneration), Number: r.uint(math.MaxUint64)}
+	f = SnapshotFrame{Generation: r.uint(MaxGeneration), Index: r.uint(math.MaxUint64)}
 	f.Shard = int(r.uint(uint64(shards - 1)))
 	flags := r.byte()
-	f.Begins, f.Ends = flags&1 != 0, flags&2 != 0
+	f.First, f.Last = flags&1 != 0, flags&2 != 0
 	f.Records = r.rest
 	return f, r.err
 }
@@ -190,16 +190,16 @@ func (r *reader) end() error {
 // Resume: the receiver's copy is complete up to there, so no snapshots come.
 // Prompt: every entry is to be acknowledged at once.
 type BeginFrame struct {
-	ID                        uint64
-	Generation, Number, Reign uint64
-	Resume, Prompt            bool
+	ID                       uint64
+	Generation, Index, LogID uint64
+	Resume, AckEachFrame     bool
 }
 
 // AppendBegin appends the frame.
 func AppendBegin(buf []byte, f BeginFrame) []byte {
 	buf = appendUint(appendUint(append(buf, byte(Begin)), f.ID), f.Generation)
-	buf = appendUint(appendUint(buf, f.Number), f.Reign)
-	return append(buf, flag(f.Resume)|flag(f.Prompt)<<1)
+	buf = appendUint(appendUint(buf, f.Index), f.LogID)
+	return append(buf, flag(f.Resume)|flag(f.AckEachFrame)<<1)
 }
 
 // ReadBegin decodes what follows the kind.
@@ -207,9 +207,9 @@ func ReadBegin(body []byte) (f BeginFrame, err error) {
 	r := reader{rest: body}
 	f = BeginFrame{
 		ID: r.uint(math.MaxUint64), Generation: r.uint(MaxGeneration),
-		Number: r.uint(math.MaxUint64), Reign: r.uint(math.MaxUint64),
+		Index: r.uint(math.MaxUint64), LogID: r.uint(math.MaxUint64),
 	}
 	flags := r.byte()
-	f.Resume, f.Prompt = flags&1 != 0, flags&2 != 0
+	f.Resume, f.AckEachFrame = flags&1 != 0, flags&2 != 0
 	return f, r.end()
 }

@@ -1,4 +1,4 @@
-package stream
+package oplog
 
 import (
 	"bytes"
@@ -30,7 +30,7 @@ func readAll(t *testing.T, l *Log, r *Reader) (numbers []uint64) {
 	for {
 		raw, count, ok := l.Read(r, nil, 1000)
 		if !ok {
-			t.Fatalf("fell behind at %d", r.Number)
+			t.Fatalf("fell behind at %d", r.Index)
 		}
 		if count == 0 {
 			return numbers
@@ -61,7 +61,7 @@ func TestLogNumbersEntriesFromWhereItBegins(t *testing.T) {
 	if generation, last := l.End(); generation != 7 || last != 103 || l.Last() != 103 {
 		t.Errorf("it ends at %d of %d", last, generation)
 	}
-	if got := readAll(t, &l, &Reader{Generation: 7, Number: 101}); !slices.Equal(got, []uint64{102, 103}) {
+	if got := readAll(t, &l, &Reader{Generation: 7, Index: 101}); !slices.Equal(got, []uint64{102, 103}) {
 		t.Errorf("after 101 come %v", got)
 	}
 	l.Reset(8, 0)
@@ -93,14 +93,14 @@ func TestLogDropsWhatIsOld(t *testing.T) {
 			t.Fatalf("read up to %d of %d", got[len(got)-1], last)
 		}
 	}
-	if _, count, ok := l.Read(&slow, nil, 1000); ok || count != 0 || l.Has(0, slow.Number) {
-		t.Errorf("after number %d of 2000 come %d entries, ok %t", slow.Number, count, ok)
+	if _, count, ok := l.Read(&slow, nil, 1000); ok || count != 0 || l.Has(0, slow.Index) {
+		t.Errorf("after number %d of 2000 come %d entries, ok %t", slow.Index, count, ok)
 	}
 	first := l.Last()
 	for l.Has(0, first-1) {
 		first--
 	}
-	kept := readAll(t, &l, &Reader{Number: first})
+	kept := readAll(t, &l, &Reader{Index: first})
 	if size := len(kept) * 1030; size < l.Tail/2 || size > l.Tail+2*chunkSize {
 		t.Errorf("%d entries are kept, about %d bytes", len(kept), size)
 	}
@@ -148,7 +148,7 @@ func TestLogThatIsNotKept(t *testing.T) {
 	}
 	l.Keep(true)
 	fill(&l, 12, 0)
-	if got := readAll(t, &l, &Reader{Number: 10}); !slices.Equal(got, []uint64{11, 12}) {
+	if got := readAll(t, &l, &Reader{Index: 10}); !slices.Equal(got, []uint64{11, 12}) {
 		t.Errorf("after 10 come %v", got)
 	}
 }
@@ -188,7 +188,7 @@ func TestLogAgainstATwin(t *testing.T) {
 				readSome(t, seed, &l, &w, &readers[d.IntN(len(readers))], 1+d.IntN(20_000))
 			case roll < 996:
 				number := w.before + uint64(d.IntN(len(w.entries)+2))
-				readers[d.IntN(len(readers))] = Reader{Generation: w.generation, Number: number}
+				readers[d.IntN(len(readers))] = Reader{Generation: w.generation, Index: number}
 			case roll < 998:
 				w = twin{generation: w.generation + 1, before: d.Uint64N(1000)}
 				l.Reset(w.generation, w.before)
@@ -203,15 +203,15 @@ func TestLogAgainstATwin(t *testing.T) {
 // readSome compares what a reader gets. One that has fallen behind starts at the end.
 func readSome(t *testing.T, seed uint64, l *Log, w *twin, r *Reader, most int) {
 	t.Helper()
-	before, has := r.Number, l.Has(r.Generation, r.Number)
+	before, has := r.Index, l.Has(r.Generation, r.Index)
 	out, count, ok := l.Read(r, nil, most)
 	switch {
 	case ok != has:
 		t.Fatalf("seed %d: the log has what comes after %d: %t; it can be read: %t", seed, before, has, ok)
 	case !ok:
-		*r = Reader{Generation: w.generation, Number: l.Last()}
-	case r.Number != before+count || count == 0 && before < w.last() || len(out) > most+maxEntry:
-		t.Fatalf("seed %d: %d entries (%d bytes) after %d of %d, now at %d", seed, count, len(out), before, w.last(), r.Number)
+		*r = Reader{Generation: w.generation, Index: l.Last()}
+	case r.Index != before+count || count == 0 && before < w.last() || len(out) > most+maxEntry:
+		t.Fatalf("seed %d: %d entries (%d bytes) after %d of %d, now at %d", seed, count, len(out), before, w.last(), r.Index)
 	case !bytes.Equal(out, w.after(before, count)):
 		t.Fatalf("seed %d: the entries after %d are others than were written", seed, before)
 	}

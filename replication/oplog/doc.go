@@ -1,4 +1,4 @@
-// Package stream is what nodes tell each other about locks: entries, the log they
+// Package oplog is what nodes tell each other about locks: entries, the log they
 // stand in, snapshots, and the frames all of it travels in. It is pure: no clock,
 // no goroutine, no I/O.
 //
@@ -13,4 +13,4 @@
 //   - frame: a message on the link between two nodes. Its first byte is its kind.
 //
 // Times travel as durations, so clocks need not agree.
-package stream
+package oplog

@@ -1,4 +1,4 @@
-package stream
+package oplog
 
 import (
 	"sync"
@@ -174,7 +174,7 @@ func (l *Log) Has(generation, number uint64) bool {
 // Reader is a place in a log. It belongs to one goroutine.
 type Reader struct {
 	// Generation is that of the log, Number that of the last entry read.
-	Generation, Number uint64
+	Generation, Index uint64
 	// chunk and offset are where the next one is, if chunk is still kept.
 	chunk  *chunk
 	offset int
@@ -186,21 +186,21 @@ type Reader struct {
 func (l *Log) Read(r *Reader, buf []byte, max int) (out []byte, count uint64, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if r.Generation != l.generation || r.Number < l.dropped || r.Number > l.last {
+	if r.Generation != l.generation || r.Index < l.dropped || r.Index > l.last {
 		return buf, 0, false
 	}
-	for room := max; room > 0 && r.Number < l.last; {
+	for room := max; room > 0 && r.Index < l.last; {
 		if !l.find(r) {
 			return buf, count, false
 		}
 		rest := r.chunk.buf[r.offset:]
-		taken, entries := len(rest), r.chunk.before+r.chunk.count-r.Number
+		taken, entries := len(rest), r.chunk.before+r.chunk.count-r.Index
 		if taken > room {
 			taken, entries = take(rest, room)
 		}
 		buf = append(buf, rest[:taken]...)
 		r.offset += taken
-		r.Number += entries
+		r.Index += entries
 		count += entries
 		room -= taken
 	}
@@ -222,13 +222,13 @@ func take(buf []byte, room int) (taken int, entries uint64) {
 
 // find sets where the entry after r.Number is.
 func (l *Log) find(r *Reader) bool {
-	if r.chunk != nil && r.Number < r.chunk.before+r.chunk.count && r.Number >= r.chunk.before {
+	if r.chunk != nil && r.Index < r.chunk.before+r.chunk.count && r.Index >= r.chunk.before {
 		return true
 	}
 	for _, c := range l.chunks {
-		if r.Number >= c.before && r.Number < c.before+c.count {
+		if r.Index >= c.before && r.Index < c.before+c.count {
 			r.chunk, r.offset = c, 0
-			for n := c.before; n < r.Number; n++ {
+			for n := c.before; n < r.Index; n++ {
 				r.offset += SkipEntry(c.buf[r.offset:])
 			}
 			return true

@@ -1,4 +1,4 @@
-package stream
+package oplog
 
 import (
 	"errors"
@@ -33,14 +33,14 @@ func readSnapshot(body []byte) (SnapshotFrame, error) { return ReadSnapshot(body
 // frames are frames of every kind, with the smallest and the greatest values.
 func frames() []frame {
 	const top, last = uint64(MaxGeneration), uint64(math.MaxUint64)
-	most := Position{Generation: top, Number: last, Reign: last, Partial: top, Shards: math.MaxInt32}
-	joins := []JoinFrame{{}, {Generation: 7, Position: Position{Generation: 5, Number: 300}}, {last, top, most, true}}
-	acks := []AckFrame{{}, {Generation: 7, Number: 1, Complete: true}, {top, last, false}}
-	begins := []BeginFrame{{}, {Resume: true}, {Prompt: true}, {last, top, last, last, true, true}}
+	most := Position{Generation: top, Index: last, LogID: last, SyncingGeneration: top, SyncedShards: math.MaxInt32}
+	joins := []JoinFrame{{}, {Generation: 7, Position: Position{Generation: 5, Index: 300}}, {last, top, most, true}}
+	acks := []AckFrame{{}, {Generation: 7, Index: 1, Complete: true}, {top, last, false}}
+	begins := []BeginFrame{{}, {Resume: true}, {AckEachFrame: true}, {last, top, last, last, true, true}}
 	ends := []EndFrame{{}, {most}}
 	entries := []EntriesFrame{{Raw: []byte{}}, {top, last, []byte("entries")}}
 	snapshots := []SnapshotFrame{
-		{Records: []byte{}}, {Begins: true, Records: []byte("r")}, {Ends: true, Records: []byte("r")},
+		{Records: []byte{}}, {First: true, Records: []byte("r")}, {Last: true, Records: []byte("r")},
 		{top, last, shards - 1, true, true, []byte("records")},
 	}
 	var all []frame
@@ -105,7 +105,7 @@ func TestFramesWithNumbersOutOfRangeAreMalformed(t *testing.T) {
 			return err
 		},
 		"the position in a join": func() error {
-			_, err := ReadJoin(AppendJoin(nil, JoinFrame{Position: Position{Partial: beyond}})[1:])
+			_, err := ReadJoin(AppendJoin(nil, JoinFrame{Position: Position{SyncingGeneration: beyond}})[1:])
 			return err
 		},
 		"ack": func() error {

@@ -1,4 +1,4 @@
-package stream
+package oplog
 
 import (
 	"math"
@@ -22,7 +22,7 @@ const (
 	// Queued: an acquire waits, or waits on under new terms.
 	Queued
 	// Left: an acquire waits no more.
-	Left
+	Dequeued
 )
 
 // Entry is one thing that was decided. Which fields count depends on the kind.
@@ -34,7 +34,7 @@ type Entry struct {
 	Tag   uint64        // with Owner: Granted, Queued, Left
 	Lease time.Duration // the full length: Granted, Kept, Queued
 	// Rest is what is left of the lease (Granted, Kept) or of the wait (Queued).
-	Rest time.Duration
+	Remaining time.Duration
 }
 
 // maxToken is the greatest token of a generation that is believed.
@@ -60,7 +60,7 @@ func AppendEntry(buf []byte, e *Entry) []byte {
 	case Queued:
 		buf = appendUint(appendOwner(buf, e.Owner), e.Tag)
 		buf = e.appendTimes(buf, start)
-	case Left:
+	case Dequeued:
 		buf = appendUint(appendOwner(buf, e.Owner), e.Tag)
 	}
 	length := len(buf) - start - 2
@@ -71,11 +71,11 @@ func AppendEntry(buf []byte, e *Entry) []byte {
 // appendTimes appends the times of an entry that begins at start.
 func (e *Entry) appendTimes(buf []byte, start int) []byte {
 	buf = appendDuration(buf, e.Lease)
-	if e.Rest == e.Lease {
+	if e.Remaining == e.Lease {
 		buf[start+2] |= wholeRest
 		return buf
 	}
-	return appendDuration(buf, e.Rest)
+	return appendDuration(buf, e.Remaining)
 }
 
 // SkipEntry returns the length of the first entry; 0 if it is cut off.
@@ -106,16 +106,16 @@ func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	switch e.Kind {
 	case Granted:
 		e.Token, e.Owner, e.Tag = r.token(), r.owner(), r.uint(math.MaxUint64)
-		e.Lease, e.Rest = r.times(kind)
+		e.Lease, e.Remaining = r.times(kind)
 	case Kept:
 		e.Token = r.token()
-		e.Lease, e.Rest = r.times(kind)
+		e.Lease, e.Remaining = r.times(kind)
 	case Released:
 		e.Token = r.token()
 	case Queued:
 		e.Owner, e.Tag = r.owner(), r.uint(math.MaxUint64)
-		e.Lease, e.Rest = r.times(kind)
-	case Left:
+		e.Lease, e.Remaining = r.times(kind)
+	case Dequeued:
 		e.Owner, e.Tag = r.owner(), r.uint(math.MaxUint64)
 	default:
 		r.fail("an entry of no kind")
@@ -141,7 +141,7 @@ func EntryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 	// Field by field, and all of them: to put a struct together and copy it takes as
 	// long as the encoding.
 	into.Key, into.Token, into.Owner, into.Tag = e.Key, e.Token, e.Owner, e.Acquire
-	into.Lease, into.Rest = e.Term, e.Lease
+	into.Lease, into.Remaining = e.Term, e.Lease
 	switch e.Kind {
 	case lockcore.Granted:
 		into.Kind = Granted
@@ -153,13 +153,13 @@ func EntryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 		into.Kind = Released
 		return true
 	case lockcore.Queued:
-		into.Kind, into.Lease, into.Rest = Queued, e.Lease, e.Wait
+		into.Kind, into.Lease, into.Remaining = Queued, e.Lease, e.Wait
 		return survives(e)
 	case lockcore.TimedOut:
-		into.Kind = Left
+		into.Kind = Dequeued
 		return survives(e) && e.Waited && !e.Echo
 	case lockcore.Withdrawn, lockcore.Abandoned:
-		into.Kind = Left
+		into.Kind = Dequeued
 		return survives(e)
 	default:
 		return false
@@ -174,17 +174,17 @@ func (e *Entry) Apply(now lockcore.Instant, t *lockcore.Table) error {
 	switch e.Kind {
 	case Granted:
 		return t.FollowGrant(now, &lockcore.Held{
-			Key: e.Key, Token: e.Token, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Rest,
+			Key: e.Key, Token: e.Token, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining,
 		})
 	case Kept:
-		return t.FollowKeep(now, e.Key, e.Token, e.Lease, e.Rest)
+		return t.FollowKeep(now, e.Key, e.Token, e.Lease, e.Remaining)
 	case Released:
 		t.FollowRelease(e.Key, e.Token)
 	case Queued:
 		return t.FollowQueue(now, &lockcore.Waiting{
-			Key: e.Key, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Rest,
+			Key: e.Key, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining,
 		})
-	case Left:
+	case Dequeued:
 		t.FollowLeave(e.Key, e.Owner, e.Tag)
 	}
 	return nil

@@ -1,4 +1,4 @@
-package stream
+package oplog
 
 import (
 	"bytes"
@@ -27,13 +27,13 @@ func entries() []Entry {
 	const top = math.MaxUint64
 	return []Entry{
 		{Kind: Granted, Key: []byte("k"), Token: 1, Owner: &lockcore.Owner{}, Lease: 1},
-		{Kind: Granted, Key: longKey, Token: maxToken, Owner: longOwner, Tag: top, Lease: math.MaxInt64, Rest: math.MaxInt64},
-		{Kind: Kept, Key: []byte("k"), Token: 9, Lease: time.Minute, Rest: time.Second},
+		{Kind: Granted, Key: longKey, Token: maxToken, Owner: longOwner, Tag: top, Lease: math.MaxInt64, Remaining: math.MaxInt64},
+		{Kind: Kept, Key: []byte("k"), Token: 9, Lease: time.Minute, Remaining: time.Second},
 		{Kind: Released, Key: []byte(" k "), Token: 9},
-		{Kind: Queued, Key: []byte("k"), Owner: anna, Tag: 3, Lease: time.Minute, Rest: lockcore.Forever},
-		{Kind: Queued, Key: longKey, Owner: longOwner, Tag: top, Lease: math.MaxInt64, Rest: math.MaxInt64},
-		{Kind: Left, Key: []byte("k"), Owner: anna, Tag: 3},
-		{Kind: Left, Key: []byte("k"), Owner: proved, Tag: 3},
+		{Kind: Queued, Key: []byte("k"), Owner: anna, Tag: 3, Lease: time.Minute, Remaining: lockcore.Forever},
+		{Kind: Queued, Key: longKey, Owner: longOwner, Tag: top, Lease: math.MaxInt64, Remaining: math.MaxInt64},
+		{Kind: Dequeued, Key: []byte("k"), Owner: anna, Tag: 3},
+		{Kind: Dequeued, Key: []byte("k"), Owner: proved, Tag: 3},
 	}
 }
 
@@ -69,7 +69,7 @@ func TestEntriesThatAreNoneAreMalformed(t *testing.T) {
 		"no key":       AppendEntry(nil, &Entry{Kind: Released, Token: 1}),
 		"a long key":   AppendEntry(nil, &Entry{Kind: Released, Key: make([]byte, maxKey+1), Token: 1}),
 		"a huge token": AppendEntry(nil, &Entry{Kind: Released, Key: []byte("k"), Token: maxToken + 1}),
-		"a long name":  AppendEntry(nil, &Entry{Kind: Left, Key: []byte("k"), Owner: &lockcore.Owner{Client: strings.Repeat("c", maxClientID+1)}}),
+		"a long name":  AppendEntry(nil, &Entry{Kind: Dequeued, Key: []byte("k"), Owner: &lockcore.Owner{Client: strings.Repeat("c", maxClientID+1)}}),
 	}
 	for i := range all {
 		whole := AppendEntry(nil, &all[i])
