@@ -74,7 +74,7 @@ type governor struct {
 	timer Timer
 	// stepping: an input is being dealt with; after are those that follow from it.
 	stepping bool
-	after    []input
+	after    []role.Event
 	// changed is closed at the next change of the role, of whom is followed, or of unmerged.
 	changed chan struct{}
 }
@@ -101,12 +101,9 @@ func (n *Node) position() oplog.Position {
 	return c.copy.position
 }
 
-// input is one for the machine.
-type input func(m *role.Machine, at role.Observed) []role.Output
-
 // step gives the machine an input and does what it wants. It is called with
 // control.mu held.
-func (n *Node) step(input input) {
+func (n *Node) step(input role.Event) {
 	c := &n.control
 	if c.stepping {
 		// It follows from what is being carried out, and so comes after it.
@@ -122,7 +119,7 @@ func (n *Node) step(input input) {
 		next := c.after[0]
 		c.after = c.after[1:]
 		c.moves.remember(c.machine.PeerInfo(c.moves.followed))
-		outputs := slices.Clone(next(c.machine, n.moment()))
+		outputs := slices.Clone(c.machine.Step(n.moment(), next))
 		n.meetRivals()
 		for _, o := range outputs {
 			n.carryOut(&o)
@@ -168,7 +165,7 @@ func (n *Node) tick() {
 		return
 	}
 	at := n.moment()
-	n.step(func(m *role.Machine, _ role.Observed) []role.Output { return m.Tick(at) })
+	n.step(role.Tick{})
 	n.trustSince(at)
 	n.takePostponed()
 	n.lookAfterStandbys()

@@ -57,7 +57,7 @@ func (n *Node) admit(l *link, f oplog.JoinFrame) {
 		n.reportConflicts(l)
 		n.merged(l.addr) // what it granted came before
 	default:
-		n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Progress(at) })
+		n.step(role.CopyAdvanced{})
 		return
 	}
 	s.lag = lag{whole: s.ackedAt, mark: s.reader.Index, marked: s.ackedAt}
@@ -105,7 +105,7 @@ func (n *Node) dropStandby(l *link) {
 	n.releases.share(n.tokens.last())
 	n.listStandbys()
 	if was.synced {
-		n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Synced(at, l.addr, false) })
+		n.step(role.SyncChanged{Peer: l.addr})
 	}
 }
 
@@ -169,7 +169,7 @@ func (n *Node) acknowledged(l *link, f oplog.AckFrame) {
 	if f.Complete && !s.synced {
 		s.synced = true
 		n.isBack(l.addr)
-		n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Synced(at, l.addr, true) })
+		n.step(role.SyncChanged{Peer: l.addr, InSync: true})
 	}
 	n.releaseReplies()
 }

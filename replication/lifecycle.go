@@ -90,7 +90,7 @@ func (n *Node) openCold(generation uint64) {
 			n.clearTables()
 		}
 		// The node may have been paused since the machine made it active.
-		n.step((*role.Machine).Tick)
+		n.step(role.Tick{})
 		if !c.reigns {
 			return
 		}

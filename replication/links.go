@@ -110,7 +110,7 @@ func (e events) Up(w Link) {
 	c.links[w.Addr()] = l
 	delete(c.failures, w.Addr())
 	n.pulling.Store(w, l)
-	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Linked(at, w.Addr()) })
+	n.step(role.LinkUp{Peer: w.Addr()})
 }
 
 // sayFarewell is for a link that comes up once the node has ended. It may replace another one, and
@@ -139,7 +139,7 @@ func (e events) Down(w Link, _ error) {
 		return
 	}
 	n.forgetLink(l)
-	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Unlinked(at, w.Addr()) })
+	n.step(role.LinkDown{Peer: w.Addr()})
 }
 
 // forgetLink ends everything that waits for a link. It is called with control.mu held.
@@ -156,12 +156,11 @@ func (e events) DialFailed(addr string, why peer.Failure, err error) {
 	n.control.mu.Lock()
 	defer n.control.mu.Unlock()
 	n.control.failures[addr] = err
-	n.step(func(m *role.Machine, at role.Observed) []role.Output {
-		if why == peer.Unlisted {
-			return m.Disowned(at, addr)
-		}
-		return m.DialFailed(at, addr, why == peer.Refused, why == peer.Rejected)
-	})
+	if why == peer.Unlisted {
+		n.step(role.Delisted{Peer: addr})
+		return
+	}
+	n.step(role.DialFailed{Peer: addr, Refused: why == peer.Refused, Rejected: why == peer.Rejected})
 }
 
 // Frame implements [LinkEvents].
@@ -254,7 +253,7 @@ func (n *Node) takeIn(l *link, kind oplog.Kind, body []byte) error {
 			n.compareSecrets(l, msg.Heartbeat.SecretMark)
 			n.compareSettings(l, msg.settingsMessage)
 		}
-		n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Receive(at, l.addr, msg.Message) })
+		n.step(role.Received{Peer: l.addr, Message: msg.Message})
 		n.joinAtLast(l)
 		return nil
 	case oplog.Join:

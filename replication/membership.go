@@ -43,7 +43,7 @@ func (n *Node) beginListening(stored uint64) {
 	c.machine = role.New(n.roleConfig())
 	c.moves.since, c.moves.followed = n.wall(), ""
 	n.trust()
-	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Start(at, stored) })
+	n.step(role.Started{Stored: stored})
 	if !c.clustered() {
 		return
 	}
@@ -85,7 +85,7 @@ func (n *Node) reconfigureCluster(cluster Cluster) {
 	}
 	n.renewMemory()
 	n.listStandbys()
-	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Configure(at, n.roleConfig()) })
+	n.step(role.Reconfigured{Config: n.roleConfig()})
 	if c.transport != nil {
 		c.transport.Configure(n.peerConfig())
 	}
@@ -96,10 +96,7 @@ func (n *Node) reconfigureCluster(cluster Cluster) {
 func (n *Node) handOffFirst() {
 	c := &n.control
 	timeout := n.options.Load().FailureTimeout
-	n.step(func(m *role.Machine, at role.Observed) []role.Output {
-		out, _ := m.Handoff(at, "", 0)
-		return out
-	})
+	n.step(&role.HandoffRequested{})
 	deadline := n.now().Add(timeout)
 	for c.machine.Role() != role.Active && c.machine.Following() == "" && n.now() < deadline {
 		n.untilChanged(n.background.Done(), deadline.Until(n.now()))
@@ -134,7 +131,7 @@ func (n *Node) BeginShutdown() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	within := min(longestHandoff, n.options.Load().FailureTimeout)
-	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Stop(at, within) })
+	n.step(role.StopRequested{Within: within})
 }
 
 // longestHandoff is how long a handoff may take while the node is stopping.
@@ -255,10 +252,9 @@ func (n *Node) RequestHandoff(h Handover) (err error) {
 	if c.machine == nil {
 		return ErrNotActive
 	}
-	n.step(func(m *role.Machine, at role.Observed) (out []role.Output) {
-		out, err = m.Handoff(at, h.To, h.Keep)
-		return out
-	})
+	request := role.HandoffRequested{To: h.To, Keep: h.Keep}
+	n.step(&request)
+	err = request.Err
 	switch {
 	case errors.Is(err, role.ErrNotActive):
 		return n.notActive()

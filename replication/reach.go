@@ -110,7 +110,7 @@ func (n *Node) cluster() Cluster {
 func (n *Node) setReachable(reachable bool) {
 	n.control.mu.Lock()
 	defer n.control.mu.Unlock()
-	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Reachable(at, reachable) })
+	n.step(role.SelfChecked{Reachable: reachable})
 }
 
 // ping asks the node at its own address for a sign of life.

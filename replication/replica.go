@@ -92,7 +92,7 @@ func (n *Node) join(addr string, generation uint64, fetches bool) {
 
 // fetched tells the machine what became of a fetch.
 func (n *Node) fetched(from string, ok bool) {
-	n.step(func(m *role.Machine, at role.Observed) []role.Output { return m.Fetched(at, from, ok) })
+	n.step(role.FetchEnded{Peer: from, OK: ok})
 }
 
 // receiveCopy takes in a frame of the copy that this node has asked for. What comes
@@ -278,7 +278,7 @@ func (n *Node) progress(l *link) {
 		c.tellChanged()
 	}
 	if fresh || c.machine.Offered() {
-		n.step((*role.Machine).Progress)
+		n.step(role.CopyAdvanced{})
 	}
 	n.acknowledge(fresh || r.acked == oplog.AckFrame{}, l)
 }
