@@ -1,38 +1,40 @@
-// Package role decides who may grant: which node of a cluster is active, whom the
-// others follow, and how the role passes on. It is pure: no clock, no goroutine,
-// no socket, no log. A [Machine] is told the present moment and one input; it
-// decides and returns what must be done as outputs, in order.
+// Package role decides which node of a cluster is active and how that role moves between nodes.
+//
+// A [Machine] is a pure state machine without clock, goroutines or I/O. The caller passes each
+// [Event] to [Machine.Step], applies the returned outputs in order, and sends a [Tick] by the time
+// that [Machine.Due] returns.
 //
 // # Vocabulary
 //
-//   - peer: another node of the cluster.
-//   - order: the peers list that counts; who stands earlier has the higher
-//     priority.
-//   - alive: heard within the failure timeout, by this node or by one it hears.
-//   - claim: that a node is active, from itself or from one that follows it.
-//   - candidate: a node that may become active: on the list, not stopping,
-//     reachable to clients.
-//   - generation: the number of a reign. Whoever becomes active takes one above all
-//     it knows of.
+//   - A peer is another node of the cluster. It is live if this node has received something from it
+//     within the failure timeout, and reachable if it is live and linked.
+//   - A node's priority is its place in the peers list. The first node has the highest.
+//   - A candidate is a node that may become active: it is on the list and not stopping. Candidates
+//     that clients cannot reach rank last.
+//   - A claim says that a node is active. It is indirect if it comes from one of that node's
+//     followers.
+//   - A rival is a second active node, usually after a partition.
+//   - A generation numbers a period in which one node is active, like a term in Raft.
+//   - A hold-off is the time after an operator's handoff in which the role does not fail back.
 //
-// # The life of a node
+// # Roles
 //
-//	           an active one is known
-//	Starting ─────────────────────────► Standby ◄──────────────────┐
-//	   │                                  │  ▲                     │ another is
-//	   │ all peers answered,              │  │ another is active   │ active
-//	   │ or are dead           nobody is  ▼  │                     │
-//	   └───────────────────────────────► Candidate ─────────────► Active ◄─► Checking
-//	                                      asks for the fullest     │  ▲       (was paused)
-//	                                      copy                     ▼  │ failed
-//	                         Standby ◄────────────────────────── Handing
-//	                                   "take over" was sent
+//	Starting ──► Standby ◄─────────────────────────────────────┐
+//	              │   ▲                                        │
+//	   no node is │   │ another node                           │ a rival wins
+//	       active ▼   │ is active                              │
+//	            Candidate ─────────────────────────────────► Active ◄──► Verifying
+//	                        has the most recent copy          │  ▲       (after a pause)
+//	                                                          ▼  │ failed
+//	             Standby ◄─────── Fenced ◄──────────────── HandingOff
+//	                                       TakeOver sent
+//
+// A standby that receives TakeOver becomes active directly.
 //
 // # Invariants
 //
-//   - one-active: once links are up and stable for the failure timeout, exactly one
-//     node is active: the live candidate of the highest priority, after its failback
-//     delay and but for an operator's handoff.
-//   - a generation grows from reign to reign, as far as nodes can hear of each
-//     other; two nodes never have the same one and the same place.
+//  1. one-active: once links have been stable for the failure timeout, exactly one node is active.
+//     It is the live candidate of the highest priority, except during a failback delay or hold-off.
+//  2. A node that becomes active takes a generation above all that it knows. Two nodes never have
+//     both the same generation and the same place.
 package role

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// wakesAfter ticks the machine only when it asks. It fails the test unless one tick comes after
-// exactly this time, and the machine asks for no needless tick right after it.
+// wakesAfter ticks only when a tick is due. It checks that a tick falls exactly at d, and that no
+// needless tick follows right after it.
 func (n *node) wakesAfter(d time.Duration, alive ...string) {
 	n.t.Helper()
-	n.nextBeat = n.at.Now.Add(7 * time.Millisecond) // No heartbeat falls on the deadline.
+	n.nextHeartbeat = n.at.Now.Add(7 * time.Millisecond) // No heartbeat falls on the deadline.
 	end := n.at.Now.Add(d)
 	for n.at.Now < end {
-		n.after(n.Due().Since(n.at.Now), alive...)
+		n.run(n.Due().Since(n.at.Now), alive...)
 	}
 	if n.at.Now != end {
 		n.t.Fatalf("the machine wakes %s after its deadline", n.at.Now.Since(end))
@@ -22,7 +22,7 @@ func (n *node) wakesAfter(d time.Duration, alive ...string) {
 	}
 }
 
-func TestTheMachineWakesAtTheDeadlinesOfItsPeers(t *testing.T) {
+func TestDueIncludesPeerDeadlines(t *testing.T) {
 	t.Run("silent", func(t *testing.T) {
 		a := active(t)
 		a.wakesAfter(timeout)
@@ -36,52 +36,52 @@ func TestTheMachineWakesAtTheDeadlinesOfItsPeers(t *testing.T) {
 	})
 	t.Run("silent since it rejected the node", func(t *testing.T) {
 		a := started(t, "a", "a", "b")
-		a.take(a.DialFailed(a.at, "b", false, true))
+		a.step(DialFailed{Peer: "b", Rejected: true})
 		a.wakesAfter(timeout + 2*heartbeat)
 		a.expectRole(Active)
 	})
 	t.Run("in sync for the failback delay", func(t *testing.T) {
-		b := deputy(t, 1)
-		b.returns("a")
+		b := failedOver(t, 1)
+		b.rejoin("a")
 		b.wakesAfter(2*failback, "a")
 		b.expectRole(HandingOff)
 	})
 	t.Run("held off by an operator", func(t *testing.T) {
-		b := relieving(t, 2*failback)
+		b := tookOver(t, 2*failback)
 		b.wakesAfter(2*failback, "a")
 		b.expectRole(HandingOff)
 	})
 }
 
-func TestTheMachineWakesAtTheDeadlinesOfItsRole(t *testing.T) {
+func TestDueIncludesRoleDeadlines(t *testing.T) {
 	t.Run("candidate", func(t *testing.T) {
 		a := candidate(t)
 		a.wakesAfter(timeout, "b", "c")
 		a.expectRole(Active)
 	})
-	t.Run("checking", func(t *testing.T) {
-		a := woken(t)
-		a.answers("b", Heartbeat{Generation: clock, Active: "a"})
+	t.Run("verifying", func(t *testing.T) {
+		a := verifying(t)
+		a.answerFrom("b", Heartbeat{Generation: clock, Active: "a"})
 		a.wakesAfter(heartbeat, "b")
 		a.expectRole(Active)
 	})
-	t.Run("handing, and then active", func(t *testing.T) {
-		a := handing(t)
+	t.Run("handing off, then active", func(t *testing.T) {
+		a := handingOff(t)
 		a.wakesAfter(timeout, "b")
 		a.expect("thaw")
 		a.wakesAfter(timeout, "b")
 		a.expect()
 	})
 	t.Run("fenced, counted from the takeover", func(t *testing.T) {
-		a := handing(t)
-		a.after(timeout/4, "b")
-		a.gets("b", Message{Ready: a.offered()})
+		a := handingOff(t)
+		a.run(timeout/4, "b")
+		a.receive("b", Message{Ready: a.handoffID()})
 		a.wakesAfter(timeout, "b")
 		a.expectRole(Candidate)
 	})
 }
 
-func TestTheMachineIgnoresAClockThatGoesBack(t *testing.T) {
+func TestClockGoingBackIsIgnored(t *testing.T) {
 	a := active(t)
 	latest := a.at.Now
 	a.at.Now -= 5

@@ -4,12 +4,8 @@ import "time"
 
 // An Event is one input of the machine.
 type Event interface {
-	apply(m *Machine, at Observed) []Output
+	apply(m *Machine)
 }
-
-// Step applies one event and returns what the node must do, in order. The outputs are valid until
-// the next call.
-func (m *Machine) Step(at Observed, e Event) []Output { return e.apply(m, at) }
 
 // The events.
 type (
@@ -17,9 +13,10 @@ type (
 	Started struct{ Stored uint64 }
 	// Reconfigured replaces the configuration. Self must stay the same.
 	Reconfigured struct{ Config Config }
-	// StopRequested begins a planned stop. Each attempt to hand off may take Within.
+	// StopRequested begins a planned stop. The node stops being a candidate and hands off if it
+	// can. Each attempt may take Within. The handoff is complete once the node follows another.
 	StopRequested struct{ Within time.Duration }
-	// Tick must come by the instant that Due returns. A late tick reveals a pause.
+	// Tick must come by the instant that [Machine.Due] returns. A late tick reveals a pause.
 	Tick struct{}
 	// LinkUp says that the node has a link to the peer.
 	LinkUp struct{ Peer string }
@@ -43,7 +40,7 @@ type (
 		Peer   string
 		InSync bool
 	}
-	// CopyAdvanced says that the node's own copy has got further.
+	// CopyAdvanced says that the position of the node's own copy has advanced.
 	CopyAdvanced struct{}
 	// FetchEnded answers the output Fetch.
 	FetchEnded struct {
@@ -62,24 +59,120 @@ type (
 	}
 )
 
-func (e Started) apply(m *Machine, at Observed) []Output       { return m.Start(at, e.Stored) }
-func (e Reconfigured) apply(m *Machine, at Observed) []Output  { return m.Configure(at, e.Config) }
-func (e StopRequested) apply(m *Machine, at Observed) []Output { return m.Stop(at, e.Within) }
-func (Tick) apply(m *Machine, at Observed) []Output            { return m.Tick(at) }
-func (e LinkUp) apply(m *Machine, at Observed) []Output        { return m.Linked(at, e.Peer) }
-func (e LinkDown) apply(m *Machine, at Observed) []Output      { return m.Unlinked(at, e.Peer) }
-func (e Delisted) apply(m *Machine, at Observed) []Output      { return m.Disowned(at, e.Peer) }
-func (e Received) apply(m *Machine, at Observed) []Output      { return m.Receive(at, e.Peer, e.Message) }
-func (e SyncChanged) apply(m *Machine, at Observed) []Output   { return m.Synced(at, e.Peer, e.InSync) }
-func (CopyAdvanced) apply(m *Machine, at Observed) []Output    { return m.Progress(at) }
-func (e FetchEnded) apply(m *Machine, at Observed) []Output    { return m.Fetched(at, e.Peer, e.OK) }
-func (e SelfChecked) apply(m *Machine, at Observed) []Output   { return m.Reachable(at, e.Reachable) }
-
-func (e DialFailed) apply(m *Machine, at Observed) []Output {
-	return m.DialFailed(at, e.Peer, e.Refused, e.Rejected)
+func (e Started) apply(m *Machine) {
+	m.seen = max(m.seen, e.Stored)
+	m.generation = max(m.generation, m.at.Copy.Generation)
+	for _, p := range m.peers {
+		p.silentSince = m.at.Now
+	}
+	m.emit(Output{Kind: Buffer})
 }
 
-func (e *HandoffRequested) apply(m *Machine, at Observed) (out []Output) {
-	out, e.Err = m.Handoff(at, e.To, e.Keep)
-	return out
+func (e Reconfigured) apply(m *Machine) {
+	m.forgiveSilence(m.cfg.FailureTimeout - e.Config.FailureTimeout)
+	m.setConfig(e.Config)
+	for _, p := range m.peers {
+		if p.last != nil {
+			m.compareLists(p, p.last.Peers)
+		}
+	}
+	m.bumpIfMoved()
 }
+
+func (e StopRequested) apply(m *Machine) {
+	m.stopping = true
+	m.stopWithin = e.Within
+	m.handoff.notBefore = min(m.handoff.notBefore, m.after(m.cfg.Heartbeat))
+}
+
+func (Tick) apply(m *Machine) { m.lastTick, m.lastWall = m.at.Now, m.at.Wall }
+
+func (e LinkUp) apply(m *Machine) {
+	if p := m.peer(e.Peer); p != nil {
+		m.linkUp(p)
+	}
+}
+
+func (e LinkDown) apply(m *Machine) {
+	if p := m.peer(e.Peer); p != nil {
+		p.linked, p.synced = false, false
+		p.answered = 0
+		if m.fetching == e.Peer {
+			m.fetching = "" // The fetch starts again on the next link.
+		}
+	}
+}
+
+func (e DialFailed) apply(m *Machine) {
+	if p := m.peer(e.Peer); p != nil && !p.linked {
+		m.dialFailed(p, e.Refused, e.Rejected)
+	}
+}
+
+func (e Delisted) apply(m *Machine) {
+	if p := m.peer(e.Peer); p != nil && !p.linked {
+		if e.Peer == m.following && !m.delisted {
+			m.delisted = true
+			m.note(true, "taken-off-list", "not serving clients: the active node removed this node from its peers list", e.Peer)
+		}
+		m.dialFailed(p, false, true)
+	}
+}
+
+func (e Received) apply(m *Machine) {
+	p := m.peer(e.Peer)
+	if p == nil || !p.linked {
+		return
+	}
+	p.recordContact(m.at.Now)
+	switch msg := e.Message; {
+	case msg.Heartbeat != nil:
+		m.receiveHeartbeat(p, msg.Heartbeat)
+	case msg.Ask != 0:
+		h := m.heartbeat()
+		h.Answers = msg.Ask
+		m.send(p.addr, Message{Heartbeat: h})
+	case msg.Offer != nil:
+		m.receiveOffer(p, msg.Offer)
+	case msg.Ready != 0:
+		m.receiveReady(p, msg.Ready)
+	case msg.TakeOver != 0:
+		m.receiveTakeOver(p, msg.TakeOver)
+	}
+}
+
+func (e SyncChanged) apply(m *Machine) {
+	if p := m.peer(e.Peer); p != nil && p.synced != e.InSync {
+		p.synced, p.syncedSince = e.InSync, m.at.Now
+		if e.InSync {
+			m.note(false, "standby-synced", "a standby is in sync", p.addr)
+		}
+	}
+}
+
+// apply has nothing to do, because the new position arrives in Observed.
+func (CopyAdvanced) apply(*Machine) {}
+
+func (e FetchEnded) apply(m *Machine) {
+	if m.fetching == e.Peer && e.Peer != "" {
+		m.fetching = ""
+		if !e.OK {
+			m.fetchFailed = append(m.fetchFailed, e.Peer)
+		} else if e.Peer == m.missed {
+			m.missed = ""
+		}
+	}
+}
+
+func (e SelfChecked) apply(m *Machine) {
+	if m.unreachable == e.Reachable {
+		m.unreachable = !e.Reachable
+		if m.unreachable {
+			m.note(true, "unreachable", "clients cannot reach this node at its own address", m.cfg.Self)
+		} else {
+			m.note(false, "reachable", "clients can reach this node again", m.cfg.Self)
+		}
+	}
+}
+
+func (e *HandoffRequested) apply(m *Machine) { e.Err = m.requestHandoff(e.To, e.Keep) }

@@ -7,79 +7,78 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// handoff is the passing on of the role, on the giver's side.
+// handoff is the active node's state during a handoff, which has four steps:
+//
+//  1. The active node freezes its tables and sends Offer with the end of its log.
+//  2. The successor sends Ready once its copy has reached that index.
+//  3. The active node sends TakeOver and is fenced.
+//  4. The successor becomes active.
 type handoff struct {
 	to string
 	id uint64
-	// until is when it has failed, or the fenced node waits no longer.
-	until lockcore.Instant
-	// notBefore is when the next one may begin by itself.
+	// deadline is when the handoff fails, or when the fenced node stops waiting.
+	deadline lockcore.Instant
+	// notBefore is the earliest start of the next automatic handoff.
 	notBefore lockcore.Instant
 }
 
-// Errors of Handoff.
+// Errors of [HandoffRequested].
 var (
 	ErrNotActive   = errors.New("this node is not active")
 	ErrNoSuccessor = errors.New("no other node is alive and in sync")
 	ErrUnderWay    = errors.New("a handoff is under way")
 )
 
-// Handoff passes the role on to a node that is in sync, or to the best one if to is
-// empty. For keep the giver does not want it back.
-func (m *Machine) Handoff(at Observed, to string, keep time.Duration) ([]Output, error) {
-	m.begin(at)
-	best := m.successor()
+func (m *Machine) requestHandoff(to string, keep time.Duration) error {
+	best := m.Successor()
 	if to != "" {
 		best = ""
-		if p := m.peer(to); p != nil && p.synced && m.hears(p) && !p.beat.Stopping {
+		if p := m.peer(to); p != nil && p.synced && m.reaches(p) && !p.last.Stopping {
 			best = to
 		}
 	}
-	var err error
 	switch {
 	case m.role == HandingOff:
-		err = ErrUnderWay
+		return ErrUnderWay
 	case m.role != Active:
-		err = ErrNotActive
+		return ErrNotActive
 	case best == "":
-		err = ErrNoSuccessor
-	default:
-		m.beginHandoff(best, m.cfg.FailureTimeout, keep)
+		return ErrNoSuccessor
 	}
-	return m.finish(), err
+	m.beginHandoff(best, m.cfg.FailureTimeout, keep)
+	return nil
 }
 
-// beginHandoff is step 1: nothing is decided any more, and the successor is told how
-// far the log goes.
+// beginHandoff is step 1.
 func (m *Machine) beginHandoff(to string, within time.Duration, keep time.Duration) {
 	m.round++
-	m.handoff = handoff{to: to, id: m.round, until: m.later(within)}
+	m.handoff = handoff{to: to, id: m.round, deadline: m.after(within)}
 	m.role = HandingOff
 	m.note(false, "handoff-started", "handing off", to)
 	m.emit(Output{Kind: Freeze})
 	m.send(to, Message{Offer: &Offer{ID: m.handoff.id, Generation: m.generation, Keep: keep}})
 }
 
-// evaluateHanding gives a handoff up that cannot succeed. Up to "take over" any
-// failure means that this node goes on as before.
-func (m *Machine) evaluateHanding() {
+// evaluateHandingOff abandons a handoff that cannot succeed. Before TakeOver is sent, the node can
+// safely stay active.
+func (m *Machine) evaluateHandingOff() {
 	p := m.peer(m.handoff.to)
-	if p != nil && m.hears(p) && p.synced && m.handoff.until > m.at.Now {
+	if p != nil && m.reaches(p) && p.synced && m.handoff.deadline > m.at.Now {
 		return
 	}
-	m.note(true, "handoff-failed", "the handoff failed, this node goes on", m.handoff.to)
+	m.note(true, "handoff-failed", "handoff failed: this node stays active", m.handoff.to)
 	m.role = Active
 	pause := m.cfg.FailureTimeout
 	if m.stopping {
 		pause = m.cfg.Heartbeat
 	}
-	m.handoff = handoff{notBefore: m.later(pause)}
+	m.handoff = handoff{notBefore: m.after(pause)}
 	m.emit(Output{Kind: Thaw})
 }
 
-// successorReady is step 3: from here on this node is fenced, whatever answer gets
-// lost. It can become active again only as any node can.
-func (m *Machine) successorReady(p *peer, id uint64) {
+// receiveReady is step 3. From here on the node is fenced, even if messages are lost. It can become
+// active again only as a candidate, like any other node.
+func (m *Machine) receiveReady(p *peer, id uint64) {
 	if m.role != HandingOff || p.addr != m.handoff.to || id != m.handoff.id {
 		return
 	}
@@ -88,35 +87,35 @@ func (m *Machine) successorReady(p *peer, id uint64) {
 	m.emit(Output{Kind: Demote})
 	m.emit(Output{Kind: Buffer})
 	m.role = Fenced
-	m.handoff.until = m.later(m.cfg.FailureTimeout)
+	m.handoff.deadline = m.after(m.cfg.FailureTimeout)
 	m.round++
 	m.ask(p)
 }
 
-// evaluateFenced waits to hear that the successor is active. The question goes out
-// behind "take over", so an answer that it is not means that it will not be.
+// evaluateFenced waits until the successor is active. Ask follows TakeOver on the link, so a
+// successor that is not active when it answers will not take over.
 func (m *Machine) evaluateFenced() {
 	p := m.peer(m.handoff.to)
-	if _, ok := m.best(); !ok && p != nil && m.lives(p) && p.answered != m.round && m.handoff.until > m.at.Now {
+	if _, ok := m.bestClaim(); !ok && p != nil && m.live(p) && p.answered != m.round && m.handoff.deadline > m.at.Now {
 		return
 	}
 	m.becomeStandby()
 	m.follow()
 }
 
-// offer is step 2, on the successor's side.
-func (m *Machine) offer(p *peer, o *Offer) {
-	if m.role != Standby || p.addr != m.following || p.beat == nil || o.Generation != m.generation || m.stopping {
+// receiveOffer records an offer on the successor's side.
+func (m *Machine) receiveOffer(p *peer, o *Offer) {
+	if m.role != Standby || p.addr != m.following || p.last == nil || o.Generation != m.generation || m.stopping {
 		return
 	}
 	m.offered, m.ready = o, false
-	p.holdOff = 0
+	p.heldOffUntil = 0
 	if o.Keep > 0 {
-		p.holdOff = m.later(o.Keep)
+		p.heldOffUntil = m.after(o.Keep)
 	}
 }
 
-// answerOffer says so once this node has everything.
+// answerOffer is step 2.
 func (m *Machine) answerOffer() {
 	o := m.offered
 	if o == nil || m.ready {
@@ -130,11 +129,11 @@ func (m *Machine) answerOffer() {
 	m.send(m.following, Message{Ready: o.ID})
 }
 
-// takeOver is step 4.
-func (m *Machine) takeOver(p *peer, id uint64) {
+// receiveTakeOver is step 4.
+func (m *Machine) receiveTakeOver(p *peer, id uint64) {
 	if m.role != Standby || m.offered == nil || !m.ready || m.offered.ID != id || p.addr != m.following {
 		return
 	}
-	p.beat.Role = Fenced
+	p.last.Role = Fenced
 	m.promote(true)
 }

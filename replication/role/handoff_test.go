@@ -8,109 +8,105 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 )
 
-// handing returns the first of two nodes while it hands off to the other one.
-func handing(t *testing.T) *node {
+// handingOff returns the first of two nodes while it hands off to the second.
+func handingOff(t *testing.T) *node {
 	a := active(t)
-	out, err := a.Handoff(a.at, "", 0)
-	if err != nil {
-		t.Fatal(err)
+	e := &HandoffRequested{}
+	if a.step(e); e.Err != nil {
+		t.Fatal(e.Err)
 	}
-	a.take(out)
 	a.expect("freeze", "offer b")
 	a.expectRole(HandingOff)
 	return a
 }
 
-// offered is the id of the handoff under way.
-func (n *node) offered() uint64 { return n.handoff.id }
+func (n *node) handoffID() uint64 { return n.handoff.id }
 
-func TestTheGiverOfAHandoff(t *testing.T) {
-	t.Run("is a standby in the end", func(t *testing.T) {
-		a := handing(t)
-		a.gets("b", Message{Ready: a.offered()})
-		a.expect("take over b", "demote", "park", "ask b")
+func TestActiveNodeDuringHandoff(t *testing.T) {
+	t.Run("ends as a standby", func(t *testing.T) {
+		a := handingOff(t)
+		a.receive("b", Message{Ready: a.handoffID()})
+		a.expect("take over b", "demote", "buffer", "ask b")
 		a.expectRole(Fenced)
-		a.hears("b", Heartbeat{Role: Active, Generation: clock + 2})
+		a.heartbeatFrom("b", Heartbeat{Role: Active, Generation: clock + 2})
 		a.expect("redirect b 1800000002", "join b 1800000002")
 		a.expectRole(Standby)
 	})
 	for name, fail := range map[string]func(a *node){
-		"does not answer": func(a *node) { a.after(timeout, "b") },
+		"does not answer": func(a *node) { a.run(timeout, "b") },
 		"crashes":         func(a *node) { a.crashed("b") },
-		"is silent":       func(a *node) { a.after(timeout) },
-		"is not in sync":  func(a *node) { a.take(a.Synced(a.at, "b", false)) },
+		"is silent":       func(a *node) { a.run(timeout) },
+		"is not in sync":  func(a *node) { a.step(SyncChanged{Peer: "b", InSync: false}) },
 		"says ready too late": func(a *node) {
-			id := a.offered()
-			a.after(timeout, "b")
-			a.gets("b", Message{Ready: id})
+			id := a.handoffID()
+			a.run(timeout, "b")
+			a.receive("b", Message{Ready: id})
 		},
 	} {
-		t.Run("goes on if the successor "+name, func(t *testing.T) {
-			a := handing(t)
+		t.Run("stays active if the successor "+name, func(t *testing.T) {
+			a := handingOff(t)
 			fail(a)
-			if len(a.wants) == 2 && a.wants[0] == "close b" {
-				a.wants = a.wants[1:]
+			if len(a.outputs) == 2 && a.outputs[0] == "close b" {
+				a.outputs = a.outputs[1:]
 			}
 			a.expect("thaw")
 			a.expectRole(Active)
 		})
 	}
-	t.Run("passes over what is said of another handoff", func(t *testing.T) {
-		a := handing(t)
-		a.gets("b", Message{Ready: a.offered() + 1})
-		a.gets("b", Message{TakeOver: a.offered()})
+	t.Run("ignores messages of another handoff", func(t *testing.T) {
+		a := handingOff(t)
+		a.receive("b", Message{Ready: a.handoffID() + 1})
+		a.receive("b", Message{TakeOver: a.handoffID()})
 		a.expect()
 		a.expectRole(HandingOff)
 	})
-	t.Run("gives way at once to another active node", func(t *testing.T) {
+	t.Run("steps down at once for a rival", func(t *testing.T) {
 		b := started(t, "b", "a", "b", "c")
 		b.linked("c")
 		b.crashed("a")
-		b.hears("c", Heartbeat{})
-		b.after(2*heartbeat, "c")
+		b.heartbeatFrom("c", Heartbeat{})
+		b.run(2*heartbeat, "c")
 		b.expect("ask c")
-		b.answers("c", Heartbeat{})
+		b.answerFrom("c", Heartbeat{})
 		b.expect("promote 1800000000")
-		b.hears("c", Heartbeat{Generation: clock, Active: "b"})
-		b.take(b.Synced(b.at, "c", true))
-		out, _ := b.Handoff(b.at, "c", 0)
-		b.take(out)
+		b.heartbeatFrom("c", Heartbeat{Generation: clock, Active: "b"})
+		b.step(SyncChanged{Peer: "c", InSync: true})
+		b.step(&HandoffRequested{To: "c"})
 		b.expect("freeze", "offer c")
 		b.linked("a")
-		b.hears("a", Heartbeat{Role: Active, Generation: clock + 2})
-		b.expect("demote rival", "park", "redirect a 1800000002", "join a 1800000002")
+		b.heartbeatFrom("a", Heartbeat{Role: Active, Generation: clock + 2})
+		b.expect("demote rival", "buffer", "redirect a 1800000002", "join a 1800000002")
 	})
 }
 
-// fenced returns a node that has sent "take over" and has heard nothing since.
+// fenced returns a node that has sent TakeOver and has received nothing since.
 func fenced(t *testing.T) *node {
-	a := handing(t)
-	a.gets("b", Message{Ready: a.offered()})
-	a.expect("take over b", "demote", "park", "ask b")
+	a := handingOff(t)
+	a.receive("b", Message{Ready: a.handoffID()})
+	a.expect("take over b", "demote", "buffer", "ask b")
 	return a
 }
 
-// From "take over" on, the giver can be active again only as any node can.
-func TestAfterTakeOverTheGiverIsFenced(t *testing.T) {
-	t.Run("while it hears nothing", func(t *testing.T) {
+func TestNodeIsFencedAfterTakeOver(t *testing.T) {
+	t.Run("while no answer arrives", func(t *testing.T) {
 		a := fenced(t)
-		a.after(timeout-time.Millisecond, "b")
+		a.run(timeout-time.Millisecond, "b")
 		a.expect()
 		a.expectRole(Fenced)
 	})
-	t.Run("and asks anew on another link", func(t *testing.T) {
+	t.Run("and asks again on a new link", func(t *testing.T) {
 		a := fenced(t)
-		a.take(a.Unlinked(a.at, "b"))
+		a.step(LinkDown{Peer: "b"})
 		a.linked("b")
 		a.expect("ask b")
 		a.expectRole(Fenced)
 	})
 	t.Run("until the successor says that it has not taken over", func(t *testing.T) {
 		a := fenced(t)
-		a.answers("b", Heartbeat{Generation: clock})
+		a.answerFrom("b", Heartbeat{Generation: clock})
 		a.expect("ask b")
 		a.expectRole(Candidate)
-		a.answers("b", Heartbeat{Generation: clock})
+		a.answerFrom("b", Heartbeat{Generation: clock})
 		a.expect("promote 1800000002")
 	})
 	t.Run("until the successor is dead", func(t *testing.T) {
@@ -118,144 +114,143 @@ func TestAfterTakeOverTheGiverIsFenced(t *testing.T) {
 		a.crashed("b")
 		a.expect("promote 1800000002")
 	})
-	t.Run("whatever the successor has said before", func(t *testing.T) {
+	t.Run("despite an earlier heartbeat of the successor", func(t *testing.T) {
 		a := fenced(t)
-		a.hears("b", Heartbeat{Generation: clock, Active: "a"})
+		a.heartbeatFrom("b", Heartbeat{Generation: clock, Active: "a"})
 		a.expect()
 		a.expectRole(Fenced)
 	})
 }
 
-func TestAHandoffIsRefused(t *testing.T) {
+func TestHandoffIsRejected(t *testing.T) {
 	for name, c := range map[string]struct {
 		node *node
 		to   string
 		want error
 	}{
-		"by a standby":                  {started(t, "a", "a", "b"), "", ErrNotActive},
-		"during another":                {handing(t), "", ErrUnderWay},
-		"to itself":                     {active(t), "a", ErrNoSuccessor},
-		"to a stranger":                 {active(t), "x", ErrNoSuccessor},
-		"to one that is not in sync":    {unsynced(t), "b", ErrNoSuccessor},
-		"if nobody is in sync":          {unsynced(t), "", ErrNoSuccessor},
-		"to one that is about to leave": {leaving(t), "b", ErrNoSuccessor},
+		"by a standby":                     {started(t, "a", "a", "b"), "", ErrNotActive},
+		"during another":                   {handingOff(t), "", ErrUnderWay},
+		"to itself":                        {active(t), "a", ErrNoSuccessor},
+		"to an unknown node":               {active(t), "x", ErrNoSuccessor},
+		"to a standby that is catching up": {withLaggingStandby(t), "b", ErrNoSuccessor},
+		"without a standby in sync":        {withLaggingStandby(t), "", ErrNoSuccessor},
+		"to a stopping standby":            {withStoppingStandby(t), "b", ErrNoSuccessor},
 	} {
 		before := c.node.Role()
-		out, err := c.node.Handoff(c.node.at, c.to, 0)
-		c.node.take(out)
-		if !errors.Is(err, c.want) || c.node.Role() != before || len(c.node.wants) > 0 {
-			t.Errorf("%s: %v, then %s, which wants %q", name, err, c.node.Role(), c.node.wants)
+		e := &HandoffRequested{To: c.to}
+		c.node.step(e)
+		if !errors.Is(e.Err, c.want) || c.node.Role() != before || len(c.node.outputs) > 0 {
+			t.Errorf("%s: got %v, role %s and outputs %q; want %v and no change", name, e.Err, c.node.Role(), c.node.outputs, c.want)
 		}
 	}
 }
 
-func unsynced(t *testing.T) *node {
+func withLaggingStandby(t *testing.T) *node {
 	a := active(t)
-	a.take(a.Synced(a.at, "b", false))
+	a.step(SyncChanged{Peer: "b", InSync: false})
 	return a
 }
 
-func leaving(t *testing.T) *node {
+func withStoppingStandby(t *testing.T) *node {
 	a := active(t)
-	a.hears("b", Heartbeat{Generation: clock, Active: "a", Stopping: true})
+	a.heartbeatFrom("b", Heartbeat{Generation: clock, Active: "a", Stopping: true})
 	return a
 }
 
-// successor returns the second of two nodes, which follows the first one and has its
-// log up to 10.
-func successor(t *testing.T) *node {
+// standby returns the second of two nodes. It follows the first and has its log up to index 10.
+func standby(t *testing.T) *node {
 	b := started(t, "b", "a", "b")
 	b.linked("a")
-	b.hears("a", Heartbeat{Role: Active, Generation: 7})
+	b.heartbeatFrom("a", Heartbeat{Role: Active, Generation: 7})
 	b.expect("redirect a 7", "join a 7")
 	b.at.Copy = oplog.Position{Generation: 7, Index: 10}
 	return b
 }
 
-func TestTheSuccessorInAHandoff(t *testing.T) {
-	t.Run("is ready once it has everything, and then active", func(t *testing.T) {
-		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 11}})
+func TestSuccessorDuringHandoff(t *testing.T) {
+	t.Run("sends Ready once it has caught up, then takes over", func(t *testing.T) {
+		b := standby(t)
+		b.receive("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 11}})
 		b.expect()
 		if !b.Offered() {
-			t.Error("it does not say that it waits for the rest")
+			t.Error("Offered() = false while catching up, want true")
 		}
 		b.at.Copy.Index = 11
-		b.take(b.Progress(b.at))
+		b.step(CopyAdvanced{})
 		b.expect("ready a")
-		b.gets("a", Message{TakeOver: 3})
+		b.receive("a", Message{TakeOver: 3})
 		b.expect("promote 1800000000 planned")
 		b.expectRole(Active)
 	})
 	for name, m := range map[string]Message{
 		"an offer of another generation": {Offer: &Offer{ID: 3, Generation: 6, Index: 1}},
-		"a take over without an offer":   {TakeOver: 3},
+		"TakeOver without an offer":      {TakeOver: 3},
 	} {
-		t.Run("passes over "+name, func(t *testing.T) {
-			b := successor(t)
-			b.gets("a", m)
+		t.Run("ignores "+name, func(t *testing.T) {
+			b := standby(t)
+			b.receive("a", m)
 			b.expect()
 			b.expectRole(Standby)
 		})
 	}
-	t.Run("takes no offer of one that it does not follow", func(t *testing.T) {
+	t.Run("ignores an offer from a node that it does not follow", func(t *testing.T) {
 		b := started(t, "b", "a", "b", "c")
 		b.linked("a", "c")
-		b.hears("a", Heartbeat{Role: Active, Generation: 7})
+		b.heartbeatFrom("a", Heartbeat{Role: Active, Generation: 7})
 		b.expect("redirect a 7", "join a 7")
 		b.at.Copy.Generation = 7
-		b.hears("c", Heartbeat{Generation: 7, Active: "a"})
-		b.gets("c", Message{Offer: &Offer{ID: 3, Generation: 7}})
-		b.gets("c", Message{TakeOver: 3})
+		b.heartbeatFrom("c", Heartbeat{Generation: 7, Active: "a"})
+		b.receive("c", Message{Offer: &Offer{ID: 3, Generation: 7}})
+		b.receive("c", Message{TakeOver: 3})
 		b.expect()
 	})
-	t.Run("takes no offer while it stops", func(t *testing.T) {
-		b := successor(t)
-		b.take(b.Stop(b.at, timeout))
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
-		b.gets("a", Message{TakeOver: 3})
+	t.Run("ignores an offer while stopping", func(t *testing.T) {
+		b := standby(t)
+		b.step(StopRequested{Within: timeout})
+		b.receive("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
+		b.receive("a", Message{TakeOver: 3})
 		b.expect()
 	})
-	t.Run("does not take over what it was not ready for", func(t *testing.T) {
-		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 11}})
-		b.gets("a", Message{TakeOver: 3})
+	t.Run("ignores TakeOver before Ready", func(t *testing.T) {
+		b := standby(t)
+		b.receive("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 11}})
+		b.receive("a", Message{TakeOver: 3})
 		b.expect()
-		b.gets("a", Message{Offer: &Offer{ID: 4, Generation: 7, Index: 10}})
+		b.receive("a", Message{Offer: &Offer{ID: 4, Generation: 7, Index: 10}})
 		b.expect("ready a")
-		b.gets("a", Message{TakeOver: 3})
+		b.receive("a", Message{TakeOver: 3})
 		b.expect()
 	})
-	t.Run("takes over as after a crash if the giver dies", func(t *testing.T) {
-		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
+	t.Run("fails over if the active node dies", func(t *testing.T) {
+		b := standby(t)
+		b.receive("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
 		b.expect("ready a")
 		b.crashed("a")
-		b.expect("park", "promote 1800000000")
+		b.expect("buffer", "promote 1800000000")
 	})
 	t.Run("forgets an offer when another node is active", func(t *testing.T) {
-		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
+		b := standby(t)
+		b.receive("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
 		b.expect("ready a")
-		b.hears("a", Heartbeat{Role: Active, Generation: 9})
+		b.heartbeatFrom("a", Heartbeat{Role: Active, Generation: 9})
 		b.expect("redirect a 9", "join a 9")
-		b.gets("a", Message{TakeOver: 3})
+		b.receive("a", Message{TakeOver: 3})
 		b.expect()
 	})
 }
 
-func TestTheSuccessorIsTheFirstThatCanBeReached(t *testing.T) {
+func TestSuccessorIsFirstReachableStandby(t *testing.T) {
 	a := started(t, "a", "a", "d", "b", "c")
 	a.linked("b", "c", "d")
 	follows := func(addr string, unreachable bool) {
-		a.hears(addr, Heartbeat{Generation: a.Generation(), Active: "a", Unreachable: unreachable})
-		a.take(a.Synced(a.at, addr, true))
+		a.heartbeatFrom(addr, Heartbeat{Generation: a.Generation(), Active: "a", Unreachable: unreachable})
+		a.step(SyncChanged{Peer: addr, InSync: true})
 	}
 	for _, addr := range []string{"b", "c", "d"} {
-		a.hears(addr, Heartbeat{})
+		a.heartbeatFrom(addr, Heartbeat{})
 	}
 	for _, addr := range []string{"b", "c", "d"} {
-		a.answers(addr, Heartbeat{})
+		a.answerFrom(addr, Heartbeat{})
 	}
 	a.expectRole(Active)
 	for _, c := range []struct {
@@ -266,129 +261,127 @@ func TestTheSuccessorIsTheFirstThatCanBeReached(t *testing.T) {
 		{"c", false, "c"}, {"b", false, "b"}, {"d", false, "d"}, {"d", true, "b"}, {"b", true, "c"}, {"c", true, "d"},
 	} {
 		if follows(c.addr, c.unreachable); a.Successor() != c.want {
-			t.Errorf("after %+v it is %q", c, a.Successor())
+			t.Errorf("after %+v: got successor %q", c, a.Successor())
 		}
 	}
 }
 
-// A node that stops hands off, and tries again soon if that fails.
-func TestWhoStopsHandsOff(t *testing.T) {
+func TestStoppingNodeHandsOffAndRetries(t *testing.T) {
 	a := active(t)
-	a.take(a.Stop(a.at, timeout/2))
+	a.step(StopRequested{Within: timeout / 2})
 	a.expect("freeze", "offer b")
-	a.after(timeout/2, "b")
+	a.run(timeout/2, "b")
 	a.expect("thaw")
-	a.after(heartbeat, "b")
+	a.run(heartbeat, "b")
 	a.expect("freeze", "offer b")
-	a.gets("b", Message{Ready: a.offered()})
-	a.expect("take over b", "demote", "park", "ask b")
-	a.hears("b", Heartbeat{Role: Active, Generation: clock + 2})
+	a.receive("b", Message{Ready: a.handoffID()})
+	a.expect("take over b", "demote", "buffer", "ask b")
+	a.heartbeatFrom("b", Heartbeat{Role: Active, Generation: clock + 2})
 	a.expect("redirect b 1800000002", "join b 1800000002")
 	a.crashed("b")
-	a.expect("park")
-	a.after(5 * timeout)
+	a.expect("buffer")
+	a.run(5 * timeout)
 	a.expect()
 }
 
 // A node that stops waits for a peer that may soon be its successor.
-func TestWhoMayBeASuccessorSoon(t *testing.T) {
+func TestExpectsSuccessor(t *testing.T) {
 	a := active(t)
 	if a.ExpectsSuccessor() {
-		t.Error("one that is in sync is still expected to be")
+		t.Error("peer in sync: got true, want false")
 	}
-	a.take(a.Synced(a.at, "b", false))
+	a.step(SyncChanged{Peer: "b", InSync: false})
 	if !a.ExpectsSuccessor() {
-		t.Error("one that lives is not expected to be in sync")
+		t.Error("peer catching up: got false, want true")
 	}
-	a.hears("b", Heartbeat{Generation: clock, Active: "a", Stopping: true})
+	a.heartbeatFrom("b", Heartbeat{Generation: clock, Active: "a", Stopping: true})
 	if a.ExpectsSuccessor() {
-		t.Error("one that stops is expected to be in sync")
+		t.Error("stopping peer: got true, want false")
 	}
 	a.crashed("b")
 	a.linked("b")
 	if !a.ExpectsSuccessor() {
-		t.Error("one that has just come back is not expected to be in sync")
+		t.Error("relinked peer: got false, want true")
 	}
-	a.after(timeout)
+	a.run(timeout)
 	if a.ExpectsSuccessor() {
-		t.Error("one that is silent is expected to be in sync")
+		t.Error("silent peer: got true, want false")
 	}
 	a = active(t)
-	a.hears("b", Heartbeat{Generation: clock, Active: "a", Stopping: true})
-	a.take(a.Unlinked(a.at, "b"))
+	a.heartbeatFrom("b", Heartbeat{Generation: clock, Active: "a", Stopping: true})
+	a.step(LinkDown{Peer: "b"})
 	a.linked("b")
 	if !a.ExpectsSuccessor() {
-		t.Error("one that was restarted so fast that nobody missed it is not expected to be in sync")
+		t.Error("peer that restarted before it was declared dead: got false, want true")
 	}
 }
 
-// A node may follow one that only others hear. That has to say what it is before anything
-// else counts.
-func TestNoHandoffFromANodeThatHasNotSaidWhatItIs(t *testing.T) {
+// A node can follow an indirect claim without ever having had a heartbeat from the active node.
+func TestOfferBeforeFirstHeartbeatIsIgnored(t *testing.T) {
 	b := started(t, "b", "a", "b", "c")
 	b.linked("c")
-	b.hears("c", Heartbeat{Generation: 7, Active: "a", Hears: []string{"a", "b"}})
+	b.heartbeatFrom("c", Heartbeat{Generation: 7, Active: "a", Hears: []string{"a", "b"}})
 	b.linked("a")
 	b.expect("redirect a 7", "join a 7", "join a 7")
 	b.at.Copy = oplog.Position{Generation: 7}
-	b.gets("a", Message{Offer: &Offer{ID: 1, Generation: 7}})
-	b.gets("a", Message{TakeOver: 1})
+	b.receive("a", Message{Offer: &Offer{ID: 1, Generation: 7}})
+	b.receive("a", Message{TakeOver: 1})
 	b.expect()
 	b.expectRole(Standby)
 }
 
-func TestTheGiverAcceptsReadyOnlyForTheHandoffUnderWay(t *testing.T) {
+func TestReadyMustMatchCurrentHandoff(t *testing.T) {
 	a := activeAlone(t, "a", "a", "b", "c")
-	a.returns("b")
-	a.returns("c")
-	a.take(a.Stop(a.at, timeout))
-	first := a.offered()
-	a.after(timeout+heartbeat, "b", "c")
-	a.gets("b", Message{Ready: first})
-	a.gets("c", Message{Ready: a.offered()})
+	a.rejoin("b")
+	a.rejoin("c")
+	a.step(StopRequested{Within: timeout})
+	first := a.handoffID()
+	a.run(timeout+heartbeat, "b", "c")
+	a.receive("b", Message{Ready: first})
+	a.receive("c", Message{Ready: a.handoffID()})
 	a.expect("freeze", "offer b", "thaw", "freeze", "offer b")
-	a.gets("b", Message{Ready: a.offered()})
+	a.receive("b", Message{Ready: a.handoffID()})
 	a.linked("c")
-	a.expect("take over b", "demote", "park", "ask b")
+	a.expect("take over b", "demote", "buffer", "ask b")
 }
 
-func TestAHandoffFailsIfAReloadRemovesTheDeadSuccessor(t *testing.T) {
-	a := handing(t)
-	a.after(timeout - heartbeat)
-	a.pass(heartbeat)
-	a.take(a.Configure(a.at, a.config("a", "a")))
+func TestHandoffFailsIfReloadRemovesSuccessor(t *testing.T) {
+	a := handingOff(t)
+	a.run(timeout - heartbeat)
+	a.pause(heartbeat)
+	a.step(Reconfigured{Config: a.config("a", "a")})
 	a.expect("thaw")
 }
 
-func TestAStandbyMustCatchUpAgainToBeASuccessor(t *testing.T) {
+func TestStandbyMustCatchUpAgainToSucceed(t *testing.T) {
 	relinked := active(t)
 	relinked.linked("b")
 	activeAgain := fenced(t)
 	for range 2 {
-		activeAgain.answers("b", Heartbeat{Generation: clock})
+		activeAgain.answerFrom("b", Heartbeat{Generation: clock})
 	}
-	for name, a := range map[string]*node{"on a new link": relinked, "in a new reign": activeAgain} {
+	for name, a := range map[string]*node{"on a new link": relinked, "in a new generation": activeAgain} {
 		if a.expectRole(Active); a.Successor() != "" {
-			t.Errorf("%s, b still counts as in sync", name)
+			t.Errorf("%s: got a successor, want none", name)
 		}
 	}
 }
 
-func TestAnOfferEndsWithItsGiver(t *testing.T) {
+func TestOfferEndsWhenSenderDies(t *testing.T) {
 	c := started(t, "c", "a", "b", "c")
 	c.linked("a")
-	c.hears("a", Heartbeat{Role: Active, Generation: 7})
-	c.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 1}})
+	c.heartbeatFrom("a", Heartbeat{Role: Active, Generation: 7})
+	c.receive("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 1}})
 	c.crashed("a")
 	c.at.Copy = oplog.Position{Generation: 7, Index: 1}
-	c.take(c.Progress(c.at))
-	c.expect("redirect a 7", "join a 7", "park")
+	c.step(CopyAdvanced{})
+	c.expect("redirect a 7", "join a 7", "buffer")
 }
 
-func TestALateAnswerToAnEarlierQuestionDoesNotEndTheFence(t *testing.T) {
-	a := handing(t)
+func TestStaleAnswerDoesNotEndFence(t *testing.T) {
+	a := handingOff(t)
 	earlier := a.peer("b").asked
-	a.gets("b", Message{Ready: a.offered()})
-	a.hears("b", Heartbeat{Generation: clock, Answers: earlier})
+	a.receive("b", Message{Ready: a.handoffID()})
+	a.heartbeatFrom("b", Heartbeat{Generation: clock, Answers: earlier})
 	a.expectRole(Fenced)
 }

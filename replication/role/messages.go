@@ -6,42 +6,39 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 )
 
-// Role is what a node is to its cluster.
+// Role is a node's state in its cluster.
 type Role string
 
-// The roles. To others, who is handing off is still active.
+// The roles. Their values are part of the peer protocol.
 const (
 	Starting   Role = "starting"
 	Standby    Role = "standby"
 	Candidate  Role = "candidate"
 	Active     Role = "active"
 	HandingOff Role = "handing"
-	// Fenced: "take over" was sent. The node decides nothing, and waits to hear that
-	// its successor is active.
+	// Fenced has sent TakeOver. The node decides nothing and waits for its successor.
 	Fenced Role = "fenced"
-	// Checking: it was paused, and asks whether it still is active.
+	// Verifying was paused while active, and asks its peers whether it is still the active node.
 	Verifying Role = "checking"
 )
 
-// Roles returns all roles there are.
+// Roles returns all roles.
 func Roles() []Role {
 	return []Role{Starting, Standby, Candidate, Active, HandingOff, Fenced, Verifying}
 }
 
-// reigns reports whether the role is one of the active node: while no other has a
-// greater generation, it is the one to follow.
-func (r Role) reigns() bool { return r.decides() || r == Fenced || r == Verifying }
+// leads reports whether standbys follow a node in this role, unless they know a greater generation.
+func (r Role) leads() bool { return r.isActive() || r == Fenced || r == Verifying }
 
-// decides reports whether a node of this role is active for sure, and so a rival of
-// any other.
-func (r Role) decides() bool { return r == Active || r == HandingOff }
+// isActive reports whether a node in this role is certain that it is active. Two such nodes are
+// rivals.
+func (r Role) isActive() bool { return r == Active || r == HandingOff }
 
-// Message is a control message between two nodes. Exactly one field is set. The JSON
-// names, here and in what the fields hold, are the peer protocol: nodes of other releases
-// read them, so none may change.
+// Message is a control message between two nodes. Exactly one field is set. The JSON names here and
+// in the nested types are the peer protocol and must not change.
 type Message struct {
 	Heartbeat *Heartbeat `json:"Heartbeat,omitempty"`
-	// Ask wants a heartbeat back that repeats the number.
+	// Ask requests a heartbeat whose Answers field repeats this number.
 	Ask uint64 `json:"Ask,omitempty"`
 	// Offer, Ready and TakeOver are the steps of a handoff.
 	Offer    *Offer `json:"Offer,omitempty"`
@@ -49,58 +46,47 @@ type Message struct {
 	TakeOver uint64 `json:"TakeOver,omitempty"`
 }
 
-// Heartbeat is what a node tells of itself.
+// Heartbeat describes its sender.
 type Heartbeat struct {
 	Role Role `json:"Role"`
-	// Generation is the greatest one that the node has had or followed. If it
-	// reigns, it is its own.
+	// Generation is the greatest one in which the sender was active or followed.
 	Generation uint64 `json:"Generation"`
-	// Seen is the greatest generation of any token it knows of.
+	// Seen is the greatest generation of any token that the sender knows.
 	Seen uint64 `json:"Seen"`
-	// Active is whom it follows, or itself if it reigns; empty if nobody is known.
+	// Active is the node that the sender follows, the sender itself if it leads, or empty.
 	Active string `json:"Active,omitempty"`
-	// Position is how far its copy has got; for an active node the end of its log.
+	// Position is the position of the sender's copy, or the end of its log if it is active.
 	Position oplog.Position `json:"Position"`
-	// Hears are the peers it hears itself.
+	// Hears lists the peers that the sender reaches directly.
 	Hears []string `json:"Hears,omitempty"`
-	// Peers is its peers list.
+	// Peers is the sender's peers list.
 	Peers []string `json:"Peers"`
-	// Timeout is after how much silence it takes others for dead, if that is less
-	// than usualTimeout.
+	// Timeout is the sender's failure timeout, if that is shorter than assumedTimeout.
 	Timeout time.Duration `json:"Timeout,omitempty"`
-	// Candidate: it may become active.
+	// Candidate reports whether the sender may become active.
 	Candidate bool `json:"Candidate"`
-	// Stopping: it ends soon.
+	// Stopping reports whether the sender has begun a planned stop.
 	Stopping bool `json:"Stopping,omitempty"`
-	// Unreachable: its clients cannot reach it.
+	// Unreachable reports whether clients cannot reach the sender.
 	Unreachable bool `json:"Unreachable,omitempty"`
-	// HeldOff are nodes that an operator wants not to be active, and for how long
-	// yet. Who reigns says so: the next one is to know, too.
+	// HeldOff is the remaining hold-off of each node that has one. The active node sends it, so
+	// that hold-offs survive a change of the active node.
 	HeldOff map[string]time.Duration `json:"HeldOff,omitempty"`
-	// Waiting is how many acquires wait, if the node reigns: others know only some of them. The
-	// shell fills it in.
+	// Waiting is the number of waiters on the active node. Standbys know only the resendable ones.
+	// The caller fills it in.
 	Waiting *int `json:"Waiting,omitempty"`
-	// SecretMark tells which secret the node proves. The shell fills it in.
+	// SecretMark identifies the secret that the sender authenticates with. The caller fills it in.
 	SecretMark string `json:"SecretMark,omitempty"`
-	// Answers is the Ask that this answers; 0 for none.
+	// Answers is the Ask that this heartbeat answers, or 0.
 	Answers uint64 `json:"Answers,omitempty"`
 }
 
-// Offer tells a standby that it is to be active once it has all up to Number.
+// Offer asks a standby to take over once its copy has reached Index.
 type Offer struct {
 	ID         uint64 `json:"ID"`
 	Generation uint64 `json:"Generation"`
-	// Number is the end of the log, which nothing is added to any more. The shell
-	// fills it in.
+	// Index is the end of the frozen log. The caller fills it in.
 	Index uint64 `json:"Number"`
-	// Keep is for how long the giver does not want the role back.
+	// Keep is the sender's hold-off: how long the role must not fail back to it.
 	Keep time.Duration `json:"Keep,omitempty"`
 }
-
-// Other names of two roles.
-const (
-	// Deprecated: Use HandingOff.
-	Handing = HandingOff
-	// Deprecated: Use Verifying.
-	Checking = Verifying
-)

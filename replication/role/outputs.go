@@ -1,46 +1,42 @@
 package role
 
-// OutputKind says what must be done.
+// OutputKind says which action an [Output] asks for.
 type OutputKind uint8
 
-// What a machine can want. Each output is carried out before the next input.
+// The kinds of output. The caller applies all outputs before it passes the next event.
 const (
-	// Send: the message goes to the peer, if there is a link.
+	// Send sends Message to Peer, if there is a link.
 	Send OutputKind = iota + 1
-	// CloseLink: the peer is declared dead.
+	// CloseLink closes the link to Peer, which was declared dead.
 	CloseLink
-	// Join: the node follows the peer in a generation, and asks it for what it
-	// lacks.
+	// Join starts replicating from Peer, which is active in Generation.
 	Join
-	// Redirect: requests are pointed to the peer, active in the generation.
+	// Redirect redirects clients to Peer, which is active in Generation.
 	Redirect
-	// Park: nobody is known to be active; requests wait.
+	// Buffer buffers requests, because no active node is known.
 	Buffer
-	// Fetch: the peer's copy is fuller; it is taken before anything else. The
-	// machine is told by Fetched.
+	// Fetch loads Peer's more recent copy. The caller answers with [FetchEnded].
 	Fetch
-	// Promote: the node is active now, in the generation. Planned: by a handoff, so
-	// that leases go on with what is left of them.
+	// Promote makes the node active in Generation. Planned is set after a handoff, where leases
+	// keep their remaining time.
 	Promote
-	// Raise: the node stays active, in a new generation.
+	// BumpGeneration keeps the node active, in a new Generation.
 	BumpGeneration
-	// Freeze: nothing may be decided; requests wait. It is followed by Thaw,
-	// Demote or Raise.
+	// Freeze stops all decisions and buffers requests until Thaw, Demote or BumpGeneration.
 	Freeze
-	// Thaw: deciding goes on. Paused: after a pause, which leases must not suffer
-	// from.
+	// Thaw resumes decisions. Paused is set after a pause, in which holders could not renew their
+	// leases.
 	Thaw
-	// Demote: the node is active no more. Its grants are to be sent to whom it
-	// follows next, if Rival; after a handoff the other one has them.
+	// Demote ends the active role. If Rival is set, the node must send its grants to the next node
+	// that it follows. After a handoff the successor already has them.
 	Demote
-	// Dismiss: the peer was taken off the list and is dead. There is to be no link
-	// with it any more.
+	// ForgetPeer stops linking to Peer, which is dead and no longer on the list.
 	ForgetPeer
-	// Note: a line for the log.
+	// Log writes a log line about Peer, which may be this node.
 	Log
 )
 
-// Output is one thing that must be done.
+// Output is one action that the caller must perform.
 type Output struct {
 	Kind       OutputKind
 	Peer       string
@@ -48,8 +44,20 @@ type Output struct {
 	Message    Message
 	// Planned, Paused and Rival qualify Promote, Thaw and Demote.
 	Planned, Paused, Rival bool
-	// Event and Text are what a Note logs: its stable name, and a sentence.
+	// Event and Text are the stable name and the message of a log line.
 	Event, Text string
-	// Warn marks a note that somebody should look at.
+	// Warn reports whether the log line is a warning.
 	Warn bool
+}
+
+func (m *Machine) emit(o Output) { m.out = append(m.out, o) }
+
+func (m *Machine) send(to string, msg Message) {
+	m.emit(Output{Kind: Send, Peer: to, Message: msg})
+}
+
+// note emits a log line. Programs match the event, so the text may change. Pass literals where
+// possible: a test in caddymodule finds these calls and checks them against docs/logs.md.
+func (m *Machine) note(warn bool, event, text, peer string) {
+	m.emit(Output{Kind: Log, Event: event, Text: text, Peer: peer, Warn: warn, Generation: m.generation})
 }

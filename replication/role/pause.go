@@ -5,28 +5,27 @@ import (
 	"time"
 )
 
-// paused reports whether the node was stopped since it last looked at the clock: by
-// the monotonic clock, or by the wall clock, which goes on while a machine is
-// suspended.
+// paused reports whether the process was stopped since the last tick. It also checks the wall
+// clock, because the monotonic clock stands still while a host is suspended.
 func (m *Machine) paused() bool {
 	limit := m.cfg.FailureTimeout / 2
 	wall := m.at.Wall.Round(0).Sub(m.lastWall.Round(0))
 	return m.at.Now.Since(m.lastTick) > limit || wall > limit || wall < -limit
 }
 
-// describePause tells a process that did not run from a clock that jumped.
+// describePause returns the log line for a stopped process or for a jump of the wall clock.
 func (m *Machine) describePause() (event, text string) {
 	stopped, wall := m.at.Now.Since(m.lastTick), m.at.Wall.Round(0).Sub(m.lastWall.Round(0))
 	if stopped > m.cfg.FailureTimeout/2 {
 		return "paused", fmt.Sprintf("this node was paused for %s", stopped.Round(time.Millisecond))
 	}
-	return "clock-jumped", fmt.Sprintf("this machine was suspended, or its clock was set: it went by %s within %s",
+	return "clock-jumped", fmt.Sprintf("this machine was suspended, or its clock was set: the clock moved by %s in %s",
 		wall.Round(time.Millisecond), stopped.Round(time.Millisecond))
 }
 
-// wokeUp is for a node that was paused: it trusts nothing it knew. The peers get
-// time to show that they live, and who was active asks first whether it still is.
-func (m *Machine) wokeUp() {
+// resumeAfterPause discards state that may be stale. Linked peers get a new failure timeout, and an
+// active node verifies that it is still active.
+func (m *Machine) resumeAfterPause() {
 	for _, p := range m.peers {
 		if p.linked {
 			p.silentSince = m.at.Now
@@ -37,8 +36,8 @@ func (m *Machine) wokeUp() {
 	if m.role == Candidate {
 		m.becomeStandby()
 	}
-	// A node that is already checking starts over: the answers it has are stale now.
-	if !m.role.decides() && m.role != Verifying {
+	// A node that is already verifying starts over, because its answers are stale.
+	if !m.role.isActive() && m.role != Verifying {
 		return
 	}
 	if m.role == Active {
@@ -50,26 +49,22 @@ func (m *Machine) wokeUp() {
 	if len(m.peers) > 0 {
 		wait = m.cfg.Heartbeat
 	}
-	m.askAll(m.later(wait))
+	m.askAll(m.after(wait))
 }
 
-// evaluateChecking waits for the answers of all that had links, and one heartbeat
-// for the others.
-func (m *Machine) evaluateChecking() {
-	if best, ok := m.best(); ok && best.addr != m.cfg.Self && best.decides {
-		m.note(true, "stepped-down-after-pause", "another node became active during the pause: this one steps down", best.addr)
-		m.emit(Output{Kind: Demote, Rival: true})
-		m.emit(Output{Kind: Buffer})
-		m.becomeStandby()
-		m.follow()
+// evaluateVerifying waits for an answer from every live peer, and one heartbeat for the others.
+func (m *Machine) evaluateVerifying() {
+	if best, ok := m.bestClaim(); ok && best.addr != m.cfg.Self && best.certain {
+		m.note(true, "stepped-down-after-pause", "stepping down: another node became active during the pause", best.addr)
+		m.demoteForRival()
 		return
 	}
-	if m.unanswered() || m.askedUntil > m.at.Now {
+	if m.awaitsAnswers() || m.roundDeadline > m.at.Now {
 		return
 	}
 	m.role = Active
 	m.note(false, "still-active", "still active after the pause", m.cfg.Self)
 	m.emit(Output{Kind: Thaw, Paused: true})
-	m.raiseIfMoved()
+	m.bumpIfMoved()
 	m.evaluateActive()
 }

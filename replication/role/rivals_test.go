@@ -5,28 +5,28 @@ import "testing"
 // activeAlone returns a node that is active in generation clock+1 because all peers are silent.
 func activeAlone(t *testing.T, self string, peers ...string) *node {
 	n := started(t, self, peers...)
-	n.after(timeout)
+	n.run(timeout)
 	n.expect("promote 1800000001")
 	return n
 }
 
-func TestHearsayOfTheSameGenerationIsOutbid(t *testing.T) {
+func TestIndirectClaimOfSameGenerationIsOutbid(t *testing.T) {
 	b := activeAlone(t, "b", "a", "b", "c")
 	b.linked("c")
-	b.hears("c", Heartbeat{Generation: clock + 1, Active: "a", Hears: []string{"a"}})
-	b.expect("raise 1800000003")
+	b.heartbeatFrom("c", Heartbeat{Generation: clock + 1, Active: "a", Hears: []string{"a"}})
+	b.expect("bump 1800000003")
 }
 
-func TestAnUnlistedRivalOfTheSameGenerationIsOutbid(t *testing.T) {
+func TestUnlistedRivalOfSameGenerationIsOutbid(t *testing.T) {
 	b := activeAlone(t, "b", "b", "a")
-	b.returns("a")
-	b.take(b.Configure(b.at, b.config("b", "b")))
-	b.hears("a", Heartbeat{Role: Active, Generation: clock + 1})
-	b.expect("raise 1800000003")
+	b.rejoin("a")
+	b.step(Reconfigured{Config: b.config("b", "b")})
+	b.heartbeatFrom("a", Heartbeat{Role: Active, Generation: clock + 1})
+	b.expect("bump 1800000003")
 }
 
-// The peers d and e follow nodes that they do not hear themselves. Only a outranks b.
-func TestOfSeveralDistantRivalsTheGreatestGenerationCounts(t *testing.T) {
+// d and e follow nodes that they cannot reach. Only a has a higher priority than b.
+func TestDistantRivalOfGreatestGenerationDecides(t *testing.T) {
 	for name, c := range map[string]struct {
 		generationOfC uint64
 		crashed       bool
@@ -43,27 +43,27 @@ func TestOfSeveralDistantRivalsTheGreatestGenerationCounts(t *testing.T) {
 				b.linked("c")
 				b.crashed("c")
 			}
-			b.pass(timeout) // After a pause the node judges both answers at once.
+			b.pause(timeout) // After a pause the node judges both answers at once.
 			b.tick()
-			b.answers("d", Heartbeat{Generation: c.generationOfC, Active: "c"})
-			b.answers("e", Heartbeat{Generation: clock + 5, Active: "a"})
-			b.after(heartbeat)
+			b.answerFrom("d", Heartbeat{Generation: c.generationOfC, Active: "c"})
+			b.answerFrom("e", Heartbeat{Generation: clock + 5, Active: "a"})
+			b.run(heartbeat)
 			b.expectRole(c.want)
 		})
 	}
 }
 
-func TestOfTwoActiveNodesOfOneGenerationTheFirstIsFollowed(t *testing.T) {
+func TestFirstOfTwoEqualClaimsIsFollowed(t *testing.T) {
 	c := started(t, "c", "a", "b", "c")
 	c.linked("a", "b")
-	c.hears("a", Heartbeat{Role: Active, Generation: 7})
-	c.hears("b", Heartbeat{Role: Active, Generation: 7})
+	c.heartbeatFrom("a", Heartbeat{Role: Active, Generation: 7})
+	c.heartbeatFrom("b", Heartbeat{Role: Active, Generation: 7})
 	c.expect("redirect a 7", "join a 7")
 }
 
-func TestAfterAPauseANodeDoesNotStepDownForAPeerThatChecksToo(t *testing.T) {
-	a := woken(t)
-	a.answers("b", Heartbeat{Role: Verifying, Generation: clock + 2})
-	a.after(heartbeat)
-	a.expect("thaw paused", "raise 1800000060")
+func TestVerifyingNodeDoesNotYieldToVerifyingPeer(t *testing.T) {
+	a := verifying(t)
+	a.answerFrom("b", Heartbeat{Role: Verifying, Generation: clock + 2})
+	a.run(heartbeat)
+	a.expect("thaw paused", "bump 1800000060")
 }

@@ -9,24 +9,24 @@ import (
 // configured time.
 const stopLimit = 350 * time.Millisecond
 
-// givesUpAfter fails the test unless the handoff under way fails after exactly this time.
+// givesUpAfter checks that the current handoff fails after exactly d.
 func (n *node) givesUpAfter(d time.Duration, to string) {
 	n.t.Helper()
-	n.after(d-time.Millisecond, to)
+	n.run(d-time.Millisecond, to)
 	n.expect()
-	n.after(time.Millisecond, to)
+	n.run(time.Millisecond, to)
 	n.expect("thaw")
 }
 
 // stopping returns the first of two nodes, which stops and has offered its role.
 func stopping(t *testing.T) *node {
 	a := active(t)
-	a.take(a.Stop(a.at, stopLimit))
+	a.step(StopRequested{Within: stopLimit})
 	a.expect("freeze", "offer b")
 	return a
 }
 
-func TestEveryHandoffOfAStoppingNodeGetsTheFullTime(t *testing.T) {
+func TestStoppingNodeGivesEachHandoffFullTime(t *testing.T) {
 	t.Run("after failed handoffs", func(t *testing.T) {
 		a := stopping(t)
 		for range 3 {
@@ -35,8 +35,8 @@ func TestEveryHandoffOfAStoppingNodeGetsTheFullTime(t *testing.T) {
 		}
 	})
 	t.Run("after a handoff that began before the stop", func(t *testing.T) {
-		a := handing(t)
-		a.take(a.Stop(a.at, stopLimit))
+		a := handingOff(t)
+		a.step(StopRequested{Within: stopLimit})
 		a.givesUpAfter(timeout, "b")
 		a.handsOffAfter(heartbeat, "b")
 		a.givesUpAfter(stopLimit, "b")
@@ -44,8 +44,7 @@ func TestEveryHandoffOfAStoppingNodeGetsTheFullTime(t *testing.T) {
 	t.Run("after an operator's handoff", func(t *testing.T) {
 		a := stopping(t)
 		a.givesUpAfter(stopLimit, "b")
-		out, _ := a.Handoff(a.at, "b", 0)
-		a.take(out)
+		a.step(&HandoffRequested{To: "b"})
 		a.expect("freeze", "offer b")
 		a.givesUpAfter(timeout, "b")
 		a.handsOffAfter(heartbeat, "b")
@@ -53,44 +52,44 @@ func TestEveryHandoffOfAStoppingNodeGetsTheFullTime(t *testing.T) {
 	})
 	t.Run("after a pause", func(t *testing.T) {
 		a := stopping(t)
-		a.pass(timeout)
+		a.pause(timeout)
 		a.tick()
-		a.answers("b", Heartbeat{Generation: clock, Active: "a"})
-		a.after(heartbeat, "b")
+		a.answerFrom("b", Heartbeat{Generation: clock, Active: "a"})
+		a.run(heartbeat, "b")
 		a.expect("ask b", "thaw paused", "freeze", "offer b")
 		a.givesUpAfter(stopLimit, "b")
 	})
 	t.Run("after a new generation", func(t *testing.T) {
 		a := stopping(t)
-		a.hears("b", Heartbeat{Generation: clock + 5})
-		a.take(a.Synced(a.at, "b", true))
-		a.expect("raise 1800000007", "freeze", "offer b")
+		a.heartbeatFrom("b", Heartbeat{Generation: clock + 5})
+		a.step(SyncChanged{Peer: "b", InSync: true})
+		a.expect("bump 1800000007", "freeze", "offer b")
 		a.givesUpAfter(stopLimit, "b")
 	})
 	t.Run("after it took over during its stop", func(t *testing.T) {
-		b := successor(t)
-		b.gets("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
-		b.take(b.Stop(b.at, stopLimit))
-		b.gets("a", Message{TakeOver: 3})
-		b.hears("a", Heartbeat{Generation: clock, Active: "b"})
-		b.take(b.Synced(b.at, "a", true))
+		b := standby(t)
+		b.receive("a", Message{Offer: &Offer{ID: 3, Generation: 7, Index: 10}})
+		b.step(StopRequested{Within: stopLimit})
+		b.receive("a", Message{TakeOver: 3})
+		b.heartbeatFrom("a", Heartbeat{Generation: clock, Active: "b"})
+		b.step(SyncChanged{Peer: "a", InSync: true})
 		b.expect("ready a", "promote 1800000000 planned", "freeze", "offer a")
 		b.givesUpAfter(stopLimit, "a")
 	})
 }
 
-func TestOnlyAStoppingNodeHasAFarewell(t *testing.T) {
+func TestOnlyStoppingNodeHasFinalHeartbeat(t *testing.T) {
 	if h := active(t).FinalHeartbeat(); h != nil {
-		t.Errorf("a running node has the farewell %+v", h)
+		t.Errorf("running node: got %+v, want nil", h)
 	}
 	if h := stopping(t).FinalHeartbeat(); h == nil || !h.Stopping || h.Candidate {
-		t.Errorf("a stopping node has the farewell %+v", h)
+		t.Errorf("stopping node: got %+v, want Stopping and not Candidate", h)
 	}
 }
 
-func TestAStopShortensTheWaitAfterAFailedHandoff(t *testing.T) {
-	a := handing(t)
+func TestStopShortensWaitAfterFailedHandoff(t *testing.T) {
+	a := handingOff(t)
 	a.givesUpAfter(timeout, "b")
-	a.take(a.Stop(a.at, stopLimit))
+	a.step(StopRequested{Within: stopLimit})
 	a.handsOffAfter(heartbeat, "b")
 }

@@ -1,0 +1,142 @@
+package role
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
+)
+
+// sendHeartbeats sends heartbeats when they are due, and at once when their content or interval has
+// changed.
+func (m *Machine) sendHeartbeats() {
+	h, interval := m.heartbeat(), m.heartbeatInterval()
+	summary := fmt.Sprint(h.Role, h.Generation, h.Active, h.Hears, h.Peers, h.Candidate, h.Stopping, h.Unreachable, h.Timeout, interval)
+	if summary == m.lastSent && m.at.Now < m.nextHeartbeat {
+		return
+	}
+	m.lastSent = summary
+	m.nextHeartbeat = m.at.Now.Add(interval)
+	for _, p := range m.peers {
+		if p.linked {
+			m.send(p.addr, Message{Heartbeat: h})
+		}
+	}
+}
+
+// assumedTimeout is the failure timeout assumed for a peer that does not announce a shorter one.
+const assumedTimeout = 2 * time.Second
+
+// minHeartbeatInterval suffices for the shortest failure timeout that can be configured. Without a
+// floor, two nodes could do nothing but answer each other's heartbeats.
+const minHeartbeatInterval = 5 * time.Millisecond
+
+// heartbeatInterval returns the time between heartbeats. It is short enough for the peer with the
+// shortest failure timeout, because timeouts differ during a rolling reload.
+func (m *Machine) heartbeatInterval() time.Duration {
+	interval := min(m.cfg.Heartbeat, assumedTimeout/2)
+	for _, p := range m.peers {
+		if p.linked && p.last != nil && p.last.Timeout > 0 {
+			interval = min(interval, max(p.last.Timeout/2, minHeartbeatInterval))
+		}
+	}
+	return interval
+}
+
+func (m *Machine) receiveHeartbeat(p *peer, h *Heartbeat) {
+	if max(h.Generation, h.Seen) > oplog.MaxGeneration {
+		m.note(true, "peer-generation-invalid", "ignored a heartbeat with an impossible generation", p.addr)
+		return
+	}
+	m.compareLists(p, h.Peers)
+	if p.last == nil || p.dead {
+		m.note(false, "peer-alive", "a peer is reachable", p.addr)
+	}
+	p.dead = false
+	p.last = h
+	if h.Role == Active {
+		p.heldOffUntil = 0 // The peer is active again, which ends its hold-off.
+	}
+	m.delisted = false
+	m.seen = max(m.seen, h.Generation, h.Seen)
+	if p.addr == m.following {
+		m.adoptHoldOffs(p)
+	}
+	if h.Answers != 0 && h.Answers == p.asked {
+		p.answered = h.Answers
+	}
+}
+
+// compareLists logs how a peer's list differs from this node's, once per change.
+func (m *Machine) compareLists(p *peer, theirs []string) {
+	var difference string
+	if !slices.Equal(theirs, m.cfg.Peers) {
+		difference = fmt.Sprintf("the peers lists differ: this node has %v, the peer has %v", m.cfg.Peers, theirs)
+	}
+	switch difference {
+	case p.listDiff:
+	case "":
+		m.note(false, "peers-lists-agree", "the peers lists agree again", p.addr)
+	default:
+		m.note(true, "peers-lists-differ", difference, p.addr)
+	}
+	p.listDiff = difference
+}
+
+// ask requests a fresh heartbeat, which names the active node and the peer's log position.
+func (m *Machine) ask(p *peer) {
+	p.asked, p.answered = m.round, 0
+	m.send(p.addr, Message{Ask: m.round})
+}
+
+// askAll begins a new round and asks every linked peer.
+func (m *Machine) askAll(until lockcore.Instant) {
+	m.round++
+	m.roundDeadline = until
+	for _, p := range m.peers {
+		if p.linked {
+			m.ask(p)
+		}
+	}
+}
+
+// awaitsAnswers reports whether a live peer has yet to answer in this round.
+func (m *Machine) awaitsAnswers() bool {
+	for _, p := range m.peers {
+		if m.live(p) && p.answered != m.round {
+			return true
+		}
+	}
+	return false
+}
+
+// heartbeat returns a heartbeat that describes the node now.
+func (m *Machine) heartbeat() *Heartbeat {
+	h := &Heartbeat{
+		Role: m.role, Generation: m.generation, Seen: m.seen, Active: m.following, Position: m.at.Copy,
+		Peers: m.cfg.Peers, Candidate: m.candidate(), Stopping: m.stopping, Unreachable: m.unreachable,
+	}
+	if m.role.leads() {
+		h.Active, h.HeldOff = m.cfg.Self, m.holdOffs()
+	}
+	if m.cfg.FailureTimeout < assumedTimeout {
+		h.Timeout = m.cfg.FailureTimeout
+	}
+	for _, p := range m.peers {
+		if m.reaches(p) {
+			h.Hears = append(h.Hears, p.addr)
+		}
+	}
+	return h
+}
+
+// FinalHeartbeat returns the heartbeat to send at the end of a planned stop. It returns nil if the
+// node is not stopping.
+func (m *Machine) FinalHeartbeat() *Heartbeat {
+	if !m.stopping {
+		return nil
+	}
+	return m.heartbeat()
+}

@@ -1,0 +1,67 @@
+package role
+
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
+)
+
+// PeerInfo describes a node of the cluster for status reports.
+type PeerInfo struct {
+	// Role is the role that the node last announced. It is empty unless the node is live.
+	Role Role
+	// Position is the log position that the node last announced, even if it is no longer live.
+	Position oplog.Position
+	// Heard is the time of the last contact.
+	Heard lockcore.Instant
+	// Waiting is the number of waiters. It is nil unless the node is active and reports it.
+	Waiting *int
+	// HeldOff is the node's remaining hold-off.
+	HeldOff time.Duration
+	// Trouble describes a problem for the operator, or is empty.
+	Trouble string
+}
+
+// PeerInfo describes a peer or this node. It returns the zero value for any other address.
+func (m *Machine) PeerInfo(addr string) PeerInfo {
+	if addr == m.cfg.Self {
+		return PeerInfo{
+			Role: m.role, Position: m.at.Copy, Heard: m.at.Now, HeldOff: m.selfHeldOff(), Trouble: selfCheckTrouble(m.unreachable),
+		}
+	}
+	p := m.peer(addr)
+	if p == nil {
+		return PeerInfo{}
+	}
+	info := PeerInfo{Heard: p.silentSince}
+	if p.heldOffUntil > m.at.Now {
+		info.HeldOff = p.heldOffUntil.Until(m.at.Now)
+	}
+	if p.last != nil {
+		info.Position = p.last.Position
+	}
+	if m.live(p) {
+		info.Role, info.Waiting, info.Trouble = p.last.Role, p.last.Waiting, p.listDiff
+		if info.Trouble == "" {
+			info.Trouble = selfCheckTrouble(p.last.Unreachable)
+		}
+	}
+	return info
+}
+
+// selfHeldOff returns this node's remaining hold-off, as announced by the active node.
+func (m *Machine) selfHeldOff() time.Duration {
+	active := m.peer(m.following)
+	if active == nil || active.last == nil {
+		return 0
+	}
+	return max(0, active.last.HeldOff[m.cfg.Self]-m.at.Now.Since(active.silentSince))
+}
+
+func selfCheckTrouble(unreachable bool) string {
+	if unreachable {
+		return "clients cannot reach it at its own address"
+	}
+	return ""
+}

@@ -1,0 +1,82 @@
+package role
+
+import (
+	"slices"
+)
+
+// order returns the nodes by priority, which is the active node's peers list. Without an active
+// node it is this node's list, sorted by address if a live peer has a different one.
+func (m *Machine) order() []string {
+	if m.role.leads() {
+		return m.cfg.Peers
+	}
+	if p := m.peer(m.following); p != nil && m.live(p) && p.last.Role.leads() {
+		return p.last.Peers
+	}
+	for _, p := range m.peers {
+		if m.live(p) && !slices.Equal(p.last.Peers, m.cfg.Peers) {
+			sorted := slices.Clone(m.cfg.Peers)
+			slices.Sort(sorted)
+			return sorted
+		}
+	}
+	return m.cfg.Peers
+}
+
+// place returns this node's index in the order, or -1.
+func (m *Machine) place() int { return slices.Index(m.order(), m.cfg.Self) }
+
+// higherPriority reports whether a ranks before b. Unlisted nodes rank last, by address.
+func (m *Machine) higherPriority(a, b string) bool {
+	order := m.order()
+	i, j := slices.Index(order, a), slices.Index(order, b)
+	switch {
+	case i < 0 && j < 0:
+		return a < b
+	case i < 0 || j < 0:
+		return j < 0
+	}
+	return i < j
+}
+
+// candidate reports whether this node may become active.
+func (m *Machine) candidate() bool {
+	return !m.stopping && m.place() >= 0 && !m.blocked()
+}
+
+// blocked reports whether a running peer of unknown role keeps this node from becoming active. That
+// applies only while the node is starting or delisted.
+func (m *Machine) blocked() bool {
+	switch {
+	case m.delisted:
+		return slices.ContainsFunc(m.peers, func(p *peer) bool {
+			return m.rejected(p) || p.linked && !m.live(p) && !m.silent(p)
+		})
+	case m.role == Starting:
+		return slices.ContainsFunc(m.peers, m.rejected)
+	}
+	return false
+}
+
+// eligible reports whether this node should become active: no node is active, no live candidate
+// ranks before it, and no peer is still unknown.
+func (m *Machine) eligible() bool {
+	if _, ok := m.remoteActive(); ok || !m.candidate() || len(m.claims()) > 0 {
+		return false
+	}
+	for _, p := range m.peers {
+		if m.unknown(p) || m.liveAnywhere(p) && p.last != nil && p.last.Candidate && m.peerFirst(p) {
+			return false
+		}
+	}
+	return true
+}
+
+// peerFirst reports whether the peer should become active instead of this node. Nodes that clients
+// cannot reach rank last.
+func (m *Machine) peerFirst(p *peer) bool {
+	if p.last.Unreachable != m.unreachable {
+		return m.unreachable
+	}
+	return m.higherPriority(p.addr, m.cfg.Self)
+}

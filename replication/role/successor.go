@@ -1,0 +1,104 @@
+package role
+
+import (
+	"slices"
+	"time"
+)
+
+// Successor returns the standby that a handoff would choose now, or "" if none is in sync. It
+// prefers standbys that clients can reach, then standbys that are not held off, then priority.
+func (m *Machine) Successor() string {
+	best := m.bestStandby(func(p *peer) bool { return !p.last.Unreachable && p.heldOffUntil <= m.at.Now })
+	if best == "" {
+		best = m.bestStandby(func(p *peer) bool { return !p.last.Unreachable })
+	}
+	if best == "" {
+		best = m.bestStandby(func(*peer) bool { return true })
+	}
+	return best
+}
+
+// bestStandby returns the in-sync candidate of the highest priority that fits, or "".
+func (m *Machine) bestStandby(fits func(*peer) bool) string {
+	var best string
+	for _, p := range m.peers {
+		if p.synced && m.reaches(p) && p.last.Candidate && fits(p) && (best == "" || m.higherPriority(p.addr, best)) {
+			best = p.addr
+		}
+	}
+	return best
+}
+
+// automaticSuccessor returns the standby to hand off to without an operator's request, or "". The
+// node hands off when it is stopping, is not on the list or cannot be reached by clients, and when
+// the failback delay of a standby of higher priority has passed.
+func (m *Machine) automaticSuccessor() string {
+	switch {
+	case m.handoff.notBefore > m.at.Now:
+		return ""
+	case m.stopping || m.place() < 0:
+		return m.Successor()
+	case m.unreachable:
+		return m.bestStandby(func(p *peer) bool { return !p.last.Unreachable })
+	}
+	return m.bestStandby(func(p *peer) bool {
+		// A peer with a different list might hand the role straight back.
+		return slices.Equal(p.last.Peers, m.cfg.Peers) &&
+			!p.last.Unreachable && m.higherPriority(p.addr, m.cfg.Self) &&
+			p.syncedSince.Add(m.failbackDelay(p)) <= m.at.Now && p.heldOffUntil <= m.at.Now
+	})
+}
+
+const (
+	// crashMemory is how long a crash lengthens the failback delay.
+	crashMemory = 10 * time.Minute
+	// maxFailbackDelay caps the doubling of the failback delay.
+	maxFailbackDelay = 5 * time.Minute
+)
+
+func (m *Machine) recordCrash(p *peer) {
+	if p.crashes > 0 && p.crashedAt.Add(crashMemory) <= m.at.Now {
+		p.crashes = 0
+	}
+	p.crashes++
+	p.crashedAt = m.at.Now
+}
+
+// failbackDelay returns how long the peer must be in sync before it gets the role back. The delay
+// doubles with each recent crash.
+func (m *Machine) failbackDelay(p *peer) time.Duration {
+	delay := m.cfg.FailbackDelay
+	if p.crashes == 0 || p.crashedAt.Add(crashMemory) <= m.at.Now {
+		return delay
+	}
+	for range p.crashes {
+		if delay >= maxFailbackDelay {
+			break
+		}
+		delay = min(2*delay, maxFailbackDelay)
+	}
+	return delay
+}
+
+// holdOffs returns the remaining hold-off of each peer that has one.
+func (m *Machine) holdOffs() map[string]time.Duration {
+	var all map[string]time.Duration
+	for _, p := range m.peers {
+		if p.heldOffUntil > m.at.Now {
+			if all == nil {
+				all = make(map[string]time.Duration)
+			}
+			all[p.addr] = p.heldOffUntil.Until(m.at.Now)
+		}
+	}
+	return all
+}
+
+// adoptHoldOffs copies the other peers' hold-offs from the active node's heartbeat.
+func (m *Machine) adoptHoldOffs(active *peer) {
+	for _, p := range m.peers {
+		if p != active {
+			p.heldOffUntil = m.after(active.last.HeldOff[p.addr])
+		}
+	}
+}
