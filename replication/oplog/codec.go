@@ -11,15 +11,15 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// ErrMalformed is about bytes that are no frame of this version.
+// ErrMalformed is returned for bytes that this version cannot decode.
 var ErrMalformed = errors.New("malformed frame")
 
-// The longest texts.
+// Length limits in bytes.
 const (
 	maxKey      = 1024
 	maxClientID = 64
-	// maxOrigin is the length of the longest address of a client (a Unix socket's
-	// path or an IPv6 address with its zone and port) with its identity.
+	// maxOrigin fits a client's identity and its longest address, which is a Unix socket path or an
+	// IPv6 address with zone and port.
 	maxOrigin = 512
 )
 
@@ -31,17 +31,16 @@ func appendString(buf []byte, s string) []byte { return append(appendUint(buf, u
 
 func appendDuration(buf []byte, d time.Duration) []byte { return appendUint(buf, uint64(max(0, d))) }
 
-// appendToken does without a varint: a token fills eight bytes anyway.
+// appendToken uses a fixed width, because a token fills eight bytes anyway.
 func appendToken(buf []byte, token uint64) []byte { return binary.BigEndian.AppendUint64(buf, token) }
 
 func appendOwner(buf []byte, o *lockcore.Owner) []byte {
 	return AppendOrigin(appendString(buf, o.Client), o)
 }
 
-// AppendOrigin appends a text, its length before it, that says where an acquire came
-// from: the address, and for a client that has proved who it is a NUL and its identity.
-// So nodes and state files of a release that knew no identities take both for the
-// address, and hand them on.
+// AppendOrigin appends the client's address as a length-prefixed string. For an authenticated
+// client the string continues with a NUL and the identity. Releases without identities read both as
+// the address and pass them on unchanged.
 func AppendOrigin(buf []byte, o *lockcore.Owner) []byte {
 	if o.Identity == "" {
 		return appendString(buf, o.Addr)
@@ -50,29 +49,29 @@ func AppendOrigin(buf []byte, o *lockcore.Owner) []byte {
 	return append(append(buf, 0), o.Identity...)
 }
 
-// CutOrigin takes the text of [AppendOrigin] apart.
+// CutOrigin splits an origin into address and identity.
 func CutOrigin(origin []byte) (addr, identity []byte) {
 	addr, identity, _ = bytes.Cut(origin, []byte{0})
 	return addr, identity
 }
 
-// reader decodes. After the first error every read returns zero.
-type reader struct {
+// A decoder consumes a buffer. After the first error every read returns zero.
+type decoder struct {
 	rest   []byte
 	err    error
 	owners *Owners
 }
 
-func (r *reader) fail(what string) {
+func (r *decoder) fail(what string) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: %s", ErrMalformed, what)
 	}
 	r.rest = nil
 }
 
-func (r *reader) byte() byte {
+func (r *decoder) byte() byte {
 	if len(r.rest) == 0 {
-		r.fail("it is cut off")
+		r.fail("unexpected end of data")
 		return 0
 	}
 	b := r.rest[0]
@@ -80,20 +79,20 @@ func (r *reader) byte() byte {
 	return b
 }
 
-func (r *reader) uint(limit uint64) uint64 {
+func (r *decoder) uint(limit uint64) uint64 {
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 || v > limit {
-		r.fail("a number is cut off or out of range")
+		r.fail("number is truncated or out of range")
 		return 0
 	}
 	r.rest = r.rest[n:]
 	return v
 }
 
-func (r *reader) bytes(limit int) []byte {
+func (r *decoder) bytes(limit int) []byte {
 	n := int(r.uint(uint64(limit)))
 	if n > len(r.rest) {
-		r.fail("a text is cut off")
+		r.fail("string is truncated")
 		return nil
 	}
 	b := r.rest[:n:n]
@@ -101,37 +100,37 @@ func (r *reader) bytes(limit int) []byte {
 	return b
 }
 
-func (r *reader) token() uint64 {
+func (r *decoder) token() uint64 {
 	if len(r.rest) < 8 {
-		r.fail("a token is cut off")
+		r.fail("token is truncated")
 		return 0
 	}
 	token := binary.BigEndian.Uint64(r.rest)
 	if token > maxToken {
-		r.fail("a token is out of range")
+		r.fail("token is out of range")
 		return 0
 	}
 	r.rest = r.rest[8:]
 	return token
 }
 
-func (r *reader) duration() time.Duration { return time.Duration(r.uint(math.MaxInt64)) }
+func (r *decoder) duration() time.Duration { return time.Duration(r.uint(math.MaxInt64)) }
 
-func (r *reader) owner() *lockcore.Owner {
-	return r.owners.get(r.bytes(maxClientID), r.bytes(maxOrigin))
+func (r *decoder) owner() *lockcore.Owner {
+	return r.owners.intern(r.bytes(maxClientID), r.bytes(maxOrigin))
 }
 
-// maxOwners is how many owners are shared at a time.
+// maxOwners is the size at which an Owners cache is emptied.
 const maxOwners = 1 << 16
 
-// Owners shares what many entries have in common. The zero value is ready to use,
-// by one goroutine.
+// Owners interns decoded owners, so that a client's locks share one value. The zero value is ready
+// to use. It is not safe for concurrent use.
 type Owners struct {
 	known map[lockcore.Owner]*lockcore.Owner
 	last  *lockcore.Owner
 }
 
-func (o *Owners) get(client, origin []byte) *lockcore.Owner {
+func (o *Owners) intern(client, origin []byte) *lockcore.Owner {
 	addr, identity := CutOrigin(origin)
 	if l := o.last; l != nil && l.Client == string(client) && l.Addr == string(addr) && l.Identity == string(identity) {
 		return l
@@ -142,8 +141,22 @@ func (o *Owners) get(client, origin []byte) *lockcore.Owner {
 	owner := lockcore.Owner{Client: string(client), Addr: string(addr), Identity: string(identity)}
 	o.last = o.known[owner]
 	if o.last == nil {
-		o.last = &owner
+		o.last = new(owner) // A copy, so that owner stays on the stack when it is known.
 		o.known[owner] = o.last
 	}
 	return o.last
+}
+
+func (r *decoder) end() error {
+	if r.err == nil && len(r.rest) > 0 {
+		r.fail("trailing bytes after frame")
+	}
+	return r.err
+}
+
+func flag(on bool) byte {
+	if on {
+		return 1
+	}
+	return 0
 }

@@ -7,44 +7,43 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// EntryKind says what was decided.
+// EntryKind is the kind of decision that an entry records.
 type EntryKind byte
 
 // The kinds of entries.
 const (
-	// Granted: an acquire holds the key. It waits no more, if it did, and nobody
-	// else holds the key.
+	// Granted makes an acquire the key's only holder and removes it from the queue.
 	Granted EntryKind = iota + 1
-	// Kept: the lease ends at a new time.
+	// Kept renews a lease.
 	Kept
-	// Released: the token holds the key no more.
+	// Released ends a lease, whether by release or by expiry.
 	Released
-	// Queued: an acquire waits, or waits on under new terms.
+	// Queued adds a waiter, or updates its lease and wait.
 	Queued
-	// Left: an acquire waits no more.
+	// Dequeued removes a waiter.
 	Dequeued
 )
 
-// Entry is one thing that was decided. Which fields count depends on the kind.
+// Entry is one decision. The comments list the kinds that use a field.
 type Entry struct {
 	Kind  EntryKind
 	Key   []byte
 	Token uint64 // Granted, Kept, Released
 	Owner *lockcore.Owner
-	Tag   uint64        // with Owner: Granted, Queued, Left
+	Tag   uint64        // with Owner: Granted, Queued, Dequeued
 	Lease time.Duration // the full length: Granted, Kept, Queued
-	// Rest is what is left of the lease (Granted, Kept) or of the wait (Queued).
+	// Remaining is the time left of the lease (Granted, Kept) or of the wait (Queued).
 	Remaining time.Duration
 }
 
-// maxToken is the greatest token of a generation that is believed.
+// maxToken is the last token of MaxGeneration.
 const maxToken = (MaxGeneration+1)<<(lockcore.PlaceBits+lockcore.CounterBits) - 1
 
-// wholeRest is added to the kind of an entry whose Rest is its Lease, as that of most
-// grants is, and is not written.
-const wholeRest = 0x80
+// flagFullLease in the kind byte means that Remaining equals Lease and is omitted. That is true of
+// most grants.
+const flagFullLease = 0x80
 
-// AppendEntry appends an entry with its length before it.
+// AppendEntry appends e, prefixed by its length in two bytes.
 func AppendEntry(buf []byte, e *Entry) []byte {
 	start := len(buf)
 	buf = append(buf, 0, 0, byte(e.Kind))
@@ -72,13 +71,13 @@ func AppendEntry(buf []byte, e *Entry) []byte {
 func (e *Entry) appendTimes(buf []byte, start int) []byte {
 	buf = appendDuration(buf, e.Lease)
 	if e.Remaining == e.Lease {
-		buf[start+2] |= wholeRest
+		buf[start+2] |= flagFullLease
 		return buf
 	}
 	return appendDuration(buf, e.Remaining)
 }
 
-// SkipEntry returns the length of the first entry; 0 if it is cut off.
+// SkipEntry returns the length of the first entry in buf, or 0 if it is truncated.
 func SkipEntry(buf []byte) int {
 	if len(buf) < 2 {
 		return 0
@@ -90,18 +89,17 @@ func SkipEntry(buf []byte) int {
 	return length
 }
 
-// ReadEntry decodes the first entry and returns what is behind it. The key is part
-// of buf.
+// ReadEntry decodes the first entry into e and returns the rest of buf. e.Key aliases buf.
 func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	length := SkipEntry(buf)
 	if length == 0 {
 		return nil, ErrMalformed
 	}
-	r := reader{rest: buf[2:length], owners: owners}
+	r := decoder{rest: buf[2:length], owners: owners}
 	kind := r.byte()
-	*e = Entry{Kind: EntryKind(kind &^ wholeRest), Key: r.bytes(maxKey)}
+	*e = Entry{Kind: EntryKind(kind &^ flagFullLease), Key: r.bytes(maxKey)}
 	if len(e.Key) == 0 {
-		r.fail("an entry without a key")
+		r.fail("entry has no key")
 	}
 	switch e.Kind {
 	case Granted:
@@ -118,28 +116,25 @@ func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	case Dequeued:
 		e.Owner, e.Tag = r.owner(), r.uint(math.MaxUint64)
 	default:
-		r.fail("an entry of no kind")
+		r.fail("unknown entry kind")
 	}
 	if r.err == nil && len(r.rest) > 0 {
-		r.fail("bytes after an entry")
+		r.fail("trailing bytes after entry")
 	}
 	return buf[length:], r.err
 }
 
-// times reads a lease and its rest.
-func (r *reader) times(kind byte) (lease, rest time.Duration) {
+func (r *decoder) times(kind byte) (lease, remaining time.Duration) {
 	lease = r.duration()
-	if kind&wholeRest != 0 {
+	if kind&flagFullLease != 0 {
 		return lease, lease
 	}
 	return lease, r.duration()
 }
 
-// EntryOf translates an effect. ok is false if there is nothing that a standby
-// would have to know.
+// EntryOf converts an effect into an entry. It reports whether standbys need the entry.
 func EntryOf(e *lockcore.Effect, into *Entry) (ok bool) {
-	// Field by field, and all of them: to put a struct together and copy it takes as
-	// long as the encoding.
+	// Assign every field separately. Building a struct and copying it takes as long as encoding it.
 	into.Key, into.Token, into.Owner, into.Tag = e.Key, e.Token, e.Owner, e.Acquire
 	into.Lease, into.Remaining = e.Term, e.Lease
 	switch e.Kind {
@@ -154,22 +149,23 @@ func EntryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 		return true
 	case lockcore.Queued:
 		into.Kind, into.Lease, into.Remaining = Queued, e.Lease, e.Wait
-		return survives(e)
+		return resendable(e)
 	case lockcore.TimedOut:
 		into.Kind = Dequeued
-		return survives(e) && e.Waited && !e.Echo
+		return resendable(e) && e.Waited && !e.Echo
 	case lockcore.Withdrawn, lockcore.Abandoned:
 		into.Kind = Dequeued
-		return survives(e)
+		return resendable(e)
 	default:
 		return false
 	}
 }
 
-// survives reports whether the acquire means anything on another node.
-func survives(e *lockcore.Effect) bool { return e.Owner.Client != "" && e.Acquire != 0 }
+// resendable reports whether the client can resend the acquire to another node. Only such waiters
+// are replicated.
+func resendable(e *lockcore.Effect) bool { return e.Owner.Client != "" && e.Acquire != 0 }
 
-// Apply has a table that follows take the entry over.
+// Apply applies the entry to a standby's table.
 func (e *Entry) Apply(now lockcore.Instant, t *lockcore.Table) error {
 	switch e.Kind {
 	case Granted:

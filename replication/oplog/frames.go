@@ -9,54 +9,66 @@ import (
 // Kind is the first byte of a frame.
 type Kind byte
 
-// The kinds of frames. Control messages are JSON, so that nodes of different
-// releases understand what they both know; entries and snapshots are binary.
+// The kinds of frames. Control messages are JSON, so that a node can ignore fields from a later
+// release. The others are binary.
 const (
-	// Control: a message about roles.
+	// Control carries a message about roles, such as a heartbeat.
 	Control Kind = 'C'
-	// Join: send me the entries after my position, and what I lack before them.
+	// Join asks for everything that the sender's copy lacks.
 	Join Kind = 'J'
-	// Begin: a copy begins.
+	// Begin answers Join and starts the stream.
 	Begin Kind = 'B'
-	// Entries: a run of the log.
+	// Entries carries consecutive log entries.
 	Entries Kind = 'E'
-	// Snapshot: a part of what a shard holds.
+	// Snapshot carries a chunk of one shard's snapshot.
 	Snapshot Kind = 'S'
-	// Ack: how far I have got.
+	// Ack reports a standby's progress.
 	Ack Kind = 'A'
-	// Grants: what I granted while I was active, too.
+	// Grants carries records of the locks that the sender granted while two nodes were active.
 	Grants Kind = 'G'
-	// End: a copy that was fetched is whole.
+	// End completes a fetched copy.
 	End Kind = 'Z'
 )
 
 // JoinFrame asks for a copy.
 type JoinFrame struct {
-	// ID is repeated by the answer.
+	// ID is repeated in the BeginFrame.
 	ID uint64
-	// Generation is the one the sender follows, or that of the copy to fetch.
+	// Generation is the generation that the sender follows or wants to fetch.
 	Generation uint64
 	Position   Position
-	// Fetch: only what there is now, not what comes.
+	// Fetch asks for the current content only, without later entries.
 	Fetch bool
 }
 
-// EntriesFrame is a run of entries, the first one numbered First.
+// BeginFrame answers the JoinFrame with the same ID. The stream starts after Index in the log
+// LogID.
+type BeginFrame struct {
+	ID                       uint64
+	Generation, Index, LogID uint64
+	// Resume means that the receiver's copy is complete up to Index, so no snapshots follow.
+	Resume bool
+	// AckEachFrame asks the receiver to acknowledge every frame at once.
+	AckEachFrame bool
+}
+
+// EntriesFrame holds consecutive encoded entries, starting at index First.
 type EntriesFrame struct {
 	Generation, First uint64
 	Raw               []byte
 }
 
-// SnapshotFrame is a part of a shard at a number of the log.
+// SnapshotFrame is a chunk of a shard's snapshot at Index.
 type SnapshotFrame struct {
 	Generation, Index uint64
 	Shard             int
-	// Begins and Ends: the first part, the last part.
+	// First and Last mark the first and the last chunk of the shard.
 	First, Last bool
 	Records     []byte
 }
 
-// AckFrame says how far a standby has got. Complete: it has every shard.
+// AckFrame acknowledges all entries up to Index. Complete reports whether the standby has every
+// shard.
 type AckFrame struct {
 	Generation, Index uint64
 	Complete          bool
@@ -69,19 +81,19 @@ type EndFrame struct{ Position Position }
 func AppendControl(buf []byte, message any) []byte {
 	text, err := json.Marshal(message)
 	if err != nil {
-		panic(fmt.Sprintf("stream: a message that is no JSON: %v", err))
+		panic(fmt.Sprintf("oplog: encoding a control message: %v", err))
 	}
 	return append(append(buf, byte(Control)), text...)
 }
 
-// maxControl is more than the length of the longest control message, one with three lists
-// of all nodes. What is in them can get into logs.
+// maxControl limits control messages, because their content can end up in logs. The longest valid
+// one, which has three lists of all nodes, is shorter.
 const maxControl = 64 << 10
 
-// ReadControl decodes what follows the kind.
+// ReadControl decodes the body of a Control frame.
 func ReadControl(body []byte, into any) error {
 	if len(body) > maxControl {
-		return fmt.Errorf("%w: a control message of %d bytes", ErrMalformed, len(body))
+		return fmt.Errorf("%w: control message of %d bytes is too long", ErrMalformed, len(body))
 	}
 	if err := json.Unmarshal(body, into); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
@@ -94,75 +106,75 @@ func appendPosition(buf []byte, p Position) []byte {
 	return appendUint(appendUint(buf, p.SyncingGeneration), uint64(p.SyncedShards))
 }
 
-func (r *reader) position() Position {
+func (r *decoder) position() Position {
 	return Position{
 		Generation: r.uint(MaxGeneration), Index: r.uint(math.MaxUint64), LogID: r.uint(math.MaxUint64),
 		SyncingGeneration: r.uint(MaxGeneration), SyncedShards: int(r.uint(math.MaxInt32)),
 	}
 }
 
-// AppendJoin appends the frame.
+// AppendJoin appends a Join frame.
 func AppendJoin(buf []byte, f JoinFrame) []byte {
 	buf = appendUint(appendUint(append(buf, byte(Join)), f.ID), f.Generation)
 	return append(appendPosition(buf, f.Position), flag(f.Fetch))
 }
 
-// ReadJoin decodes what follows the kind.
+// ReadJoin decodes the body of a Join frame.
 func ReadJoin(body []byte) (f JoinFrame, err error) {
-	r := reader{rest: body}
+	r := decoder{rest: body}
 	f = JoinFrame{
 		ID: r.uint(math.MaxUint64), Generation: r.uint(MaxGeneration), Position: r.position(), Fetch: r.byte() == 1,
 	}
 	return f, r.end()
 }
 
-// AppendAck appends the frame.
+// AppendAck appends an Ack frame.
 func AppendAck(buf []byte, f AckFrame) []byte {
 	buf = appendUint(appendUint(append(buf, byte(Ack)), f.Generation), f.Index)
 	return append(buf, flag(f.Complete))
 }
 
-// ReadAck decodes what follows the kind.
+// ReadAck decodes the body of an Ack frame.
 func ReadAck(body []byte) (f AckFrame, err error) {
-	r := reader{rest: body}
+	r := decoder{rest: body}
 	f = AckFrame{Generation: r.uint(MaxGeneration), Index: r.uint(math.MaxUint64), Complete: r.byte() == 1}
 	return f, r.end()
 }
 
-// AppendEnd appends the frame.
+// AppendEnd appends an End frame.
 func AppendEnd(buf []byte, f EndFrame) []byte {
 	return appendPosition(append(buf, byte(End)), f.Position)
 }
 
-// ReadEnd decodes what follows the kind.
+// ReadEnd decodes the body of an End frame.
 func ReadEnd(body []byte) (f EndFrame, err error) {
-	r := reader{rest: body}
+	r := decoder{rest: body}
 	f = EndFrame{Position: r.position()}
 	return f, r.end()
 }
 
-// AppendEntriesHead appends the beginning of the frame; entries follow.
+// AppendEntriesHead appends the header of an Entries frame. The caller appends the entries.
 func AppendEntriesHead(buf []byte, generation, first uint64) []byte {
 	return appendUint(appendUint(append(buf, byte(Entries)), generation), first)
 }
 
-// ReadEntries decodes what follows the kind.
+// ReadEntries decodes the body of an Entries frame. f.Raw aliases body.
 func ReadEntries(body []byte) (f EntriesFrame, err error) {
-	r := reader{rest: body}
+	r := decoder{rest: body}
 	f = EntriesFrame{Generation: r.uint(MaxGeneration), First: r.uint(math.MaxUint64)}
 	f.Raw = r.rest
 	return f, r.err
 }
 
-// AppendSnapshotHead appends the beginning of the frame; records follow.
+// AppendSnapshotHead appends the header of a Snapshot frame. The caller appends the records.
 func AppendSnapshotHead(buf []byte, f *SnapshotFrame) []byte {
 	buf = appendUint(appendUint(append(buf, byte(Snapshot)), f.Generation), f.Index)
 	return append(appendUint(buf, uint64(f.Shard)), flag(f.First)|flag(f.Last)<<1)
 }
 
-// ReadSnapshot decodes what follows the kind.
+// ReadSnapshot decodes the body of a Snapshot frame. f.Records aliases body.
 func ReadSnapshot(body []byte, shards int) (f SnapshotFrame, err error) {
-	r := reader{rest: body}
+	r := decoder{rest: body}
 	f = SnapshotFrame{Generation: r.uint(MaxGeneration), Index: r.uint(math.MaxUint64)}
 	f.Shard = int(r.uint(uint64(shards - 1)))
 	flags := r.byte()
@@ -171,40 +183,16 @@ func ReadSnapshot(body []byte, shards int) (f SnapshotFrame, err error) {
 	return f, r.err
 }
 
-func flag(on bool) byte {
-	if on {
-		return 1
-	}
-	return 0
-}
-
-func (r *reader) end() error {
-	if r.err == nil && len(r.rest) > 0 {
-		r.fail("bytes after its end")
-	}
-	return r.err
-}
-
-// BeginFrame is the first of a copy, in answer to the JoinFrame of the same ID: what
-// follows begins after the entry Number of the log of the Reign.
-// Resume: the receiver's copy is complete up to there, so no snapshots come.
-// Prompt: every entry is to be acknowledged at once.
-type BeginFrame struct {
-	ID                       uint64
-	Generation, Index, LogID uint64
-	Resume, AckEachFrame     bool
-}
-
-// AppendBegin appends the frame.
+// AppendBegin appends a Begin frame.
 func AppendBegin(buf []byte, f BeginFrame) []byte {
 	buf = appendUint(appendUint(append(buf, byte(Begin)), f.ID), f.Generation)
 	buf = appendUint(appendUint(buf, f.Index), f.LogID)
 	return append(buf, flag(f.Resume)|flag(f.AckEachFrame)<<1)
 }
 
-// ReadBegin decodes what follows the kind.
+// ReadBegin decodes the body of a Begin frame.
 func ReadBegin(body []byte) (f BeginFrame, err error) {
-	r := reader{rest: body}
+	r := decoder{rest: body}
 	f = BeginFrame{
 		ID: r.uint(math.MaxUint64), Generation: r.uint(MaxGeneration),
 		Index: r.uint(math.MaxUint64), LogID: r.uint(math.MaxUint64),

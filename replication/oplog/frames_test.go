@@ -8,17 +8,16 @@ import (
 	"testing"
 )
 
-// shards is how many a node has in these tests.
 const shards = 64
 
-// frame is one of each kind, and how it is read.
+// frame is an encoded frame with its decoder and expected value.
 type frame struct {
 	name  string
 	bytes []byte
 	want  any
 	read  func(body []byte) (any, error)
-	// open: what is behind the frame's head belongs to it.
-	open bool
+	// hasPayload reports whether the bytes after the header belong to the frame.
+	hasPayload bool
 }
 
 func readAs[T any](read func([]byte) (T, error)) func([]byte) (any, error) {
@@ -30,7 +29,7 @@ func readAs[T any](read func([]byte) (T, error)) func([]byte) (any, error) {
 
 func readSnapshot(body []byte) (SnapshotFrame, error) { return ReadSnapshot(body, shards) }
 
-// frames are frames of every kind, with the smallest and the greatest values.
+// frames returns frames of every kind, with minimal and maximal values.
 func frames() []frame {
 	const top, last = uint64(MaxGeneration), uint64(math.MaxUint64)
 	most := Position{Generation: top, Index: last, LogID: last, SyncingGeneration: top, SyncedShards: math.MaxInt32}
@@ -67,7 +66,7 @@ func frames() []frame {
 	return all
 }
 
-func TestFramesAreReadAsTheyWereWritten(t *testing.T) {
+func TestFramesRoundTrip(t *testing.T) {
 	kinds := map[string]Kind{"join": Join, "ack": Ack, "begin": Begin, "end": End, "entries": Entries, "snapshot": Snapshot}
 	for _, f := range frames() {
 		if Kind(f.bytes[0]) != kinds[f.name] {
@@ -79,19 +78,18 @@ func TestFramesAreReadAsTheyWereWritten(t *testing.T) {
 	}
 }
 
-// A frame that is cut off, or that something follows, is refused.
-func TestFramesOfAnotherLengthAreMalformed(t *testing.T) {
+func TestTruncatedOrPaddedFramesAreMalformed(t *testing.T) {
 	for _, f := range frames() {
 		head := f.bytes[1:]
-		if f.open {
+		if f.hasPayload {
 			rest := reflect.ValueOf(f.want)
 			head = head[:len(head)-rest.Field(rest.NumField()-1).Len()]
 		} else if _, err := f.read(append(head[:len(head):len(head)], 0)); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s %+v and a byte: %v", f.name, f.want, err)
+			t.Errorf("%s %+v with a trailing byte: got %v, want ErrMalformed", f.name, f.want, err)
 		}
 		for n := range head {
 			if _, err := f.read(head[:n]); !errors.Is(err, ErrMalformed) {
-				t.Errorf("%s %+v, the first %d bytes: %v", f.name, f.want, n, err)
+				t.Errorf("%s %+v truncated to %d bytes: got %v, want ErrMalformed", f.name, f.want, n, err)
 			}
 		}
 	}
@@ -124,13 +122,13 @@ func TestFramesWithNumbersOutOfRangeAreMalformed(t *testing.T) {
 			_, err := ReadEntries(AppendEntriesHead(nil, beyond, 1)[1:])
 			return err
 		},
-		"a shard that there is not": func() error {
+		"snapshot shard": func() error {
 			_, err := readSnapshot(AppendSnapshotHead(nil, &SnapshotFrame{Shard: shards})[1:])
 			return err
 		},
 	} {
 		if err := read(); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrMalformed", name, err)
 		}
 	}
 }
@@ -144,7 +142,7 @@ func TestControlMessages(t *testing.T) {
 	}
 	for _, body := range []string{"", "{", `{"Known":1}`, `{} {}`, "\x00", `{"Known":"` + strings.Repeat("a", maxControl) + `"}`} {
 		if err := ReadControl([]byte(body), &got); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%q: %v", body, err)
+			t.Errorf("%q: got %v, want ErrMalformed", body, err)
 		}
 	}
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// FuzzFrames reads a frame. What is taken can be written and read again, and the rest
-// is malformed.
+// FuzzFrames checks that every frame either round-trips or is rejected as malformed.
 func FuzzFrames(f *testing.F) {
 	for _, one := range frames() {
 		f.Add(one.bytes)
@@ -22,27 +21,27 @@ func FuzzFrames(f *testing.F) {
 		body := data[1:]
 		switch Kind(data[0]) {
 		case Join:
-			again(t, body, ReadJoin, AppendJoin)
+			roundTrip(t, body, ReadJoin, AppendJoin)
 		case Ack:
-			again(t, body, ReadAck, AppendAck)
+			roundTrip(t, body, ReadAck, AppendAck)
 		case Begin:
-			again(t, body, ReadBegin, AppendBegin)
+			roundTrip(t, body, ReadBegin, AppendBegin)
 		case End:
-			again(t, body, ReadEnd, AppendEnd)
+			roundTrip(t, body, ReadEnd, AppendEnd)
 		case Entries:
-			again(t, body, ReadEntries, func(buf []byte, e EntriesFrame) []byte {
+			roundTrip(t, body, ReadEntries, func(buf []byte, e EntriesFrame) []byte {
 				return append(AppendEntriesHead(buf, e.Generation, e.First), e.Raw...)
 			})
 		case Snapshot:
-			again(t, body, readSnapshot, func(buf []byte, s SnapshotFrame) []byte {
+			roundTrip(t, body, readSnapshot, func(buf []byte, s SnapshotFrame) []byte {
 				return append(AppendSnapshotHead(buf, &s), s.Records...)
 			})
 		}
 	})
 }
 
-// again reads a frame, writes it and reads that.
-func again[T any](t *testing.T, body []byte, read func([]byte) (T, error), write func([]byte, T) []byte) {
+// roundTrip decodes a frame, encodes it and decodes it again.
+func roundTrip[T any](t *testing.T, body []byte, read func([]byte) (T, error), write func([]byte, T) []byte) {
 	t.Helper()
 	frame, err := read(body)
 	if err != nil {
@@ -57,8 +56,7 @@ func again[T any](t *testing.T, body []byte, read func([]byte) (T, error), write
 	}
 }
 
-// FuzzEntries reads a run of entries, and gives what can be read to a table that
-// follows: it takes it up or refuses it, and its invariants hold.
+// FuzzEntries checks that entries round-trip, and that applying them keeps a table's invariants.
 func FuzzEntries(f *testing.F) {
 	all := entries()
 	var run []byte
@@ -94,7 +92,7 @@ func FuzzEntries(f *testing.F) {
 	})
 }
 
-// FuzzRecords reads what a shard holds.
+// FuzzRecords checks that snapshot records round-trip.
 func FuzzRecords(f *testing.F) {
 	h := lockcore.Held{Key: []byte("k"), Token: 1, Owner: &lockcore.Owner{}, Lease: 1}
 	w := lockcore.Waiting{Key: []byte("k"), Owner: longOwner, Tag: 1, Lease: 1, Left: lockcore.Forever}

@@ -7,45 +7,44 @@ import (
 )
 
 const (
-	// chunkSize is how much of the log is kept or given up at a time, unless that
-	// is more than what is kept at all. It is more than the longest entry.
+	// chunkSize is the unit in which the log grows and is trimmed, unless Log.Tail is smaller. It
+	// must exceed maxEntry.
 	chunkSize = 64 << 10
-	// DefaultTail is how many bytes of the log are kept, so that a standby whose
-	// link broke, or one that is promoted, need not fetch everything anew.
+	// DefaultTail is how many bytes the log retains. Within that distance a node can catch up
+	// without snapshots, after a broken link or before its promotion.
 	DefaultTail = 16 << 20
 )
 
-// Log holds the entries of one generation, as far back as they are kept. All
-// methods may be called concurrently; none blocks for longer than a copy takes.
+// Log holds the latest entries of one generation. It is safe for concurrent use, and no method
+// blocks for longer than it takes to copy its data.
 type Log struct {
-	// Tail is how many bytes are kept at most, about; 0 is DefaultTail. It must
-	// not change while the log is in use.
+	// Tail is roughly how many bytes the log retains. Zero means DefaultTail. It must not change
+	// while the log is in use.
 	Tail int
 
 	mu         sync.Mutex
 	generation uint64
-	// last is the number of the last entry, dropped that of the last entry that
-	// is not kept any more.
+	// The log retains the entries after index dropped, up to and including index last.
 	last, dropped uint64
 	chunks        []*chunk
 	bytes         int
-	// off: nothing is kept, nobody could read it.
-	off bool
+	// discard reports whether entries are only counted, because the log has no readers.
+	discard bool
 }
 
-// chunk is a run of entries.
+// A chunk holds consecutive encoded entries.
 type chunk struct {
-	// before is the number of the entry before the first one.
+	// before is the index that precedes the chunk's first entry.
 	before uint64
 	count  uint64
 	buf    []byte
 }
 
-// Reset begins the log of a generation, after the entry of this number.
-func (l *Log) Reset(generation, number uint64) {
+// Reset empties the log and starts a generation. The next entry gets index+1.
+func (l *Log) Reset(generation, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.generation, l.last = generation, number
+	l.generation, l.last = generation, index
 	l.drop()
 }
 
@@ -54,18 +53,17 @@ func (l *Log) drop() {
 	l.chunks, l.bytes = nil, 0
 }
 
-// Keep says whether anybody may ever read the log. One that is not kept counts
-// its entries and nothing more.
+// Keep sets whether the log retains entries. If not, it only counts them.
 func (l *Log) Keep(keep bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.off = !keep
-	if l.off {
+	l.discard = !keep
+	if l.discard {
 		l.drop()
 	}
 }
 
-// Append adds an entry and returns its number.
+// Append adds an entry and returns its index.
 func (l *Log) Append(e *Entry) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -73,8 +71,8 @@ func (l *Log) Append(e *Entry) uint64 {
 	return l.last
 }
 
-// Record adds what was decided, as far as a standby has to know of it. It returns the
-// number of the last entry there is then, and whether anything was added.
+// Record appends an entry for each effect that standbys need. It returns the last index of the log
+// and whether it added any entry.
 func (l *Log) Record(effects []lockcore.Effect) (last uint64, added bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,37 +88,37 @@ func (l *Log) Record(effects []lockcore.Effect) (last uint64, added bool) {
 
 func (l *Log) append(e *Entry) {
 	l.last++
-	if l.off {
+	if l.discard {
 		l.dropped = l.last
 		return
 	}
-	c := l.room()
+	c := l.writableChunk()
 	size := len(c.buf)
 	c.buf = AppendEntry(c.buf, e)
 	l.added(c, len(c.buf)-size)
 }
 
-// AppendRaw adds an entry that is encoded already.
+// AppendRaw adds an encoded entry and returns its index.
 func (l *Log) AppendRaw(entry []byte) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.last++
-	if l.off {
+	if l.discard {
 		l.dropped = l.last
 		return l.last
 	}
-	c := l.room()
+	c := l.writableChunk()
 	c.buf = append(c.buf, entry...)
 	l.added(c, len(entry))
 	return l.last
 }
 
-// maxEntry is more than the length of the longest entry.
+// maxEntry is an upper bound on the length of an encoded entry.
 const maxEntry = 4 << 10
 
-// room returns the chunk to append to. Buffers grow to the size of a chunk, and
-// never move once somebody may have read from them: they are only appended to.
-func (l *Log) room() *chunk {
+// writableChunk returns a chunk with space for one more entry, so that appending never reallocates.
+// When it adds a chunk it trims the log to Tail and reuses a dropped buffer.
+func (l *Log) writableChunk() *chunk {
 	limit := l.Tail
 	if limit == 0 {
 		limit = DefaultTail
@@ -150,53 +148,52 @@ func (l *Log) added(c *chunk, size int) {
 	l.bytes += size
 }
 
-// End returns the generation and the number of the last entry.
+// End returns the generation and the last index.
 func (l *Log) End() (generation, last uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.generation, l.last
 }
 
-// Last returns the number of the last entry.
+// Last returns the last index.
 func (l *Log) Last() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.last
 }
 
-// Has reports whether all entries after number are kept.
-func (l *Log) Has(generation, number uint64) bool {
+// Has reports whether the log retains all of the generation's entries after index.
+func (l *Log) Has(generation, index uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return generation == l.generation && number >= l.dropped && number <= l.last
+	return generation == l.generation && index >= l.dropped && index <= l.last
 }
 
-// Reader is a place in a log. It belongs to one goroutine.
+// Reader is a cursor in a log. It is not safe for concurrent use.
 type Reader struct {
-	// Generation is that of the log, Number that of the last entry read.
+	// Generation and Index identify the last entry read.
 	Generation, Index uint64
-	// chunk and offset are where the next one is, if chunk is still kept.
+	// chunk and offset cache the location of the next entry.
 	chunk  *chunk
 	offset int
 }
 
-// Read appends entries that follow, about max bytes of them, and returns how many
-// there are. ok is false if they are not kept any more: the reader has fallen
-// behind, or the log was begun anew.
-func (l *Log) Read(r *Reader, buf []byte, max int) (out []byte, count uint64, ok bool) {
+// Read appends about limit bytes of the next entries to buf and returns their count. ok is false if
+// the entries are gone, because the reader fell behind or the log was reset.
+func (l *Log) Read(r *Reader, buf []byte, limit int) (out []byte, count uint64, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if r.Generation != l.generation || r.Index < l.dropped || r.Index > l.last {
 		return buf, 0, false
 	}
-	for room := max; room > 0 && r.Index < l.last; {
-		if !l.find(r) {
+	for room := limit; room > 0 && r.Index < l.last; {
+		if !l.seek(r) {
 			return buf, count, false
 		}
 		rest := r.chunk.buf[r.offset:]
 		taken, entries := len(rest), r.chunk.before+r.chunk.count-r.Index
 		if taken > room {
-			taken, entries = take(rest, room)
+			taken, entries = fitEntries(rest, room)
 		}
 		buf = append(buf, rest[:taken]...)
 		r.offset += taken
@@ -207,8 +204,9 @@ func (l *Log) Read(r *Reader, buf []byte, max int) (out []byte, count uint64, ok
 	return buf, count, true
 }
 
-// take returns how many bytes whole entries have, as many as fit, at least one.
-func take(buf []byte, room int) (taken int, entries uint64) {
+// fitEntries returns the size and count of the leading entries that fit in room bytes. It always
+// includes the first entry.
+func fitEntries(buf []byte, room int) (taken int, entries uint64) {
 	for taken < len(buf) {
 		next := SkipEntry(buf[taken:])
 		if entries > 0 && taken+next > room {
@@ -220,8 +218,8 @@ func take(buf []byte, room int) (taken int, entries uint64) {
 	return taken, entries
 }
 
-// find sets where the entry after r.Number is.
-func (l *Log) find(r *Reader) bool {
+// seek points r at the entry after r.Index, and reports whether the log has that entry.
+func (l *Log) seek(r *Reader) bool {
 	if r.chunk != nil && r.Index < r.chunk.before+r.chunk.count && r.Index >= r.chunk.before {
 		return true
 	}

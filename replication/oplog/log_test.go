@@ -11,21 +11,21 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// numbered is an entry that differs from all others, of about so many bytes.
+// numbered returns a unique entry for index i, padded by size bytes.
 func numbered(i uint64, size int) *Entry {
 	key := fmt.Appendf(nil, "%020d", i)
 	return &Entry{Kind: Released, Key: append(key, make([]byte, size)...), Token: i + 1}
 }
 
-// fill appends entries up to the number last.
+// fill appends entries up to index last.
 func fill(l *Log, last uint64, size int) {
 	for n := l.Last() + 1; n <= last; n++ {
 		l.Append(numbered(n, size))
 	}
 }
 
-// readAll reads on from a place, and returns the numbers of the entries.
-func readAll(t *testing.T, l *Log, r *Reader) (numbers []uint64) {
+// readAll reads to the end of the log and returns the indexes of the entries.
+func readAll(t *testing.T, l *Log, r *Reader) (indexes []uint64) {
 	t.Helper()
 	for {
 		raw, count, ok := l.Read(r, nil, 1000)
@@ -33,7 +33,7 @@ func readAll(t *testing.T, l *Log, r *Reader) (numbers []uint64) {
 			t.Fatalf("fell behind at %d", r.Index)
 		}
 		if count == 0 {
-			return numbers
+			return indexes
 		}
 		for len(raw) > 0 {
 			var e Entry
@@ -41,7 +41,7 @@ func readAll(t *testing.T, l *Log, r *Reader) (numbers []uint64) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			numbers = append(numbers, e.Token-1)
+			indexes = append(indexes, e.Token-1)
 			raw = rest
 			count--
 		}
@@ -51,38 +51,37 @@ func readAll(t *testing.T, l *Log, r *Reader) (numbers []uint64) {
 	}
 }
 
-func TestLogNumbersEntriesFromWhereItBegins(t *testing.T) {
+func TestLogIndexesStartAfterReset(t *testing.T) {
 	var l Log
 	l.Reset(7, 100)
 	if l.Has(7, 99) || !l.Has(7, 100) || l.Has(7, 101) || l.Has(6, 100) {
-		t.Error("an empty log has other entries than none")
+		t.Error("empty log: want Has to be true only at its start")
 	}
 	fill(&l, 103, 0)
 	if generation, last := l.End(); generation != 7 || last != 103 || l.Last() != 103 {
-		t.Errorf("it ends at %d of %d", last, generation)
+		t.Errorf("the log ends at index %d of generation %d, want 103 of 7", last, generation)
 	}
 	if got := readAll(t, &l, &Reader{Generation: 7, Index: 101}); !slices.Equal(got, []uint64{102, 103}) {
-		t.Errorf("after 101 come %v", got)
+		t.Errorf("got %v, want [102 103]", got)
 	}
 	l.Reset(8, 0)
 	if l.Has(7, 103) || l.Last() != 0 || l.Append(numbered(1, 0)) != 1 {
-		t.Error("a new generation does not begin anew")
+		t.Error("Reset did not start an empty log")
 	}
 }
 
-func TestLogTakesEntriesThatAreEncoded(t *testing.T) {
+func TestLogAppendsEncodedEntries(t *testing.T) {
 	var l Log
 	raw := AppendEntry(nil, numbered(1, 10))
 	if n := l.AppendRaw(raw); n != 1 {
-		t.Errorf("it is number %d", n)
+		t.Errorf("got index %d, want 1", n)
 	}
 	if out, count, ok := l.Read(new(Reader), []byte("x"), 1); !ok || count != 1 || !bytes.Equal(out[1:], raw) {
-		t.Errorf("read %q, %d entries, %t", out, count, ok)
+		t.Errorf("Read = %q, %d, %t; want the appended entry", out, count, ok)
 	}
 }
 
-// A log keeps about as much as it is told, and whoever is behind that finds out.
-func TestLogDropsWhatIsOld(t *testing.T) {
+func TestLogDropsEntriesBeyondTail(t *testing.T) {
 	l := Log{Tail: 4 * chunkSize}
 	slow, quick := Reader{}, Reader{}
 	fill(&l, 10, 1000)
@@ -94,7 +93,7 @@ func TestLogDropsWhatIsOld(t *testing.T) {
 		}
 	}
 	if _, count, ok := l.Read(&slow, nil, 1000); ok || count != 0 || l.Has(0, slow.Index) {
-		t.Errorf("after number %d of 2000 come %d entries, ok %t", slow.Index, count, ok)
+		t.Errorf("reader at index %d of 2000: got %d entries and ok = %t, want none and false", slow.Index, count, ok)
 	}
 	first := l.Last()
 	for l.Has(0, first-1) {
@@ -102,7 +101,7 @@ func TestLogDropsWhatIsOld(t *testing.T) {
 	}
 	kept := readAll(t, &l, &Reader{Index: first})
 	if size := len(kept) * 1030; size < l.Tail/2 || size > l.Tail+2*chunkSize {
-		t.Errorf("%d entries are kept, about %d bytes", len(kept), size)
+		t.Errorf("the log retains %d entries of about %d bytes in all, want about Tail bytes", len(kept), size)
 	}
 }
 
@@ -122,59 +121,57 @@ func TestLogKeepsAWholeTailInEveryGeneration(t *testing.T) {
 func TestLogRecordsEveryChangeOfABatch(t *testing.T) {
 	var l Log
 	query := lockcore.Effect{Kind: lockcore.Queried, Key: []byte("k")}
-	release := func(number uint64) lockcore.Effect {
-		return lockcore.Effect{Kind: lockcore.Released, Owner: &lockcore.Owner{}, Key: []byte("k"), Token: number + 1}
+	release := func(index uint64) lockcore.Effect {
+		return lockcore.Effect{Kind: lockcore.Released, Owner: &lockcore.Owner{}, Key: []byte("k"), Token: index + 1}
 	}
 	if last, added := l.Record([]lockcore.Effect{release(1), query, release(2), release(3), query}); last != 3 || !added {
-		t.Errorf("three releases: Record returned %d, %t", last, added)
+		t.Errorf("three releases: Record = %d, %t; want 3, true", last, added)
 	}
 	if last, added := l.Record([]lockcore.Effect{query}); last != 3 || added {
-		t.Errorf("a query after them: Record returned %d, %t", last, added)
+		t.Errorf("a query: Record = %d, %t; want 3, false", last, added)
 	}
 	if got := readAll(t, &l, &Reader{}); !slices.Equal(got, []uint64{1, 2, 3}) {
-		t.Errorf("the log has the entries %v", got)
+		t.Errorf("got %v, want [1 2 3]", got)
 	}
 }
 
-// A log that nobody may read counts, and holds nothing.
-func TestLogThatIsNotKept(t *testing.T) {
+func TestDiscardingLogOnlyCounts(t *testing.T) {
 	var l Log
 	fill(&l, 5, 0)
 	l.Keep(false)
 	fill(&l, 9, 0)
 	l.AppendRaw(AppendEntry(nil, numbered(10, 0)))
 	if l.Last() != 10 || l.Has(0, 9) || !l.Has(0, 10) || l.bytes != 0 || len(l.chunks) != 0 {
-		t.Errorf("it ends at %d and keeps %d bytes", l.Last(), l.bytes)
+		t.Errorf("got last index %d and %d bytes, want 10 and 0", l.Last(), l.bytes)
 	}
 	l.Keep(true)
 	fill(&l, 12, 0)
 	if got := readAll(t, &l, &Reader{Index: 10}); !slices.Equal(got, []uint64{11, 12}) {
-		t.Errorf("after 10 come %v", got)
+		t.Errorf("got %v, want [11 12]", got)
 	}
 }
 
-// twin is a log that keeps everything and is simple enough to be right.
-type twin struct {
+// model is a reference log that retains everything.
+type model struct {
 	generation, before uint64
 	entries            [][]byte
 }
 
-func (w *twin) last() uint64 { return w.before + uint64(len(w.entries)) }
+func (w *model) last() uint64 { return w.before + uint64(len(w.entries)) }
 
-// after returns the entries after a number, one after the other.
-func (w *twin) after(number uint64, count uint64) []byte {
-	from := number - w.before
+// after returns the count entries after index, concatenated.
+func (w *model) after(index uint64, count uint64) []byte {
+	from := index - w.before
 	return bytes.Join(w.entries[from:from+count], nil)
 }
 
-// TestLogAgainstATwin has many readers read at random from a log that is written,
-// begun anew and not kept at random.
-func TestLogAgainstATwin(t *testing.T) {
+// Several readers read at random while the log is appended to, reset and emptied.
+func TestLogMatchesModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(40) {
 		d := rand.New(rand.NewPCG(seed, 0))
 		l := Log{Tail: (1 + d.IntN(4)) * chunkSize}
-		w := twin{}
+		w := model{}
 		readers := make([]Reader, 5)
 		for range 2000 {
 			switch roll := d.IntN(1000); {
@@ -182,15 +179,15 @@ func TestLogAgainstATwin(t *testing.T) {
 				e := AppendEntry(nil, numbered(w.last()+1, d.IntN(900)))
 				w.entries = append(w.entries, e)
 				if n := l.AppendRaw(e); n != w.last() {
-					t.Fatalf("seed %d: number %d, want %d", seed, n, w.last())
+					t.Fatalf("seed %d: index %d, want %d", seed, n, w.last())
 				}
 			case roll < 990:
 				readSome(t, seed, &l, &w, &readers[d.IntN(len(readers))], 1+d.IntN(20_000))
 			case roll < 996:
-				number := w.before + uint64(d.IntN(len(w.entries)+2))
-				readers[d.IntN(len(readers))] = Reader{Generation: w.generation, Index: number}
+				index := w.before + uint64(d.IntN(len(w.entries)+2))
+				readers[d.IntN(len(readers))] = Reader{Generation: w.generation, Index: index}
 			case roll < 998:
-				w = twin{generation: w.generation + 1, before: d.Uint64N(1000)}
+				w = model{generation: w.generation + 1, before: d.Uint64N(1000)}
 				l.Reset(w.generation, w.before)
 			default:
 				l.Keep(false)
@@ -200,20 +197,20 @@ func TestLogAgainstATwin(t *testing.T) {
 	}
 }
 
-// readSome compares what a reader gets. One that has fallen behind starts at the end.
-func readSome(t *testing.T, seed uint64, l *Log, w *twin, r *Reader, most int) {
+// readSome compares one read with the model. A reader that has fallen behind restarts at the end.
+func readSome(t *testing.T, seed uint64, l *Log, w *model, r *Reader, most int) {
 	t.Helper()
 	before, has := r.Index, l.Has(r.Generation, r.Index)
 	out, count, ok := l.Read(r, nil, most)
 	switch {
 	case ok != has:
-		t.Fatalf("seed %d: the log has what comes after %d: %t; it can be read: %t", seed, before, has, ok)
+		t.Fatalf("seed %d: index %d: Has = %t, but Read returned ok = %t", seed, before, has, ok)
 	case !ok:
 		*r = Reader{Generation: w.generation, Index: l.Last()}
 	case r.Index != before+count || count == 0 && before < w.last() || len(out) > most+maxEntry:
 		t.Fatalf("seed %d: %d entries (%d bytes) after %d of %d, now at %d", seed, count, len(out), before, w.last(), r.Index)
 	case !bytes.Equal(out, w.after(before, count)):
-		t.Fatalf("seed %d: the entries after %d are others than were written", seed, before)
+		t.Fatalf("seed %d: the entries after %d differ from the model's", seed, before)
 	}
 }
 

@@ -2,29 +2,28 @@ package oplog
 
 import "github.com/caddylock/caddylock/lockcore"
 
-// MaxGeneration is the greatest generation that a peer is believed, in tokens, too: a
-// broken one must not use up the range for ever. It is more than what a clock is believed,
-// for nodes count on from there.
+// MaxGeneration is the greatest generation accepted from a peer, also within tokens. A broken peer
+// must not use up the range. The limit is above the greatest generation taken from a clock, because
+// nodes count up from there.
 const MaxGeneration = lockcore.MaxGeneration - 1<<23
 
-// Position is how far a copy of the locks has got. Control messages hold it under these
-// JSON names, so none may change.
+// Position says how recent a copy of the locks is. Its JSON names are part of the peer protocol and
+// must not change.
 type Position struct {
-	// Generation and Number are those of the last entry of the last log that the
-	// copy was complete in; 0 if it never was.
+	// Generation and Index identify the last entry at which the copy was complete. They are 0 if it
+	// never was.
 	Generation uint64 `json:"Generation"`
 	Index      uint64 `json:"Number"`
-	// Reign names that log. A generation does not: two nodes that do not hear each
-	// other can have the same.
+	// LogID identifies that entry's log. The generation is not enough, because partitioned nodes
+	// can choose the same one.
 	LogID uint64 `json:"Reign,omitempty"`
-	// Partial is the generation that the copy is on the way to, and Shards how
-	// much of it has come: those are fresher than Generation says.
+	// SyncingGeneration is the generation that the copy is catching up to. SyncedShards is the
+	// number of shards that it already has from that generation.
 	SyncingGeneration uint64 `json:"Partial,omitempty"`
 	SyncedShards      int    `json:"Shards,omitempty"`
 }
 
-// Before reports whether p is less of a copy than q: the other one lacks nothing
-// that this one has, as far as numbers tell.
+// Before reports whether p is less recent than q.
 func (p Position) Before(q Position) bool {
 	switch {
 	case p.Generation != q.Generation:

@@ -2,8 +2,6 @@ package oplog
 
 import "testing"
 
-// Of two copies one is behind the other, or they are the same; and who is behind is
-// so whomever else one compares with.
 func TestBeforeIsATotalOrder(t *testing.T) {
 	var all []Position
 	for i := range 3 * 3 * 3 * 3 {
@@ -12,7 +10,7 @@ func TestBeforeIsATotalOrder(t *testing.T) {
 	for i, p := range all {
 		for j, q := range all {
 			if p.Before(q) != (i < j) {
-				t.Errorf("%+v before %+v: %t", p, q, p.Before(q))
+				t.Errorf("%+v.Before(%+v) = %t, want the opposite", p, q, p.Before(q))
 			}
 		}
 	}

@@ -10,9 +10,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// TestWhatNodesSendStaysTheSameBytes: nodes of other releases read it. Lines may be added to
-// the file, and none changed.
-func TestWhatNodesSendStaysTheSameBytes(t *testing.T) {
+// Other releases read these bytes. Lines may be added to the golden file, but never changed.
+func TestEncodingIsStable(t *testing.T) {
 	t.Parallel()
 	var lines strings.Builder
 	add := func(what string, value any, sent []byte) {
@@ -30,7 +29,7 @@ func TestWhatNodesSendStaysTheSameBytes(t *testing.T) {
 		if o := e.Owner; o != nil {
 			owner = &sentOwner{o.Client, o.Identity, o.Addr}
 		}
-		e.Owner = nil // a pointer
+		e.Owner = nil // Its address would differ between runs.
 		add("entry", fmt.Sprintf("%v of %v", e, owner), AppendEntry(nil, &all[i]))
 	}
 	anna := &lockcore.Owner{Client: "anna", Addr: "10.0.0.1:999", Identity: "backup"}
@@ -47,9 +46,9 @@ func TestWhatNodesSendStaysTheSameBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := lines.String(); got != string(want) {
-		t.Errorf("%s should be\n%s", file, got)
+		t.Errorf("the encoding differs from %s, got:\n%s", file, got)
 	}
 }
 
-// sentOwner is what nodes tell each other of an owner.
+// sentOwner has the replicated fields of an owner.
 type sentOwner struct{ client, identity, addr string }

@@ -18,18 +18,18 @@ func (c *counter) Next() uint64 {
 	return c.last
 }
 
-// endless is a quota that is never used up.
-type endless struct{}
+// unlimited is a quota without a limit.
+type unlimited struct{}
 
-func (endless) Take() bool { return true }
-func (endless) Force()     {}
-func (endless) Return()    {}
+func (unlimited) Take() bool { return true }
+func (unlimited) Force()     {}
+func (unlimited) Return()    {}
 
 func newTable() *lockcore.Table {
-	return lockcore.NewTable(&counter{}, endless{}, lockcore.Limits{MaxWaiters: 100, Grace: 3 * time.Second})
+	return lockcore.NewTable(&counter{}, unlimited{}, lockcore.Limits{MaxWaiters: 100, Grace: 3 * time.Second})
 }
 
-// content is what a table holds, and what of it waits that can be repeated.
+// content lists a table's holders and resendable waiters.
 func content(now lockcore.Instant, t *lockcore.Table) (lines []string) {
 	t.Snapshot(now, func(h *lockcore.Held) {
 		lines = append(lines, fmt.Sprintf("%s: held by %s#%d with %d, lease %s, left %s", h.Key, h.Owner.Client, h.Tag, h.Token, h.Lease, h.Left))
@@ -42,9 +42,7 @@ func content(now lockcore.Instant, t *lockcore.Table) (lines []string) {
 	return lines
 }
 
-// TestACopyMadeOfEntriesIsTheSame has a table decide at random, and another one follow
-// by the entries that this makes.
-func TestACopyMadeOfEntriesIsTheSame(t *testing.T) {
+func TestReplayedEntriesReproduceTable(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
 		d := rand.New(rand.NewPCG(seed, 1))
@@ -62,26 +60,26 @@ func TestACopyMadeOfEntriesIsTheSame(t *testing.T) {
 					t.Fatalf("seed %d: %+v: %v", seed, entry, err)
 				}
 				if err := got.Apply(now, copied); err != nil {
-					t.Fatalf("seed %d: %+v is not taken up: %v", seed, got, err)
+					t.Fatalf("seed %d: applying %+v: %v", seed, got, err)
 				}
 			}
 			if want, got := content(now, original), content(now, copied); !slices.Equal(want, got) {
-				t.Fatalf("seed %d:\n%q\nis copied as\n%q", seed, want, got)
+				t.Fatalf("seed %d: got copy\n%q\nwant\n%q", seed, got, want)
 			}
 		}
 	}
 }
 
-// callers are clients with their connections; the last one gives no name.
+// callers serve as both owners and connections. The last one is unnamed.
 var callers = []*lockcore.Owner{{Client: "anna"}, {Client: "bert"}, {Client: "carl"}, {}}
 
-// decide lets a table do something at random.
+// decide makes a random call to the table.
 func decide(d *rand.Rand, now lockcore.Instant, t *lockcore.Table) []lockcore.Effect {
-	who := callers[d.IntN(len(callers))]
+	caller := callers[d.IntN(len(callers))]
 	key := []byte{byte('a' + d.IntN(3))}
 	lease := time.Duration(1+d.IntN(5)) * time.Second
 	tag := uint64(d.IntN(4))
-	if who.Client == "" {
+	if caller.Client == "" {
 		tag = 0
 	}
 	var token uint64
@@ -93,15 +91,15 @@ func decide(d *rand.Rand, now lockcore.Instant, t *lockcore.Table) []lockcore.Ef
 	switch d.IntN(10) {
 	case 0, 1, 2, 3:
 		wait := []time.Duration{0, time.Second, 4 * time.Second, lockcore.Forever}[d.IntN(4)]
-		return t.Acquire(now, &lockcore.Acquire{Conn: who, Owner: who, Tag: tag, Lease: lease, Wait: wait, Key: key})
+		return t.Acquire(now, &lockcore.Acquire{Conn: caller, Owner: caller, Tag: tag, Lease: lease, Wait: wait, Key: key})
 	case 4, 5:
-		return t.Release(now, &lockcore.Release{Conn: who, Token: token, Key: key})
+		return t.Release(now, &lockcore.Release{Conn: caller, Token: token, Key: key})
 	case 6:
-		return t.Keep(now, &lockcore.Keep{Conn: who, Token: token, Lease: lease, Key: key})
+		return t.Keep(now, &lockcore.Keep{Conn: caller, Token: token, Lease: lease, Key: key})
 	case 7:
-		return t.Cancel(now, &lockcore.Cancel{Conn: who, Owner: who, Target: tag, Key: key})
+		return t.Cancel(now, &lockcore.Cancel{Conn: caller, Owner: caller, Target: tag, Key: key})
 	case 8:
-		return t.Disconnect(now, who)
+		return t.Disconnect(now, caller)
 	default:
 		return t.Tick(now)
 	}
