@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// deadline is until when reads or writes may last. It may be changed while they do.
+// deadline bounds the reads or the writes of a socket. It may change while they block.
 type deadline struct {
 	mu sync.Mutex
-	// at ends when the deadline passes, or is canceled when it is replaced.
-	at     context.Context
+	// ctx expires with the deadline. It is canceled when the deadline is replaced.
+	ctx    context.Context
 	cancel context.CancelFunc
 }
 
-// set replaces the deadline; the zero time is none.
+// set replaces the deadline. The zero time means no deadline.
 func (d *deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -23,17 +23,16 @@ func (d *deadline) set(t time.Time) {
 		d.cancel()
 	}
 	if t.IsZero() {
-		d.at, d.cancel = context.WithCancel(context.Background())
+		d.ctx, d.cancel = context.WithCancel(context.Background())
 	} else {
-		d.at, d.cancel = context.WithDeadline(context.Background(), t)
+		d.ctx, d.cancel = context.WithDeadline(context.Background(), t)
 	}
 }
 
-// current returns the deadline that is valid now.
 func (d *deadline) current() context.Context {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.at
+	return d.ctx
 }
 
-func passed(at context.Context) bool { return errors.Is(at.Err(), context.DeadlineExceeded) }
+func passed(ctx context.Context) bool { return errors.Is(ctx.Err(), context.DeadlineExceeded) }

@@ -10,34 +10,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// loop waits for its sockets and tells them what has happened. It lasts as long as the
-// process, like the one that the runtime has for package net.
+// loop polls its sockets and dispatches their events. Like the runtime's network poller, it lives
+// as long as the process.
 type loop struct {
 	epoll int
 
 	mu sync.Mutex
-	// sockets are those that are waited for, by descriptor.
-	sockets map[int32]*socket
-	// members is how many sockets belong to the loop.
+	// sockets are registered with epoll, by descriptor.
+	sockets map[int32]*fdConn
+	// members counts the sockets assigned to the loop, registered or not.
 	members int
-	// preferred are sockets that wait for no more than eventsAtOnce others, and for one call
-	// that lasts.
-	preferred []*socket
-	// later is to be called when the sockets that have something to read have had their turn.
-	later []func()
+	// priority sockets wait for at most one batch of events and one slow callback.
+	priority []*fdConn
+	// deferred functions run after the current batch of events.
+	deferred []func()
 
-	// runner is who goes round in the loop now.
 	runner atomic.Pointer[runner]
-	// rests: nothing is to be done, and the guard waits for wakeup.
-	rests  atomic.Bool
+	// idle reports whether the watchdog sleeps on wakeup because the loop has no work.
+	idle   atomic.Bool
 	wakeup chan struct{}
 }
 
-// runner goes round in a loop until it is relieved, which happens when a call lasts.
+// runner is the goroutine that runs a loop, until the watchdog replaces it.
 type runner struct {
-	// calls is how often it has begun or ended one, so it is odd while one lasts.
+	// calls grows before and after each callback, so it is odd while one runs.
 	calls    atomic.Uint64
-	relieved atomic.Bool
+	replaced atomic.Bool
 }
 
 var loops struct {
@@ -45,14 +43,14 @@ var loops struct {
 	all []*loop
 }
 
-// join makes the socket a member of the loop that has the fewest. There is one for two cores:
-// while it waits it keeps a core from other goroutines until the runtime notices, so there is
-// none if there is but one core.
-func join(s *socket) (ok bool) {
+// join assigns the socket to the loop with the fewest members, and reports whether there is a loop.
+// There is one loop per two cores, and none on a single core: a loop that blocks in epoll keeps its
+// core from other goroutines until the runtime notices.
+func join(s *fdConn) (ok bool) {
 	loops.Lock()
 	defer loops.Unlock()
 	for len(loops.all) < runtime.GOMAXPROCS(0)/2 {
-		l, err := start()
+		l, err := startLoop()
 		if err != nil {
 			break // The next socket tries again.
 		}
@@ -69,14 +67,14 @@ func join(s *socket) (ok bool) {
 	return s.loop != nil
 }
 
-func start() (*loop, error) {
+func startLoop() (*loop, error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, err
 	}
-	l := &loop{epoll: epoll, sockets: make(map[int32]*socket), wakeup: make(chan struct{}, 1)}
-	l.relieve()
-	go l.guard()
+	l := &loop{epoll: epoll, sockets: make(map[int32]*fdConn), wakeup: make(chan struct{}, 1)}
+	l.replaceRunner()
+	go l.watchdog()
 	return l, nil
 }
 
@@ -92,147 +90,148 @@ func (l *loop) size() int {
 	return l.members
 }
 
-// leave is for a socket that is not a member any more.
-func (l *loop) leave(s *socket) {
+// leave undoes join.
+func (l *loop) leave(s *fdConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.members--
-	l.preferred = slices.DeleteFunc(l.preferred, func(other *socket) bool { return other == s })
+	l.priority = slices.DeleteFunc(l.priority, func(other *fdConn) bool { return other == s })
 }
 
-// longRun is how long the loop runs until other goroutines go first. After 10 ms the runtime's
-// monitor would look after it every 20 µs, and take its core away in each system call.
-const longRun = 8 * time.Millisecond
+// yieldAfter is how long the loop runs before it yields to other goroutines. After 10 ms the
+// runtime's monitor would check on it every 20 µs and take its core away at each system call.
+const yieldAfter = 8 * time.Millisecond
 
-// eventsAtOnce is how many sockets may get their turn before the loop looks for others.
-const eventsAtOnce = 16
+// batchSize is the maximum number of events per call of epoll.
+const batchSize = 16
 
 func (l *loop) run(r *runner) {
-	events := make([]unix.EpollEvent, eventsAtOnce)
+	events := make([]unix.EpollEvent, batchSize)
 	began := time.Now()
-	// There may be more to do, in front of the sockets that are preferred, than one round or
-	// one runner gets done.
-	more := true
-	defer l.finish(r)
-	for !r.relieved.Load() {
-		if more {
-			for _, s := range l.copyPreferred() {
-				l.call(r, s, unix.EPOLLIN)
+	// After a full batch or a change of runner, many events may be queued ahead of the priority
+	// sockets. The loop then serves these without asking epoll.
+	backlog := true
+	defer l.runDeferred(r)
+	for !r.replaced.Load() {
+		if backlog {
+			for _, s := range l.prioritySockets() {
+				l.dispatch(r, s, unix.EPOLLIN)
 			}
 		}
-		l.finish(r)
-		if time.Since(began) > longRun {
+		l.runDeferred(r)
+		if time.Since(began) > yieldAfter {
 			runtime.Gosched()
 			began = time.Now()
 		}
 		n, err := unix.EpollWait(l.epoll, events, -1)
 		if err != nil {
-			continue // a signal came
+			continue // interrupted by a signal
 		}
 		for _, e := range events[:n] {
-			// Another socket may have got the descriptor meanwhile. It then looks in vain.
+			// The descriptor may have been reused meanwhile. A spurious event is harmless.
 			if s := l.find(e.Fd); s != nil {
-				l.call(r, s, e.Events)
+				l.dispatch(r, s, e.Events)
 			}
-			if r.relieved.Load() {
-				return // The loop tells its new runner of what is left.
+			if r.replaced.Load() {
+				return // epoll reports the remaining events to the new runner.
 			}
 		}
-		more = n == len(events)
+		backlog = n == len(events)
 	}
 }
 
-func (l *loop) copyPreferred() []*socket {
+func (l *loop) prioritySockets() []*fdConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.preferred)
+	return slices.Clone(l.priority)
 }
 
-func (l *loop) prefer(s *socket) {
+func (l *loop) prioritize(s *fdConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.preferred = append(l.preferred, s)
+	l.priority = append(l.priority, s)
 }
 
-func (l *loop) call(r *runner, s *socket, events uint32) {
-	l.begin(r)
+func (l *loop) dispatch(r *runner, s *fdConn, events uint32) {
+	l.beginCall(r)
 	defer r.calls.Add(1)
-	s.happened(events)
+	s.handle(events)
 }
 
-// begin has the guard look how long a call lasts.
-func (l *loop) begin(r *runner) {
+// beginCall marks the start of a callback and wakes the watchdog to time it.
+func (l *loop) beginCall(r *runner) {
 	r.calls.Add(1)
-	if l.rests.Load() && l.rests.CompareAndSwap(true, false) {
+	if l.idle.Load() && l.idle.CompareAndSwap(true, false) {
 		l.wakeup <- struct{}{}
 	}
 }
 
-func (l *loop) postpone(f func()) {
+func (l *loop) addDeferred(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.later = append(l.later, f)
+	l.deferred = append(l.deferred, f)
 }
 
-// finish calls what was postponed. Another runner goes on with that if a call lasts.
-func (l *loop) finish(r *runner) {
-	for f := l.nextPostponed(); f != nil; f = l.nextPostponed() {
-		l.begin(r)
+// runDeferred runs the deferred functions. It takes them one at a time, so that a new runner can
+// continue if one is slow.
+func (l *loop) runDeferred(r *runner) {
+	for f := l.nextDeferred(); f != nil; f = l.nextDeferred() {
+		l.beginCall(r)
 		f()
 		r.calls.Add(1)
 	}
 }
 
-func (l *loop) nextPostponed() (f func()) {
+func (l *loop) nextDeferred() (f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.later) > 0 {
-		f = l.later[0]
-		l.later = slices.Delete(l.later, 0, 1)
+	if len(l.deferred) > 0 {
+		f = l.deferred[0]
+		l.deferred = slices.Delete(l.deferred, 0, 1)
 	}
 	return f
 }
 
-// longCall is how long a call may last, about, until another goroutine goes on with the loop.
-const longCall = 10 * time.Millisecond
+// slowCall is roughly how long a callback may run before the watchdog replaces the runner.
+const slowCall = 10 * time.Millisecond
 
-// guard relieves the runner when a call lasts: it may wait for a lock, or for a log that
-// nobody reads, and others should not. The runtime does the same for system calls.
-func (l *loop) guard() {
+// watchdog replaces the runner when a callback is slow, for example because it waits for a mutex or
+// a blocked log. The runtime does the same for slow system calls.
+func (l *loop) watchdog() {
 	for {
 		r := l.runner.Load()
 		before := r.calls.Load()
-		time.Sleep(longCall)
+		time.Sleep(slowCall)
 		switch {
 		case r.calls.Load() != before:
 		case before%2 == 1:
-			l.relieve()
+			l.replaceRunner()
 		default:
-			l.rests.Store(true)
-			if r.calls.Load() == before || !l.rests.CompareAndSwap(true, false) {
+			l.idle.Store(true)
+			if r.calls.Load() == before || !l.idle.CompareAndSwap(true, false) {
 				<-l.wakeup
 			}
 		}
 	}
 }
 
-// relieve has another goroutine run the loop.
-func (l *loop) relieve() {
+// replaceRunner starts a new runner. The old one exits when its callback returns.
+func (l *loop) replaceRunner() {
 	next := new(runner)
 	if last := l.runner.Swap(next); last != nil {
-		last.relieved.Store(true)
+		last.replaced.Store(true)
 	}
 	go l.run(next)
 }
 
-func (l *loop) find(fd int32) *socket {
+func (l *loop) find(fd int32) *fdConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.sockets[fd]
 }
 
-// watch changes what is waited for on a socket from one set of events to another.
-func (l *loop) watch(s *socket, from, to uint32) error {
+// watch changes the set of events that epoll reports for a socket.
+func (l *loop) watch(s *fdConn, from, to uint32) error {
 	fd := int32(s.fd) //nolint:gosec // descriptors are small
 	op := unix.EPOLL_CTL_MOD
 	l.mu.Lock()
@@ -242,8 +241,7 @@ func (l *loop) watch(s *socket, from, to uint32) error {
 		op = unix.EPOLL_CTL_ADD
 		l.sockets[fd] = s
 	case to == 0:
-		// With no events to wait for it would still be told that the connection has ended,
-		// again and again.
+		// Even with an empty set, epoll would keep reporting a hangup.
 		op = unix.EPOLL_CTL_DEL
 	}
 	err := unix.EpollCtl(l.epoll, op, s.fd, &unix.EpollEvent{Events: to, Fd: fd})

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// ends returns both ends of a connection.
-func ends(t *testing.T) (here, there net.Conn) {
+// tcpPair returns both ends of a loopback connection.
+func tcpPair(t *testing.T) (here, there net.Conn) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -30,10 +30,10 @@ func ends(t *testing.T) (here, there net.Conn) {
 	return here, there
 }
 
-// served returns a connection in a loop, and its other end.
-func served(t *testing.T) (here Conn, there net.Conn) {
+// movedPair is like tcpPair, but the first end is in an event loop.
+func movedPair(t *testing.T) (here Conn, there net.Conn) {
 	t.Helper()
-	conn, there := ends(t)
+	conn, there := tcpPair(t)
 	if here = Move(conn); here == nil {
 		t.Skip("this machine has one core, so there are no event loops")
 	}
@@ -41,26 +41,26 @@ func served(t *testing.T) (here Conn, there net.Conn) {
 	return here, there
 }
 
-func loopOf(c Conn) *loop { return c.(*socket).loop }
+func loopOf(c Conn) *loop { return c.(*fdConn).loop }
 
-// All others have always something to read, so the system tells of the preferred one last.
-// Now and then a busy machine keeps the loop's thread waiting, so the median counts.
-func TestAPreferredSocketDoesNotWaitForAllOthers(t *testing.T) {
+// The other sockets are always ready, so epoll reports the priority socket last. The test takes the
+// median because a busy machine sometimes stalls the loop's thread.
+func TestPrioritySocketSkipsBacklog(t *testing.T) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	var over atomic.Bool
 	defer over.Store(true)
-	preferred, there := served(t)
-	preferred.Prefer()
-	var calls atomic.Int64 // in the loop of the preferred one
-	for range 5 * eventsAtOnce * len(loops.all) {
-		here, there := served(t)
+	priority, there := movedPair(t)
+	priority.Prioritize()
+	var calls atomic.Int64 // in the priority socket's loop
+	for range 5 * batchSize * len(loops.all) {
+		here, there := movedPair(t)
 		if _, err := io.WriteString(there, "x"); err != nil {
 			t.Fatal(err)
 		}
 		serving.Go(func() {
 			here.Serve(func() (more bool) {
-				if loopOf(here) == loopOf(preferred) {
+				if loopOf(here) == loopOf(priority) {
 					calls.Add(1)
 				}
 				return !over.Load()
@@ -68,10 +68,10 @@ func TestAPreferredSocketDoesNotWaitForAllOthers(t *testing.T) {
 		})
 	}
 	turns := make(chan int64)
-	defer func() { _ = preferred.SetDeadline(time.Unix(1, 0)) }()
+	defer func() { _ = priority.SetDeadline(time.Unix(1, 0)) }()
 	serving.Go(func() {
-		preferred.Serve(func() (more bool) {
-			if n, _ := preferred.TryRead(make([]byte, 1)); n > 0 {
+		priority.Serve(func() (more bool) {
+			if n, _ := priority.TryRead(make([]byte, 1)); n > 0 {
 				turns <- calls.Load()
 			}
 			return true
@@ -86,25 +86,24 @@ func TestAPreferredSocketDoesNotWaitForAllOthers(t *testing.T) {
 		waited[i] = <-turns - written
 	}
 	slices.Sort(waited)
-	if median := waited[len(waited)/2]; median > 2*eventsAtOnce {
-		t.Errorf("%d others had their turn before it, of %d", median, 5*eventsAtOnce)
+	if median := waited[len(waited)/2]; median > 2*batchSize {
+		t.Errorf("%d sockets were served first, want at most %d", median, 2*batchSize)
 	}
 }
 
-// Whatever all others wait for, it is not the preferred one that waits for each of them.
-func TestAPreferredSocketWaitsForOneCallThatLasts(t *testing.T) {
+func TestPrioritySocketWaitsForOneSlowCallback(t *testing.T) {
 	const others = 40
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	free := make(chan struct{})
 	defer close(free)
 	calls := make(chan struct{}, others)
-	preferred, there := served(t)
-	preferred.Prefer()
+	priority, there := movedPair(t)
+	priority.Prioritize()
 	turn := make(chan int, 1)
 	serving.Go(func() {
-		preferred.Serve(func() (more bool) {
-			n, _ := preferred.TryRead(make([]byte, 1))
+		priority.Serve(func() (more bool) {
+			n, _ := priority.TryRead(make([]byte, 1))
 			if n > 0 {
 				turn <- len(calls)
 			}
@@ -112,7 +111,7 @@ func TestAPreferredSocketWaitsForOneCallThatLasts(t *testing.T) {
 		})
 	})
 	for range others {
-		here, there := served(t)
+		here, there := movedPair(t)
 		serving.Go(func() {
 			here.Serve(func() (more bool) {
 				calls <- struct{}{}
@@ -129,49 +128,49 @@ func TestAPreferredSocketWaitsForOneCallThatLasts(t *testing.T) {
 	}
 	written := len(calls)
 	if waited := <-turn - written; waited > others/2 {
-		t.Errorf("it waited for %d calls that last, of %d", waited, others)
+		t.Errorf("waited for %d slow callbacks, want at most %d", waited, others/2)
 	}
 }
 
-// The system may have no room for one more socket to wait for.
-func TestASocketThatTheLoopCannotWaitForSaysSo(t *testing.T) {
+// The system limits the number of sockets that epoll may watch.
+func TestEpollErrorIsReported(t *testing.T) {
 	t.Parallel()
-	here, there := served(t)
-	s, buf := here.(*socket), make([]byte, 1)
+	here, there := movedPair(t)
+	s, buf := here.(*fdConn), make([]byte, 1)
 	_ = s.SetDeadline(time.Now().Add(30 * time.Second))
 	loop := s.loop
-	s.loop = &loopWithoutRoom
+	s.loop = &brokenLoop
 	s.Serve(func() (more bool) { return true })
 	if _, err := s.Read(buf); err == nil {
-		t.Error("a read waits for what nobody will tell it")
+		t.Error("Read succeeded, want the error of epoll_ctl")
 	}
 	if s.watched != 0 {
-		t.Error("later reads rely on the loop to wait already")
+		t.Error("the socket is marked as watched although epoll_ctl failed")
 	}
 	s.loop = loop
 	if _, err := io.WriteString(there, "x"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Read(buf); err != nil {
-		t.Errorf("a read when there is room again: %v", err)
+		t.Errorf("Read after epoll recovered: %v", err)
 	}
 }
 
-var loopWithoutRoom = loop{epoll: -1, sockets: make(map[int32]*socket)}
+var brokenLoop = loop{epoll: -1, sockets: make(map[int32]*fdConn)}
 
-// Others go first now and then, which must not use up the time that the loop has after them.
-func TestTheLoopGetsThingsDoneBesideBusyGoroutines(t *testing.T) {
+// The time for which the loop yields must not count against its next time slice.
+func TestLoopProgressesBesideBusyGoroutines(t *testing.T) {
 	var busy sync.WaitGroup
 	defer busy.Wait()
 	var over atomic.Bool
 	defer over.Store(true)
-	here, there := served(t)
+	here, there := movedPair(t)
 	if _, err := io.WriteString(there, "x"); err != nil {
 		t.Fatal(err)
 	}
 	var calls, turns, callsBefore atomic.Int64
 	busy.Go(func() {
-		here.Serve(func() (more bool) { // What was sent is never read, so there is always something to do.
+		here.Serve(func() (more bool) { // The input stays unread, so the loop always has work.
 			calls.Add(1)
 			return !over.Load()
 		})
@@ -183,7 +182,7 @@ func TestTheLoopGetsThingsDoneBesideBusyGoroutines(t *testing.T) {
 	for range others {
 		busy.Go(func() {
 			for !over.Load() {
-				for began := time.Now(); time.Since(began) < longRun+time.Millisecond; {
+				for began := time.Now(); time.Since(began) < yieldAfter+time.Millisecond; {
 				}
 				switch turns.Add(1) {
 				case turnsBefore:
@@ -197,18 +196,18 @@ func TestTheLoopGetsThingsDoneBesideBusyGoroutines(t *testing.T) {
 	}
 	<-enough
 	if done := calls.Load() - callsBefore.Load(); done < 10*turnsCounted {
-		t.Errorf("it made %d calls while others had %d turns", done, turnsCounted)
+		t.Errorf("got %d callbacks in %d turns of other goroutines, want at least 10 per turn", done, turnsCounted)
 	}
 }
 
-// together returns connections that the loop is told of at once, as good as always: their
-// other ends send something within a call.
-func together(t *testing.T, n int) (conns []Conn, tell func()) {
+// sameBatch returns n connections, and a function that makes them readable. It writes from inside a
+// callback, so epoll nearly always reports them in one batch.
+func sameBatch(t *testing.T, n int) (conns []Conn, trigger func()) {
 	t.Helper()
-	first, begin := served(t)
+	first, begin := movedPair(t)
 	var others []net.Conn
 	for range n {
-		here, there := served(t)
+		here, there := movedPair(t)
 		conns, others = append(conns, here), append(others, there)
 	}
 	go first.Serve(func() (more bool) {
@@ -221,9 +220,9 @@ func together(t *testing.T, n int) (conns []Conn, tell func()) {
 	return conns, func() { _, _ = io.WriteString(begin, "x") }
 }
 
-func TestWhatIsForLaterWaitsForTheTurnsOfOthers(t *testing.T) {
+func TestDeferredRunsAfterBatch(t *testing.T) {
 	t.Parallel()
-	conns, tell := together(t, 2)
+	conns, trigger := sameBatch(t, 2)
 	happened := make(chan string, 4)
 	for _, here := range conns {
 		go here.Serve(func() (more bool) {
@@ -236,30 +235,30 @@ func TestWhatIsForLaterWaitsForTheTurnsOfOthers(t *testing.T) {
 		})
 	}
 	for deadline := time.Now().Add(patience); ; {
-		tell()
+		trigger()
 		order := []string{<-happened, <-happened, <-happened, <-happened}
 		if slices.Equal(order, []string{"turn", "turn", "later", "later"}) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("the order is always like %q", order)
+			t.Fatalf("got the order %q, want both turns first", order)
 		}
 	}
 }
 
-// await fails if what is for later is never called, which closes called.
+// await waits for a deferred function to close called.
 func await(t *testing.T, called <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-called:
 	case <-time.After(patience):
-		t.Error("it was never called")
+		t.Error("the deferred function was never called")
 	}
 }
 
-func TestWhatIsForLaterDoesNotWaitForACallThatLasts(t *testing.T) {
+func TestDeferredDoesNotWaitForSlowCallback(t *testing.T) {
 	t.Parallel()
-	conns, tell := together(t, 2)
+	conns, trigger := sameBatch(t, 2)
 	done := make(chan struct{})
 	go conns[0].Serve(func() (more bool) {
 		conns[0].Later(func() { close(done) })
@@ -269,20 +268,20 @@ func TestWhatIsForLaterDoesNotWaitForACallThatLasts(t *testing.T) {
 		<-done
 		return false
 	})
-	tell()
+	trigger()
 	await(t, done)
 }
 
-// The loop has another runner by then, which waits for something to come.
-func TestWhatACallThatLastsLeavesForLaterIsCalled(t *testing.T) {
-	here, there := served(t)
+// By the time the callback defers, the loop has a new runner that is blocked in epoll.
+func TestDeferredBySlowCallbackRuns(t *testing.T) {
+	here, there := movedPair(t)
 	if _, err := io.WriteString(there, "x"); err != nil {
 		t.Fatal(err)
 	}
 	called := make(chan struct{})
 	here.Serve(func() (more bool) {
 		_, _ = here.TryRead(make([]byte, 1))
-		for !loopOf(here).rests.Load() {
+		for !loopOf(here).idle.Load() {
 			runtime.Gosched()
 		}
 		here.Later(func() { close(called) })

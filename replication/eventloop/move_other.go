@@ -4,5 +4,5 @@ package eventloop
 
 import "net"
 
-// Move returns nil: there are no event loops for this system.
+// Move returns nil, because only Linux has event loops.
 func Move(net.Conn) Conn { return nil }

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/caddylock/caddylock/replication/prompt"
 )
 
 // Socket reads and writes a connection in the same way on every platform. It uses an event loop
@@ -45,8 +43,7 @@ var expired = time.Unix(1, 0)
 // NewSocket wraps a connection. The caller still has to close it, after Release.
 func NewSocket(conn net.Conn) *Socket {
 	s := &Socket{conn: conn}
-	if w := prompt.NewWriter(conn); w != nil {
-		s.tryWrite = w.Write
+	if s.tryWrite = newTryWrite(conn); s.tryWrite != nil {
 		s.canTryWrite.Store(true)
 	}
 	return s
@@ -76,12 +73,21 @@ func (s *Socket) Attach() {
 	s.applyInterrupt(s.state) // Deadlines do not move with the connection.
 }
 
+// Prioritize makes the event loop, if there is one, serve this socket before the others. The
+// reader calls it after Attach.
+func (s *Socket) Prioritize() {
+	if s.polled != nil {
+		s.polled.Prioritize()
+	}
+}
+
 // Serve calls read, which calls Receive once and must not block otherwise. Call Serve in a loop,
 // and write pending output between the calls.
 //
 // An event loop calls read whenever there is input, until read returns false or reads are
-// interrupted. It calls flush, which must not block, after its other ready sockets have had their
-// turn. Without an event loop, Serve returns after one call of read.
+// interrupted. In the second case Serve may return without a call of read. The loop calls flush,
+// which may be nil and must not block, after its other ready sockets have had their turn. Without
+// an event loop, Serve returns after one call of read.
 func (s *Socket) Serve(read func() (more bool), flush func()) {
 	if s.polled == nil {
 		read()
@@ -89,7 +95,7 @@ func (s *Socket) Serve(read func() (more bool), flush func()) {
 	}
 	s.polled.Serve(func() bool {
 		more := read()
-		if more {
+		if more && flush != nil {
 			s.polled.Later(flush)
 		}
 		return more
@@ -126,12 +132,28 @@ func (s *Socket) CloseWrite() error {
 	return errors.ErrUnsupported
 }
 
+// Addrs returns the addresses of both ends.
+func (s *Socket) Addrs() (local, remote net.Addr) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.conn.LocalAddr(), s.conn.RemoteAddr()
+}
+
 // SetDeadline bounds reads and writes. It does not undo Interrupt.
 func (s *Socket) SetDeadline(t time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state < interrupted {
 		_ = s.conn.SetDeadline(t)
+	}
+}
+
+// SetWriteDeadline bounds writes. It does not undo Interrupt.
+func (s *Socket) SetWriteDeadline(t time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state < interrupted {
+		_ = s.conn.SetWriteDeadline(t)
 	}
 }
 

@@ -22,7 +22,7 @@ const patience = 10 * time.Second
 
 // permanent matches the goroutines that last as long as the process: the event loops, and Go's
 // receiver of signals.
-var permanent = regexp.MustCompile(`/eventloop\.\(\*loop\)\.(run|guard)\(|os/signal\.loop\(|runtime\.ensureSigM`)
+var permanent = regexp.MustCompile(`/eventloop\.\(\*loop\)\.(run|watchdog)\(|os/signal\.loop\(|runtime\.ensureSigM`)
 
 // Main runs the tests, checks for leaks if they pass, and exits. Call it from TestMain.
 func Main(m *testing.M) { os.Exit(Run(m)) }

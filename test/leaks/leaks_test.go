@@ -10,7 +10,7 @@ import (
 
 func TestMain(m *testing.M) { Main(m) }
 
-func TestALeakedGoroutineIsNamed(t *testing.T) {
+func TestLeakedGoroutineIsReported(t *testing.T) {
 	check := Baseline()
 	go func() { <-t.Context().Done() }()
 	if err := check(); err == nil || !strings.Contains(err.Error(), t.Name()) {
@@ -18,7 +18,7 @@ func TestALeakedGoroutineIsNamed(t *testing.T) {
 	}
 }
 
-func TestALeakedDescriptorIsNamedUntilItIsClosed(t *testing.T) {
+func TestLeakedDescriptorIsReportedUntilClosed(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("descriptors are checked on Linux only")
 	}

@@ -19,11 +19,11 @@ const (
 	count = 10_000
 )
 
-// turn goes round the ports, so that a late client of one test does not reach the server
-// of the next.
-var turn atomic.Uint32
+// next cycles through the ports, so that a late client of one test does not reach the server of the
+// next test.
+var next atomic.Uint32
 
-func init() { turn.Store(rand.Uint32N(count)) }
+func init() { next.Store(rand.Uint32N(count)) }
 
 // Free returns a loopback address without a listener. Until the test ends, Free gives the
 // address to no other test, in this process or in another.
@@ -31,7 +31,7 @@ func Free(tb testing.TB) string {
 	tb.Helper()
 	var err error
 	for range count {
-		port := first + turn.Add(1)%count
+		port := first + next.Add(1)%count
 		if err = reserve(tb, port); err == nil {
 			return address(port)
 		}

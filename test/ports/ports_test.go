@@ -6,9 +6,9 @@ import (
 )
 
 // rewind makes Free try its last port again, as another process could.
-func rewind() { turn.Store(turn.Load() - 1) }
+func rewind() { next.Store(next.Load() - 1) }
 
-func TestAReservedPortIsNotGivenAgain(t *testing.T) {
+func TestFreeSkipsReservedPort(t *testing.T) {
 	addr := Free(t)
 	rewind()
 	if Free(t) == addr {
@@ -16,7 +16,7 @@ func TestAReservedPortIsNotGivenAgain(t *testing.T) {
 	}
 }
 
-func TestAPortWithAListenerIsNotGiven(t *testing.T) {
+func TestFreeSkipsPortWithListener(t *testing.T) {
 	var addr string
 	t.Run("a listener outlives its reservation", func(inner *testing.T) {
 		addr = Free(inner)

@@ -19,7 +19,7 @@ import (
 	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
-// patience is how long a test waits for what must happen.
+// patience bounds the wait for an event that must happen.
 const patience = 30 * time.Second
 
 // connect returns both ends of a connection.
@@ -36,19 +36,19 @@ func connect(network, addr string) (here, there net.Conn, err error) {
 	return here, there, err
 }
 
-// move gives one end to an event loop.
+// move moves a connection to an event loop, or skips the test.
 func move(t *testing.T, here net.Conn) eventloop.Conn {
 	t.Helper()
 	moved := eventloop.Move(here)
 	if moved == nil {
 		_ = here.Close()
-		t.Skip("this machine has no event loops: it has one core, or is no Linux")
+		t.Skip("event loops need Linux and at least two cores")
 	}
 	t.Cleanup(func() { _ = moved.Close() })
 	return moved
 }
 
-// pair returns both ends of a connection, of which an event loop has one.
+// pair returns both ends of a connection. The first is in an event loop.
 func pair(t *testing.T) (here eventloop.Conn, there net.Conn) {
 	t.Helper()
 	conn, there, err := connect("tcp", "127.0.0.1:0")
@@ -67,7 +67,7 @@ func write(t *testing.T, conn net.Conn, text string) {
 	}
 }
 
-func TestAConnBehavesLikeThoseOfPackageNet(t *testing.T) {
+func TestConnImplementsNetConn(t *testing.T) {
 	t.Parallel()
 	pair(t) // Without event loops this skips the test, which a subtest of nettest cannot do.
 	for network, addr := range map[string]string{
@@ -86,8 +86,8 @@ func TestAConnBehavesLikeThoseOfPackageNet(t *testing.T) {
 	}
 }
 
-// A client may say what it wants and hang up at once.
-func TestTheEndComesAfterWhatWasSentBefore(t *testing.T) {
+// A client may send a request and close at once.
+func TestEOFFollowsData(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t)
 	write(t, there, "last words")
@@ -101,12 +101,12 @@ func TestTheEndComesAfterWhatWasSentBefore(t *testing.T) {
 		return err == nil
 	})
 	if string(got) != "last words" || end != io.EOF {
-		t.Errorf("%q came, and then %v", got, end)
+		t.Errorf("got %q and %v, want the data and then EOF", got, end)
 	}
 }
 
-// Whoever was served in the loop goes on by itself, and comes back to it.
-func TestServeEndsWhenItIsTold(t *testing.T) {
+// A reader may alternate between Serve and blocking reads.
+func TestServeReturnsWhenCallbackDeclines(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t)
 	_ = here.SetDeadline(time.Now().Add(patience))
@@ -118,18 +118,18 @@ func TestServeEndsWhenItIsTold(t *testing.T) {
 			return n == 0 && err == nil
 		})
 		if string(buf) != "a" {
-			t.Fatalf("%q came in the loop", buf)
+			t.Fatalf("Serve read %q, want a", buf)
 		}
 		if _, err := io.ReadFull(here, buf); err != nil || string(buf) != "b" {
-			t.Fatalf("%q came after it, %v", buf, err)
+			t.Fatalf("Read after Serve got %q, %v; want b", buf, err)
 		}
 	}
 	if n, err := here.TryRead(make([]byte, 1)); n != 0 || err != nil {
-		t.Errorf("%d bytes were read of nothing, %v", n, err)
+		t.Errorf("TryRead without input = %d, %v; want 0, nil", n, err)
 	}
 }
 
-func TestADeadlineEndsServe(t *testing.T) {
+func TestDeadlineEndsServe(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t)
 	for _, at := range []time.Time{time.Now().Add(time.Millisecond), time.Unix(1, 0)} {
@@ -149,15 +149,15 @@ func TestADeadlineEndsServe(t *testing.T) {
 	}()
 	write(t, there, "x")
 	<-calls
-	_ = here.SetReadDeadline(time.Unix(1, 0)) // changed while it lasts
+	_ = here.SetReadDeadline(time.Unix(1, 0)) // while Serve runs
 	<-served
 	if _, err := here.Read(make([]byte, 1)); !os.IsTimeout(err) {
-		t.Errorf("a read after the deadline: %v", err)
+		t.Errorf("Read after the deadline returned %v, want a timeout", err)
 	}
 }
 
-// Once Serve has returned nobody calls, so that the caller has for itself what ready uses.
-func TestNobodyCallsAfterServe(t *testing.T) {
+// After Serve returns, its caller may use the callback's state without a lock.
+func TestNoCallbackAfterServeReturns(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t)
 	var calls atomic.Int64
@@ -166,7 +166,7 @@ func TestNobodyCallsAfterServe(t *testing.T) {
 		_ = here.SetReadDeadline(time.Now().Add(50 * time.Microsecond))
 		here.Serve(func() (more bool) {
 			calls.Add(1)
-			return true // What has come stays there, so it is called again at once.
+			return true // The input stays unread, so the loop calls again at once.
 		})
 		after := calls.Load()
 		_ = here.SetReadDeadline(time.Time{})
@@ -174,21 +174,20 @@ func TestNobodyCallsAfterServe(t *testing.T) {
 			t.Fatal(err)
 		}
 		if more := calls.Load() - after; more != 0 {
-			t.Fatalf("%d calls came after Serve", more)
+			t.Fatalf("got %d calls after Serve returned, want 0", more)
 		}
 	}
 }
 
-// One that waits for something although it must not holds up others for a moment only, and
-// goes on itself after.
-func TestACallThatLastsDoesNotHoldUpOthers(t *testing.T) {
+// A callback that blocks delays other sockets only briefly. Its own socket resumes afterwards.
+func TestSlowCallbackDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	type end struct {
 		here  eventloop.Conn
 		there net.Conn
 	}
 	var ends []end
-	// There are fewer loops than that, so they share them.
+	// There are fewer loops than sockets, so some sockets share a loop.
 	for range runtime.GOMAXPROCS(0) {
 		here, there := pair(t)
 		ends = append(ends, end{here, there})
@@ -217,11 +216,11 @@ func TestACallThatLastsDoesNotHoldUpOthers(t *testing.T) {
 		write(t, e.there, text)
 		got := make([]byte, len(want))
 		if _, err := io.ReadFull(e.there, got); err != nil || string(got) != want {
-			t.Fatalf("%q is answered by %q, %v", text, got, err)
+			t.Fatalf("reply to %q: got %q, %v; want %q", text, got, err, want)
 		}
 	}
 	ask(last, "x", "x")
-	write(t, ends[0].there, "yz") // comes while its call lasts
+	write(t, ends[0].there, "yz") // arrives while the callback blocks
 	ask(last, "x", "x")
 	close(free)
 	ask(ends[0], "a", "wyza")
@@ -231,7 +230,7 @@ func TestACallThatLastsDoesNotHoldUpOthers(t *testing.T) {
 	served.Wait()
 }
 
-func TestOnlyWhatTheSocketTakesIsWrittenAtOnce(t *testing.T) {
+func TestConnTryWriteStopsAtFullSocket(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t)
 	part := bytes.Repeat([]byte("0123456789"), 1000)
@@ -243,7 +242,7 @@ func TestOnlyWhatTheSocketTakesIsWrittenAtOnce(t *testing.T) {
 		t.Errorf("%d bytes were written to a full socket", n)
 	}
 	if n, err := io.CopyN(io.Discard, there, int64(sent)); err != nil {
-		t.Fatalf("%d of %d bytes have come: %v", n, sent, err)
+		t.Fatalf("received %d bytes, want %d: %v", n, sent, err)
 	}
 	_ = here.SetWriteDeadline(time.Unix(1, 0))
 	if n := here.TryWrite(part); n != 0 {
@@ -251,7 +250,7 @@ func TestOnlyWhatTheSocketTakesIsWrittenAtOnce(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoSocketStaysAsItIs(t *testing.T) {
+func TestMoveRejectsNonSockets(t *testing.T) {
 	t.Parallel()
 	pipe, end := net.Pipe()
 	defer pipe.Close()
@@ -264,7 +263,7 @@ func TestWhatIsNoSocketStaysAsItIs(t *testing.T) {
 	defer there.Close()
 	for name, conn := range map[string]net.Conn{"a pipe": pipe, "TLS": tls.Client(here, &tls.Config{ServerName: "x"})} {
 		if eventloop.Move(conn) != nil {
-			t.Errorf("%s has been taken", name)
+			t.Errorf("Move accepted %s", name)
 		}
 	}
 	write(t, here, "still open")
@@ -275,11 +274,11 @@ func TestWhatIsNoSocketStaysAsItIs(t *testing.T) {
 	defer far.Close()
 	_ = closed.Close()
 	if eventloop.Move(closed) != nil {
-		t.Error("a closed connection has been taken")
+		t.Error("Move accepted a closed connection")
 	}
 }
 
-func TestConcurrentClosesCloseTheSocketOnceAndEndServeAndWrite(t *testing.T) {
+func TestConcurrentClosesEndServeAndWrite(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t)
 	var running sync.WaitGroup
@@ -316,7 +315,7 @@ func TestConcurrentClosesCloseTheSocketOnceAndEndServeAndWrite(t *testing.T) {
 	}
 }
 
-func TestAFailedTLSHandshakeClosesTheConnection(t *testing.T) {
+func TestFailedTLSHandshakeClosesConnection(t *testing.T) {
 	t.Parallel()
 	here, there, err := connect("tcp", "127.0.0.1:0")
 	if err != nil {

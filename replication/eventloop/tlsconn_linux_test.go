@@ -15,12 +15,12 @@ import (
 
 const patience = 30 * time.Second
 
-// shake returns both ends of a connection with TLS.
-func shake(t *testing.T, version uint16) (here *TLS, there *tls.Conn) {
+// tlsPair returns both ends of a TLS connection, after the handshake.
+func tlsPair(t *testing.T, version uint16) (here *TLS, there *tls.Conn) {
 	t.Helper()
 	identity := httptest.NewTLSServer(nil)
 	identity.Close()
-	conn, socket := ends(t)
+	conn, socket := tcpPair(t)
 	trusting := identity.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
 	trusting.ServerName = "example.com"
 	there = tls.Client(socket, trusting)
@@ -36,10 +36,10 @@ func shake(t *testing.T, version uint16) (here *TLS, there *tls.Conn) {
 	return here, there
 }
 
-func moveLayered(t *testing.T, here *TLS) *secured {
+func moveLayered(t *testing.T, here *TLS) *tlsConn {
 	t.Helper()
-	moved, is := Move(here).(*secured)
-	if !is {
+	moved, ok := Move(here).(*tlsConn)
+	if !ok {
 		t.Skip("this machine has one core, so there are no event loops")
 	}
 	t.Cleanup(func() { _ = moved.Close() })
@@ -47,7 +47,7 @@ func moveLayered(t *testing.T, here *TLS) *secured {
 	return moved
 }
 
-// echo answers in the loop, and where that would wait, as a handler does.
+// echo echoes its input from the loop. Like a session, it leaves the loop for writes that block.
 func echo(here Conn) {
 	buf := make([]byte, 4<<10)
 	for open := true; open; {
@@ -65,12 +65,12 @@ func echo(here Conn) {
 	_ = here.CloseWrite()
 }
 
-func TestAllThatIsSentComesThroughTLS(t *testing.T) {
+func TestTLSEcho(t *testing.T) {
 	t.Parallel()
 	for name, version := range map[string]uint16{"TLS 1.2": tls.VersionTLS12, "TLS 1.3": tls.VersionTLS13} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			client, there := shake(t, version)
+			client, there := tlsPair(t, version)
 			here := moveLayered(t, client)
 			go echo(here)
 			random := rand.NewChaCha8([32]byte{})
@@ -85,16 +85,16 @@ func TestAllThatIsSentComesThroughTLS(t *testing.T) {
 				_ = there.CloseWrite()
 			}()
 			if got, err := io.ReadAll(there); err != nil || !bytes.Equal(got, sent) {
-				t.Errorf("of %d bytes %d came back, or others: %v", len(sent), len(got), err)
+				t.Errorf("the echo differs: sent %d bytes, got %d, %v", len(sent), len(got), err)
 			}
 		})
 	}
 }
 
-// TLS may have read what comes next when a loop gets its socket, and when Serve was ended.
-func TestWhatTLSHasReadAlreadyIsServed(t *testing.T) {
+// TLS may hold buffered input when the socket moves to a loop, and when Serve returns.
+func TestTLSBufferedInputIsServed(t *testing.T) {
 	t.Parallel()
-	client, there := shake(t, tls.VersionTLS13)
+	client, there := tlsPair(t, tls.VersionTLS13)
 	for _, word := range []string{"a", "b", "c"} {
 		if _, err := io.WriteString(there, word); err != nil {
 			t.Fatal(err)
@@ -102,24 +102,24 @@ func TestWhatTLSHasReadAlreadyIsServed(t *testing.T) {
 	}
 	buf := make([]byte, 1)
 	if _, err := io.ReadFull(client, buf); err != nil || string(buf) != "a" {
-		t.Fatalf("%q came first, %v", buf, err)
+		t.Fatalf("got %q, %v; want a", buf, err)
 	}
 	here := moveLayered(t, client)
-	_ = here.SetReadDeadline(time.Unix(1, 0)) // Nothing more is read of the socket.
+	_ = here.SetReadDeadline(time.Unix(1, 0)) // Prevent further reads from the socket.
 	for _, want := range []string{"b", "c"} {
 		here.Serve(func() (more bool) {
 			n, err := here.TryRead(buf)
 			return n == 0 && err == nil
 		})
 		if string(buf) != want {
-			t.Fatalf("%q came, want %q", buf, want)
+			t.Fatalf("got %q, want %q", buf, want)
 		}
 	}
 }
 
-// fill writes until the socket takes no more. It returns how much that was, and what has to
-// come next.
-func fill(here *secured) (sent int, rest []byte) {
+// fill writes until the socket is full. It returns the number of bytes written, and the bytes with
+// which the next write must begin.
+func fill(here *tlsConn) (sent int, rest []byte) {
 	part := bytes.Repeat([]byte("x"), 100_000)
 	for {
 		n := here.TryWrite(part)
@@ -130,9 +130,9 @@ func fill(here *secured) (sent int, rest []byte) {
 	}
 }
 
-func TestWhatTheSystemDoesNotTakeAtOnceIsWrittenLater(t *testing.T) {
+func TestTLSPartialWriteResumes(t *testing.T) {
 	t.Parallel()
-	client, there := shake(t, tls.VersionTLS13)
+	client, there := tlsPair(t, tls.VersionTLS13)
 	here := moveLayered(t, client)
 	sent, rest := fill(here)
 	if n := here.TryWrite(rest); n != 0 {
@@ -146,16 +146,16 @@ func TestWhatTheSystemDoesNotTakeAtOnceIsWrittenLater(t *testing.T) {
 	}()
 	got, err := io.ReadAll(there)
 	if err != nil || len(got) != sent || !bytes.HasSuffix(got, []byte("xthe end")) {
-		t.Errorf("%d bytes came, want %d; %v", len(got), sent, err)
+		t.Errorf("got %d bytes, want %d; %v", len(got), sent, err)
 	}
 	if err := <-written; err != nil {
 		t.Error(err)
 	}
 }
 
-func TestAWriteThroughTLSEndsAtItsDeadline(t *testing.T) {
+func TestTLSWriteDeadline(t *testing.T) {
 	t.Parallel()
-	client, there := shake(t, tls.VersionTLS13)
+	client, there := tlsPair(t, tls.VersionTLS13)
 	here := moveLayered(t, client)
 	_ = here.SetWriteDeadline(time.Unix(1, 0))
 	if n := here.TryWrite([]byte("after it")); n != 0 {
@@ -164,26 +164,26 @@ func TestAWriteThroughTLSEndsAtItsDeadline(t *testing.T) {
 	_ = here.SetWriteDeadline(time.Now().Add(patience))
 	write, got := "after it", make([]byte, len("after it"))
 	if _, err := io.WriteString(here, write); err != nil {
-		t.Errorf("a write before the next one: %v", err)
+		t.Errorf("Write after the deadline was extended: %v", err)
 	}
 	if _, err := io.ReadFull(there, got); err != nil || string(got) != write {
-		t.Errorf("%q came, want %q; %v", got, write, err)
+		t.Errorf("got %q, want %q; %v", got, write, err)
 	}
 	_, rest := fill(here)
 	_ = here.SetWriteDeadline(time.Now().Add(time.Millisecond))
-	for range 2 { // A record was cut, so nothing can come after it.
+	for range 2 { // A record is incomplete, so the error is permanent.
 		var timeout net.Error
 		if _, err := here.Write(rest); !errors.As(err, &timeout) || !timeout.Timeout() {
-			t.Errorf("a write after the deadline: %v", err)
+			t.Errorf("Write returned %v, want a timeout", err)
 		}
 		_ = here.SetWriteDeadline(time.Now().Add(patience))
 	}
 }
 
-// Whoever sees no goodbye of TLS has to think that somebody has cut the connection.
-func TestTheGoodbyeOfTLSComesThroughAFullSocket(t *testing.T) {
+// Without close_notify, the other end must assume that the stream was truncated.
+func TestTLSCloseNotifyPassesFullSocket(t *testing.T) {
 	t.Parallel()
-	client, there := shake(t, tls.VersionTLS13)
+	client, there := tlsPair(t, tls.VersionTLS13)
 	here := moveLayered(t, client)
 	fill(here)
 	go func() { _, _ = io.Copy(io.Discard, there.NetConn()) }()
@@ -191,30 +191,30 @@ func TestTheGoodbyeOfTLSComesThroughAFullSocket(t *testing.T) {
 		t.Error(err)
 	}
 	if len(here.unsent) > 0 {
-		t.Errorf("%d bytes of it, and of what came before, are still here", len(here.unsent))
+		t.Errorf("%d bytes are unsent after CloseWrite, want 0", len(here.unsent))
 	}
 }
 
-func TestTheRestOfAWriteThroughTLSHasToComeNext(t *testing.T) {
+func TestTLSPartialWriteMustBeResumed(t *testing.T) {
 	t.Parallel()
-	client, there := shake(t, tls.VersionTLS13)
+	client, there := tlsPair(t, tls.VersionTLS13)
 	here := moveLayered(t, client)
 	fill(here)
 	go func() { _, _ = io.Copy(io.Discard, there) }()
-	if _, err := io.WriteString(here, "something else"); !errors.Is(err, errLeftOut) {
-		t.Errorf("something else was written, and then: %v", err)
+	if _, err := io.WriteString(here, "something else"); !errors.Is(err, errWriteNotResumed) {
+		t.Errorf("Write returned %v, want errWriteNotResumed", err)
 	}
 }
 
-// A client can have TLS answer without a request of its own.
-func TestWhatTLSAnswersByItselfIsBounded(t *testing.T) {
+// Key updates let a client cause output without sending a request.
+func TestTLSKeyUpdatesAreBounded(t *testing.T) {
 	t.Parallel()
-	client, there := shake(t, tls.VersionTLS13)
+	client, there := tlsPair(t, tls.VersionTLS13)
 	here := moveLayered(t, client)
 	answer := func() (err error) {
-		for range maxAnswers {
-			_, wrong := beneath{here}.Write([]byte("x"))
-			err = errors.Join(err, wrong)
+		for range maxUnflushedRecords {
+			_, writeErr := rawConn{here}.Write([]byte("x"))
+			err = errors.Join(err, writeErr)
 		}
 		return err
 	}
@@ -223,19 +223,19 @@ func TestWhatTLSAnswersByItselfIsBounded(t *testing.T) {
 			t.Errorf("between two replies: %v", err)
 		}
 		if n := here.TryWrite([]byte("reply")); n != len("reply") {
-			t.Errorf("%d bytes of a reply were written", n)
+			t.Errorf("TryWrite wrote %d bytes, want the whole reply", n)
 		}
 	}
 	_ = there.NetConn().Close()
-	if err := errors.Join(answer(), answer()); !errors.Is(err, errKeys) {
-		t.Errorf("without a reply: %v", err)
+	if err := errors.Join(answer(), answer()); !errors.Is(err, errKeyUpdates) {
+		t.Errorf("without a reply: got %v, want errKeyUpdates", err)
 	}
 }
 
-// Serve looks at once, outside of the loop, which may have nothing to do for long then.
-func TestWhatIsForLaterIsCalledThoughNothingComes(t *testing.T) {
+// Over TLS, Serve makes its first call outside the loop, which may be blocked in epoll.
+func TestTLSDeferredRunsWithoutInput(t *testing.T) {
 	t.Parallel()
-	client, _ := shake(t, tls.VersionTLS13)
+	client, _ := tlsPair(t, tls.VersionTLS13)
 	here := moveLayered(t, client)
 	called := make(chan struct{})
 	here.Serve(func() (more bool) {
