@@ -1,9 +1,8 @@
-// Package arrivals keeps the connections whose clients have not shown yet that they may do
-// anything, and chooses the one that makes room for another.
+// Package arrivals tracks connections that have not identified themselves yet, and chooses which
+// one to evict when a connection limit is reached.
 //
-// The choice is what a client depends on that needs a moment to introduce itself while others
-// connect as fast as they can: it is the oldest connection of the network that has the most. So
-// those that come from one place push out each other, and a client from another place stays.
+// It chooses the oldest connection of the network that has the most. A flood from one network
+// therefore evicts its own connections, and a client from elsewhere has time to authenticate.
 package arrivals
 
 import (
@@ -12,25 +11,25 @@ import (
 	"net/netip"
 )
 
-// Queue is the connections that make room, of which a value stands for each. The zero value is
-// empty. It is not safe for concurrent use.
+// Queue holds one value for each connection that may be evicted. The zero value is an empty queue.
+// It is not safe for concurrent use.
 type Queue[T any] struct {
-	count    int
-	arrived  uint64
-	networks map[string]*network[T]
-	// order is a heap of the same networks: the first has the connection that makes room.
+	count      int
+	lastNumber uint64
+	networks   map[string]*network[T]
+	// order is a heap of the networks. The first one has the next connection to evict.
 	order order[T]
 }
 
-// network has the connections of one network, the oldest first.
+// network lists the connections from one network, oldest first.
 type network[T any] struct {
 	name  string
 	conns list.List
-	// index is where the network stands in the order.
+	// index is the network's position in the heap.
 	index int
 }
 
-// Place is where a connection stands in its queue.
+// Place is the handle of a connection in a Queue.
 type Place[T any] struct {
 	value   T
 	number  uint64
@@ -38,7 +37,7 @@ type Place[T any] struct {
 	element *list.Element
 }
 
-// Add puts a connection from a network behind the others.
+// Add appends a connection. from names its network; see [Network].
 func (q *Queue[T]) Add(from string, value T) *Place[T] {
 	n := q.networks[from]
 	if n == nil {
@@ -49,17 +48,21 @@ func (q *Queue[T]) Add(from string, value T) *Place[T] {
 		q.networks[from] = n
 		heap.Push(&q.order, n)
 	}
-	q.arrived++
+	q.lastNumber++
 	q.count++
-	p := &Place[T]{value: value, number: q.arrived, network: n}
+	p := &Place[T]{value: value, number: q.lastNumber, network: n}
 	p.element = n.conns.PushBack(p)
 	heap.Fix(&q.order, n.index)
 	return p
 }
 
-// Remove takes a connection out. It must be in the queue.
+// Remove removes a connection, unless it has been removed already.
 func (q *Queue[T]) Remove(p *Place[T]) {
 	n := p.network
+	if n == nil {
+		return
+	}
+	p.network = nil
 	n.conns.Remove(p.element)
 	q.count--
 	if n.conns.Len() > 0 {
@@ -70,8 +73,7 @@ func (q *Queue[T]) Remove(p *Place[T]) {
 	delete(q.networks, n.name)
 }
 
-// Next returns the connection that makes room for another one. It stays in the queue. There is
-// none in an empty queue.
+// Next returns the next connection to evict without removing it. ok is false if the queue is empty.
 func (q *Queue[T]) Next() (value T, ok bool) {
 	if q.count == 0 {
 		return value, false
@@ -79,7 +81,15 @@ func (q *Queue[T]) Next() (value T, ok bool) {
 	return q.order[0].oldest().value, true
 }
 
-// Len returns how many connections there are.
+// Pop is like Next, but also removes the connection.
+func (q *Queue[T]) Pop() (value T, ok bool) {
+	if value, ok = q.Next(); ok {
+		q.Remove(q.order[0].oldest())
+	}
+	return value, ok
+}
+
+// Len returns the number of connections.
 func (q *Queue[T]) Len() int { return q.count }
 
 func (n *network[T]) oldest() *Place[T] { return n.conns.Front().Value.(*Place[T]) }
@@ -115,24 +125,23 @@ func (o *order[T]) Pop() any {
 	return n
 }
 
-// subnetBits is how much of an IPv6 address says whose it is: a customer gets at least that
-// many addresses.
+// subnetBits is the length of the IPv6 prefix that identifies a network. A customer gets at least a
+// /64, and can use any address in it.
 const subnetBits = 64
 
-// Network returns where a client comes from: its IP address without the port, or the /64 of an
-// IPv6 address. It is empty for an address that is not one of IP, such as that of a Unix socket.
+// Network returns the network of an address with or without a port: the IPv4 address, or the /64 of
+// an IPv6 address. It returns "" for other addresses, such as a Unix socket's.
 func Network(addr string) string {
-	client, err := netip.ParseAddrPort(addr)
+	withPort, err := netip.ParseAddrPort(addr)
+	ip := withPort.Addr()
 	if err != nil {
-		return ""
+		if ip, err = netip.ParseAddr(addr); err != nil {
+			return ""
+		}
 	}
-	ip := client.Addr().Unmap().WithZone("")
+	ip = ip.Unmap().WithZone("")
 	if ip.Is4() {
 		return ip.String()
 	}
-	subnet, err := ip.Prefix(subnetBits)
-	if err != nil {
-		return ""
-	}
-	return subnet.String()
+	return netip.PrefixFrom(ip, subnetBits).Masked().String()
 }

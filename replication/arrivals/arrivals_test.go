@@ -7,34 +7,27 @@ import (
 	"testing"
 )
 
-func TestTheOldestOfTheNetworkWithTheMostMakesRoom(t *testing.T) {
+func TestEvictsOldestOfLargestNetwork(t *testing.T) {
 	t.Parallel()
 	var q Queue[string]
+	var last *Place[string]
 	for _, from := range []string{"a", "b", "b", "c", "b", "a"} {
-		q.Add(from, fmt.Sprintf("%s%d", from, q.Len()))
+		last = q.Add(from, fmt.Sprintf("%s%d", from, q.Len()))
 	}
-	places := map[string]*Place[string]{}
-	for _, n := range q.networks {
-		for e := n.conns.Front(); e != nil; e = e.Next() {
-			p := e.Value.(*Place[string])
-			places[p.value] = p
-		}
+	var got []string
+	for value, ok := q.Pop(); ok; value, ok = q.Pop() {
+		got = append(got, value)
 	}
-	var left []string
-	for value, ok := q.Next(); ok; value, ok = q.Next() {
-		left = append(left, value)
-		q.Remove(places[value])
+	if want := []string{"b1", "a0", "b2", "c3", "b4", "a5"}; !slices.Equal(got, want) {
+		t.Errorf("evicted %q, want %q", got, want)
 	}
-	if want := []string{"b1", "a0", "b2", "c3", "b4", "a5"}; !slices.Equal(left, want) {
-		t.Errorf("they make room in the order %q, want %q", left, want)
-	}
+	q.Remove(last) // It has been evicted, so this does nothing.
 	if q.Len() != 0 {
-		t.Errorf("an empty queue has %d", q.Len())
+		t.Errorf("Len() = %d, want 0", q.Len())
 	}
 }
 
-// TestTheChoiceIsThatOfASimpleList compares with a search through all connections.
-func TestTheChoiceIsThatOfASimpleList(t *testing.T) {
+func TestQueueMatchesLinearSearch(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -51,7 +44,7 @@ func TestTheChoiceIsThatOfASimpleList(t *testing.T) {
 			got, ok := q.Next()
 			want := search(all)
 			if ok != (want != nil) || q.Len() != len(all) || ok && got != want.value {
-				t.Fatalf("seed %d, step %d: %d makes room, want %+v", seed, i, got, want)
+				t.Fatalf("seed %d, step %d: Next() = %d, want %+v", seed, i, got, want)
 			}
 		}
 	}
@@ -70,7 +63,7 @@ func search(all []*Place[int]) (next *Place[int]) {
 	return next
 }
 
-func TestNetworksOfAddresses(t *testing.T) {
+func TestNetwork(t *testing.T) {
 	t.Parallel()
 	for addr, want := range map[string]string{
 		"192.0.2.7:4711":           "192.0.2.7",
@@ -82,7 +75,7 @@ func TestNetworksOfAddresses(t *testing.T) {
 		"":                         "",
 	} {
 		if got := Network(addr); got != want {
-			t.Errorf("%s is from %q, want %q", addr, got, want)
+			t.Errorf("Network(%q) = %q, want %q", addr, got, want)
 		}
 	}
 }

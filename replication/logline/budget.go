@@ -12,47 +12,46 @@ import (
 )
 
 const (
-	// interval is how often a client may write another line of an event whose allowance it has
-	// used up, and how often it is said what was left out.
+	// interval is how often a client regains one line per event, and how often summaries are
+	// logged.
 	interval = time.Minute
-	// usualAllowance is how many lines of an event a client may cause at once.
-	usualAllowance = 10
-	// maxLines is how many lines all clients with an identity may cause within the interval, and
-	// all without one. The second half is for the first line of clients that were not heard of
-	// lately, so that those who are noisy all the time hide no others.
+	// defaultAllowance is the default of Budget.Allowance.
+	defaultAllowance = 10
+	// maxLines bounds a group's lines per interval. The second half is reserved for the first line
+	// of new clients, so that constantly noisy clients cannot hide them.
 	maxLines = 120
-	// maxSummaries is for how many clients it is said one by one what was left out, of those with
-	// an identity and of those without.
+	// maxSummaries is how many clients of a group get a summary of their own.
 	maxSummaries = 20
-	// memory is for how many intervals a client is remembered that causes no more lines, and
-	// maxAccounts how many clients are, of those with an identity and of those without.
-	memory      = 10
+	// maxIdleIntervals is how long a client that causes no lines keeps its account.
+	maxIdleIntervals = 10
+	// maxAccounts bounds the accounts of a group.
 	maxAccounts = 10_000
 )
 
-// Budget bounds the lines that clients cause: those of each event and reason for each [Client], and those of
-// all. It is for lines with the fields event and client_addr or remote, and identity if there is
-// one. What is left out is counted, and told at the end of each minute. It remembers
-// 20,000 clients at most.
+// Budget limits the log lines that clients cause, both in total and per [Client], event and reason.
+// It reads the fields event, reason, identity, and client_addr or remote. It counts suppressed
+// lines and logs a summary at the end of each minute.
+//
+// A Budget tracks at most 20,000 clients and is safe for concurrent use.
 type Budget struct {
-	// Clock tells the time since some origin.
+	// Clock returns the time on a monotonic clock.
 	Clock func() time.Duration
-	// AfterFunc calls f after d. If it is nil, what was left out is told with the next line.
+	// AfterFunc calls f after d. If it is nil, summaries wait for the next line.
 	AfterFunc func(d time.Duration, f func())
-	// Allowance is how many lines of an event a client may cause at once; 0 is for 10. It gets one
-	// back each minute.
+	// Allowance is how many lines of one event a client may cause in a burst. The client regains
+	// one line each minute. The default is 10.
 	Allowance int
-	// Tell writes the line about what was left out; nil is for clients.
-	Tell func(log *zap.Logger, left LeftOut)
+	// Summarize logs a summary. The default logs the event client-lines-left-out.
+	Summarize func(log *zap.Logger, summaries Suppressed)
 
 	mu sync.Mutex
-	// began is when the interval did; it lasts while there are accounts.
-	began time.Duration
-	// strangers and named are the clients without an identity, and those with one.
-	strangers, named group
+	// intervalStart is valid only while there are accounts.
+	intervalStart time.Duration
+	// Clients with and without an identity have separate limits.
+	anonymous, named group
 }
 
-// NewBudget returns a budget by the process's clock.
+// NewBudget returns a Budget that uses the real clock.
 func NewBudget() *Budget {
 	origin := time.Now()
 	return &Budget{
@@ -61,48 +60,48 @@ func NewBudget() *Budget {
 	}
 }
 
-// LeftOut says what was not logged.
-type LeftOut struct {
-	// Identity and Addr are the client's, if Clients is 1.
+// Suppressed summarizes the lines that a Budget has dropped.
+type Suppressed struct {
+	// Identity and Addr identify the client if Clients is 1. Otherwise the summary covers many.
 	Identity, Addr string
 	Clients        int
 	Lines          int
 	Events         []string
 
-	// core and logger are where the last of the lines would have gone.
+	// core and logger are the destination of the last suppressed line.
 	core   zapcore.Core
 	logger string
 }
 
-// group is clients that share a bound.
+// group is a set of clients that share maxLines.
 type group struct {
 	lines    int
 	accounts map[string]*account
-	// others is what clients without an account have caused.
-	others LeftOut
+	// others counts the suppressed lines of clients without an account.
+	others Suppressed
 }
 
-// account is a client that has caused a line lately.
+// account tracks a client that has recently caused a line.
 type account struct {
 	// spent is how much of its allowance each event has used.
-	spent map[string]int
-	left  LeftOut
-	// silent is for how many intervals it has caused no line.
-	silent int
+	spent      map[string]int
+	suppressed Suppressed
+	// idleIntervals counts the intervals since the client last caused a line.
+	idleIntervals int
 }
 
-// Logger returns the logger for lines that clients cause.
+// Logger returns a logger whose lines are subject to the budget.
 func (b *Budget) Logger(log *zap.Logger) *zap.Logger {
 	return Wrap(log, func(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error {
-		if b.allows(&LeftOut{Clients: 1, core: core, logger: entry.LoggerName}, fields) {
+		if b.allows(&Suppressed{Clients: 1, core: core, logger: entry.LoggerName}, fields) {
 			return Write(core, entry, fields)
 		}
 		return nil
 	})
 }
 
-// allows reports whether a line is to be written now.
-func (b *Budget) allows(who *LeftOut, fields []zapcore.Field) bool {
+// allows counts a line and reports whether to write it.
+func (b *Budget) allows(source *Suppressed, fields []zapcore.Field) bool {
 	var event, reason string
 	for i := range fields {
 		switch fields[i].Key {
@@ -111,39 +110,39 @@ func (b *Budget) allows(who *LeftOut, fields []zapcore.Field) bool {
 		case "reason":
 			reason = " " + fields[i].String
 		case "identity":
-			who.Identity = fields[i].String
+			source.Identity = fields[i].String
 		case "client_addr", "remote":
-			who.Addr = fields[i].String
+			source.Addr = fields[i].String
 		}
 	}
 	b.mu.Lock()
-	left := b.turn()
-	g := &b.strangers
-	if who.Identity != "" {
+	summaries := b.advance()
+	g := &b.anonymous
+	if source.Identity != "" {
 		g = &b.named
 	}
-	allowed := g.allows(event+reason, who, cmp.Or(b.Allowance, usualAllowance))
+	allowed := g.allows(event+reason, source, cmp.Or(b.Allowance, defaultAllowance))
 	b.mu.Unlock()
-	b.tell(left)
+	b.summarize(summaries)
 	return allowed
 }
 
-func (g *group) allows(event string, who *LeftOut, allowance int) bool {
-	client := Client(who.Identity, who.Addr)
+func (g *group) allows(event string, source *Suppressed, allowance int) bool {
+	client := Client(source.Identity, source.Addr)
 	a := g.accounts[client]
 	switch {
 	case a == nil && g.lines >= maxLines:
-		g.others.add(event, who)
+		g.others.add(event, source)
 		return false
 	case a == nil:
 		a = g.open(client)
 	case a.spent[event] >= allowance, g.lines >= maxLines/2:
-		a.left.Identity, a.left.Addr, a.left.Clients = who.Identity, who.Addr, 1
-		a.left.add(event, who)
-		a.silent = 0
+		a.suppressed.Identity, a.suppressed.Addr, a.suppressed.Clients = source.Identity, source.Addr, 1
+		a.suppressed.add(event, source)
+		a.idleIntervals = 0
 		return false
 	}
-	a.silent = 0
+	a.idleIntervals = 0
 	a.spent[event]++
 	g.lines++
 	return true
@@ -155,7 +154,7 @@ func (g *group) open(client string) *account {
 	}
 	if len(g.accounts) >= maxAccounts {
 		for other := range g.accounts {
-			g.others.merge(&g.accounts[other].left)
+			g.others.merge(&g.accounts[other].suppressed)
 			delete(g.accounts, other)
 			break
 		}
@@ -165,88 +164,91 @@ func (g *group) open(client string) *account {
 	return a
 }
 
-func (l *LeftOut) add(event string, who *LeftOut) {
+func (l *Suppressed) add(event string, source *Suppressed) {
 	l.Lines++
-	l.core, l.logger = who.core, who.logger
+	l.core, l.logger = source.core, source.logger
 	if !slices.Contains(l.Events, event) {
 		l.Events = append(l.Events, event)
 	}
 }
 
-// turn begins another interval if one is over, or if there is none. It returns what is to be told.
-func (b *Budget) turn() (left []LeftOut) {
+// advance starts a new interval if none is running or the current one is over. It returns the
+// summaries to log. The caller holds mu.
+func (b *Budget) advance() (summaries []Suppressed) {
 	now := b.Clock()
-	idle := len(b.strangers.accounts)+len(b.named.accounts) == 0
-	passed := int((now - b.began) / interval)
+	passed := int((now - b.intervalStart) / interval)
 	switch {
-	case idle:
-		b.began = now
+	case b.idle():
+		b.intervalStart = now
 	case passed == 0:
 		return nil
 	default:
-		b.began += time.Duration(passed) * interval
-		left = append(b.named.turn(passed), b.strangers.turn(passed)...)
-		if len(b.strangers.accounts)+len(b.named.accounts) == 0 {
-			return left
+		b.intervalStart += time.Duration(passed) * interval
+		summaries = append(b.named.advance(passed), b.anonymous.advance(passed)...)
+		if b.idle() {
+			return summaries
 		}
 	}
 	if b.AfterFunc != nil {
-		b.AfterFunc(b.began+interval-now, b.end)
+		b.AfterFunc(b.intervalStart+interval-now, b.onTimer)
 	}
-	return left
+	return summaries
 }
 
-// end is called when an interval may be over.
-func (b *Budget) end() {
+// idle reports whether there are no accounts, and so no running interval. The caller holds mu.
+func (b *Budget) idle() bool { return len(b.anonymous.accounts)+len(b.named.accounts) == 0 }
+
+// onTimer runs when an interval may be over.
+func (b *Budget) onTimer() {
 	b.mu.Lock()
-	var left []LeftOut
-	if len(b.strangers.accounts)+len(b.named.accounts) > 0 {
-		left = b.turn()
+	var summaries []Suppressed
+	if !b.idle() {
+		summaries = b.advance()
 	}
 	b.mu.Unlock()
-	b.tell(left)
+	b.summarize(summaries)
 }
 
-// turn gives each client a line of each event back for each interval that has passed.
-func (g *group) turn(passed int) (left []LeftOut) {
-	left = g.takeLeft()
+// advance refunds each client one line per event and passed interval, and deletes idle accounts.
+func (g *group) advance(passed int) (summaries []Suppressed) {
+	summaries = g.takeSummaries()
 	g.lines = 0
 	maps.DeleteFunc(g.accounts, func(_ string, a *account) bool {
 		for event := range a.spent {
 			a.spent[event] -= passed
 		}
 		maps.DeleteFunc(a.spent, func(_ string, spent int) bool { return spent <= 0 })
-		a.silent += passed
-		return a.silent > memory
+		a.idleIntervals += passed
+		return a.idleIntervals > maxIdleIntervals
 	})
-	return left
+	return summaries
 }
 
-// takeLeft returns what was left out: of those clients one by one of whom it is most, and of the
-// others together.
-func (g *group) takeLeft() (left []LeftOut) {
+// takeSummaries returns one summary for each of the noisiest clients and one for all others, and
+// resets the counts.
+func (g *group) takeSummaries() (summaries []Suppressed) {
 	for _, a := range g.accounts {
-		if a.left.Lines > 0 {
-			left = append(left, a.left)
-			a.left = LeftOut{}
+		if a.suppressed.Lines > 0 {
+			summaries = append(summaries, a.suppressed)
+			a.suppressed = Suppressed{}
 		}
 	}
-	slices.SortFunc(left, func(a, b LeftOut) int {
+	slices.SortFunc(summaries, func(a, b Suppressed) int {
 		return cmp.Or(cmp.Compare(b.Lines, a.Lines), cmp.Compare(a.Identity, b.Identity), cmp.Compare(a.Addr, b.Addr))
 	})
 	others := g.others
-	g.others = LeftOut{}
-	for i := maxSummaries; i < len(left); i++ {
-		others.merge(&left[i])
+	g.others = Suppressed{}
+	for i := maxSummaries; i < len(summaries); i++ {
+		others.merge(&summaries[i])
 	}
-	left = left[:min(len(left), maxSummaries)]
+	summaries = summaries[:min(len(summaries), maxSummaries)]
 	if others.Lines > 0 {
-		left = append(left, others)
+		summaries = append(summaries, others)
 	}
-	return left
+	return summaries
 }
 
-func (l *LeftOut) merge(other *LeftOut) {
+func (l *Suppressed) merge(other *Suppressed) {
 	lines := l.Lines + other.Lines
 	for _, event := range other.Events {
 		l.add(event, other)
@@ -254,32 +256,32 @@ func (l *LeftOut) merge(other *LeftOut) {
 	l.Lines = lines
 }
 
-// Flush tells what was left out until now: the logger is about to be another one.
+// Flush logs the pending summaries. Call it before the logger is replaced.
 func (b *Budget) Flush() {
 	b.mu.Lock()
-	left := append(b.named.takeLeft(), b.strangers.takeLeft()...)
+	summaries := append(b.named.takeSummaries(), b.anonymous.takeSummaries()...)
 	b.mu.Unlock()
-	b.tell(left)
+	b.summarize(summaries)
 }
 
-func (b *Budget) tell(left []LeftOut) {
-	for _, l := range left {
+func (b *Budget) summarize(summaries []Suppressed) {
+	for _, l := range summaries {
 		slices.Sort(l.Events)
 		log := zap.New(l.core).Named(l.logger)
-		if b.Tell != nil {
-			b.Tell(log, l)
+		if b.Summarize != nil {
+			b.Summarize(log, l)
 			continue
 		}
-		tell(log, l)
+		logSummary(log, l)
 	}
 }
 
-func tell(log *zap.Logger, l LeftOut) {
+func logSummary(log *zap.Logger, l Suppressed) {
 	if l.Clients != 1 {
-		log.Warn("more happens with many clients than is logged one by one", zap.String("event", "client-lines-left-out"),
+		log.Warn("suppressed log lines about many clients", zap.String("event", "client-lines-left-out"),
 			zap.Int("lines", l.Lines), zap.Strings("events", l.Events))
 		return
 	}
-	log.Warn("more happens with a client than is logged one by one", zap.String("event", "client-lines-left-out"),
+	log.Warn("suppressed log lines about a client", zap.String("event", "client-lines-left-out"),
 		zap.Int("lines", l.Lines), zap.Strings("events", l.Events), zap.String("identity", l.Identity), zap.String("client_addr", l.Addr))
 }

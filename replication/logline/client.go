@@ -1,38 +1,16 @@
 package logline
 
 import (
-	"net/netip"
+	"cmp"
+
+	"github.com/caddylock/caddylock/replication/arrivals"
 )
 
-// networkBits is the part of an IPv6 address that names a network. Its owner has all
-// addresses in it, so they count as one.
-const networkBits = 64
-
-// Client names who counts as one client: an identity, or without one the host at the address,
-// whatever its port, or its network if the address is of IPv6.
+// Client returns the key under which a client's lines are counted. That is its identity if it has
+// one, and otherwise its IPv4 address, its IPv6 network or its Unix socket address.
 func Client(identity, addr string) string {
 	if identity != "" {
 		return "identity " + identity
 	}
-	return hostOf(addr)
-}
-
-func hostOf(addr string) string {
-	ip, err := netip.ParseAddr(addr)
-	if err != nil {
-		withPort, err := netip.ParseAddrPort(addr)
-		if err != nil {
-			return addr // a Unix socket
-		}
-		ip = withPort.Addr()
-	}
-	ip = ip.Unmap().WithZone("")
-	if ip.Is4() {
-		return ip.String()
-	}
-	network, err := ip.Prefix(networkBits)
-	if err != nil {
-		return addr
-	}
-	return network.String()
+	return cmp.Or(arrivals.Network(addr), addr)
 }

@@ -8,10 +8,10 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// WriteFunc writes an entry that is on its way to a core, or does something else with it.
+// WriteFunc intercepts an entry on its way to core. It may pass the entry on with [Write].
 type WriteFunc func(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error
 
-// Wrap returns the logger with write before its core.
+// Wrap returns a logger that sends every entry through write.
 func Wrap(log *zap.Logger, write WriteFunc) *zap.Logger {
 	return log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core { return wrappedCore{core, write} }))
 }
@@ -36,14 +36,14 @@ func (c wrappedCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	return c.write(c.Core, entry, fields)
 }
 
-// Write writes an entry to a core, which is asked whether it wants it: it may consist of several,
-// each with a filter. The error is of any that did not take it.
+// Write writes an entry to core. Unlike core.Write it calls Check first, because core may consist
+// of several cores with their own filters. It returns an error if any of them fails.
 func Write(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error {
 	checked := core.Check(entry, nil)
 	if checked == nil {
 		return nil
 	}
-	var failed failure
+	var failed writeError
 	checked.ErrorOutput = &failed
 	checked.Write(fields...)
 	if failed.text == "" {
@@ -52,19 +52,19 @@ func Write(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error
 	return failed
 }
 
-// failure is what zap says when an entry cannot be written, which it tells in no other way.
-type failure struct{ text string }
+// writeError captures zap's error output, the only place where zap reports a failed write.
+type writeError struct{ text string }
 
 // Write implements [zapcore.WriteSyncer].
-func (f *failure) Write(text []byte) (int, error) {
+func (f *writeError) Write(text []byte) (int, error) {
 	f.text += string(text)
 	return len(text), nil
 }
 
 // Sync implements [zapcore.WriteSyncer].
-func (*failure) Sync() error { return nil }
+func (*writeError) Sync() error { return nil }
 
-func (f failure) Error() string {
+func (f writeError) Error() string {
 	_, why, _ := strings.Cut(strings.TrimSpace(f.text), "write error: ")
 	return cmp.Or(why, f.text)
 }

@@ -1,3 +1,6 @@
-// Package logline stands between a lock server and its log. What clients send gets there as text
-// that can be printed, and what clients cause gets there within a budget for each of them.
+// Package logline protects a lock server's log from its clients and peers.
+//
+//   - [Printable] escapes text that a terminal would interpret.
+//   - [Budget] limits the lines that clients cause, and summarizes the suppressed ones.
+//   - [Limiter] counts repeated lines about a few subjects, such as peers.
 package logline

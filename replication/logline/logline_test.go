@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-func TestOneClientIsAnIdentityOrAHostOrANetwork(t *testing.T) {
+func TestClientIsIdentityHostOrNetwork(t *testing.T) {
 	t.Parallel()
 	for _, same := range [][]string{
 		{Client("", "192.0.2.1:5"), Client("", "192.0.2.1:6"), Client("", "192.0.2.1"), Client("", "[::ffff:192.0.2.1]:7")},
@@ -33,14 +33,14 @@ func TestOneClientIsAnIdentityOrAHostOrANetwork(t *testing.T) {
 		Client("", "@"), Client("", ""), Client("192.0.2.1", ""), Client("@", ""),
 	} {
 		if seen[one] {
-			t.Errorf("%q is the name of two clients", one)
+			t.Errorf("two different clients have the key %q", one)
 		}
 		seen[one] = true
 	}
 }
 
-// written returns a logger and its lines as JSON.
-func written() (*zap.Logger, *strings.Builder) {
+// jsonLogger returns a logger and its JSON output.
+func jsonLogger() (*zap.Logger, *strings.Builder) {
 	var lines strings.Builder
 	encoder := zapcore.NewJSONEncoder(zapcore.EncoderConfig{MessageKey: "msg"})
 	return zap.New(zapcore.NewCore(encoder, zapcore.AddSync(&lines), zap.DebugLevel)), &lines
@@ -60,7 +60,7 @@ func (object) String() string { return "s\u200f" }
 
 func TestAllFieldsArePrintable(t *testing.T) {
 	t.Parallel()
-	log, lines := written()
+	log, lines := jsonLogger()
 	log = Printable(Printable(log)).With(zap.String("with", "w\u202e"))
 	log.Warn("m\u009b",
 		zap.String("key", "k\u202e\x7f"), zap.String("escaped", `\u202e`), zap.String("plain", "größe 日本"),
@@ -72,7 +72,7 @@ func TestAllFieldsArePrintable(t *testing.T) {
 		`"object":{"inner":"o\\u202e","list":["l\\u009b","[\"r\\u2066\"]"]},"stringer":"s\\u200f",` +
 		`"inner":"o\\u202e","list":["l\\u009b","[\"r\\u2066\"]"],"bytes":"\\xff","any":"{\"x\":\"y\\u202a\"}","number":1}` + "\n"
 	if lines.String() != want {
-		t.Errorf("the line is\n%s, want\n%s", lines, want)
+		t.Errorf("got\n%swant\n%s", lines, want)
 	}
 }
 
@@ -81,7 +81,7 @@ func denied(log *zap.Logger, identity, addr string) {
 	log.Warn("denied", zap.String("event", "denied"), zap.String("identity", identity), zap.String("client_addr", addr))
 }
 
-func TestWhatIsLeftOutIsSummedUpAtTheEndOfTheMinute(t *testing.T) {
+func TestSuppressedLinesAreSummarized(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
@@ -97,20 +97,19 @@ func TestWhatIsLeftOutIsSummedUpAtTheEndOfTheMinute(t *testing.T) {
 		synctest.Wait()
 		all := logs.TakeAll()
 		if len(all) != 1 {
-			t.Fatalf("after a minute there are %d lines, want one", len(all))
+			t.Fatalf("got %d lines after a minute, want 1", len(all))
 		}
 		if fields := all[0].ContextMap(); fields["lines"] != int64(90) || fields["identity"] != "team-a" || all[0].LoggerName != "lock" {
-			t.Errorf("what was left out is told as %v by the logger %s", fields, all[0].LoggerName)
+			t.Errorf("got the summary %v from logger %q, want 90 lines of team-a from logger lock", fields, all[0].LoggerName)
 		}
 		time.Sleep(time.Hour)
 		if synctest.Wait(); logs.Len() != 0 {
-			t.Errorf("without a cause there are %d lines", logs.Len())
+			t.Errorf("got %d lines while idle, want 0", logs.Len())
 		}
 	})
 }
 
-// Noisy clients from everywhere hide neither each other wholly nor those that are new.
-func TestManyNoisyClientsLeaveRoomForOthers(t *testing.T) {
+func TestAnonymousClientsDoNotHideNamedOnes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
@@ -124,21 +123,21 @@ func TestManyNoisyClientsLeaveRoomForOthers(t *testing.T) {
 			}
 			denied(log, fmt.Sprint("team-", minute), "192.0.2.1:5")
 			if logs.FilterField(zap.String("identity", fmt.Sprint("team-", minute))).Len() == 0 {
-				t.Errorf("in minute %d strangers hide a client with an identity", minute)
+				t.Errorf("minute %d: the named client's line was suppressed", minute)
 			}
-			if len(budget.strangers.accounts) > 30*maxLines {
-				t.Errorf("%d strangers are remembered", len(budget.strangers.accounts))
+			if len(budget.anonymous.accounts) > 30*maxLines {
+				t.Errorf("got %d accounts, want at most %d", len(budget.anonymous.accounts), 30*maxLines)
 			}
 			time.Sleep(interval)
 			synctest.Wait()
 			if lines := len(logs.TakeAll()); lines > maxLines+1+2*(maxSummaries+1) {
-				t.Errorf("minute %d is worth %d lines", minute, lines)
+				t.Errorf("minute %d: got %d lines, more than the budget allows", minute, lines)
 			}
 		}
 	})
 }
 
-func TestThoseWhoAreNoisyAllTheTimeDoNotHideWhoIsNew(t *testing.T) {
+func TestNoisyClientsDoNotHideNewOnes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
@@ -152,7 +151,7 @@ func TestThoseWhoAreNoisyAllTheTimeDoNotHideWhoIsNew(t *testing.T) {
 			fresh := fmt.Sprintf("192.0.2.%d:5", minute)
 			denied(log, "", fresh)
 			if minute > 0 && logs.FilterField(zap.String("client_addr", fresh)).Len() == 0 {
-				t.Errorf("in minute %d nothing is logged of a new client", minute)
+				t.Errorf("minute %d: the new client's line was suppressed", minute)
 			}
 			time.Sleep(interval)
 		}

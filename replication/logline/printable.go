@@ -11,8 +11,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Printable returns the logger with all text of its lines escaped by [wire.Printable], and names,
-// which is all but messages and errors, by [wire.PrintableName]. Done twice it is as done once.
+// Printable returns a logger that escapes messages and errors with [wire.Printable], and all other
+// text with [wire.PrintableName]. It is idempotent.
 func Printable(log *zap.Logger) *zap.Logger {
 	return log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
 		if _, done := core.(printableCore); done {
@@ -40,8 +40,8 @@ func (c printableCore) Write(entry zapcore.Entry, fields []zapcore.Field) error 
 	return Write(c.Core, entry, printableFields(fields))
 }
 
-// printableFields returns fields that are printable however they are encoded. Most lines stay what
-// they are, and cost nothing.
+// printableFields returns fields that are printable in any encoding. It does not allocate if no
+// field needs escaping, which is the common case.
 func printableFields(fields []zapcore.Field) []zapcore.Field {
 	if !slices.ContainsFunc(fields, mayNeedEscapes) {
 		return fields
@@ -76,7 +76,7 @@ type printableValue struct{ field zapcore.Field }
 func (v printableValue) MarshalLogObject(to zapcore.ObjectEncoder) error {
 	escape := wire.PrintableName
 	if v.field.Type == zapcore.ErrorType {
-		escape = wire.Printable // it quotes names itself
+		escape = wire.Printable // Errors already quote the names in them.
 	}
 	v.field.AddTo(objectEncoder{to, escape})
 	return nil
@@ -109,7 +109,7 @@ func (e objectEncoder) AddObject(key string, m zapcore.ObjectMarshaler) error {
 	}))
 }
 
-// arrayEncoder is objectEncoder for lists.
+// arrayEncoder is like objectEncoder, for arrays.
 type arrayEncoder struct {
 	zapcore.ArrayEncoder
 	escape func(string) string
@@ -136,8 +136,7 @@ func (e arrayEncoder) AppendObject(m zapcore.ObjectMarshaler) error {
 	}))
 }
 
-// textOf spells a value that no encoder knows: as JSON, which has no control characters of its
-// own.
+// textOf formats a reflected value as JSON, which adds no control characters.
 func textOf(value any) string {
 	text, err := json.Marshal(value)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // expectFrame fails the test unless the next bytes are this frame.
-func (h *hand) expectFrame(payload string) {
+func (h *fakePeer) expectFrame(payload string) {
 	h.t.Helper()
 	want := AppendFrame(nil, []byte(payload))
 	got := make([]byte, len(want))
@@ -20,19 +20,19 @@ func (h *hand) expectFrame(payload string) {
 	}
 }
 
-// patientNode starts a node whose last frames do not depend on the speed of the machine.
+// patientNode starts a node whose grace period for Close does not expire on a slow machine.
 func patientNode(t *testing.T, w *network, peers ...string) *node {
 	n := w.newNode(t, "m", peers...)
-	n.links.lastWords = patience
+	n.links.closeGrace = patience
 	n.start()
 	return n
 }
 
-func TestAFrameQueuedBetweenAnEmptyPullAndCloseIsWritten(t *testing.T) {
+func TestCloseWritesFrameQueuedAfterEmptyPull(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := patientNode(t, w, "a")
-	n.witness.mu.Lock()
+	n.recorder.mu.Lock()
 	n.onPull = func(_ *Link, buf []byte) []byte {
 		n.onPull = nil
 		n.out["a"] = AppendFrame(nil, []byte("farewell"))
@@ -40,21 +40,21 @@ func TestAFrameQueuedBetweenAnEmptyPullAndCloseIsWritten(t *testing.T) {
 		<-n.links.ctx.Done()
 		return buf
 	}
-	n.witness.mu.Unlock()
-	a := w.hand(t, "m")
-	a.shake("a", "m")
+	n.recorder.mu.Unlock()
+	a := w.connect(t, "m")
+	a.handshake("a", "m")
 	a.expectFrame("farewell")
 }
 
 // The peer has replaced its old link by then, and dropped the frames that it had not read there.
-func TestCloseCompletesAHandshakeThatThePeerHasAccepted(t *testing.T) {
+func TestCloseCompletesAcceptedHandshake(t *testing.T) {
 	t.Parallel()
 	c := cross(t, "z")
-	c.m.links.lastWords = patience
+	c.m.links.closeGrace = patience
 	close(c.connect)
-	asked, told := c.there.hear(), answer{1, c.life, newRandom()}.String()
-	c.there.say(told)
-	c.there.hear()
+	helloLine, answerLine := c.accepted.readLine(), answer{1, c.incarnation, newRandom()}.String()
+	c.accepted.send(answerLine)
+	c.accepted.readLine()
 
 	c.m.send("z", []byte("farewell"))
 	go c.m.links.Close()
@@ -63,22 +63,22 @@ func TestCloseCompletesAHandshakeThatThePeerHasAccepted(t *testing.T) {
 		defer c.m.links.mu.Unlock()
 		return c.m.links.closed
 	})
-	c.there.say(proof([]byte(secret), "accept", asked, told))
-	c.there.expectFrame("farewell")
-	c.there.ended()
+	c.accepted.send(proof([]byte(secret), "accept", helloLine, answerLine))
+	c.accepted.expectFrame("farewell")
+	c.accepted.expectClosed()
 }
 
-func TestCloseDoesNotWaitLongForAHandshakeThatHangs(t *testing.T) {
+func TestCloseAbandonsStalledHandshake(t *testing.T) {
 	t.Parallel()
 	for _, proved := range []bool{false, true} {
 		c := cross(t, "z")
-		c.m.links.lastWords = patience
+		c.m.links.closeGrace = patience
 		close(c.connect)
-		c.there.hear()
+		c.accepted.readLine()
 		if proved {
-			c.m.links.lastWords = time.Millisecond
-			c.there.say(answer{1, c.life, newRandom()}.String())
-			c.there.hear()
+			c.m.links.closeGrace = time.Millisecond
+			c.accepted.send(answer{1, c.incarnation, newRandom()}.String())
+			c.accepted.readLine()
 		}
 		began := time.Now()
 		c.m.links.Close()
@@ -88,23 +88,23 @@ func TestCloseDoesNotWaitLongForAHandshakeThatHangs(t *testing.T) {
 	}
 }
 
-func TestConcurrentClosesWriteTheLastFrameToEveryPeer(t *testing.T) {
+func TestConcurrentClosesWriteLastFrames(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := patientNode(t, w, "a", "b", "c")
-	var peers []*hand
+	var peers []*fakePeer
 	for _, name := range n.cfg.Peers {
-		peer := w.hand(t, "m")
-		peer.shake(name, "m")
+		peer := w.connect(t, "m")
+		peer.handshake(name, "m")
 		n.send(name, []byte("first"))
 		peer.expectFrame("first")
 		peers = append(peers, peer)
 	}
-	n.witness.mu.Lock()
+	n.recorder.mu.Lock()
 	for _, name := range n.cfg.Peers {
 		n.out[name] = AppendFrame(nil, []byte("farewell")) // Only Close wakes the writer.
 	}
-	n.witness.mu.Unlock()
+	n.recorder.mu.Unlock()
 	var closing sync.WaitGroup
 	for range 3 {
 		closing.Go(func() {
@@ -115,15 +115,15 @@ func TestConcurrentClosesWriteTheLastFrameToEveryPeer(t *testing.T) {
 	closing.Wait()
 	for _, peer := range peers {
 		peer.expectFrame("farewell")
-		peer.ended()
+		peer.expectClosed()
 	}
 }
 
-func TestALinkThatIsClosedTwiceEndsOnceForTheFirstReason(t *testing.T) {
+func TestLinkKeepsFirstCloseReason(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := patientNode(t, w, "a")
-	w.hand(t, "m").shake("a", "m")
+	w.connect(t, "m").handshake("a", "m")
 	eventually(t, "the link is up", func() bool { return n.link("a") != nil })
 	l, first := n.link("a"), errors.New("first")
 	l.Close(first)

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"net"
@@ -10,40 +11,34 @@ import (
 )
 
 const (
-	// defaultRedial and defaultTimeout stand in for what a Config leaves out.
 	defaultRedial  = 500 * time.Millisecond
 	defaultTimeout = 2 * time.Second
-	// redialJitter is by how much of itself a pause between dials varies, so that
-	// nodes that failed together do not dial together for ever.
+	// redialJitter varies the pause between dials, so that nodes do not dial in lockstep.
 	redialJitter = 0.2
 )
 
-// Config is what links are made with. It may change while they are up.
+// Config configures a node's links. It may change while links are up.
 type Config struct {
-	// Self is the address at which the others reach this node. Addresses contain
-	// no spaces; Self and an address of a peer have at most 400 bytes together.
+	// Self is the address at which peers reach this node. Addresses contain no spaces. Self and a
+	// peer's address may have at most 400 bytes together.
 	Self string
-	// Peers are the addresses of the other nodes that may link; a node not on it
-	// is refused. Self, duplicates and empty ones are passed over.
+	// Peers lists the nodes that may link. Self, duplicates and empty addresses are ignored.
 	Peers []string
-	// Secrets are the shared secrets: any is accepted, the first is used. Empty
-	// ones do not count. Without a secret nothing links.
+	// Secrets are the shared secrets. The node dials with the first and accepts any. Empty secrets
+	// are ignored, and without a secret no link comes up.
 	Secrets []string
-	// Dial connects to a peer. It must return soon after ctx has ended. Nil is TCP
-	// in the clear.
+	// Dial connects to a peer, and must return soon after ctx ends. The default is plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Redial is the pause between two dials after one failed, give or take 20 %.
-	// 0 is 500 ms.
+	// Redial is the pause after a failed dial, give or take 20%. The default is 500 ms.
 	Redial time.Duration
-	// Timeout bounds a dial with its handshake, an accepted handshake, and one
-	// stuck write. 0 is 2 s.
+	// Timeout bounds a dial with its handshake, an accepted handshake, and a stuck write. The
+	// default is 2 s.
 	Timeout time.Duration
-	// Log receives what an operator has to put right. Nil drops it.
+	// Log receives the problems that an operator has to fix. It may be nil.
 	Log *zap.Logger
 }
 
-// settings are a Config made ready for use. They do not change: Configure replaces
-// them.
+// settings is an immutable Config with the defaults filled in.
 type settings struct {
 	self    string
 	peers   map[string]bool
@@ -57,7 +52,9 @@ type settings struct {
 func newSettings(cfg Config) *settings {
 	s := &settings{
 		self: cfg.Self, peers: make(map[string]bool, len(cfg.Peers)),
-		dial: cfg.Dial, redial: cfg.Redial, timeout: cfg.Timeout, log: cfg.Log,
+		dial: cfg.Dial, log: cmp.Or(cfg.Log, zap.NewNop()),
+		redial:  cmp.Or(max(cfg.Redial, 0), defaultRedial),
+		timeout: cmp.Or(max(cfg.Timeout, 0), defaultTimeout),
 	}
 	for _, addr := range cfg.Peers {
 		if addr != "" && addr != cfg.Self {
@@ -69,69 +66,53 @@ func newSettings(cfg Config) *settings {
 			s.secrets = append(s.secrets, []byte(secret))
 		}
 	}
-	s.complete()
-	return s
-}
-
-// complete fills in the defaults.
-func (s *settings) complete() {
 	if s.dial == nil {
 		s.dial = dialTCP
 	}
-	if s.redial <= 0 {
-		s.redial = defaultRedial
-	}
-	if s.timeout <= 0 {
-		s.timeout = defaultTimeout
-	}
-	if s.log == nil {
-		s.log = zap.NewNop()
-	}
+	return s
 }
 
-// pause is how long to wait before the next dial.
+// pause returns the redial interval with jitter.
 func (s *settings) pause() time.Duration {
 	factor := 1 - redialJitter + 2*redialJitter*rand.Float64()
 	return time.Duration(float64(s.redial) * factor)
 }
 
-// Handler is told what happens. The calls about one link come one after the other:
-// Up, then Frame for each frame, then Down exactly once; only Pull is called beside
-// them. Calls about different links or addresses may be concurrent. No call may
-// block for long. All of them may call [Link.Wake] and [Link.Close] of any link.
+// Handler receives the events of all links. The calls for one link are sequential: Up, then Frame
+// for each frame, then Down exactly once. Only Pull runs concurrently with them. Calls for
+// different links or addresses may be concurrent. No call may block for long. Any call may use
+// [Link.Wake] and [Link.Close] on any link.
 type Handler interface {
-	// Up: a link to l.Addr() is made, and is the only one to that address.
+	// Up reports a new link. It is the only link to l.Addr().
 	Up(l *Link)
-	// Frame brings the payload of one frame, 1 to MaxFrame bytes, valid during the
-	// call. An error closes the link.
+	// Frame delivers a payload of 1 to MaxFrame bytes, which is valid only during the call. An
+	// error closes the link.
 	Frame(l *Link, frame []byte) error
-	// Down: the link has ended, and err says why. Nothing is called about it any
-	// more.
+	// Down reports that the link has ended, and why. It is the last call for the link.
 	Down(l *Link, err error)
-	// DialFailed: a dial of addr came to nothing while there was no link to it.
+	// DialFailed reports a failed dial of a peer to which there is no link.
 	DialFailed(addr string, why Failure, err error)
-	// Pull appends to buf the bytes to be sent next on l, about max bytes of whole
-	// frames, and returns it; nothing appended means that there is nothing to send.
-	// Only l's writer calls it, between l's Up and its Down.
+	// Pull appends up to about max bytes of whole frames to buf and returns it. It appends nothing
+	// if there is nothing to send. Calls for one link never overlap, and come between Up and Down.
 	Pull(l *Link, buf []byte, max int) []byte
 }
 
-// Failure is what a failed dial tells about the peer.
+// Failure classifies a failed dial.
 type Failure uint8
 
 const (
-	// Silent: no answer, a reset, an end, a TLS error, no such name, something that
-	// is no peer: anything but those below.
+	// Silent is any failure not listed below, such as a timeout, a reset, EOF, a TLS or DNS error,
+	// or an answer in another protocol.
 	Silent Failure = iota + 1
-	// Refused: ECONNREFUSED of the dial itself and nothing else. Nobody listens.
+	// Refused means that the dial failed with ECONNREFUSED, so no process listens there.
 	Refused
-	// Rejected: something there speaks the peer protocol, but the handshake failed.
+	// Rejected means that the other side speaks the peer protocol, but the handshake failed.
 	Rejected
-	// Unlisted: it was rejected because the peer does not have this node on its list.
+	// Unlisted means that the peer rejected this node because it is not in its peers list.
 	Unlisted
 )
 
-// String is the failure as one lower-case word.
+// String returns the failure as one lower-case word.
 func (f Failure) String() string {
 	switch f {
 	case Silent:

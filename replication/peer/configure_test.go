@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-func TestAPeerTakenFromTheListIsClosed(t *testing.T) {
+func TestRemovingPeerClosesItsLink(t *testing.T) {
 	t.Parallel()
 	_, nodes := clusterOf(t, "a", "b", "c")
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	startInOrder(t, a, b, c)
-	c.witness.mu.Lock()
+	c.recorder.mu.Lock()
 	c.failures = nil
-	c.witness.mu.Unlock()
+	c.recorder.mu.Unlock()
 	ab := a.link("b")
 	a.cfg.Peers = []string{"b"}
 	a.start()
 	eventually(t, "c is not linked", func() bool { return a.link("c") == nil && c.link("a") == nil })
-	if !a.endedBy("c", errMoved) {
-		t.Errorf("the link ended by %v", a.ends("c"))
+	if !a.endedBy("c", errReconfigured) {
+		t.Errorf("the link ended with %v, want errReconfigured", a.ends("c"))
 	}
 	if f := c.awaitFailure(t); f.why != Unlisted || f.addr != "a" {
 		t.Errorf("c is %v by %s (%v), want unlisted by a", f.why, f.addr, f.err)
@@ -41,7 +41,7 @@ func TestAPeerTakenFromTheListIsClosed(t *testing.T) {
 	awaitLink(t, a, c)
 }
 
-func TestAPeerThatComesAndGoesIsLinkedInTheEnd(t *testing.T) {
+func TestRepeatedlyRemovedPeerLinksAgain(t *testing.T) {
 	t.Parallel()
 	_, nodes := clusterOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
@@ -56,7 +56,7 @@ func TestAPeerThatComesAndGoesIsLinkedInTheEnd(t *testing.T) {
 	awaitLink(t, a, b)
 }
 
-func TestAChangedSelfClosesAllLinks(t *testing.T) {
+func TestChangingSelfClosesAllLinks(t *testing.T) {
 	t.Parallel()
 	w, nodes := clusterOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
@@ -68,11 +68,11 @@ func TestAChangedSelfClosesAllLinks(t *testing.T) {
 	a.cfg.Self = "new"
 	a.start()
 	eventually(t, "b knows it by its new name only", func() bool { return b.link("new") != nil && b.link("a") == nil })
-	eventually(t, "b is told when it dials the former name", func() bool { return b.logged(dialSentences[codeNotMe]) == 1 })
-	eventually(t, "the link was made anew", func() bool { return a.linked("b") == 2 })
+	eventually(t, "b logs the rejection of the old name", func() bool { return b.logged(rejectedByPeer(codeNotMe)) == 1 })
+	eventually(t, "the link is up again", func() bool { return a.linked("b") == 2 })
 }
 
-func TestANodeOnItsOwnListDoesNotDialItself(t *testing.T) {
+func TestNodeDoesNotDialItself(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := w.newNode(t, "a", "a", "", "b", "b")
@@ -103,7 +103,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	startAtOnce(nodes)
 	awaitLink(t, a, b)
 	<-hang
-	stalled := w.hand(t, "a")
+	stalled := w.connect(t, "a")
 	stalled.greet("b", "a")
 
 	var all sync.WaitGroup
@@ -118,38 +118,38 @@ func TestCloseEndsEverything(t *testing.T) {
 	defer here.Close()
 	defer there.Close()
 	if err := a.links.Accept(here, []byte("PEER")); !errors.Is(err, ErrClosed) {
-		t.Errorf("Accept after Close returned %v", err)
+		t.Errorf("Accept after Close returned %v, want ErrClosed", err)
 	}
-	a.start() // in vain
+	a.start() // has no effect after Close
 	a.links.mu.Lock()
 	defer a.links.mu.Unlock()
 	if len(a.links.slots) != 0 {
-		t.Errorf("%d slots after Close", len(a.links.slots))
+		t.Errorf("got %d slots after Close, want 0", len(a.links.slots))
 	}
 }
 
-func TestLinksThatWereNeverConfiguredAcceptNobody(t *testing.T) {
+func TestAcceptFailsBeforeConfigure(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := w.newNode(t, "a", "b")
-	stranger := w.hand(t, "a")
-	stranger.say(hello{1, 1, "b", "a", newRandom(), newRandom()}.String())
-	stranger.ended()
+	stranger := w.connect(t, "a")
+	stranger.send(hello{1, 1, "b", "a", newRandom(), newRandom()}.String())
+	stranger.expectClosed()
 	eventually(t, "Accept has returned", func() bool { return len(n.accepts()) == 1 })
 	if err := n.accepts()[0]; !errors.Is(err, errNotConfigured) {
-		t.Errorf("Accept returned %v", err)
+		t.Errorf("Accept returned %v, want errNotConfigured", err)
 	}
 }
 
-func TestAConfigLeftEmptyIsMadeComplete(t *testing.T) {
+func TestConfigDefaults(t *testing.T) {
 	t.Parallel()
 	set := newSettings(Config{})
 	if set.redial != defaultRedial || set.timeout != defaultTimeout || set.log == nil || set.dial == nil {
-		t.Errorf("%+v", set)
+		t.Errorf("got %+v, want the defaults", set)
 	}
 	for range 1000 {
 		if pause := set.pause(); pause < 400*time.Millisecond || pause > 600*time.Millisecond {
-			t.Fatalf("a pause of %v", pause)
+			t.Fatalf("pause() = %v, want 400ms to 600ms", pause)
 		}
 	}
 }

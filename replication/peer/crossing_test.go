@@ -7,122 +7,122 @@ import (
 	"time"
 )
 
-// crossing is a node m and a peer, spoken by hand, that dial each other.
+// crossing is a node m and a fake peer that dial each other at the same time.
 type crossing struct {
-	m       *node
-	peer    string
-	life    string        // the peer's incarnation
-	connect chan struct{} // closed to let m's dial connect
-	there   *hand         // the peer's end of what m dialled
-	own     *hand         // what the peer dialled
-	proved  string        // what m is to say on own at last
+	m           *node
+	peer        string
+	incarnation string        // the peer's incarnation
+	connect     chan struct{} // closed to let m's dial connect
+	accepted    *fakePeer     // the peer's end of m's dial
+	dialled     *fakePeer     // the peer's end of its own dial
+	wantProof   string        // the proof that m should send on dialled
 }
 
 func cross(t *testing.T, peer string) *crossing {
 	t.Helper()
 	w := newNetwork()
-	c := &crossing{m: w.newNode(t, "m", peer), peer: peer, life: newRandom(), connect: make(chan struct{})}
+	c := &crossing{m: w.newNode(t, "m", peer), peer: peer, incarnation: newRandom(), connect: make(chan struct{})}
 	here, there := net.Pipe()
 	t.Cleanup(func() { _ = there.Close() })
-	c.there = &hand{there, t}
+	c.accepted = &fakePeer{there, t}
 	c.m.cfg.Dial = func(context.Context, string) (net.Conn, error) {
 		<-c.connect
 		return here, nil
 	}
 	c.m.start()
-	c.own = w.hand(t, "m")
+	c.dialled = w.connect(t, "m")
 	return c
 }
 
-// dial has the peer prove itself on its own connection.
+// dial runs the peer's own handshake up to its proof.
 func (c *crossing) dial() {
-	asked := hello{1, 1, c.peer, "m", c.life, newRandom()}.String()
-	c.own.say(asked)
-	told := c.own.hear()
-	c.own.say(proof([]byte(secret), "dial", asked, told))
-	c.proved = proof([]byte(secret), "accept", asked, told)
+	helloLine := hello{1, 1, c.peer, "m", c.incarnation, newRandom()}.String()
+	c.dialled.send(helloLine)
+	answerLine := c.dialled.readLine()
+	c.dialled.send(proof([]byte(secret), "dial", helloLine, answerLine))
+	c.wantProof = proof([]byte(secret), "accept", helloLine, answerLine)
 }
 
-// answer has the peer answer m's dial to the end.
-func (c *crossing) answer(asked string) {
-	told := answer{1, c.life, newRandom()}.String()
-	c.there.say(told)
-	if got := c.there.hear(); got != proof([]byte(secret), "dial", asked, told) {
-		c.there.t.Fatalf("m proves by %q", got)
+// answer completes the handshake that m began.
+func (c *crossing) answer(helloLine string) {
+	answerLine := answer{1, c.incarnation, newRandom()}.String()
+	c.accepted.send(answerLine)
+	if got := c.accepted.readLine(); got != proof([]byte(secret), "dial", helloLine, answerLine) {
+		c.accepted.t.Fatalf("m sent the wrong proof %q", got)
 	}
-	c.there.say(proof([]byte(secret), "accept", asked, told))
+	c.accepted.send(proof([]byte(secret), "accept", helloLine, answerLine))
 }
 
-// ends checks which link is up in the end.
-func (c *crossing) ends(t *testing.T, mine bool, ups int) {
+// expectLink checks which link stays, and how many came up.
+func (c *crossing) expectLink(t *testing.T, outbound bool, ups int) {
 	t.Helper()
 	eventually(t, "the right link is up", func() bool {
 		l := c.m.link(c.peer)
-		return l != nil && l.mine == mine
+		return l != nil && l.outbound == outbound
 	})
 	if got := c.m.linked(c.peer); got != ups {
 		t.Errorf("%d links came up, want %d", got, ups)
 	}
 	if len(c.m.failed())+c.m.logs.Len() > 0 {
-		t.Errorf("reports %v and logs %v", c.m.failed(), c.m.logs.All())
+		t.Errorf("got the failures %v and the log %v, want neither", c.m.failed(), c.m.logs.All())
 	}
 }
 
-func TestTheLinkDialledByTheSmallerAddressStays(t *testing.T) {
+func TestSmallerAddressKeepsItsLink(t *testing.T) {
 	t.Parallel()
 	c := cross(t, "a")
 	close(c.connect)
-	asked := c.there.hear()
+	helloLine := c.accepted.readLine()
 	c.dial()
-	c.own.expect(c.proved)
+	c.dialled.expect(c.wantProof)
 	eventually(t, "a's link is up", func() bool { return c.m.link("a") != nil })
-	c.answer(asked)
-	c.there.ended()
-	c.ends(t, false, 1)
+	c.answer(helloLine)
+	c.accepted.expectClosed()
+	c.expectLink(t, false, 1)
 }
 
-func TestTheLinkDialledByTheSmallerAddressComesLateAndReplaces(t *testing.T) {
+func TestSmallerAddressReplacesEarlierLink(t *testing.T) {
 	t.Parallel()
 	c := cross(t, "z")
 	c.dial()
-	c.own.expect(c.proved)
+	c.dialled.expect(c.wantProof)
 	eventually(t, "z's link is up", func() bool { return c.m.link("z") != nil })
 	close(c.connect)
-	c.answer(c.there.hear())
-	c.own.ended()
-	c.ends(t, true, 2)
+	c.answer(c.accepted.readLine())
+	c.dialled.expectClosed()
+	c.expectLink(t, true, 2)
 	if !c.m.endedBy("z", errReplaced) {
-		t.Errorf("the replaced link ended by %v", c.m.ends("z"))
+		t.Errorf("the link ended with %v, want errReplaced", c.m.ends("z"))
 	}
 }
 
-func TestALinkThatWouldBeReplacedWaitsForTheOther(t *testing.T) {
+func TestLosingLinkAwaitsOwnDial(t *testing.T) {
 	t.Parallel()
 	c := cross(t, "z")
 	close(c.connect)
-	asked := c.there.hear()
+	helloLine := c.accepted.readLine()
 	c.dial()
-	c.answer(asked)
-	c.own.expect("PEER refused duplicate")
-	c.ends(t, true, 1)
+	c.answer(helloLine)
+	c.dialled.expect("PEER refused duplicate")
+	c.expectLink(t, true, 1)
 }
 
-func TestALinkThatWouldBeReplacedDoesNotWaitLong(t *testing.T) {
+func TestWaitForOwnDialIsBounded(t *testing.T) {
 	t.Parallel()
 	c := cross(t, "z")
 	c.m.cfg.Redial = time.Millisecond
 	c.m.start()
 	close(c.connect)
-	c.there.hear() // and no answer
+	c.accepted.readLine() // and no answer
 	c.dial()
-	c.own.expect(c.proved)
-	c.ends(t, false, 1)
+	c.dialled.expect(c.wantProof)
+	c.expectLink(t, false, 1)
 }
 
-func TestALinkThatIsSilentIsReplaced(t *testing.T) {
+func TestSilentLinkIsReplaced(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
-	// The peer has the greater address, and m the older link, dialled by itself.
+	// m has the smaller address and dials first, so its link would normally stay.
 	ln := w.listen(t, "z")
 	n := w.newNode(t, "m", "z")
 	n.cfg.Redial = time.Millisecond
@@ -132,22 +132,22 @@ func TestALinkThatIsSilentIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	there := &hand{conn, t}
-	asked := there.hear()
-	life := newRandom()
-	answered := answer{1, life, newRandom()}.String()
-	there.say(answered)
-	there.hear()
-	there.say(proof([]byte(secret), "accept", asked, answered))
+	there := &fakePeer{conn, t}
+	helloLine := there.readLine()
+	incarnation := newRandom()
+	answered := answer{1, incarnation, newRandom()}.String()
+	there.send(answered)
+	there.readLine()
+	there.send(proof([]byte(secret), "accept", helloLine, answered))
 	eventually(t, "the link is up", func() bool { return n.link("z") != nil })
 	old := n.link("z")
 	eventually(t, "the link is silent", func() bool { return old.silence() > 2*time.Millisecond })
 
-	own := w.hand(t, n.name)
-	mine := hello{1, 1, "z", "m", life, newRandom()}.String()
-	own.say(mine)
-	told := own.hear()
-	own.say(proof([]byte(secret), "dial", mine, told))
-	own.expect(proof([]byte(secret), "accept", mine, told))
+	own := w.connect(t, n.name)
+	mine := hello{1, 1, "z", "m", incarnation, newRandom()}.String()
+	own.send(mine)
+	answerLine := own.readLine()
+	own.send(proof([]byte(secret), "dial", mine, answerLine))
+	own.expect(proof([]byte(secret), "accept", mine, answerLine))
 	eventually(t, "the new link replaces it", func() bool { l := n.link("z"); return l != nil && l != old })
 }

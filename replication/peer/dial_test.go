@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -18,8 +17,7 @@ import (
 	"github.com/caddylock/caddylock/test/ports"
 )
 
-// answering is a Dial to something that reads, says a line, and so on, and then
-// closes.
+// answering returns a Dial to a fake server that answers each read with the next line, then closes.
 func answering(lines ...string) func(context.Context, string) (net.Conn, error) {
 	return func(context.Context, string) (net.Conn, error) {
 		here, there := net.Pipe()
@@ -40,7 +38,7 @@ func answering(lines ...string) func(context.Context, string) (net.Conn, error) 
 	}
 }
 
-func TestAFailedDialSaysWhatItMeans(t *testing.T) {
+func TestDialFailuresAreClassified(t *testing.T) {
 	t.Parallel()
 	challenge := answer{1, newRandom(), newRandom()}.String()
 	failing := func(err error) func(context.Context, string) (net.Conn, error) {
@@ -50,32 +48,32 @@ func TestAFailedDialSaysWhatItMeans(t *testing.T) {
 		dial func(context.Context, string) (net.Conn, error)
 		addr string
 		want Failure
-		logs string
+		logs problem
 	}{
-		"nobody listens":           {nil, ports.Free(t), Refused, ""},
-		"refused, wrapped":         {failing(fmt.Errorf("dial: %w", &net.OpError{Err: syscall.ECONNREFUSED})), "b", Refused, ""},
-		"no such name":             {nil, "nobody.invalid:1", Silent, ""},
-		"reset":                    {failing(syscall.ECONNRESET), "b", Silent, ""},
-		"no route":                 {failing(syscall.EHOSTUNREACH), "b", Silent, ""},
-		"TLS":                      {failing(errors.New("tls: bad certificate")), "b", Silent, ""},
-		"it is stopping":           {answering("E malformed the lock node has been shut down; try again later"), "b", Silent, ""},
-		"an end":                   {answering(), "b", Silent, ""},
-		"an end after the answer":  {answering(challenge), "b", Silent, ""},
-		"another protocol":         {answering("HTTP/1.1 400 Bad Request"), "b", Silent, "what answers at the address of a peer does not speak the peer protocol"},
-		"another, and at length":   {answering(strings.Repeat("x", 4*maxLine)), "b", Silent, "what answers at the address of a peer does not speak the peer protocol"},
-		"version":                  {answering("PEER refused version"), "b", Rejected, dialSentences[codeVersion]},
-		"a version not offered":    {answering("PEER 2 " + newRandom() + " " + newRandom()), "b", Rejected, dialSentences[codeVersion]},
-		"unknown node":             {answering("PEER refused unknown-node"), "b", Unlisted, dialSentences[codeUnknownNode]},
-		"not me":                   {answering("PEER refused not-me"), "b", Rejected, dialSentences[codeNotMe]},
-		"same address":             {answering("PEER refused same-address"), "b", Rejected, dialSentences[codeSameAddress]},
-		"address taken":            {answering(challenge, "PEER refused address-taken"), "b", Rejected, dialSentences[codeTaken]},
-		"busy":                     {answering("PEER refused busy"), "b", Rejected, dialSentences[codeBusy]},
-		"a code of the future":     {answering("PEER refused full-moon"), "b", Rejected, "peer refuses this node: full-moon"},
-		"a code with a bell":       {answering("PEER refused \a"), "b", Rejected, "peer breaks the rules of the handshake"},
-		"secret":                   {answering(challenge, "PEER refused secret"), "b", Rejected, dialSentences[codeSecret]},
-		"an impostor":              {answering(challenge, "PROOF 00"), "b", Rejected, sentenceImpostor},
-		"an impostor with nothing": {answering(challenge, ""), "b", Rejected, sentenceImpostor},
-		"no common language":       {answering("PEER what"), "b", Rejected, "peer breaks the rules of the handshake"},
+		"no listener":           {nil, ports.Free(t), Refused, problem{}},
+		"refused, wrapped":      {failing(fmt.Errorf("dial: %w", &net.OpError{Err: syscall.ECONNREFUSED})), "b", Refused, problem{}},
+		"no such name":          {failing(&net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "b", IsNotFound: true}}), "b", Silent, problem{}},
+		"reset":                 {failing(syscall.ECONNRESET), "b", Silent, problem{}},
+		"no route":              {failing(syscall.EHOSTUNREACH), "b", Silent, problem{}},
+		"TLS":                   {failing(errors.New("tls: bad certificate")), "b", Silent, problem{}},
+		"it is stopping":        {answering("E malformed the lock node has been shut down; try again later"), "b", Silent, problem{}},
+		"EOF":                   {answering(), "b", Silent, problem{}},
+		"EOF after the answer":  {answering(challenge), "b", Silent, problem{}},
+		"another protocol":      {answering("HTTP/1.1 400 Bad Request"), "b", Silent, otherProtocol},
+		"overlong first line":   {answering(strings.Repeat("x", 4*maxLine)), "b", Silent, otherProtocol},
+		"version":               {answering("PEER refused version"), "b", Rejected, rejectedByPeer(codeVersion)},
+		"a version not offered": {answering("PEER 2 " + newRandom() + " " + newRandom()), "b", Rejected, rejectedByPeer(codeVersion)},
+		"unknown node":          {answering("PEER refused unknown-node"), "b", Unlisted, rejectedByPeer(codeUnknownNode)},
+		"not me":                {answering("PEER refused not-me"), "b", Rejected, rejectedByPeer(codeNotMe)},
+		"same address":          {answering("PEER refused same-address"), "b", Rejected, rejectedByPeer(codeSameAddress)},
+		"address taken":         {answering(challenge, "PEER refused address-taken"), "b", Rejected, rejectedByPeer(codeTaken)},
+		"busy":                  {answering("PEER refused busy"), "b", Rejected, rejectedByPeer(codeBusy)},
+		"unknown code":          {answering("PEER refused full-moon"), "b", Rejected, problem{"refused-by-peer", "full-moon", "a peer rejected this node: full-moon"}},
+		"unprintable code":      {answering("PEER refused \a"), "b", Rejected, malformedAnswer},
+		"secret":                {answering(challenge, "PEER refused secret"), "b", Rejected, rejectedByPeer(codeSecret)},
+		"wrong proof":           {answering(challenge, "PROOF 00"), "b", Rejected, badProof},
+		"empty proof":           {answering(challenge, ""), "b", Rejected, badProof},
+		"malformed answer":      {answering("PEER what"), "b", Rejected, malformedAnswer},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -86,14 +84,14 @@ func TestAFailedDialSaysWhatItMeans(t *testing.T) {
 			if got := n.awaitFailure(t); got.why != c.want || got.addr != c.addr || got.err == nil {
 				t.Errorf("%s: %v (%v), want %v", got.addr, got.why, got.err, c.want)
 			}
-			if c.logs == "" && n.logs.Len() > 0 || c.logs != "" && n.logged(c.logs) != 1 {
+			if quiet := c.logs == (problem{}); quiet && n.logs.Len() > 0 || !quiet && n.logged(c.logs) != 1 {
 				t.Errorf("logged %v, want %q", n.logs.All(), c.logs)
 			}
 		})
 	}
 }
 
-func TestWhyAPeerCannotBeReachedIsLoggedOnceForEachReason(t *testing.T) {
+func TestOutageIsLoggedOncePerCause(t *testing.T) {
 	t.Parallel()
 	var port atomic.Int64
 	reasons := []error{syscall.ECONNREFUSED, errors.New("x509: certificate signed by unknown authority"), context.DeadlineExceeded}
@@ -104,21 +102,24 @@ func TestWhyAPeerCannotBeReachedIsLoggedOnceForEachReason(t *testing.T) {
 		return nil, fmt.Errorf("from port %d: %w", port.Add(1), reasons[now.Load()])
 	}
 	n.start()
-	for i, want := range []string{"connection refused", "x509: certificate signed by unknown authority", "no answer in time"} {
+	for i, want := range []string{"connection refused", "x509: certificate signed by unknown authority", "timed out"} {
 		now.Store(int64(i))
-		eventually(t, want+" is logged", func() bool { return n.logged("a peer cannot be reached: "+want) == 1 })
+		eventually(t, want+" is logged", func() bool { return n.logged(unreachable) == i+1 })
+		if got := n.logs.All()[i].ContextMap()["error"]; got != want {
+			t.Errorf("logged the error %q, want %q", got, want)
+		}
 		dials := port.Load()
 		eventually(t, "it was dialled again", func() bool { return port.Load() > dials+3 })
 		if n.logs.Len() != i+1 {
-			t.Fatalf("logged %v", n.logs.All())
+			t.Fatalf("logged %v, want one line per cause", n.logs.All())
 		}
 	}
 }
 
-func TestADialThatIsNotAnsweredEndsAtTheTimeout(t *testing.T) {
+func TestUnansweredDialTimesOut(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
-	w.listen(t, "b") // accepts nothing: the kernel does
+	w.listen(t, "b") // The kernel completes the connection, but nothing answers.
 	n := w.newNode(t, "a", "b", "c")
 	n.cfg.Timeout = 20 * time.Millisecond
 	n.cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
@@ -137,7 +138,7 @@ func TestADialThatIsNotAnsweredEndsAtTheTimeout(t *testing.T) {
 	}
 }
 
-func TestAPeerThatKeepsFailingIsDialledAgainAndAgainAndLinkedWhenItComes(t *testing.T) {
+func TestRedialsUntilPeerStarts(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	a := w.newNode(t, "a", "b")
@@ -153,16 +154,15 @@ func TestAPeerThatKeepsFailingIsDialledAgainAndAgainAndLinkedWhenItComes(t *test
 	awaitLink(t, a, b)
 }
 
-// The listener of a process that was killed goes on taking connections until the
-// kernel has come to it.
-func TestAPeerThatDiesIsDialledUntilItRefuses(t *testing.T) {
+// The listener of a killed process accepts connections until the kernel closes it.
+func TestDyingPeerIsDialledUntilRefused(t *testing.T) {
 	t.Parallel()
 	w, nodes := clusterOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	startInOrder(t, a, b)
 	dying := w.listen(t, "b")
 	_ = dying.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
-	b.mute.Store(true)
+	b.failDials.Store(true)
 	a.link("b").Close(errors.New("its process is killed"))
 	for range 3 {
 		conn, err := dying.Accept()
@@ -180,7 +180,7 @@ func TestAPeerThatDiesIsDialledUntilItRefuses(t *testing.T) {
 	})
 }
 
-func TestALinkedPeerIsNotDialled(t *testing.T) {
+func TestLinkedPeerIsNotDialled(t *testing.T) {
 	t.Parallel()
 	w, nodes := clusterOf(t, "a", "b")
 	var dials atomic.Int32
@@ -198,62 +198,62 @@ func TestALinkedPeerIsNotDialled(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	if got, links := dials.Load(), nodes[0].linked("b")+nodes[1].linked("a"); int(got) > links {
-		t.Errorf("%d dials for %d ends of links", got, links)
+		t.Errorf("got %d dials, want at most %d, one per Up", got, links)
 	}
 }
 
-func TestNodesThatPartAtOnceDoNotLinkAsFastAsTheyCan(t *testing.T) {
+func TestShortLinksThrottleRedials(t *testing.T) {
 	t.Parallel()
 	_, nodes := clusterOf(t, "a", "b")
 	for _, n := range nodes {
 		n.onUp = func(l *Link) { l.Close(errors.New("no")) }
 	}
 	startAtOnce(nodes)
-	resting := func(n *node) bool {
+	throttled := func(n *node) bool {
 		n.links.mu.Lock()
 		defer n.links.mu.Unlock()
 		for _, s := range n.links.slots {
-			if s.link != nil || s.hasty < maxHasty {
+			if s.link != nil || s.shortLinks < maxShortLinks {
 				return false
 			}
 		}
 		return true
 	}
-	eventually(t, "both rest", func() bool { return resting(nodes[0]) && resting(nodes[1]) })
+	eventually(t, "both nodes pause", func() bool { return throttled(nodes[0]) && throttled(nodes[1]) })
 	for _, n := range nodes {
-		if ups := n.linked("a") + n.linked("b"); ups > 4*maxHasty {
-			t.Errorf("%s had %d links", n.name, ups)
+		if ups := n.linked("a") + n.linked("b"); ups > 4*maxShortLinks {
+			t.Errorf("%s had %d links, want at most %d", n.name, ups, 4*maxShortLinks)
 		}
 	}
 }
 
-func TestWhatIsNoticedOnlyByTheDialler(t *testing.T) {
+func TestDiallerRejectsBadHandshakes(t *testing.T) {
 	t.Parallel()
 	mine := newRandom()
 	for name, c := range map[string]struct {
-		addr, answer, want string
+		addr, answer string
+		want         problem
 	}{
-		"it has dialled itself":    {"b", answer{1, mine, newRandom()}.String() + "\n", sentenceOneself},
-		"the addresses are long":   {strings.Repeat("b", maxLine), "", "the addresses of this node and of its peer are too long for a handshake"},
-		"a proof without an end":   {"b", answer{1, newRandom(), newRandom()}.String() + "\n" + strings.Repeat("p", 2*maxLine), "peer breaks the rules of the handshake"},
-		"a nonce that is too weak": {"b", "PEER 1 " + newRandom() + " 00\n", "peer breaks the rules of the handshake"},
-		"a version beyond numbers": {"b", "PEER 70000 " + newRandom() + " " + newRandom() + "\n", "peer breaks the rules of the handshake"},
+		"it has dialled itself":  {"b", answer{1, mine, newRandom()}.String() + "\n", peerIsSelf},
+		"the addresses are long": {strings.Repeat("b", maxLine), "", addressesTooLong},
+		"overlong proof":         {"b", answer{1, newRandom(), newRandom()}.String() + "\n" + strings.Repeat("p", 2*maxLine), malformedAnswer},
+		"short nonce":            {"b", "PEER 1 " + newRandom() + " 00\n", malformedAnswer},
+		"version out of range":   {"b", "PEER 70000 " + newRandom() + " " + newRandom() + "\n", malformedAnswer},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			conn := &scripted{in: bytes.NewReader([]byte(c.answer))}
 			set := newSettings(Config{Self: "a", Peers: []string{"b"}, Secrets: []string{secret}})
-			hs := handshake{conn: conn, in: bufio.NewReaderSize(conn, maxLine), set: set, mine: mine}
+			hs := newHandshake(conn, nil, set, mine)
 			_, err := hs.dial(c.addr, func() error { return nil })
-			var rejected *rejection
-			if !errors.As(err, &rejected) || rejected.Error() != c.want {
+			if !errors.Is(err, c.want) {
 				t.Errorf("dial returned %v, want %q", err, c.want)
 			}
 		})
 	}
 }
 
-func TestAFailureHasAName(t *testing.T) {
+func TestFailureString(t *testing.T) {
 	t.Parallel()
 	for f, want := range map[Failure]string{Silent: "silent", Refused: "refused", Rejected: "rejected", Unlisted: "unlisted", 0: "unknown"} {
 		if f.String() != want {
@@ -263,19 +263,19 @@ func TestAFailureHasAName(t *testing.T) {
 }
 
 // The usual pause between dials is an hour in these tests.
-func TestAPeerIsDialledQuicklyAfterEveryBrokenLink(t *testing.T) {
+func TestBrokenLinkIsRedialledQuickly(t *testing.T) {
 	t.Parallel()
 	_, nodes := clusterOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	startInOrder(t, a, b)
-	b.mute.Store(true)
-	for range maxHasty {
+	b.failDials.Store(true)
+	for range maxShortLinks {
 		before := len(a.failed())
-		a.mute.Store(true)
+		a.failDials.Store(true)
 		a.link("b").Close(errors.New("reset"))
 		eventually(t, "two dials have failed", func() bool { return len(a.failed()) >= before+2 })
 		eventually(t, "b has lost the link", func() bool { return b.link("a") == nil })
-		a.mute.Store(false)
+		a.failDials.Store(false)
 		awaitLink(t, a, b)
 	}
 }

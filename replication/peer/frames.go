@@ -7,51 +7,42 @@ import (
 	"io"
 )
 
-// MaxFrame is the greatest payload of a frame, in bytes. The smallest is one byte.
+// MaxFrame is the largest payload of a frame, in bytes. The smallest is one byte.
 const MaxFrame = 4 << 20
 
 const (
-	// headerSize is the length in front of each payload.
+	// headerSize is the size of a frame's length prefix.
 	headerSize = 4
-	// keptBuffer is the greatest buffer that is kept for the next frame or write.
-	// One snapshot must not cost its size for as long as the link is up.
-	keptBuffer = 1 << 20
+	// maxKeptBuffer bounds reused buffers, so that one snapshot does not pin its memory.
+	maxKeptBuffer = 1 << 20
 )
 
-// errFrameSize: a frame that no peer of this protocol sends.
 var errFrameSize = errors.New("malformed frame")
 
-// AppendFrame appends payload, as one frame, to buf. A payload that is empty or
-// longer than MaxFrame makes a frame that the other side answers by closing the
-// link.
+// AppendFrame appends payload to buf as one frame. The receiver closes the link if the payload is
+// empty or longer than MaxFrame.
 func AppendFrame(buf, payload []byte) []byte {
 	buf = binary.BigEndian.AppendUint32(buf, uint32(len(payload)))
 	return append(buf, payload...)
 }
 
-// BeginFrame reserves room for the length of a frame whose payload is appended
-// next. EndFrame fills it in.
-func BeginFrame(buf []byte) []byte {
-	return append(buf, 0, 0, 0, 0)
-}
+// BeginFrame appends a placeholder for a frame's length. Append the payload, then call EndFrame.
+func BeginFrame(buf []byte) []byte { return append(buf, 0, 0, 0, 0) }
 
-// EndFrame fills in the length of the frame whose BeginFrame was called when buf
-// had start bytes.
+// EndFrame fills in a frame's length. start is the length that buf had before BeginFrame.
 func EndFrame(buf []byte, start int) []byte {
 	binary.BigEndian.PutUint32(buf[start:], uint32(len(buf)-start-headerSize))
 	return buf
 }
 
-// received is what has come on a link, and the frames in it.
-type received struct {
-	buf []byte
-	// What lies from begin to end was not taken out yet.
-	begin, end int
+// frameReader buffers a link's input and splits it into frames.
+type frameReader struct {
+	buf        []byte
+	begin, end int // buf[begin:end] is not consumed yet
 }
 
-// next returns the payload of the next frame, valid until the next call of read; nil if it
-// has not come whole.
-func (r *received) next() ([]byte, error) {
+// next returns the next payload, valid until the next read, or nil if the frame is incomplete.
+func (r *frameReader) next() ([]byte, error) {
 	size, err := r.size()
 	if size == 0 || err != nil || r.end-r.begin < headerSize+size {
 		return nil, err
@@ -61,8 +52,8 @@ func (r *received) next() ([]byte, error) {
 	return frame, nil
 }
 
-// size is the length of the payload that comes next; 0 if not even that has come.
-func (r *received) size() (int, error) {
+// size returns the length of the next payload, or 0 if its header is incomplete.
+func (r *frameReader) size() (int, error) {
 	if r.end-r.begin < headerSize {
 		return 0, nil
 	}
@@ -73,29 +64,27 @@ func (r *received) size() (int, error) {
 	return int(size), nil
 }
 
-// read reads once, after next has returned nil. The end of the stream between two frames
-// is io.EOF.
-func (r *received) read(read func(p []byte) (int, error)) error {
-	r.makeRoom()
+// read reads once. Call it after next has returned nil. It returns io.EOF only between frames.
+func (r *frameReader) read(read func(p []byte) (int, error)) error {
+	r.prepare()
 	n, err := read(r.buf[r.end:])
 	r.end += n
 	switch {
 	case n > 0:
-		return nil // An error comes again.
+		return nil // The next read repeats any error.
 	case errors.Is(err, io.EOF) && r.end > r.begin:
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// makeRoom makes room for the rest of the frame that has begun, and for more that is small.
-// A buffer that has become too large is not kept for a frame that does not need it.
-func (r *received) makeRoom() {
+// prepare sizes the buffer for the current frame, and moves unconsumed input to its start.
+func (r *frameReader) prepare() {
 	size, _ := r.size()
 	need := max(headerSize+size, readBuffer)
 	rest := r.buf[r.begin:r.end]
 	switch {
-	case len(r.buf) < need || len(r.buf) > keptBuffer && need <= keptBuffer:
+	case len(r.buf) < need || len(r.buf) > maxKeptBuffer && need <= maxKeptBuffer:
 		r.buf = make([]byte, need)
 	case r.begin == 0:
 		return

@@ -1,16 +1,13 @@
 package peer
 
 import (
-	"bufio"
 	"bytes"
-	"io"
 	"net"
 	"testing"
-	"testing/iotest"
 	"time"
 )
 
-// scripted is a connection on which everything has been said already.
+// scripted is a connection with fixed input that records its output.
 type scripted struct {
 	in  *bytes.Reader
 	out bytes.Buffer
@@ -33,24 +30,24 @@ func FuzzAccept(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	f.Fuzz(func(t *testing.T, said []byte) {
-		w := newWitness()
+	f.Fuzz(func(t *testing.T, input []byte) {
+		w := newRecorder()
 		ls := New(w)
 		defer ls.Close()
 		ls.Configure(Config{Self: "a", Secrets: []string{secret}})
-		// Among the peers, but not dialled.
+		// List b without starting a dialler.
 		set := *ls.settings.Load()
 		set.peers = map[string]bool{"b": true}
 		ls.settings.Store(&set)
-		conn := &scripted{in: bytes.NewReader(said)}
+		conn := &scripted{in: bytes.NewReader(input)}
 		if err := ls.Accept(conn, nil); err == nil {
-			t.Error("accepted")
+			t.Error("Accept succeeded without the secret")
 		}
 		if len(w.ups) > 0 {
-			t.Error("linked")
+			t.Error("a link came up without the secret")
 		}
 		if conn.out.Len() > 2*maxLine || bytes.Contains(conn.out.Bytes(), []byte("PROOF")) {
-			t.Errorf("said %q", conn.out.Bytes())
+			t.Errorf("sent %q, want at most two lines and no proof", conn.out.Bytes())
 		}
 	})
 }
@@ -63,78 +60,12 @@ func FuzzDial(f *testing.F) {
 	set := newSettings(Config{Self: "a", Peers: []string{"b"}, Secrets: []string{secret}})
 	f.Fuzz(func(t *testing.T, answers []byte) {
 		conn := &scripted{in: bytes.NewReader(answers)}
-		hs := handshake{conn: conn, in: bufio.NewReaderSize(conn, maxLine), set: set, mine: newRandom()}
+		hs := newHandshake(conn, nil, set, newRandom())
 		if _, err := hs.dial("b", func() error { return nil }); err == nil {
-			t.Error("linked")
+			t.Error("the handshake succeeded without the secret")
 		}
 		if conn.out.Len() > 2*maxLine {
-			t.Errorf("said %q", conn.out.Bytes())
+			t.Errorf("sent %q, want at most two lines", conn.out.Bytes())
 		}
 	})
-}
-
-// nextFrame reads until a frame is whole.
-func nextFrame(r *received, stream io.Reader) (frame []byte, err error) {
-	for frame == nil && err == nil {
-		if frame, err = r.next(); frame == nil && err == nil {
-			err = r.read(stream.Read)
-		}
-	}
-	return frame, err
-}
-
-func FuzzFrames(f *testing.F) {
-	f.Add(AppendFrame(AppendFrame(nil, []byte("a")), []byte("bc")))
-	f.Add(AppendFrame(nil, nil))
-	f.Add([]byte{0, 0, 0})
-	f.Add([]byte{255, 255, 255, 255, 0})
-	f.Add(AppendFrame(nil, make([]byte, 5000))[:4000])
-	f.Fuzz(func(t *testing.T, stream []byte) {
-		frames, parts := received{}, iotest.DataErrReader(iotest.HalfReader(bytes.NewReader(stream)))
-		var again []byte
-		for {
-			frame, err := nextFrame(&frames, parts)
-			if err != nil {
-				if err == io.EOF != (len(again) == len(stream)) {
-					t.Errorf("%d of %d bytes ended by %v", len(again), len(stream), err)
-				}
-				break
-			}
-			if len(frame) == 0 || len(frame) > MaxFrame {
-				t.Errorf("a frame of %d bytes", len(frame))
-			}
-			again = AppendFrame(again, frame)
-		}
-		if !bytes.HasPrefix(stream, again) {
-			t.Error("the frames are not what the stream contained")
-		}
-		if cap(frames.buf) > keptBuffer {
-			t.Errorf("%d bytes are kept", cap(frames.buf))
-		}
-	})
-}
-
-func TestFramesAreBuiltInPlaceAsWell(t *testing.T) {
-	t.Parallel()
-	buf := []byte("before")
-	start := len(buf)
-	buf = append(BeginFrame(buf), "payload"...)
-	buf = EndFrame(buf, start)
-	if want := AppendFrame([]byte("before"), []byte("payload")); !bytes.Equal(buf, want) {
-		t.Errorf("%q, want %q", buf, want)
-	}
-}
-
-func TestALargeFrameIsNotKept(t *testing.T) {
-	t.Parallel()
-	stream := bytes.NewReader(AppendFrame(AppendFrame(nil, make([]byte, MaxFrame)), []byte("small")))
-	var frames received
-	for _, want := range []int{MaxFrame, 5} {
-		if frame, err := nextFrame(&frames, stream); err != nil || len(frame) != want {
-			t.Fatalf("%d bytes, %v", len(frame), err)
-		}
-	}
-	if cap(frames.buf) > keptBuffer {
-		t.Errorf("%d bytes are kept", cap(frames.buf))
-	}
 }

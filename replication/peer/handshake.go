@@ -2,102 +2,85 @@ package peer
 
 import (
 	"bufio"
-	"context"
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
-	"time"
 )
 
-// rejection is a handshake that failed although the other side speaks the peer
-// protocol.
-type rejection struct{ sentence string }
+// Reasons why a new link cannot replace the registered one.
+var (
+	errDuplicate    = errors.New("already linked to this peer")
+	errAddressTaken = errors.New("another node with this peer's address is linked")
+)
 
-// Error is a sentence for the operator.
-func (r *rejection) Error() string { return r.sentence }
-
-// failure is what it tells about the peer.
-func (r *rejection) failure() Failure {
-	if r.sentence == dialSentences[codeUnknownNode] {
-		return Unlisted
-	}
-	return Rejected
+// handshake is one side of the exchange that authenticates a connection.
+type handshake struct {
+	conn        net.Conn
+	in          *bufio.Reader
+	set         *settings
+	incarnation string // this node's
 }
 
-// Why a link is not wanted beside the one that there is.
-var (
-	errDuplicate = errors.New("there is a link to this peer already")
-	// errTaken: another process has the peer's address, and is linked under it.
-	errTaken = errors.New("another node with this peer's address is linked")
-)
-
-// handshake is one side of the making of a link.
-type handshake struct {
-	conn net.Conn
-	in   *bufio.Reader
-	set  *settings
-	mine string // this node's incarnation
+// newHandshake prepares a handshake. first holds any bytes already read from conn.
+func newHandshake(conn net.Conn, first []byte, set *settings, incarnation string) *handshake {
+	in := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(first), conn), maxLine)
+	return &handshake{conn: conn, in: in, set: set, incarnation: incarnation}
 }
 
 func (hs *handshake) send(line string) error {
 	if len(line) >= maxLine {
-		return &rejection{"the addresses of this node and of its peer are too long for a handshake"}
+		return addressesTooLong
 	}
 	_, err := hs.conn.Write([]byte(line + "\n"))
 	return err
 }
 
-// dial is the dialler's side. It returns the peer's incarnation once the peer has
-// proved that it knows the secret. An error of beginProof ends the handshake before this
-// side's proof.
+// dial runs the dialler's side and returns the authenticated peer's incarnation. It calls
+// beginProof before it sends its own proof, and stops if that fails.
 func (hs *handshake) dial(addr string, beginProof func() error) (incarnation string, err error) {
-	asked := hello{
+	helloLine := hello{
 		lowest: lowestVersion, highest: highestVersion,
-		self: hs.set.self, target: addr, incarnation: hs.mine, nonce: newRandom(),
+		self: hs.set.self, target: addr, incarnation: hs.incarnation, nonce: newRandom(),
 	}.String()
-	if err := hs.send(asked); err != nil {
+	if err := hs.send(helloLine); err != nil {
 		return "", fmt.Errorf("greeting the peer: %w", err)
 	}
-	line, err := readLine(hs.in)
-	if err != nil {
-		return "", fmt.Errorf("waiting for the peer's greeting: %w", notPeer(err))
+	answerLine, err := readLine(hs.in)
+	if errors.Is(err, errLineTooLong) {
+		err = errNotPeer
 	}
-	told, err := parseAnswer(line)
 	if err != nil {
+		return "", fmt.Errorf("waiting for the peer's greeting: %w", err)
+	}
+	a, err := parseAnswer(answerLine)
+	switch {
+	case err != nil:
 		return "", dialError(err)
-	}
-	if err := hs.acceptable(told); err != nil {
-		return "", err
+	case a.version < lowestVersion || a.version > highestVersion:
+		return "", rejectedByPeer(codeVersion)
+	case a.incarnation == hs.incarnation:
+		return "", peerIsSelf
+	case len(hs.set.secrets) == 0:
+		return "", noSecret
 	}
 	if err := beginProof(); err != nil {
 		return "", err
 	}
-	return told.incarnation, hs.prove(asked, line)
+	return a.incarnation, hs.exchangeProofs(helloLine, answerLine)
 }
 
-// acceptable looks at what a stranger at a peer's address answered.
-func (hs *handshake) acceptable(told answer) error {
-	switch {
-	case told.version < lowestVersion || told.version > highestVersion:
-		return &rejection{dialSentences[codeVersion]}
-	case told.incarnation == hs.mine:
-		return &rejection{sentenceOneself}
-	case len(hs.set.secrets) == 0:
-		return &rejection{"this node knows no secret to prove to its peers"}
-	}
-	return nil
-}
-
-// prove gives this side's proof, and demands the other's.
-func (hs *handshake) prove(asked, told string) error {
+// exchangeProofs sends the dialler's proof and verifies the acceptor's.
+func (hs *handshake) exchangeProofs(helloLine, answerLine string) error {
 	secret := hs.set.secrets[0]
-	if err := hs.send(proof(secret, "dial", asked, told)); err != nil {
-		return fmt.Errorf("proving the secret: %w", err)
+	if err := hs.send(proof(secret, "dial", helloLine, answerLine)); err != nil {
+		return fmt.Errorf("sending the proof: %w", err)
 	}
 	line, err := readLine(hs.in)
 	if errors.Is(err, errLineTooLong) {
-		err = dialError(err)
+		err = malformedAnswer
 	}
 	if err != nil {
 		return fmt.Errorf("waiting for the peer's proof: %w", err)
@@ -105,67 +88,55 @@ func (hs *handshake) prove(asked, told string) error {
 	if err := parseRefusal(line); err != nil {
 		return dialError(err)
 	}
-	if !sameProof(line, proof(secret, "accept", asked, told)) {
-		return &rejection{sentenceImpostor}
+	if !sameProof(line, proof(secret, "accept", helloLine, answerLine)) {
+		return badProof
 	}
 	return nil
 }
 
-// notPeer makes too long a first line the sign of another protocol that it is.
-func notPeer(err error) error {
-	if errors.Is(err, errLineTooLong) {
-		return errNotPeer
-	}
-	return err
-}
-
-// dialError turns what an acceptor wrote into what the dialler makes of it.
+// dialError translates an error from parsing the acceptor's line into the dialler's error.
 func dialError(err error) error {
 	var code refusal
 	switch {
-	case errors.Is(err, errNotPeer), errors.Is(err, errTurnedAway):
+	case errors.Is(err, errNotPeer), errors.Is(err, errUnavailable):
 		return err
 	case !errors.As(err, &code):
-		return &rejection{"peer breaks the rules of the handshake"}
+		return malformedAnswer
 	case code == codeDuplicate:
 		return errDuplicate
 	}
-	if sentence, ok := dialSentences[string(code)]; ok {
-		return &rejection{sentence}
-	}
-	return &rejection{sentenceRefuses + string(code)}
+	return rejectedByPeer(code)
 }
 
-// caller is what an acceptor knows of a dialler.
+// caller is the acceptor's record of a dialler.
 type caller struct {
 	hello
-	known bool   // the address it claims is one of the peers', proved or not
-	asked string // its first line
-	told  string // and the answer to it
+	listed                bool // the address that it claims is in the peers list
+	helloLine, answerLine string
 }
 
-// greet is the acceptor's first half: it reads who calls and answers.
+// greet is the acceptor's first step. It reads the hello and answers it.
 func (hs *handshake) greet() (c caller, err error) {
-	if c.asked, err = readLine(hs.in); err != nil {
+	if c.helloLine, err = readLine(hs.in); err != nil {
 		return c, err
 	}
-	if c.hello, err = parseHello(c.asked); err != nil {
+	if c.hello, err = parseHello(c.helloLine); err != nil {
 		return c, err
 	}
-	c.known = hs.set.peers[c.self]
-	if code := hs.judge(c.hello); code != "" {
+	c.listed = hs.set.peers[c.self]
+	if code := hs.checkHello(c.hello); code != "" {
 		return c, hs.refuse(code)
 	}
-	c.told = answer{version: c.version(), incarnation: hs.mine, nonce: newRandom()}.String()
-	return c, hs.send(c.told)
+	c.answerLine = answer{version: c.version(), incarnation: hs.incarnation, nonce: newRandom()}.String()
+	return c, hs.send(c.answerLine)
 }
 
-// judge says why a dialler is refused before it has proved anything.
-func (hs *handshake) judge(h hello) refusal {
+// checkHello returns the reason to reject a dialler before its proof, or "".
+func (hs *handshake) checkHello(h hello) refusal {
 	switch {
 	case h.version() == 0:
 		return codeVersion
-	case h.self == hs.set.self || h.incarnation == hs.mine:
+	case h.self == hs.set.self || h.incarnation == hs.incarnation:
 		return codeSameAddress
 	case h.target != hs.set.self:
 		return codeNotMe
@@ -175,16 +146,16 @@ func (hs *handshake) judge(h hello) refusal {
 	return ""
 }
 
-// verify is the acceptor's second half: it demands the dialler's proof and returns
-// its own. All secrets are tried, whichever fits, so that the time tells nothing.
+// verify is the acceptor's second step. It checks the dialler's proof and returns its own. It
+// always tries every secret, so that the timing does not reveal which one matched.
 func (hs *handshake) verify(c caller) (own string, err error) {
 	line, err := readLine(hs.in)
 	if err != nil {
 		return "", err
 	}
 	for _, secret := range slices.Backward(hs.set.secrets) {
-		mine := proof(secret, "accept", c.asked, c.told)
-		if sameProof(line, proof(secret, "dial", c.asked, c.told)) {
+		mine := proof(secret, "accept", c.helloLine, c.answerLine)
+		if sameProof(line, proof(secret, "dial", c.helloLine, c.answerLine)) {
 			own = mine
 		}
 	}
@@ -194,30 +165,8 @@ func (hs *handshake) verify(c caller) (own string, err error) {
 	return own, nil
 }
 
-// refuse tells the dialler why not, as well as that is possible.
+// refuse tries to send the refusal, and returns it as an error.
 func (hs *handshake) refuse(code refusal) error {
 	_ = hs.send(code.line())
 	return code
-}
-
-// past is a deadline that ends every read and write.
-var past = time.Unix(1, 0)
-
-// interrupt makes reads and writes of conn fail once ctx has ended. The function
-// that it returns takes this back, and says whether it had not happened yet; after
-// it nothing here uses conn.
-func interrupt(ctx context.Context, conn net.Conn) (release func() bool) {
-	_ = conn.SetDeadline(time.Time{})
-	done := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() {
-		_ = conn.SetDeadline(past)
-		close(done)
-	})
-	return func() bool {
-		if stop() {
-			return true
-		}
-		<-done
-		return false
-	}
 }

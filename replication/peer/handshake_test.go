@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// startRedialling starts nodes that dial again soon, since the first dial may come
-// before the other's Configure.
+// startRedialling starts nodes that redial quickly, because a first dial may arrive before the
+// other node is configured.
 func startRedialling(nodes []*node) {
 	for _, n := range nodes {
 		n.cfg.Redial = time.Millisecond
@@ -28,7 +28,7 @@ func awaitRejection(t *testing.T, n *node) {
 	})
 }
 
-func TestWhoKnowsAnotherSecretIsNotLinked(t *testing.T) {
+func TestWrongSecretIsRejected(t *testing.T) {
 	t.Parallel()
 	_, nodes := clusterOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
@@ -37,7 +37,7 @@ func TestWhoKnowsAnotherSecretIsNotLinked(t *testing.T) {
 	for _, n := range nodes {
 		awaitRejection(t, n)
 		eventually(t, "both sides have logged it", func() bool {
-			return n.logged(acceptSentences[codeSecret]) == 1 && n.logged(dialSentences[codeSecret]) == 1
+			return n.logged(rejectedHere(codeSecret)) == 1 && n.logged(rejectedByPeer(codeSecret)) == 1
 		})
 	}
 	if a.linked("b")+b.linked("a") != 0 {
@@ -45,7 +45,7 @@ func TestWhoKnowsAnotherSecretIsNotLinked(t *testing.T) {
 	}
 }
 
-func TestSecretsAreRotatedWithoutLosingALink(t *testing.T) {
+func TestSecretRotationKeepsNodesLinked(t *testing.T) {
 	t.Parallel()
 	for name, lists := range map[string][2][]string{
 		"one knows the new one":        {{"old"}, {"old", "new"}},
@@ -53,7 +53,7 @@ func TestSecretsAreRotatedWithoutLosingALink(t *testing.T) {
 		"one uses it":                  {{"new", "old"}, {"old", "new"}},
 		"one has forgotten the old":    {{"new"}, {"new", "old"}},
 		"only one dial can be made":    {{"new", "old"}, {"old"}},
-		"an empty one does not count":  {{"", "new"}, {"new"}},
+		"an empty one is ignored":      {{"", "new"}, {"new"}},
 		"many, and the last one fits":  {{"new"}, {"1", "2", "3", "4", "new"}},
 		"many, and the first one fits": {{"new"}, {"new", "1", "2", "3", "4"}},
 	} {
@@ -67,7 +67,7 @@ func TestSecretsAreRotatedWithoutLosingALink(t *testing.T) {
 	}
 }
 
-func TestChangedSecretsCountFromTheNextHandshakeOn(t *testing.T) {
+func TestNewSecretsApplyToNextHandshake(t *testing.T) {
 	t.Parallel()
 	w, nodes := clusterOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
@@ -75,14 +75,14 @@ func TestChangedSecretsCountFromTheNextHandshakeOn(t *testing.T) {
 	a.cfg.Secrets = []string{"new"}
 	a.start()
 	roundTrip(t, a, b)
-	stranger := w.hand(t, "a")
-	asked, told := stranger.greet("b", "a")
-	stranger.say(proof([]byte(secret), "dial", asked, told))
+	stranger := w.connect(t, "a")
+	helloLine, answerLine := stranger.greet("b", "a")
+	stranger.send(proof([]byte(secret), "dial", helloLine, answerLine))
 	stranger.expect("PEER refused secret")
 	roundTrip(t, a, b)
 }
 
-func TestWithoutASecretNothingLinks(t *testing.T) {
+func TestNoLinkWithoutSecret(t *testing.T) {
 	t.Parallel()
 	for _, none := range [][]string{nil, {""}} {
 		w, nodes := clusterOf(t, "a", "b")
@@ -91,28 +91,27 @@ func TestWithoutASecretNothingLinks(t *testing.T) {
 		for _, n := range nodes {
 			awaitRejection(t, n)
 		}
-		stranger := w.hand(t, "a")
-		asked, told := stranger.greet("b", "a")
-		stranger.say(proof(nil, "dial", asked, told))
+		stranger := w.connect(t, "a")
+		helloLine, answerLine := stranger.greet("b", "a")
+		stranger.send(proof(nil, "dial", helloLine, answerLine))
 		stranger.expect("PEER refused secret")
 	}
 }
 
-// refusals are what a node named a, with the peer b, is asked by hand, and what it
-// says and logs.
+// refusals lists hellos to node a, whose only peer is b, with the expected refusal and log line.
 var refusals = map[string]struct {
 	hello hello
 	code  string
-	logs  string
+	logs  problem
 }{
-	"not among the peers": {hello{1, 1, "x", "a", newRandom(), newRandom()}, codeUnknownNode, acceptSentences[codeUnknownNode]},
-	"not me":              {hello{1, 1, "b", "c", newRandom(), newRandom()}, codeNotMe, acceptSentences[codeNotMe]},
-	"same address":        {hello{1, 1, "a", "a", newRandom(), newRandom()}, codeSameAddress, acceptSentences[codeSameAddress]},
-	"same, other target":  {hello{1, 1, "a", "c", newRandom(), newRandom()}, codeSameAddress, acceptSentences[codeSameAddress]},
-	"a newer version":     {hello{2, 3, "b", "a", newRandom(), newRandom()}, codeVersion, acceptSentences[codeVersion]},
+	"not among the peers": {hello{1, 1, "x", "a", newRandom(), newRandom()}, codeUnknownNode, rejectedHere(codeUnknownNode)},
+	"not me":              {hello{1, 1, "b", "c", newRandom(), newRandom()}, codeNotMe, rejectedHere(codeNotMe)},
+	"same address":        {hello{1, 1, "a", "a", newRandom(), newRandom()}, codeSameAddress, rejectedHere(codeSameAddress)},
+	"same, other target":  {hello{1, 1, "a", "c", newRandom(), newRandom()}, codeSameAddress, rejectedHere(codeSameAddress)},
+	"a newer version":     {hello{2, 3, "b", "a", newRandom(), newRandom()}, codeVersion, rejectedHere(codeVersion)},
 }
 
-func TestAStrangerIsToldWhyItIsRefused(t *testing.T) {
+func TestRefusalNamesItsReason(t *testing.T) {
 	t.Parallel()
 	for name, c := range refusals {
 		t.Run(name, func(t *testing.T) {
@@ -121,10 +120,10 @@ func TestAStrangerIsToldWhyItIsRefused(t *testing.T) {
 			n := w.newNode(t, "a", "b")
 			n.start()
 			for range 3 {
-				stranger := w.hand(t, "a")
-				stranger.say(c.hello.String())
+				stranger := w.connect(t, "a")
+				stranger.send(c.hello.String())
 				stranger.expect("PEER refused " + c.code)
-				stranger.ended()
+				stranger.expectClosed()
 			}
 			eventually(t, "three calls of Accept have returned", func() bool { return len(n.accepts()) == 3 })
 			if n.logs.Len() != 1 || n.logged(c.logs) != 1 {
@@ -132,48 +131,48 @@ func TestAStrangerIsToldWhyItIsRefused(t *testing.T) {
 			}
 			for _, err := range n.accepts() {
 				if !errors.Is(err, refusal(c.code)) {
-					t.Errorf("Accept returned %v", err)
+					t.Errorf("Accept returned %v, want the refusal %s", err, c.code)
 				}
 			}
 		})
 	}
 }
 
-func TestAVersionOfTheFutureNeedNotLookLikeThisOne(t *testing.T) {
+func TestUnknownVersionMayHaveAnyFormat(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	w.newNode(t, "a", "b").start()
-	stranger := w.hand(t, "a")
-	stranger.say("PEER 2-4 b a with=more things=here")
+	stranger := w.connect(t, "a")
+	stranger.send("PEER 2-4 b a with=more things=here")
 	stranger.expect("PEER refused version")
 }
 
-func TestANewerNodeThatSpeaksThisVersionTooIsLinked(t *testing.T) {
+func TestNewerNodeLinksWithCommonVersion(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := w.newNode(t, "a", "b")
 	n.start()
-	newer := w.hand(t, "a")
-	asked := hello{1, 9, "b", "a", newRandom(), newRandom()}.String() + " with=more things=here"
-	newer.say(asked)
-	told := newer.hear()
-	if !strings.HasPrefix(told, "PEER 1 ") {
-		t.Fatalf("it was told %q", told)
+	newer := w.connect(t, "a")
+	helloLine := hello{1, 9, "b", "a", newRandom(), newRandom()}.String() + " with=more things=here"
+	newer.send(helloLine)
+	answerLine := newer.readLine()
+	if !strings.HasPrefix(answerLine, "PEER 1 ") {
+		t.Fatalf("got the answer %q, want version 1", answerLine)
 	}
-	newer.say(proof([]byte(secret), "dial", asked, told))
-	newer.expect(proof([]byte(secret), "accept", asked, told))
+	newer.send(proof([]byte(secret), "dial", helloLine, answerLine))
+	newer.expect(proof([]byte(secret), "accept", helloLine, answerLine))
 	eventually(t, "it is linked", func() bool { return n.linked("b") == 1 })
 }
 
-func TestAnAnswerMayHaveMoreInALaterVersion(t *testing.T) {
+func TestAnswerMayHaveExtraFields(t *testing.T) {
 	t.Parallel()
 	want := answer{1, newRandom(), newRandom()}
 	if got, err := parseAnswer(want.String() + " with=more"); err != nil || got != want {
-		t.Errorf("it is read as %v, %v", got, err)
+		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
 }
 
-func TestANodeThatDialsItselfUnderAnotherNameIsTold(t *testing.T) {
+func TestDiallingOwnAliasIsLogged(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := w.newNode(t, "a", "alias")
@@ -184,10 +183,10 @@ func TestANodeThatDialsItselfUnderAnotherNameIsTold(t *testing.T) {
 	if got := n.awaitFailure(t); got.why != Rejected {
 		t.Errorf("%v (%v), want rejected", got.why, got.err)
 	}
-	eventually(t, "it is logged", func() bool { return n.logged(sentenceOneself) == 1 })
+	eventually(t, "it is logged", func() bool { return n.logged(peerIsSelf) == 1 })
 }
 
-func TestTwoNodesWithOneAddressAreTold(t *testing.T) {
+func TestSharedAddressIsLogged(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	first := w.newNode(t, "a", "b")
@@ -201,34 +200,32 @@ func TestTwoNodesWithOneAddressAreTold(t *testing.T) {
 	if got := second.awaitFailure(t); got.why != Rejected {
 		t.Errorf("%v (%v), want rejected", got.why, got.err)
 	}
-	eventually(t, "the first has logged it", func() bool { return first.logged(acceptSentences[codeSameAddress]) == 1 })
+	eventually(t, "the first has logged it", func() bool { return first.logged(rejectedHere(codeSameAddress)) == 1 })
 }
 
-// The one that came first may be the active node: it must not lose its links to one
-// that was configured wrongly.
-func TestASecondNodeWithTheAddressOfALinkedOneIsRefused(t *testing.T) {
+// The first node may be active, so it must not lose its links to a misconfigured node.
+func TestSecondNodeWithLinkedAddressIsRejected(t *testing.T) {
 	t.Parallel()
 	w, nodes := clusterOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
 	startInOrder(t, a, b)
 	link := a.link("b")
 	for range 3 {
-		second := w.hand(t, "a")
-		asked, told := second.greet("b", "a")
-		second.say(proof([]byte(secret), "dial", asked, told))
+		second := w.connect(t, "a")
+		helloLine, answerLine := second.greet("b", "a")
+		second.send(proof([]byte(secret), "dial", helloLine, answerLine))
 		second.expect("PEER refused address-taken")
-		second.ended()
+		second.expectClosed()
 	}
-	eventually(t, "it is logged", func() bool { return a.logged(acceptSentences[codeTaken]) == 1 })
+	eventually(t, "it is logged", func() bool { return a.logged(rejectedHere(codeTaken)) == 1 })
 	roundTrip(t, a, b)
 	if a.link("b") != link || a.logs.Len() != 1 {
 		t.Errorf("the first node has lost its link, or more is logged: %v", a.logs.All())
 	}
 }
 
-// A node that starts beside one that does not know of it yet must not take it for
-// dead.
-func TestANodeWithoutPeersSaysSo(t *testing.T) {
+// A starting node must not consider a peer dead only because that peer does not list it yet.
+func TestNodeWithoutPeersRejectsDials(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	ln := w.listen(t, "b")
@@ -243,62 +240,62 @@ func TestANodeWithoutPeersSaysSo(t *testing.T) {
 	if _, err := io.ReadFull(conn, first); err != nil {
 		t.Fatal(err)
 	}
-	if err := Refuse(conn, first); err == nil || !strings.Contains(err.Error(), "the node a lists this one") {
-		t.Errorf("Refuse returned %v", err)
+	if err := Refuse(conn, first); err == nil || !strings.Contains(err.Error(), "a lists this node as a peer") {
+		t.Errorf("Refuse returned %v, want an error that names node a", err)
 	}
 	if got := n.awaitFailure(t); got.why != Unlisted {
 		t.Errorf("%v (%v), want unlisted", got.why, got.err)
 	}
-	if n.logged(dialSentences[codeUnknownNode]) != 1 {
-		t.Errorf("logged %v", n.logs.All())
+	if n.logged(rejectedByPeer(codeUnknownNode)) != 1 {
+		t.Errorf("logged %v, want the rejection once", n.logs.All())
 	}
 }
 
-func TestAReplayedHandshakeProvesNothing(t *testing.T) {
+func TestReplayedHandshakeIsRejected(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := w.newNode(t, "a", "b")
 	n.start()
-	honest := w.hand(t, "a")
-	asked, told := honest.greet("b", "a")
-	proved := proof([]byte(secret), "dial", asked, told)
-	honest.say(proved)
-	honest.expect(proof([]byte(secret), "accept", asked, told))
+	honest := w.connect(t, "a")
+	helloLine, answerLine := honest.greet("b", "a")
+	proved := proof([]byte(secret), "dial", helloLine, answerLine)
+	honest.send(proved)
+	honest.expect(proof([]byte(secret), "accept", helloLine, answerLine))
 	eventually(t, "the honest one is linked", func() bool { return n.link("b") != nil })
 	link := n.link("b")
 
-	replay := w.hand(t, "a")
-	replay.say(asked + "\n" + proved)
-	replay.hear()
+	replay := w.connect(t, "a")
+	replay.send(helloLine + "\n" + proved)
+	replay.readLine()
 	replay.expect("PEER refused secret")
-	reflected := w.hand(t, "a") // its own kind of proof
-	asked, told = reflected.greet("b", "a")
-	reflected.say(proof([]byte(secret), "accept", asked, told))
+	reflected := w.connect(t, "a") // sends an acceptor's proof
+	helloLine, answerLine = reflected.greet("b", "a")
+	reflected.send(proof([]byte(secret), "accept", helloLine, answerLine))
 	reflected.expect("PEER refused secret")
 	if n.link("b") != link || link.ended() {
-		t.Error("the link is not what it was")
+		t.Error("the honest peer lost its link")
 	}
 }
 
-func TestFramesRightBehindTheProofAreNotLost(t *testing.T) {
+func TestFramesRightAfterProofAreDelivered(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := w.newNode(t, "a", "b")
 	frames := make(chan string, 16)
 	n.onFrame = func(_ *Link, frame []byte) error { frames <- string(frame); return nil }
 	n.start()
-	early := w.hand(t, "a")
-	asked, told := early.greet("b", "a")
+	early := w.connect(t, "a")
+	helloLine, answerLine := early.greet("b", "a")
 	long := strings.Repeat("long", maxLine)
 	rest := AppendFrame(AppendFrame(nil, []byte("first")), []byte(long))
-	if _, err := early.Write(append([]byte(proof([]byte(secret), "dial", asked, told)+"\n"), rest...)); err != nil {
+	if _, err := early.Write(append([]byte(proof([]byte(secret), "dial", helloLine, answerLine)+"\n"), rest...)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"first", long} {
 		select {
 		case got := <-frames:
 			if got != want {
-				t.Errorf("%d bytes came, want %d", len(got), len(want))
+				t.Errorf("got a frame of %d bytes, want %d", len(got), len(want))
 			}
 		case <-time.After(patience):
 			t.Fatal("a frame was lost")
@@ -306,9 +303,9 @@ func TestFramesRightBehindTheProofAreNotLost(t *testing.T) {
 	}
 }
 
-func TestAHandshakeThatStallsIsCut(t *testing.T) {
+func TestStalledHandshakeTimesOut(t *testing.T) {
 	t.Parallel()
-	for name, said := range map[string]string{
+	for name, sent := range map[string]string{
 		"at once":          "PEER",
 		"in the line":      "PEER 1-1 b a ",
 		"before the proof": hello{1, 1, "b", "a", newRandom(), newRandom()}.String() + "\n",
@@ -319,12 +316,12 @@ func TestAHandshakeThatStallsIsCut(t *testing.T) {
 			n := w.newNode(t, "a", "b")
 			n.cfg.Timeout = 20 * time.Millisecond
 			n.start()
-			stranger := w.hand(t, "a")
-			if _, err := io.WriteString(stranger, said); err != nil {
+			stranger := w.connect(t, "a")
+			if _, err := io.WriteString(stranger, sent); err != nil {
 				t.Fatal(err)
 			}
-			stranger.ended()
-			eventually(t, "it is logged", func() bool { return n.logged(sentenceStalled) == 1 })
+			stranger.expectClosed()
+			eventually(t, "it is logged", func() bool { return n.logged(handshakeTimeout) == 1 })
 			if n.linked("b") != 0 {
 				t.Error("it was linked")
 			}
@@ -332,38 +329,38 @@ func TestAHandshakeThatStallsIsCut(t *testing.T) {
 	}
 }
 
-func TestAMegabyteWithoutANewlineIsNotRead(t *testing.T) {
+func TestOverlongLineIsNotRead(t *testing.T) {
 	t.Parallel()
-	ls := New(newWitness())
+	ls := New(newRecorder())
 	defer ls.Close()
 	ls.Configure(Config{Self: "a", Secrets: []string{secret}})
 	conn := &scripted{in: bytes.NewReader(bytes.Repeat([]byte("x"), 1<<20))}
 	if err := ls.Accept(conn, []byte("PEER")); !errors.Is(err, errLineTooLong) {
-		t.Errorf("Accept returned %v", err)
+		t.Errorf("Accept returned %v, want errLineTooLong", err)
 	}
 	if read := 1<<20 - conn.in.Len(); read > 2*maxLine {
-		t.Errorf("%d bytes were read", read)
+		t.Errorf("read %d bytes, want at most two lines", read)
 	}
 }
 
-// A peer gets in all the same.
+// A real peer still gets in when stalled strangers fill the limit.
 func TestHandshakesAreBounded(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := w.newNode(t, "a", "b")
 	n.start()
-	var stalled []*hand
+	var stalled []*fakePeer
 	for range maxHandshakes {
-		stranger := w.hand(t, "a")
+		stranger := w.connect(t, "a")
 		if _, err := io.WriteString(stranger, "PEER"); err != nil {
 			t.Fatal(err)
 		}
 		stalled = append(stalled, stranger)
 		eventually(t, "it is in its handshake", func() bool { return n.links.handshakes.count() == len(stalled) })
 	}
-	w.hand(t, "a").shake("b", "a")
+	w.connect(t, "a").handshake("b", "a")
 	stalled[0].expect("PEER refused busy")
-	eventually(t, "busy is logged once", func() bool { return n.logged(acceptSentences[codeBusy]) == 1 })
+	eventually(t, "busy is logged once", func() bool { return n.logged(rejectedHere(codeBusy)) == 1 })
 	for _, stranger := range stalled {
 		_ = stranger.Close()
 	}

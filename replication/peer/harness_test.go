@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// patience is how long a test waits for what must happen. It is no measure.
+	// patience bounds the wait for an event that must happen.
 	patience = 30 * time.Second
-	// never is a pause that no test lives to see the end of.
+	// never is longer than any test.
 	never = time.Hour
-	// secret is one that must not be seen in any log.
+	// secret must not appear in any log.
 	secret = "correct horse battery staple"
 )
 
@@ -31,13 +31,12 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("after %v still not: %s", patience, what)
+			t.Fatalf("timed out after %v waiting until %s", patience, what)
 		}
 	}
 }
 
-// network is where the nodes of a test find each other: addresses are names, and a
-// name at which nobody listens refuses.
+// network maps node names to loopback listeners. A dial of an unknown name is refused.
 type network struct {
 	mu sync.Mutex
 	at map[string]string // name → real address
@@ -68,36 +67,36 @@ func (w *network) dial(ctx context.Context, name string) (net.Conn, error) {
 	return dialTCP(ctx, at)
 }
 
-// node is a node of a cluster without anything but its links.
+// node is a cluster node that has only its links.
 type node struct {
-	*witness
-	t     *testing.T
-	name  string
-	links *Links
-	logs  *observer.ObservedLogs
-	cfg   Config
-	mute  atomic.Bool // its dials fail
+	*recorder
+	t         *testing.T
+	name      string
+	links     *Links
+	logs      *observer.ObservedLogs
+	cfg       Config
+	failDials atomic.Bool
 
 	serving sync.WaitGroup
 	mu      sync.Mutex
 	ln      net.Listener
 	conns   []net.Conn
 	dialled []net.Conn
-	wrap    func(net.Conn) net.Conn // of accepted connections; nil leaves them bare
-	ended   []error                 // of Accept
+	wrap    func(net.Conn) net.Conn // wraps accepted connections, or nil
+	ended   []error                 // the results of Accept
 }
 
 // newNode makes a node that listens, but does not dial before it is started.
 func (w *network) newNode(t *testing.T, name string, peers ...string) *node {
 	t.Helper()
 	core, logs := observer.New(zap.DebugLevel)
-	n := &node{t: t, name: name, witness: newWitness(), logs: logs, cfg: Config{
+	n := &node{t: t, name: name, recorder: newRecorder(), logs: logs, cfg: Config{
 		Self: name, Peers: peers, Secrets: []string{secret},
 		Redial: never, Timeout: patience, Log: zap.New(core),
 	}}
 	n.cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		if n.mute.Load() {
-			return nil, errors.New("mute")
+		if n.failDials.Load() {
+			return nil, errors.New("dials are disabled")
 		}
 		conn, err := w.dial(ctx, addr)
 		if err == nil {
@@ -107,7 +106,7 @@ func (w *network) newNode(t *testing.T, name string, peers ...string) *node {
 		}
 		return conn, err
 	}
-	n.links = New(n.witness)
+	n.links = New(n.recorder)
 	n.ln = w.listen(t, name)
 	n.serving.Go(n.serve)
 	t.Cleanup(func() {
@@ -151,7 +150,7 @@ func (n *node) accept(conn net.Conn) {
 	n.ended = append(n.ended, err)
 }
 
-// kill ends the node as the end of its process would.
+// kill closes the node's listener and connections, as if its process had exited.
 func (n *node) kill(w *network) {
 	w.mu.Lock()
 	if w.at[n.name] == n.ln.Addr().String() {
@@ -168,6 +167,12 @@ func (n *node) kill(w *network) {
 	n.serving.Wait()
 }
 
+func (h *handshakes) count() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.queue.Len()
+}
+
 // checkClosed fails the test if closed links have left something behind.
 func (n *node) checkClosed() {
 	if slots, handshakes := len(n.links.slots), n.links.handshakes.count(); slots+handshakes > 0 {
@@ -180,53 +185,55 @@ func (n *node) checkClosed() {
 	}
 }
 
-// accepts are the results of Accept up to now.
+// accepts returns the results of Accept so far.
 func (n *node) accepts() []error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.ended)
 }
 
-// logged says how often a sentence was logged.
-func (n *node) logged(sentence string) int { return n.logs.FilterMessage(sentence).Len() }
+// logged returns how often a problem was logged.
+func (n *node) logged(p problem) int {
+	return n.logs.FilterMessage(p.message).FilterField(zap.String("event", p.event)).Len()
+}
 
-// failure is a DialFailed.
+// failure records a call of DialFailed.
 type failure struct {
 	addr string
 	why  Failure
 	err  error
 }
 
-// witness is a Handler that watches the rules of Handler, and carries frames. It
-// calls Wake and Close with its mutex held, as a node does.
-type witness struct {
-	mu       sync.Mutex
-	up       map[string]*Link
-	ups      map[string]int
-	why      map[string][]error // of each Down
-	failures []failure
-	out      map[string][]byte // frames to be sent to an address
-	broken   []string          // rules
-	onFrame  func(l *Link, frame []byte) error
-	onUp     func(l *Link)
-	onPull   func(l *Link, buf []byte) []byte
+// recorder is a Handler that records its calls, checks the Handler contract and queues frames. Like
+// a real node, it calls Wake and Close with its mutex held.
+type recorder struct {
+	mu         sync.Mutex
+	up         map[string]*Link
+	ups        map[string]int
+	why        map[string][]error // of each Down
+	failures   []failure
+	out        map[string][]byte // frames to be sent to an address
+	violations []string          // of the contract
+	onFrame    func(l *Link, frame []byte) error
+	onUp       func(l *Link)
+	onPull     func(l *Link, buf []byte) []byte
 }
 
-func newWitness() *witness {
-	return &witness{
+func newRecorder() *recorder {
+	return &recorder{
 		up: make(map[string]*Link), ups: make(map[string]int), why: make(map[string][]error),
 		out: make(map[string][]byte),
 	}
 }
 
-func (w *witness) breaks(format string, args ...any) {
-	w.broken = append(w.broken, fmt.Sprintf(format, args...))
+func (w *recorder) violation(format string, args ...any) {
+	w.violations = append(w.violations, fmt.Sprintf(format, args...))
 }
 
-func (w *witness) check(t *testing.T) {
+func (w *recorder) check(t *testing.T) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, rule := range w.broken {
+	for _, rule := range w.violations {
 		t.Error(rule)
 	}
 	for addr := range w.up {
@@ -234,11 +241,11 @@ func (w *witness) check(t *testing.T) {
 	}
 }
 
-func (w *witness) Up(l *Link) {
+func (w *recorder) Up(l *Link) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[l.Addr()] != nil {
-		w.breaks("a second link to %s came up", l.Addr())
+		w.violation("a second link to %s came up", l.Addr())
 	}
 	w.up[l.Addr()] = l
 	w.ups[l.Addr()]++
@@ -248,11 +255,11 @@ func (w *witness) Up(l *Link) {
 	l.Wake()
 }
 
-func (w *witness) Frame(l *Link, frame []byte) error {
+func (w *recorder) Frame(l *Link, frame []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[l.Addr()] != l {
-		w.breaks("a frame on a link to %s that is not up", l.Addr())
+		w.violation("a frame on a link to %s that is not up", l.Addr())
 	}
 	if w.onFrame != nil {
 		return w.onFrame(l, frame)
@@ -260,11 +267,11 @@ func (w *witness) Frame(l *Link, frame []byte) error {
 	return nil
 }
 
-func (w *witness) Down(l *Link, err error) {
+func (w *recorder) Down(l *Link, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[l.Addr()] != l {
-		w.breaks("Down of a link to %s that is not up", l.Addr())
+		w.violation("Down of a link to %s that is not up", l.Addr())
 	}
 	delete(w.up, l.Addr())
 	w.why[l.Addr()] = append(w.why[l.Addr()], err)
@@ -272,38 +279,38 @@ func (w *witness) Down(l *Link, err error) {
 	l.Close(nil)
 }
 
-func (w *witness) DialFailed(addr string, why Failure, err error) {
+func (w *recorder) DialFailed(addr string, why Failure, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[addr] != nil {
-		w.breaks("a dial of %s is said to have failed while there is a link", addr)
+		w.violation("DialFailed for %s while its link is up", addr)
 	}
 	w.failures = append(w.failures, failure{addr, why, err})
 }
 
-func (w *witness) Pull(l *Link, buf []byte, max int) []byte {
+func (w *recorder) Pull(l *Link, buf []byte, max int) []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[l.Addr()] != l {
-		w.breaks("Pull for a link to %s that is not up", l.Addr())
+		w.violation("Pull for a link to %s that is not up", l.Addr())
 	}
 	if w.onPull != nil {
 		return w.onPull(l, buf)
 	}
 	out := w.out[l.Addr()]
 	if len(buf) != 0 || max <= 0 {
-		w.breaks("Pull into %d bytes, at most %d", len(buf), max)
+		w.violation("Pull into %d bytes, at most %d", len(buf), max)
 	}
 	buf = append(buf, out...)
 	w.out[l.Addr()] = out[:0]
 	return buf
 }
 
-// send has a frame sent to addr as soon as there is a link.
-func (w *witness) send(addr string, payload []byte) { w.sendSoon(addr, payload, true) }
+// send queues a frame for addr and wakes the link, if there is one.
+func (w *recorder) send(addr string, payload []byte) { w.sendSoon(addr, payload, true) }
 
-// sendSoon is send for a frame that may wait for others, unless it must go now.
-func (w *witness) sendSoon(addr string, payload []byte, now bool) {
+// sendSoon is like send, but uses WakeSoon unless now is set.
+func (w *recorder) sendSoon(addr string, payload []byte, now bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.out[addr] = AppendFrame(w.out[addr], payload)
@@ -317,49 +324,53 @@ func (w *witness) sendSoon(addr string, payload []byte, now bool) {
 	}
 }
 
-// link is the link to addr, or nil.
-func (w *witness) link(addr string) *Link {
+// link returns the link to addr, or nil.
+func (w *recorder) link(addr string) *Link {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.up[addr]
 }
 
-func (w *witness) linked(addr string) int {
+func (w *recorder) linked(addr string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.ups[addr]
 }
 
-// ends are why the links to addr have ended.
-func (w *witness) ends(addr string) []error {
+// ends returns the errors with which links to addr have ended.
+func (w *recorder) ends(addr string) []error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.why[addr])
 }
 
-// endedBy holds if a link to addr has ended by why.
-func (w *witness) endedBy(addr string, why error) bool {
+// endedBy reports whether a link to addr has ended with the error why.
+func (w *recorder) endedBy(addr string, why error) bool {
 	return slices.ContainsFunc(w.ends(addr), func(err error) bool { return errors.Is(err, why) })
 }
 
-func (w *witness) failed() []failure {
+func (w *recorder) failed() []failure {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.failures)
 }
 
 // awaitFailure returns the first failed dial.
-func (w *witness) awaitFailure(t *testing.T) failure {
+func (w *recorder) awaitFailure(t *testing.T) failure {
 	t.Helper()
 	eventually(t, "a dial has failed", func() bool { return len(w.failed()) > 0 })
 	return w.failed()[0]
 }
 
-// sameLink holds if both nodes have the two ends of one connection up.
+// sameLink reports whether the links of both nodes are the two ends of one connection.
 func sameLink(a, b *node) bool {
 	la, lb := a.link(b.name), b.link(a.name)
-	return la != nil && lb != nil && la.conn.LocalAddr().String() == lb.conn.RemoteAddr().String() &&
-		la.conn.RemoteAddr().String() == lb.conn.LocalAddr().String()
+	if la == nil || lb == nil {
+		return false
+	}
+	localA, remoteA := la.sock.Addrs()
+	localB, remoteB := lb.sock.Addrs()
+	return localA.String() == remoteB.String() && remoteA.String() == localB.String()
 }
 
 func awaitLink(t *testing.T, a, b *node) {
@@ -367,15 +378,14 @@ func awaitLink(t *testing.T, a, b *node) {
 	eventually(t, fmt.Sprintf("%s and %s are linked", a.name, b.name), func() bool { return sameLink(a, b) })
 }
 
-// startInOrder starts nodes so that the first one dials the others and nobody else
-// dials: no links cross, and the first that is made stays.
+// startInOrder starts nodes so that only the first one's dials succeed and no links compete.
 func startInOrder(t *testing.T, nodes ...*node) {
 	t.Helper()
 	for _, n := range slices.Backward(nodes[1:]) {
-		n.mute.Store(true)
+		n.failDials.Store(true)
 		n.start()
-		eventually(t, n.name+" has dialled in vain", func() bool { return len(n.failed()) == len(n.cfg.Peers) })
-		n.mute.Store(false)
+		eventually(t, n.name+" has failed its first dials", func() bool { return len(n.failed()) == len(n.cfg.Peers) })
+		n.failDials.Store(false)
 	}
 	nodes[0].start()
 	for _, n := range nodes[1:] {

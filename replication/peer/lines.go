@@ -13,28 +13,23 @@ import (
 )
 
 const (
-	// maxLine bounds a line of the handshake, its newline included. It is all that
-	// a stranger can make a node keep.
+	// maxLine bounds a handshake line, including its newline, and so a stranger's buffer.
 	maxLine = 512
-	// lowestVersion and highestVersion are what this node speaks. What may change
-	// with a version, and what with none, is in the package's comment.
+	// This node speaks these protocol versions. See "Versions" in the package comment.
 	lowestVersion  = 1
 	highestVersion = 1
-	// maxVersion bounds what is taken for a version at all.
-	maxVersion = 65535
 	// minRandom and maxRandom bound the hex digits of a nonce or an incarnation.
 	minRandom = 16
 	maxRandom = 64
 
-	greeting     = "PEER "
-	refusalStart = greeting + "refused "
-	proofStart   = "PROOF "
-	// awayStart begins what a lock server tells whoever connects while it serves
-	// nobody.
-	awayStart = "E malformed "
+	greeting      = "PEER "
+	refusalPrefix = greeting + "refused "
+	proofPrefix   = "PROOF "
+	// unavailablePrefix begins the error that a lock server sends while it accepts no connections.
+	unavailablePrefix = "E malformed "
 )
 
-// Why an acceptor refuses, as it says it.
+// Refusal codes. They are part of the peer protocol, and appear in the log field "reason".
 const (
 	codeVersion     = "version"
 	codeUnknownNode = "unknown-node"
@@ -46,14 +41,11 @@ const (
 	codeTaken       = "address-taken"
 )
 
-// Errors of a handshake's lines.
 var (
-	errLineTooLong = errors.New("a line of the handshake is too long")
+	errLineTooLong = errors.New("handshake line too long")
 	errMalformed   = errors.New("malformed handshake")
-	// errNotPeer: the answer to a hello came from something else altogether.
-	errNotPeer = errors.New("what answers does not speak the peer protocol")
-	// errTurnedAway: a lock server answered that serves nobody at the moment.
-	errTurnedAway = errors.New("the peer starts, stops or is full")
+	errNotPeer     = errors.New("the server does not speak the peer protocol")
+	errUnavailable = errors.New("the peer is starting, stopping or at its connection limit")
 )
 
 // hello is the dialler's first line.
@@ -63,14 +55,13 @@ type hello struct {
 	incarnation, nonce string
 }
 
-// String is the line without its newline.
+// String returns the line without its newline.
 func (h hello) String() string {
 	return fmt.Sprintf("PEER %d-%d %s %s %s %s", h.lowest, h.highest, h.self, h.target, h.incarnation, h.nonce)
 }
 
-// parseHello reads a dialler's first line. Fields that a later version has added at
-// its end are ignored. If no version is common, the rest of the line need not be of a
-// form known here, and is left empty.
+// parseHello parses a hello and ignores extra fields at its end. Without a common version it parses
+// only the versions, because the rest of the line may have an unknown form.
 func parseHello(line string) (hello, error) {
 	var h hello
 	fields := strings.Split(line, " ")
@@ -94,7 +85,7 @@ func parseHello(line string) (hello, error) {
 	return h, nil
 }
 
-// version is the highest one that both sides speak, or 0.
+// version returns the highest version that both sides speak, or 0.
 func (h hello) version() int {
 	if highest := min(h.highest, highestVersion); highest >= max(h.lowest, lowestVersion) {
 		return highest
@@ -108,16 +99,15 @@ type answer struct {
 	incarnation, nonce string
 }
 
-// String is the line without its newline.
+// String returns the line without its newline.
 func (a answer) String() string {
 	return fmt.Sprintf("PEER %d %s %s", a.version, a.incarnation, a.nonce)
 }
 
-// parseAnswer reads an acceptor's first line, but for fields that a later version has
-// added at its end. A refusal is an error of that type.
+// parseAnswer parses an answer and ignores extra fields at its end. The error may be a refusal.
 func parseAnswer(line string) (answer, error) {
-	if strings.HasPrefix(line, awayStart) {
-		return answer{}, errTurnedAway
+	if strings.HasPrefix(line, unavailablePrefix) {
+		return answer{}, errUnavailable
 	}
 	if !strings.HasPrefix(line, greeting) {
 		return answer{}, errNotPeer
@@ -139,15 +129,14 @@ func parseAnswer(line string) (answer, error) {
 // refusal is the code with which an acceptor ends a handshake.
 type refusal string
 
-// Error is the refusal as an acceptor's error.
 func (r refusal) Error() string { return "handshake refused: " + string(r) }
 
-// line is the refusal without its newline.
-func (r refusal) line() string { return refusalStart + string(r) }
+// line returns the refusal as it is sent, without the newline.
+func (r refusal) line() string { return refusalPrefix + string(r) }
 
-// parseRefusal returns a refusal if line is one, and nil if it is something else.
+// parseRefusal returns the refusal in line, or nil if line is not a refusal.
 func parseRefusal(line string) error {
-	code, ok := strings.CutPrefix(line, refusalStart)
+	code, ok := strings.CutPrefix(line, refusalPrefix)
 	if !ok {
 		return nil
 	}
@@ -157,28 +146,25 @@ func parseRefusal(line string) error {
 	return refusal(code)
 }
 
-// proof is the line, without its newline, that proves that side, "dial" or
-// "accept", knows secret. Neither line contains a newline, so no other handshake
-// joins to the same text.
+// proof returns the line with which side, "dial" or "accept", shows that it knows secret. The lines
+// contain no newline, so two different handshakes never give the same HMAC input.
 func proof(secret []byte, side, helloLine, answerLine string) string {
 	mac := hmac.New(sha256.New, secret)
 	_, _ = mac.Write([]byte(side + "\n" + helloLine + "\n" + answerLine + "\n"))
-	return proofStart + hex.EncodeToString(mac.Sum(nil))
+	return proofPrefix + hex.EncodeToString(mac.Sum(nil))
 }
 
-// sameProof compares two proofs in a time that does not depend on where they
-// differ.
+// sameProof compares two proofs in constant time.
 func sameProof(a, b string) bool { return hmac.Equal([]byte(a), []byte(b)) }
 
-// newRandom makes a nonce or an incarnation.
+// newRandom returns a new nonce or incarnation.
 func newRandom() string {
 	var random [16]byte
-	_, _ = rand.Read(random[:]) // never fails: it ends the program instead
+	_, _ = rand.Read(random[:]) // never returns an error
 	return hex.EncodeToString(random[:])
 }
 
-// readLine reads a line and returns it without its newline. The buffer of in must
-// have maxLine bytes.
+// readLine returns the next line without its newline. The buffer of in must have maxLine bytes.
 func readLine(in *bufio.Reader) (string, error) {
 	line, err := in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
@@ -192,11 +178,10 @@ func readLine(in *bufio.Reader) (string, error) {
 
 func parseVersion(text string) (int, bool) {
 	version, err := strconv.ParseUint(text, 10, 16)
-	return int(version), err == nil && version > 0 && version <= maxVersion && text[0] != '0'
+	return int(version), err == nil && version > 0 && text[0] != '0'
 }
 
-// isAddress holds for what may be logged and compared. An address has no spaces and
-// nothing that a terminal would obey.
+// isAddress reports whether text is printable ASCII without spaces, and so is safe to log.
 func isAddress(text string) bool {
 	for i := range len(text) {
 		if text[i] <= ' ' || text[i] > '~' {

@@ -6,118 +6,108 @@ import (
 	"time"
 )
 
-// maxHasty is how many links to a peer may end within Config.Redial, one after the
-// other, before it is no longer dialled at once. Two nodes that agree on the secret
-// and on nothing else would otherwise link and part as fast as they can.
-const maxHasty = 3
+// maxShortLinks is how many links in a row may end within Config.Redial before the dialler pauses.
+// Otherwise two nodes that agree only on the secret would reconnect in a tight loop.
+const maxShortLinks = 3
 
-// yieldPart is the part of Config.Timeout for which an accepted link waits at most for
-// one that this node dialled: so short that the peer's own handshake, which waits
-// with it, is not over its time.
-const yieldPart = 4
+// ownDialDivisor limits awaitOwnDial to a fraction of Config.Timeout, so that the peer's handshake
+// does not time out meanwhile.
+const ownDialDivisor = 4
 
-// errMoved: the configuration has no place for the link any more.
-var errMoved = errors.New("the configuration of the peers has changed")
+var errReconfigured = errors.New("the configuration of the peers has changed")
 
-// slot is the place for the one link to a peer. All but calls is guarded by
-// Links.mu.
+// slot is the state of one peer. Links.mu guards the fields below handlerMu.
 type slot struct {
 	addr string
-	// calls is held during DialFailed and Up, so that a report that a peer cannot
-	// be reached does not overtake, or meet, the link that proves the contrary.
-	calls sync.Mutex
+	// handlerMu is held during DialFailed and Up, so that a stale DialFailed cannot follow an Up.
+	handlerMu sync.Mutex
 
-	listed   bool     // it is among the peers
-	dialler  *dialler // of a listed peer
-	diallers int      // that still run, a former one included
-	link     *Link    // the last that claimed the slot, until after its Down
-	claims   uint64   // how often that happened
-	hasty    int      // links in a row that ended at once
+	dialler    *dialler // nil after the peer is removed
+	diallers   int      // running diallers, including stopped ones
+	link       *Link    // the link registered last, until its Down has returned
+	epoch      uint64   // grows with each registered link
+	shortLinks int      // see maxShortLinks
 }
 
-// claim gives l the slot of its peer and sends away the link that had it, or says
-// why l has to go: errDuplicate, errTaken, errMoved or ErrClosed. Self is what this
-// node called itself in l's handshake.
-func (ls *Links) claim(l *Link, self string) error {
+// listed reports whether the peer is in the current configuration.
+func (s *slot) listed() bool { return s.dialler != nil }
+
+// register makes l the link to its peer and closes the previous link. self is the address that this
+// node used in the handshake. The errors are errDuplicate, errAddressTaken, errReconfigured and
+// ErrClosed.
+func (ls *Links) register(l *Link, self string) error {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	if ls.closed && !l.mine { // Close waits for a link that this node has dialled.
+	if ls.closed && !l.outbound { // Close waits for a link that this node has dialled.
 		return ErrClosed
 	}
 	s := ls.slots[l.addr]
 	set := ls.settings.Load()
-	if s == nil || !s.listed || set.self != self {
-		return errMoved
+	if s == nil || !s.listed() || set.self != self {
+		return errReconfigured
 	}
 	if old := s.link; old != nil {
 		if err := l.supersedes(old, set); err != nil {
 			return err
 		}
 		old.Close(errReplaced)
-		l.before = old
+		l.predecessor = old
 	}
-	s.link = l
-	s.claims++
+	s.link, l.slot = l, s
+	s.epoch++
 	return nil
 }
 
-// supersedes decides between two links to the same peer, and says why l has to go
-// if it does. Both nodes must come to the same end, each for itself; where they do
-// not, because only one of them found the old link silent, both links end and they
-// dial again.
+// supersedes returns nil if l replaces old, and otherwise the reason why not. Both nodes decide on
+// their own. They disagree only if just one finds old silent; then both links end and they redial.
 func (l *Link) supersedes(old *Link, set *settings) error {
 	switch {
 	case old.ended(), old.silence() > 2*set.redial:
 		return nil
 	case l.incarnation != old.incarnation:
-		// The old process speaks, so this is no later one but a second one. It must
-		// not pass for a node that works.
-		return errTaken
-	case l.mine == old.mine, l.mine == (set.self < l.addr):
+		// The old process is alive, so this is a second process and not a restart.
+		return errAddressTaken
+	case l.outbound == old.outbound, l.outbound == (set.self < l.addr):
 		return nil
 	}
 	return errDuplicate
 }
 
-// yield has an accepted link wait, for a moment, for the end of a handshake with the
-// same peer that this node began, if that link would replace it: otherwise links
-// dialled at the same moment would be up and down within a millisecond. The peer does
-// not wait in turn, since its address is the greater one.
-func (ls *Links) yield(addr string, set *settings) {
+// awaitOwnDial briefly delays an accepted link while this node's own handshake with the peer is in
+// progress, if that link would win. Otherwise simultaneous dials would bring a link up and down
+// within a millisecond. Only the node with the smaller address waits, so there is no deadlock.
+func (ls *Links) awaitOwnDial(addr string, set *settings) {
 	if set.self > addr {
 		return
 	}
-	var shaking chan struct{}
+	var done chan struct{}
 	ls.mu.Lock()
 	if s := ls.slots[addr]; s != nil && s.dialler != nil {
-		shaking = s.dialler.shaking
+		done = s.dialler.handshakeDone
 	}
 	ls.mu.Unlock()
-	if shaking == nil {
+	if done == nil {
 		return
 	}
-	moment := time.NewTimer(min(set.redial, set.timeout/yieldPart))
-	defer moment.Stop()
 	select {
-	case <-shaking:
-	case <-moment.C:
+	case <-done:
+	case <-time.After(min(set.redial, set.timeout/ownDialDivisor)):
 	case <-ls.ctx.Done():
 	}
 }
 
-// leave frees the slot of a link that has ended, if no other link has taken it, and
-// has the peer dialled.
-func (ls *Links) leave(l *Link) {
+// unregister frees the slot of an ended link and triggers a redial, unless the link was replaced.
+func (ls *Links) unregister(l *Link) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	s := ls.slots[l.addr]
-	if s == nil || s.link != l {
+	s := l.slot
+	if s.link != l {
 		return
 	}
 	s.link = nil
-	s.hasty++
-	if l.lasted() >= ls.settings.Load().redial {
-		s.hasty = 0
+	s.shortLinks++
+	if l.age() >= ls.settings.Load().redial {
+		s.shortLinks = 0
 	}
 	if s.dialler != nil {
 		s.dialler.linkEnded()
@@ -125,34 +115,31 @@ func (ls *Links) leave(l *Link) {
 	ls.forget(s)
 }
 
-// forget drops a slot that nothing uses any more. It is called with mu held.
+// forget deletes a slot that is no longer used. The caller holds mu.
 func (ls *Links) forget(s *slot) {
-	if !s.listed && s.link == nil && s.diallers == 0 {
+	if !s.listed() && s.link == nil && s.diallers == 0 {
 		delete(ls.slots, s.addr)
 	}
 }
 
-// list makes addr a peer, and starts to dial it unless that is being done. It is
-// called with mu held.
-func (ls *Links) list(addr string) {
+// addPeer starts dialling addr, unless it is a peer already. The caller holds mu.
+func (ls *Links) addPeer(addr string) {
 	s := ls.slots[addr]
 	if s == nil {
 		s = &slot{addr: addr}
 		ls.slots[addr] = s
 	}
-	if s.listed {
+	if s.listed() {
 		return
 	}
-	s.listed = true
-	s.hasty = 0
+	s.shortLinks = 0
 	s.dialler = newDialler(ls, s)
 	s.diallers++
 	ls.running.Go(s.dialler.run)
 }
 
-// unlist ends what there is of a peer. It is called with mu held.
-func (ls *Links) unlist(s *slot, why error) {
-	s.listed = false
+// removePeer stops a peer's dialler and closes its link. The caller holds mu.
+func (ls *Links) removePeer(s *slot, why error) {
 	if s.dialler != nil {
 		s.dialler.stop()
 		s.dialler = nil
@@ -165,12 +152,4 @@ func (ls *Links) unlist(s *slot, why error) {
 		s.link.Close(why)
 	}
 	ls.forget(s)
-}
-
-// callsTo is the lock to be held during calls about l's address. A slot stays as
-// long as it has a link.
-func (ls *Links) callsTo(l *Link) *sync.Mutex {
-	ls.mu.Lock()
-	defer ls.mu.Unlock()
-	return &ls.slots[l.addr].calls
 }

@@ -23,7 +23,7 @@ func clusterOf(t *testing.T, names ...string) (*network, []*node) {
 	return w, nodes
 }
 
-// startAtOnce starts all nodes as nearly at the same moment as can be.
+// startAtOnce starts all nodes concurrently.
 func startAtOnce(nodes []*node) {
 	var ready, done sync.WaitGroup
 	ready.Add(len(nodes))
@@ -38,7 +38,7 @@ func startAtOnce(nodes []*node) {
 }
 
 // There is no redial here: the pause is an hour.
-func TestNodesThatStartAtTheSameMomentEndWithOneLinkPerPair(t *testing.T) {
+func TestSimultaneousStartLeavesOneLinkPerPair(t *testing.T) {
 	t.Parallel()
 	for _, names := range [][]string{{"a", "b"}, {"a", "b", "c"}} {
 		t.Run(fmt.Sprint(len(names)), func(t *testing.T) {
@@ -62,7 +62,7 @@ func startTogether(t *testing.T, round int, names []string) {
 		}
 		for _, n := range nodes {
 			for _, f := range n.failed() {
-				if f.why != Silent { // it came before the other's Configure
+				if f.why != Silent { // A dial may arrive before the peer is configured.
 					t.Errorf("%s reports %s as %v (%v)", n.name, f.addr, f.why, f.err)
 				}
 			}
@@ -78,28 +78,27 @@ func startTogether(t *testing.T, round int, names []string) {
 	})
 }
 
-// roundTrip has a frame sent there and, once it has come, one back. A link may be
-// replaced meanwhile, but not time and again.
+// roundTrip sends a frame from a to b, then one back. It resends a frame if the link is replaced.
 func roundTrip(t *testing.T, a, b *node) {
 	t.Helper()
 	for _, way := range [][2]*node{{a, b}, {b, a}} {
 		from, to := way[0], way[1]
-		var came atomic.Bool
-		to.witness.mu.Lock()
+		var arrived atomic.Bool
+		to.recorder.mu.Lock()
 		to.onFrame = func(l *Link, frame []byte) error {
 			if l.Addr() == from.name && string(frame) == "round trip" {
-				came.Store(true)
+				arrived.Store(true)
 			}
 			return nil
 		}
-		to.witness.mu.Unlock()
+		to.recorder.mu.Unlock()
 		var over *Link
 		eventually(t, "a frame has come from "+from.name+" to "+to.name, func() bool {
 			if l := from.link(to.name); l != nil && l != over {
 				over = l
 				from.send(to.name, []byte("round trip"))
 			}
-			return came.Load()
+			return arrived.Load()
 		})
 	}
 }
@@ -127,14 +126,14 @@ func TestCrossedHandshakesEndWithOneLink(t *testing.T) {
 			roundTrip(t, nodes[0], nodes[1])
 			for _, n := range nodes {
 				if len(n.failed())+n.logs.Len() > 0 {
-					t.Errorf("%s reports %v and logs %v", n.name, n.failed(), n.logs.All())
+					t.Errorf("%s got the failures %v and the log %v, want neither", n.name, n.failed(), n.logs.All())
 				}
 			}
 		})
 	}
 }
 
-func TestARestartedPeerIsLinkedAtOnce(t *testing.T) {
+func TestRestartedPeerLinksAtOnce(t *testing.T) {
 	t.Parallel()
 	w, nodes := clusterOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
@@ -153,14 +152,14 @@ func TestARestartedPeerIsLinkedAtOnce(t *testing.T) {
 	}
 }
 
-func TestARestartedPeerReplacesALinkThatLooksUp(t *testing.T) {
+func TestRestartedPeerReplacesStaleLink(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	a := w.newNode(t, "a", "b")
 	a.cfg.Redial = time.Millisecond
 	a.start()
-	ghost := w.hand(t, "a")
-	ghost.shake("b", "a")
+	ghost := w.connect(t, "a")
+	ghost.handshake("b", "a")
 	eventually(t, "the former b is linked", func() bool { return a.link("b") != nil })
 	old := a.link("b")
 
@@ -171,5 +170,5 @@ func TestARestartedPeerReplacesALinkThatLooksUp(t *testing.T) {
 	if a.link("b") == old {
 		t.Error("the link of the former b is still there")
 	}
-	ghost.ended()
+	ghost.expectClosed()
 }

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-func TestManyStrangersAreWorthAFewLines(t *testing.T) {
+func TestLogLimitsStrangersFromOneHost(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()
 	n := w.newNode(t, "a", "b")
@@ -30,20 +30,20 @@ func TestManyStrangersAreWorthAFewLines(t *testing.T) {
 				hello{7, 8, "b", "a", newRandom(), newRandom()}.String(),
 				hello{1, 1, "b", "a", newRandom(), newRandom()}.String() + "\nPROOF " + strings.Repeat("0", 64),
 			} {
-				stranger := w.hand(t, "a")
+				stranger := w.connect(t, "a")
 				_, _ = stranger.Write([]byte(line + "\n"))
-				stranger.ended()
+				stranger.expectClosed()
 			}
 		})
 	}
 	all.Wait()
 	eventually(t, "all are served", func() bool { return len(n.accepts()) == 160 })
 	if n.logs.Len() > 10 {
-		t.Errorf("%d lines", n.logs.Len())
+		t.Errorf("got %d log lines, want at most 10", n.logs.Len())
 	}
 	for _, line := range n.logs.All() {
 		if text := fmt.Sprint(line.Message, line.ContextMap()); strings.Contains(text, secret) || strings.Contains(text, "\x1b") {
-			t.Errorf("logged %q", text)
+			t.Errorf("logged the secret or a control character: %q", text)
 		}
 	}
 	if n.linked("b") != 0 {
@@ -51,50 +51,26 @@ func TestManyStrangersAreWorthAFewLines(t *testing.T) {
 	}
 }
 
-func TestStrangersFromManyPlacesAreWorthSomeLines(t *testing.T) {
+func TestLogLimitsStrangersFromManyHosts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.DebugLevel)
 		log := zap.New(core)
-		r := newReports()
+		r := newLimitedLog()
 		for i := range 1000 {
-			r.stranger(log, fmt.Sprint(i), sentenceStalled)
-			r.stranger(log, "the same", sentenceStalled)
+			r.stranger(log, fmt.Sprint(i), handshakeTimeout)
+			r.stranger(log, "the same", handshakeTimeout)
 		}
 		before := logs.Len()
-		time.Sleep(2 * reportEvery)
-		if left := logs.FilterMessage(sentenceMore).Len(); before > 200 || left != 2 {
-			t.Errorf("%d lines, and %d about what was left out, of the same stranger and of the others", before, left)
+		time.Sleep(2 * time.Minute)
+		if left := logs.FilterMessage(linesSuppressed.message).Len(); before > 200 || left != 2 {
+			t.Errorf("got %d lines and %d summaries, want at most 200 and exactly 2", before, left)
 		}
-		r.peer(log, "b", "knows another secret")
-		r.peer(log, "b", "knows another secret")
-		r.peer(log, "b", "speaks another version")
+		r.peer(log, "b", rejectedHere(codeSecret))
+		r.peer(log, "b", rejectedHere(codeSecret))
+		r.peer(log, "b", rejectedHere(codeVersion))
 		if logs.FilterField(zap.String("peer", "b")).Len() != 2 {
-			t.Error("what a peer does wrong is not logged once each")
+			t.Error("want one line for each of the peer's two problems")
 		}
 	})
-}
-
-func TestTheSameIsSaidAgainAfterAWhile(t *testing.T) {
-	t.Parallel()
-	said := make(map[report]time.Time)
-	start := time.Now()
-	a, b := report{"a", "x"}, report{"b", "x"}
-	for _, step := range []struct {
-		about report
-		after time.Duration
-		want  bool
-	}{
-		{a, 0, true},
-		{a, time.Second, false},
-		{b, time.Second, false}, // no room
-		{a, reportEvery, true},
-		{b, reportEvery + time.Second, false},
-		{b, 2*reportEvery + time.Second, true}, // a has been forgotten
-		{a, 2*reportEvery + time.Second, false},
-	} {
-		if got := remember(said, step.about, 1, start.Add(step.after)); got != step.want {
-			t.Errorf("%v after %v: %v", step.about, step.after, got)
-		}
-	}
 }
