@@ -1,49 +1,39 @@
-// Package access says who may do what with locks. It is pure: callers hand in what a
-// client has shown, and tell the client what it is refused.
-//
-// # Vocabulary
-//
-//   - credentials: what a connection has shown of its client: a certificate that TLS
-//     has verified, an access token, or nothing.
-//   - identity: the name that the rules have for a client. The client whose credentials
-//     fit none is anonymous, and has none.
-//   - grant: the right to do something with some keys. Without a grant all is denied.
-//   - denial: a grant that takes rights away. It wins over every grant.
 package access
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
 )
 
-// Right is what a grant allows. Several make a sum.
+// Right is a set of operations that a grant allows.
 type Right uint8
 
-// The rights.
+// The rights of clients.
 const (
-	// Acquire is to take a key, to keep it and to give it back.
+	// Acquire allows a client to acquire a key, and to renew and release its own lock.
 	Acquire Right = 1 << iota
-	// Release is to give back, or keep, what another client has taken, with its token.
+	// Release allows a client to release or renew another client's lock, given its fencing token.
 	Release
-	// Query is to ask who holds a key; the answer has the token.
+	// Query allows a client to look up a key's holder. The reply includes the fencing token.
 	Query
 )
 
-// allRights are those of clients and of operators, one by one.
+// allRights lists the single rights of clients and operators.
 var allRights = []Right{Acquire, Release, Query, Look, ForceRelease}
 
-// Identity stands in the key of a grant for the name of the client.
+// Identity is the placeholder for the client's name in the key of a grant.
 const Identity = "{identity}"
 
-// Grant allows something with one key, or with all that begin with it.
+// Grant gives rights on one key, or on all keys with a prefix.
 type Grant struct {
 	Right  Right
 	Key    string
 	Prefix bool
-	// PerIdentity has [Identity] in Key stand for the client's name. An anonymous client
-	// gets nothing by such a grant.
+	// PerIdentity replaces [Identity] in Key with the client's name. Such a grant gives an
+	// anonymous client nothing.
 	PerIdentity bool
 }
 
@@ -54,7 +44,7 @@ func (g *Grant) covers(rights Right, key []byte) bool {
 	return string(key[:len(g.Key)]) == g.Key
 }
 
-// includes reports whether the grant is about all keys that the other is about.
+// includes reports whether g covers every key that other covers, regardless of rights.
 func (g *Grant) includes(other *Grant) bool {
 	if g.Prefix {
 		return strings.HasPrefix(other.Key, g.Key)
@@ -62,8 +52,8 @@ func (g *Grant) includes(other *Grant) bool {
 	return !other.Prefix && other.Key == g.Key
 }
 
-// of returns the grant that a client has by g.
-func (g Grant) of(identity string) Grant {
+// forIdentity returns g with the placeholder replaced.
+func (g Grant) forIdentity(identity string) Grant {
 	switch {
 	case !g.PerIdentity:
 		return g
@@ -73,20 +63,20 @@ func (g Grant) of(identity string) Grant {
 	return Grant{Right: g.Right, Key: strings.ReplaceAll(g.Key, Identity, identity), Prefix: g.Prefix}
 }
 
-// Client is known by any of its certificates or access tokens.
+// Client is an identity with its credentials, rights and quota.
 type Client struct {
 	// Name is the client's identity.
 	Name string
-	// Certificates are fields of certificates, any of which is enough.
+	// Certificates identifies the client by a certificate that has any of these fields.
 	Certificates []Field
-	// Combinations are lists of fields. A certificate that has all fields of a list is enough.
+	// Combinations identifies the client by a certificate that has all fields of one list.
 	Combinations [][]Field
-	// Tokens are the SHA-256 of access tokens. Those are long and random, so there is
-	// nothing to guess, and no slow hash is needed to keep guesses few.
+	// Tokens are the hashes of the client's access tokens. Tokens are long and random, so they need
+	// no slow hash.
 	Tokens []TokenHash
-	// Ends says when tokens end. The others do not.
+	// Ends holds the expiry times of the tokens that expire.
 	Ends map[TokenHash]time.Time
-	// Grants are what the client may do, but for what Denials take away.
+	// Grants give the client rights, and Denials take them away.
 	Grants, Denials []Grant
 	Quota           Quota
 }
@@ -94,8 +84,8 @@ type Client struct {
 // TokenHash is the SHA-256 of an access token.
 type TokenHash = [sha256.Size]byte
 
-// May reports whether the client may do one of rights with the key. Nil may do nothing.
-// It allocates nothing.
+// May reports whether the client has any of rights on key. A nil client has no rights. May does not
+// allocate.
 func (c *Client) May(rights Right, key []byte) bool {
 	if c == nil {
 		return false
@@ -113,12 +103,12 @@ func (c *Client) May(rights Right, key []byte) bool {
 	return false
 }
 
-// MayAnything reports whether the client has some right with some key. Nil has none.
+// MayAnything reports whether the client has any right on any key. A nil client has none.
 func (c *Client) MayAnything() bool {
 	return c != nil && slices.ContainsFunc(c.Grants, func(g Grant) bool { return c.remaining(&g) != 0 })
 }
 
-// remaining returns the rights of a grant that no denial takes away for all its keys.
+// remaining returns the rights of g, less the ones that a denial removes for all its keys.
 func (c *Client) remaining(g *Grant) Right {
 	rights := g.Right
 	for i := range c.Denials {
@@ -129,8 +119,8 @@ func (c *Client) remaining(g *Grant) Right {
 	return rights
 }
 
-// fits reports whether the certificate is one of the client's.
-func (c *Client) fits(certificate Certificate) bool {
+// matches reports whether the certificate identifies the client.
+func (c *Client) matches(certificate Certificate) bool {
 	return slices.ContainsFunc(c.Certificates, certificate.Has) ||
 		slices.ContainsFunc(c.Combinations, func(all []Field) bool {
 			return !slices.ContainsFunc(all, func(f Field) bool { return !certificate.Has(f) })
@@ -140,18 +130,25 @@ func (c *Client) fits(certificate Certificate) bool {
 // Field is a field of a certificate and its value.
 type Field struct{ Name, Value string }
 
-// Certificate is a client's, verified by TLS.
+// sortedFields returns a sorted copy of fields.
+func sortedFields(fields []Field) []Field {
+	return slices.SortedFunc(slices.Values(fields), func(a, b Field) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Value, b.Value))
+	})
+}
+
+// Certificate is a client certificate that TLS has verified.
 type Certificate interface {
-	// Has reports whether the field has the value, or is a list that does.
+	// Has reports whether the field equals the value or, if it is a list, contains it.
 	Has(f Field) bool
-	// Expires is when it does; the zero time if that is of no interest.
+	// Expires returns the expiry time, or the zero time if expiry does not matter.
 	Expires() time.Time
 }
 
-// Credentials are what a connection has shown. The zero value is nothing.
+// Credentials identify the client of a connection. The zero value is an anonymous client.
 type Credentials struct {
-	// Certificate is nil for none.
+	// Certificate is nil if the client presented none.
 	Certificate Certificate
-	// Token is the SHA-256 of the access token; nil for none.
+	// Token is the hash of the access token, or nil.
 	Token *TokenHash
 }

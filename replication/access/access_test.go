@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// card is a certificate with these fields.
-type card map[Field]bool
+// fakeCert is a certificate with the given fields.
+type fakeCert map[Field]bool
 
-func (c card) Has(f Field) bool { return c[f] }
+func (c fakeCert) Has(f Field) bool { return c[f] }
 
-func (card) Expires() time.Time { return time.Time{} }
+func (fakeCert) Expires() time.Time { return time.Time{} }
 
 func hashOf(token string) *[sha256.Size]byte {
 	sum := sha256.Sum256([]byte(token))
@@ -20,7 +20,7 @@ func hashOf(token string) *[sha256.Size]byte {
 
 func all(right Right) Grant { return Grant{Right: right, Prefix: true} }
 
-func TestAGrantCoversItsKeys(t *testing.T) {
+func TestGrantCoversItsKeys(t *testing.T) {
 	t.Parallel()
 	c := &Client{Grants: []Grant{
 		{Right: Acquire, Key: "backup/", Prefix: true}, {Right: Query, Key: "deploy"}, {Right: Release | Query, Key: "old", Prefix: true},
@@ -36,15 +36,15 @@ func TestAGrantCoversItsKeys(t *testing.T) {
 		{Release, "older", true}, {Query, "old", true}, {Acquire, "old", false},
 	} {
 		if got := c.May(q.rights, []byte(q.key)); got != q.may {
-			t.Errorf("rights %b on %q: %t", q.rights, q.key, got)
+			t.Errorf("May(%b, %q) = %t, want %t", q.rights, q.key, got, q.may)
 		}
 	}
 	if (*Client)(nil).May(Acquire, []byte("backup/db")) {
-		t.Error("nobody may do something")
+		t.Error("a nil client has a right")
 	}
 }
 
-func TestCredentialsSayWhoAClientIs(t *testing.T) {
+func TestCredentialsIdentifyClient(t *testing.T) {
 	t.Parallel()
 	named := Field{"subject.common_name", "backup"}
 	rules := NewRules([]Grant{all(Query)}, []Client{
@@ -58,28 +58,28 @@ func TestCredentialsSayWhoAClientIs(t *testing.T) {
 		want        string
 	}{
 		{"nothing", Credentials{}, ""},
-		{"a certificate", Credentials{Certificate: card{named: true}}, "backup"},
-		{"a certificate of somebody else", Credentials{Certificate: card{{"subject.common_name", "x"}: true}}, ""},
+		{"a certificate", Credentials{Certificate: fakeCert{named: true}}, "backup"},
+		{"an unknown certificate", Credentials{Certificate: fakeCert{{"subject.common_name", "x"}: true}}, ""},
 		{"a token", Credentials{Token: hashOf("old")}, "deploy"},
-		{"a token that two have", Credentials{Token: hashOf("new")}, "deploy"},
-		{"a certificate and another's token", Credentials{Certificate: card{named: true}, Token: hashOf("old")}, "deploy"},
+		{"a token of two clients", Credentials{Token: hashOf("new")}, "deploy"},
+		{"a certificate and another's token", Credentials{Certificate: fakeCert{named: true}, Token: hashOf("old")}, "deploy"},
 	} {
 		who := rules.Identify(&c.credentials)
 		if who == nil || who.Name != c.want {
-			t.Errorf("%s: %+v, want %q", c.name, who, c.want)
+			t.Errorf("%s: got %+v, want %q", c.name, who, c.want)
 		} else if !who.May(Query, []byte("k")) {
-			t.Errorf("%s: what everybody may is denied", c.name)
+			t.Errorf("%s: the shared grant does not apply", c.name)
 		}
 	}
-	if who := rules.Identify(&Credentials{Certificate: card{named: true}, Token: hashOf("guessed")}); who != nil {
-		t.Errorf("an unknown token is that of %q", who.Name)
+	if who := rules.Identify(&Credentials{Certificate: fakeCert{named: true}, Token: hashOf("guessed")}); who != nil {
+		t.Errorf("an unknown token identifies %q, want nil", who.Name)
 	}
 }
 
-func TestALookAtTheRulesAllocatesNothing(t *testing.T) {
+func TestMayDoesNotAllocate(t *testing.T) {
 	c := &Client{Grants: []Grant{{Right: Query, Key: "a"}, {Right: Acquire, Key: "backup/", Prefix: true}}}
 	key := []byte("backup/db")
 	if n := testing.AllocsPerRun(100, func() { c.May(Acquire, key) }); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("got %v allocations, want 0", n)
 	}
 }

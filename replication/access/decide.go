@@ -1,21 +1,21 @@
 package access
 
-// Decision says whether something is allowed, and by which rule.
+// Decision is the outcome of an access check, with the rule that decided it.
 type Decision struct {
 	Allowed bool
-	// Rule is the grant that allows it, or the denial that takes it away, as it was written.
-	// Its Right is 0 if no rule is about it: then it is denied.
+	// Rule is the deciding grant or denial, as configured. Its Right is 0 if the request was denied
+	// because no grant covers it.
 	Rule Grant
-	// Owner is the client in whose block the rule is; empty for a rule for all clients.
+	// Owner is the client whose block contains the rule. It is empty for a shared rule.
 	Owner string
 }
 
-// Decide says whether the client of this name, or the anonymous one for "", may do one of
-// rights with the key. The rules have to know it.
+// Decide is like [Client.May], but also returns the deciding rule. identity must be known to the
+// rules, or "" for the anonymous client.
 func (r *Rules) Decide(identity string, rights Right, key []byte) Decision {
 	c, own := &r.anonymous, &Client{}
 	if i, ok := r.byName[identity]; ok && identity != "" {
-		c, own = &r.clients[i], &r.written.Clients[i]
+		c, own = &r.clients[i], &r.policy.Clients[i]
 	}
 	allowed := c.May(rights, key)
 	if !allowed && !(&Client{Grants: c.Grants}).May(rights, key) {
@@ -28,18 +28,18 @@ func (r *Rules) Decide(identity string, rights Right, key []byte) Decision {
 		}
 		left &^= c.Denials[i].Right
 		if !allowed && !(&Client{Grants: c.Grants}).May(left, key) {
-			return decidedBy(i, own.Denials, r.written.Denials, own.Name, false)
+			return decidedBy(i, own.Denials, r.policy.Denials, own.Name, false)
 		}
 	}
 	for i := range c.Grants {
 		if c.Grants[i].covers(left, key) {
-			return decidedBy(i, own.Grants, r.written.Grants, own.Name, true)
+			return decidedBy(i, own.Grants, r.policy.Grants, own.Name, true)
 		}
 	}
 	return Decision{}
 }
 
-// decidedBy finds rule i of a client among its own and those for all.
+// decidedBy returns a decision by rule i, counting the client's own rules before the shared ones.
 func decidedBy(i int, own, shared []Grant, name string, allowed bool) Decision {
 	if i < len(own) {
 		return Decision{Allowed: allowed, Rule: own[i], Owner: name}
@@ -47,9 +47,9 @@ func decidedBy(i int, own, shared []Grant, name string, allowed bool) Decision {
 	return Decision{Allowed: allowed, Rule: shared[i-len(own)]}
 }
 
-// RightsToEnd returns the rights any of which lets a client release or keep the lock of a
-// holder, both by their identities. Its own it may by the right to acquire. So it may those of
-// holders without a name, or with one that the rules do not have any more.
+// RightsToEnd returns the rights of which identity needs one to release or renew a lock of holder.
+// Acquire is enough for its own locks, and for locks whose holder is anonymous or no longer in the
+// rules.
 func (r *Rules) RightsToEnd(identity, holder string) Right {
 	if identity == holder || !r.Knows(holder) {
 		return Acquire | Release
@@ -57,7 +57,7 @@ func (r *Rules) RightsToEnd(identity, holder string) Right {
 	return Release
 }
 
-// Text returns the grant as a configuration has it behind allow or deny.
+// Text returns the grant as it is written after allow or deny in a configuration.
 func (g *Grant) Text() string {
 	text := g.Key
 	if g.Prefix {
@@ -71,11 +71,11 @@ func (g *Grant) Text() string {
 	return text
 }
 
-// Names returns the clients' names, in their order.
+// Names returns the clients' names in configuration order.
 func (r *Rules) Names() []string {
-	names := make([]string, len(r.written.Clients))
+	names := make([]string, len(r.policy.Clients))
 	for i := range names {
-		names[i] = r.written.Clients[i].Name
+		names[i] = r.policy.Clients[i].Name
 	}
 	return names
 }

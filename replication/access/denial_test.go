@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestADenialWinsOverEveryGrant(t *testing.T) {
+func TestDenialWinsOverEveryGrant(t *testing.T) {
 	t.Parallel()
 	rules := (&Policy{
 		Grants:  []Grant{all(Query)},
@@ -22,7 +22,7 @@ func TestADenialWinsOverEveryGrant(t *testing.T) {
 		rights   Right
 		key      string
 		may      bool
-		// rule and owner are what decides.
+		// rule and owner identify the deciding rule.
 		rule, owner string
 	}{
 		{"a", Acquire, "deploy/prod", false, "deploy/", ""}, {"a", Acquire, "deploy", true, "", "a"},
@@ -36,34 +36,34 @@ func TestADenialWinsOverEveryGrant(t *testing.T) {
 			client = &rules.anonymous
 		}
 		if got := client.May(q.rights, []byte(q.key)); got != q.may {
-			t.Errorf("%q, rights %b on %q: %t", q.identity, q.rights, q.key, got)
+			t.Errorf("%q: May(%b, %q) = %t, want %t", q.identity, q.rights, q.key, got, q.may)
 		}
 		if d := rules.Decide(q.identity, q.rights, []byte(q.key)); d.Allowed != q.may || d.Rule.Key != q.rule || d.Owner != q.owner {
-			t.Errorf("%q, rights %b on %q: %+v decides", q.identity, q.rights, q.key, d)
+			t.Errorf("Decide returned %+v, want %+v", d, q)
 		}
 	}
 }
 
-func TestAClientWhoseGrantsAreAllDeniedMayNothing(t *testing.T) {
+func TestFullyDeniedClientHasNoRights(t *testing.T) {
 	t.Parallel()
 	c := &Client{Grants: []Grant{{Right: Acquire | Query, Key: "a/", Prefix: true}}, Denials: []Grant{{Right: Acquire, Prefix: true}, {Right: Query, Key: "a/b", Prefix: true}}}
 	if !c.MayAnything() {
-		t.Error("the right to query a/ is overlooked")
+		t.Error("MayAnything() = false, although a/ may be queried")
 	}
 	if c.Denials[1].Key = "a"; c.MayAnything() {
-		t.Error("a right is left although all are denied")
+		t.Error("MayAnything() = true, although all grants are denied")
 	}
 }
 
-// TestNoOrderOfRulesChangesWhatTheySay: and the reason that is given is a rule for just that.
-func TestNoOrderOfRulesChangesWhatTheySay(t *testing.T) {
+// The test also checks that the deciding rule covers the request.
+func TestRuleOrderDoesNotMatter(t *testing.T) {
 	t.Parallel()
 	byDigest := make(map[string]string)
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		p := &Policy{Grants: someGrants(r), Denials: someGrants(r), Clients: []Client{{Name: "a", Grants: someGrants(r), Denials: someGrants(r)}}}
-		turned := &Policy{Grants: shuffled(r, p.Grants), Denials: shuffled(r, p.Denials), Clients: []Client{{Name: "a", Grants: shuffled(r, p.Clients[0].Grants), Denials: shuffled(r, p.Clients[0].Denials)}}}
-		rules, other := p.Rules(), turned.Rules()
+		p := &Policy{Grants: randomGrants(r), Denials: randomGrants(r), Clients: []Client{{Name: "a", Grants: randomGrants(r), Denials: randomGrants(r)}}}
+		reordered := &Policy{Grants: shuffled(r, p.Grants), Denials: shuffled(r, p.Denials), Clients: []Client{{Name: "a", Grants: shuffled(r, p.Clients[0].Grants), Denials: shuffled(r, p.Clients[0].Denials)}}}
+		rules, other := p.Rules(), reordered.Rules()
 		if rules.Digest() != other.Digest() {
 			t.Fatalf("seed %d: the digest depends on the order of the rules", seed)
 		}
@@ -76,14 +76,14 @@ func TestNoOrderOfRulesChangesWhatTheySay(t *testing.T) {
 					if d.Allowed != other.Decide(identity, rights, []byte(key)).Allowed {
 						t.Fatalf("seed %d: %q, rights %b on %q: depends on the order", seed, identity, rights, key)
 					}
-					if resolved := d.Rule.of(identity); d.Rule.Right != 0 && !resolved.covers(rights, []byte(key)) || d.Allowed && d.Rule.Right == 0 {
-						t.Fatalf("seed %d: %q, rights %b on %q: %+v is said to decide", seed, identity, rights, key, d)
+					if resolved := d.Rule.forIdentity(identity); d.Rule.Right != 0 && !resolved.covers(rights, []byte(key)) || d.Allowed && d.Rule.Right == 0 {
+						t.Fatalf("seed %d: %q, rights %b on %q: the rule of %+v does not cover the request", seed, identity, rights, key, d)
 					}
 				}
 			}
 		}
-		if earlier, is := byDigest[rules.Digest()]; is && earlier != table {
-			t.Fatalf("seed %d: rules of another meaning have the same digest", seed)
+		if earlier, ok := byDigest[rules.Digest()]; ok && earlier != table {
+			t.Fatalf("seed %d: rules with different effects have the same digest", seed)
 		}
 		byDigest[rules.Digest()] = table
 	}
@@ -91,7 +91,7 @@ func TestNoOrderOfRulesChangesWhatTheySay(t *testing.T) {
 
 var someKeys = []string{"a", "a/", "a/b", "a/b/c", "b", "ab"}
 
-func someGrants(r *rand.Rand) []Grant {
+func randomGrants(r *rand.Rand) []Grant {
 	keys := append([]string{"", Identity + "/"}, someKeys...)
 	grants := make([]Grant, r.IntN(4))
 	for i := range grants {
@@ -102,14 +102,14 @@ func someGrants(r *rand.Rand) []Grant {
 }
 
 func shuffled(r *rand.Rand, grants []Grant) []Grant {
-	turned := make([]Grant, len(grants))
+	reordered := make([]Grant, len(grants))
 	for i, at := range r.Perm(len(grants)) {
-		turned[i] = grants[at]
+		reordered[i] = grants[at]
 	}
-	return turned
+	return reordered
 }
 
-func TestAGrantIsUselessIfAllOfItIsDenied(t *testing.T) {
+func TestFullyDeniedGrantsAreReported(t *testing.T) {
 	t.Parallel()
 	rules := (&Policy{
 		Grants:  []Grant{all(Acquire), {Right: Query, Key: "a/b"}},
@@ -123,7 +123,7 @@ func TestAGrantIsUselessIfAllOfItIsDenied(t *testing.T) {
 	for _, d := range rules.Useless() {
 		got = append(got, d.Owner+" "+d.Rule.Text())
 	}
-	if !slices.Equal(got, []string{"x acquire a/b", "y acquire b"}) {
-		t.Errorf("useless are %q", got)
+	if want := []string{"x acquire a/b", "y acquire b"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -12,9 +12,9 @@ import (
 // noRules is the digest of a nil Rules.
 const noRules = "none"
 
-// Digest returns a short text for comparing rules: it is the same for rules that mean the
-// same, in whatever order they were written, and "none" for nil. It may be shown: the access tokens
-// of which it has a hash of hashes are long and random.
+// Digest returns a short hash for comparing rules, or "none" for nil. Equivalent rules have the
+// same digest in whatever order they were written. It is safe to display, because the access tokens
+// behind it are long and random.
 func (r *Rules) Digest() string {
 	if r == nil {
 		return noRules
@@ -22,9 +22,12 @@ func (r *Rules) Digest() string {
 	return r.digest
 }
 
-// sum writes down all that the rules say in one order. Clients known by certificates stay in
-// theirs if a certificate may fit several: the first one counts then.
-func (r *Rules) sum() string {
+// computeDigest hashes the rules in a canonical order. If one certificate could match several
+// clients, clients with certificates keep their order, because the first match wins.
+//
+// Nodes of different releases compare digests, so the hashed text must not change. That text
+// includes the field names of Grant, Field, Quota, Pattern and PatternQuota.
+func (r *Rules) computeDigest() string {
 	h := sha256.New()
 	r.anonymous.writeTo(h)
 	order := make([]*Client, len(r.clients))
@@ -34,7 +37,7 @@ func (r *Rules) sum() string {
 	keep := mayShareCertificates(r.clients)
 	slices.SortStableFunc(order, func(a, b *Client) int {
 		if keep && (a.hasCertificate() || b.hasCertificate()) {
-			return compareBool(a.hasCertificate(), b.hasCertificate())
+			return trueFirst(a.hasCertificate(), b.hasCertificate())
 		}
 		return cmp.Compare(a.Name, b.Name)
 	})
@@ -50,8 +53,8 @@ func (r *Rules) sum() string {
 
 func (c *Client) hasCertificate() bool { return len(c.Certificates)+len(c.Combinations) > 0 }
 
-// compareBool puts what is true first.
-func compareBool(a, b bool) int {
+// trueFirst is a comparison that sorts true before false.
+func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
@@ -61,16 +64,16 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// singleFields have one value in a certificate, so those with different ones are different.
-var singleFields = []string{"fingerprint", "public_key_sha256", "subject.common_name", "subject"}
+// singleValuedFields occur at most once in a certificate.
+var singleValuedFields = []string{"fingerprint", "public_key_sha256", "subject.common_name", "subject"}
 
-// mayShareCertificates reports whether a certificate may fit several clients. It may not if
-// all of them name another value of the same field.
+// mayShareCertificates reports whether one certificate could match several clients.
 func mayShareCertificates(clients []Client) bool {
-	return !slices.ContainsFunc(singleFields, func(field string) bool { return tellsApart(field, clients) })
+	return !slices.ContainsFunc(singleValuedFields, func(field string) bool { return distinguishes(field, clients) })
 }
 
-func tellsApart(field string, clients []Client) bool {
+// distinguishes reports whether every client requires a different value of the field.
+func distinguishes(field string, clients []Client) bool {
 	owners := make(map[string]int)
 	for i := range clients {
 		for _, fields := range clients[i].conditions() {
@@ -87,7 +90,7 @@ func tellsApart(field string, clients []Client) bool {
 	return true
 }
 
-// conditions are lists of fields. A certificate that has all of one is the client's.
+// conditions returns lists of fields. A certificate matches if it has all fields of one list.
 func (c *Client) conditions() [][]Field {
 	all := slices.Clone(c.Combinations)
 	for _, f := range c.Certificates {
@@ -99,39 +102,37 @@ func (c *Client) conditions() [][]Field {
 func (c *Client) writeTo(w io.Writer) {
 	conditions := c.conditions()
 	for i, fields := range conditions {
-		conditions[i] = slices.SortedFunc(slices.Values(fields), func(a, b Field) int {
-			return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Value, b.Value))
-		})
+		conditions[i] = sortedFields(fields)
 	}
 	var tokens []string
 	for _, t := range c.Tokens {
 		tokens = append(tokens, fmt.Sprintf("%x %d", t, c.Ends[t].Unix()))
 	}
-	_, _ = fmt.Fprintf(w, "client %q %+v\n%q\n%q\n%q\n%q\n", c.Name, c.Quota, sorted(conditions), sorted(tokens), c.effective(), sorted(least(c.Denials)))
+	_, _ = fmt.Fprintf(w, "client %q %+v\n%q\n%q\n%q\n%q\n", c.Name, c.Quota, sorted(conditions), sorted(tokens), c.effective(), sorted(minimalGrants(c.Denials)))
 }
 
-// effective are the grants that denials leave something of.
+// effective returns the grants that remain after denials, in canonical form.
 func (c *Client) effective() []string {
 	var grants []Grant
 	for _, g := range c.Grants {
 		g.Right = c.remaining(&g)
 		grants = append(grants, g)
 	}
-	return sorted(least(grants))
+	return sorted(minimalGrants(grants))
 }
 
-// least returns the grants, each of one right, that no other one includes.
-func least(grants []Grant) (needed []Grant) {
+// minimalGrants splits grants into single rights, and drops each one that another includes.
+func minimalGrants(grants []Grant) (needed []Grant) {
 	for _, right := range allRights {
-		var of []Grant
+		var single []Grant
 		for _, g := range grants {
 			if g.Right&right != 0 {
-				of = append(of, Grant{Right: right, Key: g.Key, Prefix: g.Prefix})
+				single = append(single, Grant{Right: right, Key: g.Key, Prefix: g.Prefix})
 			}
 		}
-		slices.SortFunc(of, func(a, b Grant) int { return cmp.Or(cmp.Compare(a.Key, b.Key), compareBool(a.Prefix, b.Prefix)) })
+		slices.SortFunc(single, func(a, b Grant) int { return cmp.Or(cmp.Compare(a.Key, b.Key), trueFirst(a.Prefix, b.Prefix)) })
 		last := -1
-		for _, g := range of {
+		for _, g := range single {
 			if last < 0 || !needed[last].includes(&g) {
 				last = len(needed)
 				needed = append(needed, g)
@@ -141,7 +142,7 @@ func least(grants []Grant) (needed []Grant) {
 	return needed
 }
 
-// sorted returns the different ones of all in an order that does not depend on theirs.
+// sorted formats the values, sorts them and removes duplicates.
 func sorted[T any](all []T) []string {
 	texts := make([]string, len(all))
 	for i := range all {

@@ -7,41 +7,39 @@ import (
 	"slices"
 )
 
-// The rights of operators. The rights of clients say nothing of them.
+// The rights of operators. They are independent of the rights of clients.
 const (
-	// Look is to see who holds a key and who waits for it.
+	// Look allows an operator to see a key's holder and waiters.
 	Look Right = 1 << (6 + iota)
-	// ForceRelease is to take a lock away from its holder. It includes Look.
+	// ForceRelease allows an operator to release any holder's lock. It includes Look.
 	ForceRelease
 )
 
-// Operator is a person who looks at the lock server and steps in, on its status page or at
-// its admin API.
+// Operator is a person op uses the status page or the admin API.
 type Operator struct {
-	// Client has the operator's name, certificates, grants and denials. An operator who may
-	// take a lock away may look at it, and one who may not look at it cannot take it away.
+	// Client holds the operator's name, certificates, grants and denials.
 	Client
-	// Users are names of logins, any of which is enough.
+	// Users are the login names that identify the operator.
 	Users []string
 	// Handoff is the right to make another node active.
 	Handoff bool
 }
 
-// Administrator may do everything: the owner of the machine, and every sender where there are no
-// operators.
+// Administrator has all operator rights. It represents the machine's owner, and every user if no
+// operators are configured.
 var Administrator = &Operator{Client: Client{Grants: []Grant{{Right: Look | ForceRelease, Prefix: true}}}, Handoff: true}
 
-// MayWithAll reports whether the operator may do this with every key.
+// MayWithAll reports whether the operator has right on every key.
 func (o *Operator) MayWithAll(right Right) bool {
-	is := func(g Grant) bool { return g.Right&right != 0 }
-	return !slices.ContainsFunc(o.Denials, is) &&
-		slices.ContainsFunc(o.Grants, func(g Grant) bool { return is(g) && g.Prefix && g.Key == "" })
+	match := func(g Grant) bool { return g.Right&right != 0 }
+	return !slices.ContainsFunc(o.Denials, match) &&
+		slices.ContainsFunc(o.Grants, func(g Grant) bool { return match(g) && g.Prefix && g.Key == "" })
 }
 
-// resolveOperators returns operators whose grants and denials have each right that they are
-// about.
-func resolveOperators(written []Operator) Operators {
-	operators := slices.Clone(written)
+// resolveOperators returns the operators with placeholders replaced and implied rights added. A
+// grant of ForceRelease also grants Look, and a denial of Look also denies ForceRelease.
+func resolveOperators(configured []Operator) Operators {
+	operators := slices.Clone(configured)
 	for i := range operators {
 		o := &operators[i]
 		o.Grants, o.Denials = resolve(o.Name, o.Grants), resolve(o.Name, o.Denials)
@@ -59,10 +57,10 @@ func resolveOperators(written []Operator) Operators {
 	return operators
 }
 
-// Operators are all operators of the rules. Without any, every sender is an administrator.
+// Operators lists the configured operators. If it is empty, every user is an administrator.
 type Operators []Operator
 
-// Operators returns the operators; nil if there are none, or no rules.
+// Operators returns the operators, or nil if there are none. r may be nil.
 func (r *Rules) Operators() Operators {
 	if r == nil {
 		return nil
@@ -70,36 +68,36 @@ func (r *Rules) Operators() Operators {
 	return r.operators
 }
 
-// ByUser returns the operator who logs in by this name; nil if there is none.
+// ByUser returns the operator with this login name, or nil.
 func (o Operators) ByUser(name string) *Operator {
-	return o.find(func(who *Operator) bool { return slices.Contains(who.Users, name) })
+	return o.find(func(op *Operator) bool { return slices.Contains(op.Users, name) })
 }
 
-// ByCertificate returns the first operator whom the certificate fits; nil if there is none.
+// ByCertificate returns the first operator that the certificate matches, or nil.
 func (o Operators) ByCertificate(certificate Certificate) *Operator {
-	return o.find(func(who *Operator) bool { return who.fits(certificate) })
+	return o.find(func(op *Operator) bool { return op.matches(certificate) })
 }
 
-func (o Operators) find(is func(*Operator) bool) *Operator {
+func (o Operators) find(match func(*Operator) bool) *Operator {
 	for i := range o {
-		if is(&o[i]) {
+		if match(&o[i]) {
 			return &o[i]
 		}
 	}
 	return nil
 }
 
-// writeTo writes down all operators for a digest. Those known by certificates stay in their
-// order, which decides if a certificate fits several.
+// writeTo writes the operators' part of the digest. Operators with certificates keep their order,
+// because the first match wins.
 func (o Operators) writeTo(w io.Writer) {
 	ordered := slices.SortedStableFunc(slices.Values(o), func(a, b Operator) int {
 		if a.hasCertificate() || b.hasCertificate() {
-			return compareBool(a.hasCertificate(), b.hasCertificate())
+			return trueFirst(a.hasCertificate(), b.hasCertificate())
 		}
 		return cmp.Compare(a.Name, b.Name)
 	})
-	for _, who := range ordered {
-		_, _ = fmt.Fprintf(w, "operator %t %q ", who.Handoff, sorted(who.Users))
-		who.Client.writeTo(w)
+	for _, op := range ordered {
+		_, _ = fmt.Fprintf(w, "operator %t %q ", op.Handoff, sorted(op.Users))
+		op.Client.writeTo(w)
 	}
 }

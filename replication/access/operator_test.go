@@ -2,12 +2,12 @@ package access
 
 import "testing"
 
-// operator returns the only one of rules.
+// operator returns c as a resolved operator.
 func operator(c Client) *Operator {
 	return &(&Policy{Operators: []Operator{{Client: c}}}).Rules().Operators()[0]
 }
 
-func TestAnOperatorMayDoWhatIsAllowedAndNotDenied(t *testing.T) {
+func TestOperatorGrantsAndDenials(t *testing.T) {
 	t.Parallel()
 	begin := func(right Right, key string) Grant { return Grant{Right: right, Key: key, Prefix: true} }
 	anna := operator(Client{
@@ -19,12 +19,12 @@ func TestAnOperatorMayDoWhatIsAllowedAndNotDenied(t *testing.T) {
 		"a/own/secret/x": {}, "a/own/ledger": {true, false}, "a/../c": {true, false}, "c/../a/x": {}, "anna/x": {true, false},
 	} {
 		if got := [2]bool{anna.May(Look, []byte(key)), anna.May(ForceRelease, []byte(key))}; got != want {
-			t.Errorf("may look at %q and take it away: %v, want %v", key, got, want)
+			t.Errorf("Look and ForceRelease on %q: got %v, want %v", key, got, want)
 		}
 	}
 }
 
-func TestWhoMayLookAtAllKeysMayLookAtEach(t *testing.T) {
+func TestOperatorRightsOnAllKeys(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		who  *Operator
@@ -39,12 +39,12 @@ func TestWhoMayLookAtAllKeysMayLookAtEach(t *testing.T) {
 		{operator(Client{Grants: []Grant{all(ForceRelease)}, Denials: []Grant{{Right: Look, Key: "k"}}}), [2]bool{}},
 	} {
 		if got := [2]bool{c.who.MayWithAll(Look), c.who.MayWithAll(ForceRelease)}; got != c.want {
-			t.Errorf("%+v: %v, want %v", c.who, got, c.want)
+			t.Errorf("%+v: got %v, want %v", c.who, got, c.want)
 		}
 	}
 }
 
-func TestOperatorsAreKnownByTheirLoginOrTheirCertificate(t *testing.T) {
+func TestOperatorsAreIdentifiedByLoginOrCertificate(t *testing.T) {
 	t.Parallel()
 	operators := Operators{
 		{Client: Client{Name: "nobody"}},
@@ -60,12 +60,12 @@ func TestOperatorsAreKnownByTheirLoginOrTheirCertificate(t *testing.T) {
 	}
 	for login, want := range map[string]string{"anna": "anna", "anna@example.com": "anna", "Anna": "", "nobody": "", "": ""} {
 		if got := name(operators.ByUser(login)); got != want {
-			t.Errorf("the login %q is that of %q, want %q", login, got, want)
+			t.Errorf("ByUser(%q) = %q, want %q", login, got, want)
 		}
 	}
 	for serial, want := range map[string]string{"1": "night", "2": "night", "3": ""} {
-		if got := name(operators.ByCertificate(card{{"serial", serial}: true})); got != want {
-			t.Errorf("the certificate %s is that of %q, want %q", serial, got, want)
+		if got := name(operators.ByCertificate(fakeCert{{"serial", serial}: true})); got != want {
+			t.Errorf("ByCertificate(serial %s) = %q, want %q", serial, got, want)
 		}
 	}
 }

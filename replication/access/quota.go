@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// Quota bounds what all connections of one identity have together. A zero field is no bound.
+// Quota limits one identity across all its connections. A zero field means no limit.
 type Quota struct {
-	// MaxKeys is how many keys it may hold, MaxWaiters how many of its acquires may wait.
+	// MaxKeys limits the held keys, and MaxWaiters the queued acquires.
 	MaxKeys, MaxWaiters, MaxConnections int
 	MaxLease                            time.Duration
 }
 
-// or returns q with the fields of other where it has none.
+// or returns q with its zero fields taken from other.
 func (q Quota) or(other Quota) Quota {
 	return Quota{
 		MaxKeys: cmp.Or(q.MaxKeys, other.MaxKeys), MaxWaiters: cmp.Or(q.MaxWaiters, other.MaxWaiters),
@@ -28,14 +28,14 @@ type PatternQuota struct {
 	Quota   Quota
 }
 
-// Pattern matches identities. The zero value matches the clients without one.
+// Pattern matches identities. The zero value matches anonymous clients.
 type Pattern struct {
 	Name string
 	// Prefix makes the pattern match all names that begin with Name.
 	Prefix bool
 }
 
-// Matches reports whether the pattern is for the identity.
+// Matches reports whether the pattern matches the identity.
 func (p Pattern) Matches(identity string) bool {
 	if p.Prefix {
 		return identity != "" && strings.HasPrefix(identity, p.Name)
@@ -43,22 +43,19 @@ func (p Pattern) Matches(identity string) bool {
 	return identity == p.Name
 }
 
-// bySpecificity puts the pattern that says most about a name first.
+// bySpecificity sorts exact names first, then prefixes from the longest to the shortest.
 func bySpecificity(quotas []PatternQuota) []PatternQuota {
 	return slices.SortedStableFunc(slices.Values(quotas), func(a, b PatternQuota) int {
-		if a.Pattern.Prefix != b.Pattern.Prefix {
-			if b.Pattern.Prefix {
-				return -1
-			}
-			return 1
-		}
-		return cmp.Compare(len(b.Pattern.Name), len(a.Pattern.Name))
+		return cmp.Or(
+			trueFirst(!a.Pattern.Prefix, !b.Pattern.Prefix),
+			cmp.Compare(len(b.Pattern.Name), len(a.Pattern.Name)),
+		)
 	})
 }
 
-// QuotaOf returns the quota of an identity, "" for all clients without one together. What
-// the client's own quota leaves open, the most specific pattern says that does not leave it
-// open, too. Without rules, nil, there are no quotas.
+// QuotaOf returns the quota of an identity. All anonymous clients share the quota of "". Each field
+// comes from the client's own quota, or else from the most specific pattern that sets it. Nil rules
+// have no quotas.
 func (r *Rules) QuotaOf(identity string) (q Quota) {
 	if r == nil {
 		return q

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestAQuotaIsTheClientsOwnThenThatOfTheBestPattern(t *testing.T) {
+func TestMostSpecificQuotaWins(t *testing.T) {
 	t.Parallel()
 	rules := (&Policy{
 		Clients: []Client{{Name: "team-a", Quota: Quota{MaxKeys: 7}}, {Name: "team-b"}},
@@ -23,10 +23,10 @@ func TestAQuotaIsTheClientsOwnThenThatOfTheBestPattern(t *testing.T) {
 		"":       {MaxKeys: 2},
 	} {
 		if got := rules.QuotaOf(identity); got != want {
-			t.Errorf("%q has %+v, want %+v", identity, got, want)
+			t.Errorf("QuotaOf(%q) = %+v, want %+v", identity, got, want)
 		}
 	}
 	if got := (*Rules)(nil).QuotaOf("team-a"); got != (Quota{}) {
-		t.Errorf("without rules the quota is %+v", got)
+		t.Errorf("nil rules give the quota %+v, want none", got)
 	}
 }

@@ -6,44 +6,45 @@ import (
 	"time"
 )
 
-// Policy is what rules are made of.
+// Policy is the access configuration, from which [Policy.Rules] builds the rules.
 type Policy struct {
-	// Grants and Denials are for all clients, those with a name included.
+	// Grants and Denials apply to all clients, named or anonymous.
 	Grants, Denials []Grant
-	// Clients are in the order that decides if credentials fit several: the first counts.
+	// Clients are ordered. If credentials match several clients, the first wins.
 	Clients []Client
-	// Quotas are for the identities that match their patterns.
+	// Quotas apply to the identities that match their patterns.
 	Quotas []PatternQuota
-	// Operators look at the locks and step in. Without any, everybody may who gets there.
+	// Operators may use the status page and the admin API. If there are none, anyone who can reach
+	// these may use them.
 	Operators []Operator
 }
 
-// Rules say who may do what. They do not change, and may be used concurrently.
+// Rules is a Policy prepared for access checks. It is immutable and safe for concurrent use.
 type Rules struct {
-	written *Policy
-	// clients are those of the policy, in its order, with all grants and denials that count
-	// for them: their own, in order, and then those for all.
+	policy *Policy
+	// clients parallels policy.Clients. Each has its own grants and denials, followed by the shared
+	// ones.
 	clients []Client
-	// byName has the index in clients.
+	// byName maps a name to its index in clients.
 	byName map[string]int
-	// anonymous is the client whose credentials fit no other.
+	// anonymous is the client for credentials that match no other.
 	anonymous Client
 	quotas    []PatternQuota
 	operators Operators
 	digest    string
-	// since and until bound the time for which the tokens of clients have not ended.
+	// Exactly the tokens in clients are valid in [since, until). A zero until means forever.
 	since, until time.Time
 }
 
-// NewRules returns the rules of a policy with these grants for all clients.
-func NewRules(everybody []Grant, clients []Client) *Rules {
-	return (&Policy{Grants: everybody, Clients: clients}).Rules()
+// NewRules returns the rules of a policy that has only shared grants and clients.
+func NewRules(shared []Grant, clients []Client) *Rules {
+	return (&Policy{Grants: shared, Clients: clients}).Rules()
 }
 
-// Rules returns the rules of the policy, which must not change any more.
+// Rules builds the rules. The policy must not be modified afterwards.
 func (p *Policy) Rules() *Rules {
 	r := &Rules{
-		written: p, clients: slices.Clone(p.Clients), byName: make(map[string]int, len(p.Clients)),
+		policy: p, clients: slices.Clone(p.Clients), byName: make(map[string]int, len(p.Clients)),
 		anonymous: p.withShared(Client{}), quotas: bySpecificity(p.Quotas),
 		operators: resolveOperators(p.Operators),
 	}
@@ -53,22 +54,23 @@ func (p *Policy) Rules() *Rules {
 			r.byName[c.Name] = i
 		}
 	}
-	r.digest = r.sum()
-	r.until = r.firstEnd()
+	r.digest = r.computeDigest()
+	r.until = r.firstExpiry()
 	return r
 }
 
-// withShared returns the client with the grants and denials for all.
+// withShared returns c with the shared grants and denials appended.
 func (p *Policy) withShared(c Client) Client {
 	c.Grants = resolve(c.Name, c.Grants, p.Grants)
 	c.Denials = resolve(c.Name, c.Denials, p.Denials)
 	return c
 }
 
+// resolve joins the lists and replaces the identity placeholder.
 func resolve(identity string, lists ...[]Grant) []Grant {
 	all := slices.Concat(lists...)
 	for i := range all {
-		all[i] = all[i].of(identity)
+		all[i] = all[i].forIdentity(identity)
 	}
 	return all
 }
@@ -78,7 +80,7 @@ func (r *Rules) Knows(identity string) bool {
 	return r != nil && identity != "" && r.named(identity) != nil
 }
 
-// named returns nil if there is no such client.
+// named returns the client with this name, or nil.
 func (r *Rules) named(identity string) *Client {
 	if i, ok := r.byName[identity]; ok {
 		return &r.clients[i]
@@ -86,15 +88,15 @@ func (r *Rules) named(identity string) *Client {
 	return nil
 }
 
-// Identify returns the client that has these credentials. An access token decides alone:
-// it returns nil for one that the rules do not know, or that has ended.
+// Identify returns the client with these credentials. An access token takes precedence over a
+// certificate. The result is nil if the token is unknown or has expired.
 func (r *Rules) Identify(c *Credentials) *Client {
 	if c.Token != nil {
-		return r.ofToken(c.Token)
+		return r.byToken(c.Token)
 	}
 	if c.Certificate != nil {
 		for i := range r.clients {
-			if r.clients[i].fits(c.Certificate) {
+			if r.clients[i].matches(c.Certificate) {
 				return &r.clients[i]
 			}
 		}
@@ -102,8 +104,8 @@ func (r *Rules) Identify(c *Credentials) *Client {
 	return &r.anonymous
 }
 
-// ofToken compares with all tokens in a time that does not depend on them.
-func (r *Rules) ofToken(token *TokenHash) (found *Client) {
+// byToken returns the first client with the token. It compares all tokens, in constant time.
+func (r *Rules) byToken(token *TokenHash) (found *Client) {
 	for i := range r.clients {
 		for j := range r.clients[i].Tokens {
 			if subtle.ConstantTimeCompare(token[:], r.clients[i].Tokens[j][:]) == 1 && found == nil {

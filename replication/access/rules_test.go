@@ -10,11 +10,11 @@ func TestRulesKnowTheirClients(t *testing.T) {
 	t.Parallel()
 	rules := NewRules([]Grant{all(Query)}, []Client{{Name: "backup"}})
 	if !rules.Knows("backup") || rules.Knows("former") || rules.Knows("") || (*Rules)(nil).Knows("backup") {
-		t.Error("not just the client of the rules is known")
+		t.Error("Knows must be true for the configured client only")
 	}
 }
 
-func TestAClientMayAnythingIfItHasSomeRightWithSomeKey(t *testing.T) {
+func TestOneGrantIsEnoughForAnyRight(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		client *Client
@@ -23,12 +23,12 @@ func TestAClientMayAnythingIfItHasSomeRightWithSomeKey(t *testing.T) {
 		{nil, false}, {&Client{}, false}, {&Client{Grants: []Grant{{Key: "k"}}}, false}, {&Client{Grants: []Grant{{Right: Query, Key: "k"}}}, true},
 	} {
 		if got := c.client.MayAnything(); got != c.may {
-			t.Errorf("%+v: %t", c.client, got)
+			t.Errorf("%+v: MayAnything() = %t, want %t", c.client, got, c.may)
 		}
 	}
 }
 
-func TestTheDigestIsTheSameForRulesThatMeanTheSame(t *testing.T) {
+func TestEquivalentRulesHaveSameDigest(t *testing.T) {
 	t.Parallel()
 	office := func() *Policy {
 		return &Policy{
@@ -38,13 +38,13 @@ func TestTheDigestIsTheSameForRulesThatMeanTheSame(t *testing.T) {
 		}
 	}
 	want := office().Rules().Digest()
-	turned := office()
-	slices.Reverse(turned.Grants)
-	slices.Reverse(turned.Clients)
-	slices.Reverse(turned.Clients[1].Tokens)
-	slices.Reverse(turned.Quotas)
-	if got := turned.Rules().Digest(); got != want {
-		t.Errorf("another order changes %s to %s", want, got)
+	reordered := office()
+	slices.Reverse(reordered.Grants)
+	slices.Reverse(reordered.Clients)
+	slices.Reverse(reordered.Clients[1].Tokens)
+	slices.Reverse(reordered.Quotas)
+	if got := reordered.Rules().Digest(); got != want {
+		t.Errorf("reordering changed the digest from %s to %s", want, got)
 	}
 	seen := map[string]string{want: "the rules", (*Rules)(nil).Digest(): "no rules"}
 	for what, change := range map[string]func(p *Policy){
@@ -59,30 +59,30 @@ func TestTheDigestIsTheSameForRulesThatMeanTheSame(t *testing.T) {
 		p := office()
 		change(p)
 		got := p.Rules().Digest()
-		if other, is := seen[got]; is || strings.Contains(got, " ") {
+		if other, ok := seen[got]; ok || strings.Contains(got, " ") {
 			t.Errorf("with %s changed the digest is %s, as with %s", what, got, other)
 		}
 		seen[got] = what
 	}
 }
 
-func TestAllFieldsOfACombinationAreNeeded(t *testing.T) {
+func TestCombinationNeedsAllFields(t *testing.T) {
 	t.Parallel()
 	authority, name, other := Field{"issuer.common_name", "CA"}, Field{"subject.common_name", "a"}, Field{"serial", "1"}
 	rules := NewRules(nil, []Client{{Name: "a", Combinations: [][]Field{{authority, name}}, Certificates: []Field{other}}})
 	for _, c := range []struct {
-		shown card
+		shown fakeCert
 		want  string
 	}{
-		{card{authority: true}, ""}, {card{name: true}, ""}, {card{authority: true, name: true}, "a"}, {card{other: true}, "a"}, {card{}, ""},
+		{fakeCert{authority: true}, ""}, {fakeCert{name: true}, ""}, {fakeCert{authority: true, name: true}, "a"}, {fakeCert{other: true}, "a"}, {fakeCert{}, ""},
 	} {
 		if who := rules.Identify(&Credentials{Certificate: c.shown}); who.Name != c.want {
-			t.Errorf("%v is that of %q", c.shown, who.Name)
+			t.Errorf("%v identifies %q, want %q", c.shown, who.Name, c.want)
 		}
 	}
 }
 
-func TestAClientEndsLocksOfItsOwnAndOthersWithTheRightToRelease(t *testing.T) {
+func TestForeignLockNeedsReleaseRight(t *testing.T) {
 	t.Parallel()
 	rules := NewRules(nil, []Client{{Name: "a"}, {Name: "b"}})
 	for _, c := range []struct {
@@ -93,13 +93,12 @@ func TestAClientEndsLocksOfItsOwnAndOthersWithTheRightToRelease(t *testing.T) {
 		{"a", "", Acquire | Release}, {"", "", Acquire | Release}, {"a", "former", Acquire | Release},
 	} {
 		if got := rules.RightsToEnd(c.identity, c.holder); got != c.want {
-			t.Errorf("%q needs %b for a lock of %q", c.identity, got, c.holder)
+			t.Errorf("client %q, holder %q: got the rights %b, want %b", c.identity, c.holder, got, c.want)
 		}
 	}
 }
 
-// TestTheOrderOfClientsCountsWhereACertificateMayFitSeveral: the first one has it.
-func TestTheOrderOfClientsCountsWhereACertificateMayFitSeveral(t *testing.T) {
+func TestDigestKeepsOrderOfAmbiguousClients(t *testing.T) {
 	t.Parallel()
 	digests := func(a, b Field) (string, string) {
 		clients := []Client{{Name: "a", Certificates: []Field{a}}, {Name: "b", Certificates: []Field{b}}}
@@ -108,9 +107,9 @@ func TestTheOrderOfClientsCountsWhereACertificateMayFitSeveral(t *testing.T) {
 		return one, NewRules(nil, clients).Digest()
 	}
 	if one, other := digests(Field{"subject.common_name", "a"}, Field{"subject.common_name", "b"}); one != other {
-		t.Error("the order counts although no certificate fits both")
+		t.Error("the digest depends on the order, although no certificate matches both clients")
 	}
 	if one, other := digests(Field{"subject.common_name", "a"}, Field{"san.dns_names", "b"}); one == other {
-		t.Error("the order does not count although a certificate may fit both")
+		t.Error("the digest ignores the order, although a certificate may match both clients")
 	}
 }

@@ -2,8 +2,8 @@ package access
 
 import "testing"
 
-// TestAShareLeavesSomeToOthers lets identities take one after the other as much as they may.
-func TestAShareLeavesSomeToOthers(t *testing.T) {
+// The identities take turns until each has reached its share.
+func TestFairShareLeavesRoomForOthers(t *testing.T) {
 	t.Parallel()
 	const limit = 15 * 8
 	for identities, want := range map[int]int64{1: limit * 7 / 8, 2: limit * 7 / 15} {
@@ -13,7 +13,7 @@ func TestAShareLeavesSomeToOthers(t *testing.T) {
 			for i := range had {
 				if had[i] < Share(had[i]+free) {
 					if 7*free <= had[i] {
-						t.Errorf("one that has %d takes one more of %d", had[i], free)
+						t.Errorf("an identity that has %d may take more with only %d free", had[i], free)
 					}
 					had[i]++
 					free--
@@ -28,6 +28,6 @@ func TestAShareLeavesSomeToOthers(t *testing.T) {
 		}
 	}
 	if got := Share(-5); got != 0 {
-		t.Errorf("of less than nothing one may have %d", got)
+		t.Errorf("Share(-5) = %d, want 0", got)
 	}
 }

@@ -12,17 +12,17 @@ import (
 	"strings"
 )
 
-// File is what a file has: lists, and perhaps certificates of the intermediate authorities that
-// have signed them.
+// File is a parsed CRL file. Besides lists, it may hold the certificates of the intermediate
+// authorities that signed them.
 type File struct {
-	// Name is what the file is called in errors.
+	// Name identifies the file in errors.
 	Name          string
 	lists         []*x509.RevocationList
 	intermediates *x509.CertPool
 }
 
-// Parse reads a file in PEM or DER. An error goes on from the name of the file, and says what to
-// write instead.
+// Parse parses a file in PEM or DER. An error continues a sentence whose subject is the file, as in
+// "crl.pem has no certificate revocation list".
 func Parse(name string, data []byte) (*File, error) {
 	f := &File{Name: name, intermediates: x509.NewCertPool()}
 	read := f.readDER
@@ -38,16 +38,16 @@ func Parse(name string, data []byte) (*File, error) {
 	return f, nil
 }
 
-var errNoList = errors.New("has no certificate revocation list; write one in PEM or DER, as 'openssl ca -gencrl' makes it")
+var errNoList = errors.New("has no certificate revocation list; provide one in PEM or DER, for example from 'openssl ca -gencrl'")
 
-var errFirstVersion = errors.New("has a list of version 1; write one of version 2: 'openssl ca -gencrl' makes that if its configuration has crlnumber")
+var errVersion1 = errors.New("has a version 1 list; provide version 2, which 'openssl ca -gencrl' creates if its configuration sets crlnumber")
 
 func (f *File) readPEM(data []byte) error {
 	for {
 		block, rest := pem.Decode(data)
 		if block == nil {
 			if bytes.Contains(data, []byte("-----BEGIN ")) {
-				return errors.New("ends within a list, or has one that is damaged; copy it anew")
+				return errors.New("is truncated or damaged; copy it again")
 			}
 			return nil
 		}
@@ -60,20 +60,20 @@ func (f *File) readPEM(data []byte) error {
 		case "CERTIFICATE":
 			authority, err := x509.ParseCertificate(block.Bytes)
 			if err != nil {
-				return fmt.Errorf("has a certificate that cannot be read: %w", err)
+				return fmt.Errorf("has an invalid certificate: %w", err)
 			}
 			f.intermediates.AddCert(authority)
 		}
 	}
 }
 
-// readDER reads one list behind the other.
+// readDER reads concatenated lists.
 func (f *File) readDER(data []byte) error {
 	for len(data) > 0 {
 		parsed, err := x509.ParseRevocationList(data)
 		switch {
 		case err != nil && strings.Contains(err.Error(), "unsupported crl version"):
-			return errFirstVersion
+			return errVersion1
 		case err != nil:
 			return fmt.Errorf("%w (%w)", errNoList, err)
 		}
@@ -86,22 +86,22 @@ func (f *File) readDER(data []byte) error {
 	return nil
 }
 
-// What a list may have that changes what it says.
+// These extensions change the meaning of a list.
 var (
 	deltaIndicator    = asn1.ObjectIdentifier{2, 5, 29, 27}
 	certificateIssuer = asn1.ObjectIdentifier{2, 5, 29, 29}
 )
 
-// checkKind refuses lists that do not simply name what their authority has revoked.
+// checkKind rejects delta lists and indirect lists.
 func checkKind(parsed *x509.RevocationList) error {
 	isDelta := slices.ContainsFunc(parsed.Extensions, func(e pkix.Extension) bool { return e.Id.Equal(deltaIndicator) })
 	if isDelta {
-		return fmt.Errorf("has a delta list of the authority '%s'; write its whole one", parsed.Issuer)
+		return fmt.Errorf("has a delta list from '%s'; provide the complete list", parsed.Issuer)
 	}
 	for i := range parsed.RevokedCertificateEntries {
 		entry := &parsed.RevokedCertificateEntries[i]
 		if slices.ContainsFunc(entry.Extensions, func(e pkix.Extension) bool { return e.Id.Equal(certificateIssuer) }) {
-			return fmt.Errorf("has a list by '%s' for other authorities; write the lists that these have signed themselves", parsed.Issuer)
+			return fmt.Errorf("has an indirect list from '%s'; provide the lists that each authority signed itself", parsed.Issuer)
 		}
 	}
 	return nil

@@ -1,13 +1,11 @@
-// Package revocation says which certificates their authorities have revoked. It is pure:
-// callers hand in the files, the authorities that are trusted, and the chains that TLS has
-// verified.
+// Package revocation checks certificates against certificate revocation lists. It does no I/O:
+// callers supply the files, the trusted authorities and the chains that TLS has verified.
 //
 // # Vocabulary
 //
-//   - list: a certificate revocation list (CRL). Its authority has signed it, and names by
-//     their serial numbers the certificates that count no more.
-//   - authority: who has signed a list or a certificate.
-//   - chain: a certificate, the one of its authority, and so on up to one that is trusted.
+//   - list: a certificate revocation list (CRL), the signed serial numbers of revoked certificates.
+//   - authority: the CA that signed a list or a certificate.
+//   - chain: a certificate followed by its authorities, up to a trusted one.
 package revocation
 
 import (
@@ -20,31 +18,31 @@ import (
 	"time"
 )
 
-// Lists are those that count. They do not change, and may be used concurrently. Nil has none.
+// Lists is an immutable set of verified lists, safe for concurrent use. A nil Lists is empty.
 type Lists struct {
 	all []list
-	// byIssuer has the places in all of the lists of an authority's name.
+	// byIssuer maps an authority's raw name to indexes in all.
 	byIssuer map[string][]int
 	digest   string
-	// revoked is how many certificates are.
+	// revoked is the number of revoked certificates.
 	revoked int
 }
 
-// list is one whose signature was verified.
+// list is a revocation list with a verified signature.
 type list struct {
-	authority *x509.Certificate
-	serials   map[string]struct{}
-	next      time.Time
+	authority  *x509.Certificate
+	serials    map[string]struct{}
+	nextUpdate time.Time
 }
 
-// Overdue is a list in whose place its authority has promised another one by now.
+// Overdue describes a list that is past its next update.
 type Overdue struct {
 	Authority string
 	Since     time.Time
 }
 
-// New returns the lists of files, or an error that says of which file it is and what to write
-// instead. trusted are the authorities that certificates are verified against.
+// New verifies the lists in files against the authorities that are trusted for client certificates.
+// An error names the file, and continues a sentence that begins with "crl_file".
 func New(files []*File, trusted []*x509.CertPool) (*Lists, error) {
 	l := &Lists{byIssuer: make(map[string][]int)}
 	var sums []string
@@ -54,7 +52,7 @@ func New(files []*File, trusted []*x509.CertPool) (*Lists, error) {
 			if authority == nil {
 				return nil, unknownAuthority(f.Name, parsed, trusted)
 			}
-			one := list{authority: authority, serials: make(map[string]struct{}, len(parsed.RevokedCertificateEntries)), next: parsed.NextUpdate}
+			one := list{authority: authority, serials: make(map[string]struct{}, len(parsed.RevokedCertificateEntries)), nextUpdate: parsed.NextUpdate}
 			for i := range parsed.RevokedCertificateEntries {
 				serial := string(parsed.RevokedCertificateEntries[i].SerialNumber.Bytes())
 				one.serials[serial] = struct{}{}
@@ -72,9 +70,8 @@ func New(files []*File, trusted []*x509.CertPool) (*Lists, error) {
 	return l, nil
 }
 
-// authorityOf returns the certificate of the authority that has signed a list; nil if none that
-// is trusted has, nor one of the intermediates that they have signed. A list is signed in the way
-// of a certificate, so that it is looked for like the authority of one.
+// authorityOf returns the trusted or intermediate authority that signed a list, or nil. A list is
+// signed like a certificate, so it poses as one and package x509 finds its chain.
 func authorityOf(parsed *x509.RevocationList, intermediates *x509.CertPool, trusted []*x509.CertPool) *x509.Certificate {
 	signed := &x509.Certificate{
 		Raw: parsed.Raw, RawTBSCertificate: parsed.RawTBSRevocationList, RawIssuer: parsed.RawIssuer, AuthorityKeyId: parsed.AuthorityKeyId,
@@ -84,7 +81,8 @@ func authorityOf(parsed *x509.RevocationList, intermediates *x509.CertPool, trus
 	for _, pool := range trusted {
 		chains, err := signed.Verify(x509.VerifyOptions{
 			Roots: pool, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
-			// An authority that has expired since has no clients any more, and is no reason not to start.
+			// An authority that has since expired has no valid clients, and must not prevent a
+			// start.
 			CurrentTime: parsed.ThisUpdate,
 		})
 		if err == nil {
@@ -96,14 +94,15 @@ func authorityOf(parsed *x509.RevocationList, intermediates *x509.CertPool, trus
 
 func unknownAuthority(file string, parsed *x509.RevocationList, trusted []*x509.CertPool) error {
 	if len(trusted) == 0 {
-		return fmt.Errorf("has %s, but no listener with the handler lock verifies certificates of clients; write client_auth with a trust_pool there, or leave crl_file out", file)
+		return fmt.Errorf("names %s, but no lock listener verifies client certificates; add client_auth with a trust_pool to a listener, or remove crl_file", file)
 	}
-	return fmt.Errorf("has %s with a list of the authority '%s', and no authority in a trust_pool of a listener with the handler lock has signed it; write the list of an authority that signs certificates of clients, and if it is an intermediate one, its certificate into the same file",
+	return fmt.Errorf("names %s, whose list from '%s' is not signed by an authority in a lock listener's trust_pool; "+
+		"provide the list of an authority that issues client certificates, and add an intermediate authority's certificate to the same file",
 		file, parsed.Issuer)
 }
 
-// Revoked returns a certificate that its authority has revoked, if each chain has one; else nil. If
-// there are several chains one that is whole is enough, as it is for TLS.
+// Revoked returns a revoked certificate if every chain contains one, and nil otherwise. As in TLS,
+// one valid chain is enough.
 func (l *Lists) Revoked(chains [][]*x509.Certificate) (revoked *x509.Certificate) {
 	if l == nil {
 		return nil
@@ -118,8 +117,8 @@ func (l *Lists) Revoked(chains [][]*x509.Certificate) (revoked *x509.Certificate
 	return revoked
 }
 
-// has reports whether a list names the certificate. Authorities can have one name, so the one of
-// the list has to have signed the certificate, too.
+// has reports whether a list revokes the certificate. Two authorities can share a name, so the
+// list's authority must also have signed the certificate.
 func (l *Lists) has(cert *x509.Certificate) bool {
 	serial := string(cert.SerialNumber.Bytes())
 	return slices.ContainsFunc(l.byIssuer[string(cert.RawIssuer)], func(i int) bool {
@@ -134,15 +133,15 @@ func (l *Lists) Overdue(now time.Time) (overdue []Overdue) {
 		return nil
 	}
 	for i := range l.all {
-		if next := l.all[i].next; !next.IsZero() && now.After(next) {
+		if next := l.all[i].nextUpdate; !next.IsZero() && now.After(next) {
 			overdue = append(overdue, Overdue{l.all[i].authority.Subject.String(), next})
 		}
 	}
 	return overdue
 }
 
-// Authorities returns the names of those that have lists, in one order whatever that of the files
-// is; empty for nil.
+// Authorities returns the sorted names of the authorities that have lists, or "" for nil. Nodes
+// compare the text, so its format must not change.
 func (l *Lists) Authorities() string {
 	if l == nil {
 		return ""
@@ -155,8 +154,8 @@ func (l *Lists) Authorities() string {
 	return strings.Join(slices.Compact(names), " and ")
 }
 
-// Digest returns how many certificates are revoked, and a short text that is the same for lists
-// that revoke the same; empty for nil.
+// Digest returns the number of revoked certificates and a short hash of them, or "" for nil. Nodes
+// compare the text, so its format must not change.
 func (l *Lists) Digest() string {
 	if l == nil {
 		return ""

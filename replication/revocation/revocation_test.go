@@ -15,15 +15,15 @@ import (
 	"time"
 )
 
-// authority is one that a test makes for itself.
+// authority is a test CA.
 type authority struct {
 	t    *testing.T
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// newAuthority returns one that another one has signed; nil for none but itself.
-func newAuthority(t *testing.T, name string, above *authority) *authority {
+// newAuthority returns a CA signed by parent, or a self-signed CA if parent is nil.
+func newAuthority(t *testing.T, name string, parent *authority) *authority {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -34,10 +34,10 @@ func newAuthority(t *testing.T, name string, above *authority) *authority {
 		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	if above == nil {
-		above = &authority{t: t, cert: template, key: key}
+	if parent == nil {
+		parent = &authority{t: t, cert: template, key: key}
 	}
-	a.cert = above.sign(template, key)
+	a.cert = parent.sign(template, key)
 	return a
 }
 
@@ -61,7 +61,7 @@ func (a *authority) issue() *x509.Certificate {
 	return a.sign(&x509.Certificate{Subject: pkix.Name{CommonName: "client"}}, a.key)
 }
 
-// list returns one in DER that revokes the certificates.
+// list returns a DER list that revokes the certificates.
 func (a *authority) list(change func(*x509.RevocationList), revoked ...*x509.Certificate) []byte {
 	a.t.Helper()
 	template := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().Add(-time.Minute), NextUpdate: time.Now().Add(time.Hour)}
@@ -111,12 +111,12 @@ func listsOf(t *testing.T, trusted *x509.CertPool, files ...[]byte) *Lists {
 
 type chains = [][]*x509.Certificate
 
-func TestACertificateIsRevokedByTheListOfItsAuthority(t *testing.T) {
+func TestListRevokesOnlyItsAuthoritysCertificates(t *testing.T) {
 	t.Parallel()
 	ca, other, namesake := newAuthority(t, "CA", nil), newAuthority(t, "Other CA", nil), newAuthority(t, "CA", nil)
 	revoked, good := ca.issue(), ca.issue()
-	strange := namesake.sign(&x509.Certificate{}, namesake.key)
-	strange.SerialNumber = revoked.SerialNumber
+	foreign := namesake.sign(&x509.Certificate{}, namesake.key)
+	foreign.SerialNumber = revoked.SerialNumber
 	for name, data := range map[string][]byte{
 		"DER":                ca.list(nil, revoked),
 		"PEM":                inPEM("X509 CRL", ca.list(nil, revoked)),
@@ -125,13 +125,13 @@ func TestACertificateIsRevokedByTheListOfItsAuthority(t *testing.T) {
 	} {
 		lists := listsOf(t, poolOf(ca, other), data)
 		if lists.Revoked(chains{{revoked, ca.cert}}) != revoked {
-			t.Errorf("%s: a revoked certificate counts", name)
+			t.Errorf("%s: a revoked certificate was accepted", name)
 		}
 		if lists.Revoked(chains{{good, ca.cert}}) != nil || lists.Revoked(nil) != nil {
-			t.Errorf("%s: another certificate, or none, is taken for one that is revoked", name)
+			t.Errorf("%s: a valid certificate or an empty chain was reported as revoked", name)
 		}
-		if lists.Revoked(chains{{strange, namesake.cert}}) != nil {
-			t.Errorf("%s: a certificate is taken for one of another authority of the same name", name)
+		if lists.Revoked(chains{{foreign, namesake.cert}}) != nil {
+			t.Errorf("%s: the list revoked a certificate from another authority with the same name", name)
 		}
 	}
 	if (*Lists)(nil).Revoked(chains{{revoked, ca.cert}}) != nil {
@@ -139,46 +139,46 @@ func TestACertificateIsRevokedByTheListOfItsAuthority(t *testing.T) {
 	}
 }
 
-// An authority whose key was stolen is revoked by the one above it. That is so also if a trust pool has
-// both, as the chain then ends with the lower one.
-func TestACertificateOfARevokedIntermediateAuthorityIsRevoked(t *testing.T) {
+// A root revokes an intermediate authority whose key was stolen. That must also work if both are in
+// the trust pool, so that the chain ends at the intermediate.
+func TestRevokedIntermediateRevokesItsClients(t *testing.T) {
 	t.Parallel()
 	root := newAuthority(t, "Root", nil)
-	between := newAuthority(t, "Between", root)
-	client := between.issue()
-	lists := listsOf(t, poolOf(root), root.list(nil, between.cert))
-	for _, c := range []chains{{{client, between.cert, root.cert}}, {{client, between.cert}}, {{client, between.cert}, {client, between.cert, root.cert}}} {
-		if lists.Revoked(c) != between.cert {
-			t.Errorf("with a chain of %d the certificate counts", len(c[0]))
+	intermediate := newAuthority(t, "Between", root)
+	client := intermediate.issue()
+	lists := listsOf(t, poolOf(root), root.list(nil, intermediate.cert))
+	for _, c := range []chains{{{client, intermediate.cert, root.cert}}, {{client, intermediate.cert}}, {{client, intermediate.cert}, {client, intermediate.cert, root.cert}}} {
+		if lists.Revoked(c) != intermediate.cert {
+			t.Errorf("a chain of %d certificates was accepted, want it revoked", len(c[0]))
 		}
 	}
-	again := *between
-	again.cert = root.sign(&x509.Certificate{Subject: between.cert.Subject, IsCA: true, BasicConstraintsValid: true}, between.key)
-	if lists.Revoked(chains{{client, between.cert, root.cert}, {client, again.cert, root.cert}}) != nil {
-		t.Error("a certificate does not count though the authority has another one that is not revoked")
+	again := *intermediate
+	again.cert = root.sign(&x509.Certificate{Subject: intermediate.cert.Subject, IsCA: true, BasicConstraintsValid: true}, intermediate.key)
+	if lists.Revoked(chains{{client, intermediate.cert, root.cert}, {client, again.cert, root.cert}}) != nil {
+		t.Error("the certificate was rejected although one of its chains is valid")
 	}
 }
 
-func TestTheListOfAnIntermediateAuthorityTakesItsCertificate(t *testing.T) {
+func TestIntermediateListNeedsItsCertificate(t *testing.T) {
 	t.Parallel()
 	root := newAuthority(t, "Root", nil)
-	between := newAuthority(t, "Between", root)
-	client := between.issue()
-	list := inPEM("X509 CRL", between.list(nil, client))
+	intermediate := newAuthority(t, "Between", root)
+	client := intermediate.issue()
+	list := inPEM("X509 CRL", intermediate.list(nil, client))
 	f, err := Parse("list.pem", list)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = New([]*File{f}, []*x509.CertPool{poolOf(root)}); err == nil || !strings.Contains(err.Error(), "has list.pem with a list of the authority 'CN=Between'") {
-		t.Errorf("a list of an authority that is not known is refused with %v", err)
+	if _, err = New([]*File{f}, []*x509.CertPool{poolOf(root)}); err == nil || !strings.Contains(err.Error(), "names list.pem, whose list from 'CN=Between'") {
+		t.Errorf("got %v, want an error that names the file and the unknown authority", err)
 	}
-	lists := listsOf(t, poolOf(root), slices.Concat(list, inPEM("CERTIFICATE", between.cert.Raw)))
-	if lists.Revoked(chains{{client, between.cert, root.cert}}) != client {
-		t.Error("a revoked certificate counts")
+	lists := listsOf(t, poolOf(root), slices.Concat(list, inPEM("CERTIFICATE", intermediate.cert.Raw)))
+	if lists.Revoked(chains{{client, intermediate.cert, root.cert}}) != client {
+		t.Error("a revoked certificate was accepted")
 	}
 }
 
-func TestListsThatNobodyTrustedHasSignedAreRefused(t *testing.T) {
+func TestUntrustedListIsRejected(t *testing.T) {
 	t.Parallel()
 	ca, namesake := newAuthority(t, "CA", nil), newAuthority(t, "CA", nil)
 	f, err := Parse("list.pem", namesake.list(nil))
@@ -186,16 +186,16 @@ func TestListsThatNobodyTrustedHasSignedAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, pools := range map[string][]*x509.CertPool{
-		"write the list of an authority that signs certificates of clients": {poolOf(ca)},
-		"write client_auth with a trust_pool there":                         nil,
+		"provide the list of an authority that issues client certificates": {poolOf(ca)},
+		"add client_auth with a trust_pool to a listener":                  nil,
 	} {
 		if _, err := New([]*File{f}, pools); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("the error is %v, want one with %q", err, want)
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 }
 
-func TestWhatIsNoListIsRefusedWithWhatToWrite(t *testing.T) {
+func TestInvalidFilesAreRejected(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "CA", nil)
 	whole := inPEM("X509 CRL", ca.list(nil, ca.issue()))
@@ -210,33 +210,33 @@ func TestWhatIsNoListIsRefusedWithWhatToWrite(t *testing.T) {
 		}
 	}
 	for want, data := range map[string][]byte{
-		"has no certificate revocation list; write one in PEM or DER": []byte("nothing"),
-		"has no certificate revocation list; write":                   inPEM("CERTIFICATE", ca.cert.Raw),
-		"ends within a list":            slices.Concat(whole, whole[:len(whole)/2]),
-		"has a delta list":              ca.list(with(deltaIndicator)),
-		"has a list by 'CN=CA' for":     ca.list(with(certificateIssuer), ca.issue()),
-		"has no certificate revocation": {},
+		"has no certificate revocation list; provide one in PEM or DER": []byte("nothing"),
+		"has no certificate revocation list; provide":                   inPEM("CERTIFICATE", ca.cert.Raw),
+		"is truncated or damaged":                                       slices.Concat(whole, whole[:len(whole)/2]),
+		"has a delta list":                                              ca.list(with(deltaIndicator)),
+		"has an indirect list from 'CN=CA'":                             ca.list(with(certificateIssuer), ca.issue()),
+		"has no certificate revocation":                                 {},
 	} {
 		if _, err := Parse("list.pem", data); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("the error is %v, want one with %q", err, want)
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 }
 
-func TestListsSayWhatTheyAre(t *testing.T) {
+func TestDigestAuthoritiesAndOverdue(t *testing.T) {
 	t.Parallel()
 	ca, other := newAuthority(t, "CA", nil), newAuthority(t, "Other CA", nil)
 	cert := ca.issue()
 	late := ca.list(func(l *x509.RevocationList) { l.NextUpdate = l.ThisUpdate.Add(time.Second) }, cert)
 	one, two := listsOf(t, poolOf(ca, other), late, other.list(nil)), listsOf(t, poolOf(ca, other), other.list(nil), ca.list(nil, cert, cert))
 	if one.Digest() != two.Digest() || one.Authorities() != two.Authorities() || one.Authorities() != "CN=CA and CN=Other CA" {
-		t.Errorf("lists that revoke the same are %s (%s) and %s (%s)", one.Digest(), one.Authorities(), two.Digest(), two.Authorities())
+		t.Errorf("equivalent lists give %s (%s) and %s (%s), want them equal", one.Digest(), one.Authorities(), two.Digest(), two.Authorities())
 	}
 	if fewer := listsOf(t, poolOf(ca), ca.list(nil)); fewer.Digest() == one.Digest() {
-		t.Errorf("lists that revoke other certificates are both %s", fewer.Digest())
+		t.Errorf("different lists have the same digest %s", fewer.Digest())
 	}
 	if overdue := one.Overdue(time.Now()); len(overdue) != 1 || overdue[0].Authority != "CN=CA" || two.Overdue(time.Now()) != nil {
-		t.Errorf("overdue are %v and %v, want the first list of the first", overdue, two.Overdue(time.Now()))
+		t.Errorf("got the overdue lists %v and %v, want CN=CA and none", overdue, two.Overdue(time.Now()))
 	}
 }
 
@@ -245,7 +245,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte{0x30, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if file, err := Parse("list.pem", bytes.Clone(data)); err == nil && len(file.lists) == 0 {
-			t.Error("a file without a list is read")
+			t.Error("Parse accepted a file without a list")
 		}
 	})
 }

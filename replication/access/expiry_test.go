@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestAnAccessTokenIsNoOnesAfterItsEnd(t *testing.T) {
+func TestExpiredTokenIsRejected(t *testing.T) {
 	t.Parallel()
 	day := time.Date(2027, 3, 31, 0, 0, 0, 0, time.UTC)
 	first, second, lasting := *hashOf("1"), *hashOf("2"), *hashOf("3")
@@ -26,22 +26,22 @@ func TestAnAccessTokenIsNoOnesAfterItsEnd(t *testing.T) {
 		now := day.Add(at.after)
 		rules = rules.At(now)
 		if rules.At(now) != rules || rules.Digest() != written.Digest() {
-			t.Errorf("%s after the first end the rules are others at every look", at.after)
+			t.Errorf("%s after the first expiry: At is not stable, or changed the digest", at.after)
 		}
 		for _, token := range []TokenHash{first, second, lasting} {
 			valid := slices.Contains(at.valid, token)
 			if client := rules.Identify(&Credentials{Token: &token}); (client != nil) != valid {
-				t.Errorf("%s after the first end a token is that of %+v", at.after, client)
+				t.Errorf("%s after the first expiry: Identify = %+v, want valid = %t", at.after, client, valid)
 			}
 			if _, ended := rules.Ended(&token, now); ended == valid {
-				t.Errorf("%s after the first end a token has ended: %t", at.after, ended)
+				t.Errorf("%s after the first expiry: expired = %t, want %t", at.after, ended, !valid)
 			}
 		}
 	}
 	if got := rules.TokenEnds(day, day.Add(time.Hour)); !slices.Equal(got, []TokenEnd{{"a", day}}) {
-		t.Errorf("within an hour end %v", got)
+		t.Errorf("got the expiries %v, want only a's", got)
 	}
 	if (*Rules)(nil).At(day) != nil {
-		t.Error("without rules there are some")
+		t.Error("At on nil rules is not nil")
 	}
 }

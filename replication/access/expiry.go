@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// At returns the rules of this moment, which do not know the access tokens that have ended.
-// They are the same Rules until the next one ends.
+// At returns the rules without the access tokens that have expired by now. It returns r itself as
+// long as the set of valid tokens is unchanged.
 func (r *Rules) At(now time.Time) *Rules {
 	if r == nil || !now.Before(r.since) && (r.until.IsZero() || now.Before(r.until)) {
 		return r
@@ -17,7 +17,7 @@ func (r *Rules) At(now time.Time) *Rules {
 	at.since = time.Time{}
 	for i := range at.clients {
 		c := &at.clients[i]
-		c.Tokens = slices.DeleteFunc(slices.Clone(r.written.Clients[i].Tokens), func(t TokenHash) bool {
+		c.Tokens = slices.DeleteFunc(slices.Clone(r.policy.Clients[i].Tokens), func(t TokenHash) bool {
 			end, limited := c.Ends[t]
 			ended := limited && !now.Before(end)
 			if ended && end.After(at.since) {
@@ -26,12 +26,12 @@ func (r *Rules) At(now time.Time) *Rules {
 			return ended
 		})
 	}
-	at.until = at.firstEnd()
+	at.until = at.firstExpiry()
 	return &at
 }
 
-// firstEnd is when the first of the tokens ends; zero if none does.
-func (r *Rules) firstEnd() (first time.Time) {
+// firstExpiry returns when the next token expires, or the zero time if none does.
+func (r *Rules) firstExpiry() (first time.Time) {
 	for i := range r.clients {
 		for _, t := range r.clients[i].Tokens {
 			if end, limited := r.clients[i].Ends[t]; limited && (first.IsZero() || end.Before(first)) {
@@ -42,20 +42,19 @@ func (r *Rules) firstEnd() (first time.Time) {
 	return first
 }
 
-// TokenEnd is the end of an access token of a client.
+// TokenEnd is the expiry time of a client's access token.
 type TokenEnd struct {
 	Identity string
 	End      time.Time
 }
 
-// TokenEnds returns the tokens that end, or have ended, from one instant to another, the
-// earliest first.
+// TokenEnds returns the tokens that expire in the interval [from, to), earliest first.
 func (r *Rules) TokenEnds(from, to time.Time) (ends []TokenEnd) {
 	if r == nil {
 		return nil
 	}
-	for i := range r.written.Clients {
-		c := &r.written.Clients[i]
+	for i := range r.policy.Clients {
+		c := &r.policy.Clients[i]
 		for _, t := range c.Tokens {
 			if end, limited := c.Ends[t]; limited && !end.Before(from) && end.Before(to) {
 				ends = append(ends, TokenEnd{c.Name, end})
@@ -68,14 +67,14 @@ func (r *Rules) TokenEnds(from, to time.Time) (ends []TokenEnd) {
 	return slices.Compact(ends)
 }
 
-// Ended returns the client that an access token was known for, and when it ended. It
-// reports false for one that has not, or that the rules have never known.
+// Ended returns the owner and the expiry time of an expired access token. It returns false for a
+// valid or unknown token.
 func (r *Rules) Ended(token *TokenHash, now time.Time) (TokenEnd, bool) {
-	if r == nil || token == nil || r.At(now).ofToken(token) != nil {
+	if r == nil || token == nil || r.At(now).byToken(token) != nil {
 		return TokenEnd{}, false
 	}
-	for i := range r.written.Clients {
-		c := &r.written.Clients[i]
+	for i := range r.policy.Clients {
+		c := &r.policy.Clients[i]
 		if end, limited := c.Ends[*token]; limited && !now.Before(end) && slices.Contains(c.Tokens, *token) {
 			return TokenEnd{c.Name, end}, true
 		}

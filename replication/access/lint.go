@@ -1,0 +1,102 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// This file finds likely mistakes in a policy.
+
+// Double is a credential that two clients share. It identifies only the first.
+type Double struct {
+	// First and Second are the names of the clients.
+	First, Second string
+	// Token reports whether it is an access token, and not a certificate.
+	Token bool
+}
+
+// Doubles returns the credentials that several clients share.
+func (r *Rules) Doubles() (doubles []Double) {
+	owners := make(map[string]string)
+	find := func(client, credential string, token bool) {
+		first, taken := owners[credential]
+		switch {
+		case !taken:
+			owners[credential] = client
+		case first != client:
+			doubles = append(doubles, Double{First: first, Second: client, Token: token})
+		}
+	}
+	for i := range r.clients {
+		c := &r.clients[i]
+		for _, token := range c.Tokens {
+			find(c.Name, string(token[:]), true)
+		}
+		for _, field := range c.Certificates {
+			find(c.Name, fmt.Sprintf("%q", []Field{field}), false)
+		}
+		for _, all := range c.Combinations {
+			find(c.Name, fmt.Sprintf("%q", sortedFields(all)), false)
+		}
+	}
+	return doubles
+}
+
+// Reach describes two clients whose per-identity keys overlap: a grant of Identity covers keys that
+// are meant for Other.
+type Reach struct {
+	Identity, Other string
+	// Key is the key or prefix of that grant.
+	Key string
+}
+
+// FindReach looks for an overlap between per-identity grants. For example, {identity}/* gives
+// client a the prefix a/, which covers all keys of client a/b.
+func (p *Policy) FindReach() (found Reach, ok bool) {
+	type space struct {
+		Grant
+		identity string
+	}
+	var spaces []space
+	for i := range p.Clients {
+		name := p.Clients[i].Name
+		for _, g := range slices.Concat(p.Clients[i].Grants, p.Grants) {
+			if g.PerIdentity {
+				spaces = append(spaces, space{g.forIdentity(name), name})
+			}
+		}
+	}
+	// Sort each prefix before the keys that it covers.
+	slices.SortStableFunc(spaces, func(a, b space) int {
+		return cmp.Or(cmp.Compare(a.Key, b.Key), trueFirst(a.Prefix, b.Prefix), cmp.Compare(a.identity, b.identity))
+	})
+	var enclosing []space
+	for _, s := range spaces {
+		for len(enclosing) > 0 && !enclosing[len(enclosing)-1].includes(&s.Grant) {
+			enclosing = enclosing[:len(enclosing)-1]
+		}
+		if n := len(enclosing); n > 0 && enclosing[n-1].identity != s.identity {
+			return Reach{enclosing[n-1].identity, s.identity, enclosing[n-1].Key}, true
+		}
+		enclosing = append(enclosing, s)
+	}
+	return Reach{}, false
+}
+
+// Useless returns the grants that denials cancel completely. Each Decision holds one grant and its
+// owner.
+func (r *Rules) Useless() (useless []Decision) {
+	find := func(c *Client, from int, written []Grant, owner string) {
+		for i := range written {
+			if g := &c.Grants[from+i]; g.Right != 0 && c.remaining(g) == 0 {
+				useless = append(useless, Decision{Rule: written[i], Owner: owner})
+			}
+		}
+	}
+	find(&r.anonymous, 0, r.policy.Grants, "")
+	for i := range r.clients {
+		find(&r.clients[i], 0, r.policy.Clients[i].Grants, r.clients[i].Name)
+	}
+	return useless
+}
