@@ -1,5 +1,5 @@
 # A cluster of three lock servers. Clients in the same namespace dial caddylock:7301.
-# What to change before you apply this, and why it is as it is: README.md beside it.
+# docs/deployment.md explains the settings, and what to change before you apply this file.
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,8 +12,8 @@ spec:
       port: 7301
       targetPort: lock
 ---
-# The names of the nodes: caddylock-0.caddylock-nodes and so on. They count also while
-# a node is not ready, or nodes that start could not find each other.
+# Gives the nodes their DNS names: caddylock-0.caddylock-nodes and so on. The names must resolve
+# before a node is ready, so that starting nodes find each other.
 apiVersion: v1
 kind: Service
 metadata:
@@ -41,7 +41,7 @@ data:
     		secret {env.LOCK_SECRET}
     		insecure_peers
 
-    		# A node that returns has another address, which some may learn late.
+    		# A restarted pod has a new IP address, and DNS may lag behind.
     		failback_delay 30s
     	}
     	layer4 {
@@ -70,11 +70,10 @@ metadata:
 spec:
   serviceName: caddylock-nodes
   replicas: 3
-  # All start at once: after a stop of the whole cluster the node that was stopped last
-  # has the locks, whichever that is.
+  # Start all pods at once. After a full stop, the node that stopped last has the saved locks, and
+  # that may be any of them.
   podManagementPolicy: Parallel
-  # In an update, a node is replaced once the one before it has been ready for so long.
-  # By then it has all the locks.
+  # Gives a restarted node time to get in sync before an update replaces the next one.
   minReadySeconds: 15
   selector:
     matchLabels:
@@ -85,7 +84,7 @@ spec:
         app: caddylock
     spec:
       terminationGracePeriodSeconds: 60
-      # A lock server asks Kubernetes nothing, so it gets no token for that.
+      # The lock server does not use the Kubernetes API.
       automountServiceAccountToken: false
       enableServiceLinks: false
       affinity:
@@ -124,22 +123,21 @@ spec:
           ports:
             - name: lock
               containerPort: 7301
-          # A process that does not speak is restarted.
+          # Restart a process that does not answer.
           livenessProbe:
             exec:
               command: [caddy, lock, ping]
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Clients are sent to nodes that know the active one. A standby does, and
-          # sends them on.
+          # A node is ready if it knows the active node. A standby redirects clients there.
           readinessProbe:
             exec:
               command: [caddy, lock, ping, --ready]
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
-          # An active node waits until another one has all the locks, and hands off.
+          # An active node waits until a standby is in sync, and hands off.
           lifecycle:
             preStop:
               exec:

@@ -1,12 +1,12 @@
-# Alert rules for Prometheus, one cluster a job. Load them with rule_files, and change the
-# thresholds of the last group to what is usual for your locks. increase() extrapolates, two
-# events to 2.07 for example, so what it counts is rounded.
+# Prometheus alert rules, for one job per cluster. Load them with rule_files, and adjust the
+# thresholds of the last group to your workload. Counts are rounded because increase() extrapolates:
+# two events may give 2.07.
 groups:
   - name: caddy-lock-cluster
     rules:
       - alert: CaddyLockNobodyActive
-        # The second part is for a cluster of which no node answers any more, the last one for
-        # Prometheus having heard of none within a day.
+        # The second clause fires if no node of a cluster answers any more. The third fires if
+        # Prometheus has seen no node at all for a day.
         expr: >-
           sum by (job) (caddy_lock_role{role="active"}) == 0
           or (count by (job) (last_over_time(caddy_lock_role[1d])) unless count by (job) (caddy_lock_role))
@@ -16,8 +16,8 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            No lock server is active, so nobody gets a lock. Start a node that is down; if all run,
-            the log of the first one in the peers list says what it waits for.
+            No lock server is active, so no locks are granted. Start any node that is down. If all
+            are running, the log of the first node in the peers list says what it is waiting for.
 
       - alert: CaddyLockSeveralActive
         expr: sum by (job) (caddy_lock_role{role="active"}) > 1
@@ -26,9 +26,9 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            {{ $value }} lock servers are active at once, so a key can have a holder on each: the
-            nodes do not hear each other. Mend the network between them, or what the log names
-            after "a peer cannot be reached". If these are clusters of their own, give each a job.
+            {{ $value }} lock servers are active at once, so a key can have a holder on each. The
+            nodes cannot reach each other: fix the network, or the error in the log event
+            "peer-unreachable". If they are separate clusters, give each its own job.
 
       - alert: CaddyLockTwoHolders
         expr: sum by (job) (increase(caddy_lock_conflicting_grants_total[15m])) > 0
@@ -36,9 +36,9 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            Keys had two holders: two nodes granted them that did not hear each other. The log of the active
-            node names them after "a key had two holders". Look at what they protect, if it does not refuse
-            old tokens.
+            Keys had two holders, because two nodes granted them during a partition. The active node
+            logs them with the event "conflict". Check the resources that they protect, unless these
+            reject old fencing tokens.
 
       - alert: CaddyLockNoStandby
         expr: >-
@@ -49,8 +49,8 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            {{ $labels.instance }} is the only node that has all locks: if it crashes, they are lost.
-            Do not restart it. Bring another node back; `caddy lock status` says what keeps it away.
+            {{ $labels.instance }} has no standby in sync, so a crash would lose its locks. Do not
+            restart it. Bring another node back; `caddy lock status` shows what is wrong.
 
       - alert: CaddyLockPeerDown
         expr: caddy_lock_peer_up == 0
@@ -59,8 +59,8 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} does not hear {{ $labels.peer }}. Start it if it is down; if it
-            runs, the logs of both say why they do not link.
+            {{ $labels.instance }} cannot reach {{ $labels.peer }}. Start the peer if it is down. If
+            it is running, the logs of both nodes say why they do not connect.
 
       - alert: CaddyLockNodesDiffer
         expr: caddy_lock_peer_agrees == 0
@@ -69,9 +69,10 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.peer }} is configured in another way than {{ $labels.instance }}: other access rules, another
-            limit or another secret. Clients notice it once the other one is active, and without access rules it
-            serves everybody. `caddy lock status` says what differs; give all nodes the same options.
+            {{ $labels.peer }} and {{ $labels.instance }} differ in their access rules, limits or
+            secret. Clients will notice when the active node changes, and a node without access
+            rules serves anyone. `caddy lock status` shows the difference. Give all nodes the same
+            options.
 
       - alert: CaddyLockStandbyBehind
         expr: caddy_lock_replication_lag_seconds > 5
@@ -80,8 +81,8 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            The standby {{ $labels.peer }} is {{ $value | humanizeDuration }} behind, and a crash of the
-            active node would lose as much. Look at its CPU, and at the network to it.
+            Standby {{ $labels.peer }} is {{ $value | humanizeDuration }} behind. A crash of the
+            active node would lose the changes of that time. Check the standby's CPU and network.
 
       - alert: CaddyLockFailovers
         expr: round(increase(caddy_lock_promotion_duration_seconds_count{cause="failover"}[30m])) > 2
@@ -89,8 +90,9 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} has had to take over again and again. Find out what crashes or
-            vanishes, and keep the active role away from it meanwhile: `caddy lock handoff --for 1h`.
+            Repeated failovers to {{ $labels.instance }}. Find the node that crashes or becomes
+            unreachable, and meanwhile keep it from becoming active with
+            `caddy lock handoff --for 1h`.
 
       - alert: CaddyLockDecisionsLost
         expr: >-
@@ -100,9 +102,9 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            In the last failover to {{ $labels.instance }} at least {{ $value }} decisions were lost,
-            so a key may have been granted twice. Look at what the locks protect, if it does not refuse
-            old tokens. With `replication sync` one crash loses nothing that was answered.
+            The last failover to {{ $labels.instance }} lost at least {{ $value }} changes, so a key
+            may have been granted twice. Check the resources that the locks protect, unless these
+            reject old fencing tokens. With `replication sync`, one crash loses no answered request.
 
       - alert: CaddyLockStorageFails
         expr: caddy_lock_storage_writable == 0
@@ -111,8 +113,9 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} cannot write Caddy's data directory: if it is the last node to stop, all locks
-            are lost. Mend that before you restart it; `caddy lock status` says what is wrong.
+            {{ $labels.instance }} cannot write Caddy's data directory. If it is the last node to
+            stop, all locks are lost. Fix this before you restart it; `caddy lock status` shows the
+            error.
 
       - alert: CaddyLockHandoffsFail
         expr: round(increase(caddy_lock_failed_handoffs_total[30m])) > 3
@@ -120,8 +123,8 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} wants to hand off and cannot. Its log names the other node; look at
-            that one's log.
+            Handoffs from {{ $labels.instance }} keep failing. Its log names the target node. Check
+            that node's log.
 
   - name: caddy-lock-clients
     rules:
@@ -134,8 +137,8 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Somebody has waited for a lock for {{ $value | humanizeDuration }}. `caddy lock ls --waiting`
-            names the keys, `caddy lock show KEY` who holds one.
+            A client has been waiting for a lock for {{ $value | humanizeDuration }}.
+            `caddy lock ls --waiting` lists the keys, and `caddy lock show KEY` shows the holder.
 
       - alert: CaddyLockHoldersDie
         expr: round(sum by (job) (increase(caddy_lock_expired_leases_total{awaited="true"}[15m]))) > 10
@@ -143,8 +146,8 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            About {{ $value }} leases ran out within 15 minutes while others waited for the key: holders
-            die, or forget to release. The log names them in lines with the event "lease-expired".
+            About {{ $value }} leases expired within 15 minutes while other clients waited. Holders
+            are crashing or forgetting to release. The log event "lease-expired" names them.
 
       - alert: CaddyLockRefusesClients
         expr: >-
@@ -154,8 +157,10 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Clients are refused with {{ $labels.code }}. Past max_keys, max_waiters_per_key, max_waiters or the memory, find
-            out who takes so many (`caddy lock status` says which it is) before you raise it; not-ready means that no node can decide.
+            Requests are rejected with {{ $labels.code }}. not-ready means that no node can grant
+            locks. The other codes mean that max_keys, max_waiters_per_key, max_waiters or the
+            memory limit is reached; `caddy lock status` shows which. Find the client responsible
+            before you raise a limit.
 
       - alert: CaddyLockClientNearLimit
         expr: >-
@@ -166,9 +171,10 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ with $labels.identity }}{{ . }}{{ else }}Clients without a name{{ end }} use {{ $value | humanizePercentage }}
-            of the {{ $labels.of }} that they may have. Past that they are refused: look whether they forget to release
-            (`caddy lock ls`), or raise their quota in the access rules.
+            {{ with $labels.identity }}{{ . }} uses{{ else }}Anonymous clients use{{ end }}
+            {{ $value | humanizePercentage }} of the allowed {{ $labels.of }}. Requests over the
+            limit are rejected. Check for unreleased locks with `caddy lock ls`, or raise the quota
+            in the access rules.
 
       - alert: CaddyLockDenies
         expr: sum by (job) (increase(caddy_lock_refusals_total{code="denied"}[15m])) > 0
@@ -176,8 +182,8 @@ groups:
           severity: info
         annotations:
           summary: >-
-            Clients ask for what the access rules do not allow. The log says who, and for which keys:
-            change the rules, or stop them.
+            The access rules are denying requests. The log names the clients and keys. Change the
+            rules, or stop the clients.
 
       - alert: CaddyLockClientsDoNotRead
         expr: round(increase(caddy_lock_unread_disconnects_total[15m])) > 3
@@ -185,5 +191,5 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} disconnects clients that do not read their replies. Look for a client that
-            hangs, or for a network that loses what is sent to it.
+            {{ $labels.instance }} is disconnecting clients that do not read their replies. Look for
+            a hung client, or for packet loss on the way to it.

@@ -1,5 +1,5 @@
-// Package check looks at the files of the folder above it with what others read them
-// with. It is a module of its own, because a lock server needs none of that:
+// Package check validates the files in packaging with the parsers of systemd, Docker and
+// Kubernetes. It is a separate module, so that the lock server does not depend on them:
 //
 //	cd packaging/check && go test -count=1 ./...
 package check

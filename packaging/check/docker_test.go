@@ -1,8 +1,6 @@
 package check
 
 import (
-	"bytes"
-	"os"
 	"strings"
 	"testing"
 
@@ -11,22 +9,18 @@ import (
 	"github.com/moby/buildkit/frontend/dockerfile/parser"
 )
 
-// The base image has the user 65532 for this.
-func TestTheImageIsNotRunByRoot(t *testing.T) {
+// The nonroot base image runs as user 65532.
+func TestImageDoesNotRunAsRoot(t *testing.T) {
 	t.Parallel()
 	text := read(t, "../Dockerfile")
 	if last := text[strings.LastIndex(text, "\nFROM "):]; !strings.HasPrefix(last, "\nFROM gcr.io/distroless/static-debian13:nonroot\n") || strings.Contains(last, "\nUSER ") {
-		t.Errorf("the image begins with %.80q", last)
+		t.Errorf("the last stage begins with %.80q, want the nonroot base and no USER", last)
 	}
 }
 
-func TestTheDockerfileIsOne(t *testing.T) {
+func TestDockerfilePassesLint(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../Dockerfile")
-	if err != nil {
-		t.Fatal(err)
-	}
-	parsed, err := parser.Parse(bytes.NewReader(text))
+	parsed, err := parser.Parse(strings.NewReader(read(t, "../Dockerfile")))
 	if err != nil {
 		t.Fatal(err)
 	}

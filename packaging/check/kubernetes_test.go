@@ -2,7 +2,6 @@ package check
 
 import (
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// objects are those of kubernetes.yaml.
+// objects holds the contents of kubernetes.yaml.
 type objects struct {
 	services []core.Service
 	config   core.ConfigMap
@@ -21,20 +20,16 @@ type objects struct {
 	nodes    apps.StatefulSet
 }
 
-// readObjects reads the file as Kubernetes does, but that nothing unknown is allowed.
+// readObjects parses the file as Kubernetes does, but rejects unknown fields.
 func readObjects(t *testing.T) (o objects) {
 	t.Helper()
-	text, err := os.ReadFile("../kubernetes.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for document := range strings.SplitSeq(string(text), "\n---\n") {
-		var what struct{ APIVersion, Kind string }
-		if err := yaml.Unmarshal([]byte(document), &what); err != nil {
+	for document := range strings.SplitSeq(read(t, "../kubernetes.yaml"), "\n---\n") {
+		var meta struct{ APIVersion, Kind string }
+		if err := yaml.Unmarshal([]byte(document), &meta); err != nil {
 			t.Fatal(err)
 		}
 		var into any
-		switch what.APIVersion + " " + what.Kind {
+		switch meta.APIVersion + " " + meta.Kind {
 		case "v1 Service":
 			o.services = append(o.services, core.Service{})
 			into = &o.services[len(o.services)-1]
@@ -45,16 +40,16 @@ func readObjects(t *testing.T) (o objects) {
 		case "apps/v1 StatefulSet":
 			into = &o.nodes
 		default:
-			t.Fatalf("what is a %s of %s?", what.Kind, what.APIVersion)
+			t.Fatalf("unexpected kind %s in API version %s", meta.Kind, meta.APIVersion)
 		}
 		if err := yaml.UnmarshalStrict([]byte(document), into); err != nil {
-			t.Errorf("%s: %v", what.Kind, err)
+			t.Errorf("%s: %v", meta.Kind, err)
 		}
 	}
 	return o
 }
 
-func TestTheObjectsOfKubernetesFitTogether(t *testing.T) {
+func TestKubernetesObjectsAreConsistent(t *testing.T) {
 	t.Parallel()
 	o := readObjects(t)
 	set, pod := &o.nodes.Spec, &o.nodes.Spec.Template
@@ -64,49 +59,49 @@ func TestTheObjectsOfKubernetesFitTogether(t *testing.T) {
 		selectors = append(selectors, s.Spec.Selector)
 		headless = headless || s.Name == set.ServiceName && s.Spec.ClusterIP == core.ClusterIPNone && s.Spec.PublishNotReadyAddresses
 		if port := s.Spec.Ports[0].TargetPort.StrVal; port != pod.Spec.Containers[0].Ports[0].Name {
-			t.Errorf("the service %s sends to the port %q", s.Name, port)
+			t.Errorf("service %s targets the unknown port %q", s.Name, port)
 		}
 	}
 	for _, selector := range selectors {
 		if !maps.Equal(selector, pod.Labels) {
-			t.Errorf("%v selects no node: they have %v", selector, pod.Labels)
+			t.Errorf("got the selector %v, want the pod labels %v", selector, pod.Labels)
 		}
 	}
 	if !headless {
-		t.Errorf("no service %s gives the nodes their names", set.ServiceName)
+		t.Errorf("no headless service %s publishes the nodes' names", set.ServiceName)
 	}
 	if nodes := strings.Count(o.config.Data["Caddyfile"], " "+o.nodes.Name+"-"); nodes != int(*set.Replicas) {
-		t.Errorf("the Caddyfile lists %d peers of %d", nodes, *set.Replicas)
+		t.Errorf("the Caddyfile lists %d peers, want %d", nodes, *set.Replicas)
 	}
 	wantVolumes(t, o)
 }
 
-// What the Pod Security Standard "restricted" asks for, and no token for Kubernetes.
-func TestAPodMayDoNothingThatItDoesNotNeed(t *testing.T) {
+// The pod meets the Pod Security Standard "restricted" and has no service account token.
+func TestPodHasLeastPrivilege(t *testing.T) {
 	t.Parallel()
 	o := readObjects(t)
 	pod := &o.nodes.Spec.Template.Spec
 	own := pod.Containers[0].SecurityContext
 	for what, holds := range map[string]bool{
-		"it has no token for Kubernetes":    is(pod.AutomountServiceAccountToken, false),
-		"it is not root":                    is(pod.SecurityContext.RunAsNonRoot, true) && *pod.SecurityContext.RunAsUser != 0,
-		"its system calls are filtered":     pod.SecurityContext.SeccompProfile.Type == core.SeccompProfileTypeRuntimeDefault,
-		"it gets no more rights":            is(own.AllowPrivilegeEscalation, false) && !is(own.Privileged, true),
-		"it has no capabilities":            slices.Equal(own.Capabilities.Drop, []core.Capability{"ALL"}) && len(own.Capabilities.Add) == 0,
-		"it writes to its volumes only":     is(own.ReadOnlyRootFilesystem, true),
-		"it has nothing of its machine":     !pod.HostNetwork && !pod.HostPID && !pod.HostIPC,
-		"its configuration has no secret":   !strings.Contains(o.config.Data["Caddyfile"], "secret ") || strings.Contains(o.config.Data["Caddyfile"], "secret {env."),
-		"nothing else runs beside the node": len(pod.Containers)+len(pod.InitContainers) == 1,
+		"no service account token":     is(pod.AutomountServiceAccountToken, false),
+		"a non-root user":              is(pod.SecurityContext.RunAsNonRoot, true) && *pod.SecurityContext.RunAsUser != 0,
+		"the default seccomp profile":  pod.SecurityContext.SeccompProfile.Type == core.SeccompProfileTypeRuntimeDefault,
+		"no privilege escalation":      is(own.AllowPrivilegeEscalation, false) && !is(own.Privileged, true),
+		"no capabilities":              slices.Equal(own.Capabilities.Drop, []core.Capability{"ALL"}) && len(own.Capabilities.Add) == 0,
+		"a read-only root file system": is(own.ReadOnlyRootFilesystem, true),
+		"no host namespaces":           !pod.HostNetwork && !pod.HostPID && !pod.HostIPC,
+		"no secret in its ConfigMap":   !strings.Contains(o.config.Data["Caddyfile"], "secret ") || strings.Contains(o.config.Data["Caddyfile"], "secret {env."),
+		"exactly one container":        len(pod.Containers)+len(pod.InitContainers) == 1,
 	} {
 		if !holds {
-			t.Errorf("it is not so that %s", what)
+			t.Errorf("want the pod to have %s", what)
 		}
 	}
 }
 
 func is(option *bool, value bool) bool { return option != nil && *option == value }
 
-// wantVolumes wants every mount to have its volume.
+// wantVolumes checks that every mount has a volume.
 func wantVolumes(t *testing.T, o objects) {
 	t.Helper()
 	var volumes []string

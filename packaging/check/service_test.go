@@ -15,8 +15,8 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// Anybody on the machine can ask Caddy at localhost:2019 to stop, or for other locks.
-func TestUsersOfTheMachineCannotEndTheService(t *testing.T) {
+// With the default endpoint, localhost:2019, any local user could stop or reconfigure Caddy.
+func TestLocalUsersCannotStopService(t *testing.T) {
 	t.Parallel()
 	if config := read(t, "../service.caddyfile"); !strings.Contains(config, "\n\tadmin unix//run/caddylock/admin.sock\n") {
 		t.Errorf("the admin endpoint is not the service's own socket in\n%s", config)
@@ -34,18 +34,18 @@ func wantLines(t *testing.T, unit string, lines ...string) {
 	}
 }
 
-func TestTheServiceKeepsItsSecretsToItself(t *testing.T) {
+func TestServiceProtectsSecrets(t *testing.T) {
 	t.Parallel()
 	wantLines(t, read(t, "../caddylock.service"), "LimitCORE=0", "UMask=0077", "StateDirectoryMode=0700", "ProtectProc=invisible", "NoNewPrivileges=yes")
 }
 
-func TestTheServiceWritesToItsOwnFoldersOnly(t *testing.T) {
+func TestServiceWritesOnlyItsOwnDirectories(t *testing.T) {
 	t.Parallel()
 	wantLines(t, read(t, "../caddylock.service"), "ProtectSystem=strict", "ProtectHome=yes", "PrivateTmp=yes", "StateDirectory=caddylock", "RuntimeDirectory=caddylock")
 }
 
 // Caddy calls chown when it begins a new log file.
-func TestTheServiceMayRollItsLogs(t *testing.T) {
+func TestServiceMayRotateLogs(t *testing.T) {
 	t.Parallel()
 	unit := read(t, "../caddylock.service")
 	if strings.LastIndex(unit, "\nSystemCallFilter=@chown\n") < strings.Index(unit, "\nSystemCallFilter=~@privileged\n") {

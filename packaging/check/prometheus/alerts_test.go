@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/prometheus/storage"
 )
 
-var parsing = parser.NewParser(parser.Options{})
+var promParser = parser.NewParser(parser.Options{})
 
 // alerts reads the rules as Prometheus does.
 func alerts(t *testing.T) (rules []rulefmt.Rule) {
@@ -26,7 +26,7 @@ func alerts(t *testing.T) (rules []rulefmt.Rule) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	groups, errs := rulefmt.Parse(file, false, model.LegacyValidation, parsing, nil)
+	groups, errs := rulefmt.Parse(file, false, model.LegacyValidation, promParser, nil)
 	for _, err := range errs {
 		t.Error(err)
 	}
@@ -39,7 +39,7 @@ func alerts(t *testing.T) (rules []rulefmt.Rule) {
 	return rules
 }
 
-// healthy is a cluster of two with nothing to complain about.
+// healthy is a two-node cluster for which no alert should fire.
 const healthy = `
 	caddy_lock_role{job="lock", instance="a", role="active"}  1x40
 	caddy_lock_role{job="lock", instance="a", role="standby"} 0x40
@@ -65,14 +65,14 @@ const healthy = `
 	caddy_lock_refusals_total{job="lock", instance="a", code="taken"} 0+5x40
 `
 
-// troubles are clusters that are not well, and the alerts that fire there.
-var troubles = map[string]struct {
-	// instead are series in the place of those of the same name in a healthy cluster.
-	instead string
-	fires   []string
+// scenarios lists cluster states and the alerts that should fire for each.
+var scenarios = map[string]struct {
+	// overrides replace the series with the same labels in the healthy cluster.
+	overrides string
+	fires     []string
 }{
-	"all is well": {},
-	"nobody is active": {
+	"healthy": {},
+	"no node is active": {
 		`caddy_lock_role{job="lock", instance="a", role="active"} 0x40`, []string{"CaddyLockNobodyActive"},
 	},
 	"another cluster does not answer any more": {
@@ -117,7 +117,7 @@ var troubles = map[string]struct {
 	"handoffs fail": {
 		`caddy_lock_failed_handoffs_total{job="lock", instance="a"} 0+1x40`, []string{"CaddyLockHandoffsFail"},
 	},
-	"somebody waits for long": {
+	"a client waits for a long time": {
 		`caddy_lock_longest_wait_seconds{job="lock", instance="a"} 0+60x40`, []string{"CaddyLockLongWait"},
 	},
 	"holders die": {
@@ -142,50 +142,50 @@ var troubles = map[string]struct {
 	},
 }
 
-// Each alert is to fire for what it is there for, and for nothing else.
+// Each alert must fire in its own scenarios and in no other.
 func TestAlertsFireWhenTheyShould(t *testing.T) {
 	rules := alerts(t)
-	for name, c := range troubles {
+	for name, c := range scenarios {
 		t.Run(name, func(t *testing.T) {
-			data := replace(scraped(t, healthy), scraped(t, c.instead))
+			data := replace(scraped(t, healthy), scraped(t, c.overrides))
 			var fires []string
 			for _, rule := range rules {
-				if alarms(t, &rule, data) {
+				if isFiring(t, &rule, data) {
 					fires = append(fires, rule.Alert)
 				}
 			}
 			if !slices.Equal(fires, c.fires) {
-				t.Errorf("there is an alarm for %q, want %q", fires, c.fires)
+				t.Errorf("got the alerts %q, want %q", fires, c.fires)
 			}
 		})
 	}
 	t.Run("nothing is scraped", func(t *testing.T) {
-		if !alarms(t, &rules[0], nil) {
-			t.Errorf("%s stays silent", rules[0].Alert)
+		if !isFiring(t, &rules[0], nil) {
+			t.Errorf("%s did not fire", rules[0].Alert)
 		}
 	})
 	t.Run("no cluster answers any more", func(t *testing.T) {
 		gone := scraped(t, `caddy_lock_role{job="lock", instance="a", role="active"} 1x20 _x20`)
-		if !alarms(t, &rules[0], gone) {
-			t.Errorf("%s stays silent", rules[0].Alert)
+		if !isFiring(t, &rules[0], gone) {
+			t.Errorf("%s did not fire", rules[0].Alert)
 		}
 	})
 }
 
-func TestEveryAlertIsTried(t *testing.T) {
+func TestEveryAlertHasScenario(t *testing.T) {
 	for _, rule := range alerts(t) {
 		tried := false
-		for _, c := range troubles {
+		for _, c := range scenarios {
 			tried = tried || slices.Contains(c.fires, rule.Alert)
 		}
 		if !tried {
-			t.Errorf("no cluster among the troubles has %s fire", rule.Alert)
+			t.Errorf("no scenario fires %s", rule.Alert)
 		}
 	}
 }
 
-func replace(all, instead series) series {
-	for _, one := range instead {
+func replace(all, overrides series) series {
+	for _, one := range overrides {
 		all = slices.DeleteFunc(all, func(s storage.Series) bool { return labels.Equal(s.Labels(), one.Labels()) })
 		all = append(all, one)
 	}
@@ -194,12 +194,12 @@ func replace(all, instead series) series {
 
 var labelUsed = regexp.MustCompile(`\$labels\.(\w+)`)
 
-// alarms reports whether the rule holds at the end of the data. There is one alert then, and
-// what it tells the person on call has to be there: an increase, which Prometheus extrapolates,
-// as a whole number.
-func alarms(t *testing.T, rule *rulefmt.Rule, data series) bool {
+// isFiring reports whether the rule fires at the end of the data. It also checks that the rule
+// fires only once, that the labels in its summary exist, and that a displayed increase, which
+// Prometheus extrapolates, is a whole number.
+func isFiring(t *testing.T, rule *rulefmt.Rule, data series) bool {
 	t.Helper()
-	engine := promql.NewEngine(promql.EngineOpts{MaxSamples: 100000, Timeout: time.Minute, Parser: parsing})
+	engine := promql.NewEngine(promql.EngineOpts{MaxSamples: 100000, Timeout: time.Minute, Parser: promParser})
 	query, err := engine.NewInstantQuery(t.Context(), data, nil, rule.Expr, time.Unix(0, 0).Add(40*time.Minute))
 	if err != nil {
 		t.Fatal(err)
@@ -214,11 +214,11 @@ func alarms(t *testing.T, rule *rulefmt.Rule, data series) bool {
 	}
 	for _, sample := range found {
 		if strings.Contains(rule.Annotations["summary"], "$value") && strings.Contains(rule.Expr, "increase(") && sample.F != math.Trunc(sample.F) {
-			t.Errorf("%s speaks of %v", rule.Alert, sample.F)
+			t.Errorf("%s shows the value %v, want a whole number", rule.Alert, sample.F)
 		}
 		for _, used := range labelUsed.FindAllStringSubmatch(rule.Annotations["summary"], -1) {
 			if !sample.Metric.Has(used[1]) {
-				t.Errorf("%s names the label %s, which %s has not got", rule.Alert, used[1], sample.Metric)
+				t.Errorf("%s uses the label %s, which %s lacks", rule.Alert, used[1], sample.Metric)
 			}
 		}
 	}

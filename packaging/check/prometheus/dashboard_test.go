@@ -7,10 +7,11 @@ import (
 	"testing"
 )
 
-// Grafana puts the interval in. Other variables are in strings.
+// Grafana substitutes the interval. The other variables are inside strings, so they parse as they
+// are.
 var variables = strings.NewReplacer("$__rate_interval", "1m")
 
-func TestTheDashboardAsksWhatPrometheusUnderstands(t *testing.T) {
+func TestDashboardQueriesParse(t *testing.T) {
 	file, err := os.ReadFile("../../grafana-dashboard.json")
 	if err != nil {
 		t.Fatal(err)
@@ -24,16 +25,16 @@ func TestTheDashboardAsksWhatPrometheusUnderstands(t *testing.T) {
 	if err := json.Unmarshal(file, &dashboard); err != nil {
 		t.Fatal(err)
 	}
-	asked := 0
+	queries := 0
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			asked++
-			if _, err := parsing.ParseExpr(variables.Replace(target.Expr)); err != nil {
+			queries++
+			if _, err := promParser.ParseExpr(variables.Replace(target.Expr)); err != nil {
 				t.Errorf("%s: %s: %v", panel.Title, target.Expr, err)
 			}
 		}
 	}
-	if asked == 0 {
-		t.Error("the dashboard asks nothing")
+	if queries == 0 {
+		t.Error("the dashboard has no queries")
 	}
 }

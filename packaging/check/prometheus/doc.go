@@ -1,3 +1,3 @@
-// Package prometheus runs the alert rules in Prometheus's own engine, on clusters that are
-// well and on others, and has its parser read what the dashboard asks.
+// Package prometheus tests the alert rules in Prometheus's engine, on healthy and faulty clusters,
+// and parses the dashboard's queries.
 package prometheus

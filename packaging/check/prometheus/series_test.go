@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 )
 
-// series are what Prometheus has scraped, one value a minute.
+// series is scraped data, with one sample per minute.
 type series []storage.Series
 
 // scraped reads series in the notation of Prometheus's own tests: a name with labels, and
@@ -24,7 +24,7 @@ func scraped(t *testing.T, text string) (all series) {
 		if line == "" {
 			continue
 		}
-		name, values, err := parsing.ParseSeriesDesc(line)
+		name, values, err := promParser.ParseSeriesDesc(line)
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}
@@ -72,7 +72,7 @@ func matches(name labels.Labels, matchers []*labels.Matcher) bool {
 	return true
 }
 
-// seriesSet hands out series one after the other.
+// seriesSet implements [storage.SeriesSet].
 type seriesSet struct {
 	now  storage.Series
 	rest series
