@@ -1,11 +1,9 @@
-// Package caddylock plugs the lock server into Caddy. Importing it is all there
-// is to do:
+// Package caddylock registers the lock server with Caddy. Import it, or build Caddy with:
 //
 //	xcaddy build --with github.com/caddylock/caddylock
 //
-// The modules themselves are in package caddymodule, the command line "caddy lock"
-// in package command. The standard modules of caddy-l4 come along, for a lock
-// server listens through them.
+// The Caddy modules are in package caddymodule, and the "caddy lock" commands in package command.
+// This package also registers the standard modules of caddy-l4, which provide the listeners.
 package caddylock
 
 import (

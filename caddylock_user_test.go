@@ -11,12 +11,11 @@ import (
 	"testing"
 )
 
-// userVersion is the version of this module that the users' programs ask for.
+// userVersion is the version of this module that the test programs require.
 const userVersion = "v0.9.0-test"
 
-// user is somebody's module on a machine that has never seen another one: the
-// module cache is empty, and the only proxy serves this module and nothing else.
-// What needs one module more fails.
+// user is a user's module on a fresh machine. The module cache is empty and the proxy serves only
+// this module, so any other dependency fails the build.
 type user struct {
 	t   *testing.T
 	dir string
@@ -28,16 +27,15 @@ func newUser(t *testing.T, program string) *user {
 	u := &user{t: t, dir: t.TempDir(), env: append(os.Environ(),
 		"GOENV=off", "GOWORK=off", "GOTOOLCHAIN=local", "GOFLAGS=-modcacherw -buildvcs=false",
 		"GOSUMDB=off", "GOPRIVATE=", "GONOPROXY=none", "GOVCS=*:off",
-		"GOMODCACHE="+t.TempDir(), "GOPROXY=file://"+filepath.ToSlash(proxyOfThis(t)),
+		"GOMODCACHE="+t.TempDir(), "GOPROXY=file://"+filepath.ToSlash(localProxy(t)),
 	)}
 	u.write("go.mod", "module example.com/user\n\ngo 1.26.0\n")
 	u.write("main.go", program)
 	return u
 }
 
-// proxyOfThis makes the folder of a module proxy that has this checkout as its
-// only module.
-func proxyOfThis(t *testing.T) string {
+// localProxy creates a module proxy directory that serves only this checkout.
+func localProxy(t *testing.T) string {
 	t.Helper()
 	proxy := t.TempDir()
 	versions := filepath.Join(proxy, filepath.FromSlash(module), "@v")
@@ -52,12 +50,12 @@ func proxyOfThis(t *testing.T) string {
 	} {
 		write(t, filepath.Join(versions, name), content)
 	}
-	zipThis(t, filepath.Join(versions, userVersion+".zip"))
+	zipCheckout(t, filepath.Join(versions, userVersion+".zip"))
 	return proxy
 }
 
-// zipThis packs the checkout as a proxy serves it. Only sources matter here.
-func zipThis(t *testing.T, path string) {
+// zipCheckout packs the checkout's Go sources as a module zip.
+func zipCheckout(t *testing.T, path string) {
 	t.Helper()
 	file, err := os.Create(path)
 	if err != nil {
@@ -113,7 +111,7 @@ func (u *user) read(name string) string {
 	return string(content)
 }
 
-// run runs a command in the user's module and returns all that it says.
+// run runs a command in the user's module and returns its combined output.
 func (u *user) run(name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(u.t.Context(), name, args...)
 	cmd.Dir, cmd.Env = u.dir, u.env
@@ -121,7 +119,7 @@ func (u *user) run(name string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// must is run for what has to succeed.
+// must is like run, but fails the test on an error.
 func (u *user) must(name string, args ...string) string {
 	u.t.Helper()
 	out, err := u.run(name, args...)
@@ -157,9 +155,8 @@ func main() {
 }
 `
 
-// TestAUsersProgramGetsNoCaddy goes the way of a user: go get, go mod tidy, go
-// build. The go command never so much as asks for another module.
-func TestAUsersProgramGetsNoCaddy(t *testing.T) {
+// The test takes a user's steps: go get, go mod tidy, go build. None may need another module.
+func TestClientDoesNotDependOnCaddy(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, programWithLocks)
 	u.must("go", "get", module+"/client@"+userVersion)
@@ -180,14 +177,14 @@ func TestAUsersProgramGetsNoCaddy(t *testing.T) {
 	if len(built.Deps) != 1 || built.Deps[0].Path != module {
 		t.Errorf("the program is built from %v, want %s alone", built.Deps, module)
 	}
-	nobody := "unix/" + filepath.Join(t.TempDir(), "nobody.sock")
-	if out := u.must(program, nobody); out != "true\n" {
-		t.Errorf("without a server the program says %q, want that none is available", out)
+	missing := "unix/" + filepath.Join(t.TempDir(), "missing.sock")
+	if out := u.must(program, missing); out != "true\n" {
+		t.Errorf("without a server the program printed %q, want true", out)
 	}
 }
 
-// TestAProgramWithTheServerNeedsCaddy shows that the test above would notice.
-func TestAProgramWithTheServerNeedsCaddy(t *testing.T) {
+// This shows that the test above would detect a dependency.
+func TestServerDependsOnCaddy(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, "package main\n\nimport _ \""+module+"\"\n\nfunc main() {}\n")
 	out, err := u.run("go", "get", module+"@"+userVersion)
@@ -195,12 +192,12 @@ func TestAProgramWithTheServerNeedsCaddy(t *testing.T) {
 		out, err = u.run("go", "mod", "tidy")
 	}
 	if err == nil || !strings.Contains(out, "github.com/caddyserver/") {
-		t.Errorf("the go command says %q, %v, want that it misses Caddy", out, err)
+		t.Errorf("got %q, %v; want an error about the missing Caddy module", out, err)
 	}
 }
 
-// The database that package sqltest brings is for tests alone.
-func TestTheServerGetsNoDatabaseDriver(t *testing.T) {
+// The database driver of package sqltest is only for tests.
+func TestServerHasNoDatabaseDriver(t *testing.T) {
 	t.Parallel()
 	for _, dep := range dependencies(t, module) {
 		if strings.HasPrefix(dep, "modernc.org/") {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// fakeVulncheck prints $REPORT, or what $COPIED has if it is given a copy of the database, and
-// fails as govulncheck does.
+// fakeVulncheck prints $REPORT, or $COPIED when it is given the fallback database. It uses the exit
+// codes of govulncheck.
 const fakeVulncheck = `#!/bin/sh
 case "$*" in *-db*) REPORT=$COPIED ;; esac
 printf '%b\n' "$REPORT"
@@ -22,7 +22,7 @@ esac
 exit 1
 `
 
-func TestABinaryWithVulnerabilitiesThatAReleaseMendsIsRefused(t *testing.T) {
+func TestFixableVulnerabilityFailsScan(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -39,28 +39,28 @@ func TestABinaryWithVulnerabilitiesThatAReleaseMendsIsRefused(t *testing.T) {
 		offline  = `govulncheck: fetching vulnerabilities: no such host`
 		ofGo     = `=== Symbol Results ===\n\nVulnerability #1: GO-1\n    Text\n  Standard library\n    Found in: net/http@go1.26.8\n    Fixed in: net/http@go1.26.10\n\nYour code is affected.`
 		ofModule = `Vulnerability #1: GO-2\n  Module: example.com/m\n    Found in: example.com/m@v1.0.0\n    Fixed in: example.com/m@v1.0.1`
-		unmended = `Vulnerability #1: GO-3\n  Module: example.com/m\n    Found in: example.com/m@v1.0.0\n    Fixed in: N/A`
+		unfixed  = `Vulnerability #1: GO-3\n  Module: example.com/m\n    Found in: example.com/m@v1.0.0\n    Fixed in: N/A`
 	)
 	for _, c := range []struct {
 		name, report, copied string
 		passes               bool
-		says                 string
+		wantOutput           string
 	}{
 		{"none", clean, "", true, ""},
-		{"one of Go", ofGo, "", false, "GO in xcaddy.sh"},
-		{"one of a module", ofModule, "", false, "GO-2"},
-		{"one that no release mends", unmended, "", true, "GO-3"},
-		{"one of them mended", unmended + `\n\n` + ofGo, "", false, "GO-1"},
+		{"in Go", ofGo, "", false, "GO in xcaddy.sh"},
+		{"in a module", ofModule, "", false, "GO-2"},
+		{"without a fix", unfixed, "", true, "GO-3"},
+		{"one of two has a fix", unfixed + `\n\n` + ofGo, "", false, "GO-1"},
 		{"none in the copy", offline, clean, true, ""},
 		{"one in the copy", offline, ofGo, false, "GO-1"},
-		{"nothing to look at", offline, "", false, "could not look for known vulnerabilities: govulncheck: fetching"},
-		{"a copy that cannot be read", offline, "govulncheck: broken", false, "could not look for known vulnerabilities: govulncheck: broken"},
+		{"no database", offline, "", false, "could not scan for known vulnerabilities: govulncheck: fetching"},
+		{"a copy that cannot be read", offline, "govulncheck: broken", false, "could not scan for known vulnerabilities: govulncheck: broken"},
 	} {
 		cmd := exec.Command(".ci/vulnerabilities", filepath.Join(dir, "govulncheck"), "caddy")
 		cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "REPORT=" + c.report, "COPIED=" + c.copied}
 		out, err := cmd.CombinedOutput()
-		if (err == nil) != c.passes || !strings.Contains(string(out), c.says) {
-			t.Errorf("%s: %v, and it says\n%s", c.name, err, out)
+		if (err == nil) != c.passes || !strings.Contains(string(out), c.wantOutput) {
+			t.Errorf("%s: got %v, want success = %t and %q in\n%s", c.name, err, c.passes, c.wantOutput, out)
 		}
 	}
 }

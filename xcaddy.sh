@@ -7,19 +7,19 @@
 #                              arguments given; it serves caddyfile.example
 #                              unless they name another configuration
 #
-# Needs Go and git, nothing else. If Go is older than the release below, it fetches that,
+# Needs only Go and git. If Go is older than the release below, the script fetches that release,
 # unless GOTOOLCHAIN is set.
 set -eu
 
-# The release of Go that the server is built with, or a newer one. It has no known
-# vulnerabilities: .ci/vulnerabilities fails if it has.
+# The server is built with this Go release or a newer one. .ci/vulnerabilities checks that it has no
+# known vulnerabilities.
 GO=1.27.3
 CADDY=v2.11.9
 CADDY_L4=v0.1.2
 XCADDY=v0.4.5
 OLDEST_GO=1.26
 MODULE=github.com/caddylock/caddylock
-UNSET="Unset that, here or with 'go env -u GOTOOLCHAIN'"
+UNSET="Unset it in the environment or with 'go env -u GOTOOLCHAIN'"
 
 here=$(cd "$(dirname "$0")" && pwd)
 
@@ -28,23 +28,23 @@ fail() {
 	exit 1
 }
 
-# release prints the release of Go that builds here.
+# release prints the Go release in use.
 release() { (cd / && go env GOVERSION | sed 's/^go//; s/[^0-9.].*//'); }
 
-# is_older says whether the first release of Go comes before the second.
+# is_older succeeds if the first Go release is older than the second.
 is_older() {
 	[ "$1" != "$2" ] && [ "$(printf '%s\n%s\n' "$1" "$2" | sort -t. -k1,1n -k2,2n -k3,3n | head -n 1)" = "$1" ]
 }
 
-# go_is_chosen says whether the user has chosen what builds here: by the variable GOTOOLCHAIN,
-# or by the name of a release in Go's settings. "local" there is what many systems come with.
+# go_is_chosen succeeds if the user has selected a toolchain, with the variable GOTOOLCHAIN or with
+# a release in Go's settings. The setting "local" is no choice, because many systems ship it.
 go_is_chosen() {
 	case "${GOTOOLCHAIN:-from $(go env GOTOOLCHAIN)}" in
 	auto | 'from ' | 'from local'* | 'from auto'* | 'from path'*) return 1 ;;
 	esac
 }
 
-# choose_go has Go fetch the release $GO if it is older itself.
+# choose_go switches to release $GO if the installed Go is older.
 choose_go() {
 	command -v go >/dev/null 2>&1 ||
 		fail "Go is not installed. Install Go $GO or newer from https://go.dev/dl/ and try again."
@@ -54,23 +54,23 @@ choose_go() {
 	have=$(release)
 	is_older "$have" "$OLDEST_GO" || return 0
 	if go_is_chosen; then
-		fail "GOTOOLCHAIN chooses a Go that is too old or cannot be had: ${have:-see above}. $UNSET, and try again."
+		fail "GOTOOLCHAIN selects a Go release that is too old or unavailable: ${have:-see above}. $UNSET, and try again."
 	fi
 	fail "Go $have is too old. Install Go $GO or newer from https://go.dev/dl/ and try again."
 }
 
-# warn_of_old_go is for the end, where it is seen.
+# warn_of_old_go runs last, so that the build output does not bury the warning.
 warn_of_old_go() {
 	is_older "$have" "$GO" || return 0
 	if go_is_chosen; then
-		why="GOTOOLCHAIN chooses it. $UNSET"
+		why="GOTOOLCHAIN selects it. $UNSET"
 	else
 		why="Go could not fetch a newer release, see above: install Go $GO or newer from https://go.dev/dl/"
 	fi
-	echo "xcaddy.sh: warning: this caddy is built with Go $have, which may have known vulnerabilities that Go $GO has not. $why, and build again." >&2
+	echo "xcaddy.sh: warning: this caddy is built with Go $have, which may have known vulnerabilities that Go $GO fixes. $why, and build again." >&2
 }
 
-# up_to_date says whether ./caddy is newer than everything it is made of.
+# up_to_date succeeds if ./caddy is newer than all its sources.
 up_to_date() {
 	[ -x "$here/caddy" ] &&
 		[ -z "$(find "$here" -newer "$here/caddy" \
@@ -79,7 +79,7 @@ up_to_date() {
 			-print | head -n 1)" ]
 }
 
-# names_config says whether arguments of "caddy run" choose a configuration.
+# names_config succeeds if the arguments for "caddy run" select a configuration.
 names_config() {
 	for arg; do
 		case $arg in
@@ -89,20 +89,19 @@ names_config() {
 	return 1
 }
 
-# this_folder names the plugin for xcaddy. A commit is built as the module that anybody
-# gets from the repository: so the binary tells its version, and nothing of the machine
-# that built it. A folder with changes, or without git, is built as it is, and its version
-# is "(devel)".
-this_folder() {
+# plugin_module prints xcaddy's --with argument. A clean checkout is built as the published module,
+# so the binary knows its version and contains no local paths. A directory with changes or without
+# git is built as it is, with the version "(devel)".
+plugin_module() {
 	if [ -e "$here/.git" ] && [ -z "$(git -C "$here" status --porcelain 2>&1)" ]; then
 		echo "$MODULE@$(git -C "$here" rev-parse HEAD)"
 	else
-		# xcaddy wants a version for a folder, too; v0.0.0 is never looked up.
+		# xcaddy needs a version even for a directory. It never looks up v0.0.0.
 		echo "$MODULE@v0.0.0=$here"
 	fi
 }
 
-# get_module_from_here has Go fetch the module with git, and git find it in this folder.
+# get_module_from_here makes Go fetch the module with git, and points git at this directory.
 get_module_from_here() {
 	GONOPROXY="$MODULE,$(go env GONOPROXY)"
 	GONOSUMDB="$MODULE,$(go env GONOSUMDB)"
@@ -116,13 +115,13 @@ build() {
 	tools=$(mktemp -d)
 	trap 'rm -rf "$tools"' EXIT INT TERM
 	echo "Building Caddy $CADDY with caddy-l4 $CADDY_L4 and the lock plugin; the first time takes a few minutes." >&2
-	# xcaddy runs here, also if GOOS and GOARCH name another system to build for.
+	# xcaddy itself runs on this machine, even when cross-compiling.
 	GOOS=$(go env GOHOSTOS) GOARCH=$(go env GOHOSTARCH) GOBIN="$tools" \
 		go install "github.com/caddyserver/xcaddy/cmd/xcaddy@$XCADDY" ||
 		fail "could not install xcaddy $XCADDY; see the message above"
 	(get_module_from_here && cd "$here" && "$tools/xcaddy" build "$CADDY" --output "$here/caddy" \
 		--with "github.com/mholt/caddy-l4@$CADDY_L4" \
-		--with "$(this_folder)") ||
+		--with "$(plugin_module)") ||
 		fail "the build failed; see the message above"
 	rm -rf "$tools"
 	trap - EXIT INT TERM

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// fakeGo is a go for xcaddy.sh. $INSTALLED is its own release; it can fetch others if
-// $FETCHES is set. The xcaddy that it installs writes down with which release it builds.
+// fakeGo replaces the go command. Its release is $INSTALLED, and it can fetch others if $FETCHES is
+// set. The xcaddy that it installs writes the release in use to the output file.
 const fakeGo = `#!/bin/sh
 release=$INSTALLED
 chosen=${GOTOOLCHAIN:-$DEFAULT}
@@ -48,8 +48,8 @@ func newBuilder(t *testing.T) *builder {
 	return b
 }
 
-// build returns the release of Go that caddy was built with; empty for none.
-func (b *builder) build(environ ...string) (release, said string) {
+// build returns the Go release that built caddy, or "" if the build failed, and the output.
+func (b *builder) build(environ ...string) (release, output string) {
 	b.t.Helper()
 	_ = os.Remove(filepath.Join(b.dir, "caddy"))
 	cmd := exec.Command(filepath.Join(b.dir, "xcaddy.sh"))
@@ -57,12 +57,12 @@ func (b *builder) build(environ ...string) (release, said string) {
 	out, err := cmd.CombinedOutput()
 	built, _ := os.ReadFile(filepath.Join(b.dir, "caddy"))
 	if (err == nil) != (len(built) > 0) {
-		b.t.Errorf("%q: %v, and there is a caddy of %q: %s", environ, err, built, out)
+		b.t.Errorf("%q: the exit status (%v) does not match the binary (%q): %s", environ, err, built, out)
 	}
 	return strings.TrimSpace(string(built)), string(out)
 }
 
-func TestTheServerIsBuiltWithAReleaseOfGoWithoutKnownVulnerabilities(t *testing.T) {
+func TestBuildUsesPinnedOrNewerGo(t *testing.T) {
 	t.Parallel()
 	b := newBuilder(t)
 	script, err := os.ReadFile("xcaddy.sh")
@@ -71,27 +71,27 @@ func TestTheServerIsBuiltWithAReleaseOfGoWithoutKnownVulnerabilities(t *testing.
 	}
 	pinned := string(regexp.MustCompile(`(?m)^GO=(.*)$`).FindSubmatch(script)[1])
 	for _, c := range []struct {
-		name    string
-		environ []string
-		release string
-		says    string
+		name       string
+		environ    []string
+		release    string
+		wantOutput string
 	}{
-		{"an older Go fetches it", []string{"INSTALLED=1.26.8", "FETCHES=1"}, pinned, ""},
-		{"an older Go that fetches what it is asked for, too", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=auto"}, pinned, ""},
-		{"a much older one, too", []string{"INSTALLED=1.21.0", "FETCHES=1"}, pinned, ""},
-		{"a newer Go builds itself", []string{"INSTALLED=1.99.10"}, "1.99.10", ""},
-		{"the user chooses", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=go1.26.10"}, "1.26.10", "GOTOOLCHAIN chooses it"},
-		{"the user chooses what is installed", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=local"}, "1.26.8", "GOTOOLCHAIN chooses it"},
-		{"the user has chosen for good", []string{"INSTALLED=1.26.8", "FETCHES=1", "DEFAULT=go1.26.10"}, "1.26.10", "go env -u GOTOOLCHAIN"},
-		{"it cannot be fetched", []string{"INSTALLED=1.26.8"}, "1.26.8", "warning: this caddy is built with Go 1.26.8, which may have known vulnerabilities that Go " + pinned + " has not. Go could not fetch"},
-		{"it cannot be fetched by a Go that is too old", []string{"INSTALLED=1.25.9"}, "", "Go 1.25.9 is too old. Install Go " + pinned},
-		{"a Go that knows no GOTOOLCHAIN", []string{"INSTALLED=1.20.1", "DEFAULT="}, "", "Go 1.20.1 is too old. Install Go " + pinned},
-		{"the user chooses one that is too old", []string{"INSTALLED=1.25.9", "GOTOOLCHAIN=local"}, "", "GOTOOLCHAIN chooses a Go that is too old or cannot be had: 1.25.9. Unset that"},
-		{"the user chooses one that cannot be fetched", []string{"INSTALLED=1.26.8", "GOTOOLCHAIN=go1.26.10"}, "", "cannot be had: see above. Unset that"},
+		{"older Go", []string{"INSTALLED=1.26.8", "FETCHES=1"}, pinned, ""},
+		{"older Go with GOTOOLCHAIN=auto", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=auto"}, pinned, ""},
+		{"much older Go", []string{"INSTALLED=1.21.0", "FETCHES=1"}, pinned, ""},
+		{"newer Go", []string{"INSTALLED=1.99.10"}, "1.99.10", ""},
+		{"the user selects", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=go1.26.10"}, "1.26.10", "GOTOOLCHAIN selects it"},
+		{"the user selects the installed Go", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=local"}, "1.26.8", "GOTOOLCHAIN selects it"},
+		{"Go's settings select a release", []string{"INSTALLED=1.26.8", "FETCHES=1", "DEFAULT=go1.26.10"}, "1.26.10", "go env -u GOTOOLCHAIN"},
+		{"the fetch fails", []string{"INSTALLED=1.26.8"}, "1.26.8", "warning: this caddy is built with Go 1.26.8, which may have known vulnerabilities that Go " + pinned + " fixes. Go could not fetch"},
+		{"the fetch fails and Go is too old", []string{"INSTALLED=1.25.9"}, "", "Go 1.25.9 is too old. Install Go " + pinned},
+		{"Go predates GOTOOLCHAIN", []string{"INSTALLED=1.20.1", "DEFAULT="}, "", "Go 1.20.1 is too old. Install Go " + pinned},
+		{"the user chooses one that is too old", []string{"INSTALLED=1.25.9", "GOTOOLCHAIN=local"}, "", "GOTOOLCHAIN selects a Go release that is too old or unavailable: 1.25.9. Unset it"},
+		{"the user chooses one that cannot be fetched", []string{"INSTALLED=1.26.8", "GOTOOLCHAIN=go1.26.10"}, "", "unavailable: see above. Unset it"},
 	} {
-		release, said := b.build(c.environ...)
-		if release != c.release || !strings.Contains(said, c.says) || c.says == "" && strings.Contains(said, "warning") {
-			t.Errorf("%s: built with %q, want %q; it says\n%s", c.name, release, c.release, said)
+		release, output := b.build(c.environ...)
+		if release != c.release || !strings.Contains(output, c.wantOutput) || c.wantOutput == "" && strings.Contains(output, "warning") {
+			t.Errorf("%s: built with %q, want %q and %q in\n%s", c.name, release, c.release, c.wantOutput, output)
 		}
 	}
 }

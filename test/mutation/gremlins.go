@@ -87,7 +87,7 @@ func (g gremlins) test(ctx context.Context, mutants []mutant, report func(mutant
 
 var outcome = regexp.MustCompile(`^ *([A-Z ]+) ([A-Z_]+) at (.+):(\d+):(\d+)$`)
 
-// unleash has gremlins test the selected mutants. It reports all mutants of the package.
+// unleash runs gremlins on the selected mutants. It reports all mutants of the package.
 func (g gremlins) unleash(ctx context.Context, pkg string, selected []mutant, report func(s site, status string)) error {
 	settings, err := goCommandEnv(g.runner, selected)
 	if err != nil {

@@ -31,7 +31,7 @@ func names(mutants []mutant) (all []string) {
 	return all
 }
 
-func TestANameHasTheFunctionAndTheCodeButNoPosition(t *testing.T) {
+func TestMutantNameOmitsPosition(t *testing.T) {
 	inFolder(t, map[string]string{"p.go": "package p\nconst c = 1 <= 2\nfunc (h *heap[T]) grow() {\n\th.n++ // why\n\th.n++\n}\n"})
 	mutants := []mutant{{site: site{"p.go", 5, 5, "K"}}, {site: site{"p.go", 4, 5, "K"}}, {site: site{"p.go", 2, 13, "K"}}}
 	err := nameMutants(mutants)
@@ -41,7 +41,7 @@ func TestANameHasTheFunctionAndTheCodeButNoPosition(t *testing.T) {
 	}
 }
 
-func TestAnEquivalentMutantNeedsAReasonAndMustExist(t *testing.T) {
+func TestEquivalentMutantMustExistAndHaveReason(t *testing.T) {
 	inFolder(t, map[string]string{equivalentDir + "/p.txt": "# Why.\r\na\r\ngone\r\n\r\nb\r\n"})
 	mutants := []mutant{{name: "a"}, {name: "b"}}
 	err := markEquivalent("some/p", mutants)
@@ -63,7 +63,7 @@ diff --git q/testdata/stories/a.txt q/testdata/stories/a.txt
 @@ -1 +1 @@
 `
 
-func TestASampleBeginsWithChangedLinesAndFollowsItsSeed(t *testing.T) {
+func TestSamplePrefersChangedLinesAndFollowsSeed(t *testing.T) {
 	changed := parseDiff(diff)
 	if !changed.packages["p"] || !changed.packages["q"] || len(changed.packages) != 2 {
 		t.Errorf("changed packages: %v, want p and q", changed.packages)
@@ -82,7 +82,7 @@ func TestASampleBeginsWithChangedLinesAndFollowsItsSeed(t *testing.T) {
 	}
 }
 
-func TestAMutantThatGremlinsDidNotTestCountsAsASurvivor(t *testing.T) {
+func TestUntestedMutantSurvives(t *testing.T) {
 	var out strings.Builder
 	s := score{out: &out, total: 7}
 	for _, status := range []string{"KILLED", "NOT VIABLE", "LIVED", "NOT COVERED", "TIMED OUT"} {
@@ -95,7 +95,7 @@ func TestAMutantThatGremlinsDidNotTestCountsAsASurvivor(t *testing.T) {
 	}
 }
 
-func TestTheRunnerTellsOutcomesApart(t *testing.T) {
+func TestRunnerClassifiesOutcomes(t *testing.T) {
 	for body, want := range map[string]error{"": nil, "t.Fail()": errTestsFail, "for {}": errTestsFail, `_ = "a" - "b"`: errNotViable} {
 		inFolder(t, map[string]string{
 			"go.mod":    "module p\n",

@@ -1,9 +1,9 @@
-// Lint looks for what go vet and staticcheck do not:
+// Lint runs the checks that go vet and staticcheck lack:
 //
 //	lint ./...
 //
-// Tried and left out, for they found nothing but false alarms: errorlint, bodyclose, nilerr,
-// noctx, contextcheck, predeclared.
+// It omits errorlint, bodyclose, nilerr, noctx, contextcheck and predeclared, which report only
+// false positives here.
 package main
 
 import (
@@ -21,26 +21,26 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// unchecked are functions whose errors may be ignored without a word.
+// unchecked lists the functions whose errors may be ignored silently.
 var unchecked = []string{
-	// A connection, or what was read from one, is over then, whatever it says.
+	// The connection or body is finished, whatever Close returns.
 	"(net.Conn).Close",
 	"(io.ReadCloser).Close",
-	// Flush has the error.
+	// Flush reports the error.
 	"fmt.Fprint(*text/tabwriter.Writer)",
 	"fmt.Fprintf(*text/tabwriter.Writer)",
 }
 
-// unasked are rules of gosec that do not fit here.
-var unasked = []string{
+// excludedRules lists the gosec rules that do not apply here.
+var excludedRules = []string{
 	"G103", // unsafe: the few uses say why they are safe
-	"G104", // unchecked errors: errcheck knows better
-	"G115", // conversions of numbers: it does not see that they are bounded elsewhere
-	"G204", // commands made of variables: "caddy lock run" is there for them
+	"G104", // unchecked errors: errcheck covers them
+	"G115", // integer conversions: gosec misses bounds that are checked elsewhere
+	"G204", // commands from variables: the purpose of "caddy lock run"
 	"G304", // files named by variables: operators name them
-	"G404", // random numbers that can be guessed: they spread load, secrets come from crypto/rand
+	"G404", // weak random numbers: used only to spread load; secrets come from crypto/rand
 	"G702", // as G204
-	"G703", // as G304; what the status page serves is in an embed.FS
+	"G703", // as G304; the status page serves only an embed.FS
 }
 
 func main() {
@@ -53,18 +53,18 @@ func main() {
 	}
 }
 
-// lint prints what it finds in packages, but for their tests.
+// lint prints the findings for the packages, excluding their tests.
 func lint(patterns []string) (found bool, err error) {
 	errcheck.DefaultExcludedSymbols = append(errcheck.DefaultExcludedSymbols, unchecked...)
-	if err := gosec.Analyzer.Flags.Set("exclude", strings.Join(unasked, ",")); err != nil {
+	if err := gosec.Analyzer.Flags.Set("exclude", strings.Join(excludedRules, ",")); err != nil {
 		return false, err
 	}
-	// With less it takes words such as "token" for secrets.
+	// At low confidence, gosec mistakes words such as "token" for secrets.
 	if err := gosec.Analyzer.Flags.Set("confidence", "medium"); err != nil {
 		return false, err
 	}
-	// Dependencies are not gone through, which takes minutes: what is wanted of them is only
-	// which functions never return.
+	// Skip the analysis of dependencies. It takes minutes, and would only show which functions
+	// never return.
 	ctrlflow.Analyzer.FactTypes = nil
 	pkgs, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax}, patterns...)
 	if err != nil {

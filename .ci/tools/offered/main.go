@@ -1,11 +1,11 @@
-// Offered writes a Go test file that uses every exported name of packages, as programs may:
+// Offered writes a Go test file that uses the whole exported API of some packages:
 //
 //	offered -name 034df0c -dir CHECKOUT ./client ./client/fence > offered_test.go
 //
-// With -fields only types and their fields are used, as they are in configurations.
+// With -fields it uses only types and their fields, as a configuration does.
 //
-// The file is compiled with later states of the packages. It does not compile if a name or
-// a field has gone or has another type, or if an interface wants a method more.
+// The file is compiled against later versions of the packages. Compilation fails if a name or field
+// is removed or changes its type, or if an interface gains a method.
 package main
 
 import (
@@ -25,8 +25,8 @@ import (
 )
 
 func main() {
-	name := flag.String("name", "", "what the packages are a state of")
-	dir := flag.String("dir", ".", "the folder of their module")
+	name := flag.String("name", "", "the commit or release of the packages")
+	dir := flag.String("dir", ".", "the directory of their module")
 	fields := flag.Bool("fields", false, "use only types and their fields")
 	skip := flag.String("skip", "^$", "leave out the names and methods that match, such as pkg.Type or (*pkg.Type).Method")
 	flag.Parse()
@@ -41,11 +41,11 @@ func main() {
 	}
 }
 
-// writer writes the uses, and knows by what names the packages in them are imported.
+// writer generates the declarations and collects their imports.
 type writer struct {
 	bytes.Buffer
 	imports map[string]string // names, by path
-	fields  bool              // of all that is exported, only types and their fields
+	fields  bool              // use only types and their fields
 	skip    *regexp.Regexp
 }
 
@@ -87,7 +87,7 @@ func (w *writer) file(state, dir string, patterns []string) ([]byte, error) {
 	return format.Source(once) // gofmt breaks a line only if there is a break in it
 }
 
-// package names, so that the same one is imported once, and two with one name differ.
+// qualify returns a unique import name for a package, and records the import.
 func (w *writer) qualify(pkg *types.Package) string {
 	if w.imports[pkg.Path()] == "" {
 		name := pkg.Name()
@@ -102,7 +102,7 @@ func (w *writer) qualify(pkg *types.Package) string {
 func (w *writer) text(t types.Type) string { return types.TypeString(t, w.qualify) }
 
 func (w *writer) object(object types.Object) {
-	if _, is := object.(*types.TypeName); w.fields && !is {
+	if _, ok := object.(*types.TypeName); w.fields && !ok {
 		return
 	}
 	name := w.qualify(object.Pkg()) + "." + object.Name()
@@ -112,7 +112,7 @@ func (w *writer) object(object types.Object) {
 	switch object := object.(type) {
 	case *types.Const:
 		w.line("const _ %s = %s", w.text(types.Default(object.Type())), name)
-		// A key twice does not compile, so the value is the same.
+		// If the value changes, the map has a duplicate key and does not compile.
 		w.line("var _ = map[bool]int{false: 0, %s == %s: 0}", name, object.Val().ExactString())
 	case *types.Var:
 		w.line("var _ *%s = &%s", w.text(object.Type()), name)
@@ -141,7 +141,7 @@ func (w *writer) use(t types.Type, name string) {
 			w.line("var _ map[%s]bool", name)
 		}
 	case *types.Interface:
-		// What has the methods of then still is one.
+		// A type with the recorded methods must still implement the interface.
 		w.line("var _ = func(x %s) %s { return x }", w.text(under), name)
 	case *types.Basic:
 		w.line("var _ = func(x %s) %s { return %s(x) }", w.text(under), name, name)
@@ -157,14 +157,14 @@ func (w *writer) use(t types.Type, name string) {
 	}
 }
 
-// signature uses a type of functions, unless only its package can make one.
+// signature uses a function type, unless one of its parameters has an unexported type.
 func (w *writer) signature(s *types.Signature, name string) {
 	for variable := range s.Params().Variables() {
 		t := variable.Type()
-		if pointer, is := t.(*types.Pointer); is {
+		if pointer, ok := t.(*types.Pointer); ok {
 			t = pointer.Elem()
 		}
-		if named, is := t.(*types.Named); is && !named.Obj().Exported() && named.Obj().Pkg() != nil {
+		if named, ok := t.(*types.Named); ok && !named.Obj().Exported() && named.Obj().Pkg() != nil {
 			return
 		}
 	}
@@ -181,8 +181,7 @@ func (w *writer) methods(t types.Type, name string) {
 	}
 }
 
-// nameless returns a signature without the names of parameters. A receiver is the first of
-// them.
+// nameless returns a signature without parameter names. A receiver becomes the first parameter.
 func nameless(s *types.Signature, receiver types.Type) *types.Signature {
 	var params, results []*types.Var
 	if receiver != nil {
