@@ -90,8 +90,8 @@ func TestSuppressedLinesAreSummarized(t *testing.T) {
 			denied(log, "team-a", "192.0.2.1:5")
 		}
 		denied(log, "team-b", "192.0.2.1:5")
-		if logs.TakeAll(); logs.Len() != 0 {
-			t.Fatal("lines are left")
+		if got := len(logs.TakeAll()); got != defaultAllowance+1 {
+			t.Fatalf("got %d lines, want %d", got, defaultAllowance+1)
 		}
 		time.Sleep(interval)
 		synctest.Wait()
