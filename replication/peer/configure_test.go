@@ -81,7 +81,7 @@ func TestNodeDoesNotDialItself(t *testing.T) {
 	n.links.mu.Lock()
 	defer n.links.mu.Unlock()
 	if len(n.links.slots) != 1 {
-		t.Errorf("%d slots, want one for b", len(n.links.slots))
+		t.Errorf("got %d slots, want one for b", len(n.links.slots))
 	}
 }
 

@@ -257,7 +257,7 @@ func TestFailureString(t *testing.T) {
 	t.Parallel()
 	for f, want := range map[Failure]string{Silent: "silent", Refused: "refused", Rejected: "rejected", Unlisted: "unlisted", 0: "unknown"} {
 		if f.String() != want {
-			t.Errorf("%d is %q, want %q", f, f, want)
+			t.Errorf("Failure(%d).String() = %q, want %q", f, f, want)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestWrongSecretIsRejected(t *testing.T) {
 		})
 	}
 	if a.linked("b")+b.linked("a") != 0 {
-		t.Error("they were linked")
+		t.Error("a link came up, want none")
 	}
 }
 
@@ -181,7 +181,7 @@ func TestDiallingOwnAliasIsLogged(t *testing.T) {
 	w.mu.Unlock()
 	n.start()
 	if got := n.awaitFailure(t); got.why != Rejected {
-		t.Errorf("%v (%v), want rejected", got.why, got.err)
+		t.Errorf("got %v (%v), want rejected", got.why, got.err)
 	}
 	eventually(t, "it is logged", func() bool { return n.logged(peerIsSelf) == 1 })
 }
@@ -198,7 +198,7 @@ func TestSharedAddressIsLogged(t *testing.T) {
 	second := w.newNode(t, "a", "b")
 	second.start()
 	if got := second.awaitFailure(t); got.why != Rejected {
-		t.Errorf("%v (%v), want rejected", got.why, got.err)
+		t.Errorf("got %v (%v), want rejected", got.why, got.err)
 	}
 	eventually(t, "the first has logged it", func() bool { return first.logged(rejectedHere(codeSameAddress)) == 1 })
 }
@@ -244,7 +244,7 @@ func TestNodeWithoutPeersRejectsDials(t *testing.T) {
 		t.Errorf("Refuse returned %v, want an error that names node a", err)
 	}
 	if got := n.awaitFailure(t); got.why != Unlisted {
-		t.Errorf("%v (%v), want unlisted", got.why, got.err)
+		t.Errorf("got %v (%v), want unlisted", got.why, got.err)
 	}
 	if n.logged(rejectedByPeer(codeUnknownNode)) != 1 {
 		t.Errorf("logged %v, want the rejection once", n.logs.All())
@@ -323,7 +323,7 @@ func TestStalledHandshakeTimesOut(t *testing.T) {
 			stranger.expectClosed()
 			eventually(t, "it is logged", func() bool { return n.logged(handshakeTimeout) == 1 })
 			if n.linked("b") != 0 {
-				t.Error("it was linked")
+				t.Error("a link came up, want none")
 			}
 		})
 	}

@@ -19,7 +19,7 @@ import (
 type problem struct{ event, reason, message string }
 
 var (
-	unreachable      = problem{"peer-unreachable", "", "cannot reach a peer"}
+	unreachable      = problem{"peer-unreachable", "", "cannot connect to a peer"}
 	peerIsSelf       = problem{"peer-is-self", "", "a peer's address leads to this node itself"}
 	otherProtocol    = problem{"peer-other-protocol", "", "the server at a peer's address does not speak the peer protocol"}
 	badProof         = problem{"peer-unproven", "", "the server at a peer's address failed to authenticate"}

@@ -47,7 +47,7 @@ func TestLogLimitsStrangersFromOneHost(t *testing.T) {
 		}
 	}
 	if n.linked("b") != 0 {
-		t.Error("one of them was linked")
+		t.Error("a link came up, want none")
 	}
 }
 

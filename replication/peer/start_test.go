@@ -63,16 +63,16 @@ func startTogether(t *testing.T, round int, names []string) {
 		for _, n := range nodes {
 			for _, f := range n.failed() {
 				if f.why != Silent { // A dial may arrive before the peer is configured.
-					t.Errorf("%s reports %s as %v (%v)", n.name, f.addr, f.why, f.err)
+					t.Errorf("%s reports %s as %v (%v), want silent", n.name, f.addr, f.why, f.err)
 				}
 			}
 			for _, other := range nodes {
 				if n.linked(other.name) > 3 {
-					t.Errorf("%s linked %d times with %s", n.name, n.linked(other.name), other.name)
+					t.Errorf("%s linked %d times with %s, want at most 3", n.name, n.linked(other.name), other.name)
 				}
 			}
 			if n.logs.Len() > 0 {
-				t.Errorf("%s logs %v", n.name, n.logs.All())
+				t.Errorf("%s logged %v, want nothing", n.name, n.logs.All())
 			}
 		}
 	})
