@@ -6,38 +6,37 @@ import (
 	"strings"
 )
 
-// Dialect is how a database spells the statements of a SQL guard.
+// Dialect selects the statements that a [SQL] guard uses.
 type Dialect int
 
-// The dialects.
+// The supported dialects.
 const (
-	// Postgres is PostgreSQL from 9.5, and what follows it (CockroachDB,
-	// YugabyteDB). One statement; parameters are $1, $2.
+	// Postgres is PostgreSQL 9.5 or later, or a compatible database such as CockroachDB or
+	// YugabyteDB. A check takes one statement, with parameters $1, $2.
 	Postgres Dialect = iota + 1
-	// SQLite is SQLite from 3.35. One statement. Check must come before all reads
-	// of its transaction, or the transaction be begun as IMMEDIATE; otherwise
-	// SQLite ends it as busy when another one has written meanwhile.
+	// SQLite is SQLite 3.35 or later. A check takes one statement. Call Check before any read in
+	// the transaction, or begin the transaction as IMMEDIATE. Otherwise it fails as busy if another
+	// transaction has written in between.
 	SQLite
-	// MySQL is MySQL and MariaDB, with InnoDB. Two statements.
+	// MySQL is MySQL or MariaDB with InnoDB. A check takes two statements.
 	MySQL
-	// Standard is any other database, by a plain UPDATE, SELECT and INSERT, with
-	// parameters ? unless SQLConfig.Placeholder is set. Its UPDATE must report the
-	// rows that it matched, not only those that it changed, and its VARCHAR must hold
-	// every character of a name. Two transactions that are the first for one resource
-	// at once cannot both succeed here: one gets a duplicate key error and is to be
-	// run again.
+	// Standard is any other database. It uses plain UPDATE, SELECT and INSERT, with ? for
+	// parameters unless SQLConfig.Placeholder is set. UPDATE must report matched rows, not only
+	// changed ones, and VARCHAR must hold every character of a resource name. If two transactions
+	// create the row of a resource concurrently, one fails with a duplicate key and must be
+	// retried.
 	Standard
-	// SQLServer is Microsoft SQL Server from 2008 and Azure SQL, with the statements of
-	// Standard and parameters @p1, @p2. The driver has to send strings as NVARCHAR, as
-	// go-mssqldb does by default.
+	// SQLServer is Microsoft SQL Server 2008 or later, or Azure SQL. It uses the statements of
+	// Standard with parameters @p1, @p2. The driver must send strings as NVARCHAR, as go-mssqldb
+	// does by default.
 	SQLServer
-	// Oracle is Oracle Database, with the statements of Standard and parameters :1, :2.
-	// Its character set has to be Unicode (AL32UTF8, the default).
+	// Oracle is Oracle Database. It uses the statements of Standard with parameters :1, :2. The
+	// character set must be Unicode (AL32UTF8, the default).
 	Oracle
 )
 
-// statements are a dialect's. In them {table} stands for the table and ? for a
-// parameter, until they are filled.
+// statements holds the SQL of a dialect. Until expand replaces them, {table} stands for the table
+// name and ? for a parameter.
 type statements struct {
 	placeholder func(n int) string
 	schema      string
@@ -45,16 +44,15 @@ type statements struct {
 	update      string
 	selectOne   string
 	insert      string
-	// raise makes the token of a row the greater of what it was and what it is
-	// given, creates the row if there is none, and returns the token that the row
-	// has then. The row must be locked when it returns, and have been before the
-	// token was read.
+	// raise sets the resource's row to the greater of its token and the given one, creating the row
+	// if necessary, and returns the result. It must lock the row before reading the token, and
+	// leave it locked.
 	raise func(ctx context.Context, tx Tx, s statements, resource string, token int64) (int64, error)
 }
 
-// The upsert finds a row that another transaction inserted, even if that is not
-// in the snapshot of this one, waits for its end, and does not fail on it. An
-// INSERT that fails would end the transaction in PostgreSQL.
+// upsertReturning handles a concurrent insert of the same row, even one outside this transaction's
+// snapshot, by waiting for the other transaction. A plain INSERT would fail, which aborts the
+// transaction in PostgreSQL.
 const upsertReturning = `INSERT INTO {table} AS kept (resource_name, token) VALUES (?, ?)
 ON CONFLICT (resource_name) DO UPDATE
 SET token = CASE WHEN kept.token < excluded.token THEN excluded.token ELSE kept.token END
@@ -80,8 +78,8 @@ var dialects = map[Dialect]statements{
 	},
 	MySQL: {
 		placeholder: questionMark,
-		// Bytes, because text would compare without regard to case or to spaces at
-		// the end; InnoDB, because other engines have no transactions.
+		// Text columns would ignore case and trailing spaces. Engines other than InnoDB have no
+		// transactions.
 		schema: `CREATE TABLE IF NOT EXISTS {table} (
 	resource_name VARBINARY(255) NOT NULL PRIMARY KEY,
 	token BIGINT NOT NULL
@@ -95,8 +93,8 @@ ON DUPLICATE KEY UPDATE token = GREATEST(token, ?)`,
 	resource_name VARCHAR(255) NOT NULL PRIMARY KEY,
 	token BIGINT NOT NULL
 )`),
-	// VARCHAR would keep 日本 as ??, which no later statement finds. The collation tells
-	// names apart that differ in case or accents only.
+	// VARCHAR would store 日本 as ??, which no later statement finds. The collation distinguishes
+	// names that differ only in case or accents.
 	SQLServer: standard(numbered("@p"), `IF OBJECT_ID(N'{table}', N'U') IS NULL
 CREATE TABLE {table} (
 	resource_name NVARCHAR(255) COLLATE Latin1_General_BIN2 NOT NULL PRIMARY KEY,
@@ -121,24 +119,25 @@ WHERE resource_name = ?`,
 	}
 }
 
-func numbered(before string) func(n int) string {
-	return func(n int) string { return before + strconv.Itoa(n) }
+func numbered(prefix string) func(n int) string {
+	return func(n int) string { return prefix + strconv.Itoa(n) }
 }
 
 func questionMark(int) string { return "?" }
 
-// fill returns the statements with the table and the parameters in them.
-func (s statements) fill(table string, placeholder func(n int) string) statements {
+// expand substitutes the table name and the placeholders. A nil placeholder selects the dialect's
+// own.
+func (s statements) expand(table string, placeholder func(n int) string) statements {
 	if placeholder != nil {
 		s.placeholder = placeholder
 	}
 	for _, text := range []*string{&s.schema, &s.upsert, &s.update, &s.selectOne, &s.insert} {
-		*text = strings.ReplaceAll(s.number(*text), "{table}", table)
+		*text = strings.ReplaceAll(s.replacePlaceholders(*text), "{table}", table)
 	}
 	return s
 }
 
-func (s statements) number(text string) string {
+func (s statements) replacePlaceholders(text string) string {
 	var b strings.Builder
 	for n := 1; ; n++ {
 		before, after, found := strings.Cut(text, "?")
@@ -156,10 +155,9 @@ func raiseReturning(ctx context.Context, tx Tx, s statements, resource string, t
 	return greatest, err
 }
 
-// raiseAndSelect does not look at how many rows were affected: MySQL counts a row
-// that stays as it is as 0, or as 1, like an inserted one, if the connection asks
-// for matched rows. FOR UPDATE reads what is there now; a plain SELECT under
-// REPEATABLE READ could read what was there before.
+// raiseAndSelect ignores the number of affected rows, because MySQL reports an unchanged row as 0
+// or 1 depending on a connection flag. FOR UPDATE reads the current row, whereas a plain SELECT
+// under REPEATABLE READ could read an older version.
 func raiseAndSelect(ctx context.Context, tx Tx, s statements, resource string, token int64) (greatest int64, err error) {
 	if _, err := tx.ExecContext(ctx, s.upsert, resource, token, token); err != nil {
 		return 0, err
@@ -168,9 +166,8 @@ func raiseAndSelect(ctx context.Context, tx Tx, s statements, resource string, t
 	return greatest, err
 }
 
-// raiseOrInsert inserts right after an UPDATE that found nothing, without looking
-// again: a row that came between is not locked by this transaction and must not
-// be believed.
+// raiseOrInsert inserts the row if the UPDATE matched none. It does not SELECT in between, because
+// this transaction would hold no lock on a row that appeared meanwhile.
 func raiseOrInsert(ctx context.Context, tx Tx, s statements, resource string, token int64) (greatest int64, err error) {
 	result, err := tx.ExecContext(ctx, s.update, token, token, resource)
 	if err != nil {

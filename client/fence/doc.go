@@ -1,53 +1,45 @@
-// Package fence guards what a lock protects, on the side of what is protected.
+// Package fence lets a resource reject writes from a program that has lost its lock.
 //
-// A lock with a lease cannot keep a program that no longer holds it from acting
-// as if it did. A program is paused (garbage collection, a suspended machine, a
-// full disk), or its packet lies in a queue; meanwhile its lease runs out, the
-// next holder works, and then the first one goes on and writes. It cannot notice
-// in time: between its last look at the clock and the arrival of its write any
-// amount of time can pass. The lock server cannot help either: the write does not
-// go through it. And a lock server that fails over, or is cut in two by a broken
-// network, can for a moment give a lock to two.
+// A lease cannot stop a former holder from writing. The holder may be paused by garbage
+// collection, a suspended machine or a full disk, or its packets may be delayed. Meanwhile its
+// lease expires and the next holder starts. Checking the clock does not help, because any amount
+// of time can pass between the check and the write. The lock server never sees the write. A
+// failover or a partition can also give a key two holders.
 //
 //	holder A    token 33 |== works ==|...... paused ......| write, token 33
-//	                                 ^ lease over                  |
+//	                                 ^ lease expires               |
 //	holder B                           token 34 |= works =| write  |
 //	                                                        |      |
-//	resource    greatest token seen: 33                     34     34 > 33: refused
+//	resource    greatest token seen: 33                     34     34 > 33: rejected
 //
-// So every grant comes with a fencing token, a number greater than those of all
-// grants before it. Whoever writes sends the token along, and the resource
+// Every grant therefore has a fencing token, a number greater than all earlier tokens. The holder
+// sends it with each write, and the resource must
 //
-//  1. keeps the greatest token it has accepted, at least as durably as what it
-//     protects;
-//  2. refuses a write with a smaller one, and accepts an equal one: a holder may
-//     write many times;
-//  3. compares, remembers and writes in one step, which no other write to the
-//     same resource comes between;
-//  4. does so for every write. One path around the guard and nothing is guarded.
+//  1. store the greatest accepted token at least as durably as its data;
+//  2. reject a smaller token and accept an equal one, because a holder may write many times;
+//  3. compare the token, store it and write the data in one atomic step;
+//  4. do this for every write, because one unguarded path defeats the protection.
 //
-// The package does 1 to 3 where the resource is
+// This package implements rules 1 to 3:
 //
-//   - state of one process: [Memory], gone with the process;
-//   - rows of a database: [SQL], in the transaction of the write, as durable as
-//     the database;
-//   - an HTTP service: [Handler], on top of a [Guard].
+//   - [Memory] guards the state of one process, and ends with it.
+//   - [SQL] guards database rows, in the transaction of the write.
+//   - [Handler] guards an HTTP service with any [Guard].
 //
-// The example of a file shows the same for what has no transactions.
+// The file example applies the rules to a resource without transactions.
 //
-// # What it does not do
+// # Limits
 //
-// A guard orders writes; it does not undo them. What the earlier holder wrote
-// before the later one came stays, finished or not, so what takes several writes
-// must be one transaction, or be such that the next holder can tell and repair
-// what is half done. Work that depends on a read must read after it was admitted,
-// under the same guard. A guard also learns of a new holder only from the new
-// holder's first write: until then the earlier holder's writes pass, which is
-// harmless, as they come before everything the new holder does.
+// A guard orders writes but does not undo them, so a former holder's partial work remains. Put
+// related writes in one transaction, or let the next holder detect and repair partial work. If a
+// write depends on a read, do the read under the same guard.
 //
-// One lock protects one resource, or several, but the tokens of one resource must
-// all come from locks of one cluster, and of one key if the lock is to exclude at
-// all. A token is a number that anybody can make up: a caller who sends the
-// greatest one there is shuts out all others for good. And who knows the token of
-// a lock can release that lock, so tokens are not shown to strangers.
+// A guard learns of a new holder only from its first write. Until then it accepts the former
+// holder's writes. That is safe, because they precede all work of the new holder.
+//
+// One lock may protect several resources. All tokens for one resource must come from one cluster,
+// and from one key if the lock is to provide mutual exclusion.
+//
+// Tokens are not authenticated. A caller that sends [MaxToken] locks out all others permanently. A
+// token can also be used to release its lock, so do not show tokens to untrusted parties.
 package fence

@@ -14,20 +14,16 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 )
 
-// writeFenced replaces the data of the file at path, unless the file was written
-// with a greater token.
+// writeFenced replaces the data of the file at path, unless the file was written with a greater
+// token.
 //
-// The token is the file's first line, so that one rename changes both: whatever
-// is lost in a crash, token and data belong together, and a restart forgets
-// nothing. If the file must not have such a line, keep the token in a second file,
-// and write that one first: a crash between the two then leaves a token without
-// its data, which refuses too much and never too little.
+// The token is the file's first line, so one rename changes both, and they stay consistent after a
+// crash. If the format allows no such line, keep the token in a second file and write that one
+// first. A crash in between then rejects too many writes, but never too few.
 //
-// A rename does not compare. What makes comparing and writing one step is the
-// exclusive lock on a file beside it, which the system takes back when a process
-// dies and which lasts only as long as the write. It excludes processes of this
-// machine (and not on every network file system); that is what files are shared
-// by here.
+// An exclusive lock on a sibling file makes the comparison and the write atomic. The kernel
+// releases it if the process dies. It excludes only processes on this machine, and does not work on
+// every network file system.
 func writeFenced(path string, token uint64, data []byte) error {
 	unlock, err := flock(path + ".lock")
 	if err != nil {
@@ -44,8 +40,8 @@ func writeFenced(path string, token uint64, data []byte) error {
 	return replace(path, fmt.Appendf(nil, "%d\n%s", token, data))
 }
 
-// readFenced returns token 0 if there is no file. A file that is not as
-// writeFenced left it is an error, not a beginning.
+// readFenced returns token 0 if the file does not exist. A file without a valid token is an error,
+// because treating it as new would admit stale writers.
 func readFenced(path string) (token uint64, data []byte, err error) {
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -59,10 +55,9 @@ func readFenced(path string) (token uint64, data []byte, err error) {
 	return token, data, err
 }
 
-// replace makes content the whole of the file at path, durably, or leaves the file
-// as it was.
+// replace atomically and durably replaces the content of the file at path.
 func replace(path string, content []byte) error {
-	temp := path + ".new" // one writer at a time: the name is free, or a crash left it
+	temp := path + ".new" // a fixed name is safe under the file lock
 	file, err := os.Create(temp)
 	if err != nil {
 		return err
@@ -93,7 +88,8 @@ func flock(path string) (unlock func(), err error) {
 	return func() { _ = file.Close() }, nil
 }
 
-// A file that several processes of a machine write, over restarts and crashes.
+// This guard protects a file that several processes on one machine write. It survives restarts and
+// crashes.
 func Example_file() {
 	dir, err := os.MkdirTemp("", "fence")
 	if err != nil {

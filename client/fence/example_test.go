@@ -13,7 +13,7 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 )
 
-// State of one process, written by callers that send a token along.
+// Memory guards the state of one process against callers with stale tokens.
 func ExampleMemory() {
 	var guard fence.Memory
 	balance := 100
@@ -25,8 +25,8 @@ func ExampleMemory() {
 	}
 
 	fmt.Println(withdraw(33, 10)) // the first holder
-	fmt.Println(withdraw(34, 20)) // its lease ran out, the next one came
-	fmt.Println(withdraw(33, 10)) // the first wakes up
+	fmt.Println(withdraw(34, 20)) // the next holder, after the first lease expired
+	fmt.Println(withdraw(33, 10)) // the first holder resumes
 	fmt.Println(balance)
 	// Output:
 	// <nil>
@@ -35,8 +35,8 @@ func ExampleMemory() {
 	// 70
 }
 
-// A service whose callers hold a lock on what they write. The token comes from
-// the Lock of the caller: fence.SetHeader(request.Header, lock.Token()).
+// Handler guards a service whose callers lock an order before they write it. A real caller passes
+// lock.Token() to SetHeader.
 func ExampleHandler() {
 	var guard fence.Memory
 	order := "new"
@@ -67,8 +67,7 @@ func ExampleHandler() {
 	// shipped
 }
 
-// A row of a database. The table was created by the statement that Schema
-// returns.
+// SQL guards a database row. Create the token table first, with the statement from Schema.
 func ExampleSQL() {
 	guard, err := fence.NewSQL(fence.SQLConfig{Dialect: fence.Postgres})
 	if err != nil {
@@ -85,7 +84,7 @@ func ExampleSQL() {
 	handle := func(ctx context.Context, db *sql.DB, token uint64) {
 		err := ship(ctx, db, "42", token)
 		if errors.Is(err, fence.ErrStale) {
-			fmt.Println("somebody else holds the lock now: stop")
+			fmt.Println("the lock has a new holder: stop")
 		}
 	}
 	_ = handle

@@ -6,76 +6,69 @@ import (
 	"sync"
 )
 
-// Guard admits writes by their tokens.
+// Guard admits or rejects writes by their fencing tokens.
 type Guard interface {
-	// Do runs fn, unless the resource has seen a token greater than this one (the
-	// error then matches ErrStale), or no lock can have it (ErrBadToken). While fn
-	// runs, no other one runs for the same resource. The error of fn is returned
-	// as it is.
+	// Do runs fn and returns its error unchanged. At most one fn runs per resource at a time.
+	// Without running fn, Do returns ErrStale if the resource has seen a greater token, and
+	// ErrBadToken if the token is out of range.
 	Do(resource string, token uint64, fn func() error) error
 }
 
 var _ Guard = (*Memory)(nil)
 
-// DefaultMaxResources is how many resources a Memory remembers unless it is told
-// otherwise.
+// DefaultMaxResources is the default of Memory.MaxResources.
 const DefaultMaxResources = 1 << 20
 
-// ErrFull means that a Memory remembers as many resources as it may, and the one
-// asked about is not among them.
-var ErrFull = errors.New("fence remembers as many resources as it may")
+// ErrFull means that a [Memory] rejected a new resource because it has reached MaxResources.
+var ErrFull = errors.New("fence resource limit reached")
 
-// Memory is a Guard in the memory of one process, for what only this process can
-// write and what ends with it. The zero value is ready. Several goroutines may
-// use it.
+// Memory is an in-memory [Guard] for state that belongs to one process and ends with it. The zero
+// value is ready to use, and it is safe for concurrent use.
 //
-// It is not persistent: after a restart it has seen nothing, and the first token
-// that comes passes, whether it is stale or not. Where the resource outlives the
-// process, so must the token: see SQL, and the example of a file.
+// After a restart, Memory accepts the first token it sees, even a stale one. A resource that
+// outlives the process needs a persistent guard. See [SQL] and the file example.
 type Memory struct {
-	// MaxResources is how many resources are remembered, DefaultMaxResources if it
-	// is 0. Beyond it, resources not seen before are refused with ErrFull: to make
-	// room silently would be to drop the protection of some other resource. Set it
-	// before first use.
+	// MaxResources limits the number of resources. 0 means DefaultMaxResources. At the limit, new
+	// resources are rejected with ErrFull, because evicting one would silently remove its
+	// protection. Set it before first use.
 	MaxResources int
 
 	mu      sync.Mutex
 	entries map[string]*entry
 }
 
-// entry is what is known of a resource. There is only ever one for a name: it
-// leaves the map when nobody uses it and it knows nothing.
+// entry is the state of one resource. It leaves the map only when it has no users and no token, so
+// a resource never has two entries.
 type entry struct {
-	// users hold or wait for running; guarded by the mutex of Memory.
+	// users counts the goroutines that hold or wait for mu. It is guarded by Memory.mu.
 	users int
 
-	// running is held while the function of a Do runs.
-	running sync.Mutex
-	// greatest token seen, 0 if none; belongs to the holder of running, or, with
-	// the mutex of Memory held, to nobody else if there are no users.
+	// mu is held while the function of a Do runs.
+	mu sync.Mutex
+	// greatest is the greatest token seen, or 0. It is guarded by mu, or by Memory.mu while users
+	// is 0.
 	greatest uint64
 }
 
-// Check remembers the token, or refuses it as Do does. It waits while a Do runs
-// for the resource. What the caller does afterwards is not guarded: a greater
-// token can come between. Use Do, unless the caller excludes others by itself.
+// Check records or rejects a token like [Memory.Do], and waits for a running Do of the resource. It
+// does not guard the caller's next write, because a greater token can arrive first. Use Do unless
+// the caller serializes its writes itself.
 func (m *Memory) Check(resource string, token uint64) error {
 	return m.Do(resource, token, func() error { return nil })
 }
 
-// Do runs fn if the token is not smaller than the greatest that the resource has
-// seen. It waits while another Do runs for the same resource, and not for others;
-// fn must not call the Memory for the same resource again. The token stays
-// remembered whatever fn returns, also if it panics.
+// Do runs fn unless the resource has seen a greater token. Calls for the same resource run one at a
+// time, so fn must not use m for that resource. Other resources are not blocked. The token stays
+// recorded even if fn fails or panics.
 func (m *Memory) Do(resource string, token uint64, fn func() error) error {
-	if err := validate(token); err != nil {
+	if err := validateToken(token); err != nil {
 		return err
 	}
-	e, err := m.enter(resource)
+	e, err := m.lockEntry(resource)
 	if err != nil {
 		return err
 	}
-	defer m.leave(resource, e)
+	defer m.unlockEntry(resource, e)
 	if token < e.greatest {
 		return &StaleError{Resource: resource, Token: token, Greatest: e.greatest}
 	}
@@ -83,9 +76,9 @@ func (m *Memory) Do(resource string, token uint64, fn func() error) error {
 	return fn()
 }
 
-// Forget drops what is known of a resource, after a Do that runs for it. From
-// then on the first token that comes passes, so forget only what cannot be
-// written any more: a deleted order whose number is not used again, for example.
+// Forget removes the token of a resource, after waiting for a running Do. The next token is then
+// accepted even if it is stale. Forget only resources that can never be written again, such as a
+// deleted order whose number is not reused.
 func (m *Memory) Forget(resource string) {
 	m.mu.Lock()
 	e := m.entries[resource]
@@ -95,20 +88,20 @@ func (m *Memory) Forget(resource string) {
 	}
 	e.users++
 	m.mu.Unlock()
-	e.running.Lock()
+	e.mu.Lock()
 	e.greatest = 0
-	m.leave(resource, e)
+	m.unlockEntry(resource, e)
 }
 
-// Len tells how many resources are remembered.
+// Len returns the number of resources that m remembers.
 func (m *Memory) Len() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.entries)
 }
 
-// enter returns the entry of a resource with running held.
-func (m *Memory) enter(resource string) (*entry, error) {
+// lockEntry returns the locked entry of a resource, creating it if necessary.
+func (m *Memory) lockEntry(resource string) (*entry, error) {
 	m.mu.Lock()
 	e := m.entries[resource]
 	if e == nil {
@@ -124,12 +117,12 @@ func (m *Memory) enter(resource string) (*entry, error) {
 	}
 	e.users++
 	m.mu.Unlock()
-	e.running.Lock()
+	e.mu.Lock()
 	return e, nil
 }
 
-func (m *Memory) leave(resource string, e *entry) {
-	e.running.Unlock()
+func (m *Memory) unlockEntry(resource string, e *entry) {
+	e.mu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e.users--

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestMemoryJudgesTokens(t *testing.T) {
+func TestMemoryRejectsStaleAndInvalidTokens(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)
 	for i, step := range []struct {
@@ -41,7 +41,7 @@ func TestMemoryJudgesTokens(t *testing.T) {
 	}
 }
 
-func TestMemoryTellsTheGreatestToken(t *testing.T) {
+func TestMemoryReportsGreatestToken(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)
 	if err := m.Check("a", 9); err != nil {
@@ -49,16 +49,16 @@ func TestMemoryTellsTheGreatestToken(t *testing.T) {
 	}
 	var stale *StaleError
 	if err := m.Check("a", 8); !errors.As(err, &stale) || *stale != (StaleError{"a", 8, 9}) {
-		t.Errorf("got %#v", err)
+		t.Errorf("got %#v, want a StaleError for token 8 after 9", err)
 	}
 }
 
-func TestMemoryRemembersTokensOfWorkThatFailed(t *testing.T) {
+func TestMemoryKeepsTokenOfFailedWrite(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)
 	failure := errors.New("disk full")
 	if err := m.Do("a", 2, func() error { return failure }); err != failure {
-		t.Errorf("got %v, want the error of the function as it is", err)
+		t.Errorf("got %v, want the function's error unchanged", err)
 	}
 	func() {
 		defer func() { _ = recover() }()
@@ -72,8 +72,7 @@ func TestMemoryRemembersTokensOfWorkThatFailed(t *testing.T) {
 	}
 }
 
-// TestMemoryWritesNeverGoBackwards relies on the race detector, too: the writes
-// are not synchronised by anything but the Memory.
+// Only the Memory synchronizes the writes, so the race detector checks it too.
 func TestMemoryWritesNeverGoBackwards(t *testing.T) {
 	t.Parallel()
 	const writers, writes, resources, tokens = 16, 300, 4, 5000
@@ -118,7 +117,7 @@ func assertNeverBackwards(t *testing.T, written []uint64, last uint64) {
 		}
 	}
 	if len(written) == 0 || written[len(written)-1] != last {
-		t.Errorf("%d writes, the last of them not by %d", len(written), last)
+		t.Errorf("got %d writes, want the last one to have token %d", len(written), last)
 	}
 }
 
@@ -146,7 +145,7 @@ func TestMemoryExcludesPerResourceOnly(t *testing.T) {
 	}
 }
 
-// awaitUsers waits until so many calls for a resource run or wait.
+// awaitUsers waits until want calls for the resource are running or waiting.
 func awaitUsers(t *testing.T, m *Memory, resource string, want int) {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); m.usersOf(resource) != want; runtime.Gosched() {
@@ -172,15 +171,14 @@ func TestMemoryForgets(t *testing.T) {
 	m.Forget("a")
 	m.Forget("never seen")
 	if m.Len() != 0 {
-		t.Errorf("%d resources left", m.Len())
+		t.Errorf("got %d resources, want 0", m.Len())
 	}
 	if err := m.Check("a", 1); err != nil {
 		t.Errorf("after Forget: %v", err)
 	}
 }
 
-// TestMemoryExcludesWhileForgetting would fail if Forget took an entry away from
-// those that wait for it: the next Do would make a second one.
+// If Forget removed an entry that still has waiters, the next Do would create a second one.
 func TestMemoryExcludesWhileForgetting(t *testing.T) {
 	t.Parallel()
 	const writers, writes = 8, 500
@@ -207,11 +205,11 @@ func TestMemoryExcludesWhileForgetting(t *testing.T) {
 	running.Wait()
 	m.Forget("a")
 	if m.Len() != 0 {
-		t.Errorf("%d resources left", m.Len())
+		t.Errorf("got %d resources, want 0", m.Len())
 	}
 }
 
-func TestMemoryRefusesMoreResourcesThanItMayRemember(t *testing.T) {
+func TestMemoryEnforcesMaxResources(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)
 	m.MaxResources = 2
@@ -228,11 +226,11 @@ func TestMemoryRefusesMoreResourcesThanItMayRemember(t *testing.T) {
 	}
 	m.Forget("b")
 	if err := m.Check("c", 6); err != nil {
-		t.Errorf("in the place of one forgotten: %v", err)
+		t.Errorf("after Forget: %v", err)
 	}
 }
 
-func TestMemoryHasAllItsRoomBackAfterEveryKindOfFailure(t *testing.T) {
+func TestMemoryLeaksNoEntryAfterFailures(t *testing.T) {
 	t.Parallel()
 	m := newMemory(t)
 	m.MaxResources = 1
@@ -247,7 +245,7 @@ func TestMemoryHasAllItsRoomBackAfterEveryKindOfFailure(t *testing.T) {
 		m.Forget(resource)
 		m.Forget(resource)
 		if m.Len() != 0 {
-			t.Errorf("%d resources left after %q", m.Len(), resource)
+			t.Errorf("got %d resources after forgetting %q, want 0", m.Len(), resource)
 		}
 	}
 }

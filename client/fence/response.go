@@ -8,27 +8,26 @@ import (
 	"net/http"
 )
 
-// maxHeld is how much of a response's body is held back before it is sent in pieces.
-const maxHeld = 64 << 10
+// maxBuffered is the body size, in bytes, above which a response is streamed.
+const maxBuffered = 64 << 10
 
-// heldResponse holds a response back until the guard has returned, so that a write which
-// the guard refuses late is not reported as done. A response that its handler flushes, or
-// whose body is longer than maxHeld, is sent in pieces without a Content-Length: if it is
-// then cut off, the caller sees that the end is missing.
-type heldResponse struct {
+// bufferedResponse delays a response until the guard has returned, so that a write is not reported
+// as successful if the guard then fails. A flushed or long response is streamed without a
+// Content-Length, so that the caller can detect an abort.
+type bufferedResponse struct {
 	http.ResponseWriter
 	request *http.Request
-	// status is 0 until the handler chooses one, or writes.
+	// status is 0 until the handler sets a status or writes.
 	status int
-	// header is the header at that moment. What the handler sets later are trailers.
+	// header is a copy of the header at that moment. Fields set later can only be trailers.
 	header http.Header
 	body   bytes.Buffer
-	// sent reports whether the header has been passed on, and with it all that was written.
+	// sent reports whether the header and the buffered body have gone to the ResponseWriter.
 	sent bool
 }
 
 // WriteHeader implements [http.ResponseWriter].
-func (r *heldResponse) WriteHeader(status int) {
+func (r *bufferedResponse) WriteHeader(status int) {
 	switch {
 	case r.sent || status >= 100 && status < 200 && status != http.StatusSwitchingProtocols:
 		r.ResponseWriter.WriteHeader(status)
@@ -37,23 +36,23 @@ func (r *heldResponse) WriteHeader(status int) {
 	}
 }
 
-// begin chooses the status of a handler that has chosen none.
-func (r *heldResponse) begin() {
+// defaultStatus sets 200 OK unless the handler has set a status.
+func (r *bufferedResponse) defaultStatus() {
 	if r.status == 0 && !r.sent {
 		r.WriteHeader(http.StatusOK)
 	}
 }
 
 // Write implements [http.ResponseWriter].
-func (r *heldResponse) Write(p []byte) (int, error) {
-	r.begin()
+func (r *bufferedResponse) Write(p []byte) (int, error) {
+	r.defaultStatus()
 	switch {
 	case r.sent:
 		return r.ResponseWriter.Write(p)
 	case !mayHaveBody(r.status):
 		return 0, http.ErrBodyNotAllowed
-	case r.body.Len()+len(p) > maxHeld && r.showsItsEnd():
-		if err := r.sendPieces(); err != nil {
+	case r.body.Len()+len(p) > maxBuffered && r.canStream():
+		if err := r.startStreaming(); err != nil {
 			return 0, err
 		}
 		return r.ResponseWriter.Write(p)
@@ -62,34 +61,34 @@ func (r *heldResponse) Write(p []byte) (int, error) {
 }
 
 // Flush implements [http.Flusher].
-func (r *heldResponse) Flush() { _ = r.FlushError() }
+func (r *bufferedResponse) Flush() { _ = r.FlushError() }
 
-// FlushError is what [http.ResponseController] calls. A response whose caller could not
-// tell that it was cut off stays held back.
-func (r *heldResponse) FlushError() error {
-	r.begin()
-	if !r.showsItsEnd() {
+// FlushError implements flushing for [http.ResponseController]. It does nothing if the response
+// cannot be streamed.
+func (r *bufferedResponse) FlushError() error {
+	r.defaultStatus()
+	if !r.canStream() {
 		return nil
 	}
-	if err := r.sendPieces(); err != nil {
+	if err := r.startStreaming(); err != nil {
 		return err
 	}
 	return http.NewResponseController(r.ResponseWriter).Flush()
 }
 
-// Hijack implements [http.Hijacker]. The handler then answers by itself.
-func (r *heldResponse) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+// Hijack implements [http.Hijacker]. The handler then writes the response itself.
+func (r *bufferedResponse) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, buffered, err := http.NewResponseController(r.ResponseWriter).Hijack()
 	r.sent = r.sent || err == nil
 	return conn, buffered, err
 }
 
-// Unwrap lets an [http.ResponseController] find the deadlines of the connection.
-func (r *heldResponse) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+// Unwrap lets an [http.ResponseController] set the deadlines of the connection.
+func (r *bufferedResponse) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
-// showsItsEnd reports whether a caller can tell a response of unknown length that was cut
-// off from a whole one. HTTP/1.0 ends both by closing the connection.
-func (r *heldResponse) showsItsEnd() bool {
+// canStream reports whether the caller can distinguish an aborted response of unknown length from a
+// complete one. HTTP/1.0 ends both by closing the connection.
+func (r *bufferedResponse) canStream() bool {
 	return r.request.ProtoAtLeast(1, 1) && r.request.Method != http.MethodHead && mayHaveBody(r.status)
 }
 
@@ -97,8 +96,8 @@ func mayHaveBody(status int) bool {
 	return status >= 200 && status != http.StatusNoContent && status != http.StatusNotModified
 }
 
-// sendPieces passes on what was held back, as the beginning of a response of unknown length.
-func (r *heldResponse) sendPieces() error {
+// startStreaming sends the buffered part as the start of a response of unknown length.
+func (r *bufferedResponse) startStreaming() error {
 	if r.sent {
 		return nil
 	}
@@ -106,17 +105,18 @@ func (r *heldResponse) sendPieces() error {
 	return r.send()
 }
 
-// send passes on what was held back. Without a status the handler has left all to the server.
-func (r *heldResponse) send() error {
+// send writes the buffered response. If the handler wrote nothing, it leaves the default response
+// to net/http.
+func (r *bufferedResponse) send() error {
 	if r.sent || r.status == 0 {
 		return nil
 	}
 	r.sent = true
 	header := r.Header()
 	trailers := header.Clone()
-	replace(header, r.header)
+	replaceHeader(header, r.header)
 	r.ResponseWriter.WriteHeader(r.status)
-	replace(header, trailers)
+	replaceHeader(header, trailers)
 	if r.body.Len() == 0 {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (r *heldResponse) send() error {
 	return err
 }
 
-func replace(header, by http.Header) {
-	clear(header)
-	maps.Copy(header, by)
+func replaceHeader(dst, src http.Header) {
+	clear(dst)
+	maps.Copy(dst, src)
 }

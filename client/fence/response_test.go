@@ -22,15 +22,21 @@ func serve(t *testing.T, guard Guard, http2 bool, next http.HandlerFunc) *httpte
 	return server
 }
 
-// send makes a write with a token and reads the whole response.
-func send(t *testing.T, server *httptest.Server) (*http.Response, string, error) {
+// startPut sends a request with a token. The caller must close the response body.
+func startPut(t *testing.T, server *httptest.Server) (*http.Response, error) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, server.URL+"/a", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}
 	SetHeader(r.Header, 3)
-	response, err := server.Client().Do(r)
+	return server.Client().Do(r)
+}
+
+// send sends a request with a token and reads the whole response.
+func send(t *testing.T, server *httptest.Server) (*http.Response, string, error) {
+	t.Helper()
+	response, err := startPut(t, server)
 	if err != nil {
 		return nil, "", err
 	}
@@ -39,8 +45,8 @@ func send(t *testing.T, server *httptest.Server) (*http.Response, string, error)
 	return response, string(body), err
 }
 
-// answers are handlers that each answer in another way.
-var answers = map[string]http.HandlerFunc{
+// responders holds a handler for each way to write a response.
+var responders = map[string]http.HandlerFunc{
 	"a short body": func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "done") },
 	"no body":      func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) },
 	"nothing":      func(http.ResponseWriter, *http.Request) {},
@@ -54,36 +60,36 @@ var answers = map[string]http.HandlerFunc{
 		w.(http.Flusher).Flush()
 	},
 	"a long body of known length": func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Length", fmt.Sprint(3*maxHeld))
+		w.Header().Set("Content-Length", fmt.Sprint(3*maxBuffered))
 		for range 3 {
-			_, _ = io.WriteString(w, strings.Repeat("x", maxHeld))
+			_, _ = io.WriteString(w, strings.Repeat("x", maxBuffered))
 		}
 	},
 }
 
-func TestNoCallerTakesAWriteForDoneThatTheGuardRefusedLate(t *testing.T) {
+func TestLateGuardFailureAbortsResponse(t *testing.T) {
 	t.Parallel()
-	for name, answer := range answers {
+	for name, answer := range responders {
 		for _, http2 := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/http2=%t", name, http2), func(t *testing.T) {
 				t.Parallel()
 				server := serve(t, &recordingGuard{err: errors.New("commit failed")}, http2, answer)
 				if response, body, err := send(t, server); err == nil {
-					t.Errorf("the caller read a whole %s with %d bytes", response.Status, len(body))
+					t.Errorf("got a complete %s with %d bytes, want an error", response.Status, len(body))
 				}
 			})
 		}
 	}
 }
 
-func TestHandlerPassesEveryAnswerOn(t *testing.T) {
+func TestHandlerForwardsEveryKindOfResponse(t *testing.T) {
 	t.Parallel()
 	want := map[string]string{
 		"a short body": "200 done", "no body": "204 ", "nothing": "200 ",
 		"a flushed body of known length": "200 done", "a flushed status": "204 ",
-		"a long body of known length": "200 " + strings.Repeat("x", 3*maxHeld),
+		"a long body of known length": "200 " + strings.Repeat("x", 3*maxBuffered),
 	}
-	for name, answer := range answers {
+	for name, answer := range responders {
 		for _, http2 := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/http2=%t", name, http2), func(t *testing.T) {
 				t.Parallel()
@@ -99,10 +105,10 @@ func TestHandlerPassesEveryAnswerOn(t *testing.T) {
 	}
 }
 
-// HTTP/1.0 ends a response of unknown length by closing the connection, cut off or not.
-func TestACallerOfHTTP10GetsNothingOfALateRefusal(t *testing.T) {
+// An HTTP/1.0 caller cannot distinguish an aborted response from a complete one.
+func TestLateGuardFailureSendsNothingOverHTTP10(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(Handler(&recordingGuard{err: errors.New("commit failed")}, byPath, answers["a long body of known length"]))
+	server := httptest.NewServer(Handler(&recordingGuard{err: errors.New("commit failed")}, byPath, responders["a long body of known length"]))
 	defer server.Close()
 	conn, err := net.Dial("tcp", server.Listener.Addr().String())
 	if err != nil {
@@ -111,11 +117,11 @@ func TestACallerOfHTTP10GetsNothingOfALateRefusal(t *testing.T) {
 	defer func() { _ = conn.Close() }()
 	_, _ = io.WriteString(conn, "PUT /a HTTP/1.0\r\nFencing-Token: 3\r\n\r\n")
 	if got, _ := io.ReadAll(conn); len(got) > 0 {
-		t.Errorf("the caller read %.40q", got)
+		t.Errorf("got %.40q, want no bytes", got)
 	}
 }
 
-func TestAFlushedPieceArrivesWhileTheHandlerRuns(t *testing.T) {
+func TestFlushedDataArrivesWhileHandlerRuns(t *testing.T) {
 	t.Parallel()
 	arrived := make(chan struct{})
 	server := serve(t, new(Memory), false, func(w http.ResponseWriter, r *http.Request) {
@@ -129,23 +135,18 @@ func TestAFlushedPieceArrivesWhileTheHandlerRuns(t *testing.T) {
 		}
 		_, _ = io.WriteString(w, "second\n")
 	})
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, server.URL+"/a", http.NoBody)
-	if err != nil {
-		t.Fatal(err)
-	}
-	SetHeader(r.Header, 3)
-	response, err := server.Client().Do(r)
+	response, err := startPut(t, server)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	body := bufio.NewReader(response.Body)
 	if line, err := body.ReadString('\n'); line != "first\n" {
-		t.Fatalf("got %q, %v while the handler runs", line, err)
+		t.Fatalf("got %q, %v, want the first line", line, err)
 	}
 	close(arrived)
 	if rest, err := io.ReadAll(body); string(rest) != "second\n" || err != nil {
-		t.Errorf("then got %q, %v", rest, err)
+		t.Errorf("got %q, %v, want the second line", rest, err)
 	}
 }
 
@@ -161,14 +162,14 @@ func TestHeadersSetAfterTheStatusAreTrailersOnly(t *testing.T) {
 	})
 	response, body, err := send(t, server)
 	if err != nil || response.StatusCode != http.StatusCreated || body != "done" {
-		t.Fatalf("got %v, %q, %v", response, body, err)
+		t.Fatalf("got %v, %q, %v, want 201 and done", response, body, err)
 	}
 	if response.Header.Get("Early") != "1" || response.Header.Get("Late") != "" || response.Trailer.Get("Sum") != "42" {
-		t.Errorf("got the header %v and the trailer %v", response.Header, response.Trailer)
+		t.Errorf("got header %v and trailer %v, want Early in the header, Sum in the trailer and no Late", response.Header, response.Trailer)
 	}
 }
 
-func TestAHandlerCanTakeTheConnectionOver(t *testing.T) {
+func TestHandlerCanHijackConnection(t *testing.T) {
 	t.Parallel()
 	server := serve(t, new(Memory), false, func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := w.(http.Hijacker).Hijack()
@@ -181,11 +182,11 @@ func TestAHandlerCanTakeTheConnectionOver(t *testing.T) {
 	})
 	response, body, err := send(t, server)
 	if err != nil || response.StatusCode != http.StatusAccepted || body != "done" {
-		t.Errorf("got %v, %q, %v", response, body, err)
+		t.Errorf("got %v, %q, %v, want 202 and done", response, body, err)
 	}
 }
 
-// spyWriter notes the statuses and the lengths of the writes that reach the server.
+// spyWriter records the statuses, flushes and write sizes that reach the server.
 type spyWriter struct {
 	header http.Header
 	calls  []string
@@ -203,7 +204,7 @@ func (w *spyWriter) Write(p []byte) (int, error) {
 
 func (w *spyWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) { return nil, nil, w.err }
 
-// perform carries out one step of a handler: a status, a write such as 4B, a flush or a hijack.
+// perform executes one step of a handler: a status, a write such as 4B, a flush or a hijack.
 func perform(w http.ResponseWriter, step string) (err error) {
 	var n int
 	_, _ = fmt.Sscanf(step, "%d", &n)
@@ -220,7 +221,7 @@ func perform(w http.ResponseWriter, step string) (err error) {
 	return err
 }
 
-func TestHandlerHoldsBackExactlyTheFinalStatusAnd64KiB(t *testing.T) {
+func TestHandlerBuffersFinalStatusAnd64KiB(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		method, steps string

@@ -10,54 +10,50 @@ import (
 	"unicode/utf8"
 )
 
-// DefaultTable is the table of a SQL guard unless it is told otherwise.
+// DefaultTable is the default of SQLConfig.Table.
 const DefaultTable = "fencing_tokens"
 
-// MaxResourceBytes is how long the name of a resource can be in a SQL guard: what
-// fits a key column of all databases. Use a hash for longer names.
+// MaxResourceBytes is the longest resource name that a [SQL] guard accepts. It fits a key column in
+// every database. Hash longer names.
 const MaxResourceBytes = 255
 
-// ErrBadResource means that a SQL guard cannot keep the name of a resource: it is
-// empty, longer than MaxResourceBytes, not UTF-8, or contains a NUL.
-var ErrBadResource = errors.New("not a resource name for a database")
+// ErrBadResource means that a [SQL] guard cannot store a resource name, because it is empty, is
+// longer than [MaxResourceBytes], is not UTF-8 or contains a NUL.
+var ErrBadResource = errors.New("invalid resource name")
 
-// Tx is the transaction in which a write is guarded: a *sql.Tx, or a *sql.Conn
-// on which a transaction was begun by hand. A *sql.DB is refused.
+// Tx is the transaction of a guarded write: a [*sql.Tx], or a [*sql.Conn] on which the caller has
+// begun a transaction. [SQL.Check] rejects a [*sql.DB].
 type Tx interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// SQLConfig is what a SQL guard needs to know.
+// SQLConfig configures a [SQL] guard.
 type SQLConfig struct {
 	Dialect Dialect
-	// Table is a plain identifier, at most 63 letters, digits and underscores, or
-	// two with a point between. DefaultTable if empty.
+	// Table is the name of the token table, optionally as schema.table. Each part has at most 63
+	// letters, digits and underscores. Empty means DefaultTable.
 	Table string
-	// Placeholder spells the nth parameter of a statement, from 1, if the driver
-	// wants another form than the dialect's.
+	// Placeholder returns the placeholder for the nth parameter, counted from 1. Set it only if the
+	// driver needs another form than the dialect's.
 	Placeholder func(n int) string
 }
 
-// SQL guards rows of a database, by a table with one row for each resource, in
-// the same transaction as the write. It is safe for concurrent use.
+// SQL guards writes to a database. It keeps one row per resource in a token table, and updates it
+// in the transaction of the write. It is safe for concurrent use.
 //
-// The first statement of Check raises the row's token to the greater of both and
-// so locks the row until the transaction ends; only then is the outcome read. In
-// this order it holds under READ COMMITTED and whatever is stricter. Another
-// transaction for the same resource, with whatever token, waits at its own first
-// statement, and then finds what this one left. To read first and compare would
-// let both pass: the row read is locked by nobody, and can be raised by another
-// transaction that commits before this one writes. For the same reason an equal
-// token writes the row, too, unchanged: it has to lock it.
+// A check first raises the row's token, which locks the row until the transaction ends, and only
+// then reads the result. Any other transaction for the resource waits at its own check and then
+// sees the outcome. This is correct under READ COMMITTED and all stricter levels. Reading first
+// would take no lock, so a greater token could commit between the read and the write. An equal
+// token also updates the row, in order to lock it.
 //
-// Therefore call Check first in the transaction, before reading what the write
-// depends on: a read before it may already be out of date when it returns.
+// Call [SQL.Check] first in the transaction. Data read before the check may be stale when it
+// returns.
 //
-// A transaction that is rolled back takes its token back, which is right, as its
-// writes go, too. One that stands still holds up all others of its resource; so
-// give transactions a timeout, in the database (a program that is paused cannot
-// end its own).
+// A rollback undoes the token together with the writes. A stalled transaction blocks all others for
+// its resource. Set a transaction timeout in the database, because a paused program cannot enforce
+// its own.
 type SQL struct {
 	table      string
 	statements statements
@@ -65,43 +61,39 @@ type SQL struct {
 
 var tableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,62}(\.[A-Za-z_][A-Za-z0-9_]{0,62})?$`)
 
-// NewSQL makes a guard. It does not touch the database: see Schema.
+// NewSQL returns a guard. It does not access the database. Create the table with [SQL.Schema].
 func NewSQL(config SQLConfig) (*SQL, error) {
 	if config.Table == "" {
 		config.Table = DefaultTable
 	}
 	if !tableName.MatchString(config.Table) {
-		return nil, fmt.Errorf("make sql fence: %q is not a table name", config.Table)
+		return nil, fmt.Errorf("create sql fence: invalid table name %q", config.Table)
 	}
 	statements, known := dialects[config.Dialect]
 	if !known {
-		return nil, fmt.Errorf("make sql fence: unknown dialect %d", config.Dialect)
+		return nil, fmt.Errorf("create sql fence: unknown dialect %d", config.Dialect)
 	}
-	return &SQL{table: config.Table, statements: statements.fill(config.Table, config.Placeholder)}, nil
+	return &SQL{table: config.Table, statements: statements.expand(config.Table, config.Placeholder)}, nil
 }
 
-// Schema returns the statement that creates the table. It does nothing if the
-// table exists, except in the dialects Standard and Oracle, where that is an error.
+// Schema returns the statement that creates the token table. If the table exists, the statement
+// does nothing, except in [Standard] and [Oracle], where it fails.
 //
-// A row is one resource; its token only grows. A row that is deleted is protection
-// that is lost: delete only rows of what cannot be written any more. Where the
-// column compares without regard to case, or to spaces at the end, as SQL Server
-// does with spaces, resources that differ in nothing else share a row, and the
-// holder of one may be refused because of the other.
+// Each row holds the greatest token of one resource. Deleting a row removes the protection, so do
+// that only for resources that can never be written again. If the database ignores case or trailing
+// spaces in comparisons, as SQL Server does with spaces, names that differ only in those share a
+// row. The holder of one may then be rejected because of the other.
 func (s *SQL) Schema() string { return s.statements.schema }
 
-// Check admits the transaction to write to a resource. It returns nil if the token
-// is not smaller than all that were committed before, and until the transaction
-// ends no other one is admitted to the resource. Otherwise the error matches
-// ErrStale, ErrBadToken, ErrBadResource or what the database says. After any error
-// the transaction must be rolled back.
+// Check admits tx to write to a resource, unless a greater token has been committed. No other
+// transaction is admitted to the resource until tx ends.
 //
-// An error of the database means only that this transaction is over. Databases
-// end one of several that meet (deadlock, serialization failure, busy; in the
-// Standard dialect also a duplicate key, if two are the first for a resource), and
-// it may be run again from its beginning.
+// The error matches [ErrStale], [ErrBadToken], [ErrBadResource] or a database error. After any
+// error the caller must roll back. A database error says nothing about the token, and the
+// transaction may be retried from the start. Typical causes are a deadlock, a serialization
+// failure, a busy database and, in [Standard], a duplicate key.
 func (s *SQL) Check(ctx context.Context, tx Tx, resource string, token uint64) error {
-	if err := validate(token); err != nil {
+	if err := validateToken(token); err != nil {
 		return err
 	}
 	if err := validateResource(resource); err != nil {
@@ -117,10 +109,9 @@ func (s *SQL) Check(ctx context.Context, tx Tx, resource string, token uint64) e
 	return compare(resource, token, greatest)
 }
 
-// Do runs fn in a transaction of db that is admitted to write to a resource, and
-// commits it. If the token is refused, as by Check, fn does not run; if fn returns
-// an error or panics, the transaction is rolled back. A commit that fails may have
-// happened, as ever. fn must do all its work by the transaction.
+// Do begins a transaction, calls [SQL.Check], runs fn and commits. If the check fails, fn does not
+// run. If fn returns an error or panics, Do rolls back. fn must do all its work through tx. As with
+// any transaction, a commit that returns an error may have succeeded.
 func (s *SQL) Do(ctx context.Context, db *sql.DB, resource string, token uint64, fn func(tx *sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
@@ -142,7 +133,7 @@ func (s *SQL) Do(ctx context.Context, db *sql.DB, resource string, token uint64,
 	return nil
 }
 
-// compare judges a token by what is in the row after the row was raised to it.
+// compare checks a token against the value of its row after the raise.
 func compare(resource string, token uint64, greatest int64) error {
 	switch {
 	case greatest == int64(token):
@@ -159,9 +150,9 @@ func validateResource(resource string) error {
 	case resource == "":
 		return fmt.Errorf("%w: it is empty", ErrBadResource)
 	case len(resource) > MaxResourceBytes:
-		return fmt.Errorf("%w: %d bytes are more than %d", ErrBadResource, len(resource), MaxResourceBytes)
+		return fmt.Errorf("%w: %d bytes exceed the limit of %d", ErrBadResource, len(resource), MaxResourceBytes)
 	case !utf8.ValidString(resource) || strings.ContainsRune(resource, 0):
-		return fmt.Errorf("%w: %q is not UTF-8 without NUL", ErrBadResource, resource)
+		return fmt.Errorf("%w: %q is not valid UTF-8 or contains a NUL", ErrBadResource, resource)
 	default:
 		return nil
 	}

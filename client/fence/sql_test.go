@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 )
 
-func TestNewSQLRefusesWhatIsNotATable(t *testing.T) {
+func TestNewSQLRejectsInvalidTableNames(t *testing.T) {
 	t.Parallel()
 	for _, table := range []string{
 		"a b", "a;drop table b", `a"`, "a`", "a'", "a.b.c", ".a", "a.", "1a", "a-b", "a\n", "a--", "\u00e4", "{table}",
@@ -27,7 +27,7 @@ func TestNewSQLRefusesWhatIsNotATable(t *testing.T) {
 	}
 }
 
-func TestNewSQLRefusesUnknownDialects(t *testing.T) {
+func TestNewSQLRejectsUnknownDialects(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []Dialect{0, -1, Oracle + 1} {
 		if _, err := NewSQL(SQLConfig{Dialect: dialect}); err == nil {
@@ -36,24 +36,23 @@ func TestNewSQLRefusesUnknownDialects(t *testing.T) {
 	}
 }
 
-const upsertOfPostgres = `INSERT INTO app.tokens AS kept (resource_name, token) VALUES ($1, $2)
+const postgresUpsert = `INSERT INTO app.tokens AS kept (resource_name, token) VALUES ($1, $2)
 ON CONFLICT (resource_name) DO UPDATE
 SET token = CASE WHEN kept.token < excluded.token THEN excluded.token ELSE kept.token END
 RETURNING token ["a" 5]`
 
-const upsertOfMySQL = `INSERT INTO app.tokens (resource_name, token) VALUES (?, ?)
+const mysqlUpsert = `INSERT INTO app.tokens (resource_name, token) VALUES (?, ?)
 ON DUPLICATE KEY UPDATE token = GREATEST(token, ?) ["a" 5 5]`
 
-const updateOfStandard = `UPDATE app.tokens SET token = CASE WHEN token < @p1 THEN @p2 ELSE token END
+const standardUpdate = `UPDATE app.tokens SET token = CASE WHEN token < @p1 THEN @p2 ELSE token END
 WHERE resource_name = @p3 [5 5 "a"]`
 
-// TestSQLStatements shows what each dialect says, in which order, and what it
-// makes of the answers. The number of rows that MySQL reports must not matter.
+// The number of affected rows that MySQL reports must not change the outcome.
 func TestSQLStatements(t *testing.T) {
 	t.Parallel()
-	const selectOfMySQL = `SELECT token FROM app.tokens WHERE resource_name = ? FOR UPDATE ["a"]`
-	const selectOfStandard = `SELECT token FROM app.tokens WHERE resource_name = @p1 ["a"]`
-	const insertOfStandard = `INSERT INTO app.tokens (resource_name, token) VALUES (@p1, @p2) ["a" 5]`
+	const mysqlSelect = `SELECT token FROM app.tokens WHERE resource_name = ? FOR UPDATE ["a"]`
+	const standardSelect = `SELECT token FROM app.tokens WHERE resource_name = @p1 ["a"]`
+	const standardInsert = `INSERT INTO app.tokens (resource_name, token) VALUES (@p1, @p2) ["a" 5]`
 	for _, test := range []struct {
 		name     string
 		dialect  Dialect
@@ -62,19 +61,19 @@ func TestSQLStatements(t *testing.T) {
 		want     []string
 		stale    bool
 	}{
-		{"postgres admits", Postgres, 0, 5, []string{upsertOfPostgres}, false},
-		{"postgres refuses", Postgres, 0, 6, []string{upsertOfPostgres}, true},
-		{"mysql admits first", MySQL, 1, 5, []string{upsertOfMySQL, selectOfMySQL}, false},
-		{"mysql admits greater", MySQL, 2, 5, []string{upsertOfMySQL, selectOfMySQL}, false},
-		{"mysql admits equal", MySQL, 0, 5, []string{upsertOfMySQL, selectOfMySQL}, false},
-		{"mysql refuses", MySQL, 0, 6, []string{upsertOfMySQL, selectOfMySQL}, true},
-		{"mysql refuses and counts matches", MySQL, 1, 6, []string{upsertOfMySQL, selectOfMySQL}, true},
-		{"standard admits first", Standard, 0, 0, []string{updateOfStandard, insertOfStandard}, false},
-		{"standard admits", Standard, 1, 5, []string{updateOfStandard, selectOfStandard}, false},
-		{"standard refuses", Standard, 1, 6, []string{updateOfStandard, selectOfStandard}, true},
-		{"sql server admits first", SQLServer, 0, 0, []string{updateOfStandard, insertOfStandard}, false},
-		{"sql server refuses", SQLServer, 1, 6, []string{updateOfStandard, selectOfStandard}, true},
-		{"oracle admits", Oracle, 1, 5, []string{asOracle(updateOfStandard), asOracle(selectOfStandard)}, false},
+		{"postgres admits", Postgres, 0, 5, []string{postgresUpsert}, false},
+		{"postgres rejects", Postgres, 0, 6, []string{postgresUpsert}, true},
+		{"mysql admits first", MySQL, 1, 5, []string{mysqlUpsert, mysqlSelect}, false},
+		{"mysql admits greater", MySQL, 2, 5, []string{mysqlUpsert, mysqlSelect}, false},
+		{"mysql admits equal", MySQL, 0, 5, []string{mysqlUpsert, mysqlSelect}, false},
+		{"mysql rejects", MySQL, 0, 6, []string{mysqlUpsert, mysqlSelect}, true},
+		{"mysql rejects and counts matches", MySQL, 1, 6, []string{mysqlUpsert, mysqlSelect}, true},
+		{"standard admits first", Standard, 0, 0, []string{standardUpdate, standardInsert}, false},
+		{"standard admits", Standard, 1, 5, []string{standardUpdate, standardSelect}, false},
+		{"standard rejects", Standard, 1, 6, []string{standardUpdate, standardSelect}, true},
+		{"sql server admits first", SQLServer, 0, 0, []string{standardUpdate, standardInsert}, false},
+		{"sql server rejects", SQLServer, 1, 6, []string{standardUpdate, standardSelect}, true},
+		{"oracle admits", Oracle, 1, 5, []string{asOracle(standardUpdate), asOracle(standardSelect)}, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -82,10 +81,10 @@ func TestSQLStatements(t *testing.T) {
 			if test.dialect == Standard {
 				config.Placeholder = func(n int) string { return fmt.Sprintf("@p%d", n) }
 			}
-			db := &script{affected: test.affected, row: test.row}
+			db := &fakeDB{affected: test.affected, row: test.row}
 			err := checkOnce(t, config, db)
-			if got, want := strings.Join(db.said, "\n"), strings.Join(test.want, "\n"); got != want {
-				t.Errorf("it said\n%s\nwant\n%s", got, want)
+			if got, want := strings.Join(db.statements, "\n"), strings.Join(test.want, "\n"); got != want {
+				t.Errorf("got statements\n%s\nwant\n%s", got, want)
 			}
 			if test.stale != errors.Is(err, ErrStale) || !test.stale && err != nil {
 				t.Errorf("got %v, want stale %t", err, test.stale)
@@ -96,8 +95,8 @@ func TestSQLStatements(t *testing.T) {
 
 func asOracle(statement string) string { return strings.ReplaceAll(statement, "@p", ":") }
 
-// SQL Server keeps 日本 as ?? in a VARCHAR column, and Oracle has no BIGINT.
-func TestSchemasOfDatabasesThatAreNotStandard(t *testing.T) {
+// SQL Server stores 日本 as ?? in a VARCHAR column, and Oracle has no BIGINT.
+func TestSchemasOfSQLServerAndOracle(t *testing.T) {
 	t.Parallel()
 	for dialect, want := range map[Dialect]string{
 		SQLServer: `IF OBJECT_ID(N'app.tokens', N'U') IS NULL
@@ -115,13 +114,13 @@ CREATE TABLE app.tokens (
 			t.Fatal(err)
 		}
 		if got := guard.Schema(); got != want {
-			t.Errorf("dialect %d creates its table by\n%s\nwant\n%s", dialect, got, want)
+			t.Errorf("dialect %d: got schema\n%s\nwant\n%s", dialect, got, want)
 		}
 	}
 }
 
-// checkOnce checks token 5 of resource "a" in a transaction of the script.
-func checkOnce(t *testing.T, config SQLConfig, db *script) error {
+// checkOnce checks token 5 of resource "a" in a transaction of db.
+func checkOnce(t *testing.T, config SQLConfig, db *fakeDB) error {
 	t.Helper()
 	guard, err := NewSQL(config)
 	if err != nil {
@@ -137,25 +136,25 @@ func checkOnce(t *testing.T, config SQLConfig, db *script) error {
 	return guard.Check(t.Context(), tx, "a", 5)
 }
 
-func TestSQLRefusesARowThatWasNotRaised(t *testing.T) {
+func TestSQLFailsIfRowWasNotRaised(t *testing.T) {
 	t.Parallel()
-	err := checkOnce(t, SQLConfig{Dialect: Postgres}, &script{row: 4})
+	err := checkOnce(t, SQLConfig{Dialect: Postgres}, &fakeDB{row: 4})
 	if err == nil || errors.Is(err, ErrStale) {
 		t.Errorf("got %v, want an error that is not ErrStale", err)
 	}
 }
 
-func TestSQLReturnsErrorsOfTheDatabase(t *testing.T) {
+func TestSQLReturnsDatabaseErrors(t *testing.T) {
 	t.Parallel()
 	failure := errors.New("serialization failure")
 	for _, dialect := range []Dialect{Postgres, SQLite, MySQL, Standard, SQLServer, Oracle} {
-		if err := checkOnce(t, SQLConfig{Dialect: dialect}, &script{affected: 1, row: 5, err: failure}); !errors.Is(err, failure) {
+		if err := checkOnce(t, SQLConfig{Dialect: dialect}, &fakeDB{affected: 1, row: 5, err: failure}); !errors.Is(err, failure) {
 			t.Errorf("dialect %d: got %v, want %v", dialect, err, failure)
 		}
 	}
 }
 
-func TestSQLAsksNothingForBadArguments(t *testing.T) {
+func TestSQLRejectsBadArgumentsWithoutQuery(t *testing.T) {
 	t.Parallel()
 	guard, err := NewSQL(SQLConfig{Dialect: SQLite})
 	if err != nil {
@@ -179,17 +178,17 @@ func TestSQLAsksNothingForBadArguments(t *testing.T) {
 	}
 }
 
-func TestSQLRefusesAPoolInPlaceOfATransaction(t *testing.T) {
+func TestSQLCheckRejectsDB(t *testing.T) {
 	t.Parallel()
 	guard, err := NewSQL(SQLConfig{Dialect: SQLite})
 	if err != nil {
 		t.Fatal(err)
 	}
-	db := &script{row: 5}
+	db := &fakeDB{row: 5}
 	pool := sql.OpenDB(db)
 	defer func() { _ = pool.Close() }()
-	if err := guard.Check(t.Context(), pool, "a", 5); err == nil || len(db.said) != 0 {
-		t.Errorf("got %v after %q", err, db.said)
+	if err := guard.Check(t.Context(), pool, "a", 5); err == nil || len(db.statements) != 0 {
+		t.Errorf("got %v after %q, want an error and no statement", err, db.statements)
 	}
 }
 
@@ -198,18 +197,18 @@ func TestSQLDoEndsItsTransactionOnEveryExit(t *testing.T) {
 	failure := errors.New("failure")
 	succeed := func() error { return nil }
 	for name, test := range map[string]struct {
-		db    script
+		db    fakeDB
 		work  func() error // nil if it must not run
 		want  error
 		ended string
 	}{
-		"success":      {script{row: 5}, succeed, nil, "commit"},
-		"begin fails":  {script{beginErr: failure}, nil, failure, ""},
-		"check fails":  {script{err: failure}, nil, failure, "rollback"},
-		"stale token":  {script{row: 6}, nil, ErrStale, "rollback"},
-		"work fails":   {script{row: 5}, func() error { return failure }, failure, "rollback"},
-		"work panics":  {script{row: 5}, func() error { panic(failure) }, failure, "rollback"},
-		"commit fails": {script{row: 5, commitErr: failure}, succeed, failure, "commit"},
+		"success":      {fakeDB{row: 5}, succeed, nil, "commit"},
+		"begin fails":  {fakeDB{beginErr: failure}, nil, failure, ""},
+		"check fails":  {fakeDB{err: failure}, nil, failure, "rollback"},
+		"stale token":  {fakeDB{row: 6}, nil, ErrStale, "rollback"},
+		"work fails":   {fakeDB{row: 5}, func() error { return failure }, failure, "rollback"},
+		"work panics":  {fakeDB{row: 5}, func() error { panic(failure) }, failure, "rollback"},
+		"commit fails": {fakeDB{row: 5, commitErr: failure}, succeed, failure, "commit"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			guard, err := NewSQL(SQLConfig{Dialect: Postgres})
@@ -230,15 +229,15 @@ func TestSQLDoEndsItsTransactionOnEveryExit(t *testing.T) {
 				t.Errorf("got %v and %q, want %v and %q", err, ended, test.want, test.ended)
 			}
 			if n := pool.Stats().InUse; n != 0 {
-				t.Errorf("%d connections are still in use", n)
+				t.Errorf("got %d connections in use, want 0", n)
 			}
 		})
 	}
 }
 
-// database/sql rolls back in the background when the context ends. If that is done before the
-// commit, the commit's error does not name the context.
-func TestSQLDoReportsTheContextThatRolledItsTransactionBack(t *testing.T) {
+// database/sql rolls back in the background when the context ends. A later commit then fails
+// without mentioning the context.
+func TestSQLDoReportsContextThatCausedRollback(t *testing.T) {
 	t.Parallel()
 	for _, cancelled := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -246,7 +245,7 @@ func TestSQLDoReportsTheContextThatRolledItsTransactionBack(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			pool := sql.OpenDB(&script{row: 5})
+			pool := sql.OpenDB(&fakeDB{row: 5})
 			defer func() { _ = pool.Close() }()
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestParseTokenReadsDecimalsFromOneToTheGreatest(t *testing.T) {
+func TestParseTokenAcceptsValidTokens(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]uint64{
 		"1":                   1,
@@ -22,7 +22,7 @@ func TestParseTokenReadsDecimalsFromOneToTheGreatest(t *testing.T) {
 	}
 }
 
-func TestParseTokenRefusesWhatNoLockHas(t *testing.T) {
+func TestParseTokenRejectsInvalidTokens(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"", "0", "00", "01", "+1", "-1", "-0", " 1", "1 ", "1\n", "1.0", "1e3", "0x1", "1_000", "1,2", "abc", "\u0661",
@@ -38,15 +38,14 @@ func TestStaleErrorMatchesErrStaleOnly(t *testing.T) {
 	t.Parallel()
 	var err error = &StaleError{Resource: "orders/42", Token: 33, Greatest: 34}
 	if !errors.Is(err, ErrStale) || errors.Is(err, ErrBadToken) {
-		t.Errorf("%v matches the wrong errors", err)
+		t.Errorf("got %v, want it to match ErrStale and not ErrBadToken", err)
 	}
 	if want := `stale fencing token 33 for "orders/42": it has seen 34`; err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}
 }
 
-// FuzzParseToken proves that a text is a token exactly if it is how that token is
-// written.
+// FuzzParseToken checks that ParseToken accepts exactly the canonical decimals of valid tokens.
 func FuzzParseToken(f *testing.F) {
 	for _, text := range []string{"1", "0", "01", "+7", "9223372036854775807", "9223372036854775808", "1_0", ""} {
 		f.Add(text)
@@ -58,7 +57,7 @@ func FuzzParseToken(f *testing.F) {
 				t.Fatalf("ParseToken(%q) = %d, %v", text, token, err)
 			}
 			if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 0 && strconv.FormatInt(n, 10) == text {
-				t.Fatalf("ParseToken(%q) refuses a token", text)
+				t.Fatalf("ParseToken(%q) rejects a valid token", text)
 			}
 			return
 		}

@@ -14,16 +14,14 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// Options of a connection. patient waits for other writers up to a minute, which
-// no test needs; impatient is told at once that the database is busy. No test
-// loses power, so patient does not wait for the disk.
+// Connection options. waitIfBusy waits up to a minute for other writers, and skips fsync for speed.
+// failIfBusy does not wait.
 const (
-	patient   = "?_pragma=journal_mode(wal)&_pragma=busy_timeout(60000)&_pragma=synchronous(off)"
-	impatient = "?_pragma=journal_mode(wal)&_pragma=busy_timeout(0)"
+	waitIfBusy = "?_pragma=journal_mode(wal)&_pragma=busy_timeout(60000)&_pragma=synchronous(off)"
+	failIfBusy = "?_pragma=journal_mode(wal)&_pragma=busy_timeout(0)"
 )
 
-// dialects are those whose statements SQLite understands: its own, and the one for
-// databases that have none.
+// dialects holds the dialects that SQLite can execute.
 var dialects = map[string]fence.Dialect{"sqlite": fence.SQLite, "standard": fence.Standard}
 
 // eachDialect runs a test with a fresh database for each of the dialects.
@@ -37,8 +35,8 @@ func eachDialect(t *testing.T, test func(t *testing.T, d *database)) {
 	}
 }
 
-// database is a file with the guard's table in it, and with the table writes, which
-// keeps in order who wrote.
+// database is a SQLite file with the token table and a table "writes", which logs the admitted
+// writes in order.
 type database struct {
 	t     *testing.T
 	path  string
@@ -54,13 +52,13 @@ func newDatabase(t *testing.T, config fence.SQLConfig) *database {
 		t.Fatal(err)
 	}
 	d := &database{t: t, path: filepath.Join(t.TempDir(), "test.db"), guard: guard}
-	d.db = d.connect(patient)
+	d.db = d.connect(waitIfBusy)
 	d.exec(guard.Schema())
 	d.exec("CREATE TABLE writes (number INTEGER PRIMARY KEY AUTOINCREMENT, resource TEXT, token INTEGER)")
 	return d
 }
 
-// connect opens one connection of its own to the file.
+// connect opens a separate connection to the file.
 func (d *database) connect(options string) *sql.DB {
 	d.t.Helper()
 	db, err := sql.Open("sqlite", "file:"+d.path+options)
@@ -79,8 +77,8 @@ func (d *database) exec(statement string, args ...any) {
 	}
 }
 
-// number is the answer of a query that has one; 0 for NULL.
-func (d *database) number(query string, args ...any) int64 {
+// queryInt returns the single integer result of a query, or 0 for NULL.
+func (d *database) queryInt(query string, args ...any) int64 {
 	d.t.Helper()
 	var n sql.NullInt64
 	if err := d.db.QueryRowContext(d.t.Context(), query, args...).Scan(&n); err != nil {
@@ -89,25 +87,25 @@ func (d *database) number(query string, args ...any) int64 {
 	return n.Int64
 }
 
-// kept is the token in the guard's table; 0 if there is none.
-func (d *database) kept(resource string) int64 {
+// storedToken returns the resource's token in the token table, or 0.
+func (d *database) storedToken(resource string) int64 {
 	d.t.Helper()
-	return d.number("SELECT max(token) FROM "+fence.DefaultTable+" WHERE resource_name = ?", resource)
+	return d.queryInt("SELECT max(token) FROM "+fence.DefaultTable+" WHERE resource_name = ?", resource)
 }
 
 func (d *database) writes() int64 {
 	d.t.Helper()
-	return d.number("SELECT count(*) FROM writes")
+	return d.queryInt("SELECT count(*) FROM writes")
 }
 
 // write makes one guarded write on a connection.
 func (d *database) write(ctx context.Context, db *sql.DB, resource string, token uint64) error {
 	return d.guard.Do(ctx, db, resource, token, func(tx *sql.Tx) error {
-		return note(ctx, tx, resource, token)
+		return recordWrite(ctx, tx, resource, token)
 	})
 }
 
-func note(ctx context.Context, tx fence.Tx, resource string, token uint64) error {
+func recordWrite(ctx context.Context, tx fence.Tx, resource string, token uint64) error {
 	_, err := tx.ExecContext(ctx, "INSERT INTO writes (resource, token) VALUES (?, ?)", resource, int64(token))
 	return err
 }

@@ -1,4 +1,3 @@
-// Package sqltest tests the SQL guard of package fence on a real database, SQLite.
-// It is a package of its own, and has nothing but tests, so that who imports fence
-// gets no database driver.
+// Package sqltest tests the SQL guard of package fence against SQLite. It contains only tests. They
+// have their own package so that importing fence pulls in no database driver.
 package sqltest

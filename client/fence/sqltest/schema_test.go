@@ -7,7 +7,7 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 )
 
-func TestTheSchemaOfSQLiteCanBeAppliedAgain(t *testing.T) {
+func TestSQLiteSchemaIsIdempotent(t *testing.T) {
 	t.Parallel()
 	d := newDatabase(t, fence.SQLConfig{Dialect: fence.SQLite})
 	d.check(0, step{"a", 33, 0})
@@ -15,7 +15,7 @@ func TestTheSchemaOfSQLiteCanBeAppliedAgain(t *testing.T) {
 	d.check(1, step{"a", 32, 33})
 }
 
-func TestTheStandardSchemaFailsIfTheTableExists(t *testing.T) {
+func TestStandardSchemaFailsIfTableExists(t *testing.T) {
 	t.Parallel()
 	d := newDatabase(t, fence.SQLConfig{Dialect: fence.Standard})
 	d.check(0, step{"a", 33, 0})
@@ -25,8 +25,7 @@ func TestTheStandardSchemaFailsIfTheTableExists(t *testing.T) {
 	d.check(1, step{"a", 32, 33})
 }
 
-// TestTheTableHasTheNameThatWasAskedFor: with a schema's name before it, too.
-func TestTheTableHasTheNameThatWasAskedFor(t *testing.T) {
+func TestTableHasConfiguredName(t *testing.T) {
 	t.Parallel()
 	for table, name := range map[string]string{
 		"": fence.DefaultTable, "Tokens_2": "Tokens_2", "main.tokens": "tokens",
@@ -36,37 +35,36 @@ func TestTheTableHasTheNameThatWasAskedFor(t *testing.T) {
 			if err := d.write(t.Context(), d.db, "a", 33); err != nil {
 				t.Fatalf("table %q: %v", table, err)
 			}
-			if token := d.number("SELECT token FROM main." + name + " WHERE resource_name = 'a'"); token != 33 {
-				t.Errorf("table %q: %d is in %s, want 33", table, token, name)
+			if token := d.queryInt("SELECT token FROM main." + name + " WHERE resource_name = 'a'"); token != 33 {
+				t.Errorf("table %q: got token %d in %s, want 33", table, token, name)
 			}
 		}
 	}
 }
 
-// A resource has one row, and a row has a resource and a token.
-func TestTheTableRefusesWhatIsNoToken(t *testing.T) {
+func TestTableRejectsDuplicatesAndNulls(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
 		d.check(0, step{"a", 33, 0})
 		for _, values := range []string{"('a', 34)", "(NULL, 33)", "('b', NULL)"} {
 			statement := "INSERT INTO " + fence.DefaultTable + " (resource_name, token) VALUES " + values
 			if _, err := d.db.ExecContext(t.Context(), statement); err == nil {
-				t.Errorf("the table takes %s", values)
+				t.Errorf("inserting %s succeeded, want an error", values)
 			}
 		}
 	})
 }
 
-func TestWithoutItsTableTheGuardAdmitsNobody(t *testing.T) {
+func TestMissingTableAdmitsNoWrite(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
 		d.exec("DROP TABLE " + fence.DefaultTable)
 		err := d.guard.Do(t.Context(), d.db, "a", 33, func(*sql.Tx) error {
-			t.Error("the function runs")
+			t.Error("Do ran its function")
 			return nil
 		})
 		if err == nil {
-			t.Error("a guard without its table admits a write")
+			t.Error("Do succeeded, want an error")
 		}
 	})
 }

@@ -9,15 +9,14 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 )
 
-// step is a write with a token; stale if it is to be refused because the resource
-// has seen greatest.
+// step is one write. If greatest is not 0, the write must be rejected as stale with that token.
 type step struct {
 	resource string
 	token    uint64
 	greatest uint64
 }
 
-func TestOnlySmallerTokensAreRefused(t *testing.T) {
+func TestOnlySmallerTokensAreRejected(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
 		for i, s := range []step{
@@ -39,21 +38,21 @@ func TestOnlySmallerTokensAreRefused(t *testing.T) {
 	})
 }
 
-// check makes the write of a step and looks at what comes of it.
+// check performs a step and checks its error and the stored token.
 func (d *database) check(i int, s step) {
 	d.t.Helper()
 	err := d.write(d.t.Context(), d.db, s.resource, s.token)
 	var stale *fence.StaleError
 	switch {
 	case s.greatest == 0 && err != nil:
-		d.t.Errorf("step %d: token %d of %q: %v, want it admitted", i, s.token, s.resource, err)
+		d.t.Errorf("step %d: token %d of %q: got %v, want nil", i, s.token, s.resource, err)
 	case s.greatest != 0 && (!errors.As(err, &stale) || !errors.Is(err, fence.ErrStale)):
-		d.t.Errorf("step %d: token %d of %q: %v, want it refused as stale", i, s.token, s.resource, err)
+		d.t.Errorf("step %d: token %d of %q: got %v, want a StaleError", i, s.token, s.resource, err)
 	case s.greatest != 0 && *stale != fence.StaleError{Resource: s.resource, Token: s.token, Greatest: s.greatest}:
-		d.t.Errorf("step %d: refused with %+v, want greatest %d", i, *stale, s.greatest)
+		d.t.Errorf("step %d: got %+v, want greatest %d", i, *stale, s.greatest)
 	}
-	if want := int64(max(s.token, s.greatest)); d.kept(s.resource) != want {
-		d.t.Errorf("step %d: %d is kept, want %d", i, d.kept(s.resource), want)
+	if want := int64(max(s.token, s.greatest)); d.storedToken(s.resource) != want {
+		d.t.Errorf("step %d: got stored token %d, want %d", i, d.storedToken(s.resource), want)
 	}
 }
 
@@ -64,14 +63,13 @@ func TestTokensOutliveTheProcess(t *testing.T) {
 		if err := d.db.Close(); err != nil {
 			t.Fatal(err)
 		}
-		d.db = d.connect(patient)
+		d.db = d.connect(waitIfBusy)
 		d.check(1, step{"a", 33, 34})
 		d.check(2, step{"a", 34, 0})
 	})
 }
 
-// Names are compared byte by byte, and any that is allowed fits.
-func TestResourcesThatDifferAreDifferent(t *testing.T) {
+func TestResourceNamesCompareByteByByte(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
 		for i, resource := range []string{
@@ -83,7 +81,7 @@ func TestResourcesThatDifferAreDifferent(t *testing.T) {
 	})
 }
 
-func TestWhatNoGuardCanKeepIsRefused(t *testing.T) {
+func TestInvalidResourcesAndTokensAreRejected(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
 		for _, bad := range []struct {
@@ -102,13 +100,13 @@ func TestWhatNoGuardCanKeepIsRefused(t *testing.T) {
 				t.Errorf("token %d of %q: %v, want %v", bad.token, bad.resource, err, bad.want)
 			}
 		}
-		if rows := d.number("SELECT count(*) FROM " + fence.DefaultTable); rows != 0 || d.writes() != 0 {
+		if rows := d.queryInt("SELECT count(*) FROM " + fence.DefaultTable); rows != 0 || d.writes() != 0 {
 			t.Errorf("%d tokens and %d writes are in the database, want none", rows, d.writes())
 		}
 	})
 }
 
-func TestARollbackTakesTheTokenBack(t *testing.T) {
+func TestRollbackRestoresToken(t *testing.T) {
 	t.Parallel()
 	full := errors.New("disk full")
 	for name, fail := range map[string]func() error{
@@ -120,10 +118,10 @@ func TestARollbackTakesTheTokenBack(t *testing.T) {
 			eachDialect(t, func(t *testing.T, d *database) {
 				d.check(0, step{"a", 33, 0})
 				if err := d.failingWrite("a", 40, fail); err != full {
-					t.Errorf("got %v, want what the function failed with", err)
+					t.Errorf("got %v, want the function's error", err)
 				}
-				if n := d.writes(); n != 1 || d.kept("a") != 33 {
-					t.Errorf("%d writes and token %d are kept, want 1 and 33", n, d.kept("a"))
+				if n := d.writes(); n != 1 || d.storedToken("a") != 33 {
+					t.Errorf("%d writes and token %d are kept, want 1 and 33", n, d.storedToken("a"))
 				}
 				d.check(1, step{"a", 34, 0})
 			})
@@ -131,7 +129,7 @@ func TestARollbackTakesTheTokenBack(t *testing.T) {
 	}
 }
 
-// failingWrite writes and then fails; it returns what the write panicked with, too.
+// failingWrite writes and then calls fail. It returns a panic as an error.
 func (d *database) failingWrite(resource string, token uint64, fail func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -139,19 +137,19 @@ func (d *database) failingWrite(resource string, token uint64, fail func() error
 		}
 	}()
 	return d.guard.Do(d.t.Context(), d.db, resource, token, func(tx *sql.Tx) error {
-		if err := note(d.t.Context(), tx, resource, token); err != nil {
+		if err := recordWrite(d.t.Context(), tx, resource, token); err != nil {
 			return err
 		}
 		return fail()
 	})
 }
 
-func TestARefusedFunctionDoesNotRun(t *testing.T) {
+func TestStaleTokenDoesNotRunFunction(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
 		d.check(0, step{"a", 33, 0})
 		err := d.guard.Do(t.Context(), d.db, "a", 32, func(*sql.Tx) error {
-			t.Error("the function runs")
+			t.Error("Do ran its function")
 			return nil
 		})
 		if !errors.Is(err, fence.ErrStale) {

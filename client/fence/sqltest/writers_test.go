@@ -15,8 +15,8 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 )
 
-// Of the test with many writers: each has a connection of its own and takes the
-// next token again and again, as if its lease had run out, until none is left.
+// Each concurrent writer has its own connection. It keeps taking the next token, as if its lease
+// had expired, until all tokens are used.
 const (
 	writers = 8
 	tokens  = 200
@@ -24,19 +24,19 @@ const (
 
 var resources = []string{"a", "b"}
 
-func TestAmongManyWritersTokensNeverFall(t *testing.T) {
+func TestConcurrentWritesNeverGoBackwards(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
 		var all sync.WaitGroup
 		var granted, admitted atomic.Int64
 		for range writers {
-			db := d.connect(patient)
+			db := d.connect(waitIfBusy)
 			all.Go(func() { d.writeAll(db, &granted, &admitted) })
 		}
 		all.Wait()
 		d.checkOrder()
 		if n := d.writes(); n != admitted.Load() {
-			t.Errorf("%d writes are in the database, %d were admitted", n, admitted.Load())
+			t.Errorf("got %d writes in the database, want the %d that were admitted", n, admitted.Load())
 		}
 	})
 }
@@ -56,24 +56,24 @@ func (d *database) writeAll(db *sql.DB, granted, admitted *atomic.Int64) {
 	}
 }
 
-// checkOrder looks for a write after one with a greater token. SQLite has one
-// writer at a time, so numbers are in the order of the commits.
+// checkOrder checks that no write follows one with a greater token. SQLite has one writer at a
+// time, so the row numbers are in commit order.
 func (d *database) checkOrder() {
 	d.t.Helper()
 	const late = `SELECT count(*) FROM writes AS late JOIN writes AS earlier
 ON late.resource = earlier.resource AND late.number > earlier.number AND late.token < earlier.token`
-	if n := d.number(late); n != 0 {
+	if n := d.queryInt(late); n != 0 {
 		d.t.Errorf("%d pairs of writes are in the wrong order", n)
 	}
 	for _, resource := range resources {
-		written := d.number("SELECT max(token) FROM writes WHERE resource = ?", resource)
-		if written != tokens || d.kept(resource) != tokens {
-			d.t.Errorf("%q was written with %d and keeps %d, want %d", resource, written, d.kept(resource), tokens)
+		written := d.queryInt("SELECT max(token) FROM writes WHERE resource = ?", resource)
+		if written != tokens || d.storedToken(resource) != tokens {
+			d.t.Errorf("%q: got greatest write %d and stored token %d, want %d", resource, written, d.storedToken(resource), tokens)
 		}
 	}
 }
 
-// begin begins a transaction that is admitted.
+// begin begins a transaction and checks the token, which must be admitted.
 func (d *database) begin(resource string, token uint64) *sql.Tx {
 	d.t.Helper()
 	tx, err := d.db.BeginTx(d.t.Context(), nil)
@@ -86,19 +86,19 @@ func (d *database) begin(resource string, token uint64) *sql.Tx {
 	return tx
 }
 
-func busy(err error) bool {
+func isBusy(err error) bool {
 	var failure *sqlite.Error
 	return errors.As(err, &failure) && failure.Code()&0xff == sqlitecode.SQLITE_BUSY
 }
 
-func TestNobodyIsAdmittedBesideATransaction(t *testing.T) {
+func TestOpenTransactionExcludesOthers(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
-		other := d.connect(impatient)
+		other := d.connect(failIfBusy)
 		tx := d.begin("a", 33)
 		for _, token := range []uint64{32, 33, 34} {
-			if err := d.write(t.Context(), other, "a", token); !busy(err) {
-				t.Errorf("token %d beside an open transaction of 33: %v, want busy", token, err)
+			if err := d.write(t.Context(), other, "a", token); !isBusy(err) {
+				t.Errorf("token %d during a transaction of 33: got %v, want busy", token, err)
 			}
 		}
 		if err := tx.Commit(); err != nil {
@@ -113,9 +113,7 @@ func TestNobodyIsAdmittedBesideATransaction(t *testing.T) {
 	})
 }
 
-// TestWhoWaitedFindsWhatTheOneBeforeLeft: its token if that was committed, and
-// nothing of it if not.
-func TestWhoWaitedFindsWhatTheOneBeforeLeft(t *testing.T) {
+func TestWaitingTransactionSeesOnlyCommittedToken(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		end  func(tx *sql.Tx) error
@@ -127,7 +125,7 @@ func TestWhoWaitedFindsWhatTheOneBeforeLeft(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			eachDialect(t, func(t *testing.T, d *database) {
-				other, waited := d.connect(patient), make(chan error, 1)
+				other, waited := d.connect(waitIfBusy), make(chan error, 1)
 				tx := d.begin("a", 40)
 				go func() { waited <- d.write(t.Context(), other, "a", 34) }()
 				if err := test.end(tx); err != nil {
@@ -141,12 +139,11 @@ func TestWhoWaitedFindsWhatTheOneBeforeLeft(t *testing.T) {
 	}
 }
 
-// TestWhoReadsFirstIsNotAdmittedOnOldData: SQLite ends the transaction as busy, as
-// fence.SQLite says.
-func TestWhoReadsFirstIsNotAdmittedOnOldData(t *testing.T) {
+// This is the limit documented at fence.SQLite.
+func TestReadBeforeCheckFailsAsBusy(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
-		tx, err := d.connect(patient).BeginTx(t.Context(), nil)
+		tx, err := d.connect(waitIfBusy).BeginTx(t.Context(), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -156,18 +153,17 @@ func TestWhoReadsFirstIsNotAdmittedOnOldData(t *testing.T) {
 			t.Fatal(err)
 		}
 		d.check(0, step{"a", 34, 0})
-		if err := d.guard.Check(t.Context(), tx, "a", 35); !busy(err) {
+		if err := d.guard.Check(t.Context(), tx, "a", 35); !isBusy(err) {
 			t.Errorf("a transaction that read before another wrote: %v, want busy", err)
 		}
 	})
 }
 
-// A transaction that is IMMEDIATE may read first: nobody else writes meanwhile.
-func TestATransactionBegunByHand(t *testing.T) {
+func TestImmediateTransactionMayReadFirst(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
 		d.check(0, step{"a", 33, 0})
-		ctx, other := t.Context(), d.connect(impatient)
+		ctx, other := t.Context(), d.connect(failIfBusy)
 		conn, err := d.db.Conn(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -175,31 +171,31 @@ func TestATransactionBegunByHand(t *testing.T) {
 		_, began := conn.ExecContext(ctx, "BEGIN IMMEDIATE")
 		var n int
 		read := conn.QueryRowContext(ctx, "SELECT count(*) FROM writes").Scan(&n)
-		if err := d.write(ctx, other, "a", 40); !busy(err) {
+		if err := d.write(ctx, other, "a", 40); !isBusy(err) {
 			t.Errorf("another writer: %v, want busy", err)
 		}
-		checked, noted := d.guard.Check(ctx, conn, "a", 34), note(ctx, conn, "a", 34)
+		checked, noted := d.guard.Check(ctx, conn, "a", 34), recordWrite(ctx, conn, "a", 34)
 		_, committed := conn.ExecContext(ctx, "COMMIT")
 		if err := errors.Join(began, read, checked, noted, committed, conn.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if n := d.writes(); n != 2 || d.kept("a") != 34 {
-			t.Errorf("%d writes and token %d are kept, want 2 and 34", n, d.kept("a"))
+		if n := d.writes(); n != 2 || d.storedToken("a") != 34 {
+			t.Errorf("%d writes and token %d are kept, want 2 and 34", n, d.storedToken("a"))
 		}
 	})
 }
 
-func TestAContextThatEndsRollsBack(t *testing.T) {
+func TestCancelledContextRollsBack(t *testing.T) {
 	t.Parallel()
 	eachDialect(t, func(t *testing.T, d *database) {
 		d.check(0, step{"a", 33, 0})
 		ctx, cancel := context.WithCancel(t.Context())
 		err := d.guard.Do(ctx, d.db, "a", 40, func(tx *sql.Tx) error {
 			defer cancel()
-			return note(ctx, tx, "a", 40)
+			return recordWrite(ctx, tx, "a", 40)
 		})
 		if !errors.Is(err, context.Canceled) {
-			t.Errorf("got %v, want that the context is over", err)
+			t.Errorf("got %v, want context.Canceled", err)
 		}
 		d.check(1, step{"a", 34, 0})
 		if n := d.writes(); n != 2 {

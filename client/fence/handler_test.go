@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-func TestHeaderCarriesTheToken(t *testing.T) {
+func TestHeaderRoundTrip(t *testing.T) {
 	t.Parallel()
 	h := http.Header{"Fencing-Token": {"1", "2"}}
 	SetHeader(h, 1928545113132236801)
 	if token, err := FromHeader(h); token != 1928545113132236801 || err != nil {
-		t.Errorf("got %d, %v", token, err)
+		t.Errorf("got %d, %v, want the token that was set", token, err)
 	}
 }
 
-func TestFromHeaderRefusesNoneAndSeveral(t *testing.T) {
+func TestFromHeaderRejectsMissingOrRepeatedHeader(t *testing.T) {
 	t.Parallel()
 	for _, h := range []http.Header{{}, {"Fencing-Token": {"1", "1"}}, {"Fencing-Token": {""}}} {
 		if token, err := FromHeader(h); token != 0 || !errors.Is(err, ErrBadToken) {
@@ -26,8 +26,7 @@ func TestFromHeaderRefusesNoneAndSeveral(t *testing.T) {
 	}
 }
 
-// store is what a Handler guards in the tests: it answers with how often it was
-// written to.
+// store is a handler that counts its writes.
 type store struct{ writes int }
 
 func (s *store) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
@@ -45,7 +44,7 @@ func put(h http.Handler, path string, tokens ...string) *httptest.ResponseRecord
 	return w
 }
 
-func TestHandlerAnswers(t *testing.T) {
+func TestHandlerStatusAndBody(t *testing.T) {
 	t.Parallel()
 	const notDecimal = "not a fencing token: not a decimal from 1 to 9223372036854775807\n"
 	s := new(store)
@@ -74,12 +73,12 @@ func TestHandlerAnswers(t *testing.T) {
 	}
 }
 
-func TestHandlerDoesNotTellTheTokenOfAnother(t *testing.T) {
+func TestHandlerDoesNotRevealGreatestToken(t *testing.T) {
 	t.Parallel()
 	h := Handler(newMemory(t), byPath, new(store))
 	put(h, "/a", "987654321")
 	if w := put(h, "/a", "1"); w.Code != 412 || strings.Contains(w.Body.String(), "987654321") {
-		t.Errorf("got %d %q", w.Code, w.Body)
+		t.Errorf("got %d %q, want 412 without the greater token", w.Code, w.Body)
 	}
 }
 
@@ -90,12 +89,12 @@ func TestHandlerRunsNextUnderTheGuard(t *testing.T) {
 		guard.log = append(guard.log, "next")
 	}))
 	put(h, "/a", "3")
-	if got := strings.Join(guard.log, " "); got != "enter next leave" {
-		t.Errorf("got %q", got)
+	if got, want := strings.Join(guard.log, " "), "enter next leave"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// recordingGuard admits all, and fails with err afterwards, or with refusal before.
+// recordingGuard returns refusal, if set, without running fn. Otherwise it runs fn and returns err.
 type recordingGuard struct {
 	log          []string
 	refusal, err error
@@ -111,12 +110,12 @@ func (g *recordingGuard) Do(_ string, _ uint64, fn func() error) error {
 	return g.err
 }
 
-func TestHandlerAnswers503WhenTheGuardCannotTell(t *testing.T) {
+func TestHandlerAnswers503IfGuardFails(t *testing.T) {
 	t.Parallel()
 	s := new(store)
 	h := Handler(&recordingGuard{refusal: errors.New("secret detail")}, byPath, s)
 	w := put(h, "/a", "3")
 	if w.Code != 503 || w.Body.String() != "the fencing token could not be checked\n" || s.writes != 0 {
-		t.Errorf("got %d %q, %d writes", w.Code, w.Body, s.writes)
+		t.Errorf("got %d %q and %d writes, want 503 without details and no write", w.Code, w.Body, s.writes)
 	}
 }
