@@ -10,49 +10,47 @@ import (
 )
 
 const (
-	// settled is how long a connection must have lasted for an acquire that waited
-	// on it to search afresh: it was in good hands, unless its answer was late.
-	settled = time.Second
-	// forgottenAfter is when a server has dropped a waiter whose connection it does
-	// not see any more: client_timeout and reconnect_grace.
-	forgottenAfter = 20 * time.Second
-	// maxGone bounds the connections that an acquire gives up.
-	maxGone = 256
+	// stableAfter is how long an acquire must have waited on a connection for its loss to start a
+	// new outage, with a fresh timeout for finding a server.
+	stableAfter = time.Second
+	// waiterExpiry is how long a server keeps a silent waiter by default: client_timeout plus
+	// reconnect_grace.
+	waiterExpiry = 20 * time.Second
+	// maxOldConns limits how many connections an acquire or a lock remembers to give up.
+	maxOldConns = 256
 )
 
-// Acquire waits for key and returns the lock. By default it waits as long as ctx
-// allows, for a lease of [DefaultLease] that is renewed at a third of it until the
-// lock is released, detached or lost: see [WithWait], [WithLease] and
-// [WithoutRenewal]. The lock does not end with ctx.
+// Acquire waits for key and returns the lock. By default it waits until ctx ends and requests
+// [DefaultLease]. The client renews the lease after each third of it, until the lock is released,
+// detached or lost. See [WithWait], [WithLease] and [WithoutRenewal]. The lock outlives ctx.
 //
-// Locks are not reentrant: who acquires what it holds waits for itself.
+// Locks are not reentrant. A caller that acquires a key it already holds waits for itself.
 //
-// It returns [ErrTimeout] if the key was not granted within [WithWait];
-// [ErrUnavailable] if no server could be asked (see [WithUnavailableAfter]);
-// [ErrRefused] if the server refused; [ErrClosed]; or an error that matches that
-// of ctx. Then nothing is held and nothing waits. If ctx has a deadline the call
-// returns by then; it withdraws the acquire at the server a little before. If no
-// server answers, it goes on withdrawing it in the background.
+// The error matches [ErrTimeout] if the key was not granted within the wait, [ErrUnavailable] if no
+// server was usable (see [WithUnavailableAfter]), [ErrRefused], [ErrClosed] or the context's error.
+// A failed acquire holds nothing and leaves the queue. If ctx has a deadline, Acquire cancels its
+// request shortly before it, in order to return in time. If no server confirms the cancellation,
+// the client retries it in the background.
 func (c *Client) Acquire(ctx context.Context, key string, opts ...LockOption) (*Lock, error) {
 	return c.acquire(ctx, key, wire.Forever, opts)
 }
 
-// TryAcquire is Acquire that does not wait for a holder: it returns [ErrTimeout]
-// if somebody holds the key or waits for it. Like every call, it does wait for a
-// server.
+// TryAcquire is like [Client.Acquire], but returns [ErrTimeout] at once if the key has a holder or
+// a waiter. It still waits for a usable server.
 func (c *Client) TryAcquire(ctx context.Context, key string, opts ...LockOption) (*Lock, error) {
 	return c.acquire(ctx, key, wire.Try, opts)
 }
 
 func (c *Client) acquire(ctx context.Context, key string, wait time.Duration, opts []LockOption) (*Lock, error) {
-	l, err := c.tryToAcquire(ctx, key, wait, opts)
+	l, err := c.acquireConfirmed(ctx, key, wait, opts)
 	if err != nil {
 		return nil, fmt.Errorf("acquire %q: %w", key, err)
 	}
 	return l, nil
 }
 
-func (c *Client) tryToAcquire(ctx context.Context, key string, wait time.Duration, opts []LockOption) (*Lock, error) {
+// acquireConfirmed acquires key, and starts over if the grant had expired by the time it arrived.
+func (c *Client) acquireConfirmed(ctx context.Context, key string, wait time.Duration, opts []LockOption) (*Lock, error) {
 	o, err := makeLockOptions(wait, opts)
 	if err != nil {
 		return nil, err
@@ -66,7 +64,7 @@ func (c *Client) tryToAcquire(ctx context.Context, key string, wait time.Duratio
 		}
 		began := c.now()
 		l, err := c.acquireOnce(ctx, key, o, began)
-		if err != nil || !l.guessed || l.confirm(ctx) {
+		if err != nil || !l.deadlineGuessed || l.confirm(ctx) {
 			return l, err
 		}
 		o.wait = o.waitAfter(time.Duration(c.now() - began))
@@ -74,226 +72,224 @@ func (c *Client) tryToAcquire(ctx context.Context, key string, wait time.Duratio
 }
 
 func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, began int64) (*Lock, error) {
-	if err := c.begin(); err != nil {
+	if err := c.beginOp(); err != nil {
 		return nil, err
 	}
-	defer c.end()
-	a := acquisition{client: c, key: key, o: o, values: ctx, began: began}
-	a.patience = c.o.unavailableAfter
-	a.call = c.newCall(wire.OpAcquire, c.tag(), key)
-	defer c.free(a.call)
-	a.limitByContext(ctx)
+	defer c.endOp()
+	a := acquisition{client: c, key: key, opts: o, values: ctx, began: began}
+	a.searchTimeout = c.opts.unavailableAfter
+	a.call = c.newCall(wire.OpAcquire, c.newTag(), key)
+	defer c.freeCall(a.call)
+	a.setCancelAt(ctx)
 	return a.run(ctx)
 }
 
-// acquisition is one acquire: it keeps its tag on whatever connection it is sent,
-// so that for the server it is the same all the time.
+// acquisition is the state of one acquire. Every attempt has the same tag, so the server treats a
+// resent request as the same acquire.
 type acquisition struct {
-	search
+	serverPicker
 	client *Client
 	key    string
-	o      lockOptions
-	values context.Context // of the call, for the lock
+	opts   lockOptions
+	values context.Context // the caller's context, for Lock.Context
 	call   *call
 	began  int64
-	// giveUpAt is when to withdraw so as to return by the deadline of the context;
-	// noLimit if that has none. cut says that the wait sent was that of the context.
-	giveUpAt int64
-	cut      bool
-	// conn is where it was sent last, gone are the connections where it was sent
-	// before and that are closed.
-	conn *conn
-	gone []uint64
+	// cancelAt is when to cancel the acquire in order to return by the context's deadline, or
+	// noLimit.
+	cancelAt int64
+	// waitShortened reports whether cancelAt shortened the wait of the current attempt.
+	waitShortened bool
+	// conn carries the current attempt. oldConns are the connections of earlier attempts that got
+	// no reply.
+	conn     *conn
+	oldConns []uint64
 }
 
-// limitByContext leaves a twentieth of a second at most for a withdrawal.
-func (a *acquisition) limitByContext(ctx context.Context) {
-	a.giveUpAt = noLimit
+// setCancelAt reserves a tenth of the context's remaining time, at most 50 ms, for cancelling.
+func (a *acquisition) setCancelAt(ctx context.Context) {
+	a.cancelAt = noLimit
 	if deadline, ok := ctx.Deadline(); ok {
-		left := deadline.Sub(a.client.born) - time.Duration(a.began)
-		a.giveUpAt = a.began + int64(left-min(left/10, 50*time.Millisecond))
+		left := deadline.Sub(a.client.created) - time.Duration(a.began)
+		a.cancelAt = a.began + int64(left-min(left/10, 50*time.Millisecond))
 	}
 }
 
+// run sends attempts until the acquire is granted or fails.
 func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 	for {
-		n, err := a.search.conn(ctx, a.client, a.call.req.Tag)
+		cn, err := a.serverPicker.pick(ctx, a.client, a.call.req.Tag)
 		if err != nil {
-			return nil, a.withdraw(ctx, err)
+			return nil, a.cancel(ctx, err)
 		}
 		a.prepare()
-		if n.send(ctx, a.call, a.gone) != nil {
-			if err := a.notSent(ctx, n); err != nil {
-				return nil, a.withdraw(ctx, err)
+		if cn.send(ctx, a.call, a.oldConns) != nil {
+			if err := a.sendFailed(ctx, cn); err != nil {
+				return nil, a.cancel(ctx, err)
 			}
 			continue
 		}
-		a.conn = n
+		a.conn = cn
 		if err := a.await(ctx); err != nil {
-			return nil, a.withdraw(ctx, err)
+			return nil, a.cancel(ctx, err)
 		}
-		if l, over, err := a.settle(); over {
-			return l, a.withdraw(ctx, err)
+		if l, done, err := a.handleResult(); done {
+			return l, a.cancel(ctx, err)
 		}
 	}
 }
 
-// prepare fills in what is left of the wait, and how long an answer may take: for
-// ever only if the wait is.
+// prepare sets the remaining wait and the reply deadline for the next attempt. Only an unlimited
+// wait has no deadline.
 func (a *acquisition) prepare() {
 	req, now := &a.call.req, a.began
-	if !a.since.IsZero() {
+	if !a.searchStart.IsZero() {
 		now = a.client.now()
 	}
 	a.call.sent = now
-	req.Lease, req.Wait, a.cut = a.o.lease, a.o.waitAfter(time.Duration(now-a.began)), false
-	if a.giveUpAt != noLimit && req.Wait != wire.Try {
-		if left := max(wire.Try, time.Duration(a.giveUpAt-now)); left < req.Wait {
-			req.Wait, a.cut = left, true
+	req.Lease, req.Wait, a.waitShortened = a.opts.lease, a.opts.waitAfter(time.Duration(now-a.began)), false
+	if a.cancelAt != noLimit && req.Wait != wire.Try {
+		if left := max(wire.Try, time.Duration(a.cancelAt-now)); left < req.Wait {
+			req.Wait, a.waitShortened = left, true
 		}
 	}
-	a.call.limit = a.giveUpAt
+	a.call.deadline = a.cancelAt
 	if req.Wait < wire.MaxWait {
-		a.call.limit = min(a.giveUpAt, now+int64(req.Wait+a.client.o.pingTimeout))
+		a.call.deadline = min(a.cancelAt, now+int64(req.Wait+a.client.opts.pingTimeout))
 	}
 }
 
-// notSent says whether to give up because n took no request.
-func (a *acquisition) notSent(ctx context.Context, n *conn) error {
+// sendFailed handles a failed send on cn. It returns nil if the acquire should retry.
+func (a *acquisition) sendFailed(ctx context.Context, cn *conn) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	if a.client.closing.Load() {
 		return ErrClosed
 	}
-	a.miss(n)
+	a.noteFailure(cn)
 	return nil
 }
 
-// await waits for an answer. An error means that none is waited for any more.
+// await waits for the result of the current attempt. It returns an error if ctx ends or cancelAt
+// passes first.
 func (a *acquisition) await(ctx context.Context) error {
 	if _, err := a.call.wait(ctx, nil); err != nil {
 		a.conn.forget(a.call)
 		return err
 	}
-	if a.call.answer.err != errLate {
+	if a.call.result.err != errLate {
 		return nil
 	}
-	if a.client.now() >= a.giveUpAt {
+	if a.client.now() >= a.cancelAt {
 		return context.DeadlineExceeded
 	}
-	// It may answer pings, but not this.
+	// The reply is overdue. The server may still answer pings, so monitor would not notice.
 	a.conn.close(errLate)
 	return nil
 }
 
-// settle takes in the answer. The acquire is over with a lock or with an error;
-// otherwise it is to be sent again.
-func (a *acquisition) settle() (l *Lock, over bool, err error) {
-	got := &a.call.answer
+// handleResult returns the lock or the error that ends the acquire. If done is false, the acquire
+// must be resent.
+func (a *acquisition) handleResult() (l *Lock, done bool, err error) {
+	res := &a.call.result
 	switch {
-	case got.err != nil && a.client.closing.Load():
+	case res.err != nil && a.client.closing.Load():
 		return nil, true, ErrClosed
-	case got.err != nil:
-		a.dropped()
+	case res.err != nil:
+		a.noteUnanswered()
 		return nil, false, nil
-	case got.undone():
-		a.undone(got)
+	case res.isRetryable():
+		a.client.router.handleRetryable(a.conn, res)
+		a.noteFailure(a.conn)
+		a.conn = nil
 		return nil, false, nil
 	}
-	gone, last := a.gone, a.conn
-	a.conn, a.gone = nil, nil
-	switch got.kind {
+	oldConns, last := a.oldConns, a.conn
+	a.conn, a.oldConns = nil, nil
+	switch res.kind {
 	case wire.KindGranted:
-		if l, err = a.granted(got); l != nil {
-			l.orphan = a.orphan(gone, last)
+		if l, err = a.granted(res); l != nil {
+			l.toAbandon = a.toAbandon(oldConns, last)
 		}
 	case wire.KindTimeout:
 		err = a.timedOut()
-		a.client.abandon(a.orphan(gone, last))
+		a.client.abandon(a.toAbandon(oldConns, last))
 	default:
-		// Only this sending was refused: what came of an earlier one stands.
-		a.gone = gone
+		// Only this attempt was refused. An earlier one may still wait or hold the key.
+		a.oldConns = oldConns
 		a.client.count.refused.Add(1)
-		err = &RefusedError{Op: wire.OpAcquire, Key: a.key, Code: got.code}
+		err = &RefusedError{Op: wire.OpAcquire, Key: a.key, Code: res.code}
 	}
 	return l, true, err
 }
 
-// dropped notes that the connection ended before it brought an answer, or that its
-// server is active no more and will send none.
-func (a *acquisition) dropped() {
-	if now := a.client.now(); now < a.call.limit && now-a.call.sent >= int64(settled) {
-		a.since, a.missed = time.Time{}, 0
+// noteUnanswered records that the current attempt will get no reply, because its connection broke
+// or its server is no longer active.
+func (a *acquisition) noteUnanswered() {
+	if now := a.client.now(); now < a.call.deadline && now-a.call.sent >= int64(stableAfter) {
+		a.searchStart, a.failures = time.Time{}, 0
 	}
-	if len(a.gone) == maxGone {
-		a.gone = a.gone[1:]
+	if len(a.oldConns) == maxOldConns {
+		a.oldConns = a.oldConns[1:]
 	}
-	a.gone = append(a.gone, a.conn.n)
-	a.miss(a.conn)
-	a.conn = nil
-}
-
-// undone notes that the server has not done what was asked.
-func (a *acquisition) undone(got *answer) {
-	if got.kind == wire.KindMoved {
-		a.client.routes.redirected(a.conn, got.addr)
-	} else {
-		a.client.routes.complained(a.conn, got.code)
-	}
-	a.miss(a.conn)
+	a.oldConns = append(a.oldConns, a.conn.number)
+	a.noteFailure(a.conn)
 	a.conn = nil
 }
 
 func (a *acquisition) timedOut() error {
-	if a.cut {
+	if a.waitShortened {
 		return context.DeadlineExceeded
 	}
 	a.client.count.timedOut.Add(1)
 	return ErrTimeout
 }
 
-// withdraw sees to it that the acquire neither waits nor holds anything, because
-// of why, which it returns.
-func (a *acquisition) withdraw(ctx context.Context, why error) error {
-	if why == nil || a.conn == nil && len(a.gone) == 0 {
-		return why
+// cancel removes a failed acquire from the server, whether it waits there or was granted. It
+// returns cause, and does nothing if cause is nil.
+func (a *acquisition) cancel(ctx context.Context, cause error) error {
+	if cause == nil || a.conn == nil && len(a.oldConns) == 0 {
+		return cause
 	}
-	a.client.abandon(a.orphan(a.gone, a.conn))
-	q := question{op: wire.OpCancel, key: a.key, target: a.call.req.Tag, client: a.client, attempt: attemptFor, strict: true}
-	q.patience, q.closing = noLimit, true
-	q.prefer, q.gone = a.conn, a.gone
+	a.client.abandon(a.toAbandon(a.oldConns, a.conn))
+	ic := idempotentCall{
+		op: wire.OpCancel, key: a.key, target: a.call.req.Tag,
+		client: a.client, attemptTimeout: firstAttemptTimeout, closeIfLate: true,
+	}
+	ic.searchTimeout, ic.duringClose = noLimit, true
+	ic.prefer, ic.oldConns = a.conn, a.oldConns
 	if a.conn != nil {
-		q.gone = append(q.gone, a.conn.n)
+		ic.oldConns = append(ic.oldConns, a.conn.number)
 	}
-	if !errors.Is(why, ErrUnavailable) {
-		within, cancel := cleanUpTime(ctx)
+	if !errors.Is(cause, ErrUnavailable) {
+		cleanupCtx, cancel := cleanupContext(ctx)
 		defer cancel()
-		if _, err := q.ask(within); !isInterrupted(err) {
-			return why
+		if _, err := ic.run(cleanupCtx); !isContextError(err) {
+			return cause
 		}
 	}
-	later, lease := q, a.o.lease
-	a.client.background(func() { later.withdrawLater(lease) })
-	return why
+	later, lease := ic, a.opts.lease // a copy, so that ic escapes to the heap only on this path
+	a.client.background(func() { later.retryCancel(lease) })
+	return cause
 }
 
-// cleanUpTime is what a call has for its clean-up: also when its context is
-// cancelled already, but not past its deadline.
-func cleanUpTime(ctx context.Context) (context.Context, context.CancelFunc) {
-	limit := cleanUpFor
+// cleanupContext returns the context for cleaning up after an operation. It ignores the
+// cancellation of ctx but keeps its deadline.
+func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := cleanupTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline))
 	}
 	return context.WithTimeout(context.WithoutCancel(ctx), limit)
 }
 
-// withdrawLater goes on withdrawing until no server can have kept the place, nor
-// the lock.
-func (q *question) withdrawLater(lease time.Duration) {
-	ctx, cancel := context.WithTimeout(q.client.life, forgottenAfter+lease)
+// retryCancel retries a cancellation until both the waiter and any lease granted to it must have
+// expired.
+func (ic *idempotentCall) retryCancel(lease time.Duration) {
+	ctx, cancel := context.WithTimeout(ic.client.lifetime, waiterExpiry+lease)
 	defer cancel()
-	if _, err := q.ask(ctx); err != nil {
-		q.client.o.log.Warn("could not withdraw an acquire: its lease will end what it holds", "key", q.key, "error", err)
+	if _, err := ic.run(ctx); err != nil {
+		ic.client.opts.log.Warn("could not cancel an acquire: if granted, it will expire with its lease",
+			"key", ic.key, "error", err)
 	}
 }

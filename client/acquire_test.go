@@ -13,144 +13,138 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestALockHasATokenAKeyAndADeadline(t *testing.T) {
+func TestLockHasTokenKeyAndDeadline(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		before := time.Now()
-		lock := w.acquire(c, "orders/ 42 ", client.WithLease(20*time.Second))
-		if token, _ := w.holder("orders/ 42 "); lock.Token() != token || token == 0 {
-			t.Errorf("the token is %d, the server granted %d", lock.Token(), token)
+		lock := fx.acquire(c, "orders/ 42 ", client.WithLease(20*time.Second))
+		if token, _ := fx.holder("orders/ 42 "); lock.Token() != token || token == 0 {
+			t.Errorf("got token %d, want %d", lock.Token(), token)
 		}
 		if lock.Key() != "orders/ 42 " || !lock.Deadline().Equal(before.Add(20*time.Second)) {
-			t.Errorf("key %q, deadline %s after the acquire", lock.Key(), lock.Deadline().Sub(before))
+			t.Errorf("got key %q and a deadline after %s, want the requested key and 20s", lock.Key(), lock.Deadline().Sub(before))
 		}
 		if lock.Err() != nil || lock.Context().Err() != nil {
 			t.Errorf("a held lock ended: %v, %v", lock.Err(), lock.Context().Err())
 		}
-		w.release(lock)
+		fx.release(lock)
 		<-lock.Done()
-		matches(t, lock.Err(), client.ErrReleased)
-		matches(t, context.Cause(lock.Context()), client.ErrReleased)
-		w.checkIdle("after the release")
+		checkIs(t, lock.Err(), client.ErrReleased)
+		checkIs(t, context.Cause(lock.Context()), client.ErrReleased)
+		fx.checkIdle("after the release")
 	})
 }
 
 func TestTokensGrow(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		for last := uint64(0); last < 1<<60+10; {
-			lock := w.acquire(c, "k")
+			lock := fx.acquire(c, "k")
 			if lock.Token() <= last {
-				t.Fatalf("token %d after %d", lock.Token(), last)
+				t.Fatalf("got token %d, want more than %d", lock.Token(), last)
 			}
 			last = lock.Token()
-			w.release(lock)
+			fx.release(lock)
 		}
 	})
 }
 
 func TestTryAcquireDoesNotWait(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c, start := w.client([]string{nodeA}), time.Now()
-		w.hold("k", time.Minute)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c, start := fx.client([]string{nodeA}), time.Now()
+		fx.hold("k", time.Minute)
 		_, err := c.TryAcquire(t.Context(), "k")
-		matches(t, err, client.ErrTimeout)
+		checkIs(t, err, client.ErrTimeout)
 		_, err = c.Acquire(t.Context(), "k", client.WithoutWait())
-		matches(t, err, client.ErrTimeout)
-		w.let("k")
+		checkIs(t, err, client.ErrTimeout)
+		fx.free("k")
 		lock, err := c.TryAcquire(t.Context(), "k")
 		if err != nil || time.Since(start) != 0 {
-			t.Fatalf("a free key: %v after %s", err, time.Since(start))
+			t.Fatalf("free key: got %v after %s, want an immediate grant", err, time.Since(start))
 		}
-		w.release(lock)
-		for _, a := range w.requests(wire.OpAcquire) {
+		fx.release(lock)
+		for _, a := range fx.requests(wire.OpAcquire) {
 			if a.Wait != wire.Try {
-				t.Errorf("%q waits", a.line)
+				t.Errorf("got request %q, want a try", a.line)
 			}
 		}
 	})
 }
 
-func TestAnAcquireWaitsAsLongAsItWasTold(t *testing.T) {
+func TestAcquireHonorsItsWait(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c, start := w.client([]string{nodeA}), time.Now()
-		w.hold("k", time.Hour)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c, start := fx.client([]string{nodeA}), time.Now()
+		fx.hold("k", time.Hour)
 		_, err := c.Acquire(t.Context(), "k", client.WithWait(7*time.Second))
-		matches(t, err, client.ErrTimeout)
-		if waited := time.Since(start); waited != 7*time.Second {
-			t.Errorf("it waited %s", waited)
-		}
-		if _, waiters := w.holder("k"); waiters != 0 {
-			t.Errorf("%d still wait", waiters)
-		}
-		got := w.acquireLater(t.Context(), c, "k")
+		checkIs(t, err, client.ErrTimeout)
+		checkEqual(t, "duration of the acquire", time.Since(start), 7*time.Second)
+		fx.checkWaiters("k", 0)
+		got := fx.acquireAsync(t.Context(), c, "k")
 		time.Sleep(30 * time.Minute)
-		pending(t, got)
-		w.let("k")
-		w.release(w.granted(got))
+		checkPending(t, got)
+		fx.free("k")
+		fx.release(fx.awaitGrant(got))
 	})
 }
 
 func TestDurationsRoundUp(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.hold("k", time.Minute)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", time.Minute)
 		_, err := c.Acquire(t.Context(), "k", client.WithLease(1), client.WithWait(1))
-		matches(t, err, client.ErrTimeout)
+		checkIs(t, err, client.ErrTimeout)
 		_, err = c.Acquire(t.Context(), "k", client.WithLease(1500*time.Microsecond), client.WithWait(999*time.Microsecond))
-		matches(t, err, client.ErrTimeout)
-		lock := w.acquire(c, "free", client.WithoutRenewal())
+		checkIs(t, err, client.ErrTimeout)
+		lock := fx.acquire(c, "free", client.WithoutRenewal())
 		if err := lock.Keep(t.Context(), 1); err != nil {
 			t.Errorf("keeping a nanosecond: %v", err)
 		}
-		asked := w.requests(wire.OpAcquire)
-		if asked[0].Lease != time.Millisecond || asked[0].Wait != time.Millisecond {
-			t.Errorf("%q does not ask for a millisecond", asked[0].line)
+		sent := fx.requests(wire.OpAcquire)
+		if sent[0].Lease != time.Millisecond || sent[0].Wait != time.Millisecond {
+			t.Errorf("got request %q, want a lease and a wait of 1ms", sent[0].line)
 		}
-		if asked[1].Lease != 2*time.Millisecond || asked[1].Wait != time.Millisecond {
-			t.Errorf("%q does not round up", asked[1].line)
+		if sent[1].Lease != 2*time.Millisecond || sent[1].Wait != time.Millisecond {
+			t.Errorf("got request %q, want a lease of 2ms and a wait of 1ms", sent[1].line)
 		}
-		if kept := w.requests(wire.OpKeep); kept[0].Lease != time.Millisecond {
-			t.Errorf("%q does not ask for a millisecond", kept[0].line)
+		if kept := fx.requests(wire.OpKeep); kept[0].Lease != time.Millisecond {
+			t.Errorf("got request %q, want a lease of 1ms", kept[0].line)
 		}
-		w.let("k")
+		fx.free("k")
 	})
 }
 
-func TestZeroIsNoDuration(t *testing.T) {
+func TestNonPositiveDurationsAreRejected(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "held")
-		for what, opt := range map[string]client.LockOption{
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "held")
+		for name, opt := range map[string]client.LockOption{
 			"WithWait(0)": client.WithWait(0), "WithWait(-1)": client.WithWait(-1),
 			"WithLease(0)": client.WithLease(0), "WithLease(-1)": client.WithLease(-1),
 		} {
 			if _, err := c.Acquire(t.Context(), "k", opt); err == nil {
-				t.Errorf("%s is accepted", what)
+				t.Errorf("%s was accepted, want an error", name)
 			}
 		}
 		for _, lease := range []time.Duration{0, -1} {
 			if c.Keep(t.Context(), "held", lock.Token(), lease) == nil || lock.Keep(t.Context(), lease) == nil {
-				t.Errorf("a lease of %d is accepted", lease)
+				t.Errorf("a lease of %d was accepted, want an error", lease)
 			}
 		}
-		w.release(lock)
-		if n := len(w.requests(wire.OpAcquire)) + len(w.requests(wire.OpKeep)); n != 1 {
-			t.Errorf("%d requests were sent, want 1", n)
-		}
+		fx.release(lock)
+		checkEqual(t, "requests", len(fx.requests(wire.OpAcquire))+len(fx.requests(wire.OpKeep)), 1)
 	})
 }
 
-func TestAKeyThatIsNoneIsNotSent(t *testing.T) {
+func TestInvalidKeyIsNotSent(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		for _, key := range []string{"", "a\nb", "a\rb", "a\x00b", "\n", strings.Repeat("k", wire.MaxKey+1)} {
 			_, acquire := c.Acquire(t.Context(), key)
 			_, query := c.Query(t.Context(), key)
@@ -158,51 +152,49 @@ func TestAKeyThatIsNoneIsNotSent(t *testing.T) {
 				acquire, query, c.Release(t.Context(), key, 5), c.Keep(t.Context(), key, 5, time.Second),
 			} {
 				if err == nil || errors.Is(err, client.ErrUnavailable) {
-					t.Errorf("key %.20q: %v", key, err)
+					t.Errorf("key %.20q: got %v, want a refusal", key, err)
 				}
 			}
 		}
-		w.release(w.acquire(c, strings.Repeat("\xff ", wire.MaxKey/2)))
-		if n := len(w.requests(wire.OpAcquire)); n != 1 {
-			t.Errorf("%d acquires were sent, want 1", n)
-		}
+		fx.release(fx.acquire(c, strings.Repeat("\xff ", wire.MaxKey/2)))
+		checkEqual(t, "acquires", len(fx.requests(wire.OpAcquire)), 1)
 	})
 }
 
-func TestARefusalSaysItsCode(t *testing.T) {
+func TestRefusalCarriesItsCode(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		for _, code := range []wire.Code{
 			wire.CodeBadLease, wire.CodeBadWait, wire.CodeBadKey, wire.CodeTooManyKeys,
 			wire.CodeTooManyWaiters, wire.CodeDenied, "of-a-later-version",
 		} {
-			w.on("", func(_ *session, r *wire.Request) action {
+			fx.intercept("", func(_ *session, r *wire.Request) action {
 				if len(r.Key) == 0 {
 					return action{}
 				}
-				return action{say: refusal(r, code)}
+				return action{reply: refusal(r, code)}
 			})
 			_, acquire := c.Acquire(t.Context(), "k")
 			_, query := c.Query(t.Context(), "k")
 			for _, err := range []error{acquire, query} {
 				var refused *client.RefusedError
 				if !errors.As(err, &refused) || refused.Code != code || !errors.Is(err, client.ErrRefused) {
-					t.Errorf("%s: %v", code, err)
+					t.Errorf("%s: got %v, want a RefusedError with that code", code, err)
 				}
 			}
 		}
-		w.on("", nil)
+		fx.intercept("", nil)
 	})
 }
 
-func TestQueryTellsWhoHoldsAKey(t *testing.T) {
+func TestQueryReturnsHolderAndWaiters(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		token := w.hold("k", time.Minute)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		token := fx.hold("k", time.Minute)
 		ctx, cancel := context.WithCancel(t.Context())
-		got := w.acquireLater(ctx, c, "k")
+		got := fx.acquireAsync(ctx, c, "k")
 		status, err := c.Query(t.Context(), "k")
 		want := client.Status{Key: "k", Token: token, Left: time.Minute, Waiters: 1}
 		if err != nil || status != want {
@@ -210,69 +202,69 @@ func TestQueryTellsWhoHoldsAKey(t *testing.T) {
 		}
 		cancel()
 		await(t, got)
-		w.let("k")
+		fx.free("k")
 		if status, err := c.Query(t.Context(), "k"); err != nil || status != (client.Status{Key: "k"}) {
-			t.Errorf("a free key: %+v, %v", status, err)
+			t.Errorf("free key: got %+v, %v, want only the key", status, err)
 		}
 	})
 }
 
-func TestNotReadyIsAskedAgain(t *testing.T) {
+func TestNotReadyIsRetried(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB})
-		w.moveSilently("")
-		got := w.acquireLater(t.Context(), c, "k")
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		fx.activateSilently("")
+		got := fx.acquireAsync(t.Context(), c, "k")
 		time.Sleep(2 * time.Second)
-		pending(t, got)
-		w.moveSilently(nodeB)
-		w.release(w.granted(got))
-		if asked := len(w.requests(wire.OpAcquire)); asked > 100 {
-			t.Errorf("it asked %d times within seconds", asked)
+		checkPending(t, got)
+		fx.activateSilently(nodeB)
+		fx.release(fx.awaitGrant(got))
+		if sent := len(fx.requests(wire.OpAcquire)); sent > 100 {
+			t.Errorf("got %d acquires, want at most 100", sent)
 		}
 	})
 }
 
-func TestAGrantWithinTheSameInstantAsItsEndIsSeen(t *testing.T) {
+func TestGrantRacingTimeoutLeavesNothing(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		for i := range 50 {
-			w.hold("k", time.Second)
+			fx.hold("k", time.Second)
 			lock, err := c.Acquire(t.Context(), "k", client.WithWait(time.Second))
 			switch {
 			case err == nil:
-				w.release(lock)
+				fx.release(lock)
 			case !errors.Is(err, client.ErrTimeout):
 				t.Fatalf("%d: %v", i, err)
 			}
 			synctest.Wait()
-			w.checkIdle("after the acquire")
+			fx.checkIdle("after the acquire")
 		}
 	})
 }
 
 func TestHugeDurationsDoNotOverflow(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.locked(func() { w.table.maxLease = math.MaxInt64 })
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.locked(func() { fx.table.maxLease = math.MaxInt64 })
+		c := fx.client([]string{nodeA})
 		for _, lease := range []time.Duration{math.MaxInt64, math.MaxInt64 - 1, wire.MaxWait + 1, 200 * 365 * 24 * time.Hour} {
 			lock, err := c.Acquire(t.Context(), "k", client.WithLease(lease), client.WithWait(lease))
 			if err != nil {
-				continue // refused is as good
+				continue // a refusal is acceptable
 			}
 			if lock.Deadline().Before(time.Now().Add(365 * 24 * time.Hour)) {
-				t.Errorf("a lease of %s ends in %s", lease, time.Until(lock.Deadline()))
+				t.Errorf("a lease of %s ends in %s, want at least a year", lease, time.Until(lock.Deadline()))
 			}
 			if err := lock.Keep(t.Context(), lease); err != nil {
 				t.Errorf("keeping for %s: %v", lease, err)
 			}
-			w.release(lock)
+			fx.release(lock)
 		}
-		for _, a := range w.requests(wire.OpAcquire) {
+		for _, a := range fx.requests(wire.OpAcquire) {
 			if a.Wait == wire.Forever || a.Lease < 365*24*time.Hour {
-				t.Errorf("%q", a.line)
+				t.Errorf("got request %q, want a finite wait and a lease of at least a year", a.line)
 			}
 		}
 	})

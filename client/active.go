@@ -1,34 +1,48 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// redirected notes that a server named the active node in an answer.
-func (r *routes) redirected(n *conn, addr string) {
+// handleRetryable records that the server behind cn redirected a request or was not ready.
+func (r *router) handleRetryable(cn *conn, res *result) {
+	if res.kind == wire.KindMoved {
+		r.redirected(cn, res.addr)
+	} else {
+		r.noteError(cn, res.code)
+	}
+}
+
+// redirected records that the server behind cn redirected a request to addr.
+func (r *router) redirected(cn *conn, addr string) {
 	r.client.count.redirects.Add(1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	n.retire()
-	n.link.err = fmt.Errorf("not the active node, which it says is %s", addr)
-	if addr == n.link.addr {
-		r.replace(n)
+	cn.markInactive()
+	cn.link.err = fmt.Errorf("not the active node: redirected to %s", addr)
+	if addr == cn.link.addr {
+		r.replaceNow(cn)
 	} else {
 		r.hint(addr)
 	}
 	r.refresh()
 }
 
-// complained notes why a server did not do what it was asked.
-func (r *routes) complained(n *conn, err error) {
+// noteError records why a request on cn failed, for a later UnavailableError.
+func (r *router) noteError(cn *conn, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	n.link.err = err
+	cn.link.err = err
 }
 
-func (r *routes) knowsActive() bool {
+// hasActive reports whether a link is connected to an active node of the newest generation. r.mu
+// must be held.
+func (r *router) hasActive() bool {
 	for _, l := range r.links() {
 		if l.conn != nil && l.conn.active && l.conn.generation >= r.generation {
 			return true
@@ -37,20 +51,19 @@ func (r *routes) knowsActive() bool {
 	return false
 }
 
-// replace has the link of n make another connection; n goes on only for what it
-// still has to answer.
-func (r *routes) replace(n *conn) {
-	n.wantsAnother()
-	n.outlived.Store(true)
-	if n.link.conn == n {
-		n.link.conn = nil
+// replaceNow drains cn without waiting for its replacement. r.mu must be held.
+func (r *router) replaceNow(cn *conn) {
+	cn.requestReplacement()
+	cn.draining.Store(true)
+	if cn.link.conn == cn {
+		cn.link.conn = nil
 	}
 }
 
-// learn notes that the active node of a generation not smaller than those seen is
-// at addr. It returns the connections to other nodes on which calls wait: those
-// must not wait for a node that decides nothing any more.
-func (r *routes) learn(addr string, generation uint64) (stale []*conn) {
+// noteGeneration records that the active node of a generation is at addr. If the generation is new,
+// it returns the connections to other nodes that have pending calls. The caller must pass them to
+// closeStale, because those nodes may never reply. r.mu must be held.
+func (r *router) noteGeneration(addr string, generation uint64) (stale []*conn) {
 	if generation >= r.generation {
 		r.generationAt = time.Now()
 	}
@@ -59,54 +72,45 @@ func (r *routes) learn(addr string, generation uint64) (stale []*conn) {
 	}
 	if r.generation != 0 {
 		r.client.count.moves.Add(1)
-		r.note(slog.LevelInfo, "the active lock server moved", "addr", addr, "generation", generation)
+		r.logLater(slog.LevelInfo, "the active lock server changed", "addr", addr, "generation", generation)
 	}
-	r.generation, r.hearsay = generation, addr
-	for n := range r.open {
-		if n.link.addr != addr && n.busy() {
-			stale = append(stale, n)
+	r.generation, r.reportedActive = generation, addr
+	for cn := range r.open {
+		if cn.link.addr != addr && cn.hasPending() {
+			stale = append(stale, cn)
 		}
 	}
 	return stale
 }
 
-// meet notes that a node called itself active in a generation.
-func (r *routes) meet(generation uint64) {
-	r.met = max(r.met, generation)
-	if r.met >= r.generation {
-		r.hearsay = ""
+// confirmGeneration records that a node reported itself active in a generation. r.mu must be held.
+func (r *router) confirmGeneration(generation uint64) {
+	r.seenGeneration = max(r.seenGeneration, generation)
+	if r.seenGeneration >= r.generation {
+		r.reportedActive = ""
 	}
 }
 
-// doubt notes that there is no way to addr: if a greater generation should be there
-// that was never met, the ones that were count.
-func (r *routes) doubt(addr string) {
-	if r.hearsay == addr && r.met != 0 {
-		r.generation, r.hearsay = r.met, ""
+// noteUnreachable falls back to the newest confirmed generation if a newer one was only reported to
+// be at addr. r.mu must be held.
+func (r *router) noteUnreachable(addr string) {
+	if r.reportedActive == addr && r.seenGeneration != 0 {
+		r.generation, r.reportedActive = r.seenGeneration, ""
 	}
 }
 
-var errMoved = fmt.Errorf("the active lock server is another")
+var errActiveChanged = errors.New("the active lock server changed")
 
-func (r *routes) leave(stale []*conn) {
-	for _, n := range stale {
-		n.close(errMoved)
+// closeStale closes connections to superseded nodes. router.mu must not be held.
+func closeStale(stale []*conn) {
+	for _, cn := range stale {
+		cn.close(errActiveChanged)
 	}
 }
 
-func without(conns []*conn, n *conn) []*conn {
-	for i := range conns {
-		if conns[i] == n {
-			return append(conns[:i], conns[i+1:]...)
-		}
-	}
-	return conns
-}
-
-// forgetOldGeneration lets an older active node count again if of the newer one
-// nothing was seen for a while.
-func (r *routes) forgetOldGeneration() {
-	if r.knowsActive() || time.Since(r.generationAt) < forgetGeneration {
+// expireGeneration falls back to an older active node after generationTimeout. r.mu must be held.
+func (r *router) expireGeneration() {
+	if r.hasActive() || time.Since(r.generationAt) < generationTimeout {
 		return
 	}
 	var greatest uint64
@@ -116,9 +120,9 @@ func (r *routes) forgetOldGeneration() {
 		}
 	}
 	if greatest != 0 {
-		r.note(slog.LevelWarn, "back to an older active lock server: nothing was seen of the newer one",
+		r.logLater(slog.LevelWarn, "falling back to an older active lock server: the newer one is unreachable",
 			"generation", greatest, "newer", r.generation)
-		r.generation, r.met, r.hearsay = greatest, greatest, ""
+		r.generation, r.seenGeneration, r.reportedActive = greatest, greatest, ""
 		r.refresh()
 	}
 }

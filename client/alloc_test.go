@@ -1,6 +1,6 @@
 //go:build !race
 
-// With the race detector a sync.Pool forgets a part of what it is given.
+// Under the race detector, sync.Pool drops items at random.
 
 package client_test
 
@@ -14,8 +14,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// grantAll answers every request as the only client of an active node is answered, and does
-// not allocate: whoever counts allocations counts those of the client.
+// grantAll is a server that grants every request. It does not allocate, so a test measures only the
+// client's allocations.
 func grantAll(sock net.Conn) {
 	in, out := make([]byte, wire.MaxLine), make([]byte, 0, wire.MaxLine)
 	var request wire.Request
@@ -44,8 +44,8 @@ func grantAll(sock net.Conn) {
 	}
 }
 
-// TestAnAcquireAndAReleaseAllocateTheLock must not run in parallel with anything.
-func TestAnAcquireAndAReleaseAllocateTheLock(t *testing.T) {
+// This test counts allocations, so it must not run in parallel.
+func TestAcquireAndReleaseAllocateOnlyTheLock(t *testing.T) {
 	if testing.Short() {
 		t.Skip("mutation testing builds the short tests without inlining, which adds allocations")
 	}
@@ -68,7 +68,7 @@ func TestAnAcquireAndAReleaseAllocateTheLock(t *testing.T) {
 		}
 	})
 	if allocs != 1 {
-		t.Errorf("%v allocations each time", allocs)
+		t.Errorf("got %v allocations per pair, want 1", allocs)
 	}
 	if err := c.Close(ctx); err != nil {
 		t.Error(err)

@@ -9,9 +9,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// conversation is one of everything; every call must succeed whatever happens to
-// the first connections, since new ones can be made.
-func conversation(t *testing.T, w *world, c *client.Client) {
+// runWorkload sends every kind of request. All must succeed even if the first connections fail,
+// because the client can reconnect.
+func runWorkload(t *testing.T, fx *fixture, c *client.Client) {
 	lock, err := c.Acquire(t.Context(), "k")
 	if err != nil {
 		t.Errorf("acquire: %v", err)
@@ -23,7 +23,7 @@ func conversation(t *testing.T, w *world, c *client.Client) {
 	if status, err := c.Query(t.Context(), "k"); err != nil || status.Token != lock.Token() {
 		t.Errorf("query: %+v, %v, want token %d", status, err, lock.Token())
 	}
-	w.hold("other", time.Second)
+	fx.hold("other", time.Second)
 	other, err := c.Acquire(t.Context(), "other", client.WithWait(time.Minute))
 	if err != nil {
 		t.Errorf("acquire with a wait: %v", err)
@@ -33,28 +33,26 @@ func conversation(t *testing.T, w *world, c *client.Client) {
 	if err := lock.Release(t.Context()); err != nil {
 		t.Errorf("release: %v", err)
 	}
-	if n := w.grants(); n != 3 {
-		t.Errorf("%d grants, want 3: one was taken twice", n)
+	if n := fx.grants(); n != 3 {
+		t.Errorf("got %d grants, want 3", n)
 	}
-	w.checkIdle("after the conversation")
+	fx.checkIdle("after the workload")
 }
 
-// said is how many bytes the conversation has in each direction, at most on one
-// connection.
-func said(t *testing.T) (up, down int) {
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		conversation(t, w, w.client([]string{nodeA}))
-		for _, l := range w.all() {
+// workloadBytes returns the most bytes that runWorkload sends on one connection in each direction.
+func workloadBytes(t *testing.T) (up, down int) {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		runWorkload(t, fx, fx.client([]string{nodeA}))
+		for _, l := range fx.allLinks() {
 			up, down = max(up, l.up.passed), max(down, l.down.passed)
 		}
 	})
 	return up, down
 }
 
-// TestAConnectionMayBreakAtEveryByte: in both directions, one connection or both.
-func TestAConnectionMayBreakAtEveryByte(t *testing.T) {
+func TestConnectionMayBreakAtEveryByte(t *testing.T) {
 	t.Parallel()
-	up, down := said(t)
+	up, down := workloadBytes(t)
 	for links := 1; links <= 2; links++ {
 		for at := 1; at <= max(up, down)+1; at += scaled(1, 11) {
 			breakAt(t, links, at, at <= up+1, at <= down+1)
@@ -63,20 +61,20 @@ func TestAConnectionMayBreakAtEveryByte(t *testing.T) {
 }
 
 func breakAt(t *testing.T, links, at int, up, down bool) {
-	for direction, may := range map[string]bool{"up": up, "down": down} {
-		if !may {
+	for direction, inRange := range map[string]bool{"up": up, "down": down} {
+		if !inRange {
 			continue
 		}
 		passed := t.Run(fmt.Sprintf("%d links, %s, byte %d", links, direction, at), func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				w.trouble(func(l *link) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				fx.onConnect(func(l *fakeLink) {
 					if l.index < links && direction == "up" {
-						l.up.trouble.cutAt = at
+						l.up.faults.resetAt = at
 					} else if l.index < links {
-						l.down.trouble.cutAt = at
+						l.down.faults.resetAt = at
 					}
 				})
-				conversation(t, w, w.client([]string{nodeA}))
+				runWorkload(t, fx, fx.client([]string{nodeA}))
 			})
 		})
 		if !passed {
@@ -85,16 +83,15 @@ func breakAt(t *testing.T, links, at int, up, down bool) {
 	}
 }
 
-// TestEveryReplyMayBeLost: with its connection, one after the other.
-func TestEveryReplyMayBeLost(t *testing.T) {
+func TestEveryReplyMayBeLostWithItsConnection(t *testing.T) {
 	t.Parallel()
-	for op := range map[wire.Op]bool{'H': true, 'A': true, 'K': true, 'Q': true, 'R': true} {
-		for name, does := range map[string]action{"cut before": {cutBefore: true}, "cut after": {cutAfter: true}} {
+	for _, op := range []wire.Op{'H', 'A', 'K', 'Q', 'R'} {
+		for name, act := range map[string]action{"cut before": {resetBefore: true}, "cut after": {resetAfter: true}} {
 			for n := range 4 {
 				t.Run(fmt.Sprintf("%c %s %d times", op, name, n), func(t *testing.T) {
-					play(t, []string{nodeA}, func(t *testing.T, w *world) {
-						w.on("", times(n, op, does))
-						conversation(t, w, w.client([]string{nodeA}))
+					simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+						fx.intercept("", times(n, op, act))
+						runWorkload(t, fx, fx.client([]string{nodeA}))
 					})
 				})
 			}
@@ -102,53 +99,50 @@ func TestEveryReplyMayBeLost(t *testing.T) {
 	}
 }
 
-// TestASilentConnectionIsLeft: nothing comes back any more, from some request
-// on.
-func TestASilentConnectionIsLeft(t *testing.T) {
+func TestSilentConnectionIsReplaced(t *testing.T) {
 	t.Parallel()
-	for op := range map[wire.Op]bool{'A': true, 'K': true, 'Q': true, 'R': true} {
+	for _, op := range []wire.Op{'A', 'K', 'Q', 'R'} {
 		t.Run(string(op), func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				gone := times(1, op, action{ignore: true})
-				w.on("", func(s *session, r *wire.Request) action {
-					does := gone(s, r)
-					if does.ignore {
-						s.link.vanish()
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				first := once(op, action{ignore: true})
+				fx.intercept("", func(s *session, r *wire.Request) action {
+					act := first(s, r)
+					if act.ignore {
+						s.link.blackhole()
 					}
-					return does
+					return act
 				})
-				conversation(t, w, w.client([]string{nodeA}, client.WithPing(time.Second, time.Second)))
+				runWorkload(t, fx, fx.client([]string{nodeA}, client.WithPing(time.Second, time.Second)))
 			})
 		})
 	}
 }
 
-func TestLinesMayComeByteByByte(t *testing.T) {
+func TestLinesMayArriveByteByByte(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.trouble(func(l *link) {
-			l.up.trouble = trouble{atMost: 1, delay: 20 * time.Millisecond}
-			l.down.trouble = trouble{atMost: 1, delay: 30 * time.Millisecond}
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.onConnect(func(l *fakeLink) {
+			l.up.faults = faults{maxRead: 1, delay: 20 * time.Millisecond}
+			l.down.faults = faults{maxRead: 1, delay: 30 * time.Millisecond}
 		})
-		conversation(t, w, w.client([]string{nodeA}))
+		runWorkload(t, fx, fx.client([]string{nodeA}))
 	})
 }
 
-// TestRepliesWithoutTagsAreMatchedInOrder: by op and key.
-func TestRepliesWithoutTagsAreMatchedInOrder(t *testing.T) {
+func TestUntaggedRepliesAreMatchedInOrder(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.nodes[nodeA].untagged = true
-		c := w.client([]string{nodeA})
-		conversation(t, w, c)
-		w.hold("k", time.Hour)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.nodes[nodeA].untagged = true
+		c := fx.client([]string{nodeA})
+		runWorkload(t, fx, c)
+		fx.hold("k", time.Hour)
 		var waiting []<-chan result
 		for range 6 {
-			waiting = append(waiting, w.acquireLater(t.Context(), c, "k"))
+			waiting = append(waiting, fx.acquireAsync(t.Context(), c, "k"))
 		}
-		w.let("k")
+		fx.free("k")
 		for _, got := range waiting {
-			w.release(w.granted(got))
+			fx.release(fx.awaitGrant(got))
 		}
 	})
 }

@@ -9,51 +9,50 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// call is one request on one connection, and where its answer goes. While a
-// connection has it pending, its answer is the connection's to write. Calls are
-// used again, by one client only.
+// call is one request on one connection, and its result. While the call is pending, only the
+// connection may write the result. Each client recycles calls through its own pool.
 type call struct {
 	req wire.Request
-	key []byte // what req.Key is made of
-	// limit is when the call is to fail with errLate: see Client.now.
-	limit int64
-	// order tells the older of two calls of a connection.
-	order uint64
-	// patient says that the caller does not listen to its context at first: see
-	// wait. early says that it still does not.
-	patient, early bool
-	// lingers says that the call stays pending when its limit is over, and others
-	// is where the answer is told of then: see question.
-	lingers bool
-	others  chan *call
-	told    chan tidings // holds one of each
-	// sent is no later than the moment the request is handed to the connection.
+	key []byte // reusable storage for req.Key
+	// deadline is when the reply becomes late.
+	deadline int64
+	// seq numbers the calls of a connection in the order sent.
+	seq uint64
+	// defersContext reports whether wait starts without watching the context. owesWatchEvent
+	// reports whether the connection still has to send eventWatchContext.
+	defersContext, owesWatchEvent bool
+	// staysPending reports whether the call stays pending past its deadline, instead of failing
+	// with errLate. See idempotentCall.
+	staysPending bool
+	// lateResults, if set, receives the finished call in place of an eventDone.
+	lateResults chan *call
+	events      chan callEvent // has space for each event that a connection sends
+	// sent is set just before the request is handed to the connection.
 	sent   int64
-	answer answer
+	result result
 }
 
-// tidings are what a connection tells the caller of a pending call.
-type tidings int
+// callEvent wakes the goroutine that waits for a call.
+type callEvent int
 
 const (
-	// answerIsThere is the last; the call is pending no more.
-	answerIsThere tidings = iota
-	// notEarly tells it to listen to its context, too.
-	notEarly
-	// isLate tells it that the limit is over of a call that lingers.
-	isLate
-	// otherIsThere is that another call of the same question is answered.
-	otherIsThere
+	// eventDone means that the result is set and the call is no longer pending. It comes last.
+	eventDone callEvent = iota
+	// eventWatchContext means that the caller must start watching its context.
+	eventWatchContext
+	// eventLate means that a call with staysPending has passed its deadline.
+	eventLate
+	// eventOtherDone means that an earlier attempt of the same idempotentCall has finished.
+	eventOtherDone
 )
 
-// answer is what came of a call.
-type answer struct {
+// result is the reply to a call, or the reason why there is none.
+type result struct {
 	kind  wire.Kind
 	token uint64
-	// at is when it came, since the latest moment known that the server cannot have
-	// acted before, if it acted on a request that had to wait.
-	at, since int64
-	// err is why no reply can come any more; the rest is then empty.
+	// received is when the reply arrived. The server acted between notBefore and received.
+	received, notBefore int64
+	// err is set if no reply can arrive any more. All other fields are then zero.
 	err     error
 	code    wire.Code
 	left    time.Duration
@@ -61,111 +60,110 @@ type answer struct {
 	addr    string
 }
 
-func (a *answer) undone() bool { return undone(a.kind, a.code) }
+func (r *result) isRetryable() bool { return isRetryable(r.kind, r.code) }
 
-// undone reports whether the server says that it has not done what it was asked,
-// and that another server or a later time may.
-func undone(kind wire.Kind, code wire.Code) bool {
+// isRetryable reports whether a reply says that the server did not execute the request, but that
+// another server or a later attempt may.
+func isRetryable(kind wire.Kind, code wire.Code) bool {
 	return kind == wire.KindMoved || kind == wire.KindError && code == wire.CodeNotReady
 }
 
-func newCall() any { return &call{told: make(chan tidings, 3)} }
+func allocCall() any { return &call{events: make(chan callEvent, 3)} }
 
 func (c *Client) newCall(op wire.Op, tag uint64, key string) *call {
-	k := c.calls.Get().(*call)
-	k.key = append(k.key[:0], key...)
-	k.req = wire.Request{Op: op, Tag: tag, Key: k.key}
-	return k
+	cl := c.callPool.Get().(*call)
+	cl.key = append(cl.key[:0], key...)
+	cl.req = wire.Request{Op: op, Tag: tag, Key: cl.key}
+	return cl
 }
 
-// free gives back a call that no connection has pending.
-func (c *Client) free(k *call) {
-	k.answer, k.lingers, k.others = answer{}, false, nil
-	c.calls.Put(k)
+// freeCall recycles a call. It must not be pending.
+func (c *Client) freeCall(cl *call) {
+	cl.result, cl.staysPending, cl.lateResults = result{}, false, nil
+	c.callPool.Put(cl)
 }
 
-// answered fills in the answer that r is. The call is then to be told.
-func (k *call) answered(r *wire.Reply, at, since int64) {
-	k.answer = answer{
+// setReply copies r into the result. The caller must call finish afterwards.
+func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
+	cl.result = result{
 		kind: r.Kind, code: r.Code, token: r.Token, left: r.Left, waiters: r.Waiters,
-		at: at, since: max(since, k.sent),
+		received: received, notBefore: max(notBefore, cl.sent),
 	}
 	if r.Kind == wire.KindMoved {
-		k.answer.addr = string(r.Addr)
+		cl.result.addr = string(r.Addr)
 	}
 }
 
-func (k *call) fail(err error) {
-	k.answer = answer{err: err}
-	k.tell()
+func (cl *call) fail(err error) {
+	cl.result = result{err: err}
+	cl.finish()
 }
 
-func (k *call) tell() {
-	if k.others != nil {
-		k.others <- k
+// finish wakes the goroutine that waits for the result.
+func (cl *call) finish() {
+	if cl.lateResults != nil {
+		cl.lateResults <- cl
 		return
 	}
-	k.told <- answerIsThere
+	cl.events <- eventDone
 }
 
-// errLate is why a call failed that its connection answered too late.
-var errLate = errors.New("no answer in time")
+// errLate means that a call got no reply by its deadline.
+var errLate = errors.New("timed out waiting for a reply")
 
-// noLimit is the limit of what may take for ever.
+// noLimit is an instant or a duration that is never reached.
 const noLimit = math.MaxInt64
 
-// rest is how long a connection rests between two lookings for calls that are late,
-// or not early any more.
-const rest = 5 * time.Millisecond
+// scanInterval is how long a call may defer watching its context, and the pause between two scans
+// of a connection's pending calls.
+const scanInterval = 5 * time.Millisecond
 
-// mayBeEarly says whether a call may be early whose context is ctx: that need not
-// be listened to if it cannot end soon, or only by a cancellation, which then has
-// to wait a moment.
-func (c *Client) mayBeEarly(ctx context.Context, now int64) bool {
+// canDeferContext reports whether a call may ignore ctx for one scanInterval. That delays a
+// cancellation slightly, but must not make the call miss a deadline.
+func (c *Client) canDeferContext(ctx context.Context, now int64) bool {
 	if ctx.Done() == nil {
 		return false
 	}
 	deadline, ok := ctx.Deadline()
-	return !ok || int64(deadline.Sub(c.born))-now > 2*int64(rest)
+	return !ok || int64(deadline.Sub(c.created))-now > 2*int64(scanInterval)
 }
 
-// wait waits until the answer is there, or that of another call; until the call is
-// late, or ctx ends. In all cases but the first the call stays pending.
+// wait blocks until the call finishes or is late, a call arrives on lateResults, or ctx ends. The
+// call stays pending unless wait returns eventDone and no error.
 //
-// To listen to a context that thousands of callers share takes as long as all the
-// rest of a call. Most calls are answered before that is worth its while, so it
-// begins only when the connection finds that this one was not.
-func (k *call) wait(ctx context.Context, others chan *call) (tidings, error) {
+// Selecting on a context that thousands of callers share costs as much as the rest of a call. Most
+// replies arrive quickly, so wait ignores ctx until it receives eventWatchContext.
+func (cl *call) wait(ctx context.Context, lateResults chan *call) (callEvent, error) {
 	ended := ctx.Done()
-	if others == nil && (k.patient || ended == nil) {
-		if what := <-k.told; what != notEarly {
-			return what, nil
+	if lateResults == nil && (cl.defersContext || ended == nil) {
+		if event := <-cl.events; event != eventWatchContext {
+			return event, nil
 		}
 	}
 	for {
 		select {
-		case what := <-k.told:
-			if what != notEarly {
-				return what, nil
+		case event := <-cl.events:
+			if event != eventWatchContext {
+				return event, nil
 			}
-		case other := <-others:
-			others <- other // for whoever takes it in; there is room for all
-			return otherIsThere, nil
+		case other := <-lateResults:
+			lateResults <- other // put it back for takeLateResult; the buffer has space
+			return eventOtherDone, nil
 		case <-ended:
 			return 0, ctx.Err()
 		}
 	}
 }
 
-// drain waits for the answer of a call that has one, and takes away what else a
-// call was told.
-func (k *call) drain(answered bool) {
-	for answered {
-		answered = <-k.told != answerIsThere
+// drain empties the event channel so that the call can be reused. If finished is true, it first
+// waits for eventDone, which may still be on its way.
+func (cl *call) drain(finished bool) {
+	for finished {
+		finished = <-cl.events != eventDone
 	}
 	for {
 		select {
-		case <-k.told:
+		case <-cl.events:
 		default:
 			return
 		}

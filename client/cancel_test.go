@@ -12,129 +12,116 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestACancelledContextTakesNothing(t *testing.T) {
+func TestCancelledContextSendsNoAcquire(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		_, acquire := c.Acquire(ctx, "k")
 		_, try := c.TryAcquire(ctx, "k")
-		do := c.Do(ctx, "k", func(context.Context) error { t.Error("it ran"); return nil })
+		do := c.Do(ctx, "k", func(context.Context) error { t.Error("Do ran its function"); return nil })
 		for _, err := range []error{acquire, try, do} {
-			matches(t, err, context.Canceled)
+			checkIs(t, err, context.Canceled)
 		}
-		if asked := w.requests(wire.OpAcquire); len(asked) != 0 {
-			t.Errorf("%d acquires were sent", len(asked))
-		}
+		checkEqual(t, "acquires", len(fx.requests(wire.OpAcquire)), 0)
 	})
 }
 
-func TestCancellingAWaitingAcquireWithdrawsIt(t *testing.T) {
+func TestCancelledContextRemovesWaiter(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.hold("k", time.Hour)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", time.Hour)
 		ctx, cancel := context.WithCancel(t.Context())
-		got := w.acquireLater(ctx, c, "k")
+		got := fx.acquireAsync(ctx, c, "k")
 		cancel()
 		r := await(t, got)
-		_, waiters := w.holder("k")
-		matches(t, r.err, context.Canceled)
+		_, waiters := fx.holder("k")
+		checkIs(t, r.err, context.Canceled)
 		if waiters != 0 || errors.Is(r.err, client.ErrUnavailable) {
-			t.Errorf("%d wait after %v", waiters, r.err)
+			t.Errorf("got %d waiters and error %v, want 0 and no ErrUnavailable", waiters, r.err)
 		}
-		asked, cancelled := w.requests(wire.OpAcquire), w.requests(wire.OpCancel)
-		if len(cancelled) != 1 || cancelled[0].Target != asked[0].Tag {
-			t.Errorf("%d cancels, want one of tag %d", len(cancelled), asked[0].Tag)
+		sent, cancelled := fx.requests(wire.OpAcquire), fx.requests(wire.OpCancel)
+		if len(cancelled) != 1 || cancelled[0].Target != sent[0].Tag {
+			t.Errorf("got %d cancels, want one of tag %d", len(cancelled), sent[0].Tag)
 		}
-		w.let("k")
+		fx.free("k")
 	})
 }
 
-func TestADeadlineWithdrawsAWaitingAcquire(t *testing.T) {
+func TestDeadlineRemovesWaiter(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c, start := w.client([]string{nodeA}), time.Now()
-		w.hold("k", time.Hour)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-		defer cancel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c, start := fx.client([]string{nodeA}), time.Now()
+		fx.hold("k", time.Hour)
+		ctx := fx.timeout(3 * time.Second)
 		_, err := c.Acquire(ctx, "k")
-		matches(t, err, context.DeadlineExceeded)
-		returnedBy(t, start, 3*time.Second)
-		if _, waiters := w.holder("k"); waiters != 0 {
-			t.Errorf("%d still wait", waiters)
-		}
-		w.let("k")
+		checkIs(t, err, context.DeadlineExceeded)
+		checkReturnedNear(t, start, 3*time.Second)
+		fx.checkWaiters("k", 0)
+		fx.free("k")
 	})
 }
 
-// returnedBy: by the deadline, and little before it.
-func returnedBy(t *testing.T, start time.Time, deadline time.Duration) {
+// checkReturnedNear checks that the present time is at most 100 ms before the deadline, and not
+// after it.
+func checkReturnedNear(t *testing.T, start time.Time, deadline time.Duration) {
 	t.Helper()
 	if took := time.Since(start); took > deadline || took < deadline-100*time.Millisecond {
-		t.Errorf("it returned after %s", took)
+		t.Errorf("returned after %s, want just before %s", took, deadline)
 	}
 }
 
-// TestAGrantThatRacesACancelIsHeldOrNot: after the call has returned there is
-// nothing in between.
-func TestAGrantThatRacesACancelIsHeldOrNot(t *testing.T) {
+func TestGrantRacingCancelIsHeldOrReleased(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		for range 200 {
-			w.hold("k", time.Hour)
+			fx.hold("k", time.Hour)
 			ctx, cancel := context.WithCancel(t.Context())
-			got := w.acquireLater(ctx, c, "k")
-			steps := []func(){func() { w.let("k") }, cancel}
+			got := fx.acquireAsync(ctx, c, "k")
+			steps := []func(){func() { fx.free("k") }, cancel}
 			rand.Shuffle(2, func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
 			go steps[0]()
 			go steps[1]()
 			r := await(t, got)
 			if r.err != nil {
-				matches(t, r.err, context.Canceled)
+				checkIs(t, r.err, context.Canceled)
 				synctest.Wait()
-				w.checkIdle("after the cancelled acquire")
+				fx.checkIdle("after the cancelled acquire")
 				continue
 			}
-			if token, _ := w.holder("k"); token != r.lock.Token() {
-				t.Errorf("the lock says it holds %d, the server %d", r.lock.Token(), token)
+			if token, _ := fx.holder("k"); token != r.lock.Token() {
+				t.Errorf("got token %d, want the server's %d", r.lock.Token(), token)
 			}
-			w.release(r.lock)
+			fx.release(r.lock)
 		}
 	})
 }
 
-func TestAGrantThatComesAfterTheCallHasReturnedIsGivenBack(t *testing.T) {
+func TestGrantAfterDeadlineIsReleased(t *testing.T) {
 	t.Parallel()
-	for name, does := range map[string]action{
-		"late": {late: 4 * time.Second}, "lost": {drop: true}, "never carried out": {ignore: true},
+	for name, act := range map[string]action{
+		"late": {delay: 4 * time.Second}, "lost": {dropReply: true}, "never executed": {ignore: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c, start := w.client([]string{nodeA}), time.Now()
-				w.on("", func(_ *session, r *wire.Request) action {
-					if r.Op == wire.OpAcquire {
-						return does
-					}
-					return action{}
-				})
-				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-				defer cancel()
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c, start := fx.client([]string{nodeA}), time.Now()
+				fx.intercept("", sequence(wire.OpAcquire, withAction(act)))
+				ctx := fx.timeout(time.Second)
 				_, err := c.Acquire(ctx, "k")
-				matches(t, err, context.DeadlineExceeded)
-				returnedBy(t, start, time.Second)
-				w.checkIdle("after the call")
+				checkIs(t, err, context.DeadlineExceeded)
+				checkReturnedNear(t, start, time.Second)
+				fx.checkIdle("after the call")
 				time.Sleep(10 * time.Second)
-				w.checkIdle("10 s later")
+				fx.checkIdle("10 s later")
 			})
 		})
 	}
 }
 
-// TestEveryCallReturnsByItsDeadline: also if every node is a black hole, from
-// the start or from the middle of the call.
+// Every node is a black hole.
 func TestEveryCallReturnsByItsDeadline(t *testing.T) {
 	t.Parallel()
 	for name, call := range map[string]func(ctx context.Context, c *client.Client, lock *client.Lock) error{
@@ -170,118 +157,109 @@ func TestEveryCallReturnsByItsDeadline(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) { returnsInTime(t, w, call) })
+			simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) { checkDeadlineInBlackhole(t, fx, call) })
 		})
 	}
 }
 
-func returnsInTime(t *testing.T, w *world, call func(context.Context, *client.Client, *client.Lock) error) {
-	w.leaves = true
-	c := w.client([]string{nodeA, nodeB})
-	lock := w.acquire(c, "held")
-	w.vanish(nodeA)
-	w.vanish(nodeB)
+func checkDeadlineInBlackhole(t *testing.T, fx *fixture, call func(context.Context, *client.Client, *client.Lock) error) {
+	fx.allowLeftovers = true
+	c := fx.client([]string{nodeA, nodeB})
+	lock := fx.acquire(c, "held")
+	fx.blackhole(nodeA)
+	fx.blackhole(nodeB)
 	start := time.Now()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
+	ctx := fx.timeout(2 * time.Second)
 	err := call(ctx, c, lock)
 	if waited := time.Since(start); err == nil || waited > 2*time.Second {
-		t.Errorf("it returned %v after %s", err, waited)
+		t.Errorf("got %v after %s, want an error within 2s", err, waited)
 	}
-	matches(t, err, context.DeadlineExceeded)
+	checkIs(t, err, context.DeadlineExceeded)
 }
 
-// TestACancelReturnsSoonWhenEveryNodeIsABlackHole: the clean-up must not hang.
-func TestACancelReturnsSoonWhenEveryNodeIsABlackHole(t *testing.T) {
+func TestCancelReturnsSoonWithoutReachableNode(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB})
-		w.hold("k", 40*time.Second)
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		fx.hold("k", 40*time.Second)
 		ctx, cancel := context.WithCancel(t.Context())
-		got := w.acquireLater(ctx, c, "k")
-		w.vanish(nodeA)
-		w.vanish(nodeB)
+		got := fx.acquireAsync(ctx, c, "k")
+		fx.blackhole(nodeA)
+		fx.blackhole(nodeB)
 		start := time.Now()
 		cancel()
 		r := await(t, got)
-		matches(t, r.err, context.Canceled)
+		checkIs(t, r.err, context.Canceled)
 		if waited := r.at.Sub(start); waited > 5*time.Second {
-			t.Errorf("it returned after %s", waited)
+			t.Errorf("took %s, want at most 5s", waited)
 		}
 		time.Sleep(time.Minute)
 	})
 }
 
-// TestACancelWhileTheServerIsAwayIsMadeUpFor: the place in the queue does not
-// outlive the grace, and nothing is taken later.
-func TestACancelWhileTheServerIsAwayIsMadeUpFor(t *testing.T) {
+func TestCancelDuringOutageRemovesWaiter(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.hold("k", 30*time.Second)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", 30*time.Second)
 		ctx, cancel := context.WithCancel(t.Context())
-		got := w.acquireLater(ctx, c, "k")
-		w.stop(nodeA)
+		got := fx.acquireAsync(ctx, c, "k")
+		fx.stop(nodeA)
 		cancel()
-		w.start(nodeA)
-		matches(t, await(t, got).err, context.Canceled)
+		fx.start(nodeA)
+		checkIs(t, await(t, got).err, context.Canceled)
 		time.Sleep(6 * time.Second)
-		if _, waiters := w.holder("k"); waiters != 0 {
-			t.Errorf("%d wait", waiters)
-		}
+		fx.checkWaiters("k", 0)
 		time.Sleep(30 * time.Second)
-		w.checkIdle("after the holder's lease")
+		fx.checkIdle("after the holder's lease")
 	})
 }
 
-// TestACancelBehindALostGrantIsMadeUpFor: the call returns long before a server can be
-// told, which has granted the key meanwhile.
-func TestACancelBehindALostGrantIsMadeUpFor(t *testing.T) {
+// The server has granted the key, and Acquire returns long before the server is reachable again.
+func TestCancelOfLostGrantContinuesInBackground(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.on("", once(wire.OpAcquire, action{drop: true}))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.intercept("", once(wire.OpAcquire, action{dropReply: true}))
 		ctx, cancel := context.WithCancel(t.Context())
-		got := w.acquireLater(ctx, c, "k")
-		w.stop(nodeA)
+		got := fx.acquireAsync(ctx, c, "k")
+		fx.stop(nodeA)
 		cancel()
-		matches(t, await(t, got).err, context.Canceled)
+		checkIs(t, await(t, got).err, context.Canceled)
 		time.Sleep(5 * time.Second)
-		if token, _ := w.holder("k"); token == 0 {
+		if token, _ := fx.holder("k"); token == 0 {
 			t.Fatal("the key was not granted")
 		}
-		w.start(nodeA)
+		fx.start(nodeA)
 		time.Sleep(5 * time.Second)
-		w.checkIdle("after the server came back")
+		fx.checkIdle("after the server came back")
 	})
 }
 
-// TestALateAnswerIsNotTakenForThatOfTheNextCall: nobody who asks after a call was given up
-// hears its answer.
-func TestALateAnswerIsNotTakenForThatOfTheNextCall(t *testing.T) {
+func TestLateReplyDoesNotReachRecycledCall(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.on("", once(wire.OpAcquire, action{late: 4 * time.Second}))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.intercept("", once(wire.OpAcquire, action{delay: 4 * time.Second}))
 		ctx, cancel := context.WithCancel(t.Context())
-		givenUp := w.acquireLater(ctx, c, "k")
+		cancelled := fx.acquireAsync(ctx, c, "k")
 		cancel()
-		matches(t, await(t, givenUp).err, context.Canceled)
+		checkIs(t, await(t, cancelled).err, context.Canceled)
 
-		w.hold("k", time.Hour)
+		fx.hold("k", time.Hour)
 		next := make([]<-chan result, 10)
 		for i := range next {
-			next[i] = w.acquireLater(t.Context(), c, "k")
+			next[i] = fx.acquireAsync(t.Context(), c, "k")
 		}
 		time.Sleep(10 * time.Second)
 		for _, got := range next {
 			if len(got) > 0 {
-				t.Fatal("a call has got a lock that somebody else holds")
+				t.Fatal("an acquire returned while another client holds the key")
 			}
 		}
-		w.let("k")
+		fx.free("k")
 		for _, got := range next {
-			w.release(w.granted(got))
+			fx.release(fx.awaitGrant(got))
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestAnAccessTokenInTheClearIsLogged(t *testing.T) {
+func TestCleartextAccessTokenIsLogged(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
 	logger := slog.New(slog.NewTextHandler(&log, nil))
@@ -23,15 +23,15 @@ func TestAnAccessTokenInTheClearIsLogged(t *testing.T) {
 		{"to this machine", options{accessToken: token}, "127.0.0.1:7301", false},
 		{"to a socket", options{accessToken: token}, "unix//run/lock.sock", false},
 		{"with TLS", options{accessToken: token, tls: new(tls.Config)}, "lock1:7301", false},
-		{"by a dialer of the program's", options{accessToken: token, ownDialer: true}, "lock1:7301", false},
+		{"with a custom dialer", options{accessToken: token, customDialer: true}, "lock1:7301", false},
 		{"no token", options{}, "lock1:7301", false},
 	} {
 		for _, addrs := range [][]string{{c.addr}, {"localhost:7301", c.addr}} {
 			log.Reset()
 			c.o.log = logger
-			c.o.warnOfClearToken(addrs)
+			c.o.warnOfCleartextToken(addrs)
 			if got := log.String(); strings.Contains(got, "addr="+c.addr) != c.logged || strings.Contains(got, string(token)) {
-				t.Errorf("%s: the log has %q", c.name, got)
+				t.Errorf("%s: got log %q, want a warning: %t, and never the token", c.name, got, c.logged)
 			}
 		}
 	}

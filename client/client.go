@@ -10,48 +10,45 @@ import (
 	"time"
 )
 
-// Client holds connections to the lock servers of one cluster. Any number of
-// goroutines may use it at once; a process needs one. Make it with [New] and end
-// it with [Client.Close].
+// Client is a client of one lock server or cluster. It is safe for concurrent use, and one is
+// enough for a process. Create it with [New] and shut it down with [Client.Close].
 type Client struct {
-	o       options
-	id      string // names this client to the servers
-	born    time.Time
-	numbers atomic.Uint64 // of connections
-	calls   sync.Pool
-	routes  routes
-	locks   locks
-	recent  recent
-	orphans orphans
-	count   counters
-	// ahead is by how much the wall clock had got further than the monotonic one when
-	// somebody last looked.
-	ahead atomic.Int64
+	opts           options
+	id             string // identifies this client to the servers
+	created        time.Time
+	lastConnNumber atomic.Uint64
+	callPool       sync.Pool
+	router         router
+	locks          lockSet
+	recent         recentReleases
+	abandoned      abandonedAcquires
+	count          counters
+	// wallClockLead is how far the wall clock was ahead of the monotonic clock at the last check.
+	wallClockLead atomic.Int64
 
-	// inflight counts the calls and background tasks that have not ended; idle is
-	// told when there are none any more after closing has begun.
+	// inflight counts the running operations and background tasks.
 	inflight atomic.Int64
 	closing  atomic.Bool
-	// tags are counted beside what every call writes to as well, away from what
-	// calls only read: processors that share a cache line wait for each other.
-	tags     atomic.Uint64
-	stopping chan struct{} // closed when closing begins
-	idle     chan struct{}
-	closed   chan struct{} // closed when Close is through
+	// lastTag shares a cache line with inflight, which every operation also writes. Next to
+	// read-only fields it would cause false sharing.
+	lastTag  atomic.Uint64
+	stopping chan struct{} // closed when Close begins
+	idle     chan struct{} // signalled when inflight drops to 0 during Close
+	closed   chan struct{} // closed when Close returns
 
-	// life ends when nothing is to be sent any more; running are the goroutines
-	// that then end.
-	life    context.Context
-	endLife context.CancelFunc
-	running sync.WaitGroup
+	// lifetime ends when Close stops waiting for replies. All background goroutines then exit.
+	lifetime    context.Context
+	endLifetime context.CancelFunc
+	goroutines  sync.WaitGroup
 }
 
-// New starts a client of the lock servers at addrs: host:port, a host alone for port
-// 7301, or unix/ and the path of a socket. An element may also be a list, with commas or
-// white space between addresses. New does not wait for a connection: that is the first
-// call's to do. With one address there are two connections to it, with more there is one
-// to each; they are kept up in the background. An address that can never be dialled, an
-// empty one and a bad option are errors; one that is there twice counts once.
+// New returns a client of the lock servers at addrs. An address is host:port, a bare host (port
+// 7301), or unix/ followed by the path of a socket. An element of addrs may also list several
+// addresses, separated by commas or white space. Duplicates are ignored.
+//
+// New does not wait for a connection. In the background, the client maintains one connection to
+// each address, or two if there is only one address. New returns an error for an empty or malformed
+// address and for an invalid option.
 func New(addrs []string, opts ...Option) (*Client, error) {
 	o := defaultOptions()
 	for _, opt := range opts {
@@ -59,109 +56,109 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 			return nil, fmt.Errorf("lock client: %w", err)
 		}
 	}
-	addrs, err := o.addresses(addrs)
+	addrs, err := o.parseAddrs(addrs)
 	if err != nil {
 		return nil, fmt.Errorf("lock client: %w", err)
 	}
-	o.warnOfClearToken(addrs)
+	o.warnOfCleartextToken(addrs)
 	c := &Client{
-		o: o, id: newID(), born: time.Now(), calls: sync.Pool{New: newCall},
+		opts: o, id: newID(), created: time.Now(), callPool: sync.Pool{New: allocCall},
 		stopping: make(chan struct{}), idle: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
-	c.life, c.endLife = context.WithCancel(context.Background())
+	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
 	c.locks.init()
-	c.routes.client = c
-	c.routes.open = make(map[*conn]struct{})
-	c.routes.changed, c.routes.arrived = make(chan struct{}), make(chan struct{})
-	c.connect(addrs)
+	c.router.client = c
+	c.router.open = make(map[*conn]struct{})
+	c.router.changed, c.router.activeFound = make(chan struct{}), make(chan struct{})
+	c.startLinks(addrs)
 	return c, nil
 }
 
-// connect makes the links. With one address, two: so that one dropped connection
-// does not stop the service.
-func (c *Client) connect(addrs []string) {
+// startLinks starts a link to each address. A single address gets two, so that one broken
+// connection does not stall all operations.
+func (c *Client) startLinks(addrs []string) {
 	if len(addrs) == 1 {
 		addrs = append(addrs, addrs[0])
 	}
-	c.routes.mu.Lock()
-	defer c.routes.mu.Unlock()
+	c.router.mu.Lock()
+	defer c.router.mu.Unlock()
 	for _, addr := range addrs {
-		c.routes.given = append(c.routes.given, c.newLink(addr, false, c.born))
+		c.router.configured = append(c.router.configured, c.startLink(addr, false, c.created))
 	}
 }
 
-// newID returns what the protocol wants of a client id, with 128 random bits.
+// newID returns a client ID of 128 random bits.
 func newID() string {
 	var random [16]byte
 	rand.Read(random[:])
 	return base64.RawURLEncoding.EncodeToString(random[:])
 }
 
-// now is the client's monotonic clock.
-func (c *Client) now() int64 { return int64(time.Since(c.born)) }
+// now returns the nanoseconds since the client was created, by the monotonic clock. Every int64
+// instant in this package is on this scale.
+func (c *Client) now() int64 { return int64(time.Since(c.created)) }
 
-// wasSuspended reports, once, that the wall clock has jumped ahead. While a machine is
-// suspended, or a virtual one is stopped, its monotonic clock stands still, and by that all
-// leases would last.
+// wasSuspended reports whether the wall clock has jumped ahead since the last check. The monotonic
+// clock stands still while a machine is suspended, so leases may have expired unnoticed.
 func (c *Client) wasSuspended() bool {
 	now := time.Now()
-	ahead := now.Round(0).Sub(c.born.Round(0)) - now.Sub(c.born)
-	return ahead-time.Duration(c.ahead.Swap(int64(ahead))) > time.Second
+	ahead := now.Round(0).Sub(c.created.Round(0)) - now.Sub(c.created)
+	return ahead-time.Duration(c.wallClockLead.Swap(int64(ahead))) > time.Second
 }
 
-func (c *Client) tag() uint64 { return c.tags.Add(1) }
+func (c *Client) newTag() uint64 { return c.lastTag.Add(1) }
 
-// begin admits a call, which must end.
-func (c *Client) begin() error {
+// beginOp registers an operation, or returns ErrClosed. On success the caller must call endOp.
+func (c *Client) beginOp() error {
 	c.inflight.Add(1)
 	if c.closing.Load() {
-		c.end()
+		c.endOp()
 		return ErrClosed
 	}
 	return nil
 }
 
-func (c *Client) end() {
+func (c *Client) endOp() {
 	if c.inflight.Add(-1) == 0 && c.closing.Load() {
-		poke(c.idle)
+		notify(c.idle)
 	}
 }
 
-// background goes on with what a call leaves to be done; the caller is in flight
-// itself.
+// background runs task in a goroutine that Close waits for. The caller must be in flight itself.
 func (c *Client) background(task func()) {
 	c.inflight.Add(1)
 	go func() {
-		defer c.end()
+		defer c.endOp()
 		task()
 	}()
 }
 
-// Close ends the client. From now on calls return [ErrClosed], also the acquires
-// that wait, which are withdrawn; the locks that are held are released and end;
-// then the connections are closed. It waits for the answers of the servers until
-// ctx ends, and for 5 seconds at most; for up to a second if ctx was over from the
-// start, as it is after a signal. The error then says that some did not answer.
-// Those locks end with their leases. No goroutine of the client is left when it
-// returns. A second Close waits for the first.
+// Close cancels waiting acquires, releases held locks and closes the connections. The cancelled
+// acquires and all later operations return [ErrClosed].
+//
+// Close waits for the servers' replies until ctx ends, but for at most 5 seconds. If ctx has
+// already ended, as it has after a signal, Close still waits for up to a second. An error means
+// that some replies are missing. The locks concerned expire with their leases.
+//
+// No goroutine of the client is left when Close returns. A second Close waits for the first.
 func (c *Client) Close(ctx context.Context) error {
 	if !c.closing.CompareAndSwap(false, true) {
 		return c.awaitClosed(ctx)
 	}
 	defer close(c.closed)
-	limit := releaseFor
+	limit := releaseTimeout
 	if ctx.Err() != nil {
-		ctx, limit = context.WithoutCancel(ctx), cleanUpFor
+		ctx, limit = context.WithoutCancel(ctx), cleanupTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	close(c.stopping)
-	c.routes.stopAcquires()
+	c.router.stopAcquires()
 	c.releaseAll()
 	err := c.drain(ctx)
-	c.routes.close()
-	c.running.Wait()
-	for c.inflight.Load() > 0 { // not for long: nothing can be asked any more
+	c.router.close()
+	c.goroutines.Wait()
+	for c.inflight.Load() > 0 { // brief, because every request fails by now
 		<-c.idle
 	}
 	return err
@@ -176,7 +173,7 @@ func (c *Client) awaitClosed(ctx context.Context) error {
 	}
 }
 
-// drain waits for what is in flight.
+// drain waits until no operation is in flight.
 func (c *Client) drain(ctx context.Context) error {
 	for {
 		left := c.inflight.Load()
@@ -186,24 +183,24 @@ func (c *Client) drain(ctx context.Context) error {
 		select {
 		case <-c.idle:
 		case <-ctx.Done():
-			return fmt.Errorf("closing the lock client: %d calls or releases without an answer: %w; %w",
-				left, ctx.Err(), c.routes.unavailable())
+			return fmt.Errorf("closing the lock client: %d calls or releases got no reply: %w; %w",
+				left, ctx.Err(), c.router.unavailable())
 		}
 	}
 }
 
-// stopAcquires ends the acquires that wait for an answer.
-func (r *routes) stopAcquires() {
+// stopAcquires fails the pending and future acquires of all connections with ErrClosed.
+func (r *router) stopAcquires() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for n := range r.open {
-		n.stopAcquires()
+	for cn := range r.open {
+		cn.stopAcquires()
 	}
 }
 
-// close stops all links, and that there are new ones.
-func (r *routes) close() {
+// close stops all links. It holds r.mu so that addExtraLink cannot start another one meanwhile.
+func (r *router) close() {
 	r.mu.Lock()
-	r.client.endLife()
+	r.client.endLifetime()
 	r.mu.Unlock()
 }

@@ -5,22 +5,19 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// clientTimeout is how long a connection may be silent before its waiters count
-// as away.
+// clientTimeout is how long a connection may be silent before its waiters are disconnected.
 const clientTimeout = 15 * time.Second
 
-// cluster is a set of nodes that share one table as if replication were perfect.
+// cluster is a set of fake nodes that share one table, as if replication were perfect.
 type cluster struct {
 	mu      sync.Mutex
 	net     *fakeNet
 	nodes   map[string]*node
 	table   *table
 	history *history
-	// active is the active node's address; "" while there is none.
+	// active is the address of the active node, or empty if there is none.
 	active     string
 	generation uint64
 	timer      *time.Timer
@@ -42,43 +39,43 @@ func newCluster(tb testing.TB, net *fakeNet, addrs ...string) *cluster {
 func (c *cluster) add(addr string) *node {
 	n := &node{
 		cluster: c, addr: addr, table: c.table,
-		sessions: make(map[*session]bool), clients: make(map[string]*registered),
+		sessions: make(map[*session]bool), clients: make(map[string]*clientState),
 	}
 	c.locked(func() { c.nodes[addr] = n })
 	c.net.listen(addr, n.serve)
 	return n
 }
 
-// locked calls f with the mutex held and sets the clock anew.
+// locked calls f with c.mu held and then resets the timer.
 func (c *cluster) locked(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f()
-	c.arm()
+	c.resetTimer()
 }
 
-// arm wakes the cluster at its next deadline. The caller holds the mutex.
-func (c *cluster) arm() {
+// resetTimer processes the due deadlines and schedules the next. c.mu must be held.
+func (c *cluster) resetTimer() {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
-	if next := c.sweep(); next >= 0 {
+	if next := c.expire(); next >= 0 {
 		c.timer = time.AfterFunc(next, func() { c.locked(func() {}) })
 	}
 }
 
-// sweep lets everything end that is due.
-func (c *cluster) sweep() (next time.Duration) {
+// expire processes the due deadlines and returns the time until the next, or -1.
+func (c *cluster) expire() (next time.Duration) {
 	next = -1
 	for _, t := range c.tables() {
-		if soon := t.sweep(); soon >= 0 && (next < 0 || soon < next) {
+		if soon := t.expire(); soon >= 0 && (next < 0 || soon < next) {
 			next = soon
 		}
 	}
 	return next
 }
 
-// tables are the cluster's own and those of nodes that decide alone.
+// tables returns the shared table and the tables of split-off nodes.
 func (c *cluster) tables() []*table {
 	tables := []*table{c.table}
 	for _, n := range c.nodes {
@@ -89,19 +86,19 @@ func (c *cluster) tables() []*table {
 	return tables
 }
 
-// silent is for a connection that nothing was heard from.
-func (c *cluster) silent(s *session) {
+// timeOutSession disconnects the waiters of a silent connection.
+func (c *cluster) timeOutSession(s *session) {
 	c.locked(func() { s.node.table.disconnect(s) })
 }
 
-func (c *cluster) hookOf(n *node) func(*session, *wire.Request) action {
+func (c *cluster) hookOf(n *node) hook {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return n.onRequest
 }
 
-// on has a node's requests go through f; every node's if addr is "".
-func (c *cluster) on(addr string, f func(s *session, r *wire.Request) action) {
+// intercept sets the hook of the node at addr, or of all nodes if addr is empty.
+func (c *cluster) intercept(addr string, f hook) {
 	c.locked(func() {
 		for _, n := range c.nodes {
 			if addr == "" || n.addr == addr {
@@ -111,9 +108,9 @@ func (c *cluster) on(addr string, f func(s *session, r *wire.Request) action) {
 	})
 }
 
-// move makes another node the active one and says so to every connection.
-func (c *cluster) move(addr string) {
-	c.moveSilently(addr)
+// activate makes the node at addr active and sends a notice on every connection.
+func (c *cluster) activate(addr string) {
+	c.activateSilently(addr)
 	c.locked(func() {
 		for _, n := range c.nodes {
 			n.notice(addr, c.generation)
@@ -121,40 +118,40 @@ func (c *cluster) move(addr string) {
 	})
 }
 
-// moveSilently makes another node the active one; "" is none. Those who wait
-// have to ask again.
-func (c *cluster) moveSilently(addr string) {
+// activateSilently makes the node at addr active, or no node if addr is empty. It sends no notice.
+// Waiters must resend their acquires.
+func (c *cluster) activateSilently(addr string) {
 	c.locked(func() {
 		c.active = addr
 		c.generation++
-		c.table.sendAway()
+		c.table.disconnectAll()
 	})
 }
 
-// claim makes a node decide on its own, in a generation, with a table of its
-// own.
-func (c *cluster) claim(addr string, generation uint64) *table {
+// splitOff makes a node active in the given generation with an empty table of its own, as in a
+// partition.
+func (c *cluster) splitOff(addr string, generation uint64) *table {
 	t := newTable()
 	c.locked(func() {
 		t.token = c.table.token + 1<<32
 		n := c.nodes[addr]
-		n.claim, n.table = generation, t
+		n.splitGeneration, n.table = generation, t
 	})
 	return t
 }
 
 // stop refuses new connections to a node and resets the open ones.
 func (c *cluster) stop(addr string) {
-	c.net.set(addr, refuses)
+	c.net.setDialMode(addr, dialRefused)
 	c.net.reset(addr)
 }
 
-// start takes connections again.
-func (c *cluster) start(addr string) { c.net.set(addr, accepts) }
+// start makes a stopped node accept connections again.
+func (c *cluster) start(addr string) { c.net.setDialMode(addr, dialAccepted) }
 
-// shutDown ends every connection, black holes too.
+// shutDown closes every connection, including black holes.
 func (c *cluster) shutDown() {
-	for _, l := range c.net.all() {
+	for _, l := range c.net.allLinks() {
 		_ = l.server.Close()
 	}
 	c.locked(func() {})
@@ -165,11 +162,11 @@ func (c *cluster) shutDown() {
 	}
 }
 
-// say sends a line on every connection to a node.
-func (c *cluster) say(addr, line string) {
+// broadcast sends a line on every connection to a node.
+func (c *cluster) broadcast(addr, line string) {
 	c.locked(func() {
 		for s := range c.nodes[addr].sessions {
-			s.say(line)
+			s.send(line)
 		}
 	})
 }
@@ -184,34 +181,34 @@ func (c *cluster) holder(key string) (token uint64, waiters int) {
 	return token, waiters
 }
 
-// grants returns how many grants there were.
+// grants returns the number of grants so far.
 func (c *cluster) grants() (n int) {
 	c.locked(func() { n = c.table.granted })
 	return n
 }
 
-// hold has a stranger hold a key for a time.
+// hold grants key to another client.
 func (c *cluster) hold(key string, lease time.Duration) (token uint64) {
 	c.locked(func() {
 		l := c.table.lockOf(key)
-		c.table.hold(l, acquireID{"stranger", 0}, lease)
+		c.table.hold(l, acquireID{"other client", 0}, lease)
 		token = l.token
 	})
 	return token
 }
 
-// let has the stranger release a key.
-func (c *cluster) let(key string) {
+// free releases key, whichever client holds it.
+func (c *cluster) free(key string) {
 	c.locked(func() {
 		l := c.table.lockOf(key)
 		c.table.free(l)
-		c.table.pass(l)
-		c.table.tidy(l)
+		c.table.grantNext(l)
+		c.table.deleteIfIdle(l)
 	})
 }
 
-// idle describes what is held or waited for; "" if nothing is.
-func (c *cluster) idle() (text string) {
+// describeLocks returns one line for each key that has a holder or a waiter.
+func (c *cluster) describeLocks() (text string) {
 	c.locked(func() {
 		for _, t := range c.tables() {
 			for _, l := range t.locks {

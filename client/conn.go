@@ -12,355 +12,348 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// maxOut is how many bytes a connection takes before its writer is done with
-// them; who wants to send more waits.
+// maxOut is the size of a connection's write buffer, in bytes, above which senders block.
 const maxOut = 1 << 20
 
-// maxGrants is how many grants a connection remembers to have handed on.
+// maxGrants is how many delivered grants a connection remembers.
 const maxGrants = 1024
 
-// maxGivenUp bounds what a connection remembers to have given up; to give a
-// connection up once more does nothing.
+// maxGivenUp limits conn.givenUp. Forgetting an entry only costs a redundant X request.
 const maxGivenUp = 1024
 
-// conn is a connection whose hello was answered. Its reader, writer and watch
-// run until it is closed.
+// conn is a pipelined connection to one server. After the hello, three goroutines serve it until it
+// is closed: readLoop, writeLoop and monitor.
 type conn struct {
-	link *link
-	n    uint64 // the number it said hello with
-	raw  net.Conn
-	nc   net.Conn // raw, or TLS over it
-	in   lines
+	link   *link
+	number uint64 // the connection number sent in the hello
+	raw    net.Conn
+	sock   net.Conn // raw, or TLS over it
+	in     lineReader
 
-	mu      sync.Mutex
-	err     error // why it is closed; nil while it is open
-	out     []byte
-	spare   []byte
-	writing bool          // the writer was woken and has not found out empty since
-	room    chan struct{} // closed when out is taken; nil if nobody waits for that
-	pending map[uint64]*call
-	orders  uint64
-	// soonest is the limit of a pending call at the earliest, or earlier.
-	soonest int64
+	mu         sync.Mutex
+	err        error            // why the connection was closed; nil while it is open
+	out        []byte           // requests that wait for writeLoop
+	spare      []byte           // the buffer that writeLoop is writing
+	writing    bool             // writeLoop is awake and will look at out again
+	spaceFreed chan struct{}    // closed when out is emptied; nil if no sender waits
+	pending    map[uint64]*call // by tag
+	lastSeq    uint64
+	// nextScan is when monitor must next scan the pending calls. It may be too early.
+	nextScan int64
+	// givenUp holds the connection numbers for which an X was sent on this connection.
 	givenUp map[uint64]struct{}
-	// grants are the tokens handed on last, to tell a reply that comes twice from a
-	// grant that nobody waits for.
-	grants  [maxGrants]uint64
-	granted int
-	// echo is when the latest request was sent whose answer is there; pingTag is that
-	// of the oldest unanswered ping, or 0, and pingAt when it was sent.
-	echo    int64
+	// grants is a ring of the tokens delivered last. It distinguishes a duplicate reply from a
+	// stray grant.
+	grants     [maxGrants]uint64
+	grantCount int
+	// lastEcho is the send time of the newest request that has a reply.
+	lastEcho int64
+	// pingTag and pingAt describe the oldest unanswered ping. pingTag is 0 if there is none.
 	pingTag uint64
 	pingAt  int64
 	// noAcquires is set when the client closes.
 	noAcquires bool
-	// decides is set once the server has shown that it is active.
-	decides bool
-	// retiredAt is the order of the last call before the server said that it is not
-	// active: answers up to that one are no sign that it is again.
-	retiredAt uint64
-	news      []news
-	// done are the calls whose answers are there, but nobody was told yet. They are
-	// the reader's.
-	done []*call
-	// strays are the grants released because no call waits for them, to be logged.
-	strays []stray
-	reply  wire.Reply
+	// seenActive reports whether the server has shown that it is active, in its hello or by
+	// executing a request.
+	seenActive bool
+	// inactiveSeq is the value of lastSeq when the server last said that it is not active. Replies
+	// to calls up to that one do not show that it is active again.
+	inactiveSeq uint64
 
-	wake   chan struct{}
-	alarm  chan struct{} // soonest is sooner
-	closed chan struct{}
-	heard  atomic.Int64 // when something was read last, see Client.now
+	// Owned by readLoop, which fills the slices under mu and processes them after unlocking.
+	notices  []notice
+	finished []*call
+	strays   []strayGrant
+	reply    wire.Reply
 
-	// Guarded by the mutex of routes:
+	wakeWriter  chan struct{} // wakes writeLoop
+	wakeMonitor chan struct{} // wakes monitor when nextScan moves earlier
+	closed      chan struct{}
+	lastRead    atomic.Int64 // when bytes last arrived
 
-	// active says that the server is, as far as it said itself, and generation
-	// since when.
+	// The following fields are guarded by router.mu.
+
+	// active and generation are the server's role and generation, as it reported them.
 	active     bool
 	generation uint64
-	// repeats is the last move after which releases were repeated here: see routes.moves.
-	repeats uint64
-	// replaced is closed when the server wants a new connection in place of this.
-	replaced   chan struct{}
-	isReplaced bool
+	// replayedFor is the value of router.activeChanges for which a replay last started here.
+	replayedFor uint64
+	// replace is closed when the server asks for a new connection in place of this one.
+	replace       chan struct{}
+	replaceClosed bool
 
-	// outlived says that nothing new is sent here any more: the connection ends with its
-	// last answer.
-	outlived atomic.Bool
+	// draining reports whether the connection gets no new requests and closes after its last reply.
+	draining atomic.Bool
 }
 
-// news is what a server said beside its answers: that the active node is now at
-// addr, or, without addr, that it is active itself.
-type news struct {
+// notice is routing information from a server. addr is the address of the active node, or "-" if
+// the server asks for a new connection, or empty if the server has just acted as the active node.
+type notice struct {
 	addr       string
 	generation uint64
 }
 
-func newConn(l *link, raw, nc net.Conn) *conn {
+func newConn(l *link, raw, sock net.Conn) *conn {
 	return &conn{
-		link: l, raw: raw, nc: nc, in: newLines(nc),
-		pending:  make(map[uint64]*call),
-		givenUp:  make(map[uint64]struct{}),
-		soonest:  noLimit,
-		wake:     make(chan struct{}, 1),
-		alarm:    make(chan struct{}, 1),
-		closed:   make(chan struct{}),
-		replaced: make(chan struct{}),
+		link: l, raw: raw, sock: sock, in: newLineReader(sock),
+		pending:     make(map[uint64]*call),
+		givenUp:     make(map[uint64]struct{}),
+		nextScan:    noLimit,
+		wakeWriter:  make(chan struct{}, 1),
+		wakeMonitor: make(chan struct{}, 1),
+		closed:      make(chan struct{}),
+		replace:     make(chan struct{}),
 	}
 }
 
-// start sets off what serves the connection until it is closed.
-func (n *conn) start() {
-	c := n.link.client
-	n.heard.Store(c.now())
-	for _, serve := range []func(){n.read, n.write, n.watch} {
-		c.running.Go(serve)
+// start starts the goroutines of the connection.
+func (cn *conn) start() {
+	c := cn.link.client
+	cn.lastRead.Store(c.now())
+	for _, serve := range []func(){cn.readLoop, cn.writeLoop, cn.monitor} {
+		c.goroutines.Go(serve)
 	}
 }
 
-// send has the writer write k, after the giving up of the connections gone, and
-// makes k pending. It waits for room until ctx ends. k.sent is set already.
-func (n *conn) send(ctx context.Context, k *call, gone []uint64) error {
-	k.patient = n.link.client.mayBeEarly(ctx, k.sent)
-	n.mu.Lock()
-	for len(n.out) > maxOut && n.err == nil {
-		if err := n.awaitRoom(ctx); err != nil {
-			n.mu.Unlock()
-			return err
-		}
+// send queues the request of cl and makes cl pending. It first gives up the connections in
+// oldConns. While the write buffer is full, it blocks until ctx ends. The caller must set cl.sent.
+func (cn *conn) send(ctx context.Context, cl *call, oldConns []uint64) error {
+	cl.defersContext = cn.link.client.canDeferContext(ctx, cl.sent)
+	cn.mu.Lock()
+	if err := cn.awaitSpace(ctx); err != nil {
+		cn.mu.Unlock()
+		return err
 	}
-	wake, err := n.enqueue(k, gone)
-	n.mu.Unlock()
+	wake, err := cn.enqueue(cl, oldConns)
+	cn.mu.Unlock()
 	if wake {
-		poke(n.wake)
+		notify(cn.wakeWriter)
 	}
 	return err
 }
 
-// enqueue does what send says, under the mutex, and says whether the writer has to
-// be woken.
-func (n *conn) enqueue(k *call, gone []uint64) (wake bool, err error) {
-	if n.err != nil {
-		return false, n.err
+// enqueue is the part of send that needs cn.mu. It reports whether to wake writeLoop.
+func (cn *conn) enqueue(cl *call, oldConns []uint64) (wake bool, err error) {
+	if cn.err != nil {
+		return false, cn.err
 	}
-	if n.noAcquires && k.req.Op == wire.OpAcquire {
+	if cn.noAcquires && cl.req.Op == wire.OpAcquire {
 		return false, ErrClosed
 	}
-	n.giveUp(gone)
-	n.out = wire.AppendRequest(n.out, &k.req)
-	k.early = k.patient
-	n.orders++
-	k.order = n.orders
-	n.pending[k.req.Tag] = k
-	if due := k.due(); due < n.soonest {
-		n.soonest = due
-		poke(n.alarm)
+	cn.giveUp(oldConns)
+	cn.out = wire.AppendRequest(cn.out, &cl.req)
+	cl.owesWatchEvent = cl.defersContext
+	cn.lastSeq++
+	cl.seq = cn.lastSeq
+	cn.pending[cl.req.Tag] = cl
+	if due := cl.due(); due < cn.nextScan {
+		cn.nextScan = due
+		notify(cn.wakeMonitor)
 	}
-	wake, n.writing = !n.writing, true
+	wake, cn.writing = !cn.writing, true
 	return wake, nil
 }
 
-// post has the writer write a request whose answer is of no interest, after the giving
-// up of the connections gone. It waits for room until ctx ends.
-func (n *conn) post(ctx context.Context, req *wire.Request, gone []uint64) error {
-	n.mu.Lock()
-	for len(n.out) > maxOut && n.err == nil {
-		if err := n.awaitRoom(ctx); err != nil {
-			n.mu.Unlock()
-			return err
-		}
+// post is like send, for a request whose reply is ignored.
+func (cn *conn) post(ctx context.Context, req *wire.Request, oldConns []uint64) error {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	if err := cn.awaitSpace(ctx); err != nil {
+		return err
 	}
-	defer n.mu.Unlock()
-	n.giveUp(gone)
-	n.append(req)
-	return n.err
+	cn.giveUp(oldConns)
+	cn.appendRequest(req)
+	return cn.err
 }
 
-func (n *conn) append(req *wire.Request) {
-	if n.err == nil {
-		n.out = wire.AppendRequest(n.out, req)
-		n.wakeWriter()
-	}
-}
-
-// awaitRoom lets go of the mutex while it waits for the writer.
-func (n *conn) awaitRoom(ctx context.Context) error {
-	if n.room == nil {
-		n.room = make(chan struct{})
-	}
-	room := n.room
-	n.mu.Unlock()
-	defer n.mu.Lock()
-	select {
-	case <-room:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (n *conn) giveUp(gone []uint64) {
-	for _, number := range gone {
-		if _, done := n.givenUp[number]; done || number == n.n {
-			continue
-		}
-		if len(n.givenUp) >= maxGivenUp {
-			clear(n.givenUp)
-		}
-		n.givenUp[number] = struct{}{}
-		n.out = wire.AppendRequest(n.out, &wire.Request{Op: wire.OpGiveUp, N: number})
-	}
-}
-
-func (n *conn) wakeWriter() {
-	if n.writing {
+// appendRequest queues req, even if the write buffer is full. cn.mu must be held.
+func (cn *conn) appendRequest(req *wire.Request) {
+	if cn.err != nil {
 		return
 	}
-	n.writing = true
-	poke(n.wake)
+	cn.out = wire.AppendRequest(cn.out, req)
+	if !cn.writing {
+		cn.writing = true
+		notify(cn.wakeWriter)
+	}
 }
 
-// poke tells whoever listens to a channel that holds one.
-func poke(c chan<- struct{}) {
+// awaitSpace blocks while the connection is open and its write buffer is full. cn.mu must be held,
+// and is released during the wait.
+func (cn *conn) awaitSpace(ctx context.Context) error {
+	for len(cn.out) > maxOut && cn.err == nil {
+		if cn.spaceFreed == nil {
+			cn.spaceFreed = make(chan struct{})
+		}
+		freed := cn.spaceFreed
+		cn.mu.Unlock()
+		select {
+		case <-freed:
+			cn.mu.Lock()
+		case <-ctx.Done():
+			cn.mu.Lock()
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// wakeSenders wakes the goroutines in awaitSpace. cn.mu must be held.
+func (cn *conn) wakeSenders() {
+	if cn.spaceFreed != nil {
+		close(cn.spaceFreed)
+		cn.spaceFreed = nil
+	}
+}
+
+// giveUp queues an X request for each of oldConns, so that the server ignores requests that are
+// still in transit on them. cn.mu must be held.
+func (cn *conn) giveUp(oldConns []uint64) {
+	for _, number := range oldConns {
+		if _, done := cn.givenUp[number]; done || number == cn.number {
+			continue
+		}
+		if len(cn.givenUp) >= maxGivenUp {
+			clear(cn.givenUp)
+		}
+		cn.givenUp[number] = struct{}{}
+		cn.out = wire.AppendRequest(cn.out, &wire.Request{Op: wire.OpGiveUp, N: number})
+	}
+}
+
+// notify signals a channel of capacity 1 without blocking.
+func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// write writes what there is in one piece, as long as there is something.
-func (n *conn) write() {
+// writeLoop writes the queued requests in batches until the connection is closed.
+func (cn *conn) writeLoop() {
 	for {
 		select {
-		case <-n.wake:
-		case <-n.closed:
+		case <-cn.wakeWriter:
+		case <-cn.closed:
 			return
 		}
-		// Whoever can run adds lines of its own first: fewer and larger writes.
+		// Let other callers queue their requests first, for fewer and larger writes.
 		runtime.Gosched()
-		for lines := n.takeOut(); len(lines) > 0; lines = n.takeOut() {
-			if _, err := n.nc.Write(lines); err != nil {
-				n.close(err)
+		for lines := cn.swapBuffers(); len(lines) > 0; lines = cn.swapBuffers() {
+			if _, err := cn.sock.Write(lines); err != nil {
+				cn.close(err)
 				return
 			}
 		}
 	}
 }
 
-// takeOut returns what is to be written, valid until it is called again.
-func (n *conn) takeOut() []byte {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.out, n.spare = n.spare[:0], n.out
-	n.writing = len(n.spare) > 0
-	if n.room != nil {
-		close(n.room)
-		n.room = nil
+// swapBuffers returns the queued bytes. They are valid until the next swapBuffers.
+func (cn *conn) swapBuffers() []byte {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	cn.out, cn.spare = cn.spare[:0], cn.out
+	cn.writing = len(cn.spare) > 0
+	cn.wakeSenders()
+	return cn.spare
+}
+
+// forget stops waiting for cl and drains its events. It reports whether cl had already finished.
+func (cn *conn) forget(cl *call) (finished bool) {
+	finished = !cn.removePending(cl)
+	cl.drain(finished)
+	return finished
+}
+
+// removePending removes cl from the pending calls and reports whether it was one.
+func (cn *conn) removePending(cl *call) (removed bool) {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	removed = cn.pending[cl.req.Tag] == cl
+	if removed {
+		delete(cn.pending, cl.req.Tag)
 	}
-	return n.spare
+	return removed
 }
 
-// forget makes k pending no more. It reports whether the answer was there first.
-func (n *conn) forget(k *call) (answered bool) {
-	answered = !n.unpend(k)
-	k.drain(answered)
-	return answered
-}
-
-// unpend makes k pending no more, and reports whether it was.
-func (n *conn) unpend(k *call) (was bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	was = n.pending[k.req.Tag] == k
-	if was {
-		delete(n.pending, k.req.Tag)
+// divert arranges for cl to be sent on lateResults when it finishes. If cl has already finished,
+// divert returns true instead.
+func (cn *conn) divert(cl *call, lateResults chan *call) (finished bool) {
+	cn.mu.Lock()
+	finished = cn.pending[cl.req.Tag] != cl
+	if !finished {
+		cl.lateResults, cl.owesWatchEvent, cl.deadline = lateResults, false, noLimit
 	}
-	return was
+	cn.mu.Unlock()
+	cl.drain(finished)
+	return finished
 }
 
-// linger has the answer of k told on others, unless it is there already.
-func (n *conn) linger(k *call, others chan *call) (answered bool) {
-	n.mu.Lock()
-	answered = n.pending[k.req.Tag] != k
-	if !answered {
-		k.others, k.early, k.limit = others, false, noLimit
-	}
-	n.mu.Unlock()
-	k.drain(answered)
-	return answered
+// hasPending reports whether any call is pending.
+func (cn *conn) hasPending() bool {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	return len(cn.pending) > 0
 }
 
-// busy reports whether a call waits for an answer on this connection.
-func (n *conn) busy() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return len(n.pending) > 0
+// stopAcquires fails pending and future acquires with ErrClosed. Their callers then cancel them at
+// the server.
+func (cn *conn) stopAcquires() {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	cn.noAcquires = true
+	cn.failAcquires(ErrClosed)
 }
 
-// stopAcquires ends the acquires that wait here, and those to come, with
-// ErrClosed. They are to be withdrawn.
-func (n *conn) stopAcquires() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.noAcquires = true
-	for tag, k := range n.pending {
-		if k.req.Op == wire.OpAcquire {
-			delete(n.pending, tag)
-			k.fail(ErrClosed)
+// rerouteAcquires fails the pending acquires, so that their callers resend them to the active node.
+func (cn *conn) rerouteAcquires() {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	cn.failAcquires(errRerouted)
+}
+
+// failAcquires fails the pending acquires with err. cn.mu must be held.
+func (cn *conn) failAcquires(err error) {
+	for tag, cl := range cn.pending {
+		if cl.req.Op == wire.OpAcquire {
+			delete(cn.pending, tag)
+			cl.fail(err)
 		}
 	}
 }
 
-// sendOn ends the acquires that wait here because the server has no say any more;
-// they go on at the one that has.
-func (n *conn) sendOn() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for tag, k := range n.pending {
-		if k.req.Op == wire.OpAcquire {
-			delete(n.pending, tag)
-			k.fail(errSentOn)
-		}
-	}
-}
+var errRerouted = errors.New("the lock server is no longer active")
 
-var errSentOn = errors.New("not the active lock server any more")
-
-// close closes the connection, for the reason err. Whatever is pending fails with
-// err.
-func (n *conn) close(err error) {
-	if isInterrupted(err) {
-		err = errors.New(err.Error()) // to match it means that a caller's context ended
-	}
-	n.mu.Lock()
-	if n.err != nil {
-		n.mu.Unlock()
+// close closes the connection and fails all pending calls with err. Only the first close has an
+// effect.
+func (cn *conn) close(err error) {
+	err = hideContextError(err)
+	cn.mu.Lock()
+	if cn.err != nil {
+		cn.mu.Unlock()
 		return
 	}
-	n.err = err
-	pending := n.pending
-	n.pending = nil
-	if n.room != nil {
-		close(n.room)
-		n.room = nil
-	}
-	n.mu.Unlock()
-	// First nobody is sent here any more, then the calls look for another one.
-	n.link.client.routes.lost(n, err)
-	close(n.closed)
-	n.hangUp(err)
-	for _, k := range pending {
-		k.fail(err)
+	cn.err = err
+	pending := cn.pending
+	cn.pending = nil
+	cn.wakeSenders()
+	cn.mu.Unlock()
+	// Update the router first, so that the failed calls do not pick this connection again.
+	cn.link.client.router.disconnected(cn, err)
+	close(cn.closed)
+	cn.closeSocket(err)
+	for _, cl := range pending {
+		cl.fail(err)
 	}
 }
 
-// hangUp says good-bye over TLS only if nothing is wrong: that may block.
-func (n *conn) hangUp(err error) {
+// closeSocket sends the TLS close_notify only in an orderly shutdown, because that write can block.
+func (cn *conn) closeSocket(err error) {
 	if errors.Is(err, ErrClosed) {
-		stop := time.AfterFunc(100*time.Millisecond, func() { n.raw.Close() })
+		stop := time.AfterFunc(100*time.Millisecond, func() { cn.raw.Close() })
 		defer stop.Stop()
-		n.nc.Close()
+		cn.sock.Close()
 		return
 	}
-	n.raw.Close()
+	cn.raw.Close()
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// These tests drive a connection without its reader and writer, to reach exact limits and
-// orders of events that a server cannot bring about at will.
+// These tests drive a connection without its goroutines, to reach exact limits and orders of events
+// that a server cannot produce reliably.
 
-// withIdleConn runs a test on a connection that nothing serves. All dials of its client hang.
-func withIdleConn(t *testing.T, test func(t *testing.T, c *Client, n *conn)) {
+// withIdleConn runs a test on a connection that was never started. All dials of its client hang.
+func withIdleConn(t *testing.T, test func(t *testing.T, c *Client, cn *conn)) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := New([]string{"a.test"}, WithDialer(func(ctx context.Context, _, _ string) (net.Conn, error) {
 			<-ctx.Done()
@@ -26,9 +26,9 @@ func withIdleConn(t *testing.T, test func(t *testing.T, c *Client, n *conn)) {
 			t.Fatal(err)
 		}
 		sock, _ := net.Pipe()
-		n := newConn(c.routes.given[0], sock, sock)
-		test(t, c, n)
-		n.close(ErrClosed)
+		cn := newConn(c.router.configured[0], sock, sock)
+		test(t, c, cn)
+		cn.close(ErrClosed)
 		_ = c.Close(t.Context())
 		for _, left := range c.Leftovers() {
 			t.Errorf("left behind: %s", left)
@@ -36,42 +36,42 @@ func withIdleConn(t *testing.T, test func(t *testing.T, c *Client, n *conn)) {
 	})
 }
 
-// adopt has the client use the connection as if it had dialled it.
-func (n *conn) adopt() {
-	n.link.client.count.dials.Add(1)
-	n.link.client.routes.up(n)
+// adopt registers the connection as if the client had dialled it.
+func (cn *conn) adopt() {
+	cn.link.client.count.dials.Add(1)
+	cn.link.client.router.connected(cn)
 }
 
-func TestAllSendersWaitForRoomAndWakeAtOnce(t *testing.T) {
+func TestSendersBlockOnFullBufferAndWakeTogether(t *testing.T) {
 	t.Parallel()
-	for _, want := range []error{nil, errHungUp, context.Canceled} {
-		withIdleConn(t, func(t *testing.T, c *Client, n *conn) {
+	for _, want := range []error{nil, errServerClosed, context.Canceled} {
+		withIdleConn(t, func(t *testing.T, c *Client, cn *conn) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			send := func() error { return n.send(ctx, c.newCall(wire.OpQuery, c.tag(), "k"), nil) }
-			post := func() error { return n.post(ctx, &wire.Request{Op: wire.OpPing}, nil) }
-			ping := func() error { n.ping(0); return nil }
+			send := func() error { return cn.send(ctx, c.newCall(wire.OpQuery, c.newTag(), "k"), nil) }
+			post := func() error { return cn.post(ctx, &wire.Request{Op: wire.OpPing}, nil) }
+			ping := func() error { cn.ping(0); return nil }
 			full := make([]byte, maxOut, maxOut+100)
 			for i, write := range []func() error{send, post, ping} {
-				n.out = full
-				if err := write(); err != nil || len(n.out) == maxOut {
+				cn.out = full
+				if err := write(); err != nil || len(cn.out) == maxOut {
 					t.Errorf("sender %d added nothing at the limit: %v", i, err)
 				}
 			}
-			size, done := len(n.out), make(chan error, 4)
+			size, done := len(cn.out), make(chan error, 4)
 			for _, write := range []func() error{send, post, send, post} {
 				go func() { done <- write() }()
 			}
-			n.ping(0)
+			cn.ping(0)
 			synctest.Wait()
-			if len(done) > 0 || len(n.out) != size {
-				t.Errorf("%d senders returned and %d bytes were added above the limit", len(done), len(n.out)-size)
+			if len(done) > 0 || len(cn.out) != size {
+				t.Errorf("%d senders returned and %d bytes were added above the limit", len(done), len(cn.out)-size)
 			}
 			switch want {
 			case nil:
-				n.takeOut()
-			case errHungUp:
-				n.close(want)
+				cn.swapBuffers()
+			case errServerClosed:
+				cn.close(want)
 			default:
 				cancel()
 			}
@@ -84,18 +84,18 @@ func TestAllSendersWaitForRoomAndWakeAtOnce(t *testing.T) {
 	}
 }
 
-func TestAConnectionGivesUpEachOtherOneOnceAndRemembersABoundedNumber(t *testing.T) {
+func TestGiveUpIsSentOnceAndItsMemoryIsBounded(t *testing.T) {
 	t.Parallel()
-	withIdleConn(t, func(t *testing.T, _ *Client, n *conn) {
-		n.n = 2
-		n.giveUp([]uint64{1, 2, 3, 1, 4})
-		if got := string(n.takeOut()); got != "X 1\nX 3\nX 4\n" {
-			t.Errorf("sent %q", got)
+	withIdleConn(t, func(t *testing.T, _ *Client, cn *conn) {
+		cn.number = 2
+		cn.giveUp([]uint64{1, 2, 3, 1, 4})
+		if got := string(cn.swapBuffers()); got != "X 1\nX 3\nX 4\n" {
+			t.Errorf("got %q, want X for 1, 3 and 4", got)
 		}
 		most := 0
 		for number := range uint64(3 * maxGivenUp) {
-			n.giveUp([]uint64{number})
-			most = max(most, len(n.givenUp))
+			cn.giveUp([]uint64{number})
+			most = max(most, len(cn.givenUp))
 		}
 		if most != maxGivenUp {
 			t.Errorf("remembered up to %d connections, want %d", most, maxGivenUp)
@@ -103,12 +103,12 @@ func TestAConnectionGivesUpEachOtherOneOnceAndRemembersABoundedNumber(t *testing
 	})
 }
 
-func TestAnAcquireThatWaitsForRoomEndsWithItsContextOrTheClient(t *testing.T) {
+func TestBlockedAcquireEndsWithContextOrClose(t *testing.T) {
 	t.Parallel()
 	for _, want := range []error{context.Canceled, ErrClosed} {
-		withIdleConn(t, func(t *testing.T, c *Client, n *conn) {
-			n.out = make([]byte, maxOut+1)
-			n.adopt()
+		withIdleConn(t, func(t *testing.T, c *Client, cn *conn) {
+			cn.out = make([]byte, maxOut+1)
+			cn.adopt()
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			if want == ErrClosed {
@@ -116,53 +116,52 @@ func TestAnAcquireThatWaitsForRoomEndsWithItsContextOrTheClient(t *testing.T) {
 			} else {
 				time.AfterFunc(time.Second, cancel)
 			}
-			time.AfterFunc(2*time.Second, func() { n.takeOut() })
-			if _, err := c.Acquire(ctx, "k"); !errors.Is(err, want) || n.busy() {
-				t.Errorf("got %v, want %v; a request is pending: %t", err, want, n.busy())
+			time.AfterFunc(2*time.Second, func() { cn.swapBuffers() })
+			if _, err := c.Acquire(ctx, "k"); !errors.Is(err, want) || cn.hasPending() {
+				t.Errorf("got %v, want %v; a request is pending: %t", err, want, cn.hasPending())
 			}
 		})
 	}
 }
 
-func TestAReleaseThatAConnectionRejectedDoesNotCountAsATry(t *testing.T) {
+func TestFailedSendIsNotAnAttempt(t *testing.T) {
 	t.Parallel()
-	withIdleConn(t, func(t *testing.T, c *Client, n *conn) {
-		n.close(errHungUp)
-		q := question{op: wire.OpRelease, key: "k", token: 7, client: c, prefer: n}
-		if _, err := q.try(t.Context()); err != nil || q.tries != 0 {
-			t.Errorf("got %d tries and %v", q.tries, err)
+	withIdleConn(t, func(t *testing.T, c *Client, cn *conn) {
+		cn.close(errServerClosed)
+		ic := idempotentCall{op: wire.OpRelease, key: "k", token: 7, client: c, prefer: cn}
+		if _, err := ic.tryOnce(t.Context()); err != nil || ic.attempts != 0 {
+			t.Errorf("got %d attempts and %v, want 0 and nil", ic.attempts, err)
 		}
 	})
 }
 
-func TestAGrantThatCloseOvertakesIsReleased(t *testing.T) {
+func TestGrantOvertakenByCloseIsReleased(t *testing.T) {
 	t.Parallel()
-	withIdleConn(t, func(t *testing.T, c *Client, n *conn) {
-		n.adopt()
+	withIdleConn(t, func(t *testing.T, c *Client, cn *conn) {
+		cn.adopt()
 		done := make(chan error)
 		go func() {
 			_, err := c.Acquire(t.Context(), "k")
 			done <- err
 		}()
 		synctest.Wait()
-		n.takeOut()
-		_ = n.take([]byte("A#1 7 k"), 0)
+		cn.swapBuffers()
+		_ = cn.handleLine([]byte("A#1 7 k"), 0)
 		go func() { _ = c.Close(t.Context()) }()
 		synctest.Wait()
-		_, _ = n.takeLines(0)
+		_, _ = cn.deliverReplies(0)
 		err := <-done
 		synctest.Wait()
-		if sent := string(n.takeOut()); !errors.Is(err, ErrClosed) || sent != "R#2 7 k\n" {
-			t.Errorf("got %v and sent %q", err, sent)
+		if sent := string(cn.swapBuffers()); !errors.Is(err, ErrClosed) || sent != "R#2 7 k\n" {
+			t.Errorf("got %v and request %q, want ErrClosed and a release", err, sent)
 		}
 	})
 }
 
-// Listening to a context that many callers share is costly, so a call puts it off if it can.
-func TestACallListensToItsContextAtOnceOnlyIfTheDeadlineIsNear(t *testing.T) {
+func TestCallDefersContextUnlessDeadlineIsNear(t *testing.T) {
 	t.Parallel()
-	withIdleConn(t, func(t *testing.T, c *Client, n *conn) {
-		c.running.Go(n.watch)
+	withIdleConn(t, func(t *testing.T, c *Client, cn *conn) {
+		c.goroutines.Go(cn.monitor)
 		const ms = time.Millisecond
 		for deadline, want := range map[time.Duration]time.Duration{0: 5 * ms, 10 * ms: 0, 11 * ms: 5 * ms} {
 			time.Sleep(time.Second)
@@ -173,86 +172,87 @@ func TestACallListensToItsContextAtOnceOnlyIfTheDeadlineIsNear(t *testing.T) {
 				defer stop()
 			}
 			cancel()
-			start, q := time.Now(), question{op: wire.OpQuery, key: "k", client: c, prefer: n, attempt: time.Second}
-			if _, err := q.ask(ctx); !errors.Is(err, context.Canceled) || time.Since(start) != want {
+			start, ic := time.Now(), idempotentCall{op: wire.OpQuery, key: "k", client: c, prefer: cn, attemptTimeout: time.Second}
+			if _, err := ic.run(ctx); !errors.Is(err, context.Canceled) || time.Since(start) != want {
 				t.Errorf("deadline %s: got %v after %s, want %s", deadline, err, time.Since(start), want)
 			}
 		}
 	})
 }
 
-// politeConn writes before it closes, as TLS does.
-type politeConn struct{ net.Conn }
+// closeNotifyConn writes before it closes, as TLS does.
+type closeNotifyConn struct{ net.Conn }
 
-func (c politeConn) Close() error {
+func (c closeNotifyConn) Close() error {
 	_, _ = c.Write([]byte("bye"))
 	return c.Conn.Close()
 }
 
-func TestOnlyCloseWaitsForABlockedGoodbyeAndOnlyFor100ms(t *testing.T) {
+func TestOnlyOrderlyCloseWaitsForCloseNotify(t *testing.T) {
 	t.Parallel()
-	for why, want := range map[error]time.Duration{ErrClosed: 100 * time.Millisecond, errLate: 0} {
-		withIdleConn(t, func(t *testing.T, _ *Client, n *conn) {
-			n.nc = politeConn{n.raw}
+	for cause, want := range map[error]time.Duration{ErrClosed: 100 * time.Millisecond, errLate: 0} {
+		withIdleConn(t, func(t *testing.T, _ *Client, cn *conn) {
+			cn.sock = closeNotifyConn{cn.raw}
 			start := time.Now()
-			if n.close(why); time.Since(start) != want {
-				t.Errorf("%v: closing took %s, want %s", why, time.Since(start), want)
+			if cn.close(cause); time.Since(start) != want {
+				t.Errorf("%v: closing took %s, want %s", cause, time.Since(start), want)
 			}
 		})
 	}
 }
 
-func TestStrayGrantsAreReleasedUntilTheBufferIsTwiceFull(t *testing.T) {
+func TestStrayGrantsAreReleasedUpToTwiceTheBufferLimit(t *testing.T) {
 	t.Parallel()
-	withIdleConn(t, func(t *testing.T, _ *Client, n *conn) {
-		n.out = make([]byte, 2*maxOut, 2*maxOut+100)
-		for _, want := range []error{nil, errReadsNothing} {
-			if err := n.take([]byte("A 7 k"), 0); err != want {
+	withIdleConn(t, func(t *testing.T, _ *Client, cn *conn) {
+		cn.out = make([]byte, 2*maxOut, 2*maxOut+100)
+		for _, want := range []error{nil, errServerNotReading} {
+			if err := cn.handleLine([]byte("A 7 k"), 0); err != want {
 				t.Errorf("got %v, want %v", err, want)
 			}
 		}
 	})
 }
 
-func TestTheTurnOfAnAvoidedConnectionPassesToTheNext(t *testing.T) {
+func TestPickSkipsAvoidedConnection(t *testing.T) {
 	t.Parallel()
-	var r routes
-	conns := []*conn{{n: 0}, {n: 1}, {n: 2}}
+	var r router
+	conns := []*conn{{number: 0}, {number: 1}, {number: 2}}
 	r.usable.Store(&conns)
-	for _, n := range conns {
-		if got := r.next(n.n, n); got.n != (n.n+1)%3 {
-			t.Errorf("the turn of connection %d passed to %d", n.n, got.n)
+	for _, cn := range conns {
+		if got := r.pick(cn.number, cn); got.number != (cn.number+1)%3 {
+			t.Errorf("avoiding connection %d: got %d, want the next one", cn.number, got.number)
 		}
 	}
 }
 
-func TestUnavailableNamesEachAddressOnceWithItsFailure(t *testing.T) {
+func TestUnavailableListsEachAddressOnce(t *testing.T) {
 	t.Parallel()
-	for _, errs := range [][]error{{errNotYet, errHungUp}, {errHungUp, errNotYet}} {
-		r := routes{given: []*link{{addr: "a", err: errs[0]}, {addr: "a", err: errs[1]}}, extra: &link{addr: "b"}}
-		if got, want := r.unavailable().Addrs, []AddrError{{"a", errHungUp}, {"b", errLate}}; !slices.Equal(got, want) {
+	for _, errs := range [][]error{{errNotConnected, errServerClosed}, {errServerClosed, errNotConnected}} {
+		r := router{configured: []*link{{addr: "a", err: errs[0]}, {addr: "a", err: errs[1]}}, extra: &link{addr: "b"}}
+		if got, want := r.unavailable().Addrs, []AddrError{{"a", errServerClosed}, {"b", errLate}}; !slices.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 }
 
-// A second message would reach the next user of the call.
-func TestTheWatchTellsOnlyDueCallsOnceAndThenRests(t *testing.T) {
+// A second event would reach the next user of the recycled call.
+func TestScanSendsOneEventToDueCallsOnly(t *testing.T) {
 	t.Parallel()
-	withIdleConn(t, func(t *testing.T, c *Client, n *conn) {
+	withIdleConn(t, func(t *testing.T, c *Client, cn *conn) {
 		const now = int64(time.Second)
 		late, fresh := c.newCall(wire.OpAcquire, 1, "k"), c.newCall(wire.OpAcquire, 2, "k")
-		late.limit, fresh.sent, fresh.limit = now, now-1, noLimit
-		for _, k := range []*call{fresh, late} {
-			if err := n.send(t.Context(), k, nil); err != nil {
+		late.deadline, fresh.sent, fresh.deadline = now, now-1, noLimit
+		for _, cl := range []*call{fresh, late} {
+			if err := cn.send(t.Context(), cl, nil); err != nil {
 				t.Fatal(err)
 			}
-			if after := time.Duration(n.soonest - k.sent); after != rest {
-				t.Errorf("the watch is due %s after the request", after)
+			if after := time.Duration(cn.nextScan - cl.sent); after != scanInterval {
+				t.Errorf("the scan is due %s after the request, want %s", after, scanInterval)
 			}
 		}
-		if pause := time.Duration(n.failLate(now) - now); pause != rest || len(late.told) != 1 || len(fresh.told) != 0 {
-			t.Errorf("the late call got %d messages, the fresh one %d; the watch rests for %s", len(late.told), len(fresh.told), pause)
+		if pause := time.Duration(cn.scanPending(now) - now); pause != scanInterval || len(late.events) != 1 || len(fresh.events) != 0 {
+			t.Errorf("got %d events for the late call, %d for the fresh one and a pause of %s, want 1, 0 and %s",
+				len(late.events), len(fresh.events), pause, scanInterval)
 		}
 	})
 }

@@ -15,28 +15,26 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestASingleAddressHasTwoConnections(t *testing.T) {
+func TestSingleAddressHasTwoConnections(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.client([]string{nodeA})
-		if n := len(w.open(nodeA)); n != 2 {
-			t.Errorf("%d connections, want 2", n)
-		}
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.client([]string{nodeA})
+		checkEqual(t, "connections", len(fx.openLinks(nodeA)), 2)
 		time.Sleep(time.Minute)
-		if dials := w.dialsTo(nodeA); len(dials) != 2 {
-			t.Errorf("%d dials, want 2", len(dials))
+		if dials := fx.dialsTo(nodeA); len(dials) != 2 {
+			t.Errorf("got %d dials, want 2", len(dials))
 		}
 	})
 }
 
 func TestSeveralAddressesHaveOneConnectionEach(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, w *world) {
-		w.client([]string{nodeA, nodeB, nodeC})
+	simulate(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, fx *fixture) {
+		fx.client([]string{nodeA, nodeB, nodeC})
 		time.Sleep(time.Minute)
 		for _, addr := range []string{nodeA, nodeB, nodeC} {
-			if n := len(w.open(addr)); n != 1 {
-				t.Errorf("%d connections to %s, want 1", n, addr)
+			if n := len(fx.openLinks(addr)); n != 1 {
+				t.Errorf("got %d connections to %s, want 1", n, addr)
 			}
 		}
 	})
@@ -44,264 +42,257 @@ func TestSeveralAddressesHaveOneConnectionEach(t *testing.T) {
 
 func TestConnectionsAreChosenRoundRobin(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		for range 10 {
-			w.release(w.acquire(c, "k"))
+			fx.release(fx.acquire(c, "k"))
 		}
-		if used := perLink(w.requests(0)); used[0] != 10 || used[1] != 10 {
-			t.Errorf("requests by connection: %v, want 10 each", used)
+		if used := countByLink(fx.requests(0)); used[0] != 10 || used[1] != 10 {
+			t.Errorf("requests by connection: got %v, want 10 each", used)
 		}
 	})
 }
 
-// perLink counts the requests about keys on each connection.
-func perLink(requests []asked) map[int]int {
+// countByLink counts the requests with a key on each connection.
+func countByLink(requests []request) map[int]int {
 	used := make(map[int]int)
 	for _, a := range requests {
 		if len(a.Key) > 0 {
-			used[a.s.link.index]++
+			used[a.session.link.index]++
 		}
 	}
 	return used
 }
 
-func TestADroppedConnectionIsLeftOutAndComesBack(t *testing.T) {
+func TestBrokenConnectionIsSkippedUntilRedialled(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.set(nodeA, refuses)
-		w.link(0).reset()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.setDialMode(nodeA, dialRefused)
+		fx.link(0).reset()
 		for range 10 {
-			w.release(w.acquire(c, "k"))
+			fx.release(fx.acquire(c, "k"))
 		}
-		if used := perLink(w.requests(0)); used[0] != 0 || used[1] != 20 {
-			t.Errorf("requests by connection: %v, want all on the second", used)
+		if used := countByLink(fx.requests(0)); used[0] != 0 || used[1] != 20 {
+			t.Errorf("requests by connection: got %v, want all on the second", used)
 		}
-		w.set(nodeA, accepts)
+		fx.setDialMode(nodeA, dialAccepted)
 		time.Sleep(4 * time.Second)
 		for range 10 {
-			w.release(w.acquire(c, "k"))
+			fx.release(fx.acquire(c, "k"))
 		}
-		if used := perLink(w.requests(0)); used[1] != 30 || used[2] != 10 {
-			t.Errorf("requests by connection: %v, want half of the last 20 on the third", used)
+		if used := countByLink(fx.requests(0)); used[1] != 30 || used[2] != 10 {
+			t.Errorf("requests by connection: got %v, want half of the last 20 on the third", used)
 		}
 	})
 }
 
-// near reports whether a redial keeps to the interval: 3 s, give or take a fifth.
-func near(interval time.Duration) bool {
+// isRedialInterval reports whether interval is within 20% of 3 seconds.
+func isRedialInterval(interval time.Duration) bool {
 	return interval >= 2400*time.Millisecond && interval <= 3600*time.Millisecond
 }
 
-func TestADroppedConnectionIsRedialledAtOnceAndThenEvery3Seconds(t *testing.T) {
+func TestRedialIsImmediateThenEvery3Seconds(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		w.client([]string{nodeA, nodeB})
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		fx.client([]string{nodeA, nodeB})
 		time.Sleep(time.Minute)
-		dropped, before := time.Now(), len(w.dialsTo(nodeB))
-		w.stop(nodeB)
+		dropped, before := time.Now(), len(fx.dialsTo(nodeB))
+		fx.stop(nodeB)
 		time.Sleep(time.Minute)
-		dials := w.dialsTo(nodeB)[before:]
+		dials := fx.dialsTo(nodeB)[before:]
 		if len(dials) < 16 || !dials[0].Equal(dropped) {
-			t.Fatalf("%d dials in a minute, the first %s after the drop", len(dials), dials[0].Sub(dropped))
+			t.Fatalf("got %d dials in a minute, the first after %s, want at least 16, the first at once", len(dials), dials[0].Sub(dropped))
 		}
 		for i := 1; i < len(dials); i++ {
-			if interval := dials[i].Sub(dials[i-1]); !near(interval) {
-				t.Errorf("dial %d came %s after the one before", i, interval)
+			if interval := dials[i].Sub(dials[i-1]); !isRedialInterval(interval) {
+				t.Errorf("dial %d came after %s, want about 3s", i, interval)
 			}
 		}
-		w.start(nodeB)
+		fx.start(nodeB)
 		time.Sleep(4 * time.Second)
-		if n := len(w.open(nodeB)); n != 1 {
-			t.Errorf("%d connections after the restart, want 1", n)
+		if n := len(fx.openLinks(nodeB)); n != 1 {
+			t.Errorf("got %d connections after the restart, want 1", n)
 		}
 	})
 }
 
-func TestClientsDoNotComeBackInTheSameInstant(t *testing.T) {
+func TestRedialsOfManyClientsAreSpreadOut(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
 		for range 100 {
-			w.client([]string{nodeA, nodeB})
+			fx.client([]string{nodeA, nodeB})
 		}
-		w.stop(nodeB)
+		fx.stop(nodeB)
 		synctest.Wait()
-		before := len(w.dialsTo(nodeB))
+		before := len(fx.dialsTo(nodeB))
 		time.Sleep(4 * time.Second)
 		buckets := make(map[time.Time]int)
-		for _, at := range w.dialsTo(nodeB)[before:] {
+		for _, at := range fx.dialsTo(nodeB)[before:] {
 			buckets[at.Truncate(100*time.Millisecond)]++
 		}
 		for at, n := range buckets {
 			if n > 30 {
-				t.Errorf("%d of 100 clients come back within 100 ms at %s", n, at.Format("05.0"))
+				t.Errorf("%d of 100 clients redialled within 100ms at %s, want at most 30", n, at.Format("05.0"))
 			}
 		}
 		if len(buckets) < 6 {
-			t.Errorf("all clients come back within %d tenths of a second", len(buckets))
+			t.Errorf("the redials span %d tenths of a second, want at least 6", len(buckets))
 		}
 	})
 }
 
-// TestAServerThatEndsEveryConnectionIsNotStormed: neither with dials nor in the
-// log.
-func TestAServerThatEndsEveryConnectionIsNotStormed(t *testing.T) {
+func TestServerThatClosesEveryConnectionIsNotFlooded(t *testing.T) {
 	t.Parallel()
-	for name, op := range map[string]wire.Op{"before the greeting": wire.OpHello, "after the greeting": 0} {
+	for name, afterHello := range map[string]bool{"before the hello": false, "after the hello": true} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				var lines atomic.Int64
-				w.endsConnections(op == 0)
-				w.client([]string{nodeA}, client.WithLogger(countingLogger(&lines)))
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				var log logRecorder
+				fx.closeEveryConnection(afterHello)
+				fx.client([]string{nodeA}, logTo(log.add))
 				time.Sleep(time.Minute)
-				if n := len(w.dialsTo(nodeA)); n < 30 || n > 100 {
-					t.Errorf("%d dials in a minute for two connections", n)
+				if n := len(fx.dialsTo(nodeA)); n < 30 || n > 100 {
+					t.Errorf("got %d dials in a minute, want 30 to 100", n)
 				}
-				if n := lines.Load(); n > 400 {
-					t.Errorf("%d log lines in a minute", n)
+				if n := log.len(); n > 400 {
+					t.Errorf("got %d log lines in a minute, want at most 400", n)
 				}
 			})
 		})
 	}
 }
 
-// endsConnections has every connection to nodeA end, before or right after H is
-// answered. So that a client that redials without a pause ends too, there is a
-// limit.
-func (w *world) endsConnections(afterHello bool) {
-	w.trouble(func(l *link) {
+// closeEveryConnection makes node A close each connection before or right after its hello reply.
+// Dials hang after 2000 connections, so that a client without backoff cannot stall the test.
+func (fx *fixture) closeEveryConnection(afterHello bool) {
+	fx.onConnect(func(l *fakeLink) {
 		if l.index > 2000 {
-			w.set(nodeA, hangs)
+			fx.setDialMode(nodeA, dialHangs)
 		}
 		if !afterHello {
-			l.up.trouble.cutAt = 1
+			l.up.faults.resetAt = 1
 		}
 	})
-	w.locked(func() {
-		n := w.nodes[nodeA]
-		n.greeting = func(_ *session, r *wire.Request) (string, bool) { return line(n.helloReply(r)), false }
+	fx.locked(func() {
+		n := fx.nodes[nodeA]
+		n.onHello = func(_ *session, r *wire.Request) (string, bool) { return formatReply(n.helloReply(r)), false }
 	})
 }
 
-func TestAHalfOpenConnectionIsFound(t *testing.T) {
+func TestHalfOpenConnectionIsClosed(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.client([]string{nodeA})
-		w.link(0).vanish()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.client([]string{nodeA})
+		fx.link(0).blackhole()
 		time.Sleep(client.DefaultPingInterval + client.DefaultPingTimeout + time.Second)
-		if !w.link(0).client.isClosed() {
+		if !fx.link(0).client.isClosed() {
 			t.Error("the half-open connection was not closed")
 		}
-		if n := len(w.open(nodeA)); n != 2 || w.link(1).client.isClosed() {
-			t.Errorf("%d connections, want the good one and a new one", n)
+		if n := len(fx.openLinks(nodeA)); n != 2 || fx.link(1).client.isClosed() {
+			t.Errorf("got %d connections, want the good one and a new one", n)
 		}
 	})
 }
 
-func TestPingsComeAtTheIntervalAskedFor(t *testing.T) {
+func TestPingsFollowConfiguredInterval(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.client([]string{nodeA}, client.WithPing(200*time.Millisecond, 300*time.Millisecond))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.client([]string{nodeA}, client.WithPing(200*time.Millisecond, 300*time.Millisecond))
 		time.Sleep(10 * time.Second)
-		if n := len(w.requests(wire.OpPing)); n < 90 || n > 102 {
-			t.Errorf("%d pings in 10 s on two connections at 200 ms", n)
+		if n := len(fx.requests(wire.OpPing)); n < 90 || n > 102 {
+			t.Errorf("got %d pings in 10s on two connections, want 90 to 102", n)
 		}
-		w.link(0).vanish()
+		fx.link(0).blackhole()
 		time.Sleep(501 * time.Millisecond)
-		if !w.link(0).client.isClosed() {
+		if !fx.link(0).client.isClosed() {
 			t.Error("the half-open connection was not closed after interval and timeout")
 		}
 	})
 }
 
-func TestASlowNetworkIsNotTakenForADeadOne(t *testing.T) {
+func TestSlowConnectionStaysOpen(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.trouble(func(l *link) { l.up.trouble.delay, l.down.trouble.delay = 200*time.Millisecond, 200*time.Millisecond })
-		c := w.client([]string{nodeA})
-		w.release(w.acquire(c, "k"))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.onConnect(func(l *fakeLink) { l.up.faults.delay, l.down.faults.delay = 200*time.Millisecond, 200*time.Millisecond })
+		c := fx.client([]string{nodeA})
+		fx.release(fx.acquire(c, "k"))
 		time.Sleep(time.Minute)
-		if n := len(w.dialsTo(nodeA)); n != 2 {
-			t.Errorf("%d dials, want 2", n)
-		}
+		checkEqual(t, "dials", len(fx.dialsTo(nodeA)), 2)
 	})
 }
 
-func TestANumberInUseIsFollowedByAnother(t *testing.T) {
+func TestHelloRetriesWithNewConnectionNumber(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		left := atomic.Int64{}
 		left.Store(3)
-		w.locked(func() {
-			n := w.nodes[nodeA]
-			n.greeting = func(s *session, r *wire.Request) (string, bool) {
+		fx.locked(func() {
+			n := fx.nodes[nodeA]
+			n.onHello = func(s *session, r *wire.Request) (string, bool) {
 				if left.Add(-1) < 0 {
-					return line(n.helloReply(r)), true
+					return formatReply(n.helloReply(r)), true
 				}
-				s.client, s.refused = "", true
+				s.client, s.helloRefused = "", true
 				return "E H client-in-use -", true
 			}
 		})
-		c := w.client([]string{nodeA})
-		w.release(w.acquire(c, "k"))
+		c := fx.client([]string{nodeA})
+		fx.release(fx.acquire(c, "k"))
 		time.Sleep(10 * time.Second)
-		if n := len(w.open(nodeA)); n != 2 {
-			t.Errorf("%d connections, want 2", n)
-		}
+		checkEqual(t, "connections", len(fx.openLinks(nodeA)), 2)
 	})
 }
 
-func TestAServerThatIsFullIsNamedInTheError(t *testing.T) {
+func TestErrorReportsFullServer(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		full := atomic.Bool{}
 		full.Store(true)
-		w.locked(func() {
-			n := w.nodes[nodeA]
-			n.greeting = func(_ *session, r *wire.Request) (string, bool) {
+		fx.locked(func() {
+			n := fx.nodes[nodeA]
+			n.onHello = func(_ *session, r *wire.Request) (string, bool) {
 				if !full.Load() {
-					return line(n.helloReply(r)), true
+					return formatReply(n.helloReply(r)), true
 				}
 				return "E malformed too many connections; try again later", false
 			}
 		})
-		c := w.client([]string{nodeA})
+		c := fx.client([]string{nodeA})
 		_, err := c.Acquire(t.Context(), "k")
-		matches(t, err, client.ErrUnavailable)
+		checkIs(t, err, client.ErrUnavailable)
 		if !strings.Contains(fmt.Sprint(err), "too many connections") {
-			t.Errorf("%v does not say why", err)
+			t.Errorf("got %v, want the server's reason", err)
 		}
 		full.Store(false)
-		w.release(w.acquire(c, "k"))
+		fx.release(fx.acquire(c, "k"))
 	})
 }
 
-func TestAddressesAreChecked(t *testing.T) {
+func TestNewRejectsBadAddressesAndOptions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net := newFakeNet()
 		for _, addrs := range [][]string{nil, {}, {""}, {"a.test:7301", ""}, {"a.test:7301,"}, {"unix/"}, {"a b:1:2"}} {
 			if c, err := newClient(t, addrs, client.WithDialer(net.dial)); err == nil {
-				t.Errorf("%q is accepted", addrs)
+				t.Errorf("%q was accepted, want an error", addrs)
 				_ = c.Close(t.Context())
 			}
 		}
-		for what, opt := range map[string]client.Option{
+		for name, opt := range map[string]client.Option{
 			"TLS": client.WithTLS(nil), "dialer": client.WithDialer(nil), "logger": client.WithLogger(nil),
 			"ping": client.WithPing(0, time.Second), "dial timeout": client.WithDialTimeout(0),
 			"unavailable": client.WithUnavailableAfter(-1),
 		} {
 			if c, err := newClient(t, []string{nodeA}, client.WithDialer(net.dial), opt); err == nil {
-				t.Errorf("a bad %s is accepted", what)
+				t.Errorf("a bad %s was accepted, want an error", name)
 				_ = c.Close(t.Context())
 			}
 		}
 	})
 }
 
-// A list that a program has split at its commas keeps the spaces behind them.
-func TestEveryAddressOfAListIsDialled(t *testing.T) {
+// A program that splits a list at its commas leaves spaces in the elements.
+func TestEveryAddressOfListIsDialled(t *testing.T) {
 	t.Parallel()
 	for _, addrs := range [][]string{
 		strings.Split("a.test:7301, b.test:7301", ","), strings.Fields("a.test:7301, b.test:7301"), {"a.test,b.test"},
@@ -321,35 +312,33 @@ func TestEveryAddressOfAListIsDialled(t *testing.T) {
 			}
 			slices.Sort(dialled)
 			if want := []string{"a.test:7301", "b.test:7301"}; !slices.Equal(dialled, want) {
-				t.Errorf("%q: dialled are %q, want %q", addrs, dialled, want)
+				t.Errorf("%q: got dials to %q, want %q", addrs, dialled, want)
 			}
 		})
 	}
 }
 
-func TestAServerThatIsListedTwiceIsLogged(t *testing.T) {
+func TestDuplicateAddressIsLogged(t *testing.T) {
 	t.Parallel()
 	hang := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	for list, want := range map[string]int64{"a.test,b.test": 0, "a.test,A.test:7301": 1} {
+	for list, want := range map[string]int{"a.test,b.test": 0, "a.test,A.test:7301": 1} {
 		synctest.Test(t, func(t *testing.T) {
-			var lines atomic.Int64
-			c, err := newClient(t, []string{list}, client.WithDialer(hang), client.WithLogger(countingLogger(&lines)))
+			var log logRecorder
+			c, err := newClient(t, []string{list}, client.WithDialer(hang), logTo(log.add))
 			if err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			if got := lines.Load(); got != want {
-				t.Errorf("%s: %d lines, want %d", list, got, want)
-			}
+			checkEqual(t, "log lines for "+list, log.len(), want)
 			_ = c.Close(t.Context())
 		})
 	}
 }
 
-func TestAddressesThatOnlyTheDialerKnowsAreLeftToIt(t *testing.T) {
+func TestCustomDialerGetsUnusualAddressUnchanged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const odd = "zone/a!b:primary"
@@ -361,23 +350,23 @@ func TestAddressesThatOnlyTheDialerKnowsAreLeftToIt(t *testing.T) {
 		synctest.Wait()
 		_ = c.Close(t.Context())
 		if len(net.dials) == 0 || net.dials[0].addr != odd {
-			t.Errorf("dialled are %v", net.dials)
+			t.Errorf("got dials %v, want %q first", net.dials, odd)
 		}
 		if _, err := newClient(t, []string{odd}); err == nil || !strings.Contains(err.Error(), "cannot be in an address") {
-			t.Errorf("without a dialer of its own: %v", err)
+			t.Errorf("default dialer: got %v, want an address error", err)
 		}
 	})
 }
 
-func TestASocketIsDialledByItsPath(t *testing.T) {
+func TestUnixSocketIsDialledByPath(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"/run/lock.sock", "/run/lock,a.sock"} {
-		play(t, []string{path}, func(t *testing.T, w *world) {
-			w.locked(func() { w.active = "unix/" + path; w.nodes[path].addr = w.active })
-			c := w.client([]string{"unix/" + path})
-			w.release(w.acquire(c, "k"))
-			if d := w.dialled()[0]; d.network != "unix" || d.addr != path {
-				t.Errorf("dialled by %s %s", d.network, d.addr)
+		simulate(t, []string{path}, func(t *testing.T, fx *fixture) {
+			fx.locked(func() { fx.active = "unix/" + path; fx.nodes[path].addr = fx.active })
+			c := fx.client([]string{"unix/" + path})
+			fx.release(fx.acquire(c, "k"))
+			if d := fx.allDials()[0]; d.network != "unix" || d.addr != path {
+				t.Errorf("dialled %s %s, want unix %s", d.network, d.addr, path)
 			}
 		})
 	}

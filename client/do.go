@@ -3,49 +3,46 @@ package client
 import (
 	"context"
 	"errors"
-
-	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Do acquires key, calls fn, and releases the lock when fn has ended, also by a
-// panic. Meanwhile the lock is renewed (see [Client.Acquire] for the options). The
-// context of fn ends with ctx, and when the lock is lost, with the [*LostError] as
-// its cause; fn should return then, and what it writes should carry the token: see
+// Do acquires key, calls fn, and releases the lock when fn returns or panics. The lock is renewed
+// meanwhile. See [Client.Acquire] for the options.
+//
+// The context passed to fn ends with ctx. It also ends when the lock is lost, with the [*LostError]
+// as its cause, and fn should then return. The writes of fn should carry the fencing token from
 // [TokenFrom].
 //
-// It returns what Acquire returns if the key is not acquired, and then fn is not
-// called; else what fn returns, joined with [ErrLost] if the lock was lost before fn
-// returned, so that others may have held it meanwhile, or with [ErrClosed] if the
-// client was closed. That no server took the release is no error: it goes on in the
-// background, and the lease ends the lock.
+// If the acquire fails, Do returns its error without calling fn. Otherwise it returns the error of
+// fn. That error is joined with [ErrLost] if the lock was lost before fn returned, so that another
+// holder may have overlapped with fn, or with [ErrClosed] if the client was closed. An unanswered
+// release is not an error. It continues in the background, and at worst the lease expires.
 //
-// A loop around Do has to pause after an error: [ErrRefused] and [ErrClosed] come at
-// once.
+// A loop around Do must pause after an error, because [ErrRefused] and [ErrClosed] are returned
+// immediately.
 func (c *Client) Do(ctx context.Context, key string, fn func(ctx context.Context) error, opts ...LockOption) (err error) {
 	l, err := c.Acquire(ctx, key, opts...)
 	if err != nil {
 		return err
 	}
-	within, cancel := context.WithCancelCause(context.WithValue(ctx, tokenKey{}, l.Token()))
+	fnCtx, cancel := context.WithCancelCause(context.WithValue(ctx, tokenKey{}, l.Token()))
 	defer cancel(nil)
 	stop := context.AfterFunc(l.Context(), func() { cancel(l.Err()) })
 	defer func() {
 		stop()
-		released := l.Release(ctx)
-		switch {
-		case errors.Is(released, ErrLost), errors.Is(released, ErrClosed):
-			err = errors.Join(err, released)
-		case released != nil && !errors.Is(released, ErrReleased):
-			c.o.log.Warn("a lock was not released: its lease will end it", "key", key, "token", wire.FormatToken(l.Token()), "error", released)
+		switch releaseErr := l.Release(ctx); {
+		case errors.Is(releaseErr, ErrLost), errors.Is(releaseErr, ErrClosed):
+			err = errors.Join(err, releaseErr)
+		case releaseErr != nil && !errors.Is(releaseErr, ErrReleased):
+			c.logFailedRelease(key, l.Token(), releaseErr)
 		}
 	}()
-	return fn(within)
+	return fn(fnCtx)
 }
 
 type tokenKey struct{}
 
-// TokenFrom returns the fencing token of the lock that the innermost [Client.Do]
-// around ctx holds; 0 if there is none.
+// TokenFrom returns the fencing token of the innermost [Client.Do] that ctx derives from, or 0 if
+// there is none.
 func TokenFrom(ctx context.Context) uint64 {
 	token, _ := ctx.Value(tokenKey{}).(uint64)
 	return token

@@ -15,107 +15,106 @@ var errWork = errors.New("the work failed")
 
 func TestDoHoldsTheLockWhileItRuns(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		for _, want := range []error{nil, errWork} {
 			err := c.Do(t.Context(), "k", func(ctx context.Context) error {
 				time.Sleep(time.Minute)
-				if token, _ := w.holder("k"); token == 0 || ctx.Err() != nil {
-					t.Errorf("token %d, context %v", token, ctx.Err())
+				if token, _ := fx.holder("k"); token == 0 || ctx.Err() != nil {
+					t.Errorf("got holder %d and context error %v, want a holder and nil", token, ctx.Err())
 				}
 				return want
 			})
 			if !errors.Is(err, want) || want == nil && err != nil {
 				t.Errorf("got %v, want %v", err, want)
 			}
-			w.checkIdle("after Do")
+			fx.checkIdle("after Do")
 		}
 	})
 }
 
 func TestDoDoesNotRunWithoutTheLock(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.hold("k", time.Hour)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", time.Hour)
 		err := c.Do(t.Context(), "k", func(context.Context) error {
-			t.Error("it ran")
+			t.Error("Do ran its function")
 			return nil
 		}, client.WithWait(time.Second))
-		matches(t, err, client.ErrTimeout)
-		w.let("k")
+		checkIs(t, err, client.ErrTimeout)
+		fx.free("k")
 	})
 }
 
 func TestDoCancelsTheWorkOnLoss(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		err := c.Do(t.Context(), "k", func(ctx context.Context) error {
-			w.vanish(nodeA)
+			fx.blackhole(nodeA)
 			<-ctx.Done()
-			matches(t, context.Cause(ctx), client.ErrLost, client.ErrLeaseOver)
-			w.start(nodeA)
+			checkIs(t, context.Cause(ctx), client.ErrLost, client.ErrLeaseOver)
+			fx.start(nodeA)
 			time.Sleep(time.Minute)
 			return errWork
 		})
-		matches(t, err, client.ErrLost, errWork)
+		checkIs(t, err, client.ErrLost, errWork)
 	})
 }
 
-func TestDoReportsALossThatTheWorkDidNotNotice(t *testing.T) {
+func TestDoReportsLossThatWorkIgnored(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		err := c.Do(t.Context(), "k", func(context.Context) error {
-			w.let("k")
+			fx.free("k")
 			time.Sleep(time.Minute)
 			return nil
 		})
-		matches(t, err, client.ErrLost)
+		checkIs(t, err, client.ErrLost)
 	})
 }
 
-// TestDoReleasesAfterTheWork: and not when its context ends.
-func TestDoReleasesAfterTheWork(t *testing.T) {
+func TestDoHoldsLockUntilWorkReturns(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		ctx, cancel := context.WithCancel(t.Context())
 		err := c.Do(ctx, "k", func(ctx context.Context) error {
 			cancel()
 			<-ctx.Done()
 			time.Sleep(time.Minute)
-			if token, _ := w.holder("k"); token == 0 {
-				t.Error("the lock was given back before the work ended")
+			if token, _ := fx.holder("k"); token == 0 {
+				t.Error("the lock was released before the work returned")
 			}
 			return ctx.Err()
 		})
-		matches(t, err, context.Canceled)
-		w.checkIdle("after Do")
+		checkIs(t, err, context.Canceled)
+		fx.checkIdle("after Do")
 	})
 }
 
-func TestDoReleasesWhateverTheWorkDoes(t *testing.T) {
+func TestDoReleasesAfterPanicOrGoexit(t *testing.T) {
 	t.Parallel()
 	for name, work := range map[string]func(context.Context) error{
 		"panic":  func(context.Context) error { panic("work") },
 		"goexit": func(context.Context) error { runtime.Goexit(); return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
 				ended := make(chan any, 1)
 				go func() {
 					defer func() { ended <- recover() }()
 					_ = c.Do(t.Context(), "k", work)
 				}()
 				if r := <-ended; (name == "panic") != (r == "work") {
-					t.Errorf("recovered %v", r)
+					t.Errorf("recovered %v, want only the panic of the work", r)
 				}
-				w.checkIdle("after Do")
+				fx.checkIdle("after Do")
 				time.Sleep(time.Minute)
-				if n := len(w.requests(wire.OpKeep)); n != 0 {
+				if n := len(fx.requests(wire.OpKeep)); n != 0 {
 					t.Errorf("%d renewals after the end", n)
 				}
 			})
@@ -123,28 +122,28 @@ func TestDoReleasesWhateverTheWorkDoes(t *testing.T) {
 	}
 }
 
-func TestDoJoinsAFailedRelease(t *testing.T) {
+func TestDoReturnsErrorOfWorkIfReleaseFails(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		err := c.Do(t.Context(), "k", func(context.Context) error {
-			w.stop(nodeA)
+			fx.stop(nodeA)
 			return errWork
 		})
-		matches(t, err, errWork)
+		checkIs(t, err, errWork)
 		time.Sleep(time.Minute)
 	})
 }
 
-func TestDetachHandsTheLeaseOn(t *testing.T) {
+func TestDetachedLockCanBeKeptAndReleasedByToken(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		one, two := w.client([]string{nodeA}), w.client([]string{nodeA})
-		w.history.strangers = true
-		lock := w.acquire(one, "k")
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		one, two := fx.client([]string{nodeA}), fx.client([]string{nodeA})
+		fx.history.allowForeignTokens = true
+		lock := fx.acquire(one, "k")
 		lock.Detach()
 		<-lock.Done()
-		matches(t, lock.Err(), client.ErrReleased)
+		checkIs(t, lock.Err(), client.ErrReleased)
 		if err := one.Close(t.Context()); err != nil {
 			t.Errorf("closing: %v", err)
 		}
@@ -152,8 +151,8 @@ func TestDetachHandsTheLeaseOn(t *testing.T) {
 			t.Errorf("keeping by token: %v", err)
 		}
 		time.Sleep(50 * time.Second)
-		if token, _ := w.holder("k"); token != lock.Token() {
-			t.Errorf("%d holds the key, want %d", token, lock.Token())
+		if token, _ := fx.holder("k"); token != lock.Token() {
+			t.Errorf("got holder %d, want %d", token, lock.Token())
 		}
 		if err := two.Release(t.Context(), "k", lock.Token()); err != nil {
 			t.Errorf("releasing by token: %v", err)

@@ -1,5 +1,5 @@
-// Package client uses a caddylock server or cluster: it acquires locks, keeps them,
-// tells when one is lost, and gives them back.
+// Package client is the Go client of a caddylock server or cluster. It acquires, renews and
+// releases locks, and reports when one is lost.
 //
 //	locks, err := client.New([]string{"lock1:7301", "lock2:7301"})
 //	...
@@ -7,32 +7,53 @@
 //		return writeReport(ctx, client.TokenFrom(ctx))
 //	})
 //
-// # Words
+// # Terms
 //
-// A lock is held for a lease, which the client renews. It ends when it is
-// released, detached (left to its lease) or lost: the lease ran out by this
-// process's own monotonic clock, or the server said that it is not held any more.
-// The fencing token of a grant is greater than that of every grant before, of any
-// key. A wait is how long an acquire waits for the holders before it; patience
-// ([WithUnavailableAfter]) is how long a call looks for a server.
+//   - The lease is how long the server keeps a lock without a renewal.
+//   - The wait is how long an acquire stays in the queue of a held key.
+//   - The fencing token identifies a grant. It is greater than every earlier token of any key.
+//   - A lock is lost if its lease expires by this process's monotonic clock, or if the server
+//     reports it as not held.
+//   - An operation is one use of a method such as [Client.Acquire]. It may take several attempts,
+//     and looks for a server for the time set by [WithUnavailableAfter].
 //
-// # What a lock is worth
+// # Lost locks
 //
-// The client notices at once when a lock is lost, if the program runs at all. A
-// program that was stopped (a long garbage collection, a suspended machine) goes
-// on writing for a moment after its lease is over, before anything can tell it;
-// and at the moment of a failover or a partition two clients can hold one key for
-// a short time. Where that must not matter, the protected resource keeps the
-// greatest token it has seen and refuses smaller ones: see the package fence.
+// A running program learns of a loss through [Lock.Done] or the context of [Client.Do]. A paused
+// program does not. After a long garbage collection or a suspension it may write before it notices
+// that its lease has expired. A failover or a partition can also give a key two holders. Where
+// that matters, the protected resource must reject stale tokens. See package
+// [github.com/caddylock/caddylock/client/fence].
 //
-// # What goes on behind
+// # Connections
 //
-// One connection for each address (two for a single one) is kept up in the
-// background and redialled every 3 seconds, sooner if a call needs it. All callers
-// share them. What a server that is not active is asked is asked again where the
-// active one is. An acquire whose connection drops goes on at another one as the
-// same acquire: it keeps its place, and never waits for itself.
+// All goroutines share one connection to each address, or two if there is only one address. The
+// client redials a broken connection every 3 seconds, or sooner if an operation needs it. It sends
+// requests to the active node and follows redirects.
 //
-// A context that ends ends its call, never the clean-up: an acquire is withdrawn
-// and a release sent all the same, in the background if no server answers in time.
+// # Invariants
+//
+//  1. A [Lock] ends exactly once: it is released, detached or lost.
+//  2. A lock expires in the client no later than at the server. [Lock.Deadline] describes the one
+//     exception.
+//  3. An acquire that is resent on another connection is the same acquire. It keeps its place in
+//     the queue and never waits for itself.
+//  4. The end of a context ends the operation but not its cleanup. The client still cancels the
+//     acquire or sends the release, in the background if necessary.
 package client
+
+// A request passes through these types:
+//
+//	acquisition, idempotentCall   retry one operation until it has a result
+//	        │
+//	serverPicker                  paces the attempts and gives up with ErrUnavailable
+//	        │
+//	router ◄───── link            the router tracks the active node; each link dials one address
+//	        │
+//	conn                          writes calls, matches replies to them, sends pings
+//
+// A call is one attempt on one connection. To give up a connection is to send X with its number,
+// after which the server ignores requests still in transit on it. A hint is an address that a
+// server named as active. A replay repeats recent releases and cancellations at a new active node.
+//
+// The lock order is router.mu, conn.mu, lockSet.mu. No mutex is held while logging.

@@ -8,47 +8,47 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// What a call can end in, for errors.Is. An error that matches one of them says
-// more: errors.As finds a RefusedError, a NotHeldError, a LostError or an
-// UnavailableError behind it.
+// Errors to match with [errors.Is]. For details, use [errors.As] with [*RefusedError],
+// [*NotHeldError], [*LostError] or [*UnavailableError].
 //
-// A call whose context ends returns an error that matches the context's, and
-// ErrUnavailable, too, if there was no connection to ask on at that moment.
+// An operation whose context ends returns an error that matches the context's error. It also
+// matches ErrUnavailable if the client had no usable connection at that moment.
 var (
-	// ErrTimeout means that the key was not granted within the wait: others held
-	// it all the time. Nothing is held, nothing waits.
+	// ErrTimeout means that the key was not granted within the wait. The acquire holds nothing and
+	// has left the queue.
 	ErrTimeout = errors.New("not granted within the wait")
-	// ErrNotHeld means that the token asked about does not hold the key (any more).
+	// ErrNotHeld means that the token does not hold the key, or no longer does.
 	ErrNotHeld = errors.New("lock not held")
-	// ErrTaken means that another token holds the key. What matches it matches
-	// ErrNotHeld, too.
+	// ErrTaken means that another token holds the key. Such an error also matches ErrNotHeld.
 	ErrTaken = errors.New("key taken by another token")
-	// ErrLost is why a lock ended before its release: its lease ran out, or the
-	// server says that it is not held.
+	// ErrLost means that a lock ended before its release, because its lease expired or the server
+	// reported it as not held.
 	ErrLost = errors.New("lock lost")
-	// ErrReleased is why a lock ended that was released, or detached.
+	// ErrLeaseOver is the Reason of a LostError if the lease expired by the client's own clock
+	// before a server confirmed a renewal.
+	ErrLeaseOver = errors.New("lease ran out")
+	// ErrReleased means that a lock was released or detached.
 	ErrReleased = errors.New("lock released")
-	// ErrUnavailable means that no server could be asked, or none that may decide.
+	// ErrUnavailable means that the client could not reach an active server.
 	ErrUnavailable = errors.New("no lock server available")
 	// ErrRefused means that the server refused the request and changed nothing.
 	ErrRefused = errors.New("refused by the lock server")
-	// ErrClosed means that the client is closed, or was while the call waited.
+	// ErrClosed means that the client was closed before or during the operation.
 	ErrClosed = errors.New("lock client closed")
 )
 
-// NotHeldError says that a token does not hold its key. It matches ErrNotHeld,
-// and ErrTaken if the key has another holder.
+// NotHeldError reports that a token does not hold its key. It matches [ErrNotHeld], and also
+// [ErrTaken] if the key has another holder.
 type NotHeldError struct {
 	Key   string
 	Token uint64
-	// Code is wire.CodeNotHeld if the key is free (the lease ran out, or the lock
-	// was released), wire.CodeTaken if another token holds it.
+	// Code is wire.CodeNotHeld if the key is free, or wire.CodeTaken if another token holds it.
 	Code wire.Code
 }
 
 func (e *NotHeldError) Error() string {
 	if e.Code == wire.CodeTaken {
-		return fmt.Sprintf("key %q is held by another token than %d", e.Key, e.Token)
+		return fmt.Sprintf("key %q is held by another token, not by %d", e.Key, e.Token)
 	}
 	return fmt.Sprintf("key %q is not held by token %d: its lease ran out, or it was released", e.Key, e.Token)
 }
@@ -58,19 +58,13 @@ func (e *NotHeldError) Is(target error) bool {
 	return target == ErrNotHeld || target == ErrTaken && e.Code == wire.CodeTaken
 }
 
-// LostError says why a lock was lost. It matches ErrLost, and whatever Reason
-// matches.
+// LostError reports why a lock was lost. It matches [ErrLost] and wraps Reason.
 type LostError struct {
 	Key   string
 	Token uint64
-	// Reason is a *NotHeldError if the server said so, or an error that matches
-	// ErrLeaseOver.
+	// Reason is a *NotHeldError if the server reported the loss. Otherwise it matches ErrLeaseOver.
 	Reason error
 }
-
-// ErrLeaseOver is the reason of a LostError if the lease ran out by the client's
-// own clock before a renewal was answered.
-var ErrLeaseOver = errors.New("lease ran out")
 
 func (e *LostError) Error() string {
 	return fmt.Sprintf("lock on %q (token %d) lost: %v", e.Key, e.Token, e.Reason)
@@ -82,42 +76,41 @@ func (e *LostError) Is(target error) bool { return target == ErrLost }
 // Unwrap returns the reason.
 func (e *LostError) Unwrap() error { return e.Reason }
 
-// RefusedError says that the server refused a request and why, or that it was not
-// sent because every server would refuse it. It matches ErrRefused; errors.Is also
-// finds its Code.
+// RefusedError reports that the server refused a request, or that the client did not send a request
+// that every server would refuse. It matches [ErrRefused] and wraps Code.
 type RefusedError struct {
-	// Op is the request's letter in the protocol: A, R, K, C or Q; or H, without a key,
-	// if a server does not want the client at all.
+	// Op is the request's letter in the protocol: A, R, K, C or Q. If the server refused the client
+	// itself, Op is H and Key is empty.
 	Op   wire.Op
 	Key  string
 	Code wire.Code
-	// unsent is why it was not even sent; or empty.
-	unsent string
+	// localReason is set if the client refused the request without sending it.
+	localReason string
 }
 
-var refusals = map[wire.Code]string{
-	wire.CodeBadLease:       "the lease is longer than max_lease, of the server or of this client's quota",
-	wire.CodeBadWait:        "the server does not take such a wait",
-	wire.CodeBadKey:         "the key is longer than the server's max_key_bytes, or not one",
-	wire.CodeTooManyKeys:    "this client, or the server, holds as many keys as it may",
-	wire.CodeTooManyWaiters: "as many acquires wait for the key, of this client or in total as the server allows",
-	wire.CodeTooManyConns:   "this client has as many connections as its quota or its share allows",
+var refusalTexts = map[wire.Code]string{
+	wire.CodeBadLease:       "the lease exceeds the max_lease of the server or of this client's quota",
+	wire.CodeBadWait:        "the wait is invalid",
+	wire.CodeBadKey:         "the key is invalid or longer than the server's max_key_bytes",
+	wire.CodeTooManyKeys:    "the key limit of this client or of the server is reached",
+	wire.CodeTooManyWaiters: "the waiter limit of the key, of this client or of the server is reached",
+	wire.CodeTooManyConns:   "the connection limit of this client's quota or fair share is reached",
 	wire.CodeDenied:         "its access rules do not allow it",
-	wire.CodeRevoked:        "the certificate of this client was revoked by its authority",
+	wire.CodeRevoked:        "the client certificate was revoked",
 }
 
 func (e *RefusedError) Error() string {
-	if e.unsent != "" {
-		return e.unsent
+	if e.localReason != "" {
+		return e.localReason
 	}
 	if e.Op == wire.OpHello && e.Code == wire.CodeDenied {
-		return "refused by the lock server: it does not know the access token, or that has ended (denied)"
+		return "refused by the lock server: the access token is unknown or has expired (denied)"
 	}
 	if e.Code == wire.CodeDenied && (e.Op == wire.OpRelease || e.Op == wire.OpKeep) {
-		return "refused by the lock server: its access rules do not allow it; if another client has taken the lock, " +
-			"this one needs the right release (denied)"
+		return "refused by the lock server: its access rules do not allow it; " +
+			`another client's lock requires the "release" right (denied)`
 	}
-	if text, known := refusals[e.Code]; known {
+	if text, known := refusalTexts[e.Code]; known {
 		return fmt.Sprintf("refused by the lock server: %s (%s)", text, string(e.Code))
 	}
 	return "refused by the lock server: " + string(e.Code)
@@ -129,13 +122,13 @@ func (e *RefusedError) Is(target error) bool { return target == ErrRefused }
 // Unwrap returns the code.
 func (e *RefusedError) Unwrap() error { return e.Code }
 
-// UnavailableError says what each address said when none could be asked. It
-// matches ErrUnavailable, and whatever one of its Addrs matches.
+// UnavailableError lists the last failure of each address when no server was usable. It matches
+// [ErrUnavailable] and wraps every element of Addrs.
 type UnavailableError struct {
 	Addrs []AddrError
 }
 
-// AddrError is what was wrong with one address.
+// AddrError is the last failure of one address.
 type AddrError struct {
 	Addr string
 	Err  error
@@ -166,13 +159,12 @@ func (e *UnavailableError) Unwrap() []error {
 	return errs
 }
 
-// interruptedError is the end of a context while no server could be asked.
+// interruptedError reports that a context ended while no server was usable.
 type interruptedError struct {
-	ctx         error
+	ctxErr      error
 	unavailable *UnavailableError
 }
 
-func (e *interruptedError) Error() string { return e.ctx.Error() + "; " + e.unavailable.Error() }
+func (e *interruptedError) Error() string { return e.ctxErr.Error() + "; " + e.unavailable.Error() }
 
-// Unwrap returns both reasons.
-func (e *interruptedError) Unwrap() []error { return []error{e.ctx, e.unavailable} }
+func (e *interruptedError) Unwrap() []error { return []error{e.ctxErr, e.unavailable} }

@@ -20,53 +20,53 @@ func TestErrorsExplainTheirCause(t *testing.T) {
 		refused(wire.OpHello, wire.CodeDenied):       "access token",
 		refused(wire.OpHello, wire.CodeRevoked):      "certificate",
 		refused(wire.OpAcquire, wire.CodeDenied):     "do not allow it (denied)",
-		refused(wire.OpRelease, wire.CodeDenied):     "needs the right release",
-		refused(wire.OpKeep, wire.CodeDenied):        "needs the right release",
+		refused(wire.OpRelease, wire.CodeDenied):     `requires the "release" right`,
+		refused(wire.OpKeep, wire.CodeDenied):        `requires the "release" right`,
 		refused(wire.OpKeep, wire.CodeBadLease):      "max_lease",
 	} {
 		if !strings.Contains(err.Error(), want) {
-			t.Errorf("%q lacks %q", err, want)
+			t.Errorf("got %q, want it to contain %q", err, want)
 		}
 	}
 }
 
-func TestAWithdrawalIsGivenUpAndLogged20SecondsAfterTheLease(t *testing.T) {
+func TestFailedCancelIsLogged20SecondsAfterLease(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		var log logbook
-		c := w.client([]string{nodeA}, logTo(log.add))
-		w.on("", inTurn(wire.OpAcquire, ignored))
-		got := w.acquireLater(t.Context(), c, "k", client.WithLease(3*time.Second))
-		w.stop(nodeA)
-		matches(t, await(t, got).err, client.ErrUnavailable)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		var log logRecorder
+		c := fx.client([]string{nodeA}, logTo(log.add))
+		fx.intercept("", sequence(wire.OpAcquire, ignored))
+		got := fx.acquireAsync(t.Context(), c, "k", client.WithLease(3*time.Second))
+		fx.stop(nodeA)
+		checkIs(t, await(t, got).err, client.ErrUnavailable)
 		time.Sleep(23*time.Second - 1)
-		equal(t, "warnings before the limit", log.count("could not withdraw"), 0)
+		checkEqual(t, "warnings before the limit", log.count("could not cancel"), 0)
 		time.Sleep(2 * time.Nanosecond)
-		equal(t, "warnings after the limit", log.count("could not withdraw"), 1)
+		checkEqual(t, "warnings after the limit", log.count("could not cancel"), 1)
 	})
 }
 
-func TestAReleaseThatNoCallerHearsOfIsLoggedOnlyIfItFails(t *testing.T) {
+func TestUnattendedReleaseIsLoggedOnlyIfItFails(t *testing.T) {
 	t.Parallel()
-	for name, release := range map[string]func(*world, *client.Client){
-		"Do": func(w *world, c *client.Client) {
-			matches(w.t, c.Do(w.t.Context(), "k", func(context.Context) error { return nil }), nil)
+	for name, release := range map[string]func(*fixture, *client.Client){
+		"Do": func(fx *fixture, c *client.Client) {
+			checkIs(fx.t, c.Do(fx.t.Context(), "k", func(context.Context) error { return nil }), nil)
 		},
-		"Close": func(w *world, c *client.Client) {
-			w.acquire(c, "k")
-			matches(w.t, c.Close(w.t.Context()), nil)
+		"Close": func(fx *fixture, c *client.Client) {
+			fx.acquire(c, "k")
+			checkIs(fx.t, c.Close(fx.t.Context()), nil)
 		},
-		"background": func(w *world, c *client.Client) {
-			matches(w.t, w.acquire(c, "k").Release(w.within(time.Millisecond)), context.DeadlineExceeded)
+		"background": func(fx *fixture, c *client.Client) {
+			checkIs(fx.t, fx.acquire(c, "k").Release(fx.timeout(time.Millisecond)), context.DeadlineExceeded)
 		},
 	} {
-		for failures, last := range []fate{served, denied} {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				var log logbook
-				w.on("", inTurn(wire.OpRelease, ignored, last))
-				release(w, w.client([]string{nodeA}, logTo(log.add)))
+		for failures, last := range []response{served, denied} {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				var log logRecorder
+				fx.intercept("", sequence(wire.OpRelease, ignored, last))
+				release(fx, fx.client([]string{nodeA}, logTo(log.add)))
 				time.Sleep(client.DefaultLease)
-				equal(t, "warnings of "+name, log.count("its lease will end it"), failures)
+				checkEqual(t, "warnings of "+name, log.count("could not release"), failures)
 			})
 		}
 	}
@@ -74,22 +74,22 @@ func TestAReleaseThatNoCallerHearsOfIsLoggedOnlyIfItFails(t *testing.T) {
 
 func TestEachOutageIsLoggedOnce(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		var log logbook
-		c := w.client([]string{nodeA, nodeB}, logTo(log.add))
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		var log logRecorder
+		c := fx.client([]string{nodeA, nodeB}, logTo(log.add))
 		for range 3 {
-			w.stop(nodeB)
+			fx.stop(nodeB)
 			time.Sleep(10 * time.Second)
-			w.start(nodeB)
+			fx.start(nodeB)
 			time.Sleep(5 * time.Second)
 		}
-		matches(t, c.Close(t.Context()), nil)
-		equal(t, "lost connections", log.count("server lost"), 3)
-		equal(t, "failed dials", log.count("cannot connect"), 3)
+		checkIs(t, c.Close(t.Context()), nil)
+		checkEqual(t, "lost connections", log.count("server lost"), 3)
+		checkEqual(t, "failed dials", log.count("cannot connect"), 3)
 	})
 }
 
-func TestABadReplyToTheHelloIsNamedInTheError(t *testing.T) {
+func TestErrorReportsBadHelloReply(t *testing.T) {
 	t.Parallel()
 	for reply, want := range map[string]string{
 		"\n":                                        `: ""`,
@@ -98,21 +98,21 @@ func TestABadReplyToTheHelloIsNamedInTheError(t *testing.T) {
 		"P\nE#1 Q denied k\n":                       "no connection within 5s",
 		strings.Repeat("E H client-in-use -\n", 10): "refused the hello 10 times",
 	} {
-		play(t, []string{nodeA}, func(t *testing.T, w *world) {
-			w.listen(nodeA, func(l *link) { _, _ = l.server.Write([]byte(reply)) })
-			_, err := w.client([]string{nodeA}, client.WithUnavailableAfter(0)).Query(t.Context(), "k")
+		simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+			fx.listen(nodeA, func(l *fakeLink) { _, _ = l.server.Write([]byte(reply)) })
+			_, err := fx.client([]string{nodeA}, client.WithUnavailableAfter(0)).Query(t.Context(), "k")
 			if !strings.Contains(fmt.Sprint(err), want) {
-				t.Errorf("after %.20q: %v lacks %q", reply, err, want)
+				t.Errorf("after %.20q: got %v, want it to contain %q", reply, err, want)
 			}
 		})
 	}
 }
 
-func TestTheFirstBadByteOfAKeyIsNamed(t *testing.T) {
+func TestErrorReportsFirstBadByteOfKey(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		if _, err := w.client([]string{nodeA}).Query(t.Context(), "k\r\n"); !strings.Contains(fmt.Sprint(err), "byte 1 ") {
-			t.Errorf("got %v", err)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		if _, err := fx.client([]string{nodeA}).Query(t.Context(), "k\r\n"); !strings.Contains(fmt.Sprint(err), "byte 1 ") {
+			t.Errorf("got %v, want an error about byte 1", err)
 		}
 	})
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
-// TestMain has a server for the examples, in LOCK_ADDR, so that they read as a
-// program does.
+// TestMain starts a fake server for the examples and puts its address in LOCK_ADDR.
 func TestMain(m *testing.M) {
 	// The tests open thousands of connections over a small live heap, so collection dominates.
 	debug.SetGCPercent(400)
@@ -23,14 +22,14 @@ func TestMain(m *testing.M) {
 	}
 	addr := sock.Addr().String()
 	if err := os.Setenv("LOCK_ADDR", addr); err != nil {
-		fmt.Fprintln(os.Stderr, "telling the examples where the server is:", err)
+		fmt.Fprintln(os.Stderr, "setting LOCK_ADDR for the examples:", err)
 		os.Exit(1)
 	}
-	go serveLoopback(sock, newCluster(breachPrinter{}, newFakeNet(), addr))
+	go serveLoopback(sock, newCluster(violationPrinter{}, newFakeNet(), addr))
 	leaks.Main(m)
 }
 
-// serveLoopback has a cluster's one node serve what comes over TCP.
+// serveLoopback passes the connections of a TCP listener to the only node of c.
 func serveLoopback(l net.Listener, c *cluster) {
 	addr := l.Addr().String()
 	for {
@@ -42,8 +41,8 @@ func serveLoopback(l net.Listener, c *cluster) {
 	}
 }
 
-// bridge joins a connection to one in memory, until either ends.
-func bridge(sock net.Conn, l *link, serve func(*link)) {
+// bridge copies between a socket and a fakeLink until either closes.
+func bridge(sock net.Conn, l *fakeLink, serve func(*fakeLink)) {
 	go serve(l)
 	go func() {
 		_, _ = io.Copy(l.client, sock)
@@ -53,10 +52,9 @@ func bridge(sock net.Conn, l *link, serve func(*link)) {
 	_ = sock.Close()
 }
 
-// breachPrinter prints what a history complains of where an example's output is
-// compared: the example fails.
-type breachPrinter struct{ testing.TB }
+// violationPrinter prints protocol violations to standard output, which fails the running example.
+type violationPrinter struct{ testing.TB }
 
-func (breachPrinter) Helper() {}
+func (violationPrinter) Helper() {}
 
-func (breachPrinter) Errorf(format string, args ...any) { fmt.Printf(format+"\n", args...) }
+func (violationPrinter) Errorf(format string, args ...any) { fmt.Printf(format+"\n", args...) }

@@ -14,7 +14,7 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 )
 
-// A critical section: whoever is in it is alone.
+// Do runs a critical section.
 func ExampleClient_Do() {
 	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // host:port
 	if err != nil {
@@ -22,7 +22,7 @@ func ExampleClient_Do() {
 	}
 	defer locks.Close(context.Background())
 
-	// The context ends when the lock is lost: hand it to all that the work calls.
+	// ctx ends when the lock is lost, so pass it to everything that the work calls.
 	err = locks.Do(context.Background(), "reports/daily", func(ctx context.Context) error {
 		fmt.Println("writing the report")
 		return context.Cause(ctx)
@@ -30,16 +30,16 @@ func ExampleClient_Do() {
 
 	switch {
 	case errors.Is(err, client.ErrTimeout):
-		fmt.Println("somebody else was at it all the time")
+		fmt.Println("the key was held for the whole minute")
 	case errors.Is(err, client.ErrLost):
-		fmt.Println("others may have been at it, too:", err)
+		fmt.Println("another holder may have overlapped:", err)
 	case err != nil:
 		fmt.Println("not written:", err)
 	}
 	// Output: writing the report
 }
 
-// One machine of many does the work; the others do not wait for it.
+// One of many machines does the work, and the others skip it.
 func ExampleClient_TryAcquire() {
 	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // host:port
 	if err != nil {
@@ -54,12 +54,12 @@ func ExampleClient_TryAcquire() {
 		defer lock.Release(ctx)
 		fmt.Println("making the backup")
 	case errors.Is(err, client.ErrTimeout):
-		fmt.Println("another machine makes it")
+		fmt.Println("another machine is making the backup")
 	default:
-		fmt.Println("nobody can tell who makes it:", err)
+		fmt.Println("cannot acquire the lock:", err)
 	}
 
-	// What the others are told meanwhile:
+	// Meanwhile, every other attempt fails.
 	_, err = locks.TryAcquire(ctx, "backup")
 	fmt.Println(errors.Is(err, client.ErrTimeout))
 	// Output:
@@ -67,8 +67,8 @@ func ExampleClient_TryAcquire() {
 	// true
 }
 
-// Long work. The lock is renewed in the background for as long as it takes, and
-// Context ends if the lock is lost all the same.
+// During long work the client renews the lock in the background. The lock's context ends if the
+// lock is lost anyway.
 func ExampleLock_Context() {
 	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // host:port
 	if err != nil {
@@ -76,8 +76,8 @@ func ExampleLock_Context() {
 	}
 	defer locks.Close(context.Background())
 
-	// If this program dies, others have the key after 10 s; a server that cannot
-	// be reached for that long costs the lock.
+	// If this program dies, the key is free within 10 seconds. In return, the lock is lost if the
+	// servers are unreachable for that long.
 	lock, err := locks.Acquire(context.Background(), "videos/7", client.WithLease(10*time.Second))
 	if err != nil {
 		log.Fatal(err)
@@ -93,7 +93,7 @@ func ExampleLock_Context() {
 		}
 	}
 	if err := lock.Release(context.Background()); errors.Is(err, client.ErrLost) {
-		fmt.Println("others may have been at it, too:", err)
+		fmt.Println("another holder may have overlapped:", err)
 	}
 	// Output:
 	// part 1
@@ -101,8 +101,8 @@ func ExampleLock_Context() {
 	// part 3
 }
 
-// A lock that is lost. Whoever knows the token can release it, as an operator does
-// here; the next renewal finds out.
+// Done reports a lost lock. Here the lock is released by its token, as an operator might do, and
+// the next renewal detects the loss.
 func ExampleLock_Done() {
 	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // host:port
 	if err != nil {
@@ -132,8 +132,8 @@ func ExampleLock_Done() {
 	// Output: lost: true
 }
 
-// A fenced write. The lock is lost while its holder stands still, and the next one
-// writes; what the first writes afterwards is refused where it arrives.
+// A holder is paused and loses its lock, and the next holder writes. The resource then rejects the
+// late write of the first holder.
 func Example_fencedWrite() {
 	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // host:port
 	if err != nil {
@@ -141,8 +141,8 @@ func Example_fencedWrite() {
 	}
 	defer locks.Close(context.Background())
 
-	// On the side of the resource: for a database see fence.SQL, for an HTTP
-	// service fence.Handler.
+	// The guard belongs to the resource. For a database use fence.SQL, and for an HTTP service
+	// fence.Handler.
 	var guard fence.Memory
 	var status string
 	write := func(token uint64, text string) error {
@@ -152,18 +152,18 @@ func Example_fencedWrite() {
 		})
 	}
 
-	// A holder that does not renew, as if it were paused from here on.
+	// The first holder does not renew, as if it were paused.
 	ctx := context.Background()
 	paused, err := locks.Acquire(ctx, "orders/42", client.WithLease(10*time.Millisecond), client.WithoutRenewal())
 	if err != nil {
 		log.Fatal(err)
 	}
-	// The next holder. It gets the lock when the lease of the first is over.
+	// The next holder gets the lock when the first lease expires.
 	err = locks.Do(ctx, "orders/42", func(ctx context.Context) error {
 		return write(client.TokenFrom(ctx), "shipped")
 	})
 	fmt.Println("next:", err)
-	// The first wakes up.
+	// The first holder resumes.
 	err = write(paused.Token(), "cancelled")
 	fmt.Println("paused:", errors.Is(err, fence.ErrStale))
 	fmt.Println("the order is", status)
@@ -173,8 +173,8 @@ func Example_fencedWrite() {
 	// the order is shipped
 }
 
-// A leader that steps down when it is told to stop, and when it is not the leader
-// any more. In the first case the next one leads at once.
+// A leader steps down when it gets a signal or loses the lock. After a signal it releases the lock,
+// so the next leader takes over at once.
 func Example_leader() {
 	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // host:port
 	if err != nil {
@@ -187,7 +187,7 @@ func Example_leader() {
 
 	lead := func(ctx context.Context) error {
 		fmt.Println("leading")
-		stop() // for this example; else the signal does it
+		stop() // stands in for a signal
 		<-ctx.Done()
 		fmt.Println("stepping down")
 		return nil
@@ -195,7 +195,7 @@ func Example_leader() {
 	for ctx.Err() == nil {
 		err := locks.Do(ctx, "leader/scheduler", lead, client.WithLease(10*time.Second))
 		if err != nil && ctx.Err() == nil {
-			log.Print("not leading: ", err) // lost, or there is no server to ask
+			log.Print("not leading: ", err) // the lock was lost, or no server is available
 			time.Sleep(time.Second)
 		}
 	}

@@ -7,10 +7,10 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Suspend has the client notice, when it looks next, that the machine was suspended for d.
-func (c *Client) Suspend(d time.Duration) { c.ahead.Add(-int64(d)) }
+// Suspend makes the client's next check find that the machine was suspended for d.
+func (c *Client) Suspend(d time.Duration) { c.wallClockLead.Add(-int64(d)) }
 
-// leftovers collects the findings of a conservation check.
+// leftovers collects the findings of a leak check.
 type leftovers []string
 
 func (f *leftovers) addIf(found bool, format string, args ...any) {
@@ -19,13 +19,12 @@ func (f *leftovers) addIf(found bool, format string, args ...any) {
 	}
 }
 
-// Leftovers lists the connections, requests, locks and orphans that the client keeps without
-// a use for them. A closed client has a use for none but orphans. All goroutines of the
-// client must be blocked or gone.
+// Leftovers lists leaked connections, requests, locks and abandoned acquires. A closed client may
+// keep only abandoned acquires. All goroutines of the client must be blocked or gone.
 func (c *Client) Leftovers() []string {
 	var found leftovers
 	c.checkConnections(&found)
-	c.checkOrphans(&found, c.checkLocks(&found))
+	c.checkAbandoned(&found, c.checkLocks(&found))
 	select {
 	case <-c.closed:
 		s := c.Stats()
@@ -39,35 +38,35 @@ func (c *Client) Leftovers() []string {
 }
 
 func (c *Client) checkConnections(found *leftovers) {
-	c.routes.mu.Lock()
-	defer c.routes.mu.Unlock()
-	found.addIf(len(c.routes.notes) > 0, "%d log lines were never written", len(c.routes.notes))
+	c.router.mu.Lock()
+	defer c.router.mu.Unlock()
+	found.addIf(len(c.router.queuedLogs) > 0, "%d log lines were never written", len(c.router.queuedLogs))
 	var acquires int64
-	for n := range c.routes.open {
-		n.mu.Lock()
-		found.addIf(n.err != nil || c.life.Err() != nil, "connection %d is listed as open after its end", n.n)
-		found.addIf(n.link.conn != n && !n.outlived.Load(), "connection %d was replaced and will never be closed", n.n)
-		for tag, k := range n.pending {
-			if k.req.Op == wire.OpAcquire {
+	for cn := range c.router.open {
+		cn.mu.Lock()
+		found.addIf(cn.err != nil || c.lifetime.Err() != nil, "connection %d is listed as open after its end", cn.number)
+		found.addIf(cn.link.conn != cn && !cn.draining.Load(), "connection %d was replaced and will never be closed", cn.number)
+		for tag, cl := range cn.pending {
+			if cl.req.Op == wire.OpAcquire {
 				acquires++
 			}
-			// The probe of hasDoneAll targets itself and belongs to no call.
-			abandoned := k.req.Tag != tag || c.inflight.Load() == 0 && k.req.Target != tag
-			found.addIf(abandoned, "request %d is pending on connection %d without a caller", tag, n.n)
+			// The request of a barrier targets itself and belongs to no operation.
+			leaked := cl.req.Tag != tag || c.inflight.Load() == 0 && cl.req.Target != tag
+			found.addIf(leaked, "request %d is pending on connection %d without a caller", tag, cn.number)
 		}
-		n.mu.Unlock()
+		cn.mu.Unlock()
 	}
 	found.addIf(acquires > c.inflight.Load(), "%d acquires are pending for %d calls", acquires, c.inflight.Load())
 }
 
-// checkLocks returns the locks that the client lists.
+// checkLocks checks the lock set and returns its locks.
 func (c *Client) checkLocks(found *leftovers) (listed []*Lock) {
 	c.locks.mu.Lock()
-	for l := c.locks.young; l != nil; l = l.younger {
+	for l := c.locks.fresh; l != nil; l = l.next {
 		listed = append(listed, l)
 	}
-	found.addIf(len(listed) != c.locks.youngs, "%d new locks are counted as %d", len(listed), c.locks.youngs)
-	for _, l := range c.locks.old {
+	found.addIf(len(listed) != c.locks.freshCount, "%d new locks are counted as %d", len(listed), c.locks.freshCount)
+	for _, l := range c.locks.byToken {
 		listed = append(listed, l)
 	}
 	c.locks.mu.Unlock()
@@ -79,17 +78,17 @@ func (c *Client) checkLocks(found *leftovers) (listed []*Lock) {
 	return listed
 }
 
-func (c *Client) checkOrphans(found *leftovers, held []*Lock) {
-	c.orphans.mu.Lock()
-	defer c.orphans.mu.Unlock()
-	found.addIf(len(c.orphans.list) > maxOrphans, "%d orphans exceed the limit", len(c.orphans.list))
+func (c *Client) checkAbandoned(found *leftovers, held []*Lock) {
+	c.abandoned.mu.Lock()
+	defer c.abandoned.mu.Unlock()
+	found.addIf(len(c.abandoned.list) > maxAbandoned, "%d abandoned acquires exceed the limit", len(c.abandoned.list))
 	listed := make(map[uint64]bool)
-	for _, o := range c.orphans.list {
-		found.addIf(listed[o.tag], "the orphan of %q is listed twice", o.key)
-		listed[o.tag] = true
+	for _, a := range c.abandoned.list {
+		found.addIf(listed[a.tag], "the abandoned acquire of %q is listed twice", a.key)
+		listed[a.tag] = true
 	}
 	for _, l := range held {
-		found.addIf(l.orphan != nil && listed[l.orphan.tag], "the held lock on %q is listed as an orphan", l.key)
+		found.addIf(l.toAbandon != nil && listed[l.toAbandon.tag], "the acquire of the held lock on %q is listed as abandoned", l.key)
 	}
 }
 
@@ -100,7 +99,7 @@ func (l *Lock) Leftovers() []string {
 	var found leftovers
 	found.addIf(l.err == nil, "the lock on %q has not ended", l.key)
 	found.addIf(l.timer != nil && l.timer.Stop(), "the timer of the lock on %q runs", l.key)
-	found.addIf(len(l.keeping) > 0, "a keep of %q never finished", l.key)
+	found.addIf(len(l.renewing) > 0, "a renewal of %q never finished", l.key)
 	found.addIf(l.ctx != nil && l.ctx.Err() == nil, "the context of the lock on %q has not ended", l.key)
 	return found
 }

@@ -2,13 +2,13 @@ package client
 
 import "time"
 
-// hint has the calls go to addr, which a server named, as soon as there is a
-// connection to it. One that is known to be active counts for more.
-func (r *routes) hint(addr string) {
-	if r.knowsActive() {
+// hint directs requests to addr, which a server named as active, and dials it if necessary. A
+// connection to a known active node overrides the hint. r.mu must be held.
+func (r *router) hint(addr string) {
+	if r.hasActive() {
 		return
 	}
-	r.target = addr
+	r.hintAddr = addr
 	r.hintUntil = time.Time{}
 	known := false
 	for _, l := range r.links() {
@@ -19,57 +19,58 @@ func (r *routes) hint(addr string) {
 			return
 		}
 		known = true
-		l.prompt()
+		l.requestDial()
 	}
-	if !known && !r.addExtra(addr) {
-		r.target = ""
-		r.doubt(addr)
+	if !known && !r.addExtraLink(addr) {
+		r.hintAddr = ""
+		r.noteUnreachable(addr)
 		return
 	}
-	r.hintUntil = time.Now().Add(min(hintFor, r.client.o.dialTimeout))
+	r.hintUntil = time.Now().Add(min(hintTimeout, r.client.opts.dialTimeout))
 }
 
-// addExtra adds a link to an address that was not given, in place of the last one.
-func (r *routes) addExtra(addr string) bool {
-	if checkAddr(addr) != nil || r.client.life.Err() != nil {
+// addExtraLink replaces the extra link with one to addr and reports whether it did. r.mu must be
+// held.
+func (r *router) addExtraLink(addr string) bool {
+	if checkAddr(addr) != nil || r.client.lifetime.Err() != nil {
 		return false
 	}
 	if r.extra != nil {
 		r.extra.stop()
-		r.extra.outlive()
+		r.extra.drain()
 	}
-	// A server that names one address after the other must not have all of them dialled.
-	if now := time.Now(); !r.extraFrom.After(now) {
-		r.extraFrom = r.extraFrom.Add(soonestRedial)
-		if r.extraFrom.Before(now) {
-			r.extraFrom = now
+	// Limit the dial rate, in case a server names many addresses in quick succession.
+	if now := time.Now(); !r.extraFirstDial.After(now) {
+		r.extraFirstDial = r.extraFirstDial.Add(minRedialInterval)
+		if r.extraFirstDial.Before(now) {
+			r.extraFirstDial = now
 		}
 	}
-	r.extra = r.client.newLink(addr, true, r.extraFrom)
+	r.extra = r.client.startLink(addr, true, r.extraFirstDial)
 	return true
 }
 
-// dropExtra takes out a link that came to nothing.
-func (r *routes) dropExtra(l *link) {
+// dropExtraLink removes an extra link that could not connect.
+func (r *router) dropExtraLink(l *link) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l.outlive()
+	l.drain()
 	if r.extra == l {
 		r.extra = nil
 		r.refresh()
 	}
 }
 
-// outlive has the connection of the link, if there is one, end with its last answer.
-func (l *link) outlive() {
+// drain marks the link's connection, if any, as draining. router.mu must be held.
+func (l *link) drain() {
 	if l.conn != nil {
-		l.conn.outlived.Store(true)
+		l.conn.draining.Store(true)
 	}
 }
 
-// prompt has a link without a connection dial as soon as it may.
-func (l *link) prompt() {
+// requestDial asks a link that is down to dial as soon as it may. router.mu must be held.
+func (l *link) requestDial() {
 	if l.conn == nil {
-		poke(l.poke)
+		notify(l.dialRequest)
 	}
 }

@@ -10,38 +10,33 @@ import (
 	"time"
 )
 
-// fakeNet is a network in memory, for client.WithDialer. Addresses that nobody
-// listens at are refused.
+// fakeNet is an in-memory network for client.WithDialer. A dial to an unknown address fails.
 type fakeNet struct {
 	mu    sync.Mutex
 	hosts map[string]*fakeHost
-	links []*link
-	dials []dialed
-	// onLink, if set, may trouble a new connection before a byte is sent on it.
-	onLink func(l *link)
+	links []*fakeLink
+	dials []dialRecord
+	// onLink, if set, can inject faults into a new connection before its first byte.
+	onLink func(l *fakeLink)
 }
 
-// fakeHost is what answers at an address.
+// fakeHost is the listener at an address.
 type fakeHost struct {
 	mode  dialMode
-	serve func(l *link)
+	serve func(l *fakeLink)
 }
 
-// dialMode is what a dial meets.
+// dialMode is how a host responds to a dial.
 type dialMode int
 
 const (
-	accepts dialMode = iota
-	// refuses: nobody listens.
-	refuses
-	// hangs: the dial is not answered before its context ends.
-	hangs
-	// mute: the connection is made, and nothing is ever heard from it.
-	mute
+	dialAccepted   dialMode = iota
+	dialRefused             // the dial fails with ECONNREFUSED
+	dialHangs               // the dial blocks until its context ends
+	dialBlackholed          // the dial succeeds, but the connection is a black hole
 )
 
-// dialed is one dial.
-type dialed struct {
+type dialRecord struct {
 	network, addr string
 	at            time.Time
 }
@@ -50,34 +45,32 @@ var errNoSuchHost = errors.New("no such host")
 
 func newFakeNet() *fakeNet { return &fakeNet{hosts: make(map[string]*fakeHost)} }
 
-// listen has an address served.
-func (n *fakeNet) listen(addr string, serve func(l *link)) {
+// listen calls serve for each connection to addr.
+func (n *fakeNet) listen(addr string, serve func(l *fakeLink)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hosts[addr] = &fakeHost{serve: serve}
 }
 
-// set changes what dials to an address meet.
-func (n *fakeNet) set(addr string, mode dialMode) {
+func (n *fakeNet) setDialMode(addr string, mode dialMode) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hosts[addr].mode = mode
 }
 
-// acceptAll has every address accept connections again. It reports whether any
-// did not.
+// acceptAll makes every host accept connections, and reports whether that changed any.
 func (n *fakeNet) acceptAll() (changed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, host := range n.hosts {
-		changed = changed || host.mode != accepts
-		host.mode = accepts
+		changed = changed || host.mode != dialAccepted
+		host.mode = dialAccepted
 	}
 	return changed
 }
 
-// trouble has every new connection handed to f.
-func (n *fakeNet) trouble(f func(l *link)) {
+// onConnect calls f for every new connection.
+func (n *fakeNet) onConnect(f func(l *fakeLink)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.onLink = f
@@ -88,13 +81,13 @@ func (n *fakeNet) dial(ctx context.Context, network, addr string) (net.Conn, err
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	host, onLink := n.note(network, addr)
+	host, onLink := n.recordDial(network, addr)
 	switch {
 	case host == nil:
 		return nil, &net.OpError{Op: "dial", Net: network, Err: errNoSuchHost}
-	case host.mode == refuses:
+	case host.mode == dialRefused:
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
-	case host.mode == hangs:
+	case host.mode == dialHangs:
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
@@ -102,19 +95,19 @@ func (n *fakeNet) dial(ctx context.Context, network, addr string) (net.Conn, err
 	if onLink != nil {
 		onLink(l)
 	}
-	if host.mode == mute {
-		l.vanish()
+	if host.mode == dialBlackholed {
+		l.blackhole()
 	} else {
 		go host.serve(l)
 	}
 	return l.client, nil
 }
 
-// note records a dial and returns a copy of the host as it is now.
-func (n *fakeNet) note(network, addr string) (*fakeHost, func(*link)) {
+// recordDial records a dial and returns a copy of the host.
+func (n *fakeNet) recordDial(network, addr string) (*fakeHost, func(*fakeLink)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.dials = append(n.dials, dialed{network, addr, time.Now()})
+	n.dials = append(n.dials, dialRecord{network, addr, time.Now()})
 	host := n.hosts[addr]
 	if host == nil {
 		return nil, nil
@@ -123,23 +116,23 @@ func (n *fakeNet) note(network, addr string) (*fakeHost, func(*link)) {
 	return &was, n.onLink
 }
 
-func (n *fakeNet) newLink(addr string) *link {
+func (n *fakeNet) newLink(addr string) *fakeLink {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l := newLink(addr, len(n.links))
+	l := newFakeLink(addr, len(n.links))
 	n.links = append(n.links, l)
 	return l
 }
 
-// all returns every connection there ever was.
-func (n *fakeNet) all() []*link {
+// allLinks returns all connections, including closed ones.
+func (n *fakeNet) allLinks() []*fakeLink {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return append([]*link(nil), n.links...)
+	return append([]*fakeLink(nil), n.links...)
 }
 
 // link returns a connection by its index.
-func (n *fakeNet) link(index int) *link { return n.all()[index] }
+func (n *fakeNet) link(index int) *fakeLink { return n.allLinks()[index] }
 
 // dialsTo returns when an address was dialled.
 func (n *fakeNet) dialsTo(addr string) (at []time.Time) {
@@ -153,9 +146,9 @@ func (n *fakeNet) dialsTo(addr string) (at []time.Time) {
 	return at
 }
 
-// open returns the connections to an address that the client has not closed and
-// that are not broken; to any address if it is "".
-func (n *fakeNet) open(addr string) (open []*link) {
+// openLinks returns the connections to addr that are neither broken nor closed by the client. An
+// empty addr matches all addresses.
+func (n *fakeNet) openLinks(addr string) (open []*fakeLink) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range n.links {
@@ -166,7 +159,7 @@ func (n *fakeNet) open(addr string) (open []*link) {
 	return open
 }
 
-func (l *link) broken() bool {
+func (l *fakeLink) broken() bool {
 	l.down.mu.Lock()
 	defer l.down.mu.Unlock()
 	return l.down.readErr != nil
@@ -174,17 +167,16 @@ func (l *link) broken() bool {
 
 // reset breaks all connections to an address.
 func (n *fakeNet) reset(addr string) {
-	for _, l := range n.open(addr) {
+	for _, l := range n.openLinks(addr) {
 		l.reset()
 	}
 }
 
-// vanish turns an address into a black hole: its connections as well as those
-// made from now on.
-func (n *fakeNet) vanish(addr string) {
-	n.set(addr, mute)
-	for _, l := range n.open(addr) {
-		l.vanish()
+// blackhole silently drops all traffic of current and future connections to addr.
+func (n *fakeNet) blackhole(addr string) {
+	n.setDialMode(addr, dialBlackholed)
+	for _, l := range n.openLinks(addr) {
+		l.blackhole()
 	}
 }
 

@@ -10,30 +10,29 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// history records what was said and fails the test when a client breaks a rule
-// of the protocol that no server can enforce. The cluster's mutex guards it.
+// history records all traffic, and fails the test if a client breaks a protocol rule that a server
+// cannot enforce. It is guarded by cluster.mu.
 type history struct {
-	tb      testing.TB
-	lines   []string
-	asked   []asked
-	greet   map[greetingID]int
-	tags    map[tagID]*tagUse
-	longest time.Duration
-	// maxSilence is how long a client may say nothing on a connection.
+	tb       testing.TB
+	lines    []string
+	requests []request
+	hellos   map[connID]int
+	tags     map[tagID]*tagUse
+	// maxSilence is how long a client may leave a connection silent.
 	maxSilence time.Duration
-	// strangers may release tokens that they were not granted.
-	strangers bool
+	// allowForeignTokens lets clients release tokens that were not granted to them.
+	allowForeignTokens bool
 }
 
-// asked is one request that came.
-type asked struct {
-	at   time.Time
-	s    *session
-	line string
+// request is a request that a node received.
+type request struct {
+	at      time.Time
+	session *session
+	line    string
 	wire.Request
 }
 
-type greetingID struct {
+type connID struct {
 	client string
 	number uint64
 }
@@ -43,109 +42,106 @@ type tagID struct {
 	tag    uint64
 }
 
-// tagUse is what a tag was used for, and on which connections.
+// tagUse records the request that a tag was used for, and its connections.
 type tagUse struct {
 	op       wire.Op
 	key      string
 	sessions []*session
-	// answers are the last ones on each connection.
+	// answers holds the last reply on each connection.
 	answers map[*session]wire.Kind
 }
 
-// over reports whether what was sent on a connection is of no concern to a request on another
-// one. An acquire that was answered does nothing more there, which is enough to cancel it; to
-// repeat it would be to ask twice, unless it was not carried out.
-func (u *tagUse) over(on *session, later wire.Op) bool {
+// settled reports whether the attempt on a session can no longer interfere with a later request on
+// another. Any reply makes a cancel safe. A resend is safe only if the attempt was not executed.
+func (u *tagUse) settled(on *session, later wire.Op) bool {
 	kind, answered := u.answers[on]
 	return answered && (later == wire.OpCancel || kind == wire.KindMoved || kind == wire.KindError)
 }
 
 func newHistory(tb testing.TB) *history {
 	return &history{
-		tb: tb, greet: make(map[greetingID]int), tags: make(map[tagID]*tagUse),
+		tb: tb, hellos: make(map[connID]int), tags: make(map[tagID]*tagUse),
 		maxSilence: 10 * time.Second,
 	}
 }
 
-// keptLines bounds what is remembered, printedLines what a failed test prints.
+// keptLines limits the recorded lines, and printedLines the output of a failed test.
 const (
 	keptLines    = 100_000
 	printedLines = 300
 )
 
-func (h *history) note(s *session, direction, line string) {
+func (h *history) record(s *session, direction, line string) {
 	h.lines = append(h.lines, fmt.Sprintf("%s [%s] %s %s", time.Now().Format("04:05.000"), s, direction, line))
 	if len(h.lines) > 2*keptLines {
 		h.lines = append([]string(nil), h.lines[keptLines:]...)
 	}
 }
 
-func (h *history) breach(s *session, format string, args ...any) {
+func (h *history) violation(s *session, format string, args ...any) {
 	h.tb.Helper()
 	h.tb.Errorf("protocol: "+format+" ["+s.String()+"]", args...)
 }
 
-// request holds a request against the rules.
-func (h *history) request(s *session, line string, r *wire.Request, err error) {
-	h.note(s, ">", line)
-	h.silence(s)
+// checkRequest records a request and checks it against the rules.
+func (h *history) checkRequest(s *session, line string, r *wire.Request, err error) {
+	h.record(s, ">", line)
+	h.checkSilence(s)
 	if err != nil {
-		h.breach(s, "%q cannot be read: %v", line, err)
+		h.violation(s, "cannot parse %q: %v", line, err)
 		return
 	}
 	kept := *r
 	kept.Key, kept.Client = append([]byte(nil), r.Key...), append([]byte(nil), r.Client...)
-	h.asked = append(h.asked, asked{time.Now(), s, line, kept})
-	h.storm()
+	h.requests = append(h.requests, request{time.Now(), s, line, kept})
+	h.checkBusyLoop()
 	switch r.Op {
 	case wire.OpHello:
-		h.hello(s, r)
+		h.checkHello(s, r)
 	case wire.OpCancel:
-		h.cancel(s, r)
+		h.checkCancel(s, r)
 	case wire.OpRelease:
-		h.release(s, r)
+		h.checkRelease(s, r)
 	}
 	if r.Tag != 0 {
-		h.tag(s, r)
+		h.checkTag(s, r)
 	} else if r.Op != wire.OpHello && r.Op != wire.OpGiveUp && r.Op != wire.OpPing {
-		h.breach(s, "%q has no tag", line)
+		h.violation(s, "%q has no tag", line)
 	}
 }
 
-// stormy is how many requests in one instant of virtual time are a storm.
-const stormy = 20_000
+// busyLoopRequests is how many requests in one instant of virtual time indicate a busy loop.
+const busyLoopRequests = 20_000
 
-// storm ends the run if a client asks without end in one instant: time would
-// never go on, and the test would hang without a word.
-func (h *history) storm() {
-	if n := len(h.asked); n >= stormy && h.asked[n-stormy].at.Equal(h.asked[n-1].at) {
+// checkBusyLoop panics if a client sends requests without ever pausing. Virtual time would stand
+// still, and the test would hang without output.
+func (h *history) checkBusyLoop() {
+	if n := len(h.requests); n >= busyLoopRequests && h.requests[n-busyLoopRequests].at.Equal(h.requests[n-1].at) {
 		for _, line := range h.lines[max(0, len(h.lines)-50):] {
 			fmt.Fprintln(os.Stderr, line)
 		}
-		panic(h.tb.Name() + ": a client asks without end")
+		panic(h.tb.Name() + ": a client sends requests in a busy loop")
 	}
 }
 
-func (h *history) silence(s *session) {
-	quiet := time.Since(s.heard)
-	h.longest = max(h.longest, quiet)
+func (h *history) checkSilence(s *session) {
+	quiet := time.Since(s.lastRequest)
 	if quiet > h.maxSilence {
-		h.breach(s, "nothing was said for %s", quiet)
+		h.violation(s, "the client was silent for %s", quiet)
 	}
 }
 
-// hello: a number names one connection for ever.
-func (h *history) hello(s *session, r *wire.Request) {
-	id := greetingID{string(r.Client), r.N}
-	if other, used := h.greet[id]; used {
-		h.breach(s, "number %d was used before, on link %d", r.N, other)
+// checkHello checks that a connection number is never reused.
+func (h *history) checkHello(s *session, r *wire.Request) {
+	id := connID{string(r.Client), r.N}
+	if other, used := h.hellos[id]; used {
+		h.violation(s, "number %d was used before, on link %d", r.N, other)
 	}
-	h.greet[id] = s.link.index
+	h.hellos[id] = s.link.index
 }
 
-// tag: one tag, one request; only an acquire may be repeated, after X for a
-// connection given up on which it is not over.
-func (h *history) tag(s *session, r *wire.Request) {
+// checkTag checks that a tag is reused only to resend an acquire.
+func (h *history) checkTag(s *session, r *wire.Request) {
 	id := tagID{s.client, r.Tag}
 	use := h.tags[id]
 	if use == nil {
@@ -153,43 +149,44 @@ func (h *history) tag(s *session, r *wire.Request) {
 		return
 	}
 	if use.op != r.Op || r.Op != wire.OpAcquire || use.key != string(r.Key) {
-		h.breach(s, "tag %d of %c %q is used again for %c %q", r.Tag, use.op, use.key, r.Op, r.Key)
+		h.violation(s, "tag %d of %c %q is used again for %c %q", r.Tag, use.op, use.key, r.Op, r.Key)
 	}
-	h.givenUpFirst(s, use, r)
+	h.checkGivenUp(s, use, r)
 	use.sessions = append(use.sessions, s)
 	delete(use.answers, s)
 }
 
-// cancel: like a repetition.
-func (h *history) cancel(s *session, r *wire.Request) {
+// checkCancel checks that a cancel targets an acquire of the same key.
+func (h *history) checkCancel(s *session, r *wire.Request) {
 	use := h.tags[tagID{s.client, r.Target}]
 	switch {
 	case use == nil:
-		// The acquire was lost on its way.
+		// The acquire was lost in transit.
 	case use.op != wire.OpAcquire || use.key != string(r.Key):
-		h.breach(s, "C names tag %d, which is %c %q", r.Target, use.op, use.key)
+		h.violation(s, "C names tag %d, which is %c %q", r.Target, use.op, use.key)
 	default:
-		h.givenUpFirst(s, use, r)
+		h.checkGivenUp(s, use, r)
 	}
 }
 
-func (h *history) givenUpFirst(s *session, use *tagUse, r *wire.Request) {
+// checkGivenUp checks that the client sent X for each closed connection with an unsettled attempt.
+func (h *history) checkGivenUp(s *session, use *tagUse, r *wire.Request) {
 	for _, other := range use.sessions {
 		switch {
-		case other == s || use.over(other, r.Op) || s.gaveUp[other.number]:
+		case other == s || use.settled(other, r.Op) || s.gaveUp[other.number]:
 		case other.gaveUp[s.number]:
-			// This is the older one, only read late.
+			// This request is the older one and was only read late.
 		case !other.link.client.isClosed():
 		case r.Op == wire.OpCancel && !other.link.client.closedBefore(s.link.up.lastWritten()):
-			// It was open when the client wrote this: a cancel may be about any sending.
+			// The other connection was still open when the client wrote the cancel.
 		default:
-			h.breach(s, "%c %q without X %d before", r.Op, r.Key, other.number)
+			h.violation(s, "%c %q without X %d before", r.Op, r.Key, other.number)
 		}
 	}
 }
 
-func (h *history) release(s *session, r *wire.Request) {
-	if h.strangers {
+func (h *history) checkRelease(s *session, r *wire.Request) {
+	if h.allowForeignTokens {
 		return
 	}
 	for _, t := range s.node.cluster.tables() {
@@ -197,7 +194,7 @@ func (h *history) release(s *session, r *wire.Request) {
 			return
 		}
 	}
-	h.breach(s, "R %d %q of a token that the client was never granted", r.Token, r.Key)
+	h.violation(s, "R %d %q of a token that the client was never granted", r.Token, r.Key)
 }
 
 func (h *history) answered(s *session, r *wire.Reply) {
@@ -207,7 +204,7 @@ func (h *history) answered(s *session, r *wire.Reply) {
 }
 
 func (h *history) ended(s *session) {
-	h.note(s, "-", "ended")
+	h.record(s, "-", "ended")
 }
 
 // print shows the last lines of a failed test.
@@ -217,8 +214,8 @@ func (h *history) print() {
 	}
 }
 
-// about prints the last lines that are about a key.
-func (h *history) about(key string) {
+// printKey logs the last lines that concern a key.
+func (h *history) printKey(key string) {
 	var lines []string
 	for _, line := range h.lines {
 		if strings.HasSuffix(line, " "+key) {
@@ -230,11 +227,11 @@ func (h *history) about(key string) {
 	}
 }
 
-// requests returns the requests that came of an op, in order; of any if op is 0.
-func (c *cluster) requests(op wire.Op) (found []asked) {
+// requests returns the received requests with the given op, in order. Op 0 matches all.
+func (c *cluster) requests(op wire.Op) (found []request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, a := range c.history.asked {
+	for _, a := range c.history.requests {
 		if op == 0 || a.Op == op {
 			found = append(found, a)
 		}

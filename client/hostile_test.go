@@ -13,9 +13,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// FuzzServer reads bytes as what a server says that may be none, or one that lies. Whatever
-// it says, no call of the client lasts longer than its context, and once the client is closed
-// nothing of it is left.
+// FuzzServer runs the client against a server that sends arbitrary bytes. No operation may outlive
+// its context, and nothing may be left after Close.
 func FuzzServer(f *testing.F) {
 	const hello = "H lock/1 active - 7\n"
 	for _, seed := range []string{
@@ -36,24 +35,24 @@ func FuzzServer(f *testing.F) {
 		synctest.Test(t, func(t *testing.T) {
 			net := newFakeNet()
 			for _, addr := range []string{nodeA, nodeB} {
-				net.listen(addr, func(l *link) { impostor(l, script) })
+				net.listen(addr, func(l *fakeLink) { serveScript(l, script) })
 			}
 			c, err := newClient(t, []string{nodeA}, client.WithDialer(net.dial))
 			if err != nil {
 				t.Fatal(err)
 			}
-			useAll(t, c)
-			inTime(t, "Close", c.Close)
+			runEveryOp(t, c)
+			checkReturnsInTime(t, "Close", c.Close)
 			synctest.Wait()
 			net.checkClosed(t)
 		})
 	})
 }
 
-// impostor answers each request by the next line of a script, and hangs up at its end. In
-// the script # stands for the tag of the request, % for its op and @ for its key; ! lets a
-// second pass, and ~ hangs up.
-func impostor(l *link, script string) {
+// serveScript answers each request with the next line of script, then closes the connection. In the
+// script, # stands for the request's tag, % for its op and @ for its key. A leading ! waits for a
+// second, and ~ closes the connection.
+func serveScript(l *fakeLink, script string) {
 	defer l.server.Close()
 	requests := bufio.NewReaderSize(l.server, wire.MaxLine)
 	for len(script) > 0 {
@@ -65,44 +64,44 @@ func impostor(l *link, script string) {
 		_ = wire.ParseRequest(request[:len(request)-1], &r)
 		line, rest, _ := strings.Cut(script, "\n")
 		script = rest
-		said := strings.TrimLeft(line, "!")
-		time.Sleep(time.Duration(len(line)-len(said)) * time.Second)
-		if before, _, hangsUp := strings.Cut(said, "~"); hangsUp {
-			said, script = before, ""
+		text := strings.TrimLeft(line, "!")
+		time.Sleep(time.Duration(len(line)-len(text)) * time.Second)
+		if before, _, hangsUp := strings.Cut(text, "~"); hangsUp {
+			text, script = before, ""
 		}
-		answer := strings.NewReplacer("#", fmt.Sprintf("#%d", r.Tag), "%", string(rune(r.Op)), "@", string(r.Key)).Replace(said)
+		answer := strings.NewReplacer("#", fmt.Sprintf("#%d", r.Tag), "%", string(rune(r.Op)), "@", string(r.Key)).Replace(text)
 		if _, err := l.server.Write([]byte(answer + "\n")); err != nil {
 			return
 		}
 	}
 }
 
-// useAll makes one call of every kind.
-func useAll(t *testing.T, c *client.Client) {
+// runEveryOp runs one operation of each kind.
+func runEveryOp(t *testing.T, c *client.Client) {
 	t.Helper()
-	inTime(t, "TryAcquire", func(ctx context.Context) error {
+	checkReturnsInTime(t, "TryAcquire", func(ctx context.Context) error {
 		_, err := c.TryAcquire(ctx, "tried", client.WithoutRenewal())
 		return err
 	})
-	inTime(t, "Query", func(ctx context.Context) error {
+	checkReturnsInTime(t, "Query", func(ctx context.Context) error {
 		_, err := c.Query(ctx, "k")
 		return err
 	})
 	var lock *client.Lock
-	inTime(t, "Acquire", func(ctx context.Context) (err error) {
+	checkReturnsInTime(t, "Acquire", func(ctx context.Context) (err error) {
 		lock, err = c.Acquire(ctx, "k", client.WithLease(3*time.Second))
 		return err
 	})
 	if lock == nil {
 		return
 	}
-	inTime(t, "Keep", func(ctx context.Context) error { return lock.Keep(ctx, 5*time.Second) })
-	time.Sleep(10 * time.Second) // it is renewed, or lost
-	inTime(t, "Release", lock.Release)
+	checkReturnsInTime(t, "Keep", func(ctx context.Context) error { return lock.Keep(ctx, 5*time.Second) })
+	time.Sleep(10 * time.Second) // the lock is renewed or lost
+	checkReturnsInTime(t, "Release", lock.Release)
 }
 
-// inTime makes a call that must not outlive its context. What it returns can be shown.
-func inTime(t *testing.T, name string, call func(ctx context.Context) error) {
+// checkReturnsInTime checks that call does not outlive its context, and that its error has a text.
+func checkReturnsInTime(t *testing.T, name string, call func(ctx context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(scaled(20, 2))*time.Second)
 	defer cancel()
@@ -110,7 +109,7 @@ func inTime(t *testing.T, name string, call func(ctx context.Context) error) {
 	go func() {
 		defer close(ended)
 		if err := call(ctx); err != nil && err.Error() == "" {
-			t.Errorf("%s fails without a word", name)
+			t.Errorf("%s returned an error without a text", name)
 		}
 	}()
 	<-ctx.Done()
@@ -122,13 +121,11 @@ func inTime(t *testing.T, name string, call func(ctx context.Context) error) {
 	}
 }
 
-// A server that names one address after the other must not have the client knock at all of
-// them.
-func TestAServerCannotHaveTheClientDialWithoutAPause(t *testing.T) {
+func TestDialsToHintedAddressesAreRateLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net := newFakeNet()
-		net.listen(nodeA, func(l *link) {
+		net.listen(nodeA, func(l *fakeLink) {
 			defer l.server.Close()
 			requests := bufio.NewReader(l.server)
 			if _, err := requests.ReadSlice('\n'); err != nil {
@@ -147,23 +144,22 @@ func TestAServerCannotHaveTheClientDialWithoutAPause(t *testing.T) {
 		}
 		time.Sleep(1500 * time.Millisecond)
 		if dials := c.Stats().Dials; dials > 20 {
-			t.Errorf("within 1.5 seconds the client dials %d times", dials)
+			t.Errorf("got %d dials in 1.5s, want at most 20", dials)
 		}
 		if len(net.dialsTo("elsewhere-999.test:7301")) == 0 {
-			t.Error("the last address named is not dialled")
+			t.Error("the last hinted address was not dialled")
 		}
 		_ = c.Close(t.Context())
 	})
 }
 
-// A server that grants what nobody asked for, and reads nothing, must not have the client
-// gather what it has to say to that for ever.
-func TestAServerThatReadsNothingLosesItsConnection(t *testing.T) {
+// The server never reads, so the releases of its stray grants would pile up without limit.
+func TestStrayGrantFloodClosesConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net := newFakeNet()
 		ended := make(chan error, 1)
-		net.listen(nodeA, func(l *link) {
+		net.listen(nodeA, func(l *fakeLink) {
 			defer l.server.Close()
 			if _, err := bufio.NewReader(l.server).ReadSlice('\n'); err != nil || l.index > 0 {
 				return
@@ -180,7 +176,7 @@ func TestAServerThatReadsNothingLosesItsConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := <-ended; err == nil {
-			t.Error("after 10 MB of grants the client still listens")
+			t.Error("the connection is still open after 10 MB of grants")
 		}
 		_ = c.Close(t.Context())
 	})

@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-func TestOrphansAreDroppedAtTheLimitAndAfterTheirLease(t *testing.T) {
+func TestAbandonedAcquiresAreBoundedAndExpire(t *testing.T) {
 	t.Parallel()
 	withIdleConn(t, func(t *testing.T, c *Client, _ *conn) {
-		for tag := range uint64(maxOrphans + 2) {
-			c.abandon(&orphan{tag: tag, lease: time.Second})
+		for tag := range uint64(maxAbandoned + 2) {
+			c.abandon(&abandonedAcquire{tag: tag, lease: time.Second})
 		}
-		if list := c.orphans.list; len(list) != maxOrphans || list[0].tag != 2 {
-			t.Errorf("%d orphans from tag %d, want the latest %d", len(list), list[0].tag, maxOrphans)
+		if list := c.abandoned.list; len(list) != maxAbandoned || list[0].tag != 2 {
+			t.Errorf("got %d acquires from tag %d, want the latest %d", len(list), list[0].tag, maxAbandoned)
 		}
 		time.Sleep(time.Second)
-		c.abandon(&orphan{lease: time.Second})
-		if n := len(c.orphans.list); n != 1 {
-			t.Errorf("%d orphans after the lease, want only the new one", n)
+		c.abandon(&abandonedAcquire{lease: time.Second})
+		if got := len(c.abandoned.list); got != 1 {
+			t.Errorf("got %d acquires after the lease, want only the new one", got)
 		}
 	})
 }
 
-func TestRecentReleasesAreDroppedAtTheLimitAndAfter5Seconds(t *testing.T) {
+func TestRecentReleasesAreBoundedAndExpire(t *testing.T) {
 	t.Parallel()
 	const at = int64(time.Hour)
-	var r recent
+	var r recentReleases
 	for token := range uint64(maxRecent + 2) {
 		r.add("k", token, at)
 	}
@@ -34,41 +34,41 @@ func TestRecentReleasesAreDroppedAtTheLimitAndAfter5Seconds(t *testing.T) {
 	if len(list) != maxRecent || list[0].token != 2 || list[maxRecent-1].token != maxRecent+1 {
 		t.Errorf("got %d releases, want the latest %d in order", len(list), maxRecent)
 	}
-	if n := len(r.list(at + int64(5*time.Second) + 1)); n != 0 {
-		t.Errorf("%d releases are left", n)
+	if got := len(r.list(at + int64(5*time.Second) + 1)); got != 0 {
+		t.Errorf("got %d releases after 5s, want 0", got)
 	}
 }
 
-func TestOnlyTheLatestUnansweredConnectionsAreRemembered(t *testing.T) {
+func TestUnansweredConnectionsAreBounded(t *testing.T) {
 	t.Parallel()
-	withIdleConn(t, func(t *testing.T, c *Client, n *conn) {
+	withIdleConn(t, func(t *testing.T, c *Client, cn *conn) {
 		a, l := acquisition{client: c, call: new(call)}, new(Lock)
-		for n.n = range uint64(maxGone + 2) {
-			a.conn = n
-			a.dropped()
-			l.doubt(&question{unanswered: []uint64{n.n}})
+		for cn.number = range uint64(maxOldConns + 2) {
+			a.conn = cn
+			a.noteUnanswered()
+			l.noteUnanswered(&idempotentCall{unanswered: []uint64{cn.number}})
 		}
-		for _, gone := range [][]uint64{a.gone, l.doubtful} {
-			if len(gone) != maxGone || gone[0] != 2 {
-				t.Errorf("%d connections from number %d, want the latest %d", len(gone), gone[0], maxGone)
+		for _, oldConns := range [][]uint64{a.oldConns, l.unansweredConns} {
+			if len(oldConns) != maxOldConns || oldConns[0] != 2 {
+				t.Errorf("%d connections from number %d, want the latest %d", len(oldConns), oldConns[0], maxOldConns)
 			}
 		}
 	})
 }
 
-func TestJitterSpansAFifthEitherWay(t *testing.T) {
+func TestJitterSpans20Percent(t *testing.T) {
 	t.Parallel()
 	var got []time.Duration
 	for range 1000 {
 		got = append(got, jitter(10))
 	}
 	if least, most := slices.Min(got), slices.Max(got); least != 8 || most != 12 {
-		t.Errorf("10ns became %s to %s", least, most)
+		t.Errorf("jitter(10ns) spans %s to %s, want 8ns to 12ns", least, most)
 	}
 }
 
 // Most locks are released before they need a timer, which saves its allocation.
-func TestALockGetsItsOwnTimerAfter100ms(t *testing.T) {
+func TestLockGetsOwnTimerAfter100ms(t *testing.T) {
 	t.Parallel()
 	withIdleConn(t, func(t *testing.T, c *Client, _ *conn) {
 		l := &Lock{client: c, token: 7, deadline: noLimit, renewAt: noLimit}
@@ -78,11 +78,11 @@ func TestALockGetsItsOwnTimerAfter100ms(t *testing.T) {
 			time.Sleep(99 * time.Millisecond)
 			l.mu.Lock()
 			if got := l.timer != nil; got != want {
-				t.Errorf("after %s the lock has a timer: %t", time.Since(c.born), got)
+				t.Errorf("has a timer after %s: got %t, want %t", time.Since(c.created), got, want)
 			}
 			l.mu.Unlock()
 			if !c.locks.holds(7) || c.locks.holds(8) {
-				t.Error("the client does not know which token it holds")
+				t.Errorf("holds(7), holds(8) = %t, %t, want true, false", c.locks.holds(7), c.locks.holds(8))
 			}
 		}
 	})

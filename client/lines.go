@@ -11,18 +11,20 @@ import (
 
 var errLongLine = errors.New("the server sent a line longer than the protocol's 4096 bytes")
 
-// lines reads lines out of a connection. What it returns is valid until the next
-// fill.
-type lines struct {
+// lineReader splits the bytes of a connection into lines.
+type lineReader struct {
 	from       net.Conn
 	buf        []byte
 	start, end int
 }
 
-func newLines(from net.Conn) lines { return lines{from: from, buf: make([]byte, 8*wire.MaxLine)} }
+func newLineReader(from net.Conn) lineReader {
+	return lineReader{from: from, buf: make([]byte, 8*wire.MaxLine)}
+}
 
-// next returns the next line that is there in full, without its LF.
-func (l *lines) next() (line []byte, ok bool) {
+// next returns the next complete line in the buffer, without its LF. The line is valid until the
+// next fill.
+func (l *lineReader) next() (line []byte, ok bool) {
 	i := bytes.IndexByte(l.buf[l.start:l.end], '\n')
 	if i < 0 {
 		return nil, false
@@ -33,7 +35,7 @@ func (l *lines) next() (line []byte, ok bool) {
 }
 
 // fill waits for more bytes.
-func (l *lines) fill() error {
+func (l *lineReader) fill() error {
 	l.end = copy(l.buf, l.buf[l.start:l.end])
 	l.start = 0
 	if l.end >= wire.MaxLine {
@@ -45,10 +47,10 @@ func (l *lines) fill() error {
 	case n > 0:
 		return nil
 	case errors.Is(err, io.EOF):
-		return errHungUp
+		return errServerClosed
 	default:
 		return err
 	}
 }
 
-var errHungUp = errors.New("the server closed the connection")
+var errServerClosed = errors.New("the server closed the connection")

@@ -13,117 +13,117 @@ import (
 )
 
 const (
-	// redialEvery is how often a dropped connection is dialled again, give or take
-	// a fifth, so that the clients of a server that restarts do not come at once.
-	redialEvery = 3 * time.Second
-	// soonestRedial is how soon after its last dial a link dials again for a call
-	// that finds no connection, give or take a fifth.
-	soonestRedial = 200 * time.Millisecond
-	// extraDials is how many dials in a row may fail before a link to an address
-	// that only a server named is dropped.
-	extraDials = 5
-	// maxHellos bounds the tries to find a connection number that the server takes.
+	// redialInterval is the time between two dials of a link that is down. It is jittered, so that
+	// the clients of a restarted server do not all dial at once.
+	redialInterval = 3 * time.Second
+	// minRedialInterval replaces redialInterval when an operation needs a connection.
+	minRedialInterval = 200 * time.Millisecond
+	// maxExtraDials is the number of consecutive failed dials after which the extra link is
+	// dropped.
+	maxExtraDials = 5
+	// maxHellos limits the attempts to find a connection number that the server accepts.
 	maxHellos = 10
 )
 
-// link keeps one connection to an address up.
+// link maintains a connection to one address.
 type link struct {
-	client  *Client
-	addr    string // as the user or a server wrote it
-	network string
-	target  string // what is dialled
-	extra   bool   // not one of the addresses given
-	from    time.Time
-	ctx     context.Context
-	stop    context.CancelFunc
-	poke    chan struct{} // a call finds no connection
+	client      *Client
+	addr        string // as the user or a server wrote it
+	network     string
+	target      string // the address passed to the DialFunc
+	extra       bool   // the address came from a server, not from New
+	firstDial   time.Time
+	ctx         context.Context
+	stop        context.CancelFunc
+	dialRequest chan struct{} // signalled when an operation needs a connection
 
-	// Guarded by the mutex of routes:
-
-	conn     *conn // nil while there is none
-	err      error // what was wrong last
+	// Guarded by router.mu.
+	conn     *conn // nil while the link is down
+	err      error // the last failure
 	failedAt time.Time
 }
 
-// newLink makes a link that dials from a moment on.
-func (c *Client) newLink(addr string, extra bool, from time.Time) *link {
-	l := &link{client: c, addr: addr, extra: extra, from: from, poke: make(chan struct{}, 1), err: errNotYet}
-	l.network, l.target = networkOf(addr)
-	l.ctx, l.stop = context.WithCancel(c.life)
-	c.running.Go(l.run)
+// startLink starts a link that first dials at firstDial.
+func (c *Client) startLink(addr string, extra bool, firstDial time.Time) *link {
+	l := &link{
+		client: c, addr: addr, extra: extra, firstDial: firstDial,
+		dialRequest: make(chan struct{}, 1), err: errNotConnected,
+	}
+	l.network, l.target = splitNetwork(addr)
+	l.ctx, l.stop = context.WithCancel(c.lifetime)
+	c.goroutines.Go(l.run)
 	return l
 }
 
-var errNotYet = errors.New("not connected yet")
+var errNotConnected = errors.New("not connected yet")
 
-// run dials, and dials again when the connection ends, until the link is stopped.
+// run connects and reconnects until the link is stopped. It redials a broken connection
+// immediately, but only once in each redialInterval.
 func (l *link) run() {
 	defer l.stop()
-	var atOnce time.Time   // when a dropped connection was last dialled again at once
-	var replaced time.Time // when a connection was last to be replaced
-	l.sleep(time.Until(l.from))
+	var lastImmediateRedial, lastReplacement time.Time
+	l.sleep(time.Until(l.firstDial))
 	for failed := 0; l.ctx.Err() == nil; {
 		began := time.Now()
-		n, err := l.connect()
+		cn, err := l.connect()
 		if err != nil {
 			failed++
-			l.client.routes.failed(l, err)
-			if l.extra && failed >= extraDials {
-				l.client.routes.dropExtra(l)
+			l.client.router.dialFailed(l, err)
+			if l.extra && failed >= maxExtraDials {
+				l.client.router.dropExtraLink(l)
 				return
 			}
-			l.pause(began, redialEvery)
+			l.backOff(began, redialInterval)
 			continue
 		}
 		failed = 0
-		l.client.routes.up(n)
-		n.start()
-		switch wasReplaced := l.serve(n); {
+		l.client.router.connected(cn)
+		cn.start()
+		switch wasReplaced := l.awaitEnd(cn); {
 		case wasReplaced:
-			l.pause(replaced, soonestRedial)
-			replaced = time.Now()
-		case time.Since(atOnce) >= redialEvery:
-			atOnce = time.Now()
+			l.backOff(lastReplacement, minRedialInterval)
+			lastReplacement = time.Now()
+		case time.Since(lastImmediateRedial) >= redialInterval:
+			lastImmediateRedial = time.Now()
 		default:
-			l.pause(began, redialEvery)
+			l.backOff(began, redialInterval)
 		}
 	}
 }
 
-// serve waits for the end of n, or for the server's word that another connection
-// should take its place.
-func (l *link) serve(n *conn) (wasReplaced bool) {
+// awaitEnd blocks until cn is closed, the server asks for a replacement, or the link is stopped.
+func (l *link) awaitEnd(cn *conn) (wasReplaced bool) {
 	select {
-	case <-n.closed:
+	case <-cn.closed:
 		return false
-	case <-n.replaced:
+	case <-cn.replace:
 		return true
 	case <-l.ctx.Done():
-		if l.client.life.Err() != nil {
-			n.close(ErrClosed)
+		if l.client.lifetime.Err() != nil {
+			cn.close(ErrClosed)
 		} else {
-			n.close(errMoved) // an extra link whose place another took
+			cn.close(errActiveChanged) // another extra link has replaced this one
 		}
 		return false
 	}
 }
 
-// pause waits until about every has passed since began, or less if a call finds no
-// connection.
-func (l *link) pause(began time.Time, every time.Duration) {
-	timer := time.NewTimer(time.Until(began.Add(jitter(every))))
+// backOff waits until about interval after began. A dial request shortens the interval to
+// minRedialInterval.
+func (l *link) backOff(began time.Time, interval time.Duration) {
+	timer := time.NewTimer(time.Until(began.Add(jitter(interval))))
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 		return
 	case <-l.ctx.Done():
 		return
-	case <-l.poke:
+	case <-l.dialRequest:
 	}
-	l.sleep(time.Until(began.Add(jitter(soonestRedial))))
+	l.sleep(time.Until(began.Add(jitter(minRedialInterval))))
 }
 
-// sleep waits, but not for longer than the link lasts.
+// sleep waits for d, or until the link is stopped.
 func (l *link) sleep(d time.Duration) {
 	if d <= 0 {
 		return
@@ -136,69 +136,66 @@ func (l *link) sleep(d time.Duration) {
 	}
 }
 
-// jitter returns d, give or take a fifth.
+// jitter returns a random duration within 20% of d.
 func jitter(d time.Duration) time.Duration {
 	return d*4/5 + rand.N(d*2/5+1)
 }
 
-// connect dials and says hello.
+// connect dials and completes the handshake within the dial timeout.
 func (l *link) connect() (*conn, error) {
-	o := &l.client.o
+	o := &l.client.opts
 	ctx, cancel := context.WithTimeoutCause(l.ctx, o.dialTimeout, fmt.Errorf("no connection within %s", o.dialTimeout))
 	defer cancel()
 	select {
-	case <-l.poke: // this is the dial it asks for
+	case <-l.dialRequest: // this dial satisfies the request
 	default:
 	}
 	l.client.count.dials.Add(1)
 	raw, err := o.dial(ctx, l.network, l.target)
 	if err != nil {
-		return nil, l.because(ctx, err)
+		return nil, l.dialError(ctx, err)
 	}
-	closing := context.AfterFunc(ctx, func() { raw.Close() })
-	n, err := l.greet(ctx, raw)
-	if !closing() && err == nil {
+	stopClose := context.AfterFunc(ctx, func() { raw.Close() })
+	cn, err := l.handshake(ctx, raw)
+	if !stopClose() && err == nil {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
 		raw.Close()
-		return nil, l.because(ctx, err)
+		return nil, l.dialError(ctx, err)
 	}
-	return n, nil
+	return cn, nil
 }
 
-// because prefers the reason why the time was up to what that broke. What it
-// returns never matches the end of a context: that means a caller's.
-func (l *link) because(ctx context.Context, err error) error {
-	switch {
-	case ctx.Err() != nil && l.ctx.Err() == nil:
+// dialError returns the error to report for a failed connect. If the dial timeout has passed, err
+// is only a symptom, and dialError returns the timeout instead.
+func (l *link) dialError(ctx context.Context, err error) error {
+	if ctx.Err() != nil && l.ctx.Err() == nil {
 		return context.Cause(ctx)
-	case isInterrupted(err):
-		return errors.New(err.Error())
 	}
-	return err
+	return hideContextError(err)
 }
 
-// greet makes a connection ready for use.
-func (l *link) greet(ctx context.Context, raw net.Conn) (*conn, error) {
-	nc := raw
-	if l.client.o.tls != nil {
-		secured := tls.Client(raw, l.tlsConfig())
-		if err := secured.HandshakeContext(ctx); err != nil {
-			return nil, explainHandshake(err)
+// handshake runs the TLS handshake, if configured, and the hello.
+func (l *link) handshake(ctx context.Context, raw net.Conn) (*conn, error) {
+	sock := raw
+	if l.client.opts.tls != nil {
+		tlsConn := tls.Client(raw, l.tlsConfig())
+		if err := tlsConn.HandshakeContext(ctx); err != nil {
+			return nil, explainTLSError(err)
 		}
-		nc = secured
+		sock = tlsConn
 	}
-	n := newConn(l, raw, nc)
-	err := n.hello()
-	if l.client.o.tls == nil {
-		err = explainSilence(err)
+	cn := newConn(l, raw, sock)
+	err := cn.hello()
+	if l.client.opts.tls == nil {
+		err = explainCleartextError(err)
 	}
-	return n, err
+	return cn, err
 }
 
 func (l *link) tlsConfig() *tls.Config {
-	config := l.client.o.tls
+	config := l.client.opts.tls
 	if config.ServerName != "" || l.network == "unix" {
 		return config
 	}
@@ -207,27 +204,28 @@ func (l *link) tlsConfig() *tls.Config {
 	return config
 }
 
-// hello names the client. The number must be greater than any that the server has
-// seen of this client, and another connection of it may have been faster.
-func (n *conn) hello() error {
+// hello identifies the client and records the server's role. The server only accepts a connection
+// number above all that it has seen from this client. Another connection may overtake this one, so
+// hello retries with a new number.
+func (cn *conn) hello() error {
 	for range maxHellos {
-		n.n = n.link.client.numbers.Add(1)
+		cn.number = cn.link.client.lastConnNumber.Add(1)
 		req := wire.Request{
-			Op: wire.OpHello, Client: []byte(n.link.client.id), N: n.n, AccessToken: n.link.client.o.accessToken,
+			Op: wire.OpHello, Client: []byte(cn.link.client.id), N: cn.number, AccessToken: cn.link.client.opts.accessToken,
 		}
-		if _, err := n.nc.Write(wire.AppendRequest(nil, &req)); err != nil {
+		if _, err := cn.sock.Write(wire.AppendRequest(nil, &req)); err != nil {
 			return err
 		}
-		r, err := n.welcome()
+		r, err := cn.readHelloReply()
 		switch {
 		case err != nil:
 			return err
 		case r.Kind == wire.KindHello:
-			n.active = r.Role == wire.RoleActive
-			n.decides = n.active
-			n.generation = r.Generation
-			if !n.active && string(r.Active) != "?" && string(r.Active) != "-" {
-				n.news = append(n.news, news{addr: string(r.Active), generation: r.Generation})
+			cn.active = r.Role == wire.RoleActive
+			cn.seenActive = cn.active
+			cn.generation = r.Generation
+			if !cn.active && string(r.Active) != "?" && string(r.Active) != "-" {
+				cn.notices = append(cn.notices, notice{addr: string(r.Active), generation: r.Generation})
 			}
 			return nil
 		case r.Code != wire.CodeClientInUse:
@@ -237,12 +235,11 @@ func (n *conn) hello() error {
 	return fmt.Errorf("the server refused the hello %d times: %s", maxHellos, wire.CodeClientInUse)
 }
 
-// welcome waits for the answer to a hello.
-func (n *conn) welcome() (r wire.Reply, err error) {
+func (cn *conn) readHelloReply() (r wire.Reply, err error) {
 	for {
-		line, ok := n.in.next()
+		line, ok := cn.in.next()
 		if !ok {
-			if err := n.in.fill(); err != nil {
+			if err := cn.in.fill(); err != nil {
 				return r, err
 			}
 			continue

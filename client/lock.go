@@ -10,56 +10,55 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Lock is a lock that was acquired. It ends once: released, detached, or lost.
-// Any number of goroutines may use it at once.
+// Lock is an acquired lock. It ends exactly once, by being released, detached or lost. It is safe
+// for concurrent use.
 //
-// That it has not ended is no proof that it is held: the program may have been
-// paused. A resource that must not be written by two checks the [Lock.Token]; see
-// the package fence.
+// A lock can expire right after the program has checked it, for example during a pause. A resource
+// that must never have two writers should check [Lock.Token]. See package
+// [github.com/caddylock/caddylock/client/fence].
 type Lock struct {
 	client *Client
 	key    string
 	token  uint64
-	values context.Context // the acquire's, for its values
-	// orphan is what the acquire may leave behind when the lock is released; or nil.
-	orphan *orphan
-	// guessed: nobody knows here when the lease began, so it may have been over when the grant came.
-	guessed bool
+	values context.Context // the context of the acquire, used only for its values
+	// toAbandon is passed to Client.abandon on release. It is usually nil.
+	toAbandon *abandonedAcquire
+	// deadlineGuessed reports whether the lease may have expired before the grant arrived. See
+	// startLease.
+	deadlineGuessed bool
 
-	mu       sync.Mutex
-	lease    time.Duration
-	deadline int64 // see Client.now, as for renewAt
-	// renews says that the lock is renewed; renewAt is when that is due, or noLimit.
-	renews  bool
-	renewAt int64
-	timer   *time.Timer // nil while the lock is young
-	err     error       // why it has ended; nil while it is held
-	// unreleased says that the server may still hold what is lost here.
-	unreleased bool
-	// done and ctx are made when they are asked for; keeping holds one while a
-	// keep is under way.
-	done    chan struct{}
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	keeping chan struct{}
-	// doubtful are the connections on which a keep may still be on its way, shortest
-	// the shortest lease that one asks for. They are those of who fills keeping.
-	doubtful []uint64
-	shortest time.Duration
+	mu        sync.Mutex
+	lease     time.Duration
+	deadline  int64
+	autoRenew bool
+	renewAt   int64       // when the next renewal is due, or noLimit
+	timer     *time.Timer // nil until the lock needs its own; see lockSet
+	err       error       // why the lock ended; nil while it is held
+	// needsRelease reports whether the lock expired by the client's clock, so that the server may
+	// still hold it.
+	needsRelease bool
+	// done, ctx and renewing are created on first use.
+	done     chan struct{}
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	renewing chan struct{} // a semaphore, full during a renewal
+	// unansweredConns are the connections on which a renewal may still be in transit, and
+	// unansweredLease is the shortest lease among those renewals. Both are guarded by renewing.
+	unansweredConns []uint64
+	unansweredLease time.Duration
 
-	// Guarded by the mutex of locks: whether it is in the list of the young, and
-	// its neighbours there.
-	young          bool
-	younger, older *Lock
+	// Membership in the list lockSet.fresh, guarded by lockSet.mu.
+	sharesTimer bool
+	next, prev  *Lock
 }
 
-// granted makes a lock of the answer to a.
-func (a *acquisition) granted(got *answer) (*Lock, error) {
-	l := &Lock{client: a.client, key: a.key, token: got.token, lease: a.o.lease, renews: a.o.renew, values: a.values}
-	l.leaseBegan(got.since, got.at, a.call.req.Wait != wire.Try)
-	soon := l.next() < 2*youngFor
-	if !a.client.locks.add(l) { // from here on its timer may run
-		a.client.background(func() { l.releaseUnheld() })
+// granted creates the Lock for a grant. If the client is closing, it releases the grant instead.
+func (a *acquisition) granted(res *result) (*Lock, error) {
+	l := &Lock{client: a.client, key: a.key, token: res.token, lease: a.opts.lease, autoRenew: a.opts.renew, values: a.values}
+	l.startLease(res.notBefore, res.received, a.call.req.Wait != wire.Try)
+	soon := l.untilDue() < 2*ownTimerAfter
+	if !a.client.locks.add(l) { // the lock's timer may fire from here on
+		a.client.background(l.releaseOnClose)
 		return nil, ErrClosed
 	}
 	a.client.count.acquired.Add(1)
@@ -69,102 +68,101 @@ func (a *acquisition) granted(got *answer) (*Lock, error) {
 	return l, nil
 }
 
-// leaseBegan works out the deadline from the two moments between which the lease
-// began. If others held the key and nothing was answered on the connection for a
-// while, they are far apart. Then a renewal at once, even of a lock that is not
-// renewed otherwise, makes sure; and until it is answered a short lease counts as
-// half over rather than as over. A try waited for nobody, so its lease began when
-// it was sent, at the earliest.
-func (l *Lock) leaseBegan(earliest, latest int64, waited bool) {
+// startLease sets the deadline and the first renewal of a lease that began between earliest and
+// latest.
+//
+// The two are far apart if the acquire waited on a quiet connection. The lock is then renewed at
+// once to get an exact deadline, even without autoRenew. Until then, the client guesses that at
+// least half of the lease remains. An acquire that could not wait needs no guess, because the
+// server decided it on arrival.
+func (l *Lock) startLease(earliest, latest int64, waited bool) {
 	l.deadline = earliest + int64(l.lease)
 	if half := latest + int64(l.lease/2); waited && half > l.deadline {
-		l.deadline, l.guessed = half, true
+		l.deadline, l.deadlineGuessed = half, true
 	}
 	switch {
 	case latest-earliest > int64(l.lease/10):
 		l.renewAt = latest
-	case l.renews:
+	case l.autoRenew:
 		l.renewAt = earliest + int64(l.lease/3)
 	default:
 		l.renewAt = noLimit
 	}
 }
 
-// confirm asks whether a lock is held whose deadline is a guess: whoever was stopped while it
-// waited must not begin beside the next holder. If not, or if ctx ends first, the lock has
-// ended. If no server answers, the guess stands until it is over.
+// confirm renews a lock with a guessed deadline and reports whether it is still held. Otherwise a
+// process that was paused while it waited could start work alongside the next holder. If no server
+// replies, the guessed deadline applies. If the lock is lost or ctx ends, confirm releases it.
 func (l *Lock) confirm(ctx context.Context) (held bool) {
-	within, cancel := context.WithDeadline(ctx, l.Deadline())
+	renewCtx, cancel := context.WithDeadline(ctx, l.Deadline())
 	defer cancel()
-	_ = l.keepNow(within, 0)
+	_ = l.renewForCaller(renewCtx, 0)
 	if ctx.Err() == nil && l.Err() == nil {
 		return true
 	}
 	released := make(chan struct{})
 	l.client.background(func() {
 		defer close(released)
-		_ = l.Release(l.client.life)
+		_ = l.Release(l.client.lifetime)
 	})
-	patience, stop := cleanUpTime(ctx)
+	cleanupCtx, stop := cleanupContext(ctx)
 	defer stop()
 	select {
 	case <-released:
-	case <-patience.Done():
+	case <-cleanupCtx.Done():
 	}
 	return false
 }
 
-// next is how long there is nothing to do: then to renew, or to end.
-func (l *Lock) next() time.Duration {
+// untilDue returns the time until the next renewal or the deadline, whichever comes first.
+func (l *Lock) untilDue() time.Duration {
 	return time.Duration(min(l.renewAt, l.deadline) - l.client.now())
 }
 
-// setTimer has the lock wake up when there is something to do, unless it has ended.
+// setTimer schedules the next tick, unless the lock has ended.
 func (l *Lock) setTimer() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.resetTimer()
+	l.setTimerLocked()
 }
 
-func (l *Lock) resetTimer() {
+func (l *Lock) setTimerLocked() {
 	switch {
 	case l.err != nil:
 	case l.timer == nil:
-		l.timer = time.AfterFunc(l.next(), l.tick)
+		l.timer = time.AfterFunc(l.untilDue(), l.tick)
 	default:
-		l.timer.Reset(l.next())
+		l.timer.Reset(l.untilDue())
 	}
 }
 
-// Key returns the key.
+// Key returns the locked key.
 func (l *Lock) Key() string { return l.key }
 
-// Token returns the fencing token: greater than that of any earlier grant of any
-// key. It is at most 2^63-1, and larger than a JSON number can be relied upon to
-// hold.
+// Token returns the fencing token, which is greater than the token of every earlier grant of any
+// key. It is at most 2^63-1. Encode it as a string in JSON, where a number would lose precision.
 func (l *Lock) Token() uint64 { return l.token }
 
-// Deadline returns when the lease ends unless it is renewed or kept before, by
-// this process's monotonic clock. It is not after the server's end, but in one
-// case: a grant that was waited for took longer than half the lease to arrive, and
-// the renewal that is sent then is not answered either.
+// Deadline returns when the lease expires unless it is renewed, by this process's monotonic clock.
+// It is never later than the server's deadline, with one exception: the acquire waited, its grant
+// took more than half the lease to arrive, and the renewal sent to confirm it got no reply.
 func (l *Lock) Deadline() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.client.born.Add(time.Duration(l.deadline))
+	return l.client.created.Add(time.Duration(l.deadline))
 }
 
-// Err returns nil while the lock is held; [ErrReleased] after it was released or
-// detached, which matches [ErrClosed], too, if Close did that; a [*LostError],
-// which matches [ErrLost], if it was lost.
+// Err returns nil while the lock is held. After a release or a detach, the error matches
+// [ErrReleased], and also [ErrClosed] if [Client.Close] released the lock. After a loss it is a
+// [*LostError], which matches [ErrLost].
 func (l *Lock) Err() error {
 	l.mu.Lock()
 	err := l.err
-	over := err == nil && l.client.now() >= l.deadline
-	l.unreleased = l.unreleased || over
+	expired := err == nil && l.client.now() >= l.deadline
+	l.needsRelease = l.needsRelease || expired
 	l.mu.Unlock()
-	if over {
-		// The timer has not had its turn yet.
+	if expired {
+		// The timer has not fired yet.
 		return l.lose(ErrLeaseOver)
 	}
 	return err
@@ -183,9 +181,8 @@ func (l *Lock) Done() <-chan struct{} {
 	return l.done
 }
 
-// Context returns a context that ends when the lock does, with what [Lock.Err]
-// says as its cause. It has the values of the acquire's context, but neither its
-// end nor its deadline.
+// Context returns a context that is cancelled when the lock ends, with [Lock.Err] as its cause. It
+// inherits the values of the acquire's context, but not its cancellation or deadline.
 func (l *Lock) Context() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -198,9 +195,9 @@ func (l *Lock) Context() context.Context {
 	return l.ctx
 }
 
-// end ends the lock, for the reason err, unless it has ended. It returns why it
-// has ended before.
-func (l *Lock) end(err error) (before error) {
+// end ends the lock with err and returns nil. If the lock has already ended, it returns the earlier
+// reason.
+func (l *Lock) end(err error) (earlier error) {
 	l.mu.Lock()
 	if l.err != nil {
 		defer l.mu.Unlock()
@@ -222,93 +219,88 @@ func (l *Lock) end(err error) (before error) {
 	return nil
 }
 
-// lose ends the lock because of reason.
+// lose ends the lock as lost, unless it has already ended. It returns the lock's error.
 func (l *Lock) lose(reason error) error {
 	lost := &LostError{Key: l.key, Token: l.token, Reason: reason}
-	if before := l.end(lost); before != nil {
-		return before
+	if earlier := l.end(lost); earlier != nil {
+		return earlier
 	}
 	c := l.client
 	c.count.lost.Add(1)
-	c.o.log.Warn("lock lost", "key", l.key, "token", wire.FormatToken(l.token), "reason", reason)
+	c.opts.log.Warn("lock lost", "key", l.key, "token", wire.FormatToken(l.token), "reason", reason)
 	return lost
 }
 
-// Release ends the lock and gives it back. The lock has ended here when it
-// returns, whatever it returns: nothing is left to do but to report an error.
+// Release ends the lock and releases it at the server. The lock has ended even if Release returns
+// an error, so there is no need to retry.
 //
-// A context that is over does not keep the release from the server: it is then
-// sent all the same, the call waits up to a second for the answer, and the release
-// goes on in the background, as it does when ctx ends later, or when no server has
-// answered for 5 seconds: until one does, the lease is over, or the client is closed.
+// If ctx has already ended, Release still sends the request and waits up to a second for the reply.
+// If ctx ends or 5 seconds pass without a reply, the client retries in the background until a
+// server replies, the lease expires or the client is closed.
 //
-// It returns [ErrLost] if the lock was lost before, also if it is only now that
-// the server says so; [ErrReleased] if it was released or detached before; an
-// error that matches ctx's, or [ErrUnavailable], if no answer came yet.
+// The error matches [ErrLost] if the lock was lost, even if only this request reveals that, and
+// [ErrReleased] if it was already released or detached. It matches [ErrUnavailable] or the
+// context's error if no reply has arrived yet.
 func (l *Lock) Release(ctx context.Context) error {
-	// In flight before the lock ends: a Close that does not find it any more waits.
+	// Register before ending the lock, so that Close either finds the lock or waits for us.
 	l.client.inflight.Add(1)
-	defer l.client.end()
-	_ = l.Err() // ends it if its lease is over: its timer may not have had its turn yet
-	if before := l.end(ErrReleased); before != nil {
+	defer l.client.endOp()
+	_ = l.Err() // ends an expired lock whose timer has not fired yet
+	if earlier := l.end(ErrReleased); earlier != nil {
 		l.releaseLost(ctx)
-		return fmt.Errorf("release %q: %w", l.key, before)
+		return fmt.Errorf("release %q: %w", l.key, earlier)
 	}
-	defer l.client.abandon(l.orphan)
-	return l.orLost(l.client.release(ctx, l.key, l.token, time.Until(l.Deadline())))
+	defer l.client.abandon(l.toAbandon)
+	return l.notHeldAsLost(l.client.release(ctx, l.key, l.token, time.Until(l.Deadline())))
 }
 
-// orLost makes a loss of the news that a lock that was held here is not.
-func (l *Lock) orLost(err error) error {
-	if err == nil {
-		return nil
-	}
-	if notHeld := asNotHeld(err); notHeld != nil {
+// notHeldAsLost turns the NotHeldError of a release into a LostError.
+func (l *Lock) notHeldAsLost(err error) error {
+	if notHeld, ok := errors.AsType[*NotHeldError](err); ok {
 		l.client.count.lost.Add(1)
 		return fmt.Errorf("release %q: %w", l.key, &LostError{Key: l.key, Token: l.token, Reason: notHeld})
 	}
 	return err
 }
 
-// releaseLost releases what is lost by this client's clock only: a renewal whose
-// answer did not come may have reached the server. It also abandons the orphan of
-// any lost lock.
+// releaseLost cleans up after a lost lock. It abandons the acquire, and releases a lock that
+// expired only by the client's clock, because an unanswered renewal may have extended it.
 func (l *Lock) releaseLost(ctx context.Context) {
 	l.mu.Lock()
-	unreleased := l.unreleased
-	l.unreleased = false
-	var left *orphan
+	unreleased := l.needsRelease
+	l.needsRelease = false
+	var record *abandonedAcquire
 	if errors.Is(l.err, ErrLost) { // A cancel would release a detached lock.
-		left, l.orphan = l.orphan, nil
+		record, l.toAbandon = l.toAbandon, nil
 	}
 	l.mu.Unlock()
-	l.client.abandon(left)
-	if !unreleased || l.client.begin() != nil {
+	l.client.abandon(record)
+	if !unreleased || l.client.beginOp() != nil {
 		return
 	}
-	defer l.client.end()
-	// Whether it was still there is of no interest: it was lost.
+	defer l.client.endOp()
+	// The caller reports the loss, whatever the server replies.
 	_ = l.client.release(ctx, l.key, l.token, l.currentLease())
 }
 
-// releaseUnheld releases a lock that nobody was given.
-func (l *Lock) releaseUnheld() {
-	if err := l.client.release(l.client.life, l.key, l.token, 0); err != nil {
-		l.client.o.log.Warn("could not release a lock: its lease will end it", "key", l.key, "token", wire.FormatToken(l.token), "error", err)
+// releaseOnClose releases a lock on behalf of Close and logs a failure.
+func (l *Lock) releaseOnClose() {
+	if err := l.client.release(l.client.lifetime, l.key, l.token, 0); err != nil {
+		l.client.logFailedRelease(l.key, l.token, err)
 	}
 }
 
-// Detach hands the lock on: it ends here and is renewed no more, but stays at the
-// server until its lease ends, or until somebody who was told the token keeps or
-// releases it with [Client.Keep] or [Client.Release]. Close does not release it.
-// It does nothing to a lock that has ended.
+// Detach ends the lock in this client without releasing it. The client stops renewing it, and
+// [Client.Close] does not release it. The server keeps the lock until its lease expires. Meanwhile
+// another process can take it over by passing the token to [Client.Keep] or [Client.Release].
+// Detach has no effect on a lock that has ended.
 func (l *Lock) Detach() { _ = l.end(ErrReleased) }
 
-// releaseAll releases the locks that are held, all at once.
+// releaseAll releases all held locks concurrently.
 func (c *Client) releaseAll() {
 	for _, l := range c.locks.close() {
 		if l.end(fmt.Errorf("%w: %w", ErrReleased, ErrClosed)) == nil {
-			c.background(l.releaseUnheld)
+			c.background(l.releaseOnClose)
 		}
 	}
 }

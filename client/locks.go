@@ -1,111 +1,114 @@
 package client
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
 
-// youngFor is how long a lock goes without a timer of its own: most are released
-// before they need one.
-const youngFor = 100 * time.Millisecond
+// ownTimerAfter is the longest time that a lock goes without a timer of its own.
+const ownTimerAfter = 100 * time.Millisecond
 
-// locks are the locks that a client holds: in a list while they are young, by
-// token after that.
-type locks struct {
-	mu     sync.Mutex
-	young  *Lock // the first of the list
-	youngs int
-	timer  *time.Timer // grows up those that are young
-	ticks  bool        // the timer runs
-	old    map[uint64]*Lock
-	closed bool
+// lockSet holds the locks of a client. Most locks are released within moments, so a new lock only
+// joins a linked list with one shared timer. If it is still held when that timer fires, it gets a
+// map entry and its own timer.
+type lockSet struct {
+	mu           sync.Mutex
+	fresh        *Lock // head of the list of new locks
+	freshCount   int
+	timer        *time.Timer // runs startOwnTimers
+	timerRunning bool
+	byToken      map[uint64]*Lock // all other locks
+	closed       bool
 }
 
-func (s *locks) init() {
-	s.old = make(map[uint64]*Lock)
-	s.timer = time.AfterFunc(youngFor, s.growUp)
+func (s *lockSet) init() {
+	s.byToken = make(map[uint64]*Lock)
+	s.timer = time.AfterFunc(ownTimerAfter, s.startOwnTimers)
 	s.timer.Stop()
 }
 
-// add takes in a lock, unless the client is closing.
-func (s *locks) add(l *Lock) bool {
+// add adds l and returns true, unless the set is closed.
+func (s *lockSet) add(l *Lock) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return false
 	}
-	if !s.ticks {
-		s.ticks = true
-		s.timer.Reset(youngFor)
+	if !s.timerRunning {
+		s.timerRunning = true
+		s.timer.Reset(ownTimerAfter)
 	}
-	s.youngs++
-	l.young, l.younger = true, s.young
-	if s.young != nil {
-		s.young.older = l
+	s.freshCount++
+	l.sharesTimer, l.next = true, s.fresh
+	if s.fresh != nil {
+		s.fresh.prev = l
 	}
-	s.young = l
+	s.fresh = l
 	return true
 }
 
-func (s *locks) remove(l *Lock) {
+func (s *lockSet) remove(l *Lock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !l.young {
-		delete(s.old, l.token)
+	if !l.sharesTimer {
+		delete(s.byToken, l.token)
 		return
 	}
-	s.youngs--
-	if l.younger != nil {
-		l.younger.older = l.older
+	s.freshCount--
+	if l.next != nil {
+		l.next.prev = l.prev
 	}
-	if l.older != nil {
-		l.older.younger = l.younger
+	if l.prev != nil {
+		l.prev.next = l.next
 	} else {
-		s.young = l.younger
+		s.fresh = l.next
 	}
-	l.young, l.younger, l.older = false, nil, nil
+	l.sharesTimer, l.next, l.prev = false, nil, nil
 }
 
-// growUp gives those that were young timers of their own.
-func (s *locks) growUp() {
-	for _, l := range s.takeYoung() {
+// startOwnTimers gives each new lock its own timer.
+func (s *lockSet) startOwnTimers() {
+	for _, l := range s.moveFresh() {
 		l.setTimer()
 	}
 }
 
-func (s *locks) takeYoung() (grown []*Lock) {
+// moveFresh moves the new locks from the list to the map and returns them.
+func (s *lockSet) moveFresh() (moved []*Lock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for l := s.young; l != nil; {
-		next := l.younger
-		l.young, l.younger, l.older = false, nil, nil
-		s.old[l.token] = l
-		grown = append(grown, l)
+	for l := s.fresh; l != nil; {
+		next := l.next
+		l.sharesTimer, l.next, l.prev = false, nil, nil
+		s.byToken[l.token] = l
+		moved = append(moved, l)
 		l = next
 	}
-	s.young, s.youngs, s.ticks = nil, 0, false
-	return grown
+	s.fresh, s.freshCount, s.timerRunning = nil, 0, false
+	return moved
 }
 
-func (s *locks) holds(token uint64) bool {
+func (s *lockSet) holds(token uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for l := s.young; l != nil; l = l.younger {
+	for l := s.fresh; l != nil; l = l.next {
 		if l.token == token {
 			return true
 		}
 	}
-	return s.old[token] != nil
+	return s.byToken[token] != nil
 }
 
-func (s *locks) size() int {
+func (s *lockSet) size() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.old) + s.youngs
+	return len(s.byToken) + s.freshCount
 }
 
-// close admits no more locks and returns those that are held.
-func (s *locks) close() (held []*Lock) {
+// close rejects further locks and returns the held ones.
+func (s *lockSet) close() []*Lock {
 	s.mu.Lock()
 	s.closed = true
 	s.timer.Stop()
@@ -113,19 +116,16 @@ func (s *locks) close() (held []*Lock) {
 	return s.list()
 }
 
-func (s *locks) list() (held []*Lock) {
-	s.growUp()
+func (s *lockSet) list() []*Lock {
+	s.startOwnTimers()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, l := range s.old {
-		held = append(held, l)
-	}
-	return held
+	return slices.Collect(maps.Values(s.byToken))
 }
 
-// renew has all locks renewed at once, also those that are not renewed otherwise.
-func (s *locks) renew() {
+// renewAll renews every lock now, including locks without autoRenew.
+func (s *lockSet) renewAll() {
 	for _, l := range s.list() {
-		l.renewNow()
+		l.scheduleRenewalNow()
 	}
 }

@@ -12,317 +12,307 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// nodesOf counts the requests about keys at each node, without those that take something
-// back.
-func nodesOf(requests []asked) map[string]int {
+// countByNode counts the requests with a key at each node, except cancels.
+func countByNode(requests []request) map[string]int {
 	used := make(map[string]int)
 	for _, a := range requests {
 		if len(a.Key) > 0 && a.Op != wire.OpCancel {
-			used[a.s.node.addr]++
+			used[a.session.node.addr]++
 		}
 	}
 	return used
 }
 
-func TestOnlyTheActiveNodeIsAsked(t *testing.T) {
+func TestOnlyActiveNodeGetsRequests(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, w *world) {
-		w.moveSilently(nodeB)
-		c := w.client([]string{nodeA, nodeB, nodeC})
+	simulate(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, fx *fixture) {
+		fx.activateSilently(nodeB)
+		c := fx.client([]string{nodeA, nodeB, nodeC})
 		for range 10 {
-			w.release(w.acquire(c, "k"))
+			fx.release(fx.acquire(c, "k"))
 		}
-		if used := nodesOf(w.requests(0)); used[nodeB] != 20 || len(used) != 1 {
-			t.Errorf("requests by node: %v, want all at the active", used)
+		if used := countByNode(fx.requests(0)); used[nodeB] != 20 || len(used) != 1 {
+			t.Errorf("requests by node: got %v, want all at the active", used)
 		}
 	})
 }
 
-func TestARedirectIsFollowedToAnAddressNotGiven(t *testing.T) {
+func TestRedirectToUnlistedAddressIsFollowed(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		w.moveSilently(nodeB)
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		fx.activateSilently(nodeB)
 		start := time.Now()
-		c := w.client([]string{nodeA})
+		c := fx.client([]string{nodeA})
 		for range 10 {
-			w.release(w.acquire(c, "k"))
+			fx.release(fx.acquire(c, "k"))
 		}
-		if used := nodesOf(w.requests(0)); used[nodeB] != 20 || time.Since(start) > time.Second {
-			t.Errorf("requests by node: %v, after %s", used, time.Since(start))
+		if used := countByNode(fx.requests(0)); used[nodeB] != 20 || time.Since(start) > time.Second {
+			t.Errorf("requests by node: got %v after %s, want 20 at node B within 1s", used, time.Since(start))
 		}
 	})
 }
 
-// TestANoticeIsFollowedToAnAddressNotGiven: with a lock held and one waited for.
-func TestANoticeIsFollowedToAnAddressNotGiven(t *testing.T) {
+func TestNoticeOfUnlistedAddressIsFollowed(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "mine")
-		w.hold("k", time.Hour)
-		got := w.acquireLater(t.Context(), c, "k")
-		w.move(nodeB)
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "mine")
+		fx.hold("k", time.Hour)
+		got := fx.acquireAsync(t.Context(), c, "k")
+		fx.activate(nodeB)
 		synctest.Wait()
-		w.stop(nodeA)
+		fx.stop(nodeA)
 		time.Sleep(3 * time.Second)
-		pending(t, got)
-		w.let("k")
-		w.release(w.granted(got))
+		checkPending(t, got)
+		fx.free("k")
+		fx.release(fx.awaitGrant(got))
 		time.Sleep(time.Minute)
 		if lock.Err() != nil {
-			t.Errorf("the lock held over the move ended: %v", lock.Err())
+			t.Errorf("the lock ended in the failover: %v", lock.Err())
 		}
-		w.release(lock)
+		fx.release(lock)
 	})
 }
 
-// TestANewActiveNodeIsUsedAtOnce: by who has asked everywhere in vain, and by who has
-// dialled it the moment before.
-func TestANewActiveNodeIsUsedAtOnce(t *testing.T) {
+// One client is backing off after trying every node, and the other has only just connected.
+func TestNewActiveNodeIsUsedAtOnce(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
 		nodes := []string{nodeA, nodeB}
-		old := w.client(nodes)
+		old := fx.client(nodes)
 		for i := range 4 {
-			w.locked(func() { w.active = "" })
-			asked := w.acquireLater(t.Context(), old, "asked")
+			fx.locked(func() { fx.active = "" })
+			retrying := fx.acquireAsync(t.Context(), old, "asked")
 			time.Sleep(time.Second)
-			dialled := w.acquireLater(t.Context(), w.client(nodes), "dialled")
-			pending(t, asked)
-			pending(t, dialled)
-			w.move(nodes[i%2])
+			dialled := fx.acquireAsync(t.Context(), fx.client(nodes), "dialled")
+			checkPending(t, retrying)
+			checkPending(t, dialled)
+			fx.activate(nodes[i%2])
 			start := time.Now()
-			w.release(w.granted(asked))
-			w.release(w.granted(dialled))
+			fx.release(fx.awaitGrant(retrying))
+			fx.release(fx.awaitGrant(dialled))
 			if took := time.Since(start); took != 0 {
-				t.Errorf("after move %d it takes %s until keys are granted", i, took)
+				t.Errorf("failover %d: got the grants after %s, want 0s", i, took)
 			}
 		}
 	})
 }
 
-// TestRepeatedReleasesLetOthersPass: those of the last seconds are told again to a new
-// active node, the latest first, and nobody waits behind thousands of them.
-func TestRepeatedReleasesLetOthersPass(t *testing.T) {
+func TestReplayDoesNotDelayNewRequests(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB})
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
 		const pairs = 1000
 		var last uint64
 		for range pairs {
-			lock := w.acquire(c, "k")
+			lock := fx.acquire(c, "k")
 			last = lock.Token()
-			w.release(lock)
+			fx.release(lock)
 		}
-		before := len(w.requests(0))
-		w.move(nodeB)
+		before := len(fx.requests(0))
+		fx.activate(nodeB)
 		synctest.Wait()
-		w.release(w.acquire(c, "k"))
-		at := w.requests(0)[before:]
-		if first := at[slices.IndexFunc(at, func(a asked) bool { return a.Op == wire.OpRelease })]; first.Token != last {
-			t.Errorf("the first release repeated is that of %d, want that of %d, the latest", first.Token, last)
+		fx.release(fx.acquire(c, "k"))
+		at := fx.requests(0)[before:]
+		if first := at[slices.IndexFunc(at, func(a request) bool { return a.Op == wire.OpRelease })]; first.Token != last {
+			t.Errorf("the replay starts with token %d, want the latest, %d", first.Token, last)
 		}
-		if n := slices.IndexFunc(at, func(a asked) bool { return a.Op == wire.OpAcquire }); n > pairs/10 {
-			t.Errorf("the next acquire came after %d other requests", n)
+		if n := slices.IndexFunc(at, func(a request) bool { return a.Op == wire.OpAcquire }); n > pairs/10 {
+			t.Errorf("the next acquire came after %d other requests, want at most %d", n, pairs/10)
 		}
 		time.Sleep(time.Second)
-		if n := len(w.requests(wire.OpRelease)); n != 2*pairs+1 {
-			t.Errorf("%d releases were sent, want %d", n, 2*pairs+1)
+		if n := len(fx.requests(wire.OpRelease)); n != 2*pairs+1 {
+			t.Errorf("got %d releases, want %d", n, 2*pairs+1)
 		}
 	})
 }
 
-func TestAnAcquireThatWaitsMovesWithTheRole(t *testing.T) {
+func TestWaitersKeepOrderAcrossHandoffs(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		one, two := w.client([]string{nodeA, nodeB}), w.client([]string{nodeB, nodeA})
-		w.hold("k", time.Hour)
-		first := w.acquireLater(t.Context(), one, "k", client.WithWait(time.Minute))
-		second := w.acquireLater(t.Context(), two, "k")
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		one, two := fx.client([]string{nodeA, nodeB}), fx.client([]string{nodeB, nodeA})
+		fx.hold("k", time.Hour)
+		first := fx.acquireAsync(t.Context(), one, "k", client.WithWait(time.Minute))
+		second := fx.acquireAsync(t.Context(), two, "k")
 		for i := range 10 {
 			time.Sleep(time.Second)
-			w.move([]string{nodeB, nodeA}[i%2])
+			fx.activate([]string{nodeB, nodeA}[i%2])
 			time.Sleep(time.Second)
-			if _, waiters := w.holder("k"); waiters != 2 {
-				t.Fatalf("%d wait after move %d, want 2", waiters, i)
+			if _, waiters := fx.holder("k"); waiters != 2 {
+				t.Fatalf("got %d waiters after handoff %d, want 2", waiters, i)
 			}
 		}
-		pending(t, first)
-		w.let("k")
-		lock := w.granted(first)
-		pending(t, second)
-		w.release(lock)
-		w.release(w.granted(second))
+		checkPending(t, first)
+		fx.free("k")
+		lock := fx.awaitGrant(first)
+		checkPending(t, second)
+		fx.release(lock)
+		fx.release(fx.awaitGrant(second))
 	})
 }
 
-// TestAnAddressThatCannotBeDialledIsForgotten: the own list counts again.
-func TestAnAddressThatCannotBeDialledIsForgotten(t *testing.T) {
+func TestUnreachableHintIsDropped(t *testing.T) {
 	t.Parallel()
-	for name, how := range map[string]string{"by an answer": "", "by a notice": "M nowhere.test:1 1999999999"} {
+	for name, notice := range map[string]string{"by an answer": "", "by a notice": "M nowhere.test:1 1999999999"} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA, nodeB})
-				if how != "" {
-					w.say(nodeA, how)
-					w.say(nodeB, how)
+			simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA, nodeB})
+				if notice != "" {
+					fx.broadcast(nodeA, notice)
+					fx.broadcast(nodeB, notice)
 				} else {
-					w.on(nodeA, times(2, wire.OpAcquire, action{say: "M#1 nowhere.test:1 A k"}))
+					fx.intercept(nodeA, times(2, wire.OpAcquire, action{reply: "M#1 nowhere.test:1 A k"}))
 				}
-				w.release(w.acquire(c, "k"))
+				fx.release(fx.acquire(c, "k"))
 				time.Sleep(2 * time.Minute)
-				if n := len(w.dialsTo("nowhere.test:1")); n > 40 {
-					t.Errorf("%d dials to an address that does not exist", n)
+				if n := len(fx.dialsTo("nowhere.test:1")); n > 40 {
+					t.Errorf("got %d dials to the unknown address, want at most 40", n)
 				}
 			})
 		})
 	}
 }
 
-func TestNodesThatPointAtEachOtherAreNotAskedWithoutEnd(t *testing.T) {
+func TestRedirectLoopEndsInErrUnavailable(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
 		for addr, other := range map[string]string{nodeA: nodeB, nodeB: nodeA} {
-			w.on(addr, func(_ *session, r *wire.Request) action {
+			fx.intercept(addr, func(_ *session, r *wire.Request) action {
 				if len(r.Key) == 0 || r.Op == wire.OpCancel {
 					return action{}
 				}
-				return action{say: fmt.Sprintf("M#%d %s %c %s", r.Tag, other, r.Op, r.Key)}
+				return action{reply: fmt.Sprintf("M#%d %s %c %s", r.Tag, other, r.Op, r.Key)}
 			})
 		}
-		c, start := w.client([]string{nodeA, nodeB}), time.Now()
+		c, start := fx.client([]string{nodeA, nodeB}), time.Now()
 		_, err := c.Acquire(t.Context(), "k")
-		matches(t, err, client.ErrUnavailable)
+		checkIs(t, err, client.ErrUnavailable)
 		if took := time.Since(start); took > 7*time.Second {
-			t.Errorf("it took %s", took)
+			t.Errorf("took %s, want at most 7s", took)
 		}
-		if n := len(w.requests(wire.OpAcquire)); n < 2 || n > 60 {
-			t.Errorf("%d requests were sent", n)
+		if n := len(fx.requests(wire.OpAcquire)); n < 2 || n > 60 {
+			t.Errorf("got %d acquires, want 2 to 60", n)
 		}
-		w.on("", nil)
-		w.release(w.acquire(c, "k"))
+		fx.intercept("", nil)
+		fx.release(fx.acquire(c, "k"))
 	})
 }
 
-// TestANoticeOfTheOwnAddressIsANewConnection: without an error to anybody.
-func TestANoticeOfTheOwnAddressIsANewConnection(t *testing.T) {
+func TestNoticeOfOwnAddressReplacesConnection(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "mine")
-		w.hold("k", time.Hour)
-		got := w.acquireLater(t.Context(), c, "k")
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "mine")
+		fx.hold("k", time.Hour)
+		got := fx.acquireAsync(t.Context(), c, "k")
 		var old []*session
-		w.locked(func() {
-			for s := range w.nodes[nodeA].sessions {
+		fx.locked(func() {
+			for s := range fx.nodes[nodeA].sessions {
 				old = append(old, s)
-				s.say(fmt.Sprintf("M %s %d", nodeA, w.generation))
+				s.send(fmt.Sprintf("M %s %d", nodeA, fx.generation))
 			}
 		})
 		time.Sleep(time.Second)
-		w.release(w.acquire(c, "other"))
-		requests := w.requests(wire.OpRelease)
-		if s := requests[len(requests)-1].s; s == old[0] || s == old[1] {
+		fx.release(fx.acquire(c, "other"))
+		requests := fx.requests(wire.OpRelease)
+		if s := requests[len(requests)-1].session; s == old[0] || s == old[1] {
 			t.Error("the old connection is still used")
 		}
 		for _, s := range old {
 			_ = s.link.server.Close()
 		}
-		pending(t, got)
-		w.let("k")
-		w.release(w.granted(got))
+		checkPending(t, got)
+		fx.free("k")
+		fx.release(fx.awaitGrant(got))
 		if lock.Err() != nil {
-			t.Errorf("the lock held ended: %v", lock.Err())
+			t.Errorf("the held lock ended: %v", lock.Err())
 		}
-		w.release(lock)
-		if n := len(w.open(nodeA)); n != 2 {
-			t.Errorf("%d connections, want 2", n)
-		}
+		fx.release(lock)
+		checkEqual(t, "connections", len(fx.openLinks(nodeA)), 2)
 	})
 }
 
-// TestANoticeOfTheOwnAddressAgainAndAgain is no storm.
-func TestANoticeOfTheOwnAddressAgainAndAgain(t *testing.T) {
+func TestRepeatedReplacementsAreRateLimited(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.locked(func() {
-			n := w.nodes[nodeA]
-			n.greeting = func(_ *session, r *wire.Request) (string, bool) {
-				return line(n.helloReply(r)) + fmt.Sprintf("\nM %s %d", nodeA, n.generation()), true
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.locked(func() {
+			n := fx.nodes[nodeA]
+			n.onHello = func(_ *session, r *wire.Request) (string, bool) {
+				return formatReply(n.helloReply(r)) + fmt.Sprintf("\nM %s %d", nodeA, n.generation()), true
 			}
 		})
-		w.trouble(func(l *link) {
+		fx.onConnect(func(l *fakeLink) {
 			if l.index > 5000 {
-				w.set(nodeA, hangs)
+				fx.setDialMode(nodeA, dialHangs)
 			}
 		})
-		c := w.client([]string{nodeA})
-		w.release(w.acquire(c, "k"))
+		c := fx.client([]string{nodeA})
+		fx.release(fx.acquire(c, "k"))
 		time.Sleep(10 * time.Second)
-		if n := len(w.dialsTo(nodeA)); n > 150 {
-			t.Errorf("%d dials in 10 s", n)
+		if n := len(fx.dialsTo(nodeA)); n > 150 {
+			t.Errorf("got %d dials in 10s, want at most 150", n)
 		}
-		w.locked(func() { w.nodes[nodeA].greeting = nil })
+		fx.locked(func() { fx.nodes[nodeA].onHello = nil })
 	})
 }
 
-// TestAGrantThatNobodyHeardOfIsCancelled: a node was cut off just after it, and is the
-// active one again when the same acquire is long over at another node.
-func TestAGrantThatNobodyHeardOfIsCancelled(t *testing.T) {
+// Node A is partitioned right after the grant. It becomes active again when the same acquire has
+// finished at node B.
+func TestUnseenGrantOfPartitionedNodeIsCancelled(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		w.leaves = true
-		c := w.client([]string{nodeA, nodeB})
-		w.on(nodeA, times(1, wire.OpAcquire, action{cutAfter: true}))
-		w.net.set(nodeA, refuses)
-		got := w.acquireLater(t.Context(), c, "k")
-		generation := w.generation + 10
-		w.claim(nodeB, generation)
-		w.say(nodeB, fmt.Sprintf("M %s %d", nodeB, generation))
-		lock := w.granted(got)
-		if token, _ := w.holder("k"); token == 0 || token == lock.Token() {
-			t.Fatalf("the node that was cut off has %d, and the client %d", token, lock.Token())
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		fx.allowLeftovers = true
+		c := fx.client([]string{nodeA, nodeB})
+		fx.intercept(nodeA, times(1, wire.OpAcquire, action{resetAfter: true}))
+		fx.net.setDialMode(nodeA, dialRefused)
+		got := fx.acquireAsync(t.Context(), c, "k")
+		generation := fx.generation + 10
+		fx.splitOff(nodeB, generation)
+		fx.broadcast(nodeB, fmt.Sprintf("M %s %d", nodeB, generation))
+		lock := fx.awaitGrant(got)
+		if token, _ := fx.holder("k"); token == 0 || token == lock.Token() {
+			t.Fatalf("got token %d at the partitioned node and %d at the client, want two different grants", token, lock.Token())
 		}
-		w.release(lock)
-		w.start(nodeA)
-		w.locked(func() {
-			w.nodes[nodeB].claim = 0
-			w.generation += 20
+		fx.release(lock)
+		fx.start(nodeA)
+		fx.locked(func() {
+			fx.nodes[nodeB].splitGeneration = 0
+			fx.generation += 20
 		})
-		w.say(nodeB, fmt.Sprintf("M %s %d", nodeA, w.generation))
+		fx.broadcast(nodeB, fmt.Sprintf("M %s %d", nodeA, fx.generation))
 		time.Sleep(10 * time.Second)
-		if token, _ := w.holder("k"); token != 0 {
-			t.Errorf("token %d still holds the key", token)
+		if token, _ := fx.holder("k"); token != 0 {
+			t.Errorf("got holder %d, want none", token)
 		}
 	})
 }
 
-func TestAHandoffUnderLoadIsSeenByNobody(t *testing.T) {
+func TestHandoffUnderLoadFailsNoCall(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB})
+	simulate(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		done := make(chan int)
 		for i := range 20 {
-			go func() { done <- pairs(ctx, t, c, fmt.Sprint(i%5)) }()
+			go func() { done <- lockRepeatedly(ctx, t, c, fmt.Sprint(i%5)) }()
 		}
 		for i := range scaled(40, 3) {
 			time.Sleep(time.Second)
-			w.move([]string{nodeA, nodeB, nodeC}[i%3])
+			fx.activate([]string{nodeA, nodeB, nodeC}[i%3])
 		}
 		cancel()
 		for range 20 {
 			if n := <-done; n < 10 {
-				t.Errorf("a goroutine came through %d times", n)
+				t.Errorf("a worker got the lock %d times, want at least 10", n)
 			}
 		}
 		synctest.Wait()
 	})
 }
 
-// pairs acquires and releases until the context ends; nothing else may fail.
-func pairs(ctx context.Context, t *testing.T, c *client.Client, key string) (n int) {
+// lockRepeatedly acquires and releases key until ctx ends, and returns the number of grants.
+func lockRepeatedly(ctx context.Context, t *testing.T, c *client.Client, key string) (n int) {
 	for ctx.Err() == nil {
 		lock, err := c.Acquire(ctx, key)
 		if err != nil {
@@ -340,18 +330,18 @@ func pairs(ctx context.Context, t *testing.T, c *client.Client, key string) (n i
 	return n
 }
 
-// TestOneLiveNodeIsEnough: the one of the greater generation is gone for good.
+// The node with the newer generation never returns.
 func TestOneLiveNodeIsEnough(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		w.claim(nodeB, w.generation+10)
-		c := w.client([]string{nodeA, nodeB})
-		w.release(w.acquire(c, "k"))
-		w.stop(nodeB)
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		fx.splitOff(nodeB, fx.generation+10)
+		c := fx.client([]string{nodeA, nodeB})
+		fx.release(fx.acquire(c, "k"))
+		fx.stop(nodeB)
 		time.Sleep(20 * time.Second)
-		w.release(w.acquire(c, "k"))
-		if used := nodesOf(w.requests(0)); used[nodeA] != 2 || used[nodeB] != 2 {
-			t.Errorf("requests by node: %v", used)
+		fx.release(fx.acquire(c, "k"))
+		if used := countByNode(fx.requests(0)); used[nodeA] != 2 || used[nodeB] != 2 {
+			t.Errorf("requests by node: got %v, want 2 at each", used)
 		}
 	})
 }

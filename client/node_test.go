@@ -8,60 +8,56 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// node is one server: its address, the connections to it and what goes wrong at
-// it. The cluster's mutex guards it.
+// node is a fake server. It is guarded by cluster.mu.
 type node struct {
 	cluster  *cluster
 	addr     string
 	sessions map[*session]bool
-	clients  map[string]*registered
-	// table is the cluster's, unless the node decides on its own.
+	clients  map[string]*clientState
+	// table is the cluster's table, unless the node is split off.
 	table *table
-	// claim, if not 0, is the generation in which the node calls itself active
-	// whatever the cluster says.
-	claim uint64
-	// tls, if set, is spoken on every connection; untagged leaves the tags out of
-	// the replies. Both are set before the first connection.
+	// splitGeneration is the generation of a split-off node, or 0.
+	splitGeneration uint64
+	// tls enables TLS, and untagged omits the tags from replies. Set both before the first
+	// connection.
 	tls      *tls.Config
 	untagged bool
-	// onRequest, if set, is asked about each request before it is carried out,
-	// without the mutex.
-	onRequest func(s *session, r *wire.Request) action
-	// greeting, if set, is what H is answered by; goesOn is false if the
-	// connection ends after it.
-	greeting func(s *session, r *wire.Request) (line string, goesOn bool)
+	// onRequest, if set, is called without cluster.mu before each request is executed.
+	onRequest hook
+	// onHello, if set, returns the reply to H and whether the connection stays open.
+	onHello func(s *session, r *wire.Request) (line string, staysOpen bool)
 }
 
-// registered is a client that named itself at this node.
-type registered struct {
+// clientState holds a client's greatest connection number and its open sessions at one node.
+type clientState struct {
 	greatest uint64
 	open     map[uint64]*session
 }
 
-func (n *node) active() bool { return n.claim != 0 || n.cluster.active == n.addr }
+func (n *node) active() bool { return n.splitGeneration != 0 || n.cluster.active == n.addr }
 
 func (n *node) generation() uint64 {
-	if n.claim != 0 {
-		return n.claim
+	if n.splitGeneration != 0 {
+		return n.splitGeneration
 	}
 	return n.cluster.generation
 }
 
-// secure speaks TLS if the node does.
-func (n *node) secure(sock net.Conn) net.Conn {
+// wrapTLS adds TLS if the node uses it.
+func (n *node) wrapTLS(sock net.Conn) net.Conn {
 	if n.tls == nil {
 		return sock
 	}
 	return tls.Server(sock, n.tls)
 }
 
-// serve is a connection's life.
-func (n *node) serve(l *link) {
+// serve serves a connection until it ends.
+func (n *node) serve(l *fakeLink) {
 	s := &session{
-		node: n, link: l, sock: n.secure(l.server), out: newOutbox(), heard: time.Now(),
-		fates: make(map[uint64]action), gaveUp: make(map[uint64]bool),
+		node: n, link: l, sock: n.wrapTLS(l.server), out: newOutbox(), lastRequest: time.Now(),
+		actions: make(map[uint64]action), gaveUp: make(map[uint64]bool),
 	}
-	s.silent = time.AfterFunc(clientTimeout, func() { n.cluster.silent(s) })
+	s.silenceTimer = time.AfterFunc(clientTimeout, func() { n.cluster.timeOutSession(s) })
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
@@ -74,34 +70,34 @@ func (n *node) serve(l *link) {
 	<-written
 }
 
-// drop takes a session out of the node.
+// drop removes a session from the node.
 func (n *node) drop(s *session) {
 	n.cluster.history.ended(s)
 	delete(n.sessions, s)
-	s.gone = true
-	s.silent.Stop()
+	s.dropped = true
+	s.silenceTimer.Stop()
 	n.table.disconnect(s)
 	if c := n.clients[s.client]; c != nil && c.open[s.number] == s {
 		delete(c.open, s.number)
 	}
 }
 
-// handle carries out one line. It returns false if the connection is to end.
+// handle processes one line and reports whether the connection stays open.
 func (n *node) handle(s *session, line string) bool {
 	var r wire.Request
 	err := wire.ParseRequest([]byte(line), &r)
-	does := n.ask(s, &r, err)
+	act := n.actionFor(s, &r, err)
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
-	defer n.cluster.arm()
-	n.cluster.sweep()
-	n.cluster.history.request(s, line, &r, err)
-	s.heard = time.Now()
-	s.silent.Reset(clientTimeout)
-	return n.carryOut(s, &r, err, does)
+	defer n.cluster.resetTimer()
+	n.cluster.expire()
+	n.cluster.history.checkRequest(s, line, &r, err)
+	s.lastRequest = time.Now()
+	s.silenceTimer.Reset(clientTimeout)
+	return n.execute(s, &r, err, act)
 }
 
-func (n *node) ask(s *session, r *wire.Request, err error) action {
+func (n *node) actionFor(s *session, r *wire.Request, err error) action {
 	hook := n.cluster.hookOf(n)
 	if hook == nil || err != nil {
 		return action{}
@@ -109,29 +105,29 @@ func (n *node) ask(s *session, r *wire.Request, err error) action {
 	return hook(s, r)
 }
 
-func (n *node) carryOut(s *session, r *wire.Request, err error, does action) bool {
+func (n *node) execute(s *session, r *wire.Request, err error, act action) bool {
 	switch {
-	case s.gone:
+	case s.dropped:
 		return false
-	case does.cutBefore:
+	case act.resetBefore:
 		s.link.reset()
 		return false
-	case does.ignore:
+	case act.ignore:
 		return true
-	case does.say != "":
-		s.say(does.say)
+	case act.reply != "":
+		s.send(act.reply)
 		return true
 	}
 	if r.Tag != 0 {
-		s.fates[r.Tag] = does
+		s.actions[r.Tag] = act
 	}
-	if does.cutAfter {
+	if act.resetAfter {
 		s.link.reset()
 	}
-	return n.decide(s, r, err) && !does.cutAfter
+	return n.decide(s, r, err) && !act.resetAfter
 }
 
-// decide is the protocol.
+// decide implements the protocol. It reports whether the connection stays open.
 func (n *node) decide(s *session, r *wire.Request, err error) bool {
 	text, malformed := err.(wire.Malformed)
 	code, refused := err.(wire.Code)
@@ -141,11 +137,11 @@ func (n *node) decide(s *session, r *wire.Request, err error) bool {
 	case r.Op == wire.OpHello && err == nil:
 		return n.hello(s, r)
 	}
-	s.asked = true
+	s.gotRequest = true
 	switch {
 	case r.Op == wire.OpPing:
 		s.reply(&wire.Reply{Kind: wire.KindPong, Tag: r.Tag})
-	case s.refused:
+	case s.helloRefused:
 		s.refuse(r, wire.CodeNeedHello)
 	case refused:
 		s.refuse(r, code)
@@ -170,21 +166,21 @@ func (n *node) redirect(s *session, r *wire.Request) {
 }
 
 func (n *node) hello(s *session, r *wire.Request) bool {
-	if s.asked || s.client != "" {
+	if s.gotRequest || s.client != "" {
 		return s.malformed(wire.ErrHelloFirst.Error())
 	}
-	c := n.registeredAs(string(r.Client))
+	c := n.clientState(string(r.Client))
 	if r.N <= c.greatest {
-		s.refused = true
+		s.helloRefused = true
 		s.refuse(r, wire.CodeClientInUse)
 		return true
 	}
 	c.greatest, c.open[r.N] = r.N, s
-	s.client, s.number, s.refused = string(r.Client), r.N, false
-	if n.greeting != nil {
-		line, goesOn := n.greeting(s, r)
-		s.say(line)
-		return goesOn
+	s.client, s.number, s.helloRefused = string(r.Client), r.N, false
+	if n.onHello != nil {
+		line, staysOpen := n.onHello(s, r)
+		s.send(line)
+		return staysOpen
 	}
 	s.reply(n.helloReply(r))
 	return true
@@ -203,22 +199,22 @@ func (n *node) helloReply(r *wire.Request) *wire.Reply {
 	return reply
 }
 
-func (n *node) registeredAs(client string) *registered {
+func (n *node) clientState(client string) *clientState {
 	c := n.clients[client]
 	if c == nil {
-		c = &registered{open: make(map[uint64]*session)}
+		c = &clientState{open: make(map[uint64]*session)}
 		n.clients[client] = c
 	}
 	return c
 }
 
-// giveUp ends another connection of the client at this node.
+// giveUp handles X by closing the named connection of the client.
 func (n *node) giveUp(s *session, r *wire.Request) bool {
 	if s.client == "" {
 		s.refuse(r, wire.CodeNeedHello)
 		return true
 	}
-	c := n.registeredAs(s.client)
+	c := n.clientState(s.client)
 	c.greatest = max(c.greatest, r.N)
 	s.gaveUp[r.N] = true
 	other := c.open[r.N]
@@ -231,10 +227,10 @@ func (n *node) giveUp(s *session, r *wire.Request) bool {
 	return other != s
 }
 
-// notice tells every connection to the node where the active is.
+// notice announces the active node on every connection.
 func (n *node) notice(addr string, generation uint64) {
-	line := line(&wire.Reply{Kind: wire.KindMoved, Addr: []byte(addr), Generation: generation})
+	line := formatReply(&wire.Reply{Kind: wire.KindMoved, Addr: []byte(addr), Generation: generation})
 	for s := range n.sessions {
-		s.say(line)
+		s.send(line)
 	}
 }

@@ -22,15 +22,15 @@ const (
 	DefaultUnavailableAfter = 5 * time.Second
 )
 
-// DialFunc opens a connection, as (*net.Dialer).DialContext does. It may be
-// called concurrently and must return when its context ends.
+// DialFunc opens a connection, like [net.Dialer.DialContext]. It must be safe for concurrent use
+// and return when ctx ends.
 type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
 type options struct {
 	tls              *tls.Config
 	accessToken      []byte
 	dial             DialFunc
-	ownDialer        bool // dial is not the standard library's
+	customDialer     bool // dial was set by WithDialer
 	log              *slog.Logger
 	pingInterval     time.Duration
 	pingTimeout      time.Duration
@@ -50,26 +50,27 @@ func defaultOptions() options {
 	}
 }
 
-// Option is an option of New.
+// Option configures a [Client]. Pass it to [New].
 type Option func(*options) error
 
-// WithTLS speaks TLS on every connection. The name to verify is the host of the
-// address, unless config has a ServerName. The config is copied.
+// WithTLS uses TLS on every connection, with a copy of config. Unless config sets ServerName, the
+// server's certificate is verified against the host of the address.
 func WithTLS(config *tls.Config) Option {
 	return func(o *options) error {
 		if config == nil {
-			return errors.New("WithTLS needs a *tls.Config; leave the option out to speak without TLS")
+			return errors.New("WithTLS needs a *tls.Config; omit the option to connect without TLS")
 		}
 		o.tls = config.Clone()
 		return nil
 	}
 }
 
-// WithAccessToken tells every server who the client is, by one of the access tokens that
-// its configuration knows. Send it over TLS only, or where nobody else can listen: New logs a
-// warning if it goes to another machine without TLS. To a server without access rules it
-// means nothing. token may be what a file or a variable
-// has: white space around the token, quotation marks, and LOCK_ACCESS_TOKEN= do not count.
+// WithAccessToken authenticates the client with an access token from the servers' configuration. A
+// server without access rules ignores the token.
+//
+// Use it with TLS or on a trusted network. [New] logs a warning if the token would go to another
+// machine in cleartext. Surrounding white space, quotation marks and the prefix LOCK_ACCESS_TOKEN=
+// are stripped, so token may be the raw content of a file or a variable.
 func WithAccessToken(token string) Option {
 	token = input.Value("LOCK_ACCESS_TOKEN", token)
 	return func(o *options) error {
@@ -82,21 +83,20 @@ func WithAccessToken(token string) Option {
 	}
 }
 
-// WithDialer opens connections by dial instead of by a net.Dialer. TLS, if asked
-// for, is spoken over what it returns.
+// WithDialer opens connections with dial instead of a [net.Dialer]. With [WithTLS], the client runs
+// TLS over the connections that dial returns.
 func WithDialer(dial DialFunc) Option {
 	return func(o *options) error {
 		if dial == nil {
 			return errors.New("WithDialer needs a function")
 		}
-		o.dial, o.ownDialer = dial, true
+		o.dial, o.customDialer = dial, true
 		return nil
 	}
 }
 
-// WithLogger logs connections made and lost, moves of the active node, locks lost,
-// clean-ups that failed, and an address that New was given twice. Nothing is logged for a request that went well.
-// Without it nothing is logged.
+// WithLogger logs new and lost connections, changes of the active node, lost locks, failed cleanups
+// and duplicate addresses. Successful requests are not logged. By default the client logs nothing.
 func WithLogger(log *slog.Logger) Option {
 	return func(o *options) error {
 		if log == nil {
@@ -107,11 +107,12 @@ func WithLogger(log *slog.Logger) Option {
 	}
 }
 
-// WithPing pings every connection at each interval, also when nothing is in
-// flight, and gives a connection up that is silent for timeout after a ping. Both
-// are at least a millisecond; the defaults are 5 s each. A server forgets the
-// place of a waiter that is silent for its client_timeout (15 s), so keep the
-// interval well below that.
+// WithPing sets how often the client pings each connection, busy or idle, and how long a connection
+// may be silent after a ping before the client closes it. Both must be at least a millisecond, and
+// both default to 5 seconds.
+//
+// Keep interval well below the server's client_timeout (15 seconds), after which the server
+// disconnects a silent waiter.
 func WithPing(interval, timeout time.Duration) Option {
 	return func(o *options) error {
 		if interval < time.Millisecond || timeout < time.Millisecond {
@@ -122,27 +123,26 @@ func WithPing(interval, timeout time.Duration) Option {
 	}
 }
 
-// WithDialTimeout bounds the making of a connection: dial, TLS handshake and the
-// server's first answer together. The default is 5 s.
+// WithDialTimeout limits the total time for the dial, the TLS handshake and the server's first
+// reply. The default is 5 seconds.
 func WithDialTimeout(d time.Duration) Option {
 	return func(o *options) error {
 		if d <= 0 {
-			return fmt.Errorf("WithDialTimeout(%s): must be above 0", d)
+			return fmt.Errorf("WithDialTimeout(%s): must be positive", d)
 		}
 		o.dialTimeout = d
 		return nil
 	}
 }
 
-// WithUnavailableAfter says how long a call goes on looking for a usable
-// connection before it returns ErrUnavailable; it makes at least as many tries as
-// there are addresses (two for a single one). The default, 5 s, is how long a
-// server keeps the place of a waiter, and spans a planned restart. 0 means those
-// tries and no more.
+// WithUnavailableAfter sets how long an operation looks for a usable server before it returns
+// [ErrUnavailable]. Even if d is 0, an operation makes as many attempts as there are addresses, and
+// at least two. The default of 5 seconds covers a planned restart, and matches the time for which a
+// server keeps the place of a disconnected waiter.
 func WithUnavailableAfter(d time.Duration) Option {
 	return func(o *options) error {
 		if d < 0 {
-			return fmt.Errorf("WithUnavailableAfter(%s): must not be below 0", d)
+			return fmt.Errorf("WithUnavailableAfter(%s): must not be negative", d)
 		}
 		o.unavailableAfter = d
 		return nil
@@ -151,16 +151,15 @@ func WithUnavailableAfter(d time.Duration) Option {
 
 type lockOptions struct {
 	lease time.Duration
-	wait  time.Duration // wire.Try, wire.Forever, or a time
+	wait  time.Duration // wire.Try, wire.Forever or a duration
 	renew bool
 }
 
-// LockOption is an option of Acquire, TryAcquire and Do.
+// LockOption configures [Client.Acquire], [Client.TryAcquire] and [Client.Do].
 type LockOption func(*lockOptions) error
 
-// WithLease asks for a lease other than DefaultLease. It must be above 0; a
-// fraction of a millisecond counts as a whole one. The server's max_lease bounds
-// it.
+// WithLease requests a lease other than [DefaultLease]. The lease must be positive and at most the
+// server's max_lease. It is rounded up to whole milliseconds.
 func WithLease(lease time.Duration) LockOption {
 	return func(o *lockOptions) (err error) {
 		o.lease, err = wireDuration("lease", lease)
@@ -168,20 +167,19 @@ func WithLease(lease time.Duration) LockOption {
 	}
 }
 
-// WithWait bounds how long an acquire waits for the holders before it. It must be
-// above 0; a fraction of a millisecond counts as a whole one.
+// WithWait limits how long an acquire waits in the queue of a held key. The wait must be positive.
+// It is rounded up to whole milliseconds.
 func WithWait(wait time.Duration) LockOption {
 	return func(o *lockOptions) (err error) {
 		if wait == 0 {
-			return errors.New("WithWait(0): write WithoutWait to not wait, or WithWaitForever to wait without limit")
+			return errors.New("WithWait(0) is ambiguous: use WithoutWait or WithWaitForever")
 		}
 		o.wait, err = wireDuration("wait", wait)
-		o.wait = min(o.wait, wire.MaxWait)
 		return err
 	}
 }
 
-// WithoutWait does not wait: the key is free now, or ErrTimeout is returned.
+// WithoutWait makes an acquire return [ErrTimeout] at once unless the key is free.
 func WithoutWait() LockOption {
 	return func(o *lockOptions) error {
 		o.wait = wire.Try
@@ -189,8 +187,8 @@ func WithoutWait() LockOption {
 	}
 }
 
-// WithWaitForever waits as long as the context allows. It is the default of
-// Acquire and Do.
+// WithWaitForever makes an acquire wait until its context ends. It is the default of
+// [Client.Acquire] and [Client.Do].
 func WithWaitForever() LockOption {
 	return func(o *lockOptions) error {
 		o.wait = wire.Forever
@@ -198,9 +196,10 @@ func WithWaitForever() LockOption {
 	}
 }
 
-// WithoutRenewal does not renew the lock: it ends when its lease does, unless
-// Keep is called. To be certain of that it is renewed once in two cases: at the start,
-// if the grant was waited for in silence, and when the machine was suspended.
+// WithoutRenewal turns off automatic renewal, so the lock expires with its lease unless the caller
+// uses [Lock.Keep]. The client still renews the lock once whenever it cannot tell when the lease
+// ends: after a grant that followed a long silence on the connection, and after the machine was
+// suspended.
 func WithoutRenewal() LockOption {
 	return func(o *lockOptions) error {
 		o.renew = false
@@ -216,7 +215,7 @@ func makeLockOptions(wait time.Duration, opts []LockOption) (lockOptions, error)
 	return o.with(opts)
 }
 
-// waitAfter returns what is left of the wait after some time.
+// waitAfter returns the wait that remains after the given time has passed.
 func (o lockOptions) waitAfter(passed time.Duration) time.Duration {
 	if o.wait == wire.Try || o.wait == wire.Forever {
 		return o.wait
@@ -224,6 +223,8 @@ func (o lockOptions) waitAfter(passed time.Duration) time.Duration {
 	return max(wire.Try, o.wait-passed)
 }
 
+// with applies opts to a copy of o. The copy escapes to the heap, so makeLockOptions skips this
+// method if there are no options.
 func (o lockOptions) with(opts []LockOption) (lockOptions, error) {
 	for _, opt := range opts {
 		if err := opt(&o); err != nil {
@@ -233,10 +234,10 @@ func (o lockOptions) with(opts []LockOption) (lockOptions, error) {
 	return o, nil
 }
 
-// wireDuration rounds d up to what the protocol can say: whole milliseconds.
-func wireDuration(what string, d time.Duration) (time.Duration, error) {
+// wireDuration rounds d up to whole milliseconds and caps it at the protocol's maximum.
+func wireDuration(name string, d time.Duration) (time.Duration, error) {
 	if d <= 0 {
-		return 0, fmt.Errorf("%s of %s: must be above 0", what, d)
+		return 0, fmt.Errorf("%s of %s: must be positive", name, d)
 	}
 	if d > wire.MaxWait {
 		return wire.MaxWait, nil

@@ -8,78 +8,77 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// orphans are acquires that are over here, and of which an earlier sending was never
-// answered. A node that was cut off from everybody may have granted one: if it is active
-// again, it keeps the key for somebody who knows nothing of that.
-type orphans struct {
+// abandonedAcquires lists finished acquires that had an unanswered attempt. A partitioned node may
+// have granted that attempt. If the node becomes active again, it keeps the key locked for a caller
+// that never saw the grant, so the replay cancels these acquires.
+type abandonedAcquires struct {
 	mu   sync.Mutex
-	list []orphan
+	list []abandonedAcquire
 }
 
-type orphan struct {
+type abandonedAcquire struct {
 	key string
 	tag uint64
-	// gone are the connections where it was sent before, last is the one that
-	// answered, and lastClosed is closed when that is.
-	gone       []uint64
-	last       uint64
+	// oldConns are the connections of the unanswered attempts. lastConn is the connection of the
+	// final attempt, and lastClosed its closed channel.
+	oldConns   []uint64
+	lastConn   uint64
 	lastClosed <-chan struct{}
 	lease      time.Duration
-	// until is when the lease has ended that it may have got: see Client.now.
-	until int64
+	// expires is when any lease granted to the acquire has ended.
+	expires int64
 }
 
-// orphan returns what is to be abandoned once nothing is wanted of a any more; nil if
-// there was no sending but the last, which may be nil.
-func (a *acquisition) orphan(gone []uint64, last *conn) *orphan {
-	if len(gone) == 0 {
+// toAbandon returns the record to pass to Client.abandon when the acquire and its lock have ended.
+// It returns nil if no earlier attempt went unanswered. last may be nil.
+func (a *acquisition) toAbandon(oldConns []uint64, last *conn) *abandonedAcquire {
+	if len(oldConns) == 0 {
 		return nil
 	}
-	o := &orphan{key: a.key, tag: a.call.req.Tag, gone: slices.Clone(gone), lease: a.o.lease}
+	record := &abandonedAcquire{key: a.key, tag: a.call.req.Tag, oldConns: slices.Clone(oldConns), lease: a.opts.lease}
 	if last != nil {
-		o.last, o.lastClosed = last.n, last.closed
+		record.lastConn, record.lastClosed = last.number, last.closed
 	}
-	return o
+	return record
 }
 
-// toGiveUp returns the connections to be given up before the acquire is cancelled.
-func (o *orphan) toGiveUp() []uint64 {
+// toGiveUp returns the connections to give up before cancelling the acquire.
+func (a *abandonedAcquire) toGiveUp() []uint64 {
 	select {
-	case <-o.lastClosed:
-		return append(o.gone[:len(o.gone):len(o.gone)], o.last)
+	case <-a.lastClosed:
+		return append(slices.Clip(a.oldConns), a.lastConn)
 	default:
-		return o.gone
+		return a.oldConns
 	}
 }
 
-// maxOrphans bounds what is remembered: there are as many as acquires were under way
-// when a connection broke.
-const maxOrphans = 1024
+// maxAbandoned limits abandonedAcquires. A broken connection adds one entry per pending acquire.
+const maxAbandoned = 1024
 
-// abandon notes that an acquire is over, if it may be an orphan.
-func (c *Client) abandon(left *orphan) {
-	if left == nil {
+// abandon remembers an acquire for the length of its lease. It ignores nil.
+func (c *Client) abandon(a *abandonedAcquire) {
+	if a == nil {
 		return
 	}
-	o, now := &c.orphans, c.now()
-	left.until = now + int64(left.lease)
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.list = slices.DeleteFunc(o.list, func(old orphan) bool { return old.until <= now })
-	if len(o.list) == maxOrphans {
-		o.list = slices.Delete(o.list, 0, 1)
+	all, now := &c.abandoned, c.now()
+	a.expires = now + int64(a.lease)
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.list = slices.DeleteFunc(all.list, func(old abandonedAcquire) bool { return old.expires <= now })
+	if len(all.list) == maxAbandoned {
+		all.list = slices.Delete(all.list, 0, 1)
 	}
-	o.list = append(o.list, *left)
+	all.list = append(all.list, *a)
 }
 
-// cancelOrphans has the node that became active forget the acquires that are over.
-func (c *Client) cancelOrphans(n *conn) error {
-	c.orphans.mu.Lock()
-	list := slices.Clone(c.orphans.list)
-	c.orphans.mu.Unlock()
-	for _, o := range list {
-		req := wire.Request{Op: wire.OpCancel, Tag: c.tag(), Target: o.tag, Key: []byte(o.key)}
-		if err := n.post(c.life, &req, o.toGiveUp()); err != nil {
+// cancelAbandoned cancels all abandoned acquires at the server behind cn.
+func (c *Client) cancelAbandoned(cn *conn) error {
+	c.abandoned.mu.Lock()
+	list := slices.Clone(c.abandoned.list)
+	c.abandoned.mu.Unlock()
+	for _, a := range list {
+		req := wire.Request{Op: wire.OpCancel, Tag: c.newTag(), Target: a.tag, Key: []byte(a.key)}
+		if err := cn.post(c.lifetime, &req, a.toGiveUp()); err != nil {
 			return err
 		}
 	}

@@ -12,37 +12,37 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// orphan has node A grant the keys and lose the replies, then cuts A off. The acquires go on
-// at node B, which takes over with an empty table.
-func (w *world) orphan(ctx context.Context, c *client.Client, keys []string, opts ...client.LockOption) (got []<-chan result) {
-	w.on(nodeA, inTurn(wire.OpAcquire, replyLost))
+// partitionAfterGrants makes node A grant the keys and lose the replies, then stops A. The acquires
+// continue at node B, which becomes active with an empty table.
+func (fx *fixture) partitionAfterGrants(ctx context.Context, c *client.Client, keys []string, opts ...client.LockOption) (got []<-chan result) {
+	fx.intercept(nodeA, sequence(wire.OpAcquire, replyLost))
 	for _, key := range keys {
-		got = append(got, w.acquireLater(ctx, c, key, opts...))
+		got = append(got, fx.acquireAsync(ctx, c, key, opts...))
 	}
-	w.on(nodeA, nil)
-	w.claim(nodeB, w.generation+10)
-	w.say(nodeB, fmt.Sprintf("M %s %d", nodeB, w.generation+10))
+	fx.intercept(nodeA, nil)
+	fx.splitOff(nodeB, fx.generation+10)
+	fx.broadcast(nodeB, fmt.Sprintf("M %s %d", nodeB, fx.generation+10))
 	synctest.Wait()
-	w.stop(nodeA)
+	fx.stop(nodeA)
 	time.Sleep(time.Second)
 	return got
 }
 
-// reunite makes node A active again, with the table that it had.
-func (w *world) reunite() {
-	w.start(nodeA)
-	w.locked(func() {
-		w.nodes[nodeB].claim = 0
-		w.generation += 20
+// healPartition makes node A active again, with its old table.
+func (fx *fixture) healPartition() {
+	fx.start(nodeA)
+	fx.locked(func() {
+		fx.nodes[nodeB].splitGeneration = 0
+		fx.generation += 20
 	})
-	w.say(nodeB, fmt.Sprintf("M %s %d", nodeA, w.generation))
+	fx.broadcast(nodeB, fmt.Sprintf("M %s %d", nodeA, fx.generation))
 	time.Sleep(time.Second)
 }
 
-func TestAllAcquiresOrphanedByOneConnectionAreCancelled(t *testing.T) {
+func TestAllAbandonedAcquiresOfConnectionAreCancelled(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		atB  fate
+		atB  response
 		want error
 	}{
 		"released":  {served, nil},
@@ -51,23 +51,23 @@ func TestAllAcquiresOrphanedByOneConnectionAreCancelled(t *testing.T) {
 		"cancelled": {ignored, context.Canceled},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA, nodeB})
-				w.on(nodeB, inTurn(wire.OpAcquire, test.atB))
+			simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA, nodeB})
+				fx.intercept(nodeB, sequence(wire.OpAcquire, test.atB))
 				for round := range 2 {
 					ctx, cancel := context.WithCancel(t.Context())
-					all := w.orphan(ctx, c, []string{"a", "b", "c"})
+					all := fx.partitionAfterGrants(ctx, c, []string{"a", "b", "c"})
 					cancel()
 					for _, got := range all {
 						r := await(t, got)
-						matches(t, r.err, test.want)
+						checkIs(t, r.err, test.want)
 						if r.err == nil {
-							w.release(r.lock)
+							fx.release(r.lock)
 						}
 					}
-					equal(t, "keys held at the node that is cut off", strings.Count(w.idle(), "\n"), 3)
-					w.reunite()
-					w.checkIdle(fmt.Sprint("after reunion ", round))
+					checkEqual(t, "keys held at the partitioned node", strings.Count(fx.describeLocks(), "\n"), 3)
+					fx.healPartition()
+					fx.checkIdle(fmt.Sprint("after partition ", round))
 					time.Sleep(6 * time.Second)
 				}
 			})
@@ -75,47 +75,47 @@ func TestAllAcquiresOrphanedByOneConnectionAreCancelled(t *testing.T) {
 	}
 }
 
-func TestTheOrphanOfALostLockIsCancelledAfterItsRelease(t *testing.T) {
+func TestAbandonedAcquireOfLostLockIsCancelled(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB})
-		lock := w.granted(w.orphan(t.Context(), c, []string{"k"})[0])
-		matches(t, c.Release(t.Context(), "k", lock.Token()), nil)
-		matches(t, lock.Keep(t.Context(), time.Minute), client.ErrLost)
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		lock := fx.awaitGrant(fx.partitionAfterGrants(t.Context(), c, []string{"k"})[0])
+		checkIs(t, c.Release(t.Context(), "k", lock.Token()), nil)
+		checkIs(t, lock.Keep(t.Context(), time.Minute), client.ErrLost)
 		for range 2 {
-			matches(t, lock.Release(t.Context()), client.ErrLost)
+			checkIs(t, lock.Release(t.Context()), client.ErrLost)
 		}
-		w.reunite()
-		w.checkIdle("after the reunion")
+		fx.healPartition()
+		fx.checkIdle("after the partition")
 	})
 }
 
-// A cancel would release the lock, because both sendings of an acquire have the same tag.
-func TestTheAcquireOfAHeldOrDetachedLockIsNotCancelled(t *testing.T) {
+// A cancel would release the lock, because all attempts of an acquire have the same tag.
+func TestAcquireOfHeldOrDetachedLockIsNotCancelled(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB})
-		w.on(nodeA, inTurn(wire.OpAcquire, cutAfter, served, cutAfter, served))
-		held, detached := w.acquire(c, "held"), w.acquire(c, "detached")
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		fx.intercept(nodeA, sequence(wire.OpAcquire, resetAfter, served, resetAfter, served))
+		held, detached := fx.acquire(c, "held"), fx.acquire(c, "detached")
 		detached.Detach()
-		matches(t, detached.Release(t.Context()), client.ErrReleased)
-		w.move(nodeB)
+		checkIs(t, detached.Release(t.Context()), client.ErrReleased)
+		fx.activate(nodeB)
 		time.Sleep(time.Second)
-		w.release(held)
-		matches(t, c.Release(t.Context(), "detached", detached.Token()), nil)
+		fx.release(held)
+		checkIs(t, c.Release(t.Context(), "detached", detached.Token()), nil)
 	})
 }
 
-func TestOrphansAreCancelledAgainIfTheConnectionBreaks(t *testing.T) {
+func TestAbandonedAcquiresAreCancelledAgainAfterReset(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB})
-		for _, got := range w.orphan(t.Context(), c, []string{"a", "b", "c"}) {
-			w.release(w.granted(got))
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		for _, got := range fx.partitionAfterGrants(t.Context(), c, []string{"a", "b", "c"}) {
+			fx.release(fx.awaitGrant(got))
 		}
-		w.on(nodeA, inTurn(wire.OpCancel, served, doing(action{cutBefore: true}), served))
-		w.reunite()
+		fx.intercept(nodeA, sequence(wire.OpCancel, served, withAction(action{resetBefore: true}), served))
+		fx.healPartition()
 		time.Sleep(4 * time.Second)
-		w.checkIdle("after the reunion")
+		fx.checkIdle("after the partition")
 	})
 }

@@ -9,45 +9,43 @@ import (
 	"time"
 )
 
-// laneBuffer is what a lane holds before its writer has to wait for the reader,
-// as the buffers of a socket do.
-const laneBuffer = 256 << 10
+// pipeBuffer is how many bytes a pipe buffers before a write blocks.
+const pipeBuffer = 256 << 10
 
-// lane is one direction of a connection in memory. Its waits are those of a
-// condition variable, so that virtual time passes while somebody is in one.
-type lane struct {
+// pipe is one direction of an in-memory connection. It blocks on a sync.Cond, which lets virtual
+// time advance.
+type pipe struct {
 	mu      sync.Mutex
 	changed *sync.Cond
-	pieces  []piece
-	// buffered and passed count bytes: those on the way, and all since the start.
+	chunks  []chunk
+	// buffered counts the bytes in transit, and passed all bytes ever written.
 	buffered, passed int
-	// readFrom is when the piece was written that was read last.
-	readFrom time.Time
-	trouble  trouble
-	// readErr is what is read after the last piece, writeErr what is answered to
-	// a write; nil while the lane is open at that end.
-	readErr, writeErr   error
-	readTime, writeTime deadline
-	// abandoned: the reading end was closed.
-	abandoned bool
-	// cut resets the whole connection. It is called without the mutex.
-	cut func()
+	// lastReadWritten is when the most recently read chunk was written.
+	lastReadWritten time.Time
+	faults          faults
+	// readErr is returned after the last chunk, and writeErr by every write. Each is nil while its
+	// end is open.
+	readErr, writeErr           error
+	readDeadline, writeDeadline deadline
+	readClosed                  bool
+	// reset resets the whole connection. It is called without mu.
+	reset func()
 }
 
-// trouble is what goes wrong on a lane. The zero value is none.
-type trouble struct {
-	// swallow loses whatever is written, the end included.
-	swallow bool
-	// cutAt resets the connection in place of its byte of this number, from 1.
-	cutAt int
-	// delay is how long a byte is on its way.
+// faults are the faults of a pipe. The zero value has none.
+type faults struct {
+	// drop discards all writes, and also the close.
+	drop bool
+	// resetAt resets the connection in place of the byte with this number, counted from 1.
+	resetAt int
+	// delay is the latency of the pipe.
 	delay time.Duration
-	// atMost is how many bytes one read returns.
-	atMost int
+	// maxRead limits how many bytes one read returns.
+	maxRead int
 }
 
-// piece is what was written at once.
-type piece struct {
+// chunk is the data of one write.
+type chunk struct {
 	written, arrives time.Time
 	bytes            []byte
 }
@@ -59,72 +57,72 @@ type deadline struct {
 
 func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
 
-func newLane(cut func()) *lane {
-	l := &lane{cut: cut}
-	l.changed = sync.NewCond(&l.mu)
-	return l
+func newPipe(reset func()) *pipe {
+	p := &pipe{reset: reset}
+	p.changed = sync.NewCond(&p.mu)
+	return p
 }
 
-// wake lets those who wait look again.
-func (l *lane) wake() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.changed.Broadcast()
+// wake wakes all blocked readers and writers.
+func (p *pipe) wake() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.changed.Broadcast()
 }
 
-func (l *lane) setDeadline(d *deadline, at time.Time) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (p *pipe) setDeadline(d *deadline, at time.Time) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if d.timer != nil {
 		d.timer.Stop()
 	}
 	d.at = at
 	if !at.IsZero() {
-		d.timer = time.AfterFunc(time.Until(at), l.wake)
+		d.timer = time.AfterFunc(time.Until(at), p.wake)
 	}
-	l.changed.Broadcast()
+	p.changed.Broadcast()
 	return nil
 }
 
-func (l *lane) read(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (p *pipe) read(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for {
 		switch {
-		case l.abandoned:
+		case p.readClosed:
 			return 0, net.ErrClosed
-		case l.readTime.passed():
+		case p.readDeadline.passed():
 			return 0, os.ErrDeadlineExceeded
-		case len(l.pieces) > 0 && !l.pieces[0].arrives.After(time.Now()):
-			return l.take(b), nil
-		case len(l.pieces) == 0 && l.readErr != nil:
-			return 0, l.readErr
+		case len(p.chunks) > 0 && !p.chunks[0].arrives.After(time.Now()):
+			return p.take(b), nil
+		case len(p.chunks) == 0 && p.readErr != nil:
+			return 0, p.readErr
 		}
-		l.changed.Wait()
+		p.changed.Wait()
 	}
 }
 
-// take moves bytes of the first piece to the reader.
-func (l *lane) take(b []byte) int {
-	if most := l.trouble.atMost; most > 0 && len(b) > most {
+// take moves bytes from the first chunk to b.
+func (p *pipe) take(b []byte) int {
+	if most := p.faults.maxRead; most > 0 && len(b) > most {
 		b = b[:most]
 	}
-	first := &l.pieces[0]
+	first := &p.chunks[0]
 	n := copy(b, first.bytes)
-	l.readFrom = first.written
+	p.lastReadWritten = first.written
 	first.bytes = first.bytes[n:]
-	l.buffered -= n
+	p.buffered -= n
 	if len(first.bytes) == 0 {
-		l.pieces = l.pieces[1:]
+		p.chunks = p.chunks[1:]
 	}
-	l.changed.Broadcast()
+	p.changed.Broadcast()
 	return n
 }
 
-func (l *lane) write(b []byte) (int, error) {
-	cut, err := l.put(b)
-	if cut {
-		l.cut()
+func (p *pipe) write(b []byte) (int, error) {
+	reset, err := p.put(b)
+	if reset {
+		p.reset()
 	}
 	if err != nil {
 		return 0, err
@@ -132,151 +130,144 @@ func (l *lane) write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// put sends what may pass. A write that is cut succeeds: it is only later that a
-// writer learns where its bytes are.
-func (l *lane) put(b []byte) (cut bool, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// put waits for buffer space and queues b. As with TCP, the write that hits a reset still succeeds.
+func (p *pipe) put(b []byte) (reset bool, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for {
 		switch {
-		case l.writeErr != nil:
-			return false, l.writeErr
-		case l.writeTime.passed():
+		case p.writeErr != nil:
+			return false, p.writeErr
+		case p.writeDeadline.passed():
 			return false, os.ErrDeadlineExceeded
-		case l.trouble.swallow:
+		case p.faults.drop:
 			return false, nil
-		case l.buffered < laneBuffer:
-			return l.pass(b), nil
+		case p.buffered < pipeBuffer:
+			return p.enqueue(b), nil
 		}
-		l.changed.Wait()
+		p.changed.Wait()
 	}
 }
 
-// pass queues bytes up to the one that is cut.
-func (l *lane) pass(b []byte) (cut bool) {
-	if at := l.trouble.cutAt; at > 0 && l.passed+len(b) >= at {
-		cut = true
-		b = b[:max(0, at-1-l.passed)]
+// enqueue queues the bytes before faults.resetAt and reports whether it was reached.
+func (p *pipe) enqueue(b []byte) (reset bool) {
+	if at := p.faults.resetAt; at > 0 && p.passed+len(b) >= at {
+		reset = true
+		b = b[:max(0, at-1-p.passed)]
 	}
-	l.passed += len(b)
-	l.buffered += len(b)
+	p.passed += len(b)
+	p.buffered += len(b)
 	if len(b) > 0 {
 		now := time.Now()
-		l.pieces = append(l.pieces, piece{now, now.Add(l.trouble.delay), append([]byte(nil), b...)})
+		p.chunks = append(p.chunks, chunk{now, now.Add(p.faults.delay), append([]byte(nil), b...)})
 	}
-	if l.trouble.delay > 0 {
-		time.AfterFunc(l.trouble.delay, l.wake)
+	if p.faults.delay > 0 {
+		time.AfterFunc(p.faults.delay, p.wake)
 	}
-	l.changed.Broadcast()
-	return cut
+	p.changed.Broadcast()
+	return reset
 }
 
-// end closes the writing end: what is on its way arrives, then readErr.
-func (l *lane) end(readErr, writeErr error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.writeErr == nil {
-		l.writeErr = writeErr
+// closeWrite closes the writing end. The reader gets the bytes in transit, then readErr.
+func (p *pipe) closeWrite(readErr, writeErr error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.writeErr == nil {
+		p.writeErr = writeErr
 	}
-	if l.readErr == nil && !l.trouble.swallow {
-		l.readErr = readErr
+	if p.readErr == nil && !p.faults.drop {
+		p.readErr = readErr
 	}
-	l.changed.Broadcast()
+	p.changed.Broadcast()
 }
 
-// abandon closes the reading end.
-func (l *lane) abandon() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.abandoned = true
-	l.pieces, l.buffered = nil, 0
-	if l.writeErr == nil && !l.trouble.swallow {
-		l.writeErr = syscall.EPIPE
+// closeRead closes the reading end.
+func (p *pipe) closeRead() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.readClosed = true
+	p.chunks, p.buffered = nil, 0
+	if p.writeErr == nil && !p.faults.drop {
+		p.writeErr = syscall.EPIPE
 	}
-	l.changed.Broadcast()
+	p.changed.Broadcast()
 }
 
-// vanish loses everything from now on, and what is on its way.
-func (l *lane) vanish() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.trouble.swallow = true
-	l.pieces, l.buffered = nil, 0
-	l.changed.Broadcast()
+// blackhole discards the bytes in transit and all future writes.
+func (p *pipe) blackhole() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.faults.drop = true
+	p.chunks, p.buffered = nil, 0
+	p.changed.Broadcast()
 }
 
-// lastWritten returns when that was written which was read last.
-func (l *lane) lastWritten() time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.readFrom
+// lastWritten returns when the most recently read chunk was written.
+func (p *pipe) lastWritten() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lastReadWritten
 }
 
-// slow delays what is written from now on.
-func (l *lane) slow(delay time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.trouble.delay = delay
+// setDelay sets the latency of future writes.
+func (p *pipe) setDelay(delay time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.faults.delay = delay
 }
 
-// link is a connection in memory: up goes from the client to the server.
-type link struct {
+// fakeLink is an in-memory connection. The pipe up leads from the client to the server.
+type fakeLink struct {
 	addr string
 	// index counts the connections of the network from 0.
 	index          int
-	up, down       *lane
-	client, server *end
+	up, down       *pipe
+	client, server *endpoint
 }
 
-func newLink(addr string, index int) *link {
-	l := &link{addr: addr, index: index}
-	l.up, l.down = newLane(l.reset), newLane(l.reset)
-	l.client = &end{in: l.down, out: l.up, closed: make(chan struct{})}
-	l.server = &end{in: l.up, out: l.down, closed: make(chan struct{})}
+func newFakeLink(addr string, index int) *fakeLink {
+	l := &fakeLink{addr: addr, index: index}
+	l.up, l.down = newPipe(l.reset), newPipe(l.reset)
+	l.client = &endpoint{in: l.down, out: l.up, closed: make(chan struct{})}
+	l.server = &endpoint{in: l.up, out: l.down, closed: make(chan struct{})}
 	return l
 }
 
-// reset breaks the connection: both ends notice.
-func (l *link) reset() {
-	l.up.end(syscall.ECONNRESET, syscall.ECONNRESET)
-	l.down.end(syscall.ECONNRESET, syscall.ECONNRESET)
+// reset breaks the connection so that both ends notice.
+func (l *fakeLink) reset() {
+	l.up.closeWrite(syscall.ECONNRESET, syscall.ECONNRESET)
+	l.down.closeWrite(syscall.ECONNRESET, syscall.ECONNRESET)
 }
 
-// vanish makes the connection a black hole: neither end notices.
-func (l *link) vanish() {
-	l.up.vanish()
-	l.down.vanish()
+// blackhole breaks the connection so that neither end notices.
+func (l *fakeLink) blackhole() {
+	l.up.blackhole()
+	l.down.blackhole()
 }
 
-// end is one end of a link.
-type end struct {
-	in, out *lane
+// endpoint is the net.Conn at one end of a fakeLink.
+type endpoint struct {
+	in, out *pipe
 	once    sync.Once
 	closed  chan struct{}
 	// closedAt is set before closed is closed.
 	closedAt time.Time
 }
 
-func (e *end) Read(b []byte) (int, error)  { return e.in.read(b) }
-func (e *end) Write(b []byte) (int, error) { return e.out.write(b) }
+func (e *endpoint) Read(b []byte) (int, error)  { return e.in.read(b) }
+func (e *endpoint) Write(b []byte) (int, error) { return e.out.write(b) }
 
-func (e *end) Close() error {
+func (e *endpoint) Close() error {
 	e.once.Do(func() {
 		e.closedAt = time.Now()
 		close(e.closed)
 	})
-	e.out.end(io.EOF, net.ErrClosed)
-	e.in.abandon()
+	e.out.closeWrite(io.EOF, net.ErrClosed)
+	e.in.closeRead()
 	return nil
 }
 
-// CloseWrite ends one direction, as TCP can.
-func (e *end) CloseWrite() error {
-	e.out.end(io.EOF, net.ErrClosed)
-	return nil
-}
-
-func (e *end) isClosed() bool {
+func (e *endpoint) isClosed() bool {
 	select {
 	case <-e.closed:
 		return true
@@ -285,16 +276,18 @@ func (e *end) isClosed() bool {
 	}
 }
 
-// closedBefore reports whether the end was closed at an earlier moment than t.
-func (e *end) closedBefore(t time.Time) bool { return e.isClosed() && e.closedAt.Before(t) }
+// closedBefore reports whether the endpoint was closed before t.
+func (e *endpoint) closedBefore(t time.Time) bool { return e.isClosed() && e.closedAt.Before(t) }
 
-func (e *end) LocalAddr() net.Addr  { return &net.UnixAddr{Name: "memory"} }
-func (e *end) RemoteAddr() net.Addr { return &net.UnixAddr{Name: "memory"} }
+func (e *endpoint) LocalAddr() net.Addr  { return &net.UnixAddr{Name: "memory"} }
+func (e *endpoint) RemoteAddr() net.Addr { return &net.UnixAddr{Name: "memory"} }
 
-func (e *end) SetReadDeadline(t time.Time) error  { return e.in.setDeadline(&e.in.readTime, t) }
-func (e *end) SetWriteDeadline(t time.Time) error { return e.out.setDeadline(&e.out.writeTime, t) }
+func (e *endpoint) SetReadDeadline(t time.Time) error { return e.in.setDeadline(&e.in.readDeadline, t) }
+func (e *endpoint) SetWriteDeadline(t time.Time) error {
+	return e.out.setDeadline(&e.out.writeDeadline, t)
+}
 
-func (e *end) SetDeadline(t time.Time) error {
+func (e *endpoint) SetDeadline(t time.Time) error {
 	_ = e.SetReadDeadline(t)
 	return e.SetWriteDeadline(t)
 }

@@ -8,46 +8,42 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Status is what a server says of a key.
+// Status is the state of a key at the server.
 type Status struct {
 	Key string
-	// Token is that of the holder; 0 if the key is free.
+	// Token is the holder's fencing token, or 0 if the key is free.
 	Token uint64
-	// Left is what is left of the holder's lease, in whole milliseconds.
+	// Left is the holder's remaining lease, in whole milliseconds.
 	Left time.Duration
 	// Waiters is how many acquires wait for the key.
 	Waiters int
 }
 
-// Query asks who holds a key and how many wait for it. The answer is past when it
-// arrives: it is for people and monitoring, not for deciding whether to go on.
+// Query returns the state of key. The state may change before Query returns, so use it for
+// monitoring and not for mutual exclusion.
 //
-// It returns an error that matches the context's, [ErrUnavailable], [ErrRefused]
-// or [ErrClosed].
+// The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error.
 func (c *Client) Query(ctx context.Context, key string) (Status, error) {
-	q := question{op: wire.OpQuery, key: key, client: c, attempt: attemptFor}
-	q.patience = c.o.unavailableAfter
-	got, err := q.once(ctx)
+	ic := idempotentCall{op: wire.OpQuery, key: key, client: c}
+	res, err := ic.runAsOp(ctx)
 	if err != nil {
 		return Status{}, fmt.Errorf("query %q: %w", key, err)
 	}
-	return Status{Key: key, Token: got.token, Left: got.left, Waiters: got.waiters}, nil
+	return Status{Key: key, Token: res.token, Left: res.left, Waiters: res.waiters}, nil
 }
 
-// Keep makes the lease of the lock that token holds end at now + lease, wherever
-// it was acquired. The token stays. A lock that this client holds is better kept
-// by [Lock.Keep], which knows its deadline then.
+// Keep renews the lock that token holds so that it expires after lease from now, even if another
+// process acquired it. The token does not change. For a lock of this client use [Lock.Keep], which
+// also updates [Lock.Deadline]. The lease must be positive and is rounded up to whole milliseconds.
 //
-// lease must be above 0; a fraction of a millisecond counts as a whole one. It
-// returns [ErrNotHeld], which also matches [ErrTaken] if another token holds the
-// key; or an error that matches the context's, [ErrUnavailable], [ErrRefused] or
-// [ErrClosed], after which the lease may have been changed or not.
+// The error matches [ErrNotHeld] if the token does not hold the key, and also [ErrTaken] if another
+// token does. After [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error, the lease
+// may or may not have changed.
 func (c *Client) Keep(ctx context.Context, key string, token uint64, lease time.Duration) error {
 	lease, err := wireDuration("lease", lease)
 	if err == nil {
-		q := question{op: wire.OpKeep, key: key, token: token, lease: lease, client: c, attempt: attemptFor}
-		q.patience = c.o.unavailableAfter
-		_, err = q.once(ctx)
+		ic := idempotentCall{op: wire.OpKeep, key: key, token: token, lease: lease, client: c}
+		_, err = ic.runAsOp(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("keep %q: %w", key, err)
@@ -55,38 +51,39 @@ func (c *Client) Keep(ctx context.Context, key string, token uint64, lease time.
 	return nil
 }
 
-// once is a call of its own: it asks if the key, the context and the client allow
-// it, and makes an error of a refusal.
-func (q *question) once(ctx context.Context) (answer, error) {
-	if err := checkKey(q.op, q.key); err != nil {
-		return answer{}, err
+// runAsOp runs ic as an operation of its own, with the default timeouts. It validates the key
+// first, and returns a refusal as an error.
+func (ic *idempotentCall) runAsOp(ctx context.Context) (result, error) {
+	if err := checkKey(ic.op, ic.key); err != nil {
+		return result{}, err
 	}
 	if err := ctx.Err(); err != nil {
-		return answer{}, err
+		return result{}, err
 	}
-	if err := q.client.begin(); err != nil {
-		return answer{}, err
+	if err := ic.client.beginOp(); err != nil {
+		return result{}, err
 	}
-	defer q.client.end()
-	got, err := q.ask(ctx)
-	if err == nil && got.kind == wire.KindError {
-		err = q.refusal(&got)
+	defer ic.client.endOp()
+	ic.attemptTimeout, ic.searchTimeout = firstAttemptTimeout, ic.client.opts.unavailableAfter
+	res, err := ic.run(ctx)
+	if err == nil && res.kind == wire.KindError {
+		err = ic.refusal(&res)
 	}
-	return got, err
+	return res, err
 }
 
-// checkKey refuses what a line cannot carry.
+// checkKey refuses a key that the protocol cannot carry.
 func checkKey(op wire.Op, key string) error {
 	reason := ""
 	switch {
 	case key == "":
-		reason = "a key is at least one byte long"
+		reason = "the key is empty"
 	case len(key) > wire.MaxKey:
-		reason = fmt.Sprintf("a key is at most %d bytes long, not %d", wire.MaxKey, len(key))
+		reason = fmt.Sprintf("the key is %d bytes long; the limit is %d", len(key), wire.MaxKey)
 	default:
 		for i := range len(key) {
 			if b := key[i]; b == 0 || b == '\r' || b == '\n' {
-				reason = fmt.Sprintf("byte %d of the key is %q: no NUL, CR or LF", i, b)
+				reason = fmt.Sprintf("byte %d of the key is %q; a key must not contain NUL, CR or LF", i, b)
 				break
 			}
 		}
@@ -94,5 +91,5 @@ func checkKey(op wire.Op, key string) error {
 	if reason == "" {
 		return nil
 	}
-	return &RefusedError{Op: op, Key: key[:min(len(key), wire.MaxKey)], Code: wire.CodeBadKey, unsent: reason}
+	return &RefusedError{Op: op, Key: key[:min(len(key), wire.MaxKey)], Code: wire.CodeBadKey, localReason: reason}
 }

@@ -9,235 +9,243 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// attemptFor is how long a server may take for an answer that needs no waiting
-// before the next connection is tried.
-const attemptFor = time.Second
+// firstAttemptTimeout is how long the first attempt waits for a reply before the client tries the
+// next connection.
+const firstAttemptTimeout = time.Second
 
-// maxLingering is how many tries of a question are listened to beside the last.
-const maxLingering = 8
+// maxLateAttempts limits idempotentCall.lateAttempts.
+const maxLateAttempts = 8
 
-// question is a request that does no harm when it is sent again: all but an
-// acquire. It is asked until it is answered. A try that is late is followed by
-// another one, and still listened to: a slow server is no dead one. Each try has
-// twice the time of the one before, so as not to make it slower.
-type question struct {
-	search
-	client  *Client
-	op      wire.Op
-	key     string
-	token   uint64
-	lease   time.Duration
-	target  uint64
-	attempt time.Duration // the time of the next try
-	// prefer is the connection to ask on first; or nil.
+// idempotentCall retries a request that is safe to repeat: a release, a renewal, a cancellation or
+// a query.
+//
+// When an attempt is late, the client sends another but still accepts a reply to the first, because
+// the server may only be slow. Each late attempt doubles the timeout, so that retries do not add
+// much to the load of a slow server.
+type idempotentCall struct {
+	serverPicker
+	client         *Client
+	op             wire.Op
+	key            string
+	token          uint64
+	lease          time.Duration
+	target         uint64        // the tag of the acquire to cancel
+	attemptTimeout time.Duration // for the next attempt
+	// prefer is the connection for the first attempt, or nil.
 	prefer *conn
-	// gone are the connections to give up before. With strict, one that does not
-	// answer in time is closed and becomes one of them.
-	gone   []uint64
-	strict bool
-	// lingering are the tries that others followed.
-	lingering []try
-	// tries counts those that may have been acted on; first is when the first of
-	// them was sent, sent when the one that was answered.
-	tries       int
-	first, sent int64
-	// unanswered are the connections of tries that may be acted on yet.
+	// oldConns are the connections to give up before each attempt.
+	oldConns []uint64
+	// closeIfLate reports whether a late attempt closes its connection and adds it to oldConns.
+	closeIfLate bool
+	// lateAttempts have passed their deadline and are still pending.
+	lateAttempts []attempt
+	// attempts counts the attempts that a server may have executed.
+	attempts int
+	// firstSent is when the first of those was sent, and answeredSent when the answered one was.
+	firstSent, answeredSent int64
+	// unanswered holds the connections on which an attempt may still be in transit.
 	unanswered []uint64
-	// keeps is the lock whose lease a keep changes, or nil. deadline is its deadline
-	// before the keep.
-	keeps    *Lock
-	deadline int64
+	// lock is the Lock that a renewal applies to, or nil. oldDeadline is its deadline before the
+	// renewal.
+	lock        *Lock
+	oldDeadline int64
 }
 
-// countTry adds a try that a server may act on (+1), or takes back one that had no effect
-// (-1). While a try of a keep counts, the lock ends no later than that try would end it.
-func (q *question) countTry(change int) {
-	q.tries += change
+// countAttempt adds an attempt that a server may execute (+1), or removes one that had no effect
+// (-1). While a renewal may have been executed, the earlier of the lock's old and new deadline
+// applies.
+func (ic *idempotentCall) countAttempt(delta int) {
+	ic.attempts += delta
 	switch {
-	case q.keeps == nil:
-	case q.tries == 0:
-		q.keeps.setDeadline(q.deadline)
+	case ic.lock == nil:
+	case ic.attempts == 0:
+		ic.lock.setDeadline(ic.oldDeadline)
 	default:
-		q.keeps.setDeadline(min(q.deadline, q.first+int64(q.lease)))
+		ic.lock.setDeadline(min(ic.oldDeadline, ic.firstSent+int64(ic.lease)))
 	}
 }
 
-// try is a call and where it was sent.
-type try struct {
-	n *conn
-	k *call
+// attempt is a call and the connection that carries it.
+type attempt struct {
+	conn *conn
+	call *call
 }
 
-// ask asks until there is an answer that decides, or an error: that of ctx, which
-// may be gone on from with another one, ErrUnavailable or ErrClosed.
-func (q *question) ask(ctx context.Context) (answer, error) {
-	defer q.endLingering()
+// run retries until a server executes or refuses the request. Its error matches ErrUnavailable,
+// ErrClosed or the context's error. After an error, run may be called again with another context.
+func (ic *idempotentCall) run(ctx context.Context) (result, error) {
+	defer ic.dropLateAttempts()
 	for {
-		t, err := q.try(ctx)
+		att, err := ic.tryOnce(ctx)
 		if err != nil {
-			return answer{}, err
+			return result{}, err
 		}
-		if t.k == nil {
-			q.miss(t.n)
+		if att.call == nil {
+			ic.noteFailure(att.conn)
 			continue
 		}
-		got := t.k.answer
-		q.sent = t.k.sent
-		q.client.free(t.k)
-		if q.decides(t.n, &got) {
-			return got, nil
+		res := att.call.result
+		ic.answeredSent = att.call.sent
+		ic.client.freeCall(att.call)
+		if ic.isFinal(att.conn, &res) {
+			return res, nil
 		}
-		q.miss(t.n)
+		ic.noteFailure(att.conn)
 	}
 }
 
-// decides reports whether the answer that n gave does.
-func (q *question) decides(n *conn, got *answer) bool {
+// isFinal reports whether res ends the retries. If not, it records why the attempt on cn failed.
+func (ic *idempotentCall) isFinal(cn *conn, res *result) bool {
 	switch {
-	case got.err != nil:
-		q.unanswered = append(q.unanswered, n.n)
+	case res.err != nil:
+		ic.unanswered = append(ic.unanswered, cn.number)
 		return false
-	case got.kind == wire.KindMoved:
-		q.countTry(-1)
-		q.client.routes.redirected(n, got.addr)
-		return false
-	case got.undone():
-		q.countTry(-1)
-		q.client.routes.complained(n, got.code)
+	case res.isRetryable():
+		ic.countAttempt(-1)
+		ic.client.router.handleRetryable(cn, res)
 		return false
 	}
 	return true
 }
 
-// next returns the connection to ask on.
-func (q *question) next(ctx context.Context, tag uint64) (*conn, error) {
-	if n := q.prefer; n != nil {
-		q.prefer = nil
-		return n, nil
+// nextConn returns the connection for the next attempt.
+func (ic *idempotentCall) nextConn(ctx context.Context, tag uint64) (*conn, error) {
+	if cn := ic.prefer; cn != nil {
+		ic.prefer = nil
+		return cn, nil
 	}
-	return q.conn(ctx, q.client, tag)
+	return ic.pick(ctx, ic.client, tag)
 }
 
-// try asks once more and returns the try that was answered, be it an earlier one.
-// It is without its call if none was. The error is that of ctx or of the search.
-func (q *question) try(ctx context.Context) (try, error) {
-	tag := q.client.tag()
-	n, err := q.next(ctx, tag)
-	if err == errAnswered {
-		return q.takeAnswered(), nil
+// tryOnce sends one attempt and returns the first attempt to finish, which may be an earlier one.
+// If none finishes in time, the call of the returned attempt is nil.
+func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
+	tag := ic.client.newTag()
+	cn, err := ic.nextConn(ctx, tag)
+	if err == errLateResult {
+		return ic.takeLateResult(), nil
 	}
 	if err != nil {
-		return try{}, err
+		return attempt{}, err
 	}
-	t := try{n, q.call(tag)}
-	if q.tries == 0 {
-		q.first = t.k.sent
+	att := attempt{cn, ic.newCall(tag)}
+	if ic.attempts == 0 {
+		ic.firstSent = att.call.sent
 	}
-	q.countTry(1)
-	if n.send(ctx, t.k, q.gone) != nil {
-		q.countTry(-1)
-		q.client.free(t.k)
-		return try{n: n}, ctx.Err()
+	ic.countAttempt(1)
+	if cn.send(ctx, att.call, ic.oldConns) != nil {
+		ic.countAttempt(-1)
+		ic.client.freeCall(att.call)
+		return attempt{conn: cn}, ctx.Err()
 	}
-	what, err := t.k.wait(ctx, q.others)
+	event, err := att.call.wait(ctx, ic.lateResults)
 	switch {
-	case err != nil && !n.forget(t.k):
-		q.unanswered = append(q.unanswered, n.n)
-		q.client.free(t.k)
-		return try{}, err
-	case err != nil || what == answerIsThere:
-		return t, nil
-	case what == isLate:
-		return q.late(t), nil
-	case q.linger(t): // its answer came in the same moment
-		return t, nil
+	case err != nil && !cn.forget(att.call):
+		ic.unanswered = append(ic.unanswered, cn.number)
+		ic.client.freeCall(att.call)
+		return attempt{}, err
+	case err != nil || event == eventDone:
+		return att, nil
+	case event == eventLate:
+		return ic.handleLate(att), nil
+	case ic.addLate(att): // both attempts finished at the same time
+		return att, nil
 	}
-	return q.takeAnswered(), nil
+	return ic.takeLateResult(), nil
 }
 
-func (q *question) call(tag uint64) *call {
-	c := q.client
-	k := c.newCall(q.op, tag, q.key)
-	k.req.Token, k.req.Lease, k.req.Target = q.token, q.lease, q.target
-	k.sent = c.now()
-	k.limit = k.sent + int64(q.attempt)
-	k.lingers = true
-	return k
+func (ic *idempotentCall) newCall(tag uint64) *call {
+	c := ic.client
+	cl := c.newCall(ic.op, tag, ic.key)
+	cl.req.Token, cl.req.Lease, cl.req.Target = ic.token, ic.lease, ic.target
+	cl.sent = c.now()
+	cl.deadline = cl.sent + int64(ic.attemptTimeout)
+	cl.staysPending = true
+	return cl
 }
 
-// late notes that a try took too long.
-func (q *question) late(t try) try {
-	q.attempt = max(q.attempt, min(2*q.attempt, q.client.o.pingTimeout))
-	q.client.routes.complained(t.n, errLate)
-	if q.strict {
-		t.n.close(errLate)
-		q.gone = append(q.gone, t.n.n)
-		t.k.drain(true)
-		return t
+// handleLate handles an attempt that has passed its deadline. Its result is the result of tryOnce.
+func (ic *idempotentCall) handleLate(att attempt) attempt {
+	ic.attemptTimeout = max(ic.attemptTimeout, min(2*ic.attemptTimeout, ic.client.opts.pingTimeout))
+	ic.client.router.noteError(att.conn, errLate)
+	if ic.closeIfLate {
+		att.conn.close(errLate)
+		ic.oldConns = append(ic.oldConns, att.conn.number)
+		att.call.drain(true)
+		return att
 	}
-	if q.linger(t) {
-		return t
+	if ic.addLate(att) {
+		return att
 	}
-	return try{n: t.n}
+	return attempt{conn: att.conn}
 }
 
-// linger has a try listened to while others follow it, unless it is answered.
-func (q *question) linger(t try) (answered bool) {
-	if q.others == nil {
-		q.others = make(chan *call, maxLingering)
+// addLate adds an attempt to lateAttempts, or forgets it if the list is full. If the attempt has
+// finished meanwhile, addLate returns true instead.
+func (ic *idempotentCall) addLate(att attempt) (finished bool) {
+	if ic.lateResults == nil {
+		ic.lateResults = make(chan *call, maxLateAttempts)
 	}
-	if len(q.lingering) == maxLingering {
-		if answered = t.n.forget(t.k); !answered {
-			q.unanswered = append(q.unanswered, t.n.n)
+	if len(ic.lateAttempts) == maxLateAttempts {
+		if finished = att.conn.forget(att.call); !finished {
+			ic.unanswered = append(ic.unanswered, att.conn.number)
 		}
-		return answered
+		return finished
 	}
-	if t.n.linger(t.k, q.others) {
+	if att.conn.divert(att.call, ic.lateResults) {
 		return true
 	}
-	q.lingering = append(q.lingering, t)
+	ic.lateAttempts = append(ic.lateAttempts, att)
 	return false
 }
 
-// takeAnswered returns a lingering try that is answered.
-func (q *question) takeAnswered() try {
-	k := <-q.others
-	i := slices.IndexFunc(q.lingering, func(t try) bool { return t.k == k })
-	t := q.lingering[i]
-	q.lingering = slices.Delete(q.lingering, i, i+1)
-	return t
+// takeLateResult removes and returns a late attempt that has finished.
+func (ic *idempotentCall) takeLateResult() attempt {
+	cl := <-ic.lateResults
+	i := slices.IndexFunc(ic.lateAttempts, func(att attempt) bool { return att.call == cl })
+	att := ic.lateAttempts[i]
+	ic.lateAttempts = slices.Delete(ic.lateAttempts, i, i+1)
+	return att
 }
 
-// endLingering listens to no try any more.
-func (q *question) endLingering() {
-	for _, t := range q.lingering {
-		if !t.n.unpend(t.k) {
-			<-q.others // this one's answer, or another's that waits for the same
+// dropLateAttempts stops waiting for the late attempts and recycles their calls.
+func (ic *idempotentCall) dropLateAttempts() {
+	for _, att := range ic.lateAttempts {
+		if !att.conn.removePending(att.call) {
+			<-ic.lateResults // one receive per finished call, in any order
 		} else {
-			q.unanswered = append(q.unanswered, t.n.n)
+			ic.unanswered = append(ic.unanswered, att.conn.number)
 		}
 	}
-	for _, t := range q.lingering {
-		if t.k.answer.err != nil {
-			q.unanswered = append(q.unanswered, t.n.n)
+	for _, att := range ic.lateAttempts {
+		if att.call.result.err != nil {
+			ic.unanswered = append(ic.unanswered, att.conn.number)
 		}
-		q.client.free(t.k)
+		ic.client.freeCall(att.call)
 	}
-	q.lingering, q.others = nil, nil
+	ic.lateAttempts, ic.lateResults = nil, nil
 }
 
-// refusal is the error for an answer that is an E.
-func (q *question) refusal(got *answer) error {
-	switch got.code {
+// refusal converts an E reply to an error.
+func (ic *idempotentCall) refusal(res *result) error {
+	switch res.code {
 	case wire.CodeNotHeld, wire.CodeTaken:
-		return &NotHeldError{Key: q.key, Token: q.token, Code: got.code}
+		return &NotHeldError{Key: ic.key, Token: ic.token, Code: res.code}
 	}
-	q.client.count.refused.Add(1)
-	return &RefusedError{Op: q.op, Key: q.key, Code: got.code}
+	ic.client.count.refused.Add(1)
+	return &RefusedError{Op: ic.op, Key: ic.key, Code: res.code}
 }
 
-// isInterrupted tells the end of a call's context from what ends the call for
-// good.
-func isInterrupted(err error) bool {
+// isContextError reports whether err stems from a cancelled or expired context.
+func isContextError(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// hideContextError keeps a transport error from matching a context error, which callers would
+// mistake for the end of their own context.
+func hideContextError(err error) error {
+	if isContextError(err) {
+		return errors.New(err.Error())
+	}
+	return err
 }

@@ -12,99 +12,107 @@ import (
 )
 
 const (
-	// releaseFor is how long a call tries to release. After that it goes on in the
-	// background, if the lease is known to last longer.
-	releaseFor = 5 * time.Second
-	// cleanUpFor is how long a call whose context is over waits for the answer to
-	// its clean-up, which then goes on in the background.
-	cleanUpFor = time.Second
-	// maxRecent bounds the releases that are remembered for a move of the active
-	// node.
-	maxRecent = 1 << 16
+	// releaseTimeout is how long a caller waits for a release. The release then continues in the
+	// background if the lease is known to last longer.
+	releaseTimeout = 5 * time.Second
+	// cleanupTimeout is how long a caller whose context has ended waits for its release or
+	// cancellation. The request then continues in the background.
+	cleanupTimeout = time.Second
 )
 
-// Release releases the lock that token holds, wherever it was acquired. If the
-// servers have access rules, the lock of a client with another name there needs the
-// right release; without it the error matches [ErrRefused]. A lock that this client
-// holds is better released by [Lock.Release], which also ends it.
+// Release releases the lock that token holds, even if another process acquired it. For a lock of
+// this client use [Lock.Release], which also ends the Lock. Under access rules, the lock of another
+// identity requires the "release" right. Without it the error matches [ErrRefused].
 //
-// The release is tried for 5 seconds, also after ctx has ended: then in the
-// background, after up to a second in which the call still waits for the answer
-// if ctx was over from the start. It returns [ErrNotHeld], which also matches
-// [ErrTaken] if another token holds the key, if the first try is told so; on a
-// later one that means released. An error that matches the context's or
-// [ErrUnavailable] means that no answer came; the lease takes care of the lock if
-// none of the tries did. [ErrClosed] means that nothing was tried.
+// The client retries for 5 seconds, in the background once ctx has ended. If ctx has already ended,
+// Release still waits up to a second for the reply.
+//
+// The error matches [ErrNotHeld] if the token does not hold the key, and also [ErrTaken] if another
+// token does. After an unanswered attempt, which may have released the lock, Release returns nil
+// instead. [ErrUnavailable] or the context's error means that no reply arrived, so the lock may
+// stay held until its lease expires. [ErrClosed] means that nothing was sent.
 func (c *Client) Release(ctx context.Context, key string, token uint64) error {
 	if err := checkKey(wire.OpRelease, key); err != nil {
 		return fmt.Errorf("release %q: %w", key, err)
 	}
-	if err := c.begin(); err != nil {
+	if err := c.beginOp(); err != nil {
 		return fmt.Errorf("release %q: %w", key, err)
 	}
-	defer c.end()
+	defer c.endOp()
 	return c.release(ctx, key, token, 0)
 }
 
-// release releases the lock that token holds, whose lease lasts for so long, or for nobody
-// knows how long.
+// release releases the lock that token holds. lease is its remaining lease, or 0 if unknown.
 func (c *Client) release(ctx context.Context, key string, token uint64, lease time.Duration) error {
-	q := question{op: wire.OpRelease, key: key, token: token, client: c, attempt: attemptFor}
-	q.patience, q.closing = releaseFor, true
-	over := ctx.Err()
-	if over != nil {
+	ic := idempotentCall{op: wire.OpRelease, key: key, token: token, client: c, attemptTimeout: firstAttemptTimeout}
+	ic.searchTimeout, ic.duringClose = releaseTimeout, true
+	ctxErr := ctx.Err()
+	if ctxErr != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), cleanUpFor)
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 		defer cancel()
 	}
-	got, err := q.ask(ctx)
+	res, err := ic.run(ctx)
 	if err == nil {
-		err = q.released(&got)
-	} else if isInterrupted(err) {
-		q.patience = max(releaseFor, lease)
-		c.releaseLater(q)
-	} else if lease > releaseFor && errors.Is(err, ErrUnavailable) {
-		q.patience, q.closing = lease, false // Close need not wait for it: it had its time.
-		c.releaseLater(q)
+		err = ic.finishRelease(&res)
+	} else if isContextError(err) {
+		ic.searchTimeout = max(releaseTimeout, lease)
+		c.releaseInBackground(ic)
+	} else if lease > releaseTimeout && errors.Is(err, ErrUnavailable) {
+		ic.searchTimeout, ic.duringClose = lease, false // the caller has waited already, so Close need not
+		c.releaseInBackground(ic)
 	}
 	switch {
 	case err == nil:
 		return nil
-	case over != nil && isInterrupted(err):
-		err = over
+	case ctxErr != nil && isContextError(err):
+		err = ctxErr
 	}
 	return fmt.Errorf("release %q: %w", key, err)
 }
 
-// releaseLater goes on with a release whose call ends.
-func (c *Client) releaseLater(q question) {
+// releaseInBackground continues a release after its caller has returned.
+func (c *Client) releaseInBackground(ic idempotentCall) {
 	c.background(func() {
-		got, err := q.ask(c.life)
+		res, err := ic.run(c.lifetime)
 		if err == nil {
-			err = q.released(&got)
+			err = ic.finishRelease(&res)
 		}
 		if err != nil {
-			c.o.log.Warn("could not release a lock: its lease will end it", "key", q.key, "token", wire.FormatToken(q.token), "error", err)
+			c.logFailedRelease(ic.key, ic.token, err)
 		}
 	})
 }
 
-// released makes an error of the answer, unless the lock is released. That it is
-// not held is what an earlier try may have brought about.
-func (q *question) released(got *answer) error {
-	c := q.client
-	notHeld := got.code == wire.CodeNotHeld || got.code == wire.CodeTaken
-	if got.kind == wire.KindError && !(notHeld && q.tries > 1) {
-		return q.refusal(got)
+// logFailedRelease logs a failed release whose error no caller receives.
+func (c *Client) logFailedRelease(key string, token uint64, err error) {
+	c.opts.log.Warn("could not release a lock: it will expire with its lease",
+		"key", key, "token", wire.FormatToken(token), "error", err)
+}
+
+// finishRelease records a successful release, or returns the error in res. "Not held" is a success
+// if an earlier attempt may have released the lock.
+func (ic *idempotentCall) finishRelease(res *result) error {
+	c := ic.client
+	notHeld := res.code == wire.CodeNotHeld || res.code == wire.CodeTaken
+	if res.kind == wire.KindError && !(notHeld && ic.attempts > 1) {
+		return ic.refusal(res)
 	}
 	c.count.released.Add(1)
-	c.recent.add(q.key, q.token, got.at)
+	c.recent.add(ic.key, ic.token, res.received)
 	return nil
 }
 
-// recent are the releases of the last seconds. When the active node dies it may
-// take one with it that it has answered already.
-type recent struct {
+const (
+	// recentWindow is how long the client remembers a release.
+	recentWindow = 5 * time.Second
+	// maxRecent is how many releases it remembers.
+	maxRecent = 1 << 16
+)
+
+// recentReleases remembers the latest releases for a replay. An active node that crashes may have
+// confirmed a release without replicating it.
+type recentReleases struct {
 	mu    sync.Mutex
 	ring  []pastRelease // grows up to maxRecent
 	first int
@@ -117,7 +125,7 @@ type pastRelease struct {
 	at    int64
 }
 
-func (r *recent) add(key string, token uint64, now int64) {
+func (r *recentReleases) add(key string, token uint64, now int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.trim(now)
@@ -128,32 +136,33 @@ func (r *recent) add(key string, token uint64, now int64) {
 	r.count++
 }
 
-// trim drops what is too old.
-func (r *recent) trim(now int64) {
-	for r.count > 0 && now-r.ring[r.first].at > int64(releaseFor) {
-		r.drop()
+// trim drops the releases that are older than recentWindow.
+func (r *recentReleases) trim(now int64) {
+	for r.count > 0 && now-r.ring[r.first].at > int64(recentWindow) {
+		r.dropOldest()
 	}
 }
 
-func (r *recent) drop() {
+func (r *recentReleases) dropOldest() {
 	r.ring[r.first] = pastRelease{}
 	r.first = (r.first + 1) % len(r.ring)
 	r.count--
 }
 
-// grow makes room, by dropping the oldest if there is enough already.
-func (r *recent) grow() {
+// grow doubles the ring. At maxRecent it drops the oldest release instead.
+func (r *recentReleases) grow() {
 	if len(r.ring) >= maxRecent {
-		r.drop()
+		r.dropOldest()
 		return
 	}
 	ring := make([]pastRelease, max(64, 2*len(r.ring)))
-	n := copy(ring, r.ring[r.first:])
-	copy(ring[n:], r.ring[:r.first])
+	copied := copy(ring, r.ring[r.first:])
+	copy(ring[copied:], r.ring[:r.first])
 	r.ring, r.first = ring, 0
 }
 
-func (r *recent) list(now int64) []pastRelease {
+// list returns the releases, oldest first.
+func (r *recentReleases) list(now int64) []pastRelease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.trim(now)
@@ -164,69 +173,69 @@ func (r *recent) list(now int64) []pastRelease {
 	return list
 }
 
+// A replay sends its releases in batches, with a pause in between. There can be tens of thousands,
+// and new requests must not queue behind them.
 const (
-	// repeatAtOnce is how many releases are repeated in one go, and repeatEvery the
-	// pause between two goes: there can be tens of thousands, and the calls of this
-	// moment must not wait behind them.
-	repeatAtOnce = 64
-	repeatEvery  = time.Millisecond
+	replayBatch = 64
+	replayPause = time.Millisecond
 )
 
-// repeatReleases sends the releases of the last seconds to the node that became
-// active by a move, the latest first: those are the ones that it may lack. A token
-// releases only itself, so to repeat one does no harm.
-func (c *Client) repeatReleases(n *conn, move uint64) {
-	c.running.Go(func() {
-		if c.cancelOrphans(n) == nil && c.postReleases(n) && n.hasDoneAll() {
-			c.routes.caughtUp(move)
+// startReplay sends a new active node the requests that it may have missed: cancellations of
+// abandoned acquires, and recent releases. Repeating a release is harmless, because a token
+// releases only its own grant.
+func (c *Client) startReplay(cn *conn, change uint64) {
+	c.goroutines.Go(func() {
+		if c.cancelAbandoned(cn) == nil && c.replayReleases(cn) && cn.barrier() {
+			c.router.replayDone(change)
 		}
 	})
 }
 
-// postReleases reports whether the connection lasted for all of them.
-func (c *Client) postReleases(n *conn) bool {
+// replayReleases sends the recent releases and reports whether it sent them all. The newest go
+// first, because they are the most likely to be missing.
+func (c *Client) replayReleases(cn *conn) bool {
 	list := c.recent.list(c.now())
 	for i, past := range slices.Backward(list) {
-		if done := len(list) - 1 - i; done > 0 && done%repeatAtOnce == 0 && !n.rest(repeatEvery) {
+		if done := len(list) - 1 - i; done > 0 && done%replayBatch == 0 && !cn.pause(replayPause) {
 			return false
 		}
-		req := wire.Request{Op: wire.OpRelease, Tag: c.tag(), Token: past.token, Key: []byte(past.key)}
-		if n.post(c.life, &req, nil) != nil {
+		req := wire.Request{Op: wire.OpRelease, Tag: c.newTag(), Token: past.token, Key: []byte(past.key)}
+		if cn.post(c.lifetime, &req, nil) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// rest waits, and reports whether the connection is still in use after that.
-func (n *conn) rest(d time.Duration) bool {
-	pause := time.NewTimer(d)
-	defer pause.Stop()
+// pause waits for d and reports whether the connection is still in use.
+func (cn *conn) pause(d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
 	select {
-	case <-pause.C:
-		return !n.outlived.Load()
-	case <-n.closed:
+	case <-timer.C:
+		return !cn.draining.Load()
+	case <-cn.closed:
 		return false
 	}
 }
 
-// hasDoneAll waits until the server has carried out all that was sent, and reports
-// whether it has. It answers in order, so it is asked to cancel an acquire that never
-// was: every client may do that. A ping would not do, for that is answered while
-// requests wait for an active node, and by one that sends them on.
-func (n *conn) hasDoneAll() bool {
-	c := n.link.client
-	k := c.newCall(wire.OpCancel, c.tag(), "-")
-	defer c.free(k)
-	k.req.Target = k.req.Tag
-	k.sent = c.now()
-	k.limit = k.sent + int64(releaseFor)
-	if n.send(c.life, k, nil) != nil {
+// barrier waits until the server has executed all requests sent so far, and reports whether it has.
+// It cancels an acquire that never existed, which needs no access right and is answered in order. A
+// ping would not do, because a server answers pings even while it buffers or redirects other
+// requests.
+func (cn *conn) barrier() bool {
+	c := cn.link.client
+	cl := c.newCall(wire.OpCancel, c.newTag(), "-")
+	defer c.freeCall(cl)
+	cl.req.Target = cl.req.Tag
+	cl.sent = c.now()
+	cl.deadline = cl.sent + int64(releaseTimeout)
+	if cn.send(c.lifetime, cl, nil) != nil {
 		return false
 	}
-	if _, err := k.wait(c.life, nil); err != nil {
-		n.forget(k)
+	if _, err := cl.wait(c.lifetime, nil); err != nil {
+		cn.forget(cl)
 		return false
 	}
-	return k.answer.err == nil && !k.answer.undone()
+	return cl.result.err == nil && !cl.result.isRetryable()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,123 +13,112 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestAReleaseWithACancelledContextReachesTheServer(t *testing.T) {
+func TestReleaseWithCancelledContextReachesServer(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k")
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k")
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := lock.Release(ctx); err != nil && ctx.Err() == nil {
-			t.Errorf("releasing: %v", err)
-		}
-		w.checkIdle("after the release")
+		checkIs(t, lock.Release(ctx), nil)
+		fx.checkIdle("after the release")
 	})
 }
 
-// TestAReleaseWithACancelledContextIsRetried: also if the first try is lost.
-func TestAReleaseWithACancelledContextIsRetried(t *testing.T) {
+func TestReleaseWithCancelledContextIsRetried(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k")
-		w.stop(nodeA)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k")
+		fx.stop(nodeA)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		start := time.Now()
 		_ = lock.Release(ctx)
 		if waited := time.Since(start); waited > 5*time.Second {
-			t.Errorf("it took %s", waited)
+			t.Errorf("took %s, want at most 5s", waited)
 		}
 		time.Sleep(time.Second)
-		w.start(nodeA)
+		fx.start(nodeA)
 		time.Sleep(4 * time.Second)
-		w.checkIdle("after the server came back")
+		fx.checkIdle("after the server came back")
 	})
 }
 
-func TestAReleaseIsRetriedEvery200ms(t *testing.T) {
+func TestReleaseIsRetriedEvery200ms(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k")
-		busy := times(15, wire.OpRelease, action{say: "busy"})
-		w.on("", func(s *session, r *wire.Request) action {
-			does := busy(s, r)
-			if does.say != "" {
-				does.say = fmt.Sprintf("E#%d R not-ready k", r.Tag)
-			}
-			return does
-		})
-		w.release(lock)
-		asked := w.requests(wire.OpRelease)
-		if len(asked) != 16 {
-			t.Fatalf("%d tries, want 16", len(asked))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k")
+		fx.intercept("", sequence(wire.OpRelease, append(slices.Repeat([]response{notReady}, 15), served)...))
+		fx.release(lock)
+		sent := fx.requests(wire.OpRelease)
+		if len(sent) != 16 {
+			t.Fatalf("got %d attempts, want 16", len(sent))
 		}
-		for i := 4; i < len(asked); i++ {
-			if pause := asked[i].at.Sub(asked[i-1].at); pause < 150*time.Millisecond || pause > 250*time.Millisecond {
-				t.Errorf("try %d came %s after the one before", i, pause)
+		for i := 4; i < len(sent); i++ {
+			if pause := sent[i].at.Sub(sent[i-1].at); pause < 150*time.Millisecond || pause > 250*time.Millisecond {
+				t.Errorf("attempt %d came after %s, want about 200ms", i, pause)
 			}
 		}
 	})
 }
 
-func TestAReleaseIsGivenUpAfter5Seconds(t *testing.T) {
+func TestReleaseReturnsErrUnavailableAfter5Seconds(t *testing.T) {
 	t.Parallel()
-	for name, lose := range map[string]func(w *world){
-		"stopped": func(w *world) { w.stop(nodeA) },
-		"not ready": func(w *world) {
-			w.moveSilently("")
+	for name, lose := range map[string]func(fx *fixture){
+		"stopped": func(fx *fixture) { fx.stop(nodeA) },
+		"not ready": func(fx *fixture) {
+			fx.activateSilently("")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
-				lock := w.acquire(c, "k", client.WithLease(time.Minute))
-				lose(w)
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				lock := fx.acquire(c, "k", client.WithLease(time.Minute))
+				lose(fx)
 				start := time.Now()
 				err := lock.Release(t.Context())
-				matches(t, err, client.ErrUnavailable)
+				checkIs(t, err, client.ErrUnavailable)
 				if waited := time.Since(start); waited < 5*time.Second || waited > 7*time.Second {
-					t.Errorf("it took %s", waited)
+					t.Errorf("took %s, want 5s to 7s", waited)
 				}
 				<-lock.Done()
 				time.Sleep(time.Minute)
-				w.checkIdle("after the lease")
+				fx.checkIdle("after the lease")
 			})
 		})
 	}
 }
 
-func TestAReleaseSpansARestart(t *testing.T) {
+func TestReleaseSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k")
-		w.stop(nodeA)
-		time.AfterFunc(4*time.Second, func() { w.start(nodeA) })
-		w.release(lock)
-		w.checkIdle("after the release")
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k")
+		fx.stop(nodeA)
+		time.AfterFunc(4*time.Second, func() { fx.start(nodeA) })
+		fx.release(lock)
+		fx.checkIdle("after the release")
 	})
 }
 
-// TestNotHeldOnTheFirstTry: the caller's token holds nothing, and that is told.
-func TestNotHeldOnTheFirstTry(t *testing.T) {
+func TestNotHeldOnFirstAttemptIsReported(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.history.strangers = true
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.history.allowForeignTokens = true
+		c := fx.client([]string{nodeA})
 		release, keep := c.Release(t.Context(), "k", 5), c.Keep(t.Context(), "k", 5, time.Second)
 		for _, err := range []error{release, keep} {
-			matches(t, err, client.ErrNotHeld)
+			checkIs(t, err, client.ErrNotHeld)
 			if errors.Is(err, client.ErrTaken) {
-				t.Errorf("a free key: %v", err)
+				t.Errorf("free key: got %v, want no ErrTaken", err)
 			}
 		}
-		token := w.hold("k", time.Minute)
+		token := fx.hold("k", time.Minute)
 		release, keep = c.Release(t.Context(), "k", 5), c.Keep(t.Context(), "k", 5, time.Second)
 		for _, err := range []error{release, keep} {
-			matches(t, err, client.ErrTaken, client.ErrNotHeld)
+			checkIs(t, err, client.ErrTaken, client.ErrNotHeld)
 		}
 		if err := c.Keep(t.Context(), "k", token, time.Hour); err != nil {
 			t.Errorf("keeping by token: %v", err)
@@ -139,129 +129,123 @@ func TestNotHeldOnTheFirstTry(t *testing.T) {
 	})
 }
 
-// TestNotHeldOnARetryIsReleased: the first try was carried out, its reply lost.
-func TestNotHeldOnARetryIsReleased(t *testing.T) {
+// The server executed the first attempt, but its reply was lost.
+func TestNotHeldOnRetryMeansReleased(t *testing.T) {
 	t.Parallel()
 	for _, taken := range []bool{false, true} {
 		t.Run(fmt.Sprint("taken ", taken), func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
-				lock := w.acquire(c, "k")
-				first := once(wire.OpRelease, action{cutAfter: true})
-				w.on("", func(s *session, r *wire.Request) action {
-					does := first(s, r)
-					if taken && r.Op == wire.OpRelease && !does.cutAfter {
-						w.hold("k", time.Minute)
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				lock := fx.acquire(c, "k")
+				first := once(wire.OpRelease, action{resetAfter: true})
+				fx.intercept("", func(s *session, r *wire.Request) action {
+					act := first(s, r)
+					if taken && r.Op == wire.OpRelease && !act.resetAfter {
+						fx.hold("k", time.Minute)
 					}
-					return does
+					return act
 				})
-				w.release(lock)
-				if n := len(w.requests(wire.OpRelease)); n != 2 {
-					t.Errorf("%d releases, want 2", n)
-				}
+				fx.release(lock)
+				checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 2)
 				if taken {
-					w.let("k")
+					fx.free("k")
 				}
 			})
 		})
 	}
 }
 
-func TestAReleasedLockIsReleasedOnce(t *testing.T) {
+func TestSecondReleaseLeavesNextHolderAlone(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k")
-		w.release(lock)
-		again := w.acquire(c, "k")
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k")
+		fx.release(lock)
+		again := fx.acquire(c, "k")
 		_ = lock.Release(t.Context())
 		_ = lock.Keep(t.Context(), time.Hour)
-		if token, _ := w.holder("k"); token != again.Token() || again.Err() != nil {
-			t.Errorf("the second release gave back the next holder's lock: %d, %v", token, again.Err())
+		if token, _ := fx.holder("k"); token != again.Token() || again.Err() != nil {
+			t.Errorf("got holder %d and error %v, want %d and nil", token, again.Err(), again.Token())
 		}
-		w.release(again)
+		fx.release(again)
 	})
 }
 
-func TestReleaseFromManyGoroutinesIsOneRelease(t *testing.T) {
+func TestConcurrentReleasesAreSafe(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k")
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k")
 		for range 20 {
 			go func() { _ = lock.Release(t.Context()) }()
 		}
 		synctest.Wait()
 		<-lock.Done()
-		w.checkIdle("after the releases")
+		fx.checkIdle("after the releases")
 	})
 }
 
-// TestReleasesAreSentAgainWhenTheActiveMoves: the one before may have taken the
-// answer with it.
-func TestReleasesAreSentAgainWhenTheActiveMoves(t *testing.T) {
+// The old active node confirms a release that the new one never learns of.
+func TestReleasesAreReplayedAfterFailover(t *testing.T) {
 	t.Parallel()
-	for name, move := range map[string]func(w *world){
-		"by notice": func(w *world) { w.move(nodeB) },
-		"by a crash": func(w *world) {
-			w.moveSilently(nodeB)
-			w.stop(nodeA)
-			w.reset(nodeB)
+	for name, move := range map[string]func(fx *fixture){
+		"by notice": func(fx *fixture) { fx.activate(nodeB) },
+		"by a crash": func(fx *fixture) {
+			fx.activateSilently(nodeB)
+			fx.stop(nodeA)
+			fx.reset(nodeB)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA, nodeB})
-				lock := w.acquire(c, "k", client.WithLease(10*time.Minute))
-				w.on(nodeA, func(_ *session, r *wire.Request) action {
+			simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA, nodeB})
+				lock := fx.acquire(c, "k", client.WithLease(10*time.Minute))
+				fx.intercept(nodeA, func(_ *session, r *wire.Request) action {
 					if r.Op == wire.OpRelease {
-						return action{say: fmt.Sprintf("R#%d %d k", r.Tag, r.Token)}
+						return action{reply: fmt.Sprintf("R#%d %d k", r.Tag, r.Token)}
 					}
 					return action{}
 				})
-				w.release(lock)
+				fx.release(lock)
 				time.Sleep(3 * time.Second)
-				if token, _ := w.holder("k"); token != lock.Token() {
-					t.Fatal("the release was carried out")
+				if token, _ := fx.holder("k"); token != lock.Token() {
+					t.Fatal("the key is free before the failover, want it held")
 				}
-				move(w)
+				move(fx)
 				time.Sleep(4 * time.Second)
-				w.checkIdle("after the move")
+				fx.checkIdle("after the failover")
 			})
 		})
 	}
 }
 
-func TestOldReleasesAreNotSentAgain(t *testing.T) {
+func TestOldReleasesAreNotReplayed(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB})
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
 		for i := range 100 {
-			w.release(w.acquire(c, fmt.Sprint(i)))
+			fx.release(fx.acquire(c, fmt.Sprint(i)))
 		}
 		time.Sleep(time.Minute)
-		w.move(nodeB)
+		fx.activate(nodeB)
 		time.Sleep(time.Minute)
-		if n := len(w.requests(wire.OpRelease)); n != 100 {
-			t.Errorf("%d releases were sent, want 100", n)
-		}
+		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 100)
 	})
 }
 
-// TestAReleaseAfterTheLeaseIsALoss: also if the lock's timer has not had its turn yet, and
-// the first try is lost with its connection.
-func TestAReleaseAfterTheLeaseIsALoss(t *testing.T) {
+// The lock's timer may not have fired yet, and the first attempt is lost with its connection.
+func TestReleaseAfterDeadlineReportsLoss(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		for range scaled(100, 20) {
-			c := w.client([]string{nodeA})
-			lock := w.acquire(c, "k", client.WithoutRenewal(), client.WithLease(time.Second))
-			w.on("", times(1, wire.OpRelease, action{cutBefore: true}))
+			c := fx.client([]string{nodeA})
+			lock := fx.acquire(c, "k", client.WithoutRenewal(), client.WithLease(time.Second))
+			fx.intercept("", times(1, wire.OpRelease, action{resetBefore: true}))
 			time.Sleep(time.Until(lock.Deadline()))
-			w.hold("k", time.Minute)
-			matches(t, lock.Release(t.Context()), client.ErrLost)
-			w.on("", nil)
-			w.let("k")
+			fx.hold("k", time.Minute)
+			checkIs(t, lock.Release(t.Context()), client.ErrLost)
+			fx.intercept("", nil)
+			fx.free("k")
 			if err := c.Close(t.Context()); err != nil {
 				t.Errorf("closing: %v", err)
 			}
@@ -269,50 +253,49 @@ func TestAReleaseAfterTheLeaseIsALoss(t *testing.T) {
 	})
 }
 
-// TestAReleaseGoesOnUntilTheLeaseIsOver: whoever wants the key would have to wait for that.
-func TestAReleaseGoesOnUntilTheLeaseIsOver(t *testing.T) {
+// Otherwise the next waiter would have to wait for the whole lease.
+func TestReleaseIsRetriedUntilLeaseExpires(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k", client.WithLease(time.Hour))
-		w.stop(nodeA)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(time.Hour))
+		fx.stop(nodeA)
 		start := time.Now()
-		matches(t, lock.Release(t.Context()), client.ErrUnavailable)
+		checkIs(t, lock.Release(t.Context()), client.ErrUnavailable)
 		if waited := time.Since(start); waited > 10*time.Second {
-			t.Errorf("it took %s", waited)
+			t.Errorf("took %s, want at most 10s", waited)
 		}
 		time.Sleep(time.Duration(scaled(10, 1)) * time.Minute)
-		w.start(nodeA)
+		fx.start(nodeA)
 		time.Sleep(5 * time.Second)
-		w.checkIdle("after the server came back")
+		fx.checkIdle("after the server came back")
 	})
 }
 
-// TestCloseDoesNotWaitForAReleaseThatHadItsTime: a program that ends has waited already.
-func TestCloseDoesNotWaitForAReleaseThatHadItsTime(t *testing.T) {
+func TestCloseDoesNotWaitForTimedOutRelease(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.leaves = true
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k", client.WithLease(time.Hour))
-		w.stop(nodeA)
-		matches(t, lock.Release(t.Context()), client.ErrUnavailable)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.allowLeftovers = true
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(time.Hour))
+		fx.stop(nodeA)
+		checkIs(t, lock.Release(t.Context()), client.ErrUnavailable)
 		start := time.Now()
 		_ = c.Close(t.Context())
 		if waited := time.Since(start); waited > time.Second {
-			t.Errorf("it waits for %s more", waited)
+			t.Errorf("took %s, want at most 1s", waited)
 		}
 	})
 }
 
-func TestAReleaseThatOutlastsItsLeaseFailsOnce(t *testing.T) {
+func TestReleaseThatOutlastsLeaseFailsOnce(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k", client.WithLease(5*time.Second))
-		w.stop(nodeA)
-		matches(t, lock.Release(t.Context()), client.ErrUnavailable)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(5*time.Second))
+		fx.stop(nodeA)
+		checkIs(t, lock.Release(t.Context()), client.ErrUnavailable)
 		time.Sleep(time.Second)
-		equal(t, "calls without a server", c.Stats().Unavailable, 1)
+		checkEqual(t, "calls without a server", c.Stats().Unavailable, 1)
 	})
 }

@@ -9,22 +9,21 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// tick ends the lock at its deadline, and renews it before. It runs when the
-// lock's timer fires, in a goroutine that lasts as long as a renewal does.
+// tick renews or expires the lock. It runs in the goroutine of the lock's timer.
 func (l *Lock) tick() {
-	for l.due() {
-		l.renew()
+	for l.checkDue() {
+		l.renewInBackground()
 	}
 }
 
-// due reports whether to renew now; if not, it sees to what comes next.
-func (l *Lock) due() bool {
+// checkDue reports whether a renewal is due. If not, it expires the lock or resets its timer.
+func (l *Lock) checkDue() bool {
 	l.mu.Lock()
 	now := l.client.now()
 	switch {
 	case l.err != nil:
 	case now >= l.deadline:
-		l.unreleased = true
+		l.needsRelease = true
 		l.mu.Unlock()
 		_ = l.lose(ErrLeaseOver)
 		return false
@@ -32,56 +31,57 @@ func (l *Lock) due() bool {
 		l.mu.Unlock()
 		return true
 	default:
-		l.resetTimer()
+		l.setTimerLocked()
 	}
 	l.mu.Unlock()
 	return false
 }
 
-// renew keeps the lock for another lease. Only the server's word that it is not
-// held is a loss; anything else is tried again until the deadline.
-func (l *Lock) renew() {
+// renewInBackground performs a scheduled renewal. The lock is lost only if the server reports it as
+// not held. Any other failure is retried until the deadline.
+func (l *Lock) renewInBackground() {
 	c := l.client
-	if c.begin() != nil {
-		l.renewLater(nil) // Close is about to end the lock
+	if c.beginOp() != nil {
+		l.scheduleRetry(nil) // Close is about to end the lock
 		return
 	}
-	defer c.end()
+	defer c.endOp()
 	ctx, cancel := context.WithDeadline(l.Context(), l.Deadline())
 	defer cancel()
-	err := l.keep(ctx, 0)
+	err := l.renew(ctx, 0)
 	switch {
 	case err == nil:
 		c.count.renewed.Add(1)
 	case l.Err() == nil:
 		c.count.renewalFailures.Add(1)
-		c.o.log.Warn("could not renew a lock", "key", l.key, "token", wire.FormatToken(l.token), "error", err)
-		l.renewLater(err)
+		c.opts.log.Warn("could not renew a lock", "key", l.key, "token", wire.FormatToken(l.token), "error", err)
+		l.scheduleRetry(err)
 	}
 }
 
-// renewNow has the lock renewed at once, unless it has ended.
-func (l *Lock) renewNow() {
+// scheduleRenewalNow makes a renewal due immediately, unless the lock has ended.
+func (l *Lock) scheduleRenewalNow() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.renewAt = min(l.renewAt, l.client.now())
-	l.resetTimer()
+	l.setTimerLocked()
 }
 
-// renewLater puts a renewal off that failed.
-func (l *Lock) renewLater(err error) {
+// scheduleRetry schedules the next attempt after a renewal failed with err. A refusal is likely to
+// recur, so it gets a longer pause.
+func (l *Lock) scheduleRetry(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.client.now()
-	pause := int64(min(retryEvery, l.lease/10+time.Millisecond))
+	pause := int64(min(retryInterval, l.lease/10+time.Millisecond))
 	if errors.Is(err, ErrRefused) {
 		pause = max(pause, (l.deadline-now)/10)
 	}
 	l.renewAt = now + pause
 }
 
-// leaseDue is the lease to renew for, or 0 if a keep made that unnecessary.
-func (l *Lock) leaseDue() time.Duration {
+// leaseIfDue returns the lease to renew for, or 0 if a Keep has made the renewal unnecessary.
+func (l *Lock) leaseIfDue() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.client.now() < l.renewAt {
@@ -102,19 +102,18 @@ func (l *Lock) currentDeadline() int64 {
 	return l.deadline
 }
 
-// Keep makes the lease end at now + lease, whether that is later or earlier than
-// it was, and renewals, if any, are for that lease from now on.
+// Keep renews the lock so that it expires after lease from now, which may be earlier than before.
+// Automatic renewals use the new lease from then on. The lease must be positive and is rounded up
+// to whole milliseconds.
 //
-// lease must be above 0; a fraction of a millisecond counts as a whole one. It
-// returns [ErrLost] if the lock is lost, also if the server says so now;
-// [ErrReleased] if it was released or detached; [ErrRefused] if the server does
-// not allow the lease. An error that matches ctx's, or [ErrUnavailable], means
-// that no answer came: the lock goes on until the earlier of both ends. The
-// earlier end also counts while Keep waits for the answer.
+// The error matches [ErrLost] if the lock is lost, even if only this request reveals that,
+// [ErrReleased] if it was released or detached, and [ErrRefused] if the server does not allow the
+// lease. It matches [ErrUnavailable] or the context's error if no reply arrived. In that case, and
+// while Keep waits for the reply, the earlier of the old and the new deadline applies.
 func (l *Lock) Keep(ctx context.Context, lease time.Duration) error {
 	lease, err := wireDuration("lease", lease)
 	if err == nil {
-		err = l.keepNow(ctx, lease)
+		err = l.renewForCaller(ctx, lease)
 	}
 	if err != nil {
 		return fmt.Errorf("keep %q: %w", l.key, err)
@@ -122,84 +121,86 @@ func (l *Lock) Keep(ctx context.Context, lease time.Duration) error {
 	return nil
 }
 
-func (l *Lock) keepNow(ctx context.Context, lease time.Duration) error {
+// renewForCaller runs renew as an operation, unless the context, the lock or the client has ended.
+func (l *Lock) renewForCaller(ctx context.Context, lease time.Duration) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if err := l.client.begin(); err != nil {
+	if err := l.client.beginOp(); err != nil {
 		return err
 	}
-	defer l.client.end()
-	return l.keep(ctx, lease)
+	defer l.client.endOp()
+	return l.renew(ctx, lease)
 }
 
-// keep asks for lease; 0 is that of the renewals, if one is still due. Of two at
-// once the second waits: the server's last word must be known.
-func (l *Lock) keep(ctx context.Context, lease time.Duration) error {
-	if err := l.beginKeep(ctx); err != nil {
+// renew requests a new lease. A lease of 0 stands for the current lease, and is only sent if a
+// renewal is still due. Renewals of one lock run one at a time, so that the client knows which the
+// server applied last.
+func (l *Lock) renew(ctx context.Context, lease time.Duration) error {
+	if err := l.beginRenewal(ctx); err != nil {
 		return err
 	}
-	defer func() { <-l.keeping }()
+	defer func() { <-l.renewing }()
 	if lease == 0 {
-		if lease = l.leaseDue(); lease == 0 {
+		if lease = l.leaseIfDue(); lease == 0 {
 			return nil
 		}
 	}
-	q := question{op: wire.OpKeep, key: l.key, token: l.token, lease: lease, client: l.client}
-	q.keeps, q.deadline = l, l.currentDeadline()
-	got, err := l.askToKeep(ctx, &q)
-	if err == nil && got.kind != wire.KindError {
-		return l.kept(q.sent, lease)
+	ic := idempotentCall{op: wire.OpKeep, key: l.key, token: l.token, lease: lease, client: l.client}
+	ic.lock, ic.oldDeadline = l, l.currentDeadline()
+	res, err := l.sendRenewal(ctx, &ic)
+	if err == nil && res.kind != wire.KindError {
+		return l.renewed(ic.answeredSent, lease)
 	}
 	if err == nil {
-		err = l.refused(q.refusal(&got))
-		q.countTry(-1) // Only this try was refused: an earlier one may have been carried out.
+		err = l.loseIfNotHeld(ic.refusal(&res))
+		ic.countAttempt(-1) // only this attempt was refused; an earlier one may have succeeded
 	}
-	if l.renews && l.currentDeadline() < q.deadline {
-		l.renewNow()
+	if l.autoRenew && l.currentDeadline() < ic.oldDeadline {
+		l.scheduleRenewalNow()
 	}
 	return err
 }
 
-// askToKeep asks q. A keep for less that is still on its way must not overtake it,
-// so the connections of such are given up first.
-func (l *Lock) askToKeep(ctx context.Context, q *question) (answer, error) {
-	overtaking := q.lease > l.shortest
+// sendRenewal runs ic. If a shorter renewal is still in transit, it could arrive later and shorten
+// the lease unnoticed, so sendRenewal first gives up its connection.
+func (l *Lock) sendRenewal(ctx context.Context, ic *idempotentCall) (result, error) {
+	overtaking := ic.lease > l.unansweredLease
 	if overtaking {
-		q.gone = l.doubtful
+		ic.oldConns = l.unansweredConns
 	}
-	q.patience = l.client.o.unavailableAfter
-	q.attempt = max(time.Millisecond, min(attemptFor, l.currentLease()/6))
-	got, err := q.ask(ctx)
+	ic.searchTimeout = l.client.opts.unavailableAfter
+	ic.attemptTimeout = max(time.Millisecond, min(firstAttemptTimeout, l.currentLease()/6))
+	res, err := ic.run(ctx)
 	if err == nil && overtaking {
-		l.doubtful = nil
+		l.unansweredConns = nil
 	}
-	l.doubt(q)
-	return got, err
+	l.noteUnanswered(ic)
+	return res, err
 }
 
-// doubt notes where tries of q may be acted on yet.
-func (l *Lock) doubt(q *question) {
-	if len(q.unanswered) == 0 {
+// noteUnanswered records the connections on which an attempt of ic may still be in transit.
+func (l *Lock) noteUnanswered(ic *idempotentCall) {
+	if len(ic.unanswered) == 0 {
 		return
 	}
-	if l.doubtful == nil || q.lease < l.shortest {
-		l.shortest = q.lease
+	if l.unansweredConns == nil || ic.lease < l.unansweredLease {
+		l.unansweredLease = ic.lease
 	}
-	l.doubtful = append(l.doubtful, q.unanswered...)
-	l.doubtful = l.doubtful[max(0, len(l.doubtful)-maxGone):]
+	l.unansweredConns = append(l.unansweredConns, ic.unanswered...)
+	l.unansweredConns = l.unansweredConns[max(0, len(l.unansweredConns)-maxOldConns):]
 }
 
-// beginKeep waits for a keep that is under way.
-func (l *Lock) beginKeep(ctx context.Context) error {
+// beginRenewal acquires the semaphore l.renewing.
+func (l *Lock) beginRenewal(ctx context.Context) error {
 	l.mu.Lock()
-	if l.keeping == nil {
-		l.keeping = make(chan struct{}, 1)
+	if l.renewing == nil {
+		l.renewing = make(chan struct{}, 1)
 	}
-	keeping := l.keeping
+	keeping := l.renewing
 	l.mu.Unlock()
 	select {
 	case keeping <- struct{}{}:
@@ -209,8 +210,8 @@ func (l *Lock) beginKeep(ctx context.Context) error {
 	}
 }
 
-// kept notes the new end, unless the lock has ended meanwhile.
-func (l *Lock) kept(sent int64, lease time.Duration) error {
+// renewed records a successful renewal, unless the lock has ended meanwhile.
+func (l *Lock) renewed(sent int64, lease time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
@@ -218,33 +219,27 @@ func (l *Lock) kept(sent int64, lease time.Duration) error {
 	}
 	l.lease, l.deadline = lease, sent+int64(lease)
 	l.renewAt = noLimit
-	if l.renews {
+	if l.autoRenew {
 		l.renewAt = sent + int64(lease/3)
 	}
-	l.resetTimer()
+	l.setTimerLocked()
 	return nil
 }
 
-// setDeadline moves the end of the lock, unless it has ended.
+// setDeadline changes the deadline, unless the lock has ended.
 func (l *Lock) setDeadline(at int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil && at != l.deadline {
 		l.deadline = at
-		l.resetTimer()
+		l.setTimerLocked()
 	}
 }
 
-// refused ends the lock if that is what the server's refusal means.
-func (l *Lock) refused(err error) error {
-	if notHeld := asNotHeld(err); notHeld != nil {
+// loseIfNotHeld ends the lock if err is a NotHeldError. It returns the error to report.
+func (l *Lock) loseIfNotHeld(err error) error {
+	if notHeld, ok := errors.AsType[*NotHeldError](err); ok {
 		return l.lose(notHeld)
 	}
 	return err
-}
-
-func asNotHeld(err error) *NotHeldError {
-	var notHeld *NotHeldError
-	errors.As(err, &notHeld)
-	return notHeld
 }

@@ -11,25 +11,25 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestALockIsRenewedAtAThirdOfItsLease(t *testing.T) {
+func TestLockIsRenewedAfterThirdOfLease(t *testing.T) {
 	t.Parallel()
 	for _, lease := range []time.Duration{30 * time.Second, 300 * time.Millisecond, 3 * time.Millisecond} {
 		t.Run(lease.String(), func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c, start := w.client([]string{nodeA}), time.Now()
-				lock := w.acquire(c, "k", client.WithLease(lease))
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c, start := fx.client([]string{nodeA}), time.Now()
+				lock := fx.acquire(c, "k", client.WithLease(lease))
 				time.Sleep(10 * lease)
-				kept := w.requests(wire.OpKeep)
+				kept := fx.requests(wire.OpKeep)
 				if lock.Err() != nil || len(kept) < 28 || len(kept) > 31 {
-					t.Errorf("%d renewals in 10 leases, the lock says %v", len(kept), lock.Err())
+					t.Errorf("got %d renewals in 10 leases and error %v, want 28 to 31 and nil", len(kept), lock.Err())
 				}
 				if first := kept[0].at.Sub(start); first != lease/3 || kept[0].Lease != lease {
-					t.Errorf("the first renewal, %q, comes after %s", kept[0].line, first)
+					t.Errorf("got the first renewal %q after %s, want the same lease after %s", kept[0].line, first, lease/3)
 				}
 				if end := lock.Deadline(); end.Before(time.Now().Add(lease*3/5)) || end.After(time.Now().Add(lease)) {
-					t.Errorf("the deadline is in %s", time.Until(end))
+					t.Errorf("got a remaining lease of %s, want 3/5 to all of the lease", time.Until(end))
 				}
-				w.release(lock)
+				fx.release(lock)
 			})
 		})
 	}
@@ -37,60 +37,55 @@ func TestALockIsRenewedAtAThirdOfItsLease(t *testing.T) {
 
 func TestRenewalEndsWithTheLock(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(w *world, lock *client.Lock){
-		"release": func(w *world, lock *client.Lock) { w.release(lock) },
-		"detach":  func(_ *world, lock *client.Lock) { lock.Detach() },
-		"loss": func(w *world, lock *client.Lock) {
-			w.let("k")
+	for name, end := range map[string]func(fx *fixture, lock *client.Lock){
+		"release": func(fx *fixture, lock *client.Lock) { fx.release(lock) },
+		"detach":  func(_ *fixture, lock *client.Lock) { lock.Detach() },
+		"loss": func(fx *fixture, lock *client.Lock) {
+			fx.free("k")
 			<-lock.Done()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
-				lock := w.acquire(c, "k", client.WithLease(3*time.Second))
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				lock := fx.acquire(c, "k", client.WithLease(3*time.Second))
 				time.Sleep(1500 * time.Millisecond)
-				end(w, lock)
-				before := len(w.requests(wire.OpKeep))
+				end(fx, lock)
+				before := len(fx.requests(wire.OpKeep))
 				time.Sleep(time.Minute)
-				if n := len(w.requests(wire.OpKeep)); n != before {
-					t.Errorf("%d renewals after the end", n-before)
-				}
-				w.checkIdle("after a minute")
+				checkEqual(t, "renewals after the end", len(fx.requests(wire.OpKeep))-before, 0)
+				fx.checkIdle("after a minute")
 			})
 		})
 	}
 }
 
-// TestARenewalInFlightDoesNotOutliveARelease: its answer comes after.
-func TestARenewalInFlightDoesNotOutliveARelease(t *testing.T) {
+func TestRenewalInFlightDoesNotOutliveRelease(t *testing.T) {
 	t.Parallel()
 	for _, delay := range []time.Duration{0, time.Millisecond, 400 * time.Millisecond} {
 		t.Run(delay.String(), func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				w.trouble(func(l *link) { l.up.trouble.delay, l.down.trouble.delay = delay, delay })
-				c := w.client([]string{nodeA})
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				fx.onConnect(func(l *fakeLink) { l.up.faults.delay, l.down.faults.delay = delay, delay })
+				c := fx.client([]string{nodeA})
 				for range 20 {
-					lock := w.acquire(c, "k", client.WithLease(9*time.Second))
+					lock := fx.acquire(c, "k", client.WithLease(9*time.Second))
 					time.Sleep(time.Until(lock.Deadline().Add(-6 * time.Second)))
-					w.release(lock)
+					fx.release(lock)
 				}
 				time.Sleep(time.Second)
-				before := len(w.requests(wire.OpKeep))
+				before := len(fx.requests(wire.OpKeep))
 				time.Sleep(time.Minute)
-				if n := len(w.requests(wire.OpKeep)); n != before {
-					t.Errorf("%d renewals after the release", n-before)
-				}
+				checkEqual(t, "renewals after the release", len(fx.requests(wire.OpKeep))-before, 0)
 			})
 		})
 	}
 }
 
-func TestWithoutRenewalThereIsNone(t *testing.T) {
+func TestWithoutRenewalOnlyKeepExtendsLease(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c, start := w.client([]string{nodeA}), time.Now()
-		lock := w.acquire(c, "k", client.WithLease(6*time.Second), client.WithoutRenewal())
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c, start := fx.client([]string{nodeA}), time.Now()
+		lock := fx.acquire(c, "k", client.WithLease(6*time.Second), client.WithoutRenewal())
 		time.Sleep(5 * time.Second)
 		if err := lock.Keep(t.Context(), 10*time.Second); err != nil {
 			t.Fatalf("keep: %v", err)
@@ -99,183 +94,167 @@ func TestWithoutRenewalThereIsNone(t *testing.T) {
 			t.Errorf("the deadline is %s after the acquire, want 15 s", lock.Deadline().Sub(start))
 		}
 		<-lock.Done()
-		if lasted := time.Since(start); lasted != 15*time.Second {
-			t.Errorf("the lock ended after %s", lasted)
-		}
-		matches(t, lock.Err(), client.ErrLost, client.ErrLeaseOver)
-		if n := len(w.requests(wire.OpKeep)); n != 1 {
-			t.Errorf("%d renewals, want the one asked for", n)
+		checkEqual(t, "end of the lock", time.Since(start), 15*time.Second)
+		checkIs(t, lock.Err(), client.ErrLost, client.ErrLeaseOver)
+		if n := len(fx.requests(wire.OpKeep)); n != 1 {
+			t.Errorf("got %d renewals, want the one asked for", n)
 		}
 	})
 }
 
-// TestAFailedRenewalIsNotTheLast: later ones go on, whatever failed, and the
-// lock is not lost by it.
-func TestAFailedRenewalIsNotTheLast(t *testing.T) {
+func TestFailedRenewalIsRetried(t *testing.T) {
 	t.Parallel()
-	for name, fails := range map[string]func(r *wire.Request) action{
-		"not ready":       func(r *wire.Request) action { return action{say: refusal(r, wire.CodeNotReady)} },
-		"denied":          func(r *wire.Request) action { return action{say: refusal(r, wire.CodeDenied)} },
-		"bad lease":       func(r *wire.Request) action { return action{say: refusal(r, wire.CodeBadLease)} },
-		"no answer":       func(*wire.Request) action { return action{ignore: true} },
-		"a cut before":    func(*wire.Request) action { return action{cutBefore: true} },
-		"a cut after":     func(*wire.Request) action { return action{cutAfter: true} },
-		"a lost answer":   func(*wire.Request) action { return action{drop: true} },
-		"a late answer":   func(*wire.Request) action { return action{late: 8 * time.Second} },
-		"moved to nobody": func(r *wire.Request) action { return action{say: fmt.Sprintf("M#%d x.test:1 K k", r.Tag)} },
+	for name, fails := range map[string]response{
+		"not ready":    notReady,
+		"denied":       denied,
+		"bad lease":    refusing(wire.CodeBadLease),
+		"ignored":      ignored,
+		"reset before": withAction(action{resetBefore: true}),
+		"reset after":  resetAfter,
+		"lost reply":   replyLost,
+		"late reply":   withAction(action{delay: 8 * time.Second}),
+		"bad redirect": redirecting("x.test:1"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
-				lock := w.acquire(c, "k")
-				first := times(2, wire.OpKeep, action{twice: true})
-				w.on("", func(s *session, r *wire.Request) action {
-					if first(s, r).twice {
-						return fails(r)
-					}
-					return action{}
-				})
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				lock := fx.acquire(c, "k")
+				fx.intercept("", sequence(wire.OpKeep, fails, fails, served))
 				time.Sleep(5 * time.Minute)
 				if lock.Err() != nil {
 					t.Errorf("the lock ended: %v", lock.Err())
 				}
-				w.release(lock)
+				fx.release(lock)
 			})
 		})
 	}
 }
 
-// TestAfterALossTheNextLockOfTheKeyIsRenewed: what went wrong with one says nothing of the
-// next.
-func TestAfterALossTheNextLockOfTheKeyIsRenewed(t *testing.T) {
+func TestNextLockOfKeyIsRenewedAfterLoss(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lost := w.acquire(c, "k")
-		w.stop(nodeA)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lost := fx.acquire(c, "k")
+		fx.stop(nodeA)
 		<-lost.Done()
-		w.start(nodeA)
-		next := w.acquire(c, "k")
+		fx.start(nodeA)
+		next := fx.acquire(c, "k")
 		time.Sleep(5 * time.Minute)
 		if next.Err() != nil {
 			t.Errorf("the next lock ended: %v", next.Err())
 		}
-		w.release(next)
+		fx.release(next)
 	})
 }
 
 func refusal(r *wire.Request, code wire.Code) string {
-	return line(&wire.Reply{Kind: wire.KindError, Tag: r.Tag, Op: r.Op, Code: code, Key: r.Key})
+	return formatReply(&wire.Reply{Kind: wire.KindError, Tag: r.Tag, Op: r.Op, Code: code, Key: r.Key})
 }
 
-func TestARenewalRefusedIsALoss(t *testing.T) {
+func TestNotHeldOnRenewalLosesLock(t *testing.T) {
 	t.Parallel()
 	for _, taken := range []bool{false, true} {
 		t.Run(fmt.Sprint("taken ", taken), func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c, start := w.client([]string{nodeA}), time.Now()
-				lock := w.acquire(c, "k")
-				w.let("k")
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c, start := fx.client([]string{nodeA}), time.Now()
+				lock := fx.acquire(c, "k")
+				fx.free("k")
 				if taken {
-					w.hold("k", time.Hour)
+					fx.hold("k", time.Hour)
 				}
 				<-lock.Done()
 				if lasted := time.Since(start); lasted != 10*time.Second {
 					t.Errorf("the loss was noticed after %s, want the first renewal", lasted)
 				}
-				matches(t, lock.Err(), client.ErrLost, client.ErrNotHeld)
-				matches(t, context.Cause(lock.Context()), client.ErrLost)
+				checkIs(t, lock.Err(), client.ErrLost, client.ErrNotHeld)
+				checkIs(t, context.Cause(lock.Context()), client.ErrLost)
 				if errors.Is(lock.Err(), client.ErrTaken) != taken {
-					t.Errorf("taken is %t, the lock says %v", taken, lock.Err())
+					t.Errorf("want ErrTaken: %t, got %v", taken, lock.Err())
 				}
 				var lost *client.LostError
 				if !errors.As(lock.Err(), &lost) || lost.Key != "k" || lost.Token != lock.Token() {
-					t.Errorf("%#v does not say which lock", lock.Err())
+					t.Errorf("got %#v, want a LostError with the lock's key and token", lock.Err())
 				}
 				if taken {
-					w.let("k")
+					fx.free("k")
 				}
 			})
 		})
 	}
 }
 
-func TestHoldersSurviveARestart(t *testing.T) {
+func TestHoldersSurviveRestart(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		var locks []*client.Lock
 		for i := range 20 {
-			locks = append(locks, w.acquire(c, fmt.Sprint(i)))
+			locks = append(locks, fx.acquire(c, fmt.Sprint(i)))
 			time.Sleep(time.Second)
 		}
-		w.stop(nodeA)
+		fx.stop(nodeA)
 		time.Sleep(12 * time.Second)
-		w.start(nodeA)
+		fx.start(nodeA)
 		time.Sleep(time.Minute)
 		for _, lock := range locks {
 			if lock.Err() != nil {
-				t.Errorf("%v", lock.Err())
+				t.Errorf("the lock ended: %v", lock.Err())
 			}
-			w.release(lock)
+			fx.release(lock)
 		}
 	})
 }
 
-// TestAKeepForLessThatIsNotAnsweredIsFollowedByARenewal: the lease may be short now.
-func TestAKeepForLessThatIsNotAnsweredIsFollowedByARenewal(t *testing.T) {
+// The server may have applied the shorter lease.
+func TestUnansweredShorterKeepTriggersRenewal(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k", client.WithLease(time.Minute))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(time.Minute))
 		time.Sleep(time.Second)
-		w.on("", times(1, wire.OpKeep, action{ignore: true}))
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		defer cancel()
-		matches(t, lock.Keep(ctx, 10*time.Second), context.DeadlineExceeded)
+		fx.intercept("", times(1, wire.OpKeep, action{ignore: true}))
+		ctx := fx.timeout(100 * time.Millisecond)
+		checkIs(t, lock.Keep(ctx, 10*time.Second), context.DeadlineExceeded)
 		time.Sleep(15 * time.Second)
 		if err := lock.Err(); err != nil {
-			t.Errorf("%v, after %d keeps", err, len(w.requests(wire.OpKeep)))
+			t.Errorf("the lock ended with %v after %d renewals", err, len(fx.requests(wire.OpKeep)))
 		}
-		w.release(lock)
+		fx.release(lock)
 	})
 }
 
-// TestAfterASuspensionAllLocksAreRenewed: by the clock that stood still meanwhile they last
-// for long.
-func TestAfterASuspensionAllLocksAreRenewed(t *testing.T) {
+// The monotonic clock stood still, so the deadlines of the locks cannot be trusted.
+func TestSuspensionRenewsAllLocks(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		renewed := w.acquire(c, "renewed", client.WithLease(time.Hour))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		renewed := fx.acquire(c, "renewed", client.WithLease(time.Hour))
 		var others []*client.Lock
 		for i := range 3 {
-			others = append(others, w.acquire(c, fmt.Sprint(i), client.WithLease(time.Hour), client.WithoutRenewal()))
+			others = append(others, fx.acquire(c, fmt.Sprint(i), client.WithLease(time.Hour), client.WithoutRenewal()))
 		}
-		lost := w.acquire(c, "lost", client.WithLease(time.Hour), client.WithoutRenewal())
-		w.let("lost")
+		lost := fx.acquire(c, "lost", client.WithLease(time.Hour), client.WithoutRenewal())
+		fx.free("lost")
 		c.Suspend(30 * time.Minute)
 		time.Sleep(2 * client.DefaultPingInterval)
-		matches(t, lost.Err(), client.ErrLost)
-		if kept := w.requests(wire.OpKeep); len(kept) != 5 {
-			t.Errorf("%d keeps were sent for 5 locks", len(kept))
-		}
-		w.release(renewed)
+		checkIs(t, lost.Err(), client.ErrLost)
+		checkEqual(t, "renewals", len(fx.requests(wire.OpKeep)), 5)
+		fx.release(renewed)
 		for _, lock := range others {
-			w.release(lock)
+			fx.release(lock)
 		}
 	})
 }
 
-func TestEachSuspensionOfMoreThanASecondRenewsALockOnce(t *testing.T) {
+func TestEachSuspensionOverOneSecondRenewsOnce(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.acquire(c, "k", client.WithLease(time.Hour))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.acquire(c, "k", client.WithLease(time.Hour))
 		for want, d := range []time.Duration{time.Second, time.Minute, 2 * time.Second} {
 			c.Suspend(d)
 			time.Sleep(11 * time.Second)
-			equal(t, "renewals", len(w.requests(wire.OpKeep)), want)
+			checkEqual(t, "renewals", len(fx.requests(wire.OpKeep)), want)
 		}
 	})
 }

@@ -11,94 +11,91 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// askForOthers has a node ask for another connection in place of each that is open, and
-// returns those.
-func (w *world) askForOthers(addr string) (old []*session) {
-	w.locked(func() {
-		for s := range w.nodes[addr].sessions {
+// requestReplacements makes a node ask for a replacement of each open connection. It returns the
+// old sessions.
+func (fx *fixture) requestReplacements(addr string) (old []*session) {
+	fx.locked(func() {
+		for s := range fx.nodes[addr].sessions {
 			old = append(old, s)
-			s.say(fmt.Sprintf("M - %d", w.generation))
+			s.send(fmt.Sprintf("M - %d", fx.generation))
 		}
 	})
 	synctest.Wait()
 	return old
 }
 
-// TestAConnectionIsReplacedWithoutAGap: it is used until the other one is up, and ends
-// after its last answer.
-func TestAConnectionIsReplacedWithoutAGap(t *testing.T) {
+// The old connection stays in use until the new one is up.
+func TestConnectionIsReplacedWithoutGap(t *testing.T) {
 	t.Parallel()
 	for name, nodes := range map[string][]string{"one address": {nodeA}, "two addresses": {nodeA, nodeB}} {
 		t.Run(name, func(t *testing.T) {
-			play(t, nodes, func(t *testing.T, w *world) {
-				c := w.client(nodes, client.WithUnavailableAfter(0))
-				held := w.acquire(c, "mine")
-				w.hold("k", time.Hour)
-				waits := w.acquireLater(t.Context(), c, "k")
-				w.set(nodeA, hangs)
-				old := w.askForOthers(nodeA)
+			simulate(t, nodes, func(t *testing.T, fx *fixture) {
+				c := fx.client(nodes, client.WithUnavailableAfter(0))
+				held := fx.acquire(c, "mine")
+				fx.hold("k", time.Hour)
+				waits := fx.acquireAsync(t.Context(), c, "k")
+				fx.setDialMode(nodeA, dialHangs)
+				old := fx.requestReplacements(nodeA)
 				for range 20 {
 					start := time.Now()
-					w.release(w.acquire(c, "other"))
+					fx.release(fx.acquire(c, "other"))
 					if took := time.Since(start); took != 0 {
-						t.Fatalf("a pair takes %s", took)
+						t.Fatalf("acquire and release took %s, want 0s", took)
 					}
 				}
-				w.set(nodeA, accepts)
+				fx.setDialMode(nodeA, dialAccepted)
 				time.Sleep(30 * time.Second)
-				w.release(w.acquire(c, "other"))
-				requests := w.requests(wire.OpRelease)
-				last := requests[len(requests)-1].s
+				fx.release(fx.acquire(c, "other"))
+				requests := fx.requests(wire.OpRelease)
+				last := requests[len(requests)-1].session
 				for _, s := range old {
 					if s == last {
 						t.Error("the old connection is still used")
 					}
 					_ = s.link.server.Close()
 				}
-				pending(t, waits)
-				w.let("k")
-				w.release(w.granted(waits))
+				checkPending(t, waits)
+				fx.free("k")
+				fx.release(fx.awaitGrant(waits))
 				if held.Err() != nil {
-					t.Errorf("the lock held ended: %v", held.Err())
+					t.Errorf("the held lock ended: %v", held.Err())
 				}
-				w.release(held)
-				if n := len(w.open(nodeA)); n != len(old) {
-					t.Errorf("%d connections, want %d", n, len(old))
+				fx.release(held)
+				if n := len(fx.openLinks(nodeA)); n != len(old) {
+					t.Errorf("got %d connections, want %d", n, len(old))
 				}
 			})
 		})
 	}
 }
 
-// TestTheAccessTokenIsSentOnEveryConnection, and one that is not known is an error that
-// says so.
-func TestTheAccessTokenIsSentOnEveryConnection(t *testing.T) {
+func TestAccessTokenIsSentOnEveryConnection(t *testing.T) {
 	t.Parallel()
 	const known = "the-access-token-of-this-test"
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.locked(func() {
-			n := w.nodes[nodeA]
-			n.greeting = func(_ *session, r *wire.Request) (string, bool) {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.locked(func() {
+			n := fx.nodes[nodeA]
+			n.onHello = func(_ *session, r *wire.Request) (string, bool) {
 				if string(r.AccessToken) != known {
 					return "E H denied -", true
 				}
-				return line(n.helloReply(r)), true
+				return formatReply(n.helloReply(r)), true
 			}
 		})
 		for _, text := range []string{known, known + "\r\n", "LOCK_ACCESS_TOKEN=\"" + known + "\"\n"} {
-			w.release(w.acquire(w.client([]string{nodeA}, client.WithAccessToken(text)), "k"))
+			fx.release(fx.acquire(fx.client([]string{nodeA}, client.WithAccessToken(text)), "k"))
 		}
 		for _, opts := range [][]client.Option{nil, {client.WithAccessToken("another-" + known)}} {
-			_, err := w.client([]string{nodeA}, opts...).Acquire(t.Context(), "k")
-			matches(t, err, client.ErrUnavailable, client.ErrRefused, wire.CodeDenied)
+			_, err := fx.client([]string{nodeA}, opts...).Acquire(t.Context(), "k")
+			checkIs(t, err, client.ErrUnavailable, client.ErrRefused, wire.CodeDenied)
 			if err == nil || !strings.Contains(err.Error(), "access token") || strings.Contains(err.Error(), known) {
-				t.Errorf("the error is %v", err)
+				t.Errorf("got %v, want an error that mentions the access token without revealing it", err)
 			}
 		}
 	})
 	for _, bad := range []string{"", "short", "with-a-space in-it-is-no-access-token", strings.Repeat("x", 257)} {
 		if _, err := newClient(t, []string{nodeA}, client.WithAccessToken(bad)); err == nil || bad != "" && strings.Contains(err.Error(), bad) {
-			t.Errorf("the access token %q: %v", bad, err)
+			t.Errorf("access token %q: got %v, want an error that does not reveal it", bad, err)
 		}
 	}
 }

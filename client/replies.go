@@ -9,140 +9,142 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// stray is a grant that nobody waits for.
-type stray struct {
+// strayGrant is a grant that no call waits for.
+type strayGrant struct {
 	key   string
 	token uint64
 }
 
-// read takes in lines until the connection ends.
-func (n *conn) read() {
+// readLoop processes replies until the connection fails or is closed.
+func (cn *conn) readLoop() {
 	for {
-		// Some may have come right behind the answer to the hello.
-		news, err := n.takeLines(n.heard.Load())
-		for _, item := range news {
-			n.link.client.routes.hear(n, item)
+		// Process before reading, because lines may have arrived together with the hello reply.
+		notices, err := cn.deliverReplies(cn.lastRead.Load())
+		for _, msg := range notices {
+			cn.link.client.router.handleNotice(cn, msg)
 		}
 		if err == nil {
-			err = n.in.fill()
+			err = cn.in.fill()
 		}
 		if err != nil {
-			n.close(err)
+			cn.close(err)
 			return
 		}
-		n.heard.Store(n.link.client.now())
+		cn.lastRead.Store(cn.link.client.now())
 	}
 }
 
-// takeLines hands the lines that are there to those who wait for them. They are
-// told when all are taken in: who is woken before would only wait for the mutex.
-func (n *conn) takeLines(at int64) ([]news, error) {
-	news, err := n.takeAll(at)
-	for i, k := range n.done {
-		k.tell()
-		n.done[i] = nil
+// deliverReplies processes the buffered lines and returns the notices among them. It wakes the
+// callers only at the end, because they would otherwise contend for cn.mu.
+func (cn *conn) deliverReplies(at int64) ([]notice, error) {
+	notices, err := cn.handleLines(at)
+	for i, cl := range cn.finished {
+		cl.finish()
+		cn.finished[i] = nil
 	}
-	n.done = n.done[:0]
-	for _, s := range n.strays {
-		n.link.client.o.log.Debug("releasing a grant that no call waits for", "key", s.key, "token", wire.FormatToken(s.token))
+	cn.finished = cn.finished[:0]
+	for _, s := range cn.strays {
+		cn.link.client.opts.log.Debug("releasing a grant that no call waits for",
+			"key", s.key, "token", wire.FormatToken(s.token))
 	}
-	n.strays = n.strays[:0]
-	return news, err
+	cn.strays = cn.strays[:0]
+	return notices, err
 }
 
-func (n *conn) takeAll(at int64) ([]news, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.news = n.news[:0]
+func (cn *conn) handleLines(at int64) ([]notice, error) {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	cn.notices = cn.notices[:0]
 	for {
-		line, ok := n.in.next()
-		if !ok || n.err != nil {
-			return n.news, nil
+		line, ok := cn.in.next()
+		if !ok || cn.err != nil {
+			return cn.notices, nil
 		}
-		if err := n.take(line, at); err != nil {
-			return n.news, err
+		if err := cn.handleLine(line, at); err != nil {
+			return cn.notices, err
 		}
 	}
 }
 
-// take hands on one line. An error means that nothing more can be trusted.
-func (n *conn) take(line []byte, at int64) error {
-	r := &n.reply
+// handleLine processes one line that arrived at the given instant. After an error the connection
+// must be closed. cn.mu must be held.
+func (cn *conn) handleLine(line []byte, at int64) error {
+	r := &cn.reply
 	if err := wire.ParseReply(line, r); err != nil {
 		return fmt.Errorf("%w: %q", err, line)
 	}
 	switch {
 	case r.Kind == wire.KindPong:
-		n.pinged(r.Tag)
+		cn.handlePong(r.Tag)
 		return nil
 	case r.Kind == wire.KindGaveUp:
 		return nil
 	case r.Kind == wire.KindMoved && r.Op == 0:
-		n.news = append(n.news, news{addr: string(r.Addr), generation: r.Generation})
+		cn.notices = append(cn.notices, notice{addr: string(r.Addr), generation: r.Generation})
 		return nil
 	case r.Kind == wire.KindError && r.Op == 0:
 		return serverError(r.Text)
 	}
-	k := n.find(r)
-	if k == nil {
-		return n.stray(r)
+	cl := cn.findCall(r)
+	if cl == nil {
+		return cn.handleUnmatched(r)
 	}
-	if k.req.Op != opOf(r) || !bytes.Equal(k.req.Key, r.Key) {
-		return fmt.Errorf("the server answered another request than the one of that tag: %q", line)
+	if cl.req.Op != opOf(r) || !bytes.Equal(cl.req.Key, r.Key) {
+		return fmt.Errorf("the reply does not match the request with its tag: %q", line)
 	}
-	delete(n.pending, k.req.Tag)
+	delete(cn.pending, cl.req.Tag)
 	if r.Kind == wire.KindGranted {
-		n.grants[n.granted%maxGrants] = r.Token
-		n.granted++
+		cn.grants[cn.grantCount%maxGrants] = r.Token
+		cn.grantCount++
 	}
-	if !n.decides && k.order > n.retiredAt && !undone(r.Kind, r.Code) {
-		n.decides = true
-		n.news = append(n.news, news{})
+	if !cn.seenActive && cl.seq > cn.inactiveSeq && !isRetryable(r.Kind, r.Code) {
+		cn.seenActive = true
+		cn.notices = append(cn.notices, notice{})
 	}
-	since := n.echo
-	n.echoed(k.sent)
-	k.answered(r, at, since)
-	n.done = append(n.done, k)
+	notBefore := cn.lastEcho
+	cn.noteEcho(cl.sent)
+	cl.setReply(r, at, notBefore)
+	cn.finished = append(cn.finished, cl)
 	return nil
 }
 
-// echoed notes that what was sent at a moment is answered. The server answers a
-// connection in order: what comes after that it has done after that moment.
-func (n *conn) echoed(sent int64) { n.echo = max(n.echo, sent) }
+// noteEcho records that a request sent at the given instant has a reply. A server replies in the
+// order in which it decides, so it decided every later reply after that instant.
+func (cn *conn) noteEcho(sent int64) { cn.lastEcho = max(cn.lastEcho, sent) }
 
-// serverError is what the server said before it closed the connection.
-func serverError(text []byte) error { return fmt.Errorf("the server said: %s", text) }
+// serverError wraps the text that a server sends before it closes a connection.
+func serverError(text []byte) error { return fmt.Errorf("error from the server: %s", text) }
 
-// find returns the call that r answers: the one of its tag; without one, the
-// oldest with its op and key.
-func (n *conn) find(r *wire.Reply) *call {
+// findCall returns the pending call that r answers, or nil. An untagged reply answers the oldest
+// call with the same op and key.
+func (cn *conn) findCall(r *wire.Reply) *call {
 	if r.Tag != 0 {
-		return n.pending[r.Tag]
+		return cn.pending[r.Tag]
 	}
 	var oldest *call
-	for _, k := range n.pending {
-		if k.req.Op == opOf(r) && bytes.Equal(k.req.Key, r.Key) && (oldest == nil || k.order < oldest.order) {
-			oldest = k
+	for _, cl := range cn.pending {
+		if cl.req.Op == opOf(r) && bytes.Equal(cl.req.Key, r.Key) && (oldest == nil || cl.seq < oldest.seq) {
+			oldest = cl
 		}
 	}
 	return oldest
 }
 
-var errReadsNothing = errors.New("the server grants what nobody waits for, and does not read that it is released")
+var errServerNotReading = errors.New("the server sends unexpected grants and does not read their releases")
 
-// stray releases a grant that nobody waits for. Any other answer that comes too
-// late is of no interest.
-func (n *conn) stray(r *wire.Reply) error {
-	c := n.link.client
-	if r.Kind != wire.KindGranted || slices.Contains(n.grants[:], r.Token) || c.locks.holds(r.Token) {
+// handleUnmatched handles a reply without a pending call. It releases a stray grant and ignores all
+// other replies.
+func (cn *conn) handleUnmatched(r *wire.Reply) error {
+	c := cn.link.client
+	if r.Kind != wire.KindGranted || slices.Contains(cn.grants[:], r.Token) || c.locks.holds(r.Token) {
 		return nil
 	}
-	if len(n.out) > 2*maxOut {
-		return errReadsNothing // the reader cannot wait for room, as calls do
+	if len(cn.out) > 2*maxOut {
+		return errServerNotReading // unlike a sender, readLoop must not wait for space
 	}
 	c.count.strays.Add(1)
-	n.strays = append(n.strays, stray{string(r.Key), r.Token})
-	n.append(&wire.Request{Op: wire.OpRelease, Tag: c.tag(), Token: r.Token, Key: r.Key})
+	cn.strays = append(cn.strays, strayGrant{string(r.Key), r.Token})
+	cn.appendRequest(&wire.Request{Op: wire.OpRelease, Tag: c.newTag(), Token: r.Token, Key: r.Key})
 	return nil
 }
 

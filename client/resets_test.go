@@ -21,17 +21,16 @@ func listenLoopback(t *testing.T) net.Listener {
 	return l
 }
 
-// TestNoCallFailsForAListenerThatCloses: a server that reloads closes its listener, and the
-// system resets the connections that wait there to be accepted. Their clients take them for
-// established, and may have sent requests.
-func TestNoCallFailsForAListenerThatCloses(t *testing.T) {
+// A reloading server closes its listener, and the kernel resets the connections in the accept
+// queue. Their clients consider them established and may have sent requests.
+func TestClosingListenerFailsNoCall(t *testing.T) {
 	t.Parallel()
-	for name, call := range calls() {
+	for name, call := range operations() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			closing, next := listenLoopback(t), listenLoopback(t)
 			servers := newCluster(t, newFakeNet(), next.Addr().String())
-			servers.history.strangers = true
+			servers.history.allowForeignTokens = true
 			go serveLoopback(next, servers)
 
 			const connections = 2 // to a single address
@@ -62,10 +61,10 @@ func TestNoCallFailsForAListenerThatCloses(t *testing.T) {
 			defer func() { _ = witness.Close() }()
 			_ = closing.Close()
 			if _, err := witness.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-				t.Fatalf("a connection that was not accepted ends with %v, not with a reset", err)
+				t.Fatalf("unaccepted connection: got %v, want a reset", err)
 			}
 			if err := <-result; err != nil && !errors.Is(err, client.ErrNotHeld) {
-				t.Errorf("the caller is told %v", err)
+				t.Errorf("got %v, want nil or ErrNotHeld", err)
 			}
 		})
 	}

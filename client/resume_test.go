@@ -2,9 +2,8 @@ package client_test
 
 import (
 	"context"
-	"log/slog"
+	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,259 +12,213 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// carrier returns the connection that a request came on.
-func carrier(a asked) *link { return a.s.link }
+// linkOf returns the connection on which a request arrived.
+func linkOf(a request) *fakeLink { return a.session.link }
 
-// TestAnAcquireMovesAsTheSameAcquire: same client, same tag, the old connection
-// given up first, what is left of the wait.
-func TestAnAcquireMovesAsTheSameAcquire(t *testing.T) {
+func TestResentAcquireKeepsTagAndRemainingWait(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.hold("k", time.Hour)
-		got := w.acquireLater(t.Context(), c, "k", client.WithWait(10*time.Second))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", time.Hour)
+		got := fx.acquireAsync(t.Context(), c, "k", client.WithWait(10*time.Second))
 		time.Sleep(4 * time.Second)
-		carrier(w.requests(wire.OpAcquire)[0]).reset()
-		pending(t, got)
-		asked := w.requests(wire.OpAcquire)
-		if len(asked) != 2 {
-			t.Fatalf("%d acquires were sent, want 2", len(asked))
+		linkOf(fx.requests(wire.OpAcquire)[0]).reset()
+		checkPending(t, got)
+		sent := fx.requests(wire.OpAcquire)
+		if len(sent) != 2 {
+			t.Fatalf("got %d acquires, want 2", len(sent))
 		}
-		first, second := asked[0], asked[1]
-		if second.Tag != first.Tag || second.s.client != first.s.client || second.s == first.s {
-			t.Errorf("%q after %q is another acquire", second.line, first.line)
+		first, second := sent[0], sent[1]
+		if second.Tag != first.Tag || second.session.client != first.session.client || second.session == first.session {
+			t.Errorf("got %q after %q, want the same client and tag on another connection", second.line, first.line)
 		}
-		if !second.s.gaveUp[first.s.number] || second.Wait != 6*time.Second {
-			t.Errorf("%q: X first %t, want a wait of 6 s", second.line, second.s.gaveUp[first.s.number])
+		if !second.session.gaveUp[first.session.number] || second.Wait != 6*time.Second {
+			t.Errorf("got %q, preceded by X: %t, want a wait of 6s after an X", second.line, second.session.gaveUp[first.session.number])
 		}
-		w.let("k")
-		w.release(w.granted(got))
+		fx.free("k")
+		fx.release(fx.awaitGrant(got))
 	})
 }
 
-func TestAnAcquireThatMovesKeepsItsPlace(t *testing.T) {
+func TestResentAcquireKeepsItsPlace(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		one, two := w.client([]string{nodeA}), w.client([]string{nodeA})
-		w.hold("k", time.Hour)
-		first := w.acquireLater(t.Context(), one, "k")
-		second := w.acquireLater(t.Context(), two, "k")
-		w.reset(nodeA)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		one, two := fx.client([]string{nodeA}), fx.client([]string{nodeA})
+		fx.hold("k", time.Hour)
+		first := fx.acquireAsync(t.Context(), one, "k")
+		second := fx.acquireAsync(t.Context(), two, "k")
+		fx.reset(nodeA)
 		synctest.Wait()
 		time.Sleep(time.Second)
-		w.let("k")
-		lock := w.granted(first)
-		pending(t, second)
-		w.release(lock)
-		w.release(w.granted(second))
+		fx.free("k")
+		lock := fx.awaitGrant(first)
+		checkPending(t, second)
+		fx.release(lock)
+		fx.release(fx.awaitGrant(second))
 	})
 }
 
-// TestAnAcquireSurvivesARestart: its place is kept for the grace, 5 s.
-func TestAnAcquireSurvivesARestart(t *testing.T) {
+func TestWaiterSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.hold("k", time.Hour)
-		got := w.acquireLater(t.Context(), c, "k")
-		w.stop(nodeA)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", time.Hour)
+		got := fx.acquireAsync(t.Context(), c, "k")
+		fx.stop(nodeA)
 		time.Sleep(500 * time.Millisecond)
-		w.start(nodeA)
+		fx.start(nodeA)
 		time.Sleep(4 * time.Second)
-		pending(t, got)
-		if _, waiters := w.holder("k"); waiters != 1 {
-			t.Errorf("%d wait, want 1", waiters)
-		}
-		w.let("k")
-		w.release(w.granted(got))
+		checkPending(t, got)
+		fx.checkWaiters("k", 1)
+		fx.free("k")
+		fx.release(fx.awaitGrant(got))
 	})
 }
 
-// TestAnAcquireWithNoWaitLeftTries: the wait that is over must not become 0,
-// which is for ever.
-func TestAnAcquireWithNoWaitLeftTries(t *testing.T) {
+// In the protocol, a wait of 0 means no limit.
+func TestAcquireWithExpiredWaitIsResentAsTry(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.hold("k", time.Hour)
-		got := w.acquireLater(t.Context(), c, "k", client.WithWait(time.Second))
-		carrier(w.requests(wire.OpAcquire)[0]).vanish()
-		matches(t, await(t, got).err, client.ErrTimeout)
-		asked := w.requests(wire.OpAcquire)
-		if last := asked[len(asked)-1]; len(asked) < 2 || last.Wait != wire.Try || last.Tag != asked[0].Tag {
-			t.Errorf("%d acquires, the last %q", len(asked), last.line)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", time.Hour)
+		got := fx.acquireAsync(t.Context(), c, "k", client.WithWait(time.Second))
+		linkOf(fx.requests(wire.OpAcquire)[0]).blackhole()
+		checkIs(t, await(t, got).err, client.ErrTimeout)
+		sent := fx.requests(wire.OpAcquire)
+		if last := sent[len(sent)-1]; len(sent) < 2 || last.Wait != wire.Try || last.Tag != sent[0].Tag {
+			t.Errorf("got %d acquires, the last %q, want a resent try with the same tag", len(sent), last.line)
 		}
-		if _, waiters := w.holder("k"); waiters != 0 {
-			t.Errorf("%d still wait", waiters)
-		}
-		w.let("k")
+		fx.checkWaiters("k", 0)
+		fx.free("k")
 	})
 }
 
-func TestAGrantWhoseReplyIsLostIsTheSameGrant(t *testing.T) {
+func TestResentAcquireRecoversLostGrant(t *testing.T) {
 	t.Parallel()
-	for name, does := range map[string]action{
-		"cut after":  {cutAfter: true},
-		"cut before": {cutBefore: true},
+	for name, act := range map[string]action{
+		"cut after":  {resetAfter: true},
+		"cut before": {resetBefore: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
-				w.on("", once(wire.OpAcquire, does))
-				lock := w.acquire(c, "k")
-				if token, _ := w.holder("k"); token != lock.Token() || w.grants() != 1 {
-					t.Errorf("token %d, the server has %d and granted %d times", lock.Token(), token, w.grants())
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				fx.intercept("", once(wire.OpAcquire, act))
+				lock := fx.acquire(c, "k")
+				if token, _ := fx.holder("k"); token != lock.Token() || fx.grants() != 1 {
+					t.Errorf("got token %d, holder %d and %d grants, want equal tokens and 1 grant", lock.Token(), token, fx.grants())
 				}
-				w.release(lock)
+				fx.release(lock)
 			})
 		})
 	}
 }
 
-// once has the first request of an op meet with a fate.
-func once(op wire.Op, does action) func(*session, *wire.Request) action {
-	return times(1, op, does)
+// once applies an action to the first request with the given op.
+func once(op wire.Op, act action) hook { return times(1, op, act) }
+
+// times applies an action to the first n requests with the given op.
+func times(n int, op wire.Op, act action) hook {
+	return sequence(op, append(slices.Repeat([]response{withAction(act)}, n), served)...)
 }
 
-func times(n int, op wire.Op, does action) func(*session, *wire.Request) action {
-	left := make(chan struct{}, n)
-	for range n {
-		left <- struct{}{}
-	}
-	return func(_ *session, r *wire.Request) action {
-		if r.Op != op {
-			return action{}
-		}
-		select {
-		case <-left:
-			return does
-		default:
-			return action{}
-		}
-	}
-}
-
-// TestAReplyThatComesTwiceIsOneReply: the second grant is of a token that the
-// client holds, so it is no stray one.
-func TestAReplyThatComesTwiceIsOneReply(t *testing.T) {
+// The client holds the token of a duplicate grant, so it must not release it as a stray.
+func TestDuplicateRepliesAreIgnored(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.on("", func(*session, *wire.Request) action { return action{twice: true} })
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.intercept("", func(*session, *wire.Request) action { return action{twice: true} })
 		for range 10 {
-			lock := w.acquire(c, "k")
+			lock := fx.acquire(c, "k")
 			synctest.Wait()
-			if token, _ := w.holder("k"); token != lock.Token() {
-				t.Errorf("the lock holds %d, the server %d", lock.Token(), token)
+			if token, _ := fx.holder("k"); token != lock.Token() {
+				t.Errorf("got token %d, want the server's %d", lock.Token(), token)
 			}
 			if err := lock.Keep(t.Context(), time.Minute); err != nil {
 				t.Errorf("keeping: %v", err)
 			}
-			w.release(lock)
+			fx.release(lock)
 		}
-		if n := len(w.requests(wire.OpRelease)); n != 10 {
-			t.Errorf("%d releases were sent, want 10", n)
-		}
+		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 10)
 	})
 }
 
-// queryingHandler asks a server with each line about a grant. While a connection is
-// locked that would take for ever.
-type queryingHandler struct {
-	countingHandler
-	client *client.Client
-	lines  atomic.Int64
-}
-
-func (h *queryingHandler) Handle(ctx context.Context, r slog.Record) error {
-	if !strings.Contains(r.Message, "grant") {
-		return nil
-	}
-	h.lines.Add(1)
-	for range 2 { // on each connection
-		within, cancel := context.WithTimeout(ctx, time.Millisecond)
-		_, _ = h.client.Query(within, "k")
-		cancel()
-	}
-	return nil
-}
-
-// TestAStrayGrantIsReleased: one that no call waits for. Who logs that may use the
-// client.
-func TestAStrayGrantIsReleased(t *testing.T) {
+func TestStrayGrantIsReleased(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		var h queryingHandler
-		c := w.client([]string{nodeA}, client.WithLogger(slog.New(&h)))
-		h.client = c
-		lock := w.acquire(c, "mine")
-		s := w.requests(wire.OpAcquire)[0].s
-		w.locked(func() {
-			l := w.table.lockOf("k")
-			w.table.hold(l, acquireID{s.client, 1 << 50}, time.Hour)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		var c *client.Client
+		var log logRecorder
+		// The handler uses both connections, so it deadlocks if the client logs under conn.mu.
+		c = fx.client([]string{nodeA}, logTo(func(message string) {
+			if !strings.Contains(message, "grant") {
+				return
+			}
+			log.add(message)
+			for range 2 {
+				_, _ = c.Query(fx.timeout(time.Millisecond), "k")
+			}
+		}))
+		lock := fx.acquire(c, "mine")
+		s := fx.requests(wire.OpAcquire)[0].session
+		fx.locked(func() {
+			l := fx.table.lockOf("k")
+			fx.table.hold(l, acquireID{s.client, 1 << 50}, time.Hour)
 			s.grant(1<<50, l)
 		})
 		synctest.Wait()
-		if token, _ := w.holder("k"); token != 0 {
+		if token, _ := fx.holder("k"); token != 0 {
 			t.Error("the stray grant is still held")
 		}
-		if n := h.lines.Load(); n != 1 {
-			t.Errorf("%d lines were logged about it", n)
-		}
+		checkEqual(t, "log lines about the grant", log.len(), 1)
 		if lock.Err() != nil {
 			t.Errorf("the other lock ended: %v", lock.Err())
 		}
-		w.release(lock)
+		fx.release(lock)
 	})
 }
 
-// TestAServerThatSpeaksNonsenseIsLeft: the connection is of no use, the calls on
-// it are.
-func TestAServerThatSpeaksNonsenseIsLeft(t *testing.T) {
+func TestAcquireSurvivesMalformedReply(t *testing.T) {
 	t.Parallel()
-	for _, nonsense := range []string{"", "HTTP/1.1 400 Bad Request", "A#1", "Z 5", "E malformed what?"} {
-		t.Run(nonsense, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
-				w.on("", once(wire.OpAcquire, action{say: nonsense}))
-				w.release(w.acquire(c, "k"))
+	for _, malformed := range []string{"", "HTTP/1.1 400 Bad Request", "A#1", "Z 5", "E malformed what?"} {
+		t.Run(malformed, func(t *testing.T) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				fx.intercept("", once(wire.OpAcquire, action{reply: malformed}))
+				fx.release(fx.acquire(c, "k"))
 			})
 		})
 	}
 }
 
-func TestRepliesThatNobodyWaitsForAreNotMinded(t *testing.T) {
+func TestUnmatchedRepliesAreIgnored(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k")
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k")
 		for _, line := range []string{
 			"T#7 k", "T k", "R#8 5 k", "K 5 k", "P", "P#9", "X 77", "C#5 4 k", "Q#4 0 0 0 k",
 			"E#3 A denied k", "E K not-held k", "M#2 b.test:1 A k", "E#6 R taken k",
 		} {
-			w.say(nodeA, line)
+			fx.broadcast(nodeA, line)
 		}
 		synctest.Wait()
 		if lock.Err() != nil {
 			t.Errorf("the lock ended: %v", lock.Err())
 		}
-		w.release(lock)
+		fx.release(lock)
 	})
 }
 
-func TestACancelFollowsAnAcquireThatMoved(t *testing.T) {
+func TestCancelReachesResentAcquire(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.hold("k", time.Hour)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", time.Hour)
 		ctx, cancel := context.WithCancel(t.Context())
-		got := w.acquireLater(ctx, c, "k")
-		carrier(w.requests(wire.OpAcquire)[0]).reset()
+		got := fx.acquireAsync(ctx, c, "k")
+		linkOf(fx.requests(wire.OpAcquire)[0]).reset()
 		go cancel()
-		matches(t, await(t, got).err, context.Canceled)
-		if _, waiters := w.holder("k"); waiters != 0 {
-			t.Errorf("%d wait after the call", waiters)
-		}
-		w.let("k")
+		checkIs(t, await(t, got).err, context.Canceled)
+		fx.checkWaiters("k", 0)
+		fx.free("k")
 	})
 }

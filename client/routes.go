@@ -12,91 +12,94 @@ import (
 )
 
 const (
-	// hintFor is how long calls wait for the connection to the active node that a
-	// server just named, before others are asked.
-	hintFor = time.Second
-	// forgetGeneration is how long after the last sign of the greatest generation
-	// seen an older one counts again: its node may be gone for good, and one live
-	// node is enough.
-	forgetGeneration = 15 * time.Second
+	// hintTimeout is how long operations wait for a connection to a hinted address before they try
+	// other servers.
+	hintTimeout = time.Second
+	// generationTimeout is how long after the last sign of the newest generation the client falls
+	// back to an older active node. The newer node may be gone for good, and the service must work
+	// with one live node.
+	generationTimeout = 15 * time.Second
 )
 
-// routes knows the links and which of their connections to use.
-type routes struct {
+// router tracks the links and the active node, and decides which connections get requests.
+type router struct {
 	client *Client
-	// usable are the connections to take turns on; nil if there is none.
+	// usable holds the connections that get requests, or nil if there are none. Operations read it
+	// without mu.
 	usable atomic.Pointer[[]*conn]
 
-	mu    sync.Mutex
-	given []*link
-	extra *link // to an address that a server named; or nil
-	// extraFrom is when the last such link began to dial, or will.
-	extraFrom time.Time
-	// target is where the active node is, as far as servers said; or empty.
-	target string
-	// hintUntil is until when calls wait for a connection to target.
+	mu         sync.Mutex
+	configured []*link // to the addresses passed to New
+	extra      *link   // to an address learned from a server, or nil
+	// extraFirstDial is the firstDial of the latest extra link.
+	extraFirstDial time.Time
+	// hintAddr is the address that a server last named as active, or empty. Operations wait until
+	// hintUntil for a connection to it.
+	hintAddr  string
 	hintUntil time.Time
-	// generation is the greatest seen, generationAt when there was last a sign of it.
+	// generation is the newest known generation, and generationAt the time of its last sign.
 	generation   uint64
 	generationAt time.Time
-	// met is the greatest generation of the nodes that called themselves active;
-	// hearsay is where the node of a greater one should be, while it has not been met.
-	met     uint64
-	hearsay string
-	// served is the generation of the last active node there was a connection to,
-	// servedAt its address.
-	served   uint64
-	servedAt string
-	// moves counts how often that was another one than before, and repeated is after
-	// which of these moves it has answered all that it may have lacked.
-	moves, repeated uint64
-	changed         chan struct{} // closed at the next change
-	arrived         chan struct{} // closed when there is a new way to an active node
-	// open are the connections that are not closed, also those that others replace.
-	open  map[*conn]struct{}
-	notes []func() // to be logged when the mutex is free
+	// seenGeneration is the newest generation in which a node said in its own hello that it is
+	// active. While generation is newer than that, reportedActive is the address reported for it.
+	seenGeneration uint64
+	reportedActive string
+	// lastGeneration and lastActive identify the latest active node that the client was connected
+	// to.
+	lastGeneration uint64
+	lastActive     string
+	// activeChanges counts the changes of that node. replayedFor is the last change whose replay
+	// has completed.
+	activeChanges, replayedFor uint64
+	changed                    chan struct{} // closed and replaced by every refresh
+	activeFound                chan struct{} // closed and replaced when a connection to an active node appears
+	// open holds all open connections, including the draining ones.
+	open       map[*conn]struct{}
+	queuedLogs []func() // see logLater
 }
 
-// next returns the connection whose turn it is, but not avoid if there is another;
-// nil if there is none.
-func (r *routes) next(turn uint64, avoid *conn) *conn {
+// pick returns a usable connection, round-robin by turn, or nil. It returns avoid only if there is
+// no other.
+func (r *router) pick(turn uint64, avoid *conn) *conn {
 	usable := r.usable.Load()
 	if usable == nil {
 		return nil
 	}
-	n := (*usable)[turn%uint64(len(*usable))]
-	if n == avoid {
-		n = (*usable)[(turn+1)%uint64(len(*usable))]
+	cn := (*usable)[turn%uint64(len(*usable))]
+	if cn == avoid {
+		cn = (*usable)[(turn+1)%uint64(len(*usable))]
 	}
-	return n
+	return cn
 }
 
-// note has unlock log a line: whoever takes it in may use the client.
-func (r *routes) note(level slog.Level, text string, args ...any) {
-	log := r.client.o.log
-	r.notes = append(r.notes, func() { log.Log(context.Background(), level, text, args...) })
+// logLater queues a log line for unlockAndLog. Logging under r.mu could deadlock, because a log
+// handler may use the client.
+func (r *router) logLater(level slog.Level, message string, args ...any) {
+	log := r.client.opts.log
+	r.queuedLogs = append(r.queuedLogs, func() { log.Log(context.Background(), level, message, args...) })
 }
 
-// unlock ends what began with the mutex and may have made notes.
-func (r *routes) unlock() {
-	notes := r.notes
-	r.notes = nil
+// unlockAndLog releases r.mu and writes the queued log lines.
+func (r *router) unlockAndLog() {
+	logs := r.queuedLogs
+	r.queuedLogs = nil
 	r.mu.Unlock()
-	for _, log := range notes {
+	for _, log := range logs {
 		log()
 	}
 }
 
-// links returns all links.
-func (r *routes) links() []*link {
+// links returns all links. r.mu must be held.
+func (r *router) links() []*link {
 	if r.extra == nil {
-		return r.given
+		return r.configured
 	}
-	return append(r.given[:len(r.given):len(r.given)], r.extra)
+	return append(slices.Clip(r.configured), r.extra)
 }
 
-// refresh works out anew which connections are usable.
-func (r *routes) refresh() {
+// refresh recomputes the usable connections and wakes the operations that wait for one. r.mu must
+// be held.
+func (r *router) refresh() {
 	if best := r.best(); len(best) > 0 {
 		r.usable.Store(&best)
 	} else {
@@ -106,226 +109,221 @@ func (r *routes) refresh() {
 	r.changed = make(chan struct{})
 }
 
-// best returns the connections to the active node; as long as none is known, those
-// to where it should be; and after that, all: whichever is active by now answers.
-func (r *routes) best() []*conn {
-	var active, hinted, rest []*conn
+// best returns the connections to the active node, or else to the hinted address. Once the hint has
+// expired, it falls back to all standbys, because one may have become active. r.mu must be held.
+func (r *router) best() []*conn {
+	var active, hinted, standbys []*conn
 	for _, l := range r.links() {
-		switch n := l.conn; {
-		case n == nil:
-		case n.active && n.generation >= r.generation:
-			active = append(active, n)
-		case n.active: // another node has the role since
-		case l.addr == r.target:
-			hinted = append(hinted, n)
+		switch cn := l.conn; {
+		case cn == nil:
+		case cn.active && cn.generation >= r.generation:
+			active = append(active, cn)
+		case cn.active: // superseded by a newer generation
+		case l.addr == r.hintAddr:
+			hinted = append(hinted, cn)
 		default:
-			rest = append(rest, n)
+			standbys = append(standbys, cn)
 		}
 	}
 	switch {
 	case len(active) > 0:
-		return ofOneNode(active)
+		return keepSmallestAddr(active)
 	case len(hinted) > 0:
 		return hinted
 	case time.Now().Before(r.hintUntil):
 		return nil
 	}
-	return rest
+	return standbys
 }
 
-// ofOneNode keeps the connections of the smallest address. Nodes that were cut off from
-// each other can be active in the same generation, and what one grants the others know
-// nothing of.
-func ofOneNode(active []*conn) []*conn {
+// keepSmallestAddr keeps only the connections to the smallest address. In a partition, two nodes
+// can be active in the same generation. Neither knows the other's grants, so the client must use
+// only one.
+func keepSmallestAddr(active []*conn) []*conn {
 	first := slices.MinFunc(active, func(a, b *conn) int { return strings.Compare(a.link.addr, b.link.addr) })
-	return slices.DeleteFunc(active, func(n *conn) bool { return n.link.addr != first.link.addr })
+	return slices.DeleteFunc(active, func(cn *conn) bool { return cn.link.addr != first.link.addr })
 }
 
-// outdone returns the connections on which calls wait at nodes that count no more,
-// because n leads to one that is active in the same generation.
-func (r *routes) outdone(n *conn) (stale []*conn) {
+// tieLosers returns the connections with pending calls that lose against cn by the rule of
+// keepSmallestAddr. r.mu must be held.
+func (r *router) tieLosers(cn *conn) (stale []*conn) {
 	for other := range r.open {
-		if other.active && other.generation == n.generation && other.link.addr > n.link.addr && other.busy() {
+		if other.active && other.generation == cn.generation && other.link.addr > cn.link.addr && other.hasPending() {
 			stale = append(stale, other)
 		}
 	}
 	return stale
 }
 
-// up takes in a new connection.
-func (r *routes) up(n *conn) {
-	c := n.link.client
+// connected registers a new connection and the routing information in its hello reply.
+func (r *router) connected(cn *conn) {
+	c := cn.link.client
 	r.mu.Lock()
-	n.link.outlive()
-	n.link.conn, n.link.err = n, nil
-	r.open[n] = struct{}{}
-	n.noAcquires = c.closing.Load()
+	cn.link.drain()
+	cn.link.conn, cn.link.err = cn, nil
+	r.open[cn] = struct{}{}
+	cn.noAcquires = c.closing.Load()
 	var stale []*conn
-	if n.active {
-		stale = append(r.learn(n.link.addr, n.generation), r.outdone(n)...)
-		r.meet(n.generation)
-	} else if len(n.news) > 0 && n.news[0].generation >= r.generation {
-		stale = r.learn(n.news[0].addr, n.news[0].generation)
-		r.hint(n.news[0].addr)
+	if cn.active {
+		stale = append(r.noteGeneration(cn.link.addr, cn.generation), r.tieLosers(cn)...)
+		r.confirmGeneration(cn.generation)
+	} else if len(cn.notices) > 0 && cn.notices[0].generation >= r.generation {
+		stale = r.noteGeneration(cn.notices[0].addr, cn.notices[0].generation)
+		r.hint(cn.notices[0].addr)
 	}
-	move := r.serves(n)
-	r.arrive(n)
+	change := r.claimReplay(cn)
+	r.wakeIfActive(cn)
 	r.refresh()
-	r.unlock()
+	r.unlockAndLog()
 	c.count.connects.Add(1)
-	c.o.log.Debug("connected to a lock server", "addr", n.link.addr, "active", n.active, "generation", n.generation)
-	r.leave(stale)
-	if move != 0 {
-		c.repeatReleases(n, move)
+	c.opts.log.Debug("connected to a lock server", "addr", cn.link.addr, "active", cn.active, "generation", cn.generation)
+	closeStale(stale)
+	if change != 0 {
+		c.startReplay(cn, change)
 	}
 }
 
-// serves notes that n leads to an active node. It returns the move that brought the role
-// there, from another node, if the releases before it are to be repeated on n; or else 0.
-// A connection can end before all are through, so each one begins anew until one is.
-func (r *routes) serves(n *conn) (move uint64) {
-	addr := n.link.addr
-	if !n.active || n.generation < r.served || n.generation == r.served && addr > r.servedAt {
+// claimReplay records the node behind cn if it is the newest active one. It returns the number of
+// the change to replay on cn, or 0 if no replay is needed. A connection can break during a replay,
+// so each new connection starts one until a replay completes. r.mu must be held.
+func (r *router) claimReplay(cn *conn) (change uint64) {
+	addr := cn.link.addr
+	if !cn.active || cn.generation < r.lastGeneration || cn.generation == r.lastGeneration && addr > r.lastActive {
 		return 0
 	}
-	if r.served != 0 && (n.generation != r.served || addr != r.servedAt) {
-		r.moves++
+	if r.lastGeneration != 0 && (cn.generation != r.lastGeneration || addr != r.lastActive) {
+		r.activeChanges++
 	}
-	r.served, r.servedAt = n.generation, addr
-	if r.repeated == r.moves || n.repeats == r.moves {
+	r.lastGeneration, r.lastActive = cn.generation, addr
+	if r.replayedFor == r.activeChanges || cn.replayedFor == r.activeChanges {
 		return 0
 	}
-	n.repeats = r.moves
-	return r.moves
+	cn.replayedFor = r.activeChanges
+	return r.activeChanges
 }
 
-// caughtUp notes that the node that was active after a move lacks nothing any more.
-func (r *routes) caughtUp(move uint64) {
+// replayDone records that the replay for a change has completed.
+func (r *router) replayDone(change uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.repeated = max(r.repeated, move)
+	r.replayedFor = max(r.replayedFor, change)
 }
 
-// arrive has the calls that rest try again if n leads to an active node.
-func (r *routes) arrive(n *conn) {
-	if n.active {
-		close(r.arrived)
-		r.arrived = make(chan struct{})
+// wakeIfActive ends the backoff of all operations if cn leads to an active node. r.mu must be held.
+func (r *router) wakeIfActive(cn *conn) {
+	if cn.active {
+		close(r.activeFound)
+		r.activeFound = make(chan struct{})
 	}
 }
 
-// lost takes out a connection that is closed.
-func (r *routes) lost(n *conn, err error) {
+// disconnected removes a closed connection.
+func (r *router) disconnected(cn *conn, err error) {
 	r.mu.Lock()
-	delete(r.open, n)
-	l := n.link
-	current := l.conn == n
+	delete(r.open, cn)
+	l := cn.link
+	current := l.conn == cn
 	if current {
 		l.conn, l.err, l.failedAt = nil, err, time.Now()
-		if l.addr == r.target {
-			r.target = ""
+		if l.addr == r.hintAddr {
+			r.hintAddr = ""
 		}
-		if n.generation == r.generation {
+		if cn.generation == r.generation {
 			r.generationAt = time.Now()
 		}
 		r.refresh()
 	}
 	r.mu.Unlock()
 	if current && !errors.Is(err, ErrClosed) {
-		r.client.o.log.Info("connection to a lock server lost", "addr", l.addr, "error", err)
+		r.client.opts.log.Info("connection to a lock server lost", "addr", l.addr, "error", err)
 	}
 }
 
-// failed notes that a dial failed.
-func (r *routes) failed(l *link, err error) {
+// dialFailed records a failed dial, and drops any hint or report that points to the link's address.
+func (r *router) dialFailed(l *link, err error) {
 	r.mu.Lock()
-	defer r.unlock()
+	defer r.unlockAndLog()
 	r.client.count.dialFailures.Add(1)
-	// The same trouble every few seconds is told once.
+	// Log a repeated error only once.
 	if l.err == nil || l.err.Error() != err.Error() {
-		r.note(slog.LevelInfo, "cannot connect to a lock server", "addr", l.addr, "error", err)
+		r.logLater(slog.LevelInfo, "cannot connect to a lock server", "addr", l.addr, "error", err)
 	}
 	l.err, l.failedAt = err, time.Now()
-	if l.addr == r.target {
-		r.target, r.hintUntil = "", time.Time{}
+	if l.addr == r.hintAddr {
+		r.hintAddr, r.hintUntil = "", time.Time{}
 	}
-	r.doubt(l.addr)
+	r.noteUnreachable(l.addr)
 	r.refresh()
 }
 
-// hear takes in what a server said beside its answers.
-func (r *routes) hear(n *conn, item news) {
-	if item.addr == "" {
-		r.decides(n)
+// handleNotice applies a notice that arrived on cn.
+func (r *router) handleNotice(cn *conn, msg notice) {
+	if msg.addr == "" {
+		r.markActive(cn)
 		return
 	}
-	if item.addr == "-" {
-		r.renew(n)
+	if msg.addr == "-" {
+		// The connection stays in use until its replacement is up.
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		cn.requestReplacement()
 		return
 	}
 	r.mu.Lock()
-	own := item.addr == n.link.addr
-	outdated := item.generation < r.generation
+	own := msg.addr == cn.link.addr
+	outdated := msg.generation < r.generation
 	var stale []*conn
 	if !outdated {
-		stale = r.learn(item.addr, item.generation)
+		stale = r.noteGeneration(msg.addr, msg.generation)
 	}
 	if !own {
-		// However old its word, it has no say itself.
-		n.retire()
+		// A server that names another node is not active, even if its generation is outdated.
+		cn.markInactive()
 	}
 	switch {
 	case outdated:
 	case own:
-		r.replace(n)
+		r.replaceNow(cn)
 	default:
-		r.hint(item.addr)
+		r.hint(msg.addr)
 	}
 	r.refresh()
-	moved := !own || item.generation != n.generation
-	r.unlock()
-	// The one that said so sends its answers right behind, but none to those who
-	// wait for a key, even if it was not the active one just for a moment.
-	r.leave(without(stale, n))
+	moved := !own || msg.generation != cn.generation
+	r.unlockAndLog()
+	// Keep cn open, because its remaining replies follow the notice. Queued acquires get no reply,
+	// even if the server was only briefly inactive, so they must be resent.
+	closeStale(slices.DeleteFunc(stale, func(other *conn) bool { return other == cn }))
 	if moved {
-		n.sendOn()
+		cn.rerouteAcquires()
 	}
 }
 
-// renew has the link of n make another connection because the server asks for one. Until
-// that is up n goes on as before, and then for what it still has to answer.
-func (r *routes) renew(n *conn) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	n.wantsAnother()
-}
-
-// wantsAnother has the link of n make another connection, once.
-func (n *conn) wantsAnother() {
-	if !n.isReplaced {
-		n.isReplaced = true
-		close(n.replaced)
+// requestReplacement asks the link to open a new connection. It is idempotent. router.mu must be
+// held.
+func (cn *conn) requestReplacement() {
+	if !cn.replaceClosed {
+		cn.replaceClosed = true
+		close(cn.replace)
 	}
 }
 
-// decides notes that a server answers as only the active one does, though it was
-// not when the connection was made.
-func (r *routes) decides(n *conn) {
+// markActive records that a server thought to be a standby has executed a request.
+func (r *router) markActive(cn *conn) {
 	r.mu.Lock()
-	n.active, n.generation = true, r.generation
-	move := r.serves(n)
-	r.arrive(n)
+	cn.active, cn.generation = true, r.generation
+	change := r.claimReplay(cn)
+	r.wakeIfActive(cn)
 	r.refresh()
 	r.mu.Unlock()
-	if move != 0 {
-		r.client.repeatReleases(n, move)
+	if change != 0 {
+		r.client.startReplay(cn, change)
 	}
 }
 
-// retire notes that the server of n is not active, until it shows otherwise.
-func (n *conn) retire() {
-	n.active = false
-	n.mu.Lock()
-	n.decides, n.retiredAt = false, n.orders
-	n.mu.Unlock()
+// markInactive records that the server is not active. router.mu must be held.
+func (cn *conn) markInactive() {
+	cn.active = false
+	cn.mu.Lock()
+	cn.seenActive, cn.inactiveSeq = false, cn.lastSeq
+	cn.mu.Unlock()
 }

@@ -6,163 +6,162 @@ import (
 	"time"
 )
 
-const (
-	// retryEvery is the pause between the tries of a call, give or take a fifth,
-	// after the first few, which follow each other at once.
-	retryEvery = 200 * time.Millisecond
-)
+// retryInterval is the pause, before jitter, between the attempts of an operation. The first few
+// attempts have no pause.
+const retryInterval = 200 * time.Millisecond
 
-// search is a call's looking for a server that does what it asks.
-type search struct {
-	// patience is how long it may take; noLimit for as long as the context allows.
-	patience time.Duration
-	// since is when it began; zero while nothing is amiss.
-	since time.Time
-	// missed counts the tries that came to nothing.
-	missed int
-	// avoid is the connection that did not answer last.
+// serverPicker picks the connection for each attempt of one operation. It paces the attempts and
+// decides when to return ErrUnavailable.
+type serverPicker struct {
+	// searchTimeout limits the search for a server. With noLimit, only the context does.
+	searchTimeout time.Duration
+	// searchStart is when the operation first failed or found no connection. It is zero until then.
+	searchStart time.Time
+	// failures counts the failed attempts.
+	failures int
+	// avoid is the connection of the last failed attempt.
 	avoid *conn
-	// arrived is closed if since the last try began there is a new way to an active
-	// node.
-	arrived <-chan struct{}
-	// closing makes the search go on although the client is closing.
-	closing bool
-	// others tells of answers to earlier tries, which end the search with
-	// errAnswered; nil if there are none.
-	others chan *call
+	// activeFound is closed if a connection to an active node has appeared since the last pick.
+	activeFound <-chan struct{}
+	// duringClose reports whether the operation continues while the client is closing.
+	duringClose bool
+	// lateResults receives earlier attempts that have finished, which interrupts pick with
+	// errLateResult. It is nil if there are no such attempts.
+	lateResults chan *call
 }
 
-var errAnswered = errors.New("answered meanwhile")
+var errLateResult = errors.New("an earlier attempt has finished")
 
-// conn returns the connection to use, by turns, which tags are good for. There is an error if ctx ends first (it
-// matches ErrUnavailable, too), if the patience is over, or the client closes.
-func (s *search) conn(ctx context.Context, c *Client, turn uint64) (*conn, error) {
-	if s.missed == 0 {
-		if n := c.routes.next(turn, nil); n != nil {
-			return n, nil
+// pick returns the connection for the next attempt, and waits for one if necessary. Callers pass
+// their tag as turn, which spreads requests over the connections. pick fails if ctx ends, the
+// timeout passes or the client closes.
+func (p *serverPicker) pick(ctx context.Context, c *Client, turn uint64) (*conn, error) {
+	if p.failures == 0 {
+		if cn := c.router.pick(turn, nil); cn != nil {
+			return cn, nil
 		}
 	}
-	s.begin()
-	if err := s.pause(ctx, c); err != nil {
+	p.startSearch()
+	if err := p.backOff(ctx, c); err != nil {
 		return nil, err
 	}
 	for {
-		n, changed, over := c.routes.look(s, turn+uint64(s.missed))
+		cn, changed, exhausted := c.router.pickOrDial(p, turn+uint64(p.failures))
 		switch {
-		case n != nil && !over:
-			return n, nil
-		case over:
+		case exhausted:
 			c.count.unavailable.Add(1)
-			return nil, c.routes.unavailable()
+			return nil, c.router.unavailable()
+		case cn != nil:
+			return cn, nil
 		}
-		if err := s.sleep(ctx, c, changed, s.tick()); err != nil {
+		if err := p.sleep(ctx, c, changed, p.pollInterval()); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// look returns the connection whose turn it is, or has the links dial; and whether
-// the search has come to nothing.
-func (r *routes) look(s *search, turn uint64) (n *conn, changed <-chan struct{}, over bool) {
+// pickOrDial returns a usable connection, or else asks all links to dial. It also reports whether s
+// should give up.
+func (r *router) pickOrDial(p *serverPicker, turn uint64) (cn *conn, changed <-chan struct{}, exhausted bool) {
 	r.mu.Lock()
-	defer r.unlock()
+	defer r.unlockAndLog()
 	if !r.hintUntil.IsZero() && !time.Now().Before(r.hintUntil) {
 		r.hintUntil = time.Time{}
 		r.refresh()
 	}
-	r.forgetOldGeneration()
-	s.arrived = r.arrived
-	if n = r.next(turn, s.avoid); n == nil {
+	r.expireGeneration()
+	p.activeFound = r.activeFound
+	if cn = r.pick(turn, p.avoid); cn == nil {
 		for _, l := range r.links() {
-			l.prompt()
+			l.requestDial()
 		}
 	}
-	over = r.cameToNothing(s) && (n == nil || s.missed >= len(r.given))
-	return n, r.changed, over
+	exhausted = r.timedOut(p) && (cn == nil || p.failures >= len(r.configured))
+	return cn, r.changed, exhausted
 }
 
-// cameToNothing reports whether s has lasted for its patience, with as many tries
-// as there are links.
-func (r *routes) cameToNothing(s *search) bool {
-	if time.Since(s.since) < s.patience {
+// timedOut reports whether p has passed its timeout with at least one failed attempt or dial per
+// configured link. r.mu must be held.
+func (r *router) timedOut(p *serverPicker) bool {
+	if time.Since(p.searchStart) < p.searchTimeout {
 		return false
 	}
-	tries := s.missed
+	failures := p.failures
 	for _, l := range r.links() {
-		if l.conn == nil && !l.failedAt.Before(s.since) {
-			tries++
+		if l.conn == nil && !l.failedAt.Before(p.searchStart) {
+			failures++
 		}
 	}
-	return tries >= len(r.given)
+	return failures >= len(r.configured)
 }
 
-func (s *search) begin() {
-	if s.since.IsZero() {
-		s.since = time.Now()
+func (p *serverPicker) startSearch() {
+	if p.searchStart.IsZero() {
+		p.searchStart = time.Now()
 	}
 }
 
-// miss notes that a try on n came to nothing.
-func (s *search) miss(n *conn) {
-	s.begin()
-	s.missed++
-	s.avoid = n
+// noteFailure records a failed attempt on cn.
+func (p *serverPicker) noteFailure(cn *conn) {
+	p.startSearch()
+	p.failures++
+	p.avoid = cn
 }
 
-// pause keeps tries apart once it is clear that more of them do not help. When a node
-// becomes active, a call can have missed everywhere a moment before.
-func (s *search) pause(ctx context.Context, c *Client) error {
-	if s.missed <= 2 {
-		return s.stopped(ctx, c)
+// backOff pauses once immediate retries have not helped. A new active node ends the pause, because
+// the operation may have tried every server just before the failover.
+func (p *serverPicker) backOff(ctx context.Context, c *Client) error {
+	if p.failures <= 2 {
+		return p.stopReason(ctx, c)
 	}
-	return s.sleep(ctx, c, s.arrived, jitter(retryEvery))
+	return p.sleep(ctx, c, p.activeFound, jitter(retryInterval))
 }
 
-// tick is how long to wait for a change before looking again.
-func (s *search) tick() time.Duration {
-	if left := s.patience - time.Since(s.since); left > 0 {
-		return min(left, retryEvery)
+// pollInterval returns how long to wait for a routing change before checking again.
+func (p *serverPicker) pollInterval() time.Duration {
+	if left := p.searchTimeout - time.Since(p.searchStart); left > 0 {
+		return min(left, retryInterval)
 	}
-	return retryEvery
+	return retryInterval
 }
 
-// sleep waits for a change, or for d. There is an error if the search must end.
-func (s *search) sleep(ctx context.Context, c *Client, changed <-chan struct{}, d time.Duration) error {
+// sleep waits for d, or until changed is closed. It returns an error if the search must stop.
+func (p *serverPicker) sleep(ctx context.Context, c *Client, changed <-chan struct{}, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	stopping := c.stopping
-	if s.closing {
+	if p.duringClose {
 		stopping = nil
 	}
 	select {
-	case other := <-s.others:
-		s.others <- other // for whoever takes it in; there is room for all
-		return errAnswered
+	case other := <-p.lateResults:
+		p.lateResults <- other // put it back for takeLateResult; the buffer has space
+		return errLateResult
 	case <-changed:
 	case <-timer.C:
 	case <-ctx.Done():
 	case <-stopping:
-	case <-c.life.Done():
+	case <-c.lifetime.Done():
 	}
-	return s.stopped(ctx, c)
+	return p.stopReason(ctx, c)
 }
 
-// stopped says why the search must end, if it must.
-func (s *search) stopped(ctx context.Context, c *Client) error {
+// stopReason returns an error if ctx has ended or the client's shutdown stops the operation.
+func (p *serverPicker) stopReason(ctx context.Context, c *Client) error {
 	if err := ctx.Err(); err != nil {
-		if c.routes.next(0, nil) == nil {
-			return &interruptedError{err, c.routes.unavailable()}
+		if c.router.pick(0, nil) == nil {
+			return &interruptedError{err, c.router.unavailable()}
 		}
 		return err
 	}
-	if c.life.Err() != nil || !s.closing && c.closing.Load() {
+	if c.lifetime.Err() != nil || !p.duringClose && c.closing.Load() {
 		return ErrClosed
 	}
 	return nil
 }
 
-// unavailable says what is wrong with each address.
-func (r *routes) unavailable() *UnavailableError {
+// unavailable returns an error with the last failure of each address.
+func (r *router) unavailable() *UnavailableError {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var e UnavailableError
@@ -172,7 +171,7 @@ func (r *routes) unavailable() *UnavailableError {
 			err = errLate
 		}
 		if same := len(e.Addrs) - 1; same >= 0 && e.Addrs[same].Addr == l.addr {
-			if e.Addrs[same].Err == errNotYet {
+			if e.Addrs[same].Err == errNotConnected {
 				e.Addrs[same].Err = err
 			}
 			continue // the second connection to a single address

@@ -12,46 +12,40 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// session is a connection as the server sees it. The cluster's mutex guards all
-// but link, sock and out.
+// session is the server's side of a connection. All fields but link, sock and out are guarded by
+// cluster.mu.
 type session struct {
 	node *node
-	link *link
+	link *fakeLink
 	sock net.Conn
 	out  *outbox
-	// client and number are set by H. asked: a request has come.
-	client         string
-	number         uint64
-	asked, refused bool
-	// gone: ended or given up; nothing from it is carried out any more.
-	gone bool
-	// fates are what happens to the replies to a tag.
-	fates map[uint64]action
-	// gaveUp are the numbers named by X on this connection.
-	gaveUp map[uint64]bool
-	heard  time.Time
-	silent *time.Timer
+	// client and number are set by H.
+	client                   string
+	number                   uint64
+	gotRequest, helloRefused bool
+	// dropped reports whether the session has ended or was given up. Its requests are then ignored.
+	dropped bool
+	// actions holds the action for the replies to each tag.
+	actions map[uint64]action
+	// gaveUp holds the numbers named by X on this connection.
+	gaveUp       map[uint64]bool
+	lastRequest  time.Time
+	silenceTimer *time.Timer
 }
 
-// action is what a server does with a request other than to carry it out and
-// answer. The zero value is just that.
+// action is a fault for one request. With the zero value, the node executes it and replies
+// normally.
 type action struct {
-	// say is answered instead of carrying the request out.
-	say string
-	// ignore: neither carry out nor answer.
-	ignore bool
-	// drop: carry out, lose the reply.
-	drop bool
-	// late holds the reply back for so long.
-	late time.Duration
-	// twice: reply twice.
-	twice bool
-	// cutBefore and cutAfter reset the connection before the request is carried
-	// out, or after it and before its reply leaves.
-	cutBefore, cutAfter bool
+	reply       string        // send this line instead of executing the request
+	ignore      bool          // neither execute nor reply
+	dropReply   bool          // execute, but do not reply
+	delay       time.Duration // delay the reply
+	twice       bool          // send the reply twice
+	resetBefore bool          // reset the connection instead of executing
+	resetAfter  bool          // execute, but reset the connection before the reply
 }
 
-// read carries out line after line until the connection ends.
+// read handles lines until the connection ends.
 func (s *session) read() {
 	lines := bufio.NewReaderSize(s.sock, wire.MaxLine)
 	for {
@@ -65,49 +59,51 @@ func (s *session) read() {
 	}
 }
 
-// say sends a line as it is.
-func (s *session) say(line string) {
-	s.node.cluster.history.note(s, "<", line)
+// send sends a raw line. cluster.mu must be held.
+func (s *session) send(line string) {
+	s.node.cluster.history.record(s, "<", line)
 	s.out.add(line + "\n")
 }
 
-// line spells a reply.
-func line(r *wire.Reply) string { return strings.TrimSuffix(string(wire.AppendReply(nil, r)), "\n") }
+// formatReply encodes a reply without its LF.
+func formatReply(r *wire.Reply) string {
+	return strings.TrimSuffix(string(wire.AppendReply(nil, r)), "\n")
+}
 
-// reply sends a reply, unless it has another fate.
+// reply sends a reply, subject to the action for its tag.
 func (s *session) reply(r *wire.Reply) {
 	if s.node.untagged {
 		untagged := *r
 		untagged.Tag = 0
-		s.say(line(&untagged))
+		s.send(formatReply(&untagged))
 		return
 	}
-	line := line(r)
-	fate := s.fates[r.Tag]
+	line := formatReply(r)
+	act := s.actions[r.Tag]
 	if r.Tag == 0 {
-		fate = action{}
+		act = action{}
 	}
 	s.node.cluster.history.answered(s, r)
 	switch {
-	case fate.drop:
-		s.node.cluster.history.note(s, "lost", line)
-	case fate.late > 0:
-		time.AfterFunc(fate.late, func() { s.sayLater(line) })
+	case act.dropReply:
+		s.node.cluster.history.record(s, "lost", line)
+	case act.delay > 0:
+		time.AfterFunc(act.delay, func() { s.lockAndSend(line) })
 	default:
-		s.say(line)
-		if fate.twice {
-			s.say(line)
+		s.send(line)
+		if act.twice {
+			s.send(line)
 		}
 	}
 }
 
-func (s *session) sayLater(line string) {
+func (s *session) lockAndSend(line string) {
 	s.node.cluster.mu.Lock()
 	defer s.node.cluster.mu.Unlock()
-	s.say(line)
+	s.send(line)
 }
 
-// answer sends the reply to a request about a key.
+// answer sends a reply with the tag and key of r.
 func (s *session) answer(r *wire.Request, reply *wire.Reply) {
 	reply.Tag, reply.Key = r.Tag, r.Key
 	s.reply(reply)
@@ -136,9 +132,9 @@ func (s *session) owns(l *lock, r *wire.Request) bool {
 	return l.token != 0 && l.token == r.Token
 }
 
-// malformed is the last word of a connection.
+// malformed sends a fatal error and returns false, which ends the connection.
 func (s *session) malformed(text string) bool {
-	s.say("E malformed " + text)
+	s.send("E malformed " + text)
 	return false
 }
 
@@ -146,8 +142,7 @@ func (s *session) String() string {
 	return fmt.Sprintf("%s %s/%d link %d", s.node.addr, s.client, s.number, s.link.index)
 }
 
-// outbox writes lines in the order they were added, without ever holding up
-// whoever adds one.
+// outbox is an unbounded write queue, so adding a line never blocks.
 type outbox struct {
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -175,7 +170,7 @@ func (o *outbox) close() {
 	o.changed.Broadcast()
 }
 
-// take waits for text; nil means that none will come.
+// take waits for text. It returns nil once the outbox is closed and empty.
 func (o *outbox) take() []byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -2,30 +2,27 @@ package client
 
 import "sync/atomic"
 
-// Stats counts what a client has done since it was made.
+// Stats holds a client's current state and its counters since [New].
 type Stats struct {
-	// Connections are those to lock servers now; Held the locks held now.
+	// Connections and Held are the current numbers of connections and of held locks.
 	Connections, Held int
-	// Active is how many of the connected servers call themselves active. More than one is
-	// a partition, or servers that do not list each other as peers: each of them grants all
-	// keys. The client keeps to one of them; other clients may have found another one.
+	// Active is the number of connected servers that report being active. More than one means a
+	// partition, or servers that do not list each other as peers. Each of them then grants every
+	// key. This client uses only one, but other clients may use another.
 	Active int
-	// Acquired, TimedOut and Lost count locks; Released also those released by
-	// their token alone.
+	// Acquired and TimedOut count acquires. Released and Lost count locks. Released includes
+	// releases by token.
 	Acquired, TimedOut, Released, Lost uint64
-	// Renewed counts renewals, RenewalFailures the tries that brought none: a few
-	// are no loss.
+	// Renewed and RenewalFailures count automatic renewals. A failed renewal is retried and does
+	// not imply a lost lock.
 	Renewed, RenewalFailures uint64
-	// Refused and Unavailable count calls that ended so.
+	// Refused and Unavailable count the operations that ended with ErrRefused and ErrUnavailable.
 	Refused, Unavailable uint64
-	// Dials counts connections tried; DialFailures those that came to nothing,
-	// Connects those made.
+	// Dials counts connection attempts, DialFailures the failed and Connects the successful ones.
 	Dials, DialFailures, Connects uint64
-	// Moves counts how often the active node became another; Redirects the answers
-	// that named it.
+	// Moves counts changes of the active node. Redirects counts redirected requests.
 	Moves, Redirects uint64
-	// Strays counts grants that no call waited for any more and that were released
-	// at once.
+	// Strays counts grants that the client released at once because no acquire waited for them.
 	Strays uint64
 }
 
@@ -37,11 +34,11 @@ type counters struct {
 	moves, redirects, strays           atomic.Uint64
 }
 
-// Stats returns the counters, for one's own metrics.
+// Stats returns the current statistics, for example to export them as metrics.
 func (c *Client) Stats() Stats {
 	n := &c.count
 	return Stats{
-		Connections: c.routes.connections(), Held: c.locks.size(), Active: c.routes.active(),
+		Connections: c.router.countConnections(), Held: c.locks.size(), Active: c.router.countActive(),
 		Acquired: n.acquired.Load(), TimedOut: n.timedOut.Load(),
 		Released: n.released.Load(), Lost: n.lost.Load(),
 		Renewed: n.renewed.Load(), RenewalFailures: n.renewalFailures.Load(),
@@ -51,7 +48,7 @@ func (c *Client) Stats() Stats {
 	}
 }
 
-func (r *routes) connections() (open int) {
+func (r *router) countConnections() (open int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range r.links() {
@@ -62,8 +59,9 @@ func (r *routes) connections() (open int) {
 	return open
 }
 
-// active counts generations: two addresses can lead to one server.
-func (r *routes) active() int {
+// countActive counts the active servers by generation, because two addresses can lead to one
+// server.
+func (r *router) countActive() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	generations := make(map[uint64]bool)

@@ -10,21 +10,21 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestStatsCountWhatHappened(t *testing.T) {
+func TestStatsCountOperations(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		lock := w.acquire(c, "k", client.WithLease(3*time.Second))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(3*time.Second))
 		_, err := c.TryAcquire(t.Context(), "k")
-		matches(t, err, client.ErrTimeout)
+		checkIs(t, err, client.ErrTimeout)
 		time.Sleep(1500 * time.Millisecond)
 		if got := c.Stats(); got.Connections != 2 || got.Held != 1 || got.Renewed != 1 {
-			t.Errorf("while a lock is held: %+v", got)
+			t.Errorf("got %+v, want 2 connections, 1 held lock and 1 renewal", got)
 		}
-		w.release(lock)
-		lost := w.acquire(c, "k", client.WithLease(time.Second), client.WithoutRenewal())
+		fx.release(lock)
+		lost := fx.acquire(c, "k", client.WithLease(time.Second), client.WithoutRenewal())
 		<-lost.Done()
-		w.reset(nodeA)
+		fx.reset(nodeA)
 		time.Sleep(5 * time.Second)
 		got := c.Stats()
 		want := client.Stats{
@@ -37,65 +37,52 @@ func TestStatsCountWhatHappened(t *testing.T) {
 	})
 }
 
-// Servers that do not list each other as peers are no cluster, and grant one key twice.
-func TestStatsTellHowManyServersAreActive(t *testing.T) {
+// Servers that do not list each other as peers are all active, and each grants every key.
+func TestStatsCountActiveServers(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB})
-		w.release(w.acquire(c, "k"))
-		if got := c.Stats().Active; got != 1 {
-			t.Errorf("%d servers of a cluster are active", got)
-		}
-		w.claim(nodeB, w.generation+10)
-		w.reset(nodeB)
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		fx.release(fx.acquire(c, "k"))
+		checkEqual(t, "active servers in a cluster", c.Stats().Active, 1)
+		fx.splitOff(nodeB, fx.generation+10)
+		fx.reset(nodeB)
 		time.Sleep(5 * time.Second)
-		if got := c.Stats().Active; got != 2 {
-			t.Errorf("%d servers are active, want 2", got)
-		}
+		checkEqual(t, "active servers after the split", c.Stats().Active, 2)
 	})
 }
 
-// TestALoadOfCallersShareTheConnections: pipelining, without a connection each.
-func TestALoadOfCallersShareTheConnections(t *testing.T) {
+func TestManyCallersShareConnections(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.hold("k", time.Hour)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", time.Hour)
 		ctx, cancel := context.WithCancel(t.Context())
 		var got []<-chan result
 		for range 500 {
-			got = append(got, w.acquireLater(ctx, c, "k"))
+			got = append(got, fx.acquireAsync(ctx, c, "k"))
 		}
-		if _, waiters := w.holder("k"); waiters != 500 {
-			t.Errorf("%d wait, want 500", waiters)
-		}
-		if n := len(w.dialled()); n != 2 {
-			t.Errorf("%d dials, want 2", n)
-		}
+		fx.checkWaiters("k", 500)
+		checkEqual(t, "dials", len(fx.allDials()), 2)
 		cancel()
 		for _, one := range got {
-			matches(t, await(t, one).err, context.Canceled)
+			checkIs(t, await(t, one).err, context.Canceled)
 		}
-		if _, waiters := w.holder("k"); waiters != 0 {
-			t.Errorf("%d wait after the cancel", waiters)
-		}
-		w.let("k")
+		fx.checkWaiters("k", 0)
+		fx.free("k")
 	})
 }
 
-// TestAServerThatReadsNothingHoldsUpNobodyForEver: the buffers are full.
-func TestAServerThatReadsNothingHoldsUpNobodyForEver(t *testing.T) {
+func TestCallsReturnByDeadlineWhenBuffersAreFull(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		stuck := make(chan struct{})
-		c := w.client([]string{nodeA})
-		w.on("", func(*session, *wire.Request) action {
+		c := fx.client([]string{nodeA})
+		fx.intercept("", func(*session, *wire.Request) action {
 			<-stuck
 			return action{}
 		})
 		start := time.Now()
-		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
-		defer cancel()
+		ctx := fx.timeout(4 * time.Second)
 		const callers = 3000
 		done := make(chan error, callers)
 		key := strings.Repeat("k", wire.MaxKey)
@@ -107,15 +94,15 @@ func TestAServerThatReadsNothingHoldsUpNobodyForEver(t *testing.T) {
 		}
 		for range callers {
 			if err := <-done; err == nil {
-				t.Error("a query was answered")
+				t.Error("a query succeeded, want an error")
 			}
 		}
 		if took := time.Since(start); took > 5*time.Second {
-			t.Errorf("it took %s", took)
+			t.Errorf("took %s, want at most 5s", took)
 		}
 		close(stuck)
-		w.on("", nil)
+		fx.intercept("", nil)
 		time.Sleep(time.Minute)
-		w.release(w.acquire(c, "k"))
+		fx.release(fx.acquire(c, "k"))
 	})
 }

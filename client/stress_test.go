@@ -15,71 +15,70 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-var stormSeed = flag.Uint64("storm", 0, "the seed of TestNothingIsLeftAndNobodyHoldsTwice; 0 for some at random")
+var stressSeed = flag.Uint64("stress.seed", 0, "seed of TestRandomFaultsKeepExclusionAndLeakNothing; 0 picks random seeds")
 
-// storm is many goroutines on a client over a network on which everything goes
-// wrong. Whatever happens, a call ends in what its documentation says, no two
-// hold a key, and nothing is left in the end.
-type storm struct {
-	*world
+// stress runs many goroutines against a cluster with random faults. It checks that every operation
+// returns a documented error, that no key has two holders, and that nothing leaks.
+type stress struct {
+	*fixture
 	random *rand.Rand
 	mu     sync.Mutex
-	// harshness is how many of 100 requests meet with something.
-	harshness int
-	// holders says who believes to hold a key.
+	// faultPercent is the percentage of requests that get a fault.
+	faultPercent int
+	// holders maps each key to the lock that a worker believes it holds.
 	holders map[string]*client.Lock
-	// tokens is the greatest token seen of a key by its holders.
+	// tokens maps each key to its greatest token so far.
 	tokens  map[string]uint64
 	granted atomic.Int64
 }
 
-func newStorm(w *world, seed uint64) *storm {
-	return &storm{
-		world: w, random: rand.New(rand.NewPCG(seed, 0)), harshness: []int{1, 2, 4}[seed%3],
+func newStress(fx *fixture, seed uint64) *stress {
+	return &stress{
+		fixture: fx, random: rand.New(rand.NewPCG(seed, 0)), faultPercent: []int{1, 2, 4}[seed%3],
 		holders: make(map[string]*client.Lock), tokens: make(map[string]uint64),
 	}
 }
 
-func (s *storm) chance(percent int) bool { return s.n(100) < percent }
+func (s *stress) chance(percent int) bool { return s.intN(100) < percent }
 
-func (s *storm) n(n int) int {
+func (s *stress) intN(n int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.random.IntN(n)
 }
 
-// fate is what befalls a request. A grant that is late is another test's: nobody
-// but the server knows when its lease began.
-func (s *storm) fate(_ *session, r *wire.Request) action {
-	if !s.chance(s.harshness) || r.Op == wire.OpGiveUp {
+// randomFault is a hook that injects faults. It never delays a grant, because the client could then
+// only guess when the lease began. Other tests cover that case.
+func (s *stress) randomFault(_ *session, r *wire.Request) action {
+	if !s.chance(s.faultPercent) || r.Op == wire.OpGiveUp {
 		return action{}
 	}
-	does := []action{
-		{cutBefore: true}, {cutAfter: true}, {cutBefore: true}, {cutAfter: true},
-		{late: time.Duration(1+s.n(800)) * time.Millisecond},
-	}[s.n(5)]
+	act := []action{
+		{resetBefore: true}, {resetAfter: true}, {resetBefore: true}, {resetAfter: true},
+		{delay: time.Duration(1+s.intN(800)) * time.Millisecond},
+	}[s.intN(5)]
 	if r.Op == wire.OpAcquire {
-		does.late = 0
+		act.delay = 0
 	}
-	return does
+	return act
 }
 
-// hold notes that a lock is believed to be held.
-func (s *storm) hold(lock *client.Lock) {
+// addHolder records a new holder and checks it against the previous one.
+func (s *stress) addHolder(lock *client.Lock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.granted.Add(1)
 	if other := s.holders[lock.Key()]; other != nil && other.Err() == nil && lock.Err() == nil {
 		s.t.Errorf("key %q is held by tokens %d and %d", lock.Key(), other.Token(), lock.Token())
-		s.locked(func() { s.history.about(lock.Key()) })
+		s.locked(func() { s.history.printKey(lock.Key()) })
 	}
 	if last := s.tokens[lock.Key()]; lock.Token() <= last {
-		s.t.Errorf("key %q: token %d after %d", lock.Key(), lock.Token(), last)
+		s.t.Errorf("key %q: got token %d, want more than %d", lock.Key(), lock.Token(), last)
 	}
 	s.holders[lock.Key()], s.tokens[lock.Key()] = lock, lock.Token()
 }
 
-func (s *storm) letGo(lock *client.Lock) {
+func (s *stress) removeHolder(lock *client.Lock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.holders[lock.Key()] == lock {
@@ -87,127 +86,121 @@ func (s *storm) letGo(lock *client.Lock) {
 	}
 }
 
-// work acquires, works, releases, in all ways, again and again.
-func (s *storm) work(c *client.Client, rounds int) {
+// work repeatedly acquires and releases random keys with random options.
+func (s *stress) work(c *client.Client, rounds int) {
 	for range rounds {
-		ctx, cancel := context.WithTimeout(s.t.Context(), time.Duration(1+s.n(20_000))*time.Millisecond)
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Duration(1+s.intN(20_000))*time.Millisecond)
 		if s.chance(20) {
-			time.AfterFunc(time.Duration(s.n(2000))*time.Millisecond, cancel)
+			time.AfterFunc(time.Duration(s.intN(2000))*time.Millisecond, cancel)
 		}
-		lock, err := c.Acquire(ctx, fmt.Sprint("key ", s.n(40)), s.options()...)
+		lock, err := c.Acquire(ctx, fmt.Sprint("key ", s.intN(40)), s.options()...)
 		if err == nil {
 			s.use(ctx, lock)
-		} else if !documented(err) {
+		} else if !isDocumented(err) {
 			s.t.Errorf("acquire: %v", err)
 		}
 		cancel()
 	}
 }
 
-func (s *storm) options() []client.LockOption {
+func (s *stress) options() []client.LockOption {
 	return [][]client.LockOption{
 		nil, nil,
-		{client.WithWait(time.Duration(1+s.n(3000)) * time.Millisecond)},
+		{client.WithWait(time.Duration(1+s.intN(3000)) * time.Millisecond)},
 		{client.WithoutWait()},
-		{client.WithLease(time.Duration(2000+s.n(5000)) * time.Millisecond)},
-	}[s.n(5)]
+		{client.WithLease(time.Duration(2000+s.intN(5000)) * time.Millisecond)},
+	}[s.intN(5)]
 }
 
-func (s *storm) use(ctx context.Context, lock *client.Lock) {
-	s.hold(s.track(lock))
-	time.Sleep(time.Duration(s.n(300)) * time.Millisecond)
+func (s *stress) use(ctx context.Context, lock *client.Lock) {
+	s.addHolder(s.track(lock))
+	time.Sleep(time.Duration(s.intN(300)) * time.Millisecond)
 	if s.chance(10) {
-		if err := lock.Keep(ctx, 10*time.Second); err != nil && !documented(err) {
+		if err := lock.Keep(ctx, 10*time.Second); err != nil && !isDocumented(err) {
 			s.t.Errorf("keep: %v", err)
 		}
 	}
-	s.letGo(lock)
-	if err := lock.Release(ctx); err != nil && !documented(err) {
+	s.removeHolder(lock)
+	if err := lock.Release(ctx); err != nil && !isDocumented(err) {
 		s.t.Errorf("release: %v", err)
 	}
 }
 
-// documented reports whether a call may end so.
-func documented(err error) bool {
-	for _, may := range []error{
+// isDocumented reports whether an operation may return err under network faults.
+func isDocumented(err error) bool {
+	for _, target := range []error{
 		client.ErrTimeout, client.ErrUnavailable, client.ErrLost, client.ErrNotHeld,
 		context.Canceled, context.DeadlineExceeded,
 	} {
-		if errors.Is(err, may) {
+		if errors.Is(err, target) {
 			return true
 		}
 	}
 	return false
 }
 
-// weather moves the active role, resets connections and restarts nodes.
-func (s *storm) weather(done <-chan struct{}) {
+// disruptCluster changes the active node, breaks connections and restarts nodes at random.
+func (s *stress) disruptCluster(done <-chan struct{}) {
 	for {
 		select {
 		case <-done:
 			return
-		case <-time.After(time.Duration(100+s.n(2000)) * time.Millisecond):
+		case <-time.After(time.Duration(100+s.intN(2000)) * time.Millisecond):
 		}
-		addr := []string{nodeA, nodeB}[s.n(2)]
-		switch s.n(4) {
+		addr := []string{nodeA, nodeB}[s.intN(2)]
+		switch s.intN(4) {
 		case 0:
-			s.move(addr)
+			s.activate(addr)
 		case 1:
 			s.reset(addr)
 		case 2:
 			s.stop(addr)
-			time.Sleep(time.Duration(s.n(2000)) * time.Millisecond)
+			time.Sleep(time.Duration(s.intN(2000)) * time.Millisecond)
 			s.start(addr)
 		case 3:
-			for _, l := range s.open(addr) {
-				l.vanish()
+			for _, l := range s.openLinks(addr) {
+				l.blackhole()
 			}
 		}
 	}
 }
 
-func TestNothingIsLeftAndNobodyHoldsTwice(t *testing.T) {
+func TestRandomFaultsKeepExclusionAndLeakNothing(t *testing.T) {
 	t.Parallel()
-	seeds := []uint64{*stormSeed}
+	seeds := []uint64{*stressSeed}
 	switch {
-	case *stormSeed != 0:
+	case *stressSeed != 0:
 	case testing.Short():
 		seeds = []uint64{2}
 	default:
 		seeds = []uint64{rand.Uint64(), rand.Uint64(), rand.Uint64()}
 	}
 	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { runStorm(t, seed) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { runStress(t, seed) })
 	}
 }
 
-func runStorm(t *testing.T, seed uint64) {
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
+func runStress(t *testing.T, seed uint64) {
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
 		t.Logf("seed %d", seed)
-		s := newStorm(w, seed)
-		w.on("", s.fate)
-		clients := []*client.Client{w.client([]string{nodeA, nodeB}), w.client([]string{nodeB, nodeA})}
+		s := newStress(fx, seed)
+		fx.intercept("", s.randomFault)
+		clients := []*client.Client{fx.client([]string{nodeA, nodeB}), fx.client([]string{nodeB, nodeA})}
 		var workers sync.WaitGroup
 		for i := range scaled(200, 20) {
 			workers.Go(func() { s.work(clients[i%2], 15) })
 		}
 		done := make(chan struct{})
-		go s.weather(done)
+		go s.disruptCluster(done)
 		workers.Wait()
 		close(done)
-		w.on("", nil)
-		w.calm()
+		fx.intercept("", nil)
+		fx.acceptAll()
+		time.Sleep(time.Minute) // let the background releases finish
 		t.Logf("%d grants, %+v, %+v", s.granted.Load(), clients[0].Stats(), clients[1].Stats())
-		// How many it is depends on the weather: if both nodes point at each other
-		// for most of the time, a few dozen.
+		// The number depends on the faults and can be as low as a few dozen.
 		if s.granted.Load() == 0 {
 			t.Error("no grant in any round: nothing was tested")
 		}
 	})
-}
-
-// calm lets the network recover, and what runs in the background end.
-func (w *world) calm() {
-	w.acceptAll()
-	time.Sleep(time.Minute)
 }

@@ -7,18 +7,16 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// table is a small lock table as the protocol describes it. Its owner's mutex
-// guards it.
+// table is a minimal lock table that follows the protocol. It is guarded by cluster.mu.
 type table struct {
 	token uint64
 	locks map[string]*lock
-	// grants says which client each token was granted to, for ever.
+	// grants maps every token ever granted to its client.
 	grants     map[uint64]string
 	grace      time.Duration
 	maxLease   time.Duration
 	maxWaiters int
-	// granted and expired count what happened.
-	granted, expired int
+	granted    int // number of grants
 }
 
 type lock struct {
@@ -29,7 +27,7 @@ type lock struct {
 	queue []*waiter
 }
 
-// acquireID names an acquire that can be repeated.
+// acquireID identifies a resendable acquire.
 type acquireID struct {
 	client string
 	tag    uint64
@@ -38,12 +36,12 @@ type acquireID struct {
 type waiter struct {
 	acquireID
 	lease time.Duration
-	// waitEnd and graceEnd are zero for never.
+	// waitEnd and graceEnd are zero if there is no such deadline.
 	waitEnd, graceEnd time.Time
 	sessions          []*session
 }
 
-func (w *waiter) away() bool { return len(w.sessions) == 0 }
+func (w *waiter) disconnected() bool { return len(w.sessions) == 0 }
 
 func newTable() *table {
 	return &table{
@@ -61,7 +59,7 @@ func (t *table) lockOf(key string) *lock {
 	return l
 }
 
-func (t *table) tidy(l *lock) {
+func (t *table) deleteIfIdle(l *lock) {
 	if l.token == 0 && len(l.queue) == 0 {
 		delete(t.locks, l.key)
 	}
@@ -79,10 +77,10 @@ func (l *lock) remove(w *waiter) {
 	l.queue = slices.DeleteFunc(l.queue, func(other *waiter) bool { return other == w })
 }
 
-// apply carries out one request about a key.
+// apply executes a request that has a key.
 func (t *table) apply(s *session, r *wire.Request) {
 	l := t.lockOf(string(r.Key))
-	defer t.tidy(l)
+	defer t.deleteIfIdle(l)
 	switch r.Op {
 	case wire.OpAcquire:
 		t.acquire(s, l, r)
@@ -90,7 +88,7 @@ func (t *table) apply(s *session, r *wire.Request) {
 		if s.owns(l, r) {
 			t.free(l)
 			s.answer(r, &wire.Reply{Kind: wire.KindReleased, Token: r.Token})
-			t.pass(l)
+			t.grantNext(l)
 		}
 	case wire.OpKeep:
 		if s.owns(l, r) {
@@ -112,7 +110,7 @@ func (t *table) acquire(s *session, l *lock, r *wire.Request) {
 	case r.Lease > t.maxLease:
 		s.refuse(r, wire.CodeBadLease)
 	case same != nil:
-		t.repeatWaiting(s, l, same, r)
+		t.resumeWaiter(s, l, same, r)
 	case l.token != 0 && l.owner == id && s.client != "" && r.Tag != 0:
 		if end := time.Now().Add(r.Lease); end.After(l.end) {
 			l.end = end
@@ -138,7 +136,7 @@ func waitEnd(wait time.Duration) time.Time {
 	return time.Now().Add(wait)
 }
 
-func (t *table) repeatWaiting(s *session, l *lock, w *waiter, r *wire.Request) {
+func (t *table) resumeWaiter(s *session, l *lock, w *waiter, r *wire.Request) {
 	if !slices.Contains(w.sessions, s) {
 		w.sessions = append(w.sessions, s)
 	}
@@ -177,10 +175,10 @@ func (t *table) timeOut(l *lock, w *waiter) {
 
 func (t *table) free(l *lock) { l.token, l.owner, l.end = 0, acquireID{}, time.Time{} }
 
-// pass gives a free lock to the first waiter that is there.
-func (t *table) pass(l *lock) {
+// grantNext grants a free lock to the first connected waiter.
+func (t *table) grantNext(l *lock) {
 	for _, w := range l.queue {
-		if !w.away() {
+		if !w.disconnected() {
 			t.grantWaiter(l, w)
 			return
 		}
@@ -193,7 +191,7 @@ func (t *table) cancel(l *lock, id acquireID) {
 	}
 	if l.token != 0 && l.owner == id {
 		t.free(l)
-		t.pass(l)
+		t.grantNext(l)
 	}
 }
 
@@ -205,23 +203,23 @@ func (t *table) query(s *session, l *lock, r *wire.Request) {
 	s.answer(r, reply)
 }
 
-// disconnect takes a session out of every queue.
+// disconnect detaches a session from all its waiters.
 func (t *table) disconnect(s *session) {
 	for _, l := range t.locks {
 		for _, w := range slices.Clone(l.queue) {
-			t.leave(l, w, s)
+			t.detach(l, w, s)
 		}
-		t.tidy(l)
+		t.deleteIfIdle(l)
 	}
 }
 
-func (t *table) leave(l *lock, w *waiter, s *session) {
+func (t *table) detach(l *lock, w *waiter, s *session) {
 	if !slices.Contains(w.sessions, s) {
 		return
 	}
 	w.sessions = slices.DeleteFunc(slices.Clone(w.sessions), func(other *session) bool { return other == s })
 	switch {
-	case !w.away():
+	case !w.disconnected():
 	case w.client == "" || w.tag == 0:
 		l.remove(w)
 	default:
@@ -229,8 +227,8 @@ func (t *table) leave(l *lock, w *waiter, s *session) {
 	}
 }
 
-// sendAway has every waiter ask again, as after a move of the active role.
-func (t *table) sendAway() {
+// disconnectAll disconnects every waiter, as a failover does.
+func (t *table) disconnectAll() {
 	for _, l := range t.locks {
 		for _, w := range l.queue {
 			w.sessions, w.graceEnd = nil, time.Now().Add(t.grace)
@@ -238,8 +236,7 @@ func (t *table) sendAway() {
 	}
 }
 
-// due returns the next deadline, and the key and waiter it is about; the waiter
-// is nil for a lease.
+// due returns the next deadline with its lock and waiter. The waiter is nil for a lease.
 func (t *table) due() (at time.Time, l *lock, w *waiter) {
 	earlier := func(end time.Time) bool { return !end.IsZero() && (at.IsZero() || end.Before(at)) }
 	for _, lock := range t.locks {
@@ -257,8 +254,8 @@ func (t *table) due() (at time.Time, l *lock, w *waiter) {
 	return at, l, w
 }
 
-// sweep lets everything end that is due and returns how long until the next.
-func (t *table) sweep() (next time.Duration) {
+// expire processes the due deadlines and returns the time until the next, or -1.
+func (t *table) expire() (next time.Duration) {
 	for {
 		at, l, w := t.due()
 		switch {
@@ -267,14 +264,13 @@ func (t *table) sweep() (next time.Duration) {
 		case at.After(time.Now()):
 			return time.Until(at)
 		case w == nil:
-			t.expired++
 			t.free(l)
-			t.pass(l)
+			t.grantNext(l)
 		case at.Equal(w.waitEnd):
 			t.timeOut(l, w)
 		default:
 			l.remove(w)
 		}
-		t.tidy(l)
+		t.deleteIfIdle(l)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"io"
 	"math/big"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -18,8 +17,8 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// certify makes a certificate for a name, and the pool that trusts it.
-func certify(t *testing.T, name string) (*tls.Config, *x509.CertPool) {
+// selfSigned returns a server configuration with a certificate for name, and a pool that trusts it.
+func selfSigned(t *testing.T, name string) (*tls.Config, *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -42,57 +41,53 @@ func certify(t *testing.T, name string) (*tls.Config, *x509.CertPool) {
 	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}, pool
 }
 
-func TestTLSVerifiesTheHostOfTheAddress(t *testing.T) {
+func TestTLSVerifiesHostOfAddress(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		server, pool := certify(t, "a.test")
-		w.nodes[nodeA].tls = server
-		c := w.client([]string{nodeA}, client.WithTLS(&tls.Config{RootCAs: pool}))
-		conversation(t, w, c)
-		w.reset(nodeA)
-		w.release(w.acquire(c, "k"))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		server, pool := selfSigned(t, "a.test")
+		fx.nodes[nodeA].tls = server
+		c := fx.client([]string{nodeA}, client.WithTLS(&tls.Config{RootCAs: pool}))
+		runWorkload(t, fx, c)
+		fx.reset(nodeA)
+		fx.release(fx.acquire(c, "k"))
 	})
 }
 
-func TestTLSRefusesAnotherName(t *testing.T) {
+func TestTLSRejectsWrongName(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		server, pool := certify(t, "b.test")
-		w.nodes[nodeA].tls = server
-		c := w.client([]string{nodeA}, client.WithTLS(&tls.Config{RootCAs: pool}))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		server, pool := selfSigned(t, "b.test")
+		fx.nodes[nodeA].tls = server
+		c := fx.client([]string{nodeA}, client.WithTLS(&tls.Config{RootCAs: pool}))
 		_, err := c.Acquire(t.Context(), "k")
-		matches(t, err, client.ErrUnavailable)
+		checkIs(t, err, client.ErrUnavailable)
 		var hostname x509.HostnameError
 		if !errors.As(err, &hostname) || !strings.Contains(err.Error(), "a.test") {
-			t.Errorf("%v does not say what is wrong", err)
+			t.Errorf("got %v, want a HostnameError for a.test", err)
 		}
-		named := w.client([]string{nodeA}, client.WithTLS(&tls.Config{RootCAs: pool, ServerName: "b.test"}))
-		w.release(w.acquire(named, "k"))
+		named := fx.client([]string{nodeA}, client.WithTLS(&tls.Config{RootCAs: pool, ServerName: "b.test"}))
+		fx.release(fx.acquire(named, "k"))
 	})
 }
 
-func TestAServerThatExpectsTLSIsNamedInTheError(t *testing.T) {
+func TestErrorReportsServerThatExpectsTLS(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.nodes[nodeA].tls, _ = certify(t, "a.test")
-		_, err := w.client([]string{nodeA}).Acquire(t.Context(), "k")
-		matches(t, err, client.ErrUnavailable)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.nodes[nodeA].tls, _ = selfSigned(t, "a.test")
+		_, err := fx.client([]string{nodeA}).Acquire(t.Context(), "k")
+		checkIs(t, err, client.ErrUnavailable)
 		if !strings.Contains(err.Error(), "it may expect TLS") {
-			t.Errorf("it says %q", err)
+			t.Errorf("got %q, want a hint that the server expects TLS", err)
 		}
 	})
 }
 
-func TestAServerThatDoesNotSpeakTLSIsNamedInTheError(t *testing.T) {
+func TestErrorReportsServerWithoutTLS(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]string{"answers": "E malformed expected another request\n", "hangs up": ""} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			listener, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer listener.Close()
+			listener := listenLoopback(t)
 			go func() {
 				for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 					_, _ = conn.Read(make([]byte, 4096))
@@ -106,27 +101,26 @@ func TestAServerThatDoesNotSpeakTLSIsNamedInTheError(t *testing.T) {
 			}
 			defer c.Close(context.Background())
 			_, err = c.Acquire(t.Context(), "k")
-			matches(t, err, client.ErrUnavailable)
+			checkIs(t, err, client.ErrUnavailable)
 			if !strings.Contains(err.Error(), "not speak TLS") {
-				t.Errorf("it says %q", err)
+				t.Errorf("got %q, want a hint that the server has no TLS", err)
 			}
 		})
 	}
 }
 
-// TestATLSHandshakeThatHangsIsBounded: the other end says nothing.
-func TestATLSHandshakeThatHangsIsBounded(t *testing.T) {
+func TestHangingTLSHandshakeTimesOut(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		server, pool := certify(t, "b.test")
-		w.nodes[nodeA].tls, w.nodes[nodeB].tls = server, server
-		w.set(nodeA, mute)
-		w.moveSilently(nodeB)
-		c := w.client([]string{nodeA, nodeB}, client.WithTLS(&tls.Config{RootCAs: pool}), client.WithDialTimeout(time.Second))
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		server, pool := selfSigned(t, "b.test")
+		fx.nodes[nodeA].tls, fx.nodes[nodeB].tls = server, server
+		fx.setDialMode(nodeA, dialBlackholed)
+		fx.activateSilently(nodeB)
+		c := fx.client([]string{nodeA, nodeB}, client.WithTLS(&tls.Config{RootCAs: pool}), client.WithDialTimeout(time.Second))
 		time.Sleep(10 * time.Second)
-		if n := len(w.dialsTo(nodeA)); n < 2 {
-			t.Errorf("%d dials in 10 s, want the hanging one given up after 1 s", n)
+		if n := len(fx.dialsTo(nodeA)); n < 2 {
+			t.Errorf("got %d dials in 10s, want at least 2", n)
 		}
-		w.release(w.acquire(c, "k"))
+		fx.release(fx.acquire(c, "k"))
 	})
 }

@@ -13,19 +13,19 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestUnavailableSaysWhatEachAddressSaid(t *testing.T) {
+func TestUnavailableListsErrorOfEachAddress(t *testing.T) {
 	t.Parallel()
 	addrs := []string{nodeA, nodeB, "nowhere.test:1"}
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		w.set(nodeA, refuses)
-		w.set(nodeB, mute)
-		c := w.client(addrs, client.WithDialTimeout(time.Second))
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		fx.setDialMode(nodeA, dialRefused)
+		fx.setDialMode(nodeB, dialBlackholed)
+		c := fx.client(addrs, client.WithDialTimeout(time.Second))
 		time.Sleep(2 * time.Second)
 		_, err := c.Acquire(t.Context(), "k")
-		matches(t, err, client.ErrUnavailable, syscall.ECONNREFUSED, errNoSuchHost)
+		checkIs(t, err, client.ErrUnavailable, syscall.ECONNREFUSED, errNoSuchHost)
 		var unavailable *client.UnavailableError
 		if !errors.As(err, &unavailable) || len(unavailable.Addrs) != 3 {
-			t.Fatalf("%v does not name three addresses", err)
+			t.Fatalf("got %v, want an UnavailableError with 3 addresses", err)
 		}
 		for i, addr := range addrs {
 			if unavailable.Addrs[i].Addr != addr || !strings.Contains(err.Error(), addr) {
@@ -35,9 +35,7 @@ func TestUnavailableSaysWhatEachAddressSaid(t *testing.T) {
 	})
 }
 
-// TestUnavailableTakesItsTime: 5 s by default, which spans a restart, and not
-// much more.
-func TestUnavailableTakesItsTime(t *testing.T) {
+func TestUnavailableIsReturnedAfterConfiguredTime(t *testing.T) {
 	t.Parallel()
 	for after, most := range map[time.Duration]time.Duration{
 		client.DefaultUnavailableAfter: 6 * time.Second,
@@ -45,22 +43,22 @@ func TestUnavailableTakesItsTime(t *testing.T) {
 		time.Millisecond:               5 * time.Second,
 		0:                              5 * time.Second,
 	} {
-		for name, call := range calls() {
+		for name, call := range operations() {
 			t.Run(fmt.Sprint(after, " ", name), func(t *testing.T) {
-				play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-					c := w.client([]string{nodeA, nodeB}, client.WithUnavailableAfter(after))
-					w.stop(nodeA)
-					w.stop(nodeB)
+				simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+					c := fx.client([]string{nodeA, nodeB}, client.WithUnavailableAfter(after))
+					fx.stop(nodeA)
+					fx.stop(nodeB)
 					time.Sleep(100 * time.Millisecond)
-					tries, start := len(w.dialled()), time.Now()
+					before, start := len(fx.allDials()), time.Now()
 					err := call(t.Context(), c)
 					waited := time.Since(start)
-					matches(t, err, client.ErrUnavailable, syscall.ECONNREFUSED)
+					checkIs(t, err, client.ErrUnavailable, syscall.ECONNREFUSED)
 					if waited < after || waited > most {
-						t.Errorf("it took %s", waited)
+						t.Errorf("took %s, want %s to %s", waited, after, most)
 					}
-					if n := len(w.dialled()) - tries; n < 2 {
-						t.Errorf("%d tries, want at least one for each address", n)
+					if n := len(fx.allDials()) - before; n < 2 {
+						t.Errorf("got %d dials, want at least one per address", n)
 					}
 				})
 			})
@@ -68,8 +66,8 @@ func TestUnavailableTakesItsTime(t *testing.T) {
 	}
 }
 
-// calls are the calls that look for a server as long as they were told.
-func calls() map[string]func(context.Context, *client.Client) error {
+// operations returns the operations that WithUnavailableAfter applies to, by name.
+func operations() map[string]func(context.Context, *client.Client) error {
 	return map[string]func(context.Context, *client.Client) error{
 		"acquire": func(ctx context.Context, c *client.Client) error {
 			_, err := c.Acquire(ctx, "k")
@@ -89,147 +87,141 @@ func calls() map[string]func(context.Context, *client.Client) error {
 	}
 }
 
-func (n *fakeNet) dialled() []dialed {
+func (n *fakeNet) allDials() []dialRecord {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return append([]dialed(nil), n.dials...)
+	return append([]dialRecord(nil), n.dials...)
 }
 
-func TestACallSpansARestart(t *testing.T) {
+func TestCallsSurviveRestart(t *testing.T) {
 	t.Parallel()
-	for name, call := range calls() {
+	for name, call := range operations() {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
-				w.history.strangers = true
-				w.stop(nodeA)
-				time.AfterFunc(4*time.Second, func() { w.start(nodeA) })
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				fx.history.allowForeignTokens = true
+				fx.stop(nodeA)
+				time.AfterFunc(4*time.Second, func() { fx.start(nodeA) })
 				if err := call(t.Context(), c); err != nil && !errors.Is(err, client.ErrNotHeld) {
-					t.Errorf("%v", err)
+					t.Errorf("got %v, want nil or ErrNotHeld", err)
 				}
 			})
 		})
 	}
 }
 
-// TestAWaitingAcquireThatLosesEveryNodeEnds: in ErrUnavailable, though its
-// context and its wait would last.
-func TestAWaitingAcquireThatLosesEveryNodeEnds(t *testing.T) {
+func TestWaiterWithoutNodesReturnsErrUnavailable(t *testing.T) {
 	t.Parallel()
-	for name, lose := range map[string]func(w *world, addr string){
-		"stopped": func(w *world, addr string) { w.stop(addr) },
-		"vanished": func(w *world, addr string) {
-			w.vanish(addr)
+	for name, lose := range map[string]func(fx *fixture, addr string){
+		"stopped": func(fx *fixture, addr string) { fx.stop(addr) },
+		"vanished": func(fx *fixture, addr string) {
+			fx.blackhole(addr)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA, nodeB})
-				w.hold("k", time.Hour)
-				got := w.acquireLater(t.Context(), c, "k")
+			simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA, nodeB})
+				fx.hold("k", time.Hour)
+				got := fx.acquireAsync(t.Context(), c, "k")
 				start := time.Now()
-				lose(w, nodeA)
-				lose(w, nodeB)
+				lose(fx, nodeA)
+				lose(fx, nodeB)
 				r := await(t, got)
-				matches(t, r.err, client.ErrUnavailable)
+				checkIs(t, r.err, client.ErrUnavailable)
 				if took := r.at.Sub(start); took > 25*time.Second {
-					t.Errorf("it took %s", took)
+					t.Errorf("took %s, want at most 25s", took)
 				}
 				time.Sleep(20 * time.Second)
-				if _, waiters := w.holder("k"); waiters != 0 {
-					t.Errorf("%d wait after the grace", waiters)
-				}
-				w.let("k")
+				fx.checkWaiters("k", 0)
+				fx.free("k")
 			})
 		})
 	}
 }
 
-func TestAContextThatEndsWithoutAServerSaysBoth(t *testing.T) {
+func TestDeadlineWithoutServerMatchesBothErrors(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.stop(nodeA)
-		for name, call := range calls() {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.stop(nodeA)
+		for name, call := range operations() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			err := call(ctx, c)
 			cancel()
 			if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, client.ErrUnavailable) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want DeadlineExceeded and ErrUnavailable", name, err)
 			}
 		}
 	})
 }
 
-func TestAServerThatIsNeverReadyIsNotAskedTooOften(t *testing.T) {
+func TestNotReadyRetriesAreRateLimited(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		w.moveSilently("")
-		c := w.client([]string{nodeA, nodeB})
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		fx.activateSilently("")
+		c := fx.client([]string{nodeA, nodeB})
 		_, err := c.Acquire(t.Context(), "k")
-		matches(t, err, client.ErrUnavailable)
-		if n := len(w.requests(wire.OpAcquire)); n < 2 || n > 60 {
-			t.Errorf("it asked %d times in 5 s", n)
+		checkIs(t, err, client.ErrUnavailable)
+		if n := len(fx.requests(wire.OpAcquire)); n < 2 || n > 60 {
+			t.Errorf("got %d acquires in 5s, want 2 to 60", n)
 		}
 	})
 }
 
-func TestADialThatHangsDoesNotHoldUpTheOthers(t *testing.T) {
+func TestHangingDialDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		w.set(nodeA, hangs)
-		w.moveSilently(nodeB)
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		fx.setDialMode(nodeA, dialHangs)
+		fx.activateSilently(nodeB)
 		start := time.Now()
-		c := w.client([]string{nodeA, nodeB})
-		w.release(w.acquire(c, "k"))
+		c := fx.client([]string{nodeA, nodeB})
+		fx.release(fx.acquire(c, "k"))
 		if waited := time.Since(start); waited > time.Second {
-			t.Errorf("it took %s", waited)
+			t.Errorf("took %s, want at most 1s", waited)
 		}
 	})
 }
 
-// TestAServerThatAnswersAllButAcquiresIsUnavailable: to pings, for one.
-func TestAServerThatAnswersAllButAcquiresIsUnavailable(t *testing.T) {
+func TestServerThatIgnoresAcquiresIsUnavailable(t *testing.T) {
 	t.Parallel()
 	for name, opt := range map[string]client.LockOption{"a try": client.WithoutWait(), "a wait": client.WithWait(time.Second)} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
-				w.on("", func(_ *session, r *wire.Request) action { return action{ignore: r.Op == wire.OpAcquire} })
-				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-				defer cancel()
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				fx.intercept("", func(_ *session, r *wire.Request) action { return action{ignore: r.Op == wire.OpAcquire} })
+				ctx := fx.timeout(time.Hour)
 				start := time.Now()
 				_, err := c.Acquire(ctx, "k", opt)
-				matches(t, err, client.ErrUnavailable)
+				checkIs(t, err, client.ErrUnavailable)
 				if waited := time.Since(start); waited > time.Minute {
-					t.Errorf("it takes %s, and %d acquires", waited, len(w.requests(wire.OpAcquire)))
+					t.Errorf("took %s and %d acquires, want at most 1m", waited, len(fx.requests(wire.OpAcquire)))
 				}
 			})
 		})
 	}
 }
 
-func TestACallWithoutPatienceTriesEachNodeOnce(t *testing.T) {
+func TestZeroTimeoutTriesEachNodeOnce(t *testing.T) {
 	t.Parallel()
 	nodes := []string{nodeA, nodeB, nodeC}
-	play(t, nodes, func(t *testing.T, w *world) {
-		w.moveSilently("")
-		_, err := w.client(nodes, client.WithUnavailableAfter(0)).Query(t.Context(), "k")
-		matches(t, err, client.ErrUnavailable)
+	simulate(t, nodes, func(t *testing.T, fx *fixture) {
+		fx.activateSilently("")
+		_, err := fx.client(nodes, client.WithUnavailableAfter(0)).Query(t.Context(), "k")
+		checkIs(t, err, client.ErrUnavailable)
 		for _, addr := range nodes {
-			equal(t, "queries at "+addr, nodesOf(w.requests(wire.OpQuery))[addr], 1)
+			checkEqual(t, "queries at "+addr, countByNode(fx.requests(wire.OpQuery))[addr], 1)
 		}
 	})
 }
 
-func TestACallEndsExactlyWithItsPatience(t *testing.T) {
+func TestUnavailableIsReturnedExactlyAtTimeout(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		const patience = 1100 * time.Millisecond
-		w.stop(nodeA)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		const timeout = 1100 * time.Millisecond
+		fx.stop(nodeA)
 		start := time.Now()
-		_, err := w.client([]string{nodeA}, client.WithUnavailableAfter(patience)).Query(t.Context(), "k")
-		matches(t, err, client.ErrUnavailable)
-		equal(t, "duration of the query", time.Since(start), patience)
+		_, err := fx.client([]string{nodeA}, client.WithUnavailableAfter(timeout)).Query(t.Context(), "k")
+		checkIs(t, err, client.ErrUnavailable)
+		checkEqual(t, "duration of the query", time.Since(start), timeout)
 	})
 }

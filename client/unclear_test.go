@@ -15,284 +15,289 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// fate decides how a node treats one request.
-type fate func(r *wire.Request) action
+// hook chooses the action for each request that a node receives.
+type hook func(s *session, r *wire.Request) action
 
-func doing(a action) fate { return func(*wire.Request) action { return a } }
+// response chooses the action for one request of a sequence.
+type response func(r *wire.Request) action
 
-func refusing(code wire.Code) fate {
-	return func(r *wire.Request) action { return action{say: refusal(r, code)} }
+func withAction(a action) response { return func(*wire.Request) action { return a } }
+
+func refusing(code wire.Code) response {
+	return func(r *wire.Request) action { return action{reply: refusal(r, code)} }
 }
 
-func redirecting(addr string) fate {
+func redirecting(addr string) response {
 	return func(r *wire.Request) action {
-		return action{say: line(&wire.Reply{Kind: wire.KindMoved, Tag: r.Tag, Addr: []byte(addr), Op: r.Op, Key: r.Key})}
+		return action{reply: formatReply(&wire.Reply{Kind: wire.KindMoved, Tag: r.Tag, Addr: []byte(addr), Op: r.Op, Key: r.Key})}
 	}
 }
 
-// inTurn gives the requests of an op one fate each. The last fate holds for all further ones.
-func inTurn(op wire.Op, fates ...fate) func(*session, *wire.Request) action {
+// sequence applies one response to each request with the given op. The last response repeats.
+func sequence(op wire.Op, responses ...response) hook {
 	var seen atomic.Int64
 	return func(_ *session, r *wire.Request) action {
 		if r.Op != op {
 			return action{}
 		}
-		return fates[min(int(seen.Add(1)), len(fates))-1](r)
+		return responses[min(int(seen.Add(1)), len(responses))-1](r)
 	}
 }
 
 var (
-	served    = doing(action{})
-	ignored   = doing(action{ignore: true})
-	replyLost = doing(action{drop: true})
-	cutAfter  = doing(action{cutAfter: true})
-	unready   = refusing(wire.CodeNotReady)
-	denied    = refusing(wire.CodeDenied)
+	served     = withAction(action{})
+	ignored    = withAction(action{ignore: true})
+	replyLost  = withAction(action{dropReply: true})
+	resetAfter = withAction(action{resetAfter: true})
+	notReady   = refusing(wire.CodeNotReady)
+	denied     = refusing(wire.CodeDenied)
 )
 
-func TestAFailedKeepLeavesTheEarliestPossibleDeadline(t *testing.T) {
+func TestFailedKeepLeavesEarliestPossibleDeadline(t *testing.T) {
 	t.Parallel()
 	const short, before, long = 10 * time.Second, time.Minute, time.Hour
 	for name, test := range map[string]struct {
 		lease, want time.Duration
-		fates       []fate
+		responses   []response
 	}{
-		"shorter, no reply":             {short, short, []fate{replyLost}},
-		"shorter, connections break":    {short, short, []fate{cutAfter}},
-		"shorter, no reply, not ready":  {short, short, []fate{replyLost, unready}},
-		"shorter, not ready, no reply":  {short, short, []fate{unready, replyLost}},
-		"shorter, no reply, redirected": {short, short, []fate{replyLost, redirecting(nodeA)}},
-		"shorter, no reply, denied":     {short, short, []fate{replyLost, denied}},
-		"shorter, not ready":            {short, before, []fate{unready}},
-		"very short, not ready":         {time.Second, before, []fate{unready}},
-		"shorter, redirected":           {short, before, []fate{redirecting(nodeA), unready}},
-		"shorter, denied":               {short, before, []fate{denied}},
-		"longer, no reply":              {long, before, []fate{ignored}},
+		"shorter, no reply":             {short, short, []response{replyLost}},
+		"shorter, connections break":    {short, short, []response{resetAfter}},
+		"shorter, no reply, not ready":  {short, short, []response{replyLost, notReady}},
+		"shorter, not ready, no reply":  {short, short, []response{notReady, replyLost}},
+		"shorter, no reply, redirected": {short, short, []response{replyLost, redirecting(nodeA)}},
+		"shorter, no reply, denied":     {short, short, []response{replyLost, denied}},
+		"shorter, not ready":            {short, before, []response{notReady}},
+		"very short, not ready":         {time.Second, before, []response{notReady}},
+		"shorter, redirected":           {short, before, []response{redirecting(nodeA), notReady}},
+		"shorter, denied":               {short, before, []response{denied}},
+		"longer, no reply":              {long, before, []response{ignored}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
 				time.Sleep(time.Second)
-				lock, start := w.acquire(c, "k", client.WithLease(before), client.WithoutRenewal()), time.Now()
-				w.on("", inTurn(wire.OpKeep, test.fates...))
-				if lock.Keep(w.within(2*time.Second), test.lease) == nil {
-					t.Fatal("the keep succeeded")
+				lock, start := fx.acquire(c, "k", client.WithLease(before), client.WithoutRenewal()), time.Now()
+				fx.intercept("", sequence(wire.OpKeep, test.responses...))
+				if lock.Keep(fx.timeout(2*time.Second), test.lease) == nil {
+					t.Fatal("Keep succeeded, want an error")
 				}
-				w.on("", nil)
-				equal(t, "deadline", lock.Deadline().Sub(start), test.want)
-				equal(t, "end of the lock", endOf(t, lock).Sub(start), test.want)
-				matches(t, lock.Release(t.Context()), client.ErrLeaseOver)
+				fx.intercept("", nil)
+				checkEqual(t, "deadline", lock.Deadline().Sub(start), test.want)
+				checkEqual(t, "end of the lock", awaitEnd(t, lock).Sub(start), test.want)
+				checkIs(t, lock.Release(t.Context()), client.ErrLeaseOver)
 			})
 		})
 	}
 }
 
-// endOf waits for a lock to end and returns the time.
-func endOf(t *testing.T, lock *client.Lock) time.Time {
+// awaitEnd waits for a lock to end and returns the time.
+func awaitEnd(t *testing.T, lock *client.Lock) time.Time {
 	t.Helper()
 	select {
 	case <-lock.Done():
 	case <-time.After(2 * time.Minute):
-		t.Errorf("the lock on %q does not end", lock.Key())
+		t.Errorf("timed out waiting for the lock on %q to end", lock.Key())
 	}
 	return time.Now()
 }
 
-func TestALockEndsOnTimeWhileAShorterKeepWaitsForItsReply(t *testing.T) {
+func TestLockExpiresWhileShorterKeepIsPending(t *testing.T) {
 	t.Parallel()
-	// After 19.5 s a renewal falls due and queues behind the keep.
+	// The last age makes a renewal fall due and queue behind the Keep.
 	for _, age := range []time.Duration{0, time.Second, 19500 * time.Millisecond} {
-		play(t, []string{nodeA}, func(t *testing.T, w *world) {
-			lock := w.acquire(w.client([]string{nodeA}), "k", client.WithLease(time.Minute))
+		simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+			lock := fx.acquire(fx.client([]string{nodeA}), "k", client.WithLease(time.Minute))
 			time.Sleep(age)
-			w.on("", inTurn(wire.OpKeep, replyLost, ignored))
+			fx.intercept("", sequence(wire.OpKeep, replyLost, ignored))
 			start, kept := time.Now(), make(chan error)
 			go func() { kept <- lock.Keep(t.Context(), 2*time.Second) }()
-			equal(t, "end of the lock", endOf(t, lock).Sub(start), 2*time.Second)
-			matches(t, <-kept, client.ErrUnavailable)
+			checkEqual(t, "end of the lock", awaitEnd(t, lock).Sub(start), 2*time.Second)
+			checkIs(t, <-kept, client.ErrUnavailable)
 		})
 	}
 }
 
-func TestAShorterKeepThatWasNeverSentChangesNothing(t *testing.T) {
+func TestUnsentShorterKeepChangesNothing(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		lock := w.acquire(w.client([]string{nodeA}), "k", client.WithLease(time.Hour))
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		lock := fx.acquire(fx.client([]string{nodeA}), "k", client.WithLease(time.Hour))
 		deadline := lock.Deadline()
-		w.stop(nodeA)
+		fx.stop(nodeA)
 		synctest.Wait()
-		matches(t, lock.Keep(t.Context(), time.Second), client.ErrUnavailable)
-		w.start(nodeA)
+		checkIs(t, lock.Keep(t.Context(), time.Second), client.ErrUnavailable)
+		fx.start(nodeA)
 		time.Sleep(5 * time.Second)
-		equal(t, "change of the deadline", lock.Deadline().Sub(deadline), 0)
-		w.release(lock)
+		checkEqual(t, "change of the deadline", lock.Deadline().Sub(deadline), 0)
+		fx.release(lock)
 	})
 }
 
-// checkOvertaken fails the test if a server could still carry out an earlier keep after the last one.
-func (w *world) checkOvertaken() {
-	w.t.Helper()
-	keeps := w.requests(wire.OpKeep)
-	last := keeps[len(keeps)-1].s
-	w.locked(func() {
+// checkEarlierKeepsGivenUp fails the test if a server could still execute an earlier renewal after
+// the last one.
+func (fx *fixture) checkEarlierKeepsGivenUp() {
+	fx.t.Helper()
+	keeps := fx.requests(wire.OpKeep)
+	last := keeps[len(keeps)-1].session
+	fx.locked(func() {
 		for _, k := range keeps {
-			if k.s != last && !last.gaveUp[k.s.number] {
-				w.t.Errorf("connection %d was not given up, and %q is unanswered there", k.s.number, k.line)
+			if k.session != last && !last.gaveUp[k.session.number] {
+				fx.t.Errorf("connection %d was not given up, and %q is unanswered there", k.session.number, k.line)
 			}
 		}
 	})
 }
 
-func TestALongerKeepGivesUpTheConnectionsOfAllUnansweredKeeps(t *testing.T) {
+func TestLongerKeepGivesUpAllUnansweredConnections(t *testing.T) {
 	t.Parallel()
 	for _, minutes := range [][]time.Duration{{1}, {5, 1}, {1, 5}, {1, 1, 1}} {
-		play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-			lock := w.acquire(w.client([]string{nodeA, nodeB}), "k", client.WithLease(time.Hour), client.WithoutRenewal())
-			w.on("", inTurn(wire.OpKeep, ignored))
+		simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+			lock := fx.acquire(fx.client([]string{nodeA, nodeB}), "k", client.WithLease(time.Hour), client.WithoutRenewal())
+			fx.intercept("", sequence(wire.OpKeep, ignored))
 			for _, n := range minutes {
-				matches(t, lock.Keep(w.within(time.Second/2), n*time.Minute), context.DeadlineExceeded)
-				w.askForOthers(nodeA)
+				checkIs(t, lock.Keep(fx.timeout(time.Second/2), n*time.Minute), context.DeadlineExceeded)
+				fx.requestReplacements(nodeA)
 			}
-			w.on("", nil)
-			keep(t, lock, time.Minute)
+			fx.intercept("", nil)
+			mustKeep(t, lock, time.Minute)
 			if !slices.Contains(minutes[1:], 5) {
-				equal(t, "connections given up for an equal lease", len(w.requests(wire.OpGiveUp)), 0)
+				checkEqual(t, "connections given up for an equal lease", len(fx.requests(wire.OpGiveUp)), 0)
 			}
-			keep(t, lock, 2*time.Minute)
-			w.checkOvertaken()
+			mustKeep(t, lock, 2*time.Minute)
+			fx.checkEarlierKeepsGivenUp()
 
-			before := len(w.requests(wire.OpGiveUp))
+			before := len(fx.requests(wire.OpGiveUp))
 			time.Sleep(time.Second)
-			w.askForOthers(nodeA)
-			keep(t, lock, 3*time.Minute)
-			equal(t, "connections given up again", len(w.requests(wire.OpGiveUp))-before, 0)
+			fx.requestReplacements(nodeA)
+			mustKeep(t, lock, 3*time.Minute)
+			checkEqual(t, "connections given up again", len(fx.requests(wire.OpGiveUp))-before, 0)
 		})
 	}
 }
 
-// The client listens to eight late tries. It must not forget where it sent the ninth.
-func TestALongerKeepGivesUpTheConnectionsOfManyLateTries(t *testing.T) {
+// The client waits for at most eight late attempts, but must remember the connections of all.
+func TestLongerKeepGivesUpConnectionsOfManyLateAttempts(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA, nodeB}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA, nodeB}, client.WithUnavailableAfter(time.Hour), client.WithPing(time.Second, time.Second))
-		lock := w.acquire(c, "k", client.WithLease(time.Hour), client.WithoutRenewal())
-		w.on("", func(s *session, r *wire.Request) action {
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB}, client.WithUnavailableAfter(time.Hour), client.WithPing(time.Second, time.Second))
+		lock := fx.acquire(c, "k", client.WithLease(time.Hour), client.WithoutRenewal())
+		fx.intercept("", func(s *session, r *wire.Request) action {
 			if r.Op == wire.OpKeep && r.Lease == time.Minute {
-				return action{say: fmt.Sprintf("M - %d", w.generation)}
+				return action{reply: fmt.Sprintf("M - %d", fx.generation)}
 			}
 			return action{}
 		})
-		matches(t, lock.Keep(w.within(15*time.Second), time.Minute), context.DeadlineExceeded)
-		keep(t, lock, time.Hour)
-		w.checkOvertaken()
+		checkIs(t, lock.Keep(fx.timeout(15*time.Second), time.Minute), context.DeadlineExceeded)
+		mustKeep(t, lock, time.Hour)
+		fx.checkEarlierKeepsGivenUp()
 	})
 }
 
-func TestALongerKeepGivesUpAConnectionThatBrokeAsTheShorterOneWasCancelled(t *testing.T) {
+func TestLongerKeepGivesUpConnectionBrokenDuringCancel(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		// The client logs a lost connection just before it fails the calls there.
-		c := w.client([]string{nodeA}, logTo(func(line string) {
+		c := fx.client([]string{nodeA}, logTo(func(line string) {
 			if strings.HasSuffix(line, "server lost") {
 				cancel()
 				time.Sleep(time.Millisecond)
 			}
 		}))
-		lock := w.acquire(c, "k", client.WithLease(time.Hour), client.WithoutRenewal())
-		w.on("", inTurn(wire.OpKeep, ignored, ignored, served))
-		time.AfterFunc(1500*time.Millisecond, func() { carrier(w.requests(wire.OpKeep)[0]).reset() })
-		matches(t, lock.Keep(ctx, time.Minute), context.Canceled)
-		keep(t, lock, time.Hour)
-		w.checkOvertaken()
+		lock := fx.acquire(c, "k", client.WithLease(time.Hour), client.WithoutRenewal())
+		fx.intercept("", sequence(wire.OpKeep, ignored, ignored, served))
+		time.AfterFunc(1500*time.Millisecond, func() { linkOf(fx.requests(wire.OpKeep)[0]).reset() })
+		checkIs(t, lock.Keep(ctx, time.Minute), context.Canceled)
+		mustKeep(t, lock, time.Hour)
+		fx.checkEarlierKeepsGivenUp()
 		time.Sleep(time.Second)
 	})
 }
 
-func TestNotHeldMeansReleasedOnlyIfAnEarlierTryMayHaveBeenCarriedOut(t *testing.T) {
+func TestNotHeldMeansReleasedOnlyAfterUnansweredAttempt(t *testing.T) {
 	t.Parallel()
 	moved := redirecting(nodeA)
 	for name, test := range map[string]struct {
-		fates []fate
-		want  error
+		responses []response
+		want      error
 	}{
-		"redirected":           {[]fate{moved, served}, client.ErrNotHeld},
-		"redirected twice":     {[]fate{moved, moved, served}, client.ErrNotHeld},
-		"not ready":            {[]fate{unready, served}, client.ErrNotHeld},
-		"no reply":             {[]fate{replyLost, served}, nil},
-		"no reply, redirected": {[]fate{replyLost, moved, served}, nil},
-		"redirected, cut":      {[]fate{moved, cutAfter, served}, nil},
-		"cut, not ready":       {[]fate{cutAfter, unready, served}, nil},
-		"cut, denied":          {[]fate{cutAfter, denied}, client.ErrRefused},
+		"redirected":           {[]response{moved, served}, client.ErrNotHeld},
+		"redirected twice":     {[]response{moved, moved, served}, client.ErrNotHeld},
+		"not ready":            {[]response{notReady, served}, client.ErrNotHeld},
+		"no reply":             {[]response{replyLost, served}, nil},
+		"no reply, redirected": {[]response{replyLost, moved, served}, nil},
+		"redirected, reset":    {[]response{moved, resetAfter, served}, nil},
+		"reset, not ready":     {[]response{resetAfter, notReady, served}, nil},
+		"reset, denied":        {[]response{resetAfter, denied}, client.ErrRefused},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
-				lock := w.acquire(c, "k")
-				w.let("k")
-				w.on("", inTurn(wire.OpRelease, test.fates...))
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				lock := fx.acquire(c, "k")
+				fx.free("k")
+				fx.intercept("", sequence(wire.OpRelease, test.responses...))
 				err := lock.Release(t.Context())
-				matches(t, err, test.want)
-				equal(t, "reported as lost", errors.Is(err, client.ErrLost), test.want == client.ErrNotHeld)
-				equal(t, "counted as lost", c.Stats().Lost == 1, test.want == client.ErrNotHeld)
-				equal(t, "counted as released", c.Stats().Released == 1, test.want == nil)
+				checkIs(t, err, test.want)
+				checkEqual(t, "reported as lost", errors.Is(err, client.ErrLost), test.want == client.ErrNotHeld)
+				checkEqual(t, "counted as lost", c.Stats().Lost == 1, test.want == client.ErrNotHeld)
+				checkEqual(t, "counted as released", c.Stats().Released == 1, test.want == nil)
 
-				w.hold("k", time.Minute)
-				w.on("", inTurn(wire.OpRelease, test.fates...))
-				matches(t, c.Release(t.Context(), "k", lock.Token()), test.want)
-				w.let("k")
+				fx.hold("k", time.Minute)
+				fx.intercept("", sequence(wire.OpRelease, test.responses...))
+				checkIs(t, c.Release(t.Context(), "k", lock.Token()), test.want)
+				fx.free("k")
 			})
 		})
 	}
 }
 
-func TestALateReplyToAKeepCountsFromItsOwnTry(t *testing.T) {
+func TestLateKeepReplyCountsFromItsOwnAttempt(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		fates []fate
-		sent  time.Duration
+		responses []response
+		sent      time.Duration
 	}{
-		"first try":                 {[]fate{doing(action{late: 3500 * time.Millisecond}), ignored}, 0},
-		"second try":                {[]fate{ignored, doing(action{late: 2500 * time.Millisecond}), ignored}, time.Second},
-		"first try, during a pause": {[]fate{doing(action{late: 3500 * time.Millisecond}), unready}, 0},
+		"first attempt":             {[]response{withAction(action{delay: 3500 * time.Millisecond}), ignored}, 0},
+		"second attempt":            {[]response{ignored, withAction(action{delay: 2500 * time.Millisecond}), ignored}, time.Second},
+		"first attempt, in backoff": {[]response{withAction(action{delay: 3500 * time.Millisecond}), notReady}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				lock, start := w.acquire(w.client([]string{nodeA}), "k"), time.Now()
-				w.on("", inTurn(wire.OpKeep, test.fates...))
-				keep(t, lock, time.Minute)
-				equal(t, "duration of the keep", time.Since(start), 3500*time.Millisecond)
-				equal(t, "deadline", lock.Deadline().Sub(start), test.sent+time.Minute)
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				lock, start := fx.acquire(fx.client([]string{nodeA}), "k"), time.Now()
+				fx.intercept("", sequence(wire.OpKeep, test.responses...))
+				mustKeep(t, lock, time.Minute)
+				checkEqual(t, "duration of the keep", time.Since(start), 3500*time.Millisecond)
+				checkEqual(t, "deadline", lock.Deadline().Sub(start), test.sent+time.Minute)
 			})
 		})
 	}
 }
 
-func TestALockLostByTheClockIsReleasedOnceBecauseARenewalMayHaveArrived(t *testing.T) {
+// An unanswered renewal may have extended the lease at the server.
+func TestLocallyExpiredLockIsReleasedOnce(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		lock := w.acquire(w.client([]string{nodeA}), "k")
-		w.on("", inTurn(wire.OpKeep, replyLost))
-		endOf(t, lock)
-		token, _ := w.holder("k")
-		equal(t, "holder at the server", token, lock.Token())
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		lock := fx.acquire(fx.client([]string{nodeA}), "k")
+		fx.intercept("", sequence(wire.OpKeep, replyLost))
+		awaitEnd(t, lock)
+		token, _ := fx.holder("k")
+		checkEqual(t, "holder at the server", token, lock.Token())
 		for range 2 {
-			matches(t, lock.Release(t.Context()), client.ErrLeaseOver)
-			w.checkIdle("after the release")
+			checkIs(t, lock.Release(t.Context()), client.ErrLeaseOver)
+			fx.checkIdle("after the release")
 		}
-		equal(t, "releases", len(w.requests(wire.OpRelease)), 1)
+		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 1)
 	})
 }
 
-func TestAReplyForAnotherKeyOrRequestIsNotBelieved(t *testing.T) {
+func TestMismatchedReplyIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, reply := range []string{"A#1 7 other", "K#1 7 k"} {
-		play(t, []string{nodeA}, func(t *testing.T, w *world) {
-			w.on("", once(wire.OpAcquire, action{say: reply}))
-			lock := w.acquire(w.client([]string{nodeA}), "k")
-			token, _ := w.holder("k")
-			equal(t, "token after "+reply, lock.Token(), token)
+		simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+			fx.intercept("", once(wire.OpAcquire, action{reply: reply}))
+			lock := fx.acquire(fx.client([]string{nodeA}), "k")
+			token, _ := fx.holder("k")
+			checkEqual(t, "token after "+reply, lock.Token(), token)
 		})
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func timedOut(r *wire.Request) action { return action{say: fmt.Sprintf("T#%d %s", r.Tag, r.Key)} }
+func timedOut(r *wire.Request) action { return action{reply: fmt.Sprintf("T#%d %s", r.Tag, r.Key)} }
 
-func TestAnAcquireSendsTheRestOfItsWaitOrContext(t *testing.T) {
+func TestAcquireSendsRemainingWaitOrDeadline(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	for name, test := range map[string]struct {
@@ -27,43 +27,43 @@ func TestAnAcquireSendsTheRestOfItsWaitOrContext(t *testing.T) {
 		"no wait":                {client.WithoutWait(), wire.Try, client.ErrTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				w.trouble(func(*link) { time.Sleep(time.Second) })
-				w.on("", inTurn(wire.OpAcquire, timedOut))
-				_, err := w.client([]string{nodeA}).Acquire(w.within(3*time.Second), "k", test.wait)
-				matches(t, err, test.want)
-				equal(t, "wait sent", w.requests(wire.OpAcquire)[0].Wait, test.sent)
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				fx.onConnect(func(*fakeLink) { time.Sleep(time.Second) })
+				fx.intercept("", sequence(wire.OpAcquire, timedOut))
+				_, err := fx.client([]string{nodeA}).Acquire(fx.timeout(3*time.Second), "k", test.wait)
+				checkIs(t, err, test.want)
+				checkEqual(t, "wait sent", fx.requests(wire.OpAcquire)[0].Wait, test.sent)
 			})
 		})
 	}
 }
 
-func TestAnAcquireWhoseGrantWasOverGoesOnWithTheRestOfItsWait(t *testing.T) {
+func TestAcquireContinuesAfterExpiredGrant(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
 		time.Sleep(time.Second)
-		w.hold("k", 3*time.Second)
-		w.on("", inTurn(wire.OpKeep, refusing(wire.CodeNotHeld), served))
-		w.acquire(c, "k", client.WithLease(2*time.Second), client.WithWait(10*time.Second))
-		equal(t, "second wait", w.requests(wire.OpAcquire)[1].Wait, 7*time.Second)
+		fx.hold("k", 3*time.Second)
+		fx.intercept("", sequence(wire.OpKeep, refusing(wire.CodeNotHeld), served))
+		fx.acquire(c, "k", client.WithLease(2*time.Second), client.WithWait(10*time.Second))
+		checkEqual(t, "second wait", fx.requests(wire.OpAcquire)[1].Wait, 7*time.Second)
 	})
 }
 
-func TestAnAcquireGivesUpOnAServerThatBreaksEveryConnection(t *testing.T) {
+func TestServerThatResetsEveryAcquireIsUnavailable(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		c := w.client([]string{nodeA})
-		w.on("", inTurn(wire.OpAcquire, doing(action{cutBefore: true})))
-		ctx := w.within(6 * time.Second)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.intercept("", sequence(wire.OpAcquire, withAction(action{resetBefore: true})))
+		ctx := fx.timeout(6 * time.Second)
 		_, err := c.Acquire(ctx, "k")
-		matches(t, err, client.ErrUnavailable)
-		equal(t, "ended by the context", errors.Is(err, context.DeadlineExceeded), false)
+		checkIs(t, err, client.ErrUnavailable)
+		checkEqual(t, "ended by the context", errors.Is(err, context.DeadlineExceeded), false)
 	})
 }
 
 // The lease began between the last answered request and the grant.
-func TestAGrantAfterSilenceIsRenewedOrConfirmed(t *testing.T) {
+func TestGrantAfterSilenceIsRenewedOrConfirmed(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	for _, test := range []struct {
@@ -78,27 +78,27 @@ func TestAGrantAfterSilenceIsRenewedOrConfirmed(t *testing.T) {
 		{9300 * ms, 9300 * ms, 0}, // after the second
 	} {
 		t.Run(test.held.String(), func(t *testing.T) {
-			play(t, []string{nodeA}, func(t *testing.T, w *world) {
-				c := w.client([]string{nodeA})
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
 				time.Sleep(time.Second)
 				start := time.Now()
-				w.hold("k", test.held)
-				w.on("", inTurn(wire.OpKeep, doing(action{late: 100 * ms})))
-				w.acquire(c, "k", client.WithLease(4*time.Second), client.WithoutRenewal())
-				equal(t, "duration of the acquire", time.Since(start), test.returns)
+				fx.hold("k", test.held)
+				fx.intercept("", sequence(wire.OpKeep, withAction(action{delay: 100 * ms})))
+				fx.acquire(c, "k", client.WithLease(4*time.Second), client.WithoutRenewal())
+				checkEqual(t, "duration of the acquire", time.Since(start), test.returns)
 				time.Sleep(time.Second)
-				equal(t, "renewals", len(w.requests(wire.OpKeep)), test.keeps)
+				checkEqual(t, "renewals", len(fx.requests(wire.OpKeep)), test.keeps)
 			})
 		})
 	}
 }
 
-func TestAWaitWithoutLimitIsRepeatedWithoutLimit(t *testing.T) {
+func TestUnlimitedWaitIsResentUnlimited(t *testing.T) {
 	t.Parallel()
-	play(t, []string{nodeA}, func(t *testing.T, w *world) {
-		w.hold("k", 2*time.Second)
-		time.AfterFunc(time.Second, func() { w.reset(nodeA) })
-		w.acquire(w.client([]string{nodeA}), "k")
-		equal(t, "second wait", w.requests(wire.OpAcquire)[1].Wait, wire.Forever)
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.hold("k", 2*time.Second)
+		time.AfterFunc(time.Second, func() { fx.reset(nodeA) })
+		fx.acquire(fx.client([]string{nodeA}), "k")
+		checkEqual(t, "second wait", fx.requests(wire.OpAcquire)[1].Wait, wire.Forever)
 	})
 }

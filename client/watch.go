@@ -7,138 +7,138 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// watch sends a ping at every interval, also when nothing is in flight, and closes
-// the connection if the oldest unanswered one is older than the limit, for a peer
-// that vanished closes nothing itself; or when the client is at its end. It fails
-// the calls whose answer is late, or tells them.
-func (n *conn) watch() {
-	c := n.link.client
-	w := watch{n: n, interval: int64(c.o.pingInterval), limit: int64(c.o.pingTimeout), asked: never}
-	w.next = c.now() + w.interval
+// monitor runs the timers of a connection. It sends pings, enforces the deadlines of calls and
+// detects a suspended machine. It closes the connection when the client shuts down, when draining
+// is complete, or when a ping times out, because a vanished server sends no reset.
+func (cn *conn) monitor() {
+	c := cn.link.client
+	p := pinger{conn: cn, interval: int64(c.opts.pingInterval), timeout: int64(c.opts.pingTimeout), sent: never}
+	p.next = c.now() + p.interval
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
-		case <-n.closed:
+		case <-cn.closed:
 			return
-		case <-c.life.Done():
-			n.close(ErrClosed)
+		case <-c.lifetime.Done():
+			cn.close(ErrClosed)
 			return
-		case <-n.alarm:
+		case <-cn.wakeMonitor:
 		case <-timer.C:
 		}
-		if n.isDone() {
-			n.close(errMoved)
+		if cn.drained() {
+			cn.close(errActiveChanged)
 			return
 		}
 		if c.wasSuspended() {
-			c.o.log.Warn("this machine was suspended, or its clock was set: all locks are renewed, to learn which are lost")
-			c.locks.renew()
+			c.opts.log.Warn("this machine was suspended or its clock jumped: renewing all locks to detect lost ones")
+			c.locks.renewAll()
 		}
 		now := c.now()
-		if !w.check(now) {
-			n.close(fmt.Errorf("the server was silent for %s after a ping", c.o.pingTimeout))
+		if !p.check(now) {
+			cn.close(fmt.Errorf("the server was silent for %s after a ping", c.opts.pingTimeout))
 			return
 		}
-		timer.Reset(time.Duration(min(w.due(), n.failLate(now)) - now))
+		timer.Reset(time.Duration(min(p.due(), cn.scanPending(now)) - now))
 	}
 }
 
-// isDone reports whether another connection took the place of this and nothing is
-// to be answered here any more.
-func (n *conn) isDone() bool { return n.outlived.Load() && !n.busy() }
+// drained reports whether a draining connection has no pending calls left.
+func (cn *conn) drained() bool { return cn.draining.Load() && !cn.hasPending() }
 
 const never = -1
 
-// watch is what is known of the pings of a connection.
-type watch struct {
-	n               *conn
-	interval, limit int64
-	next            int64 // when to ping
-	asked           int64 // when the oldest unanswered ping was sent; or never
+// pinger schedules the pings of a connection.
+type pinger struct {
+	conn              *conn
+	interval, timeout int64
+	next              int64 // when to ping
+	sent              int64 // when the oldest unanswered ping was sent, or never
 }
 
-// check pings if it is time to, unless the last one was answered too late.
-func (w *watch) check(now int64) bool {
-	if w.asked != never && w.n.heard.Load() >= w.asked {
-		w.asked = never
+// check reports whether the connection is alive, and sends a ping if one is due. Any received byte
+// serves as the reply to a ping.
+func (p *pinger) check(now int64) bool {
+	if p.sent != never && p.conn.lastRead.Load() >= p.sent {
+		p.sent = never
 	}
-	if w.asked != never && now-w.asked >= w.limit {
+	if p.sent != never && now-p.sent >= p.timeout {
 		return false
 	}
-	if now >= w.next {
-		w.n.ping(now)
-		w.next = now + w.interval
-		if w.asked == never {
-			w.asked = now
+	if now >= p.next {
+		p.conn.ping(now)
+		p.next = now + p.interval
+		if p.sent == never {
+			p.sent = now
 		}
 	}
 	return true
 }
 
-func (w *watch) due() int64 {
-	if w.asked != never {
-		return min(w.next, w.asked+w.limit)
+// due returns when check must run next.
+func (p *pinger) due() int64 {
+	if p.sent != never {
+		return min(p.next, p.sent+p.timeout)
 	}
-	return w.next
+	return p.next
 }
 
-// ping does not wait for room: what there is to write comes first, and the answers
-// to that are as good as one to a ping.
-func (n *conn) ping(now int64) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if len(n.out) > maxOut {
+// ping queues a ping, unless the write buffer is full. The replies to the queued requests then show
+// that the server is alive.
+func (cn *conn) ping(now int64) {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	if len(cn.out) > maxOut {
 		return
 	}
-	req := wire.Request{Op: wire.OpPing, Tag: n.link.client.tag()}
-	n.append(&req)
-	if n.pingTag == 0 {
-		n.pingTag, n.pingAt = req.Tag, now
+	req := wire.Request{Op: wire.OpPing, Tag: cn.link.client.newTag()}
+	cn.appendRequest(&req)
+	if cn.pingTag == 0 {
+		cn.pingTag, cn.pingAt = req.Tag, now
 	}
 }
 
-// pinged notes that a ping is answered.
-func (n *conn) pinged(tag uint64) {
-	if tag == n.pingTag {
-		n.echoed(n.pingAt)
-		n.pingTag = 0
+// handlePong records the reply to a ping. cn.mu must be held.
+func (cn *conn) handlePong(tag uint64) {
+	if tag == cn.pingTag {
+		cn.noteEcho(cn.pingAt)
+		cn.pingTag = 0
 	}
 }
 
-// failLate fails the calls whose limit is over, or tells those that linger, and
-// tells those that are not early any more. It returns when to look again.
-func (n *conn) failLate(now int64) int64 {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if now < n.soonest {
-		return n.soonest
+// scanPending fails or notifies the calls that have passed their deadline, and sends
+// eventWatchContext where it is due. It returns when to scan again.
+func (cn *conn) scanPending(now int64) int64 {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	if now < cn.nextScan {
+		return cn.nextScan
 	}
-	n.soonest = noLimit
-	for tag, k := range n.pending {
+	cn.nextScan = noLimit
+	for tag, cl := range cn.pending {
 		switch {
-		case k.limit > now:
-		case k.lingers:
-			k.limit = noLimit
-			k.told <- isLate
+		case cl.deadline > now:
+		case cl.staysPending:
+			cl.deadline = noLimit
+			cl.events <- eventLate
 		default:
-			delete(n.pending, tag)
-			k.fail(errLate)
+			delete(cn.pending, tag)
+			cl.fail(errLate)
 			continue
 		}
-		if k.early && k.sent+int64(rest) <= now {
-			k.early = false
-			k.told <- notEarly
+		if cl.owesWatchEvent && cl.sent+int64(scanInterval) <= now {
+			cl.owesWatchEvent = false
+			cl.events <- eventWatchContext
 		}
-		n.soonest = min(n.soonest, max(k.due(), now+int64(rest)))
+		cn.nextScan = min(cn.nextScan, max(cl.due(), now+int64(scanInterval)))
 	}
-	return n.soonest
+	return cn.nextScan
 }
 
-// due is when the connection has to look at the call.
-func (k *call) due() int64 {
-	if k.early {
-		return min(k.limit, k.sent+int64(rest))
+// due returns when scanPending must next look at the call.
+func (cl *call) due() int64 {
+	if cl.owesWatchEvent {
+		return min(cl.deadline, cl.sent+int64(scanInterval))
 	}
-	return k.limit
+	return cl.deadline
 }

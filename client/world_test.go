@@ -11,64 +11,62 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// Addresses of the tests.
+// Addresses of the fake nodes.
 const (
 	nodeA = "a.test:7301"
 	nodeB = "b.test:7301"
 	nodeC = "c.test:7301"
 )
 
-// world is a network, a cluster and the clients of one test, all in virtual
-// time.
-type world struct {
+// fixture holds the fake network, the fake cluster and the clients of one test.
+type fixture struct {
 	t *testing.T
 	*fakeNet
 	*cluster
 	mu      sync.Mutex
 	clients []*client.Client
 	locks   []*client.Lock
-	// leaves: the test leaves something locked on purpose.
-	leaves bool
+	// allowLeftovers is set by tests that leave locks or waiters at the server on purpose.
+	allowLeftovers bool
 }
 
-// play runs a test in a bubble of virtual time with a node at each address. When
-// it ends, the clients are closed, and nothing may be held, waited for, open or
-// running any more: a goroutine that is left fails the bubble.
-func play(t *testing.T, addrs []string, script func(t *testing.T, w *world)) {
+// simulate runs a test in a synctest bubble with a fake node at each address. Afterwards it closes
+// the clients, and fails the test if any lock, waiter, connection or goroutine is left.
+func simulate(t *testing.T, addrs []string, script func(t *testing.T, fx *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		net := newFakeNet()
-		w := &world{t: t, fakeNet: net, cluster: newCluster(t, net, addrs...)}
-		defer w.end()
-		script(t, w)
+		fx := &fixture{t: t, fakeNet: net, cluster: newCluster(t, net, addrs...)}
+		defer fx.tearDown()
+		script(t, fx)
 	})
 }
 
-// end closes everything and looks at what is left.
-func (w *world) end() {
-	if !w.leaves && w.acceptAll() {
+// tearDown closes everything and checks for leaks.
+func (fx *fixture) tearDown() {
+	if !fx.allowLeftovers && fx.acceptAll() {
 		time.Sleep(30 * time.Second)
 	}
 	synctest.Wait()
-	for _, c := range w.clients {
-		checkLeftovers(w.t, c)
+	for _, c := range fx.clients {
+		checkLeftovers(fx.t, c)
 	}
-	w.closeClients()
+	fx.closeClients()
 	synctest.Wait()
-	for _, lock := range w.locks {
-		checkLeftovers(w.t, lock)
+	for _, lock := range fx.locks {
+		checkLeftovers(fx.t, lock)
 	}
-	if left := w.idle(); left != "" && !w.leaves {
-		w.t.Errorf("left behind:\n%s", left)
+	if left := fx.describeLocks(); left != "" && !fx.allowLeftovers {
+		fx.t.Errorf("left behind:\n%s", left)
 	}
-	w.checkClosed(w.t)
-	w.shutDown()
-	if w.t.Failed() {
-		w.locked(w.history.print)
+	fx.checkClosed(fx.t)
+	fx.shutDown()
+	if fx.t.Failed() {
+		fx.locked(fx.history.print)
 	}
 }
 
-// checkLeftovers runs the conservation check of a client or a lock.
+// checkLeftovers runs the leak check of a client or a lock.
 func checkLeftovers(t *testing.T, of interface{ Leftovers() []string }) {
 	t.Helper()
 	for _, left := range of.Leftovers() {
@@ -88,92 +86,98 @@ func newClient(t *testing.T, addrs []string, opts ...client.Option) (*client.Cli
 	return c, err
 }
 
-// track has a lock checked when the test ends.
-func (w *world) track(lock *client.Lock) *client.Lock {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.locks = append(w.locks, lock)
+// track registers a lock for the leak check at the end of the test.
+func (fx *fixture) track(lock *client.Lock) *client.Lock {
+	fx.mu.Lock()
+	defer fx.mu.Unlock()
+	fx.locks = append(fx.locks, lock)
 	return lock
 }
 
-// within returns a context that ends after d.
-func (w *world) within(d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(w.t.Context(), d)
-	w.t.Cleanup(cancel)
+// timeout returns a context that ends after d.
+func (fx *fixture) timeout(d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(fx.t.Context(), d)
+	fx.t.Cleanup(cancel)
 	return ctx
 }
 
-// equal fails the test unless got is want.
-func equal[T comparable](t *testing.T, what string, got, want T) {
+func checkEqual[T comparable](t *testing.T, what string, got, want T) {
 	t.Helper()
 	if got != want {
 		t.Errorf("%s: got %v, want %v", what, got, want)
 	}
 }
 
-func (w *world) closeClients() {
+func (fx *fixture) closeClients() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	w.mu.Lock()
-	clients := w.clients
-	w.mu.Unlock()
+	fx.mu.Lock()
+	clients := fx.clients
+	fx.mu.Unlock()
 	for _, c := range clients {
-		if err := c.Close(ctx); err != nil && !errors.Is(err, client.ErrClosed) && !w.leaves {
-			w.t.Errorf("closing a client: %v", err)
+		if err := c.Close(ctx); err != nil && !errors.Is(err, client.ErrClosed) && !fx.allowLeftovers {
+			fx.t.Errorf("closing a client: %v", err)
 		}
 	}
 }
 
-// client starts a client of the addresses and waits until it has settled.
-func (w *world) client(addrs []string, opts ...client.Option) *client.Client {
-	w.t.Helper()
-	c, err := newClient(w.t, addrs, append([]client.Option{client.WithDialer(w.dial)}, opts...)...)
+// client starts a client and waits until its goroutines are blocked.
+func (fx *fixture) client(addrs []string, opts ...client.Option) *client.Client {
+	fx.t.Helper()
+	c, err := newClient(fx.t, addrs, append([]client.Option{client.WithDialer(fx.dial)}, opts...)...)
 	if err != nil {
-		w.t.Fatalf("starting a client: %v", err)
+		fx.t.Fatalf("starting a client: %v", err)
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.clients = append(w.clients, c)
+	fx.mu.Lock()
+	defer fx.mu.Unlock()
+	fx.clients = append(fx.clients, c)
 	synctest.Wait()
 	return c
 }
 
-// checkIdle fails the test if anything is held or waited for.
-func (w *world) checkIdle(when string) {
-	w.t.Helper()
+// checkIdle fails the test if the cluster has any holder or waiter.
+func (fx *fixture) checkIdle(when string) {
+	fx.t.Helper()
 	synctest.Wait()
-	if left := w.idle(); left != "" {
-		w.t.Errorf("%s there is\n%s", when, left)
+	if left := fx.describeLocks(); left != "" {
+		fx.t.Errorf("%s: want no holders or waiters, got\n%s", when, left)
 	}
 }
 
-// acquire must succeed.
-func (w *world) acquire(c *client.Client, key string, opts ...client.LockOption) *client.Lock {
-	w.t.Helper()
-	lock, err := c.Acquire(w.t.Context(), key, opts...)
+// checkWaiters checks the number of waiters for key.
+func (fx *fixture) checkWaiters(key string, want int) {
+	fx.t.Helper()
+	_, got := fx.holder(key)
+	checkEqual(fx.t, "waiters", got, want)
+}
+
+// acquire acquires key or fails the test.
+func (fx *fixture) acquire(c *client.Client, key string, opts ...client.LockOption) *client.Lock {
+	fx.t.Helper()
+	lock, err := c.Acquire(fx.t.Context(), key, opts...)
 	if err != nil {
-		w.t.Fatalf("acquiring %q: %v", key, err)
+		fx.t.Fatalf("acquiring %q: %v", key, err)
 	}
-	return w.track(lock)
+	return fx.track(lock)
 }
 
-// release must succeed.
-func (w *world) release(lock *client.Lock) {
-	w.t.Helper()
-	if err := lock.Release(w.t.Context()); err != nil {
-		w.t.Errorf("releasing %q: %v", lock.Key(), err)
+// release releases lock or fails the test.
+func (fx *fixture) release(lock *client.Lock) {
+	fx.t.Helper()
+	if err := lock.Release(fx.t.Context()); err != nil {
+		fx.t.Errorf("releasing %q: %v", lock.Key(), err)
 	}
 }
 
-// result is what a call in the background has returned.
+// result is the outcome of acquireAsync.
 type result struct {
 	lock *client.Lock
 	err  error
 	at   time.Time
 }
 
-// acquireLater acquires in the background; the channel gets the result.
-func (w *world) acquireLater(ctx context.Context, c *client.Client, key string, opts ...client.LockOption) <-chan result {
+// acquireAsync starts an acquire and returns once it has blocked or finished.
+func (fx *fixture) acquireAsync(ctx context.Context, c *client.Client, key string, opts ...client.LockOption) <-chan result {
 	got := make(chan result, 1)
 	go func() {
 		lock, err := c.Acquire(ctx, key, opts...)
@@ -183,45 +187,45 @@ func (w *world) acquireLater(ctx context.Context, c *client.Client, key string, 
 	return got
 }
 
-// granted waits for a grant.
-func (w *world) granted(got <-chan result) *client.Lock {
-	w.t.Helper()
-	r := await(w.t, got)
+// awaitGrant waits for an acquire, which must succeed.
+func (fx *fixture) awaitGrant(got <-chan result) *client.Lock {
+	fx.t.Helper()
+	r := await(fx.t, got)
 	if r.err != nil {
-		w.t.Fatalf("acquire in the background: %v", r.err)
+		fx.t.Fatalf("acquire in the background: %v", r.err)
 	}
-	return w.track(r.lock)
+	return fx.track(r.lock)
 }
 
-// await waits for a result, but not for ever: time would pass without an end.
+// await waits for an acquire. It needs a timeout, because pings keep virtual time running.
 func await(t *testing.T, got <-chan result) result {
 	t.Helper()
 	select {
 	case r := <-got:
 		return r
 	case <-time.After(2 * time.Hour):
-		t.Fatal("the acquire in the background never ends")
+		t.Fatal("timed out waiting for the acquire")
 		return result{}
 	}
 }
 
-// pending fails the test if the result is there already.
-func pending(t *testing.T, got <-chan result) {
+// checkPending fails the test if the acquire has returned.
+func checkPending(t *testing.T, got <-chan result) {
 	t.Helper()
 	synctest.Wait()
 	select {
 	case r := <-got:
-		t.Fatalf("the acquire has ended: %v", r.err)
+		t.Fatalf("the acquire returned %v, want it to keep waiting", r.err)
 	default:
 	}
 }
 
-// matches fails the test unless the error is what it has to be.
-func matches(t *testing.T, err error, targets ...error) {
+// checkIs fails the test unless err matches all targets.
+func checkIs(t *testing.T, err error, targets ...error) {
 	t.Helper()
 	for _, target := range targets {
 		if !errors.Is(err, target) {
-			t.Errorf("error is %v, want one that matches %v", err, target)
+			t.Errorf("got error %v, want %v", err, target)
 		}
 	}
 }
