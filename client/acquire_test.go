@@ -161,33 +161,6 @@ func TestInvalidKeyIsNotSent(t *testing.T) {
 	})
 }
 
-func TestRefusalCarriesItsCode(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c := fx.client([]string{nodeA})
-		for _, code := range []wire.Code{
-			wire.CodeBadLease, wire.CodeBadWait, wire.CodeBadKey, wire.CodeTooManyKeys,
-			wire.CodeTooManyWaiters, wire.CodeDenied, "of-a-later-version",
-		} {
-			fx.intercept("", func(_ *session, r *wire.Request) action {
-				if len(r.Key) == 0 {
-					return action{}
-				}
-				return action{reply: refusal(r, code)}
-			})
-			_, acquire := c.Acquire(t.Context(), "k")
-			_, query := c.Query(t.Context(), "k")
-			for _, err := range []error{acquire, query} {
-				var refused *client.RefusedError
-				if !errors.As(err, &refused) || refused.Code != code || !errors.Is(err, client.ErrRefused) {
-					t.Errorf("%s: got %v, want a RefusedError with that code", code, err)
-				}
-			}
-		}
-		fx.intercept("", nil)
-	})
-}
-
 func TestQueryReturnsHolderAndWaiters(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -268,4 +241,29 @@ func TestHugeDurationsDoNotOverflow(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAcquireSendsRemainingWaitOrDeadline(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		wait client.LockOption
+		sent time.Duration
+		want error
+	}{
+		"the wait ends first":    {client.WithWait(2000 * ms), 1000 * ms, client.ErrTimeout},
+		"both end together":      {client.WithWait(2950 * ms), 1950 * ms, client.ErrTimeout},
+		"the context ends first": {client.WithWaitForever(), 1950 * ms, context.DeadlineExceeded},
+		"no wait":                {client.WithoutWait(), wire.Try, client.ErrTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				fx.onConnect(func(*fakeLink) { time.Sleep(time.Second) })
+				fx.intercept("", sequence(wire.OpAcquire, timedOut))
+				_, err := fx.client([]string{nodeA}).Acquire(fx.timeout(3*time.Second), "k", test.wait)
+				checkIs(t, err, test.want)
+				checkEqual(t, "wait sent", fx.requests(wire.OpAcquire)[0].Wait, test.sent)
+			})
+		})
+	}
 }

@@ -4,10 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
+
+// generationTimeout is how long after the last sign of the newest generation the client falls
+// back to an older active node. The newer node may be gone for good, and the service must work
+// with one live node.
+const generationTimeout = 15 * time.Second
 
 // handleRetryable records that the server behind cn redirected a request or was not ready.
 func (r *router) handleRetryable(cn *conn, res *result) {
@@ -31,13 +38,6 @@ func (r *router) redirected(cn *conn, addr string) {
 		r.hint(addr)
 	}
 	r.refresh()
-}
-
-// noteError records why a request on cn failed, for a later UnavailableError.
-func (r *router) noteError(cn *conn, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	cn.link.err = err
 }
 
 // hasActive reports whether a link is connected to an active node of the newest generation. r.mu
@@ -125,4 +125,102 @@ func (r *router) expireGeneration() {
 		r.generation, r.seenGeneration, r.reportedActive = greatest, greatest, ""
 		r.refresh()
 	}
+}
+
+// notice is routing information from a server. addr is the address of the active node, or "-" if
+// the server asks for a new connection, or empty if the server has just acted as the active node.
+type notice struct {
+	addr       string
+	generation uint64
+}
+
+// handleNotice applies a notice that arrived on cn.
+func (r *router) handleNotice(cn *conn, msg notice) {
+	if msg.addr == "" {
+		r.markActive(cn)
+		return
+	}
+	if msg.addr == "-" {
+		// The connection stays in use until its replacement is up.
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		cn.requestReplacement()
+		return
+	}
+	r.mu.Lock()
+	own := msg.addr == cn.link.addr
+	outdated := msg.generation < r.generation
+	var stale []*conn
+	if !outdated {
+		stale = r.noteGeneration(msg.addr, msg.generation)
+	}
+	if !own {
+		// A server that names another node is not active, even if its generation is outdated.
+		cn.markInactive()
+	}
+	switch {
+	case outdated:
+	case own:
+		r.replaceNow(cn)
+	default:
+		r.hint(msg.addr)
+	}
+	r.refresh()
+	moved := !own || msg.generation != cn.generation
+	r.unlockAndLog()
+	// Keep cn open, because its remaining replies follow the notice. Queued acquires get no reply,
+	// even if the server was only briefly inactive, so they must be resent.
+	closeStale(slices.DeleteFunc(stale, func(other *conn) bool { return other == cn }))
+	if moved {
+		cn.rerouteAcquires()
+	}
+}
+
+// markActive records that a server thought to be a standby has executed a request.
+func (r *router) markActive(cn *conn) {
+	r.mu.Lock()
+	cn.active, cn.generation = true, r.generation
+	change := r.claimReplay(cn)
+	r.wakeIfActive(cn)
+	r.refresh()
+	r.mu.Unlock()
+	if change != 0 {
+		r.client.startReplay(cn, change)
+	}
+}
+
+// markInactive records that the server is not active. router.mu must be held.
+func (cn *conn) markInactive() {
+	cn.active = false
+	cn.mu.Lock()
+	cn.seenActive, cn.inactiveSeq = false, cn.lastSeq
+	cn.mu.Unlock()
+}
+
+// requestReplacement asks the link to open a new connection. It is idempotent. router.mu must be
+// held.
+func (cn *conn) requestReplacement() {
+	if !cn.replaceClosed {
+		cn.replaceClosed = true
+		close(cn.replace)
+	}
+}
+
+// keepSmallestAddr keeps only the connections to the smallest address. In a partition, two nodes
+// can be active in the same generation. Neither knows the other's grants, so the client must use
+// only one.
+func keepSmallestAddr(active []*conn) []*conn {
+	first := slices.MinFunc(active, func(a, b *conn) int { return strings.Compare(a.link.addr, b.link.addr) })
+	return slices.DeleteFunc(active, func(cn *conn) bool { return cn.link.addr != first.link.addr })
+}
+
+// tieLosers returns the connections with pending calls that lose against cn by the rule of
+// keepSmallestAddr. r.mu must be held.
+func (r *router) tieLosers(cn *conn) (stale []*conn) {
+	for other := range r.open {
+		if other.active && other.generation == cn.generation && other.link.addr > cn.link.addr && other.hasPending() {
+			stale = append(stale, other)
+		}
+	}
+	return stale
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -261,5 +262,40 @@ func TestLateReplyDoesNotReachRecycledCall(t *testing.T) {
 		for _, got := range next {
 			fx.release(fx.awaitGrant(got))
 		}
+	})
+}
+
+func TestCallsReturnByDeadlineWhenBuffersAreFull(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		stuck := make(chan struct{})
+		c := fx.client([]string{nodeA})
+		fx.intercept("", func(*session, *wire.Request) action {
+			<-stuck
+			return action{}
+		})
+		start := time.Now()
+		ctx := fx.timeout(4 * time.Second)
+		const callers = 3000
+		done := make(chan error, callers)
+		key := strings.Repeat("k", wire.MaxKey)
+		for range callers {
+			go func() {
+				_, err := c.Query(ctx, key)
+				done <- err
+			}()
+		}
+		for range callers {
+			if err := <-done; err == nil {
+				t.Error("a query succeeded, want an error")
+			}
+		}
+		if took := time.Since(start); took > 5*time.Second {
+			t.Errorf("took %s, want at most 5s", took)
+		}
+		close(stuck)
+		fx.intercept("", nil)
+		time.Sleep(time.Minute)
+		fx.release(fx.acquire(c, "k"))
 	})
 }

@@ -188,19 +188,3 @@ func (c *Client) drain(ctx context.Context) error {
 		}
 	}
 }
-
-// stopAcquires fails the pending and future acquires of all connections with ErrClosed.
-func (r *router) stopAcquires() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for cn := range r.open {
-		cn.stopAcquires()
-	}
-}
-
-// close stops all links. It holds r.mu so that addExtraLink cannot start another one meanwhile.
-func (r *router) close() {
-	r.mu.Lock()
-	r.client.endLifetime()
-	r.mu.Unlock()
-}

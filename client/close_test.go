@@ -3,7 +3,11 @@ package client_test
 import (
 	"context"
 	"fmt"
+	"runtime"
+	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -233,5 +237,105 @@ func TestCloseWithCancelledContextReleasesLocks(t *testing.T) {
 			t.Errorf("took %s, want at most 1s", waited)
 		}
 		fx.allowLeftovers = true
+	})
+}
+
+// This test inspects all goroutines, so it must not run in parallel.
+func TestNothingRunsAfterCloseTimesOut(t *testing.T) {
+	for range scaled(10, 1) {
+		simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+			fx.allowLeftovers = true
+			c := fx.client([]string{nodeA})
+			for i := range 300 {
+				fx.acquire(c, fmt.Sprint(i))
+			}
+			fx.blackhole(nodeA)
+			ctx := fx.timeout(2 * time.Second)
+			_ = c.Close(ctx)
+			synctest.Wait() // let exiting goroutines finish
+			stacks := make([]byte, 1<<20)
+			stacks = stacks[:runtime.Stack(stacks, true)]
+			if n := strings.Count(string(stacks), "client.(*Client).background"); n > 0 {
+				t.Errorf("got %d stack frames of background tasks after Close, want 0", n)
+			}
+		})
+	}
+}
+
+func TestSecondCloseWaitsForFirstOrOwnContext(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c, start := fx.client([]string{nodeA}), time.Now()
+		fx.acquire(c, "k")
+		fx.intercept("", once(wire.OpRelease, action{delay: time.Second / 2}))
+		go func() { checkIs(t, c.Close(t.Context()), nil) }()
+		synctest.Wait()
+		checkIs(t, c.Close(fx.timeout(time.Second/4)), context.DeadlineExceeded)
+		checkIs(t, c.Close(t.Context()), nil)
+		checkEqual(t, "duration of Close", time.Since(start), time.Second/2)
+	})
+}
+
+func TestAcquireCancelledDuringCloseSendsOneCancel(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", time.Minute)
+		ctx, cancel := context.WithCancel(t.Context())
+		got := fx.acquireAsync(ctx, c, "k")
+		time.Sleep(time.Second)
+		cancel()
+		checkIs(t, c.Close(t.Context()), nil)
+		checkEqual(t, "lock", await(t, got).lock, nil)
+		checkEqual(t, "cancels", len(fx.requests(wire.OpCancel)), 1)
+		fx.free("k")
+	})
+}
+
+// Either Close or the holder ends each lock, and must then also release it.
+func TestReleaseRacingCloseReachesServer(t *testing.T) {
+	t.Parallel()
+	for range scaled(20, 1) {
+		simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+			c := fx.client([]string{nodeA})
+			var locks []*client.Lock
+			for i := range 300 {
+				locks = append(locks, fx.acquire(c, fmt.Sprint(i), client.WithLease(time.Hour)))
+			}
+			fx.stop(nodeA)
+			time.AfterFunc(time.Second, func() { fx.start(nodeA) })
+			var workers sync.WaitGroup
+			for i := range 4 {
+				workers.Go(func() {
+					_, err := c.Acquire(t.Context(), "one more")
+					checkIs(t, err, client.ErrClosed)
+					for j := i; j < len(locks); j += 4 {
+						_ = locks[j].Release(t.Context())
+					}
+				})
+			}
+			synctest.Wait()
+			if err := c.Close(t.Context()); err != nil {
+				t.Errorf("closing: %v", err)
+			}
+			workers.Wait()
+			fx.checkIdle("after Close")
+		})
+	}
+}
+
+func TestCloseDoesNotWaitForTimedOutRelease(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.allowLeftovers = true
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(time.Hour))
+		fx.stop(nodeA)
+		checkIs(t, lock.Release(t.Context()), client.ErrUnavailable)
+		start := time.Now()
+		_ = c.Close(t.Context())
+		if waited := time.Since(start); waited > time.Second {
+			t.Errorf("took %s, want at most 1s", waited)
+		}
 	})
 }

@@ -86,13 +86,6 @@ type conn struct {
 	draining atomic.Bool
 }
 
-// notice is routing information from a server. addr is the address of the active node, or "-" if
-// the server asks for a new connection, or empty if the server has just acted as the active node.
-type notice struct {
-	addr       string
-	generation uint64
-}
-
 func newConn(l *link, raw, sock net.Conn) *conn {
 	return &conn{
 		link: l, raw: raw, sock: sock, in: newLineReader(sock),

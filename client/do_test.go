@@ -134,28 +134,3 @@ func TestDoReturnsErrorOfWorkIfReleaseFails(t *testing.T) {
 		time.Sleep(time.Minute)
 	})
 }
-
-func TestDetachedLockCanBeKeptAndReleasedByToken(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		one, two := fx.client([]string{nodeA}), fx.client([]string{nodeA})
-		fx.history.allowForeignTokens = true
-		lock := fx.acquire(one, "k")
-		lock.Detach()
-		<-lock.Done()
-		checkIs(t, lock.Err(), client.ErrReleased)
-		if err := one.Close(t.Context()); err != nil {
-			t.Errorf("closing: %v", err)
-		}
-		if err := two.Keep(t.Context(), "k", lock.Token(), time.Minute); err != nil {
-			t.Errorf("keeping by token: %v", err)
-		}
-		time.Sleep(50 * time.Second)
-		if token, _ := fx.holder("k"); token != lock.Token() {
-			t.Errorf("got holder %d, want %d", token, lock.Token())
-		}
-		if err := two.Release(t.Context(), "k", lock.Token()); err != nil {
-			t.Errorf("releasing by token: %v", err)
-		}
-	})
-}

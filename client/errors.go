@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -168,3 +169,39 @@ type interruptedError struct {
 func (e *interruptedError) Error() string { return e.ctxErr.Error() + "; " + e.unavailable.Error() }
 
 func (e *interruptedError) Unwrap() []error { return []error{e.ctxErr, e.unavailable} }
+
+// isContextError reports whether err stems from a cancelled or expired context.
+func isContextError(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// hideContextError keeps a transport error from matching a context error, which callers would
+// mistake for the end of their own context.
+func hideContextError(err error) error {
+	if isContextError(err) {
+		return errors.New(err.Error())
+	}
+	return err
+}
+
+// checkKey refuses a key that the protocol cannot carry.
+func checkKey(op wire.Op, key string) error {
+	reason := ""
+	switch {
+	case key == "":
+		reason = "the key is empty"
+	case len(key) > wire.MaxKey:
+		reason = fmt.Sprintf("the key is %d bytes long; the limit is %d", len(key), wire.MaxKey)
+	default:
+		for i := range len(key) {
+			if b := key[i]; b == 0 || b == '\r' || b == '\n' {
+				reason = fmt.Sprintf("byte %d of the key is %q; a key must not contain NUL, CR or LF", i, b)
+				break
+			}
+		}
+	}
+	if reason == "" {
+		return nil
+	}
+	return &RefusedError{Op: op, Key: key[:min(len(key), wire.MaxKey)], Code: wire.CodeBadKey, localReason: reason}
+}

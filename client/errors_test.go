@@ -2,10 +2,12 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -28,65 +30,6 @@ func TestErrorsExplainTheirCause(t *testing.T) {
 			t.Errorf("got %q, want it to contain %q", err, want)
 		}
 	}
-}
-
-func TestFailedCancelIsLogged20SecondsAfterLease(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		var log logRecorder
-		c := fx.client([]string{nodeA}, logTo(log.add))
-		fx.intercept("", sequence(wire.OpAcquire, ignored))
-		got := fx.acquireAsync(t.Context(), c, "k", client.WithLease(3*time.Second))
-		fx.stop(nodeA)
-		checkIs(t, await(t, got).err, client.ErrUnavailable)
-		time.Sleep(23*time.Second - 1)
-		checkEqual(t, "warnings before the limit", log.count("could not cancel"), 0)
-		time.Sleep(2 * time.Nanosecond)
-		checkEqual(t, "warnings after the limit", log.count("could not cancel"), 1)
-	})
-}
-
-func TestUnattendedReleaseIsLoggedOnlyIfItFails(t *testing.T) {
-	t.Parallel()
-	for name, release := range map[string]func(*fixture, *client.Client){
-		"Do": func(fx *fixture, c *client.Client) {
-			checkIs(fx.t, c.Do(fx.t.Context(), "k", func(context.Context) error { return nil }), nil)
-		},
-		"Close": func(fx *fixture, c *client.Client) {
-			fx.acquire(c, "k")
-			checkIs(fx.t, c.Close(fx.t.Context()), nil)
-		},
-		"background": func(fx *fixture, c *client.Client) {
-			checkIs(fx.t, fx.acquire(c, "k").Release(fx.timeout(time.Millisecond)), context.DeadlineExceeded)
-		},
-	} {
-		for failures, last := range []response{served, denied} {
-			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-				var log logRecorder
-				fx.intercept("", sequence(wire.OpRelease, ignored, last))
-				release(fx, fx.client([]string{nodeA}, logTo(log.add)))
-				time.Sleep(client.DefaultLease)
-				checkEqual(t, "warnings of "+name, log.count("could not release"), failures)
-			})
-		}
-	}
-}
-
-func TestEachOutageIsLoggedOnce(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
-		var log logRecorder
-		c := fx.client([]string{nodeA, nodeB}, logTo(log.add))
-		for range 3 {
-			fx.stop(nodeB)
-			time.Sleep(10 * time.Second)
-			fx.start(nodeB)
-			time.Sleep(5 * time.Second)
-		}
-		checkIs(t, c.Close(t.Context()), nil)
-		checkEqual(t, "lost connections", log.count("server lost"), 3)
-		checkEqual(t, "failed dials", log.count("cannot connect"), 3)
-	})
 }
 
 func TestErrorReportsBadHelloReply(t *testing.T) {
@@ -114,5 +57,91 @@ func TestErrorReportsFirstBadByteOfKey(t *testing.T) {
 		if _, err := fx.client([]string{nodeA}).Query(t.Context(), "k\r\n"); !strings.Contains(fmt.Sprint(err), "byte 1 ") {
 			t.Errorf("got %v, want an error about byte 1", err)
 		}
+	})
+}
+
+// contextErrorConn wraps context.Canceled in its read errors, as adapters of some transports do.
+type contextErrorConn struct{ net.Conn }
+
+func (c contextErrorConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err != nil {
+		err = errors.Join(err, context.Canceled)
+	}
+	return n, err
+}
+
+func TestRefusalCarriesItsCode(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		for _, code := range []wire.Code{
+			wire.CodeBadLease, wire.CodeBadWait, wire.CodeBadKey, wire.CodeTooManyKeys,
+			wire.CodeTooManyWaiters, wire.CodeDenied, "of-a-later-version",
+		} {
+			fx.intercept("", func(_ *session, r *wire.Request) action {
+				if len(r.Key) == 0 {
+					return action{}
+				}
+				return action{reply: refusal(r, code)}
+			})
+			_, acquire := c.Acquire(t.Context(), "k")
+			_, query := c.Query(t.Context(), "k")
+			for _, err := range []error{acquire, query} {
+				var refused *client.RefusedError
+				if !errors.As(err, &refused) || refused.Code != code || !errors.Is(err, client.ErrRefused) {
+					t.Errorf("%s: got %v, want a RefusedError with that code", code, err)
+				}
+			}
+		}
+		fx.intercept("", nil)
+	})
+}
+
+func TestErrorReportsFullServer(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		full := atomic.Bool{}
+		full.Store(true)
+		fx.locked(func() {
+			n := fx.nodes[nodeA]
+			n.onHello = func(_ *session, r *wire.Request) (string, bool) {
+				if !full.Load() {
+					return formatReply(n.helloReply(r)), true
+				}
+				return "E malformed too many connections; try again later", false
+			}
+		})
+		c := fx.client([]string{nodeA})
+		_, err := c.Acquire(t.Context(), "k")
+		checkIs(t, err, client.ErrUnavailable)
+		if !strings.Contains(fmt.Sprint(err), "too many connections") {
+			t.Errorf("got %v, want the server's reason", err)
+		}
+		full.Store(false)
+		fx.release(fx.acquire(c, "k"))
+	})
+}
+
+func TestConnectionErrorNeverMatchesContextError(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := fx.dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return contextErrorConn{conn}, nil
+		}
+		c := fx.client([]string{nodeA}, client.WithDialer(dial), client.WithUnavailableAfter(0))
+		fx.intercept("", func(_ *session, r *wire.Request) action {
+			return action{resetBefore: len(r.Key) > 0}
+		})
+		_, err := c.Query(t.Context(), "k")
+		checkIs(t, err, client.ErrUnavailable)
+		if errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want an error that does not match context.Canceled", err)
+		}
+		fx.intercept("", nil)
 	})
 }

@@ -191,3 +191,9 @@ func (n *fakeNet) checkClosed(tb testing.TB) {
 		}
 	}
 }
+
+func (n *fakeNet) allDials() []dialRecord {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return append([]dialRecord(nil), n.dials...)
+}

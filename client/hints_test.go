@@ -10,21 +10,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// announce makes node send a notice that addr is active, in the cluster's generation plus ahead.
-func (fx *fixture) announce(node, addr string, ahead uint64) {
-	fx.broadcast(node, fmt.Sprintf("M %s %d", addr, fx.generation+ahead))
-	synctest.Wait()
-}
-
-// timeQuery runs a query, which must succeed, and returns its duration.
-func (fx *fixture) timeQuery(c *client.Client) time.Duration {
-	fx.t.Helper()
-	start := time.Now()
-	_, err := c.Query(fx.t.Context(), "k")
-	checkIs(fx.t, err, nil)
-	return time.Since(start)
-}
-
 func TestEveryRedirectIsFollowedAtOnce(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA, nodeB, nodeC, "d.test:1"}, func(t *testing.T, fx *fixture) {
@@ -135,4 +120,26 @@ func TestHintSurvivesFailureOfOtherNode(t *testing.T) {
 		}
 		checkEqual(t, "queries at the hinted node", countByNode(fx.requests(wire.OpQuery))[nodeC], 4)
 	})
+}
+
+func TestUnreachableHintIsDropped(t *testing.T) {
+	t.Parallel()
+	for name, notice := range map[string]string{"by an answer": "", "by a notice": "M nowhere.test:1 1999999999"} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA, nodeB})
+				if notice != "" {
+					fx.broadcast(nodeA, notice)
+					fx.broadcast(nodeB, notice)
+				} else {
+					fx.intercept(nodeA, times(2, wire.OpAcquire, action{reply: "M#1 nowhere.test:1 A k"}))
+				}
+				fx.release(fx.acquire(c, "k"))
+				time.Sleep(2 * time.Minute)
+				if n := len(fx.dialsTo("nowhere.test:1")); n > 40 {
+					t.Errorf("got %d dials to the unknown address, want at most 40", n)
+				}
+			})
+		})
+	}
 }

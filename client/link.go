@@ -2,14 +2,10 @@ package client
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"time"
-
-	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const (
@@ -21,8 +17,6 @@ const (
 	// maxExtraDials is the number of consecutive failed dials after which the extra link is
 	// dropped.
 	maxExtraDials = 5
-	// maxHellos limits the attempts to find a connection number that the server accepts.
-	maxHellos = 10
 )
 
 // link maintains a connection to one address.
@@ -176,81 +170,16 @@ func (l *link) dialError(ctx context.Context, err error) error {
 	return hideContextError(err)
 }
 
-// handshake runs the TLS handshake, if configured, and the hello.
-func (l *link) handshake(ctx context.Context, raw net.Conn) (*conn, error) {
-	sock := raw
-	if l.client.opts.tls != nil {
-		tlsConn := tls.Client(raw, l.tlsConfig())
-		if err := tlsConn.HandshakeContext(ctx); err != nil {
-			return nil, explainTLSError(err)
-		}
-		sock = tlsConn
+// drain marks the link's connection, if any, as draining. router.mu must be held.
+func (l *link) drain() {
+	if l.conn != nil {
+		l.conn.draining.Store(true)
 	}
-	cn := newConn(l, raw, sock)
-	err := cn.hello()
-	if l.client.opts.tls == nil {
-		err = explainCleartextError(err)
-	}
-	return cn, err
 }
 
-func (l *link) tlsConfig() *tls.Config {
-	config := l.client.opts.tls
-	if config.ServerName != "" || l.network == "unix" {
-		return config
-	}
-	config = config.Clone()
-	config.ServerName, _, _ = net.SplitHostPort(l.target)
-	return config
-}
-
-// hello identifies the client and records the server's role. The server only accepts a connection
-// number above all that it has seen from this client. Another connection may overtake this one, so
-// hello retries with a new number.
-func (cn *conn) hello() error {
-	for range maxHellos {
-		cn.number = cn.link.client.lastConnNumber.Add(1)
-		req := wire.Request{
-			Op: wire.OpHello, Client: []byte(cn.link.client.id), N: cn.number, AccessToken: cn.link.client.opts.accessToken,
-		}
-		if _, err := cn.sock.Write(wire.AppendRequest(nil, &req)); err != nil {
-			return err
-		}
-		r, err := cn.readHelloReply()
-		switch {
-		case err != nil:
-			return err
-		case r.Kind == wire.KindHello:
-			cn.active = r.Role == wire.RoleActive
-			cn.seenActive = cn.active
-			cn.generation = r.Generation
-			if !cn.active && string(r.Active) != "?" && string(r.Active) != "-" {
-				cn.notices = append(cn.notices, notice{addr: string(r.Active), generation: r.Generation})
-			}
-			return nil
-		case r.Code != wire.CodeClientInUse:
-			return &RefusedError{Op: wire.OpHello, Code: r.Code}
-		}
-	}
-	return fmt.Errorf("the server refused the hello %d times: %s", maxHellos, wire.CodeClientInUse)
-}
-
-func (cn *conn) readHelloReply() (r wire.Reply, err error) {
-	for {
-		line, ok := cn.in.next()
-		if !ok {
-			if err := cn.in.fill(); err != nil {
-				return r, err
-			}
-			continue
-		}
-		switch err := wire.ParseReply(line, &r); {
-		case err != nil:
-			return r, fmt.Errorf("%w: %q", err, line)
-		case r.Kind == wire.KindError && r.Op == 0:
-			return r, serverError(r.Text)
-		case r.Kind == wire.KindHello, r.Kind == wire.KindError && r.Op == wire.OpHello:
-			return r, nil
-		}
+// requestDial asks a link that is down to dial as soon as it may. router.mu must be held.
+func (l *link) requestDial() {
+	if l.conn == nil {
+		notify(l.dialRequest)
 	}
 }

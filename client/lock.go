@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -231,76 +229,8 @@ func (l *Lock) lose(reason error) error {
 	return lost
 }
 
-// Release ends the lock and releases it at the server. The lock has ended even if Release returns
-// an error, so there is no need to retry.
-//
-// If ctx has already ended, Release still sends the request and waits up to a second for the reply.
-// If ctx ends or 5 seconds pass without a reply, the client retries in the background until a
-// server replies, the lease expires or the client is closed.
-//
-// The error matches [ErrLost] if the lock was lost, even if only this request reveals that, and
-// [ErrReleased] if it was already released or detached. It matches [ErrUnavailable] or the
-// context's error if no reply has arrived yet.
-func (l *Lock) Release(ctx context.Context) error {
-	// Register before ending the lock, so that Close either finds the lock or waits for us.
-	l.client.inflight.Add(1)
-	defer l.client.endOp()
-	_ = l.Err() // ends an expired lock whose timer has not fired yet
-	if earlier := l.end(ErrReleased); earlier != nil {
-		l.releaseLost(ctx)
-		return fmt.Errorf("release %q: %w", l.key, earlier)
-	}
-	defer l.client.abandon(l.toAbandon)
-	return l.notHeldAsLost(l.client.release(ctx, l.key, l.token, time.Until(l.Deadline())))
-}
-
-// notHeldAsLost turns the NotHeldError of a release into a LostError.
-func (l *Lock) notHeldAsLost(err error) error {
-	if notHeld, ok := errors.AsType[*NotHeldError](err); ok {
-		l.client.count.lost.Add(1)
-		return fmt.Errorf("release %q: %w", l.key, &LostError{Key: l.key, Token: l.token, Reason: notHeld})
-	}
-	return err
-}
-
-// releaseLost cleans up after a lost lock. It abandons the acquire, and releases a lock that
-// expired only by the client's clock, because an unanswered renewal may have extended it.
-func (l *Lock) releaseLost(ctx context.Context) {
-	l.mu.Lock()
-	unreleased := l.needsRelease
-	l.needsRelease = false
-	var record *abandonedAcquire
-	if errors.Is(l.err, ErrLost) { // A cancel would release a detached lock.
-		record, l.toAbandon = l.toAbandon, nil
-	}
-	l.mu.Unlock()
-	l.client.abandon(record)
-	if !unreleased || l.client.beginOp() != nil {
-		return
-	}
-	defer l.client.endOp()
-	// The caller reports the loss, whatever the server replies.
-	_ = l.client.release(ctx, l.key, l.token, l.currentLease())
-}
-
-// releaseOnClose releases a lock on behalf of Close and logs a failure.
-func (l *Lock) releaseOnClose() {
-	if err := l.client.release(l.client.lifetime, l.key, l.token, 0); err != nil {
-		l.client.logFailedRelease(l.key, l.token, err)
-	}
-}
-
 // Detach ends the lock in this client without releasing it. The client stops renewing it, and
 // [Client.Close] does not release it. The server keeps the lock until its lease expires. Meanwhile
 // another process can take it over by passing the token to [Client.Keep] or [Client.Release].
 // Detach has no effect on a lock that has ended.
 func (l *Lock) Detach() { _ = l.end(ErrReleased) }
-
-// releaseAll releases all held locks concurrently.
-func (c *Client) releaseAll() {
-	for _, l := range c.locks.close() {
-		if l.end(fmt.Errorf("%w: %w", ErrReleased, ErrClosed)) == nil {
-			c.background(l.releaseOnClose)
-		}
-	}
-}

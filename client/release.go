@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -103,139 +101,70 @@ func (ic *idempotentCall) finishRelease(res *result) error {
 	return nil
 }
 
-const (
-	// recentWindow is how long the client remembers a release.
-	recentWindow = 5 * time.Second
-	// maxRecent is how many releases it remembers.
-	maxRecent = 1 << 16
-)
-
-// recentReleases remembers the latest releases for a replay. An active node that crashes may have
-// confirmed a release without replicating it.
-type recentReleases struct {
-	mu    sync.Mutex
-	ring  []pastRelease // grows up to maxRecent
-	first int
-	count int
-}
-
-type pastRelease struct {
-	key   string
-	token uint64
-	at    int64
-}
-
-func (r *recentReleases) add(key string, token uint64, now int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.trim(now)
-	if r.count == len(r.ring) {
-		r.grow()
+// Release ends the lock and releases it at the server. The lock has ended even if Release returns
+// an error, so there is no need to retry.
+//
+// If ctx has already ended, Release still sends the request and waits up to a second for the reply.
+// If ctx ends or 5 seconds pass without a reply, the client retries in the background until a
+// server replies, the lease expires or the client is closed.
+//
+// The error matches [ErrLost] if the lock was lost, even if only this request reveals that, and
+// [ErrReleased] if it was already released or detached. It matches [ErrUnavailable] or the
+// context's error if no reply has arrived yet.
+func (l *Lock) Release(ctx context.Context) error {
+	// Register before ending the lock, so that Close either finds the lock or waits for us.
+	l.client.inflight.Add(1)
+	defer l.client.endOp()
+	_ = l.Err() // ends an expired lock whose timer has not fired yet
+	if earlier := l.end(ErrReleased); earlier != nil {
+		l.releaseLost(ctx)
+		return fmt.Errorf("release %q: %w", l.key, earlier)
 	}
-	r.ring[(r.first+r.count)%len(r.ring)] = pastRelease{key, token, now}
-	r.count++
+	defer l.client.abandon(l.toAbandon)
+	return l.notHeldAsLost(l.client.release(ctx, l.key, l.token, time.Until(l.Deadline())))
 }
 
-// trim drops the releases that are older than recentWindow.
-func (r *recentReleases) trim(now int64) {
-	for r.count > 0 && now-r.ring[r.first].at > int64(recentWindow) {
-		r.dropOldest()
+// notHeldAsLost turns the NotHeldError of a release into a LostError.
+func (l *Lock) notHeldAsLost(err error) error {
+	if notHeld, ok := errors.AsType[*NotHeldError](err); ok {
+		l.client.count.lost.Add(1)
+		return fmt.Errorf("release %q: %w", l.key, &LostError{Key: l.key, Token: l.token, Reason: notHeld})
 	}
+	return err
 }
 
-func (r *recentReleases) dropOldest() {
-	r.ring[r.first] = pastRelease{}
-	r.first = (r.first + 1) % len(r.ring)
-	r.count--
-}
-
-// grow doubles the ring. At maxRecent it drops the oldest release instead.
-func (r *recentReleases) grow() {
-	if len(r.ring) >= maxRecent {
-		r.dropOldest()
+// releaseLost cleans up after a lost lock. It abandons the acquire, and releases a lock that
+// expired only by the client's clock, because an unanswered renewal may have extended it.
+func (l *Lock) releaseLost(ctx context.Context) {
+	l.mu.Lock()
+	unreleased := l.needsRelease
+	l.needsRelease = false
+	var record *abandonedAcquire
+	if errors.Is(l.err, ErrLost) { // A cancel would release a detached lock.
+		record, l.toAbandon = l.toAbandon, nil
+	}
+	l.mu.Unlock()
+	l.client.abandon(record)
+	if !unreleased || l.client.beginOp() != nil {
 		return
 	}
-	ring := make([]pastRelease, max(64, 2*len(r.ring)))
-	copied := copy(ring, r.ring[r.first:])
-	copy(ring[copied:], r.ring[:r.first])
-	r.ring, r.first = ring, 0
+	defer l.client.endOp()
+	// The caller reports the loss, whatever the server replies.
+	_ = l.client.release(ctx, l.key, l.token, l.currentLease())
 }
 
-// list returns the releases, oldest first.
-func (r *recentReleases) list(now int64) []pastRelease {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.trim(now)
-	list := make([]pastRelease, r.count)
-	for i := range list {
-		list[i] = r.ring[(r.first+i)%len(r.ring)]
-	}
-	return list
-}
-
-// A replay sends its releases in batches, with a pause in between. There can be tens of thousands,
-// and new requests must not queue behind them.
-const (
-	replayBatch = 64
-	replayPause = time.Millisecond
-)
-
-// startReplay sends a new active node the requests that it may have missed: cancellations of
-// abandoned acquires, and recent releases. Repeating a release is harmless, because a token
-// releases only its own grant.
-func (c *Client) startReplay(cn *conn, change uint64) {
-	c.goroutines.Go(func() {
-		if c.cancelAbandoned(cn) == nil && c.replayReleases(cn) && cn.barrier() {
-			c.router.replayDone(change)
-		}
-	})
-}
-
-// replayReleases sends the recent releases and reports whether it sent them all. The newest go
-// first, because they are the most likely to be missing.
-func (c *Client) replayReleases(cn *conn) bool {
-	list := c.recent.list(c.now())
-	for i, past := range slices.Backward(list) {
-		if done := len(list) - 1 - i; done > 0 && done%replayBatch == 0 && !cn.pause(replayPause) {
-			return false
-		}
-		req := wire.Request{Op: wire.OpRelease, Tag: c.newTag(), Token: past.token, Key: []byte(past.key)}
-		if cn.post(c.lifetime, &req, nil) != nil {
-			return false
+// releaseAll releases all held locks concurrently.
+func (c *Client) releaseAll() {
+	for _, l := range c.locks.close() {
+		if l.end(fmt.Errorf("%w: %w", ErrReleased, ErrClosed)) == nil {
+			c.background(l.releaseOnClose)
 		}
 	}
-	return true
 }
 
-// pause waits for d and reports whether the connection is still in use.
-func (cn *conn) pause(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return !cn.draining.Load()
-	case <-cn.closed:
-		return false
+// releaseOnClose releases a lock on behalf of Close and logs a failure.
+func (l *Lock) releaseOnClose() {
+	if err := l.client.release(l.client.lifetime, l.key, l.token, 0); err != nil {
+		l.client.logFailedRelease(l.key, l.token, err)
 	}
-}
-
-// barrier waits until the server has executed all requests sent so far, and reports whether it has.
-// It cancels an acquire that never existed, which needs no access right and is answered in order. A
-// ping would not do, because a server answers pings even while it buffers or redirects other
-// requests.
-func (cn *conn) barrier() bool {
-	c := cn.link.client
-	cl := c.newCall(wire.OpCancel, c.newTag(), "-")
-	defer c.freeCall(cl)
-	cl.req.Target = cl.req.Tag
-	cl.sent = c.now()
-	cl.deadline = cl.sent + int64(releaseTimeout)
-	if cn.send(c.lifetime, cl, nil) != nil {
-		return false
-	}
-	if _, err := cl.wait(c.lifetime, nil); err != nil {
-		cn.forget(cl)
-		return false
-	}
-	return cl.result.err == nil && !cl.result.isRetryable()
 }

@@ -185,54 +185,6 @@ func TestConcurrentReleasesAreSafe(t *testing.T) {
 	})
 }
 
-// The old active node confirms a release that the new one never learns of.
-func TestReleasesAreReplayedAfterFailover(t *testing.T) {
-	t.Parallel()
-	for name, move := range map[string]func(fx *fixture){
-		"by notice": func(fx *fixture) { fx.activate(nodeB) },
-		"by a crash": func(fx *fixture) {
-			fx.activateSilently(nodeB)
-			fx.stop(nodeA)
-			fx.reset(nodeB)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
-				c := fx.client([]string{nodeA, nodeB})
-				lock := fx.acquire(c, "k", client.WithLease(10*time.Minute))
-				fx.intercept(nodeA, func(_ *session, r *wire.Request) action {
-					if r.Op == wire.OpRelease {
-						return action{reply: fmt.Sprintf("R#%d %d k", r.Tag, r.Token)}
-					}
-					return action{}
-				})
-				fx.release(lock)
-				time.Sleep(3 * time.Second)
-				if token, _ := fx.holder("k"); token != lock.Token() {
-					t.Fatal("the key is free before the failover, want it held")
-				}
-				move(fx)
-				time.Sleep(4 * time.Second)
-				fx.checkIdle("after the failover")
-			})
-		})
-	}
-}
-
-func TestOldReleasesAreNotReplayed(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
-		c := fx.client([]string{nodeA, nodeB})
-		for i := range 100 {
-			fx.release(fx.acquire(c, fmt.Sprint(i)))
-		}
-		time.Sleep(time.Minute)
-		fx.activate(nodeB)
-		time.Sleep(time.Minute)
-		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 100)
-	})
-}
-
 // The lock's timer may not have fired yet, and the first attempt is lost with its connection.
 func TestReleaseAfterDeadlineReportsLoss(t *testing.T) {
 	t.Parallel()
@@ -272,22 +224,6 @@ func TestReleaseIsRetriedUntilLeaseExpires(t *testing.T) {
 	})
 }
 
-func TestCloseDoesNotWaitForTimedOutRelease(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		fx.allowLeftovers = true
-		c := fx.client([]string{nodeA})
-		lock := fx.acquire(c, "k", client.WithLease(time.Hour))
-		fx.stop(nodeA)
-		checkIs(t, lock.Release(t.Context()), client.ErrUnavailable)
-		start := time.Now()
-		_ = c.Close(t.Context())
-		if waited := time.Since(start); waited > time.Second {
-			t.Errorf("took %s, want at most 1s", waited)
-		}
-	})
-}
-
 func TestReleaseThatOutlastsLeaseFailsOnce(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -297,5 +233,59 @@ func TestReleaseThatOutlastsLeaseFailsOnce(t *testing.T) {
 		checkIs(t, lock.Release(t.Context()), client.ErrUnavailable)
 		time.Sleep(time.Second)
 		checkEqual(t, "calls without a server", c.Stats().Unavailable, 1)
+	})
+}
+
+func TestNotHeldMeansReleasedOnlyAfterUnansweredAttempt(t *testing.T) {
+	t.Parallel()
+	moved := redirecting(nodeA)
+	for name, test := range map[string]struct {
+		responses []response
+		want      error
+	}{
+		"redirected":           {[]response{moved, served}, client.ErrNotHeld},
+		"redirected twice":     {[]response{moved, moved, served}, client.ErrNotHeld},
+		"not ready":            {[]response{notReady, served}, client.ErrNotHeld},
+		"no reply":             {[]response{replyLost, served}, nil},
+		"no reply, redirected": {[]response{replyLost, moved, served}, nil},
+		"redirected, reset":    {[]response{moved, resetAfter, served}, nil},
+		"reset, not ready":     {[]response{resetAfter, notReady, served}, nil},
+		"reset, denied":        {[]response{resetAfter, denied}, client.ErrRefused},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				lock := fx.acquire(c, "k")
+				fx.free("k")
+				fx.intercept("", sequence(wire.OpRelease, test.responses...))
+				err := lock.Release(t.Context())
+				checkIs(t, err, test.want)
+				checkEqual(t, "reported as lost", errors.Is(err, client.ErrLost), test.want == client.ErrNotHeld)
+				checkEqual(t, "counted as lost", c.Stats().Lost == 1, test.want == client.ErrNotHeld)
+				checkEqual(t, "counted as released", c.Stats().Released == 1, test.want == nil)
+
+				fx.hold("k", time.Minute)
+				fx.intercept("", sequence(wire.OpRelease, test.responses...))
+				checkIs(t, c.Release(t.Context(), "k", lock.Token()), test.want)
+				fx.free("k")
+			})
+		})
+	}
+}
+
+// An unanswered renewal may have extended the lease at the server.
+func TestLocallyExpiredLockIsReleasedOnce(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		lock := fx.acquire(fx.client([]string{nodeA}), "k")
+		fx.intercept("", sequence(wire.OpKeep, replyLost))
+		awaitEnd(t, lock)
+		token, _ := fx.holder("k")
+		checkEqual(t, "holder at the server", token, lock.Token())
+		for range 2 {
+			checkIs(t, lock.Release(t.Context()), client.ErrLeaseOver)
+			fx.checkIdle("after the release")
+		}
+		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 1)
 	})
 }

@@ -243,3 +243,22 @@ func (l *Lock) loseIfNotHeld(err error) error {
 	}
 	return err
 }
+
+// Keep renews the lock that token holds so that it expires after lease from now, even if another
+// process acquired it. The token does not change. For a lock of this client use [Lock.Keep], which
+// also updates [Lock.Deadline]. The lease must be positive and is rounded up to whole milliseconds.
+//
+// The error matches [ErrNotHeld] if the token does not hold the key, and also [ErrTaken] if another
+// token does. After [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error, the lease
+// may or may not have changed.
+func (c *Client) Keep(ctx context.Context, key string, token uint64, lease time.Duration) error {
+	lease, err := wireDuration("lease", lease)
+	if err == nil {
+		ic := idempotentCall{op: wire.OpKeep, key: key, token: token, lease: lease, client: c}
+		_, err = ic.runAsOp(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("keep %q: %w", key, err)
+	}
+	return nil
+}

@@ -1,13 +1,10 @@
 package client_test
 
 import (
-	"context"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 func TestStatsCountOperations(t *testing.T) {
@@ -48,61 +45,5 @@ func TestStatsCountActiveServers(t *testing.T) {
 		fx.reset(nodeB)
 		time.Sleep(5 * time.Second)
 		checkEqual(t, "active servers after the split", c.Stats().Active, 2)
-	})
-}
-
-func TestManyCallersShareConnections(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c := fx.client([]string{nodeA})
-		fx.hold("k", time.Hour)
-		ctx, cancel := context.WithCancel(t.Context())
-		var got []<-chan result
-		for range 500 {
-			got = append(got, fx.acquireAsync(ctx, c, "k"))
-		}
-		fx.checkWaiters("k", 500)
-		checkEqual(t, "dials", len(fx.allDials()), 2)
-		cancel()
-		for _, one := range got {
-			checkIs(t, await(t, one).err, context.Canceled)
-		}
-		fx.checkWaiters("k", 0)
-		fx.free("k")
-	})
-}
-
-func TestCallsReturnByDeadlineWhenBuffersAreFull(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		stuck := make(chan struct{})
-		c := fx.client([]string{nodeA})
-		fx.intercept("", func(*session, *wire.Request) action {
-			<-stuck
-			return action{}
-		})
-		start := time.Now()
-		ctx := fx.timeout(4 * time.Second)
-		const callers = 3000
-		done := make(chan error, callers)
-		key := strings.Repeat("k", wire.MaxKey)
-		for range callers {
-			go func() {
-				_, err := c.Query(ctx, key)
-				done <- err
-			}()
-		}
-		for range callers {
-			if err := <-done; err == nil {
-				t.Error("a query succeeded, want an error")
-			}
-		}
-		if took := time.Since(start); took > 5*time.Second {
-			t.Errorf("took %s, want at most 5s", took)
-		}
-		close(stuck)
-		fx.intercept("", nil)
-		time.Sleep(time.Minute)
-		fx.release(fx.acquire(c, "k"))
 	})
 }

@@ -150,23 +150,6 @@ func TestWaiterGetsFullTimeoutInEveryOutage(t *testing.T) {
 	})
 }
 
-func TestSilentConnectionIsClosedAtPingTimeout(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
-		fx.client([]string{nodeA, nodeB}, client.WithPing(time.Second, 2500*time.Millisecond))
-		for range 2 {
-			l := fx.openLinks(nodeA)[0]
-			time.Sleep(3500 * time.Millisecond)
-			l.blackhole()
-			time.Sleep(3*time.Second - 1)
-			checkEqual(t, "closed before the timeout", l.client.isClosed(), false)
-			time.Sleep(time.Nanosecond)
-			synctest.Wait()
-			checkEqual(t, "closed at the timeout", l.client.isClosed(), true)
-		}
-	})
-}
-
 func TestImmediateRedialHappensOnceIn3Seconds(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
@@ -226,14 +209,5 @@ func TestUnansweredRenewalIsRetriedAfterSixthOfShortLease(t *testing.T) {
 		lock, start := fx.acquire(fx.client([]string{nodeA}), "k", client.WithLease(600*time.Millisecond)), time.Now()
 		time.Sleep(400 * time.Millisecond)
 		checkEqual(t, "deadline", lock.Deadline().Sub(start), 900*time.Millisecond)
-	})
-}
-
-func TestPingTimesMayBeOneMillisecond(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		fx.client([]string{nodeA}, client.WithPing(time.Millisecond, time.Millisecond))
-		time.Sleep(3500 * time.Microsecond)
-		checkEqual(t, "pings on two connections", len(fx.requests(wire.OpPing)), 6)
 	})
 }

@@ -66,33 +66,6 @@ func TestUnavailableIsReturnedAfterConfiguredTime(t *testing.T) {
 	}
 }
 
-// operations returns the operations that WithUnavailableAfter applies to, by name.
-func operations() map[string]func(context.Context, *client.Client) error {
-	return map[string]func(context.Context, *client.Client) error{
-		"acquire": func(ctx context.Context, c *client.Client) error {
-			_, err := c.Acquire(ctx, "k")
-			return err
-		},
-		"try": func(ctx context.Context, c *client.Client) error {
-			_, err := c.TryAcquire(ctx, "k")
-			return err
-		},
-		"query": func(ctx context.Context, c *client.Client) error {
-			_, err := c.Query(ctx, "k")
-			return err
-		},
-		"keep": func(ctx context.Context, c *client.Client) error {
-			return c.Keep(ctx, "k", 5, time.Second)
-		},
-	}
-}
-
-func (n *fakeNet) allDials() []dialRecord {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return append([]dialRecord(nil), n.dials...)
-}
-
 func TestCallsSurviveRestart(t *testing.T) {
 	t.Parallel()
 	for name, call := range operations() {
@@ -223,5 +196,17 @@ func TestUnavailableIsReturnedExactlyAtTimeout(t *testing.T) {
 		_, err := fx.client([]string{nodeA}, client.WithUnavailableAfter(timeout)).Query(t.Context(), "k")
 		checkIs(t, err, client.ErrUnavailable)
 		checkEqual(t, "duration of the query", time.Since(start), timeout)
+	})
+}
+
+func TestServerThatResetsEveryAcquireIsUnavailable(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.intercept("", sequence(wire.OpAcquire, withAction(action{resetBefore: true})))
+		ctx := fx.timeout(6 * time.Second)
+		_, err := c.Acquire(ctx, "k")
+		checkIs(t, err, client.ErrUnavailable)
+		checkEqual(t, "ended by the context", errors.Is(err, context.DeadlineExceeded), false)
 	})
 }

@@ -238,3 +238,28 @@ func (c *cluster) requests(op wire.Op) (found []request) {
 	}
 	return found
 }
+
+// linkOf returns the connection on which a request arrived.
+func linkOf(a request) *fakeLink { return a.session.link }
+
+// countByNode counts the requests with a key at each node, except cancels.
+func countByNode(requests []request) map[string]int {
+	used := make(map[string]int)
+	for _, a := range requests {
+		if len(a.Key) > 0 && a.Op != wire.OpCancel {
+			used[a.session.node.addr]++
+		}
+	}
+	return used
+}
+
+// countByLink counts the requests with a key on each connection.
+func countByLink(requests []request) map[int]int {
+	used := make(map[int]int)
+	for _, a := range requests {
+		if len(a.Key) > 0 {
+			used[a.session.link.index]++
+		}
+	}
+	return used
+}

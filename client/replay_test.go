@@ -2,10 +2,12 @@ package client_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -58,16 +60,6 @@ func TestInterruptedReplayRestartsUntilComplete(t *testing.T) {
 			})
 		})
 	}
-}
-
-// refuseAllAsNotReady is the hook of a node that answers only hellos, pings and X.
-func refuseAllAsNotReady(_ *session, r *wire.Request) action {
-	if len(r.Key) == 0 {
-		return action{}
-	}
-	return action{reply: formatReply(&wire.Reply{
-		Kind: wire.KindError, Code: wire.CodeNotReady, Tag: r.Tag, Op: r.Op, Target: r.Target, Key: r.Key,
-	})}
 }
 
 func TestAllRecentReleasesAreReplayedAfterEveryFailover(t *testing.T) {
@@ -135,5 +127,116 @@ func TestReplayStartsWhenStandbyExecutesRequest(t *testing.T) {
 		fx.timeQuery(c)
 		synctest.Wait()
 		checkEqual(t, "releases at the new active", countByNode(fx.requests(wire.OpRelease))[nodeB], 1)
+	})
+}
+
+// A reply that the node decided while it was active does not show that it is active again.
+func TestLateReplyOfOldActiveDoesNotPreventReplay(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		lock := fx.acquire(c, "k", client.WithLease(10*time.Minute))
+		fx.intercept(nodeA, func(_ *session, r *wire.Request) action {
+			switch r.Op {
+			case wire.OpRelease:
+				return action{reply: fmt.Sprintf("R#%d %d k", r.Tag, r.Token)}
+			case wire.OpQuery:
+				return action{delay: 100 * time.Millisecond}
+			}
+			return action{}
+		})
+		fx.release(lock)
+		queried := make(chan error, 1)
+		go func() {
+			_, err := c.Query(t.Context(), "other")
+			queried <- err
+		}()
+		synctest.Wait()
+		fx.activateSilently(nodeB)
+		fx.broadcast(nodeA, fmt.Sprintf("M %s %d", nodeB, fx.generation))
+		time.Sleep(200 * time.Millisecond)
+		if err := <-queried; err != nil {
+			t.Errorf("query: %v", err)
+		}
+		fx.broadcast(nodeB, fmt.Sprintf("M %s %d", nodeB, fx.generation))
+		time.Sleep(4 * time.Second)
+		fx.checkIdle("after the failover")
+	})
+}
+
+func TestReplayDoesNotDelayNewRequests(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		const pairs = 1000
+		var last uint64
+		for range pairs {
+			lock := fx.acquire(c, "k")
+			last = lock.Token()
+			fx.release(lock)
+		}
+		before := len(fx.requests(0))
+		fx.activate(nodeB)
+		synctest.Wait()
+		fx.release(fx.acquire(c, "k"))
+		at := fx.requests(0)[before:]
+		if first := at[slices.IndexFunc(at, func(a request) bool { return a.Op == wire.OpRelease })]; first.Token != last {
+			t.Errorf("the replay starts with token %d, want the latest, %d", first.Token, last)
+		}
+		if n := slices.IndexFunc(at, func(a request) bool { return a.Op == wire.OpAcquire }); n > pairs/10 {
+			t.Errorf("the next acquire came after %d other requests, want at most %d", n, pairs/10)
+		}
+		time.Sleep(time.Second)
+		if n := len(fx.requests(wire.OpRelease)); n != 2*pairs+1 {
+			t.Errorf("got %d releases, want %d", n, 2*pairs+1)
+		}
+	})
+}
+
+// The old active node confirms a release that the new one never learns of.
+func TestReleasesAreReplayedAfterFailover(t *testing.T) {
+	t.Parallel()
+	for name, move := range map[string]func(fx *fixture){
+		"by notice": func(fx *fixture) { fx.activate(nodeB) },
+		"by a crash": func(fx *fixture) {
+			fx.activateSilently(nodeB)
+			fx.stop(nodeA)
+			fx.reset(nodeB)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA, nodeB})
+				lock := fx.acquire(c, "k", client.WithLease(10*time.Minute))
+				fx.intercept(nodeA, func(_ *session, r *wire.Request) action {
+					if r.Op == wire.OpRelease {
+						return action{reply: fmt.Sprintf("R#%d %d k", r.Tag, r.Token)}
+					}
+					return action{}
+				})
+				fx.release(lock)
+				time.Sleep(3 * time.Second)
+				if token, _ := fx.holder("k"); token != lock.Token() {
+					t.Fatal("the key is free before the failover, want it held")
+				}
+				move(fx)
+				time.Sleep(4 * time.Second)
+				fx.checkIdle("after the failover")
+			})
+		})
+	}
+}
+
+func TestOldReleasesAreNotReplayed(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		for i := range 100 {
+			fx.release(fx.acquire(c, fmt.Sprint(i)))
+		}
+		time.Sleep(time.Minute)
+		fx.activate(nodeB)
+		time.Sleep(time.Minute)
+		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 100)
 	})
 }

@@ -147,10 +147,6 @@ func TestNextLockOfKeyIsRenewedAfterLoss(t *testing.T) {
 	})
 }
 
-func refusal(r *wire.Request, code wire.Code) string {
-	return formatReply(&wire.Reply{Kind: wire.KindError, Tag: r.Tag, Op: r.Op, Code: code, Key: r.Key})
-}
-
 func TestNotHeldOnRenewalLosesLock(t *testing.T) {
 	t.Parallel()
 	for _, taken := range []bool{false, true} {
@@ -205,24 +201,6 @@ func TestHoldersSurviveRestart(t *testing.T) {
 	})
 }
 
-// The server may have applied the shorter lease.
-func TestUnansweredShorterKeepTriggersRenewal(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c := fx.client([]string{nodeA})
-		lock := fx.acquire(c, "k", client.WithLease(time.Minute))
-		time.Sleep(time.Second)
-		fx.intercept("", times(1, wire.OpKeep, action{ignore: true}))
-		ctx := fx.timeout(100 * time.Millisecond)
-		checkIs(t, lock.Keep(ctx, 10*time.Second), context.DeadlineExceeded)
-		time.Sleep(15 * time.Second)
-		if err := lock.Err(); err != nil {
-			t.Errorf("the lock ended with %v after %d renewals", err, len(fx.requests(wire.OpKeep)))
-		}
-		fx.release(lock)
-	})
-}
-
 // The monotonic clock stood still, so the deadlines of the locks cannot be trusted.
 func TestSuspensionRenewsAllLocks(t *testing.T) {
 	t.Parallel()
@@ -256,5 +234,20 @@ func TestEachSuspensionOverOneSecondRenewsOnce(t *testing.T) {
 			time.Sleep(11 * time.Second)
 			checkEqual(t, "renewals", len(fx.requests(wire.OpKeep)), want)
 		}
+	})
+}
+
+// The server's max_lease may have been lowered, and frequent retries would not change that.
+func TestRefusedRenewalBacksOff(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(time.Hour))
+		fx.intercept("", sequence(wire.OpKeep, refusing(wire.CodeBadLease)))
+		time.Sleep(50 * time.Minute)
+		if n := len(fx.requests(wire.OpKeep)); n > 1000 {
+			t.Errorf("got %d renewals in 50 minutes, want at most 1000", n)
+		}
+		fx.release(lock)
 	})
 }

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -50,62 +51,6 @@ func TestLockEndsOnceWithOneReason(t *testing.T) {
 	}
 }
 
-func TestKeepAnsweredAfterReleaseDoesNotReviveLock(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		lock := fx.acquire(fx.client([]string{nodeA}), "k")
-		deadline := lock.Deadline()
-		fx.intercept("", once(wire.OpKeep, action{delay: time.Second / 2}))
-		time.AfterFunc(time.Second/4, func() { fx.release(lock) })
-		checkIs(t, lock.Keep(t.Context(), time.Hour), client.ErrReleased)
-		checkEqual(t, "change of the deadline", lock.Deadline().Sub(deadline), 0)
-		checkIs(t, context.Cause(lock.Context()), client.ErrReleased)
-	})
-}
-
-func TestCancelledKeepDoesNotReorderOthers(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		lock, start := fx.acquire(fx.client([]string{nodeA}), "k"), time.Now()
-		fx.intercept("", once(wire.OpKeep, action{delay: time.Second / 2}))
-		go func() { checkIs(t, lock.Keep(t.Context(), time.Hour), nil) }()
-		synctest.Wait()
-		checkIs(t, lock.Keep(fx.timeout(time.Second/4), time.Second), context.DeadlineExceeded)
-		mustKeep(t, lock, time.Minute)
-		checkEqual(t, "deadline", lock.Deadline().Sub(start), time.Minute+time.Second/2)
-	})
-}
-
-func TestSecondCloseWaitsForFirstOrOwnContext(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c, start := fx.client([]string{nodeA}), time.Now()
-		fx.acquire(c, "k")
-		fx.intercept("", once(wire.OpRelease, action{delay: time.Second / 2}))
-		go func() { checkIs(t, c.Close(t.Context()), nil) }()
-		synctest.Wait()
-		checkIs(t, c.Close(fx.timeout(time.Second/4)), context.DeadlineExceeded)
-		checkIs(t, c.Close(t.Context()), nil)
-		checkEqual(t, "duration of Close", time.Since(start), time.Second/2)
-	})
-}
-
-func TestAcquireCancelledDuringCloseSendsOneCancel(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c := fx.client([]string{nodeA})
-		fx.hold("k", time.Minute)
-		ctx, cancel := context.WithCancel(t.Context())
-		got := fx.acquireAsync(ctx, c, "k")
-		time.Sleep(time.Second)
-		cancel()
-		checkIs(t, c.Close(t.Context()), nil)
-		checkEqual(t, "lock", await(t, got).lock, nil)
-		checkEqual(t, "cancels", len(fx.requests(wire.OpCancel)), 1)
-		fx.free("k")
-	})
-}
-
 // New locks share one timer, which must start again for each batch.
 func TestLocksThatShareTimerExpireOnTime(t *testing.T) {
 	t.Parallel()
@@ -126,5 +71,65 @@ func TestLocksThatShareTimerExpireOnTime(t *testing.T) {
 				synctest.Wait()
 			}
 		}
+	})
+}
+
+func TestDetachedLockCanBeKeptAndReleasedByToken(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		one, two := fx.client([]string{nodeA}), fx.client([]string{nodeA})
+		fx.history.allowForeignTokens = true
+		lock := fx.acquire(one, "k")
+		lock.Detach()
+		<-lock.Done()
+		checkIs(t, lock.Err(), client.ErrReleased)
+		if err := one.Close(t.Context()); err != nil {
+			t.Errorf("closing: %v", err)
+		}
+		if err := two.Keep(t.Context(), "k", lock.Token(), time.Minute); err != nil {
+			t.Errorf("keeping by token: %v", err)
+		}
+		time.Sleep(50 * time.Second)
+		if token, _ := fx.holder("k"); token != lock.Token() {
+			t.Errorf("got holder %d, want %d", token, lock.Token())
+		}
+		if err := two.Release(t.Context(), "k", lock.Token()); err != nil {
+			t.Errorf("releasing by token: %v", err)
+		}
+	})
+}
+
+func TestErrReportsExpiryBeforeTimerFires(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		held := 0
+		for range 200 {
+			lock := fx.acquire(c, "k", client.WithLease(time.Second), client.WithoutRenewal())
+			time.Sleep(time.Until(lock.Deadline()))
+			if lock.Err() == nil {
+				held++
+			}
+			_ = lock.Release(t.Context())
+		}
+		checkEqual(t, "locks still held at their deadline", held, 0)
+	})
+}
+
+func TestReleaseOfLostLockReportsLoss(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(time.Second), client.WithoutRenewal())
+		<-lock.Done()
+		other := fx.acquire(c, "k")
+		err := lock.Release(t.Context())
+		if !errors.Is(err, client.ErrLost) && !errors.Is(err, client.ErrNotHeld) {
+			t.Errorf("got %v, want ErrLost or ErrNotHeld", err)
+		}
+		if other.Err() != nil {
+			t.Errorf("the next holder lost its lock: %v", other.Err())
+		}
+		fx.release(other)
 	})
 }

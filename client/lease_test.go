@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -133,20 +132,109 @@ func TestGrantThatExpiredInTransitIsNotHeld(t *testing.T) {
 	})
 }
 
-func TestReleaseOfLostLockReportsLoss(t *testing.T) {
+// A process that was paused while it waited would otherwise work alongside the next holder.
+func TestExpiredGrantIsNotReturned(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		c := fx.client([]string{nodeA})
-		lock := fx.acquire(c, "k", client.WithLease(time.Second), client.WithoutRenewal())
-		<-lock.Done()
-		other := fx.acquire(c, "k")
-		err := lock.Release(t.Context())
-		if !errors.Is(err, client.ErrLost) && !errors.Is(err, client.ErrNotHeld) {
-			t.Errorf("got %v, want ErrLost or ErrNotHeld", err)
+		fx.hold("k", time.Hour)
+		got := fx.acquireAsync(t.Context(), c, "k", client.WithLease(time.Second))
+		for _, l := range fx.openLinks(nodeA) {
+			l.down.setDelay(3 * time.Second)
 		}
-		if other.Err() != nil {
-			t.Errorf("the next holder lost its lock: %v", other.Err())
+		fx.free("k")
+		synctest.Wait()
+		for _, l := range fx.openLinks(nodeA) {
+			l.down.setDelay(0)
 		}
-		fx.release(other)
+		time.Sleep(2 * time.Second)
+		next := fx.hold("k", 10*time.Second)
+		time.Sleep(5 * time.Second)
+		checkPending(t, got)
+		lock := fx.awaitGrant(got)
+		if token, _ := fx.holder("k"); lock.Token() <= next || token != lock.Token() {
+			t.Errorf("got token %d, want the server's %d, greater than %d", lock.Token(), token, next)
+		}
+		fx.release(lock)
 	})
+}
+
+func TestCancelDuringConfirmationReleasesGrant(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", 3*time.Second)
+		ctx, cancel := context.WithCancel(t.Context())
+		got := fx.acquireAsync(ctx, c, "k", client.WithLease(5*time.Second))
+		fx.intercept("", once(wire.OpKeep, action{delay: 500 * time.Millisecond}))
+		time.Sleep(3100 * time.Millisecond)
+		checkPending(t, got)
+		cancel()
+		checkIs(t, await(t, got).err, context.Canceled)
+		if token, _ := fx.holder("k"); token != 0 {
+			t.Errorf("got holder %d, want none", token)
+		}
+	})
+}
+
+// A try never queues, so the client must count its lease from the request.
+func TestLateReplyToTryDoesNotExtendLease(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		for _, l := range fx.openLinks(nodeA) {
+			l.down.setDelay(2 * time.Second)
+		}
+		lock, err := c.TryAcquire(t.Context(), "k", client.WithLease(1500*time.Millisecond))
+		if err != nil {
+			t.Fatalf("acquire: %v", err)
+		}
+		if token, _ := fx.holder("k"); token == 0 && lock.Err() == nil {
+			t.Errorf("the lock has %s left, but has expired at the server", time.Until(lock.Deadline()))
+		}
+		_ = lock.Release(t.Context())
+	})
+}
+
+func TestAcquireContinuesAfterExpiredGrant(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		time.Sleep(time.Second)
+		fx.hold("k", 3*time.Second)
+		fx.intercept("", sequence(wire.OpKeep, refusing(wire.CodeNotHeld), served))
+		fx.acquire(c, "k", client.WithLease(2*time.Second), client.WithWait(10*time.Second))
+		checkEqual(t, "second wait", fx.requests(wire.OpAcquire)[1].Wait, 7*time.Second)
+	})
+}
+
+// The lease began between the last answered request and the grant.
+func TestGrantAfterSilenceIsRenewedOrConfirmed(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for _, test := range []struct {
+		held, returns time.Duration
+		keeps         int
+	}{
+		{400 * ms, 400 * ms, 0},
+		{401 * ms, 401 * ms, 1},
+		{2000 * ms, 2000 * ms, 1},
+		{2001 * ms, 2101 * ms, 1},
+		{4300 * ms, 4300 * ms, 0}, // after the first ping
+		{9300 * ms, 9300 * ms, 0}, // after the second
+	} {
+		t.Run(test.held.String(), func(t *testing.T) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				time.Sleep(time.Second)
+				start := time.Now()
+				fx.hold("k", test.held)
+				fx.intercept("", sequence(wire.OpKeep, withAction(action{delay: 100 * ms})))
+				fx.acquire(c, "k", client.WithLease(4*time.Second), client.WithoutRenewal())
+				checkEqual(t, "duration of the acquire", time.Since(start), test.returns)
+				time.Sleep(time.Second)
+				checkEqual(t, "renewals", len(fx.requests(wire.OpKeep)), test.keeps)
+			})
+		})
+	}
 }

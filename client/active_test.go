@@ -227,3 +227,53 @@ func TestWaiterStaysWhenOlderActiveConnects(t *testing.T) {
 		checkEqual(t, "acquires sent", len(fx.requests(wire.OpAcquire)), 1)
 	})
 }
+
+func TestOlderActiveIsUsedAlthoughStandbyIsConnected(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, fx *fixture) {
+		fx.splitOff(nodeB, fx.generation+10)
+		c := fx.client([]string{nodeA, nodeB, nodeC})
+		fx.release(fx.acquire(c, "k"))
+		fx.stop(nodeB)
+		retryUntilGranted(t, fx, c)
+	})
+}
+
+// The reported node is reachable, but is a standby.
+func TestFalseReportOfNewerGenerationExpires(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB, nodeC}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB, nodeC})
+		fx.broadcast(nodeC, fmt.Sprintf("M %s %d", nodeB, fx.generation+10))
+		synctest.Wait()
+		retryUntilGranted(t, fx, c)
+	})
+}
+
+// The node with the newer generation never returns.
+func TestOneLiveNodeIsEnough(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		fx.splitOff(nodeB, fx.generation+10)
+		c := fx.client([]string{nodeA, nodeB})
+		fx.release(fx.acquire(c, "k"))
+		fx.stop(nodeB)
+		time.Sleep(20 * time.Second)
+		fx.release(fx.acquire(c, "k"))
+		if used := countByNode(fx.requests(0)); used[nodeA] != 2 || used[nodeB] != 2 {
+			t.Errorf("requests by node: got %v, want 2 at each", used)
+		}
+	})
+}
+
+// retryUntilGranted retries an acquire for longer than any failover should take.
+func retryUntilGranted(t *testing.T, fx *fixture, c *client.Client) {
+	t.Helper()
+	for start := time.Now(); time.Since(start) < 2*time.Minute; time.Sleep(time.Second) {
+		if lock, err := c.TryAcquire(t.Context(), "k"); err == nil {
+			fx.release(lock)
+			return
+		}
+	}
+	t.Error("nothing was granted in 2 minutes, though one node is active")
+}

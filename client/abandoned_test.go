@@ -119,3 +119,34 @@ func TestAbandonedAcquiresAreCancelledAgainAfterReset(t *testing.T) {
 		fx.checkIdle("after the partition")
 	})
 }
+
+// Node A is partitioned right after the grant. It becomes active again when the same acquire has
+// finished at node B.
+func TestUnseenGrantOfPartitionedNodeIsCancelled(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		fx.allowLeftovers = true
+		c := fx.client([]string{nodeA, nodeB})
+		fx.intercept(nodeA, times(1, wire.OpAcquire, action{resetAfter: true}))
+		fx.net.setDialMode(nodeA, dialRefused)
+		got := fx.acquireAsync(t.Context(), c, "k")
+		generation := fx.generation + 10
+		fx.splitOff(nodeB, generation)
+		fx.broadcast(nodeB, fmt.Sprintf("M %s %d", nodeB, generation))
+		lock := fx.awaitGrant(got)
+		if token, _ := fx.holder("k"); token == 0 || token == lock.Token() {
+			t.Fatalf("got token %d at the partitioned node and %d at the client, want two different grants", token, lock.Token())
+		}
+		fx.release(lock)
+		fx.start(nodeA)
+		fx.locked(func() {
+			fx.nodes[nodeB].splitGeneration = 0
+			fx.generation += 20
+		})
+		fx.broadcast(nodeB, fmt.Sprintf("M %s %d", nodeA, fx.generation))
+		time.Sleep(10 * time.Second)
+		if token, _ := fx.holder("k"); token != 0 {
+			t.Errorf("got holder %d, want none", token)
+		}
+	})
+}

@@ -159,24 +159,3 @@ func (p *serverPicker) stopReason(ctx context.Context, c *Client) error {
 	}
 	return nil
 }
-
-// unavailable returns an error with the last failure of each address.
-func (r *router) unavailable() *UnavailableError {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var e UnavailableError
-	for _, l := range r.links() {
-		err := l.err
-		if err == nil {
-			err = errLate
-		}
-		if same := len(e.Addrs) - 1; same >= 0 && e.Addrs[same].Addr == l.addr {
-			if e.Addrs[same].Err == errNotConnected {
-				e.Addrs[same].Err = err
-			}
-			continue // the second connection to a single address
-		}
-		e.Addrs = append(e.Addrs, AddrError{Addr: l.addr, Err: err})
-	}
-	return &e
-}

@@ -128,21 +128,3 @@ func TestLinesMayArriveByteByByte(t *testing.T) {
 		runWorkload(t, fx, fx.client([]string{nodeA}))
 	})
 }
-
-func TestUntaggedRepliesAreMatchedInOrder(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		fx.nodes[nodeA].untagged = true
-		c := fx.client([]string{nodeA})
-		runWorkload(t, fx, c)
-		fx.hold("k", time.Hour)
-		var waiting []<-chan result
-		for range 6 {
-			waiting = append(waiting, fx.acquireAsync(t.Context(), c, "k"))
-		}
-		fx.free("k")
-		for _, got := range waiting {
-			fx.release(fx.awaitGrant(got))
-		}
-	})
-}

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -236,16 +235,23 @@ func (ic *idempotentCall) refusal(res *result) error {
 	return &RefusedError{Op: ic.op, Key: ic.key, Code: res.code}
 }
 
-// isContextError reports whether err stems from a cancelled or expired context.
-func isContextError(err error) bool {
-	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
-}
-
-// hideContextError keeps a transport error from matching a context error, which callers would
-// mistake for the end of their own context.
-func hideContextError(err error) error {
-	if isContextError(err) {
-		return errors.New(err.Error())
+// runAsOp runs ic as an operation of its own, with the default timeouts. It validates the key
+// first, and returns a refusal as an error.
+func (ic *idempotentCall) runAsOp(ctx context.Context) (result, error) {
+	if err := checkKey(ic.op, ic.key); err != nil {
+		return result{}, err
 	}
-	return err
+	if err := ctx.Err(); err != nil {
+		return result{}, err
+	}
+	if err := ic.client.beginOp(); err != nil {
+		return result{}, err
+	}
+	defer ic.client.endOp()
+	ic.attemptTimeout, ic.searchTimeout = firstAttemptTimeout, ic.client.opts.unavailableAfter
+	res, err := ic.run(ctx)
+	if err == nil && res.kind == wire.KindError {
+		err = ic.refusal(&res)
+	}
+	return res, err
 }

@@ -33,18 +33,6 @@ type session struct {
 	silenceTimer *time.Timer
 }
 
-// action is a fault for one request. With the zero value, the node executes it and replies
-// normally.
-type action struct {
-	reply       string        // send this line instead of executing the request
-	ignore      bool          // neither execute nor reply
-	dropReply   bool          // execute, but do not reply
-	delay       time.Duration // delay the reply
-	twice       bool          // send the reply twice
-	resetBefore bool          // reset the connection instead of executing
-	resetAfter  bool          // execute, but reset the connection before the reply
-}
-
 // read handles lines until the connection ends.
 func (s *session) read() {
 	lines := bufio.NewReaderSize(s.sock, wire.MaxLine)

@@ -5,20 +5,9 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-)
-
-const (
-	// hintTimeout is how long operations wait for a connection to a hinted address before they try
-	// other servers.
-	hintTimeout = time.Second
-	// generationTimeout is how long after the last sign of the newest generation the client falls
-	// back to an older active node. The newer node may be gone for good, and the service must work
-	// with one live node.
-	generationTimeout = 15 * time.Second
 )
 
 // router tracks the links and the active node, and decides which connections get requests.
@@ -136,25 +125,6 @@ func (r *router) best() []*conn {
 	return standbys
 }
 
-// keepSmallestAddr keeps only the connections to the smallest address. In a partition, two nodes
-// can be active in the same generation. Neither knows the other's grants, so the client must use
-// only one.
-func keepSmallestAddr(active []*conn) []*conn {
-	first := slices.MinFunc(active, func(a, b *conn) int { return strings.Compare(a.link.addr, b.link.addr) })
-	return slices.DeleteFunc(active, func(cn *conn) bool { return cn.link.addr != first.link.addr })
-}
-
-// tieLosers returns the connections with pending calls that lose against cn by the rule of
-// keepSmallestAddr. r.mu must be held.
-func (r *router) tieLosers(cn *conn) (stale []*conn) {
-	for other := range r.open {
-		if other.active && other.generation == cn.generation && other.link.addr > cn.link.addr && other.hasPending() {
-			stale = append(stale, other)
-		}
-	}
-	return stale
-}
-
 // connected registers a new connection and the routing information in its hello reply.
 func (r *router) connected(cn *conn) {
 	c := cn.link.client
@@ -181,32 +151,6 @@ func (r *router) connected(cn *conn) {
 	if change != 0 {
 		c.startReplay(cn, change)
 	}
-}
-
-// claimReplay records the node behind cn if it is the newest active one. It returns the number of
-// the change to replay on cn, or 0 if no replay is needed. A connection can break during a replay,
-// so each new connection starts one until a replay completes. r.mu must be held.
-func (r *router) claimReplay(cn *conn) (change uint64) {
-	addr := cn.link.addr
-	if !cn.active || cn.generation < r.lastGeneration || cn.generation == r.lastGeneration && addr > r.lastActive {
-		return 0
-	}
-	if r.lastGeneration != 0 && (cn.generation != r.lastGeneration || addr != r.lastActive) {
-		r.activeChanges++
-	}
-	r.lastGeneration, r.lastActive = cn.generation, addr
-	if r.replayedFor == r.activeChanges || cn.replayedFor == r.activeChanges {
-		return 0
-	}
-	cn.replayedFor = r.activeChanges
-	return r.activeChanges
-}
-
-// replayDone records that the replay for a change has completed.
-func (r *router) replayDone(change uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.replayedFor = max(r.replayedFor, change)
 }
 
 // wakeIfActive ends the backoff of all operations if cn leads to an active node. r.mu must be held.
@@ -256,74 +200,46 @@ func (r *router) dialFailed(l *link, err error) {
 	r.refresh()
 }
 
-// handleNotice applies a notice that arrived on cn.
-func (r *router) handleNotice(cn *conn, msg notice) {
-	if msg.addr == "" {
-		r.markActive(cn)
-		return
-	}
-	if msg.addr == "-" {
-		// The connection stays in use until its replacement is up.
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		cn.requestReplacement()
-		return
-	}
+// noteError records why a request on cn failed, for a later UnavailableError.
+func (r *router) noteError(cn *conn, err error) {
 	r.mu.Lock()
-	own := msg.addr == cn.link.addr
-	outdated := msg.generation < r.generation
-	var stale []*conn
-	if !outdated {
-		stale = r.noteGeneration(msg.addr, msg.generation)
+	defer r.mu.Unlock()
+	cn.link.err = err
+}
+
+// unavailable returns an error with the last failure of each address.
+func (r *router) unavailable() *UnavailableError {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var e UnavailableError
+	for _, l := range r.links() {
+		err := l.err
+		if err == nil {
+			err = errLate
+		}
+		if same := len(e.Addrs) - 1; same >= 0 && e.Addrs[same].Addr == l.addr {
+			if e.Addrs[same].Err == errNotConnected {
+				e.Addrs[same].Err = err
+			}
+			continue // the second connection to a single address
+		}
+		e.Addrs = append(e.Addrs, AddrError{Addr: l.addr, Err: err})
 	}
-	if !own {
-		// A server that names another node is not active, even if its generation is outdated.
-		cn.markInactive()
-	}
-	switch {
-	case outdated:
-	case own:
-		r.replaceNow(cn)
-	default:
-		r.hint(msg.addr)
-	}
-	r.refresh()
-	moved := !own || msg.generation != cn.generation
-	r.unlockAndLog()
-	// Keep cn open, because its remaining replies follow the notice. Queued acquires get no reply,
-	// even if the server was only briefly inactive, so they must be resent.
-	closeStale(slices.DeleteFunc(stale, func(other *conn) bool { return other == cn }))
-	if moved {
-		cn.rerouteAcquires()
+	return &e
+}
+
+// stopAcquires fails the pending and future acquires of all connections with ErrClosed.
+func (r *router) stopAcquires() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for cn := range r.open {
+		cn.stopAcquires()
 	}
 }
 
-// requestReplacement asks the link to open a new connection. It is idempotent. router.mu must be
-// held.
-func (cn *conn) requestReplacement() {
-	if !cn.replaceClosed {
-		cn.replaceClosed = true
-		close(cn.replace)
-	}
-}
-
-// markActive records that a server thought to be a standby has executed a request.
-func (r *router) markActive(cn *conn) {
+// close stops all links. It holds r.mu so that addExtraLink cannot start another one meanwhile.
+func (r *router) close() {
 	r.mu.Lock()
-	cn.active, cn.generation = true, r.generation
-	change := r.claimReplay(cn)
-	r.wakeIfActive(cn)
-	r.refresh()
+	r.client.endLifetime()
 	r.mu.Unlock()
-	if change != 0 {
-		r.client.startReplay(cn, change)
-	}
-}
-
-// markInactive records that the server is not active. router.mu must be held.
-func (cn *conn) markInactive() {
-	cn.active = false
-	cn.mu.Lock()
-	cn.seenActive, cn.inactiveSeq = false, cn.lastSeq
-	cn.mu.Unlock()
 }

@@ -1,8 +1,13 @@
+// The tests run real clients against fake servers (fake*_test.go) in virtual time. A test starts
+// with simulate, injects faults with intercept or the fakeNet, and inspects the recorded requests.
+
 package client_test
 
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -237,4 +242,81 @@ func scaled(full, short int) int {
 		return short
 	}
 	return full
+}
+
+func mustKeep(t *testing.T, lock *client.Lock, lease time.Duration) {
+	t.Helper()
+	if err := lock.Keep(t.Context(), lease); err != nil {
+		t.Fatalf("keep for %s: %v", lease, err)
+	}
+}
+
+// awaitEnd waits for a lock to end and returns the time.
+func awaitEnd(t *testing.T, lock *client.Lock) time.Time {
+	t.Helper()
+	select {
+	case <-lock.Done():
+	case <-time.After(2 * time.Minute):
+		t.Errorf("timed out waiting for the lock on %q to end", lock.Key())
+	}
+	return time.Now()
+}
+
+// timeQuery runs a query, which must succeed, and returns its duration.
+func (fx *fixture) timeQuery(c *client.Client) time.Duration {
+	fx.t.Helper()
+	start := time.Now()
+	_, err := c.Query(fx.t.Context(), "k")
+	checkIs(fx.t, err, nil)
+	return time.Since(start)
+}
+
+// announce makes node send a notice that addr is active, in the cluster's generation plus ahead.
+func (fx *fixture) announce(node, addr string, ahead uint64) {
+	fx.broadcast(node, fmt.Sprintf("M %s %d", addr, fx.generation+ahead))
+	synctest.Wait()
+}
+
+// requestReplacements makes a node ask for a replacement of each open connection. It returns the
+// old sessions.
+func (fx *fixture) requestReplacements(addr string) (old []*session) {
+	fx.locked(func() {
+		for s := range fx.nodes[addr].sessions {
+			old = append(old, s)
+			s.send(fmt.Sprintf("M - %d", fx.generation))
+		}
+	})
+	synctest.Wait()
+	return old
+}
+
+// operations returns the operations that WithUnavailableAfter applies to, by name.
+func operations() map[string]func(context.Context, *client.Client) error {
+	return map[string]func(context.Context, *client.Client) error{
+		"acquire": func(ctx context.Context, c *client.Client) error {
+			_, err := c.Acquire(ctx, "k")
+			return err
+		},
+		"try": func(ctx context.Context, c *client.Client) error {
+			_, err := c.TryAcquire(ctx, "k")
+			return err
+		},
+		"query": func(ctx context.Context, c *client.Client) error {
+			_, err := c.Query(ctx, "k")
+			return err
+		},
+		"keep": func(ctx context.Context, c *client.Client) error {
+			return c.Keep(ctx, "k", 5, time.Second)
+		},
+	}
+}
+
+func listenLoopback(t *testing.T) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	return l
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 // selfSigned returns a server configuration with a certificate for name, and a pool that trusts it.
@@ -123,4 +124,35 @@ func TestHangingTLSHandshakeTimesOut(t *testing.T) {
 		}
 		fx.release(fx.acquire(c, "k"))
 	})
+}
+
+func TestAccessTokenIsSentOnEveryConnection(t *testing.T) {
+	t.Parallel()
+	const known = "the-access-token-of-this-test"
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.locked(func() {
+			n := fx.nodes[nodeA]
+			n.onHello = func(_ *session, r *wire.Request) (string, bool) {
+				if string(r.AccessToken) != known {
+					return "E H denied -", true
+				}
+				return formatReply(n.helloReply(r)), true
+			}
+		})
+		for _, text := range []string{known, known + "\r\n", "LOCK_ACCESS_TOKEN=\"" + known + "\"\n"} {
+			fx.release(fx.acquire(fx.client([]string{nodeA}, client.WithAccessToken(text)), "k"))
+		}
+		for _, opts := range [][]client.Option{nil, {client.WithAccessToken("another-" + known)}} {
+			_, err := fx.client([]string{nodeA}, opts...).Acquire(t.Context(), "k")
+			checkIs(t, err, client.ErrUnavailable, client.ErrRefused, wire.CodeDenied)
+			if err == nil || !strings.Contains(err.Error(), "access token") || strings.Contains(err.Error(), known) {
+				t.Errorf("got %v, want an error that mentions the access token without revealing it", err)
+			}
+		}
+	})
+	for _, bad := range []string{"", "short", "with-a-space in-it-is-no-access-token", strings.Repeat("x", 257)} {
+		if _, err := newClient(t, []string{nodeA}, client.WithAccessToken(bad)); err == nil || bad != "" && strings.Contains(err.Error(), bad) {
+			t.Errorf("access token %q: got %v, want an error that does not reveal it", bad, err)
+		}
+	}
 }

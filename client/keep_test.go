@@ -2,55 +2,15 @@ package client_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
-)
-
-// hook chooses the action for each request that a node receives.
-type hook func(s *session, r *wire.Request) action
-
-// response chooses the action for one request of a sequence.
-type response func(r *wire.Request) action
-
-func withAction(a action) response { return func(*wire.Request) action { return a } }
-
-func refusing(code wire.Code) response {
-	return func(r *wire.Request) action { return action{reply: refusal(r, code)} }
-}
-
-func redirecting(addr string) response {
-	return func(r *wire.Request) action {
-		return action{reply: formatReply(&wire.Reply{Kind: wire.KindMoved, Tag: r.Tag, Addr: []byte(addr), Op: r.Op, Key: r.Key})}
-	}
-}
-
-// sequence applies one response to each request with the given op. The last response repeats.
-func sequence(op wire.Op, responses ...response) hook {
-	var seen atomic.Int64
-	return func(_ *session, r *wire.Request) action {
-		if r.Op != op {
-			return action{}
-		}
-		return responses[min(int(seen.Add(1)), len(responses))-1](r)
-	}
-}
-
-var (
-	served     = withAction(action{})
-	ignored    = withAction(action{ignore: true})
-	replyLost  = withAction(action{dropReply: true})
-	resetAfter = withAction(action{resetAfter: true})
-	notReady   = refusing(wire.CodeNotReady)
-	denied     = refusing(wire.CodeDenied)
 )
 
 func TestFailedKeepLeavesEarliestPossibleDeadline(t *testing.T) {
@@ -88,17 +48,6 @@ func TestFailedKeepLeavesEarliestPossibleDeadline(t *testing.T) {
 			})
 		})
 	}
-}
-
-// awaitEnd waits for a lock to end and returns the time.
-func awaitEnd(t *testing.T, lock *client.Lock) time.Time {
-	t.Helper()
-	select {
-	case <-lock.Done():
-	case <-time.After(2 * time.Minute):
-		t.Errorf("timed out waiting for the lock on %q to end", lock.Key())
-	}
-	return time.Now()
 }
 
 func TestLockExpiresWhileShorterKeepIsPending(t *testing.T) {
@@ -214,43 +163,6 @@ func TestLongerKeepGivesUpConnectionBrokenDuringCancel(t *testing.T) {
 	})
 }
 
-func TestNotHeldMeansReleasedOnlyAfterUnansweredAttempt(t *testing.T) {
-	t.Parallel()
-	moved := redirecting(nodeA)
-	for name, test := range map[string]struct {
-		responses []response
-		want      error
-	}{
-		"redirected":           {[]response{moved, served}, client.ErrNotHeld},
-		"redirected twice":     {[]response{moved, moved, served}, client.ErrNotHeld},
-		"not ready":            {[]response{notReady, served}, client.ErrNotHeld},
-		"no reply":             {[]response{replyLost, served}, nil},
-		"no reply, redirected": {[]response{replyLost, moved, served}, nil},
-		"redirected, reset":    {[]response{moved, resetAfter, served}, nil},
-		"reset, not ready":     {[]response{resetAfter, notReady, served}, nil},
-		"reset, denied":        {[]response{resetAfter, denied}, client.ErrRefused},
-	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-				c := fx.client([]string{nodeA})
-				lock := fx.acquire(c, "k")
-				fx.free("k")
-				fx.intercept("", sequence(wire.OpRelease, test.responses...))
-				err := lock.Release(t.Context())
-				checkIs(t, err, test.want)
-				checkEqual(t, "reported as lost", errors.Is(err, client.ErrLost), test.want == client.ErrNotHeld)
-				checkEqual(t, "counted as lost", c.Stats().Lost == 1, test.want == client.ErrNotHeld)
-				checkEqual(t, "counted as released", c.Stats().Released == 1, test.want == nil)
-
-				fx.hold("k", time.Minute)
-				fx.intercept("", sequence(wire.OpRelease, test.responses...))
-				checkIs(t, c.Release(t.Context(), "k", lock.Token()), test.want)
-				fx.free("k")
-			})
-		})
-	}
-}
-
 func TestLateKeepReplyCountsFromItsOwnAttempt(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
@@ -273,31 +185,87 @@ func TestLateKeepReplyCountsFromItsOwnAttempt(t *testing.T) {
 	}
 }
 
-// An unanswered renewal may have extended the lease at the server.
-func TestLocallyExpiredLockIsReleasedOnce(t *testing.T) {
+// The shorter Keep is still in transit on another connection when the longer one is answered.
+func TestDelayedShorterKeepCannotShortenLease(t *testing.T) {
+	t.Parallel()
+	for slow := range 2 {
+		t.Run(fmt.Sprint("connection ", slow), func(t *testing.T) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				lock := fx.acquire(c, "k", client.WithLease(time.Minute), client.WithoutRenewal())
+				fx.link(slow).up.setDelay(3 * time.Second)
+				mustKeep(t, lock, 5*time.Second)
+				go func() { _, _ = c.Query(t.Context(), "other") }()
+				synctest.Wait()
+				mustKeep(t, lock, time.Minute)
+				for range 30 {
+					time.Sleep(500 * time.Millisecond)
+					if token, _ := fx.holder("k"); lock.Err() == nil && token != lock.Token() {
+						t.Fatalf("the lock has %s left, but has expired at the server", time.Until(lock.Deadline()))
+					}
+				}
+				fx.release(lock)
+			})
+		})
+	}
+}
+
+func TestRenewalQueuedBehindKeepUsesNewLease(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		lock := fx.acquire(fx.client([]string{nodeA}), "k")
-		fx.intercept("", sequence(wire.OpKeep, replyLost))
-		awaitEnd(t, lock)
-		token, _ := fx.holder("k")
-		checkEqual(t, "holder at the server", token, lock.Token())
-		for range 2 {
-			checkIs(t, lock.Release(t.Context()), client.ErrLeaseOver)
-			fx.checkIdle("after the release")
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(9*time.Second))
+		fx.intercept("", once(wire.OpKeep, action{delay: 400 * time.Millisecond}))
+		time.Sleep(2800 * time.Millisecond)
+		mustKeep(t, lock, time.Hour)
+		time.Sleep(time.Minute)
+		if left := time.Until(lock.Deadline()); left < 50*time.Minute {
+			t.Errorf("got a remaining lease of %s, want at least 50m", left)
 		}
-		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 1)
+		fx.release(lock)
 	})
 }
 
-func TestMismatchedReplyIsRejected(t *testing.T) {
+func TestKeepAnsweredAfterReleaseDoesNotReviveLock(t *testing.T) {
 	t.Parallel()
-	for _, reply := range []string{"A#1 7 other", "K#1 7 k"} {
-		simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-			fx.intercept("", once(wire.OpAcquire, action{reply: reply}))
-			lock := fx.acquire(fx.client([]string{nodeA}), "k")
-			token, _ := fx.holder("k")
-			checkEqual(t, "token after "+reply, lock.Token(), token)
-		})
-	}
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		lock := fx.acquire(fx.client([]string{nodeA}), "k")
+		deadline := lock.Deadline()
+		fx.intercept("", once(wire.OpKeep, action{delay: time.Second / 2}))
+		time.AfterFunc(time.Second/4, func() { fx.release(lock) })
+		checkIs(t, lock.Keep(t.Context(), time.Hour), client.ErrReleased)
+		checkEqual(t, "change of the deadline", lock.Deadline().Sub(deadline), 0)
+		checkIs(t, context.Cause(lock.Context()), client.ErrReleased)
+	})
+}
+
+func TestCancelledKeepDoesNotReorderOthers(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		lock, start := fx.acquire(fx.client([]string{nodeA}), "k"), time.Now()
+		fx.intercept("", once(wire.OpKeep, action{delay: time.Second / 2}))
+		go func() { checkIs(t, lock.Keep(t.Context(), time.Hour), nil) }()
+		synctest.Wait()
+		checkIs(t, lock.Keep(fx.timeout(time.Second/4), time.Second), context.DeadlineExceeded)
+		mustKeep(t, lock, time.Minute)
+		checkEqual(t, "deadline", lock.Deadline().Sub(start), time.Minute+time.Second/2)
+	})
+}
+
+// The server may have applied the shorter lease.
+func TestUnansweredShorterKeepTriggersRenewal(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		lock := fx.acquire(c, "k", client.WithLease(time.Minute))
+		time.Sleep(time.Second)
+		fx.intercept("", times(1, wire.OpKeep, action{ignore: true}))
+		ctx := fx.timeout(100 * time.Millisecond)
+		checkIs(t, lock.Keep(ctx, 10*time.Second), context.DeadlineExceeded)
+		time.Sleep(15 * time.Second)
+		if err := lock.Err(); err != nil {
+			t.Errorf("the lock ended with %v after %d renewals", err, len(fx.requests(wire.OpKeep)))
+		}
+		fx.release(lock)
+	})
 }

@@ -11,16 +11,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-func listenLoopback(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	return l
-}
-
 // A reloading server closes its listener, and the kernel resets the connections in the accept
 // queue. Their clients consider them established and may have sent requests.
 func TestClosingListenerFailsNoCall(t *testing.T) {

@@ -2,8 +2,6 @@ package client_test
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,9 +9,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
-
-// linkOf returns the connection on which a request arrived.
-func linkOf(a request) *fakeLink { return a.session.link }
 
 func TestResentAcquireKeepsTagAndRemainingWait(t *testing.T) {
 	t.Parallel()
@@ -113,101 +108,6 @@ func TestResentAcquireRecoversLostGrant(t *testing.T) {
 	}
 }
 
-// once applies an action to the first request with the given op.
-func once(op wire.Op, act action) hook { return times(1, op, act) }
-
-// times applies an action to the first n requests with the given op.
-func times(n int, op wire.Op, act action) hook {
-	return sequence(op, append(slices.Repeat([]response{withAction(act)}, n), served)...)
-}
-
-// The client holds the token of a duplicate grant, so it must not release it as a stray.
-func TestDuplicateRepliesAreIgnored(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c := fx.client([]string{nodeA})
-		fx.intercept("", func(*session, *wire.Request) action { return action{twice: true} })
-		for range 10 {
-			lock := fx.acquire(c, "k")
-			synctest.Wait()
-			if token, _ := fx.holder("k"); token != lock.Token() {
-				t.Errorf("got token %d, want the server's %d", lock.Token(), token)
-			}
-			if err := lock.Keep(t.Context(), time.Minute); err != nil {
-				t.Errorf("keeping: %v", err)
-			}
-			fx.release(lock)
-		}
-		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 10)
-	})
-}
-
-func TestStrayGrantIsReleased(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		var c *client.Client
-		var log logRecorder
-		// The handler uses both connections, so it deadlocks if the client logs under conn.mu.
-		c = fx.client([]string{nodeA}, logTo(func(message string) {
-			if !strings.Contains(message, "grant") {
-				return
-			}
-			log.add(message)
-			for range 2 {
-				_, _ = c.Query(fx.timeout(time.Millisecond), "k")
-			}
-		}))
-		lock := fx.acquire(c, "mine")
-		s := fx.requests(wire.OpAcquire)[0].session
-		fx.locked(func() {
-			l := fx.table.lockOf("k")
-			fx.table.hold(l, acquireID{s.client, 1 << 50}, time.Hour)
-			s.grant(1<<50, l)
-		})
-		synctest.Wait()
-		if token, _ := fx.holder("k"); token != 0 {
-			t.Error("the stray grant is still held")
-		}
-		checkEqual(t, "log lines about the grant", log.len(), 1)
-		if lock.Err() != nil {
-			t.Errorf("the other lock ended: %v", lock.Err())
-		}
-		fx.release(lock)
-	})
-}
-
-func TestAcquireSurvivesMalformedReply(t *testing.T) {
-	t.Parallel()
-	for _, malformed := range []string{"", "HTTP/1.1 400 Bad Request", "A#1", "Z 5", "E malformed what?"} {
-		t.Run(malformed, func(t *testing.T) {
-			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-				c := fx.client([]string{nodeA})
-				fx.intercept("", once(wire.OpAcquire, action{reply: malformed}))
-				fx.release(fx.acquire(c, "k"))
-			})
-		})
-	}
-}
-
-func TestUnmatchedRepliesAreIgnored(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c := fx.client([]string{nodeA})
-		lock := fx.acquire(c, "k")
-		for _, line := range []string{
-			"T#7 k", "T k", "R#8 5 k", "K 5 k", "P", "P#9", "X 77", "C#5 4 k", "Q#4 0 0 0 k",
-			"E#3 A denied k", "E K not-held k", "M#2 b.test:1 A k", "E#6 R taken k",
-		} {
-			fx.broadcast(nodeA, line)
-		}
-		synctest.Wait()
-		if lock.Err() != nil {
-			t.Errorf("the lock ended: %v", lock.Err())
-		}
-		fx.release(lock)
-	})
-}
-
 func TestCancelReachesResentAcquire(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -220,5 +120,32 @@ func TestCancelReachesResentAcquire(t *testing.T) {
 		checkIs(t, await(t, got).err, context.Canceled)
 		fx.checkWaiters("k", 0)
 		fx.free("k")
+	})
+}
+
+// The first attempt was granted, but its reply was lost. The refusal concerns only the second.
+func TestRefusedResendCancelsFirstAttempt(t *testing.T) {
+	t.Parallel()
+	for _, code := range []wire.Code{wire.CodeBadLease, wire.CodeDenied, wire.CodeTooManyKeys} {
+		t.Run(string(code), func(t *testing.T) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				fx.intercept("", sequence(wire.OpAcquire, resetAfter, refusing(code)))
+				_, err := c.Acquire(t.Context(), "k")
+				checkIs(t, err, client.ErrRefused, code)
+				fx.checkIdle("after the refused acquire")
+				fx.intercept("", nil)
+			})
+		})
+	}
+}
+
+func TestUnlimitedWaitIsResentUnlimited(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.hold("k", 2*time.Second)
+		time.AfterFunc(time.Second, func() { fx.reset(nodeA) })
+		fx.acquire(fx.client([]string{nodeA}), "k")
+		checkEqual(t, "second wait", fx.requests(wire.OpAcquire)[1].Wait, wire.Forever)
 	})
 }

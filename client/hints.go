@@ -2,6 +2,10 @@ package client
 
 import "time"
 
+// hintTimeout is how long operations wait for a connection to a hinted address before they try
+// other servers.
+const hintTimeout = time.Second
+
 // hint directs requests to addr, which a server named as active, and dials it if necessary. A
 // connection to a known active node overrides the hint. r.mu must be held.
 func (r *router) hint(addr string) {
@@ -58,19 +62,5 @@ func (r *router) dropExtraLink(l *link) {
 	if r.extra == l {
 		r.extra = nil
 		r.refresh()
-	}
-}
-
-// drain marks the link's connection, if any, as draining. router.mu must be held.
-func (l *link) drain() {
-	if l.conn != nil {
-		l.conn.draining.Store(true)
-	}
-}
-
-// requestDial asks a link that is down to dial as soon as it may. router.mu must be held.
-func (l *link) requestDial() {
-	if l.conn == nil {
-		notify(l.dialRequest)
 	}
 }

@@ -1,0 +1,124 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// maxHellos limits the attempts to find a connection number that the server accepts.
+const maxHellos = 10
+
+// handshake runs the TLS handshake, if configured, and the hello.
+func (l *link) handshake(ctx context.Context, raw net.Conn) (*conn, error) {
+	sock := raw
+	if l.client.opts.tls != nil {
+		tlsConn := tls.Client(raw, l.tlsConfig())
+		if err := tlsConn.HandshakeContext(ctx); err != nil {
+			return nil, explainTLSError(err)
+		}
+		sock = tlsConn
+	}
+	cn := newConn(l, raw, sock)
+	err := cn.hello()
+	if l.client.opts.tls == nil {
+		err = explainCleartextError(err)
+	}
+	return cn, err
+}
+
+func (l *link) tlsConfig() *tls.Config {
+	config := l.client.opts.tls
+	if config.ServerName != "" || l.network == "unix" {
+		return config
+	}
+	config = config.Clone()
+	config.ServerName, _, _ = net.SplitHostPort(l.target)
+	return config
+}
+
+// hello identifies the client and records the server's role. The server only accepts a connection
+// number above all that it has seen from this client. Another connection may overtake this one, so
+// hello retries with a new number.
+func (cn *conn) hello() error {
+	for range maxHellos {
+		cn.number = cn.link.client.lastConnNumber.Add(1)
+		req := wire.Request{
+			Op: wire.OpHello, Client: []byte(cn.link.client.id), N: cn.number, AccessToken: cn.link.client.opts.accessToken,
+		}
+		if _, err := cn.sock.Write(wire.AppendRequest(nil, &req)); err != nil {
+			return err
+		}
+		r, err := cn.readHelloReply()
+		switch {
+		case err != nil:
+			return err
+		case r.Kind == wire.KindHello:
+			cn.active = r.Role == wire.RoleActive
+			cn.seenActive = cn.active
+			cn.generation = r.Generation
+			if !cn.active && string(r.Active) != "?" && string(r.Active) != "-" {
+				cn.notices = append(cn.notices, notice{addr: string(r.Active), generation: r.Generation})
+			}
+			return nil
+		case r.Code != wire.CodeClientInUse:
+			return &RefusedError{Op: wire.OpHello, Code: r.Code}
+		}
+	}
+	return fmt.Errorf("the server refused the hello %d times: %s", maxHellos, wire.CodeClientInUse)
+}
+
+func (cn *conn) readHelloReply() (r wire.Reply, err error) {
+	for {
+		line, ok := cn.in.next()
+		if !ok {
+			if err := cn.in.fill(); err != nil {
+				return r, err
+			}
+			continue
+		}
+		switch err := wire.ParseReply(line, &r); {
+		case err != nil:
+			return r, fmt.Errorf("%w: %q", err, line)
+		case r.Kind == wire.KindError && r.Op == 0:
+			return r, serverError(r.Text)
+		case r.Kind == wire.KindHello, r.Kind == wire.KindError && r.Op == wire.OpHello:
+			return r, nil
+		}
+	}
+}
+
+// explainTLSError adds the likely cause to a failed TLS handshake. If only one side uses TLS, the
+// raw errors do not say so.
+func explainTLSError(err error) error {
+	_, isCleartext := errors.AsType[tls.RecordHeaderError](err)
+	switch {
+	case isCleartext:
+		return fmt.Errorf("the server does not speak TLS, but the client does: %w", err)
+	case closedByServer(err):
+		return fmt.Errorf("the server ended the TLS handshake, and may not speak TLS: %w", err)
+	case strings.HasPrefix(err.Error(), "tls: "):
+		return err
+	}
+	return fmt.Errorf("tls: %w", err)
+}
+
+// explainCleartextError adds the likely cause to a failed hello without TLS. A server that expects
+// TLS closes the connection without a reply.
+func explainCleartextError(err error) error {
+	if closedByServer(err) {
+		return fmt.Errorf("%w (no reply: it may expect TLS)", err)
+	}
+	return err
+}
+
+func closedByServer(err error) bool {
+	return errors.Is(err, errServerClosed) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+}
