@@ -14,7 +14,26 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 )
 
-// Do runs a critical section.
+// A process creates one client and runs each critical section with Do.
+func Example() {
+	ctx := context.Background()
+	writeReport := func(context.Context, uint64) error { return nil }
+
+	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // such as "lock1:7301,lock2:7301"
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close(context.Background()) // releases all held locks
+
+	err = locks.Do(ctx, "reports/daily", func(ctx context.Context) error {
+		// ctx ends if the lock is lost, so pass it to all the work.
+		return writeReport(ctx, client.TokenFrom(ctx))
+	}, client.WithWait(time.Minute))
+	fmt.Println(err)
+	// Output: <nil>
+}
+
+// The error of Do shows whether the work ran, and whether it held the lock throughout.
 func ExampleClient_Do() {
 	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // host:port
 	if err != nil {
