@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// stableAfter is how long an acquire must have waited on a connection for its loss to start a
-	// new outage, with a fresh timeout for finding a server.
+	// stableAfter separates outages. If a connection breaks after an acquire has waited on it for
+	// this long, the acquire gets a fresh timeout for finding a server.
 	stableAfter = time.Second
 	// waiterExpiry is how long a server keeps a silent waiter by default: client_timeout plus
 	// reconnect_grace.
@@ -117,7 +117,7 @@ func (a *acquisition) setCancelAt(ctx context.Context) {
 // run sends attempts until the acquire is granted or fails.
 func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 	for {
-		cn, err := a.serverPicker.pick(ctx, a.client, a.call.req.Tag)
+		cn, err := a.pick(ctx, a.client, a.call.req.Tag)
 		if err != nil {
 			return nil, a.cancel(ctx, err)
 		}
@@ -146,7 +146,8 @@ func (a *acquisition) prepare() {
 		now = a.client.now()
 	}
 	a.call.sent = now
-	req.Lease, req.Wait, a.waitShortened = a.opts.lease, a.opts.waitAfter(time.Duration(now-a.began)), false
+	req.Lease = a.opts.lease
+	req.Wait, a.waitShortened = a.opts.waitAfter(time.Duration(now-a.began)), false
 	if a.cancelAt != noLimit && req.Wait != wire.Try {
 		if left := max(wire.Try, time.Duration(a.cancelAt-now)); left < req.Wait {
 			req.Wait, a.waitShortened = left, true

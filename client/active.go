@@ -11,9 +11,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// generationTimeout is how long after the last sign of the newest generation the client falls
-// back to an older active node. The newer node may be gone for good, and the service must work
-// with one live node.
+// generationTimeout is how long the client ignores an older active node after it last saw the
+// newest generation. The newer node may never return, and one live node must be enough.
 const generationTimeout = 15 * time.Second
 
 // handleRetryable records that the server behind cn redirected a request or was not ready.

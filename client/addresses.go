@@ -62,7 +62,7 @@ func sameServer(a, b string) bool {
 
 // splitNetwork splits addr into the arguments of a DialFunc.
 func splitNetwork(addr string) (network, target string) {
-	if path, is := strings.CutPrefix(addr, "unix/"); is {
+	if path, ok := strings.CutPrefix(addr, "unix/"); ok {
 		return "unix", path
 	}
 	return "tcp", addr

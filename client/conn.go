@@ -66,8 +66,8 @@ type conn struct {
 	strays   []strayGrant
 	reply    wire.Reply
 
-	wakeWriter  chan struct{} // wakes writeLoop
-	wakeMonitor chan struct{} // wakes monitor when nextScan moves earlier
+	wakeWriter  chan struct{}
+	wakeMonitor chan struct{} // signalled when nextScan moves earlier
 	closed      chan struct{}
 	lastRead    atomic.Int64 // when bytes last arrived
 
@@ -108,8 +108,8 @@ func (cn *conn) start() {
 	}
 }
 
-// send queues the request of cl and makes cl pending. It first gives up the connections in
-// oldConns. While the write buffer is full, it blocks until ctx ends. The caller must set cl.sent.
+// send gives up the connections in oldConns, queues the request of cl and makes cl pending. If the
+// write buffer is full, it waits for space or for the end of ctx. The caller must set cl.sent.
 func (cn *conn) send(ctx context.Context, cl *call, oldConns []uint64) error {
 	cl.defersContext = cn.link.client.canDeferContext(ctx, cl.sent)
 	cn.mu.Lock()

@@ -48,10 +48,11 @@ func (l *link) tlsConfig() *tls.Config {
 // number above all that it has seen from this client. Another connection may overtake this one, so
 // hello retries with a new number.
 func (cn *conn) hello() error {
+	c := cn.link.client
 	for range maxHellos {
-		cn.number = cn.link.client.lastConnNumber.Add(1)
+		cn.number = c.lastConnNumber.Add(1)
 		req := wire.Request{
-			Op: wire.OpHello, Client: []byte(cn.link.client.id), N: cn.number, AccessToken: cn.link.client.opts.accessToken,
+			Op: wire.OpHello, Client: []byte(c.id), N: cn.number, AccessToken: c.opts.accessToken,
 		}
 		if _, err := cn.sock.Write(wire.AppendRequest(nil, &req)); err != nil {
 			return err

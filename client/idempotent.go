@@ -163,7 +163,8 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 	return cl
 }
 
-// handleLate handles an attempt that has passed its deadline. Its result is the result of tryOnce.
+// handleLate handles an attempt that has passed its deadline. The call of the returned attempt is
+// nil unless it has finished.
 func (ic *idempotentCall) handleLate(att attempt) attempt {
 	ic.attemptTimeout = max(ic.attemptTimeout, min(2*ic.attemptTimeout, ic.client.opts.pingTimeout))
 	ic.client.router.noteError(att.conn, errLate)

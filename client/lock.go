@@ -52,15 +52,18 @@ type Lock struct {
 
 // granted creates the Lock for a grant. If the client is closing, it releases the grant instead.
 func (a *acquisition) granted(res *result) (*Lock, error) {
-	l := &Lock{client: a.client, key: a.key, token: res.token, lease: a.opts.lease, autoRenew: a.opts.renew, values: a.values}
+	l := &Lock{
+		client: a.client, key: a.key, token: res.token,
+		lease: a.opts.lease, autoRenew: a.opts.renew, values: a.values,
+	}
 	l.startLease(res.notBefore, res.received, a.call.req.Wait != wire.Try)
-	soon := l.untilDue() < 2*ownTimerAfter
+	dueSoon := l.untilDue() < 2*ownTimerAfter
 	if !a.client.locks.add(l) { // the lock's timer may fire from here on
 		a.client.background(l.releaseOnClose)
 		return nil, ErrClosed
 	}
 	a.client.count.acquired.Add(1)
-	if soon {
+	if dueSoon {
 		l.setTimer()
 	}
 	return l, nil
@@ -88,9 +91,10 @@ func (l *Lock) startLease(earliest, latest int64, waited bool) {
 	}
 }
 
-// confirm renews a lock with a guessed deadline and reports whether it is still held. Otherwise a
-// process that was paused while it waited could start work alongside the next holder. If no server
-// replies, the guessed deadline applies. If the lock is lost or ctx ends, confirm releases it.
+// confirm renews a lock with a guessed deadline and reports whether it is still held. Without this
+// check, a process that was paused while it waited could work alongside the next holder. If no
+// server replies, the guessed deadline applies. If the lock is lost or ctx ends, confirm releases
+// it.
 func (l *Lock) confirm(ctx context.Context) (held bool) {
 	renewCtx, cancel := context.WithDeadline(ctx, l.Deadline())
 	defer cancel()

@@ -60,7 +60,7 @@ func (p *serverPicker) pick(ctx context.Context, c *Client, turn uint64) (*conn,
 	}
 }
 
-// pickOrDial returns a usable connection, or else asks all links to dial. It also reports whether s
+// pickOrDial returns a usable connection, or else asks all links to dial. It also reports whether p
 // should give up.
 func (r *router) pickOrDial(p *serverPicker, turn uint64) (cn *conn, changed <-chan struct{}, exhausted bool) {
 	r.mu.Lock()

@@ -57,7 +57,8 @@ func (c *Client) release(ctx context.Context, key string, token uint64, lease ti
 		ic.searchTimeout = max(releaseTimeout, lease)
 		c.releaseInBackground(ic)
 	} else if lease > releaseTimeout && errors.Is(err, ErrUnavailable) {
-		ic.searchTimeout, ic.duringClose = lease, false // the caller has waited already, so Close need not
+		// The caller has already waited for releaseTimeout, so Close does not wait again.
+		ic.searchTimeout, ic.duringClose = lease, false
 		c.releaseInBackground(ic)
 	}
 	switch {
@@ -137,7 +138,7 @@ func (l *Lock) notHeldAsLost(err error) error {
 // expired only by the client's clock, because an unanswered renewal may have extended it.
 func (l *Lock) releaseLost(ctx context.Context) {
 	l.mu.Lock()
-	unreleased := l.needsRelease
+	needsRelease := l.needsRelease
 	l.needsRelease = false
 	var record *abandonedAcquire
 	if errors.Is(l.err, ErrLost) { // A cancel would release a detached lock.
@@ -145,7 +146,7 @@ func (l *Lock) releaseLost(ctx context.Context) {
 	}
 	l.mu.Unlock()
 	l.client.abandon(record)
-	if !unreleased || l.client.beginOp() != nil {
+	if !needsRelease || l.client.beginOp() != nil {
 		return
 	}
 	defer l.client.endOp()

@@ -12,7 +12,7 @@ import (
 // tick renews or expires the lock. It runs in the goroutine of the lock's timer.
 func (l *Lock) tick() {
 	for l.checkDue() {
-		l.renewInBackground()
+		l.renewOnSchedule()
 	}
 }
 
@@ -37,9 +37,9 @@ func (l *Lock) checkDue() bool {
 	return false
 }
 
-// renewInBackground performs a scheduled renewal. The lock is lost only if the server reports it as
+// renewOnSchedule performs an automatic renewal. The lock is lost only if the server reports it as
 // not held. Any other failure is retried until the deadline.
-func (l *Lock) renewInBackground() {
+func (l *Lock) renewOnSchedule() {
 	c := l.client
 	if c.beginOp() != nil {
 		l.scheduleRetry(nil) // Close is about to end the lock
@@ -102,7 +102,7 @@ func (l *Lock) currentDeadline() int64 {
 	return l.deadline
 }
 
-// Keep renews the lock so that it expires after lease from now, which may be earlier than before.
+// Keep renews the lock with a new lease that starts now, which may move its deadline earlier.
 // Automatic renewals use the new lease from then on. The lease must be positive and is rounded up
 // to whole milliseconds.
 //
@@ -200,10 +200,10 @@ func (l *Lock) beginRenewal(ctx context.Context) error {
 	if l.renewing == nil {
 		l.renewing = make(chan struct{}, 1)
 	}
-	keeping := l.renewing
+	renewing := l.renewing
 	l.mu.Unlock()
 	select {
-	case keeping <- struct{}{}:
+	case renewing <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -244,8 +244,8 @@ func (l *Lock) loseIfNotHeld(err error) error {
 	return err
 }
 
-// Keep renews the lock that token holds so that it expires after lease from now, even if another
-// process acquired it. The token does not change. For a lock of this client use [Lock.Keep], which
+// Keep gives the lock that token holds a new lease that starts now, even if another process
+// acquired the lock. The token does not change. For a lock of this client use [Lock.Keep], which
 // also updates [Lock.Deadline]. The lease must be positive and is rounded up to whole milliseconds.
 //
 // The error matches [ErrNotHeld] if the token does not hold the key, and also [ErrTaken] if another

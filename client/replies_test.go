@@ -85,7 +85,8 @@ func TestStrayGrantIsReleased(t *testing.T) {
 
 func TestAcquireSurvivesMalformedReply(t *testing.T) {
 	t.Parallel()
-	for _, malformed := range []string{"", "HTTP/1.1 400 Bad Request", "A#1", "Z 5", "E malformed what?"} {
+	// A lone CR reads as an empty line.
+	for _, malformed := range []string{"\r", "HTTP/1.1 400 Bad Request", "A#1", "Z 5", "E malformed what?"} {
 		t.Run(malformed, func(t *testing.T) {
 			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 				c := fx.client([]string{nodeA})

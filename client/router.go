@@ -26,7 +26,7 @@ type router struct {
 	// hintUntil for a connection to it.
 	hintAddr  string
 	hintUntil time.Time
-	// generation is the newest known generation, and generationAt the time of its last sign.
+	// generation is the newest known generation, and generationAt is when it was last seen.
 	generation   uint64
 	generationAt time.Time
 	// seenGeneration is the newest generation in which a node said in its own hello that it is
@@ -40,8 +40,9 @@ type router struct {
 	// activeChanges counts the changes of that node. replayedFor is the last change whose replay
 	// has completed.
 	activeChanges, replayedFor uint64
-	changed                    chan struct{} // closed and replaced by every refresh
-	activeFound                chan struct{} // closed and replaced when a connection to an active node appears
+
+	changed     chan struct{} // closed and replaced by every refresh
+	activeFound chan struct{} // closed and replaced when a connection to an active node appears
 	// open holds all open connections, including the draining ones.
 	open       map[*conn]struct{}
 	queuedLogs []func() // see logLater
@@ -146,7 +147,8 @@ func (r *router) connected(cn *conn) {
 	r.refresh()
 	r.unlockAndLog()
 	c.count.connects.Add(1)
-	c.opts.log.Debug("connected to a lock server", "addr", cn.link.addr, "active", cn.active, "generation", cn.generation)
+	c.opts.log.Debug("connected to a lock server",
+		"addr", cn.link.addr, "active", cn.active, "generation", cn.generation)
 	closeStale(stale)
 	if change != 0 {
 		c.startReplay(cn, change)
