@@ -1,12 +1,11 @@
 package lockcore
 
-// Account counts what the clients of one identity have in all tables of a node, and bounds it.
-// Take… reports whether they may have one more, which counts from then on. Force… takes one more
-// even past the bound. Each of both is given back by one Return….
+// Account counts and limits the keys and waiters of one identity across a node's tables. The Take
+// methods add one if the limit allows it, and report whether they did. The Force methods add one
+// regardless. The table undoes each addition with one call of a Return method.
 //
-// A key counts while it is held. Its extra bytes are those that it takes beside its lock, if it is
-// long. passed says that the node counts the key already, because it was held or waited for until
-// now.
+// A key is charged while it is held. extra is its [ExtraBytes]. passed is true if the node's
+// [Quota] already includes the key, because it was held or had waiters until now.
 type Account interface {
 	TakeKey(extra int, passed bool) bool
 	ForceKey(extra int)
@@ -16,44 +15,44 @@ type Account interface {
 	ReturnWaiter()
 }
 
-// uncounted is the account of an owner that has none.
-type uncounted struct{}
+// noAccount is the Account of an owner that has none.
+type noAccount struct{}
 
-func (uncounted) TakeKey(int, bool) bool { return true }
-func (uncounted) ForceKey(int)           {}
-func (uncounted) ReturnKey(int)          {}
-func (uncounted) TakeWaiter() bool       { return true }
-func (uncounted) ForceWaiter()           {}
-func (uncounted) ReturnWaiter()          {}
+func (noAccount) TakeKey(int, bool) bool { return true }
+func (noAccount) ForceKey(int)           {}
+func (noAccount) ReturnKey(int)          {}
+func (noAccount) TakeWaiter() bool       { return true }
+func (noAccount) ForceWaiter()           {}
+func (noAccount) ReturnWaiter()          {}
 
-// Named returns who the owner is, without the account.
+// Named returns a copy of the owner without its account.
 func (o *Owner) Named() Owner { return Owner{Client: o.Client, Identity: o.Identity, Addr: o.Addr} }
 
 func (o *Owner) account() Account {
 	if o.Account == nil {
-		return uncounted{}
+		return noAccount{}
 	}
 	return o.Account
 }
 
-// adopt gives an owner that comes from a snapshot or another table its account. It is called
-// before any table has the owner.
-func (t *Table) adopt(owner *Owner) {
+// attachAccount sets the account of an owner from a snapshot or another node. It must run before
+// any table stores the owner.
+func (t *Table) attachAccount(owner *Owner) {
 	if owner.Account == nil && t.limits.Accounts != nil {
 		owner.Account = t.limits.Accounts.Of(owner.Identity)
 	}
 }
 
-// ExtraBytes is about what a key takes beside its lock: nothing if it is short.
+// ExtraBytes estimates the memory that a key needs outside its lock. It is 0 for a short key.
 func ExtraBytes(key []byte) int {
-	if len(key) <= shortKey {
+	if len(key) <= maxInlineKey {
 		return 0
 	}
 	return LockBytes(len(key)) - LockBytes(0)
 }
 
-// takeKey says why the owner may not hold a key that is not in use yet. If it may, it is 0, and
-// the key counts.
+// takeKey charges an unused key to the owner's account and the node's quota. It returns 0 on
+// success, or the limit that was reached.
 func (t *Table) takeKey(owner *Owner, key []byte) Refusal {
 	if t.limits.Counted && !owner.account().TakeKey(ExtraBytes(key), false) {
 		return OwnKeys
@@ -67,30 +66,30 @@ func (t *Table) takeKey(owner *Owner, key []byte) Refusal {
 	return TooManyKeys
 }
 
-// takePassed is takeKey for a key that is in use already.
-func (t *Table) takePassed(owner *Owner, l *lock) Refusal {
+// takeKeyInUse is like takeKey for a key that the node's quota already includes.
+func (t *Table) takeKeyInUse(owner *Owner, l *lock) Refusal {
 	if t.limits.Counted && !owner.account().TakeKey(ExtraBytes(t.key(l)), true) {
 		return OwnKeys
 	}
 	return 0
 }
 
-// forceKey has a key count for an owner that comes from elsewhere.
+// forceKey charges a replicated or restored key to its owner, regardless of limits.
 func (t *Table) forceKey(owner *Owner, key []byte) {
-	t.adopt(owner)
+	t.attachAccount(owner)
 	if t.limits.Counted {
 		owner.account().ForceKey(ExtraBytes(key))
 	}
 }
 
-// returnKey is called when a hold ends, while its owner is known still.
+// returnKey credits the holder's account. It must run before the lock's owner is cleared.
 func (t *Table) returnKey(l *lock) {
 	if t.limits.Counted {
 		t.locks.owner(l).account().ReturnKey(ExtraBytes(t.key(l)))
 	}
 }
 
-// takeWaiter is takeKey for one more acquire that is to wait.
+// takeWaiter is like takeKey for a new waiter.
 func (t *Table) takeWaiter(owner *Owner) Refusal {
 	if t.limits.Counted && !owner.account().TakeWaiter() {
 		return OwnWaiters
@@ -104,9 +103,9 @@ func (t *Table) takeWaiter(owner *Owner) Refusal {
 	return TooManyWaiters
 }
 
-// forceWaiter is forceKey for an acquire that waits.
+// forceWaiter is like forceKey for a waiter.
 func (t *Table) forceWaiter(owner *Owner) {
-	t.adopt(owner)
+	t.attachAccount(owner)
 	if t.limits.Waiters != nil {
 		t.limits.Waiters.Force()
 	}
@@ -124,11 +123,11 @@ func (t *Table) returnWaiter(owner *Owner) {
 	}
 }
 
-// returnAll is called before a table forgets everything.
+// returnAll returns every key and waiter to the quotas and accounts.
 func (t *Table) returnAll() {
 	t.setCounted(false)
 	for l := range t.locks.all {
-		if l.held() || l.wanted() {
+		if l.held() || l.hasWaiters() {
 			t.quota.Return()
 		}
 	}
@@ -139,7 +138,7 @@ func (t *Table) returnAll() {
 	}
 }
 
-// setCounted begins or ends to count for the owners' accounts what there is.
+// setCounted turns accounting on or off, and charges or credits all current keys and waiters.
 func (t *Table) setCounted(counted bool) {
 	if counted == t.limits.Counted {
 		return

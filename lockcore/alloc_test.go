@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// steady makes a table of two connections of which the first holds key. A key of one byte
-// would not do: Go does not allocate strings of one.
-func steady(tb testing.TB) (t *audited, a, b *line, token uint64) {
-	t, _ = newRoomy(tb)
+// withHolder returns a table and two connections, of which the first holds "key". The key is longer
+// than one byte, because Go does not allocate one-byte strings.
+func withHolder(tb testing.TB) (t *testTable, a, b *testConn, token uint64) {
+	t, _ = newTestTable(tb)
 	a, b = dial("ann", "ann"), dial("bob", "bob")
 	return t, a, b, t.Acquire(0, a.acquire("key", 1, time.Hour, 0))[0].Token
 }
 
-// noAllocs measures; it must not run in parallel with anything.
+// noAllocs checks that f does not allocate. The test must not run in parallel.
 func noAllocs(t *testing.T, f func()) {
 	t.Helper()
 	if allocs := testing.AllocsPerRun(scaled(5000), f); allocs != 0 {
-		t.Errorf("%v allocations each time", allocs)
+		t.Errorf("got %v allocations per run, want 0", allocs)
 	}
 }
 
 func TestAcquireAndReleaseOfAKnownKeyDoNotAllocate(t *testing.T) {
-	table, a, _, _ := steady(t)
+	table, a, _, _ := withHolder(t)
 	acquire, release := a.acquire("known", 2, time.Hour, 0), a.release("known", 0)
 	noAllocs(t, func() {
 		release.Token = table.Acquire(0, acquire)[0].Token
@@ -31,7 +31,7 @@ func TestAcquireAndReleaseOfAKnownKeyDoNotAllocate(t *testing.T) {
 }
 
 func TestAcquireAndReleaseOfManyKnownKeysDoNotAllocate(t *testing.T) {
-	table, a, _, _ := steady(t)
+	table, a, _, _ := withHolder(t)
 	var acquires [idleSlots / 2]*Acquire
 	for i := range acquires {
 		acquires[i] = a.acquire(string(numbered(i)), 2, time.Hour, 0)
@@ -46,9 +46,9 @@ func TestAcquireAndReleaseOfManyKnownKeysDoNotAllocate(t *testing.T) {
 	})
 }
 
-func TestAKnownKeyDoesNotAllocateAfterAPeakEither(t *testing.T) {
-	table, a := afterAPeak(t)
-	acquire, release := a.acquire("for this key a lock has no room", 2, time.Hour, 0), a.release("", 0)
+func TestKnownKeyDoesNotAllocateAfterPeak(t *testing.T) {
+	table, a := afterPeak(t)
+	acquire, release := a.acquire("a key too long to be kept inline", 2, time.Hour, 0), a.release("", 0)
 	release.Key = acquire.Key
 	noAllocs(t, func() {
 		release.Token = table.Acquire(0, acquire)[0].Token
@@ -56,8 +56,8 @@ func TestAKnownKeyDoesNotAllocateAfterAPeakEither(t *testing.T) {
 	})
 }
 
-func TestAHandoverDoesNotAllocate(t *testing.T) {
-	table, a, b, token := steady(t)
+func TestHandoverDoesNotAllocate(t *testing.T) {
+	table, a, b, token := withHolder(t)
 	requests := [2]*Acquire{a.acquire("key", 1, time.Hour, time.Minute), b.acquire("key", 1, time.Hour, time.Minute)}
 	release := a.release("key", token)
 	turn := 0
@@ -70,8 +70,8 @@ func TestAHandoverDoesNotAllocate(t *testing.T) {
 	})
 }
 
-func TestAHandoverByExpiryDoesNotAllocate(t *testing.T) {
-	table, a, b, _ := steady(t)
+func TestHandoverByExpiryDoesNotAllocate(t *testing.T) {
+	table, a, b, _ := withHolder(t)
 	requests := [2]*Acquire{a.acquire("key", 1, time.Hour, Forever), b.acquire("key", 1, time.Hour, Forever)}
 	turn, now := 0, Instant(0)
 	noAllocs(t, func() {
@@ -82,14 +82,14 @@ func TestAHandoverByExpiryDoesNotAllocate(t *testing.T) {
 	})
 }
 
-func TestAKeepDoesNotAllocate(t *testing.T) {
-	table, a, _, token := steady(t)
+func TestRenewalDoesNotAllocate(t *testing.T) {
+	table, a, _, token := withHolder(t)
 	keep := &Keep{Conn: a, Token: token, Lease: time.Minute, Key: []byte("key")}
 	noAllocs(t, func() { expect(t, table.Keep(0, keep), Kept) })
 }
 
-func TestAQueryDoesNotAllocate(t *testing.T) {
-	table, a, _, _ := steady(t)
+func TestQueryDoesNotAllocate(t *testing.T) {
+	table, a, _, _ := withHolder(t)
 	held, free := &Query{Conn: a, Key: []byte("key")}, &Query{Conn: a, Key: []byte("free")}
 	noAllocs(t, func() {
 		expect(t, table.Query(0, held), Queried)
@@ -97,8 +97,8 @@ func TestAQueryDoesNotAllocate(t *testing.T) {
 	})
 }
 
-func TestADisconnectAndAReturnDoNotAllocate(t *testing.T) {
-	table, _, b, _ := steady(t)
+func TestDisconnectAndReconnectDoNotAllocate(t *testing.T) {
+	table, _, b, _ := withHolder(t)
 	again := b.acquire("key", 1, time.Hour, time.Minute)
 	noAllocs(t, func() {
 		expect(t, table.Acquire(0, again), Queued)
@@ -106,9 +106,9 @@ func TestADisconnectAndAReturnDoNotAllocate(t *testing.T) {
 	})
 }
 
-func TestWhatIsNotGrantedDoesNotAllocate(t *testing.T) {
-	table, a, b, token := steady(t)
-	table.SetLimits(table.books.counting(Limits{MaxWaiters: 1}))
+func TestFailedRequestsDoNotAllocate(t *testing.T) {
+	table, a, b, token := withHolder(t)
+	table.SetLimits(table.counters.attach(Limits{MaxWaiters: 1}))
 	try, waits := b.acquire("key", 1, time.Hour, 0), b.acquire("key", 2, time.Hour, time.Millisecond)
 	tooMany, cancel := a.acquire("key", 3, time.Hour, Forever), b.cancel("key", 2)
 	taken, free := b.release("key", token+1), b.release("other", token)
@@ -126,8 +126,8 @@ func TestWhatIsNotGrantedDoesNotAllocate(t *testing.T) {
 	})
 }
 
-func TestARepeatedAcquireDoesNotAllocate(t *testing.T) {
-	table, a, b, _ := steady(t)
+func TestResentAcquireDoesNotAllocate(t *testing.T) {
+	table, a, b, _ := withHolder(t)
 	held, waits := a.acquire("key", 1, time.Hour, 0), b.acquire("key", 1, time.Hour, Forever)
 	expect(t, table.Acquire(0, waits), Queued)
 	noAllocs(t, func() {

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// million is how many locks the targets of the design are stated for.
+// million is the number of locks for which the performance targets are stated.
 const million = 1_000_000
 
 func BenchmarkAcquireAndReleaseOfAKnownKey(b *testing.B) {
-	table := unaudited()
+	table := plainTable()
 	l := dial("ann", "ann")
 	acquire, release := l.acquire("key/000000000000", 1, time.Hour, 0), l.release("key/000000000000", 0)
 	b.ReportAllocs()
@@ -22,21 +22,21 @@ func BenchmarkAcquireAndReleaseOfAKnownKey(b *testing.B) {
 }
 
 func BenchmarkAcquireAndReleaseOfANewKey(b *testing.B) {
-	table := unaudited()
+	table := plainTable()
 	l := dial("ann", "ann")
 	acquire, release := l.acquire("", 1, time.Hour, 0), l.release("", 0)
 	key := numbered(0)
 	acquire.Key, release.Key = key, key
 	b.ReportAllocs()
 	for b.Loop() {
-		increase(key)
+		increment(key)
 		release.Token = table.Acquire(0, acquire)[0].Token
 		table.Release(0, release)
 	}
 }
 
-// increase makes the next of numbered keys out of one.
-func increase(key []byte) {
+// increment turns a numbered key into the next one.
+func increment(key []byte) {
 	for at := len(key) - 1; ; at-- {
 		if key[at] < '9' {
 			key[at]++
@@ -46,10 +46,9 @@ func increase(key []byte) {
 	}
 }
 
-// BenchmarkHandover releases a key with 64 in line; the one that had it goes to
-// the end.
+// BenchmarkHandover releases a key with 64 waiters. The previous holder queues again.
 func BenchmarkHandover(b *testing.B) {
-	table := unaudited()
+	table := plainTable()
 	const waiters = 64
 	requests := make([]*Acquire, waiters+1)
 	for i := range requests {
@@ -90,8 +89,7 @@ func BenchmarkKeep(b *testing.B) {
 	}
 }
 
-// BenchmarkExpiry lets a million leases run out, in steps as a timer notices
-// them.
+// BenchmarkExpiry expires a million leases in small steps, as a timer would.
 func BenchmarkExpiry(b *testing.B) {
 	const steps = 1000
 	var spent time.Duration
@@ -111,7 +109,7 @@ func BenchmarkExpiry(b *testing.B) {
 	b.ReportMetric(float64(spent.Nanoseconds())/float64(b.N)/million, "ns/lease")
 }
 
-// BenchmarkExpiryAtOnce lets a million leases run out in one instant.
+// BenchmarkExpiryAtOnce expires a million leases in one call.
 func BenchmarkExpiryAtOnce(b *testing.B) {
 	var spent time.Duration
 	for b.Loop() {
@@ -125,14 +123,13 @@ func BenchmarkExpiryAtOnce(b *testing.B) {
 	b.ReportMetric(float64(spent.Nanoseconds())/float64(b.N)/million, "ns/lease")
 }
 
-// filled makes tables that hold keys between them, sharded as a server does;
-// key i was granted at i.
+// filled returns tables with held keys, sharded as in a server. Key i was granted at instant i.
 func filled(tables, keys int, lease time.Duration) []*Table {
-	quota := &bound{max: keys}
+	quota := &fakeQuota{max: keys}
 	tokens := &counter{}
 	shards := make([]*Table, tables)
 	for i := range shards {
-		shards[i] = NewTable(tokens, quota, roomy)
+		shards[i] = NewTable(tokens, quota, highLimits)
 	}
 	seed := maphash.MakeSeed()
 	l := dial("ann", "ann")
@@ -141,13 +138,12 @@ func filled(tables, keys int, lease time.Duration) []*Table {
 	for i := range keys {
 		shard := shards[maphash.Bytes(seed, a.Key)%uint64(tables)]
 		shard.Acquire(Instant(i), a)
-		increase(a.Key)
+		increment(a.Key)
 	}
 	return shards
 }
 
-// BenchmarkSnapshot reports for how long a table of a node with a million locks does
-// nothing else while its content is copied.
+// BenchmarkSnapshot reports how long a snapshot blocks one table of a node with a million locks.
 func BenchmarkSnapshot(b *testing.B) {
 	const tables = 64
 	shards := filled(tables, million, time.Hour)
@@ -161,7 +157,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*tables), "µs/table")
 }
 
-// BenchmarkHeldMemory reports what a held lock with a 16-byte key costs.
+// BenchmarkHeldMemory reports the memory of a held lock with a 16-byte key.
 func BenchmarkHeldMemory(b *testing.B) {
 	const tables = 64
 	var perLock float64
@@ -174,7 +170,7 @@ func BenchmarkHeldMemory(b *testing.B) {
 	b.ReportMetric(perLock, "B/lock")
 }
 
-// BenchmarkWaitingMemory reports what a waiter costs, in queues of ten.
+// BenchmarkWaitingMemory reports the memory of a waiter, in queues of ten.
 func BenchmarkWaitingMemory(b *testing.B) {
 	const waiters = million / 4
 	var perWaiter float64
@@ -193,17 +189,9 @@ func BenchmarkWaitingMemory(b *testing.B) {
 	b.ReportMetric(perWaiter, "B/waiter")
 }
 
-func heapInUse() int64 {
-	runtime.GC()
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
-
-// unaudited returns a table that counts keys and memory, but nothing for identities.
-func unaudited() *Table {
-	limits := roomy
-	limits.Memory = &purse{max: 1 << 60}
-	return NewTable(&counter{}, &bound{max: 1 << 30}, limits)
+// plainTable returns a table that counts keys and memory but has no per-identity accounts.
+func plainTable() *Table {
+	limits := highLimits
+	limits.Memory = &fakeMemory{max: 1 << 60}
+	return NewTable(&counter{}, &fakeQuota{max: 1 << 30}, limits)
 }

@@ -2,23 +2,22 @@ package lockcore
 
 import "time"
 
-// Conn is a connection as its shell knows it: any comparable value. The table
-// compares it, keeps it while an acquire waits there for an answer, and hands
-// it back in effects. nil is no connection.
+// Conn identifies a client connection. It can be any comparable value, and nil means none. The
+// table keeps it while an acquire waits for its reply, and returns it in effects.
 type Conn any
 
-// Owner says on whose behalf an acquire was made. It must not change once it
-// was handed to a table.
+// Owner identifies the client that made an acquire. It must not change after it is passed to a
+// table.
 type Owner struct {
-	// Client is the id the client gave itself; "" if it gave none.
+	// Client is the ID that the client chose, or empty.
 	Client string
-	// Identity is who the client has proved to be; "" if it has not. An id belongs
-	// to an identity: the same one of another identity is another client.
+	// Identity is the client's authenticated identity, or empty. The same ID under two identities
+	// names two different clients.
 	Identity string
-	// Addr is the network address the acquire came from, for people to read.
+	// Addr is the client's network address, for display.
 	Addr string
-	// Account is that of the identity: the same one for all its owners. nil counts nothing. To an
-	// owner that comes from a snapshot or another table, the table gives it, see [Limits].
+	// Account is shared by all owners of the identity. If it is nil, nothing is charged. The table
+	// sets it from [Limits] for owners from a snapshot or another node.
 	Account Account
 }
 
@@ -28,39 +27,37 @@ type Acquire struct {
 	Conn Conn
 	// Owner must not be nil.
 	Owner *Owner
-	// Tag names the acquire among its client's; 0 is none.
+	// Tag identifies the acquire within its client. Zero means no tag.
 	Tag uint64
-	// Lease is how long the key is held from the moment it is granted. At least
-	// 1 ns.
+	// Lease is how long the key is held, from the moment of the grant. It must be positive.
 	Lease time.Duration
-	// Wait is how long to queue for a held key: 0 not at all, Forever without
-	// limit.
+	// Wait is how long to queue for a held key. Zero means not at all, and Forever means no limit.
 	Wait time.Duration
-	// Key is copied if it is kept.
+	// Key may be reused by the caller. The table stores a copy.
 	Key []byte
 }
 
-// Rights says which locks of other identities a client may end and renew.
+// Rights decides which locks of other identities a client may release and renew.
 type Rights interface {
-	// MayEnd is asked about a lock whose token the client knows, and whose holder has
-	// another identity. It must neither keep nor change the key.
+	// MayEnd reports whether the client may release or renew the lock. The table calls it only if
+	// the token is right and the holder has another identity. It must not keep or change key.
 	MayEnd(holder *Owner, key []byte) bool
 }
 
-// Release gives a key back. Its token has to hold the key.
+// Release frees a key. Token must be the holder's.
 type Release struct {
 	Conn  Conn
 	Tag   uint64
 	Token uint64
-	// Identity is who the client has proved to be; "" if it has not.
+	// Identity is the client's authenticated identity, or empty.
 	Identity string
-	// Rights decide about a lock of another identity; nil: the token is enough.
+	// Rights is consulted for a lock of another identity. If it is nil, the token is enough.
 	Rights Rights
 	Key    []byte
 }
 
-// Keep lets the lease of a held key end Lease from now, sooner or later than it
-// would have. It needs what a [Release] needs.
+// Keep renews a lease, so that it ends Lease from now. That may also shorten it. Token, Identity
+// and Rights are checked as for [Release].
 type Keep struct {
 	Conn     Conn
 	Tag      uint64
@@ -71,8 +68,7 @@ type Keep struct {
 	Key      []byte
 }
 
-// Cancel ends the acquire of the tag Target of the owner's client, whatever has
-// become of it.
+// Cancel ends the owner's acquire with the tag Target, whether it waits or holds the key.
 type Cancel struct {
 	Conn   Conn
 	Owner  *Owner
@@ -81,7 +77,7 @@ type Cancel struct {
 	Key    []byte
 }
 
-// Query asks who holds a key.
+// Query asks for the state of a key.
 type Query struct {
 	Conn Conn
 	Tag  uint64

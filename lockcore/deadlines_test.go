@@ -7,25 +7,26 @@ import (
 	"testing"
 )
 
-// mark is an item for a heap of deadlines.
-type mark struct {
+type heapItem struct {
 	place int32
 	at    Instant
 	seq   uint64
 }
 
-func (m *mark) setPlace(place int32) { m.place = place }
+func (m *heapItem) setPlace(place int32) { m.place = place }
 
-// marks is a heap together with a plain list of what is in it.
-type marks struct {
-	heap deadlines[*mark]
-	list []*mark
+// testHeap is a heap with a plain list of its items for reference.
+type testHeap struct {
+	heap deadlines[*heapItem]
+	list []*heapItem
 	seq  uint64
 }
 
-func newMarks() *marks { return &marks{heap: deadlines[*mark]{moved: (*mark).setPlace}} }
+func newTestHeap() *testHeap {
+	return &testHeap{heap: deadlines[*heapItem]{moved: (*heapItem).setPlace}}
+}
 
-func (m *marks) set(item *mark, at Instant) {
+func (m *testHeap) set(item *heapItem, at Instant) {
 	m.seq++
 	if item.place == unplaced {
 		m.list = append(m.list, item)
@@ -34,26 +35,26 @@ func (m *marks) set(item *mark, at Instant) {
 	m.heap.set(item, item.place, at, m.seq)
 }
 
-func (m *marks) remove(i int) {
+func (m *testHeap) remove(i int) {
 	item := m.list[i]
 	m.list = slices.Delete(m.list, i, i+1)
 	m.heap.remove(item.place)
 }
 
-func (m *marks) earliest() *mark {
-	return slices.MinFunc(m.list, func(a, b *mark) int {
+func (m *testHeap) earliest() *heapItem {
+	return slices.MinFunc(m.list, func(a, b *heapItem) int {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.seq, b.seq))
 	})
 }
 
-func (m *marks) check(t *testing.T) {
+func (m *testHeap) check(t *testing.T) {
 	t.Helper()
 	if len(m.heap.heap) != len(m.list) {
 		t.Fatalf("%d deadlines in the heap, want %d", len(m.heap.heap), len(m.list))
 	}
 	for _, item := range m.list {
 		if got := m.heap.heap[item.place]; got.item != item || got.at != item.at || got.seq != item.seq {
-			t.Fatalf("at the place of %+v stands %+v", item, got)
+			t.Fatalf("item %+v: its place holds %+v", item, got)
 		}
 	}
 	switch first := m.heap.first(); {
@@ -64,16 +65,16 @@ func (m *marks) check(t *testing.T) {
 	}
 }
 
-func TestTheEarliestDeadlineIsAlwaysFirst(t *testing.T) {
+func TestEarliestDeadlineIsFirst(t *testing.T) {
 	t.Parallel()
 	for seed := range scaled[uint64](100) {
 		choose := rand.New(rand.NewPCG(seed, 1))
-		m := newMarks()
+		m := newTestHeap()
 		for range 300 {
 			at := Instant(choose.IntN(40))
 			switch p := choose.IntN(5); {
 			case p < 2 || len(m.list) == 0:
-				m.set(&mark{place: unplaced}, at)
+				m.set(&heapItem{place: unplaced}, at)
 			case p < 4:
 				m.set(m.list[choose.IntN(len(m.list))], at)
 			default:
@@ -88,31 +89,31 @@ func TestTheEarliestDeadlineIsAlwaysFirst(t *testing.T) {
 	}
 }
 
-func TestEqualDeadlinesComeInTheOrderSet(t *testing.T) {
+func TestEqualDeadlinesKeepTheirOrder(t *testing.T) {
 	t.Parallel()
-	m := newMarks()
+	m := newTestHeap()
 	const many = 100
 	for range many {
-		m.set(&mark{place: unplaced}, 7)
+		m.set(&heapItem{place: unplaced}, 7)
 	}
 	m.set(m.list[0], 7)
 	for i := range many {
 		first := m.heap.first().item
 		if want := m.list[0]; i < many-1 && first != m.list[1] || i == many-1 && first != want {
-			t.Fatalf("deadline %d is not the one set then", i)
+			t.Fatalf("deadline %d is out of order", i)
 		}
 		m.remove(slices.Index(m.list, first))
 	}
 }
 
-func TestARemovedItemHasNoPlace(t *testing.T) {
+func TestRemovedItemIsUnplaced(t *testing.T) {
 	t.Parallel()
-	m := newMarks()
-	items := []*mark{{place: unplaced}, {place: unplaced}, {place: unplaced}}
+	m := newTestHeap()
+	items := []*heapItem{{place: unplaced}, {place: unplaced}, {place: unplaced}}
 	for i, item := range items {
 		m.set(item, Instant(i))
 	}
-	for _, item := range []*mark{items[1], items[2], items[0]} {
+	for _, item := range []*heapItem{items[1], items[2], items[0]} {
 		m.remove(slices.Index(m.list, item))
 		if item.place != unplaced {
 			t.Errorf("a removed item is still at %d", item.place)
@@ -120,22 +121,22 @@ func TestARemovedItemHasNoPlace(t *testing.T) {
 	}
 }
 
-func TestDeadlinesGiveTheirMemoryBackAfterAPeak(t *testing.T) {
+func TestDeadlinesShrinkAfterPeak(t *testing.T) {
 	t.Parallel()
-	m := newMarks()
+	m := newTestHeap()
 	peak := scaled(100_000)
 	for i := range peak {
-		m.set(&mark{place: unplaced}, Instant(i))
+		m.set(&heapItem{place: unplaced}, Instant(i))
 	}
 	for len(m.list) > 10 {
 		m.remove(len(m.list) - 1)
 		if held := cap(m.heap.heap); held > max(minHeap, 8*len(m.list)) && len(m.list) < peak/8 {
-			t.Fatalf("%d deadlines in room for %d", len(m.list), held)
+			t.Fatalf("%d deadlines have the capacity %d, want less", len(m.list), held)
 		}
 	}
 	m.check(t)
 	rest := m.heap.heap[len(m.heap.heap):cap(m.heap.heap)]
-	if slices.ContainsFunc(rest, func(d due[*mark]) bool { return d.item != nil }) {
+	if slices.ContainsFunc(rest, func(d deadline[*heapItem]) bool { return d.item != nil }) {
 		t.Error("a removed item is still referred to")
 	}
 }
@@ -149,7 +150,7 @@ func TestDeadlinesOfDifferentHeapsCompare(t *testing.T) {
 		earlier, reverse bool
 	}{
 		{"sooner", 1, 2, 9, 3, true, false},
-		{"at once and set before", 2, 2, 3, 9, true, false},
+		{"same instant, set earlier", 2, 2, 3, 9, true, false},
 		{"the same", 2, 2, 3, 3, false, false},
 	} {
 		if earlier(c.at, c.seq, c.otherAt, c.otherSeq) != c.earlier || earlier(c.otherAt, c.otherSeq, c.at, c.seq) != c.reverse {

@@ -1,41 +1,46 @@
-// Package lockcore says what a lock is. It is pure: no clock, no goroutine, no
-// mutex, no I/O, no log. A [Table] is told the present instant and one command;
-// it decides and returns what it decided as effects.
+// Package lockcore implements locks with leases, FIFO queues and fencing tokens.
+//
+// A [Table] is a pure state machine without clock, goroutines, mutexes or I/O. Each call takes the
+// current [Instant] and one command, and returns its decisions as a list of [Effect] values. The
+// caller turns those into replies and log entries.
 //
 // # Vocabulary
 //
-//   - acquire: a request for a key; it waits, is granted, or times out.
-//   - lease: how long a key is held unless it is kept or released before.
-//   - holder: the acquire that a key was granted to. Its token names it. Where clients have
-//     identities, [Rights] decide who else may end the hold.
-//   - fencing token: a number that grows with every grant.
-//   - waiter: an acquire in the queue of a held key. A waiter is present while a
-//     connection can be answered, else away until it comes back or its grace is
-//     over.
-//   - owner: on whose behalf an acquire was made. A client that named itself can
-//     repeat and cancel its acquires by their tags.
+//   - An acquire is a request for a key. It is granted, waits or times out.
+//   - The holder is the acquire that a key was granted to.
+//   - A lease is how long a key stays held, unless the holder renews ([Keep]) or releases it.
+//   - A fencing token identifies a grant, and grows with every grant.
+//   - The owner is the client that made an acquire. [Rights] decide whether a client of another
+//     identity may release or renew its lock.
+//   - An acquire is resendable if it has a tag and its client has an ID. Sending it again finds the
+//     same waiter or holder, and the client can cancel it.
+//   - A waiter is an acquire in a key's queue. A resendable waiter that loses its last connection is
+//     disconnected. It keeps its place for a grace period, but is skipped until it is resent.
 //
 // # The life of a key
 //
-//	            acquire                    acquire: queued
-//	unknown ───────────────► held ◄───┐  ┌────────────────► held, waited for
-//	   ▲                      │ │     └──┘                        │
-//	   │    release, expiry   │ └─── keep, repeated acquire       │ release, expiry:
-//	   └──────────────────────┘                                   │ the first waiter
-//	                                                              ▼ present has it
-//	                                              held by the next, with a new token
+//	           acquire                 another acquire
+//	unused ───────────────► held ─────────────────────────► held, with waiters
+//	   ▲                    │  ▲                                    │
+//	   └────────────────────┘  └────────────────────────────────────┘
+//	     release or expiry       release or expiry grants the key
+//	                             to the first connected waiter
+//
+// # Standby tables
+//
+// A standby's table makes no decisions. It replays the active node's decisions through the Follow
+// methods, no deadline fires, and all its waiters are disconnected. [Table.Promote] and
+// [Table.Demote] switch between the two uses. Do not pass commands or ticks to a standby's table.
 //
 // # Invariants
 //
-// [Table.Check] verifies them, each by its name:
+// Errors from [Table.Check] and from the tests start with these names.
 //
-//   - token-monotonic: for one key, grants in the order made have growing tokens.
-//   - one-holder: a key has at most one holder.
-//   - fifo: waiters are granted in the order queued, except those away or
-//     cancelled.
-//   - no-leak: an acquire ends in exactly one of granted, timed out, cancelled,
-//     refused, abandoned; after all but the first nothing is held or queued for
-//     it, and nothing is kept for a key that nobody holds or waits for (but for
-//     a fixed number of idle ones).
-//   - no-stall: a free key with a waiter that is present does not stay free.
+//  1. token-monotonic: successive grants of a key have growing tokens.
+//  2. one-holder: a key has at most one holder.
+//  3. fifo: connected waiters are granted in the order of their arrival.
+//  4. no-leak: an acquire has exactly one outcome: granted, timed out, cancelled, refused,
+//     redirected or abandoned. Unless it is granted, nothing stays held or queued for it. The table
+//     keeps only a fixed number of unused keys.
+//  5. no-stall: a key with a connected waiter is never free.
 package lockcore

@@ -2,45 +2,42 @@ package lockcore
 
 import "time"
 
-// Kind says what an effect is.
+// Kind is the kind of an [Effect].
 type Kind uint8
 
-// The effects. Each says whom it answers; those marked * changed the table.
+// The kinds of effects. All except Cancelled, Queried, Refused and Conflicted can record a change
+// of the table.
 const (
-	// Granted*: an acquire holds the key, with a new token. Answers the acquire.
+	// Granted answers an acquire that now holds the key, with a new token.
 	Granted Kind = iota + 1
-	// Regranted*: an acquire that already holds the key was repeated. Its token
-	// is the old one, its lease may end later. Answers the repetition.
+	// Regranted answers a resent acquire that already holds the key. The token is the same, and the
+	// lease may have been extended.
 	Regranted
-	// Queued*: an acquire waits, or waits on under new terms. Answers nobody.
+	// Queued records a new waiter, or a waiter's new lease and wait. It has no reply.
 	Queued
-	// TimedOut*: an acquire ended without a grant. Answers the acquire.
+	// TimedOut answers an acquire whose wait ended without a grant.
 	TimedOut
-	// Withdrawn*: a waiting acquire was cancelled, or denied. Answers nobody.
+	// Withdrawn records that a waiter was cancelled or refused. It has no reply.
 	Withdrawn
-	// Abandoned*: a waiting acquire ended because nobody was left to be told.
-	// Answers nobody.
+	// Abandoned records that a waiter ended because it had no connection. It has no reply.
 	Abandoned
-	// Released*: a holder gave its key back. Answers the release, if it was one:
-	// a cancelled acquire that held the key is released without an answer.
+	// Released answers a release. If a cancel freed the key, it has no reply.
 	Released
-	// Expired*: a lease ran out. Answers nobody.
+	// Expired records that a lease ran out. It has no reply.
 	Expired
-	// Kept*: a lease ends at a new time. Answers the keep.
+	// Kept answers a renewal.
 	Kept
-	// Cancelled: after Withdrawn or Released, or when there was nothing to
-	// cancel. Answers the cancel.
+	// Cancelled answers a cancel. It follows Withdrawn or Released if there was an acquire to end.
 	Cancelled
 	// Queried answers a query.
 	Queried
-	// Refused: the request was not carried out; Refusal says why. Answers it.
+	// Refused answers a rejected command. Refusal is the reason.
 	Refused
-	// Redirected*: a waiting acquire that cannot be repeated ended because the
-	// table stopped deciding. Answers the acquire.
+	// Redirected answers a waiter that is not resendable and was ended by [Table.Demote].
 	Redirected
-	// Conflicted: [Table.Merge] found that the key was granted at both tables. Token and
-	// Owner are those that stay; Owner is nil if that lock has been released meanwhile.
-	// Lost is the lock that is void. It changed nothing. Answers nobody.
+	// Conflicted records that [Table.Merge] found a key granted by both tables. Token and Owner
+	// describe the winning lock, and Lost the other. Owner is nil if the winner was already
+	// released. It has no reply.
 	Conflicted
 )
 
@@ -59,39 +56,38 @@ type Refusal uint8
 
 // The refusals a table makes.
 const (
-	// NotHeld: nobody holds the key.
+	// NotHeld means that the key is free.
 	NotHeld Refusal = iota + 1
-	// Taken: somebody with another token holds the key.
+	// Taken means that another token holds the key.
 	Taken
-	// TooManyKeys: the node has as many keys as it may.
+	// TooManyKeys means that the node has reached its limit of keys.
 	TooManyKeys
-	// TooManyWaiters: the key, or the node, has as many waiters as it may.
+	// TooManyWaiters means that the key or the node has reached its limit of waiters.
 	TooManyWaiters
-	// Denied: the acquire waited, and is not allowed any more. Or the token holds the key,
-	// and the client has no right to end or renew the lock: it is of another identity.
+	// Denied means that a waiter has lost access to its key, or that the client may not release or
+	// renew a lock of another identity.
 	Denied
-	// Revoked is Denied for a client whose certificate was revoked. No table makes it: the caller
-	// of [Table.Deny] knows.
+	// Revoked means that the client's certificate was revoked. The table never sets it. The caller
+	// of [Table.Deny] uses it in place of Denied.
 	Revoked
-	// OwnKeys and OwnWaiters: the owner's account has as many as it may.
+	// OwnKeys and OwnWaiters mean that the owner's account has reached its limit.
 	OwnKeys
 	OwnWaiters
 )
 
-// Effect is one thing that a call decided, in the order decided. It is valid
-// until the table's next call.
+// Effect is one decision of a table. It is valid until the next call to the table.
 type Effect struct {
 	Kind Kind
 	// Refusal and Op are set for Refused.
 	Refusal Refusal
 	Op      Op
-	// Echo marks an answer given a second time, on a further connection that
-	// asked for the same acquire. It changed nothing.
+	// Echo marks a duplicate reply for another connection that sent the same acquire. It records no
+	// change.
 	Echo bool
-	// Conn is the connection to answer; nil for none.
+	// Conn is the connection to reply to, or nil.
 	Conn Conn
-	// Owner is whose acquire this is about: set for Granted, Regranted, Queued,
-	// TimedOut, Withdrawn, Abandoned, Released, Expired and Cancelled.
+	// Owner is the acquire's owner. It is set for Granted, Regranted, Queued, TimedOut, Withdrawn,
+	// Abandoned, Released, Expired and Cancelled.
 	Owner *Owner
 	// Tag is the tag of the request that the effect answers.
 	Tag uint64
@@ -99,29 +95,28 @@ type Effect struct {
 	Acquire uint64
 	// Key must not be changed.
 	Key []byte
-	// Token is the holder's; for Queried 0 if the key is free, for Refused the
-	// one presented.
+	// Token is the holder's token. For Queried it is 0 if the key is free. For Refused it is the
+	// token that the client sent.
 	Token uint64
-	// Lease is what is left of the lease (Granted, Regranted, Kept, Queried), or
-	// its length once granted (Queued, Redirected).
+	// Lease is the remaining lease (Granted, Regranted, Kept, Queried) or the requested one
+	// (Queued, Redirected).
 	Lease time.Duration
-	// Wait is what is left of the wait, for Queued and Redirected.
+	// Wait is the remaining wait (Queued, Redirected).
 	Wait time.Duration
-	// Term is the full length of the lease, of which Lease may be only what is
-	// left: Granted, Regranted and Kept.
+	// Term is the full length of the lease (Granted, Regranted, Kept).
 	Term time.Duration
-	// Waited says of TimedOut that the acquire stood in the queue.
+	// Waited reports whether the acquire was queued (TimedOut).
 	Waited bool
-	// Age is how long the acquire stood in the queue (Granted, TimedOut), or how
-	// long the key was held (Released, Expired).
+	// Age is how long the acquire was queued (Granted, TimedOut) or the key was held (Released,
+	// Expired).
 	Age time.Duration
-	// Waiters is how many acquires wait for the key: Queried, and Expired,
-	// where it counts those present before the key was passed on.
+	// Waiters is the number of waiters (Queried), or of connected waiters before the next grant
+	// (Expired).
 	Waiters int
-	// Lost is set for Conflicted. Only its Key, Token, Owner and Tag count.
+	// Lost is the losing lock (Conflicted). Only its Key, Token, Owner and Tag are meaningful.
 	Lost *Held
 }
 
-// Refuses reports whether a command of this kind was refused. A release that was carried out can
-// refuse acquires that waited for the key.
+// Refuses reports whether e rejects a command of kind op. The kind matters, because a successful
+// release can also reject waiters.
 func (e *Effect) Refuses(op Op) bool { return e.Kind == Refused && e.Op == op }

@@ -14,10 +14,9 @@ func (c *counter) Next() uint64 {
 	return c.last
 }
 
-// bound is a Quota of one table that can be read.
-type bound struct{ max, used int }
+type fakeQuota struct{ max, used int }
 
-func (b *bound) Take() bool {
+func (b *fakeQuota) Take() bool {
 	if b.used >= b.max {
 		return false
 	}
@@ -25,19 +24,18 @@ func (b *bound) Take() bool {
 	return true
 }
 
-func (b *bound) Force() { b.used++ }
+func (b *fakeQuota) Force() { b.used++ }
 
-func (b *bound) Return() {
+func (b *fakeQuota) Return() {
 	if b.used == 0 {
-		panic("a quota is returned that was not taken")
+		panic("Return without Take")
 	}
 	b.used--
 }
 
-// ledger is an Account of one table that can be read.
-type ledger struct{ maxKeys, maxWaiters, keys, waiters, extra int }
+type fakeAccount struct{ maxKeys, maxWaiters, keys, waiters, extra int }
 
-func (a *ledger) TakeKey(extra int, _ bool) bool {
+func (a *fakeAccount) TakeKey(extra int, _ bool) bool {
 	if a.keys >= a.maxKeys {
 		return false
 	}
@@ -45,18 +43,18 @@ func (a *ledger) TakeKey(extra int, _ bool) bool {
 	return true
 }
 
-func (a *ledger) ForceKey(extra int) {
+func (a *fakeAccount) ForceKey(extra int) {
 	a.keys++
 	a.extra += extra
 }
 
-func (a *ledger) ReturnKey(extra int) {
+func (a *fakeAccount) ReturnKey(extra int) {
 	a.keys--
 	a.extra -= extra
 	a.check()
 }
 
-func (a *ledger) TakeWaiter() bool {
+func (a *fakeAccount) TakeWaiter() bool {
 	if a.waiters >= a.maxWaiters {
 		return false
 	}
@@ -64,45 +62,44 @@ func (a *ledger) TakeWaiter() bool {
 	return true
 }
 
-func (a *ledger) ForceWaiter() { a.waiters++ }
+func (a *fakeAccount) ForceWaiter() { a.waiters++ }
 
-func (a *ledger) ReturnWaiter() {
+func (a *fakeAccount) ReturnWaiter() {
 	a.waiters--
 	a.check()
 }
 
-func (a *ledger) check() {
+func (a *fakeAccount) check() {
 	if a.keys < 0 || a.waiters < 0 || a.extra < 0 {
-		panic("an account is given back what was not taken")
+		panic("more was returned to an account than taken")
 	}
 }
 
-// line is a connection. Its owner is who speaks there.
-type line struct {
+// testConn is a connection and its client.
+type testConn struct {
 	name  string
 	owner *Owner
 }
 
-// dial makes a connection of a client, which has its name as its identity; the client "" gives
-// no name.
-func dial(client, name string) *line {
-	return &line{name: name, owner: &Owner{Client: client, Identity: client, Addr: name}}
+// dial returns a connection of a client whose ID is also its identity. The client "" is unnamed.
+func dial(client, name string) *testConn {
+	return &testConn{name: name, owner: &Owner{Client: client, Identity: client, Addr: name}}
 }
 
-func (l *line) acquire(key string, tag uint64, lease, wait time.Duration) *Acquire {
+func (l *testConn) acquire(key string, tag uint64, lease, wait time.Duration) *Acquire {
 	return &Acquire{Conn: l, Owner: l.owner, Tag: tag, Lease: lease, Wait: wait, Key: []byte(key)}
 }
 
-func (l *line) release(key string, token uint64) *Release {
+func (l *testConn) release(key string, token uint64) *Release {
 	return &Release{Conn: l, Token: token, Key: []byte(key)}
 }
 
-func (l *line) cancel(key string, target uint64) *Cancel {
+func (l *testConn) cancel(key string, target uint64) *Cancel {
 	return &Cancel{Conn: l, Owner: l.owner, Target: target, Key: []byte(key)}
 }
 
-// roomy are limits that no test reaches by accident.
-var roomy = Limits{MaxWaiters: 1 << 20, Grace: 5 * time.Second}
+// highLimits are limits that no test reaches by accident.
+var highLimits = Limits{MaxWaiters: 1 << 20, Grace: 5 * time.Second}
 
 func check(tb testing.TB, t interface{ Check() error }) {
 	tb.Helper()
@@ -133,11 +130,13 @@ func numbered(i int) []byte {
 	return key
 }
 
-// scaled returns a count of rounds or items: a tenth of it with -short, because mutation
-// testing runs this package hundreds of times.
+// scaled returns count, or a tenth of it with -short. Mutation testing runs this package hundreds
+// of times.
 func scaled[N int | uint64](count N) N {
 	if testing.Short() {
 		return count / 10
 	}
 	return count
 }
+
+func anonymous() *testConn { return dial("", "10.0.0.1:50000") }

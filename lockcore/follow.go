@@ -5,114 +5,106 @@ import (
 	"time"
 )
 
-// A table that follows another one, on a standby, does not decide: it is told
-// what the other one decided. Nothing in it fires, everybody who waits is away,
-// and [Table.Promote] makes it one that decides. Nothing but the methods of this
-// file, Snapshot and the Restore methods may be called of a table that follows.
+// This file has the calls that a cluster needs: replaying decisions on a standby, changing roles,
+// and merging the locks of two active nodes.
 
-// endless is the grace of those who wait in a table that follows: they are away,
-// and stay so until it decides.
-const endless = Never - 1
+// endlessGrace is the grace deadline of a standby's waiters. It differs from Never, which marks a
+// connected waiter.
+const endlessGrace = Never - 1
 
-// FollowGrant takes over that an acquire holds the key, whoever held it before.
+// FollowGrant replays a grant. It replaces any previous holder.
 func (t *Table) FollowGrant(now Instant, h *Held) error {
-	if h.Token == 0 || h.Owner == nil || h.Lease <= 0 || h.Left < 0 || h.Age < 0 {
+	if !h.valid() {
 		return ErrBadSnapshot
 	}
-	l := t.inUse(h.Key)
+	l := t.useKey(h.Key)
 	if l.held() {
 		t.free(l)
 	}
-	t.takeUp(now, l, h)
-	if w := t.sameWaiting(l, h.Owner, h.Tag); w != nil {
-		t.unqueue(w)
+	t.restoreHolder(now, l, h)
+	if w := t.findWaiter(l, h.Owner, h.Tag); w != nil {
+		t.dequeue(w)
 	}
 	return nil
 }
 
-// takeUp makes an acquire the holder of a free lock, with the token it has.
-func (t *Table) takeUp(now Instant, l *lock, h *Held) {
+// restoreHolder makes h the holder of a free lock, with its existing token.
+func (t *Table) restoreHolder(now Instant, l *lock, h *Held) {
 	t.forceKey(h.Owner, h.Key)
-	t.locks.own(l, h.Owner)
+	t.locks.setOwner(l, h.Owner)
 	l.token, l.tag = h.Token, h.Tag
 	l.lease, l.granted = h.Lease, now-Instant(h.Age)
 	t.setLeaseEnd(l, now.Add(h.Left))
 }
 
-// FollowKeep takes over that the lease of the token ends left from now, and that
-// its length is lease.
+// FollowKeep replays a renewal. lease is the full length and left the remaining time.
 func (t *Table) FollowKeep(now Instant, key []byte, token uint64, lease, left time.Duration) error {
 	if lease <= 0 || left < 0 {
 		return ErrBadSnapshot
 	}
-	if l := t.locks.find(key); l.refusal(token) == 0 {
+	if l := t.locks.find(key); l.checkToken(token) == 0 {
 		l.lease = lease
 		t.setLeaseEnd(l, now.Add(left))
 	}
 	return nil
 }
 
-// FollowRelease takes over that the token holds the key no more.
+// FollowRelease replays a release or an expiry.
 func (t *Table) FollowRelease(key []byte, token uint64) {
-	t.forgetEffects()
+	t.resetEffects()
 	l := t.locks.find(key)
-	if l.refusal(token) != 0 {
+	if l.checkToken(token) != 0 {
 		return
 	}
 	t.free(l)
-	if !l.wanted() {
-		t.rest(l)
+	if !l.hasWaiters() {
+		t.makeIdle(l)
 	}
 }
 
-// FollowQueue takes over that an acquire waits, behind all that wait already, or
-// that it waits on under new terms.
+// FollowQueue adds a waiter to the end of the queue, or updates its lease and wait.
 func (t *Table) FollowQueue(now Instant, w *Waiting) error {
-	if w.Owner == nil || !w.Survives() || w.Lease <= 0 || w.Left < 0 || w.Age < 0 {
+	if !w.valid() {
 		return ErrBadSnapshot
 	}
-	l := t.inUse(w.Key)
-	waiting := t.sameWaiting(l, w.Owner, w.Tag)
+	l := t.useKey(w.Key)
+	waiting := t.findWaiter(l, w.Owner, w.Tag)
 	if waiting == nil {
-		t.forceWaiter(w.Owner)
-		waiting = t.addWaiter(now, l, w.Owner, w.Tag)
-		waiting.queued = now - Instant(w.Age)
-		waiting.graceEnd = endless
-		t.queue(l).addAway(waiting)
+		waiting = t.restoreWaiter(now, l, w, endlessGrace)
 	}
 	waiting.lease, waiting.waitEnd = w.Lease, now.Add(w.Left)
 	t.setWaitDeadline(waiting)
 	return nil
 }
 
-// FollowLeave takes over that an acquire waits no more.
+// FollowLeave removes a waiter.
 func (t *Table) FollowLeave(key []byte, owner *Owner, tag uint64) {
-	t.forgetEffects()
+	t.resetEffects()
 	l := t.locks.find(key)
 	if l == nil {
 		return
 	}
-	if w := t.sameWaiting(l, owner, tag); w != nil {
-		t.unqueue(w)
+	if w := t.findWaiter(l, owner, tag); w != nil {
+		t.dequeue(w)
 	}
 }
 
-// inUse returns the lock of the key, which then counts as used, past the quota if
-// need be. The caller holds it or queues for it.
-func (t *Table) inUse(key []byte) *lock {
+// useKey returns the key's lock and charges the quota for it if it was unused, even past the limit.
+// The caller must give the lock a holder or a waiter.
+func (t *Table) useKey(key []byte) *lock {
 	l := t.locks.find(key)
 	switch {
 	case l == nil:
 		l = t.addLock(key)
 		t.quota.Force()
-	case !l.held() && !l.wanted():
+	case !l.held() && !l.hasWaiters():
 		t.idle.remove(l)
 		t.quota.Force()
 	}
 	return l
 }
 
-// Clear forgets everything, as before a snapshot is taken up.
+// Clear empties the table, for example before it loads a snapshot.
 func (t *Table) Clear() {
 	limits := t.limits
 	t.returnAll()
@@ -122,19 +114,18 @@ func (t *Table) Clear() {
 	*t = *NewTable(t.tokens, t.quota, limits)
 }
 
-// Promote makes a table that followed one that decides. Whoever waits has the
-// grace to come back.
+// Promote prepares a standby's table for commands. Every waiter gets a grace period to reconnect.
 func (t *Table) Promote(now Instant) {
-	for _, w := range t.waiting() {
+	for _, w := range t.allWaiters() {
 		w.graceEnd = t.graceEnd(now)
 		t.setWaitDeadline(w)
 	}
 }
 
-// Prolong sees to it that every lease has at least floor(its length) left: its
-// holder could not renew it for a while. The effects, all Kept, answer nobody.
+// Prolong extends every lease to at least floor(full length) from now. Call it after a time in
+// which holders could not renew. It returns Kept effects without a connection.
 func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Duration) []Effect {
-	t.forgetEffects()
+	t.resetEffects()
 	short := make([]*lock, 0, len(t.leases.heap))
 	for i := range t.leases.heap {
 		d := &t.leases.heap[i]
@@ -150,36 +141,36 @@ func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Durati
 	return t.effects
 }
 
-// Demote makes a table that decided one that follows. Nothing is answered any
-// more: who can repeat its acquire waits on as one away, the others end.
+// Demote turns the table into a standby's. Resendable waiters become disconnected, and the others
+// end with Redirected.
 func (t *Table) Demote(now Instant) []Effect {
-	t.forgetEffects()
-	for _, w := range t.waiting() {
-		if !repeatable(w.owner, w.tag) {
-			t.tell(w, Effect{
+	t.resetEffects()
+	for _, w := range t.allWaiters() {
+		if !resendable(w.owner, w.tag) {
+			t.reply(w, Effect{
 				Kind: Redirected, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(w.lock),
 				Lease: w.lease, Wait: w.waitEnd.Until(now),
 			})
-			t.unqueue(w)
+			t.dequeue(w)
 			continue
 		}
-		for w.asks != nil {
-			t.dropAsk(w.asks)
+		for w.targets != nil {
+			t.dropTarget(w.targets)
 		}
-		if !w.away() {
-			t.queue(w.lock).goAway(w)
+		if !w.disconnected() {
+			t.queue(w.lock).disconnect(w)
 		}
-		w.graceEnd = endless
+		w.graceEnd = endlessGrace
 		t.setWaitDeadline(w)
 	}
 	return t.effects
 }
 
-// waiting returns every acquire that waits, in the order of arrival.
-func (t *Table) waiting() []*waiter {
+// allWaiters returns the waiters of all keys in order of arrival.
+func (t *Table) allWaiters() []*waiter {
 	var all []*waiter
 	for l := range t.locks.all {
-		if l.wanted() {
+		if l.hasWaiters() {
 			all = append(all, t.queue(l).inOrder()...)
 		}
 	}
@@ -187,47 +178,48 @@ func (t *Table) waiting() []*waiter {
 	return all
 }
 
-// Merge takes up a lock that another table granted while both decided. Of two
-// holders of a key the one with the greater token stays, as a resource that
-// checks tokens would have it; the other one is told when it asks next. So it is if
-// the one with the greater token has released the key meanwhile: that may even be the
-// same acquire, repeated here, and then nobody would release the other grant.
+// Merge adds a lock that another node granted while both were active. If the key was granted here
+// too, the greater token wins, as it would at a resource that checks tokens. The losing holder
+// finds out with its next request.
+//
+// The greater token wins even if it was already released. Both grants may belong to the same resent
+// acquire, whose client would never release the other one.
 func (t *Table) Merge(now Instant, h *Held) ([]Effect, error) {
-	if h.Token == 0 || h.Owner == nil || h.Lease <= 0 || h.Left < 0 || h.Age < 0 {
+	if !h.valid() {
 		return nil, ErrBadSnapshot
 	}
 	t.begin(now)
 	if h.Left == 0 || t.lastToken(h.Key) >= h.Token {
-		t.keepAgainst(h)
+		t.rejectRemote(h)
 		return t.effects, nil
 	}
-	l := t.inUse(h.Key)
+	l := t.useKey(h.Key)
 	if l.held() {
-		t.giveWay(l, h)
+		t.evictHolder(l, h)
 	}
-	t.takeUp(now, l, h)
-	granted := t.granted(l, nil)
+	t.restoreHolder(now, l, h)
+	granted := t.grantEffect(l, nil)
 	granted.Lease = h.Left
-	if w := t.sameWaiting(l, h.Owner, h.Tag); w != nil {
-		t.tell(w, granted)
-		t.unqueue(w)
+	if w := t.findWaiter(l, h.Owner, h.Tag); w != nil {
+		t.reply(w, granted)
+		t.dequeue(w)
 	} else {
 		t.emit(granted)
 	}
 	return t.effects, nil
 }
 
-// Reject is Merge for a lock that is void, whatever its token is, because the key was granted
-// here since.
+// Reject is like Merge for a lock that loses whatever its token, because the key was granted here
+// after it.
 func (t *Table) Reject(now Instant, h *Held) []Effect {
 	t.begin(now)
-	t.keepAgainst(h)
+	t.rejectRemote(h)
 	return t.effects
 }
 
-// keepAgainst reports that a lock of another table is void if the key was granted here with a
-// greater token. It is no conflict if both tables granted the key to the same acquire.
-func (t *Table) keepAgainst(h *Held) {
+// rejectRemote emits the conflict for another node's lock that has lost. There is no conflict if
+// that lock has expired, or if both nodes granted the key to the same acquire.
+func (t *Table) rejectRemote(h *Held) {
 	last := t.lastToken(h.Key)
 	if h.Left == 0 || last == h.Token {
 		return
@@ -242,8 +234,8 @@ func (t *Table) keepAgainst(h *Held) {
 	t.emit(conflict)
 }
 
-// giveWay frees a lock because another table's lock counts, and reports that it is void.
-func (t *Table) giveWay(l *lock, h *Held) {
+// evictHolder frees a lock that has lost to another node's, and emits the conflict.
+func (t *Table) evictHolder(l *lock, h *Held) {
 	if !t.sameHolder(l, h.Owner, h.Tag) {
 		lost := &Held{Key: h.Key, Token: l.token, Owner: t.locks.owner(l), Tag: l.tag}
 		t.emit(Effect{Kind: Conflicted, Key: h.Key, Token: h.Token, Owner: h.Owner, Lost: lost})

@@ -9,9 +9,9 @@ import (
 // standbyKeys fill several pages.
 const standbyKeys = 4 * perPage
 
-// fillStandby replicates many keys of several identities to a table. A quarter each is held, held
-// and waited for, only waited for, and idle. Their leases have less than a second left.
-func fillStandby(t *testing.T, table *audited) {
+// fillStandby replays many keys of several identities. The keys are evenly split between held, held
+// with waiters, free with waiters, and idle. The leases have less than a second left.
+func fillStandby(t *testing.T, table *testTable) {
 	t.Helper()
 	for i := range standbyKeys {
 		key, token := append(numbered(i), make([]byte, i%5*10)...), uint64(i+1)
@@ -33,7 +33,7 @@ func fillStandby(t *testing.T, table *audited) {
 
 func TestProlongExtendsEachOfManyLeases(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	fillStandby(t, table)
 	table.Promote(0)
 	for _, floor := range []time.Duration{time.Second, 2 * time.Second} {
@@ -47,28 +47,28 @@ func TestProlongExtendsEachOfManyLeases(t *testing.T) {
 
 func TestClearReturnsTheQuotaOfKeysInEveryState(t *testing.T) {
 	t.Parallel()
-	table, quota := newRoomy(t)
+	table, quota := newTestTable(t)
 	for range 3 {
 		fillStandby(t, table)
-		if waiters := table.books.waiters.used; quota.used != standbyKeys*3/4 || waiters != standbyKeys {
+		if waiters := table.counters.waiters.used; quota.used != standbyKeys*3/4 || waiters != standbyKeys {
 			t.Fatalf("%d keys and %d waiters are counted, want %d and %d", quota.used, waiters, standbyKeys*3/4, standbyKeys)
 		}
-		if err := table.books.clearAndCheck(table.Table); err != nil {
+		if err := table.counters.clearAndCheck(table.Table); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func TestEveryPromotionGivesEveryWaiterANewGrace(t *testing.T) {
+func TestPromoteRestartsEveryGracePeriod(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	fillStandby(t, table)
 	now := Instant(0)
 	for range 3 {
 		table.Demote(now)
 		now = now.Add(time.Hour)
 		table.Promote(now)
-		now = now.Add(roomy.Grace - 1)
+		now = now.Add(highLimits.Grace - 1)
 		if table.Tick(now); table.Waiting() != standbyKeys {
 			t.Fatalf("%d of %d waiters are left before the grace is over", table.Waiting(), standbyKeys)
 		}
@@ -78,9 +78,9 @@ func TestEveryPromotionGivesEveryWaiterANewGrace(t *testing.T) {
 	}
 }
 
-func TestAStandbyFreesTheSlotsOfKeysWhoseLastWaiterLeft(t *testing.T) {
+func TestStandbyFreesKeyAfterLastWaiter(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	owner := &Owner{Client: "ann"}
 	for i := range 3 * idleSlots {
 		if err := table.FollowQueue(0, &Waiting{Key: numbered(i), Owner: owner, Tag: 1, Lease: 1}); err != nil {
@@ -93,14 +93,14 @@ func TestAStandbyFreesTheSlotsOfKeysWhoseLastWaiterLeft(t *testing.T) {
 	}
 }
 
-func TestAStandbyRejectsAKeepOutOfRange(t *testing.T) {
+func TestFollowKeepRejectsInvalidTimes(t *testing.T) {
 	t.Parallel()
-	table, _, _, token := steady(t)
+	table, _, _, token := withHolder(t)
 	table.Demote(0)
 	for _, c := range []struct{ lease, left time.Duration }{{0, 1}, {-1, 1}, {1, -1}} {
 		err := table.FollowKeep(0, []byte("key"), token, c.lease, c.left)
 		if !errors.Is(err, ErrBadSnapshot) || table.Due() != Instant(time.Hour) {
-			t.Errorf("a keep with %+v returns %v, and the lease ends at %d", c, err, table.Due())
+			t.Errorf("FollowKeep(%+v) = %v with the lease ending at %d, want ErrBadSnapshot and no change", c, err, table.Due())
 		}
 	}
 }

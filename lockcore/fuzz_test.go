@@ -2,10 +2,10 @@ package lockcore
 
 import "testing"
 
-// dealt makes the choices of a history out of bytes.
-type dealt struct{ bytes []byte }
+// byteChooser takes a history's choices from the fuzzer's input.
+type byteChooser struct{ bytes []byte }
 
-func (d *dealt) IntN(n int) int {
+func (d *byteChooser) IntN(n int) int {
 	if len(d.bytes) == 0 {
 		return 0
 	}
@@ -14,14 +14,14 @@ func (d *dealt) IntN(n int) int {
 	return first % n
 }
 
-// FuzzTable reads bytes as a history: commands and the instants between them.
-// Table.Check, the twin and the trace look at every step.
+// FuzzTable turns bytes into a history of commands. Every step is checked by Table.Check, the model
+// and the trace.
 func FuzzTable(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte("acquire, acquire, disconnect, release, acquire, snapshot, tick, tick"))
 	f.Add([]byte{2, 4, 4, 1, 3, 0, 0, 1, 4, 0, 1, 1, 1, 3, 2, 1, 4, 0, 1, 1, 99, 3, 1, 1, 3, 80, 2, 9, 1, 7, 98, 5})
 	f.Fuzz(func(t *testing.T, bytes []byte) {
-		choices := &dealt{bytes}
+		choices := &byteChooser{bytes}
 		h := newHistory(choices)
 		for len(choices.bytes) > 0 {
 			if err := h.step(); err != nil {

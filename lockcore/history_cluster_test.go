@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// A cluster history also has the table change its role, follow another table, and merge locks.
+// A cluster history adds role changes, replayed decisions and merges.
 
-// widen gives a new history so many keys, and room for most of them. It begins as a standby
-// that receives a lock for each key.
+// widen gives a new history more keys, and limits that fit most of them. The table starts as a
+// standby's, with a lock for each key.
 func (h *history) widen(keys int) error {
 	h.keys, h.scale = nil, keys/4
 	for i := range keys {
 		h.keys = append(h.keys, someKeys[i%len(someKeys)]+strconv.Itoa(i))
 	}
 	h.quota.max *= h.scale
-	h.twin.maxKeys = h.quota.max
+	h.model.maxKeys = h.quota.max
 	h.waiters.max *= h.scale
-	h.boundAccounts()
-	h.follows = true
+	h.limitAccounts()
+	h.standby = true
 	for _, key := range h.keys {
 		held := h.someHeld()
 		held.Key = []byte(key)
 		h.logf("restores %s", heldText(held))
-		h.twin.followGrant(h.now, held)
+		h.model.followGrant(h.now, held)
 		if err := h.table.RestoreHeld(h.now, held); err != nil {
 			return err
 		}
@@ -32,19 +32,19 @@ func (h *history) widen(keys int) error {
 	return h.compareState(nil, nil)
 }
 
-// runInCluster must end fewer locks than the table keeps idle: the twin never forgets the last
-// token of a key.
+// runInCluster runs a cluster history. It must end fewer locks than the table keeps idle, because
+// the model never forgets a key's last token.
 func (h *history) runInCluster(steps int) error {
 	for range steps {
 		step := h.activeStep
-		if h.follows {
+		if h.standby {
 			step = h.standbyStep
 		}
 		if err := step(); err != nil {
 			return err
 		}
 	}
-	if h.follows {
+	if h.standby {
 		if err := h.promote(); err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (h *history) activeStep() error {
 	case p < 83:
 		held := h.someRival()
 		h.logf("rejects %s", heldText(held))
-		return h.compareState(h.table.Reject(h.now, held), h.twin.reject(h.now, held))
+		return h.compareState(h.table.Reject(h.now, held), h.model.reject(h.now, held))
 	case p < 88:
 		return h.deny()
 	case p < 91:
@@ -73,8 +73,8 @@ func (h *history) activeStep() error {
 		return h.prolong()
 	default:
 		h.logf("demoted")
-		h.follows = true
-		return h.compareState(h.table.Demote(h.now), h.twin.demote(h.now))
+		h.standby = true
+		return h.compareState(h.table.Demote(h.now), h.model.demote(h.now))
 	}
 }
 
@@ -85,7 +85,7 @@ func (h *history) standbyStep() error {
 	case p < 22:
 		held := h.someHeld()
 		h.logf("follows the grant %s", heldText(held))
-		h.twin.followGrant(h.now, held)
+		h.model.followGrant(h.now, held)
 		err = h.table.FollowGrant(h.now, held)
 	case p < 34:
 		err = h.followKeep()
@@ -93,20 +93,20 @@ func (h *history) standbyStep() error {
 		key := h.someKey()
 		token := h.someToken(key)
 		h.logf("follows the release of %s token %d", key, token)
-		h.twin.followRelease(string(key), token)
+		h.model.followRelease(string(key), token)
 		h.table.FollowRelease(key, token)
 	case p < 74:
 		err = h.followQueue()
 	case p < 88:
-		l, tag, key := h.somebody()
+		l, tag, key := h.someAcquire()
 		h.logf("follows that %s tag %d leaves the queue of %s", l.name, tag, key)
-		h.twin.followLeave(string(key), l.owner, tag)
+		h.model.followLeave(string(key), l.owner, tag)
 		h.table.FollowLeave(key, l.owner, tag)
 	case p < 91:
 		err = h.changeLimits()
 	case p < 93:
 		h.logf("cleared")
-		h.twin.clear()
+		h.model.clear()
 		err = h.clearAndCheck(h.table)
 	default:
 		return cmp.Or(h.promote(), h.prolong())
@@ -114,28 +114,28 @@ func (h *history) standbyStep() error {
 	return cmp.Or(err, h.compareState(nil, nil))
 }
 
-// compareState is compare for a call that the trace cannot follow from its effects. It compares
-// every lock and waiter with the twin's instead.
+// compareState is like compare for calls whose effects do not describe every change. It compares
+// all locks and waiters with the model's instead of using the trace.
 func (h *history) compareState(got, want []Effect) error {
 	h.logEffects(got)
-	h.trace.restart(h.twin.all)
-	return cmp.Or(h.compareWithTwin(got, want), h.compareSnapshots())
+	h.trace.restart(h.model.all)
+	return cmp.Or(h.compareWithModel(got, want), h.compareSnapshots())
 }
 
-// someHeld is a lock that another table has just granted.
+// someHeld returns a lock that another node has just granted.
 func (h *history) someHeld() *Held {
-	l, tag, key := h.somebody()
-	h.twin.token++
+	l, tag, key := h.someAcquire()
+	h.model.token++
 	return &Held{
 		Key: key, Token: h.tokens.Next(), Owner: h.newOwner(l), Tag: tag,
 		Lease: pick(h.choose, someLeases), Left: pick(h.choose, someWaits), Age: time.Duration(h.choose.IntN(3)),
 	}
 }
 
-// someRival is someHeld with a token that is greater than the key's last one, equal, or smaller.
+// someRival is like someHeld, with a token above, at or below the key's last one.
 func (h *history) someRival() *Held {
 	held := h.someHeld()
-	last := h.twin.lastTokens[string(held.Key)]
+	last := h.model.lastTokens[string(held.Key)]
 	held.Token = pick(h.choose, []uint64{held.Token, held.Token, max(last, 1), max(last, 2) - 1})
 	return held
 }
@@ -144,32 +144,32 @@ func (h *history) merge() error {
 	held := h.someRival()
 	h.logf("merges %s", heldText(held))
 	got, err := h.table.Merge(h.now, held)
-	return cmp.Or(err, h.compareState(got, h.twin.merge(h.now, held)))
+	return cmp.Or(err, h.compareState(got, h.model.merge(h.now, held)))
 }
 
 func (h *history) deny() error {
-	l, _, _ := h.somebody()
+	l, _, _ := h.someAcquire()
 	allowed := pick(h.choose, h.keys)
 	denied := func(key []byte) bool { return string(key) != allowed }
 	h.logf("%s is denied every key but %s", l.name, allowed)
 	got, _ := h.table.Deny(h.now, l, denied)
-	return h.compare(got, h.twin.deny(h.now, l, denied))
+	return h.compare(got, h.model.deny(h.now, l, denied))
 }
 
 func (h *history) depart() error {
-	i := h.choose.IntN(len(h.lines))
-	l := h.lines[i]
+	i := h.choose.IntN(len(h.conns))
+	l := h.conns[i]
 	h.logf("%s has departed", l.name)
 	h.trace.disconnect(l)
 	h.redial(i)
-	return h.compare(h.table.Departed(h.now, l), h.twin.departed(h.now, l))
+	return h.compare(h.table.Departed(h.now, l), h.model.departed(h.now, l))
 }
 
 func (h *history) promote() error {
 	h.logf("promoted")
-	h.follows = false
+	h.standby = false
 	h.table.Promote(h.now)
-	h.twin.promote(h.now)
+	h.model.promote(h.now)
 	return h.compareState(nil, nil)
 }
 
@@ -178,27 +178,27 @@ func (h *history) prolong() error {
 	floor := func(lease time.Duration) time.Duration { return min(lease, least) }
 	h.logf("prolongs leases to %d", least)
 	got := h.table.Prolong(h.now, floor)
-	return h.compareState(got, h.twin.prolong(h.now, floor, got))
+	return h.compareState(got, h.model.prolong(h.now, floor, got))
 }
 
 func (h *history) followKeep() error {
 	key := h.someKey()
 	token, lease, left := h.someToken(key), pick(h.choose, someLeases), pick(h.choose, someWaits)
 	h.logf("follows the keep of %s token %d lease %d left %d", key, token, lease, left)
-	h.twin.followKeep(h.now, string(key), token, lease, left)
+	h.model.followKeep(h.now, string(key), token, lease, left)
 	return h.table.FollowKeep(h.now, key, token, lease, left)
 }
 
 func (h *history) followQueue() error {
-	l, tag, key := h.somebody()
+	l, tag, key := h.someAcquire()
 	w := &Waiting{
 		Key: key, Owner: h.newOwner(l), Tag: tag,
 		Lease: pick(h.choose, someLeases), Left: pick(h.choose, someWaits), Age: time.Duration(h.choose.IntN(3)),
 	}
-	if same := h.twin.same(string(key), w.Owner, tag); !w.Survives() || same != nil && !same.waits() {
+	if same := h.model.find(string(key), w.Owner, tag); !w.Survives() || same != nil && !same.waits() {
 		return nil // An active node sends neither.
 	}
 	h.logf("follows that %s tag %d waits for %s lease %d left %d", l.name, tag, key, w.Lease, w.Left)
-	h.twin.followQueue(h.now, w)
+	h.model.followQueue(h.now, w)
 	return h.table.FollowQueue(h.now, w)
 }

@@ -16,14 +16,14 @@ func (h *history) logEffects(effects []Effect) {
 		return
 	}
 	for i := range effects {
-		h.log("       %s", plain(&effects[i]))
+		h.log("       %s", formatEffect(&effects[i]))
 	}
 }
 
-func listed(effects []Effect) string {
+func formatEffects(effects []Effect) string {
 	lines := make([]string, 0, len(effects))
 	for i := range effects {
-		lines = append(lines, plain(&effects[i]))
+		lines = append(lines, formatEffect(&effects[i]))
 	}
 	return strings.Join(lines, "\n     ")
 }
@@ -34,10 +34,10 @@ var kindNames = map[Kind]string{
 	Queried: "queried", Refused: "refused", Redirected: "redirected", Conflicted: "conflicted",
 }
 
-// plain prints an effect with every field, for people who look for a bug.
-func plain(e *Effect) string {
+// formatEffect prints every field of an effect, for debugging.
+func formatEffect(e *Effect) string {
 	conn, owner := "-", "-"
-	if l, ok := e.Conn.(*line); ok {
+	if l, ok := e.Conn.(*testConn); ok {
 		conn = l.name
 	}
 	if e.Owner != nil {

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// chooser makes the choices of a history: by chance, or as a fuzzer wants.
+// chooser supplies the choices of a history, from a seed or from the fuzzer.
 type chooser interface{ IntN(n int) int }
 
-// history drives a table and its twin through the same calls and compares all
-// they say. Everything in it is scarce, so that things meet.
+// history makes the same random calls to a table and to the model, and compares the results. It
+// uses few keys, clients and instants, so that calls interact.
 type history struct {
 	choose chooser
 	// log prints steps if it is set.
@@ -21,24 +21,24 @@ type history struct {
 
 	now    Instant
 	tokens *counter
-	*books
+	*nodeCounters
 	table *Table
-	twin  *twin
+	model *model
 	trace *trace
 	// keys are the keys to choose from, and scale multiplies the limits of identities.
 	keys  []string
 	scale int
-	// follows reports whether the table is a standby's.
-	follows bool
-	lines   [6]*line
-	// key is the buffer of every call's key: the table must not hold on to it.
+	// standby reports whether the table is a standby's.
+	standby bool
+	conns   [6]*testConn
+	// key is reused for every call, to catch a table that keeps it.
 	key     []byte
 	owners  int
 	dialled int
 }
 
 var (
-	someKeys   = []string{"a", "a", "b", "b/longer than a lock has room for"}
+	someKeys   = []string{"a", "a", "b", "b/too long to be stored as inline"}
 	someLeases = []time.Duration{1, 2, 3, 5, 8, 12, 20, Forever - 2, Forever}
 	someWaits  = []time.Duration{0, 0, 1, 2, 3, 5, 8, 12, 20, 30, Forever - 2, Forever, Forever}
 	someGraces = []time.Duration{0, 2, 4, 6, Forever}
@@ -47,40 +47,40 @@ var (
 )
 
 func newHistory(choose chooser) *history {
-	h := &history{choose: choose, tokens: &counter{}, trace: newTrace(), books: newBooks(), keys: someKeys, scale: 1}
+	h := &history{choose: choose, tokens: &counter{}, trace: newTrace(), nodeCounters: newNodeCounters(), keys: someKeys, scale: 1}
 	h.quota.max = pick(choose, []int{1, 2, 3, 3, 3, 3})
 	h.waiters.max = pick(choose, []int{2, 4, 100, 100})
 	limits := h.someLimits()
 	h.table = NewTable(h.tokens, &h.quota, limits)
-	h.accounts = map[string]*ledger{"blue": {}, "red": {}, "": {}}
-	h.twin = &twin{limits: limits, maxKeys: h.quota.max, accounts: h.accounts, lastTokens: make(map[string]uint64)}
-	h.boundAccounts()
-	for i := range h.lines {
+	h.accounts = map[string]*fakeAccount{"blue": {}, "red": {}, "": {}}
+	h.model = &model{limits: limits, maxKeys: h.quota.max, accounts: h.accounts, lastTokens: make(map[string]uint64)}
+	h.limitAccounts()
+	for i := range h.conns {
 		h.redial(i)
 	}
 	return h
 }
 
-// redial makes connection i anew: of one of three clients, or of one without an id. Two of
-// them have an identity.
+// redial replaces connection i. The connections belong to three named clients, two of them with an
+// identity, and one unnamed client.
 func (h *history) redial(i int) {
 	h.dialled++
 	client := []string{"ann", "ann", "bob", "bob", "cat", ""}[i]
-	h.lines[i] = dialAs([]string{"blue", "blue", "red", "red", "", ""}[i], client, fmt.Sprintf("line%d.%d", i, h.dialled))
+	h.conns[i] = dialAs([]string{"blue", "blue", "red", "red", "", ""}[i], client, fmt.Sprintf("conn%d.%d", i, h.dialled))
 }
 
-// someRights are none at all, as without access rules, or those over one identity.
+// someRights returns nil, as on a node without access rules, or rights over one identity.
 func (h *history) someRights() Rights {
-	return pick(h.choose, []Rights{nil, nil, only(""), only("blue"), only("red")})
+	return pick(h.choose, []Rights{nil, nil, rightsOver(""), rightsOver("blue"), rightsOver("red")})
 }
 
-// only is the right to end the locks of one identity.
-type only string
+// rightsOver allows ending the locks of one identity.
+type rightsOver string
 
-func (o only) MayEnd(holder *Owner, _ []byte) bool { return holder.Identity == string(o) }
+func (o rightsOver) MayEnd(holder *Owner, _ []byte) bool { return holder.Identity == string(o) }
 
-// boundAccounts sets how much each identity may have.
-func (h *history) boundAccounts() {
+// limitAccounts chooses new limits for each identity.
+func (h *history) limitAccounts() {
 	for _, identity := range []string{"blue", "red", ""} {
 		h.accounts[identity].maxKeys = h.scale * pick(h.choose, []int{0, 1, 2, 8, 8, 8})
 		h.accounts[identity].maxWaiters = h.scale * pick(h.choose, []int{0, 1, 2, 8, 8, 8})
@@ -110,18 +110,18 @@ func (h *history) step() error {
 	case p < 79:
 		return h.query()
 	case p < 91:
-		return h.disconnect(h.choose.IntN(len(h.lines)))
+		return h.disconnect(h.choose.IntN(len(h.conns)))
 	case p < 96:
 		h.logf("tick")
-		return h.compare(h.table.Tick(h.now), h.twin.tick(h.now))
+		return h.compare(h.table.Tick(h.now), h.model.tick(h.now))
 	case p < 98:
 		return h.changeLimits()
 	default:
-		return h.move()
+		return h.restart()
 	}
 }
 
-// advance lets time pass, often to the very instant at which something is due.
+// advance moves the clock, often exactly to the next deadline.
 func (h *history) advance() {
 	if due := h.table.Due(); h.choose.IntN(8) == 0 && due < h.now+10 {
 		h.now = max(h.now, due)
@@ -132,29 +132,29 @@ func (h *history) advance() {
 
 func pick[T any](choose chooser, from []T) T { return from[choose.IntN(len(from))] }
 
-func (h *history) someLine() *line { return pick(h.choose, h.lines[:]) }
-func (h *history) someTag() uint64 { return pick(h.choose, []uint64{0, 1, 1, 2, 3}) }
+func (h *history) someConn() *testConn { return pick(h.choose, h.conns[:]) }
+func (h *history) someTag() uint64     { return pick(h.choose, []uint64{0, 1, 1, 2, 3}) }
 
 func (h *history) someKey() []byte {
 	h.key = append(h.key[:0], pick(h.choose, h.keys)...)
 	return h.key
 }
 
-// somebody chooses whose acquire of which key it is about: now and then one
-// that waits or holds, seen from any connection of its client.
-func (h *history) somebody() (*line, uint64, []byte) {
+// someAcquire chooses a connection, tag and key. Sometimes they match an existing waiter or holder,
+// on any connection of its client.
+func (h *history) someAcquire() (*testConn, uint64, []byte) {
 	known := h.someKnown()
 	if known == nil || h.choose.IntN(3) > 0 {
-		return h.someLine(), h.someTag(), h.someKey()
+		return h.someConn(), h.someTag(), h.someKey()
 	}
 	h.key = append(h.key[:0], known.key...)
-	of := slices.IndexFunc(h.lines[:], func(l *line) bool { return l.owner.Client == known.owner.Client })
-	return h.lines[min(of+h.choose.IntN(2), 4)], known.tag, h.key
+	of := slices.IndexFunc(h.conns[:], func(l *testConn) bool { return l.owner.Client == known.owner.Client })
+	return h.conns[min(of+h.choose.IntN(2), 4)], known.tag, h.key
 }
 
-func (h *history) someKnown() *twinAcquire {
-	named := slices.DeleteFunc(slices.Clone(h.twin.all), func(a *twinAcquire) bool {
-		return !repeatable(a.owner, a.tag)
+func (h *history) someKnown() *modelAcquire {
+	named := slices.DeleteFunc(slices.Clone(h.model.all), func(a *modelAcquire) bool {
+		return !resendable(a.owner, a.tag)
 	})
 	if len(named) == 0 {
 		return nil
@@ -170,9 +170,9 @@ func (h *history) someLimits() Limits {
 	}
 }
 
-// someToken is mostly the right one.
+// someToken usually returns the holder's token.
 func (h *history) someToken(key []byte) uint64 {
-	holder := h.twin.holder(string(key))
+	holder := h.model.holder(string(key))
 	if holder != nil && h.choose.IntN(4) > 0 {
 		return holder.token
 	}
@@ -180,13 +180,13 @@ func (h *history) someToken(key []byte) uint64 {
 }
 
 // newOwner returns an owner for one acquire of a connection. It has no account yet.
-func (h *history) newOwner(l *line) *Owner {
+func (h *history) newOwner(l *testConn) *Owner {
 	h.owners++
 	return &Owner{Client: l.owner.Client, Identity: l.owner.Identity, Addr: l.name + "." + strconv.Itoa(h.owners)}
 }
 
 func (h *history) acquire() error {
-	l, tag, key := h.somebody()
+	l, tag, key := h.someAcquire()
 	owner := h.newOwner(l)
 	owner.Account = h.accounts[owner.Identity]
 	a := &Acquire{
@@ -194,93 +194,92 @@ func (h *history) acquire() error {
 	}
 	h.logf("%s acquires %s tag %d lease %d wait %d", l.name, a.Key, a.Tag, a.Lease, a.Wait)
 	h.trace.acquire(a)
-	return h.compare(h.table.Acquire(h.now, a), h.twin.acquire(h.now, a))
+	return h.compare(h.table.Acquire(h.now, a), h.model.acquire(h.now, a))
 }
 
 func (h *history) release() error {
-	l, key := h.someLine(), h.someKey()
+	l, key := h.someConn(), h.someKey()
 	r := &Release{
 		Conn: l, Tag: h.someTag(), Token: h.someToken(key), Identity: l.owner.Identity, Rights: h.someRights(), Key: key,
 	}
 	h.logf("%s releases %s token %d with the rights %v", l.name, r.Key, r.Token, r.Rights)
-	return h.compare(h.table.Release(h.now, r), h.twin.release(h.now, r))
+	return h.compare(h.table.Release(h.now, r), h.model.release(h.now, r))
 }
 
 func (h *history) keep() error {
-	l, key := h.someLine(), h.someKey()
+	l, key := h.someConn(), h.someKey()
 	k := &Keep{
 		Conn: l, Tag: h.someTag(), Token: h.someToken(key), Lease: pick(h.choose, someLeases),
 		Identity: l.owner.Identity, Rights: h.someRights(), Key: key,
 	}
 	h.logf("%s keeps %s token %d lease %d with the rights %v", l.name, k.Key, k.Token, k.Lease, k.Rights)
-	return h.compare(h.table.Keep(h.now, k), h.twin.keep(h.now, k))
+	return h.compare(h.table.Keep(h.now, k), h.model.keep(h.now, k))
 }
 
 func (h *history) cancel() error {
-	l, target, key := h.somebody()
+	l, target, key := h.someAcquire()
 	c := &Cancel{Conn: l, Owner: l.owner, Tag: h.someTag(), Target: target, Key: key}
 	h.logf("%s cancels %s acquire %d", l.name, c.Key, c.Target)
-	return h.compare(h.table.Cancel(h.now, c), h.twin.cancel(h.now, c))
+	return h.compare(h.table.Cancel(h.now, c), h.model.cancel(h.now, c))
 }
 
 func (h *history) query() error {
-	q := &Query{Conn: h.someLine(), Tag: h.someTag(), Key: h.someKey()}
+	q := &Query{Conn: h.someConn(), Tag: h.someTag(), Key: h.someKey()}
 	h.logf("query of %s", q.Key)
-	return h.compare(h.table.Query(h.now, q), h.twin.query(h.now, q))
+	return h.compare(h.table.Query(h.now, q), h.model.query(h.now, q))
 }
 
 func (h *history) disconnect(i int) error {
-	l := h.lines[i]
+	l := h.conns[i]
 	h.logf("%s disconnects", l.name)
 	h.trace.disconnect(l)
 	h.redial(i)
-	return h.compare(h.table.Disconnect(h.now, l), h.twin.disconnect(h.now, l))
+	return h.compare(h.table.Disconnect(h.now, l), h.model.disconnect(h.now, l))
 }
 
 func (h *history) changeLimits() error {
 	limits := h.someLimits()
 	h.logf("limits %+v", limits)
 	h.table.SetLimits(limits)
-	h.twin.limits = limits
-	h.boundAccounts()
+	h.model.limits = limits
+	h.limitAccounts()
 	return h.compare(nil, nil)
 }
 
-// compare ends a step: no invariant is broken, and the table did what its twin
-// did.
+// compare checks the invariants after a step, and compares the table with the model.
 func (h *history) compare(got, want []Effect) error {
 	h.logEffects(got)
 	if err := h.trace.done(got); err != nil {
-		return fmt.Errorf("%w\n after %s", err, listed(got))
+		return fmt.Errorf("%w\n after %s", err, formatEffects(got))
 	}
-	return h.compareWithTwin(got, want)
+	return h.compareWithModel(got, want)
 }
 
-func (h *history) compareWithTwin(got, want []Effect) error {
+func (h *history) compareWithModel(got, want []Effect) error {
 	if err := h.table.Check(); err != nil {
-		return fmt.Errorf("%w\n after %s", err, listed(got))
+		return fmt.Errorf("%w\n after %s", err, formatEffects(got))
 	}
 	if !slices.EqualFunc(got, want, sameEffect) {
-		return fmt.Errorf("twin: at %d\n got %s\nwant %s", h.now, listed(got), listed(want))
+		return fmt.Errorf("model: at %d\n got %s\nwant %s", h.now, formatEffects(got), formatEffects(want))
 	}
-	if h.quota.used != h.twin.keys() {
-		return fmt.Errorf("no-leak: %d keys counted, %d in use", h.quota.used, h.twin.keys())
+	if h.quota.used != h.model.keys() {
+		return fmt.Errorf("no-leak: %d keys counted, %d in use", h.quota.used, h.model.keys())
 	}
 	for identity, a := range h.accounts {
-		if got, want := *a, h.twin.account(identity); got != want {
+		if got, want := *a, h.model.account(identity); got != want {
 			return fmt.Errorf("no-leak: the account of %q is %+v, want %+v", identity, got, want)
 		}
 	}
 	if h.waiters.used != h.table.waiters {
 		return fmt.Errorf("no-leak: %d waiters are counted, and %d wait", h.waiters.used, h.table.waiters)
 	}
-	for _, l := range h.lines {
-		if last, _ := h.twin.lastAsk(l); h.table.Waits(l) != (last != nil) {
-			return fmt.Errorf("twin: whether %s waits for an answer", l.name)
+	for _, l := range h.conns {
+		if last, _ := h.model.lastTarget(l); h.table.Waits(l) != (last != nil) {
+			return fmt.Errorf("model: Waits(%s) differs", l.name)
 		}
 	}
-	if h.table.Due() != h.twin.due() {
-		return fmt.Errorf("twin: due at %d, want %d", h.table.Due(), h.twin.due())
+	if h.table.Due() != h.model.due() {
+		return fmt.Errorf("model: due at %d, want %d", h.table.Due(), h.model.due())
 	}
 	return nil
 }
@@ -296,27 +295,27 @@ func sameEffect(a, b Effect) bool {
 
 func (h *history) compareSnapshots() error {
 	held, waiting := sortedSnapshot(h.table, h.now)
-	wantHeld, wantWaiting := h.twin.snapshot(h.now)
+	wantHeld, wantWaiting := h.model.snapshot(h.now)
 	if !slices.EqualFunc(held, wantHeld, sameHeld) || !slices.EqualFunc(waiting, wantWaiting, sameWaiting) {
-		return fmt.Errorf("twin: at %d a snapshot of\n     %+v %+v\nwant %+v %+v", h.now, held, waiting, wantHeld, wantWaiting)
+		return fmt.Errorf("model: at %d a snapshot of\n     %+v %+v\nwant %+v %+v", h.now, held, waiting, wantHeld, wantWaiting)
 	}
 	return nil
 }
 
-// move takes a snapshot and goes on with a fresh table and another clock.
-func (h *history) move() error {
-	h.logf("the table moves")
+// restart restores a snapshot into a new table with a different clock.
+func (h *history) restart() error {
+	h.logf("restored into a new table")
 	held, waiting := sortedSnapshot(h.table, h.now)
 	if err := cmp.Or(h.compareSnapshots(), h.clearAndCheck(h.table)); err != nil {
 		return err
 	}
-	for _, a := range h.twin.all {
-		a.owner.Account = nil // It does not travel.
+	for _, a := range h.model.all {
+		a.owner.Account = nil // Snapshots do not include it.
 	}
 	then := Instant(h.choose.IntN(20))
-	h.table = NewTable(h.tokens, &h.quota, h.twin.limits)
-	h.twin.moveTo(h.now, then)
-	h.trace.moved()
+	h.table = NewTable(h.tokens, &h.quota, h.model.limits)
+	h.model.moveTo(h.now, then)
+	h.trace.restored()
 	h.now = then
 	if err := restore(h.table, then, held, waiting); err != nil {
 		return err
@@ -324,7 +323,7 @@ func (h *history) move() error {
 	return h.compare(nil, nil)
 }
 
-// sortedSnapshot takes a snapshot in an order that is the same every time.
+// sortedSnapshot returns a snapshot sorted by key.
 func sortedSnapshot(t *Table, now Instant) (held []Held, waiting []Waiting) {
 	t.Snapshot(now,
 		func(h *Held) { held = append(held, *h) },
@@ -357,27 +356,27 @@ func sameWaiting(a, b Waiting) bool {
 		a.Lease == b.Lease && a.Left == b.Left && a.Age == b.Age && a.Away == b.Away
 }
 
-// drain hangs up, releases what is held, and waits until every grace is over:
-// nothing may be left.
+// drain closes all connections, releases all locks and ends every grace period. It then checks that
+// nothing is left.
 func (h *history) drain() error {
-	h.twin.limits.MaxWaiters, h.twin.limits.Grace = 1, 1
-	h.table.SetLimits(h.twin.limits)
-	for i := range h.lines {
+	h.model.limits.MaxWaiters, h.model.limits.Grace = 1, 1
+	h.table.SetLimits(h.model.limits)
+	for i := range h.conns {
 		if err := h.disconnect(i); err != nil {
 			return err
 		}
 	}
 	for _, key := range h.keys {
-		if holder := h.twin.holder(key); holder != nil {
-			r := h.lines[0].release(key, holder.token)
-			if err := h.compare(h.table.Release(h.now, r), h.twin.release(h.now, r)); err != nil {
+		if holder := h.model.holder(key); holder != nil {
+			r := h.conns[0].release(key, holder.token)
+			if err := h.compare(h.table.Release(h.now, r), h.model.release(h.now, r)); err != nil {
 				return err
 			}
 		}
 	}
 	h.now = Never - 1
 	h.logf("the end")
-	if err := h.compare(h.table.Tick(h.now), h.twin.tick(h.now)); err != nil {
+	if err := h.compare(h.table.Tick(h.now), h.model.tick(h.now)); err != nil {
 		return err
 	}
 	if h.table.locks.count > len(slices.Compact(slices.Clone(h.keys))) {

@@ -1,18 +1,17 @@
 package lockcore
 
-// idleSlots is how many locks a table keeps after their release. A program that
-// locks the same keys again and again then costs no allocation and one look
-// into the index; a key that is not used again is forgotten after as many others.
+// idleSlots is how many unused locks a table keeps. Locking the same keys repeatedly then costs one
+// index lookup and no allocation.
 const idleSlots = 256
 
-// idleRing holds the locks released last. A lock in it is neither held nor
-// waited for, counts for nothing, and has its slot as its place.
+// idleRing holds the most recently released locks. They have no holder or waiter and are charged to
+// no quota. An idle lock's place is its slot.
 type idleRing struct {
 	slots [idleSlots]*lock
 	next  int
 }
 
-// add puts a lock in and returns the one that has to go for it, if any.
+// add inserts a lock and returns the lock that it evicts, or nil.
 func (r *idleRing) add(l *lock) (evicted *lock) {
 	evicted = r.slots[r.next]
 	r.slots[r.next] = l
@@ -21,36 +20,28 @@ func (r *idleRing) add(l *lock) (evicted *lock) {
 	return evicted
 }
 
-// remove takes a lock out that is in use again.
 func (r *idleRing) remove(l *lock) {
 	r.slots[l.place] = nil
 	l.place = unplaced
 }
 
-// maxSpares is how many structs of a kind a table keeps for the next one.
-const maxSpares = 256
-
-// spares keeps structs that are no longer used, so that a table in its steady
-// state does not allocate.
-type spares[T any] struct {
-	list []*T
+// makeIdle returns an unused lock's quota and puts the lock in the idle ring.
+func (t *Table) makeIdle(l *lock) {
+	t.quota.Return()
+	if evicted := t.idle.add(l); evicted != nil {
+		t.forget(evicted)
+	}
+	if t.locks.sparse() && !t.locks.inNextPage(l) {
+		// Do not let idle locks keep nearly empty pages alive.
+		t.idle.remove(l)
+		t.forget(l)
+	}
 }
 
-func (s *spares[T]) get() *T {
-	if len(s.list) == 0 {
-		return new(T)
-	}
-	last := len(s.list) - 1
-	item := s.list[last]
-	s.list = s.list[:last]
-	return item
-}
-
-// put clears the item: a spare holds on to nothing.
-func (s *spares[T]) put(item *T) {
-	var zero T
-	*item = zero
-	if len(s.list) < maxSpares {
-		s.list = append(s.list, item)
-	}
+// forget removes an idle lock from the index. Effects may still point at its key, so its slot is
+// freed only by the next call.
+func (t *Table) forget(l *lock) {
+	t.lastTokens.add(t.locks.sum(t.key(l)), l.last)
+	t.locks.remove(l)
+	t.forgotten = append(t.forgotten, l)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // use grants and releases a key.
-func use(tb testing.TB, t *audited, l *line, key []byte) {
+func use(tb testing.TB, t *testTable, l *testConn, key []byte) {
 	tb.Helper()
 	granted := t.Acquire(0, &Acquire{Conn: l, Owner: l.owner, Lease: time.Second, Key: key})
 	expect(tb, granted, Granted)
@@ -14,9 +14,9 @@ func use(tb testing.TB, t *audited, l *line, key []byte) {
 	expect(tb, released, Released)
 }
 
-func TestOfTheKeysReleasedOnlyTheLastAreRemembered(t *testing.T) {
+func TestOnlyRecentlyReleasedKeysStayIdle(t *testing.T) {
 	t.Parallel()
-	table, quota := newRoomy(t)
+	table, quota := newTestTable(t)
 	l := dial("ann", "ann")
 	const many = 3*idleSlots + 7
 	for i := range many {
@@ -32,15 +32,15 @@ func TestOfTheKeysReleasedOnlyTheLastAreRemembered(t *testing.T) {
 		}
 	}
 	if quota.used != 0 {
-		t.Errorf("%d keys count that nobody holds", quota.used)
+		t.Errorf("the quota has %d keys, want 0", quota.used)
 	}
 	use(t, table, l, numbered(0))
 	check(t, table)
 }
 
-func TestAKeyUsedAgainIsNotForgottenForThoseReleasedSince(t *testing.T) {
+func TestReacquiredKeyIsNotEvicted(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	l := dial("ann", "ann")
 	use(t, table, l, numbered(0))
 	held := table.Acquire(0, l.acquire(string(numbered(0)), 0, time.Second, 0))[0].Token
@@ -52,33 +52,33 @@ func TestAKeyUsedAgainIsNotForgottenForThoseReleasedSince(t *testing.T) {
 	check(t, table)
 }
 
-// Each way for a key to become unused, each with the key held at first.
-var endings = map[string]func(*audited, *line, uint64){
-	"released": func(t *audited, l *line, token uint64) { t.Release(1, l.release("k", token)) },
-	"expired":  func(t *audited, _ *line, _ uint64) { t.Tick(10) },
-	"cancelled": func(t *audited, l *line, _ uint64) {
+// endings are the ways in which a held key can become unused.
+var endings = map[string]func(*testTable, *testConn, uint64){
+	"released": func(t *testTable, l *testConn, token uint64) { t.Release(1, l.release("k", token)) },
+	"expired":  func(t *testTable, _ *testConn, _ uint64) { t.Tick(10) },
+	"cancelled": func(t *testTable, l *testConn, _ uint64) {
 		t.Cancel(1, l.cancel("k", 1))
 	},
-	"the last waiter is abandoned": func(t *audited, l *line, token uint64) {
-		leaveOneAway(t, l, token, Forever)
+	"the last waiter is abandoned": func(t *testTable, l *testConn, token uint64) {
+		leaveDisconnectedWaiter(t, l, token, Forever)
 		t.Tick(Instant(time.Hour))
 	},
-	"the last waiter times out": func(t *audited, l *line, token uint64) {
-		leaveOneAway(t, l, token, 2)
+	"the last waiter times out": func(t *testTable, l *testConn, token uint64) {
+		leaveDisconnectedWaiter(t, l, token, 2)
 		t.Tick(Instant(time.Hour))
 	},
-	"the last waiter is cancelled": func(t *audited, l *line, token uint64) {
-		leaveOneAway(t, l, token, Forever)
+	"the last waiter is cancelled": func(t *testTable, l *testConn, token uint64) {
+		leaveDisconnectedWaiter(t, l, token, Forever)
 		t.Cancel(3, dial("bob", "bob").cancel("k", 1))
 	},
-	"the last waiter comes back and releases": func(t *audited, l *line, token uint64) {
-		leaveOneAway(t, l, token, Forever)
+	"the last waiter reconnects and releases": func(t *testTable, l *testConn, token uint64) {
+		leaveDisconnectedWaiter(t, l, token, Forever)
 		bob := dial("bob", "bob")
 		t.Acquire(3, bob.acquire("k", 1, 10, 0))
 		t.Cancel(3, bob.cancel("k", 1))
 	},
-	"a newcomer releases after the last waiter is gone": func(t *audited, l *line, token uint64) {
-		leaveOneAway(t, l, token, Forever)
+	"a newcomer releases after the last waiter is gone": func(t *testTable, l *testConn, token uint64) {
+		leaveDisconnectedWaiter(t, l, token, Forever)
 		eve := dial("eve", "eve")
 		t.Acquire(3, eve.acquire("k", 1, 10, 0))
 		t.Cancel(3, dial("bob", "bob").cancel("k", 1))
@@ -86,57 +86,41 @@ var endings = map[string]func(*audited, *line, uint64){
 	},
 }
 
-// leaveOneAway frees the key k with a waiter left for it that is away.
-func leaveOneAway(t *audited, holder *line, token uint64, wait time.Duration) {
+// leaveDisconnectedWaiter frees the key "k" while it has one disconnected waiter.
+func leaveDisconnectedWaiter(t *testTable, holder *testConn, token uint64, wait time.Duration) {
 	bob := dial("bob", "bob")
 	t.Acquire(1, bob.acquire("k", 1, 10, wait))
 	t.Disconnect(1, bob)
 	t.Release(1, holder.release("k", token))
 }
 
-func TestAKeyThatNobodyUsesDoesNotCountHoweverItEnded(t *testing.T) {
+func TestUnusedKeyReturnsItsQuota(t *testing.T) {
 	t.Parallel()
 	for name, end := range endings {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			table, quota := newRoomy(t)
+			table, quota := newTestTable(t)
 			l := dial("ann", "ann")
 			token := table.Acquire(0, l.acquire("k", 1, 10, 0))[0].Token
 			if quota.used != 1 {
-				t.Fatalf("a held key counts as %d", quota.used)
+				t.Fatalf("while held: the quota has %d keys, want 1", quota.used)
 			}
 			end(table, l, token)
 			check(t, table)
 			if quota.used != 0 {
-				t.Errorf("a key that nobody uses counts as %d", quota.used)
+				t.Errorf("when unused: the quota has %d keys, want 0", quota.used)
 			}
 			if due := table.Due(); due != Never {
-				t.Errorf("the timer is set to %d for nothing", due)
+				t.Errorf("Due() = %d, want Never", due)
 			}
 		})
 	}
 }
 
-func TestSparesAreFewAndHoldOnToNothing(t *testing.T) {
-	t.Parallel()
-	var s spares[waiter]
-	for range 2 * maxSpares {
-		s.put(&waiter{owner: &Owner{}, place: 3})
-	}
-	if len(s.list) != maxSpares {
-		t.Errorf("%d spares are kept, want %d", len(s.list), maxSpares)
-	}
-	for range 2 * maxSpares {
-		if w := s.get(); *w != (waiter{}) {
-			t.Fatalf("a spare holds on to %+v", w)
-		}
-	}
-}
-
-// afterAPeak returns a table in which one long lease a page is left of very many.
-func afterAPeak(t *testing.T) (*audited, *line) {
+// afterPeak returns a table with many pages, each pinned by one long lease.
+func afterPeak(t *testing.T) (*testTable, *testConn) {
 	t.Helper()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	l := dial("ann", "ann")
 	for i := range manyKeys {
 		table.Acquire(0, &Acquire{Conn: l, Owner: l.owner, Lease: Forever, Key: numbered(i)})
@@ -150,9 +134,9 @@ func afterAPeak(t *testing.T) (*audited, *line) {
 	return table, l
 }
 
-func TestASmallerGrantDoesNotCountThoughTheKeyIsForgotten(t *testing.T) {
+func TestMergeRejectsOlderTokenOfForgottenKey(t *testing.T) {
 	t.Parallel()
-	table, l := afterAPeak(t)
+	table, l := afterPeak(t)
 	for i := range 10 {
 		key := "orders/" + string(numbered(i))
 		token := table.Acquire(0, l.acquire(key, 1, time.Minute, 0))[0].Token
@@ -161,7 +145,7 @@ func TestASmallerGrantDoesNotCountThoughTheKeyIsForgotten(t *testing.T) {
 			Key: []byte(key), Token: token - 1, Owner: l.owner, Tag: 1, Lease: time.Minute, Left: time.Minute,
 		})
 		if err != nil || len(effects) != 1 || effects[0].Kind != Conflicted || effects[0].Token != token {
-			t.Errorf("it holds %s for nobody: %v, %v", key, effects, err)
+			t.Errorf("Merge(%s) = %v, %v; want a conflict won by the released token", key, effects, err)
 		}
 	}
 	check(t, table)

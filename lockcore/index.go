@@ -2,32 +2,28 @@ package lockcore
 
 import "hash/maphash"
 
-// index finds locks by their keys. It is an open-addressing hash table and not
-// a Go map for two reasons: a map keeps every key and grows by doubling, which costs
-// up to 50 bytes a lock more than this; and it never gives memory back, which a
-// table must do after a peak.
+// index maps keys to locks. It is a hash table with linear probing. A Go map would cost up to 50
+// bytes more per lock, because it stores each key and grows by doubling, and it would never free
+// memory after a peak.
 //
-// The hash is seeded, so that nobody can choose keys that collide. Nothing that
-// can be observed depends on it.
+// The hash is seeded, so that clients cannot choose colliding keys. No decision depends on it.
 type index struct {
 	seed maphash.Seed
-	// slots: a lock stands at the home of its hash or in the unbroken run of slots
-	// that follows.
+	// A lock is in its home slot or in the unbroken run of slots after it.
 	slots []slot
 	count int
 	slab
 }
 
-// slot is where a lock is found. It has no pointer, so that the garbage collector need not
-// look at it.
+// slot has no pointers, so the garbage collector does not scan it.
 type slot struct {
 	hash uint32
-	// id is the lock's in the slab; 0 if there is none.
+	// id is the lock's ID in the slab, or 0 in an empty slot.
 	id uint32
 }
 
-// An index is at most 7/8 full, and grows and shrinks by half its size: its
-// slots cost 9 to 14 bytes a lock.
+// An index is at most 7/8 full and resizes by a factor of 1.5, so its slots cost 9 to 14 bytes per
+// lock.
 const minIndexSlots = 64
 
 func newIndex() *index {
@@ -47,20 +43,19 @@ func (x *index) find(key []byte) *lock {
 	return nil
 }
 
-// add makes a lock of a key that is not there.
+// add creates the lock for a key that is not in the index.
 func (x *index) add(key []byte) *lock {
 	if (x.count+1)*8 > len(x.slots)*7 {
 		x.resize(len(x.slots) + len(x.slots)/2)
 	}
-	l := x.take(key)
+	l := x.alloc(key)
 	x.put(slot{x.hash(key), l.id})
 	x.count++
 	return l
 }
 
-// remove takes a lock out that is there, and closes the gap: whatever stands
-// behind it in the run and may stand there moves up. The lock is readable until it is
-// given back to the slab.
+// remove deletes a lock and shifts later slots of the run back to close the gap. The lock stays
+// readable until the slab frees it.
 func (x *index) remove(l *lock) {
 	gap := x.home(x.hash(x.key(l)))
 	for x.slots[gap].id != l.id {
@@ -88,8 +83,7 @@ func (x *index) put(s slot) {
 	x.slots[i] = s
 }
 
-// resize moves every lock to a table of so many slots. It is O(n) and comes
-// once in as many changes.
+// resize rebuilds the index with the given number of slots. Its amortised cost per change is O(1).
 func (x *index) resize(slots int) {
 	old := x.slots
 	x.slots = make([]slot, slots)
@@ -100,7 +94,7 @@ func (x *index) resize(slots int) {
 	}
 }
 
-// all goes through the locks in any order.
+// all iterates over the locks in no particular order.
 func (x *index) all(yield func(*lock) bool) {
 	for _, s := range x.slots {
 		if s.id != 0 && !yield(x.at(s.id)) {
@@ -113,10 +107,10 @@ func (x *index) setPlace(id uint32, place int32) { x.at(id).place = place }
 
 func (x *index) hash(key []byte) uint32 { return uint32(x.sum(key)) }
 
-// sum is different for any two keys, as good as always.
+// sum is a 64-bit hash, for which collisions are negligible.
 func (x *index) sum(key []byte) uint64 { return maphash.Bytes(x.seed, key) }
 
-// home scales a hash to a slot, so that the number of slots may be any.
+// home scales a hash to a slot. The number of slots need not be a power of two.
 func (x *index) home(hash uint32) int { return int(uint64(hash) * uint64(len(x.slots)) >> 32) }
 
 func (x *index) after(i int) int {
@@ -126,7 +120,7 @@ func (x *index) after(i int) int {
 	return 0
 }
 
-// distance is how many slots to is behind from.
+// distance returns the number of steps from one slot to another, with wraparound.
 func (x *index) distance(from, to int) int {
 	if to < from {
 		to += len(x.slots)
@@ -134,12 +128,12 @@ func (x *index) distance(from, to int) int {
 	return to - from
 }
 
-// fewPages is up to how many are not worth the time to give one back early: twice what the
-// idle locks need.
+// fewPages is the page count up to which freeing pages early is not worthwhile. It is twice the
+// space for the idle locks.
 const fewPages = 2 * idleSlots / perPage
 
 // sparse reports whether there are many more pages than the locks need.
 func (x *index) sparse() bool {
-	there := x.there()
-	return there > fewPages && x.count < there*perPage/8
+	pages := x.pageCount()
+	return pages > fewPages && x.count < pages*perPage/8
 }

@@ -7,7 +7,7 @@ import (
 
 // The reference is a Go map. Few keys and many changes make runs of slots that
 // wrap around the end, and grow and shrink the index all the time.
-func TestTheIndexFindsWhatIsInItAndNothingElse(t *testing.T) {
+func TestIndexMatchesMap(t *testing.T) {
 	t.Parallel()
 	for seed := range scaled[uint64](20) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -17,12 +17,12 @@ func TestTheIndexFindsWhatIsInItAndNothingElse(t *testing.T) {
 			if l := reference[string(key)]; l != nil {
 				delete(reference, string(key))
 				x.remove(l)
-				x.giveBack(l)
+				x.free(l)
 			} else {
 				reference[string(key)] = x.add(key)
 			}
 			if probe := numbered(random.IntN(600)); x.find(probe) != reference[string(probe)] {
-				t.Fatalf("seed %d: key %s is not what it should be", seed, probe)
+				t.Fatalf("seed %d: find(%s) differs from the map", seed, probe)
 			}
 		}
 		compareIndex(t, x, reference)
@@ -32,7 +32,7 @@ func TestTheIndexFindsWhatIsInItAndNothingElse(t *testing.T) {
 func compareIndex(t *testing.T, x *index, reference map[string]*lock) {
 	t.Helper()
 	if x.count != len(reference) {
-		t.Errorf("%d locks counted, %d are there", x.count, len(reference))
+		t.Errorf("count = %d, want %d", x.count, len(reference))
 	}
 	for key, l := range reference {
 		if x.find([]byte(key)) != l {
@@ -41,7 +41,7 @@ func compareIndex(t *testing.T, x *index, reference map[string]*lock) {
 	}
 }
 
-func TestTheIndexIsNeverFullAndNeverMuchTooLarge(t *testing.T) {
+func TestIndexLoadStaysInBounds(t *testing.T) {
 	t.Parallel()
 	x := newIndex()
 	locks := make([]*lock, 10_000)
@@ -66,7 +66,7 @@ func checkFill(t *testing.T, x *index) {
 	}
 }
 
-func TestTheSmallestIndexIsNotRebuiltByARemoval(t *testing.T) {
+func TestSmallestIndexIsNotRebuilt(t *testing.T) {
 	t.Parallel()
 	x := newIndex()
 	before := &x.slots[0]

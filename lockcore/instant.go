@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// Instant is a moment on the monotonic clock of one node, in nanoseconds since
-// an origin of that node's choosing. It is not a wall-clock time and means
-// nothing on another node: what travels between nodes is a [time.Duration].
+// Instant is a time on one node's monotonic clock, in nanoseconds since an arbitrary origin. It
+// means nothing on another node, so nodes exchange [time.Duration] values.
 type Instant int64
 
 // Never is later than every other Instant.
@@ -25,7 +24,7 @@ func (i Instant) Add(d time.Duration) Instant {
 	return i + Instant(d)
 }
 
-// Until returns the time from now to i: Forever for Never, 0 once i has passed.
+// Until returns the time from now to i. It is Forever if i is Never, and 0 once i has passed.
 func (i Instant) Until(now Instant) time.Duration {
 	switch {
 	case i == Never:
@@ -37,12 +36,12 @@ func (i Instant) Until(now Instant) time.Duration {
 	}
 }
 
-// Since returns the time from earlier to i: at least 0, and Forever at most.
+// Since returns the time from earlier to i, clamped between 0 and Forever.
 func (i Instant) Since(earlier Instant) time.Duration {
 	switch since := i - earlier; {
 	case i < earlier:
 		return 0
-	case since < 0: // earlier is before the origin, by a lot
+	case since < 0: // overflow
 		return Forever
 	default:
 		return time.Duration(since)

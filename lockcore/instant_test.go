@@ -31,7 +31,7 @@ func TestInstantsDoNotOverflow(t *testing.T) {
 	}
 }
 
-func TestWhatIsLeftIsNeverNegative(t *testing.T) {
+func TestUntilIsNeverNegative(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		at, now Instant
@@ -45,7 +45,7 @@ func TestWhatIsLeftIsNeverNegative(t *testing.T) {
 		{Never - 1, 1, Forever - 2},
 	} {
 		if got := c.at.Until(c.now); got != c.want {
-			t.Errorf("from %d until %d there is %d, want %d", c.now, c.at, got, c.want)
+			t.Errorf("from %d until %d: got %d, want %d", c.now, c.at, got, c.want)
 		}
 	}
 }

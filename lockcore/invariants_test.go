@@ -5,18 +5,18 @@ import (
 	"testing"
 )
 
-// specimen is a sound table with one of everything that Check looks at.
+// specimen is a valid table with one of everything that Check verifies.
 type specimen struct {
 	*Table
-	// held has the queue q; free has one waiter, which is away.
+	// held has the queue q. free has one disconnected waiter.
 	held, free, unused *lock
 	q                  *queue
 	// These wait in q.
-	first, last, returned, away *waiter
+	first, last, reconnected, disconnected *waiter
 }
 
 func newSpecimen(t *testing.T) *specimen {
-	s := &specimen{Table: unaudited()}
+	s := &specimen{Table: plainTable()}
 	ann, bob := dial("ann", "ann"), dial("bob", "bob")
 	for _, key := range []string{"held", "free", "unused"} {
 		s.Acquire(0, ann.acquire(key, 1, 10, 0))
@@ -33,7 +33,7 @@ func newSpecimen(t *testing.T) *specimen {
 	check(t, s)
 	s.held, s.free, s.unused = s.locks.find([]byte("held")), s.locks.find([]byte("free")), s.locks.find([]byte("unused"))
 	s.q = s.queue(s.held)
-	s.first, s.last, s.returned, s.away = s.q.first, s.q.last, s.q.returned.first().item, s.q.firstAway
+	s.first, s.last, s.reconnected, s.disconnected = s.q.first, s.q.last, s.q.reconnected.first().item, s.q.firstDisconnected
 	return s
 }
 
@@ -47,31 +47,31 @@ var damages = []struct {
 	{"acquires indexed", func(s *specimen) { s.acquires.set(acquireID{}, s.first) }},
 	{"waiters counted", func(s *specimen) { s.waiters++ }},
 	{"locks listed as waited for", func(s *specimen) { s.queues = append(s.queues, s.q) }},
-	{"asks by waiter", func(s *specimen) { clear(s.asks.m) }},
-	{"is not found", func(s *specimen) { s.held.short[0]++ }},
+	{"reply targets by waiter", func(s *specimen) { clear(s.targets.m) }},
+	{"is not found", func(s *specimen) { s.held.inline[0]++ }},
 	{"misplaced", func(s *specimen) { s.leases.heap[0].item++ }},
-	{"held by nobody", func(s *specimen) { s.held.lease = 0 }},
+	{"no owner or lease", func(s *specimen) { s.held.lease = 0 }},
 	{"nor idle", func(s *specimen) { s.unused.place++ }},
 	{"is not listed as waited for", func(s *specimen) { s.q.lock = s.free }},
 	{"empty queue", func(s *specimen) { *s.q = queue{lock: s.held} }},
 	{"no-stall", func(s *specimen) { s.held.token = 0 }},
 	{"out of order", func(s *specimen) { s.last.arrival = s.first.arrival }},
 	{"is not the last", func(s *specimen) { s.q.last = s.first }},
-	{"in line twice", func(s *specimen) { s.first.line = 0 }},
-	{"wrong place", func(s *specimen) { s.returned.line++ }},
-	{"away with a connection", func(s *specimen) { s.away.asks = s.first.asks }},
-	{"miscounts its waiters", func(s *specimen) { s.q.absent++ }},
-	{"present without a connection", func(s *specimen) { s.first.asks = nil }},
+	{"queued twice", func(s *specimen) { s.first.reconnectedPlace = 0 }},
+	{"wrong place", func(s *specimen) { s.reconnected.reconnectedPlace++ }},
+	{"has a connection", func(s *specimen) { s.disconnected.targets = s.first.targets }},
+	{"miscounts its waiters", func(s *specimen) { s.q.disconnected++ }},
+	{"has no connection", func(s *specimen) { s.first.targets = nil }},
 	{"wrong queue", func(s *specimen) { s.first.lock = s.free }},
-	{"not found by its name", func(s *specimen) { s.first.tag = 99 }},
+	{"is not indexed", func(s *specimen) { s.first.tag = 99 }},
 	{"will not end", func(s *specimen) { s.first.place = s.last.place }},
 	{"will not end", func(s *specimen) { s.first.waitEnd++ }},
-	{"belongs to another waiter", func(s *specimen) { s.first.asks.waiter = s.last }},
-	{"mislinked", func(s *specimen) { s.first.asks.prevOfConn = nil }},
+	{"belongs to another waiter", func(s *specimen) { s.first.targets.waiter = s.last }},
+	{"mislinked", func(s *specimen) { s.first.targets.prevOfConn = nil }},
 	{"miscounts the locks", func(s *specimen) { s.locks.pages[1].owned[0]++ }},
 	{"owner of no lock", func(s *specimen) { s.locks.refs[1].owners = append(s.locks.refs[1].owners, &Owner{}) }},
 	{"2 leases, 1 held", func(s *specimen) { s.leases.heap = append(s.leases.heap, s.leases.heap[0]) }},
-	{"waits on the clock", func(s *specimen) { s.first.waitEnd = Never }},
+	{"wait deadlines", func(s *specimen) { s.first.waitEnd = Never }},
 }
 
 // Tests at every level rely on Check, so each of its checks must be able to fail.

@@ -2,52 +2,51 @@ package lockcore
 
 import "unsafe"
 
-// Memory bounds how much memory the locks and the waiters of all tables of a node may
-// take. A table tells it in steps, and asks it only when it needs more than it has told.
+// Memory limits the memory for locks and waiters across a node's tables. A table reserves memory in
+// steps, and asks for more only when its reservation is used up.
 type Memory interface {
-	// Use notes how many bytes more a table takes for locks and for waiters, or less.
+	// Use changes a table's reservations by the given numbers of bytes, which may be negative.
 	Use(locks, waiters int)
-	// LockFits and WaiterFits report whether a table may take more for one.
+	// LockFits and WaiterFits report whether a table may reserve more for a new lock or waiter.
 	LockFits() bool
 	WaiterFits() bool
 }
 
-// What is taken, in bytes. A test holds it against what Go says.
+// Estimated sizes in bytes. TestMemoryIsCounted compares them with the real heap.
 const (
-	// leaseBytes is a lock's deadline and its slot in the index, with the room that both
-	// keep for more.
+	// leaseBytes covers a lock's deadline and index slot, including their spare capacity.
 	leaseBytes = 44
-	// pageBytes is a full page, as Go rounds it up.
-	pageBytes = int(unsafe.Sizeof(page{}))*21/20 + int(unsafe.Sizeof(refs{})) + perPage*leaseBytes
-	// longBytes is where a page has its long keys.
+	// pageBytes covers a full page, rounded up as the allocator does.
+	pageBytes = int(unsafe.Sizeof(page{}))*21/20 + int(unsafe.Sizeof(pageRefs{})) + perPage*leaseBytes
+	// longBytes covers a page's array of long keys.
 	longBytes = perPage * int(unsafe.Sizeof([]byte{}))
-	// ownerBytes is an owner with its texts. Each page counts its own, also those that it
-	// has forgotten since.
+	// ownerBytes covers an owner and its strings. Each page pays for every slot of its owner list,
+	// including vacant ones.
 	ownerBytes = 160
-	// waiterBytes is a waiter with its places in heaps and maps, and its owner; queueBytes
-	// the queue of a key.
+	// waiterBytes covers a waiter, its entries in heaps and maps, and its owner. queueBytes covers
+	// the queue of one key.
 	waiterBytes = 416
 	queueBytes  = 128
-	// memoryStep is in what steps a table tells what it takes.
+	// memoryStep is the unit in which a table reserves memory.
 	memoryStep = 16 << 10
 )
 
-// WaiterBytes is about what an acquire takes that waits.
+// WaiterBytes is the estimated memory of one waiter.
 const WaiterBytes = waiterBytes
 
-// LockBytes is about what a lock takes whose key has so many bytes.
+// LockBytes estimates the memory of a lock whose key has the given length.
 func LockBytes(key int) int {
-	if key <= shortKey {
+	if key <= maxInlineKey {
 		return pageBytes / perPage
 	}
 	return (pageBytes+longBytes)/perPage + roundedUp(key)
 }
 
-// roundedUp is about what Go takes for so many bytes.
+// roundedUp estimates the allocator's size class for a length.
 func roundedUp(bytes int) int { return bytes + bytes/8 }
 
-// bytes is about what a page's locks refer to, without the keys.
-func (r *refs) bytes() int {
+// bytes estimates the memory that a page refers to, excluding the keys themselves.
+func (r *pageRefs) bytes() int {
 	bytes := len(r.owners) * ownerBytes
 	if r.long != nil {
 		bytes += longBytes
@@ -55,45 +54,47 @@ func (r *refs) bytes() int {
 	return bytes
 }
 
-// needs returns how many bytes more a lock of the key takes.
+// needs returns the additional memory that a lock for the key would take.
 func (s *slab) needs(key []byte) (bytes int) {
 	if len(s.open) == 0 && s.empty == nil {
 		bytes = pageBytes
 	}
-	if len(key) > shortKey {
+	if len(key) > maxInlineKey {
 		bytes += roundedUp(len(key))
 	}
 	return bytes
 }
 
-// told is how much a table has told that it takes of something: at least what it does.
-type told int
+// reservation is the number of bytes that a table has reported to Memory. It is at least the actual
+// use.
+type reservation int
 
-// follow returns by how much that changes. It goes down later than up, so that a lock that
-// comes and goes changes nothing.
-func (n *told) follow(bytes int) (change int) {
+// adjust fits the reservation to bytes and returns the change. It shrinks with a delay, so that
+// adding and removing one lock does not change it each time.
+func (n *reservation) adjust(bytes int) (change int) {
 	if bytes <= int(*n) && bytes > int(*n)-2*memoryStep {
 		return 0
 	}
 	steps := (bytes + memoryStep - 1) / memoryStep
 	change = steps*memoryStep - int(*n)
-	*n += told(change)
+	*n += reservation(change)
 	return change
 }
 
-// tellMemory is called after what a table takes may have changed.
-func (t *Table) tellMemory() {
+// reportMemory must be called whenever the table's memory use may have changed.
+func (t *Table) reportMemory() {
 	if t.limits.Memory == nil {
 		return
 	}
-	locks := t.lockMemory.follow(t.locks.bytes)
-	waiters := t.waiterMemory.follow(t.waiterBytes())
+	locks := t.lockMemory.adjust(t.locks.bytes)
+	waiters := t.waiterMemory.adjust(t.waiterBytes())
 	if locks != 0 || waiters != 0 {
 		t.limits.Memory.Use(locks, waiters)
 	}
 }
 
-// lockFits reports whether there is memory for a lock of the key. Idle locks go for it.
+// lockFits reports whether there is memory for a lock of the key. It evicts the idle locks if
+// necessary.
 func (t *Table) lockFits(key []byte) bool {
 	if t.limits.Memory == nil || t.lockFitsNow(key) {
 		return true
@@ -104,8 +105,8 @@ func (t *Table) lockFits(key []byte) bool {
 			t.forget(l)
 		}
 	}
-	if len(t.effects) == 0 { // They may have keys of forgotten locks.
-		t.giveBackForgotten()
+	if len(t.effects) == 0 { // Effects may point at the keys of forgotten locks.
+		t.freeForgotten()
 	}
 	return t.lockFitsNow(key)
 }

@@ -9,93 +9,90 @@ import (
 	"time"
 )
 
-// purse is a Memory of one table that can be read.
-type purse struct{ max, locks, waiters int }
+type fakeMemory struct{ max, locks, waiters int }
 
-func (p *purse) Use(locks, waiters int) {
+func (p *fakeMemory) Use(locks, waiters int) {
 	p.locks += locks
 	p.waiters += waiters
 }
-func (p *purse) LockFits() bool   { return p.locks+p.waiters < p.max }
-func (p *purse) WaiterFits() bool { return p.locks+p.waiters < p.max }
+func (p *fakeMemory) LockFits() bool   { return p.locks+p.waiters < p.max }
+func (p *fakeMemory) WaiterFits() bool { return p.locks+p.waiters < p.max }
 
-// tableWith returns a table that may take so many bytes.
-func tableWith(t *testing.T, bytes int) (*audited, *purse) {
-	table, _ := newRoomy(t)
-	table.books.memory.max = bytes
-	return table, &table.books.memory
+// tableWithMemory returns a table with a memory limit.
+func tableWithMemory(t *testing.T, bytes int) (*testTable, *fakeMemory) {
+	table, _ := newTestTable(t)
+	table.counters.memory.max = bytes
+	return table, &table.counters.memory
 }
 
-// heap returns what is live.
-func heap() int {
+// heapInUse returns the size of the live heap.
+func heapInUse() int {
 	runtime.GC()
-	runtime.GC() // The second one frees what the first one found.
+	runtime.GC() // Some objects take two cycles to be freed.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
 
-// It does not run beside other tests, which would count, too.
+// This test is not parallel, because it measures the whole heap.
 func TestMemoryIsCounted(t *testing.T) {
-	alone := anonymous()
+	conn := anonymous()
 	for _, c := range []struct {
 		name  string
 		count int
 		do    func(t *Table, i int)
 	}{
 		{"short keys", scaled(50_000), func(t *Table, i int) {
-			t.Acquire(0, alone.acquire(fmt.Sprint("orders/", i), 0, time.Hour, 0))
+			t.Acquire(0, conn.acquire(fmt.Sprint("orders/", i), 0, time.Hour, 0))
 		}},
 		{"keys of 100 bytes", scaled(50_000), func(t *Table, i int) {
-			t.Acquire(0, alone.acquire(fmt.Sprintf("%0100d", i), 0, time.Hour, 0))
+			t.Acquire(0, conn.acquire(fmt.Sprintf("%0100d", i), 0, time.Hour, 0))
 		}},
 		{"keys of 1 KiB", scaled(10_000), func(t *Table, i int) {
-			t.Acquire(0, alone.acquire(fmt.Sprintf("%01024d", i), 0, time.Hour, 0))
+			t.Acquire(0, conn.acquire(fmt.Sprintf("%01024d", i), 0, time.Hour, 0))
 		}},
 		{"a client for each lock", scaled(50_000), func(t *Table, i int) {
 			t.Acquire(0, dial(fmt.Sprintf("client-%016d", i), fmt.Sprintf("10.0.0.1:%05d", i)).acquire(fmt.Sprint(i), 1, time.Hour, 0))
 		}},
 		{"waiters for one key", scaled(50_000), func(t *Table, i int) {
-			t.Acquire(0, alone.acquire("k", uint64(i+1), time.Hour, time.Hour))
+			t.Acquire(0, conn.acquire("k", uint64(i+1), time.Hour, time.Hour))
 		}},
 		{"a client for each waiter", scaled(50_000), func(t *Table, i int) {
 			t.Acquire(0, dial(fmt.Sprintf("client-%016d", i), fmt.Sprintf("10.0.0.1:%05d", i)).acquire("k", 1, time.Hour, time.Hour))
 		}},
 		{"a waiter for each key", scaled(50_000), func(t *Table, i int) {
 			key := fmt.Sprint(i)
-			t.Acquire(0, alone.acquire(key, 1, time.Hour, 0))
-			t.Acquire(0, alone.acquire(key, 2, time.Hour, time.Hour))
+			t.Acquire(0, conn.acquire(key, 1, time.Hour, 0))
+			t.Acquire(0, conn.acquire(key, 2, time.Hour, time.Hour))
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			before := heap()
-			table, memory := tableWith(t, 1<<60)
+			before := heapInUse()
+			table, memory := tableWithMemory(t, 1<<60)
 			for i := range c.count {
-				c.do(table.Table, i) // The ledgers of identities would count as heap.
+				c.do(table.Table, i) // Bypass the fake accounts, which would add to the heap.
 			}
-			actual := heap() - before
+			actual := heapInUse() - before
 			counted := memory.locks + memory.waiters
-			t.Logf("%d bytes each are counted, %d taken", counted/c.count, actual/c.count)
+			t.Logf("%d bytes each estimated, %d measured", counted/c.count, actual/c.count)
 			if counted < actual*9/10 || counted > 3*actual {
-				t.Errorf("%d bytes are counted, %d taken", counted, actual)
+				t.Errorf("estimated %d bytes, want about the measured %d", counted, actual)
 			}
-			if err := table.books.clearAndCheck(table.Table); err != nil {
+			if err := table.counters.clearAndCheck(table.Table); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 }
 
-func anonymous() *line { return dial("", "10.0.0.1:50000") }
-
-// fill acquires keys that nobody holds until one is refused.
-func fill(t *testing.T, table *audited, alone *line, key func(i int) string) (tokens []uint64) {
+// fill acquires new keys until one is refused.
+func fill(t *testing.T, table *testTable, conn *testConn, key func(i int) string) (tokens []uint64) {
 	t.Helper()
 	for i := range 1_000_000 {
-		e := table.Acquire(0, alone.acquire(key(i), 0, time.Hour, 0))[0]
+		e := table.Acquire(0, conn.acquire(key(i), 0, time.Hour, 0))[0]
 		if e.Kind == Refused {
 			if e.Refusal != TooManyKeys {
-				t.Fatalf("refused for %v", e.Refusal)
+				t.Fatalf("got refusal %v, want TooManyKeys", e.Refusal)
 			}
 			return tokens
 		}
@@ -105,7 +102,7 @@ func fill(t *testing.T, table *audited, alone *line, key func(i int) string) (to
 	return nil
 }
 
-func TestAFullMemoryRefusesKeysAndTakesThemAgain(t *testing.T) {
+func TestMemoryLimitRefusesKeysUntilRelease(t *testing.T) {
 	t.Parallel()
 	for name, key := range map[string]func(i int) string{
 		"short": func(i int) string { return fmt.Sprint(i) },
@@ -113,18 +110,18 @@ func TestAFullMemoryRefusesKeysAndTakesThemAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			table, memory := tableWith(t, 1<<20)
-			alone := anonymous()
-			tokens := fill(t, table, alone, key)
+			table, memory := tableWithMemory(t, 1<<20)
+			conn := anonymous()
+			tokens := fill(t, table, conn, key)
 			if memory.locks < memory.max || memory.locks > memory.max+2*memoryStep {
 				t.Errorf("%d bytes of %d are taken", memory.locks, memory.max)
 			}
 			for i, token := range tokens[:100] {
-				expect(t, table.Release(0, alone.release(key(i), token)), Released)
-				expect(t, table.Acquire(0, alone.acquire(key(1_000_000+i), 0, time.Hour, 0)), Granted)
+				expect(t, table.Release(0, conn.release(key(i), token)), Released)
+				expect(t, table.Acquire(0, conn.acquire(key(1_000_000+i), 0, time.Hour, 0)), Granted)
 			}
 			for i, token := range tokens[100:] {
-				table.Release(0, alone.release(key(100+i), token))
+				table.Release(0, conn.release(key(100+i), token))
 			}
 			if memory.locks > memory.max/2 {
 				t.Errorf("%d bytes of %d are taken after nearly all locks were released", memory.locks, memory.max)
@@ -134,37 +131,37 @@ func TestAFullMemoryRefusesKeysAndTakesThemAgain(t *testing.T) {
 	}
 }
 
-func TestAFullMemoryRefusesWaiters(t *testing.T) {
+func TestMemoryLimitRefusesWaiters(t *testing.T) {
 	t.Parallel()
-	table, memory := tableWith(t, 1<<20)
-	alone := anonymous()
-	token := table.Acquire(0, alone.acquire("k", 0, time.Hour, 0))[0].Token
+	table, memory := tableWithMemory(t, 1<<20)
+	conn := anonymous()
+	token := table.Acquire(0, conn.acquire("k", 0, time.Hour, 0))[0].Token
 	for i := range 1_000_000 {
-		e := table.Acquire(0, alone.acquire("k", 0, time.Hour, time.Hour))[0]
+		e := table.Acquire(0, conn.acquire("k", 0, time.Hour, time.Hour))[0]
 		if e.Kind != Refused {
 			continue
 		}
 		if e.Refusal != TooManyWaiters || i < 1000 {
-			t.Errorf("after %d waiters: %v", i, e.Refusal)
+			t.Errorf("refused after %d waiters with %v, want at least 1000 and TooManyWaiters", i, e.Refusal)
 		}
 		break
 	}
 	if memory.waiters > memory.max+2*memoryStep {
 		t.Errorf("%d bytes of %d are taken", memory.waiters, memory.max)
 	}
-	expect(t, table.Release(0, alone.release("k", token)), Released, Granted)
-	expect(t, table.Acquire(0, alone.acquire("k", 0, time.Hour, time.Hour)), Queued)
+	expect(t, table.Release(0, conn.release("k", token)), Released, Granted)
+	expect(t, table.Acquire(0, conn.acquire("k", 0, time.Hour, time.Hour)), Queued)
 	check(t, table)
 }
 
 // Nodes compute from these figures how many keys fit into the memory of a standby.
-func TestTheEstimatedSizeOfALock(t *testing.T) {
+func TestLockBytes(t *testing.T) {
 	t.Parallel()
 	if bits.UintSize == 64 && pageBytes != 16_584 {
 		t.Errorf("a page of locks counts as %d bytes, want 16584", pageBytes)
 	}
 	const slice = 3 * bits.UintSize / 8
-	for length, extra := range map[int]int{1: 0, shortKey: 0, shortKey + 1: slice + 30, 1024: slice + 1152} {
+	for length, extra := range map[int]int{1: 0, maxInlineKey: 0, maxInlineKey + 1: slice + 30, 1024: slice + 1152} {
 		if got := LockBytes(length) - LockBytes(0); got != extra || ExtraBytes(make([]byte, length)) != extra {
 			t.Errorf("a key of %d bytes adds %d to its lock and %d to its account, want %d",
 				length, got, ExtraBytes(make([]byte, length)), extra)
@@ -172,29 +169,29 @@ func TestTheEstimatedSizeOfALock(t *testing.T) {
 	}
 	s := newSlab()
 	for range perPage {
-		s.take(make([]byte, shortKey))
+		s.alloc(make([]byte, maxInlineKey))
 	}
-	if each := s.bytes / perPage; each != LockBytes(shortKey) {
-		t.Errorf("a lock with the longest short key counts as %d bytes, want %d", each, LockBytes(shortKey))
+	if each := s.bytes / perPage; each != LockBytes(maxInlineKey) {
+		t.Errorf("a lock with the longest short key counts as %d bytes, want %d", each, LockBytes(maxInlineKey))
 	}
 }
 
 func TestMemoryIsReportedInStepsAndReturnedLate(t *testing.T) {
 	t.Parallel()
-	var reported told
+	var reported reservation
 	for _, c := range []struct{ bytes, steps int }{
 		{0, 0}, {1, 1}, {memoryStep, 0}, {memoryStep + 1, 1}, {4 * memoryStep, 2},
 		{2*memoryStep + 1, 0}, {2 * memoryStep, -2}, {0, -2},
 	} {
-		if change := reported.follow(c.bytes); change != c.steps*memoryStep {
+		if change := reported.adjust(c.bytes); change != c.steps*memoryStep {
 			t.Fatalf("at %d bytes the report changes by %d, want %d steps", c.bytes, change, c.steps)
 		}
 	}
 }
 
-func TestWithAFullMemoryATableUsesExactlyTheBytesItHasReported(t *testing.T) {
+func TestTableUsesItsReservationAtMemoryLimit(t *testing.T) {
 	t.Parallel()
-	short, long := strings.Repeat("k", shortKey), strings.Repeat("k", 800)
+	short, long := strings.Repeat("k", maxInlineKey), strings.Repeat("k", 800)
 	for _, c := range []struct {
 		key   string
 		spare int
@@ -203,10 +200,10 @@ func TestWithAFullMemoryATableUsesExactlyTheBytesItHasReported(t *testing.T) {
 		{short, 0, Granted}, {long, 900, Granted}, {long, 899, Refused},
 		{"key", waiterBytes + queueBytes, Queued}, {"key", waiterBytes + queueBytes - 1, Refused},
 	} {
-		table, _, bob, _ := steady(t)
+		table, _, bob, _ := withHolder(t)
 		expect(t, table.Acquire(0, bob.acquire("key", 0, 10, Forever)), Queued)
-		full := purse{locks: table.locks.bytes + c.spare, waiters: waiterBytes + queueBytes + c.spare}
-		table.books.memory, table.lockMemory, table.waiterMemory = full, told(full.locks), told(full.waiters)
+		full := fakeMemory{locks: table.locks.bytes + c.spare, waiters: waiterBytes + queueBytes + c.spare}
+		table.counters.memory, table.lockMemory, table.waiterMemory = full, reservation(full.locks), reservation(full.waiters)
 		expect(t, table.Acquire(0, bob.acquire(c.key, 0, 10, Forever)), c.want)
 	}
 }

@@ -5,33 +5,32 @@ import (
 	"slices"
 )
 
-// queue is those who wait for one key. Those present and never away are linked
-// in the order they arrived: to add one and to grant to the first is O(1). Those
-// who came back stand in a heap by their arrival, for they come back in any
-// order and, after a failover, all at once. Those away are kept apart, so that
-// passing them over costs nothing.
+// queue holds the waiters for one key, in three groups.
 type queue struct {
+	// Waiters that were never disconnected form a list in order of arrival, so that adding one and
+	// granting to the first take O(1).
 	first, last *waiter
 	linked      int
 
-	// returned is in the order of arrival: all its instants are 0.
-	returned deadlines[*waiter]
+	// Waiters reconnect in any order, and after a failover all at once, so they form a heap. It is
+	// ordered by arrival, with every instant set to 0.
+	reconnected deadlines[*waiter]
 
-	firstAway *waiter
-	absent    int
+	// Disconnected waiters form a separate, unordered list, so that skipping them costs nothing.
+	firstDisconnected *waiter
+	disconnected      int
 
-	// lock is the one that they wait for.
 	lock *lock
 }
 
-// present counts those who can be granted the key.
-func (q *queue) present() int { return q.linked + len(q.returned.heap) }
+// connected returns the number of waiters that can be granted the key.
+func (q *queue) connected() int { return q.linked + len(q.reconnected.heap) }
 
-func (q *queue) size() int { return q.present() + q.absent }
+func (q *queue) size() int { return q.connected() + q.disconnected }
 
-// front returns the first waiter present, or nil.
+// front returns the first connected waiter, or nil.
 func (q *queue) front() *waiter {
-	back := q.returned.first()
+	back := q.reconnected.first()
 	if back == nil || q.first != nil && q.first.arrival < back.seq {
 		return q.first
 	}
@@ -50,39 +49,39 @@ func (q *queue) append(w *waiter) {
 	q.linked++
 }
 
-// goAway moves a present waiter to those away. The caller sets its grace.
-func (q *queue) goAway(w *waiter) {
-	q.removePresent(w)
-	q.addAway(w)
+// disconnect moves a waiter to the disconnected list. The caller sets its graceEnd.
+func (q *queue) disconnect(w *waiter) {
+	q.removeConnected(w)
+	q.addDisconnected(w)
 }
 
-func (q *queue) addAway(w *waiter) {
-	w.prev, w.next = nil, q.firstAway
+func (q *queue) addDisconnected(w *waiter) {
+	w.prev, w.next = nil, q.firstDisconnected
 	if w.next != nil {
 		w.next.prev = w
 	}
-	q.firstAway = w
-	q.absent++
+	q.firstDisconnected = w
+	q.disconnected++
 }
 
-// comeBack moves a waiter that is away back to its place in line.
-func (q *queue) comeBack(w *waiter) {
-	q.removeAway(w)
+// reconnect returns a disconnected waiter to its original place in the queue.
+func (q *queue) reconnect(w *waiter) {
+	q.removeDisconnected(w)
 	w.graceEnd = Never
-	q.returned.set(w, unplaced, 0, w.arrival)
+	q.reconnected.set(w, unplaced, 0, w.arrival)
 }
 
 func (q *queue) remove(w *waiter) {
-	if w.away() {
-		q.removeAway(w)
+	if w.disconnected() {
+		q.removeDisconnected(w)
 	} else {
-		q.removePresent(w)
+		q.removeConnected(w)
 	}
 }
 
-func (q *queue) removePresent(w *waiter) {
-	if w.line != unplaced {
-		q.returned.remove(w.line)
+func (q *queue) removeConnected(w *waiter) {
+	if w.reconnectedPlace != unplaced {
+		q.reconnected.remove(w.reconnectedPlace)
 		return
 	}
 	if q.last == w {
@@ -92,9 +91,9 @@ func (q *queue) removePresent(w *waiter) {
 	q.linked--
 }
 
-func (q *queue) removeAway(w *waiter) {
-	w.unlink(&q.firstAway)
-	q.absent--
+func (q *queue) removeDisconnected(w *waiter) {
+	w.unlink(&q.firstDisconnected)
+	q.disconnected--
 }
 
 func (w *waiter) unlink(first **waiter) {
@@ -109,23 +108,57 @@ func (w *waiter) unlink(first **waiter) {
 	w.prev, w.next = nil, nil
 }
 
-// inOrder returns every waiter, present or away, in the order of arrival.
+// inOrder returns all waiters, connected or not, in order of arrival.
 func (q *queue) inOrder() []*waiter { return q.head(q.size()) }
 
-// head returns the first so many waiters, present or away, in the order of arrival.
-func (q *queue) head(most int) []*waiter {
-	all := make([]*waiter, 0, min(most, q.linked)+len(q.returned.heap)+q.absent)
-	for w := q.first; w != nil && len(all) < most; w = w.next {
+// head is like inOrder but returns only the first n.
+func (q *queue) head(n int) []*waiter {
+	all := make([]*waiter, 0, min(n, q.linked)+len(q.reconnected.heap)+q.disconnected)
+	for w := q.first; w != nil && len(all) < n; w = w.next {
 		all = append(all, w)
 	}
-	for _, back := range q.returned.heap {
+	for _, back := range q.reconnected.heap {
 		all = append(all, back.item)
 	}
-	for w := q.firstAway; w != nil; w = w.next {
+	for w := q.firstDisconnected; w != nil; w = w.next {
 		all = append(all, w)
 	}
 	slices.SortFunc(all, byArrival)
-	return all[:min(most, len(all))]
+	return all[:min(n, len(all))]
 }
 
 func byArrival(a, b *waiter) int { return cmp.Compare(a.arrival, b.arrival) }
+
+// since returns when the oldest waiter was queued.
+func (q *queue) since() Instant {
+	first := Never
+	if w := q.front(); w != nil {
+		first = w.queued
+	}
+	for w := q.firstDisconnected; w != nil; w = w.next {
+		first = min(first, w.queued)
+	}
+	return first
+}
+
+// addQueue gives the lock an empty queue.
+func (t *Table) addQueue(l *lock) {
+	q := t.freeQueues.get()
+	q.lock, q.reconnected.moved = l, (*waiter).setReconnectedPlace
+	l.queue = int32(len(t.queues)) //nolint:gosec // the number of keys fits an int32
+	t.queues = append(t.queues, q)
+}
+
+// dropQueue removes the lock's empty queue.
+func (t *Table) dropQueue(l *lock) {
+	last := len(t.queues) - 1
+	dropped, moved := t.queues[l.queue], t.queues[last]
+	t.queues[l.queue], moved.lock.queue = moved, l.queue
+	t.queues[last] = nil
+	t.queues = t.queues[:last]
+	if cap(t.queues) > minHeap && last < cap(t.queues)/4 {
+		t.queues = append(make([]*queue, 0, cap(t.queues)/2), t.queues...)
+	}
+	t.freeQueues.put(dropped)
+	l.queue = unplaced
+}

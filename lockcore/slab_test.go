@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// The reference is a Go map. Keys are as long as there is room in a lock, or longer, a page
-// has one owner or many, and the number of locks goes up and down.
-func TestASlabKeepsWhatItWasGiven(t *testing.T) {
+// Key lengths straddle the inline limit, pages have one or many owners, and the number of locks
+// rises and falls.
+func TestSlabMatchesMap(t *testing.T) {
 	t.Parallel()
 	type given struct {
 		key   string
@@ -25,17 +25,17 @@ func TestASlabKeepsWhatItWasGiven(t *testing.T) {
 			if grows := step/2000%2 == 0; random.IntN(4) == 0 == grows {
 				for l := range reference { // any of them
 					delete(reference, l)
-					s.disown(l)
-					s.giveBack(l)
+					s.clearOwner(l)
+					s.free(l)
 					break
 				}
 			} else {
-				g := given{strings.Repeat("k", shortKey-2) + "012345"[:random.IntN(6)], &owners[random.IntN(len(owners))]}
-				l := s.take([]byte(g.key))
+				g := given{strings.Repeat("k", maxInlineKey-2) + "012345"[:random.IntN(6)], &owners[random.IntN(len(owners))]}
+				l := s.alloc([]byte(g.key))
 				if _, taken := reference[l]; taken || s.at(l.id) != l {
 					t.Fatalf("seed %d: lock %d is not a new one", seed, l.id)
 				}
-				s.own(l, g.owner)
+				s.setOwner(l, g.owner)
 				reference[l] = g
 			}
 		}
@@ -48,18 +48,18 @@ func TestASlabKeepsWhatItWasGiven(t *testing.T) {
 	}
 }
 
-// checkPages counts pages and locks anew.
+// checkPages recounts the slab's pages and locks.
 func checkPages(t *testing.T, s *slab, locks int) {
 	t.Helper()
-	there, used, open := 0, 0, 0
+	pages, used, open := 0, 0, 0
 	for number, p := range s.pages {
 		if p == nil {
 			if r := s.refs[number]; r.long != nil || r.owners != nil {
-				t.Errorf("page %d is gone, and what it referred to is there", number)
+				t.Errorf("page %d was freed, but its refs were not", number)
 			}
 			continue
 		}
-		there++
+		pages++
 		owned := 0
 		for _, n := range p.owned {
 			owned += int(n)
@@ -71,43 +71,42 @@ func checkPages(t *testing.T, s *slab, locks int) {
 			if p.taken[at/wordBits]>>(at%wordBits)&1 == 1 {
 				used++
 			} else if long := s.refs[number].long; p.locks[at] != (lock{}) || long != nil && long[at] != nil {
-				t.Errorf("page %d holds on to a lock that ended", number)
+				t.Errorf("page %d has not cleared a freed lock", number)
 			}
 		}
 		if p.used != 0 && p.used != perPage {
 			open++
 			if s.open[p.place] != p {
-				t.Errorf("page %d is not where it should be", number)
+				t.Errorf("page %d is misplaced in the open list", number)
 			}
 		}
 	}
-	if used != locks || open != len(s.open) || there+len(s.vacant) != len(s.pages)-1 {
+	if used != locks || open != len(s.open) || pages+len(s.vacant) != len(s.pages)-1 {
 		t.Errorf("%d locks for %d; %d open pages of %d; %d pages and %d vacant of %d",
-			used, locks, len(s.open), open, there, len(s.vacant), len(s.pages)-1)
+			used, locks, len(s.open), open, pages, len(s.vacant), len(s.pages)-1)
 	}
 }
 
-func TestASlabGivesItsPagesBack(t *testing.T) {
+func TestSlabFreesEmptyPages(t *testing.T) {
 	t.Parallel()
 	s := newSlab()
 	locks := make([]*lock, 100*perPage)
 	for i := range locks {
-		locks[i] = s.take(numbered(i))
+		locks[i] = s.alloc(numbered(i))
 	}
 	for _, l := range locks {
-		s.giveBack(l)
+		s.free(l)
 	}
 	checkPages(t, &s, 0)
-	if there := len(s.pages) - 1 - len(s.vacant); there != 1 || s.empty == nil {
-		t.Errorf("%d pages are kept for nothing", there)
+	if pages := len(s.pages) - 1 - len(s.vacant); pages != 1 || s.empty == nil {
+		t.Errorf("an empty slab has %d pages, want 1", pages)
 	}
 }
 
-// A key that is new takes the place of one that was dropped, but not while that one's
-// effects are read.
-func TestTheKeysOfEffectsAreRightHoweverManyLocksEnded(t *testing.T) {
+// A new key must not reuse a slot while an effect still points at the old key.
+func TestEffectKeysSurviveMassExpiry(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	l := dial("ann", "ann")
 	const many = 3 * idleSlots
 	for round := range 3 {
@@ -131,10 +130,10 @@ func TestTheKeysOfEffectsAreRightHoweverManyLocksEnded(t *testing.T) {
 	}
 }
 
-// A table that follows is told of ends without a call that has effects.
-func TestATableThatFollowsGivesItsLocksBack(t *testing.T) {
+// A standby's table never runs a command, so the Follow methods must free the slots.
+func TestStandbyFreesReleasedLocks(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	owner := &Owner{Client: "ann"}
 	for i := range uint64(20 * idleSlots) {
 		key := numbered(int(i))
@@ -161,27 +160,27 @@ func TestPagesHaveNoPointers(t *testing.T) {
 		case reflect.Array:
 			types = append(types, in.Elem())
 		case reflect.Pointer, reflect.Slice, reflect.String, reflect.Map, reflect.Interface, reflect.Func, reflect.Chan, reflect.UnsafePointer:
-			t.Errorf("there is a %s", in)
+			t.Errorf("a page contains a %s", in)
 		}
 	}
 }
 
-func TestASlabReusesItsPageNumbersAfterEveryPeak(t *testing.T) {
+func TestSlabReusesPageNumbers(t *testing.T) {
 	t.Parallel()
 	s := newSlab()
 	locks := make([]*lock, 2*perPage+1)
 	for range 3 {
 		for i := range locks {
-			locks[i] = s.take(nil)
+			locks[i] = s.alloc(nil)
 		}
-		if s.there() != 3 || len(s.vacant) != 0 {
-			t.Fatalf("%d pages and %d unused numbers, want 3 and 0", s.there(), len(s.vacant))
+		if s.pageCount() != 3 || len(s.vacant) != 0 {
+			t.Fatalf("%d pages and %d unused numbers, want 3 and 0", s.pageCount(), len(s.vacant))
 		}
-		if s.isNext(locks[0]) || !s.isNext(locks[2*perPage]) {
+		if s.inNextPage(locks[0]) || !s.inNextPage(locks[2*perPage]) {
 			t.Error("the only page with room is not the next one")
 		}
 		for _, l := range locks {
-			s.giveBack(l)
+			s.free(l)
 		}
 	}
 }

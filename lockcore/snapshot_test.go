@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// busy makes a table with a bit of everything in it, at 10.
-func busy(t *testing.T) *audited {
+// busy returns a table with locks and waiters in every state, as of instant 10.
+func busy(t *testing.T) *testTable {
 	t.Helper()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann, bob, cat := dial("ann", "ann"), dial("bob", "bob"), dial("cat", "cat")
 	table.Acquire(0, ann.acquire("held", 1, Forever, 0))
 	table.Acquire(1, ann.acquire("queued", 2, 100, 0))
 	table.Acquire(2, bob.acquire("queued", 1, 50, Forever))
 	table.Acquire(3, cat.acquire("queued", 1, 50, 40))
-	table.Acquire(4, dial("", "nobody").acquire("queued", 1, 50, Forever))
+	table.Acquire(4, dial("", "unnamed").acquire("queued", 1, 50, Forever))
 	table.Acquire(5, bob.acquire("free", 2, 100, 0))
 	table.Acquire(6, cat.acquire("free", 2, 50, Forever))
 	table.Disconnect(7, cat)
@@ -26,11 +26,11 @@ func busy(t *testing.T) *audited {
 	return table
 }
 
-func TestARestoredTableHasTheSameSnapshot(t *testing.T) {
+func TestSnapshotRoundTrips(t *testing.T) {
 	t.Parallel()
 	const now, then = 10, 1000
 	held, waiting := sortedSnapshot(busy(t).Table, now)
-	restored, quota := newRoomy(t)
+	restored, quota := newTestTable(t)
 	if err := restore(restored.Table, then, held, waiting); err != nil {
 		t.Fatal(err)
 	}
@@ -41,14 +41,14 @@ func TestARestoredTableHasTheSameSnapshot(t *testing.T) {
 		survivors[i].Away = true
 	}
 	if len(held) != 3 || len(survivors) != 3 || quota.used != 4 {
-		t.Errorf("%d held, %d waiting, %d keys counted", len(held), len(survivors), quota.used)
+		t.Errorf("got %d held, %d waiting and %d keys; want 3, 3 and 4", len(held), len(survivors), quota.used)
 	}
 	if !slices.EqualFunc(gotHeld, held, sameHeld) || !slices.EqualFunc(gotWaiting, survivors, sameWaiting) {
 		t.Errorf("got %+v %+v\nwant %+v %+v", gotHeld, gotWaiting, held, survivors)
 	}
 }
 
-func TestASnapshotLetsNothingFire(t *testing.T) {
+func TestSnapshotFiresNothing(t *testing.T) {
 	t.Parallel()
 	table := busy(t)
 	held, waiting := sortedSnapshot(table.Table, 10)
@@ -58,9 +58,9 @@ func TestASnapshotLetsNothingFire(t *testing.T) {
 	}
 	due := slices.IndexFunc(held, func(h Held) bool { return string(h.Key) == "due" })
 	if due < 0 || held[due].Left != 0 {
-		t.Fatalf("what is due is not in the snapshot as due: %+v", held)
+		t.Fatalf("got %+v, want the key \"due\" with no time left", held)
 	}
-	restored, _ := newRoomy(t)
+	restored, _ := newTestTable(t)
 	if err := restore(restored.Table, 50, held, waiting); err != nil {
 		t.Fatal(err)
 	}
@@ -68,17 +68,17 @@ func TestASnapshotLetsNothingFire(t *testing.T) {
 	check(t, restored)
 }
 
-func TestASnapshotListsTheQueueInTheOrderOfArrival(t *testing.T) {
+func TestSnapshotListsWaitersInOrder(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	table.Acquire(0, dial("ann", "ann").acquire("k", 1, Forever, 0))
-	lines := make([]*line, 9)
-	for i := range lines {
-		lines[i] = dial(string(rune('b'+i)), "")
-		table.Acquire(Instant(i), lines[i].acquire("k", uint64(i+1), 10, Forever))
+	conns := make([]*testConn, 9)
+	for i := range conns {
+		conns[i] = dial(string(rune('b'+i)), "")
+		table.Acquire(Instant(i), conns[i].acquire("k", uint64(i+1), 10, Forever))
 	}
 	for _, i := range []int{7, 0, 3, 4, 8} {
-		table.Disconnect(10, lines[i])
+		table.Disconnect(10, conns[i])
 	}
 	_, waiting := sortedSnapshot(table.Table, 10)
 	for i, w := range waiting {
@@ -88,9 +88,9 @@ func TestASnapshotListsTheQueueInTheOrderOfArrival(t *testing.T) {
 	}
 }
 
-func TestAKeyIsRestoredOnce(t *testing.T) {
+func TestRestoreRejectsDuplicates(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann := &Owner{Client: "ann"}
 	held := &Held{Key: []byte("k"), Token: 5, Owner: ann, Tag: 1, Lease: 10, Left: 5}
 	waiting := &Waiting{Key: []byte("k"), Owner: ann, Tag: 2, Lease: 10, Left: Forever}
@@ -114,10 +114,10 @@ func TestAKeyIsRestoredOnce(t *testing.T) {
 	check(t, table)
 }
 
-func TestValuesOutOfRangeAreNotRestored(t *testing.T) {
+func TestRestoreRejectsInvalidValues(t *testing.T) {
 	t.Parallel()
 	ann := &Owner{Client: "ann"}
-	table, quota := newRoomy(t)
+	table, quota := newTestTable(t)
 	for name, broken := range map[string]func(*Held){
 		"no token":       func(h *Held) { h.Token = 0 },
 		"no owner":       func(h *Held) { h.Owner = nil },
@@ -131,7 +131,7 @@ func TestValuesOutOfRangeAreNotRestored(t *testing.T) {
 		_, merged := table.Merge(0, h)
 		for call, err := range map[string]error{"RestoreHeld": table.RestoreHeld(0, h), "FollowGrant": table.FollowGrant(0, h), "Merge": merged} {
 			if !errors.Is(err, ErrBadSnapshot) {
-				t.Errorf("%s with %s: %v", call, name, err)
+				t.Errorf("%s with %s: got %v, want ErrBadSnapshot", call, name, err)
 			}
 		}
 	}
@@ -147,19 +147,19 @@ func TestValuesOutOfRangeAreNotRestored(t *testing.T) {
 		broken(w)
 		for call, err := range map[string]error{"RestoreWaiting": table.RestoreWaiting(0, w), "FollowQueue": table.FollowQueue(0, w)} {
 			if !errors.Is(err, ErrBadSnapshot) {
-				t.Errorf("%s with %s: %v", call, name, err)
+				t.Errorf("%s with %s: got %v, want ErrBadSnapshot", call, name, err)
 			}
 		}
 	}
 	check(t, table)
 	if table.locks.count != 0 || quota.used != 0 {
-		t.Error("something was kept of what was refused")
+		t.Error("a rejected record left a key in the table")
 	}
 }
 
-func TestIdleKeysAreRestoredToo(t *testing.T) {
+func TestRestoreReusesIdleKeys(t *testing.T) {
 	t.Parallel()
-	table, quota := newRoomy(t)
+	table, quota := newTestTable(t)
 	l := dial("ann", "ann")
 	use(t, table, l, []byte("held"))
 	use(t, table, l, []byte("waited for"))
@@ -168,7 +168,7 @@ func TestIdleKeysAreRestoredToo(t *testing.T) {
 	if err := errors.Join(table.RestoreHeld(0, held), table.RestoreWaiting(0, waiting)); err != nil {
 		t.Fatal(err)
 	}
-	for i := range idleSlots { // They would evict a restored key that still counted as idle.
+	for i := range idleSlots { // These would evict a restored key that was still in the idle ring.
 		use(t, table, l, numbered(i))
 	}
 	check(t, table)
@@ -177,9 +177,9 @@ func TestIdleKeysAreRestoredToo(t *testing.T) {
 	}
 }
 
-func TestWhatWasGrantedOnceIsRestoredPastTheLimitOfKeys(t *testing.T) {
+func TestRestoreIgnoresKeyLimit(t *testing.T) {
 	t.Parallel()
-	table, quota := newRoomy(t)
+	table, quota := newTestTable(t)
 	quota.max = 1
 	for i := range 3 {
 		h := &Held{Key: numbered(i), Token: uint64(i + 1), Owner: &Owner{}, Lease: time.Second, Left: time.Second}

@@ -8,14 +8,10 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write what the table does into the stories")
+var update = flag.Bool("update", false, "rewrite the expected effects in the stories")
 
-// TestStories replays testdata/stories/*.txt; README.md there says how to read
-// them. After a wanted change:
-//
-//	go test ./lockcore -run Stories -update
-//
-// and read the difference.
+// TestStories replays testdata/stories/*.txt. The README.md there explains the format and the
+// -update flag.
 func TestStories(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/stories/*.txt")
@@ -37,7 +33,7 @@ func checkStory(t *testing.T, file string) {
 	}
 	want := string(content)
 	if !strings.HasPrefix(want, "# ") {
-		t.Error("a story starts with the sentence that it proves")
+		t.Error("a story must start with a comment that states its rule")
 	}
 	got := replayStory(t, want)
 	if got == want {
@@ -49,11 +45,10 @@ func checkStory(t *testing.T, file string) {
 		}
 		return
 	}
-	t.Errorf("the story goes differently:\n%s", difference(want, got))
+	t.Errorf("the effects differ (-want +got):\n%s", difference(want, got))
 }
 
-// replayStory returns the story as the table tells it: comments, blank lines
-// and statements as they are, and under each statement what it leads to.
+// replayStory runs the statements of a story and returns its text with the actual effects.
 func replayStory(t *testing.T, text string) string {
 	s := newStory(t)
 	var out strings.Builder
@@ -63,8 +58,8 @@ func replayStory(t *testing.T, text string) string {
 			continue
 		case strings.HasPrefix(line, "at "):
 			out.WriteString(line)
-			for _, told := range s.statement(strings.TrimSpace(line)) {
-				out.WriteString("    " + told + "\n")
+			for _, effect := range s.statement(strings.TrimSpace(line)) {
+				out.WriteString("    " + effect + "\n")
 			}
 		case line == "\n", strings.HasPrefix(line, "#"):
 			out.WriteString(line)
@@ -72,13 +67,13 @@ func replayStory(t *testing.T, text string) string {
 			t.Fatalf("%q is neither a statement, an effect nor a comment", line)
 		}
 	}
-	if err := s.books.endAndCheck(s.table); err != nil {
+	if err := s.counters.endAndCheck(s.table); err != nil {
 		t.Error(err)
 	}
 	return out.String()
 }
 
-// difference marks the lines from the first that differs on.
+// difference shows the first lines that differ, with some context.
 func difference(want, got string) string {
 	w, g := strings.Split(want, "\n"), strings.Split(got, "\n")
 	same := 0

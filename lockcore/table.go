@@ -5,43 +5,42 @@ import (
 	"time"
 )
 
-// Tokens issues fencing tokens. Next returns a token greater than every one
-// before it; the table calls it once for each grant.
+// Tokens issues fencing tokens. The table calls Next once per grant, and each result must be
+// greater than all earlier ones.
 type Tokens interface {
 	Next() uint64
 }
 
-// Quota bounds how many keys all tables of a node may hold or queue for. Take
-// reports whether one more may be; each Take that succeeded is given back by
-// one Return. Force takes one more even past the bound.
+// Quota limits the number of keys in use, or of waiters, across a node's tables. Take adds one if
+// the limit allows it, and reports whether it did. Force adds one regardless. The table undoes each
+// addition with one Return.
 type Quota interface {
 	Take() bool
 	Force()
 	Return()
 }
 
-// Limits are what a configuration may change while a table is in use.
+// Limits configures a table. See [Table.SetLimits].
 type Limits struct {
 	// MaxWaiters is how many acquires may wait for one key.
 	MaxWaiters int
-	// Grace is how long an acquire that can be repeated outlives its connection.
+	// Grace is how long a resendable waiter outlives its last connection.
 	Grace time.Duration
-	// Memory bounds what locks and waiters take; nil for no bound.
+	// Memory limits the memory for locks and waiters. Nil means no limit.
 	Memory Memory
-	// Waiters bounds how many acquires wait in all tables of a node; nil for no bound. It stays
-	// the same for as long as the table is used, and so does Accounts.
+	// Waiters limits the waiters across a node's tables. Nil means no limit. Waiters and Accounts
+	// must not change while the table is in use.
 	Waiters Quota
-	// Accounts returns the account of an identity; nil for none. Only if Counted is set, accounts
-	// count and bound what there is: it costs time.
+	// Accounts finds the account of an identity. It may be nil.
 	Accounts Accounts
-	Counted  bool
+	// Counted turns on the per-identity accounting, which costs time.
+	Counted bool
 }
 
-// Table is a set of locks. It is pure: every call takes the present instant
-// (which must not go backwards from call to call), decides, and returns what
-// was decided, in order; a call first lets every deadline fire that is due, so
-// an expiry is handled in one place however it is noticed. Due says when the
-// table wants to be woken if nothing else happens.
+// Table is a set of locks. Every call takes the current instant, which must never decrease, and
+// returns its effects in the order of the decisions. A command first fires all deadlines that are
+// due, so expiry has one code path however it is noticed. If no command arrives by [Table.Due],
+// call [Table.Tick].
 //
 // A Table is not safe for concurrent use.
 type Table struct {
@@ -49,51 +48,48 @@ type Table struct {
 	quota  Quota
 	limits Limits
 
-	// locks holds every key that is held or waited for, and the idle ones.
+	// locks holds every key that is in use or idle.
 	locks *index
-	// forgotten are those that the present call, or the last one, has dropped.
+	// forgotten are the locks dropped by the latest call. Their slots are not yet free.
 	forgotten []*lock
 
-	// leases has the ids of the locks.
+	// leases holds lock IDs by the end of their lease.
 	leases deadlines[uint32]
 	waits  deadlines[*waiter]
-	// set counts deadlines set, so that equal ones fire in that order.
-	set uint64
-	// arrivals counts acquires queued; it is what first in, first out means.
+	// deadlineSeq numbers deadlines, so that equal ones fire in the order in which they were set.
+	deadlineSeq uint64
+	// arrivals numbers waiters, and so defines the FIFO order.
 	arrivals uint64
-	// waiters counts those who wait, and queues has the queue of every lock that they
-	// wait for, in any order.
+	// waiters is the total number of waiters. queues holds their queues, in no order.
 	waiters int
 	queues  []*queue
 
-	// acquires finds a waiting acquire that is repeated or cancelled.
-	acquires shrinking[acquireID, *waiter]
-	// asks finds the acquires that wait for an answer on a connection: the
-	// first of a list.
-	asks shrinking[Conn, *ask]
+	// acquires indexes the resendable waiters.
+	acquires shrinkingMap[acquireID, *waiter]
+	// targets maps a connection to the head of its list of reply targets.
+	targets shrinkingMap[Conn, *replyTarget]
 
-	idle idleRing
-	past past
-	// lapsed has the locks whose leases ran out last.
-	lapsed trail
+	idle       idleRing
+	lastTokens forgottenTokens
+	expired    expiredTokens
 
-	spareWaiters spares[waiter]
-	spareQueues  spares[queue]
+	freeWaiters freeList[waiter]
+	freeQueues  freeList[queue]
 
-	// lockMemory and waiterMemory are what Limits.Memory was told.
-	lockMemory, waiterMemory told
+	// lockMemory and waiterMemory are the amounts reported to Limits.Memory.
+	lockMemory, waiterMemory reservation
 
 	effects []Effect
 }
 
-// maxDisconnected is how many acquires one call of Disconnect or Deny deals with.
-const maxDisconnected = 1000
+// waiterBatch is the most waiters that one call of Disconnect or Deny handles.
+const waiterBatch = 1000
 
-// maxKeptEffects is the capacity above which the buffer of effects is not kept
-// for the next call: a million leases that end at once are rare.
+// maxKeptEffects is the largest effects buffer that is kept for the next call. Larger ones come
+// from rare mass expiries.
 const maxKeptEffects = 1024
 
-// fewEffects is up to how many are not worth the time to forget what they refer to.
+// fewEffects is the number of old effects up to which zeroing them is not worthwhile.
 const fewEffects = 8
 
 // NewTable returns an empty table.
@@ -106,19 +102,19 @@ func NewTable(tokens Tokens, quota Quota, limits Limits) *Table {
 		locks:    locks,
 		leases:   deadlines[uint32]{moved: locks.setPlace},
 		waits:    deadlines[*waiter]{moved: (*waiter).setPlace},
-		acquires: newShrinking[acquireID, *waiter](),
-		asks:     newShrinking[Conn, *ask](),
+		acquires: newShrinkingMap[acquireID, *waiter](),
+		targets:  newShrinkingMap[Conn, *replyTarget](),
 	}
 }
 
-// SetLimits changes the limits for what comes; what waits or is away stays.
+// SetLimits changes the limits for future commands. Existing locks and waiters stay.
 func (t *Table) SetLimits(limits Limits) {
 	t.setCounted(limits.Counted)
 	t.limits = limits
 }
 
-// Due returns when the next lease, wait or grace ends; Never if none will. After a call
-// with very many effects it is at once, as the next call gives their memory back.
+// Due returns when the next lease, wait or grace period ends, or Never. After a call with very many
+// effects the table is due at once, because the next call frees their memory.
 func (t *Table) Due() Instant {
 	if cap(t.effects) > maxKeptEffects {
 		return math.MinInt64
@@ -133,36 +129,36 @@ func (t *Table) Due() Instant {
 	return at
 }
 
-// Tick lets what is due fire, and nothing else.
+// Tick fires the deadlines that are due.
 func (t *Table) Tick(now Instant) []Effect {
 	t.begin(now)
 	return t.effects
 }
 
-// Acquire grants the key, queues the acquire, or answers that it is already
-// known, timed out, or refused.
+// Acquire grants the key, queues the acquire, times it out or refuses it. A resent acquire joins
+// its existing waiter or holder.
 func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 	t.begin(now)
 	l := t.locks.find(a.Key)
 	if l == nil {
 		t.acquireNew(now, a)
-	} else if w := t.sameWaiting(l, a.Owner, a.Tag); w != nil {
-		t.repeatWaiting(now, w, a)
+	} else if w := t.findWaiter(l, a.Owner, a.Tag); w != nil {
+		t.resumeWaiter(now, w, a)
 	} else if !l.held() {
 		t.acquireFree(now, l, a)
 	} else if t.sameHolder(l, a.Owner, a.Tag) {
-		t.repeatHeld(now, l, a)
+		t.regrant(now, l, a)
 	} else {
 		t.acquireHeld(now, l, a)
 	}
 	return t.effects
 }
 
-// Release frees the key and passes it on.
+// Release frees the key and grants it to the next waiter.
 func (t *Table) Release(now Instant, r *Release) []Effect {
 	t.begin(now)
 	l := t.locks.find(r.Key)
-	if why := t.refuses(l, r.Token, r.Identity, r.Rights); why != 0 {
+	if why := t.authorize(l, r.Token, r.Identity, r.Rights); why != 0 {
 		t.emit(Effect{Kind: Refused, Op: OpRelease, Refusal: why, Conn: r.Conn, Tag: r.Tag, Key: r.Key, Token: r.Token})
 		return t.effects
 	}
@@ -170,11 +166,11 @@ func (t *Table) Release(now Instant, r *Release) []Effect {
 	return t.effects
 }
 
-// Keep moves the end of the lease to k.Lease from now.
+// Keep renews the lease, so that it ends k.Lease from now.
 func (t *Table) Keep(now Instant, k *Keep) []Effect {
 	t.begin(now)
 	l := t.locks.find(k.Key)
-	if why := t.refuses(l, k.Token, k.Identity, k.Rights); why != 0 {
+	if why := t.authorize(l, k.Token, k.Identity, k.Rights); why != 0 {
 		t.emit(Effect{Kind: Refused, Op: OpKeep, Refusal: why, Conn: k.Conn, Tag: k.Tag, Key: k.Key, Token: k.Token})
 		return t.effects
 	}
@@ -184,13 +180,13 @@ func (t *Table) Keep(now Instant, k *Keep) []Effect {
 	return t.effects
 }
 
-// Cancel makes sure that the acquire of the target tag neither waits nor holds.
+// Cancel ensures that the acquire with the tag c.Target neither waits nor holds the key.
 func (t *Table) Cancel(now Instant, c *Cancel) []Effect {
 	t.begin(now)
 	if l := t.locks.find(c.Key); l != nil {
-		if w := t.sameWaiting(l, c.Owner, c.Target); w != nil {
+		if w := t.findWaiter(l, c.Owner, c.Target); w != nil {
 			t.emit(Effect{Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: t.key(l)})
-			t.unqueue(w)
+			t.dequeue(w)
 		} else if l.held() && t.sameHolder(l, c.Owner, c.Target) {
 			t.release(now, l, nil, 0)
 		}
@@ -199,8 +195,7 @@ func (t *Table) Cancel(now Instant, c *Cancel) []Effect {
 	return t.effects
 }
 
-// Query tells who holds the key and how many wait for it, the absent ones
-// included.
+// Query returns the key's token, remaining lease and number of waiters, connected or not.
 func (t *Table) Query(now Instant, q *Query) []Effect {
 	t.begin(now)
 	e := Effect{Kind: Queried, Conn: q.Conn, Tag: q.Tag, Key: q.Key}
@@ -215,57 +210,52 @@ func (t *Table) Query(now Instant, q *Query) []Effect {
 	return t.effects
 }
 
-// Disconnect says that nothing can be answered on the connection any more. An
-// acquire that waited only there goes away for the grace if it can be repeated,
-// and ends if it cannot. Holders lose nothing.
+// Disconnect removes a closed connection from its waiters. A waiter with no other connection starts
+// its grace period if it is resendable, and ends otherwise. Holders keep their locks.
 //
-// One call deals with maxDisconnected acquires at most, so that a client with a
-// great many of them holds up nobody for long: call it until [Table.Waits] is
-// false.
+// One call handles at most 1,000 waiters, so that it cannot block other clients for long. Repeat it
+// until [Table.Waits] is false.
 func (t *Table) Disconnect(now Instant, conn Conn) []Effect {
 	t.begin(now)
 	t.disconnect(now, conn)
 	return t.effects
 }
 
-// Departed is Disconnect for a connection that ended while nobody could call the
-// table. What has become due since does not fire yet: a lock must not pass to who is
-// gone.
+// Departed is like Disconnect for a connection that closed while the table was frozen. It fires no
+// deadlines, so that an overdue lock is not granted to the closed connection.
 func (t *Table) Departed(now Instant, conn Conn) []Effect {
-	t.forgetEffects()
+	t.resetEffects()
 	t.disconnect(now, conn)
 	return t.effects
 }
 
 func (t *Table) disconnect(now Instant, conn Conn) {
-	for range maxDisconnected {
-		a := t.asks.m[conn]
-		if a == nil {
+	for range waiterBatch {
+		rt := t.targets.m[conn]
+		if rt == nil {
 			break
 		}
-		w := a.waiter
-		t.dropAsk(a)
-		if w.asks == nil {
-			t.unanswerable(now, w)
+		w := rt.waiter
+		t.dropTarget(rt)
+		if w.targets == nil {
+			t.disconnectWaiter(now, w)
 		}
 	}
 }
 
-// Deny ends the acquires that wait for their answer on the connection and whose keys
-// are denied to it from now on. Like [Table.Disconnect] it ends maxDisconnected at most:
-// call it until there are no more. now serves only to fire deadlines first, and may be 0 to
-// fire none that is later.
+// Deny refuses the connection's waiters whose keys are denied. It ends at most 1,000 of them, so
+// repeat it while more is true. now is used only to fire deadlines first. Pass 0 to fire none.
 func (t *Table) Deny(now Instant, conn Conn, denied func(key []byte) bool) (effects []Effect, more bool) {
 	t.begin(now)
 	ended := 0
-	for a := t.asks.m[conn]; a != nil; {
-		w := a.waiter
-		a = a.nextOfConn
+	for rt := t.targets.m[conn]; rt != nil; {
+		w := rt.waiter
+		rt = rt.nextOfConn
 		key := t.key(w.lock)
 		switch {
 		case !denied(key):
 			continue
-		case ended == maxDisconnected:
+		case ended == waiterBatch:
 			return t.effects, true
 		}
 		ended++
@@ -274,43 +264,42 @@ func (t *Table) Deny(now Instant, conn Conn, denied func(key []byte) bool) (effe
 	return t.effects, false
 }
 
-// begin starts a call: the effects of the one before are over, and what is due
-// fires in the order it was due.
+// begin starts a call. It discards the previous effects and fires the due deadlines in order.
 func (t *Table) begin(now Instant) {
-	t.forgetEffects()
+	t.resetEffects()
 	for {
 		lease, wait := t.leases.first(), t.waits.first()
 		switch {
 		case lease != nil && lease.at <= now && (wait == nil || earlier(lease.at, lease.seq, wait.at, wait.seq)):
 			t.expire(now, t.locks.at(lease.item))
 		case wait != nil && wait.at <= now:
-			t.waitOver(now, wait.item)
+			t.expireWaiter(now, wait.item)
 		default:
 			return
 		}
 	}
 }
 
-// forgetEffects is called when what the last call returned is not valid any more.
-func (t *Table) forgetEffects() {
+// resetEffects invalidates the effects of the previous call.
+func (t *Table) resetEffects() {
 	if cap(t.effects) > maxKeptEffects {
 		t.effects = nil
 	}
 	if len(t.effects) > fewEffects {
-		clear(t.effects) // Their keys keep pages that are given back.
+		clear(t.effects) // Their keys would keep freed pages alive.
 	}
 	t.effects = t.effects[:0]
 	if len(t.forgotten) > 0 {
-		t.giveBackForgotten()
+		t.freeForgotten()
 	}
 }
 
-// giveBackForgotten is called when no effect has the key of a forgotten lock any more.
-func (t *Table) giveBackForgotten() {
+// freeForgotten frees the slots of forgotten locks. No valid effect may point at their keys.
+func (t *Table) freeForgotten() {
 	for _, l := range t.forgotten {
-		t.locks.giveBack(l)
+		t.locks.free(l)
 	}
-	t.tellMemory()
+	t.reportMemory()
 	if cap(t.forgotten) > maxKeptEffects {
 		t.forgotten = nil
 	}
@@ -318,19 +307,18 @@ func (t *Table) giveBackForgotten() {
 	t.forgotten = t.forgotten[:0]
 }
 
-// key is the key of a lock, for an effect to carry without a copy. Nothing may write to it.
+// key returns the lock's key without copying it. The caller must not modify it.
 func (t *Table) key(l *lock) []byte { return t.locks.key(l) }
 
-// queue returns who waits for a lock that is wanted.
+// queue returns the queue of a lock that has waiters.
 func (t *Table) queue(l *lock) *queue { return t.queues[l.queue] }
 
 func (t *Table) emit(e Effect) { t.effects = append(t.effects, e) }
 
-// nextSet numbers a deadline that is being set.
-func (t *Table) nextSet() uint64 {
-	t.set++
-	return t.set
+func (t *Table) nextDeadlineSeq() uint64 {
+	t.deadlineSeq++
+	return t.deadlineSeq
 }
 
-// Waits reports whether an acquire waits for its answer on the connection.
-func (t *Table) Waits(conn Conn) bool { return t.asks.m[conn] != nil }
+// Waits reports whether any waiter expects its reply on the connection.
+func (t *Table) Waits(conn Conn) bool { return t.targets.m[conn] != nil }

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// manyKeys is far above every size below which memory is not given back.
+// manyKeys is far above every threshold for shrinking.
 const manyKeys = 16 * minShrinking
 
-func TestATableGivesItsMemoryBackAfterAPeak(t *testing.T) {
+func TestTableShrinksAfterPeak(t *testing.T) {
 	t.Parallel()
-	table, quota := newRoomy(t)
+	table, quota := newTestTable(t)
 	l := dial("ann", "ann")
 	for i := range manyKeys {
 		table.Acquire(0, &Acquire{Conn: l, Owner: l.owner, Lease: time.Duration(i + 1), Key: numbered(i)})
@@ -28,13 +28,13 @@ func TestATableGivesItsMemoryBackAfterAPeak(t *testing.T) {
 		t.Errorf("an index of %d keys has %d slots", table.locks.count, len(table.locks.slots))
 	}
 	if quota.used != 0 || cap(table.leases.heap) > 2*minHeap {
-		t.Errorf("%d keys counted, room for %d leases", quota.used, cap(table.leases.heap))
+		t.Errorf("got %d keys and a lease capacity of %d, want 0 and a small one", quota.used, cap(table.leases.heap))
 	}
 }
 
-func TestATableForgetsWhoWaited(t *testing.T) {
+func TestWaiterMapsShrinkAfterPeak(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	holder := dial("ann", "ann")
 	table.Acquire(0, holder.acquire("k", 1, time.Hour, 0))
 	for i := range manyKeys {
@@ -45,15 +45,15 @@ func TestATableForgetsWhoWaited(t *testing.T) {
 		table.Tick(Instant(i + 1))
 	}
 	check(t, table)
-	if table.acquires.most > minShrinking || table.asks.most > minShrinking {
-		t.Errorf("nobody waits, and there is room for %d acquires on %d connections",
-			table.acquires.most, table.asks.most)
+	if table.acquires.peak > minShrinking || table.targets.peak > minShrinking {
+		t.Errorf("the empty maps are still sized for %d acquires and %d connections",
+			table.acquires.peak, table.targets.peak)
 	}
 }
 
-func TestManyEffectsAtOnceAreNotKeptRoomFor(t *testing.T) {
+func TestLargeEffectsBufferIsFreed(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	l := dial("ann", "ann")
 	for i := range manyKeys {
 		table.Acquire(0, &Acquire{Conn: l, Owner: l.owner, Lease: 1, Key: numbered(i)})
@@ -62,21 +62,21 @@ func TestManyEffectsAtOnceAreNotKeptRoomFor(t *testing.T) {
 		t.Fatalf("%d leases ended, want %d", got, manyKeys)
 	}
 	if table.Due() > 1 {
-		t.Fatal("their memory stays until somebody has a request")
+		t.Fatal("the table is not due, so the buffer stays until the next request")
 	}
 	table.Tick(1)
-	if room, pages := max(cap(table.effects), cap(table.forgotten)), table.locks.there(); room > maxKeptEffects || pages > fewPages {
-		t.Errorf("room for %d effects is kept, and %d pages for no lock", room, pages)
+	if room, pages := max(cap(table.effects), cap(table.forgotten)), table.locks.pageCount(); room > maxKeptEffects || pages > fewPages {
+		t.Errorf("an empty table keeps a buffer for %d effects, and %d pages", room, pages)
 	}
 	if due := table.Due(); due != Never {
-		t.Errorf("the timer is set to %d for nothing", due)
+		t.Errorf("Due() = %d, want Never", due)
 	}
 }
 
 // The locks released last are on pages far apart.
 func TestIdleLocksKeepFewPages(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	l := dial("ann", "ann")
 	tokens := make([]uint64, manyKeys)
 	for i := range tokens {
@@ -87,66 +87,66 @@ func TestIdleLocksKeepFewPages(t *testing.T) {
 	}
 	table.Tick(0)
 	check(t, table)
-	// Some may keep theirs: those on the page that was next when they were released.
-	if pages := table.locks.there(); pages*perPage > 4*idleSlots {
-		t.Errorf("%d pages are kept for no lock", pages)
+	// A lock stays idle, and pins its page, if that page was next for allocation at its release.
+	if pages := table.locks.pageCount(); pages*perPage > 4*idleSlots {
+		t.Errorf("an empty table keeps %d pages", pages)
 	}
 }
 
-func TestEverybodyAwayComesBackToTheirPlaces(t *testing.T) {
+func TestReconnectedWaitersKeepTheirPlaces(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann := dial("ann", "ann")
 	token := table.Acquire(0, ann.acquire("k", 1, Forever, 0))[0].Token
 	const many = 50
-	lines := make([]*line, many)
-	for i := range lines {
-		lines[i] = dial("bob", "bob")
-		table.Acquire(0, lines[i].acquire("k", uint64(i+1), 10, Forever))
-		table.Disconnect(0, lines[i])
+	conns := make([]*testConn, many)
+	for i := range conns {
+		conns[i] = dial("bob", "bob")
+		table.Acquire(0, conns[i].acquire("k", uint64(i+1), 10, Forever))
+		table.Disconnect(0, conns[i])
 	}
 	back := make([]int, many)
 	for i := range back {
 		back[i] = i * 7 % many
 	}
 	for _, i := range back {
-		expect(t, table.Acquire(1, lines[i].acquire("k", uint64(i+1), 10, Forever)), Queued)
+		expect(t, table.Acquire(1, conns[i].acquire("k", uint64(i+1), 10, Forever)), Queued)
 		check(t, table)
 	}
 	for i := range many {
 		effects := table.Release(1, ann.release("k", token))
 		expect(t, effects, Released, Granted)
 		if effects[1].Acquire != uint64(i+1) {
-			t.Fatalf("waiter %d has its turn at %d", effects[1].Acquire, i+1)
+			t.Fatalf("granted to waiter %d, want %d", effects[1].Acquire, i+1)
 		}
 		token = effects[1].Token
 	}
 }
 
-func TestAConnectionIsToldOnceForEachOfItsAcquires(t *testing.T) {
+func TestEachAcquireGetsOneReply(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann, bob := dial("ann", "ann"), dial("bob", "bob")
 	table.Acquire(0, ann.acquire("k", 1, 10, 0))
 	for tag := range uint64(5) {
 		table.Acquire(0, bob.acquire("k", tag+1, 10, time.Duration(tag+1)))
 	}
 	if !table.Waits(bob) || table.Waits(ann) {
-		t.Error("it is the other one who waits for an answer")
+		t.Error("want Waits to be true for the waiter and false for the holder")
 	}
-	var told []uint64
+	var tags []uint64
 	for _, e := range table.Tick(9) {
-		told = append(told, e.Tag)
+		tags = append(tags, e.Tag)
 	}
-	if !slices.Equal(told, []uint64{1, 2, 3, 4, 5}) || table.Waits(bob) {
-		t.Errorf("told of %v", told)
+	if !slices.Equal(tags, []uint64{1, 2, 3, 4, 5}) || table.Waits(bob) {
+		t.Errorf("got replies for %v, want 1 to 5 and no waiter left", tags)
 	}
 	check(t, table)
 }
 
-func TestATableDoesNotHoldOnToTheKeyOfACommand(t *testing.T) {
+func TestTableCopiesKey(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann := dial("ann", "ann")
 	a := ann.acquire("k", 1, 10, 0)
 	token := table.Acquire(0, a)[0].Token
@@ -155,9 +155,9 @@ func TestATableDoesNotHoldOnToTheKeyOfACommand(t *testing.T) {
 	check(t, table)
 }
 
-func TestTheGrantOfAHeldKeyIsAPanic(t *testing.T) {
+func TestGrantOfHeldKeyPanics(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann := dial("ann", "ann")
 	table.Acquire(0, ann.acquire("k", 1, 10, 0))
 	defer func() {
@@ -168,12 +168,12 @@ func TestTheGrantOfAHeldKeyIsAPanic(t *testing.T) {
 	table.hold(0, table.locks.find([]byte("k")), ann.owner, 2, 10)
 }
 
-func TestADisconnectDealsWithManyAcquiresInParts(t *testing.T) {
+func TestDisconnectWorksInBatches(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	holder, waiter := dial("ann", "ann"), dial("bob", "bob")
 	table.Acquire(0, holder.acquire("k", 1, time.Hour, 0))
-	const many = 3*maxDisconnected + 1
+	const many = 3*waiterBatch + 1
 	for i := range many {
 		table.Acquire(0, waiter.acquire("k", uint64(i+1), time.Hour, time.Minute))
 	}
@@ -182,31 +182,31 @@ func TestADisconnectDealsWithManyAcquiresInParts(t *testing.T) {
 		table.Disconnect(1, waiter)
 		check(t, table)
 	}
-	if calls != 4 || table.queue(table.locks.find([]byte("k"))).absent != many {
-		t.Errorf("after %d calls %d are away", calls, table.queue(table.locks.find([]byte("k"))).absent)
+	if calls != 4 || table.queue(table.locks.find([]byte("k"))).disconnected != many {
+		t.Errorf("%d calls disconnected %d waiters, want 4 calls for all", calls, table.queue(table.locks.find([]byte("k"))).disconnected)
 	}
 }
 
-func TestALockThatRanOutUnseenDoesNotPassToWhoDeparted(t *testing.T) {
+func TestOverdueLockSkipsDepartedWaiter(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann, bob, cat := dial("ann", "ann"), dial("bob", "bob"), dial("cat", "cat")
 	table.Acquire(0, ann.acquire("k", 1, 10, 0))
 	table.Acquire(0, bob.acquire("k", 1, 10, Forever))
 	table.Acquire(0, cat.acquire("k", 1, 10, Forever))
 	if effects := table.Departed(20, bob); len(effects) != 0 {
-		t.Errorf("%+v", effects)
+		t.Errorf("Departed = %+v, want no effects", effects)
 	}
 	effects := table.Tick(20)
 	check(t, table)
 	if last := effects[len(effects)-1]; last.Kind != Granted || last.Conn != Conn(cat) {
-		t.Errorf("%+v", effects)
+		t.Errorf("Tick = %+v, want a grant to cat", effects)
 	}
 }
 
-func TestTheListOfQueuesShrinksOnlyWhenLargeAndMostlyEmpty(t *testing.T) {
+func TestQueueListShrinksOnlyWhenLargeAndMostlyEmpty(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	l := dial("ann", "ann")
 	const peak = 2 * minHeap
 	table.queues = make([]*queue, 0, peak)
@@ -220,7 +220,7 @@ func TestTheListOfQueuesShrinksOnlyWhenLargeAndMostlyEmpty(t *testing.T) {
 			want = minHeap
 		}
 		if cap(table.queues) != want {
-			t.Fatalf("%d queues have room for %d, want %d", table.Waiting(), cap(table.queues), want)
+			t.Fatalf("%d queues have the capacity %d, want %d", table.Waiting(), cap(table.queues), want)
 		}
 	}
 }
@@ -228,7 +228,7 @@ func TestTheListOfQueuesShrinksOnlyWhenLargeAndMostlyEmpty(t *testing.T) {
 // An effect refers to a connection, an owner and a page, which the garbage collector must free.
 func TestOldEffectsAreErased(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	for i := range fewEffects + 1 {
 		table.Acquire(0, anonymous().acquire(string(numbered(i)), 0, 1, 0))
 	}
@@ -239,11 +239,11 @@ func TestOldEffectsAreErased(t *testing.T) {
 	}
 }
 
-func TestAReleaseThatRefusesAWaiterIsNotRefusedItself(t *testing.T) {
+func TestReleaseThatRefusesWaiterSucceeds(t *testing.T) {
 	t.Parallel()
-	table, ann, bob, token := steady(t)
+	table, ann, bob, token := withHolder(t)
 	table.Acquire(0, bob.acquire("key", 1, 10, Forever))
-	table.books.accounts["bob"].maxKeys = 0
+	table.counters.accounts["bob"].maxKeys = 0
 	effects := table.Release(0, ann.release("key", token))
 	expect(t, effects, Released, Withdrawn, Refused)
 	for i, e := range effects {
@@ -254,11 +254,11 @@ func TestAReleaseThatRefusesAWaiterIsNotRefusedItself(t *testing.T) {
 }
 
 // A table that is due at once, but keeps the buffer, would make its timer spin.
-func TestTheLargestBufferOfEffectsThatIsKeptSetsNoTimer(t *testing.T) {
+func TestLargestKeptEffectsBufferSetsNoTimer(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	table.effects = make([]Effect, 0, maxKeptEffects)
 	if room := cap(table.Tick(0)); room != maxKeptEffects || table.Due() != Never {
-		t.Errorf("room for %d effects is kept, and the table is due at %d", room, table.Due())
+		t.Errorf("got capacity %d and Due() = %d, want maxKeptEffects and Never", room, table.Due())
 	}
 }

@@ -1,13 +1,12 @@
 package lockcore
 
-// A fencing token is 63 bits, so that it fits a signed database column:
+// A fencing token has 63 bits, so that it fits a signed database column:
 //
 //	generation (33 bits) | place of the node in the peers list (4) | counter (26)
 //
-// The generation grows with every change of the active role, also over
-// restarts; the place keeps two nodes that are active at once from issuing the
-// same token; the counter grows with every grant. A counter that is full moves
-// on to the next generation.
+// The generation grows with every change of the active node, and across restarts. The place keeps
+// two active nodes from issuing the same token. The counter grows with every grant, and a full
+// counter starts the next generation.
 const (
 	CounterBits    = 26
 	PlaceBits      = 4

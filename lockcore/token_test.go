@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestATokenFitsASignedColumn(t *testing.T) {
+func TestTokenFitsInt64(t *testing.T) {
 	t.Parallel()
 	if bits := GenerationBits + PlaceBits + CounterBits; bits != 63 {
 		t.Fatalf("a token has %d bits", bits)
@@ -31,7 +31,7 @@ func TestTokensAreOrderedByGenerationThenPlaceThenCounter(t *testing.T) {
 	}
 }
 
-func TestATokenTellsItsGeneration(t *testing.T) {
+func TestTokenGeneration(t *testing.T) {
 	t.Parallel()
 	for _, generation := range []uint64{0, 1, 1_796_097_600, MaxGeneration} {
 		if got := TokenGeneration(Token(generation, MaxPlaces-1, 1<<CounterBits-1)); got != generation {
@@ -40,10 +40,10 @@ func TestATokenTellsItsGeneration(t *testing.T) {
 	}
 }
 
-func TestTheFirstTokenOfAGeneration(t *testing.T) {
+func TestFirstTokenOfGeneration(t *testing.T) {
 	t.Parallel()
 	// The second 1796097600, its millisecond 400, the first grant.
 	if got := Token(1_796_097_600, 0, 400<<16+1); got != 1928545113132236801 {
-		t.Errorf("got %d", got)
+		t.Errorf("got %d, want 1928545113132236801", got)
 	}
 }

@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// scanAll goes over all keys and returns them in the order they are handed out.
-func scanAll(table *audited, now Instant, between func()) (keys []string) {
+// scanAll returns the keys of a complete scan, in order. It calls between after each batch.
+func scanAll(table *testTable, now Instant, between func()) (keys []string) {
 	for place := Place(0); place < End; between() {
 		place = table.Scan(now, place, anyKey, func(s *Seen) { keys = append(keys, string(s.Key)) })
 	}
 	return keys
 }
 
-func TestAScanHandsOutEveryKeyOnce(t *testing.T) {
+func TestScanVisitsEveryKeyOnce(t *testing.T) {
 	t.Parallel()
 	for _, count := range []int{0, 1, 70, 5000} {
-		table, _ := newRoomy(t)
+		table, _ := newTestTable(t)
 		ann := dial("ann", "ann")
 		var want []string
 		for i := range count {
@@ -28,7 +28,7 @@ func TestAScanHandsOutEveryKeyOnce(t *testing.T) {
 			want = append(want, key)
 			table.Acquire(0, ann.acquire(key, uint64(i+1), time.Hour, 0))
 		}
-		table.Release(0, ann.release("key 0", 1)) // idle, and so not there
+		table.Release(0, ann.release("key 0", 1)) // A scan skips idle keys.
 		if count > 0 {
 			want = want[1:]
 		}
@@ -36,16 +36,16 @@ func TestAScanHandsOutEveryKeyOnce(t *testing.T) {
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
-			t.Errorf("of %d keys held, %d were handed out", len(want), len(got))
+			t.Errorf("got %d keys, want exactly the %d held ones", len(got), len(want))
 		}
 	}
 }
 
-// Others come and go, and the index grows and shrinks, while somebody looks.
-func TestAScanHandsOutWhatStaysOnce(t *testing.T) {
+// Other keys come and go during the scan, so the index is resized.
+func TestScanVisitsStableKeysOnce(t *testing.T) {
 	t.Parallel()
 	for seed := range scaled[uint64](20) {
-		table, _ := newRoomy(t)
+		table, _ := newTestTable(t)
 		random := rand.New(rand.NewPCG(seed, 0))
 		ann := dial("ann", "ann")
 		const stays = 3000
@@ -76,16 +76,15 @@ func TestAScanHandsOutWhatStaysOnce(t *testing.T) {
 		}
 		for i := range stays {
 			if key := fmt.Sprint("stays ", i); seen[key] != 1 {
-				t.Fatalf("seed %d: %s was handed out %d times", seed, key, seen[key])
+				t.Fatalf("seed %d: %s was visited %d times, want 1", seed, key, seen[key])
 			}
 		}
 	}
 }
 
-// The keys of a page come behind the last one of the page before.
-func TestAScanGoesOnBehindAKey(t *testing.T) {
+func TestScanIsOrderedByPlace(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann := dial("ann", "ann")
 	for i := range 2000 {
 		table.Acquire(0, ann.acquire(fmt.Sprint(i), 0, time.Hour, 0))
@@ -95,15 +94,15 @@ func TestAScanGoesOnBehindAKey(t *testing.T) {
 	for i, key := range all {
 		place := table.PlaceOf([]byte(key))
 		if place < after {
-			t.Fatalf("key %d of the scan stands before the one before it", i)
+			t.Fatalf("key %d is out of order", i)
 		}
 		after = place
 	}
 }
 
-func TestATableTellsWhatItKnowsOfAKey(t *testing.T) {
+func TestLookDescribesHolderAndWaiters(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann, bob, cem := dial("ann", "ann"), dial("bob", "bob"), dial("cem", "cem")
 	token := table.Acquire(100, ann.acquire("k", 1, time.Minute, 0))[0].Token
 	table.Acquire(200, bob.acquire("k", 1, time.Minute, time.Second))
@@ -113,29 +112,29 @@ func TestATableTellsWhatItKnowsOfAKey(t *testing.T) {
 	seen, queue, ok := table.Look(500, []byte("k"), 10)
 	if !ok || seen.Token != token || seen.Owner != ann.owner || seen.Age != 400 || seen.Left != time.Minute-400 ||
 		seen.Waiters != 2 || seen.Waited != 300 {
-		t.Errorf("the key looks like %+v", seen)
+		t.Errorf("got %+v, want ann's lock with two waiters", seen)
 	}
 	if len(queue) != 2 || queue[0].Owner != bob.owner || !queue[0].Away || queue[0].Age != 300 ||
 		queue[1].Owner != cem.owner || queue[1].Away || queue[1].Left != Forever {
-		t.Errorf("its queue looks like %+v", queue)
+		t.Errorf("got the queue %+v, want bob (disconnected) and cem", queue)
 	}
 	if table.Held() != 1 || table.Waiting() != 2 {
-		t.Errorf("%d held, %d wait", table.Held(), table.Waiting())
+		t.Errorf("got %d held and %d waiting, want 1 and 2", table.Held(), table.Waiting())
 	}
 	table.Release(600, ann.release("k", token))
 	table.Release(700, cem.release("k", token+1))
 	if seen, _, ok := table.Look(800, []byte("k"), 10); !ok || seen.Token != 0 || seen.Owner != nil || seen.Waiters != 1 {
-		t.Errorf("a key that only somebody away waits for looks like %+v, %t", seen, ok)
+		t.Errorf("got %+v, %t; want a free key with one waiter", seen, ok)
 	}
 	if _, _, ok := table.Look(800, []byte("other"), 10); ok {
-		t.Error("a key that nobody knows was found")
+		t.Error("an unknown key was found")
 	}
 }
 
-// Whoever waits may be away, or have come back, wherever it stands in the queue.
-func TestTheHeadOfAQueueIsTheFirstOfAll(t *testing.T) {
+// The queue mixes connected, disconnected and reconnected waiters.
+func TestLookReturnsOldestWaiters(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	table.Acquire(0, dial("ann", "ann").acquire("k", 1, time.Hour, 0))
 	var want []*Owner
 	for i := range 20 {
@@ -161,11 +160,11 @@ func TestTheHeadOfAQueueIsTheFirstOfAll(t *testing.T) {
 	}
 }
 
-func TestWhatIsWaitedForIsFoundWithoutAScan(t *testing.T) {
+func TestContendedFindsKeysWithWaiters(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	ann, bob := dial("ann", "ann"), dial("bob", "bob")
-	const contended = 3 * scanned
+	const contended = 3 * scanBudget
 	tokens := make(map[string]uint64)
 	for i := range 2 * contended {
 		key := fmt.Sprint(i)
@@ -186,7 +185,7 @@ func TestWhatIsWaitedForIsFoundWithoutAScan(t *testing.T) {
 		if place < 0 {
 			break
 		}
-		for range 10 { // These stop being waited for while somebody looks.
+		for range 10 { // These keys lose their waiters during the walk.
 			key := fmt.Sprint(handovers)
 			table.Release(contended, ann.release(key, tokens[key]))
 			handovers++
@@ -202,12 +201,11 @@ func TestWhatIsWaitedForIsFoundWithoutAScan(t *testing.T) {
 	}
 }
 
-// On a standby everybody who waits is away, and all of them are looked at to tell who has
-// waited longest.
-func TestKeysWithLongQueuesAreSeenAFewAtATime(t *testing.T) {
+// A standby's waiters are all disconnected, so finding the oldest visits each of them.
+func TestLongQueuesMakeBatchesSmaller(t *testing.T) {
 	t.Parallel()
 	const keys, waiters = 50, 100
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	for i := range keys * waiters {
 		if err := table.FollowQueue(0, &Waiting{
 			Key: numbered(i % keys), Owner: &Owner{Client: "ann"}, Tag: uint64(i + 1), Lease: Forever, Left: Forever,
@@ -216,13 +214,13 @@ func TestKeysWithLongQueuesAreSeenAFewAtATime(t *testing.T) {
 		}
 	}
 	for name, look := range map[string]func(see func(*Seen)) (calls int){
-		"a scan": func(see func(*Seen)) (calls int) {
+		"Scan": func(see func(*Seen)) (calls int) {
 			for place := Place(0); place < End; calls++ {
 				place = table.Scan(0, place, anyKey, see)
 			}
 			return calls
 		},
-		"what is waited for": func(see func(*Seen)) (calls int) {
+		"Contended": func(see func(*Seen)) (calls int) {
 			for place := -1; calls == 0 || place >= 0; calls++ {
 				place = table.Contended(0, place, see)
 			}
@@ -236,17 +234,17 @@ func TestKeysWithLongQueuesAreSeenAFewAtATime(t *testing.T) {
 		}
 		for key, times := range seen {
 			if times != 1 {
-				t.Errorf("%s hands out %s %d times", name, key, times)
+				t.Errorf("%s visited %s %d times, want 1", name, key, times)
 			}
 		}
-		if most := scanned + waiters; calls < keys*waiters/most {
-			t.Errorf("%s looks at all who wait in %d calls", name, calls)
+		if most := scanBudget + waiters; calls < keys*waiters/most {
+			t.Errorf("%s took only %d calls, want smaller batches", name, calls)
 		}
 	}
 }
 
-// queueAway adds so many absent waiters for a key.
-func queueAway(t *testing.T, table *audited, key []byte, waiters uint64) {
+// queueDisconnected adds disconnected waiters for a key.
+func queueDisconnected(t *testing.T, table *testTable, key []byte, waiters uint64) {
 	t.Helper()
 	owner := &Owner{Client: "ann"}
 	for tag := range waiters {
@@ -258,11 +256,11 @@ func queueAway(t *testing.T, table *audited, key []byte, waiters uint64) {
 
 func anyKey([]byte, bool, bool) bool { return true }
 
-func TestAKeyThatUsesUpTheBudgetOfACallIsSeenAlone(t *testing.T) {
+func TestKeyThatExhaustsBudgetEndsBatch(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
-	queueAway(t, table, []byte("a"), scanned-1)
-	queueAway(t, table, []byte("b"), scanned-1)
+	table, _ := newTestTable(t)
+	queueDisconnected(t, table, []byte("a"), scanBudget-1)
+	queueDisconnected(t, table, []byte("b"), scanBudget-1)
 	place, from := Place(0), -1
 	for range 2 {
 		scans, contended := 0, 0
@@ -277,41 +275,41 @@ func TestAKeyThatUsesUpTheBudgetOfACallIsSeenAlone(t *testing.T) {
 	}
 }
 
-// A scan that stopped between them would start at the first one again, for ever.
+// A scan that stopped between them would restart at the first one forever.
 func TestKeysOfOnePlaceAreScannedInOneCall(t *testing.T) {
 	t.Parallel()
-	table, _ := newRoomy(t)
+	table, _ := newTestTable(t)
 	numbers := make(map[Place]int)
 	for i := 0; table.Waiting() == 0; i++ { // Two of some 80,000 keys share a place.
 		place := table.PlaceOf(numbered(i))
 		if other, found := numbers[place]; found {
-			queueAway(t, table, numbered(i), scanned)
-			queueAway(t, table, numbered(other), scanned)
+			queueDisconnected(t, table, numbered(i), scanBudget)
+			queueDisconnected(t, table, numbered(other), scanBudget)
 		}
 		numbers[place] = i
 	}
 	var keys []string
 	next := table.Scan(0, 0, anyKey, func(s *Seen) { keys = append(keys, string(s.Key)) })
 	if next != End || len(keys) != 2 || !slices.IsSorted(keys) {
-		t.Errorf("the scan sees %q and goes on at %d", keys, next)
+		t.Errorf("got %q and next = %d, want both keys in order and End", keys, next)
 	}
 }
 
-// The hashes are chosen here, because a random seed rarely puts a key at the edge of a part.
-func TestEachPartOfAScanHasTheKeysAtItsEdges(t *testing.T) {
+// The test sets the hashes, because a random seed rarely puts a key at the edge of a batch.
+func TestScanIncludesKeysAtBatchEdges(t *testing.T) {
 	t.Parallel()
 	const parts, width = 4, End / 4
 	x := newIndex()
-	x.resize(parts * scanned)
+	x.resize(parts * scanBudget)
 	for part := range Place(parts) {
 		for i, hash := range []Place{part * width, (part+1)*width - 2, (part+1)*width - 1} {
-			x.put(slot{uint32(hash), x.take(fmt.Append(nil, part, i)).id})
+			x.put(slot{uint32(hash), x.alloc(fmt.Append(nil, part, i)).id})
 		}
 	}
 	// Only a scan that reads far beyond its part finds this misplaced slot.
-	x.slots[3*scanned-10] = slot{uint32(width), x.take([]byte("misplaced")).id}
+	x.slots[3*scanBudget-10] = slot{uint32(width), x.alloc([]byte("misplaced")).id}
 	for part := range Place(parts) {
-		found, next := x.from(part*width, func(*lock) bool { return true })
+		found, next := x.scan(part*width, func(*lock) bool { return true })
 		if len(found) != 3 || next != (part+1)*width {
 			t.Fatalf("part %d has %d keys and ends at %d", part, len(found), next)
 		}
@@ -323,11 +321,11 @@ func TestEachPartOfAScanHasTheKeysAtItsEdges(t *testing.T) {
 	}
 }
 
-func TestALookAtAKeyWithoutAbsentWaiters(t *testing.T) {
+func TestLookWithoutDisconnectedWaiters(t *testing.T) {
 	t.Parallel()
-	table, _, bob, token := steady(t)
+	table, _, bob, token := withHolder(t)
 	if seen, queue, _ := table.Look(0, []byte("key"), 10); seen.Token != token || len(queue) != 0 {
-		t.Errorf("a key without waiters looks like %+v, %+v", seen, queue)
+		t.Errorf("got %+v and %+v, want a holder without waiters", seen, queue)
 	}
 	table.Acquire(100, bob.acquire("key", 1, 10, Forever))
 	if seen, _, _ := table.Look(500, []byte("key"), 0); seen.Waited != 400 {
@@ -335,11 +333,11 @@ func TestALookAtAKeyWithoutAbsentWaiters(t *testing.T) {
 	}
 }
 
-func TestAScanOfAWholeIndexReadsItsFirstSlotOnce(t *testing.T) {
+func TestFullScanReadsFirstSlotOnce(t *testing.T) {
 	t.Parallel()
 	x := newIndex()
-	x.put(slot{0, x.take([]byte("first")).id})
-	if found, next := x.from(0, func(*lock) bool { return true }); len(found) != 1 || next != End {
-		t.Errorf("the scan finds %d keys and ends at %d", len(found), next)
+	x.put(slot{0, x.alloc([]byte("first")).id})
+	if found, next := x.scan(0, func(*lock) bool { return true }); len(found) != 1 || next != End {
+		t.Errorf("got %d keys and next = %d, want 1 and End", len(found), next)
 	}
 }

@@ -17,18 +17,18 @@ func seeded(seed uint64) *history {
 	return newHistory(rand.New(rand.NewPCG(seed, 0)))
 }
 
-func TestTableDoesWhatItsTwinDoes(t *testing.T) {
+func TestTableMatchesModel(t *testing.T) {
 	t.Parallel()
 	replayAll(t, 20_000, func(h *history) error { return h.run(stepsPerHistory) })
 }
 
-func TestTableThatChangesRolesDoesWhatItsTwinDoes(t *testing.T) {
+func TestTableMatchesModelAcrossRoleChanges(t *testing.T) {
 	t.Parallel()
 	replayAll(t, 8000, func(h *history) error { return h.runInCluster(stepsPerHistory) })
 }
 
 // With 48 keys the heaps are six levels deep.
-func TestTableWithManyLocksDoesWhatItsTwinDoes(t *testing.T) {
+func TestLargeTableMatchesModel(t *testing.T) {
 	t.Parallel()
 	replayAll(t, 640, func(h *history) error {
 		if err := h.widen(48); err != nil {
@@ -38,14 +38,14 @@ func TestTableWithManyLocksDoesWhatItsTwinDoes(t *testing.T) {
 	})
 }
 
-// replayAll runs so many random histories, or fewer with -short or the race detector. A failure
-// names its seed; -seed prints the history of one.
+// replayAll runs random histories, fewer with -short or the race detector. A failure names its
+// seed, and -seed prints that history.
 func replayAll(t *testing.T, histories uint64, run func(*history) error) {
 	switch {
 	case *seedFlag != 0:
 		h := seeded(*seedFlag)
 		h.log = t.Logf
-		if err := runOrPanic(h, run); err != nil {
+		if err := runRecovered(h, run); err != nil {
 			t.Fatal(err)
 		}
 		return
@@ -60,7 +60,7 @@ func replayAll(t *testing.T, histories uint64, run func(*history) error) {
 		t.Run(fmt.Sprintf("shard %d", shard), func(t *testing.T) {
 			t.Parallel()
 			for seed := 1 + shard; seed <= histories; seed += shards {
-				if err := runOrPanic(seeded(seed), run); err != nil {
+				if err := runRecovered(seeded(seed), run); err != nil {
 					t.Fatalf("seed %d: %v\nsee its steps: go test ./lockcore -v -run %s -seed %d", seed, err, name, seed)
 				}
 			}
@@ -68,8 +68,8 @@ func replayAll(t *testing.T, histories uint64, run func(*history) error) {
 	}
 }
 
-// runOrPanic makes an error of a panic, so that its seed is known.
-func runOrPanic(h *history, run func(*history) error) (err error) {
+// runRecovered turns a panic into an error, so that its seed is reported.
+func runRecovered(h *history, run func(*history) error) (err error) {
 	defer func() {
 		if why := recover(); why != nil {
 			err = fmt.Errorf("panic: %v\n%s", why, debug.Stack())

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-func TestAMapIsReplacedAtAnEighthOfEveryPeakAndKeepsItsEntries(t *testing.T) {
+func TestMapShrinksAtAnEighthOfItsPeak(t *testing.T) {
 	t.Parallel()
-	s := newShrinking[int, int]()
+	s := newShrinkingMap[int, int]()
 	for range 2 {
 		for i := range minShrinking {
 			s.set(i, i+1)

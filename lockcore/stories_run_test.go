@@ -8,27 +8,26 @@ import (
 	"time"
 )
 
-// story is the stage: a table, those who speak to it, and the time. A mistake
-// in a script is fatal.
+// story interprets the statements of one story. A mistake in the script fails the test.
 type story struct {
-	t      *testing.T
-	limits Limits
-	books  *books
-	tokens *counter
-	table  *Table
-	// clock is what the node's clock shows at 0s: every node has its own.
+	t        *testing.T
+	limits   Limits
+	counters *nodeCounters
+	tokens   *counter
+	table    *Table
+	// clock is the node's instant at 0s. It differs between nodes.
 	clock Instant
 	now   time.Duration
-	lines map[string]*line
-	// tokens seen, in the order granted: the first is #1.
+	conns map[string]*testConn
+	// seen lists the tokens in the order of their grants. The first is #1.
 	seen []uint64
 }
 
 func newStory(t *testing.T) *story {
-	b := newBooks()
+	b := newNodeCounters()
 	s := &story{
-		t: t, limits: b.counting(roomy), books: b,
-		tokens: &counter{last: Token(1_796_097_600, 0, 512)}, lines: make(map[string]*line),
+		t: t, limits: b.attach(highLimits), counters: b,
+		tokens: &counter{last: Token(1_796_097_600, 0, 512)}, conns: make(map[string]*testConn),
 	}
 	s.newNode(0)
 	return s
@@ -36,30 +35,30 @@ func newStory(t *testing.T) *story {
 
 func (s *story) newNode(clock Instant) {
 	s.clock = clock
-	s.table = NewTable(s.tokens, &s.books.quota, s.limits)
+	s.table = NewTable(s.tokens, &s.counters.quota, s.limits)
 }
 
 func (s *story) instant() Instant { return s.clock.Add(s.now) }
 
-// statement carries out one line and returns what it led to.
-func (s *story) statement(text string) (told []string) {
+// statement runs one line and returns its effects as text.
+func (s *story) statement(text string) (out []string) {
 	words := strings.Fields(text)
 	s.mustf(len(words) > 3, "too short: %s", text)
 	now := s.duration(words[1])
 	s.mustf(now >= s.now, "time goes backwards: %s", text)
 	s.now = now
 	switch rest := strings.Join(words[2:], " "); {
-	case rest == "the timer rings":
-		told = s.timer()
+	case rest == "the timer fires":
+		out = s.timer()
 	case rest == "a new node takes over":
-		told = s.takeOver()
+		out = s.takeOver()
 	case words[2] == "limits":
 		s.changeLimits(s.options(words[3:]))
 	default:
-		told = s.tell(s.command(words[2], words[3], words[4:]))
+		out = s.sentences(s.command(words[2], words[3], words[4:]))
 	}
 	check(s.t, s.table)
-	return told
+	return out
 }
 
 func (s *story) mustf(ok bool, format string, args ...any) {
@@ -100,8 +99,8 @@ func (s *story) options(words []string) map[string]string {
 	return options
 }
 
-// token reads #1 as the first token granted. One that was never granted stands
-// for a token of somebody else's making.
+// token resolves #1 to the first token granted, and so on. Any other number yields an invalid
+// token.
 func (s *story) token(text string) uint64 {
 	ordinal := int(s.number(strings.TrimPrefix(text, "#")))
 	if ordinal < 1 || ordinal > len(s.seen) {
@@ -110,28 +109,28 @@ func (s *story) token(text string) uint64 {
 	return s.seen[ordinal-1]
 }
 
-// who finds a connection: alice is the client alice on her only or first
-// connection, alice@2 on another. Names that start with stranger were not given.
-func (s *story) who(name string) *line {
-	if l := s.lines[name]; l != nil {
+// conn returns a connection by name. "alice" and "alice@2" are two connections of one client. Names
+// that start with "stranger" are unnamed clients.
+func (s *story) conn(name string) *testConn {
+	if l := s.conns[name]; l != nil {
 		return l
 	}
 	client, _, _ := strings.Cut(name, "@")
 	if strings.HasPrefix(client, "stranger") {
 		client = ""
 	}
-	s.lines[name] = dial(client, name)
-	s.lines[name].owner.Account = s.books.account(client)
-	return s.lines[name]
+	s.conns[name] = dial(client, name)
+	s.conns[name].owner.Account = s.counters.account(client)
+	return s.conns[name]
 }
 
-func (s *story) command(who, verb string, words []string) []Effect {
-	l := s.who(who)
+func (s *story) command(name, verb string, words []string) []Effect {
+	l := s.conn(name)
 	if verb == "disconnects" {
-		delete(s.lines, who)
+		delete(s.conns, name)
 		return s.table.Disconnect(s.instant(), l)
 	}
-	s.mustf(len(words) > 0, "%s %s what?", who, verb)
+	s.mustf(len(words) > 0, "%s %s: the key is missing", name, verb)
 	key, options := []byte(words[0]), s.options(words[1:])
 	tag := s.number(options["tag"])
 	switch verb {
@@ -142,7 +141,7 @@ func (s *story) command(who, verb string, words []string) []Effect {
 		})
 	case "releases":
 		return s.table.Release(s.instant(), &Release{Conn: l, Tag: tag, Token: s.token(options["token"]), Key: key})
-	case "keeps":
+	case "renews":
 		return s.table.Keep(s.instant(), &Keep{
 			Conn: l, Tag: tag, Token: s.token(options["token"]), Lease: s.duration(options["lease"]), Key: key,
 		})
@@ -153,54 +152,54 @@ func (s *story) command(who, verb string, words []string) []Effect {
 	case "queries":
 		return s.table.Query(s.instant(), &Query{Conn: l, Tag: tag, Key: key})
 	default:
-		s.t.Fatalf("nobody %s", verb)
+		s.t.Fatalf("unknown verb %s", verb)
 		return nil
 	}
 }
 
-// timer lets the table be woken, and says so if it did not ask to be.
+// timer ticks the table, and adds a remark unless the table was due exactly now.
 func (s *story) timer() []string {
 	due := s.table.Due()
-	told := s.tell(s.table.Tick(s.instant()))
+	out := s.sentences(s.table.Tick(s.instant()))
 	switch {
 	case due == Never:
-		told = append(told, "(the timer was not set)")
+		out = append(out, "(the timer was not set)")
 	case due != s.instant():
-		told = append(told, fmt.Sprintf("(the timer was set to %s)", spell(time.Duration(due-s.clock))))
+		out = append(out, fmt.Sprintf("(the timer was set to %s)", formatDuration(time.Duration(due-s.clock))))
 	}
-	return told
+	return out
 }
 
 func (s *story) changeLimits(options map[string]string) {
 	for name, value := range options {
 		switch name {
 		case "keys":
-			s.books.quota.max = int(s.number(value))
+			s.counters.quota.max = int(s.number(value))
 		case "waiters":
 			s.limits.MaxWaiters = int(s.number(value))
 		case "grace":
 			s.limits.Grace = s.duration(value)
 		default:
-			s.t.Fatalf("no limit is called %s", name)
+			s.t.Fatalf("unknown limit %s", name)
 		}
 	}
 	s.table.SetLimits(s.limits)
 }
 
-// takeOver carries the state to another node with another clock.
-func (s *story) takeOver() (told []string) {
+// takeOver restores the state on a new node with a different clock.
+func (s *story) takeOver() (out []string) {
 	held, waiting := sortedSnapshot(s.table, s.instant())
 	for i := range held {
-		told = append(told, s.heldLine(&held[i]))
+		out = append(out, s.heldLine(&held[i]))
 	}
 	for i := range waiting {
-		told = append(told, s.waitingLine(&waiting[i]))
+		out = append(out, s.waitingLine(&waiting[i]))
 	}
-	err := s.books.clearAndCheck(s.table)
+	err := s.counters.clearAndCheck(s.table)
 	s.mustf(err == nil, "%v", err)
 	s.newNode(s.clock + Instant(12345*time.Hour))
 	err = restore(s.table, s.instant(), held, waiting)
 	s.mustf(err == nil, "%v", err)
-	clear(s.lines)
-	return told
+	clear(s.conns)
+	return out
 }

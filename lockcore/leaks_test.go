@@ -6,42 +6,42 @@ import (
 	"testing"
 )
 
-// books are the counters that a table shares with the other tables of its node.
-type books struct {
-	quota, waiters bound
-	memory         purse
-	// accounts has a ledger for each identity.
-	accounts map[string]*ledger
+// nodeCounters are the counters that a table shares with the other tables of its node.
+type nodeCounters struct {
+	quota, waiters fakeQuota
+	memory         fakeMemory
+	// accounts is keyed by identity.
+	accounts map[string]*fakeAccount
 }
 
-// newBooks returns counters without limits.
-func newBooks() *books {
-	return &books{
-		quota: bound{max: math.MaxInt}, waiters: bound{max: math.MaxInt}, memory: purse{max: math.MaxInt},
-		accounts: make(map[string]*ledger),
+// newNodeCounters returns counters without limits.
+func newNodeCounters() *nodeCounters {
+	return &nodeCounters{
+		quota: fakeQuota{max: math.MaxInt}, waiters: fakeQuota{max: math.MaxInt}, memory: fakeMemory{max: math.MaxInt},
+		accounts: make(map[string]*fakeAccount),
 	}
 }
 
-func (b *books) account(identity string) Account {
+func (b *nodeCounters) account(identity string) Account {
 	if b.accounts[identity] == nil {
-		b.accounts[identity] = &ledger{maxKeys: math.MaxInt, maxWaiters: math.MaxInt}
+		b.accounts[identity] = &fakeAccount{maxKeys: math.MaxInt, maxWaiters: math.MaxInt}
 	}
 	return b.accounts[identity]
 }
 
-// counting returns the limits, changed so that a table counts everything in the books.
-func (b *books) counting(limits Limits) Limits {
+// attach returns limits with which a table reports everything to these counters.
+func (b *nodeCounters) attach(limits Limits) Limits {
 	limits.Memory, limits.Waiters, limits.Accounts, limits.Counted = &b.memory, &b.waiters, accountsFunc(b.account), true
 	return limits
 }
 
 // checkEmpty verifies that a table without holders and waiters has given everything back.
 // Only idle locks and their memory may remain.
-func (b *books) checkEmpty(t *Table) error {
+func (b *nodeCounters) checkEmpty(t *Table) error {
 	left := map[string]int{
 		"keys in the quota": b.quota.used, "waiters in the quota": b.waiters.used,
 		"leases": t.Held(), "waiters": t.Waiting(), "deadlines of waiters": len(t.waits.heap),
-		"queues": len(t.queues), "indexed acquires": len(t.acquires.m), "connections": len(t.asks.m),
+		"queues": len(t.queues), "indexed acquires": len(t.acquires.m), "connections": len(t.targets.m),
 		"slots beyond the idle ones":       max(0, t.locks.size()-idleSlots),
 		"bytes of waiters beyond one step": max(0, b.memory.waiters-memoryStep),
 	}
@@ -62,7 +62,7 @@ func (b *books) checkEmpty(t *Table) error {
 }
 
 // clearAndCheck clears a table and verifies that every counter is at zero.
-func (b *books) clearAndCheck(t *Table) error {
+func (b *nodeCounters) clearAndCheck(t *Table) error {
 	t.Clear()
 	if b.memory.locks != 0 || b.memory.waiters != 0 || t.locks.size() != 0 {
 		return fmt.Errorf("no-leak: a cleared table has %d slots and the memory %+v", t.locks.size(), b.memory)
@@ -72,10 +72,10 @@ func (b *books) clearAndCheck(t *Table) error {
 
 // endAndCheck ends every lock and waiter one by one, then clears the table. It verifies the
 // counters after each of the two steps.
-func (b *books) endAndCheck(t *Table) error {
+func (b *nodeCounters) endAndCheck(t *Table) error {
 	const end = Never - 1
 	t.Demote(end)
-	t.Promote(end) // Every waiter is away now, and its grace is over.
+	t.Promote(end) // Every waiter is now disconnected, with its grace period over.
 	for t.Held() > 0 {
 		l := t.locks.at(t.leases.heap[t.Held()-1].item)
 		before := t.Held()
@@ -91,16 +91,16 @@ func (b *books) endAndCheck(t *Table) error {
 	return b.clearAndCheck(t)
 }
 
-// audited is a table whose books are checked when its test ends.
-type audited struct {
+// testTable is a table that is checked for leaks when its test ends.
+type testTable struct {
 	*Table
-	books *books
+	counters *nodeCounters
 }
 
-// newRoomy returns a table with limits that no test reaches by accident, and its quota of keys.
-func newRoomy(tb testing.TB) (*audited, *bound) {
-	b := newBooks()
-	table := NewTable(&counter{}, &b.quota, b.counting(roomy))
+// newTestTable returns a table with high limits, and its key quota.
+func newTestTable(tb testing.TB) (*testTable, *fakeQuota) {
+	b := newNodeCounters()
+	table := NewTable(&counter{}, &b.quota, b.attach(highLimits))
 	tb.Cleanup(func() {
 		if tb.Failed() {
 			return
@@ -109,11 +109,11 @@ func newRoomy(tb testing.TB) (*audited, *bound) {
 			tb.Error(err)
 		}
 	})
-	return &audited{table, b}, &b.quota
+	return &testTable{table, b}, &b.quota
 }
 
 // Acquire gives the owner the account of its identity first, as the server does.
-func (t *audited) Acquire(now Instant, a *Acquire) []Effect {
-	a.Owner.Account = t.books.account(a.Owner.Identity)
+func (t *testTable) Acquire(now Instant, a *Acquire) []Effect {
+	a.Owner.Account = t.counters.account(a.Owner.Identity)
 	return t.Table.Acquire(now, a)
 }

@@ -1,0 +1,146 @@
+package lockcore
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+)
+
+// The methods in this file only read the table, and fire no deadlines. Each call does a bounded
+// amount of work, so that the caller can serve requests between calls.
+
+// Seen describes a key that has a holder or waiters.
+type Seen struct {
+	// Held describes the holder. It has no token or owner if the key is free, which happens when
+	// all waiters are disconnected.
+	Held
+	// Waiters includes disconnected waiters. Waited is how long the oldest waiter has waited.
+	Waiters int
+	Waited  time.Duration
+}
+
+// Held returns how many keys are held.
+func (t *Table) Held() int { return len(t.leases.heap) }
+
+// Waiting returns how many acquires wait.
+func (t *Table) Waiting() int { return t.waiters }
+
+// Look describes a key and up to limit of its waiters, in order of arrival. ok is false if the key
+// has no holder or waiter. The results are valid until the table changes.
+func (t *Table) Look(now Instant, key []byte, limit int) (seen Seen, queue []Waiting, ok bool) {
+	l := t.locks.find(key)
+	if l == nil || !l.held() && !l.hasWaiters() {
+		return Seen{}, nil, false
+	}
+	if l.hasWaiters() && limit > 0 {
+		for _, w := range t.queue(l).head(limit) {
+			queue = append(queue, t.describeWaiter(now, w))
+		}
+	}
+	return t.describe(now, l), queue, true
+}
+
+func (t *Table) describe(now Instant, l *lock) Seen {
+	s := Seen{Held: Held{Key: t.key(l)}}
+	if l.held() {
+		s.Held = t.describeHolder(now, l)
+	}
+	if l.hasWaiters() {
+		s.Waiters, s.Waited = t.queue(l).size(), now.Since(t.queue(l).since())
+	}
+	return s
+}
+
+// Place is a cursor for [Table.Scan]. It is valid only for the table that returned it.
+type Place uint64
+
+// End is the place after all keys.
+const End Place = 1 << 32
+
+// PlaceOf returns the place of a key, whether or not it is in the table. Keys can share a place.
+func (t *Table) PlaceOf(key []byte) Place { return Place(t.locks.hash(key)) }
+
+// scanBudget is roughly how many index slots, or disconnected waiters, one call visits.
+const scanBudget = 512
+
+// Scan calls see for a batch of keys that wants accepts, starting at from, and returns the place of
+// the next batch. A scan that continues to [End] visits exactly once each key that stayed in the
+// table throughout. Keys are ordered by place, then by their bytes. The values passed to see are
+// valid until the table changes.
+func (t *Table) Scan(now Instant, from Place, wants func(key []byte, held, waited bool) bool, see func(*Seen)) (next Place) {
+	found, next := t.locks.scan(from, func(l *lock) bool {
+		held, waited := l.held(), l.hasWaiters()
+		return (held || waited) && wants(t.key(l), held, waited)
+	})
+	left := scanBudget
+	for i, l := range found {
+		if left <= 0 {
+			if place := t.PlaceOf(t.key(l)); place > t.PlaceOf(t.key(found[i-1])) {
+				return place
+			}
+		}
+		left -= t.describeCost(l)
+		s := t.describe(now, l)
+		see(&s)
+	}
+	return next
+}
+
+// describeCost returns the work that describe does. It walks the disconnected waiters, which on a
+// standby are all of them.
+func (t *Table) describeCost(l *lock) int {
+	if !l.hasWaiters() {
+		return 1
+	}
+	return 1 + t.queue(l).disconnected
+}
+
+// scan returns the wanted locks of about scanBudget slots, in hash order from first. It reads the
+// last run to its end, because a lock can be anywhere in the run after its home slot.
+func (x *index) scan(first Place, wants func(l *lock) bool) (found []*lock, next Place) {
+	type entry struct {
+		hash uint32
+		lock *lock
+	}
+	next = min(End, first+max(1, Place(uint64(End)*scanBudget/uint64(len(x.slots)))))
+	if first >= End {
+		return nil, End
+	}
+	home, last := x.home(uint32(first)), x.home(uint32(next-1))
+	var entries []entry
+	for i, n := home, 0; n < len(x.slots) && (n <= last-home || x.slots[i].id != 0); i, n = x.after(i), n+1 {
+		s := x.slots[i]
+		if hash := Place(s.hash); s.id == 0 || hash < first || hash >= next {
+			continue
+		}
+		if l := x.at(s.id); wants(l) {
+			entries = append(entries, entry{s.hash, l})
+		}
+	}
+	slices.SortFunc(entries, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(a.hash, b.hash), bytes.Compare(x.key(a.lock), x.key(b.lock)))
+	})
+	for _, e := range entries {
+		found = append(found, e.lock)
+	}
+	return found, next
+}
+
+// Contended calls see for a batch of keys that have waiters. Start with from = -1 and continue with
+// next until it is -1 again. That visits at least once each key that had waiters throughout.
+func (t *Table) Contended(now Instant, from int, see func(*Seen)) (next int) {
+	// Walk backwards. Removing a queue moves the last one into its place, and that one has already
+	// been visited.
+	last := len(t.queues) - 1
+	if from >= 0 {
+		last = min(from, last)
+	}
+	for left := scanBudget; last >= 0 && left > 0; last-- {
+		l := t.queues[last].lock
+		left -= t.describeCost(l)
+		s := t.describe(now, l)
+		see(&s)
+	}
+	return last
+}

@@ -1,0 +1,280 @@
+package lockcore
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// model is a slow, obvious implementation of Table. It keeps one list of acquires in order of
+// arrival, and scans it for every answer.
+type model struct {
+	limits  Limits
+	maxKeys int
+	// accounts supplies each identity's limits. The model recounts the usage every time.
+	accounts map[string]*fakeAccount
+	token    uint64
+	// lastTokens has the token of the last grant of each key.
+	lastTokens map[string]uint64
+	// sets and targets are sequence numbers for deadlines and reply targets.
+	sets, targets int
+	// all holds the acquires that wait or hold, nothing else.
+	all []*modelAcquire
+	out []Effect
+}
+
+type modelAcquire struct {
+	key   string
+	owner *Owner
+	tag   uint64
+	lease time.Duration
+	// token is 0 while it waits.
+	token uint64
+	// since is when it began to wait, or to hold.
+	since Instant
+	// end is when its wait, or its lease, is over.
+	end Instant
+	// graceEnd applies only while it is disconnected.
+	graceEnd Instant
+	// set is the sequence number of its deadline.
+	set     int
+	targets []modelTarget
+}
+
+type modelTarget struct {
+	conn   Conn
+	number int
+}
+
+func (a *modelAcquire) waits() bool        { return a.token == 0 }
+func (a *modelAcquire) disconnected() bool { return a.waits() && len(a.targets) == 0 }
+
+func (a *modelAcquire) deadline() Instant {
+	if a.disconnected() && a.graceEnd < a.end {
+		return a.graceEnd
+	}
+	return a.end
+}
+
+// after adds d to now, and saturates at Never.
+func after(now Instant, d time.Duration) Instant {
+	if int64(d) > math.MaxInt64-int64(now) {
+		return Never
+	}
+	return now + Instant(d)
+}
+
+func left(now, end Instant) time.Duration {
+	if end == Never {
+		return Forever
+	}
+	return max(0, time.Duration(end-now))
+}
+
+func (m *model) emit(e Effect) { m.out = append(m.out, e) }
+
+func (m *model) setDeadline(a *modelAcquire, end Instant) {
+	m.sets++
+	a.end, a.set = end, m.sets
+}
+
+func (m *model) drop(a *modelAcquire) {
+	m.all = slices.DeleteFunc(m.all, func(b *modelAcquire) bool { return a == b })
+}
+
+func (m *model) holder(key string) *modelAcquire {
+	for _, a := range m.all {
+		if a.key == key && !a.waits() {
+			return a
+		}
+	}
+	return nil
+}
+
+func (m *model) waiting(key string) (waiting, connected int) {
+	for _, a := range m.all {
+		if a.key == key && a.waits() {
+			waiting++
+			if !a.disconnected() {
+				connected++
+			}
+		}
+	}
+	return waiting, connected
+}
+
+// find returns the resendable acquire with this client and tag, or nil.
+func (m *model) find(key string, owner *Owner, tag uint64) *modelAcquire {
+	for _, a := range m.all {
+		if a.key == key && tag != 0 && a.tag == tag && owner.Client != "" && a.owner.Client == owner.Client &&
+			a.owner.Identity == owner.Identity {
+			return a
+		}
+	}
+	return nil
+}
+
+// keys returns the number of keys in use.
+func (m *model) keys() int {
+	count := 0
+	for i, a := range m.all {
+		earlier := func(b *modelAcquire) bool { return b.key == a.key }
+		if !slices.ContainsFunc(m.all[:i], earlier) {
+			count++
+		}
+	}
+	return count
+}
+
+// account returns the expected state of an identity's account.
+func (m *model) account(identity string) fakeAccount {
+	account := fakeAccount{maxKeys: m.accounts[identity].maxKeys, maxWaiters: m.accounts[identity].maxWaiters}
+	for _, a := range m.all {
+		switch {
+		case a.owner.Identity != identity || !m.limits.Counted:
+		case a.waits():
+			account.waiters++
+		default:
+			account.keys++
+			if len(a.key) > maxInlineKey {
+				account.extra += LockBytes(len(a.key)) - LockBytes(0)
+			}
+		}
+	}
+	return account
+}
+
+func (m *model) mayHold(owner *Owner) bool {
+	a := m.account(owner.Identity)
+	return a.keys < a.maxKeys || !m.limits.Counted
+}
+
+func (m *model) allWaiting() (all int) {
+	for _, a := range m.all {
+		if a.waits() {
+			all++
+		}
+	}
+	return all
+}
+
+func (m *model) mayWait(owner *Owner) bool {
+	a := m.account(owner.Identity)
+	return a.waiters < a.maxWaiters || !m.limits.Counted
+}
+
+func (m *model) due() Instant {
+	at := Never
+	for _, a := range m.all {
+		at = min(at, a.deadline())
+	}
+	return at
+}
+
+// tick starts every call. It fires the due deadlines in order.
+func (m *model) tick(now Instant) []Effect {
+	m.out = nil
+	for {
+		var next *modelAcquire
+		for _, a := range m.all {
+			if a.deadline() > now {
+				continue
+			}
+			if next == nil || a.deadline() < next.deadline() || a.deadline() == next.deadline() && a.set < next.set {
+				next = a
+			}
+		}
+		if next == nil {
+			return m.out
+		}
+		m.expire(now, next)
+	}
+}
+
+func (m *model) expire(now Instant, a *modelAcquire) {
+	e := Effect{Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)}
+	switch {
+	case !a.waits():
+		_, e.Waiters = m.waiting(a.key)
+		e.Kind, e.Token, e.Age = Expired, a.token, now.Since(a.since)
+		m.emit(e)
+		m.drop(a)
+		m.grantNext(now, a.key)
+	case a.disconnected() && a.graceEnd < a.end:
+		e.Kind = Abandoned
+		m.emit(e)
+		m.drop(a)
+	default:
+		m.timeOut(now, a)
+	}
+}
+
+// grantNext grants a free key to the first connected waiter that may hold it.
+func (m *model) grantNext(now Instant, key string) {
+	for _, a := range slices.Clone(m.all) {
+		if a.key == key && a.waits() && !a.disconnected() && m.grantWaiting(now, a) {
+			return
+		}
+	}
+}
+
+// grantWaiting ends a waiter, with a grant if it may hold one more key.
+func (m *model) grantWaiting(now Instant, a *modelAcquire) (granted bool) {
+	if m.mayHold(a.owner) {
+		m.grant(now, a)
+		return true
+	}
+	m.refuse(a, OwnKeys)
+	return false
+}
+
+func (m *model) refuse(a *modelAcquire, why Refusal) {
+	m.emit(Effect{Kind: Withdrawn, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)})
+	m.reply(a, Effect{
+		Kind: Refused, Op: OpAcquire, Refusal: why, Tag: a.tag, Acquire: a.tag, Key: []byte(a.key),
+	})
+	m.drop(a)
+}
+
+func (m *model) grant(now Instant, a *modelAcquire) {
+	m.token++
+	m.lastTokens[a.key] = m.token
+	waited := now.Since(a.since)
+	a.token, a.since = m.token, now
+	m.setDeadline(a, after(now, a.lease))
+	m.reply(a, Effect{
+		Kind: Granted, Tag: a.tag, Owner: a.owner, Acquire: a.tag,
+		Key: []byte(a.key), Token: a.token, Lease: a.lease, Term: a.lease, Age: waited,
+	})
+}
+
+func (m *model) timeOut(now Instant, a *modelAcquire) {
+	m.reply(a, Effect{
+		Kind: TimedOut, Tag: a.tag, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key), Age: now.Since(a.since),
+		Waited: a.set != 0, // A try never gets a deadline.
+	})
+	m.drop(a)
+}
+
+// reply answers on every connection of the acquire, the most recent first.
+func (m *model) reply(a *modelAcquire, e Effect) {
+	if len(a.targets) == 0 {
+		m.emit(e)
+	}
+	for i := len(a.targets) - 1; i >= 0; i-- {
+		e.Conn = a.targets[i].conn
+		m.emit(e)
+		e.Echo = true
+	}
+	a.targets = nil
+}
+
+func (m *model) addTarget(a *modelAcquire, conn Conn) {
+	for _, target := range a.targets {
+		if target.conn == conn {
+			return
+		}
+	}
+	m.targets++
+	a.targets = append(a.targets, modelTarget{conn, m.targets})
+}
