@@ -2,15 +2,15 @@ package wire
 
 import "testing"
 
-// noAllocs measures; it must not run in parallel with anything.
+// noAllocs checks that f does not allocate. The test must not run in parallel.
 func noAllocs(t *testing.T, of string, f func()) {
 	t.Helper()
 	if allocs := testing.AllocsPerRun(200, f); allocs != 0 {
-		t.Errorf("%q: %v allocations each time", of, allocs)
+		t.Errorf("%q: got %v allocations per run, want 0", of, allocs)
 	}
 }
 
-func TestRequestsAreReadAndWrittenWithoutAllocation(t *testing.T) {
+func TestRequestsDoNotAllocate(t *testing.T) {
 	buf := make([]byte, 0, MaxLine)
 	for _, c := range requests {
 		line := []byte(c.line)
@@ -21,7 +21,7 @@ func TestRequestsAreReadAndWrittenWithoutAllocation(t *testing.T) {
 	}
 }
 
-func TestRefusalsAreMadeWithoutAllocation(t *testing.T) {
+func TestRefusalsDoNotAllocate(t *testing.T) {
 	for _, line := range []string{"A 0 0 k", "A 1 x k", "Q ", "Q a\x00", "Q " + keyOf(MaxKey+1), "K 1 1e3 k"} {
 		sent := []byte(line)
 		var r Request
@@ -29,11 +29,11 @@ func TestRefusalsAreMadeWithoutAllocation(t *testing.T) {
 	}
 }
 
-func TestRepliesAreReadAndWrittenWithoutAllocation(t *testing.T) {
+func TestRepliesDoNotAllocate(t *testing.T) {
 	buf := make([]byte, 0, MaxLine)
 	for _, c := range replies {
 		if c.want.Code == "some-new-code" {
-			continue // only a code that is not known has to be copied
+			continue // An unknown code has to be copied.
 		}
 		line := []byte(c.line)
 		var r Reply

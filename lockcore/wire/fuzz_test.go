@@ -7,8 +7,8 @@ import (
 	"unsafe"
 )
 
-// within says whether the field is part of the line, and no copy.
-func within(field, line []byte) bool {
+// aliases reports whether field points into line.
+func aliases(field, line []byte) bool {
 	if len(field) == 0 {
 		return true
 	}
@@ -23,30 +23,30 @@ func FuzzParseRequest(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
 		if bytes.IndexByte(line, '\n') >= 0 || len(line) >= MaxLine {
-			return // whoever cuts the lines never hands one over
+			return // The server never passes such a line.
 		}
-		if problem := compareWithTwin(string(line)); problem != "" {
+		if problem := compareWithReference(string(line)); problem != "" {
 			t.Fatal(problem)
 		}
 		var r Request
 		err := ParseRequest(line, &r)
-		if !within(r.Key, line) || !within(r.Client, line) || !within(r.AccessToken, line) {
+		if !aliases(r.Key, line) || !aliases(r.Client, line) || !aliases(r.AccessToken, line) {
 			t.Errorf("%q: a copy was made", line)
 		}
 		switch err := err.(type) {
 		case nil:
-			readBack(t, line, r)
+			checkRoundTrip(t, line, r)
 		case Code:
-			refusable(t, r, err)
+			checkRefusal(t, r, err)
 		}
 	})
 }
 
-// readBack writes an accepted request and reads it again.
-func readBack(t *testing.T, line []byte, r Request) {
+// checkRoundTrip formats an accepted request and parses it again.
+func checkRoundTrip(t *testing.T, line []byte, r Request) {
 	t.Helper()
 	written := request(r)
-	if again := mustRead(t, strings.TrimSuffix(written, "\n")); !equal(again, r) {
+	if again := mustParse(t, strings.TrimSuffix(written, "\n")); !equal(again, r) {
 		t.Errorf("%q read as%s, written as %q, read as%s", line, show(r), written, show(again))
 	}
 	for _, sent := range []string{string(line) + "\n", written} {
@@ -56,12 +56,12 @@ func readBack(t *testing.T, line []byte, r Request) {
 	}
 }
 
-// refusable: the refusal is a line that says which request it answers.
-func refusable(t *testing.T, r Request, code Code) {
+// checkRefusal checks that the refusal fits a line and identifies its request.
+func checkRefusal(t *testing.T, r Request, code Code) {
 	t.Helper()
-	want := Reply{Kind: KindError, Tag: r.Tag, Op: r.Op, Code: code, Target: r.Target, Key: r.Key}
+	want := refusal(&r, code)
 	line := reply(want)
-	if got := mustReadReply(t, strings.TrimSuffix(line, "\n")); !equal(got, want) || len(line) > MaxLine {
+	if got := mustParseReply(t, strings.TrimSuffix(line, "\n")); !equal(got, want) || len(line) > MaxLine {
 		t.Errorf("%d bytes: %q read as%s, want%s", len(line), line, show(got), show(want))
 	}
 }
@@ -75,11 +75,11 @@ func FuzzParseReply(f *testing.F) {
 		if bytes.IndexByte(line, '\n') >= 0 || ParseReply(line, &r) != nil {
 			return
 		}
-		if !within(r.Key, line) || !within(r.Active, line) || !within(r.Addr, line) || !within(r.Text, line) {
+		if !aliases(r.Key, line) || !aliases(r.Active, line) || !aliases(r.Addr, line) || !aliases(r.Text, line) {
 			t.Errorf("%q: a copy was made", line)
 		}
 		written := reply(r)
-		if again := mustReadReply(t, strings.TrimSuffix(written, "\n")); !equal(again, r) {
+		if again := mustParseReply(t, strings.TrimSuffix(written, "\n")); !equal(again, r) {
 			t.Errorf("%q read as%s, written as %q, read as%s", line, show(r), written, show(again))
 		}
 	})

@@ -19,7 +19,7 @@ const (
 
 func keyOf(n int) string { return strings.Repeat("k", n) }
 
-// equal compares field by field; a slice that is nil is one that is empty.
+// equal compares field by field, and treats nil and empty slices as equal.
 func equal[T Request | Reply](a, b T) bool {
 	x, y := reflect.ValueOf(a), reflect.ValueOf(b)
 	for i := range x.NumField() {
@@ -34,7 +34,7 @@ func equal[T Request | Reply](a, b T) bool {
 	return true
 }
 
-// show prints what is not zero, bytes as text.
+// show formats the nonzero fields, with bytes as text.
 func show[T Request | Reply](r T) string {
 	var b strings.Builder
 	v := reflect.ValueOf(r)
@@ -50,8 +50,8 @@ func show[T Request | Reply](r T) string {
 	return b.String()
 }
 
-// mustRead parses a request that must be accepted.
-func mustRead(t *testing.T, line string) (r Request) {
+// mustParse parses a valid request.
+func mustParse(t *testing.T, line string) (r Request) {
 	t.Helper()
 	if err := ParseRequest([]byte(line), &r); err != nil {
 		t.Fatalf("%.80q: %v", line, err)
@@ -59,8 +59,8 @@ func mustRead(t *testing.T, line string) (r Request) {
 	return r
 }
 
-// mustReadReply parses a reply that must be accepted.
-func mustReadReply(t *testing.T, line string) (r Reply) {
+// mustParseReply parses a valid reply.
+func mustParseReply(t *testing.T, line string) (r Reply) {
 	t.Helper()
 	if err := ParseReply([]byte(line), &r); err != nil {
 		t.Fatalf("%.80q: %v", line, err)
@@ -72,10 +72,17 @@ func request(r Request) string { return string(AppendRequest(nil, &r)) }
 
 func reply(r Reply) string { return string(AppendReply(nil, &r)) }
 
-// clip shortens what a failure prints.
+// clip shortens a string for a failure message.
 func clip(s string) string {
 	if len(s) <= 100 {
 		return s
 	}
 	return fmt.Sprintf("%s… (%d bytes)", s[:100], len(s))
+}
+
+func expectLine(t *testing.T, got, want string) {
+	t.Helper()
+	if got != want {
+		t.Errorf("got %q, want %q", clip(got), clip(want))
+	}
 }

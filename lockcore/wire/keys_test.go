@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// beforeKey are the requests that end in a key, up to it.
+// beforeKey are request prefixes that end just before the key.
 var beforeKey = []string{
 	"A 30 0 ", "A#17 30 try ", "R 17 ", "R#1 0 ", "K 17 30 ", "K#1 17 0.5 ", "C 17 ", "C#1 17 ", "Q ", "Q#1 ",
 	"A#" + maxUint + " 2147483648 2147483648 ", "C#" + maxUint + " " + maxUint + " ",
 }
 
-func TestAKeyIsAnyBytesButNULAndCR(t *testing.T) {
+func TestKeyAllowsAnyByteButNULAndCR(t *testing.T) {
 	t.Parallel()
 	for b := range 256 {
 		key := "a" + string([]byte{byte(b)}) + "z"
@@ -22,12 +22,12 @@ func TestAKeyIsAnyBytesButNULAndCR(t *testing.T) {
 		}
 		var r Request
 		if err := ParseRequest([]byte("Q "+key), &r); err != want || string(r.Key) != key {
-			t.Errorf("%q: key %q, %v", key, r.Key, err)
+			t.Errorf("%q: got key %q and %v, want %v", key, r.Key, err, want)
 		}
 	}
 }
 
-func TestAKeyHas1To1024Bytes(t *testing.T) {
+func TestKeyHas1To1024Bytes(t *testing.T) {
 	t.Parallel()
 	for _, before := range beforeKey {
 		for _, n := range []int{0, 1, 2, 1023, 1024, 1025, 1026, 2048, 3900} {
@@ -37,20 +37,20 @@ func TestAKeyHas1To1024Bytes(t *testing.T) {
 			}
 			var r Request
 			if err := ParseRequest([]byte(before+keyOf(n)), &r); err != want || len(r.Key) != n {
-				t.Errorf("%s and %d bytes: %d bytes, %v", before, n, len(r.Key), err)
+				t.Errorf("%s with %d bytes: got %d bytes and %v, want %v", before, n, len(r.Key), err, want)
 			}
 		}
 	}
 }
 
-// refusal is the reply to a request that is refused.
+// refusal returns the reply that refuses r.
 func refusal(r *Request, code Code) Reply {
 	return Reply{Kind: KindError, Tag: r.Tag, Op: r.Op, Code: code, Target: r.Target, Key: r.Key}
 }
 
-// fitting checks that a key too long is refused if the refusal fits into a line,
-// and malformed if not.
-func fitting(line string) error {
+// checkLongKey checks that an oversized key is refused if the refusal fits a line, and is malformed
+// otherwise.
+func checkLongKey(line string) error {
 	var r Request
 	err := ParseRequest([]byte(line), &r)
 	code, refused := err.(Code)
@@ -66,7 +66,7 @@ func fitting(line string) error {
 	return nil
 }
 
-func TestAKeyTooLongToRepeatIsMalformed(t *testing.T) {
+func TestKeyTooLongToRepeatIsMalformed(t *testing.T) {
 	t.Parallel()
 	ends := []string{"\r\r", "k", "\x00", " "}
 	if testing.Short() {
@@ -76,7 +76,7 @@ func TestAKeyTooLongToRepeatIsMalformed(t *testing.T) {
 		for _, end := range ends {
 			for n := 3900; len(before)+n+len(end) < MaxLine; n++ {
 				line := before + keyOf(n) + end
-				if err := fitting(line); err != nil {
+				if err := checkLongKey(line); err != nil {
 					t.Fatalf("%q: %v", clip(line), err)
 				}
 			}
@@ -95,31 +95,31 @@ func TestOnlyASpaceSeparates(t *testing.T) {
 				continue // a key may begin with a space
 			}
 			if _, malformed := err.(Malformed); line != c.line && !malformed {
-				t.Errorf("%q: %v", line, err)
+				t.Errorf("%q: got %v, want Malformed", line, err)
 			}
 		}
 	}
 }
 
-func TestAClientIDHas16To64Bytes(t *testing.T) {
+func TestClientIDHas16To64Bytes(t *testing.T) {
 	t.Parallel()
 	for n := range 70 {
 		var r Request
 		err := ParseRequest([]byte("H "+keyOf(n)+" 1"), &r)
 		if want := 16 <= n && n <= 64; (err == nil) != want || want && len(r.Client) != n {
-			t.Errorf("%d bytes: %v", n, err)
+			t.Errorf("%d bytes: got %v, want valid = %t", n, err, want)
 		}
 	}
 }
 
-func TestAClientIDIsLettersDigitsAndThreeMore(t *testing.T) {
+func TestClientIDCharacters(t *testing.T) {
 	t.Parallel()
 	const allowed = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 	for b := range 256 {
 		var r Request
 		err := ParseRequest([]byte("H 0123456789abcde"+string([]byte{byte(b)})+"f 1"), &r)
 		if want := strings.IndexByte(allowed, byte(b)) >= 0; (err == nil) != want {
-			t.Errorf("byte %#02x: %v", b, err)
+			t.Errorf("byte %#02x: got %v, want valid = %t", b, err, want)
 		}
 	}
 }

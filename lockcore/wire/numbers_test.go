@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// places are where an integer stands in a request.
+// places are the positions of integers in requests.
 var places = []struct {
 	before, after string
 	read          func(Request) uint64
@@ -35,7 +35,7 @@ func tagOf(r Request) uint64    { return r.Tag }
 func numberOf(r Request) uint64 { return r.N }
 func tokenOf(r Request) uint64  { return r.Token }
 
-func TestAnIntegerIsReadUpTo18446744073709551615(t *testing.T) {
+func TestIntegersUpToMaxUint64AreParsed(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]uint64{
 		"1": 1, "9": 9, "10": 10, "17": 17, "9007199254740993": 1<<53 + 1,
@@ -44,8 +44,8 @@ func TestAnIntegerIsReadUpTo18446744073709551615(t *testing.T) {
 		"18446744073709551609": math.MaxUint64 - 6, "18446744073709551610": math.MaxUint64 - 5, maxUint: math.MaxUint64,
 	} {
 		for _, place := range places {
-			if got := place.read(mustRead(t, place.before+text+place.after)); got != want {
-				t.Errorf("%s%s%s: %d", place.before, text, place.after, got)
+			if got := place.read(mustParse(t, place.before+text+place.after)); got != want {
+				t.Errorf("%s%s%s: got %d, want %d", place.before, text, place.after, got, want)
 			}
 		}
 	}
@@ -58,12 +58,12 @@ func TestOnlyATokenMayBe0(t *testing.T) {
 		err := ParseRequest([]byte(place.before+"0"+place.after), &r)
 		_, malformed := err.(Malformed)
 		if place.zero && err != nil || !place.zero && !malformed || place.zero && r.Token != 0 {
-			t.Errorf("%s0%s: %v", place.before, place.after, err)
+			t.Errorf("%s0%s: got %v, want valid = %t", place.before, place.after, err, place.zero)
 		}
 	}
 }
 
-func TestAnIntegerHasOneSpelling(t *testing.T) {
+func TestNonCanonicalIntegersAreMalformed(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"", "00", "01", "007", "000000000000000000001", overUint, "18446744073709551620", "18446744073709551625",
@@ -76,7 +76,7 @@ func TestAnIntegerHasOneSpelling(t *testing.T) {
 			var r Request
 			err := ParseRequest([]byte(place.before+text+place.after), &r)
 			if _, malformed := err.(Malformed); !malformed {
-				t.Errorf("%s%s%s: %v", place.before, clip(text), place.after, err)
+				t.Errorf("%s%s%s: got %v, want Malformed", place.before, clip(text), place.after, err)
 			}
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 )
 
-// Printable escapes what is no text, as Go's strings have it: control and format characters, such
-// as those that steer a terminal or turn the direction of writing, and bytes that are no UTF-8.
-// It is for sentences: names that these quote already stay as they are.
+// Printable makes text safe for terminals and logs. It replaces control characters, format
+// characters such as direction overrides, and invalid UTF-8 with Go escapes. Backslashes are kept,
+// so names that the text already quotes are not escaped twice.
 func Printable(text string) string {
 	if isPrintable(text) {
 		return text
@@ -16,8 +16,8 @@ func Printable(text string) string {
 	return escape(text, false)
 }
 
-// PrintableName is Printable for a key or another name, and tells different ones apart: one that
-// has such an escape in it, letter by letter, is written with \\ for each \.
+// PrintableName is like Printable for a key or another name, but never maps two names to the same
+// result. If the name needs or already contains an escape, every backslash is doubled.
 func PrintableName(name string) string {
 	if isPrintable(name) && !hasEscape(name) {
 		return name
@@ -58,7 +58,7 @@ func escape(text string, backslashes bool) string {
 	return b.String()
 }
 
-// hasEscape reports whether a printable text has something in it that escape writes.
+// hasEscape reports whether text contains a Go escape sequence.
 func hasEscape(text string) bool {
 	for i := strings.IndexByte(text, '\\'); i >= 0; {
 		if _, _, _, err := strconv.UnquoteChar(text[i:], 0); err == nil {

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-func TestNormalTextIsPrintedAsItIs(t *testing.T) {
+func TestPrintableKeepsNormalText(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"", "orders/42", `a "quoted" key`, "größe", "naïve", "日本語のキー", "ключ", "مفتاح", "कुंजी", "열쇠", "🔑 42 €", `C:\Users\web`, `50\50`,
@@ -18,7 +18,7 @@ func TestNormalTextIsPrintedAsItIs(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoTextIsEscaped(t *testing.T) {
+func TestPrintableEscapesControlCharacters(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"a\nb\x00": `a\nb\x00`, "\x1b[2J": `\x1b[2J`, "\x7f": `\x7f`, "\u009b2J": `\u009b2J`, "\u202egro": `\u202egro`,
@@ -32,7 +32,7 @@ func TestWhatIsNoTextIsEscaped(t *testing.T) {
 		}
 	}
 	if got := Printable(`reading "a\x00b"` + "\n"); got != `reading "a\x00b"\n` {
-		t.Errorf("what a sentence quotes is escaped twice: %q", got)
+		t.Errorf("got %q, want the existing escape unchanged", got)
 	}
 	for text, want := range map[string]string{`\u202e`: `\\u202e`, `a\\b`: `a\\\\b`, "\\\x00": `\\\x00`} {
 		if got := PrintableName(text); got != want {
@@ -48,7 +48,7 @@ func FuzzPrintable(f *testing.F) {
 	f.Fuzz(func(t *testing.T, a, b string) {
 		for _, text := range []string{Printable(a), PrintableName(a)} {
 			if !utf8.ValidString(text) {
-				t.Errorf("%+q is printed as %+q, which is no UTF-8", a, text)
+				t.Errorf("%+q is printed as %+q, which is not UTF-8", a, text)
 			}
 			for _, r := range text {
 				if unicode.In(r, unicode.C, unicode.Zl, unicode.Zp) || !strconv.IsPrint(r) {

@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// page reads PROTOCOL.md.
-func page(t *testing.T) string {
+func protocolPage(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/protocol.md")
 	if err != nil {
@@ -18,71 +17,71 @@ func page(t *testing.T) string {
 	return string(text)
 }
 
-// dialogues are the fenced blocks of the page in which somebody speaks.
+// dialogues returns the page's code blocks that contain requests or replies.
 func dialogues(t *testing.T) (found [][]string) {
 	t.Helper()
-	parts := strings.Split(page(t), "\n```")
+	parts := strings.Split(protocolPage(t), "\n```")
 	if len(parts)%2 == 0 {
-		t.Fatal("PROTOCOL.md has a block without an end")
+		t.Fatal("docs/protocol.md has a block without an end")
 	}
 	for i := 1; i < len(parts); i += 2 {
 		lines := strings.Split(parts[i], "\n")[1:]
-		if slices.ContainsFunc(lines, spoken) {
+		if slices.ContainsFunc(lines, isMessage) {
 			found = append(found, lines)
 		}
 	}
 	if len(found) == 0 {
-		t.Fatal("PROTOCOL.md has no dialogue")
+		t.Fatal("docs/protocol.md has no dialogue")
 	}
 	return found
 }
 
-func spoken(line string) bool {
+func isMessage(line string) bool {
 	return strings.HasPrefix(line, "> ") || strings.HasPrefix(line, "< ")
 }
 
-// hearing follows a dialogue: what was asked and is not answered yet.
-type hearing struct{ open []string }
+// dialogueChecker tracks the unanswered requests of a dialogue.
+type dialogueChecker struct{ open []string }
 
-// matches names what a reply and its request have in common.
-func matches(op Op, tag, target uint64, key []byte) string {
+// requestID returns the fields that match a reply to its request.
+func requestID(op Op, tag, target uint64, key []byte) string {
 	if !op.hasKey() {
 		key = nil
 	}
 	return fmt.Sprintf("%c#%d %d %q", op, tag, target, key)
 }
 
-func (h *hearing) line(line string) error {
-	said, is := strings.CutPrefix(line, "> ")
-	if is {
-		return h.asked(said)
+func (c *dialogueChecker) line(line string) error {
+	text, ok := strings.CutPrefix(line, "> ")
+	if ok {
+		return c.request(text)
 	}
-	if said, is = strings.CutPrefix(line, "< "); is {
-		return h.answered(said)
+	if text, ok = strings.CutPrefix(line, "< "); ok {
+		return c.reply(text)
 	}
 	return fmt.Errorf("it begins with neither > nor <")
 }
 
-// asked notes how a request may be answered: if it is refused, in one way only.
-func (h *hearing) asked(line string) error {
+// request records an open request. For an invalid one it records the exact reply to expect.
+func (c *dialogueChecker) request(line string) error {
 	var r Request
 	switch err := ParseRequest([]byte(line), &r).(type) {
 	case nil:
-		h.open = append(h.open, matches(r.Op, r.Tag, r.Target, r.Key))
+		c.open = append(c.open, requestID(r.Op, r.Tag, r.Target, r.Key))
 		if sent := request(r); sent != line+"\n" {
 			return fmt.Errorf("it would be written %q", sent)
 		}
 	case Code:
-		h.open = append(h.open, reply(refusal(&r, err)))
+		c.open = append(c.open, reply(refusal(&r, err)))
 	case Malformed:
-		h.open = append(h.open, reply(Reply{Kind: KindError, Text: []byte(err)}))
+		c.open = append(c.open, reply(Reply{Kind: KindError, Text: []byte(err)}))
 	default:
 		return err
 	}
 	return nil
 }
 
-func (h *hearing) answered(line string) error {
+func (c *dialogueChecker) reply(line string) error {
 	var r Reply
 	if err := ParseReply([]byte(line), &r); err != nil {
 		return err
@@ -92,8 +91,8 @@ func (h *hearing) answered(line string) error {
 	}
 	op := r.Op
 	if r.Kind == KindMoved && op == 0 {
-		// A notice. Acquires that can be repeated are answered by another node.
-		h.open = slices.DeleteFunc(h.open, func(open string) bool {
+		// After this notice, another node answers the resendable acquires.
+		c.open = slices.DeleteFunc(c.open, func(open string) bool {
 			return strings.HasPrefix(open, "A#") && !strings.HasPrefix(open, "A#0 ")
 		})
 		return nil
@@ -105,35 +104,35 @@ func (h *hearing) answered(line string) error {
 	default:
 		op = Op(r.Kind)
 	}
-	i := slices.IndexFunc(h.open, func(open string) bool {
-		return open == line+"\n" || open == matches(op, r.Tag, r.Target, r.Key)
+	i := slices.IndexFunc(c.open, func(open string) bool {
+		return open == line+"\n" || open == requestID(op, r.Tag, r.Target, r.Key)
 	})
 	if i < 0 {
-		return fmt.Errorf("it answers nothing; open are %q", h.open)
+		return fmt.Errorf("it answers none of the open requests %q", c.open)
 	}
-	h.open = slices.Delete(h.open, i, i+1)
+	c.open = slices.Delete(c.open, i, i+1)
 	return nil
 }
 
-func TestTheDialoguesOfThePageAreTheProtocol(t *testing.T) {
+func TestDocumentedDialoguesAreValid(t *testing.T) {
 	t.Parallel()
 	for _, dialogue := range dialogues(t) {
-		var h hearing
+		var c dialogueChecker
 		for _, line := range dialogue {
-			if err := h.line(line); err != nil {
+			if err := c.line(line); err != nil {
 				t.Errorf("%s\n\t%v", line, err)
 			}
 		}
-		if len(h.open) > 0 {
-			t.Errorf("%s\n\tnever answered: %q", dialogue[0], h.open)
+		if len(c.open) > 0 {
+			t.Errorf("%s\n\tnever answered: %q", dialogue[0], c.open)
 		}
 	}
 }
 
-// Clients were written from this one: whatever becomes of the page, it stays.
-func TestTheFirstDialogueIsStillUnderstood(t *testing.T) {
+// Clients were written from this dialogue, so it must stay valid even if the page changes.
+func TestOriginalDialogueIsValid(t *testing.T) {
 	t.Parallel()
-	var h hearing
+	var c dialogueChecker
 	for _, line := range []string{
 		"> H 7Qe2mVtKx0Yp4LrWc9sNda 1",
 		"< H lock/1 active - 1796097600",
@@ -144,18 +143,18 @@ func TestTheFirstDialogueIsStillUnderstood(t *testing.T) {
 		"> R#3 1928545113132236801 orders/42",
 		"< R#3 1928545113132236801 orders/42",
 	} {
-		if err := h.line(line); err != nil {
+		if err := c.line(line); err != nil {
 			t.Errorf("%s\n\t%v", line, err)
 		}
 	}
-	if len(h.open) > 0 {
-		t.Errorf("never answered: %q", h.open)
+	if len(c.open) > 0 {
+		t.Errorf("never answered: %q", c.open)
 	}
 }
 
-func TestThePageShowsEveryRequestAndReplyAndCode(t *testing.T) {
+func TestDocsCoverEveryMessageAndCode(t *testing.T) {
 	t.Parallel()
-	text := page(t)
+	text := protocolPage(t)
 	for _, form := range []string{
 		"`H <client-id> <n>`", "`H <client-id> <n> <access-token>`", "`M - <generation>`", "`X <n>`", "`A <lease> <wait> <key>`", "`R <token> <key>`", "`K <token> <lease> <key>`",
 		"`C <tag> <key>`", "`Q <key>`", "`P`", "`T <key>`", "`A <token> <key>`", "`Q <token> <lease-left> <waiters> <key>`",
@@ -163,31 +162,30 @@ func TestThePageShowsEveryRequestAndReplyAndCode(t *testing.T) {
 		"`E C <code> <tag> <key>`", "`M <addr> C <tag> <key>`", "`H " + version + " <role> <active> <generation>`", "`" + PeerPrefix + "`",
 	} {
 		if !strings.Contains(text, form) {
-			t.Errorf("PROTOCOL.md does not show %s", form)
+			t.Errorf("docs/protocol.md does not show %s", form)
 		}
 	}
 	for _, code := range codes {
 		if !strings.Contains(text, "`"+string(code)+"`") {
-			t.Errorf("PROTOCOL.md does not explain %s", code)
+			t.Errorf("docs/protocol.md does not explain %s", code)
 		}
 	}
 }
 
-// What a dialogue says of itself is worth nothing if a wrong one passes, too.
-func TestAWrongDialogueIsNoticed(t *testing.T) {
+func TestCheckerRejectsWrongDialogues(t *testing.T) {
 	t.Parallel()
 	for _, dialogue := range [][]string{
 		{"> P", "< P", "< P"}, {"P"}, {""}, {"> A 30 0 k", "< A 1 other"}, {"> A#1 30 0 k", "< A#2 1 k"},
 		{"> A 30 0 k", "< R 1 k"}, {"> A 0 0 k", "< A 1 k"}, {"> please", "< E malformed what"}, {"< hello"}, {"> A 030 0 k"},
 		{"> R 1 k", "< E R taken other"}, {"> C 7 k", "< C 8 k"}, {"> Q k", "< Q 1 1.0 0 k"},
 	} {
-		var h hearing
+		var c dialogueChecker
 		wrong := false
 		for _, line := range dialogue {
-			wrong = h.line(line) != nil || wrong
+			wrong = c.line(line) != nil || wrong
 		}
 		if !wrong {
-			t.Errorf("nothing is wrong with %q", dialogue)
+			t.Errorf("%q: got no error, want one", dialogue)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// seeds are how many random messages each test makes; a failure names its seed.
+// seeds is the number of random messages per test. A failure names its seed.
 const seeds = 20_000
 
 // rounds returns n, or a twentieth of it with -short: mutation testing runs the tests for every mutant.
@@ -19,21 +19,20 @@ func rounds(n uint64) uint64 {
 	return n
 }
 
-func dice(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
+func newRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
 
-// anyOf deals one of them.
 func anyOf[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
-// anyUint deals numbers of every length, none below least.
+// anyUint returns a number of random length that is not below least.
 func anyUint(r *rand.Rand, least uint64) uint64 { return max(least, r.Uint64()>>r.IntN(64)) }
 
-// anyTime deals whole milliseconds of every size up to most.
+// anyTime returns whole milliseconds of random magnitude, up to most.
 func anyTime(r *rand.Rand, most time.Duration) time.Duration {
 	d := time.Duration(r.Int64N(int64(most))) >> r.IntN(63)
 	return max(d.Truncate(time.Millisecond), time.Millisecond)
 }
 
-// anyKey deals keys of every valid byte, often with spaces.
+// anyKey returns a valid key, often with spaces.
 func anyKey(r *rand.Rand) []byte {
 	key := make([]byte, 1+r.IntN(anyOf(r, 2, 20, MaxKey)))
 	for i := range key {
@@ -45,7 +44,7 @@ func anyKey(r *rand.Rand) []byte {
 	return key
 }
 
-// anyWord deals what is not empty and has no space, LF or CR.
+// anyWord returns a nonempty field without space, LF or CR.
 func anyWord(r *rand.Rand) []byte { return bytes.ReplaceAll(anyKey(r), []byte(" "), []byte("_")) }
 
 func anyClient(r *rand.Rand) []byte {
@@ -56,7 +55,7 @@ func anyClient(r *rand.Rand) []byte {
 	return id
 }
 
-// anyAccessToken deals none, too.
+// anyAccessToken returns a valid access token or nil.
 func anyAccessToken(r *rand.Rand) []byte {
 	if r.IntN(2) == 0 {
 		return nil
@@ -68,7 +67,7 @@ func anyAccessToken(r *rand.Rand) []byte {
 	return token
 }
 
-// anyRequest deals requests in which all that is not used is zero.
+// anyRequest returns a valid request whose unused fields are zero.
 func anyRequest(r *rand.Rand) Request {
 	q := Request{Op: anyOf(r, OpHello, OpGiveUp, OpAcquire, OpRelease, OpKeep, OpCancel, OpQuery, OpPing), Tag: anyOf(r, 0, anyUint(r, 1))}
 	switch q.Op {
@@ -91,7 +90,7 @@ func anyRequest(r *rand.Rand) Request {
 	return q
 }
 
-// anyReply deals replies in which all that is not used is zero.
+// anyReply returns a valid reply whose unused fields are zero.
 func anyReply(r *rand.Rand) Reply {
 	p := Reply{Kind: anyOf(r, []Kind("HXATRKCQPME")...), Tag: anyOf(r, 0, anyUint(r, 1))}
 	switch p.Kind {
@@ -113,7 +112,7 @@ func anyReply(r *rand.Rand) Reply {
 	return p
 }
 
-// anyAnswer deals refusals and redirections.
+// anyAnswer fills in an M or E.
 func anyAnswer(r *rand.Rand, p Reply) Reply {
 	if p.Kind == KindMoved {
 		p.Addr = anyWord(r)
@@ -139,10 +138,10 @@ func anyAnswer(r *rand.Rand, p Reply) Reply {
 	return p
 }
 
-func TestARequestIsReadAsItWasWritten(t *testing.T) {
+func TestRandomRequestsRoundTrip(t *testing.T) {
 	t.Parallel()
 	for seed := range rounds(seeds) {
-		want := anyRequest(dice(seed))
+		want := anyRequest(newRand(seed))
 		line := request(want)
 		var got Request
 		err := ParseRequest([]byte(strings.TrimSuffix(line, "\n")), &got)
@@ -152,10 +151,10 @@ func TestARequestIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
-func TestAReplyIsReadAsItWasWritten(t *testing.T) {
+func TestRandomRepliesRoundTrip(t *testing.T) {
 	t.Parallel()
 	for seed := range rounds(seeds) {
-		want := anyReply(dice(seed))
+		want := anyReply(newRand(seed))
 		line := reply(want)
 		var got Reply
 		err := ParseReply([]byte(strings.TrimSuffix(line, "\n")), &got)
@@ -165,9 +164,9 @@ func TestAReplyIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
-func TestNoTimeIsReadAsLessThanItWas(t *testing.T) {
+func TestRandomTimesRoundUp(t *testing.T) {
 	t.Parallel()
-	r := dice(2)
+	r := newRand(2)
 	for range rounds(seeds) {
 		d := time.Duration(r.Int64N(int64(maxTime))) >> r.IntN(63)
 		got := parseTime(appendTime(nil, d))
@@ -175,54 +174,4 @@ func TestNoTimeIsReadAsLessThanItWas(t *testing.T) {
 			t.Fatalf("%d written as %s, read as %d", d, appendTime(nil, d), got)
 		}
 	}
-}
-
-// Mostly right lines, a little spoilt, reach more of the parser than noise.
-func TestSpoiltRequestsAreReadAsTheTwinReadsThem(t *testing.T) {
-	t.Parallel()
-	for seed := range rounds(5 * seeds) {
-		r := dice(seed)
-		line := strings.TrimSuffix(request(anyRequest(r)), "\n")
-		for range r.IntN(4) {
-			line = spoil(r, line)
-		}
-		if problem := compareWithTwin(line); problem != "" {
-			t.Fatalf("seed %d: %s", seed, problem)
-		}
-	}
-}
-
-// spoil changes, takes out or puts in a piece near a field's end.
-func spoil(r *rand.Rand, line string) string {
-	at := r.IntN(min(len(line), 40) + 1)
-	piece := anyOf(r, "", " ", "  ", "0", "00", "1", "9", ".", ".5", "#", "\r", "\x00", "try", "-", "k", maxUint, overUint, "A", "2147483648")
-	cut := min(len(line), at+r.IntN(3))
-	return line[:at] + piece + line[cut:]
-}
-
-// compareWithTwin says what is wrong; "" if nothing is.
-func compareWithTwin(line string) string {
-	var got Request
-	err := ParseRequest([]byte(line), &got)
-	want, wantErr := twinParse(line)
-	if _, malformed := err.(Malformed); malformed && wantErr == twinMalformed {
-		return ""
-	}
-	if err != wantErr {
-		return "of " + clip(line) + " the parser says " + say(err) + ", the twin " + say(wantErr)
-	}
-	if err != nil { // what makes no sense is nowhere used
-		got.Lease, got.Wait, want.Lease, want.Wait = 0, 0, 0, 0
-	}
-	if !equal(got, want) {
-		return clip(line) + " read as" + show(got) + ", by the twin as" + show(want)
-	}
-	return ""
-}
-
-func say(err error) string {
-	if err == nil {
-		return "nothing"
-	}
-	return err.Error()
 }

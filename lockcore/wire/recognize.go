@@ -2,20 +2,18 @@ package wire
 
 import "bytes"
 
-// Recognize says whether the first bytes of a connection are this protocol's: a
-// request, or PEER, the beginning of a link between nodes. As long as certain is
-// false, more bytes are needed to tell; 24 always suffice, usually three do.
+// Recognize reports whether the first bytes of a connection begin a request, or a link between
+// nodes (PEER). While certain is false, it needs more bytes. Three are usually enough, and 24
+// always are. A match does not mean that the whole line is valid.
 //
-// TLS starts with a byte that is no op; the methods of HTTP, and the words that
-// other protocols begin with, have a second letter where an op has a space, a #
-// or the end of the line. So one port can serve them and locks. A match does not
-// mean that the whole line can be read.
+// This lets locks share a port with other protocols. The first byte of TLS is not an op. HTTP
+// methods and other protocols' keywords have a second letter where a request has a space, a # or
+// the end of the line.
 func Recognize(prefix []byte) (match, certain bool) {
 	v := recognize(prefix)
 	return v == yes, v != unsure
 }
 
-// verdict is what can be told so far.
 type verdict byte
 
 const (
@@ -41,7 +39,7 @@ func recognize(prefix []byte) verdict {
 	}
 }
 
-// recognizeTag looks at the digits and at what follows them.
+// recognizeTag checks the bytes after the #.
 func recognizeTag(op Op, rest []byte) verdict {
 	digits := 0
 	for digits < len(rest) && isDigit(rest[digits]) {
@@ -59,7 +57,7 @@ func recognizeTag(op Op, rest []byte) verdict {
 	}
 }
 
-// recognizeRest looks at what follows the op and its tag, at least one byte.
+// recognizeRest checks the bytes after the op and its tag. rest must not be empty.
 func recognizeRest(op Op, rest []byte) verdict {
 	switch {
 	case op == OpPing:
@@ -84,7 +82,7 @@ func recognizeEnd(rest []byte) verdict {
 	return recognizeWord(rest, "\r\n")
 }
 
-// recognizeWord compares with the only word that may stand here.
+// recognizeWord checks that seen is, or can still become, the given word.
 func recognizeWord(seen []byte, word string) verdict {
 	switch {
 	case bytes.HasPrefix(seen, []byte(word)):

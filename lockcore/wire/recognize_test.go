@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// opinion is what Recognize says, in a word.
-func opinion(prefix string) string {
+// verdictOf returns the result of Recognize as a word.
+func verdictOf(prefix string) string {
 	match, certain := Recognize([]byte(prefix))
 	switch {
 	case certain && match:
@@ -21,7 +21,7 @@ func opinion(prefix string) string {
 	}
 }
 
-// expectCertainAt checks that a verdict falls with the nth byte and stays.
+// expectCertainAt checks that the verdict becomes certain at the nth byte and then stays the same.
 func expectCertainAt(t *testing.T, bytes string, n int, want string) {
 	t.Helper()
 	for i := range len(bytes) + 1 {
@@ -29,13 +29,13 @@ func expectCertainAt(t *testing.T, bytes string, n int, want string) {
 		if i < n {
 			wanted = "unsure"
 		}
-		if got := opinion(bytes[:i]); got != wanted {
-			t.Errorf("%q: %s, want %s", bytes[:i], got, wanted)
+		if got := verdictOf(bytes[:i]); got != wanted {
+			t.Errorf("%q: got %s, want %s", bytes[:i], got, wanted)
 		}
 	}
 }
 
-func TestARequestIsRecognizedAtItsFirstTellingByte(t *testing.T) {
+func TestRequestsAreRecognizedEarly(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		line string
@@ -51,7 +51,7 @@ func TestARequestIsRecognizedAtItsFirstTellingByte(t *testing.T) {
 	}
 }
 
-func TestOtherProtocolsAreTurnedAway(t *testing.T) {
+func TestOtherProtocolsDoNotMatch(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		bytes string
@@ -72,7 +72,7 @@ func TestOtherProtocolsAreTurnedAway(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBecomeARequestIsTurnedAway(t *testing.T) {
+func TestInvalidPrefixesDoNotMatch(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		bytes string
@@ -89,33 +89,32 @@ func TestWhatCannotBecomeARequestIsTurnedAway(t *testing.T) {
 	}
 }
 
-func TestTooLittleIsUnsure(t *testing.T) {
+func TestShortPrefixesAreUncertain(t *testing.T) {
 	t.Parallel()
 	prefixes := []string{"", "PE", "PEE", "P\r", "P#1\r", "A#", "A#1", "A#" + maxUint, "A ", "A#1 ", "H ", "H#12 "}
 	for _, op := range "HXARKCQP" {
 		prefixes = append(prefixes, string(op))
 	}
 	for _, prefix := range prefixes {
-		if got := opinion(prefix); got != "unsure" {
-			t.Errorf("%q: %s", prefix, got)
+		if got := verdictOf(prefix); got != "unsure" {
+			t.Errorf("%q: got %s, want unsure", prefix, got)
 		}
 	}
 }
 
-// agree checks that the verdict on what is sent first, once there is one, never
-// changes, is there at the latest byte at which it has to be, and is yes if the
-// first line is a request.
-func agree(t *testing.T, sent string) {
+// checkVerdicts checks every prefix of sent. A certain verdict must never change, must come within
+// 24 bytes, and must be yes if the first line is a valid request.
+func checkVerdicts(t *testing.T, sent string) {
 	t.Helper()
 	const enough = 24
 	line, _, whole := strings.Cut(sent, "\n")
 	accepted := whole && ParseRequest([]byte(line), new(Request)) == nil
 	before := "unsure"
 	for i := range len(sent) + 1 {
-		now := opinion(sent[:i])
+		now := verdictOf(sent[:i])
 		switch {
 		case before != "unsure" && now != before:
-			t.Fatalf("%q: %s, but %s of one byte less", clip(sent[:i]), now, before)
+			t.Fatalf("%q: got %s, but %s one byte earlier", clip(sent[:i]), now, before)
 		case now == "unsure" && i >= enough, now == "match without certainty":
 			t.Fatalf("%q: %s", clip(sent[:i]), now)
 		case accepted && now == "no":
@@ -131,12 +130,12 @@ func agree(t *testing.T, sent string) {
 func TestEveryRequestIsRecognized(t *testing.T) {
 	t.Parallel()
 	for _, c := range requests {
-		agree(t, c.line+"\n")
-		agree(t, c.line+"\r\nP\n")
+		checkVerdicts(t, c.line+"\n")
+		checkVerdicts(t, c.line+"\r\nP\n")
 	}
 }
 
-func TestTheVerdictOnNoiseIsFinal(t *testing.T) {
+func TestVerdictOnRandomBytesIsFinal(t *testing.T) {
 	t.Parallel()
 	const alphabet = "HXARKCQPPEER##0123456789  .\r\n-a\x00\xff"
 	random := rand.New(rand.NewPCG(7, 1))
@@ -145,6 +144,54 @@ func TestTheVerdictOnNoiseIsFinal(t *testing.T) {
 		for i := range noise {
 			noise[i] = alphabet[random.IntN(len(alphabet))]
 		}
-		agree(t, string(noise))
+		checkVerdicts(t, string(noise))
 	}
+}
+
+func TestVerdictIsFinalWithin24Bytes(t *testing.T) {
+	t.Parallel()
+	walk(t, nil)
+}
+
+// walk visits every uncertain prefix over the relevant bytes. It extends runs of digits only with
+// 1.
+func walk(t *testing.T, prefix []byte) {
+	if len(prefix) > 23 {
+		t.Errorf("%q: still uncertain after %d bytes", prefix, len(prefix))
+		return
+	}
+	var outcomes [2]bool
+	for _, b := range []byte("AHXRKCQPE#12\n\r x/\x00\xff") {
+		next := append(prefix[:len(prefix):len(prefix)], b)
+		match, certain := Recognize(next)
+		if !certain {
+			outcomes[0], outcomes[1] = true, true
+		} else if outcomes[btoi(match)] = true; !isFinal(next, match) {
+			t.Errorf("%q: more bytes change %v", next, match)
+		}
+		if !certain && b != '2' {
+			walk(t, next)
+		}
+	}
+	if outcomes != [2]bool{true, true} {
+		t.Errorf("%q is uncertain, but every next byte gives the same verdict", prefix)
+	}
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// isFinal reports whether the verdict stays the same for several continuations.
+func isFinal(prefix []byte, want bool) bool {
+	for _, more := range []string{"\n", "1", " ", "#", "\x00", "EER", " 1\n", "\r\n"} {
+		match, certain := Recognize(append(prefix[:len(prefix):len(prefix)], more...))
+		if match != want || !certain {
+			return false
+		}
+	}
+	return true
 }

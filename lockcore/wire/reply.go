@@ -2,7 +2,7 @@ package wire
 
 import "time"
 
-// Kind is what a reply is: its first letter.
+// Kind is the first letter of a reply.
 type Kind byte
 
 // The replies.
@@ -20,7 +20,7 @@ const (
 	KindError     Kind = 'E'
 )
 
-// Role is what a node is in its cluster.
+// Role is a node's role as reported to clients.
 type Role byte
 
 // The roles.
@@ -36,49 +36,48 @@ func (r Role) String() string {
 	return "standby"
 }
 
-// version is the protocol's, as H answers it.
+// version is the protocol version in the reply to H.
 const version = "lock/1"
 
 // Reply is one line from a server.
 type Reply struct {
 	Kind Kind
-	// Tag is that of the request; 0 for none.
+	// Tag is the request's tag, or 0.
 	Tag uint64
-	// Op, in M and E, is that of the request answered. In M it is 0 for the
-	// notice that the active node moved, in E for a line that was malformed.
+	// Op is the op of the request that M or E answers. It is 0 in the notice M and in "E
+	// malformed".
 	Op Op
-	// Token in A, R, K and Q; in Q 0 if the key is free.
+	// Token is set in A, R, K and Q. In Q it is 0 if the key is free.
 	Token uint64
-	// Left of the lease, in Q. It is written rounded up to the millisecond.
+	// Left is the remaining lease in Q. It is rounded up to the millisecond when written.
 	Left time.Duration
-	// Waiters in Q.
+	// Waiters is the number of waiters in Q.
 	Waiters int
-	// Target in C, and in M and E that answer C.
+	// Target is the tag of the acquire to cancel, in C and in an M or E that answers C.
 	Target uint64
-	// N in X.
+	// N is the connection number in X.
 	N uint64
-	// Role and Active in H; Active is an address, - for this node, ? for none
-	// known.
+	// Role and Active are set in H. Active is the active node's address, "-" for this node, or "?"
+	// if none is known.
 	Role   Role
 	Active []byte
-	// Addr in M is the active node's; in the notice that asks for another connection to
-	// where the client is it is -.
+	// Addr is the active node's address in M. It is "-" in the notice to reconnect to the same
+	// address.
 	Addr []byte
-	// Generation in H and in the notice M.
+	// Generation is set in H and in the notice M.
 	Generation uint64
-	// Code in E that answers a request.
+	// Code is the reason in an E that answers a request.
 	Code Code
-	// Text in E for a line that was malformed.
+	// Text is the reason in "E malformed".
 	Text []byte
-	// Key is the last field of what answers a request about one. H, X and P are
-	// about none: in M and E that name them a - is written in its place.
+	// Key is the request's key. H, X and P have none, so an M or E that answers them has "-" in its
+	// place, which is parsed as an empty key.
 	Key []byte
 }
 
-// AppendReply appends the reply as a line with its LF. Nothing is checked: the
-// caller answers for fields without space or LF, and for a key that came out of
-// ParseRequest. Then the line is at most MaxLine bytes long, but in M only with
-// an address of 3,000 bytes or less.
+// AppendReply appends the reply as a line, including its LF. It checks nothing: the key must come
+// from ParseRequest, and the fields before it must not contain a space or LF. The line then fits
+// MaxLine if its address has at most 3,000 bytes.
 func AppendReply(dst []byte, r *Reply) []byte {
 	dst = appendHead(dst, byte(r.Kind), r.Tag)
 	switch r.Kind {
@@ -97,13 +96,13 @@ func AppendReply(dst []byte, r *Reply) []byte {
 	return appendLast(dst, r.Key)
 }
 
-// AppendGranted is AppendReply for a grant, without a Reply: to fill one in takes longer than
-// to spell it, and grants are most of what a busy server spells.
+// AppendGranted is a faster AppendReply for grants, the most frequent reply. Filling in a Reply
+// takes longer than formatting it.
 func AppendGranted(dst []byte, tag, token uint64, key []byte) []byte {
 	return appendLast(appendNumber(appendHead(dst, byte(KindGranted), tag), token), key)
 }
 
-// appendOther appends what does not simply end in the key.
+// appendOther appends the fields of H, X, P, M and E.
 func appendOther(dst []byte, r *Reply) []byte {
 	switch r.Kind {
 	case KindGaveUp:
@@ -137,8 +136,7 @@ func appendError(dst []byte, r *Reply) []byte {
 	return appendAnswered(append(dst, r.Code...), r)
 }
 
-// appendAnswered appends what else names the request that a refusal or a
-// redirection answers.
+// appendAnswered appends the target and key of the request that an M or E answers.
 func appendAnswered(dst []byte, r *Reply) []byte {
 	if r.Op == OpCancel {
 		dst = appendNumber(dst, r.Target)

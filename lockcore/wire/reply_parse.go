@@ -5,13 +5,11 @@ import (
 	"math"
 )
 
-// badReply is what was wrong with a line that should have been a reply. It
-// repeats nothing of the line, so it can be logged as it is.
+// badReply is a parse error. It quotes nothing from the line, so it is safe to log.
 type badReply string
 
 func (b badReply) Error() string { return "not a reply of the lock protocol: " + string(b) }
 
-// What a reply should have looked like.
 const (
 	wantKind      badReply = "expected one of H X A T R K C Q P M E, then # and a tag, or a space"
 	speaksHTTP    badReply = "the server speaks HTTP, and this may not be the port of a lock server"
@@ -30,11 +28,11 @@ const (
 	wantError     badReply = "expected E <op> <code> <key> or E malformed <text>"
 )
 
-// ParseReply reads one line, without its LF; one CR at its end is dropped. The
-// slices alias the line. An error says what was expected and means that the line
-// cannot be read, nor what follows it be trusted; r then holds nothing of use.
+// ParseReply parses one line without its LF, and drops one trailing CR. The slices in r alias the
+// line. After an error r is undefined, and the rest of the connection cannot be trusted.
 //
-// A code that is not known is no error: a newer server may have more of them.
+// ParseReply accepts unknown codes, which a newer server may send, and a tag on a line that answers
+// no request.
 func ParseReply(line []byte, r *Reply) error {
 	*r = Reply{}
 	s := scan(line)
@@ -54,18 +52,18 @@ func ParseReply(line []byte, r *Reply) error {
 	}
 }
 
-// otherProtocol says what a line is that begins like no reply.
+// otherProtocol returns the error for a line that does not start like a reply.
 func otherProtocol(line []byte) badReply {
 	switch {
 	case bytes.HasPrefix(line, []byte("HTTP/")):
 		return speaksHTTP
-	case bytes.HasPrefix(line, []byte{0x15, 0x03}): // an alert, whose last byte can be an LF
+	case bytes.HasPrefix(line, []byte{0x15, 0x03}): // a TLS alert, whose last byte can be an LF
 		return speaksTLS
 	}
 	return wantKind
 }
 
-// replyFields reads what follows the kind and the tag.
+// replyFields parses the fields after the kind and the tag.
 func (s *scanner) replyFields(r *Reply) error {
 	switch r.Kind {
 	case KindHello:
@@ -81,12 +79,12 @@ func (s *scanner) replyFields(r *Reply) error {
 	case KindError:
 		return s.errorReply(r)
 	default:
-		return s.aboutKey(r)
+		return s.simpleReply(r)
 	}
 }
 
-// aboutKey reads the replies of at most one number and the key.
-func (s *scanner) aboutKey(r *Reply) error {
+// simpleReply parses the replies that have at most one number before the key.
+func (s *scanner) simpleReply(r *Reply) error {
 	switch r.Kind {
 	case KindGranted:
 		return s.numberAndKey(r, &r.Token, wantGranted)
@@ -120,18 +118,18 @@ func (s *scanner) replyKey(r *Reply, want badReply) error {
 }
 
 func (s *scanner) welcome(r *Reply) error {
-	spoken, ok1 := s.field()
+	protocol, ok1 := s.field()
 	role, ok2 := s.field()
 	active, ok3 := s.field()
 	generation, ok4 := s.lastNumber()
 	r.Role, r.Active, r.Generation = roleOf(role), active, generation
-	if !ok1 || !ok2 || !ok3 || !ok4 || r.Role == 0 || string(spoken) != version {
+	if !ok1 || !ok2 || !ok3 || !ok4 || r.Role == 0 || string(protocol) != version {
 		return wantWelcome
 	}
 	return nil
 }
 
-// roleOf returns 0 for what is no role.
+// roleOf returns 0 for an unknown role.
 func roleOf(word []byte) Role {
 	switch string(word) {
 	case "active":
@@ -169,7 +167,7 @@ func (s *scanner) pong() error {
 	return nil
 }
 
-// moved tells the notice from an answer by the digit: no op is one.
+// moved parses M. The notice has a digit where a reply has an op.
 func (s *scanner) moved(r *Reply) error {
 	var ok bool
 	if r.Addr, ok = s.field(); !ok || len(s.rest) == 0 {
@@ -187,7 +185,7 @@ func (s *scanner) moved(r *Reply) error {
 }
 
 func (s *scanner) errorReply(r *Reply) error {
-	if text, is := bytes.CutPrefix(s.rest, []byte("malformed ")); is {
+	if text, ok := bytes.CutPrefix(s.rest, []byte("malformed ")); ok {
 		r.Text = text
 		return nil
 	}
@@ -210,8 +208,8 @@ func (s *scanner) answeredOp(r *Reply) bool {
 	return true
 }
 
-// answeredKey reads what the request was about. A key may be empty here: that is
-// one way to earn bad-key.
+// answeredKey parses the target and key in M and E. The key may be empty, because bad-key repeats
+// it as sent.
 func (s *scanner) answeredKey(r *Reply) bool {
 	if r.Op == OpCancel {
 		var ok bool
@@ -226,7 +224,7 @@ func (s *scanner) answeredKey(r *Reply) bool {
 	return s.spaced
 }
 
-// codeOf spares an allocation for the codes that are known.
+// codeOf avoids an allocation for known codes.
 func codeOf(word []byte) Code {
 	for _, known := range codes {
 		if string(word) == string(known) {

@@ -67,18 +67,18 @@ var replies = []struct {
 	{"E malformed expected Q <key>", Reply{Kind: KindError, Text: []byte("expected Q <key>")}},
 }
 
-func TestEveryReplyIsRead(t *testing.T) {
+func TestParseReply(t *testing.T) {
 	t.Parallel()
 	for _, c := range replies {
 		for _, line := range []string{c.line, c.line + "\r"} {
-			if got := mustReadReply(t, line); !equal(got, c.want) {
+			if got := mustParseReply(t, line); !equal(got, c.want) {
 				t.Errorf("%q read as%s, want%s", line, show(got), show(c.want))
 			}
 		}
 	}
 }
 
-func TestEveryReplyIsWritten(t *testing.T) {
+func TestAppendReply(t *testing.T) {
 	t.Parallel()
 	for _, c := range replies {
 		if got := reply(c.want); got != c.line+"\n" {
@@ -105,15 +105,15 @@ func TestEveryKindAndEveryCodeIsInTheTable(t *testing.T) {
 	}
 }
 
-func TestAReplyIsReadIntoAUsedOne(t *testing.T) {
+func TestParseReplyResetsFields(t *testing.T) {
 	t.Parallel()
-	r := mustReadReply(t, "E#5 C not-ready 17 k")
+	r := mustParseReply(t, "E#5 C not-ready 17 k")
 	if err := ParseReply([]byte("P"), &r); err != nil || !equal(r, Reply{Kind: KindPong}) {
 		t.Errorf("P after E read as%s, %v", show(r), err)
 	}
 }
 
-func TestTheKeyOfAReplyAliasesTheLine(t *testing.T) {
+func TestReplyKeyAliasesLine(t *testing.T) {
 	t.Parallel()
 	line := []byte("T abc")
 	var r Reply
@@ -125,13 +125,13 @@ func TestTheKeyOfAReplyAliasesTheLine(t *testing.T) {
 	}
 }
 
-func TestTheKeyOfAReplyIsTheRestOfTheLine(t *testing.T) {
+func TestReplyKeyIsRestOfLine(t *testing.T) {
 	t.Parallel()
 	for _, before := range []string{
 		"A 1 ", "T#2 ", "R 1 ", "K 1 ", "C 1 ", "Q 1 0.5 0 ", "M a:1 A ", "M a:1 C 5 ", "E A taken ", "E C denied 5 ",
 	} {
 		for _, key := range []string{" ", " k ", "-", "7", "malformed x", "\xff\xfe\x80", keyOf(MaxKey)} {
-			r := mustReadReply(t, before+key)
+			r := mustParseReply(t, before+key)
 			if string(r.Key) != key || reply(r) != before+key+"\n" {
 				t.Errorf("%s: key %.40q read as %.40q, written as %q", before, key, r.Key, clip(reply(r)))
 			}
@@ -139,7 +139,7 @@ func TestTheKeyOfAReplyIsTheRestOfTheLine(t *testing.T) {
 	}
 }
 
-func TestLinesThatAreNoReply(t *testing.T) {
+func TestInvalidReplies(t *testing.T) {
 	t.Parallel()
 	wrong := map[badReply][]string{
 		wantKind: {
@@ -184,14 +184,14 @@ func TestLinesThatAreNoReply(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeIsWrittenAsTheNearest(t *testing.T) {
+func TestAppendReplyNormalizesValues(t *testing.T) {
 	t.Parallel()
 	expectLine(t, reply(Reply{Kind: KindQueried, Left: -1, Waiters: -1, Key: []byte("k")}), "Q 0 0 0 k\n")
 	expectLine(t, reply(Reply{Kind: KindError, Op: OpHello, Code: CodeClientInUse, Key: []byte("-")}), "E H client-in-use -\n")
 }
 
-// answers are the longest replies to a request of which these are the parts.
-func answers(op Op, tag, target uint64, key []byte) (all []Reply) {
+// longestReplies returns the longest replies that a request with these fields can get.
+func longestReplies(op Op, tag, target uint64, key []byte) (all []Reply) {
 	for _, code := range codes {
 		all = append(all, Reply{Kind: KindError, Tag: tag, Op: op, Code: code, Target: target, Key: key})
 	}
@@ -225,16 +225,38 @@ func fits(t *testing.T, line string) {
 	if _, malformed := ParseRequest([]byte(line), &r).(Malformed); malformed {
 		t.Fatalf("%q is malformed", clip(line))
 	}
-	for _, answer := range answers(r.Op, r.Tag, r.Target, r.Key) {
+	for _, answer := range longestReplies(r.Op, r.Tag, r.Target, r.Key) {
 		if got := reply(answer); len(got) > MaxLine {
 			t.Errorf("%q is answered by %q", clip(line), clip(got))
 		}
 	}
 }
 
-func TestAQueryReplyWithoutItsTokenIsRejected(t *testing.T) {
+func TestQueryReplyWithoutTokenIsRejected(t *testing.T) {
 	t.Parallel()
 	if err := ParseReply([]byte("Q 1.5 0 k"), new(Reply)); err != wantQueried {
 		t.Errorf("got %v, want %v", err, wantQueried)
+	}
+}
+
+func TestMalformedTextRoundTrips(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"", " ", "  two  words  ", "A taken k", "malformed", "\r", "x\r", "x\r\r", "\x00\xff"} {
+		want := Reply{Kind: KindError, Text: []byte(text)}
+		line := reply(want)
+		if got := mustParseReply(t, strings.TrimSuffix(line, "\n")); !equal(got, want) {
+			t.Errorf("%q read as%s", line, show(got))
+		}
+	}
+}
+
+func TestKeylessReplyHasDash(t *testing.T) {
+	t.Parallel()
+	for _, op := range []Op{OpHello, OpGiveUp, OpPing} {
+		for _, code := range codes {
+			expectLine(t, reply(Reply{Kind: KindError, Op: op, Code: code, Target: 7}), "E "+string(op)+" "+string(code)+" -\n")
+			expectLine(t, reply(Reply{Kind: KindError, Tag: 3, Op: op, Code: code, Key: []byte("k")}), "E#3 "+string(op)+" "+string(code)+" -\n")
+		}
+		expectLine(t, reply(Reply{Kind: KindMoved, Tag: 3, Op: op, Addr: []byte("a:1")}), "M#3 a:1 "+string(op)+" -\n")
 	}
 }

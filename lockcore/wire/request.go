@@ -9,20 +9,19 @@ import (
 // Request is one line from a client.
 type Request struct {
 	Op Op
-	// Tag is chosen by the client and repeated in the reply; 0 for none.
+	// Tag is chosen by the client and repeated in the reply. Zero means no tag.
 	Tag uint64
-	// Client is the id in H.
+	// Client is the client ID in H.
 	Client []byte
 	// N is the number of a connection, in H and X.
 	N uint64
-	// AccessToken in H proves who the client is; empty for none. It has nothing to do
-	// with Token.
+	// AccessToken authenticates the client in H. It is optional and unrelated to Token.
 	AccessToken []byte
-	// Token is that of the lock to end or renew, in R and K.
+	// Token is the fencing token in R and K.
 	Token uint64
-	// Lease is asked for in A and K; at least a millisecond.
+	// Lease is the requested lease in A and K. It is at least a millisecond.
 	Lease time.Duration
-	// Wait in A: Try, Forever, or a time in between.
+	// Wait is the wait in A: Try, Forever or a time in between.
 	Wait time.Duration
 	// Target in C is the tag of the acquire to cancel.
 	Target uint64
@@ -30,16 +29,13 @@ type Request struct {
 	Key []byte
 }
 
-// ParseRequest reads one line, without its LF; one CR at its end is dropped.
-// Client, AccessToken and Key alias the line.
+// ParseRequest parses one line without its LF, and drops one trailing CR. Client, AccessToken and
+// Key alias the line. The caller must enforce MaxLine.
 //
-// The error is nil; or a [Code]: the request was read but must be refused, and
-// Op, Tag, Target and Key are set so that the refusal can name it; or a
-// [Malformed]: the line cannot be read, nor what follows it be trusted, and r
-// holds nothing of use. Of several faults the first of these is named: a
-// malformed line, then bad-key, bad-lease, bad-wait.
-//
-// That the line is not longer than MaxLine is for its reader to see to.
+// An error has one of two types. A [Code] means that the request must be refused, and Op, Tag,
+// Target and Key are set for the reply. After a [Malformed] r is undefined, and the rest of the
+// connection cannot be trusted. If a line has several faults, the order of precedence is malformed,
+// bad-key, bad-lease, bad-wait.
 func ParseRequest(line []byte, r *Request) error {
 	*r = Request{}
 	s := scan(line)
@@ -55,7 +51,7 @@ func ParseRequest(line []byte, r *Request) error {
 	return s.fields(r)
 }
 
-// fields reads what follows the op and its tag.
+// fields parses the fields after the op and its tag.
 func (s *scanner) fields(r *Request) error {
 	switch r.Op {
 	case OpAcquire:
@@ -77,7 +73,7 @@ func (s *scanner) fields(r *Request) error {
 	}
 }
 
-// What a line should have looked like.
+// These texts are sent to clients in "E malformed".
 const (
 	wantOp      Malformed = "expected one of H X A R K C Q P, then # and a tag, or a space"
 	wantTag     Malformed = "expected a tag from 1 to 2^64-1 after #, without leading zeros"
@@ -164,10 +160,10 @@ func (s *scanner) ping() error {
 	return nil
 }
 
-// key reads the rest of the line. before tells whether the fields before it
-// were well formed; want is what to say if not.
-func (s *scanner) key(r *Request, before bool, want Malformed) error {
-	if !before || !s.spaced {
+// key parses the rest of the line as the key. It returns want if the key is missing or the earlier
+// fields were malformed.
+func (s *scanner) key(r *Request, fieldsOK bool, want Malformed) error {
+	if !fieldsOK || !s.spaced {
 		return want
 	}
 	r.Key = s.rest
@@ -180,12 +176,11 @@ func (s *scanner) key(r *Request, before bool, want Malformed) error {
 	return nil
 }
 
-// maxRefusedKey is the length of the longest key that a refusal can repeat: in a
-// line of MaxLine bytes, whatever the op, the tag, the target and the code are.
+// maxRefusedKey is the length of the longest key that any refusal can repeat within MaxLine.
 const maxRefusedKey = MaxLine - len("E#18446744073709551615 C too-many-waiters 18446744073709551615 \r\n")
 
-// longKey refuses a key that is too long; a refusal that would be too long a
-// line itself cannot be sent.
+// longKey returns the error for an oversized key. The line is malformed if the refusal might not
+// fit a line.
 func longKey(r *Request) error {
 	if len(r.Key) > maxRefusedKey {
 		return keyTooLong
@@ -205,7 +200,7 @@ func isClientID(id []byte) bool {
 	return true
 }
 
-// IsAccessToken reports whether an access token can be sent.
+// IsAccessToken reports whether token has a valid length and only visible ASCII characters.
 func IsAccessToken[T []byte | string](token T) bool {
 	if len(token) < MinAccessToken || len(token) > MaxAccessToken {
 		return false
@@ -223,12 +218,10 @@ func isClientByte(b byte) bool {
 	return letter || isDigit(b) || b == '.' || b == '_' || b == '-'
 }
 
-// AppendRequest appends the request as a line with its LF. Times are rounded up
-// to the millisecond, so none becomes 0; a wait that is over (0 or less) is try,
-// and one longer than MaxWait, but not Forever, is cut to it.
+// AppendRequest appends the request as a line, including its LF. Times are rounded up to the
+// millisecond. A wait of 0 or less becomes try, and a finite wait is capped at MaxWait.
 //
-// The caller answers for the rest: nothing is checked, and an LF in Key would
-// start another request.
+// It checks nothing else. In particular, an LF in Key would start another request.
 func AppendRequest(dst []byte, r *Request) []byte {
 	dst = appendHead(dst, byte(r.Op), r.Tag)
 	switch r.Op {
@@ -256,9 +249,8 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	return appendLast(dst, r.Key)
 }
 
-// appendLast appends the last field and the end of the line. A field that ends
-// in CR gets another one, because the reader drops one: otherwise a key that must
-// be refused would arrive as another, valid one.
+// appendLast appends the last field and the LF. It doubles a trailing CR, because the parser drops
+// one. Otherwise an invalid key would arrive as a different, valid key.
 func appendLast(dst, field []byte) []byte {
 	dst = append(append(dst, ' '), field...)
 	if dst[len(dst)-1] == '\r' {

@@ -41,16 +41,16 @@ var requests = []struct {
 	{"P#12", Request{Op: OpPing, Tag: 12}},
 }
 
-func TestEveryRequestIsRead(t *testing.T) {
+func TestParseRequest(t *testing.T) {
 	t.Parallel()
 	for _, c := range requests {
-		if got := mustRead(t, c.line); !equal(got, c.want) {
+		if got := mustParse(t, c.line); !equal(got, c.want) {
 			t.Errorf("%q read as%s, want%s", c.line, show(got), show(c.want))
 		}
 	}
 }
 
-func TestEveryRequestIsWritten(t *testing.T) {
+func TestAppendRequest(t *testing.T) {
 	t.Parallel()
 	for _, c := range requests {
 		if got := request(c.want); got != c.line+"\n" {
@@ -59,17 +59,17 @@ func TestEveryRequestIsWritten(t *testing.T) {
 	}
 }
 
-func TestLinesAreAppendedToWhatIsThere(t *testing.T) {
+func TestAppendRequestKeepsPrefix(t *testing.T) {
 	t.Parallel()
 	both := AppendRequest([]byte("P\n"), &Request{Op: OpQuery, Key: []byte("k")})
 	if string(both) != "P\nQ k\n" {
-		t.Errorf("got %q", both)
+		t.Errorf("got %q, want both lines", both)
 	}
 }
 
-func TestARequestIsReadIntoAUsedOne(t *testing.T) {
+func TestParseRequestResetsFields(t *testing.T) {
 	t.Parallel()
-	r := mustRead(t, "A#17 30 5 orders/42")
+	r := mustParse(t, "A#17 30 5 orders/42")
 	if err := ParseRequest([]byte("P"), &r); err != nil || !equal(r, Request{Op: OpPing}) {
 		t.Errorf("P after A read as%s, %v", show(r), err)
 	}
@@ -78,7 +78,7 @@ func TestARequestIsReadIntoAUsedOne(t *testing.T) {
 func TestOneCRAtTheEndIsDropped(t *testing.T) {
 	t.Parallel()
 	for _, c := range requests {
-		if got := mustRead(t, c.line+"\r"); !equal(got, c.want) {
+		if got := mustParse(t, c.line+"\r"); !equal(got, c.want) {
 			t.Errorf("%q with CR read as%s, want%s", c.line, show(got), show(c.want))
 		}
 	}
@@ -103,8 +103,7 @@ func TestKeyAndClientAliasTheLine(t *testing.T) {
 	}
 }
 
-// A key is the rest of the line, whatever is in it.
-func TestAKeyIsTheRestOfTheLine(t *testing.T) {
+func TestKeyIsRestOfLine(t *testing.T) {
 	t.Parallel()
 	keys := []string{
 		" ", "  ", " k", "k ", "  a  b  ", "try", "0", "-", "#1", "A 30 0 k", "\t", "\x01\x7f", "\v\f", "\u0085\u2028", "ключ", "鍵",
@@ -112,7 +111,7 @@ func TestAKeyIsTheRestOfTheLine(t *testing.T) {
 	}
 	for _, before := range []string{"A 30 5 ", "A#1 0.5 try ", "R 1 ", "K#2 1 30 ", "C 7 ", "Q ", "Q#9 "} {
 		for _, key := range keys {
-			r := mustRead(t, before+key)
+			r := mustParse(t, before+key)
 			if string(r.Key) != key || request(r) != before+key+"\n" {
 				t.Errorf("%s: key %.40q read as %.40q, written as %q", before, key, r.Key, clip(request(r)))
 			}
@@ -175,7 +174,7 @@ func TestMalformedRequests(t *testing.T) {
 	}
 }
 
-func TestMalformedTextsFitALineAndSayWhatWasExpected(t *testing.T) {
+func TestMalformedTextsAreShortLines(t *testing.T) {
 	t.Parallel()
 	for _, text := range []Malformed{
 		wantOp, wantTag, wantAcquire, wantRelease, wantKeep, wantCancel, wantQuery, wantHello, wantAccess, wantGiveUp, wantPing,
@@ -228,8 +227,7 @@ func TestBadKey(t *testing.T) {
 	refused(t, "Q \r", CodeBadKey, Request{Op: OpQuery})
 }
 
-// refused checks the code, and that the request is known well enough to answer
-// it.
+// refused checks the code, and that the fields needed for the reply are set.
 func refused(t *testing.T, line string, code Code, want Request) {
 	t.Helper()
 	var r Request
@@ -240,7 +238,7 @@ func refused(t *testing.T, line string, code Code, want Request) {
 	}
 }
 
-func TestTheFirstFaultIsNamed(t *testing.T) {
+func TestErrorPrecedence(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]error{
 		"A#0 x y \x00":                           wantTag,
@@ -265,19 +263,18 @@ func TestTheFirstFaultIsNamed(t *testing.T) {
 	}
 }
 
-// Without the second CR, a key that must be refused would arrive as the valid
-// key without it.
-func TestAKeyThatEndsInCRArrivesAsItIs(t *testing.T) {
+// Without the second CR, the invalid key would arrive as a different, valid key.
+func TestTrailingCRInKeyRoundTrips(t *testing.T) {
 	t.Parallel()
 	line := request(Request{Op: OpRelease, Token: 1, Key: []byte("k\r")})
 	refused(t, strings.TrimSuffix(line, "\n"), CodeBadKey, Request{Op: OpRelease, Token: 1, Key: []byte("k\r")})
 	line = reply(Reply{Kind: KindError, Op: OpRelease, Code: CodeBadKey, Key: []byte("k\r")})
-	if r := mustReadReply(t, strings.TrimSuffix(line, "\n")); string(r.Key) != "k\r" {
+	if r := mustParseReply(t, strings.TrimSuffix(line, "\n")); string(r.Key) != "k\r" {
 		t.Errorf("%q read with the key %q", line, r.Key)
 	}
 }
 
-func TestTheLongestRequestsFitALine(t *testing.T) {
+func TestLongestRequestsFitALine(t *testing.T) {
 	t.Parallel()
 	key := []byte(keyOf(MaxKey))
 	for _, op := range []Op{OpHello, OpGiveUp, OpAcquire, OpRelease, OpKeep, OpCancel, OpQuery, OpPing} {
@@ -288,11 +285,11 @@ func TestTheLongestRequestsFitALine(t *testing.T) {
 		if len(line) > MaxLine {
 			t.Errorf("%c: %d bytes", op, len(line))
 		}
-		mustRead(t, strings.TrimSuffix(line, "\n"))
+		mustParse(t, strings.TrimSuffix(line, "\n"))
 	}
 }
 
-func TestErrorsReadLikeErrors(t *testing.T) {
+func TestErrorTexts(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error]string{
 		CodeTaken:      "refused: taken",

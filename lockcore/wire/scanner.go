@@ -2,15 +2,14 @@ package wire
 
 import "encoding/binary"
 
-// scanner reads the fields of a line from the left. It allocates nothing: what
-// it returns aliases the line.
+// scanner reads the fields of a line from left to right. Its results alias the line.
 type scanner struct {
 	rest []byte
-	// spaced: the field read last ended in a space, so another one follows.
+	// spaced reports whether the previous field ended in a space, so that another must follow.
 	spaced bool
 }
 
-// scan starts to read a line, without the CR that may stand before its LF.
+// scan returns a scanner for the line, without one trailing CR.
 func scan(line []byte) scanner {
 	if n := len(line); n > 0 && line[n-1] == '\r' {
 		line = line[:n-1]
@@ -18,8 +17,8 @@ func scan(line []byte) scanner {
 	return scanner{rest: line}
 }
 
-// head reads the first letter, which the caller has looked at, and the tag: 0 for
-// none. wrong is "" or what was expected.
+// head skips the first letter and reads the tag, which is 0 if there is none. wrong is empty on
+// success.
 func (s *scanner) head() (tag uint64, wrong Malformed) {
 	s.rest = s.rest[1:]
 	switch {
@@ -39,13 +38,12 @@ func (s *scanner) head() (tag uint64, wrong Malformed) {
 	return tag, ""
 }
 
-// field reads up to the next space; ok if there was something to read, and a
-// space that ends it.
+// field reads up to the next space. ok reports whether the field is nonempty and ends in a space.
 func (s *scanner) field() (field []byte, ok bool) {
 	if !s.spaced {
 		return nil, false
 	}
-	// Fields are a few bytes long: a loop beats a call of bytes.IndexByte.
+	// Fields are so short that a loop is faster than bytes.IndexByte.
 	for end, b := range s.rest {
 		if b == ' ' {
 			field, s.rest = s.rest[:end], s.rest[end+1:]
@@ -73,11 +71,11 @@ func (s *scanner) lastNumber() (v uint64, ok bool) {
 // maxDigits is the length of the greatest number, 2^64-1.
 const maxDigits = 20
 
-// number reads a decimal without leading zeros that fits 64 bits, and the space
-// behind it, if any.
+// number reads a 64-bit decimal without leading zeros, and the space after it, if any.
 func (s *scanner) number() (v uint64, ok bool) {
 	i := 0
-	// A token has 19 digits: read one by one they took a tenth of what a release costs.
+	// Read eight digits at a time. A token has 19, and reading them one by one would take a tenth
+	// of the time of a release.
 	for i < 16 && i+8 <= len(s.rest) {
 		eight, ok := eightDigits(binary.LittleEndian.Uint64(s.rest[i:]))
 		if !ok {
@@ -100,8 +98,7 @@ func (s *scanner) number() (v uint64, ok bool) {
 	return v, s.endNumber(i)
 }
 
-// endNumber steps over a number of n digits and the space behind it. Anything
-// else there means that it was no number.
+// endNumber skips n digits and a following space. It reports false if any other byte follows.
 func (s *scanner) endNumber(n int) bool {
 	s.spaced = n < len(s.rest)
 	if !s.spaced {
@@ -115,16 +112,15 @@ func (s *scanner) endNumber(n int) bool {
 	return true
 }
 
-// eightDigits returns the number that eight bytes spell, the first of which is the lowest
-// one of text; ok if all are digits.
+// eightDigits parses eight bytes, loaded in little-endian order. ok reports whether all are digits.
 func eightDigits(text uint64) (v uint64, ok bool) {
 	const each = 0x0101010101010101
 	v = text - '0'*each
-	// What is above '9' gets a high bit by the sum, what is below '0' by the difference.
+	// The sum sets the high bit of bytes above '9', and the difference that bit of bytes below '0'.
 	if (text+(0x80-'9'-1)*each|v)&(0x80*each) != 0 {
 		return 0, false
 	}
-	// Digits become pairs, pairs fours, and fours the whole, each by one multiplication.
+	// Each multiplication joins neighbours: into groups of two digits, then four, then eight.
 	v = v * (1 + 10<<8) >> 8 & 0x00ff00ff00ff00ff
 	v = v * (1 + 100<<16) >> 16 & 0x0000ffff0000ffff
 	return v * (1 + 10000<<32) >> 32, true

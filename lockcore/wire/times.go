@@ -6,14 +6,13 @@ import (
 	"time"
 )
 
-// invalid is what a field that is no time parses to: less than any time.
+// invalid is the result of parsing an invalid time. It is less than every valid one.
 const invalid time.Duration = -1
 
-// maxTime is the longest time that can be written, and read into a Duration.
+// maxTime is the longest Duration in whole milliseconds.
 const maxTime = math.MaxInt64 / time.Millisecond * time.Millisecond
 
-// parseTime reads decimal seconds with at most three decimals, digits on both
-// sides of the point.
+// parseTime parses seconds with at most three decimals. A point needs digits on both sides.
 func parseTime(field []byte) time.Duration {
 	seconds, i := time.Duration(0), 0
 	for ; i < len(field) && isDigit(field[i]); i++ {
@@ -52,8 +51,8 @@ func parseDecimals(field []byte) time.Duration {
 	return part
 }
 
-// parseWait reads try, 0, or a time. Only the very word 0 is without limit: a
-// remainder that was rounded down to 0.000 must not wait for ever.
+// parseWait parses try, 0 or a time. Only the exact text "0" means no limit, because a remaining
+// wait that was rounded down to 0.000 must not last forever.
 func parseWait(field []byte) time.Duration {
 	switch string(field) {
 	case "try":
@@ -68,8 +67,7 @@ func parseWait(field []byte) time.Duration {
 	return wait
 }
 
-// appendWait appends a wait. What is longer than the longest wait that ends is
-// cut to it.
+// appendWait appends a wait, and caps a finite one at MaxWait.
 func appendWait(dst []byte, wait time.Duration) []byte {
 	switch {
 	case wait == Forever:
@@ -81,8 +79,8 @@ func appendWait(dst []byte, wait time.Duration) []byte {
 	}
 }
 
-// appendTime appends decimal seconds, rounded up to the millisecond, without
-// trailing zeros. What is longer than maxTime is cut to it.
+// appendTime appends seconds without trailing zeros, rounded up to the millisecond and capped at
+// maxTime.
 func appendTime(dst []byte, d time.Duration) []byte {
 	const milli = uint64(time.Millisecond)
 	millis := (uint64(min(max(d, 0), maxTime)) + milli - 1) / milli

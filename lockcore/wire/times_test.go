@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// times are read the same as a lease and as a wait.
+// times are valid both as a lease and as a wait.
 var times = []struct {
 	text string
 	want time.Duration
@@ -21,42 +21,42 @@ var times = []struct {
 	{"2147483648", 1 << 31 * time.Second}, {"2147483648.000", 1 << 31 * time.Second},
 }
 
-func TestALeaseIsReadToTheMillisecond(t *testing.T) {
+func TestLeaseHasMillisecondPrecision(t *testing.T) {
 	t.Parallel()
 	for _, c := range times {
-		if got := mustRead(t, "A "+c.text+" try k").Lease; got != c.want {
+		if got := mustParse(t, "A "+c.text+" try k").Lease; got != c.want {
 			t.Errorf("A %s: lease %v, want %v", c.text, got, c.want)
 		}
-		if got := mustRead(t, "K 17 "+c.text+" k").Lease; got != c.want {
+		if got := mustParse(t, "K 17 "+c.text+" k").Lease; got != c.want {
 			t.Errorf("K %s: lease %v, want %v", c.text, got, c.want)
 		}
 	}
 }
 
-func TestAWaitIsReadToTheMillisecond(t *testing.T) {
+func TestWaitHasMillisecondPrecision(t *testing.T) {
 	t.Parallel()
 	for _, c := range times {
-		if got := mustRead(t, "A 30 "+c.text+" k").Wait; got != c.want {
+		if got := mustParse(t, "A 30 "+c.text+" k").Wait; got != c.want {
 			t.Errorf("%s: wait %v, want %v", c.text, got, c.want)
 		}
 	}
 }
 
-// How long a lease may be is for the server to say; here it only has to fit.
-func TestALeaseMayBeAsLongAsADuration(t *testing.T) {
+// The server limits leases. The parser only requires that they fit a Duration.
+func TestLeaseMayFillADuration(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{
 		"2147483648.001": 1<<31*time.Second + time.Millisecond,
 		"9223372036":     9223372036 * time.Second,
 		"9223372036.854": math.MaxInt64 / time.Millisecond * time.Millisecond,
 	} {
-		if got := mustRead(t, "A "+text+" 0 k").Lease; got != want {
+		if got := mustParse(t, "A "+text+" 0 k").Lease; got != want {
 			t.Errorf("%s: lease %v, want %v", text, got, want)
 		}
 	}
 }
 
-// roundings are how times are written: up, so that none becomes 0.
+// roundings are times and their text. They round up, so that none becomes 0.
 var roundings = []struct {
 	d    time.Duration
 	want string
@@ -86,7 +86,7 @@ func TestTimesAreRoundedUp(t *testing.T) {
 	}
 }
 
-func TestAWaitThatIsOverIsTry(t *testing.T) {
+func TestElapsedWaitBecomesTry(t *testing.T) {
 	t.Parallel()
 	for wait, want := range map[time.Duration]string{
 		0: "try", -1: "try", -time.Hour: "try", math.MinInt64: "try",
@@ -99,14 +99,13 @@ func TestAWaitThatIsOverIsTry(t *testing.T) {
 	}
 }
 
-// No duration, however long, is written as one that would be refused or is shorter
-// by more than the rounding of the
-func TestAnyPositiveLeaseIsReadAsALease(t *testing.T) {
+// A lease is rounded up, except within the last millisecond of a Duration's range.
+func TestEveryPositiveLeaseRoundTrips(t *testing.T) {
 	t.Parallel()
 	for d := time.Duration(1); d > 0; d *= 2 {
 		for _, lease := range []time.Duration{d, d + d/3, math.MaxInt64 - d + 1} {
 			line := request(Request{Op: OpKeep, Token: 1, Lease: lease, Key: []byte("k")})
-			got := mustRead(t, strings.TrimSuffix(line, "\n")).Lease
+			got := mustParse(t, strings.TrimSuffix(line, "\n")).Lease
 			rounded := got >= lease && got-lease < time.Millisecond
 			cut := lease > got && lease-got < time.Millisecond && got > math.MaxInt64-time.Millisecond
 			if !rounded && !cut {
@@ -116,32 +115,23 @@ func TestAnyPositiveLeaseIsReadAsALease(t *testing.T) {
 	}
 }
 
-func TestALeaseThatIsOverIsLeftWith0(t *testing.T) {
+func TestElapsedLeaseIsWrittenAsZero(t *testing.T) {
 	t.Parallel()
 	for _, left := range []time.Duration{0, -1, math.MinInt64} {
 		if got := reply(Reply{Kind: KindQueried, Left: left, Key: []byte("k")}); got != "Q 0 0 0 k\n" {
-			t.Errorf("%d: got %q", left, got)
+			t.Errorf("%d: got %q, want a remaining lease of 0", left, got)
 		}
 	}
 }
 
-// What does not fit a Duration must not turn into one in the past.
-func TestALeaseLeftThatDoesNotFitIsNoReply(t *testing.T) {
+func TestOverflowingRemainingLeaseIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, left := range []string{
 		"9223372036.855", "9223372037", "9223372037.001", "9223372045", "18446744073.709", "18446744074", maxUint, overUint, "36893488147419103233",
 	} {
 		var r Reply
 		if err := ParseReply([]byte("Q 1 "+left+" 0 k"), &r); err == nil {
-			t.Errorf("%s: read as %v", left, r.Left)
+			t.Errorf("%s: got %v, want an error", left, r.Left)
 		}
-	}
-}
-
-// expectLine compares lines.
-func expectLine(t *testing.T, got, want string) {
-	t.Helper()
-	if got != want {
-		t.Errorf("got %q, want %q", clip(got), clip(want))
 	}
 }

@@ -2,7 +2,6 @@ package wire
 
 import "strconv"
 
-// FormatToken writes a fencing token for logs and JSON. As a JSON number it would be
-// rounded by jq, browsers and every other reader that has only floating-point numbers,
-// which are exact up to 2^53.
+// FormatToken formats a fencing token as a string for logs and JSON. Readers such as jq and
+// browsers would round a JSON number above 2^53.
 func FormatToken(token uint64) string { return strconv.FormatUint(token, 10) }

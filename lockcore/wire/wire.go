@@ -8,7 +8,7 @@ import (
 
 // Limits of the protocol. A server may set narrower ones for keys and leases.
 const (
-	// MaxLine is the length of the longest line in bytes, its end included.
+	// MaxLine is the length of the longest line in bytes, including its line ending.
 	MaxLine = 4096
 	// MaxKey is the length of the longest key in bytes.
 	MaxKey = 1024
@@ -18,22 +18,21 @@ const (
 	// MinAccessToken and MaxAccessToken bound the length of an access token in bytes.
 	MinAccessToken = 24
 	MaxAccessToken = 256
-	// MaxWait is the longest wait that ends.
+	// MaxWait is the longest finite wait.
 	MaxWait = (1 << 31) * time.Second
-	// MaxToken is the greatest token a server issues: it fits a signed column.
+	// MaxToken is the greatest token that a server issues. It fits an int64.
 	MaxToken = 1<<63 - 1
-	// PeerPrefix is what a connection between two nodes starts with.
+	// PeerPrefix starts a connection between two nodes.
 	PeerPrefix = "PEER"
 )
 
-// In Go a wait is a duration whose two ends mean what they seem to: Try waits
-// not at all, Forever without limit. On the wire they are the words try and 0.
+// Try means not to wait, and Forever to wait without limit. On the wire they are "try" and "0".
 const (
 	Try     time.Duration = 0
 	Forever time.Duration = math.MaxInt64
 )
 
-// Op is what a request asks for: its first letter.
+// Op is the first letter of a request.
 type Op byte
 
 // The requests.
@@ -56,7 +55,7 @@ func isOp(b byte) bool {
 	return false
 }
 
-// Name is the op as a word, such as "acquire".
+// Name returns the op as a word, such as "acquire".
 func (o Op) Name() string { return opNames[o] }
 
 var opNames = map[Op]string{
@@ -64,7 +63,7 @@ var opNames = map[Op]string{
 	OpQuery: "query", OpPing: "ping",
 }
 
-// hasKey tells the ops whose last field is a key.
+// hasKey reports whether the op's last field is a key.
 func (o Op) hasKey() bool {
 	switch o {
 	case OpHello, OpGiveUp, OpPing:
@@ -73,8 +72,8 @@ func (o Op) hasKey() bool {
 	return true
 }
 
-// Code is why a request was refused. As an error it is what ParseRequest
-// returns for a request that can be read but not carried out.
+// Code is the reason for a refusal. ParseRequest returns it as the error for a well-formed request
+// with an invalid value.
 type Code string
 
 // The codes.
@@ -94,23 +93,22 @@ const (
 	CodeRevoked        Code = "cert-revoked"
 )
 
-// codes are all of them; nobody changes it.
 var codes = [...]Code{
 	CodeNotHeld, CodeTaken, CodeBadLease, CodeBadWait, CodeBadKey, CodeNeedHello,
 	CodeClientInUse, CodeTooManyKeys, CodeTooManyWaiters, CodeTooManyConns,
 	CodeNotReady, CodeDenied, CodeRevoked,
 }
 
-// Codes returns all codes there are.
+// Codes returns all codes.
 func Codes() []Code { return slices.Clone(codes[:]) }
 
 func (c Code) Error() string { return "refused: " + string(c) }
 
-// Malformed is why a line cannot be read as a request: the text that goes into
-// the last reply of its connection.
+// Malformed is the reason why a line is not a request. The server sends it before it closes the
+// connection.
 type Malformed string
 
-// What ParseRequest cannot see, because it takes more than one line to tell.
+// Errors that the caller of ParseRequest must detect itself.
 const (
 	ErrLineTooLong Malformed = "line longer than 4096 bytes"
 	ErrHelloFirst  Malformed = "H must be the first request, and only once"

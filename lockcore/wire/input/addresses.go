@@ -10,28 +10,28 @@ import (
 	"strings"
 )
 
-// DefaultPort is where lock servers listen, and what an address without a port means.
+// DefaultPort is the port of an address that has none.
 const DefaultPort = "7301"
 
-const example = "write host:port, such as lock-a.example.com:" + DefaultPort
+const addressAdvice = "write host:port, such as lock-a.example.com:" + DefaultPort
 
-// Addresses reads a list of addresses, in one text or several, with commas, semicolons or
-// white space between them. It returns them as host:port, or unix/ and a path, and at
-// least one. An error goes on from the word address.
+// Addresses parses one or more lists of addresses, separated by commas, semicolons or white space.
+// It returns at least one address, each as host:port or unix/path. Its errors are worded to follow
+// the word "address".
 func Addresses(texts ...string) (addrs []string, err error) {
 	lines := make([]string, len(texts))
 	for i, text := range texts {
 		if trim(text) == "" {
-			return nil, fmt.Errorf("%q is empty; %s, or leave it out", text, example)
+			return nil, fmt.Errorf("%q is empty; %s, or leave it out", text, addressAdvice)
 		}
-		lines[i] = plainList(text)
+		lines[i] = normalizeList(text)
 	}
 	if len(texts) == 0 {
-		return nil, errors.New("is missing; " + example)
+		return nil, errors.New("is missing; " + addressAdvice)
 	}
 	for part := range strings.SplitSeq(strings.Join(lines, "\n"), ",") {
 		if trim(part) == "" {
-			return nil, fmt.Errorf("%s: there is no address on one side of a comma; write one there, or leave the comma out", quoted(texts))
+			return nil, fmt.Errorf("%s: there is no address on one side of a comma; write one there, or leave the comma out", quoteList(texts))
 		}
 		for line := range strings.Lines(part) {
 			if addrs, err = appendAddresses(addrs, trim(line)); err != nil {
@@ -42,28 +42,27 @@ func Addresses(texts ...string) (addrs []string, err error) {
 	return addrs, nil
 }
 
-// quoted returns a list for an error, unless there could be a password in it.
-func quoted(texts []string) string {
-	if list := strings.Join(texts, " "); !strings.Contains(inPlain(list), "@") {
+// quoteList quotes the list for an error message, unless it may contain a password.
+func quoteList(texts []string) string {
+	if list := strings.Join(texts, " "); !strings.Contains(normalize(list), "@") {
 		return strconv.Quote(list)
 	}
 	return "list"
 }
 
-// plainList leaves only commas and white space between addresses. A path is left as it is.
-func plainList(text string) string {
+// normalizeList reduces the separators to commas and white space. It leaves a path unchanged.
+func normalizeList(text string) string {
 	if text = unquote(trim(text)); isPath(text) {
 		return text
 	}
-	return strings.ReplaceAll(inPlain(text), ";", ",")
+	return strings.ReplaceAll(normalize(text), ";", ",")
 }
 
-// appendAddresses reads addresses with white space between them, or one path, which may
-// have spaces in it.
+// appendAddresses parses addresses separated by white space, or one path, which may contain spaces.
 func appendAddresses(addrs []string, line string) ([]string, error) {
 	words := []string{line}
 	if !isPath(line) {
-		words = strings.Fields(inPlain(line))
+		words = strings.Fields(normalize(line))
 	}
 	for _, word := range words {
 		addr, err := Address(word)
@@ -80,28 +79,28 @@ func isPath(text string) bool {
 	return strings.HasPrefix(text, "unix/") || strings.HasPrefix(text, "unix:/") || strings.HasPrefix(text, "/")
 }
 
-// Address reads one address: host:port, a host alone, [::1], also with tcp:// before it,
-// or unix/ and the path of a socket.
+// Address parses one address: host:port, a host or [::1], optionally after tcp://, or unix/ and the
+// path of a socket.
 func Address(text string) (string, error) {
 	text = unquote(trim(text))
 	if isPath(text) {
 		return pathAddress(text)
 	}
-	addr := strings.Trim(trim(inPlain(text)), `"'`)
+	addr := strings.Trim(trim(normalize(text)), `"'`)
 	if strings.Contains(addr, "@") {
-		// What is before it could be a password.
-		return "", errors.New("has a name or a password before an @, which lock servers do not take; " + example)
+		// Do not quote the address, because it may contain a password.
+		return "", errors.New("has a name or a password before an @, which lock servers do not support; " + addressAdvice)
 	}
 	scheme, rest, found := strings.Cut(addr, "://")
 	if found {
-		return ofURL(strings.ToLower(scheme), rest)
+		return urlAddress(strings.ToLower(scheme), rest)
 	}
 	return hostPort(strings.TrimPrefix(addr, "tcp/"))
 }
 
 func pathAddress(text string) (string, error) {
 	path := strings.TrimPrefix(text, "unix/")
-	if url, is := strings.CutPrefix(path, "unix:"); is {
+	if url, ok := strings.CutPrefix(path, "unix:"); ok {
 		path = "/" + strings.TrimLeft(url, "/")
 	}
 	if strings.Trim(path, "/") == "" {
@@ -110,8 +109,8 @@ func pathAddress(text string) (string, error) {
 	return "unix/" + path, nil
 }
 
-// ofURL reads what is behind scheme://.
-func ofURL(scheme, rest string) (string, error) {
+// urlAddress parses the part after scheme://.
+func urlAddress(scheme, rest string) (string, error) {
 	rest = strings.TrimSuffix(rest, "/")
 	switch scheme {
 	case "tcp":
@@ -122,22 +121,22 @@ func ofURL(scheme, rest string) (string, error) {
 		}
 		return "", fmt.Errorf("%q has no port; write %s:%s", scheme+"://"+rest, rest, DefaultPort)
 	case "https", "tls", "ssl":
-		return "", fmt.Errorf("%q: an address does not turn TLS on; write %s, and TLS as an option of its own", scheme+"://"+rest, rest)
+		return "", fmt.Errorf("%q: an address does not turn TLS on; write %s, and set the TLS option", scheme+"://"+rest, rest)
 	}
 	return "", fmt.Errorf("%q: lock servers do not speak %s; write %s", scheme+"://"+rest, scheme, rest)
 }
 
-// hostPort reads host:port, and adds the port if there is none.
+// hostPort parses host:port, where the port is optional.
 func hostPort(addr string) (string, error) {
 	wrong := func(advice string) (string, error) { return "", fmt.Errorf("%q: %s", addr, advice) }
-	if at := strings.IndexFunc(addr, isForeign); at >= 0 {
-		return wrong(called([]rune(addr[at:])[0]) + " cannot be in an address; " + example)
+	if at := strings.IndexFunc(addr, invalidInAddress); at >= 0 {
+		return wrong(describeRune([]rune(addr[at:])[0]) + " cannot be in an address; " + addressAdvice)
 	}
 	host, port, err := splitHostPort(addr)
 	if err != nil {
 		return wrong(err.Error())
 	}
-	if advice := wrongHost(host); advice != "" {
+	if advice := checkHost(host); advice != "" {
 		return wrong(advice)
 	}
 	number, err := portNumber(port)
@@ -145,12 +144,12 @@ func hostPort(addr string) (string, error) {
 		return wrong(err.Error())
 	}
 	if strings.HasSuffix(addr, ":"+number) {
-		return addr, nil // letter by letter: nodes compare addresses
+		return addr, nil // Keep the spelling, because nodes compare addresses.
 	}
 	return net.JoinHostPort(host, number), nil
 }
 
-// IsElsewhere reports whether an address, as [Address] returns it, may be another machine's.
+// IsElsewhere reports whether a result of [Address] may refer to another machine.
 func IsElsewhere(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if strings.HasPrefix(addr, "unix/") || err != nil || host == "localhost" {
@@ -160,12 +159,12 @@ func IsElsewhere(addr string) bool {
 	return err != nil || !ip.Unmap().IsLoopback()
 }
 
-// isForeign reports whether a character is in no host, port or IP address.
-func isForeign(r rune) bool {
+// invalidInAddress reports whether r cannot occur in a host, port or IP address.
+func invalidInAddress(r rune) bool {
 	return r > '~' || r <= ' ' || strings.ContainsRune("!\"#$&'()*+,/;<=>?@\\^`{|}~", r)
 }
 
-// splitHostPort takes the default port for none.
+// splitHostPort is like net.SplitHostPort but defaults to DefaultPort.
 func splitHostPort(addr string) (host, port string, err error) {
 	inner, bracketed := strings.CutPrefix(addr, "[")
 	if inner, whole := strings.CutSuffix(inner, "]"); bracketed && whole {
@@ -182,41 +181,41 @@ func splitHostPort(addr string) (host, port string, err error) {
 	case err != nil:
 		return "", "", fmt.Errorf("write host:port, with an IPv6 address in brackets, as [::1]:%s", DefaultPort)
 	case host == "":
-		return "", "", fmt.Errorf("there is no host before the port; %s", example)
+		return "", "", fmt.Errorf("there is no host before the port; %s", addressAdvice)
 	case port == "":
-		return "", "", fmt.Errorf("there is no port behind the colon; %s", example)
+		return "", "", fmt.Errorf("there is no port after the colon; %s", addressAdvice)
 	}
 	return host, port, nil
 }
 
-// hostForm is what a host looks like that is no IP address.
-var hostForm = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9_.])?$`)
+// hostPattern matches a host name.
+var hostPattern = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9_.])?$`)
 
-// ipForm is what only an IPv4 address can look like.
-var ipForm = regexp.MustCompile(`^[0-9]+\.[0-9.]*$`)
+// ipv4Pattern matches text that can only be meant as an IPv4 address.
+var ipv4Pattern = regexp.MustCompile(`^[0-9]+\.[0-9.]*$`)
 
-// wrongHost says what to write instead of a host that cannot be dialled; "" if it is right.
-func wrongHost(host string) string {
+// checkHost returns advice for an invalid host, or "" for a valid one.
+func checkHost(host string) string {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return ""
 	}
 	switch {
-	case ipForm.MatchString(host):
-		return "the host is no IPv4 address; write four numbers up to 255, such as 10.0.0.1:" + DefaultPort
-	case !hostForm.MatchString(host):
-		return "the host is neither a name nor an IP address; " + example
+	case ipv4Pattern.MatchString(host):
+		return "the host is not a valid IPv4 address; write four numbers up to 255, such as 10.0.0.1:" + DefaultPort
+	case !hostPattern.MatchString(host):
+		return "the host is neither a name nor an IP address; " + addressAdvice
 	}
 	return ""
 }
 
-// portNumber reads a port: a number, or the name that the system has for one.
+// portNumber parses a port number or a service name.
 func portNumber(port string) (string, error) {
 	if strings.Contains(port, "-") && strings.Trim(port, "0123456789-") == "" {
 		return "", errors.New("the port is a range; write one port, and an address for each")
 	}
 	number, err := net.LookupPort("tcp", port)
 	if err != nil || number == 0 {
-		return "", errors.New("the port is not a number from 1 to 65535; " + example)
+		return "", errors.New("the port is not a number from 1 to 65535; " + addressAdvice)
 	}
 	return strconv.Itoa(number), nil
 }

@@ -7,13 +7,13 @@ import (
 	"unicode/utf8"
 )
 
-// lookAlikes has, for each ASCII character, what word processors, phones and other
-// keyboards write in its place. Full-width forms are not here: they have an order.
+// lookAlikes maps ASCII characters to the substitutes that word processors, phones and other
+// keyboards produce. Full-width forms are a contiguous range, which normalizeRune handles.
 var lookAlikes = map[rune]string{
 	'"': "“”„‟«»″", '\'': "‘’‛‹›′´`", ',': "‚،、､﹐", ';': "؛﹔", '-': "‐‑‒–—−﹣", '.': "。｡", ':': "∶꞉﹕", '/': "∕⁄",
 }
 
-// asciiOf is lookAlikes the other way round.
+// asciiOf is the inverse of lookAlikes.
 var asciiOf = func() map[rune]rune {
 	ascii := make(map[rune]rune)
 	for plain, others := range lookAlikes {
@@ -24,16 +24,15 @@ var asciiOf = func() map[rune]rune {
 	return ascii
 }()
 
-// Word returns a word that means something to programs, such as a number or the name of
-// an option, as a plain keyboard writes it: without quotation marks around it, invisible
-// characters, and look-alikes of ASCII characters.
-func Word(text string) string { return unquote(trim(inPlain(text))) }
+// Word normalizes a word that a program interprets, such as a number or an option name. It removes
+// surrounding quotes and invisible characters, and replaces look-alikes with ASCII.
+func Word(text string) string { return unquote(trim(normalize(text))) }
 
-// inPlain replaces look-alikes of ASCII characters, digits and spaces, and drops what is
-// invisible.
-func inPlain(text string) string { return strings.Map(plain, text) }
+// normalize replaces look-alikes of ASCII characters, digits and spaces, and drops invisible
+// characters.
+func normalize(text string) string { return strings.Map(normalizeRune, text) }
 
-func plain(r rune) rune {
+func normalizeRune(r rune) rune {
 	switch {
 	case r < utf8.RuneSelf:
 		return r
@@ -48,59 +47,58 @@ func plain(r rune) rune {
 	case '۰' <= r && r <= '۹':
 		return r - '۰' + '0'
 	}
-	if ascii, is := asciiOf[r]; is {
+	if ascii, ok := asciiOf[r]; ok {
 		return ascii
 	}
 	return r
 }
 
-// trim takes away white space and invisible characters at both ends.
+// trim removes white space and invisible characters from both ends.
 func trim(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool {
 		return r == 0 || unicode.IsSpace(r) || unicode.Is(unicode.Cf, r)
 	})
 }
 
-// unquote takes away one pair of quotation marks, of whatever kind, around a text.
+// unquote removes one pair of surrounding quotes of any style.
 func unquote(text string) string {
 	first, n := utf8.DecodeRuneInString(text)
 	last, m := utf8.DecodeLastRuneInString(text)
-	if quote := plain(first); len(text) < n+m || quote != plain(last) || quote != '"' && quote != '\'' {
+	if quote := normalizeRune(first); len(text) < n+m || quote != normalizeRune(last) || quote != '"' && quote != '\'' {
 		return text
 	}
 	return trim(text[n : len(text)-m])
 }
 
-// Stray returns what a word has in it that separates or encloses words, and is not
-// likely to belong to it: any of separators, quotation marks at its ends, and
-// look-alikes of ASCII characters. It is "" if there is nothing such.
+// Stray describes the first character that is probably in word by mistake: one of separators, a
+// quote at either end, or a look-alike of an ASCII character. It returns "" if there is none.
 func Stray(word, separators string) string {
 	for i, r := range word {
-		ascii := plain(r)
+		ascii := normalizeRune(r)
 		atEnd := i == 0 || i+utf8.RuneLen(r) >= len(word)
 		switch {
 		case strings.ContainsRune(separators, ascii), atEnd && strings.ContainsRune("\"'`,;", ascii):
-			return called(r)
-		case ascii != r && (atEnd || !isInWords(r)) && !isForeignDigit(r):
-			return called(r)
+			return describeRune(r)
+		case ascii != r && (atEnd || !occursInWords(r)) && !isArabicDigit(r):
+			return describeRune(r)
 		}
 	}
 	return ""
 }
 
-// isInWords reports whether words of some language have r inside: the apostrophe, and
-// what joins or parts letters in Arabic and Indic scripts and in emoji.
-func isInWords(r rune) bool {
+// occursInWords reports whether r is normal inside a word. That is true of the apostrophe, and of
+// the joiners in Arabic and Indic scripts and in emoji.
+func occursInWords(r rune) bool {
 	const nonJoiner, joiner = '\u200c', '\u200d'
 	return r == '’' || r == nonJoiner || r == joiner
 }
 
-// isForeignDigit reports whether r is a digit of an Arabic script.
-func isForeignDigit(r rune) bool { return unicode.IsDigit(r) && r < '０' }
+// isArabicDigit reports whether a look-alike is an Arabic digit, as opposed to a full-width one.
+func isArabicDigit(r rune) bool { return unicode.IsDigit(r) && r < '０' }
 
-// called names a character so that people recognize it also if they cannot see it, or
-// not tell it from another one.
-func called(r rune) string {
+// describeRune names a character so that users can identify it, even if it is invisible or looks
+// like another.
+func describeRune(r rune) string {
 	switch {
 	case r < utf8.RuneSelf && unicode.IsPrint(r):
 		return fmt.Sprintf("the character %c", r)

@@ -8,13 +8,12 @@ import (
 	"time"
 )
 
-// unit is how many of one of Go's units something is.
+// unit is a multiple of a unit that time.ParseDuration knows.
 type unit struct {
 	count time.Duration
 	name  string
 }
 
-// units are what may follow a number.
 var units = map[string]unit{
 	"ns": {1, "ns"}, "us": {1, "us"}, "µs": {1, "us"}, "μs": {1, "us"}, "ms": {1, "ms"},
 	"s": {1, "s"}, "sec": {1, "s"}, "secs": {1, "s"}, "second": {1, "s"}, "seconds": {1, "s"},
@@ -24,17 +23,17 @@ var units = map[string]unit{
 	"w": {7 * 24, "h"}, "week": {7 * 24, "h"}, "weeks": {7 * 24, "h"},
 }
 
-const unitsToWrite = "write ms, s, m, h or d, such as 1m30s"
+const unitAdvice = "write ms, s, m, h or d, such as 1m30s"
 
-// longestDuration bounds the text of a duration, in bytes.
-const longestDuration = 100
+// maxDurationText is the maximum length of a duration's text, in bytes.
+const maxDurationText = 100
 
-// Duration reads a number and its unit, or several: 250ms, 30s, 1m30s, 1.5h, 7d. Only 0
-// needs no unit. It takes all that [time.ParseDuration] takes. An error is a sentence
-// about the duration.
+// Duration parses one or more numbers with units, such as 250ms, 1m30s, 1.5h or 7d. Only 0 needs no
+// unit. It accepts the syntax of [time.ParseDuration] and more units. Its errors are worded to
+// follow the name and value of an option.
 func Duration(text string) (time.Duration, error) {
 	rest := Word(text)
-	if rest == "" || len(rest) > longestDuration {
+	if rest == "" || len(rest) > maxDurationText {
 		return 0, errNoDuration
 	}
 	if number, err := strconv.ParseFloat(rest, 64); err == nil && number != 0 && isDigit(rest[len(rest)-1]) {
@@ -74,33 +73,33 @@ var (
 	errTooLong    = errors.New("it is too long; write at most 290 years")
 )
 
-// durationPart reads one number and its unit, and returns what follows.
+// durationPart parses one number and its unit, and returns the remaining text.
 func durationPart(text string) (part time.Duration, rest string, err error) {
-	behind := strings.TrimLeft(text, "0123456789.")
-	number := text[:len(text)-len(behind)]
-	behind = strings.TrimLeft(behind, " ")
-	end := strings.IndexAny(behind, "0123456789. ,+-")
+	after := strings.TrimLeft(text, "0123456789.")
+	number := text[:len(text)-len(after)]
+	after = strings.TrimLeft(after, " ")
+	end := strings.IndexAny(after, "0123456789. ,+-")
 	if end < 0 {
-		end = len(behind)
+		end = len(after)
 	}
-	word, rest := behind[:end], behind[end:]
+	word, rest := after[:end], after[end:]
 	u, known := units[word]
 	switch {
 	case number == "":
 		return 0, "", errNoDuration
-	case strings.HasPrefix(behind, ","):
+	case strings.HasPrefix(after, ","):
 		return 0, "", errors.New("it has a comma in it; write a point, such as 1.5h")
 	case word == "":
 		return 0, "", fmt.Errorf("%s needs a unit: write %ss for seconds", number, number)
 	case !known:
-		return 0, "", fmt.Errorf("there is no unit %q; %s", word, unitsToWrite)
+		return 0, "", fmt.Errorf("there is no unit %q; %s", word, unitAdvice)
 	}
 	one, err := time.ParseDuration(number + u.name)
 	if err != nil && strings.Count(number, ".") <= 1 && number != "." {
 		return 0, "", errTooLong
 	}
 	if err != nil {
-		return 0, "", fmt.Errorf("%q is no number; %s", number, unitsToWrite)
+		return 0, "", fmt.Errorf("%q is not a number; %s", number, unitAdvice)
 	}
 	if part = one * u.count; part/u.count != one {
 		return 0, "", errTooLong

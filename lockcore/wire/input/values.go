@@ -7,11 +7,11 @@ import (
 	"unicode/utf16"
 )
 
-// Value returns a value, such as a secret or a path, from a text that may have more around
-// it: white space, quotation marks, or the line of an environment file or a script, name=….
-// The file may have other lines, and be in UTF-16, as Windows writes it.
+// Value extracts a secret, path or similar value from text. It removes surrounding white space and
+// quotes. If text is an environment file or a script with a line name=value, it returns that value.
+// The text may be UTF-16, as Windows writes it.
 func Value(name, text string) string {
-	text = decoded(text)
+	text = decodeFile(text)
 	line := regexp.MustCompile(`(?im)^[\s\x{FEFF}]*(?:export\s+|set\s+|\$env:)?` + regexp.QuoteMeta(name) + `(?:[ \t]*[=:]|[ \t])(.*)$`)
 	if found := line.FindStringSubmatch(text); found != nil {
 		text = found[1]
@@ -19,13 +19,12 @@ func Value(name, text string) string {
 	return unquote(trim(text))
 }
 
-// decoded returns a text in UTF-8, with LF at the ends of its lines, that may be in UTF-16
-// with its mark at the begin.
-func decoded(text string) string {
-	return strings.ReplaceAll(strings.ReplaceAll(inUTF8(text), "\r\n", "\n"), "\r", "\n")
+// decodeFile converts UTF-16 with a byte order mark to UTF-8, and all line endings to LF.
+func decodeFile(text string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(toUTF8(text), "\r\n", "\n"), "\r", "\n")
 }
 
-func inUTF8(text string) string {
+func toUTF8(text string) string {
 	var order binary.ByteOrder = binary.LittleEndian
 	switch {
 	case strings.HasPrefix(text, "\xfe\xff"):

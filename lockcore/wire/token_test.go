@@ -12,9 +12,8 @@ import (
 	"testing"
 )
 
-// exactNumbers are the 64-bit numbers that logs and answers have as JSON numbers: none of
-// them gets to 2^53, from where on jq and browsers round. A generation has 33 bits, the
-// others count what happened since a start.
+// exactNumbers are the 64-bit fields that may be JSON numbers. They stay below 2^53, where jq and
+// browsers start to round. A generation has 33 bits, and the others count events since the start.
 var exactNumbers = regexp.MustCompile(`^(its_|last_)?generation$|^(granted|released|forced|expired|timed_out|refused|lag|count)$`)
 
 var (
@@ -24,8 +23,7 @@ var (
 	jsonTag    = regexp.MustCompile(`json:"([^",]*)([^"]*)"`)
 )
 
-// TestTokensAreStringsInLogsAndJSON goes through all code that is shipped, so that a new
-// log line or field cannot have a token that its readers round.
+// This test scans all non-test code, so that no new log line or JSON field has a token as a number.
 func TestTokensAreStringsInLogsAndJSON(t *testing.T) {
 	if testing.Short() {
 		t.Skip("parses the whole module")
@@ -45,7 +43,7 @@ func TestTokensAreStringsInLogsAndJSON(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		// What nodes send each other is read by Go alone.
+		// Only Go reads the JSON between nodes.
 		betweenNodes := strings.HasPrefix(name, "replication/")
 		ast.Inspect(file, func(n ast.Node) bool {
 			rounded := ""
@@ -67,19 +65,19 @@ func TestTokensAreStringsInLogsAndJSON(t *testing.T) {
 		return nil
 	})
 	if err != nil || seen < 1000 {
-		t.Fatalf("%d calls were looked at: %v", seen, err)
+		t.Fatalf("inspected %d calls with error %v, want at least 1000 and nil", seen, err)
 	}
 }
 
-// loggedNumber returns what a call logs as a number that may be rounded.
+// loggedNumber returns the name of a number in a log call that readers may round, or "".
 func loggedNumber(call *ast.CallExpr) string {
-	method, is := call.Fun.(*ast.SelectorExpr)
-	if !is || len(call.Args) == 0 {
+	method, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok || len(call.Args) == 0 {
 		return ""
 	}
-	if pkg, is := method.X.(*ast.Ident); is && (pkg.Name == "zap" || pkg.Name == "slog") && bigFields.MatchString(method.Sel.Name) {
+	if pkg, ok := method.X.(*ast.Ident); ok && (pkg.Name == "zap" || pkg.Name == "slog") && bigFields.MatchString(method.Sel.Name) {
 		name := "a field"
-		if literal, is := call.Args[0].(*ast.BasicLit); is {
+		if literal, ok := call.Args[0].(*ast.BasicLit); ok {
 			name = strings.Trim(literal.Value, `"`)
 		}
 		if !exactNumbers.MatchString(name) {
@@ -102,7 +100,7 @@ func bareToken(arg ast.Expr) (name string) {
 	ast.Inspect(arg, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.CallExpr:
-			if f, is := n.Fun.(*ast.SelectorExpr); is && f.Sel.Name == "FormatToken" {
+			if f, ok := n.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "FormatToken" {
 				return false
 			}
 		case *ast.Ident:
@@ -121,11 +119,11 @@ func fieldNumber(field *ast.Field) string {
 		return ""
 	}
 	kind := field.Type
-	if pointer, is := kind.(*ast.StarExpr); is {
+	if pointer, ok := kind.(*ast.StarExpr); ok {
 		kind = pointer.X
 	}
 	tag := jsonTag.FindStringSubmatch(field.Tag.Value)
-	if named, is := kind.(*ast.Ident); !is || named.Name != "uint64" || tag == nil ||
+	if named, ok := kind.(*ast.Ident); !ok || named.Name != "uint64" || tag == nil ||
 		strings.Contains(tag[2], ",string") || exactNumbers.MatchString(tag[1]) {
 		return ""
 	}

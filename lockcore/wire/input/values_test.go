@@ -1,0 +1,29 @@
+package input
+
+import (
+	"testing"
+	"unicode/utf16"
+)
+
+func TestValueExtractsSecret(t *testing.T) {
+	t.Parallel()
+	const secret = "SBQMZ3XUVYEPNKMZ5O2J4YTI4A=="
+	windows := string([]byte{0xff, 0xfe})
+	for _, unit := range utf16.Encode([]rune("LOCK_X=" + secret + "\r\n")) {
+		windows += string([]byte{byte(unit), byte(unit >> 8)})
+	}
+	for _, text := range []string{
+		secret, secret + "\n", " " + secret + "\r\n", "\ufeff" + secret, `"` + secret + `"`, "“" + secret + "”", "'" + secret + "'\n", secret + "\u200b\u00a0",
+		"LOCK_X=" + secret, "LOCK_X=" + secret + "\ntoken_sha256 abc\n", "export LOCK_X='" + secret + "'\r\n", "\ufeffLOCK_X=\"" + secret + "\"", "LOCK_X: " + secret,
+		"# a comment\nLOCK_ADDR=a:1\nLOCK_X = " + secret + "\n", `$env:LOCK_X="` + secret + `"`, "LOCK_X " + secret, "# a comment\rlock_x=" + secret + "\r", windows,
+	} {
+		if got := Value("LOCK_X", text); got != secret {
+			t.Errorf("Value(%q) = %q, want the secret", text, got)
+		}
+	}
+	for _, text := range []string{"LOCK_XY=" + secret, "a b", `a"b"`, `"a`, "", `"`} {
+		if got := Value("LOCK_X", text); got != text {
+			t.Errorf("Value(%q) = %q, want it unchanged", text, got)
+		}
+	}
+}
