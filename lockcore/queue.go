@@ -30,11 +30,11 @@ func (q *queue) size() int { return q.connected() + q.disconnected }
 
 // front returns the first connected waiter, or nil.
 func (q *queue) front() *waiter {
-	back := q.reconnected.first()
-	if back == nil || q.first != nil && q.first.arrival < back.seq {
+	resumed := q.reconnected.first()
+	if resumed == nil || q.first != nil && q.first.arrival < resumed.seq {
 		return q.first
 	}
-	return back.item
+	return resumed.item
 }
 
 // append adds a waiter that arrived after all others.
@@ -117,8 +117,8 @@ func (q *queue) head(n int) []*waiter {
 	for w := q.first; w != nil && len(all) < n; w = w.next {
 		all = append(all, w)
 	}
-	for _, back := range q.reconnected.heap {
-		all = append(all, back.item)
+	for _, resumed := range q.reconnected.heap {
+		all = append(all, resumed.item)
 	}
 	for w := q.firstDisconnected; w != nil; w = w.next {
 		all = append(all, w)

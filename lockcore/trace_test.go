@@ -100,7 +100,7 @@ func (r *trace) drained() error {
 		r.assert(false, "no-leak: %v never ended", a)
 	}
 	for key := range r.holders {
-		r.assert(false, "no-leak: %s is held for ever", key)
+		r.assert(false, "no-leak: %s is held forever", key)
 	}
 	return r.err
 }
