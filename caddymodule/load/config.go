@@ -8,33 +8,32 @@ import (
 	"time"
 )
 
-// DefaultLease is long enough for a slow network and short enough for what a
-// killed run leaves behind.
+// DefaultLease is long enough for a slow network, and short enough that the locks of a killed run
+// expire soon.
 const DefaultLease = 30 * time.Second
 
-// Config says what Run does.
+// Config configures [Run].
 type Config struct {
-	// Dial opens a connection to the active node. Its context is Run's, so it sets
-	// a time limit of its own.
-	Dial func(ctx context.Context) (net.Conn, error)
-	// Workload is what is done.
+	// Dial opens a connection to the active node. It receives Run's context, so it must apply its
+	// own timeout.
+	Dial     func(ctx context.Context) (net.Conn, error)
 	Workload Workload
-	// Duration is how long new pairs are begun, above 0. Opening the connections
-	// before, and ending the last pairs after it, takes a little longer.
+	// Duration is how long new pairs are started. It must be positive. Connecting and finishing the
+	// last pairs take extra time.
 	Duration time.Duration
-	// Lease is that of every acquire, at least a millisecond; 0 means DefaultLease.
-	// The server must allow it.
+	// Lease is the lease of every acquire. It must be at least 1ms and allowed by the server. Zero
+	// means DefaultLease.
 	Lease time.Duration
-	// ReadGrant, if set, is that of every lane.
+	// ReadGrant is passed to every connection. See [ConnConfig.ReadGrant].
 	ReadGrant func(text []byte) (token []byte, ok bool)
-	// Progress, if set, is called about once a second until the run ends, on Run's
-	// goroutine. It should be quick: meanwhile Run does not see its context end.
+	// Progress, if set, is called about once a second on Run's goroutine. It must be quick, because
+	// Run does not notice a cancelled context during the call.
 	Progress func(Progress)
 }
 
 func (c *Config) check() error {
 	if c.Dial == nil {
-		return errors.New("nothing to dial with")
+		return errors.New("no Dial function is set")
 	}
 	if c.Duration <= 0 {
 		return fmt.Errorf("the duration must be above 0, not %s", c.Duration)
@@ -45,7 +44,6 @@ func (c *Config) check() error {
 	return c.Workload.check()
 }
 
-// withDefaults returns a copy.
 func (c Config) withDefaults() Config {
 	if c.Lease == 0 {
 		c.Lease = DefaultLease

@@ -8,33 +8,33 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Contest is what the lanes that want one key know together.
+// Contest is the shared state of the connections that contend for one key.
 type Contest struct {
 	stopped  atomic.Bool
 	held     atomic.Bool
-	last     token        // of the last grant to anybody; belongs to who has set held
-	released atomic.Int64 // when the last release was sent, since epoch; 0: none
+	last     token        // token of the latest grant; guarded by held
+	released atomic.Int64 // when the latest release was sent, since epoch, or 0
 }
 
-// Stop lets every lane end with the pair it is in.
+// Stop makes every connection end after its current pair.
 func (c *Contest) Stop() { c.stopped.Store(true) }
 
-// Contender is the plan of one lane in a contest: it acquires a key and releases
-// it when it is granted, until the contest is stopped, at least once. Its units
-// are handovers. A lane has its own, and one slot.
+// Contender is the script of one connection in a contest. It acquires and releases the key until
+// the contest is stopped, and at least once. Its units are handovers. Each connection needs its own
+// Contender and must have one slot.
 type Contender struct {
 	contest *Contest
 	gaps    Histogram
 }
 
-// NewContender returns the plan for one more lane.
+// NewContender returns the script for one more connection.
 func (c *Contest) NewContender() *Contender { return &Contender{contest: c} }
 
-// Gaps returns the times from a release sent, by anybody, to this lane's next
-// grant read. It may be read when the lane's Run has returned.
+// Gaps returns the times from sending a release on any connection to reading the next grant on this
+// one. Read it only after the connection's Run has returned.
 func (p *Contender) Gaps() *Histogram { return &p.gaps }
 
-// Next implements Plan.
+// Next implements [Script].
 func (p *Contender) Next(l *Lane, s *Slot) error {
 	switch s.Answered() {
 	case wire.OpAcquire:
@@ -42,7 +42,7 @@ func (p *Contender) Next(l *Lane, s *Slot) error {
 	case wire.OpRelease:
 		l.Count()
 	}
-	if s.Answered() == resting || !p.contest.stopped.Load() {
+	if s.Answered() == noOp || !p.contest.stopped.Load() {
 		l.Acquire(s)
 	}
 	return nil

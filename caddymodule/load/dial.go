@@ -8,9 +8,8 @@ import (
 	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
-// Dial connects to a server, with TLS if config is not nil. Where there are event loops, one
-// runs the lane of the connection then: a load that shares its cores with the server leaves it
-// more of them.
+// Dial connects to a server, with TLS if config is not nil. It moves the connection to an event
+// loop where possible, which leaves more CPU to a server on the same machine.
 func Dial(ctx context.Context, network, addr string, config *tls.Config) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {

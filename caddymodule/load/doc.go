@@ -1,38 +1,33 @@
-// Package load puts load on a lock server with bare protocol lines and measures
-// what comes of it: what a server can do when no client library is in between.
+// Package load generates load on a lock server and measures throughput and latency. It writes raw
+// protocol lines, so the results show the server without a client library.
 //
 //	workload, err := load.ParseWorkload("8x64")
 //	result, err := load.Run(ctx, load.Config{Dial: dial, Workload: workload, Duration: 10 * time.Second})
 //
 // # Vocabulary
 //
-//   - pair: an acquire and the release of what it was granted; in a contended
-//     workload a pair is a handover.
-//   - lane: a connection, and what both writes and reads it: an event loop for all lanes,
-//     or a goroutine for each.
-//   - slot: one request in flight on a lane, time and again, always about its
-//     own key.
-//   - plan: what a slot sends next when it was answered.
+//   - pair: an acquire and its release. In a contended workload, a pair is a handover.
+//   - [Conn]: one connection, driven by a shared event loop or by its own goroutine.
+//   - [Slot]: a sequence of requests for one key on a connection, with one in flight at a time.
+//   - [Script]: chooses a slot's next request after each reply.
 //
 // # How it works
 //
-//	Run ── Workload ──► Plan ──► Lane ──── lines ────► server
-//	 ▲                   ▲        │  ◄─── replies ───
-//	 │                   └─ Slot ─┘
+//	Run ── Workload ──► Script ──► Conn ─── requests ───► server
+//	 ▲                    ▲         │  ◄─── replies ────
+//	 │                    └─ Slot ──┘
 //	 └── Progress, Result: pairs, Histogram
 //
-// Most programs need Run alone. Lanes and plans are public for benchmarks that
-// send something else, or to something else.
+// Most programs need only [Run]. Conn and Script are exported for benchmarks with other request
+// patterns or other servers.
 //
 // # Invariants
 //
-//  1. A unit is counted only after each of its replies was held against its
-//     request: the op, the key, and the token, which is greater than any that
-//     the connection was granted before. A contended key has one holder at a time,
-//     and its tokens grow over all connections.
-//  2. A run uses only keys that start with "bench/" and a random part of its own.
-//  3. A lane that was stopped, or refused something, acquires nothing more and
-//     gives back what it has. What a connection that broke had acquired is held
-//     until its lease ends.
-//  4. When Run has returned, its goroutines and connections are gone.
+//  1. A unit is counted only after the op, key and token of its replies have been checked. Tokens
+//     must grow on each connection. A contended key must have one holder at a time, and its tokens
+//     must grow across connections.
+//  2. A run uses only keys that start with "bench/" and a random string.
+//  3. After a stop or a rejected request, a connection releases its locks and acquires no more.
+//     The locks of a broken connection stay held until their leases expire.
+//  4. Run ends its goroutines and closes its connections before it returns.
 package load

@@ -6,7 +6,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// RefusedError says that the server refused a request.
+// RefusedError is returned when the server rejects a request.
 type RefusedError struct {
 	Op   wire.Op // wire.OpAcquire or wire.OpRelease
 	Code wire.Code
@@ -27,14 +27,14 @@ func verb(op wire.Op) string {
 	return "acquire"
 }
 
-// MovedError says that the server is not the active node, or not any more.
+// MovedError is returned when the server redirects to another node.
 type MovedError struct {
-	// Addr is that of the active node, as the server calls it.
+	// Addr is the advertised address of the active node.
 	Addr string
 }
 
 func (e *MovedError) Error() string {
-	return "the server says that the active node is " + e.Addr
+	return "redirected to the active node " + e.Addr
 }
 
 func refusal(r *wire.Reply) error {

@@ -20,14 +20,14 @@ type Histogram struct {
 	max    time.Duration
 }
 
-// Add counts a duration; one below 0 counts as 0.
+// Add records a duration. A negative one is recorded as 0.
 func (h *Histogram) Add(d time.Duration) {
 	h.counts[bucketOf(d)]++
 	h.total++
 	h.max = max(h.max, d)
 }
 
-// Merge adds what another histogram has counted.
+// Merge adds the counts of other to h.
 func (h *Histogram) Merge(other *Histogram) {
 	for i, n := range other.counts {
 		h.counts[i] += n
@@ -36,11 +36,10 @@ func (h *Histogram) Merge(other *Histogram) {
 	h.max = max(h.max, other.max)
 }
 
-// Max returns the longest duration, exactly; 0 if there was none.
+// Max returns the exact maximum, or 0 if h is empty.
 func (h *Histogram) Max() time.Duration { return h.max }
 
-// Quantile returns the duration that a share q of all, from 0 to 1, is not above;
-// 0 if there was none.
+// Quantile returns the q-quantile for q from 0 to 1, or 0 if h is empty.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	rank := uint64(q * float64(h.total))
 	for i, n := range h.counts {
@@ -52,8 +51,8 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	return h.max
 }
 
-// bucketOf: durations below 2^stepBits have a bucket each. From there on a
-// bucket's number is the octave, then the stepBits below the leading bit.
+// bucketOf returns the bucket index for d. Durations below 2^stepBits have a bucket each. Above
+// that, the index consists of the octave and the stepBits bits after the leading one.
 func bucketOf(d time.Duration) int {
 	n := uint64(max(d, 0))
 	octave := max(bits.Len64(n)-1-stepBits, 0)

@@ -30,7 +30,7 @@ func TestHistogramBucketsHoldTheirMiddle(t *testing.T) {
 
 func TestHistogramQuantilesDoNotExceedTheMax(t *testing.T) {
 	t.Parallel()
-	const longest = 1<<20 + 1 // the least of its bucket
+	const longest = 1<<20 + 1 // near the lower edge of its bucket
 	var h, merged Histogram
 	h.Add(longest)
 	merged.Merge(&h)
@@ -44,10 +44,10 @@ func TestHistogramQuantilesDoNotExceedTheMax(t *testing.T) {
 	}
 }
 
-func TestAnEmptyHistogramSaysZero(t *testing.T) {
+func TestEmptyHistogramReturnsZero(t *testing.T) {
 	t.Parallel()
 	var h Histogram
 	if h.Quantile(0.5) != 0 || h.Quantile(1) != 0 || h.Max() != 0 {
-		t.Errorf("median %v, all %v, longest %v of nothing", h.Quantile(0.5), h.Quantile(1), h.Max())
+		t.Errorf("got median %v, 1-quantile %v, max %v; want 0", h.Quantile(0.5), h.Quantile(1), h.Max())
 	}
 }

@@ -1,25 +1,24 @@
 package load
 
-// A key is a prefix, then the number of a lane, a round and a slot:
-// "0007/0000042/063". A slot's first round is 0; plans that need ever new keys
-// count it up.
+// A key is a prefix followed by the connection, round and slot numbers: "0007/0000042/063". The
+// round starts at 0. Scripts that need fresh keys increment it.
 const (
-	laneDigits, roundDigits, slotDigits = 4, 7, 3
+	connDigits, roundDigits, slotDigits = 4, 7, 3
 
-	// KeyLength is that of a key without a prefix.
-	KeyLength = laneDigits + 1 + roundDigits + 1 + slotDigits
+	// KeyLength is the length of a key without its prefix.
+	KeyLength = connDigits + 1 + roundDigits + 1 + slotDigits
 
-	// MaxLanes is how many lanes have keys of their own.
+	// MaxLanes is the number of connections that can have distinct keys.
 	MaxLanes = 10_000
-	// MaxSlots is how many slots of a lane have keys.
+	// MaxSlots is the maximum number of slots on a connection.
 	MaxSlots = 1000
 )
 
-func newKey(prefix string, lane, slot int) []byte {
+func newKey(prefix string, conn, slot int) []byte {
 	key := make([]byte, len(prefix)+KeyLength)
 	suffix := key[copy(key, prefix):]
-	suffix[laneDigits], suffix[KeyLength-slotDigits-1] = '/', '/'
-	putDecimal(suffix[:laneDigits], lane)
+	suffix[connDigits], suffix[KeyLength-slotDigits-1] = '/', '/'
+	putDecimal(suffix[:connDigits], conn)
 	setRound(key, 0)
 	putDecimal(suffix[KeyLength-slotDigits:], slot)
 	return key
@@ -30,7 +29,7 @@ func setRound(key []byte, round int) {
 	putDecimal(key[end-roundDigits:end], round)
 }
 
-// slotOfKey returns something that is no slot for what is no key.
+// slotOfKey returns the slot number in key. The result is arbitrary for a malformed key.
 func slotOfKey(key []byte) int {
 	slot := 0
 	for _, c := range key[len(key)-slotDigits:] {
@@ -39,7 +38,7 @@ func slotOfKey(key []byte) int {
 	return slot
 }
 
-// putDecimal fills digits with the last ones of n.
+// putDecimal fills digits with the low decimal digits of n.
 func putDecimal(digits []byte, n int) {
 	for i := len(digits) - 1; i >= 0; i-- {
 		digits[i] = byte('0' + n%10)

@@ -2,36 +2,36 @@ package load
 
 import "time"
 
-// Progress is how far a run is.
+// Progress is an interim report of a run.
 type Progress struct {
 	// Elapsed is the time since the first request.
 	Elapsed time.Duration
-	// Pairs is how many were completed until now.
+	// Pairs is the number of pairs completed so far.
 	Pairs int64
-	// Rate is in pairs a second, since the Progress before.
+	// Rate is the pairs per second since the previous report.
 	Rate float64
 }
 
-// Result is what a run has measured.
+// Result holds the measurements of a run.
 type Result struct {
 	Workload Workload
-	// Pairs is how many were completed, each with every reply as it had to be.
+	// Pairs is the number of pairs completed with correct replies.
 	Pairs int64
 	// Elapsed is the time from the first request to the last reply.
 	Elapsed time.Duration
-	// Fewest and Most are the pairs of a single connection: how evenly the server
-	// serves them.
+	// Fewest and Most are the lowest and highest pair counts of a connection. They show how fair
+	// the server is.
 	Fewest, Most int64
-	// Latency is that of single requests; in contended workloads it is the time
-	// from sending a release to reading the next grant.
+	// Latency is measured per request. In contended workloads it is the time from sending a release
+	// to reading the next grant.
 	Latency Latency
 }
 
-// Rate returns pairs a second.
+// Rate returns the pairs per second.
 func (r *Result) Rate() float64 { return rate(r.Pairs, r.Elapsed) }
 
-// Latency is given by percentiles, each off by at most 6%, but for Max, which is
-// exact. All are 0 if nothing was measured.
+// Latency holds percentiles, accurate to 6%, and the exact maximum. All are 0 if nothing was
+// measured.
 type Latency struct{ P50, P90, P99, P999, Max time.Duration }
 
 func latencyOf(h *Histogram) Latency {

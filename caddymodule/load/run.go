@@ -9,34 +9,31 @@ import (
 
 const (
 	progressInterval = time.Second
-	// drainTimeout is how long what is in flight may take after the end.
+	// drainTimeout is how long requests in flight may take after the run ends.
 	drainTimeout = 10 * time.Second
-	// failedDrainTimeout is the same once a connection has failed. It is short
-	// because the others may wait for a key that was lost with it.
+	// failedDrainTimeout replaces drainTimeout after a connection has failed. It is short because
+	// the other connections may be waiting for a key that the failed one holds.
 	failedDrainTimeout = 2 * time.Second
-	// randomChars of a run's keys have 20 random bits. With them a key is as long as most that
-	// people choose: 26 bytes.
+	// randomChars gives a run's keys 20 random bits, and a typical length of 26 bytes.
 	randomChars = 4
 )
 
-// Run opens the connections of a workload, keeps it up for a time and measures
-// it. Every reply is checked; the first one that is wrong, refuses something
-// (RefusedError, MovedError), or does not come because its connection broke, ends
-// the run with an error that names the connection.
+// Run opens a workload's connections, runs it for c.Duration and returns the measurements. A wrong
+// reply, a [RefusedError], a [MovedError] or a broken connection ends the run with an error that
+// names the connection.
 //
-// If ctx ends, no new pair is begun, everything that is held is released, and
-// the error matches that of ctx (context.Cause). With every error once the
-// connections were open, the result holds what was completed until then.
+// If ctx ends, Run starts no new pairs, releases its locks and returns an error that wraps the
+// context's cause. Once the connections are open, every error comes with the partial result.
 //
-// Run returns within 10 seconds of the end of Duration or ctx, and within 2 of a
-// failure, as long as Dial keeps to its context. What it could not release until then is held until its
-// lease ends, under a key that nobody else uses. Several runs may go on at once.
+// Run returns within 10 seconds after Duration or ctx ends, and within 2 seconds after a failure,
+// provided that Dial honours its context. Locks that it could not release expire with their leases.
+// Each run has its own keys, so runs may overlap.
 func Run(ctx context.Context, c Config) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, fmt.Errorf("starting the load: %w", err)
 	}
 	c = c.withDefaults()
-	r := &run{config: c, lanes: make([]*Lane, 0, c.Workload.lanes())}
+	r := &run{config: c, conns: make([]*Lane, 0, c.Workload.totalConns())}
 	defer r.close()
 	if err := r.open(ctx); err != nil {
 		return Result{}, err
@@ -46,32 +43,32 @@ func Run(ctx context.Context, c Config) (Result, error) {
 
 // run is one call of Run.
 type run struct {
-	config Config
-	lanes  []*Lane
-	plans  plans
-	begin  time.Time
-	ended  chan outcome
-	before Progress
+	config       Config
+	conns        []*Lane
+	scripts      scripts
+	begin        time.Time
+	ended        chan outcome
+	lastProgress Progress
 }
 
-// outcome is how a lane ended.
+// outcome is the result of one connection's Run.
 type outcome struct {
-	lane int
+	conn int
 	err  error
 }
 
 func (r *run) open(ctx context.Context) error {
 	prefix := "bench/" + rand.Text()[:randomChars]
-	connections := r.config.Workload.lanes()
+	connections := r.config.Workload.totalConns()
 	for i := range connections {
-		if err := r.openLane(ctx, i, prefix); err != nil {
+		if err := r.openConn(ctx, i, prefix); err != nil {
 			return fmt.Errorf("opening connection %d of %d: %w", i+1, connections, err)
 		}
 	}
 	return nil
 }
 
-func (r *run) openLane(ctx context.Context, i int, prefix string) error {
+func (r *run) openConn(ctx context.Context, i int, prefix string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -79,8 +76,8 @@ func (r *run) openLane(ctx context.Context, i int, prefix string) error {
 	if err != nil {
 		return err
 	}
-	lane, err := NewLane(conn, LaneConfig{
-		Number:    r.config.Workload.laneNumber(i),
+	c, err := NewLane(conn, LaneConfig{
+		Number:    r.config.Workload.keyNumber(i),
 		Slots:     r.config.Workload.InFlight,
 		Prefix:    prefix,
 		Lease:     r.config.Lease,
@@ -90,29 +87,29 @@ func (r *run) openLane(ctx context.Context, i int, prefix string) error {
 		_ = conn.Close()
 		return err
 	}
-	r.lanes = append(r.lanes, lane)
+	r.conns = append(r.conns, c)
 	return nil
 }
 
 func (r *run) close() {
-	for _, lane := range r.lanes {
-		_ = lane.conn.Close()
+	for _, conn := range r.conns {
+		_ = conn.conn.Close()
 	}
 }
 
 func (r *run) measure(ctx context.Context) (Result, error) {
-	r.plans = newPlans(r.config.Workload)
-	r.ended = make(chan outcome, len(r.lanes))
+	r.scripts = newScripts(r.config.Workload)
+	r.ended = make(chan outcome, len(r.conns))
 	r.begin = time.Now()
-	for i, lane := range r.lanes {
-		go func() { r.ended <- outcome{i, lane.Run(r.plans.of[i])} }()
+	for i, conn := range r.conns {
+		go func() { r.ended <- outcome{i, conn.Run(r.scripts.byConn[i])} }()
 	}
 	err := r.supervise(ctx)
 	return r.result(), err
 }
 
-// supervise returns when all lanes have ended. What comes first, the end or ctx,
-// is the end; a failure shortens what is left of the time to drain.
+// supervise waits for all connections to finish. It stops them when Duration or ctx ends. A failure
+// shortens the remaining time to drain.
 func (r *run) supervise(ctx context.Context) error {
 	end, ticks := time.NewTimer(r.config.Duration), time.NewTicker(progressInterval)
 	defer end.Stop()
@@ -123,12 +120,12 @@ func (r *run) supervise(ctx context.Context) error {
 		r.stop(limit)
 	}
 	var early, failure error
-	for running := len(r.lanes); running > 0; {
+	for running := len(r.conns); running > 0; {
 		select {
 		case o := <-r.ended:
 			running--
 			if o.err != nil && failure == nil {
-				failure = r.named(o)
+				failure = r.connError(o)
 				stop(failedDrainTimeout)
 			}
 		case <-ending:
@@ -140,11 +137,11 @@ func (r *run) supervise(ctx context.Context) error {
 			r.progress()
 		}
 	}
-	return both(early, failure)
+	return joinInOrder(early, failure)
 }
 
-// both is one sentence of what happened first and then.
-func both(early, failure error) error {
+// joinInOrder combines two errors, either of which may be nil, on one line.
+func joinInOrder(early, failure error) error {
 	switch {
 	case early == nil:
 		return failure
@@ -155,35 +152,35 @@ func both(early, failure error) error {
 	}
 }
 
-// named says which connection it was.
-func (r *run) named(o outcome) error {
-	conn := r.lanes[o.lane].conn
-	return fmt.Errorf("connection %d of %d, %s: %w", o.lane+1, len(r.lanes), conn.RemoteAddr(), o.err)
+// connError adds the connection's number and address to its error.
+func (r *run) connError(o outcome) error {
+	conn := r.conns[o.conn].conn
+	return fmt.Errorf("connection %d of %d, %s: %w", o.conn+1, len(r.conns), conn.RemoteAddr(), o.err)
 }
 
-// stop lets the lanes end with the pairs they are in, within a time.
+// stop gives the connections limit to finish their current pairs.
 func (r *run) stop(limit time.Duration) {
-	r.plans.stop()
+	r.scripts.stop()
 	deadline := time.Now().Add(limit)
-	for _, lane := range r.lanes {
-		_ = lane.conn.SetDeadline(deadline)
+	for _, conn := range r.conns {
+		_ = conn.conn.SetDeadline(deadline)
 	}
 }
 
 func (r *run) progress() {
 	p := Progress{Elapsed: time.Since(r.begin)}
-	for _, lane := range r.lanes {
-		p.Pairs += lane.Units()
+	for _, conn := range r.conns {
+		p.Pairs += conn.Units()
 	}
-	p.Rate = rate(p.Pairs-r.before.Pairs, p.Elapsed-r.before.Elapsed)
-	r.before = p
+	p.Rate = rate(p.Pairs-r.lastProgress.Pairs, p.Elapsed-r.lastProgress.Elapsed)
+	r.lastProgress = p
 	r.config.Progress(p)
 }
 
 func (r *run) result() Result {
-	result := Result{Workload: r.config.Workload, Elapsed: time.Since(r.begin), Fewest: r.lanes[0].Units()}
-	for _, lane := range r.lanes {
-		units := lane.Units()
+	result := Result{Workload: r.config.Workload, Elapsed: time.Since(r.begin), Fewest: r.conns[0].Units()}
+	for _, conn := range r.conns {
+		units := conn.Units()
 		result.Pairs += units
 		result.Fewest, result.Most = min(result.Fewest, units), max(result.Most, units)
 	}
@@ -193,29 +190,29 @@ func (r *run) result() Result {
 
 func (r *run) latency() *Histogram {
 	var all Histogram
-	for i, lane := range r.lanes {
-		if contender, ok := r.plans.of[i].(*Contender); ok {
+	for i, conn := range r.conns {
+		if contender, ok := r.scripts.byConn[i].(*Contender); ok {
 			all.Merge(contender.Gaps())
 		} else {
-			all.Merge(lane.Latency())
+			all.Merge(conn.Latency())
 		}
 	}
 	return &all
 }
 
-// plans are those of a workload's lanes.
-type plans struct {
-	of   []Plan
-	stop func()
+// scripts holds the script of each connection.
+type scripts struct {
+	byConn []Plan
+	stop   func()
 }
 
-func newPlans(w Workload) plans {
-	p := plans{of: make([]Plan, w.lanes())}
+func newScripts(w Workload) scripts {
+	p := scripts{byConn: make([]Plan, w.totalConns())}
 	pairs, contests := &Pairs{}, make([]Contest, max(w.Keys, 1))
-	for i := range p.of {
-		p.of[i] = pairs
+	for i := range p.byConn {
+		p.byConn[i] = pairs
 		if w.Contended {
-			p.of[i] = contests[w.laneNumber(i)].NewContender()
+			p.byConn[i] = contests[w.keyNumber(i)].NewContender()
 		}
 	}
 	p.stop = func() {

@@ -14,7 +14,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// In a bubble, a goroutine that Run left behind fails the test.
+// These tests use synctest, so a goroutine that Run leaks fails them.
 
 func TestRunMeasuresPairs(t *testing.T) {
 	t.Parallel()
@@ -57,7 +57,7 @@ func TestRunMeasuresHandovers(t *testing.T) {
 	})
 }
 
-func TestRunSharesSeveralKeysOut(t *testing.T) {
+func TestRunSpreadsConnectionsOverContendedKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -70,7 +70,7 @@ func TestRunSharesSeveralKeysOut(t *testing.T) {
 			t.Errorf("%d handovers, want the server's %d; %d at least to each client", r.Pairs, want, r.Fewest)
 		}
 		if len(s.conns) != 15 || len(s.keys()) != 5 {
-			t.Errorf("%d connections want %d keys, want 15 and 5", len(s.conns), len(s.keys()))
+			t.Errorf("got %d connections and %d keys, want 15 and 5", len(s.conns), len(s.keys()))
 		}
 	})
 }
@@ -112,7 +112,7 @@ func TestRunReportsItsProgress(t *testing.T) {
 	})
 }
 
-func TestRunsHaveKeysOfTheirOwn(t *testing.T) {
+func TestRunsUseDistinctKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -139,7 +139,7 @@ func TestRunReleasesEverythingWhenItsContextEnds(t *testing.T) {
 				s := newServer(t)
 				r, err := Run(ctx, config(s, name))
 				if !errors.Is(err, context.DeadlineExceeded) {
-					t.Errorf("Run ended with %v", err)
+					t.Errorf("got %v, want the context's error", err)
 				}
 				s.checkAllReleased(t)
 				if r.Pairs == 0 || r.Pairs != int64(s.granted) || r.Elapsed >= runLength {
@@ -156,7 +156,7 @@ func TestRunDialsNothingOnceItsContextHasEnded(t *testing.T) {
 	cancel()
 	s := newServer(t)
 	if _, err := Run(ctx, config(s, "1x1")); !errors.Is(err, context.Canceled) {
-		t.Errorf("Run ended with %v", err)
+		t.Errorf("got %v, want the context's error", err)
 	}
 	if len(s.conns) > 0 {
 		t.Errorf("%d connections were opened", len(s.conns))
@@ -182,8 +182,8 @@ func TestRunEndsWithARefusal(t *testing.T) {
 	}
 }
 
-// After these, what the connection held cannot be given back on it.
-func TestRunEndsWithAConnectionThatIsOfNoUse(t *testing.T) {
+// After these replies, the connection cannot release its locks.
+func TestRunEndsOnUnusableConnection(t *testing.T) {
 	t.Parallel()
 	says := func(text string) func(error) bool {
 		return func(err error) bool { return strings.Contains(err.Error(), text) }
@@ -209,7 +209,7 @@ func TestRunEndsWithAConnectionThatIsOfNoUse(t *testing.T) {
 	}
 }
 
-func TestRunEndsWithANoticeThatTheActiveNodeMoved(t *testing.T) {
+func TestRunEndsOnRedirectNotice(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -221,14 +221,14 @@ func TestRunEndsWithANoticeThatTheActiveNodeMoved(t *testing.T) {
 		}
 		r, err := Run(t.Context(), config(s, "3x4"))
 		if err == nil || !isMoved(err) || r.Elapsed >= runLength {
-			t.Errorf("Run ended with %v after %s", err, r.Elapsed)
+			t.Errorf("Run: unexpected result %v after %s", err, r.Elapsed)
 		}
 		s.checkAllReleased(t)
 	})
 }
 
-// checkRunEnds gives one odd reply to a request of an op on connection 2 of 3.
-func checkRunEnds(t *testing.T, op, reply string, isIt func(error) bool, after func(*server, *testing.T)) {
+// checkRunEnds injects reply for one op request on connection 2 of 3, and checks Run's error.
+func checkRunEnds(t *testing.T, op, reply string, wantErr func(error) bool, after func(*server, *testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
 		odd := false
@@ -240,8 +240,8 @@ func checkRunEnds(t *testing.T, op, reply string, isIt func(error) bool, after f
 			return strings.ReplaceAll(reply, "<key>", keyOf(line))
 		}
 		r, err := Run(t.Context(), config(s, "3x4"))
-		if err == nil || !isIt(err) || !strings.Contains(err.Error(), "connection 2 of 3, pipe: ") {
-			t.Errorf("Run ended with %v", err)
+		if err == nil || !wantErr(err) || !strings.Contains(err.Error(), "connection 2 of 3, pipe: ") {
+			t.Errorf("Run: unexpected result %v", err)
 		}
 		if r.Pairs == 0 || r.Elapsed >= runLength {
 			t.Errorf("Run ended after %s with %d pairs", r.Elapsed, r.Pairs)
@@ -262,12 +262,11 @@ func isMoved(err error) bool {
 	return errors.As(err, &moved) && moved.Addr == "10.0.0.2:7301" && strings.Contains(err.Error(), moved.Addr)
 }
 
-// isBroken: writing may notice it before reading does.
+// isBroken reports whether err is a read or write on a closed connection.
 func isBroken(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) }
 
-// The key of a contest may be lost with the connection that held it. The others
-// must not wait for the end of its lease.
-func TestRunEndsThoughAContendedKeyIsLost(t *testing.T) {
+// If the holder's connection breaks, the other connections must not wait for its lease to expire.
+func TestRunEndsWhenContendedKeyIsLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -279,7 +278,7 @@ func TestRunEndsThoughAContendedKeyIsLost(t *testing.T) {
 		}
 		r, err := Run(t.Context(), config(s, "contended5"))
 		if err == nil || !strings.Contains(err.Error(), "connection 2 of 5") {
-			t.Errorf("Run ended with %v", err)
+			t.Errorf("Run: unexpected result %v", err)
 		}
 		if r.Elapsed > runLength {
 			t.Errorf("Run went on for %s", r.Elapsed)
@@ -287,19 +286,19 @@ func TestRunEndsThoughAContendedKeyIsLost(t *testing.T) {
 	})
 }
 
-func TestRunEndsThoughTheServerIsSilent(t *testing.T) {
+func TestRunEndsWhenServerIsSilent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
 		s.script = func(int, int, string) string { return ignore }
 		r, err := Run(t.Context(), config(s, "2x2"))
 		if !errors.Is(err, os.ErrDeadlineExceeded) || r.Pairs != 0 {
-			t.Errorf("Run ended with %v and %d pairs", err, r.Pairs)
+			t.Errorf("Run: unexpected result %v and %d pairs", err, r.Pairs)
 		}
 	})
 }
 
-func TestACancelledRunSaysWhatItCouldNotRelease(t *testing.T) {
+func TestCancelledRunReportsUnreleasedLocks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), runLength/2)
@@ -313,12 +312,12 @@ func TestACancelledRunSaysWhatItCouldNotRelease(t *testing.T) {
 		}
 		_, err := Run(ctx, config(s, "2x2"))
 		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "of 2, pipe: reading replies, with ") {
-			t.Errorf("Run ended with %v", err)
+			t.Errorf("Run: unexpected result %v", err)
 		}
 	})
 }
 
-func TestRunClosesWhatItDialledWhenADialFails(t *testing.T) {
+func TestRunClosesConnectionsWhenDialFails(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -332,14 +331,14 @@ func TestRunClosesWhatItDialledWhenADialFails(t *testing.T) {
 		}
 		_, err := Run(t.Context(), c)
 		if !errors.Is(err, refused) || !strings.Contains(err.Error(), "connection 3 of 3") {
-			t.Errorf("Run ended with %v", err)
+			t.Errorf("Run: unexpected result %v", err)
 		}
 	})
 }
 
-func TestRunRefusesAConfigThatMakesNoSense(t *testing.T) {
+func TestRunRejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
-	for name, spoil := range map[string]func(*Config){
+	for name, mutate := range map[string]func(*Config){
 		"no dialler":               func(c *Config) { c.Dial = nil },
 		"no duration":              func(c *Config) { c.Duration = 0 },
 		"a lease too short":        func(c *Config) { c.Lease = time.Microsecond },
@@ -351,9 +350,9 @@ func TestRunRefusesAConfigThatMakesNoSense(t *testing.T) {
 			t.Parallel()
 			s := newServer(t)
 			c := config(s, "1x1")
-			spoil(&c)
+			mutate(&c)
 			if _, err := Run(t.Context(), c); err == nil || len(s.conns) > 0 {
-				t.Errorf("Run ended with %v after opening %d connections", err, len(s.conns))
+				t.Errorf("Run: unexpected result %v after opening %d connections", err, len(s.conns))
 			}
 		})
 	}

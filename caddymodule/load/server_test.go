@@ -5,19 +5,19 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 )
 
-// thinking is how long the fake server takes for what comes in one read. In the
-// tests' virtual time it is what makes time pass.
-const thinking = time.Millisecond
+// serverDelay is the fake server's delay per read. It makes virtual time advance.
+const serverDelay = time.Millisecond
 
-// server is a lock server over in-memory connections. It grants and releases, but
-// for what a script answers in its place. Leases do not run out.
+// server is a fake lock server on in-memory connections. Its leases never expire.
 type server struct {
 	running sync.WaitGroup
 
@@ -27,12 +27,12 @@ type server struct {
 	holders map[string]uint64
 	queues  map[string][]*serverConn
 	seen    map[string]bool // keys that were asked for
-	// script answers line n, from 0, on a connection, from 0. "" leaves it to the
-	// server.
+	// script can override the reply to line n of connection conn, both counted from 0. It returns
+	// "" for the normal reply.
 	script func(conn, n int, line string) (reply string)
 }
 
-// What a script does other than to reply.
+// Special results of a script.
 const (
 	hangUp = "hang up"
 	ignore = "ignore"
@@ -82,7 +82,7 @@ func (s *server) serve(c *serverConn) {
 	for n := 0; ; n++ {
 		if in.Buffered() == 0 {
 			_, _ = in.Peek(1)
-			time.Sleep(thinking)
+			time.Sleep(serverDelay)
 		}
 		line, err := in.ReadString('\n')
 		if err != nil || !s.answer(c, n, strings.TrimSuffix(line, "\n")) {
@@ -95,28 +95,18 @@ func (s *server) hangUp(c *serverConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, queue := range s.queues {
-		s.queues[key] = without(queue, c)
+		s.queues[key] = slices.DeleteFunc(queue, func(waiter *serverConn) bool { return waiter == c })
 	}
 	c.Close()
 	close(c.out)
 }
 
-func without(queue []*serverConn, c *serverConn) []*serverConn {
-	var left []*serverConn
-	for _, waiter := range queue {
-		if waiter != c {
-			left = append(left, waiter)
-		}
-	}
-	return left
-}
-
-func (s *server) answer(c *serverConn, n int, line string) (goOn bool) {
+func (s *server) answer(c *serverConn, n int, line string) (keepOpen bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch reply := s.script(c.number, n, line); reply {
 	case "":
-		s.carryOut(c, line)
+		s.execute(c, line)
 	case hangUp:
 		return false
 	case ignore:
@@ -130,7 +120,7 @@ func (s *server) answer(c *serverConn, n int, line string) (goOn bool) {
 // spaces.
 func keyOf(line string) string { return line[strings.LastIndexByte(line, ' ')+1:] }
 
-func (s *server) carryOut(c *serverConn, line string) {
+func (s *server) execute(c *serverConn, line string) {
 	key := keyOf(line)
 	s.seen[key] = true
 	if strings.HasPrefix(line, "A ") {
@@ -158,18 +148,14 @@ func (s *server) grant(key string) {
 	next.out <- fmt.Sprintf("A %d %s", s.granted, key)
 }
 
-// keys returns all that were asked for.
+// keys returns all requested keys.
 func (s *server) keys() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var keys []string
-	for key := range s.seen {
-		keys = append(keys, key)
-	}
-	return keys
+	return slices.Collect(maps.Keys(s.seen))
 }
 
-// checkAllReleased also fails if somebody still waits.
+// checkAllReleased fails the test if any holder or waiter remains.
 func (s *server) checkAllReleased(t *testing.T) {
 	t.Helper()
 	s.mu.Lock()

@@ -6,14 +6,14 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// resting is the op of no request.
-const resting wire.Op = 0
+// noOp means that a slot has no request.
+const noOp wire.Op = 0
 
 // maxTokenDigits is the length of the longest token, 2^64-1.
 const maxTokenDigits = 20
 
-// Slot is one request in flight on a lane, time and again, about its own key. It
-// belongs to its lane's goroutine.
+// Slot is a sequence of requests for one key, with one in flight at a time. Only the goroutine that
+// runs its connection may use it.
 type Slot struct {
 	key      []byte
 	index    int
@@ -23,11 +23,11 @@ type Slot struct {
 	token    token
 }
 
-// Index returns the slot's number on its lane, from 0.
+// Index returns the slot's number on its connection, starting at 0.
 func (s *Slot) Index() int { return s.index }
 
-// Answered returns the op that was answered last, wire.OpAcquire or
-// wire.OpRelease; 0 when the plan has just begun.
+// Answered returns the op of the latest reply, wire.OpAcquire or wire.OpRelease. It returns 0 at
+// the start of a script.
 func (s *Slot) Answered() wire.Op { return s.answered }
 
 // SetRound gives the slot another key, one for each round from 0 to 9,999,999.
@@ -37,12 +37,10 @@ func (s *Slot) SetRound(round int) { setRound(s.key, round) }
 // Token returns the digits of the last grant's token, valid until the next one.
 func (s *Slot) Token() []byte { return s.token.text() }
 
-// SetToken makes the next release give back a token remembered from before, in
-// decimal.
+// SetToken sets the decimal token for the next release.
 func (s *Slot) SetToken(text []byte) { s.token.set(text) }
 
-// token is a fencing token as it was spelled: comparing and sending it back takes
-// no conversion.
+// token is a fencing token in decimal, so that comparing and sending it needs no conversion.
 type token struct {
 	length int
 	digits [maxTokenDigits]byte
@@ -52,8 +50,8 @@ func (t *token) text() []byte { return t.digits[:t.length] }
 
 func (t *token) set(text []byte) { t.length = copy(t.digits[:], text) }
 
-// isBelow compares decimals without leading zeros; no token at all is below every
-// token.
+// isBelow reports whether t is less than text. Neither may have leading zeros. The empty token is
+// less than any other.
 func (t *token) isBelow(text []byte) bool {
 	if len(text) != t.length {
 		return len(text) > t.length

@@ -7,29 +7,27 @@ import (
 	"strings"
 )
 
-// contendedName is what the names of contended workloads start with.
+// contendedName is the prefix of the names of contended workloads.
 const contendedName = "contended"
 
-// Workload is what a run does.
+// Workload describes the load of a run.
 type Workload struct {
-	// Connections is from 1 to MaxLanes. If there are several contended keys, it is how
-	// many want each, and MaxLanes is the most for all keys together.
+	// Connections ranges from 1 to MaxConns. With several contended keys it is the number per key,
+	// and MaxConns limits the total.
 	Connections int
-	// InFlight is how many requests each connection has in flight, every one about
-	// a key of its own: from 1 to MaxSlots. 1 in contended workloads.
+	// InFlight is the number of concurrent requests per connection, each for its own key. It ranges
+	// from 1 to MaxSlots, and is 1 in contended workloads.
 	InFlight int
-	// Contended workloads have one key that all connections want, or several that some
-	// want each.
+	// Contended makes the connections compete for shared keys.
 	Contended bool
-	// Keys is how many contended keys there are; 0 stands for one.
+	// Keys is the number of contended keys. Zero means one.
 	Keys int
 }
 
-// Description is a workload's name and what it shows, in half a line.
+// Description is a workload's name and a short explanation.
 type Description struct{ Name, Text string }
 
-// Workloads returns the workloads of the end-to-end benchmarks. Others may have
-// other numbers.
+// Workloads returns the standard workloads of the end-to-end benchmarks.
 func Workloads() []Description {
 	return []Description{
 		{"1x1", "1 connection, 1 request in flight: the round trip"},
@@ -42,10 +40,9 @@ func Workloads() []Description {
 	}
 }
 
-// ParseWorkload reads the name of a workload: NxM for N connections with M
-// requests in flight on each, contendedN for N connections that want one key,
-// contendedNxK for N connections for each of K keys. There are at most MaxLanes
-// connections in all, and MaxSlots requests in flight on each.
+// ParseWorkload parses a workload name. NxM is N connections with M requests in flight on each,
+// contendedN is N connections that compete for one key, and contendedNxK is N connections for each
+// of K keys. MaxConns limits the total of connections, and MaxSlots limits M.
 func ParseWorkload(name string) (Workload, error) {
 	w, err := parseWorkload(name)
 	if err == nil {
@@ -62,29 +59,29 @@ func parseWorkload(name string) (Workload, error) {
 		return parseContended(numbers)
 	}
 	connections, inFlight, _ := strings.Cut(name, "x")
-	n, err := count(connections)
+	n, err := parseCount(connections)
 	if err != nil {
 		return Workload{}, err
 	}
-	m, err := count(inFlight)
+	m, err := parseCount(inFlight)
 	return Workload{Connections: n, InFlight: m}, err
 }
 
 func parseContended(numbers string) (Workload, error) {
 	connections, keys, several := strings.Cut(numbers, "x")
-	n, err := count(connections)
+	n, err := parseCount(connections)
 	w := Workload{Connections: n, InFlight: 1, Contended: true}
 	if err != nil || !several {
 		return w, err
 	}
-	if w.Keys, err = count(keys); err == nil && w.Keys == 0 {
-		err = errors.New("somebody must want a key")
+	if w.Keys, err = parseCount(keys); err == nil && w.Keys == 0 {
+		err = errors.New("the number of keys must be at least 1")
 	}
 	return w, err
 }
 
-// count reads digits: Atoi alone would take a sign.
-func count(digits string) (int, error) {
+// parseCount parses digits. Unlike Atoi, it rejects a sign.
+func parseCount(digits string) (int, error) {
 	n, err := strconv.ParseUint(digits, 10, 31)
 	if err != nil {
 		return 0, fmt.Errorf("expected NxM, %[1]sN or %[1]sNxK, such as 8x64, %[1]s64 or %[1]s4x100", contendedName)
@@ -94,19 +91,19 @@ func count(digits string) (int, error) {
 
 func (w Workload) check() error {
 	if w.Connections < 1 || w.Connections > MaxLanes {
-		return fmt.Errorf("the connections may be 1 to %d, not %d", MaxLanes, w.Connections)
+		return fmt.Errorf("connections must be 1 to %d, got %d", MaxLanes, w.Connections)
 	}
 	if w.InFlight < 1 || w.InFlight > MaxSlots {
-		return fmt.Errorf("the requests in flight may be 1 to %d, not %d", MaxSlots, w.InFlight)
+		return fmt.Errorf("requests in flight must be 1 to %d, got %d", MaxSlots, w.InFlight)
 	}
 	if w.Contended && w.InFlight != 1 {
 		return fmt.Errorf("a contended workload has one request in flight on each connection, not %d", w.InFlight)
 	}
 	if w.Keys < 0 || w.Keys > MaxLanes || w.Keys > 0 && !w.Contended {
-		return fmt.Errorf("the contended keys may be 1 to %d, not %d", MaxLanes, w.Keys)
+		return fmt.Errorf("contended keys must be 1 to %d, got %d", MaxLanes, w.Keys)
 	}
-	if w.lanes() > MaxLanes {
-		return fmt.Errorf("the connections may be %d in all, not %d", MaxLanes, w.lanes())
+	if w.totalConns() > MaxLanes {
+		return fmt.Errorf("total connections must be at most %d, got %d", MaxLanes, w.totalConns())
 	}
 	return nil
 }
@@ -122,11 +119,10 @@ func (w Workload) String() string {
 	return fmt.Sprintf("%dx%d", w.Connections, w.InFlight)
 }
 
-// lanes is how many connections there are in all.
-func (w Workload) lanes() int { return w.Connections * max(w.Keys, 1) }
+func (w Workload) totalConns() int { return w.Connections * max(w.Keys, 1) }
 
-// laneNumber is that of connection i.
-func (w Workload) laneNumber(i int) int {
+// keyNumber returns the [ConnConfig.Number] of connection i.
+func (w Workload) keyNumber(i int) int {
 	if w.Contended {
 		return i % max(w.Keys, 1)
 	}

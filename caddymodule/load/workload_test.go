@@ -17,7 +17,7 @@ func TestParseWorkload(t *testing.T) {
 			t.Errorf("%s is %+v, %v; want %+v", name, got, err, want)
 		}
 		if got.String() != name {
-			t.Errorf("%+v calls itself %s, want %s", got, got, name)
+			t.Errorf("%+v: got name %s, want %s", got, got, name)
 		}
 	}
 }
@@ -29,7 +29,7 @@ func TestParseWorkloadRefusesOtherNames(t *testing.T) {
 		"contended", "contended0", "contended10001", "contended8x0", "contended1x10001", "contended8x1251", "contended8x8x8", "Contended8", "99999999999999999999x1",
 	} {
 		if w, err := ParseWorkload(name); err == nil {
-			t.Errorf("%q was read as %+v", name, w)
+			t.Errorf("%q: got %+v, want an error", name, w)
 		}
 	}
 }

@@ -11,44 +11,43 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// maxLaneBuffer is how much a lane sends and reads at once, at most. Lanes with few slots
-// need less, and there may be thousands of them.
-const maxLaneBuffer = 64 << 10
+// maxConnBuffer caps a connection's buffers. Connections with few slots get smaller ones, because
+// there may be thousands of them.
+const maxConnBuffer = 64 << 10
 
-// LaneConfig says how a lane asks.
+// LaneConfig configures a [Conn].
 type LaneConfig struct {
-	// Number is part of the lane's keys, from 0 to MaxLanes-1: lanes of different
-	// numbers want different keys, lanes of the same number the same ones.
+	// Number is part of every key, and ranges from 0 to MaxConns-1. Connections with the same
+	// number contend for the same keys.
 	Number int
 	// Slots is how many requests are in flight, from 1 to MaxSlots.
 	Slots int
-	// Prefix is what all keys start with. They are KeyLength bytes longer, and a server
-	// may have a limit.
+	// Prefix starts every key. Keys are KeyLength bytes longer and must fit the server's limit.
 	Prefix string
-	// Lease is that of every acquire, at least a millisecond. The wait has no limit.
+	// Lease is the lease of every acquire, at least 1ms. Acquires wait without limit.
 	Lease time.Duration
-	// ReadGrant, if set, judges what stands between the op and the key in the
-	// answer to an acquire, and returns the token to release. It is for servers
-	// that only seem to grant locks. It must not keep text.
+	// ReadGrant, if set, validates the text between op and key in the reply to an acquire, and
+	// returns the token to release. It supports stand-ins such as an echo server. It must not
+	// retain text.
 	ReadGrant func(text []byte) (token []byte, ok bool)
 }
 
-// Lane is one connection of a load with its slots. One goroutine at a time runs it;
-// nothing it does in its loop allocates.
+// Lane is one load connection with its slots. Only one goroutine may run it at a time. Its request
+// loop does not allocate.
 type Lane struct {
 	conn      net.Conn
 	readGrant func(text []byte) (token []byte, ok bool)
 	slots     []Slot
-	waiting   int   // slots whose request is not answered
+	waiting   int   // number of requests in flight
 	refused   error // the first refusal; nothing is acquired after it
-	last      token // of the last grant
+	last      token // token of the latest grant
 
 	acquireHead []byte // an acquire up to its key
 	out         []byte
 	in          []byte
 	unread      int // in[:unread] is the start of a line not yet complete
 
-	now     time.Duration // since epoch, when the last bytes came
+	now     time.Duration // time of the latest read, since epoch
 	units   atomic.Int64
 	latency Histogram
 }
@@ -57,16 +56,15 @@ var epoch = time.Now()
 
 func sinceEpoch() time.Duration { return time.Since(epoch) }
 
-// NewLane makes a lane of a connection that nobody has used yet. Who made the
-// connection closes it.
+// NewLane wraps an unused connection. The caller remains responsible for closing it.
 func NewLane(conn net.Conn, c LaneConfig) (*Lane, error) {
 	if c.Number < 0 || c.Number >= MaxLanes {
-		return nil, fmt.Errorf("lane %d: the number may be 0 to %d", c.Number, MaxLanes-1)
+		return nil, fmt.Errorf("connection number %d is not in the range 0 to %d", c.Number, MaxLanes-1)
 	}
 	if c.Slots < 1 || c.Slots > MaxSlots {
-		return nil, fmt.Errorf("lane %d: it may have 1 to %d slots, not %d", c.Number, MaxSlots, c.Slots)
+		return nil, fmt.Errorf("connection %d: slots must be 1 to %d, got %d", c.Number, MaxSlots, c.Slots)
 	}
-	buffer := min(c.Slots*wire.MaxLine, maxLaneBuffer)
+	buffer := min(c.Slots*wire.MaxLine, maxConnBuffer)
 	l := &Lane{
 		conn:        conn,
 		readGrant:   c.ReadGrant,
@@ -86,76 +84,73 @@ func acquireHead(lease time.Duration) []byte {
 	return bytes.TrimSuffix(line, []byte("\n"))
 }
 
-// Conn returns the lane's connection, for its deadline.
+// Conn returns the underlying connection, so that the caller can set deadlines.
 func (l *Lane) Conn() net.Conn { return l.conn }
 
-// Slots returns how many slots the lane has.
+// Slots returns the number of slots.
 func (l *Lane) Slots() int { return len(l.slots) }
 
-// Count counts a unit of what the plan does.
+// Count records one completed unit of the script's work.
 func (l *Lane) Count() { l.units.Add(1) }
 
-// Units returns what was counted since Run began. Several goroutines may call it.
+// Units returns the count since Run began. It is safe for concurrent use.
 func (l *Lane) Units() int64 { return l.units.Load() }
 
-// Latency returns the latencies of single requests since Run began. It may be
-// read when Run has returned.
+// Latency returns the request latencies of the last Run. Read it only after Run has returned.
 func (l *Lane) Latency() *Histogram { return &l.latency }
 
-// Run carries a plan out until no slot has anything more to send. It fails at a
-// wrong answer and at a broken connection at once; after a refusal (RefusedError,
-// MovedError) the slots give back what they have, and then it fails. A lane that
-// failed is of no more use.
+// Run executes a script until all slots are done. It fails immediately on a wrong reply or a broken
+// connection. On a [RefusedError] or [MovedError] it first releases its locks. The connection must
+// not be reused after a failure.
 func (l *Lane) Run(p Plan) error {
 	l.units.Store(0)
 	l.latency = Histogram{}
-	err := l.carryOut(p)
+	err := l.run(p)
 	if l.refused != nil {
 		return l.refused
 	}
 	return err
 }
 
-func (l *Lane) carryOut(p Plan) error {
+func (l *Lane) run(p Plan) error {
 	l.now = sinceEpoch()
 	for i := range l.slots {
-		l.slots[i].answered = resting
+		l.slots[i].answered = noOp
 		if err := p.Next(l, &l.slots[i]); err != nil {
 			return err
 		}
 	}
 	err := l.flush()
-	if conn, is := l.conn.(looped); is && err == nil && l.waiting > 0 {
+	if conn, is := l.conn.(loopConn); is && err == nil && l.waiting > 0 {
 		tryRead := conn.TryRead
 		conn.Serve(func() (more bool) {
-			// It waits if the server does not read; another goroutine goes on with the loop then.
-			err = l.goOn(p, tryRead)
+			// This blocks if the server does not read. Another goroutine then takes over the loop.
+			err = l.step(p, tryRead)
 			return err == nil && l.waiting > 0
 		})
 	}
-	// In an event loop that was all, but if the deadline has passed: Read says so.
+	// After an event loop, requests remain only if the deadline has passed, which Read reports.
 	for read := l.conn.Read; err == nil && l.waiting > 0; {
-		err = l.goOn(p, read)
+		err = l.step(p, read)
 	}
 	return err
 }
 
-// looped is what a lane uses of an eventloop.Conn.
-type looped interface {
+// loopConn is the part of eventloop.Conn that this package uses.
+type loopConn interface {
 	Serve(ready func() (more bool))
 	TryRead(p []byte) (n int, err error)
 }
 
-// goOn takes the answers of one read and sends what the plan makes of them.
-func (l *Lane) goOn(p Plan, read func([]byte) (int, error)) error {
+// step handles the replies from one read and sends the resulting requests.
+func (l *Lane) step(p Plan, read func([]byte) (int, error)) error {
 	if err := l.receive(p, read); err != nil {
 		return err
 	}
 	return l.flush()
 }
 
-// Acquire sends an acquire of the slot's key; nothing, if the server has refused
-// something.
+// Acquire sends an acquire for the slot's key. It does nothing after a rejected request.
 func (l *Lane) Acquire(s *Slot) {
 	if l.refused != nil {
 		return
@@ -164,7 +159,7 @@ func (l *Lane) Acquire(s *Slot) {
 	l.request(s, wire.OpAcquire)
 }
 
-// Release gives the slot's key back with its token.
+// Release sends a release with the slot's key and token.
 func (l *Lane) Release(s *Slot) {
 	l.out = append(l.out, "R "...)
 	l.out = append(l.out, s.Token()...)
@@ -204,7 +199,7 @@ func (l *Lane) receive(p Plan, read func([]byte) (int, error)) error {
 		if end < 0 {
 			break
 		}
-		if err := l.take(rest[:end], p); err != nil {
+		if err := l.handleReply(rest[:end], p); err != nil {
 			return err
 		}
 		rest = rest[end+1:]

@@ -8,30 +8,28 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// take holds a reply against what is in flight. The replies to expect are told
-// by their ends; whatever else comes is read in full.
-func (l *Lane) take(line []byte, p Plan) error {
+// handleReply matches a reply to its request. Expected replies are recognized by their op and key,
+// without parsing. Any other reply is parsed in full.
+func (l *Lane) handleReply(line []byte, p Plan) error {
 	s, middle := l.slotOf(line)
 	if s == nil {
-		return l.takeRefusal(line)
+		return l.handleRefusal(line)
 	}
 	if !l.accept(s, middle) {
-		return fmt.Errorf("the reply %q to %c for %q, whose last token is %q, is wrong",
+		return fmt.Errorf("unexpected reply %q to %c for key %q (last token %q)",
 			line, s.awaits, s.key, s.Token())
 	}
 	l.latency.Add(l.now - s.sent)
-	l.rest(s)
+	l.markAnswered(s)
 	return p.Next(l, s)
 }
 
-// rest notes that the slot's request was answered.
-func (l *Lane) rest(s *Slot) {
-	s.awaits, s.answered = resting, s.awaits
+func (l *Lane) markAnswered(s *Slot) {
+	s.awaits, s.answered = noOp, s.awaits
 	l.waiting--
 }
 
-// slotOf returns the slot whose op a line starts with and whose key it ends with,
-// or nil, and what stands in between.
+// slotOf returns the slot that awaits this reply, or nil, and the text between op and key.
 func (l *Lane) slotOf(line []byte) (s *Slot, middle []byte) {
 	end := len(line) - len(l.slots[0].key) - 1
 	if end <= len("A ") || line[1] != ' ' || line[end] != ' ' {
@@ -41,9 +39,9 @@ func (l *Lane) slotOf(line []byte) (s *Slot, middle []byte) {
 	return s, line[len("A "):end]
 }
 
-// slotAwaiting returns the slot that has a request in flight, or nil.
+// slotAwaiting returns the slot that has op in flight for key, or nil.
 func (l *Lane) slotAwaiting(op wire.Op, key []byte) *Slot {
-	if op == resting || len(key) != len(l.slots[0].key) {
+	if op == noOp || len(key) != len(l.slots[0].key) {
 		return nil
 	}
 	i := slotOfKey(key)
@@ -57,10 +55,10 @@ func (l *Lane) slotAwaiting(op wire.Op, key []byte) *Slot {
 	return s
 }
 
-// accept says whether a reply is what its request asked for: the token released,
-// or one greater than any that the lane was granted before. Tokens grow over all
-// keys, and nobody's release but the lane's own makes the server decide for two
-// of its slots at once.
+// accept reports whether the reply has a valid token. A release must echo its token. A grant must
+// have a greater token than all earlier grants on this connection. That holds because tokens grow
+// across keys, and only the connection's own requests make the server decide for two of its slots
+// at once.
 func (l *Lane) accept(s *Slot, middle []byte) bool {
 	if s.awaits == wire.OpRelease {
 		return bytes.Equal(middle, s.Token())
@@ -78,30 +76,30 @@ func (l *Lane) accept(s *Slot, middle []byte) bool {
 	return true
 }
 
-// takeRefusal takes the replies that say why something was not done. The error
-// it returns means that nothing more can be expected of the connection.
-func (l *Lane) takeRefusal(line []byte) error {
+// handleRefusal handles errors and redirects. It returns an error if the connection is no longer
+// usable.
+func (l *Lane) handleRefusal(line []byte) error {
 	var r wire.Reply
 	if err := wire.ParseReply(line, &r); err != nil {
 		return fmt.Errorf("reading the reply %q: %w", line, err)
 	}
 	switch {
 	case r.Kind == wire.KindError && r.Op == 0:
-		return fmt.Errorf("the server could not read a request; it says %q", line)
+		return fmt.Errorf("the server could not parse a request: %q", line)
 	case r.Kind == wire.KindMoved && r.Op == 0 && string(r.Addr) == "-":
-		l.refuse(errors.New("the server wants the connection to end (max_connection_age) in the middle of the run"))
+		l.refuse(errors.New("the connection reached the server's max_connection_age during the run"))
 		return nil
 	case r.Kind == wire.KindMoved && r.Op == 0:
 		l.refuse(fmt.Errorf("the active node changed in the middle of the run: %w", &MovedError{Addr: string(r.Addr)}))
 		return nil
 	case r.Kind != wire.KindError && r.Kind != wire.KindMoved:
-		return fmt.Errorf("the reply %q answers no request", line)
+		return fmt.Errorf("reply %q matches no request", line)
 	}
 	s := l.slotAwaiting(r.Op, r.Key)
 	if s == nil {
-		return fmt.Errorf("the reply %q refuses what was not asked for", line)
+		return fmt.Errorf("rejection %q matches no request", line)
 	}
-	l.rest(s)
+	l.markAnswered(s)
 	l.refuse(refusal(&r))
 	return nil
 }

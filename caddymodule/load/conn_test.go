@@ -18,8 +18,8 @@ import (
 
 const key, other = "0000/0000000/000", "0000/0000000/001"
 
-// A load generator that counts wrong replies as done would praise a broken server.
-func TestLaneRefusesWrongReplies(t *testing.T) {
+// Counting wrong replies as successes would make a broken server look fast.
+func TestConnRejectsWrongReplies(t *testing.T) {
 	t.Parallel()
 	for name, replies := range map[string][]string{
 		"an error":                  {"E A too-many-keys " + key},
@@ -39,19 +39,19 @@ func TestLaneRefusesWrongReplies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for way, connect := range ways {
+			for way, connect := range transports {
 				err := runAgainst(t, connect, replies, &Pairs{})
 				if err == nil || strings.Contains(err.Error(), io.EOF.Error()) {
-					t.Errorf("%s: after %q the lane went on, or ended with %v; it should have refused the last one", way, replies, err)
+					t.Errorf("%s: after %q: got %v, want an error about the last reply", way, replies, err)
 				}
 			}
 		})
 	}
 }
 
-func TestLaneTakesRightReplies(t *testing.T) {
+func TestConnAcceptsCorrectReplies(t *testing.T) {
 	t.Parallel()
-	for way, connect := range ways {
+	for way, connect := range transports {
 		replies := []string{"A 9 " + key, "R 9 " + key, "A 12 " + key, "R 12 " + key}
 		if err := runAgainst(t, connect, replies, &untilPairs{want: 2}); err != nil {
 			t.Errorf("%s: %v", way, err)
@@ -59,9 +59,9 @@ func TestLaneTakesRightReplies(t *testing.T) {
 	}
 }
 
-func TestLaneEndsIfItsPlanAsksForNothing(t *testing.T) {
+func TestConnEndsWithEmptyScript(t *testing.T) {
 	t.Parallel()
-	for way, connect := range ways {
+	for way, connect := range transports {
 		if err := runAgainst(t, connect, nil, idle{}); err != nil {
 			t.Errorf("%s: %v", way, err)
 		}
@@ -72,9 +72,9 @@ type idle struct{}
 
 func (idle) Next(*Lane, *Slot) error { return nil }
 
-func TestLaneEndsAtItsDeadline(t *testing.T) {
+func TestConnEndsAtDeadline(t *testing.T) {
 	t.Parallel()
-	for way, connect := range ways {
+	for way, connect := range transports {
 		ours, _ := connect(t)
 		l, err := NewLane(ours, LaneConfig{Slots: 1, Lease: time.Hour})
 		if err != nil {
@@ -82,22 +82,22 @@ func TestLaneEndsAtItsDeadline(t *testing.T) {
 		}
 		go func() { _ = ours.SetDeadline(time.Now()) }()
 		if err := l.Run(&Pairs{}); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("%s: the lane ended with %v", way, err)
+			t.Errorf("%s: got %v, want a deadline error", way, err)
 		}
 	}
 }
 
-func TestContestRefusesTwoHolders(t *testing.T) {
+func TestContestDetectsTwoHolders(t *testing.T) {
 	t.Parallel()
 	var c Contest
 	c.held.Store(true)
 	err := runAgainst(t, connectPipe, []string{"A 12 " + key}, c.NewContender())
 	if err == nil || !strings.Contains(err.Error(), "held it") {
-		t.Errorf("the lane ended with %v", err)
+		t.Errorf("got %v, want an error about two holders", err)
 	}
 }
 
-func TestContestRefusesATokenBelowThatOfAnotherLane(t *testing.T) {
+func TestContestDetectsShrinkingToken(t *testing.T) {
 	t.Parallel()
 	var c Contest
 	c.Stop()
@@ -106,22 +106,22 @@ func TestContestRefusesATokenBelowThatOfAnotherLane(t *testing.T) {
 	}
 	err := runAgainst(t, connectPipe, []string{"A 11 " + key}, c.NewContender())
 	if err == nil || !strings.Contains(err.Error(), "after token 12") {
-		t.Errorf("the lane ended with %v", err)
+		t.Errorf("got %v, want an error about token order", err)
 	}
 }
 
-func TestNewLaneRefusesWhatHasNoKeys(t *testing.T) {
+func TestNewConnRejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
 	for _, c := range []LaneConfig{
 		{Number: -1, Slots: 1}, {Number: MaxLanes, Slots: 1}, {Slots: 0}, {Slots: MaxSlots + 1},
 	} {
 		if _, err := NewLane(nil, c); err == nil {
-			t.Errorf("a lane was made of %+v", c)
+			t.Errorf("%+v was accepted, want an error", c)
 		}
 	}
 }
 
-func TestKeysDifferByLaneRoundAndSlot(t *testing.T) {
+func TestKeysDifferByConnRoundAndSlot(t *testing.T) {
 	t.Parallel()
 	const want = "bench/x/0042/0001234/999"
 	key := newKey("bench/x/", 42, 999)
@@ -131,7 +131,7 @@ func TestKeysDifferByLaneRoundAndSlot(t *testing.T) {
 	}
 }
 
-// untilPairs is pairs that stop by themselves.
+// untilPairs is a Pairs script that stops after want pairs.
 type untilPairs struct {
 	Pairs
 	want int64
@@ -144,8 +144,8 @@ func (p *untilPairs) Next(l *Lane, s *Slot) error {
 	return p.Pairs.Next(l, s)
 }
 
-// ways are the ways to run a lane.
-var ways = map[string]func(*testing.T) (ours, theirs net.Conn){
+// transports lists the ways in which a connection can be driven.
+var transports = map[string]func(*testing.T) (ours, theirs net.Conn){
 	"in a goroutine": connectPipe, "in an event loop": connectSockets, "in an event loop with TLS": connectTLS,
 }
 
@@ -196,8 +196,8 @@ func connectTo(t *testing.T, serving, trusting *tls.Config) (ours, theirs net.Co
 	return ours, theirs
 }
 
-// runAgainst runs a plan on a lane of one slot whose other end gives one reply
-// to each line and then hangs up.
+// runAgainst runs a script with one slot against a server that sends the given replies, one per
+// request, and then hangs up.
 func runAgainst(t *testing.T, connect func(*testing.T) (ours, theirs net.Conn), replies []string, p Plan) error {
 	t.Helper()
 	ours, theirs := connect(t)

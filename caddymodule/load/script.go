@@ -1,0 +1,38 @@
+package load
+
+import (
+	"sync/atomic"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// Plan chooses the requests of a connection's slots. Connections may share one only if its
+// documentation allows that.
+type Plan interface {
+	// Next is called for each slot at the start and after each successful reply. It calls Acquire
+	// or Release, or neither if the slot is done. On a connection from [Dial], it blocks the other
+	// connections of the event loop.
+	Next(*Lane, *Slot) error
+}
+
+// Pairs is a script that acquires and releases each slot's key until it is stopped, and at least
+// once. Its units are pairs. Connections may share it.
+type Pairs struct{ stopped atomic.Bool }
+
+// Stop makes every slot end after its current pair.
+func (p *Pairs) Stop() { p.stopped.Store(true) }
+
+// Next implements [Script].
+func (p *Pairs) Next(l *Lane, s *Slot) error {
+	if s.Answered() == wire.OpAcquire {
+		l.Release(s)
+		return nil
+	}
+	if s.Answered() == wire.OpRelease {
+		l.Count()
+	}
+	if s.Answered() == noOp || !p.stopped.Load() {
+		l.Acquire(s)
+	}
+	return nil
+}
