@@ -7,53 +7,52 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// Denials are the last requests that the node has denied to each client, the latest first.
+// Denials lists each client's most recently denied requests, newest first.
 type Denials struct {
 	Source
 	Denials []Denial `json:"denials"`
 }
 
-// Denial is a request that was denied, and others like it.
+// Denial is a denied request together with its repetitions.
 type Denial struct {
 	// Reason is "no-right", "unknown-access-token", "ended-access-token", "revoked-certificate",
 	// "lock-of-another-identity", "wrong-token" or "quota".
 	Reason string `json:"reason"`
-	// Limit is the option of a quota that was in the way: "max_keys", "max_waiters" or "max_lease".
+	// Limit is the quota that was reached: "max_keys", "max_waiters" or "max_lease".
 	Limit string `json:"limit,omitempty"`
-	// Op is "acquire", "release", "keep", "query" or "cancel"; or "hello" for a client that was
-	// refused when it introduced itself, which has no key.
+	// Op is "acquire", "release", "keep", "query", "cancel" or "hello". A hello has no key.
 	Op string `json:"op"`
 	Key
-	// Owner is who asked, the last time.
+	// Owner is the sender of the latest repetition.
 	Owner
 	Count int       `json:"count"`
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
 }
 
-// denier is a [Node] that remembers what it has denied.
-type denier interface{ Denials() []replication.Denial }
+// denialLister is a [Node] that remembers denied requests.
+type denialLister interface{ Denials() []replication.Denial }
 
-func denials(v *view, w http.ResponseWriter, r *http.Request) error {
-	p, err := readParameters(r, "limit")
+func serveDenials(v *view, w http.ResponseWriter, r *http.Request) error {
+	p, err := parseParameters(r, "limit")
 	if err != nil {
 		return err
 	}
-	limit, err := p.number("limit", longestPage, longestPage)
+	limit, err := p.number("limit", maxPageSize, maxPageSize)
 	if err != nil {
 		return err
 	}
-	if err := v.needAll("see who was denied what"); err != nil {
+	if err := v.requireAllKeys("list denials"); err != nil {
 		return err
 	}
 	all := Denials{Source: source(v.node), Denials: []Denial{}}
-	if node, is := v.node.(denier); is {
+	if node, is := v.node.(denialLister); is {
 		list := node.Denials()
 		for _, d := range list[:min(limit, len(list))] {
 			all.Denials = append(all.Denials, denialOf(&d))
 		}
 	}
-	return answer(w, all)
+	return writeJSON(w, all)
 }
 
 func denialOf(d *replication.Denial) Denial {

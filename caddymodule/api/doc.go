@@ -1,27 +1,27 @@
-// Package api lets people look at a lock server over HTTP, and take a lock away:
+// Package api implements the HTTP API for inspecting a lock server and force-releasing locks:
 //
-//	GET    /status                   the node and its peers, counts and limits
-//	GET    /keys?prefix=&limit=…     what is held or waited for, page by page
+//	GET    /status                   the node, its peers, counters and limits
+//	GET    /keys?prefix=&limit=…     keys that are held or waited for, paginated
 //	GET    /keys/{key}               one key with its holder and its queue
 //	GET    /contended?limit=         the keys with the longest waits and the most waiters
-//	GET    /usages                   what each identity has, and may have
-//	GET    /denials?limit=           what clients were refused lately, and why
-//	GET    /may?identity=&op=&key=   whether a client may do something, and by which rule
-//	GET    /events?prefix=&kinds=    what happens, as server-sent events
-//	DELETE /keys/{key}?token=        takes the lock from the holder of that token
+//	GET    /usages                   each identity's usage and limits
+//	GET    /denials?limit=           recently denied requests
+//	GET    /may?identity=&op=&key=   a dry run of the access rules
+//	GET    /events?prefix=&kinds=    lock and role changes, as server-sent events
+//	DELETE /keys/{key}?token=        force-releases the lock that has this token
 //
-// The [Handler] knows no Caddy, and where it is mounted is for others to say. The types
-// that have JSON fields are the answers; whoever asks can decode them with the same.
+// The [Handler] does not depend on Caddy. The admin endpoint and the status page each mount one.
+// Clients can decode responses into the types of this package.
 //
 // # JSON
 //
-// Durations are seconds, in steps of a millisecond. Tokens and generations are strings,
-// since they do not fit the numbers of JavaScript. A [Key] that is no valid UTF-8 is
-// there a second time, in base64. What goes wrong is {"error": "…"}.
+// Durations are seconds, rounded to milliseconds. Tokens and generations are strings, because
+// they do not fit a JavaScript number. A [Key] that is not valid UTF-8 is also given in base64.
+// An error is {"error": "…"}.
 //
 // # Keys in paths
 //
-// Any key can be asked for, percent-encoded, its slashes included: a path with "//" or
-// "/../" in it is cleaned by whatever it passes on its way. Browsers take the keys "."
-// and ".." out of a path even so; /keys/?key=.. works for them, and for any other.
+// Percent-encode a key, including its slashes, because proxies and muxes clean paths that contain
+// "//" or "/../". Browsers remove the keys "." and ".." from a path even when they are encoded.
+// The form /keys/?key=.. works for every key.
 package api

@@ -13,27 +13,27 @@ import (
 )
 
 const (
-	// maxStreams is how many streams of events a handler serves at a time.
+	// maxStreams limits a handler's concurrent event streams.
 	maxStreams = 100
-	// eventBuffer is how many events may wait for a stream. Past that it ends.
+	// eventBuffer limits the events queued for one stream. An overflow ends the stream.
 	eventBuffer = 4096
 	// maxBatch is about how many events are written at once.
 	maxBatch = 100
-	// heartbeat is how often a stream without events says that it lives. Proxies cut
-	// connections that are silent for a minute, some of them sooner.
+	// heartbeat is the keep-alive interval of a stream. Proxies close connections that are idle for
+	// a minute, and some do so sooner.
 	heartbeat = 15 * time.Second
-	// writeTimeout is how long a reader may block an answer. It is also how long one can
-	// delay the end of the server, which Caddy gives 10 seconds.
+	// writeTimeout is how long a client may block a write. It also bounds how long a client can
+	// delay the server's shutdown, for which Caddy allows 10 seconds.
 	writeTimeout = 3 * time.Second
-	// reconnectAfter is when a browser tries again.
+	// reconnectAfter is how long a browser waits before it reopens a stream.
 	reconnectAfter = 2 * time.Second
 )
 
 // Missed is the last event of a stream whose reader did not keep up.
 const Missed = "missed"
 
-// Event is something that happened. One of LockEvent and RoleEvent is set, or for
-// [Missed] none.
+// Event is one entry of the event stream. Either LockEvent or RoleEvent is set, except that
+// [Missed] has neither.
 type Event struct {
 	// Event is a kind: "granted", "released", "expired", "forced", "conflict" or "role", or
 	// [Missed].
@@ -43,55 +43,54 @@ type Event struct {
 	*RoleEvent
 }
 
-// LockEvent says that a key was granted, or given or taken back, or had two holders.
+// LockEvent describes a grant, the end of a lock, or a conflict.
 type LockEvent struct {
 	Key
 	Token  uint64 `json:"token,string"`
 	Holder Owner  `json:"holder"`
-	// Waiters is how many waited when the lease ran out; only of "expired".
+	// Waiters is the length of the queue when the lease ended. It is set only for "expired".
 	Waiters int `json:"waiters"`
-	// For is how long the holder waited, if the key was granted, and else how long it was
-	// held.
+	// For is the waiting time for "granted", and the holding time otherwise.
 	For Seconds `json:"for"`
-	// Lost is the lock that is void, of "conflict": the key was granted by two nodes that were
-	// active at once. Token and Holder name the lock that counts.
+	// Lost is set for "conflict", when two active nodes both granted the key. It is the lock that
+	// was discarded. Token and Holder describe the lock that was kept.
 	Lost *LostLock `json:"lost,omitempty"`
 }
 
-// LostLock is a lock that is void, because the key has another holder.
+// LostLock is the lock that was discarded in a conflict.
 type LostLock struct {
 	Token  uint64 `json:"token,string"`
 	Holder Owner  `json:"holder"`
 }
 
-// RoleEvent says that the node has another role, or another node is active.
+// RoleEvent describes a change of this node's role or of the active node.
 type RoleEvent struct {
 	Role       string `json:"role"`
 	Active     string `json:"active"`
 	Generation uint64 `json:"generation,string"`
 }
 
-// EndStreams ends all streams of events, for good. A server that shuts down waits for
-// them. That of [http.Server] does this by itself.
+// EndStreams ends all current and future event streams, which would otherwise block the server's
+// shutdown. [http.Server.Shutdown] triggers it automatically.
 func (h *Handler) EndStreams() { h.end() }
 
-// endWithServer has the streams end when the server shuts down.
+// endWithServer arranges for the streams to end when r's server shuts down.
 func (h *Handler) endWithServer(r *http.Request) {
 	if server, is := r.Context().Value(http.ServerContextKey).(*http.Server); is {
 		h.registered.Do(func() { server.RegisterOnShutdown(h.end) })
 	}
 }
 
-// events streams what happens, until the reader goes, the node ends or the server shuts
-// down. A reader that does not keep up is cut off.
-func (h *Handler) events(v *view, w http.ResponseWriter, r *http.Request) error {
-	watch, err := readWatch(r)
+// serveEvents streams events until the client leaves or falls behind, the node stops, or the server
+// shuts down.
+func (h *Handler) serveEvents(v *view, w http.ResponseWriter, r *http.Request) error {
+	watch, err := parseWatch(r)
 	if err != nil {
 		return err
 	}
 	defer h.streams.Add(-1)
 	if h.streams.Add(1) > maxStreams {
-		return failed(http.StatusServiceUnavailable, "there are %d readers of events already, which is the most", maxStreams)
+		return errorf(http.StatusServiceUnavailable, "limit of %d event streams reached; close one first", maxStreams)
 	}
 	h.endWithServer(r)
 	watcher := v.watch(watch)
@@ -99,25 +98,24 @@ func (h *Handler) events(v *view, w http.ResponseWriter, r *http.Request) error 
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	if r.ProtoMajor == 1 {
-		w.Header().Set("Connection", "close") // The last deadline is that of the connection.
+		w.Header().Set("Connection", "close") // The final write deadline prevents reuse.
 	}
 	s := &stream{w, http.NewResponseController(w)}
-	// What the server writes at the end must not take for ever, either.
-	defer s.limitWrites()
-	s.pump(r.Context(), h.ending, watcher, func() bool { return h.isCurrent(v, r) })
+	// Bound the writes that the server makes after the handler returns.
+	defer s.setWriteDeadline()
+	s.pump(r.Context(), h.ending, watcher, func() bool { return h.stillAuthorized(v, r) })
 	return nil
 }
 
-// notable stands for what people should hear of.
+// notable is a pseudo-kind that selects the events of interest to an operator.
 const notable = "notable"
 
 var eventKinds = []string{"granted", "released", "expired", "forced", "conflict", "role", notable}
 
-// readWatch returns which events are asked for. Changes of the role have no key, and so
-// any prefix.
-func readWatch(r *http.Request) (replication.Watch, error) {
+// parseWatch parses the request's event filter. Role events have no key and match any prefix.
+func parseWatch(r *http.Request) (replication.Watch, error) {
 	watch := replication.Watch{Buffer: eventBuffer}
-	p, err := readParameters(r, "prefix", "kinds")
+	p, err := parseParameters(r, "prefix", "kinds")
 	if err != nil {
 		return watch, err
 	}
@@ -126,7 +124,7 @@ func readWatch(r *http.Request) (replication.Watch, error) {
 	for _, kind := range kinds {
 		switch {
 		case !slices.Contains(eventKinds, kind):
-			return watch, failed(http.StatusBadRequest, "kinds has %q; write some of %s", kind, strings.Join(eventKinds, ","))
+			return watch, errorf(http.StatusBadRequest, "unknown event kind %q; choose from %s", kind, strings.Join(eventKinds, ","))
 		case kind != notable && kind != "forced" && kind != "conflict" && kind != "role":
 			watch.Notable = false
 		}
@@ -138,14 +136,14 @@ func readWatch(r *http.Request) (replication.Watch, error) {
 	return watch, nil
 }
 
-// stream is an answer without an end.
+// stream writes server-sent events.
 type stream struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 }
 
-// pump writes until something ends it, such as that the reader may not see the events any more.
-func (s *stream) pump(ctx context.Context, ending <-chan struct{}, watcher *replication.Watcher, may func() bool) {
+// pump writes events until the stream ends or authorized returns false.
+func (s *stream) pump(ctx context.Context, ending <-chan struct{}, watcher *replication.Watcher, authorized func() bool) {
 	beats := time.NewTicker(heartbeat)
 	defer beats.Stop()
 	text := fmt.Appendf(nil, "retry: %d\n\n", reconnectAfter.Milliseconds())
@@ -157,7 +155,7 @@ func (s *stream) pump(ctx context.Context, ending <-chan struct{}, watcher *repl
 		case <-ending:
 			return
 		case <-beats.C:
-			if !may() {
+			if !authorized() {
 				return
 			}
 			text = append(text, ":\n\n"...)
@@ -166,7 +164,7 @@ func (s *stream) pump(ctx context.Context, ending <-chan struct{}, watcher *repl
 				s.end(watcher.Slow())
 				return
 			}
-			if !may() {
+			if !authorized() {
 				return
 			}
 			text = appendEvent(text, e.ID, eventOf(&e))
@@ -185,11 +183,11 @@ func (s *stream) end(missed bool) {
 	}
 }
 
-func (s *stream) limitWrites() { _ = s.control.SetWriteDeadline(time.Now().Add(writeTimeout)) }
+func (s *stream) setWriteDeadline() { _ = s.control.SetWriteDeadline(time.Now().Add(writeTimeout)) }
 
 func (s *stream) write(text []byte) error {
-	s.limitWrites()
-	// With HTTP/2 a deadline that passes ends the stream, also if nothing is being written.
+	s.setWriteDeadline()
+	// With HTTP/2, an expired deadline resets the stream even if no write is pending.
 	defer func() { _ = s.control.SetWriteDeadline(time.Time{}) }()
 	if _, err := s.w.Write(text); err != nil {
 		return err
@@ -200,7 +198,7 @@ func (s *stream) write(text []byte) error {
 func appendEvent(text []byte, id uint64, e Event) []byte {
 	data, err := json.Marshal(e)
 	if err != nil {
-		panic(err) // no event fails
+		panic(err) // An Event always marshals.
 	}
 	return fmt.Appendf(text, "id: %d\nevent: %s\ndata: %s\n\n", id, e.Event, data)
 }

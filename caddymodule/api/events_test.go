@@ -31,7 +31,7 @@ func (s *server) follow(ctx context.Context, query string) <-chan Event {
 		s.t.Fatalf("status %d, %s", answer.StatusCode, kind)
 	}
 	if !answer.Close {
-		s.t.Error("the connection is used again, although nothing may be written to it for long")
+		s.t.Error("connection is reusable despite its write deadline, want Connection: close")
 	}
 	events := make(chan Event)
 	go func() {
@@ -62,15 +62,15 @@ func next(t *testing.T, events <-chan Event) Event {
 			t.Fatal("the stream has ended")
 		}
 		return e
-	case <-time.After(patience):
-		t.Fatal("no event comes")
+	case <-time.After(testTimeout):
+		t.Fatal("timed out waiting for an event")
 	}
 	return Event{}
 }
 
 func wantEnd(t *testing.T, events <-chan Event) {
 	t.Helper()
-	late := time.After(patience)
+	late := time.After(testTimeout)
 	for {
 		select {
 		case _, ok := <-events:
@@ -78,38 +78,38 @@ func wantEnd(t *testing.T, events <-chan Event) {
 				return
 			}
 		case <-late:
-			t.Fatal("the stream does not end")
+			t.Fatal("timed out waiting for the stream to end")
 		}
 	}
 }
 
-func TestEventsTellTheLifeOfALock(t *testing.T) {
+func TestEventsReportGrantsAndReleases(t *testing.T) {
 	s := newServer(t)
 	all, forced := s.follow(t.Context(), "?prefix=a/"), s.follow(t.Context(), "?kinds=forced,expired")
 	if e := next(t, all); e.Event != "role" || e.RoleEvent == nil || e.Role != "active" || e.Generation == 0 {
-		t.Errorf("it does not begin with the role, but with %+v", e)
+		t.Errorf("got %+v, want the role event first", e)
 	}
 	s.acquire("b")
 	lock := s.acquire("a/1")
 	if e := next(t, all); e.Event != "granted" || e.LockEvent == nil || e.Text != "a/1" || e.Token != lock.Token() || e.Holder.Client == "" {
-		t.Errorf("the first event is %+v, %+v", e, e.LockEvent)
+		t.Errorf("got %+v, %+v; want the grant of a/1", e, e.LockEvent)
 	}
 	if err := lock.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if e := next(t, all); e.Event != "released" || e.Token != lock.Token() {
-		t.Errorf("the second event is %+v, %+v", e, e.LockEvent)
+		t.Errorf("got %+v, %+v; want the release of a/1", e, e.LockEvent)
 	}
 	lock = s.acquire("a/2")
 	if _, err := s.node.ForceRelease("a/2", lock.Token()); err != nil {
 		t.Fatal(err)
 	}
 	if e := next(t, forced); e.Event != "forced" || e.Text != "a/2" || e.Token != lock.Token() {
-		t.Errorf("it is told as %+v, %+v", e, e.LockEvent)
+		t.Errorf("got %+v, %+v; want the force-release of a/2", e, e.LockEvent)
 	}
 }
 
-func TestAnEventNamesBothHoldersOfAKey(t *testing.T) {
+func TestConflictEventNamesBothHolders(t *testing.T) {
 	text := string(appendEvent(nil, 7, eventOf(&replication.Event{
 		Kind: replication.EventConflict, Key: "k", Token: 1 << 60, LostToken: 1<<60 - 1,
 		Owner: lockcore.Owner{Client: "a"}, LostOwner: lockcore.Owner{Client: "b"},
@@ -122,15 +122,15 @@ func TestAnEventNamesBothHoldersOfAKey(t *testing.T) {
 	}
 }
 
-// Caddy's admin endpoint has one for reading, and other servers may have both.
-func TestEventsOutliveTheTimeoutsOfTheServer(t *testing.T) {
+// Caddy's admin endpoint has a read timeout. Other servers may also have a write timeout.
+func TestEventsOutliveServerTimeouts(t *testing.T) {
 	s := newServer(t)
 	const timeout = 5 * time.Second
-	hasty := httptest.NewUnstartedServer(s.http.Config.Handler)
-	hasty.Config.ReadTimeout, hasty.Config.WriteTimeout = timeout, timeout
-	hasty.Start()
-	t.Cleanup(hasty.Close)
-	s.http = hasty
+	strict := httptest.NewUnstartedServer(s.http.Config.Handler)
+	strict.Config.ReadTimeout, strict.Config.WriteTimeout = timeout, timeout
+	strict.Start()
+	t.Cleanup(strict.Close)
+	s.http = strict
 	events := s.follow(t.Context(), "?kinds=granted")
 	for begin := time.Now(); time.Since(begin) < timeout+time.Second; {
 		lock := s.acquire("k")
@@ -152,7 +152,7 @@ func TestEventsEndWithTheNode(t *testing.T) {
 func TestEventsEndWhenTheServerShutsDown(t *testing.T) {
 	s := newServer(t)
 	streams := []<-chan Event{s.follow(t.Context(), ""), s.follow(t.Context(), ""), s.follow(t.Context(), "")}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if err := s.http.Config.Shutdown(ctx); err != nil {
 		t.Errorf("the server cannot shut down: %v", err)
@@ -163,7 +163,7 @@ func TestEventsEndWhenTheServerShutsDown(t *testing.T) {
 	s.handler.EndStreams() // Caddy ends the streams in both ways.
 }
 
-func TestABurstOfEventsIsWrittenInOrderBeforeTheStreamEnds(t *testing.T) {
+func TestEventBurstKeepsOrderAndReportsOverflow(t *testing.T) {
 	s := newServer(t)
 	const buffer = 2*maxBatch + 10
 	watcher := s.node.Watch(replication.Watch{Buffer: buffer, Wants: func(e *replication.Event) bool { return e.Kind != replication.EventRole }})
@@ -184,8 +184,8 @@ func TestABurstOfEventsIsWrittenInOrderBeforeTheStreamEnds(t *testing.T) {
 	}
 }
 
-// A reader that does not read must neither disturb the node nor keep the server.
-func TestAReaderOfEventsThatSleepsIsCutOff(t *testing.T) {
+// A stalled reader must block neither the node nor the server's shutdown.
+func TestStalledEventReaderIsDisconnected(t *testing.T) {
 	s := newServer(t)
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.http.URL+"/lock/events", http.NoBody)
 	if err != nil {
@@ -197,7 +197,7 @@ func TestAReaderOfEventsThatSleepsIsCutOff(t *testing.T) {
 	}
 	defer func() { _ = answer.Body.Close() }()
 	key := strings.Repeat("k", 1000)
-	s.eventually("the reader is cut off", func() bool {
+	s.eventually("the reader is disconnected", func() bool {
 		for range 100 {
 			lock, err := s.locks.Acquire(t.Context(), key, client.WithoutRenewal())
 			if err != nil {
@@ -223,7 +223,7 @@ func (n watchSpy) Watch(watch replication.Watch) *replication.Watcher {
 	return watcher
 }
 
-func TestAStreamClosesItsWatcherWhenItsReaderLeaves(t *testing.T) {
+func TestStreamClosesWatcherWhenReaderLeaves(t *testing.T) {
 	s := newServer(t)
 	spy := watchSpy{s.node, make(chan *replication.Watcher, 1)}
 	gone, cancel := context.WithCancel(t.Context())
@@ -240,15 +240,15 @@ func TestAStreamClosesItsWatcherWhenItsReaderLeaves(t *testing.T) {
 	}
 }
 
-func TestEventsHaveAMostOfReaders(t *testing.T) {
+func TestEventStreamsAreLimited(t *testing.T) {
 	s := newServer(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for range maxStreams {
 		s.follow(ctx, "")
 	}
-	s.wantError(http.MethodGet, "/lock/events", http.StatusServiceUnavailable, "there are 100 readers of events already, which is the most")
+	s.wantError(http.MethodGet, "/lock/events", http.StatusServiceUnavailable, "limit of 100 event streams reached; close one first")
 	cancel()
-	s.eventually("there is room again", func() bool { return s.handler.streams.Load() == 0 })
+	s.eventually("all streams are closed", func() bool { return s.handler.streams.Load() == 0 })
 	s.follow(t.Context(), "")
 }

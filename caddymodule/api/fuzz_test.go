@@ -16,9 +16,9 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// FuzzHandler reads a text as the first line of a request. Whatever is asked, the answer is
-// JSON or events, an error says what is wrong, a page leads to the next one, and nobody loses
-// a lock whose token was not named.
+// FuzzHandler sends arbitrary request lines. The response must be JSON or an event stream, every
+// error must have a message, a cursor must lead to the next page, and no lock may end without its
+// token.
 func FuzzHandler(f *testing.F) {
 	node := startNode(f)
 	held := len(hardKeys)
@@ -35,41 +35,41 @@ func FuzzHandler(f *testing.F) {
 		for range 3 { // pages
 			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(line + " HTTP/1.1\r\nHost: lock\r\n\r\n")))
 			if err != nil {
-				return // no server hands it over
+				return // An HTTP server would reject it before the handler.
 			}
-			after := ask(t, h, r)
+			after := checkResponse(t, h, r)
 			if after == "" {
 				break
 			}
 			line = "GET /keys?limit=3&after=" + after
 		}
 		if locks, _, _ := node.Locks(t.Context(), replication.Listing{Limit: held + 1}); len(locks) != held {
-			t.Fatalf("after %q %d locks are held, not %d", line, len(locks), held)
+			t.Fatalf("after %q: got %d held locks, want %d", line, len(locks), held)
 		}
 	})
 }
 
-// ask returns where the next page begins, if there is one.
-func ask(t *testing.T, h *Handler, r *http.Request) (after string) {
+// checkResponse serves r, checks the response, and returns its cursor, if any.
+func checkResponse(t *testing.T, h *Handler, r *http.Request) (after string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	if r.URL.Path == "/events" {
-		cancel() // they have no end
+		cancel() // The stream would never end.
 	}
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r.WithContext(ctx))
 	if kind := w.Header().Get("Content-Type"); kind == "text/event-stream" {
 		return ""
 	} else if kind != "application/json" {
-		t.Fatalf("%s %s is answered by %q", r.Method, r.URL, kind)
+		t.Fatalf("%s %s: got content type %q, want JSON", r.Method, r.URL, kind)
 	}
 	var answer struct{ Error, After string }
 	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
-		t.Fatalf("%s %s is answered by %q: %v", r.Method, r.URL, w.Body, err)
+		t.Fatalf("%s %s: got invalid JSON %q: %v", r.Method, r.URL, w.Body, err)
 	}
 	if (w.Code != http.StatusOK) != (answer.Error != "") || w.Code >= http.StatusInternalServerError {
-		t.Fatalf("%s %s is answered by %d %q", r.Method, r.URL, w.Code, answer.Error)
+		t.Fatalf("%s %s: got status %d with error %q", r.Method, r.URL, w.Code, answer.Error)
 	}
 	return answer.After
 }
@@ -77,7 +77,7 @@ func ask(t *testing.T, h *Handler, r *http.Request) (after string) {
 // startNode returns a node that holds all hardKeys.
 func startNode(f *testing.F) *replication.Node {
 	node := replication.NewNode()
-	env := replication.Env{Options: replication.DefaultOptions(), Storage: new(memory), Log: zap.NewNop()}
+	env := replication.Env{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.NewNop()}
 	if err := node.Start(f.Context(), env); err != nil {
 		f.Fatal(err)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/caddylock/caddylock/replication/logline"
 )
 
-// Node is what a [replication.Node] tells and does.
+// Node is the part of [replication.Node] that the handler requires.
 type Node interface {
 	Status() replication.Status
 	Stats() replication.Stats
@@ -32,35 +32,34 @@ type Node interface {
 	Watch(w replication.Watch) *replication.Watcher
 }
 
-// Config is what a [Handler] is made of.
+// Config configures a [Handler].
 type Config struct {
-	// Node finds the node that is asked, at every request. Its error is answered with
-	// status 503.
+	// Node returns the node to query. It is called for every request. An error results in status
+	// 503.
 	Node func() (Node, error)
-	// Log returns the logger that is told who took a lock away, and who was refused. Default: none.
+	// Log returns the logger for force-releases and denied requests. Default: no logging.
 	Log func() *zap.Logger
-	// ReadOnly refuses to take locks away.
+	// ReadOnly disables force-release.
 	ReadOnly bool
-	// User names who sent a request, for the log. Default: the subject of the TLS
-	// client certificate.
+	// User returns the requester's name for the log. Default: the subject of the TLS client
+	// certificate.
 	User func(r *http.Request) string
-	// Operator returns which of the operators sends a request, or an [access.Administrator]. It
-	// is asked if the access rules have operators. Its error is answered with status 403.
-	// Default: no sender is an operator.
+	// Operator returns the operator that sent r, or [access.Administrator]. It is called only if
+	// the access rules define operators. An error results in status 403. Default: every request is
+	// denied.
 	Operator func(operators access.Operators, r *http.Request) (*access.Operator, error)
 }
 
-// Handler answers requests, at the paths that the package's documentation lists: mount
-// it with [http.StripPrefix].
+// Handler serves the paths listed in the package documentation. Mount it with [http.StripPrefix].
 type Handler struct {
 	config Config
-	// streams is how many event streams are open; ending is closed when they have to end.
+	// streams counts the open event streams. end closes ending, which ends them.
 	streams atomic.Int32
 	ending  chan struct{}
 	end     func()
-	// registered: the server's shutdown ends them.
+	// registered ensures that end is registered with the HTTP server only once.
 	registered sync.Once
-	// refusals bounds the lines about those who ask for what they may not.
+	// refusals rate-limits the log lines about denied requests.
 	refusals *logline.Budget
 }
 
@@ -89,7 +88,7 @@ func certificateSubject(r *http.Request) string {
 	return r.TLS.PeerCertificates[0].Subject.String()
 }
 
-// ServeHTTP answers a request; an error is answered in JSON.
+// ServeHTTP handles a request and writes any error as JSON.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := h.Serve(w, r); err != nil {
 		failure := err.(*Error)
@@ -99,8 +98,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Serve is ServeHTTP for those who answer errors themselves. An error is always an
-// [*Error], and nothing but headers has been written then.
+// Serve is like ServeHTTP but leaves writing the error to the caller. The error is always an
+// [*Error], and only headers have been set when it is returned.
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request) error {
 	err := h.serve(w, r)
 	if failure, is := errors.AsType[*Error](err); is && failure.Status == http.StatusForbidden {
@@ -114,29 +113,28 @@ type refusalAuditor interface {
 	AuditRefusal(by replication.Requester, request string, why error)
 }
 
-// LogRefusal logs that the sender of a request may not do what it asks for. Of many such lines
-// some are left out.
+// LogRefusal records a denied request in the audit trail and, rate-limited, in the log.
 func (h *Handler) LogRefusal(r *http.Request, err error) {
 	if node, failure := h.config.Node(); failure == nil {
 		if audited, is := node.(refusalAuditor); is {
 			audited.AuditRefusal(replication.Requester{User: h.config.User(r), Addr: r.RemoteAddr}, r.Method+" "+r.URL.Path, err)
 		}
 	}
-	h.refusals.Logger(h.config.Log()).Warn("a request was refused: its sender may not do this",
+	h.refusals.Logger(h.config.Log()).Warn("operator request denied",
 		zap.String("event", "operator-refused"), zap.String("method", r.Method), zap.String("path", r.URL.Path),
 		zap.String("remote", r.RemoteAddr), zap.String("by_user", h.config.User(r)), zap.Error(err))
 }
 
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	methods := h.endpoint(r.URL.EscapedPath())
-	if methods == nil {
-		return failed(http.StatusNotFound, "there is nothing at this path; ask for status, keys, keys/…, contended, usages, denials, may or events")
+	if methods == nil { // "caddy lock" matches the start of this message to detect an older server.
+		return errorf(http.StatusNotFound, "there is nothing at this path; ask for status, keys, keys/…, contended, usages, denials, may or events")
 	}
 	serve := methods[r.Method]
 	if serve == nil {
 		allowed := slices.Sorted(maps.Keys(methods))
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
-		return failed(http.StatusMethodNotAllowed, "the method is %s; use %s", r.Method, strings.Join(allowed, " or "))
+		return errorf(http.StatusMethodNotAllowed, "method %s is not allowed; use %s", r.Method, strings.Join(allowed, " or "))
 	}
 	node, err := h.config.Node()
 	if err != nil {
@@ -151,39 +149,39 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 
 type serveFunc = func(v *view, w http.ResponseWriter, r *http.Request) error
 
-// endpoint returns what answers at a path, by method; nil if there is nothing.
+// endpoint returns the handlers for path by method, or nil for an unknown path.
 func (h *Handler) endpoint(path string) map[string]serveFunc {
 	switch path {
 	case "/status":
-		return map[string]serveFunc{http.MethodGet: status}
+		return map[string]serveFunc{http.MethodGet: serveStatus}
 	case "/keys":
-		return map[string]serveFunc{http.MethodGet: keys}
+		return map[string]serveFunc{http.MethodGet: serveKeys}
 	case "/contended":
-		return map[string]serveFunc{http.MethodGet: contended}
+		return map[string]serveFunc{http.MethodGet: serveContended}
 	case "/usages":
-		return map[string]serveFunc{http.MethodGet: usages}
+		return map[string]serveFunc{http.MethodGet: serveUsages}
 	case "/may":
-		return map[string]serveFunc{http.MethodGet: may}
+		return map[string]serveFunc{http.MethodGet: serveMay}
 	case "/denials":
-		return map[string]serveFunc{http.MethodGet: denials}
+		return map[string]serveFunc{http.MethodGet: serveDenials}
 	case "/events":
-		return map[string]serveFunc{http.MethodGet: h.events}
+		return map[string]serveFunc{http.MethodGet: h.serveEvents}
 	}
 	if strings.HasPrefix(path, keyPath) {
-		return map[string]serveFunc{http.MethodGet: key, http.MethodDelete: h.forceRelease}
+		return map[string]serveFunc{http.MethodGet: serveKey, http.MethodDelete: h.serveForceRelease}
 	}
 	return nil
 }
 
-// chunk is how many bytes a reader has to take within writeTimeout.
+// chunk is how many bytes a client must read within writeTimeout.
 const chunk = 64 << 10
 
-// answer writes what was asked for. A reader that stops in the midst of it, such as a
-// pager, is cut off: a server that shuts down would wait for it.
-func answer(w http.ResponseWriter, what any) error {
-	text, err := json.Marshal(what)
+// writeJSON writes a response. It disconnects a client that stops reading, such as a pager, because
+// that client would block the server's shutdown.
+func writeJSON(w http.ResponseWriter, response any) error {
+	text, err := json.Marshal(response)
 	if err != nil {
-		panic(err) // no answer fails
+		panic(err) // The response types always marshal.
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
@@ -191,16 +189,15 @@ func answer(w http.ResponseWriter, what any) error {
 	for part := range slices.Chunk(append(text, '\n'), chunk) {
 		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
 		if _, err := w.Write(part); err != nil {
-			return nil // whoever asked is gone
+			return nil // The client is gone.
 		}
 	}
 	_ = control.SetWriteDeadline(time.Time{})
 	return nil
 }
 
-// Error is why a request was not answered.
+// Error is a request's failure with its HTTP status code.
 type Error struct {
-	// Status is that of HTTP.
 	Status int
 	Err    error
 }
@@ -209,6 +206,6 @@ func (e *Error) Error() string { return e.Err.Error() }
 
 func (e *Error) Unwrap() error { return e.Err }
 
-func failed(status int, format string, args ...any) error {
+func errorf(status int, format string, args ...any) error {
 	return &Error{status, fmt.Errorf(format, args...)}
 }

@@ -11,42 +11,41 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// Anonymous is what clients without a name are called in questions and quotas.
+// Anonymous stands for clients without an identity in access queries and quotas.
 const Anonymous = "anonymous"
 
-// Question is about what a client may do.
-type Question struct {
-	// Identity is the name that the access rules have for the client; [Anonymous] or empty for
-	// one without a name.
+// AccessQuery asks whether the access rules allow an operation.
+type AccessQuery struct {
+	// Identity is the client's name in the access rules. It is [Anonymous] or empty for an
+	// anonymous client.
 	Identity string
 	// Op is "acquire", "keep", "release" or "query".
 	Op  string
 	Key string
-	// Holder is whose lock is to be kept or released, named as Identity is. Nil for the
-	// client's own.
+	// Holder is the identity that holds the lock to renew or release. Nil means the client itself.
 	Holder *string
 }
 
-// May says whether a client may do something, and why.
-type May struct {
-	// Identity is the client's name; empty if it has none.
+// AccessDecision is the answer to an [AccessQuery].
+type AccessDecision struct {
+	// Identity is empty for an anonymous client.
 	Identity string `json:"identity"`
 	Op       string `json:"op"`
 	Key
-	// Holder is whose lock it is; nil for the client's own.
+	// Holder is the identity that holds the lock. Nil means the client itself.
 	Holder  *string `json:"holder,omitempty"`
 	Allowed bool    `json:"allowed"`
-	// Rule is the line that decides, such as "allow acquire deploy/*"; empty if none is about it.
+	// Rule is the deciding rule, such as "allow acquire deploy/*". It is empty if no rule matches.
 	Rule string `json:"rule"`
-	// RuleOf is the client in whose block the rule is; empty for a rule for all clients.
+	// RuleOf is the client whose block contains the rule. It is empty for a global rule.
 	RuleOf string `json:"rule_of"`
 	// Because is the reason as a sentence.
 	Because string `json:"because"`
-	// Quota is how much the client may have at a time; nil for no quota.
+	// Quota is nil if the client has none.
 	Quota *Quota `json:"quota,omitempty"`
 }
 
-// Quota bounds what a client may have at a time. What is not there has no bound of its own.
+// Quota limits a client's concurrent usage. A zero field sets no limit.
 type Quota struct {
 	MaxKeys        int     `json:"max_keys,omitempty"`
 	MaxWaiters     int     `json:"max_waiters,omitempty"`
@@ -54,15 +53,16 @@ type Quota struct {
 	MaxLease       Seconds `json:"max_lease,omitempty"`
 }
 
-// ops are what can be asked for.
+// ops lists the valid values of [AccessQuery.Op].
 var ops = []string{"acquire", "keep", "release", "query"}
 
-// AnswerBy answers by these rules; nil for none. Its error says what to ask instead.
-func (q Question) AnswerBy(rules *access.Rules) (*May, error) {
+// Evaluate answers the query according to rules, which may be nil. It fails if the query is
+// invalid.
+func (q AccessQuery) Evaluate(rules *access.Rules) (*AccessDecision, error) {
 	if err := q.check(); err != nil {
 		return nil, err
 	}
-	m := &May{Op: q.Op, Key: KeyOf(q.Key)}
+	m := &AccessDecision{Op: q.Op, Key: KeyOf(q.Key)}
 	if rules == nil {
 		m.Identity, m.Allowed = withoutAnonymous(q.Identity), true
 		if q.Holder != nil {
@@ -72,7 +72,7 @@ func (q Question) AnswerBy(rules *access.Rules) (*May, error) {
 		return m, nil
 	}
 	var err error
-	if m.Identity, err = nameOf(rules, q.Identity); err != nil {
+	if m.Identity, err = resolveIdentity(rules, q.Identity); err != nil {
 		return nil, err
 	}
 	holder := m.Identity
@@ -84,7 +84,7 @@ func (q Question) AnswerBy(rules *access.Rules) (*May, error) {
 	}
 	m.decide(rules, holder)
 	if m.Holder != nil && holder != "" && !rules.Knows(holder) {
-		m.Because += fmt.Sprintf("; the rules have no client %q, so its locks count as those of clients without a name", holder)
+		m.Because += fmt.Sprintf("; the rules have no client %q, so its locks are treated as anonymous", holder)
 	}
 	if quota := rules.QuotaOf(m.Identity); quota != (access.Quota{}) {
 		m.Quota = &Quota{quota.MaxKeys, quota.MaxWaiters, quota.MaxConnections, Seconds(quota.MaxLease)}
@@ -92,7 +92,7 @@ func (q Question) AnswerBy(rules *access.Rules) (*May, error) {
 	return m, nil
 }
 
-// withoutAnonymous returns the identity that a name stands for where no client is called so.
+// withoutAnonymous maps [Anonymous] to the empty identity.
 func withoutAnonymous(name string) string {
 	if name == Anonymous {
 		return ""
@@ -100,20 +100,21 @@ func withoutAnonymous(name string) string {
 	return name
 }
 
-func (q *Question) check() error {
+func (q *AccessQuery) check() error {
 	switch {
 	case !slices.Contains(ops, q.Op):
-		return fmt.Errorf("the operation is %q; write one of %s", q.Op, strings.Join(ops, ", "))
+		return fmt.Errorf("unknown operation %q; use one of %s", q.Op, strings.Join(ops, ", "))
 	case q.Key == "" || len(q.Key) > wire.MaxKey || strings.ContainsAny(q.Key, "\x00\r\n"):
-		return fmt.Errorf("the key is %q; write 1 to %d bytes without line breaks", q.Key, wire.MaxKey)
+		return fmt.Errorf("invalid key %q; use 1 to %d bytes without line breaks", q.Key, wire.MaxKey)
 	case q.Holder != nil && q.Op != "keep" && q.Op != "release":
-		return errors.New("a holder is named, which counts for keep and release only; leave it out")
+		return errors.New("a holder applies only to keep and release; leave it out")
 	}
 	return nil
 }
 
-// nameOf returns the identity that the rules have for a name.
-func nameOf(rules *access.Rules, name string) (identity string, err error) {
+// resolveIdentity returns the identity for name. A client that is really called "anonymous" takes
+// precedence over [Anonymous].
+func resolveIdentity(rules *access.Rules, name string) (identity string, err error) {
 	switch {
 	case rules.Knows(name):
 		return name, nil
@@ -125,10 +126,10 @@ func nameOf(rules *access.Rules, name string) (identity string, err error) {
 	if len(names) > most {
 		names = append(names[:most-1], "others, or "+Anonymous)
 	}
-	return "", fmt.Errorf("the access rules have no client %q; ask for one of %s", name, strings.Join(names, ", "))
+	return "", fmt.Errorf("the access rules have no client %q; use one of %s", name, strings.Join(names, ", "))
 }
 
-func (m *May) decide(rules *access.Rules, holder string) {
+func (m *AccessDecision) decide(rules *access.Rules, holder string) {
 	rights := access.Acquire
 	switch m.Op {
 	case "query":
@@ -136,7 +137,7 @@ func (m *May) decide(rules *access.Rules, holder string) {
 	case "keep", "release":
 		rights = rules.RightsToEnd(m.Identity, holder)
 	}
-	decision := rules.Decide(m.Identity, rights, []byte(m.Whole()))
+	decision := rules.Decide(m.Identity, rights, []byte(m.Raw()))
 	m.Allowed, m.RuleOf = decision.Allowed, decision.Owner
 	if decision.Rule.Right == 0 {
 		m.Because = "no rule allows it"
@@ -155,21 +156,21 @@ func (m *May) decide(rules *access.Rules, holder string) {
 	}
 }
 
-func may(v *view, w http.ResponseWriter, r *http.Request) error {
-	p, err := readParameters(r, "identity", "op", "key", "holder")
+func serveMay(v *view, w http.ResponseWriter, r *http.Request) error {
+	p, err := parseParameters(r, "identity", "op", "key", "holder")
 	if err != nil {
 		return err
 	}
-	q := Question{Identity: p.text("identity"), Op: p.text("op"), Key: p.text("key")}
+	q := AccessQuery{Identity: p.text("identity"), Op: p.text("op"), Key: p.text("key")}
 	if p.values.Has("holder") {
 		q.Holder = new(p.text("holder"))
 	}
-	if err := v.needAll("ask what clients may do"); err != nil {
+	if err := v.requireAllKeys("test the access rules"); err != nil {
 		return err
 	}
-	m, err := q.AnswerBy(v.node.Options().Access)
+	m, err := q.Evaluate(v.node.Options().Access)
 	if err != nil {
 		return &Error{http.StatusBadRequest, err}
 	}
-	return answer(w, m)
+	return writeJSON(w, m)
 }

@@ -24,11 +24,11 @@ func teamRules() *access.Rules {
 	}).Rules()
 }
 
-func TestANodeSaysWhatAClientMayAndWhy(t *testing.T) {
+func TestMayReportsDecidingRule(t *testing.T) {
 	s := newServer(t)
 	options := replication.DefaultOptions()
 	options.Access = teamRules()
-	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memory), Log: zap.NewNop()})
+	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
 	for _, c := range []struct {
 		query   string // identity op key holder
 		allowed bool
@@ -44,11 +44,11 @@ func TestANodeSaysWhatAClientMayAndWhy(t *testing.T) {
 		{"team-b keep shared/x team-a", true, "'allow release shared/*' in the block of team-b"},
 		{"team-a release shared/x anonymous", true, "'allow acquire shared/*' for all clients"},
 		{"anonymous release shared/x team-a", false, "no rule allows it; a lock of another client"},
-		{"team-a release shared/x former", true, `the rules have no client "former", so its locks count as those of clients without a name`},
+		{"team-a release shared/x former", true, `the rules have no client "former", so its locks are treated as anonymous`},
 		{"team-a query shared/x", false, "no rule allows it"},
 	} {
-		var got May
-		status := s.ask(http.MethodGet, "/lock/may?"+asked(c.query), &got)
+		var got AccessDecision
+		status := s.request(http.MethodGet, "/lock/may?"+mayQuery(c.query), &got)
 		if status != http.StatusOK || got.Allowed != c.allowed || !strings.Contains(got.Because, c.because) {
 			t.Errorf("%s: status %d, %t, %s", c.query, status, got.Allowed, got.Because)
 		}
@@ -56,11 +56,11 @@ func TestANodeSaysWhatAClientMayAndWhy(t *testing.T) {
 			t.Errorf("%s: the quota is %+v", c.query, got.Quota)
 		}
 	}
-	s.wantError("GET", "/lock/may?"+asked("team-c acquire x"), 400, `the access rules have no client "team-c"; ask for one of team-a, team-b, anonymous`)
+	s.wantError("GET", "/lock/may?"+mayQuery("team-c acquire x"), 400, `the access rules have no client "team-c"; use one of team-a, team-b, anonymous`)
 }
 
-// asked makes a query of its words.
-func asked(words string) string {
+// mayQuery turns "identity op key holder" into a query string.
+func mayQuery(words string) string {
 	values := make(url.Values)
 	for i, word := range strings.Fields(words) {
 		values.Set([]string{"identity", "op", "key", "holder"}[i], word)
@@ -68,32 +68,32 @@ func asked(words string) string {
 	return values.Encode()
 }
 
-func TestWithoutAccessRulesEveryClientMayDoEverything(t *testing.T) {
+func TestMayAllowsEverythingWithoutRules(t *testing.T) {
 	s := newServer(t)
-	var got May
-	if status := s.ask(http.MethodGet, "/lock/may?"+asked("team-a acquire x"), &got); status != http.StatusOK || !got.Allowed || !strings.HasPrefix(got.Because, "there are no access rules") {
+	var got AccessDecision
+	if status := s.request(http.MethodGet, "/lock/may?"+mayQuery("team-a acquire x"), &got); status != http.StatusOK || !got.Allowed || !strings.HasPrefix(got.Because, "there are no access rules") {
 		t.Errorf("status %d, %+v", status, got)
 	}
-	if s.ask(http.MethodGet, "/lock/may?"+asked("anonymous release x anonymous"), &got); got.Identity != "" || got.Holder == nil || *got.Holder != "" {
-		t.Errorf("clients without a name are called %+v", got)
+	if s.request(http.MethodGet, "/lock/may?"+mayQuery("anonymous release x anonymous"), &got); got.Identity != "" || got.Holder == nil || *got.Holder != "" {
+		t.Errorf("got %+v, want an empty identity and holder", got)
 	}
 	for query, says := range map[string]string{
-		"team-a take x":           `the operation is "take"; write one of acquire, keep, release, query`,
-		"team-a acquire":          `the key is ""; write 1 to 1024 bytes without line breaks`,
-		"team-a acquire x team-b": "a holder is named, which counts for keep and release only; leave it out",
+		"team-a take x":           `unknown operation "take"; use one of acquire, keep, release, query`,
+		"team-a acquire":          `invalid key ""; use 1 to 1024 bytes without line breaks`,
+		"team-a acquire x team-b": "a holder applies only to keep and release; leave it out",
 	} {
-		s.wantError("GET", "/lock/may?"+asked(query), 400, says)
+		s.wantError("GET", "/lock/may?"+mayQuery(query), 400, says)
 	}
 }
 
-func TestAStatusHasTheAccessTokensThatEnd(t *testing.T) {
+func TestStatusListsExpiringAccessTokens(t *testing.T) {
 	s := newServer(t)
 	token := access.TokenHash{1}
 	options := replication.DefaultOptions()
 	options.Access = access.NewRules(nil, []access.Client{{Name: "team-a", Tokens: []access.TokenHash{token}, Ends: map[access.TokenHash]time.Time{token: time.Now().Add(time.Hour)}}})
-	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memory), Log: zap.NewNop()})
+	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
 	var got Status
-	if s.ask(http.MethodGet, "/lock/status", &got); len(got.TokenEnds) != 1 || got.TokenEnds[0].Identity != "team-a" || got.TokenEnds[0].Ended {
-		t.Errorf("the status has %+v", got.TokenEnds)
+	if s.request(http.MethodGet, "/lock/status", &got); len(got.TokenEnds) != 1 || got.TokenEnds[0].Identity != "team-a" || got.TokenEnds[0].Ended {
+		t.Errorf("got %+v, want one unexpired token of team-a", got.TokenEnds)
 	}
 }

@@ -6,29 +6,28 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// Operator is who asks and what that operator may do.
+// Operator describes the requesting operator and its rights.
 type Operator struct {
-	// Name is the operator's in the access rules.
+	// Name is the operator's name in the access rules.
 	Name string `json:"name"`
-	// SeesAll: the operator may look at all keys, and so is told of other things that have names
-	// of clients in them.
+	// SeesAll reports whether the operator may see all keys. Only such operators are shown other
+	// data that names clients.
 	SeesAll bool           `json:"sees_all"`
 	Allow   OperatorRights `json:"allow"`
-	// Deny counts before Allow.
+	// Deny takes precedence over Allow.
 	Deny OperatorRights `json:"deny"`
 }
 
-// OperatorRights has the keys for each right: one that ends in * stands for all that begin with
-// what is before it. Who may take a lock away may look at it, too, and who may not look at it
-// cannot take it away.
+// OperatorRights lists the keys for each right. A trailing * marks a prefix. Allowing ForceRelease
+// also allows Look, and denying Look also denies ForceRelease.
 type OperatorRights struct {
 	Look         []string `json:"look"`
 	ForceRelease []string `json:"force_release"`
 	Handoff      bool     `json:"handoff"`
 }
 
-// who returns nil for an administrator.
-func (v *view) who() *Operator {
+// describeOperator returns nil for an administrator.
+func (v *view) describeOperator() *Operator {
 	o := v.operator
 	if o == access.Administrator {
 		return nil
@@ -60,10 +59,10 @@ func split(grants []access.Grant, right access.Right) (with, without []string) {
 	return with, without
 }
 
-// needAll fails unless the operator may look at all keys.
-func (v *view) needAll(what string) error {
+// requireAllKeys denies action unless the operator may see all keys.
+func (v *view) requireAllKeys(action string) error {
 	if v.operator.MayWithAll(access.Look) {
 		return nil
 	}
-	return failed(http.StatusForbidden, "operator '%s' may not %s, because that is for operators with 'allow look *' only", v.operator.Name, what)
+	return errorf(http.StatusForbidden, "operator '%s' may not %s: this requires 'allow look *'", v.operator.Name, action)
 }

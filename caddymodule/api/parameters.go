@@ -9,23 +9,23 @@ import (
 	"strings"
 )
 
-// parameters are those of a request's query, each there once at most.
+// parameters holds a request's query parameters. Each occurs at most once.
 type parameters struct{ values url.Values }
 
-// readParameters refuses what is not known.
-func readParameters(r *http.Request, known ...string) (parameters, error) {
+// parseParameters parses the query and rejects unknown or repeated parameters.
+func parseParameters(r *http.Request, known ...string) (parameters, error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return parameters{}, failed(http.StatusBadRequest, "reading the query: %w; write name=value&name=value, percent-encoded", err)
+		return parameters{}, errorf(http.StatusBadRequest, "invalid query: %w; use name=value&name=value, percent-encoded", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		switch {
 		case len(known) == 0:
-			return parameters{}, failed(http.StatusBadRequest, "there is no parameter %q; leave it out", name)
+			return parameters{}, errorf(http.StatusBadRequest, "unknown parameter %q; leave it out", name)
 		case !slices.Contains(known, name):
-			return parameters{}, failed(http.StatusBadRequest, "there is no parameter %q; write %s", name, strings.Join(known, ", "))
+			return parameters{}, errorf(http.StatusBadRequest, "unknown parameter %q; choose from %s", name, strings.Join(known, ", "))
 		case len(values[name]) > 1:
-			return parameters{}, failed(http.StatusBadRequest, "the parameter %s is there twice; write it once", name)
+			return parameters{}, errorf(http.StatusBadRequest, "parameter %s is repeated; pass it once", name)
 		}
 	}
 	return parameters{values}, nil
@@ -33,7 +33,7 @@ func readParameters(r *http.Request, known ...string) (parameters, error) {
 
 func (p parameters) text(name string) string { return p.values.Get(name) }
 
-// number returns one from 1 to most.
+// number parses an integer from 1 to most. It returns unset if the parameter is absent.
 func (p parameters) number(name string, unset, most int) (int, error) {
 	text := p.text(name)
 	if text == "" {
@@ -41,19 +41,19 @@ func (p parameters) number(name string, unset, most int) (int, error) {
 	}
 	number, err := strconv.Atoi(text)
 	if err != nil || number < 1 || number > most {
-		return 0, failed(http.StatusBadRequest, "%s is %q; write a number from 1 to %d", name, text, most)
+		return 0, errorf(http.StatusBadRequest, "invalid %s %q; use a number from 1 to %d", name, text, most)
 	}
 	return number, nil
 }
 
-// choice returns nil if nothing is said.
-func (p parameters) choice(name string) (*bool, error) {
+// optionalBool returns nil if the parameter is absent.
+func (p parameters) optionalBool(name string) (*bool, error) {
 	switch text := p.text(name); text {
 	case "":
 		return nil, nil
 	case "true", "false":
 		return new(text == "true"), nil
 	default:
-		return nil, failed(http.StatusBadRequest, "%s is %q; write true or false, or leave it out", name, text)
+		return nil, errorf(http.StatusBadRequest, "invalid %s %q; use true or false, or leave it out", name, text)
 	}
 }

@@ -21,11 +21,11 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// patience is how long a test waits for what must come.
-const patience = 30 * time.Second
+// testTimeout bounds every wait for an expected event.
+const testTimeout = 30 * time.Second
 
-// server is a lone lock server with its handler at /lock/, behind the mux that Caddy's
-// admin endpoint has.
+// server is a single node with its handler at /lock/, behind the same kind of mux as Caddy's admin
+// endpoint.
 type server struct {
 	t       *testing.T
 	node    *replication.Node
@@ -40,7 +40,7 @@ func newServer(t *testing.T) *server {
 	t.Parallel()
 	core, log := observer.New(zapcore.InfoLevel)
 	s := &server{t: t, node: replication.NewNode(), log: log}
-	env := replication.Env{Options: replication.DefaultOptions(), Storage: new(memory), Log: zap.NewNop()}
+	env := replication.Env{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.NewNop()}
 	if err := s.node.Start(t.Context(), env); err != nil {
 		t.Fatal(err)
 	}
@@ -59,21 +59,21 @@ func newServer(t *testing.T) *server {
 	return s
 }
 
-// wantIdle waits until the node and the handler have given back what their clients used.
+// wantIdle waits until the node and the handler have freed all client resources.
 func (s *server) wantIdle() {
 	clustertest.AwaitNoLeaks(s.t, s.node.CheckIdle)
 	s.eventually("no stream is open", func() bool { return s.handler.streams.Load() == 0 })
 }
 
 func (s *server) stop() {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := s.node.Shutdown(ctx); err != nil {
 		s.t.Error(err)
 	}
 }
 
-// newClient returns one of the locks, not of HTTP.
+// newClient returns a lock client that is connected to the node.
 func (s *server) newClient() *client.Client {
 	s.t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -101,7 +101,7 @@ func (s *server) newClient() *client.Client {
 
 func (s *server) acquire(key string) *client.Lock {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testTimeout)
 	defer cancel()
 	lock, err := s.locks.Acquire(ctx, key, client.WithLease(time.Hour))
 	if err != nil {
@@ -110,8 +110,8 @@ func (s *server) acquire(key string) *client.Lock {
 	return lock
 }
 
-// wait has another client wait for a held key. The channel tells how that ended.
-func (s *server) wait(key string) (ended <-chan error) {
+// addWaiter queues a new client for a held key. The channel receives the result of its acquire.
+func (s *server) addWaiter(key string) (ended <-chan error) {
 	s.t.Helper()
 	before, _, _ := s.node.Lock(key)
 	locks, outcome := s.newClient(), make(chan error, 1)
@@ -119,15 +119,15 @@ func (s *server) wait(key string) (ended <-chan error) {
 		_, err := locks.Acquire(s.t.Context(), key, client.WithLease(time.Hour))
 		outcome <- err
 	}()
-	s.eventually("it waits", func() bool {
+	s.eventually("the client is queued", func() bool {
 		now, _, _ := s.node.Lock(key)
 		return now.Waiters > before.Waiters
 	})
 	return outcome
 }
 
-// ask sends a request and decodes the answer. The path is sent as it is.
-func (s *server) ask(method, path string, into any) (status int) {
+// request sends a request for path, unmodified, and decodes the response.
+func (s *server) request(method, path string, into any) (status int) {
 	s.t.Helper()
 	r, err := http.NewRequestWithContext(s.t.Context(), method, s.http.URL+path, http.NoBody)
 	if err != nil {
@@ -143,7 +143,7 @@ func (s *server) ask(method, path string, into any) (status int) {
 		s.t.Fatal(err)
 	}
 	if err := json.Unmarshal(text, into); err != nil {
-		s.t.Fatalf("%s %s is answered %d %q: %v", method, path, answer.StatusCode, text, err)
+		s.t.Fatalf("%s %s: got %d with invalid JSON %q: %v", method, path, answer.StatusCode, text, err)
 	}
 	return answer.StatusCode
 }
@@ -151,29 +151,29 @@ func (s *server) ask(method, path string, into any) (status int) {
 func (s *server) wantError(method, path string, status int, says string) {
 	s.t.Helper()
 	var failure struct{ Error string }
-	if got := s.ask(method, path, &failure); got != status || failure.Error != says {
-		s.t.Errorf("%s %s is answered %d %q, not %d %q", method, path, got, failure.Error, status, says)
+	if got := s.request(method, path, &failure); got != status || failure.Error != says {
+		s.t.Errorf("%s %s: got %d %q, want %d %q", method, path, got, failure.Error, status, says)
 	}
 }
 
 func (s *server) eventually(what string, is func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(patience); !is(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !is(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			s.t.Fatalf("it never came about that %s", what)
+			s.t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
-// memory is a storage.
-type memory struct{ values sync.Map }
+// memoryStorage is an in-memory storage for a node.
+type memoryStorage struct{ values sync.Map }
 
-func (m *memory) Store(_ context.Context, key string, value []byte) error {
+func (m *memoryStorage) Store(_ context.Context, key string, value []byte) error {
 	m.values.Store(key, value)
 	return nil
 }
 
-func (m *memory) Load(_ context.Context, key string) ([]byte, error) {
+func (m *memoryStorage) Load(_ context.Context, key string) ([]byte, error) {
 	value, ok := m.values.Load(key)
 	if !ok {
 		return nil, fs.ErrNotExist
@@ -181,7 +181,7 @@ func (m *memory) Load(_ context.Context, key string) ([]byte, error) {
 	return value.([]byte), nil
 }
 
-func (m *memory) Delete(_ context.Context, key string) error {
+func (m *memoryStorage) Delete(_ context.Context, key string) error {
 	m.values.Delete(key)
 	return nil
 }

@@ -11,85 +11,83 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// Status is how a node and its cluster are.
+// Status describes a node and its cluster.
+//
+// Crowd, NearLimits, TokenEnds and Guesser name clients, so they are filled in only for operators
+// that may see all keys.
 type Status struct {
 	Source
 	Generation uint64 `json:"generation,string"`
-	// Version is that of the lock server, and Started when its process was.
+	// Version is the lock server's version. Started is the start time of its process.
 	Version string    `json:"version"`
 	Started time.Time `json:"started"`
 	Uptime  Seconds   `json:"uptime"`
-	// Peers are all nodes in the order of their priority, as this one sees them; empty
-	// if it is alone.
+	// Peers lists all nodes, including this one, in priority order. It is empty for a node without
+	// peers.
 	Peers []Peer `json:"peers"`
-	// Held is how many keys are held, Waiting how many acquires wait, Contended for how
-	// many keys, and LongestWait for how long the first of them has.
+	// Held counts the held keys and Waiting the waiters.
 	Held    int `json:"held"`
 	Waiting int `json:"waiting"`
-	// WaitingIsLeast: more acquires may wait. An active node of an earlier release does not tell
-	// its standbys how many.
-	WaitingIsLeast bool    `json:"waiting_is_least"`
-	Contended      int     `json:"contended"`
-	LongestWait    Seconds `json:"longest_wait"`
-	Connections    int     `json:"connections"`
-	// Crowd says who has the connections. Only those who may look at all keys are told.
-	Crowd *Crowd `json:"crowd,omitempty"`
-	// Memory is about how many bytes all of it takes.
+	// WaitingIsLeast reports whether Waiting is only a lower bound. An active node of an earlier
+	// release does not send the number to its standbys.
+	WaitingIsLeast bool `json:"waiting_is_least"`
+	// Contended counts the keys with waiters. LongestWait is the age of the oldest waiter.
+	Contended   int                `json:"contended"`
+	LongestWait Seconds            `json:"longest_wait"`
+	Connections int                `json:"connections"`
+	Crowd       *ConnectionSummary `json:"crowd,omitempty"`
+	// Memory estimates the bytes used by keys, waiters and connections.
 	Memory int64  `json:"memory"`
 	Totals Totals `json:"totals"`
 	Limits Limits `json:"limits"`
-	// NearLimits are the identities that have used up 80 % or more of what they may have, the 20
-	// fullest of them. Only those who may look at all keys are told.
+	// NearLimits lists the identities that use at least 80% of a limit, at most the 20 fullest.
 	NearLimits []Usage `json:"near_limits"`
-	// TokenEnds are the access tokens that end within two weeks, or have ended. Only those who may look
-	// at all keys are told.
-	TokenEnds []TokenEnd `json:"access_token_ends"`
-	// Guesser is the client that was cut last because it tried one token after another, if that was
-	// within the last hour. Only those who may look at all keys are told.
+	// TokenEnds lists the access tokens that have expired or expire within two weeks.
+	TokenEnds []TokenExpiry `json:"access_token_ends"`
+	// Guesser is the last client that was disconnected for guessing tokens in the past hour.
 	Guesser *Guesser `json:"guesser,omitempty"`
-	// Operator is who asks and what that operator may do; nil for everything.
+	// Operator is the requester. It is nil for an administrator, which has all rights.
 	Operator *Operator `json:"operator,omitempty"`
-	// StorageError is why Caddy's storage, mostly its data directory, cannot be written; empty if it
-	// can. The locks are lost if the node is then the last one to stop.
+	// StorageError is set while Caddy's storage, usually its data directory, cannot be written. The
+	// locks are then lost if this node is the last to stop.
 	StorageError string `json:"storage_error"`
 }
 
 // Peer is a node of the cluster.
 type Peer struct {
 	Address string `json:"address"`
-	// This: it is the node that answers.
+	// This reports whether the peer is the responding node itself.
 	This bool `json:"this"`
-	// Role is what it last said that it is; empty while it is not heard.
+	// Role is the role that the peer last announced. It is empty while the peer is unreachable.
 	Role string `json:"role"`
-	// Linked: there is a link to it from the node that answers.
+	// Linked reports whether the responding node has a link to the peer.
 	Linked bool `json:"linked"`
-	// Synced: it has all locks, and so can take over.
+	// Synced reports whether the peer is in sync, and so can take over.
 	Synced bool `json:"synced"`
-	// Lag is how many changes its copy lacks, and LagTime how old that is for this
-	// reason, at most. They are nil if the node that answers does not know.
+	// Lag is the number of changes that the peer's copy lacks. LagTime is an upper bound on their
+	// age. Both are nil if the responding node does not know them.
 	Lag     *uint64  `json:"lag"`
 	LagTime *Seconds `json:"lag_time"`
-	// HeldOff is for how long yet it does not get the active role back, because an operator has
-	// said so.
+	// HeldOff is the remaining time for which an operator has suspended failback to the peer.
 	HeldOff Seconds `json:"held_off"`
-	// Error is what an operator should look at, such as why there is no link.
+	// Error describes a problem with the peer, such as why there is no link.
 	Error string `json:"error"`
 }
 
-// Totals count what the node that answers has decided since its process was started.
+// Totals counts the responding node's decisions since its process started.
 type Totals struct {
 	Granted uint64 `json:"granted"`
-	// Released are the locks given back, Forced those of them that were taken away.
+	// Released counts all releases, including the Forced ones.
 	Released uint64 `json:"released"`
 	Forced   uint64 `json:"forced"`
 	Expired  uint64 `json:"expired"`
 	TimedOut uint64 `json:"timed_out"`
 	Refused  uint64 `json:"refused"`
-	// Waited is for how long all acquires that were granted had waited.
+	// Waited is the total waiting time of all granted acquires.
 	Waited Seconds `json:"waited"`
 }
 
-// Limits are those that the configuration and the memory set.
+// Limits holds the limits that follow from the configuration and the available memory.
 type Limits struct {
 	MaxLease         Seconds `json:"max_lease"`
 	MaxKeys          int     `json:"max_keys"`
@@ -97,21 +95,21 @@ type Limits struct {
 	MaxWaiters       int     `json:"max_waiters"`
 	MaxConnections   int     `json:"max_connections"`
 	MaxKeyBytes      int     `json:"max_key_bytes"`
-	// Memory is how many bytes keys, waiters and connections may take together; 0 for no
-	// limit. MemoryFrom says what it follows from: GOMEMLIMIT, cgroup or machine.
+	// Memory is the budget in bytes for keys, waiters and connections, or 0 for no limit.
+	// MemoryFrom is its source: "GOMEMLIMIT", "cgroup" or "machine".
 	Memory     int64  `json:"memory"`
 	MemoryFrom string `json:"memory_from"`
-	// Keys is how many keys there can be, and KeysLimitedBy says why no more: max_keys, memory
-	// or memory of a standby. By memory it is an estimate.
+	// Keys is the effective key limit. KeysLimitedBy is its source: "max_keys", "memory" or "memory
+	// of a standby". A limit based on memory is an estimate.
 	Keys          int    `json:"keys"`
 	KeysLimitedBy string `json:"keys_limited_by"`
 }
 
-// started is when the process was, nearly.
+// started approximates the start time of the process.
 var started = time.Now()
 
-func status(v *view, w http.ResponseWriter, r *http.Request) error {
-	if _, err := readParameters(r); err != nil {
+func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
+	if _, err := parseParameters(r); err != nil {
 		return err
 	}
 	n := v.node
@@ -120,13 +118,13 @@ func status(v *view, w http.ResponseWriter, r *http.Request) error {
 	if status.Waiting != nil {
 		waiting, isLeast = max(waiting, *status.Waiting), false
 	}
-	return answer(w, Status{
+	return writeJSON(w, Status{
 		Source:     sourceOf(&status),
 		Generation: status.Generation,
 		Version:    version(), Started: started.UTC().Truncate(time.Millisecond), Uptime: Seconds(time.Since(started)),
 		Peers: peersOf(status.Peers),
 		Held:  stats.Held, Waiting: waiting, WaitingIsLeast: isLeast, Contended: stats.Contended, LongestWait: Seconds(stats.LongestWait),
-		Connections: stats.Connections, Crowd: v.crowd(), Memory: stats.Memory.Taken,
+		Connections: stats.Connections, Crowd: v.connectionSummary(), Memory: stats.Memory.Taken,
 		Totals: totalsOf(&stats),
 		Limits: Limits{
 			MaxLease: Seconds(limits.MaxLease), MaxKeys: limits.MaxKeys, MaxWaitersPerKey: limits.MaxWaitersPerKey,
@@ -134,24 +132,24 @@ func status(v *view, w http.ResponseWriter, r *http.Request) error {
 			Memory: stats.Memory.Limit, MemoryFrom: limits.MemoryFrom,
 			Keys: stats.Memory.Keys, KeysLimitedBy: string(stats.Memory.KeysBound),
 		},
-		NearLimits: v.nearLimits(), TokenEnds: v.tokenEnds(time.Now()), Operator: v.who(),
+		NearLimits: v.nearLimits(), TokenEnds: v.tokenExpiries(time.Now()), Operator: v.describeOperator(),
 		Guesser:      v.guesser(&stats),
 		StorageError: status.StorageError,
 	})
 }
 
-// Guesser is a client whose connection was cut because it tried one token after another.
+// Guesser is a client that was disconnected for guessing fencing tokens.
 type Guesser struct {
 	Owner
 	Time time.Time `json:"time"`
 }
 
-// guesserToldFor is how long an operator is told of a guesser without being asked.
-const guesserToldFor = time.Hour
+// guesserShownFor is how long a guesser stays in the status.
+const guesserShownFor = time.Hour
 
 func (v *view) guesser(s *replication.Stats) *Guesser {
 	last := s.LastGuesser
-	if last == nil || time.Since(last.Time) > guesserToldFor || !v.operator.MayWithAll(access.Look) {
+	if last == nil || time.Since(last.Time) > guesserShownFor || !v.operator.MayWithAll(access.Look) {
 		return nil
 	}
 	return &Guesser{Owner: ownerOf(last.Owner), Time: last.Time.UTC().Truncate(time.Millisecond)}
@@ -184,7 +182,7 @@ func peersOf(list []replication.Peer) []Peer {
 
 const module = "github.com/caddylock/caddylock"
 
-// version is that of this module in the program, as Go's build information has it.
+// version returns this module's version from the build information.
 var version = sync.OnceValue(func() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -196,7 +194,7 @@ var version = sync.OnceValue(func() string {
 	for _, dep := range info.Deps {
 		switch {
 		case dep.Path != module:
-		case dep.Replace != nil: // by a folder, as xcaddy does
+		case dep.Replace != nil: // xcaddy replaces the module with a directory.
 			return cmp.Or(dep.Replace.Version, "(devel)")
 		default:
 			return dep.Version
@@ -204,3 +202,50 @@ var version = sync.OnceValue(func() string {
 	}
 	return ""
 })
+
+// ConnectionSummary shows which clients use a node's connections.
+type ConnectionSummary struct {
+	// WithoutRight counts the connections that are not yet authorized for anything. Without access
+	// rules, it counts the connections that have not sent a request.
+	WithoutRight int `json:"without_right"`
+	// BusiestNetwork is the IP address or IPv6 /64 with the most connections. FromNetwork is their
+	// number.
+	BusiestNetwork string `json:"busiest_network"`
+	FromNetwork    int    `json:"from_network"`
+	// BusiestIdentity is the identity with the most connections, or empty for anonymous clients.
+	// OfIdentity is their number.
+	BusiestIdentity string `json:"busiest_identity"`
+	OfIdentity      int    `json:"of_identity"`
+}
+
+// connectionSummary returns nil unless the operator may see all keys.
+func (v *view) connectionSummary() *ConnectionSummary {
+	node, is := v.node.(interface{ Crowd() replication.Crowd })
+	if !is || !v.operator.MayWithAll(access.Look) {
+		return nil
+	}
+	c := node.Crowd()
+	return &ConnectionSummary{c.Visitors, c.Network, c.FromNetwork, c.Identity, c.OfIdentity}
+}
+
+// TokenExpiry describes an access token that has expired or expires soon.
+type TokenExpiry struct {
+	// Identity is the client that the token authenticates.
+	Identity string `json:"identity"`
+	// Until is the expiry time. Ended reports whether it has passed, so that the token is rejected.
+	Until time.Time `json:"until"`
+	Ended bool      `json:"ended"`
+}
+
+// tokenExpiries returns the tokens that have expired or expire within two weeks, earliest first.
+// The list is empty unless the operator may see all keys.
+func (v *view) tokenExpiries(now time.Time) []TokenExpiry {
+	list := []TokenExpiry{}
+	if !v.operator.MayWithAll(access.Look) {
+		return list
+	}
+	for _, end := range v.node.Options().Access.TokenEnds(time.Time{}, now.Add(replication.TokenNotice)) {
+		list = append(list, TokenExpiry{end.Identity, end.End.UTC(), !now.Before(end.End)})
+	}
+	return list
+}

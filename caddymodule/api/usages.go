@@ -7,10 +7,9 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// Usage is what the clients of one identity have together.
+// Usage is the combined usage of all clients with one identity.
 type Usage struct {
-	// Identity is the name that the access rules have for the clients; empty for all clients
-	// without one.
+	// Identity is the name in the access rules. It is empty for anonymous clients.
 	Identity    string    `json:"identity"`
 	Keys        Allowance `json:"keys"`
 	Waiters     Allowance `json:"waiters"`
@@ -19,21 +18,21 @@ type Usage struct {
 	MaxLease Seconds `json:"max_lease"`
 }
 
-// Allowance is how much of something an identity has and may have.
+// Allowance is an identity's usage and limit for one resource.
 type Allowance struct {
 	Used int `json:"used"`
-	// Limit is how much it may have now. What others have changes that, and it may be less than
+	// Limit is the current limit. It depends on the usage of other identities and may be below
 	// Used.
 	Limit int `json:"limit"`
-	// Bound says what Limit follows from: "limit", "quota" or "share".
+	// Bound is the source of Limit: "limit", "quota" or "share".
 	Bound string `json:"bound"`
-	// Refused counts the requests that were refused because of it.
+	// Refused counts the requests that this limit rejected.
 	Refused uint64 `json:"refused"`
-	// Near: most of it is used.
+	// Near reports whether Used is close to Limit.
 	Near bool `json:"near"`
 }
 
-// Usages are the identities that have anything at the node.
+// Usages lists the identities that have keys, waiters or connections on the node.
 type Usages struct {
 	Source
 	Usages []Usage `json:"usages"`
@@ -43,7 +42,7 @@ func allowanceOf(a replication.Allowance) Allowance {
 	return Allowance{Used: a.Used, Limit: a.Limit, Bound: string(a.Bound), Refused: a.Refused, Near: a.Near()}
 }
 
-// usages returns what each identity has, by name; none to an operator who may not look at
+// usages returns each identity's usage, sorted by name. It returns nil unless the operator may see
 // all keys.
 func (v *view) usages() []replication.Usage {
 	node, is := v.node.(interface{ Usages() []replication.Usage })
@@ -64,19 +63,19 @@ func usagesOf(usages []replication.Usage) []Usage {
 	return list
 }
 
-// mostNear is how many identities a status has.
-const mostNear = 20
+// maxNearLimits limits the length of [Status.NearLimits].
+const maxNearLimits = 20
 
 func (v *view) nearLimits() []Usage {
-	return usagesOf(replication.Fullest(v.usages(), mostNear, (*replication.Usage).IsNear))
+	return usagesOf(replication.Fullest(v.usages(), maxNearLimits, (*replication.Usage).IsNear))
 }
 
-func usages(v *view, w http.ResponseWriter, r *http.Request) error {
-	if _, err := readParameters(r); err != nil {
+func serveUsages(v *view, w http.ResponseWriter, r *http.Request) error {
+	if _, err := parseParameters(r); err != nil {
 		return err
 	}
-	if err := v.needAll("see what others have"); err != nil {
+	if err := v.requireAllKeys("list usages"); err != nil {
 		return err
 	}
-	return answer(w, Usages{Source: source(v.node), Usages: usagesOf(v.usages())})
+	return writeJSON(w, Usages{Source: source(v.node), Usages: usagesOf(v.usages())})
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// view is the node as one operator may see it. All that has keys in it goes through here.
+// view restricts a node to one operator's rights. Every access to keys must go through it.
 type view struct {
 	node     Node
 	operator *access.Operator
-	// readOnly: locks are not taken away here, also if the operator may do so elsewhere.
+	// readOnly disables force-release, regardless of the operator's rights.
 	readOnly bool
 }
 
-// view returns what the sender of a request may see.
+// view returns the view for the sender of r.
 func (h *Handler) view(n Node, r *http.Request) (*view, error) {
 	who, err := h.OperatorOf(n.Options(), r)
 	if err != nil {
@@ -27,12 +27,11 @@ func (h *Handler) view(n Node, r *http.Request) (*view, error) {
 	return &view{n, who, h.config.ReadOnly}, nil
 }
 
-// OperatorOf returns who sends a request to a node with these options: an
-// [access.Administrator] if the access rules have no operators. It fails with an [*Error] if
-// the sender has no right to see anything.
+// OperatorOf returns the operator that sent r, or [access.Administrator] if the access rules in o
+// define no operators. It returns an [*Error] if the sender has no access.
 func (h *Handler) OperatorOf(o replication.Options, r *http.Request) (*access.Operator, error) {
 	if r.TLS != nil && o.Revoked.Revoked(r.TLS.VerifiedChains) != nil {
-		return nil, failed(http.StatusForbidden, "the client certificate was revoked; ask for another one")
+		return nil, errorf(http.StatusForbidden, "the client certificate was revoked; get a new one")
 	}
 	operators := o.Access.Operators()
 	if len(operators) == 0 {
@@ -45,21 +44,21 @@ func (h *Handler) OperatorOf(o replication.Options, r *http.Request) (*access.Op
 	return who, nil
 }
 
-// isCurrent reports whether the sender may still see what the view shows: a reload can bring other access
-// rules, and a certificate can be revoked.
-func (h *Handler) isCurrent(v *view, r *http.Request) bool {
+// stillAuthorized reports whether v is still valid for r. A reload can change the access rules or
+// revoke the sender's certificate.
+func (h *Handler) stillAuthorized(v *view, r *http.Request) bool {
 	who, err := h.OperatorOf(v.node.Options(), r)
 	return err == nil && who == v.operator
 }
 
-// RequesterOf names who sent a request, for the audit trail.
+// RequesterOf identifies the sender of r for the audit trail.
 func (h *Handler) RequesterOf(who *access.Operator, r *http.Request) replication.Requester {
 	return replication.Requester{User: h.config.User(r), Operator: who.Name, Addr: r.RemoteAddr}
 }
 
-// Admits returns the [*Error] with which everything is answered that the sender of this request
-// asks for; nil if there is something for the sender to see.
-func (h *Handler) Admits(r *http.Request) error {
+// Authorize returns nil if the sender of r can use the API. Otherwise it returns the [*Error] that
+// all of the sender's requests would get.
+func (h *Handler) Authorize(r *http.Request) error {
 	node, err := h.config.Node()
 	if err != nil {
 		return &Error{http.StatusServiceUnavailable, err}
@@ -69,13 +68,13 @@ func (h *Handler) Admits(r *http.Request) error {
 }
 
 func noOperator(access.Operators, *http.Request) (*access.Operator, error) {
-	return nil, errors.New("this is for the operators of the access rules, and there is no way here to know them")
+	return nil, errors.New("the access rules require an operator, but this endpoint cannot authenticate operators")
 }
 
 func (v *view) sees(key []byte) bool { return v.operator.May(access.Look, key) }
 
-// choice returns what chooses the keys that can be seen; nil for all.
-func (v *view) choice() func(key []byte) bool {
+// keyFilter returns a predicate for the visible keys, or nil if all keys are visible.
+func (v *view) keyFilter() func(key []byte) bool {
 	if v.operator.MayWithAll(access.Look) {
 		return nil
 	}
@@ -83,7 +82,7 @@ func (v *view) choice() func(key []byte) bool {
 }
 
 func (v *view) locks(ctx context.Context, l replication.Listing) (locks []replication.Lock, more bool, err error) {
-	if v.choice() != nil {
+	if v.keyFilter() != nil {
 		l.May = v
 	}
 	return v.node.Locks(ctx, l)
@@ -92,14 +91,14 @@ func (v *view) locks(ctx context.Context, l replication.Listing) (locks []replic
 // Includes implements [replication.KeyFilter].
 func (v *view) Includes(key []byte) bool { return v.sees(key) }
 
-// chooser is a [Node] that looks for the keys that are wanted most among some.
-type chooser interface {
+// contendedFilterer is a [Node] that can rank a subset of its keys by contention.
+type contendedFilterer interface {
 	ContendedAmong(most int, may func(key []byte) bool) (longest, crowded []replication.Lock)
 }
 
 func (v *view) contended(most int) (longest, crowded []replication.Lock) {
-	may := v.choice()
-	if node, is := v.node.(chooser); is {
+	may := v.keyFilter()
+	if node, is := v.node.(contendedFilterer); is {
 		return node.ContendedAmong(most, may)
 	}
 	longest, crowded = v.node.Contended(most)
@@ -110,7 +109,8 @@ func (v *view) contended(most int) (longest, crowded []replication.Lock) {
 	return slices.DeleteFunc(longest, hidden), slices.DeleteFunc(crowded, hidden)
 }
 
-// lock fails if the key is none to look at, whether it is held or not.
+// lock returns a key's lock and queue. The error for a hidden key does not reveal whether it is
+// held.
 func (v *view) lock(key string) (lock replication.Lock, queue []replication.Waiter, err error) {
 	if !v.sees([]byte(key)) {
 		return lock, nil, v.refuse("look at", "look", key)
@@ -131,10 +131,10 @@ type forceReleaser interface {
 	ForceReleaseFor(key string, token uint64, by replication.Requester) (replication.Lock, error)
 }
 
-// forceRelease fails alike for all keys that the operator has no business with.
+// forceRelease ends a lock. The error for a forbidden key does not reveal whether it is held.
 func (v *view) forceRelease(key string, token uint64, by replication.Requester) (lock replication.Lock, err error) {
 	if !v.mayForceRelease(key) {
-		return lock, v.refuse("take away", "force_release", key)
+		return lock, v.refuse("force-release", "force_release", key)
 	}
 	if node, is := v.node.(forceReleaser); is {
 		lock, err = node.ForceReleaseFor(key, token, by)
@@ -142,19 +142,19 @@ func (v *view) forceRelease(key string, token uint64, by replication.Requester) 
 		lock, err = v.node.ForceRelease(key, token)
 	}
 	if err != nil {
-		return lock, notReleased(err)
+		return lock, forceReleaseError(err)
 	}
 	return lock, nil
 }
 
 func (v *view) refuse(what, right, key string) error {
-	return failed(http.StatusForbidden, "operator '%s' may not %s the key %q; to allow it, write 'allow %s' with this key into the operator's block in access",
+	return errorf(http.StatusForbidden, "operator '%s' may not %s the key %q; to allow it, add 'allow %s' for this key to the operator's block in access",
 		v.operator.Name, what, key, right)
 }
 
-// watch leaves out the events of keys that cannot be seen. Changes of the role have none.
+// watch subscribes to role events and to the events of visible keys.
 func (v *view) watch(watch replication.Watch) *replication.Watcher {
-	if may, wants := v.choice(), watch.Wants; may != nil {
+	if may, wants := v.keyFilter(), watch.Wants; may != nil {
 		watch.Wants = func(e *replication.Event) bool {
 			return wants(e) && (e.Kind == replication.EventRole || v.sees([]byte(e.Key)))
 		}

@@ -13,14 +13,14 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// admit has all requests come from an operator who may look at what begins with own/.
-func (s *server) admit() {
+// actAsOperator attributes all requests to an operator that may see own/*.
+func (s *server) actAsOperator() {
 	s.t.Helper()
 	s.handler.config.Operator = func(operators access.Operators, _ *http.Request) (*access.Operator, error) { return &operators[0], nil }
 	s.reload()
 }
 
-// reload brings new rules with this operator.
+// reload installs a fresh copy of the rules with that operator.
 func (s *server) reload() {
 	s.t.Helper()
 	options := replication.DefaultOptions()
@@ -28,94 +28,94 @@ func (s *server) reload() {
 		Grants:    []access.Grant{{Right: access.Acquire, Prefix: true}},
 		Operators: []access.Operator{{Client: access.Client{Name: "anna", Grants: []access.Grant{{Right: access.Look, Key: "own/", Prefix: true}}}}},
 	}).Rules()
-	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memory), Log: zap.NewNop()})
+	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
 }
 
-func TestAnOperatorHearsOfItsKeysOnly(t *testing.T) {
+func TestOperatorGetsOnlyEventsOfVisibleKeys(t *testing.T) {
 	s := newServer(t)
-	s.admit()
+	s.actAsOperator()
 	events := s.follow(t.Context(), "")
 	if e := next(t, events); e.Event != "role" {
-		t.Errorf("it begins with %+v", e)
+		t.Errorf("got %+v, want the role event first", e)
 	}
 	s.acquire("others")
 	s.acquire("own/x")
 	if e := next(t, events); e.Event != "granted" || e.Key.Text != "own/x" {
-		t.Errorf("the first event is %+v", e)
+		t.Errorf("got %+v, want the grant of own/x", e)
 	}
 }
 
 // The stream was opened under other rules.
-func TestAReloadEndsWhatAnOperatorHears(t *testing.T) {
+func TestReloadEndsOperatorStream(t *testing.T) {
 	s := newServer(t)
-	s.admit()
+	s.actAsOperator()
 	events := s.follow(t.Context(), "?kinds=granted")
 	s.acquire("own/x")
 	if e := next(t, events); e.Key.Text != "own/x" {
-		t.Errorf("the first event is %+v", e)
+		t.Errorf("got %+v, want the grant of own/x", e)
 	}
 	s.reload()
 	s.acquire("own/y")
 	select {
 	case e, more := <-events:
 		if more {
-			t.Errorf("after the reload comes %+v", e)
+			t.Errorf("got %+v after the reload, want the end of the stream", e)
 		}
-	case <-time.After(patience):
-		t.Error("the stream goes on after the reload")
+	case <-time.After(testTimeout):
+		t.Error("the stream is still open after the reload")
 	}
 }
 
-func TestAStreamWithoutEventsEndsWithTheRightToSeeThem(t *testing.T) {
+func TestIdleStreamEndsWhenAccessIsRevoked(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := httptest.NewRecorder()
 		began := time.Now()
 		(&stream{w, http.NewResponseController(w)}).pump(t.Context(), nil, new(replication.Watcher), func() bool { return time.Since(began) < time.Minute })
 		if lasted := time.Since(began); lasted != time.Minute {
-			t.Errorf("it ends after %s", lasted)
+			t.Errorf("stream ended after %s, want 1m", lasted)
 		}
 	})
 }
 
-func TestAnOperatorSeesWhichOfItsKeysAreWantedMost(t *testing.T) {
+func TestContendedListsOnlyVisibleKeys(t *testing.T) {
 	s := newServer(t)
-	s.admit()
+	s.actAsOperator()
 	for _, key := range []string{"others", "own/x"} {
 		s.acquire(key)
-		s.wait(key)
+		s.addWaiter(key)
 	}
-	s.wait("others")
+	s.addWaiter("others")
 	var got Contended
-	if s.ask(http.MethodGet, "/lock/contended?limit=1", &got); len(got.Longest) != 1 || got.Longest[0].Text != "own/x" || len(got.Crowded) != 1 || got.Crowded[0].Text != "own/x" {
-		t.Errorf("the longest waits are %+v, the longest queues %+v", got.Longest, got.Crowded)
+	if s.request(http.MethodGet, "/lock/contended?limit=1", &got); len(got.Longest) != 1 || got.Longest[0].Text != "own/x" || len(got.Crowded) != 1 || got.Crowded[0].Text != "own/x" {
+		t.Errorf("got longest %+v and crowded %+v, want own/x in both", got.Longest, got.Crowded)
 	}
-	// A node of another making, which cannot choose.
+	// Hide ContendedAmong, so that the handler has to filter.
 	s.handler.config.Node = func() (Node, error) { return struct{ Node }{s.node}, nil }
-	if s.ask(http.MethodGet, "/lock/contended", &got); len(got.Longest) != 1 || len(got.Crowded) != 1 {
-		t.Errorf("with another node the longest waits are %+v, the longest queues %+v", got.Longest, got.Crowded)
+	if s.request(http.MethodGet, "/lock/contended", &got); len(got.Longest) != 1 || len(got.Crowded) != 1 {
+		t.Errorf("without ContendedAmong: got longest %+v and crowded %+v, want one key each", got.Longest, got.Crowded)
 	}
 }
 
-func TestWhatAnOperatorIsRefusedIsLoggedAFewTimes(t *testing.T) {
+func TestDeniedOperatorRequestsAreLoggedWithLimit(t *testing.T) {
 	s := newServer(t)
-	s.admit()
+	s.actAsOperator()
 	for range 30 {
-		s.wantError("DELETE", "/lock/keys/others?token=1", 403, `operator 'anna' may not take away the key "others"; to allow it, write 'allow force_release' with this key into the operator's block in access`)
+		s.wantError("DELETE", "/lock/keys/others?token=1", 403, `operator 'anna' may not force-release the key "others"; to allow it, add 'allow force_release' for this key to the operator's block in access`)
 	}
 	lines := s.log.FilterField(zap.String("event", "operator-refused")).All()
 	if len(lines) == 0 || len(lines) > 20 {
-		t.Fatalf("%d lines are logged", len(lines))
+		t.Fatalf("got %d log lines, want 1 to 20", len(lines))
 	}
 	if fields := lines[0].ContextMap(); fields["method"] != "DELETE" || fields["path"] != "/keys/others" {
-		t.Errorf("it is logged as %v", fields)
+		t.Errorf("got log fields %v, want the method and path", fields)
 	}
 }
 
-// A program that serves the handler itself has to say how operators are known.
-func TestNobodyIsAnOperatorUnlessTheProgramSaysSo(t *testing.T) {
+// A program that mounts the handler must set Config.Operator.
+func TestDefaultConfigAuthenticatesNoOperator(t *testing.T) {
 	s := newServer(t)
-	s.admit()
+	s.actAsOperator()
 	s.handler.config.Operator = New(Config{}).config.Operator
-	s.wantError("GET", "/lock/status", 403, "this is for the operators of the access rules, and there is no way here to know them")
+	s.wantError("GET", "/lock/status", 403, "the access rules require an operator, but this endpoint cannot authenticate operators")
 }

@@ -20,16 +20,15 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
-const accessTokenHelp = `Makes a new access token, by which the access rules of lock servers know a
-client. It prints two lines: the token, as the client's environment needs it, and
-its SHA-256, as the client's block in the servers' configuration does. The token
-is kept nowhere.
+const accessTokenHelp = `Generates an access token, which authenticates a client to the lock servers. It
+prints two lines: the token for the client's environment, and its SHA-256 for the
+client's block in the access rules. The token is not stored anywhere.
 
-To replace a token, list the new hash beside the old one on all servers, give the
-client the new token, and then take the old hash out.
+To rotate a token, add the new hash beside the old one on all servers, give the
+client the new token, and then remove the old hash.
 
-With --until the servers take the token no longer than that. They warn of its end for
-two weeks, in their logs and in "caddy lock status".`
+With --until, the token expires. The servers warn for two weeks beforehand, in
+their logs and in "caddy lock status".`
 
 const accessTokenExample = `
   caddy lock access-token
@@ -37,38 +36,39 @@ const accessTokenExample = `
   caddy lock access-token --until 90d`
 
 func newAccessToken(sys *system) *cobra.Command {
-	end := new(endValue)
-	cmd := sys.subcommand("access-token [flags]", "Makes an access token and its hash", accessTokenHelp, accessTokenExample,
+	end := new(expiryValue)
+	cmd := sys.subcommand("access-token [flags]", "Generates an access token and its hash", accessTokenHelp, accessTokenExample,
 		func(_ context.Context, args []string) error {
 			if len(args) > 0 {
-				return usage("access-token takes no argument, but has %q", args[0])
+				return usageErrorf("unexpected argument %q", args[0])
 			}
 			token := rand.Text()
-			if _, err := fmt.Fprintf(sys.stdout, "LOCK_ACCESS_TOKEN=%s\ntoken_sha256 %x%s\n", token, sha256.Sum256([]byte(token)), end.line()); err != nil {
+			if _, err := fmt.Fprintf(sys.stdout, "LOCK_ACCESS_TOKEN=%s\ntoken_sha256 %x%s\n", token, sha256.Sum256([]byte(token)), end.configSuffix()); err != nil {
 				return fmt.Errorf("writing the token: %w", err)
 			}
 			return nil
 		})
-	cmd.Flags().Var(end, "until", "last `day` on which the token is good (2027-03-31, UTC), a time, or how long from now (90d)")
+	cmd.Flags().Var(end, "until", "last `day` on which the token is valid (2027-03-31, UTC), a time, or a duration (90d)")
 	return cmd
 }
 
-// endValue is a flag's end of a token.
-type endValue struct{ end time.Time }
+// expiryValue is the value of the --until flag.
+type expiryValue struct{ end time.Time }
 
-var _ pflag.Value = (*endValue)(nil)
+var _ pflag.Value = (*expiryValue)(nil)
 
-func (e *endValue) Type() string { return "date" }
+func (e *expiryValue) Type() string { return "date" }
 
-func (e *endValue) String() string {
+func (e *expiryValue) String() string {
 	if e.end.IsZero() {
 		return ""
 	}
 	return input.FormatEnd(e.end)
 }
 
-// Set takes a number of days from now to the end of the last one.
-func (e *endValue) Set(text string) (err error) {
+// Set parses a date, a time or a duration. A duration of a day or more is rounded up to midnight
+// UTC.
+func (e *expiryValue) Set(text string) (err error) {
 	now := time.Now()
 	if d, wrong := input.Duration(text); wrong == nil {
 		if e.end = now.Add(d).UTC().Truncate(time.Second); d >= day {
@@ -78,59 +78,59 @@ func (e *endValue) Set(text string) (err error) {
 		return err
 	}
 	if !e.end.After(now) {
-		return errors.New("that is over; write a later day")
+		return errors.New("it is in the past; use a later date")
 	}
 	return nil
 }
 
-// line is what a configuration needs behind the hash.
-func (e *endValue) line() string {
+// configSuffix returns the text that follows the hash in a Caddyfile.
+func (e *expiryValue) configSuffix() string {
 	if e.end.IsZero() {
 		return ""
 	}
 	return " until " + e.String()
 }
 
-// accessTokenFor returns what the servers at addrs are to know the client by; empty for
-// nothing. It warns if the token is to travel readable. config is nil without TLS.
+// accessTokenFor returns the access token to send to addrs, or "". It warns if the token would
+// cross the network unencrypted. config is nil without TLS.
 func (c *connection) accessTokenFor(addrs []string, config *tls.Config) (string, error) {
 	token, err := c.accessToken()
-	if err != nil || token == "" || config != nil || c.security.isOff(c.flags, c.sys) {
+	if err != nil || token == "" || config != nil || c.tls.explicitlyOff(c.flags, c.sys) {
 		return token, err
 	}
 	if i := slices.IndexFunc(addrs, input.IsElsewhere); i >= 0 {
-		c.sys.say("caddy lock", fmt.Sprintf("warning: the access token goes to %s in the clear, and who reads it there can use it; write --tls, or --tls=false if nobody else can listen", addrs[i]))
+		c.sys.printStderr("caddy lock", fmt.Sprintf("warning: the access token is sent to %s unencrypted; use --tls, or --tls=false if the network is trusted", addrs[i]))
 	}
 	return token, nil
 }
 
-// accessToken returns the token; empty for none. No error shows it.
+// accessToken returns the configured token, or "". Its errors never contain the token.
 func (c *connection) accessToken() (string, error) {
 	token, from := c.sys.getenv(accessTokenVariable), accessTokenVariable
 	if c.accessTokenFile != "" {
 		text, err := c.sys.readPrivate(c.accessTokenFile)
 		if err != nil {
-			return "", usage("reading the access token: %w", err)
+			return "", usageErrorf("reading the access token: %w", err)
 		}
 		token, from = string(text), c.accessTokenFile
 	} else if token == "" {
 		return "", nil
 	}
 	if token = input.Value(accessTokenVariable, token); !wire.IsAccessToken(token) {
-		return "", usage("%s has no access token: expected %d to %d visible characters, as 'caddy lock access-token' prints them",
+		return "", usageErrorf("%s has no access token: expected %d to %d visible characters, as 'caddy lock access-token' prints them",
 			from, wire.MinAccessToken, wire.MaxAccessToken)
 	}
 	return token, nil
 }
 
-// introducing has the servers know each connection by an access token.
-func introducing(dial dialFunc, token string) dialFunc {
+// withAuthentication wraps dial to send the access token on every new connection.
+func withAuthentication(dial dialFunc, token string) dialFunc {
 	return func(ctx context.Context) (net.Conn, error) {
 		conn, err := dial(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if err := introduce(conn, token); err != nil {
+		if err := authenticate(conn, token); err != nil {
 			_ = conn.Close()
 			return nil, err
 		}
@@ -138,14 +138,14 @@ func introducing(dial dialFunc, token string) dialFunc {
 	}
 }
 
-func introduce(conn net.Conn, token string) error {
+func authenticate(conn net.Conn, token string) error {
 	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
 	defer func() { _ = conn.SetDeadline(time.Time{}) }()
 	hello := wire.Request{Op: wire.OpHello, Client: []byte(rand.Text()), N: 1, AccessToken: []byte(token)}
 	if _, err := conn.Write(wire.AppendRequest(nil, &hello)); err != nil {
 		return fmt.Errorf("sending the access token: %w", err)
 	}
-	// Byte by byte: what comes behind the answer is for others to read.
+	// Read byte by byte, so that the data after the reply stays in conn.
 	var line []byte
 	for one := make([]byte, 1); !bytes.HasSuffix(line, []byte("\n")) && len(line) < wire.MaxLine; line = append(line, one[0]) {
 		if _, err := io.ReadFull(conn, one); err != nil {
@@ -153,7 +153,7 @@ func introduce(conn net.Conn, token string) error {
 		}
 	}
 	if !bytes.HasPrefix(line, []byte("H ")) {
-		return coded(exitRefused, "the lock server does not take the access token; it said: %s", bytes.TrimSpace(line))
+		return exitErrorf(exitRefused, "the lock server rejected the access token: %s", bytes.TrimSpace(line))
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestProcessIsKnownByItsAccessToken: the two lines that make one are all that it takes.
-func TestProcessIsKnownByItsAccessToken(t *testing.T) {
+// The two lines that access-token prints are enough to set up the client and the server.
+func TestProcessAuthenticatesWithAccessToken(t *testing.T) {
 	s := newShell(t)
 	out, _ := s.want(0, "access-token")
 	var token, hash string
@@ -19,7 +19,7 @@ func TestProcessIsKnownByItsAccessToken(t *testing.T) {
 		t.Fatalf("%v in %q", err, out)
 	}
 	if again, _ := s.want(0, "access-token"); again == out {
-		t.Error("two access tokens are one")
+		t.Error("got the same access token twice")
 	}
 	s.serveWith(`"access":{"allow":{"query":["*"]},"clients":[{"name":"ops","token_sha256":["` + hash + `"],"allow":{"acquire":["*"]}}]}`)
 	file := filepath.Join(s.dir, "token")
@@ -40,7 +40,7 @@ func TestProcessIsKnownByItsAccessToken(t *testing.T) {
 	}
 
 	if _, stderr := s.want(exitRefused, "acquire", "k"); !strings.Contains(stderr, "access rules do not allow it (denied)") {
-		t.Errorf("without the token it says %q", stderr)
+		t.Errorf("without the token: got %q, want a denial", stderr)
 	}
 	wrong := filepath.Join(s.dir, "wrong")
 	if err := os.WriteFile(wrong, []byte(token+"x"), 0o600); err != nil {
@@ -49,7 +49,7 @@ func TestProcessIsKnownByItsAccessToken(t *testing.T) {
 	for _, args := range [][]string{{"acquire", "k", "--unavailable-after", "1ms"}, {"bench", "--duration", "1ms"}} {
 		_, stderr := s.want(exitRefused, append(args, "--access-token-file", wrong)...)
 		if !strings.Contains(stderr, "access token") || strings.Contains(stderr, token) {
-			t.Errorf("%s with a wrong token says %q", args[0], stderr)
+			t.Errorf("%s with a wrong token: got %q, want an error that does not reveal it", args[0], stderr)
 		}
 	}
 	for _, args := range [][]string{

@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -12,9 +11,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-const acquireHelp = `Acquires the lock KEY, prints its token on one line, and leaves it held: until
-its lease ends, or until "caddy lock release" gives it back. Nothing renews it
-but "caddy lock keep". For scripts that cannot run under "caddy lock run".
+const acquireHelp = `Acquires the lock KEY and prints its token. The lock stays held until its lease
+expires or "caddy lock release" releases it. Only "caddy lock keep" renews it.
+Use this in scripts that cannot run under "caddy lock run".
 
 ` + exitHelp
 
@@ -26,54 +25,51 @@ const acquireExample = `
 func newAcquire(sys *system) *cobra.Command {
 	a := &acquire{sys: sys}
 	cmd := sys.subcommand("acquire KEY [flags]", "Acquires a lock and prints its token", acquireHelp, acquireExample, a.run)
-	a.waiting = addWaiting(cmd)
+	a.flags = addAcquireFlags(cmd)
 	cmd.Flags().BoolVar(&a.json, "json", false, "print a JSON object")
-	a.connection = addConnection(cmd, sys)
+	a.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }
 
 type acquire struct {
 	sys        *system
-	waiting    *waiting
+	flags      *acquireFlags
 	connection *connection
 	json       bool
 }
 
 func (a *acquire) run(ctx context.Context, args []string) error {
-	if len(args) != 1 {
-		return usage("expected a key, not %s", count(len(args), "argument", "arguments"))
-	}
-	key, err := keyOf(args[0])
+	key, err := oneKey(args)
 	if err != nil {
 		return err
 	}
-	if err := a.waiting.check(); err != nil {
+	if err := a.flags.check(); err != nil {
 		return err
 	}
 	a.sys.warnOfOddKey("caddy lock acquire", args[0])
-	return a.connection.with(func(locks *client.Client) error {
-		lock, err := a.waiting.acquire(ctx, locks, a.connection.logger(), key, client.WithoutRenewal())
+	return a.connection.withClient(func(locks *client.Client) error {
+		lock, err := a.flags.acquire(ctx, locks, a.connection.logger(), key, client.WithoutRenewal())
 		if err != nil {
 			return err
 		}
-		return a.handOver(ctx, lock)
+		return a.printAndDetach(ctx, lock)
 	})
 }
 
-// handOver prints the token. A lock whose token nobody knows would only be in the
-// way, so whatever goes wrong the lock is left to the client, which releases it.
-func (a *acquire) handOver(ctx context.Context, lock *client.Lock) error {
+// printAndDetach prints the token and leaves the lock held. On failure the lock stays attached, so
+// closing the client releases it. The user could not do that without the token.
+func (a *acquire) printAndDetach(ctx context.Context, lock *client.Lock) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if _, err := a.sys.stdout.Write(a.answer(lock)); err != nil {
+	if _, err := a.sys.stdout.Write(a.format(lock)); err != nil {
 		return fmt.Errorf("writing the token; the lock is released: %w", err)
 	}
 	lock.Detach()
 	return nil
 }
 
-func (a *acquire) answer(lock *client.Lock) []byte {
+func (a *acquire) format(lock *client.Lock) []byte {
 	token := wire.FormatToken(lock.Token())
 	if !a.json {
 		return []byte(token + "\n")
@@ -83,14 +79,5 @@ func (a *acquire) answer(lock *client.Lock) []byte {
 		Token   string      `json:"token"`
 		Lease   api.Seconds `json:"lease"`
 		LeaseMS int64       `json:"lease_ms"` // Deprecated: Lease
-	}{api.KeyOf(lock.Key()), token, api.Seconds(a.waiting.lease), milliseconds(a.waiting.lease)})
-}
-
-// jsonLine returns an object of strings and numbers on one line.
-func jsonLine(object any) []byte {
-	line, err := json.Marshal(object)
-	if err != nil {
-		panic(err) // no such object fails
-	}
-	return append(plainJSON(line), '\n')
+	}{api.KeyOf(lock.Key()), token, api.Seconds(a.flags.lease), milliseconds(a.flags.lease)})
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -18,60 +19,56 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const exitHelpOfAdmin = `Exit codes:
-  0   done
-  64  the command line is wrong
-  69  no Caddy answered, or no lock server runs in it
-  70  something else went wrong
-  77  refused: the node is not active, for example
-  79  nobody holds the key
+const adminExitHelp = `Exit codes:
+  0   success
+  64  usage error
+  69  the admin endpoint is unreachable, or Caddy runs no lock server
+  70  other error
+  77  rejected, for example because the node is not active
+  79  the key is not held
   128+n  ended by signal n`
 
 const (
-	// maxAnswer is the length of the longest answer, in bytes.
-	maxAnswer = 64 << 20
-	// usualPatience is for how long an answer is waited for that only tells something. To
-	// find a few among millions of keys takes seconds.
-	usualPatience = 15 * time.Second
-	// defaultAdminPort is Caddy's.
-	defaultAdminPort = "2019"
+	// maxResponse limits the size of a response in bytes.
+	maxResponse = 64 << 20
+	// defaultAdminTimeout bounds read-only requests. Searching millions of keys takes seconds.
+	defaultAdminTimeout = 15 * time.Second
+	defaultAdminPort    = "2019"
 )
 
-// admin is the Caddy that is asked: at its admin endpoint, and not at a lock server's
-// port.
-type admin struct {
+// adminClient sends requests to Caddy's admin endpoint.
+type adminClient struct {
 	address, config, adapter string
-	// patience is for how long get waits.
-	patience time.Duration
+	// timeout bounds get.
+	timeout time.Duration
 }
 
-// addAdmin declares the flags that say which Caddy it is.
-func addAdmin(cmd *cobra.Command) *admin {
-	a := &admin{patience: usualPatience}
+// addAdminFlags declares the flags that select the admin endpoint.
+func addAdminFlags(cmd *cobra.Command) *adminClient {
+	a := &adminClient{timeout: defaultAdminTimeout}
 	flags := cmd.Flags()
-	flags.StringVar(&a.address, "address", "", "`address` of Caddy's admin endpoint, which is not that of a lock server (else localhost:"+defaultAdminPort+")")
-	flags.StringVarP(&a.config, "config", "c", "", "configuration `file` to take the admin address from, without --address")
+	flags.StringVar(&a.address, "address", "", "`address` of Caddy's admin endpoint, not of the lock port (default localhost:"+defaultAdminPort+")")
+	flags.StringVarP(&a.config, "config", "c", "", "configuration `file` to read the admin address from, unless --address is set")
 	flags.StringVarP(&a.adapter, "adapter", "a", "", "`name` of the config adapter to apply to --config")
 	return a
 }
 
-// find settles the address, so that a configuration is read once.
-func (a *admin) find() (err error) {
+// resolve determines the address. Call it once before the first request.
+func (a *adminClient) resolve() (err error) {
 	if strings.HasPrefix(a.address, "https://") {
-		return usage("--address is %q, but the admin endpoint is asked over HTTP; write host:port", a.address)
+		return usageErrorf("--address is %q, but the admin endpoint uses plain HTTP; use host:port", a.address)
 	}
 	a.address = adminAddress(a.address)
 	if a.address == "" && a.config == "" {
-		a.address = usualAdmin(caddy.DefaultAdminListen, serviceSocket, os.Getenv("CADDY_ADMIN") != "")
+		a.address = defaultAdmin(caddy.DefaultAdminListen, serviceSocket, os.Getenv("CADDY_ADMIN") != "")
 	}
 	if a.address, err = caddycmd.DetermineAdminAPIAddress(a.address, nil, a.config, a.adapter); err != nil {
-		return usage("finding the admin address: %w", err)
+		return usageErrorf("finding the admin address: %w", err)
 	}
 	return nil
 }
 
-// adminAddress completes an address as people write it: with a scheme, or only a port, a
-// host, or the path of a Unix socket.
+// adminAddress normalizes a URL, a bare port, a bare host or a socket path to a Caddy address.
 func adminAddress(text string) string {
 	text = strings.TrimSuffix(strings.TrimPrefix(text, "http://"), "/")
 	if _, err := strconv.ParseUint(text, 10, 16); err == nil {
@@ -90,10 +87,10 @@ func adminAddress(text string) string {
 	return text
 }
 
-// ask sends a request, and returns the body of the answer. path is encoded already.
-// Caddy's function for admin requests knows no context, so it is left alone when ctx
-// ends: so does the process.
-func (a *admin) ask(ctx context.Context, method, path string, query url.Values) (io.ReadCloser, error) {
+// open sends a request and returns the response body. path must already be encoded. Caddy's request
+// function takes no context, so the request is abandoned when ctx ends. The process exits soon
+// after.
+func (a *adminClient) open(ctx context.Context, method, path string, query url.Values) (io.ReadCloser, error) {
 	if len(query) > 0 {
 		path += "?" + query.Encode()
 	}
@@ -103,7 +100,7 @@ func (a *admin) ask(ctx context.Context, method, path string, query url.Values) 
 	}
 	done := make(chan outcome, 1)
 	go func() {
-		// Every request has a client of its own, whose connection nobody uses again.
+		// Caddy creates a client for each request, so the connection is never reused.
 		answer, err := caddycmd.AdminAPIRequest(a.address, method, path, http.Header{"Connection": {"close"}}, nil)
 		done <- outcome{answer, err}
 	}()
@@ -118,54 +115,54 @@ func (a *admin) ask(ctx context.Context, method, path string, query url.Values) 
 	}
 }
 
-// get asks for what a path has. A Caddy that hangs is told from one that is slow.
-func (a *admin) get(ctx context.Context, path string, query url.Values, into any) error {
-	hangs := coded(exitUnavailable, "caddy at %s gives no answer within %s", a.address, a.patience)
-	ctx, cancel := context.WithTimeoutCause(ctx, a.patience, hangs)
+// get sends a GET request with a timeout and decodes the response.
+func (a *adminClient) get(ctx context.Context, path string, query url.Values, into any) error {
+	hangs := exitErrorf(exitUnavailable, "caddy at %s did not respond within %s", a.address, a.timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, hangs)
 	defer cancel()
 	return a.do(ctx, http.MethodGet, path, query, into)
 }
 
-// do sends a request and decodes the answer.
-func (a *admin) do(ctx context.Context, method, path string, query url.Values, into any) error {
-	body, err := a.ask(ctx, method, path, query)
+// do sends a request and decodes the response.
+func (a *adminClient) do(ctx context.Context, method, path string, query url.Values, into any) error {
+	body, err := a.open(ctx, method, path, query)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = body.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = body.Close() })()
-	err = json.NewDecoder(io.LimitReader(body, maxAnswer)).Decode(into)
+	err = json.NewDecoder(io.LimitReader(body, maxResponse)).Decode(into)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:
-		return a.unreadable(err)
+		return a.badResponse(err)
 	}
 	return nil
 }
 
-func (a *admin) unreadable(err error) error {
-	return fmt.Errorf("reading the answer of caddy at %s: %w", a.address, err)
+func (a *adminClient) badResponse(err error) error {
+	return fmt.Errorf("reading the response from caddy at %s: %w", a.address, err)
 }
 
-// answered is how an error of caddycmd.AdminAPIRequest looks if Caddy answered:
-// with the status and the body.
-var answered = regexp.MustCompile(`(?s)^caddy responded with error: HTTP ([0-9]+): (.*)$`)
+// httpErrorPattern extracts the status and body from an error of caddycmd.AdminAPIRequest.
+var httpErrorPattern = regexp.MustCompile(`(?s)^caddy responded with error: HTTP ([0-9]+): (.*)$`)
 
-// noSuchPath begins what every release answers at paths that it does not have.
+// noSuchPath starts the API's error for an unknown path. It is the same in all releases and must
+// not change.
 const noSuchPath = "there is nothing at this path"
 
-// explain makes a sentence of what Caddy answered, and gives it an exit code.
-func (a *admin) explain(err error) error {
-	parts := answered.FindStringSubmatch(err.Error())
+// explain converts a failed request's error to a message with an exit code.
+func (a *adminClient) explain(err error) error {
+	parts := httpErrorPattern.FindStringSubmatch(err.Error())
 	if parts == nil && strings.HasPrefix(a.address, "unix/") && strings.Contains(err.Error(), os.ErrPermission.Error()) {
-		return coded(exitUnavailable, "asking caddy at %s: permission denied; only root and the user that caddy runs as may ask there, so try sudo", a.address)
+		return exitErrorf(exitUnavailable, "cannot connect to caddy at %s: permission denied; run this with sudo or as caddy's user", a.address)
 	}
 	if parts == nil && strings.Contains(err.Error(), "malformed HTTP") {
-		return coded(exitUnavailable, "what answers at %s is not Caddy's admin endpoint; is it a lock server's port? Name the endpoint with --address or --config", a.address)
+		return exitErrorf(exitUnavailable, "%s is not Caddy's admin endpoint and may be a lock port; set the endpoint with --address or --config", a.address)
 	}
 	if parts == nil {
-		return coded(exitUnavailable, "asking caddy at %s: %w; name its admin endpoint with --address or --config", a.address, err)
+		return exitErrorf(exitUnavailable, "cannot reach Caddy's admin endpoint at %s; check that Caddy is running, or set --address or --config (%w)", a.address, err)
 	}
 	status, _ := strconv.Atoi(parts[1])
 	var said struct {
@@ -185,12 +182,40 @@ func (a *admin) explain(err error) error {
 		code = exitUnavailable
 	case http.StatusNotFound:
 		if !ours {
-			return coded(exitUnavailable, "caddy at %s has no lock server in it", a.address)
+			return exitErrorf(exitUnavailable, "caddy at %s does not include the lock plugin", a.address)
 		}
 		if strings.HasPrefix(said.Error, noSuchPath) {
-			return coded(exitOther, "caddy at %s does not know this command; it is of an earlier release, so restart it with this one", a.address)
+			return exitErrorf(exitOther, "caddy at %s runs an earlier release without this command; restart it with this release", a.address)
 		}
 		code = exitNotHeld
 	}
-	return coded(code, "caddy at %s: %s", a.address, said.Error)
+	return exitErrorf(code, "caddy at %s: %s", a.address, said.Error)
+}
+
+// serviceSocket is the admin endpoint of the service that packaging/ installs. Only root and
+// the service can use it.
+const serviceSocket = "unix//run/caddylock/admin.sock"
+
+// defaultAdmin chooses the admin endpoint when no flag names one. It prefers the service's socket
+// to Caddy's default address, because any local user can listen on that address and impersonate the
+// server. It returns caddyDefault if there is no socket, if only caddyDefault accepts connections,
+// or if the operator chose it with CADDY_ADMIN.
+func defaultAdmin(caddyDefault, socket string, chosen bool) string {
+	path := strings.TrimPrefix(socket, "unix/")
+	if _, err := os.Stat(path); err != nil || chosen {
+		return caddyDefault
+	}
+	addr, err := caddy.ParseNetworkAddress(caddyDefault)
+	if err != nil || canConnect("unix", path) || !canConnect(addr.Network, addr.JoinHostPort(0)) {
+		return socket
+	}
+	return caddyDefault
+}
+
+func canConnect(network, addr string) bool {
+	conn, err := net.DialTimeout(network, addr, time.Second)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
 }

@@ -2,11 +2,16 @@ package command
 
 import (
 	"fmt"
+	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-func TestWhatTheAdminEndpointRefusesHasItsExitCode(t *testing.T) {
+func TestAdminErrorsMapToExitCodes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		status int
@@ -15,14 +20,67 @@ func TestWhatTheAdminEndpointRefusesHasItsExitCode(t *testing.T) {
 		want   string
 	}{
 		{403, `{"error":"operator 'anna' may not look at the key \"x\""}`, exitRefused, "operator 'anna' may not"},
-		{404, `{"error":"nobody holds this key or waits for it"}`, exitNotHeld, "nobody holds this key"},
-		{404, `not found`, exitUnavailable, "has no lock server"},
+		{404, `{"error":"the key is not held and has no waiters"}`, exitNotHeld, "is not held"},
+		{404, `not found`, exitUnavailable, "does not include the lock plugin"},
 		// A binary is often replaced before its process is restarted.
-		{404, `{"error":"there is nothing at this path; ask for status, keys, keys/…, contended or events"}`, exitOther, "is of an earlier release, so restart it"},
+		{404, `{"error":"there is nothing at this path; ask for status, keys, keys/…, contended or events"}`, exitOther, "earlier release without this command; restart it"},
 	} {
-		err := (&admin{address: "localhost:2019"}).explain(fmt.Errorf("caddy responded with error: HTTP %d: %s", c.status, c.says))
-		if code := codeOf(err); code != c.code || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%d %s: code %d, %v", c.status, c.says, code, err)
+		err := (&adminClient{address: "localhost:2019"}).explain(fmt.Errorf("caddy responded with error: HTTP %d: %s", c.status, c.says))
+		if code := exitCode(err); code != c.code || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%d %s: got code %d, %v; want %d, %q", c.status, c.says, code, err, c.code, c.want)
+		}
+	}
+}
+
+func TestDefaultAdminPrefersServiceSocket(t *testing.T) {
+	t.Parallel()
+	dir, err := os.MkdirTemp("", "lock") // a name short enough for a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	path := filepath.Join(dir, "admin.sock")
+	usual, err := net.Listen("tcp", ports.Free(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr, socket := usual.Addr().String(), "unix/"+path
+	if got := defaultAdmin(addr, socket, false); got != addr {
+		t.Errorf("without a service: got %s, want %s", got, addr)
+	}
+	service, err := net.Listen("unix", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := defaultAdmin(addr, socket, false); got != socket {
+		t.Errorf("with a service: got %s, want %s", got, socket)
+	}
+	if got := defaultAdmin(addr, socket, true); got != addr {
+		t.Errorf("with CADDY_ADMIN: got %s, want %s", got, addr)
+	}
+	service.(*net.UnixListener).SetUnlinkOnClose(false)
+	if err := service.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got := defaultAdmin(addr, socket, false); got != addr {
+		t.Errorf("with a stale socket: got %s, want %s", got, addr)
+	}
+	if err := usual.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got := defaultAdmin(addr, socket, false); got != socket {
+		t.Errorf("with neither listening: got %s, want %s", got, socket)
+	}
+}
+
+func TestAdminAddressIsNormalized(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"": "", "a:1": "a:1", "a": "a:2019", ":1": "localhost:1", "2020": "localhost:2020", "http://a:1/": "a:1",
+		"unix//run/a.sock": "unix//run/a.sock", "/run/a.sock": "unix//run/a.sock", "[::1]:1": "[::1]:1",
+	} {
+		if got := adminAddress(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
 }

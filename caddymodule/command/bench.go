@@ -22,18 +22,19 @@ const (
 	dialTimeout  = 5 * time.Second
 )
 
-const benchHelp = `Puts load on a lock server and measures it. Only keys of its own are used, but
-the load is real: do not do this to a server that others need.
+const benchHelp = `Generates load on a lock server and measures it. It uses its own keys, but the
+load is real: do not run it against a production server.
 
-A workload NxM is N connections with M requests in flight on each, every one
-about a key of its own: a pair is an acquire and its release, and the latency is
-that of a request. In contendedN, N connections pass one key around: a pair is a
-handover, and the latency is the time from a release to the next grant; in
-contendedNxK, N connections do so with each of K keys. Without --workload these
-are measured one after the other:
+The workload NxM is N connections with M requests in flight on each, all for
+different keys. A pair is an acquire and its release. Latency is per request.
+
+In contendedN, N connections compete for one key, and in contendedNxK for each
+of K keys. A pair is a handover. Latency is from a release to the next grant.
+
+Without --workload, these run in turn:
 
 %s
-Ctrl+C ends it and prints what was measured until then.
+Ctrl+C stops the run and prints the results so far.
 
 ` + exitHelp
 
@@ -45,9 +46,9 @@ func newBench(sys *system) *cobra.Command {
 	b := &bench{sys: sys, duration: defaultBench}
 	cmd := sys.subcommand("bench [flags]", "Measures a lock server", fmt.Sprintf(benchHelp, workloadHelp()), benchExample, b.run)
 	cmd.Flags().StringSliceVar(&b.workloads, "workload", nil, "workload `NxM` or contendedN; may be repeated, or a list with commas")
-	cmd.Flags().Var(&durationValue{value: &b.duration, least: time.Millisecond}, "duration", "how long each workload is kept up")
+	cmd.Flags().Var(&durationValue{value: &b.duration, least: time.Millisecond}, "duration", "how long each workload runs")
 	cmd.Flags().BoolVar(&b.json, "json", false, "print a JSON object for each workload")
-	b.connection = addConnection(cmd, sys)
+	b.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }
 
@@ -69,7 +70,7 @@ type bench struct {
 
 func (b *bench) run(ctx context.Context, args []string) error {
 	if len(args) != 0 {
-		return usage("expected no arguments, but there is %q", args[0])
+		return usageErrorf("unexpected argument %q", args[0])
 	}
 	workloads, err := b.parse()
 	if err != nil {
@@ -83,7 +84,7 @@ func (b *bench) run(ctx context.Context, args []string) error {
 	if token, err := b.connection.accessTokenFor(addrs, config); err != nil {
 		return err
 	} else if token != "" {
-		dial = introducing(dial, token)
+		dial = withAuthentication(dial, token)
 	}
 	results, err := b.measure(ctx, workloads, dial)
 	err = b.connection.explainDenied(explainTLS(err, config))
@@ -104,14 +105,14 @@ func (b *bench) parse() ([]load.Workload, error) {
 	for _, name := range names {
 		w, err := load.ParseWorkload(name)
 		if err != nil {
-			return nil, usage("%w", err)
+			return nil, usageErrorf("%w", err)
 		}
 		list = append(list, w)
 	}
 	return list, nil
 }
 
-// measure returns what was measured, also until an error.
+// measure runs the workloads. On error it also returns the results so far.
 func (b *bench) measure(ctx context.Context, workloads []load.Workload, dial dialFunc) (results []load.Result, err error) {
 	for _, w := range workloads {
 		line := newProgress(b.sys.stderr, w.String())
@@ -135,7 +136,7 @@ func benchError(w load.Workload, err error) error {
 	case is[*load.RefusedError](err):
 		return &codedError{exitRefused, err}
 	case is[*load.MovedError](err):
-		return &codedError{exitUnavailable, fmt.Errorf("%w; measure that one, with --addr", err)}
+		return &codedError{exitUnavailable, fmt.Errorf("%w; pass that address with --addr", err)}
 	case errors.Is(err, context.Canceled):
 		return err
 	case network, is[tls.RecordHeaderError](err), is[*tls.CertificateVerificationError](err), is[tls.AlertError](err), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
@@ -151,7 +152,7 @@ func is[E error](err error) bool {
 
 type dialFunc = func(ctx context.Context) (net.Conn, error)
 
-// dialer connects to the first address that takes a connection.
+// dialer returns a function that connects to the first reachable address.
 func dialer(addrs []string, config *tls.Config, timeout time.Duration, log *slog.Logger) dialFunc {
 	return func(ctx context.Context) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -168,12 +169,4 @@ func dialer(addrs []string, config *tls.Config, timeout time.Duration, log *slog
 		}
 		return nil, errors.Join(failures...)
 	}
-}
-
-// networkOf tells the path of a Unix socket from a TCP address.
-func networkOf(addr string) (network, address string) {
-	if path, is := strings.CutPrefix(addr, "unix/"); is {
-		return "unix", path
-	}
-	return "tcp", addr
 }

@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	// completionPatience is how long a shell may be kept waiting for keys.
-	completionPatience = time.Second
-	// mostCompletions is how many keys a shell is told.
-	mostCompletions = 100
+	// completionTimeout is how long key completion may block the shell.
+	completionTimeout = time.Second
+	// maxCompletions limits the keys offered to the shell.
+	maxCompletions = 100
 )
 
-// noFiles is for arguments that a shell can know nothing of; else it offers files.
+// noFiles disables the shell's default completion of file names.
 func noFiles(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
-// filesAfterKey is for a command that follows a key.
+// filesAfterKey completes file names for all arguments except the first.
 func filesAfterKey(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -32,18 +32,18 @@ func filesAfterKey(_ *cobra.Command, args []string, _ string) ([]string, cobra.S
 }
 
 // completeKey offers the keys that are held or waited for.
-func (a *admin) completeKey(_ *cobra.Command, args []string, typed string) (keys []string, _ cobra.ShellCompDirective) {
-	a.patience = completionPatience
-	if len(args) > 0 || a.find() != nil {
+func (a *adminClient) completeKey(_ *cobra.Command, args []string, typed string) (keys []string, _ cobra.ShellCompDirective) {
+	a.timeout = completionTimeout
+	if len(args) > 0 || a.resolve() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	var page api.Page
-	query := url.Values{"prefix": {typed}, "limit": {strconv.Itoa(mostCompletions)}}
+	query := url.Values{"prefix": {typed}, "limit": {strconv.Itoa(maxCompletions)}}
 	if a.get(context.Background(), "/lock/keys", query, &page) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	for _, lock := range page.Keys {
-		if key := lock.Whole(); field(key) == key { // Others would need quotes for the shell, too.
+		if key := lock.Raw(); quoteKey(key) == key { // Skip keys that need quoting.
 			keys = append(keys, key)
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 )
 
-// readConfig returns the JSON of a configuration, as Caddy would load it, without a word on
-// standard error. The file - is standard input.
+// readConfig adapts a configuration file to JSON as Caddy would, but without logging. The file "-"
+// is standard input.
 func (s *system) readConfig(file, adapter string) ([]byte, error) {
 	text, err := s.readFile(file)
 	if err != nil {
-		return nil, usage("reading the configuration: %w", err)
+		return nil, usageErrorf("reading the configuration: %w", err)
 	}
 	if adapter == "" {
 		adapter = adapterFor(file)
@@ -24,11 +24,11 @@ func (s *system) readConfig(file, adapter string) ([]byte, error) {
 	}
 	adapts := caddyconfig.GetAdapter(adapter)
 	if adapts == nil {
-		return nil, usage("--adapter is %q, which this caddy does not have; write caddyfile, or nothing for JSON", adapter)
+		return nil, usageErrorf("unknown adapter %q; use caddyfile, or omit --adapter for JSON", adapter)
 	}
 	config, _, err := adapts.Adapt(text, map[string]any{"filename": file})
 	if err != nil {
-		return nil, usage("%s: %w", file, err)
+		return nil, usageErrorf("%s: %w", file, err)
 	}
 	return config, nil
 }
@@ -40,7 +40,7 @@ func (s *system) readFile(file string) ([]byte, error) {
 	return os.ReadFile(file)
 }
 
-// adapterFor returns the adapter for a file by its name, as Caddy chooses it; empty for JSON.
+// adapterFor chooses the adapter by file name, as Caddy does. It returns "" for JSON.
 func adapterFor(file string) string {
 	name := filepath.Base(file)
 	extension := strings.TrimPrefix(filepath.Ext(name), ".")

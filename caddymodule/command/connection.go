@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,70 +13,67 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/caddylock/caddylock/client"
 )
 
-// closeTimeout is how long a client that ends may look for a server that takes
-// back what it holds.
+// closeTimeout is how long a closing client may try to release its locks.
 const closeTimeout = 5 * time.Second
 
-// connection is how to reach the lock servers.
+// connection holds the settings for connecting to lock servers.
 type connection struct {
 	sys              *system
 	flags            *pflag.FlagSet
 	addrs            []string
-	security         security
+	tls              tlsSettings
 	accessTokenFile  string
 	unavailableAfter time.Duration
 	verbose          bool
 }
 
-// addConnection declares the flags of a connection.
-func addConnection(cmd *cobra.Command, sys *system) *connection {
+// addConnectionFlags declares the flags for connecting to lock servers.
+func addConnectionFlags(cmd *cobra.Command, sys *system) *connection {
 	c := &connection{sys: sys, flags: cmd.Flags(), unavailableAfter: client.DefaultUnavailableAfter}
-	c.flags.StringArrayVar(&c.addrs, "addr", nil, "lock server as `host:port` or unix/path; may be repeated, or a list with commas (or LOCK_ADDR; else "+defaultAddr+")")
-	c.security.addFlags(c.flags)
-	c.flags.StringVar(&c.accessTokenFile, "access-token-file", "", "`file` with the access token that the servers know this client by (or LOCK_ACCESS_TOKEN, the token itself)")
+	c.flags.StringArrayVar(&c.addrs, "addr", nil, "lock server as `host:port` or unix/path; may be repeated, or a list with commas (or LOCK_ADDR; default "+defaultAddr+")")
+	c.tls.addFlags(c.flags)
+	c.flags.StringVar(&c.accessTokenFile, "access-token-file", "", "`file` with this client's access token (or LOCK_ACCESS_TOKEN, the token itself)")
 	c.flags.Var(&durationValue{value: &c.unavailableAfter}, "unavailable-after", "how long to look for a server")
-	c.flags.BoolVarP(&c.verbose, "verbose", "v", false, "log on standard error what happens to connections and locks")
+	c.flags.BoolVarP(&c.verbose, "verbose", "v", false, "log connection and lock events to standard error")
 	return c
 }
 
-// resolve returns where the servers are; the configuration is nil without TLS.
+// resolve returns the server addresses and the TLS configuration, which is nil without TLS.
 func (c *connection) resolve() ([]string, *tls.Config, error) {
 	lists := c.addrs
 	if len(lists) == 0 {
-		lists = []string{c.sys.getenv("LOCK_ADDR")}
-		if lists[0] == "" {
-			lists[0] = defaultAddr
-		}
+		lists = []string{cmp.Or(c.sys.getenv("LOCK_ADDR"), defaultAddr)}
 	}
-	addrs, err := addresses(lists)
+	addrs, err := parseAddresses(lists)
 	if err != nil {
 		return nil, nil, err
 	}
-	config, err := c.security.resolve(c.flags, c.sys)
+	config, err := c.tls.resolve(c.flags, c.sys)
 	if err == nil && config != nil && config.ServerName == "" {
-		err = namesOfServers(addrs)
+		err = requireHostNames(addrs)
 	}
 	return addrs, config, err
 }
 
-// namesOfServers fails if an address does not say what to find in a certificate.
-func namesOfServers(addrs []string) error {
+// requireHostNames fails if an address has no host name to verify a certificate against.
+func requireHostNames(addrs []string) error {
 	for _, addr := range addrs {
 		if strings.HasPrefix(addr, "unix/") {
-			return usage("TLS on %s needs --server-name", addr)
+			return usageErrorf("TLS on %s needs --server-name", addr)
 		}
 	}
 	return nil
 }
 
-// open returns a client.
-func (c *connection) open() (*client.Client, error) {
+func (c *connection) newClient() (*client.Client, error) {
 	addrs, config, err := c.resolve()
 	if err != nil {
 		return nil, err
@@ -94,7 +92,7 @@ func (c *connection) open() (*client.Client, error) {
 	return client.New(addrs, append(opts, client.WithLogger(c.logger()))...)
 }
 
-// logger is for what --verbose is to show.
+// logger returns the logger for --verbose.
 func (c *connection) logger() *slog.Logger {
 	if !c.verbose {
 		return slog.New(slog.DiscardHandler)
@@ -102,37 +100,36 @@ func (c *connection) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(c.sys.stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// explainTLS says in the error of a connection that one side may speak TLS and the other
-// not: neither is told so by the other.
+// explainTLS adds a hint to errors that suggest that only one side uses TLS.
 func explainTLS(err error, config *tls.Config) error {
 	_, isClear := errors.AsType[tls.RecordHeaderError](err)
 	isSilent := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	switch {
 	case isClear:
-		return fmt.Errorf("%w; the server does not speak TLS: write --tls=false", err)
+		return fmt.Errorf("%w; the server does not speak TLS: use --tls=false", err)
 	case isSilent && config == nil:
-		return fmt.Errorf("%w; the server may expect TLS: write --tls", err)
+		return fmt.Errorf("%w; the server may expect TLS: use --tls", err)
 	case isSilent:
 		return fmt.Errorf("%w; the server may not speak TLS", err)
 	}
 	return err
 }
 
-// flagForCertificate says which flag may be missing if a server's certificate was refused.
-func flagForCertificate(err error) string {
+// certificateHint suggests a flag if err is a failure to verify the server's certificate.
+func certificateHint(err error) string {
 	if _, is := errors.AsType[x509.HostnameError](err); is {
-		return "; write --server-name with a name that the certificate has"
+		return "; set --server-name to a name in the certificate"
 	}
 	if _, is := errors.AsType[x509.UnknownAuthorityError](err); is {
-		return "; write --ca with the certificate of the authority that signed it"
+		return "; set --ca to the certificate of the issuing CA"
 	}
 	return ""
 }
 
-// with calls fn with a client, and closes the client: it withdraws and releases
-// what fn left.
-func (c *connection) with(fn func(locks *client.Client) error) error {
-	locks, err := c.open()
+// withClient calls fn with a new client. Closing the client afterwards cancels its pending acquires
+// and releases its locks.
+func (c *connection) withClient(fn func(locks *client.Client) error) error {
+	locks, err := c.newClient()
 	if err != nil {
 		return err
 	}
@@ -141,13 +138,41 @@ func (c *connection) with(fn func(locks *client.Client) error) error {
 		defer cancel()
 		_ = locks.Close(ctx)
 	}()
-	defer c.warnOfSeveral(locks)
+	defer c.warnIfSeveralActive(locks)
 	return c.explainDenied(fn(locks))
 }
 
-// warnOfSeveral says that the lock may have another holder, who found another active server.
-func (c *connection) warnOfSeveral(locks *client.Client) {
+// warnIfSeveralActive warns that another active server may have granted the same key.
+func (c *connection) warnIfSeveralActive(locks *client.Client) {
 	if active := locks.Stats().Active; active > 1 {
-		c.sys.say("caddy lock", fmt.Sprintf("warning: %d lock servers are active, and each of them grants all keys; list all nodes in peers, or look whether they reach each other", active))
+		c.sys.printStderr("caddy lock", fmt.Sprintf("warning: %d lock servers are active, and each of them grants all keys; list all nodes in peers, and check that they can reach each other", active))
 	}
+}
+
+const defaultAddr = "127.0.0.1:" + input.DefaultPort
+
+// parseAddresses parses lists of lock server addresses. Its error is a usage error.
+func parseAddresses(lists []string) ([]string, error) {
+	addrs, err := input.Addresses(lists...)
+	if err != nil {
+		return nil, usageErrorf("address %w", err)
+	}
+	return addrs, nil
+}
+
+// parseAddress is like parseAddresses for a single address.
+func parseAddress(text string) (string, error) {
+	addr, err := input.Address(text)
+	if err != nil {
+		return "", usageErrorf("address %w", err)
+	}
+	return addr, nil
+}
+
+// networkOf splits addr into the arguments of net.Dial.
+func networkOf(addr string) (network, address string) {
+	if path, is := strings.CutPrefix(addr, "unix/"); is {
+		return "unix", path
+	}
+	return "tcp", addr
 }

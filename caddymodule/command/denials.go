@@ -11,21 +11,21 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/api"
 )
 
-const denialsHelp = `Lists the last requests that the server has denied to each client, the latest first: who
-asked for what, how often, and why it was refused:
+const denialsHelp = `Lists each client's most recently denied requests, newest first, with a count and
+one of these reasons:
 
-  no-right                  the access rules do not allow it
+  no-right                  the access rules do not allow the request
   unknown-access-token      no client in the rules has this access token
-  ended-access-token        the access token has ended
-  revoked-certificate       the authority of the client's certificate has revoked it
-  lock-of-another-identity  the lock belongs to another client, and it has no right to release it
-  wrong-token               it tries one token after another
-  quota                     the client has as much as it may have
+  ended-access-token        the access token has expired
+  revoked-certificate       the client's certificate was revoked
+  lock-of-another-identity  another client holds the lock, and this one may not release it
+  wrong-token               the client is guessing fencing tokens
+  quota                     the client has reached its quota
 
-It remembers ten of each identity, or of each address for clients without one, since its
-process was started. Each node knows its own.
+Each node keeps its own list since its start, with ten entries per identity, or per
+address for anonymous clients.
 
-` + exitHelpOfAdmin
+` + adminExitHelp
 
 const denialsExample = `
   caddy lock denials
@@ -33,23 +33,23 @@ const denialsExample = `
 
 func newDenials(sys *system) *cobra.Command {
 	d := &denials{sys: sys}
-	cmd := sys.subcommand("denials [flags]", "Lists what clients were refused, and why", denialsHelp, denialsExample, d.run)
-	cmd.Flags().BoolVar(&d.json, "json", false, "print a JSON object for each")
-	d.admin = addAdmin(cmd)
+	cmd := sys.subcommand("denials [flags]", "Lists recently denied requests", denialsHelp, denialsExample, d.run)
+	cmd.Flags().BoolVar(&d.json, "json", false, "print a JSON object for each denial")
+	d.admin = addAdminFlags(cmd)
 	return cmd
 }
 
 type denials struct {
 	sys   *system
-	admin *admin
+	admin *adminClient
 	json  bool
 }
 
 func (d *denials) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
-		return usage("expected no argument, not %q", args[0])
+		return usageErrorf("unexpected argument %q", args[0])
 	}
-	if err := d.admin.find(); err != nil {
+	if err := d.admin.resolve(); err != nil {
 		return err
 	}
 	var all api.Denials
@@ -58,14 +58,10 @@ func (d *denials) run(ctx context.Context, args []string) error {
 	}
 	screen := d.sys.screen()
 	if d.json {
-		var text strings.Builder
-		for _, one := range all.Denials {
-			text.Write(jsonLine(one))
-		}
-		return screen.print(text.String())
+		return screen.print(jsonLines(all.Denials))
 	}
 	if len(all.Denials) == 0 {
-		d.sys.say("caddy lock denials", "nothing was denied since the server was started")
+		d.sys.printStderr("caddy lock denials", "nothing was denied since the server was started")
 		return nil
 	}
 	return screen.print(screen.table(denialRows(all.Denials)...))
@@ -76,8 +72,8 @@ func denialRows(all []api.Denial) [][]cell {
 	for i := range all {
 		d := &all[i]
 		key := ""
-		if d.Whole() != "" {
-			key = field(d.Whole())
+		if d.Raw() != "" {
+			key = quoteKey(d.Raw())
 		}
 		rows = append(rows, cells(key, printable(d.Op), ownerText(&d.Owner), printable(strings.TrimSpace(d.Reason+" "+d.Limit)),
 			strconv.Itoa(d.Count), d.Last.Local().Format(time.DateTime)))

@@ -1,15 +1,17 @@
-// Package command is "caddy lock": the lock service for the shell. Importing it
-// registers the command; a Caddy that has the lock modules has it, too.
+// Package command implements "caddy lock". Importing it registers the command with Caddy.
 //
 //	caddy lock run deploy/prod -- ./deploy.sh
 //
+// Each subcommand has a file of its name. Client subcommands connect to the lock port
+// (connection.go). Operator subcommands use Caddy's admin endpoint (admin.go).
+//
 // # Vocabulary
 //
-//   - command: what "caddy lock run" runs. Its group is the process group that it
-//     leads: the command with all it starts, but for what leaves the group.
-//   - system: what a subcommand uses of the process that it runs in. Tests have
-//     their own.
-//   - leftovers: what is still in the group when the command itself has ended.
+//   - wrapper: the "caddy lock run" process.
+//   - command: the program that the wrapper runs.
+//   - group: the process group that the command leads. It includes the command's descendants,
+//     unless they leave it.
+//   - leftovers: the processes that remain in the group after the command has exited.
 //
 // # The life of a run
 //
@@ -20,12 +22,11 @@
 //
 // # Invariants
 //
-//  1. A lock is released only when nothing of the command's group is left. If that
-//     cannot be brought about, the lock is left to its lease.
-//  2. Every way out of a subcommand that acquired a lock releases it, but for that
-//     one and for acquire, whose purpose it is to keep it.
-//  3. Standard output has answers only. What goes wrong is one sentence on
-//     standard error and an exit code of its own.
-//  4. A signal reaches the command once: from the terminal if it has the terminal,
-//     through the wrapper otherwise.
+//  1. The wrapper releases the lock only when the group is empty. If a process cannot be killed,
+//     the wrapper lets the lease expire.
+//  2. Every other exit path releases the lock, except a successful "caddy lock acquire".
+//  3. Standard output carries only results. A failure is one line on standard error and a
+//     specific exit code.
+//  4. A signal reaches the command once: from the terminal if the command is in the foreground,
+//     and otherwise through the wrapper.
 package command

@@ -9,14 +9,13 @@ import (
 	"testing"
 )
 
-func TestProcessDrainOfALoneServerHasNothingToDo(t *testing.T) {
+func TestProcessDrainOfSingleNodeSucceeds(t *testing.T) {
 	o := newOperator(t)
-	if out, _ := o.ask(0, "drain"); !strings.Contains(out, "is alone") {
-		t.Errorf("it prints %q", out)
-	}
+	out, _ := o.wantAdmin(0, "drain")
+	wantParts(t, out, "has no peers")
 }
 
-func TestProcessDrainTriesAgainAndGivesUpInTheEnd(t *testing.T) {
+func TestProcessDrainRetriesUntilTimeout(t *testing.T) {
 	s := newShell(t)
 	admin, asked := adminEndpoint(t, http.StatusConflict, `{"error": "no other node can take over"}`)
 	patient := s.caddy("lock", "drain", "--address", admin, "--wait", "1h")
@@ -27,23 +26,21 @@ func TestProcessDrainTriesAgainAndGivesUpInTheEnd(t *testing.T) {
 		<-asked
 	}
 	_ = patient.Process.Signal(syscall.SIGINT)
-	s.wantEnd(patient, exitSignal+int(syscall.SIGINT))
-	if _, says := s.want(exitRefused, "drain", "--address", admin, "--wait", "1ms"); !strings.Contains(says, "no other node can take over") {
-		t.Errorf("it says %q", says)
-	}
+	s.wantExit(patient, exitSignal+int(syscall.SIGINT))
+	_, stderr := s.want(exitRefused, "drain", "--address", admin, "--wait", "1ms")
+	wantParts(t, stderr, "no other node can take over")
 	s.want(exitUsage, "drain", "lock-a")
 }
 
-// It follows nobody, so it can neither hand off nor be a standby.
-func TestProcessDrainOfANodeThatDoesNotJoinSaysSo(t *testing.T) {
+// A node that has not joined can neither hand off nor be a standby.
+func TestProcessDrainReportsNodeThatHasNotJoined(t *testing.T) {
 	s := newShell(t)
 	admin, asked := adminEndpoint(t, http.StatusOK, `{"node": "lock-b:7301", "role": "starting"}`)
-	if _, says := s.want(exitRefused, "drain", "--address", admin, "--wait", "1ms"); !strings.Contains(says, "lock-b:7301 has not joined the cluster yet") {
-		t.Errorf("it says %q", says)
-	}
+	_, stderr := s.want(exitRefused, "drain", "--address", admin, "--wait", "1ms")
+	wantParts(t, stderr, "lock-b:7301 has not joined the cluster yet")
 	for range len(asked) {
 		if request := <-asked; !strings.HasPrefix(request, "GET ") {
-			t.Errorf("it asks for %s", request)
+			t.Errorf("got request %s, want only GETs", request)
 		}
 	}
 }

@@ -20,26 +20,24 @@ import (
 )
 
 const (
-	// maxEventLine is longer than any event, with a key of 1,024 bytes and all escaped.
+	// maxEventLine exceeds the size of any event, even with a fully escaped key of 1,024 bytes.
 	maxEventLine = 64 << 10
-	// resumeAfter is how long to wait before a stream that ended is asked for again.
+	// resumeAfter is the pause before a stream is reopened.
 	resumeAfter = time.Second
 )
 
-const eventsHelp = `Prints what happens to the keys that begin with PREFIX, and changes of the node's role,
-until Ctrl+C. It begins with what was notable lately: leases that ended while others
-waited, locks that were taken away, and roles.
+const eventsHelp = `Prints the events of keys that begin with PREFIX, and the node's role changes, until
+Ctrl+C. It starts with the recent notable events.
 
-Whoever cannot keep up with a busy server misses events, and is told so: name a PREFIX,
-or --kinds, of
+The kinds are granted, released, expired, forced, conflict and role. The kind
+notable selects the last three, and leases that expired while clients were waiting.
 
-  granted released expired forced role, and notable for the last two and the
-  expiries that others waited for.
+On a busy server the command may miss events, and then prints a warning. Narrow the
+stream with PREFIX or --kinds.
 
-It asks the Caddy of one node, over Caddy's admin endpoint, and goes on when that one
-comes back after a restart.
+It uses one node's admin endpoint, and reconnects when that node restarts.
 
-` + exitHelpOfAdmin
+` + adminExitHelp
 
 const eventsExample = `
   caddy lock events
@@ -48,45 +46,45 @@ const eventsExample = `
 
 func newEvents(sys *system) *cobra.Command {
 	e := &events{sys: sys}
-	cmd := sys.subcommand("events [PREFIX] [flags]", "Prints what happens", eventsHelp, eventsExample, e.run)
-	cmd.Flags().StringSliceVar(&e.kinds, "kinds", nil, "`kinds` of events, with commas (else all)")
+	cmd := sys.subcommand("events [PREFIX] [flags]", "Prints lock and role events", eventsHelp, eventsExample, e.run)
+	cmd.Flags().StringSliceVar(&e.kinds, "kinds", nil, "comma-separated `kinds` of events (default all)")
 	cmd.Flags().BoolVar(&e.json, "json", false, "print a JSON object for each event")
-	e.admin = addAdmin(cmd)
+	e.admin = addAdminFlags(cmd)
 	cmd.ValidArgsFunction = e.admin.completeKey
 	return cmd
 }
 
 type events struct {
 	sys   *system
-	admin *admin
+	admin *adminClient
 	kinds []string
 	json  bool
-	// last is the last event that was printed.
+	// last is the time of the last printed event.
 	last time.Time
 }
 
 func (e *events) run(ctx context.Context, args []string) error {
 	if len(args) > 1 {
-		return usage("expected one prefix at most, not %s", count(len(args), "argument", "arguments"))
+		return usageErrorf("expected one prefix at most, not %s", count(len(args), "argument", "arguments"))
 	}
-	if err := e.admin.find(); err != nil {
+	if err := e.admin.resolve(); err != nil {
 		return err
 	}
 	query := make(url.Values)
 	if len(args) == 1 {
-		query.Set("prefix", unquoted(args[0]))
+		query.Set("prefix", unquoteKey(args[0]))
 	}
 	if len(e.kinds) > 0 {
 		query.Set("kinds", strings.Join(e.kinds, ","))
 	}
-	for heard := false; ; heard = true {
-		stream, err := e.admin.ask(ctx, http.MethodGet, "/lock/events", query)
+	for connected := false; ; connected = true {
+		stream, err := e.admin.open(ctx, http.MethodGet, "/lock/events", query)
 		switch {
 		case err == nil:
-			if err := e.copy(ctx, stream); err != nil {
+			if err := e.printStream(ctx, stream); err != nil {
 				return err
 			}
-		case !heard:
+		case !connected:
 			return err
 		}
 		if !sleep(ctx, resumeAfter) {
@@ -95,12 +93,12 @@ func (e *events) run(ctx context.Context, args []string) error {
 	}
 }
 
-// copy prints the events of a stream until it ends.
-func (e *events) copy(ctx context.Context, stream io.ReadCloser) error {
+// printStream prints the events of a stream until it ends.
+func (e *events) printStream(ctx context.Context, stream io.ReadCloser) error {
 	defer func() { _ = stream.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = stream.Close() })()
 	screen := e.sys.screen()
-	// The notable ones come again in every stream.
+	// Every stream starts by replaying the recent notable events.
 	printed, missed := e.last, false
 	lines := bufio.NewScanner(stream)
 	lines.Buffer(nil, maxEventLine)
@@ -111,7 +109,7 @@ func (e *events) copy(ctx context.Context, stream io.ReadCloser) error {
 		}
 		var event api.Event
 		if err := json.Unmarshal(data, &event); err != nil {
-			return e.admin.unreadable(err)
+			return e.admin.badResponse(err)
 		}
 		if event.Event == api.Missed {
 			missed = true
@@ -126,17 +124,17 @@ func (e *events) copy(ctx context.Context, stream io.ReadCloser) error {
 		}
 	}
 	switch {
-	case errors.Is(lines.Err(), bufio.ErrTooLong): // it would come again in the next stream
-		return e.admin.unreadable(lines.Err())
+	case errors.Is(lines.Err(), bufio.ErrTooLong): // Reconnecting would replay the same event.
+		return e.admin.badResponse(lines.Err())
 	case missed:
-		e.say("there is more than can be told, and some of it was missed; name a PREFIX or --kinds")
+		e.warn("missed some events because they arrive too fast; narrow them with a PREFIX or --kinds")
 	case ctx.Err() == nil:
-		e.say("caddy at " + e.admin.address + " has ended the events; asking for them again")
+		e.warn("caddy at " + e.admin.address + " closed the event stream; reconnecting")
 	}
 	return nil
 }
 
-func (e *events) say(sentence string) { e.sys.say("caddy lock events", sentence) }
+func (e *events) warn(sentence string) { e.sys.printStderr("caddy lock events", sentence) }
 
 func (e *events) print(screen *screen, event *api.Event) error {
 	if e.json {
@@ -163,8 +161,8 @@ func colourOf(e *api.Event) colour {
 	return plain
 }
 
-// fitEvent leaves out the client's id if there is not so much room, and then cuts the key:
-// who and how long is news. Nothing of a conflict is cut.
+// fitEvent fits an event into width columns. It drops the client ID and then shortens the key, to
+// keep the holder and the duration. A conflict is never shortened.
 func fitEvent(e *api.Event, width int) string {
 	text := eventText(e)
 	switch {
@@ -179,8 +177,8 @@ func fitEvent(e *api.Event, width int) string {
 	brief.Holder = api.Owner{Address: holderName(&e.Holder)}
 	text = eventText(&api.Event{Event: e.Event, LockEvent: &brief})
 	if excess := runewidth.StringWidth(text) - width; excess > 0 {
-		key := field(e.Whole())
-		room := max(narrowColumn, runewidth.StringWidth(key)-excess)
+		key := quoteKey(e.Raw())
+		room := max(minColumnWidth, runewidth.StringWidth(key)-excess)
 		text = shorten(key, room, room/3) + text[len(key):]
 	}
 	return runewidth.Truncate(text, width, ellipsis)
@@ -188,7 +186,7 @@ func fitEvent(e *api.Event, width int) string {
 
 func eventText(e *api.Event) string {
 	if e.RoleEvent != nil {
-		text := "this node is " + e.Role
+		text := "this node is " + roleText(e.Role)
 		if e.Active != "" {
 			text += "; active is " + e.Active
 		}
@@ -204,9 +202,9 @@ func eventText(e *api.Event) string {
 	if e.Event == "granted" {
 		how = "waited"
 	}
-	text := fmt.Sprintf("%s  %s %s %s", field(e.Whole()), ownerText(&e.Holder), how, span(time.Duration(e.For)))
+	text := fmt.Sprintf("%s  %s %s %s", quoteKey(e.Raw()), ownerText(&e.Holder), how, formatDuration(time.Duration(e.For)))
 	if e.Waiters > 0 {
-		text += ", " + count(e.Waiters, "waited", "waited") + " for it"
+		text += ", " + count(e.Waiters, "waiter", "waiters")
 	}
 	return text
 }
@@ -216,6 +214,6 @@ func conflictText(e *api.LockEvent) string {
 	if holder == "" {
 		holder = "a holder that has released it"
 	}
-	return fmt.Sprintf("%s  had two holders: %s with token %d, and %s, whose token %d is void", field(e.Whole()),
+	return fmt.Sprintf("%s  had two holders: %s with token %d, and %s, whose token %d is void", quoteKey(e.Raw()),
 		holder, e.Token, ownerText(&e.Lost.Holder), e.Lost.Token)
 }

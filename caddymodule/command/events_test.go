@@ -10,21 +10,21 @@ import (
 )
 
 // Every stream begins with the recent events. Two events can have the same time.
-func TestEveryEventIsPrintedOnceOverSeveralStreams(t *testing.T) {
+func TestEventsArePrintedOnceAcrossStreams(t *testing.T) {
 	t.Parallel()
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer out.Close()
-	e := &events{sys: &system{stdout: out, stderr: out}, admin: new(admin), json: true}
+	e := &events{sys: &system{stdout: out, stderr: out}, admin: new(adminClient), json: true}
 	const streams = 3
 	history := ""
 	for i := range streams {
 		for _, key := range []int{2 * i, 2*i + 1} {
 			history += fmt.Sprintf(`data: {"event":"forced","time":"2026-01-01T00:00:0%dZ","key":"%d"}`+"\n", i, key)
 		}
-		if err := e.copy(t.Context(), io.NopCloser(strings.NewReader(history))); err != nil {
+		if err := e.printStream(t.Context(), io.NopCloser(strings.NewReader(history))); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// Exit codes. Those that sysexits.h has a name for have its number.
+// Exit codes follow sysexits.h where it defines one.
 const (
 	exitOK          = 0
 	exitNo          = 1
 	exitUsage       = 64
 	exitUnavailable = 69
 	exitOther       = 70
-	exitNotInTime   = 75
+	exitTimeout     = 75
 	exitRefused     = 77
 	exitNotHeld     = 79
 	exitNoExec      = 126
@@ -28,27 +28,27 @@ const (
 )
 
 const exitHelp = `Exit codes:
-  0   done
-  64  the command line is wrong
-  69  no lock server answered
-  70  something else went wrong
+  0   success
+  64  usage error
+  69  no lock server is reachable
+  70  other error
   75  the lock was not acquired in time (--try, --wait)
-  77  the lock server refused the request
+  77  the lock server rejected the request
   79  the lock is not held, or was lost
   128+n  ended by signal n while it waited`
 
-const exitHelpOfRun = `Exit codes: that of the command, or 128+n if signal n ended it. Without it:
-  64  the command line is wrong
-  69  no lock server answered
-  70  something else went wrong
+const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended it. Otherwise:
+  64  usage error
+  69  no lock server is reachable
+  70  other error
   75  the lock was not acquired in time (--try, --wait)
-  77  the lock server refused the request
-  79  the lock was lost; the command was ended
+  77  the lock server rejected the request
+  79  the lock was lost; the command was terminated
   126 the command cannot be executed
   127 the command was not found
   128+n  ended by signal n while it waited for the lock`
 
-// codedError is an error with an exit code of its own.
+// codedError is an error with an exit code.
 type codedError struct {
 	code int
 	err  error
@@ -58,13 +58,13 @@ func (e *codedError) Error() string { return e.err.Error() }
 
 func (e *codedError) Unwrap() error { return e.err }
 
-func coded(code int, format string, args ...any) error {
+func exitErrorf(code int, format string, args ...any) error {
 	return &codedError{code, fmt.Errorf(format, args...)}
 }
 
-func usage(format string, args ...any) error { return coded(exitUsage, format, args...) }
+func usageErrorf(format string, args ...any) error { return exitErrorf(exitUsage, format, args...) }
 
-// signalError is the end of a subcommand by a signal.
+// signalError means that a signal ended the subcommand.
 type signalError struct{ signal os.Signal }
 
 func (e *signalError) Error() string { return "ended by signal: " + e.signal.String() }
@@ -74,9 +74,9 @@ func (e *signalError) code() int {
 	return exitSignal + int(number)
 }
 
-// codeOf returns what a subcommand that ended with err exits with. Of several
-// reasons the one that says more about the lock counts.
-func codeOf(err error) int {
+// exitCode returns the exit code for err. If err wraps several errors, the most specific one about
+// the lock wins.
+func exitCode(err error) int {
 	if err == nil {
 		return exitOK
 	}
@@ -90,7 +90,7 @@ func codeOf(err error) int {
 		err  error
 		code int
 	}{
-		{client.ErrTimeout, exitNotInTime},
+		{client.ErrTimeout, exitTimeout},
 		{client.ErrNotHeld, exitNotHeld},
 		{client.ErrLost, exitNotHeld},
 		{client.ErrRefused, exitRefused},
@@ -103,30 +103,29 @@ func codeOf(err error) int {
 	return exitOther
 }
 
-// report says what went wrong in one line, and returns the exit code. That a pipe was
-// closed is no news to whoever closed it.
+// report prints err on one line and returns the exit code. It prints nothing for a closed pipe,
+// which is normal in a pipeline.
 func (s *system) report(command string, err error) int {
-	if end, is := errors.AsType[*commandEnded](err); is {
-		end.last()
+	if end, is := errors.AsType[*commandExit](err); is {
+		end.beforeExit()
 		return end.code
 	}
 	if errors.Is(err, errNo) {
 		return exitNo
 	}
 	if sig, is := errors.AsType[*signalError](err); err != nil && !(is && sig.signal == syscall.SIGPIPE) {
-		s.say(command, err.Error()+flagForCertificate(err))
+		s.printStderr(command, err.Error()+certificateHint(err))
 	}
-	return codeOf(err)
+	return exitCode(err)
 }
 
-// say writes one line to standard error. That it cannot be written is nothing to
-// act on.
-func (s *system) say(command, sentence string) {
+// printStderr writes one line to standard error and ignores write errors.
+func (s *system) printStderr(command, sentence string) {
 	_, _ = fmt.Fprintf(s.stderr, "%s: %s\n", command, printable(strings.ReplaceAll(sentence, "\n", "; ")))
 }
 
-// whySignalled returns the signal that ended ctx; otherwise err.
-func whySignalled(ctx context.Context, err error) error {
+// signalOr replaces a non-nil err with the signal that ended ctx, if there was one.
+func signalOr(ctx context.Context, err error) error {
 	if sig, is := errors.AsType[*signalError](context.Cause(ctx)); is && err != nil {
 		return sig
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const handoffHelp = `Makes another node of the cluster active, and prints which one. No lock, and no
-place in a queue, is lost: clients go on at the other node. It asks the Caddy of
-the active node, over Caddy's admin endpoint and not over a lock server's port.
+const handoffHelp = `Makes another node of the cluster active, and prints its address. Clients move to
+that node and keep their locks and queue positions. It uses the admin endpoint of
+the active node.
 
-Afterwards the node that comes first among the peers asks for the role back as
-soon as it may; with --for, the node that was asked does not for that long.
+The role later fails back to the first node in peers. --for suspends failback to the
+node that handed off.
 
-` + exitHelpOfAdmin
+` + adminExitHelp
 
 const handoffExample = `
   caddy lock handoff
@@ -29,60 +29,60 @@ func newHandoff(sys *system) *cobra.Command {
 	h := &handoff{sys: sys}
 	cmd := sys.subcommand("handoff [flags]", "Makes another node of the cluster active", handoffHelp, handoffExample, h.run)
 	flags := cmd.Flags()
-	flags.StringVar(&h.to, "to", "", "the node to be active, as `host:port`, as it is among the peers (else the best one)")
-	flags.Var(&durationValue{value: &h.keep, least: time.Millisecond}, "for", "how long the node that was active does not ask for the role back")
-	h.admin = addAdmin(cmd)
+	flags.StringVar(&h.to, "to", "", "the node to make active, as `host:port` from peers (default the best standby)")
+	flags.Var(&durationValue{value: &h.holdOff, least: time.Millisecond}, "for", "how long to suspend failback to the node that hands off")
+	h.admin = addAdminFlags(cmd)
 	return cmd
 }
 
 type handoff struct {
-	sys   *system
-	admin *admin
-	to    string
-	keep  time.Duration
+	sys     *system
+	admin   *adminClient
+	to      string
+	holdOff time.Duration
 }
 
 func (h *handoff) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
-		return usage("handoff takes no argument, but has %q; name the node with --to", args[0])
+		return usageErrorf("unexpected argument %q; name the node with --to", args[0])
 	}
 	if h.to != "" {
-		to, err := address(h.to)
+		to, err := parseAddress(h.to)
 		if err != nil {
 			return err
 		}
 		h.to = to
 	}
-	if err := h.admin.find(); err != nil {
+	if err := h.admin.resolve(); err != nil {
 		return err
 	}
-	active, err := h.ask(ctx)
+	active, err := h.request(ctx)
 	if err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintf(h.sys.stdout, "%s is active now\n", printable(active)); err != nil {
-		return fmt.Errorf("writing the answer: %w", err)
+		return fmt.Errorf("writing the output: %w", err)
 	}
 	return nil
 }
 
-// ask returns which node is active now.
-func (h *handoff) ask(ctx context.Context) (active string, err error) {
-	wish := make(url.Values)
+// request performs the handoff and returns the address of the new active node.
+func (h *handoff) request(ctx context.Context) (active string, err error) {
+	query := make(url.Values)
 	if h.to != "" {
-		wish.Set("to", h.to)
+		query.Set("to", h.to)
 	}
-	if h.keep != 0 {
-		wish.Set("for", h.keep.String())
+	if h.holdOff != 0 {
+		query.Set("for", h.holdOff.String())
 	}
 	var answer struct {
 		Active string `json:"active"`
 	}
-	if err := h.admin.do(ctx, http.MethodPost, "/lock/handoff", wish, &answer); err != nil {
+	if err := h.admin.do(ctx, http.MethodPost, "/lock/handoff", query, &answer); err != nil {
 		return "", err
 	}
 	if answer.Active == "" {
-		return "", h.admin.unreadable(errors.New("it does not say which node is active"))
+		return "", h.admin.badResponse(errors.New("the active node is missing"))
 	}
 	return answer.Active, nil
 }

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// adminEndpoint is a Caddy's admin endpoint that answers every request so.
+// adminEndpoint starts a fake admin endpoint with a fixed response.
 func adminEndpoint(t *testing.T, status int, answer string) (addr string, asked <-chan string) {
 	t.Helper()
 	requests := make(chan string, 1000)
@@ -27,7 +27,7 @@ func adminEndpoint(t *testing.T, status int, answer string) (addr string, asked 
 	return server.Listener.Addr().String(), requests
 }
 
-func TestProcessHandoffSaysWhoIsActiveNow(t *testing.T) {
+func TestProcessHandoffPrintsNewActiveNode(t *testing.T) {
 	s := newShell(t)
 	admin, asked := adminEndpoint(t, http.StatusOK, `{"active": "lock-b:7301"}`)
 	config := filepath.Join(s.dir, "admin.json")
@@ -50,7 +50,7 @@ func TestProcessHandoffSaysWhoIsActiveNow(t *testing.T) {
 	}
 }
 
-func TestProcessHandoffThatIsRefusedSaysWhy(t *testing.T) {
+func TestProcessHandoffExplainsErrors(t *testing.T) {
 	s := newShell(t)
 	for _, c := range []struct {
 		status, code int
@@ -59,20 +59,20 @@ func TestProcessHandoffThatIsRefusedSaysWhy(t *testing.T) {
 		{http.StatusConflict, exitRefused, `{"error":"this node is not active"}`, "this node is not active"},
 		{http.StatusBadRequest, exitUsage, `{"error":"to is 'x'; write host:port"}`, "to is 'x'; write host:port"},
 		{http.StatusServiceUnavailable, exitUnavailable, `{"error":"no lock server runs in this process"}`, "no lock server runs in this process"},
-		{http.StatusNotFound, exitUnavailable, "404 page not found", "has no lock server in it"},
+		{http.StatusNotFound, exitUnavailable, "404 page not found", "does not include the lock plugin"},
 		{http.StatusInternalServerError, exitOther, `{"error":"handing off: it broke"}`, "handing off: it broke"},
 		{http.StatusForbidden, exitRefused, "", "status 403"},
-		{http.StatusOK, exitOther, `{}`, "it does not say which node is active"},
-		{http.StatusOK, exitOther, "hello", "reading the answer"},
+		{http.StatusOK, exitOther, `{}`, "the active node is missing"},
+		{http.StatusOK, exitOther, "hello", "reading the response"},
 	} {
 		admin, _ := adminEndpoint(t, c.status, c.answer)
-		if _, says := s.want(c.code, "handoff", "--address", admin); !strings.Contains(says, c.want) {
-			t.Errorf("status %d with %s: it says %q", c.status, c.answer, says)
+		if _, stderr := s.want(c.code, "handoff", "--address", admin); !strings.Contains(stderr, c.want) {
+			t.Errorf("status %d with %s: got %q, want %q", c.status, c.answer, stderr, c.want)
 		}
 	}
 }
 
-func TestProcessHandoffIsAWrongCommandLine(t *testing.T) {
+func TestProcessHandoffUsageErrors(t *testing.T) {
 	s := newShell(t)
 	for args, want := range map[string]string{
 		"lock-b:7301":         "name the node with --to",
@@ -81,18 +81,16 @@ func TestProcessHandoffIsAWrongCommandLine(t *testing.T) {
 		"--for -1m":           "it must not be negative",
 		"--config /none.json": "finding the admin address",
 	} {
-		if _, says := s.want(exitUsage, append([]string{"handoff"}, strings.Fields(args)...)...); !strings.Contains(says, want) {
-			t.Errorf("handoff %s says %q", args, says)
+		if _, stderr := s.want(exitUsage, append([]string{"handoff"}, strings.Fields(args)...)...); !strings.Contains(stderr, want) {
+			t.Errorf("handoff %s: got %q, want %q", args, stderr, want)
 		}
 	}
 }
 
-func TestProcessHandoffFindsNobody(t *testing.T) {
+func TestProcessHandoffReportsUnreachableAdmin(t *testing.T) {
 	s := newShell(t)
-	_, says := s.want(exitUnavailable, "handoff", "--address", s.addr)
-	if !strings.Contains(says, "connection refused") || !strings.Contains(says, "--address") {
-		t.Errorf("it says %q", says)
-	}
+	_, stderr := s.want(exitUnavailable, "handoff", "--address", s.addr)
+	wantParts(t, stderr, "handoff: cannot reach Caddy's admin endpoint", "connection refused", "--address")
 }
 
 func TestProcessHandoffEndsWithASignal(t *testing.T) {
@@ -106,21 +104,17 @@ func TestProcessHandoffEndsWithASignal(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	conn, err := listener.Accept() // it waits for the answer now
+	conn, err := listener.Accept() // The command now waits for the response.
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
 	_ = cmd.Process.Signal(syscall.SIGINT)
-	s.wantEnd(cmd, exitSignal+int(syscall.SIGINT))
+	s.wantExit(cmd, exitSignal+int(syscall.SIGINT))
 }
 
 func TestProcessHandoffHasHelp(t *testing.T) {
 	s := newShell(t)
 	out, _ := s.want(0, "handoff", "--help")
-	for _, part := range []string{"caddy lock handoff --to", "Exit codes", "Examples", "--address"} {
-		if !strings.Contains(out, part) {
-			t.Errorf("caddy lock handoff --help has no %q: %s", part, out)
-		}
-	}
+	wantParts(t, out, "caddy lock handoff --to", "Exit codes", "Examples", "--address")
 }

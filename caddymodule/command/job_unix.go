@@ -19,42 +19,43 @@ import (
 )
 
 const (
-	// resumeTimeout is how long the wrapper waits for the signal that has continued it.
+	// resumeTimeout is how long the wrapper waits for SIGCONT to be delivered after it resumes.
 	resumeTimeout = 200 * time.Millisecond
-	// systemShell runs scripts that do not say what runs them, as execvp(3) has it.
+	// systemShell runs scripts without a shebang line, as in execvp(3).
 	systemShell = "/bin/sh"
 )
 
-// job is the command of a run with its process group. One goroutine uses it.
+// job is a running command and its process group. It is not safe for concurrent use.
 type job struct {
 	pid      int
 	terminal terminal
-	// lent says that the command has the terminal while the wrapper's group would.
+	// lent reports whether the command takes the foreground in place of the wrapper's group.
 	lent bool
-	// lender is the group that the command has the terminal from: the wrapper's, or that of
-	// another wrapper around it, which is around.
-	lender, around int
-	// interrupted says that somebody sent the wrapper SIGINT. Ctrl+C does not while the
-	// command has the terminal.
+	// lender is the group that the command took the terminal from. It is the wrapper's group or
+	// outerGroup, the group of an enclosing wrapper.
+	lender, outerGroup int
+	// interrupted reports whether the wrapper received SIGINT. Ctrl+C does not reach the wrapper
+	// while the command is in the foreground.
 	interrupted bool
-	// stopped is told when the command was stopped, and by is by which signal, until it
-	// is continued. ended is closed when it has ended, and status then says how.
-	stopped chan struct{}
-	by      atomic.Int32
-	ended   chan struct{}
-	status  syscall.WaitStatus
+	// stopped receives a value when the command stops, and stopSignal holds the signal until it
+	// continues. ended is closed when the command exits, and status is valid from then on.
+	stopped    chan struct{}
+	stopSignal atomic.Int32
+	ended      chan struct{}
+	status     syscall.WaitStatus
 }
 
-// startJob starts the command at path as the leader of a new process group. The files are
-// its standard ones. If it reads from the terminal and writes to it, it gets the terminal
-// at once; in a pipeline, as before a pager, only when it asks for it.
+// startJob starts the command at path as the leader of a new process group, with files as its
+// standard streams. If stdin and stdout are the terminal, the command starts in the foreground. In
+// a pipeline, where a pager may need the terminal, it gets the foreground only when it uses the
+// terminal.
 func startJob(path string, argv, environ []string, files []*os.File) (*job, error) {
 	adoptOrphans()
 	j := &job{terminal: openTerminal(files[0]), stopped: make(chan struct{}, 1), ended: make(chan struct{})}
-	j.lent = term.IsTerminal(int(files[0].Fd())) && term.IsTerminal(int(files[1].Fd())) && j.terminal.has(unix.Getpgrp())
-	attr := &os.ProcAttr{Env: j.passAround(environ), Files: files, Sys: j.attributes()}
-	// Else others of the wrapper's group, who use the terminal that the command has, would
-	// have the system stop it with them. The command would inherit that they are ignored.
+	j.lent = term.IsTerminal(int(files[0].Fd())) && term.IsTerminal(int(files[1].Fd())) && j.terminal.isForeground(unix.Getpgrp())
+	attr := &os.ProcAttr{Env: j.withTerminalGroup(environ), Files: files, Sys: j.attributes()}
+	// Catch these signals, or the wrapper would stop when another member of its group uses the
+	// terminal. They cannot be ignored yet, because the command would inherit that.
 	notifyUnlessIgnored(make(chan os.Signal, 1), unix.SIGTTIN, unix.SIGTTOU)
 	started := make(chan error, 1)
 	go func() {
@@ -71,39 +72,40 @@ func startJob(path string, argv, environ []string, files []*os.File) (*job, erro
 		}
 		started <- err
 		if err == nil {
-			j.watch()
+			j.reap()
 		}
 	}()
 	err := <-started
-	signal.Ignore(unix.SIGTTIN, unix.SIGTTOU) // Only then can the wrapper give the terminal away.
+	signal.Ignore(unix.SIGTTIN, unix.SIGTTOU) // Required to change the foreground group.
 	if err != nil && j.lent {
-		j.terminal.give(unix.Getpgrp()) // A process that failed to become the command has it.
+		j.terminal.setForeground(unix.Getpgrp()) // The child took the terminal before its exec failed.
 	}
 	return j, err
 }
 
-// passAround names a group in the command's environment that wrappers within may have the
-// terminal from: the one that would have it without any wrapper.
-func (j *job) passAround(environ []string) []string {
+// withTerminalGroup sets LOCK_TERMINAL_GROUP to the group that would be in the foreground without
+// any wrapper. Nested wrappers may take the terminal from that group.
+func (j *job) withTerminalGroup(environ []string) []string {
 	const variable = "LOCK_TERMINAL_GROUP="
 	j.lender = unix.Getpgrp()
 	environ = slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
 		group, is := strings.CutPrefix(entry, variable)
 		if is {
-			j.around, _ = strconv.Atoi(group)
+			j.outerGroup, _ = strconv.Atoi(group)
 		}
 		return is
 	})
-	if j.around <= 0 || j.terminal.has(j.lender) {
-		j.around = j.lender
+	if j.outerGroup <= 0 || j.terminal.isForeground(j.lender) {
+		j.outerGroup = j.lender
 	}
-	return append(environ, variable+strconv.Itoa(j.around))
+	return append(environ, variable+strconv.Itoa(j.outerGroup))
 }
 
-// mayLend reports whether a group has the terminal that the command may have it from.
+// mayLend reports whether the command may take the terminal from the current foreground group, and
+// records that group as the lender.
 func (j *job) mayLend() bool {
-	for _, group := range []int{unix.Getpgrp(), j.around} {
-		if j.terminal.has(group) {
+	for _, group := range []int{unix.Getpgrp(), j.outerGroup} {
+		if j.terminal.isForeground(group) {
 			j.lender = group
 			return true
 		}
@@ -120,14 +122,14 @@ func (j *job) attributes() *syscall.SysProcAttr {
 	return attr
 }
 
-// watch reaps the command when it has ended, and until then what it leaves behind.
-func (j *job) watch() {
+// reap waits for the command to exit and reports its stops. Meanwhile it reaps adopted orphans.
+func (j *job) reap() {
 	for {
 		pid, err := syscall.Wait4(-1, &j.status, syscall.WUNTRACED, nil)
 		switch {
 		case err == syscall.EINTR || err == nil && pid != j.pid:
 		case err == nil && j.status.Stopped():
-			j.by.Store(int32(j.status.StopSignal()))
+			j.stopSignal.Store(int32(j.status.StopSignal()))
 			select {
 			case j.stopped <- struct{}{}:
 			default:
@@ -139,7 +141,7 @@ func (j *job) watch() {
 	}
 }
 
-// code is what a shell would say of how the command ended.
+// code returns the command's exit code as a shell would report it.
 func (j *job) code() int {
 	if j.status.Signaled() {
 		return exitSignal + int(j.status.Signal())
@@ -147,32 +149,33 @@ func (j *job) code() int {
 	return j.status.ExitStatus()
 }
 
-// pass sends the group a signal. What is stopped could not hear that it is to end.
-func (j *job) pass(sig os.Signal) {
+// signal sends sig to the group. After a terminating signal it continues a stopped command, which
+// could not react otherwise.
+func (j *job) signal(sig os.Signal) {
 	number, _ := sig.(syscall.Signal)
 	j.interrupted = j.interrupted || number == unix.SIGINT
 	if number == unix.SIGCONT {
-		j.by.Store(0) // first, as it may be stopped again at once
+		j.stopSignal.Store(0) // Reset first, because the command may stop again immediately.
 	}
 	_ = syscall.Kill(-j.pid, number)
 	switch number {
 	case unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT:
-		if j.by.Load() != 0 {
-			j.pass(unix.SIGCONT)
+		if j.stopSignal.Load() != 0 {
+			j.signal(unix.SIGCONT)
 		}
 	}
 }
 
-// end asks the group to end, whatever of it is stopped.
-func (j *job) end() {
-	j.pass(syscall.SIGTERM)
-	j.pass(syscall.SIGCONT)
+// terminate sends SIGTERM to the group and continues its stopped processes.
+func (j *job) terminate() {
+	j.signal(syscall.SIGTERM)
+	j.signal(syscall.SIGCONT)
 }
 
-func (j *job) kill() { j.pass(syscall.SIGKILL) }
+func (j *job) kill() { j.signal(syscall.SIGKILL) }
 
-// alive reports whether anything of the group is left, once the command itself has
-// ended. As long as there is, the system gives the group's number to nobody else.
+// alive reports whether the group still has processes. Call it only after the command has exited.
+// The kernel does not reuse the group's ID while it has members.
 func (j *job) alive() bool {
 	for {
 		var status syscall.WaitStatus
@@ -183,20 +186,20 @@ func (j *job) alive() bool {
 	return syscall.Kill(-j.pid, 0) != syscall.ESRCH
 }
 
-// leaveTerminal gives the terminal back once the command has ended. Who of the lender's group
-// wanted to read from it meanwhile was stopped.
-func (j *job) leaveTerminal() {
-	if j.terminal.has(j.pid) {
-		j.terminal.give(j.lender)
+// returnTerminal gives the terminal back after the command has exited. It continues the members of
+// the lender's group that were stopped for using the terminal.
+func (j *job) returnTerminal() {
+	if j.terminal.isForeground(j.pid) {
+		j.terminal.setForeground(j.lender)
 		_ = syscall.Kill(-j.lender, unix.SIGCONT)
 	}
 }
 
-// interruptOthers does what Ctrl+C does, if it has ended the command: the wrapper's group, which
-// would have heard it without the wrapper, does now, and the process ends by it, too. Otherwise a
-// script that runs the wrapper would go on.
-func (j *job) interruptOthers() {
-	if !j.status.Signaled() || j.status.Signal() != unix.SIGINT || !j.terminal.has(unix.Getpgrp()) {
+// propagateInterrupt re-raises SIGINT if that signal killed the command. After Ctrl+C it signals
+// the wrapper's whole group, as the terminal would have without the wrapper. Otherwise a calling
+// script would keep running.
+func (j *job) propagateInterrupt() {
+	if !j.status.Signaled() || j.status.Signal() != unix.SIGINT || !j.terminal.isForeground(unix.Getpgrp()) {
 		return
 	}
 	group := unix.Getpid()
@@ -211,25 +214,26 @@ func (j *job) interruptOthers() {
 // wantsTerminal reports whether the command was stopped because it used the terminal
 // without having it.
 func (j *job) wantsTerminal() bool {
-	by := syscall.Signal(j.by.Load())
+	by := syscall.Signal(j.stopSignal.Load())
 	return by == unix.SIGTTIN || by == unix.SIGTTOU
 }
 
-// suspend is for a command that was stopped. If it wants the terminal, it is to have it once
-// the wrapper has. If somebody has typed Ctrl+Z, the wrapper's own group stops, too: the shell
-// waits for that. Then suspend returns when the shell has continued it. Without such a shell
-// the lock is kept for a command that is stopped, and suspended is false.
+// suspend handles a stopped command and reports whether the caller should resume it.
+//
+// A command that needs the terminal is resumed once the wrapper has it. After Ctrl+Z, suspend also
+// stops the wrapper's group, because the shell waits for that, and returns when the shell continues
+// it. A command that was stopped in any other way stays stopped and keeps its lock.
 func (j *job) suspend(signals chan os.Signal) (suspended bool) {
 	switch {
 	case j.wantsTerminal():
 		return true
-	case j.terminal.has(j.pid):
-		j.terminal.give(unix.Getpgrp())
-	case syscall.Signal(j.by.Load()) != unix.SIGTSTP || !j.terminal.has(unix.Getpgrp()):
+	case j.terminal.isForeground(j.pid):
+		j.terminal.setForeground(unix.Getpgrp())
+	case syscall.Signal(j.stopSignal.Load()) != unix.SIGTSTP || !j.terminal.isForeground(unix.Getpgrp()):
 		return false
 	}
 	if !isJobOfShell() {
-		return true // and goes on at once: nobody could continue it
+		return true // Resume at once, because there is no shell to do it.
 	}
 	if !signal.Ignored(unix.SIGTSTP) {
 		signal.Ignore(unix.SIGTSTP) // It would be passed on to the command later.
@@ -244,22 +248,22 @@ func (j *job) suspend(signals chan os.Signal) (suspended bool) {
 			if sig == unix.SIGCONT {
 				return true
 			}
-			j.pass(sig)
+			j.signal(sig)
 		case <-resumed:
 			return true
 		}
 	}
 }
 
-// mayResume reports whether a command that was suspended can go on.
+// mayResume reports whether a suspended command can continue.
 func (j *job) mayResume() bool { return !j.wantsTerminal() || j.mayLend() }
 
-// resume continues the command, with the terminal if it had it or wants it, and the wrapper
-// has it.
+// resume continues the command. It first gives it the terminal, if the command needs it and the
+// wrapper can lend it.
 func (j *job) resume() {
 	j.lent = j.lent || j.wantsTerminal()
 	if j.lent && j.mayLend() {
-		j.terminal.give(j.pid)
+		j.terminal.setForeground(j.pid)
 	}
-	j.pass(syscall.SIGCONT)
+	j.signal(syscall.SIGCONT)
 }

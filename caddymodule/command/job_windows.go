@@ -2,12 +2,11 @@ package command
 
 import "os"
 
-// job is the command of a run. Windows has no process groups like those of Unix:
-// what the command starts is not followed, Ctrl+C reaches the command through the
-// console, and to end a command is to kill it.
+// job is a running command. Windows has no Unix-style process groups, so child processes are not
+// tracked, Ctrl+C reaches the command through the console, and terminating means killing.
 type job struct {
 	process *os.Process
-	stopped chan struct{} // is told nothing
+	stopped chan struct{} // never receives a value
 	ended   chan struct{}
 	state   *os.ProcessState
 }
@@ -32,18 +31,18 @@ func (j *job) code() int {
 	return j.state.ExitCode()
 }
 
-// pass does nothing: the console tells the command itself.
-func (j *job) pass(os.Signal) {}
+// signal does nothing, because the console signals the command directly.
+func (j *job) signal(os.Signal) {}
 
-func (j *job) end() { j.kill() }
+func (j *job) terminate() { j.kill() }
 
 func (j *job) kill() { _ = j.process.Kill() }
 
 func (j *job) alive() bool { return false }
 
-func (j *job) leaveTerminal() {}
+func (j *job) returnTerminal() {}
 
-func (j *job) interruptOthers() {}
+func (j *job) propagateInterrupt() {}
 
 func (j *job) suspend(chan os.Signal) (suspended bool) { return false }
 

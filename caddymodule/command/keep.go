@@ -9,10 +9,9 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-const keepHelp = `Keeps the lock KEY that TOKEN holds: its lease now ends --lease from now. The
-token stays. A TOKEN of - is read from standard input. If the token does not hold
-the key any more, the exit code is 79, and standard error says whether somebody
-else does.
+const keepHelp = `Renews the lock KEY with TOKEN, so that it expires --lease from now. The token does
+not change. A TOKEN of - is read from standard input. If the lock has already ended,
+the exit code is 79, and the error says whether the key has a new holder.
 
 ` + exitHelp
 
@@ -28,11 +27,11 @@ func newKeep(sys *system) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.with(func(locks *client.Client) error {
-				return plainly(locks.Keep(ctx, key, token, lease))
+			return c.withClient(func(locks *client.Client) error {
+				return unwrapNotHeld(locks.Keep(ctx, key, token, lease))
 			})
 		})
-	addLease(cmd, &lease)
-	c = addConnection(cmd, sys)
+	addLeaseFlag(cmd, &lease)
+	c = addConnectionFlags(cmd, sys)
 	return cmd
 }

@@ -14,37 +14,37 @@ const longHelp = summary + `.
 
   caddy lock run deploy/prod -- ./deploy.sh
 
-holds the lock deploy/prod while ./deploy.sh runs; who comes meanwhile waits.
-"caddy lock run --help" tells more, and so does --help of every other command.`
+holds the lock deploy/prod while ./deploy.sh runs. Other callers wait their turn.
+Every command has its own --help.`
 
-// helpTemplate is cobra's, without what Caddy adds to it: its own documentation
-// has nothing about locks.
+// helpTemplate is cobra's template without Caddy's footer, which links to documentation that does
+// not cover locks.
 const helpTemplate = `{{with (or .Long .Short)}}{{. | trimTrailingWhitespaces}}
 
 {{end}}{{if or .Runnable .HasSubCommands}}{{.UsageString}}{{end}}`
 
-// fill makes lock the command that has all others.
-func fill(lock *cobra.Command, sys *system) {
+// setUpLockCommand configures "caddy lock" and adds its subcommands.
+func setUpLockCommand(lock *cobra.Command, sys *system) {
 	lock.Long = longHelp
 	lock.SetHelpTemplate(helpTemplate)
 	lock.SetOut(sys.stdout)
 	lock.SetErr(sys.stderr)
 	lock.SetFlagErrorFunc(sys.flagError)
-	lock.RunE = sys.ending(func(cmd *cobra.Command, args []string) error {
+	lock.RunE = sys.withExitCode(func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return usage("name a command: %s", strings.Join(names(cmd), ", "))
+			return usageErrorf("missing command; choose from %s", strings.Join(names(cmd), ", "))
 		}
 		if similar := slices.Compact(cmd.SuggestionsFor(args[0])); len(similar) > 0 {
-			return usage("%q is no command; did you mean %s?", args[0], strings.Join(similar, " or "))
+			return usageErrorf("unknown command %q; did you mean %s?", args[0], strings.Join(similar, " or "))
 		}
-		return usage("%q is no command; there are %s", args[0], strings.Join(names(cmd), ", "))
+		return usageErrorf("unknown command %q; choose from %s", args[0], strings.Join(names(cmd), ", "))
 	})
 	lock.AddCommand(newRun(sys), newAcquire(sys), newRelease(sys), newKeep(sys), newQuery(sys), newPing(sys), newBench(sys), newAccessToken(sys),
 		newStatus(sys), newList(sys), newShow(sys), newForceRelease(sys), newEvents(sys), newDenials(sys), newMay(sys), newHandoff(sys), newDrain(sys))
 	lock.SuggestionsMinimumDistance = 2
 	for _, cmd := range lock.Commands() {
-		cmd.SuggestFor = otherCommands[cmd.Name()]
-		cmd.Flags().SortFlags = false // Help has them as they are declared: what belongs together stands together.
+		cmd.SuggestFor = commandSynonyms[cmd.Name()]
+		cmd.Flags().SortFlags = false // Keep related flags together in the help.
 	}
 }
 
@@ -55,7 +55,7 @@ func names(cmd *cobra.Command) (list []string) {
 	return list
 }
 
-// flagError reports what is wrong with a flag.
+// flagError reports a flag parsing error as a usage error.
 func (s *system) flagError(cmd *cobra.Command, err error) error {
 	if errors.Is(err, pflag.ErrHelp) {
 		return err
@@ -67,17 +67,17 @@ func (s *system) flagError(cmd *cobra.Command, err error) error {
 	if unknown, is := errors.AsType[*pflag.NotExistError](err); is {
 		sentence = explainUnknown(cmd, unknown)
 		if cmd.Name() == "run" && !slices.Contains(s.args, "--") {
-			sentence += "; write -- before the command that is to run"
+			sentence += "; put -- before the command to run"
 		}
 	}
-	return s.ending(func(*cobra.Command, []string) error { return usage("%s", sentence) })(cmd, nil)
+	return s.withExitCode(func(*cobra.Command, []string) error { return usageErrorf("%s", sentence) })(cmd, nil)
 }
 
 type runE = func(cmd *cobra.Command, args []string) error
 
-// ending makes fn's error a sentence and an exit code, in place of what cobra and
-// Caddy print.
-func (s *system) ending(fn runE) runE {
+// withExitCode wraps fn to report its error as one line and an exit code, instead of the output of
+// cobra and Caddy.
+func (s *system) withExitCode(fn runE) runE {
 	return func(cmd *cobra.Command, args []string) error {
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true
 		keepIgnored()
@@ -89,18 +89,17 @@ func (s *system) ending(fn runE) runE {
 	}
 }
 
-// subcommand returns a command for a fn that waits for servers: its context ends
-// with a signal.
+// subcommand returns a command that runs fn with a context that a signal cancels.
 func (s *system) subcommand(use, short, long, example string, fn func(ctx context.Context, args []string) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Long: long, Example: strings.Trim(example, "\n"),
 		DisableFlagsInUseLine: true,
 		Args:                  cobra.ArbitraryArgs,
 		ValidArgsFunction:     noFiles,
-		RunE: s.ending(func(_ *cobra.Command, args []string) error {
+		RunE: s.withExitCode(func(_ *cobra.Command, args []string) error {
 			ctx, stop := s.untilSignal()
 			defer stop()
-			return whySignalled(ctx, fn(ctx, args))
+			return signalOr(ctx, fn(ctx, args))
 		}),
 	}
 }

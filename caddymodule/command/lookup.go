@@ -18,16 +18,16 @@ func lookUp(name string) (path string, err error) {
 	case err == nil:
 		return path, nil
 	case errors.Is(err, exec.ErrDot):
-		return "", coded(exitNotFound, "%q is in the current directory, not in PATH; write ./%s", name, name)
+		return "", exitErrorf(exitNotFound, "%q is in the current directory, not in PATH; use ./%s", name, name)
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		return "", coded(exitNotFound, "command %q was not found", name)
+		return "", exitErrorf(exitNotFound, "command %q was not found", name)
 	default:
-		return "", coded(exitNoExec, "command %q cannot be executed: %w", name, reasonOf(err))
+		return "", exitErrorf(exitNoExec, "command %q cannot be executed: %w", name, rootCause(err))
 	}
 }
 
-// reasonOf is the last of a chain of errors: the ones before it repeat the name.
-func reasonOf(err error) error {
+// rootCause returns the innermost error. The wrapping errors only repeat the command's name.
+func rootCause(err error) error {
 	for {
 		inner := errors.Unwrap(err)
 		if inner == nil {
@@ -37,11 +37,10 @@ func reasonOf(err error) error {
 	}
 }
 
-// maxFirstLine is how much of a file's first line is looked at: more than any system
-// takes for the name of an interpreter.
+// maxFirstLine exceeds the longest shebang line that any system accepts.
 const maxFirstLine = 512
 
-// firstLine returns how a file begins; nothing if it cannot be read.
+// firstLine returns the first line of a file, or nil if it cannot be read.
 func firstLine(path string) []byte {
 	file, err := os.Open(path)
 	if err != nil {
@@ -54,28 +53,28 @@ func firstLine(path string) []byte {
 	return line
 }
 
-// isScript tells a script from a program for another system, as shells do.
+// isScript reports whether the file is text, using the same heuristic as shells.
 func isScript(path string) bool { return !bytes.Contains(firstLine(path), []byte{0}) }
 
-// cannotStart says why the command name, which was found at path, did not start.
-func cannotStart(name, path string, err error) error {
+// startError explains why the command name, found at path, did not start.
+func startError(name, path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return coded(exitNotFound, "command %q cannot be executed: %s", name, whatIsMissing(path))
+		return exitErrorf(exitNotFound, "command %q cannot be executed: %s", name, missingInterpreter(path))
 	case errors.Is(err, syscall.ENOEXEC):
-		return coded(exitNoExec, "command %q cannot be executed: it is a program for another system or processor", name)
+		return exitErrorf(exitNoExec, "command %q cannot be executed: it is a program for another system or processor", name)
 	}
-	return coded(exitNoExec, "command %q cannot be executed: %w", name, reasonOf(err))
+	return exitErrorf(exitNoExec, "command %q cannot be executed: %w", name, rootCause(err))
 }
 
-// whatIsMissing names what a file needs to run and the system does not find.
-func whatIsMissing(path string) string {
+// missingInterpreter explains why executing an existing file failed with ENOENT.
+func missingInterpreter(path string) string {
 	interpreter, isScript := bytes.CutPrefix(firstLine(path), []byte("#!"))
 	switch {
 	case !isScript:
 		return "it was removed, or the loader that it needs is not installed"
 	case bytes.HasSuffix(interpreter, []byte("\r")):
-		return "its lines end as on Windows, with a carriage return; save it with Unix line ends"
+		return "its lines end with a carriage return; convert it to Unix line endings"
 	}
-	return fmt.Sprintf("its first line asks for %q, which was not found", bytes.TrimSpace(interpreter))
+	return fmt.Sprintf("its interpreter %q was not found", bytes.TrimSpace(interpreter))
 }

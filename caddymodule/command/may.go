@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,22 +15,22 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/api"
 )
 
-const mayHelp = `Says whether the access rules let a client do something with a key, and which rule
-decides. Nothing is done. CLIENT is its name in the rules, or "anonymous" for a client
-without one; OPERATION is acquire, keep, release or query.
+const mayHelp = `Tests whether the access rules allow an operation, and prints the deciding rule. It
+changes nothing. CLIENT is a name in the rules, or "anonymous". OPERATION is acquire,
+keep, release or query.
 
-A client keeps and releases its own locks. --holder asks about the lock of another one.
+keep and release refer to the client's own lock, unless --holder names another client.
 
-It asks the Caddy of a running node, over Caddy's admin endpoint, or with --config reads
-the rules from a file that is not loaded yet. Access tokens in it are not looked at.
+It uses the admin endpoint of a running node. With --config it reads the rules from a
+file instead, and ignores the access tokens in it.
 
 Exit codes:
   0   yes
   1   no
-  64  the command line or the file is wrong
-  69  no Caddy answered, or no lock server runs in it
-  70  something else went wrong
-  77  refused: this is for operators who may look at all keys
+  64  usage error, or invalid file
+  69  the admin endpoint is unreachable, or Caddy runs no lock server
+  70  other error
+  77  rejected: only operators with 'allow look *' may ask
   128+n  ended by signal n`
 
 const mayExample = `
@@ -38,12 +39,12 @@ const mayExample = `
   caddy lock may anonymous query deploy/prod --config Caddyfile`
 
 func newMay(sys *system) *cobra.Command {
-	m := &may{sys: sys, admin: &admin{patience: usualPatience}}
-	cmd := sys.subcommand("may CLIENT OPERATION KEY [flags]", "Says whether access rules allow something", mayHelp, mayExample, m.run)
+	m := &may{sys: sys, admin: &adminClient{timeout: defaultAdminTimeout}}
+	cmd := sys.subcommand("may CLIENT OPERATION KEY [flags]", "Tests whether the access rules allow an operation", mayHelp, mayExample, m.run)
 	flags := cmd.Flags()
-	flags.StringVar(&m.holder, "holder", "", "`client` that holds the lock to keep or release (else the same one)")
+	flags.StringVar(&m.holder, "holder", "", "`client` that holds the lock to keep or release (default CLIENT)")
 	flags.BoolVar(&m.json, "json", false, "print a JSON object")
-	flags.StringVar(&m.admin.address, "address", "", "`address` of Caddy's admin endpoint, which is not that of a lock server (else localhost:"+defaultAdminPort+")")
+	flags.StringVar(&m.admin.address, "address", "", "`address` of Caddy's admin endpoint, not of the lock port (default localhost:"+defaultAdminPort+")")
 	flags.StringVarP(&m.config, "config", "c", "", "configuration `file` to take the rules from, instead of a running node")
 	flags.StringVarP(&m.adapter, "adapter", "a", "", "`name` of the config adapter to apply to --config")
 	cmd.ValidArgsFunction = m.complete
@@ -52,21 +53,21 @@ func newMay(sys *system) *cobra.Command {
 
 type may struct {
 	sys             *system
-	admin           *admin
+	admin           *adminClient
 	config, adapter string
 	holder          string
 	json            bool
 }
 
-// errNo is the answer no. It has been printed.
+// errNo makes "may" exit with code 1 after it has printed the answer.
 var errNo = errors.New("no")
 
 func (m *may) run(ctx context.Context, args []string) error {
-	q, err := m.question(args)
+	q, err := m.parseQuery(args)
 	if err != nil {
 		return err
 	}
-	answer, err := m.ask(ctx, q)
+	answer, err := m.evaluate(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -75,7 +76,7 @@ func (m *may) run(ctx context.Context, args []string) error {
 		text = string(jsonLine(answer))
 	}
 	if _, err := m.sys.stdout.WriteString(text); err != nil {
-		return fmt.Errorf("writing the answer: %w", err)
+		return fmt.Errorf("writing the output: %w", err)
 	}
 	if !answer.Allowed {
 		return errNo
@@ -83,61 +84,61 @@ func (m *may) run(ctx context.Context, args []string) error {
 	return nil
 }
 
-func (m *may) question(args []string) (q api.Question, err error) {
+func (m *may) parseQuery(args []string) (q api.AccessQuery, err error) {
 	switch {
 	case len(args) != 3:
-		return q, usage("expected a client, an operation and a key, such as 'team-a acquire deploy/prod', not %s", count(len(args), "argument", "arguments"))
+		return q, usageErrorf("expected a client, an operation and a key, such as 'team-a acquire deploy/prod', not %s", count(len(args), "argument", "arguments"))
 	case m.config != "" && m.admin.address != "":
-		return q, usage("there are --address and --config; write one of them: the rules are those of a running node, or of a file")
+		return q, usageErrorf("--address and --config cannot be combined; test either a running node or a file")
 	case m.config == "" && m.adapter != "":
-		return q, usage("--adapter is for a file; name it with --config")
+		return q, usageErrorf("--adapter requires --config")
 	}
-	q = api.Question{Identity: args[0], Op: args[1]}
+	q = api.AccessQuery{Identity: args[0], Op: args[1]}
 	if m.holder != "" {
 		q.Holder = &m.holder
 	}
-	q.Key, err = keyOf(args[2])
+	q.Key, err = parseKey(args[2])
 	return q, err
 }
 
-func (m *may) ask(ctx context.Context, q api.Question) (*api.May, error) {
+func (m *may) evaluate(ctx context.Context, q api.AccessQuery) (*api.AccessDecision, error) {
 	if m.config != "" {
-		return m.askFile(q)
+		return m.evaluateFile(q)
 	}
-	if err := m.admin.find(); err != nil {
+	if err := m.admin.resolve(); err != nil {
 		return nil, err
 	}
 	query := url.Values{"identity": {q.Identity}, "op": {q.Op}, "key": {q.Key}}
 	if q.Holder != nil {
 		query.Set("holder", *q.Holder)
 	}
-	answer := new(api.May)
+	answer := new(api.AccessDecision)
 	return answer, m.admin.get(ctx, "/lock/may", query, answer)
 }
 
-func (m *may) askFile(q api.Question) (*api.May, error) {
+func (m *may) evaluateFile(q api.AccessQuery) (*api.AccessDecision, error) {
 	config, err := m.sys.readConfig(m.config, m.adapter)
 	if err != nil {
 		return nil, err
 	}
 	rules, err := caddymodule.RulesIn(config)
 	if err != nil {
-		return nil, usage("%s: %w", m.config, err)
+		return nil, usageErrorf("%s: %w", m.config, err)
 	}
-	answer, err := q.AnswerBy(rules)
+	answer, err := q.Evaluate(rules)
 	if err != nil {
-		return nil, usage("%w", err)
+		return nil, usageErrorf("%w", err)
 	}
 	return answer, nil
 }
 
-// mayText is the answer for people: yes or no first, and why.
-func mayText(m *api.May) string {
+// mayText formats a decision as "yes" or "no" followed by the reason.
+func mayText(m *api.AccessDecision) string {
 	answer, may := "yes", "may"
 	if !m.Allowed {
 		answer, may = "no", "may not"
 	}
-	what := m.Op + " " + field(m.Whole())
+	what := m.Op + " " + quoteKey(m.Raw())
 	if m.Holder != nil && *m.Holder != m.Identity {
 		what += ", which " + nameOrAnonymous(*m.Holder) + " holds"
 	}
@@ -148,21 +149,7 @@ func mayText(m *api.May) string {
 	return printableLines(text)
 }
 
-// printableLines is printable for a text of several lines.
-func printableLines(text string) string {
-	lines := strings.Split(text, "\n")
-	for i := range lines {
-		lines[i] = printable(lines[i])
-	}
-	return strings.Join(lines, "\n")
-}
-
-func nameOrAnonymous(identity string) string {
-	if identity == "" {
-		return api.Anonymous
-	}
-	return identity
-}
+func nameOrAnonymous(identity string) string { return cmp.Or(identity, api.Anonymous) }
 
 func quotaText(q *api.Quota) string {
 	var parts []string
@@ -175,12 +162,12 @@ func quotaText(q *api.Quota) string {
 		}
 	}
 	if q.MaxLease > 0 {
-		parts = append(parts, "leases up to "+span(time.Duration(q.MaxLease)))
+		parts = append(parts, "leases up to "+formatDuration(time.Duration(q.MaxLease)))
 	}
 	return strings.Join(parts, ", ")
 }
 
-// complete offers operations; and keys behind them, as for other commands.
+// complete completes the operation and the key.
 func (m *may) complete(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 	switch len(args) {
 	case 1:

@@ -4,8 +4,8 @@ package command
 
 import "syscall"
 
-// dieWithWrapper does nothing: here a command outlives a wrapper that is killed.
+// dieWithWrapper does nothing. On this platform the command outlives a killed wrapper.
 func dieWithWrapper(*syscall.SysProcAttr) {}
 
-// adoptOrphans does nothing: the first process of the system reaps them.
+// adoptOrphans does nothing, because init reaps orphans.
 func adoptOrphans() {}

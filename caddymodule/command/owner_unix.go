@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownerOf returns whose a file is, if the system has owners and modes.
+// ownerOf returns the file's owner and group, if the system provides them.
 func ownerOf(info fs.FileInfo) (whose owner, known bool) {
 	stat, known := info.Sys().(*syscall.Stat_t)
 	if !known {

@@ -2,7 +2,7 @@ package command
 
 import "io/fs"
 
-// ownerOf returns nothing: access lists say who may do what, and not modes.
+// ownerOf reports no owner, because Windows uses ACLs instead of modes.
 func ownerOf(fs.FileInfo) (whose owner, known bool) { return owner{}, false }
 
 func isReadOnly(string) bool { return false }

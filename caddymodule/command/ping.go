@@ -17,22 +17,22 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-const pingHelp = `Asks each lock server at --addr what it is, and prints a line for each: "ADDR
-active", "ADDR standby active=…", or "ADDR not-ready" for one that knows of no
-active node. It needs neither an admin endpoint nor an access token.
+const pingHelp = `Prints the role of each lock server in --addr: "ADDR active", "ADDR standby
+active=…", or "ADDR not-ready" if it knows no active node. It needs neither an admin
+endpoint nor an access token.
 
-It is for people, and for whatever restarts servers or sends clients to them:
+It also serves as a health check:
 
-  caddy lock ping           is the process alive? One that starts, stops or has
-                            too many connections is
-  caddy lock ping --ready   can clients go there? A standby counts: it sends them
-                            to the active node
+  caddy lock ping           liveness: passes even while the server starts, stops
+                            or has too many connections
+  caddy lock ping --ready   readiness: passes on the active node, and on a standby
+                            that can redirect clients to it
 
 Exit codes:
-  0   yes, all of them
-  64  the command line is wrong
-  69  no, at least one of them not
-  70  something else went wrong
+  0   all servers passed
+  64  usage error
+  69  at least one server failed
+  70  other error
   128+n  ended by signal n while it waited`
 
 const pingExample = `
@@ -42,9 +42,9 @@ const pingExample = `
 
 func newPing(sys *system) *cobra.Command {
 	p := &ping{sys: sys}
-	cmd := sys.subcommand("ping [flags]", "Says whether lock servers answer, and which one is active", pingHelp, pingExample, p.run)
-	cmd.Flags().BoolVar(&p.ready, "ready", false, "fail also if a server cannot tell clients where to go")
-	p.connection = addConnection(cmd, sys)
+	cmd := sys.subcommand("ping [flags]", "Checks that lock servers respond, and prints their roles", pingHelp, pingExample, p.run)
+	cmd.Flags().BoolVar(&p.ready, "ready", false, "also fail if a server can neither serve nor redirect clients")
+	p.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }
 
@@ -56,17 +56,17 @@ type ping struct {
 
 func (p *ping) run(ctx context.Context, args []string) error {
 	if len(args) != 0 {
-		return usage("expected no arguments, but there is %q; name servers with --addr", args[0])
+		return usageErrorf("unexpected argument %q; name servers with --addr", args[0])
 	}
 	addrs, config, err := p.connection.resolve()
 	if err != nil {
 		return err
 	}
-	states := make([]state, len(addrs))
+	states := make([]serverState, len(addrs))
 	failures := make([]error, len(addrs))
 	var asking sync.WaitGroup
 	for i, addr := range addrs {
-		asking.Go(func() { states[i], failures[i] = p.ask(ctx, addr, config) })
+		asking.Go(func() { states[i], failures[i] = p.probe(ctx, addr, config) })
 	}
 	asking.Wait()
 	if ctx.Err() != nil {
@@ -78,21 +78,21 @@ func (p *ping) run(ctx context.Context, args []string) error {
 			continue
 		}
 		if _, err := fmt.Fprintln(p.sys.stdout, addr, states[i]); err != nil {
-			return fmt.Errorf("writing the answer: %w", err)
+			return fmt.Errorf("writing the output: %w", err)
 		}
 		if p.ready && !states[i].ready() {
 			failures[i] = fmt.Errorf("%s is not ready", addr)
 		}
 	}
-	p.warnOfSeveral(addrs, states)
+	p.warnIfSeveralActive(addrs, states)
 	if err := errors.Join(failures...); err != nil {
 		return &codedError{exitUnavailable, err}
 	}
 	return nil
 }
 
-// warnOfSeveral says that more than one server is active: each of them grants all keys.
-func (p *ping) warnOfSeveral(addrs []string, states []state) {
+// warnIfSeveralActive warns if more than one server is active, because each grants all keys.
+func (p *ping) warnIfSeveralActive(addrs []string, states []serverState) {
 	remotes := make(map[string]bool)
 	var active []string
 	for i, s := range states {
@@ -102,23 +102,22 @@ func (p *ping) warnOfSeveral(addrs []string, states []state) {
 		}
 	}
 	if len(active) > 1 {
-		p.sys.say("caddy lock ping", fmt.Sprintf("warning: %s are all active, so one key can have a holder at each; list all nodes in peers, or look whether they reach each other", strings.Join(active, " and ")))
+		p.sys.printStderr("caddy lock ping", fmt.Sprintf("warning: %s are all active, so one key can have a holder at each; list all nodes in peers, and check that they can reach each other", strings.Join(active, " and ")))
 	}
 }
 
-// state is what a lock server says of itself. The zero value is one that answers, and
-// serves nobody now.
-type state struct {
+// serverState is a server's reply to a ping. The zero value means alive but not ready.
+type serverState struct {
 	role wire.Role
 	// active is the address of the active node, if this one is a standby.
 	active string
-	// remote is the address of the connection: two names can lead to one server.
+	// remote is the resolved address. It detects two names for the same server.
 	remote string
 }
 
-func (s state) ready() bool { return s.role != 0 }
+func (s serverState) ready() bool { return s.role != 0 }
 
-func (s state) String() string {
+func (s serverState) String() string {
 	switch s.role {
 	case wire.RoleActive:
 		return "active"
@@ -128,32 +127,32 @@ func (s state) String() string {
 	return "not-ready"
 }
 
-// ask returns what one server is.
-func (p *ping) ask(ctx context.Context, addr string, config *tls.Config) (state, error) {
-	patience := cmp.Or(p.connection.unavailableAfter, dialTimeout) // 0 is one try, as everywhere
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no answer within %s", patience))
+// probe queries one server, with a timeout.
+func (p *ping) probe(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
+	timeout := cmp.Or(p.connection.unavailableAfter, dialTimeout) // 0 means a single attempt.
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %s", timeout))
 	defer cancel()
-	said, err := p.converse(ctx, addr, config)
+	said, err := p.exchange(ctx, addr, config)
 	if err != nil && ctx.Err() != nil {
-		return state{}, context.Cause(ctx)
+		return serverState{}, context.Cause(ctx)
 	}
 	return said, explainTLS(err, config)
 }
 
-func (p *ping) converse(ctx context.Context, addr string, config *tls.Config) (state, error) {
+func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
 	conn, err := dialOne(ctx, addr, config)
 	if err != nil {
-		return state{}, err
+		return serverState{}, err
 	}
 	p.connection.logger().Debug("connected to a lock server", "addr", addr, "remote", conn.RemoteAddr())
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if _, err := fmt.Fprintf(conn, "H %s 1\nP\n", rand.Text()); err != nil {
-		return state{}, fmt.Errorf("asking: %w", err)
+		return serverState{}, fmt.Errorf("sending the ping: %w", err)
 	}
 	said, err := readState(bufio.NewReaderSize(conn, wire.MaxLine))
 	if err != nil {
-		return state{}, fmt.Errorf("waiting for an answer: %w", err)
+		return serverState{}, fmt.Errorf("waiting for an answer: %w", err)
 	}
 	said.remote = conn.RemoteAddr().String()
 	return said, nil
@@ -167,25 +166,25 @@ func dialOne(ctx context.Context, addr string, config *tls.Config) (net.Conn, er
 	return (&tls.Dialer{Config: config}).DialContext(ctx, network, address)
 }
 
-// readState reads the answers to H and P. A server that serves nobody now says so
-// instead, and closes the connection.
-func readState(lines *bufio.Reader) (said state, err error) {
+// readState reads the replies to H and P. A server that is not accepting clients sends an error
+// instead and closes the connection.
+func readState(lines *bufio.Reader) (said serverState, err error) {
 	for _, want := range []wire.Kind{wire.KindHello, wire.KindPong} {
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
-			return state{}, err
+			return serverState{}, err
 		}
 		var r wire.Reply
 		if err := wire.ParseReply(line[:len(line)-1], &r); err != nil {
-			return state{}, err
+			return serverState{}, err
 		}
 		switch {
 		case r.Kind == wire.KindError:
-			return state{}, nil
+			return serverState{}, nil
 		case r.Kind != want:
-			return state{}, fmt.Errorf("expected %c, not %q", want, line)
+			return serverState{}, fmt.Errorf("unexpected reply: got %q, want %c", line, want)
 		case want == wire.KindHello && (r.Role == wire.RoleActive || string(r.Active) != "?"):
-			said = state{role: r.Role, active: string(r.Active)}
+			said = serverState{role: r.Role, active: string(r.Active)}
 		}
 	}
 	return said, nil

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestProcessPingSaysWhatAServerIs(t *testing.T) {
+func TestProcessPingPrintsRole(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	for _, flags := range [][]string{nil, {"--ready"}, {"--unavailable-after", "0"}} {
@@ -20,8 +20,8 @@ func TestProcessPingSaysWhatAServerIs(t *testing.T) {
 	}
 }
 
-// answering is a lock server that says the same to everybody.
-func answering(t *testing.T, says string) (addr string) {
+// fixedServer starts a TCP server that sends the same reply on every connection.
+func fixedServer(t *testing.T, reply string) (addr string) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -37,9 +37,9 @@ func answering(t *testing.T, says string) (addr string) {
 			go func() {
 				defer func() { _ = conn.Close() }()
 				defer context.AfterFunc(t.Context(), func() { _ = conn.Close() })()
-				// To answer before it is asked is a fault in HTTP.
+				// Wait for the request, because an HTTP client rejects an unsolicited response.
 				_, _ = conn.Read(make([]byte, 1))
-				_, _ = io.WriteString(conn, says)
+				_, _ = io.WriteString(conn, reply)
 				_, _ = io.Copy(io.Discard, conn)
 			}()
 		}
@@ -47,9 +47,9 @@ func answering(t *testing.T, says string) (addr string) {
 	return listener.Addr().String()
 }
 
-func TestProcessPingTellsAliveFromReady(t *testing.T) {
+func TestProcessPingDistinguishesAliveFromReady(t *testing.T) {
 	s := newShell(t)
-	for says, want := range map[string]struct {
+	for reply, want := range map[string]struct {
 		state        string
 		alive, ready int
 	}{
@@ -60,41 +60,41 @@ func TestProcessPingTellsAliveFromReady(t *testing.T) {
 		"HTTP/1.1 400 Bad Request\r\n":        {"", exitUnavailable, exitUnavailable},
 		"H lock/1 active - 7\n":               {"", exitUnavailable, exitUnavailable},
 	} {
-		addr := answering(t, says)
-		args := []string{"ping", "--addr", addr, "--unavailable-after", patience.String()}
-		if says == "H lock/1 active - 7\n" {
+		addr := fixedServer(t, reply)
+		args := []string{"ping", "--addr", addr, "--unavailable-after", testTimeout.String()}
+		if reply == "H lock/1 active - 7\n" {
 			args[4] = "100ms" // it never answers the ping
 		}
 		out, _ := s.want(want.alive, args...)
 		if want.state != "" && out != addr+want.state+"\n" {
-			t.Errorf("of %q it prints %q", says, out)
+			t.Errorf("reply %q: got %q, want state %q", reply, out, want.state)
 		}
 		s.want(want.ready, append(args, "--ready")...)
 	}
 }
 
-func TestProcessPingNamesTheServersThatDoNotAnswer(t *testing.T) {
+func TestProcessPingNamesUnreachableServers(t *testing.T) {
 	s := newShell(t)
-	alive := answering(t, "H lock/1 active - 7\nP\n")
-	out, says := s.want(exitUnavailable, "ping", "--addr", s.addr+","+alive)
-	if out != alive+" active\n" || !strings.Contains(says, s.addr) || !strings.Contains(says, "connection refused") {
-		t.Errorf("it prints %q and says %q", out, says)
+	alive := fixedServer(t, "H lock/1 active - 7\nP\n")
+	out, stderr := s.want(exitUnavailable, "ping", "--addr", s.addr+","+alive)
+	if out != alive+" active\n" || !strings.Contains(stderr, s.addr) || !strings.Contains(stderr, "connection refused") {
+		t.Errorf("got stdout %q and stderr %q, want one active and one unreachable server", out, stderr)
 	}
 	s.want(exitUsage, "ping", s.addr)
 }
 
 func TestProcessPingWarnsOfSeveralActiveServers(t *testing.T) {
 	s := newShell(t)
-	active := answering(t, "H lock/1 active - 7\nP\n")
-	other := answering(t, "H lock/1 active - 7\nP\n")
-	standby := answering(t, "H lock/1 standby lock-a:7301 7\nP\n")
+	active := fixedServer(t, "H lock/1 active - 7\nP\n")
+	other := fixedServer(t, "H lock/1 active - 7\nP\n")
+	standby := fixedServer(t, "H lock/1 standby lock-a:7301 7\nP\n")
 	for addrs, want := range map[string]string{
 		active + "," + other + "," + standby: "warning: " + active + " and " + other + " are all active",
 		active + "," + standby:               "",
 		active + "," + active:                "",
 	} {
-		if _, says := s.want(0, "ping", "--addr", addrs); !strings.Contains(says, want) || want == "" && says != "" {
-			t.Errorf("of %s it says %q, want %q", addrs, says, want)
+		if _, stderr := s.want(0, "ping", "--addr", addrs); !strings.Contains(stderr, want) || want == "" && stderr != "" {
+			t.Errorf("%s: got %q, want %q", addrs, stderr, want)
 		}
 	}
 }
@@ -102,14 +102,14 @@ func TestProcessPingWarnsOfSeveralActiveServers(t *testing.T) {
 func TestProcessRunWarnsOfSeveralActiveServers(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	other := answering(t, "H lock/1 active - 7\n")
+	other := fixedServer(t, "H lock/1 active - 7\n")
 	const warning = "warning: 2 lock servers are active, and each of them grants all keys"
-	if _, says := s.want(0, "run", "k", "--", "true"); says != "" {
-		t.Errorf("with one server it says %q", says)
+	if _, stderr := s.want(0, "run", "k", "--", "true"); stderr != "" {
+		t.Errorf("with one server: got stderr %q, want none", stderr)
 	}
 	// A short command may end before the other server has answered.
 	s.eventually("it warns", func() bool {
-		_, says := s.want(0, "run", "k", "--addr", s.addr+","+other, "--", "sleep", "0.1")
-		return strings.Contains(says, warning)
+		_, stderr := s.want(0, "run", "k", "--addr", s.addr+","+other, "--", "sleep", "0.1")
+		return strings.Contains(stderr, warning)
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/api"
 )
 
-func TestProcessRunGivesTheCommandItsLockAndReleasesItAfterwards(t *testing.T) {
+func TestProcessRunPassesLockAndReleasesIt(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	out, _ := s.want(0, "run", "jobs/a", "--", "sh", "-c", `echo "$LOCK_KEY $LOCK_TOKEN"`)
@@ -29,8 +29,8 @@ func TestProcessRunGivesTheCommandItsLockAndReleasesItAfterwards(t *testing.T) {
 	}
 }
 
-// Its lease may have ended meanwhile, and then somebody else has the lock.
-func TestProcessRunThatWasStoppedWhileItWaitedDoesNotStartBesideTheNextHolder(t *testing.T) {
+// The lease may expire while the wrapper is stopped, and another client may get the key.
+func TestProcessStoppedRunDoesNotStartWithExpiredGrant(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	first, _ := s.want(0, "acquire", "k", "--lease", "10m")
@@ -41,7 +41,7 @@ func TestProcessRunThatWasStoppedWhileItWaitedDoesNotStartBesideTheNextHolder(t 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = run.Process.Kill() })
-	s.eventually("it waits", func() bool {
+	s.eventually("the client is queued", func() bool {
 		is, _ := s.want(0, "query", "k")
 		return strings.Contains(is, "waiters=1")
 	})
@@ -50,18 +50,18 @@ func TestProcessRunThatWasStoppedWhileItWaitedDoesNotStartBesideTheNextHolder(t 
 	s.eventually("its lease has ended", func() bool { return s.isFree("k") })
 	next, _ := s.want(0, "acquire", "k", "--lease", "2s")
 	_ = run.Process.Signal(syscall.SIGCONT)
-	s.wantEnd(run, 0)
+	s.wantExit(run, 0)
 	if got := out.String(); len(got) != len(next) || got <= next {
 		t.Errorf("the command ran with token %q, and the next holder had %q", got, next)
 	}
 }
 
-func TestProcessRunExitsAsItsCommandDid(t *testing.T) {
+func TestProcessRunReturnsCommandExitCode(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	for script, code := range map[string]int{"exit 0": 0, "exit 7": 7, "kill -TERM $$": 128 + 15, "kill -KILL $$": 128 + 9} {
 		if _, stderr := s.want(code, "run", "k", "--", "sh", "-c", script); stderr != "" {
-			t.Errorf("%s: the wrapper says %q", script, stderr)
+			t.Errorf("%s: got stderr %q, want none", script, stderr)
 		}
 		if !s.isFree("k") {
 			t.Errorf("%s: the lock is still held", script)
@@ -69,8 +69,8 @@ func TestProcessRunExitsAsItsCommandDid(t *testing.T) {
 	}
 }
 
-func TestProcessRunOfWhatCannotRunTakesNoLock(t *testing.T) {
-	s := newShell(t) // and no server
+func TestProcessRunChecksCommandBeforeAcquiring(t *testing.T) {
+	s := newShell(t) // No server is started.
 	plain := filepath.Join(s.dir, "plain")
 	if err := os.WriteFile(plain, []byte("text"), 0o600); err != nil {
 		t.Fatal(err)
@@ -80,27 +80,27 @@ func TestProcessRunOfWhatCannotRunTakesNoLock(t *testing.T) {
 	s.want(126, "run", "k", "--", plain)
 }
 
-func TestProcessCommandLinesThatAreWrongAreSentencesOfUsage(t *testing.T) {
+func TestProcessUsageErrors(t *testing.T) {
 	s := newShell(t)
 	for _, wrong := range []struct{ args, says string }{
 		{"run k", "expected a key, then --"},
 		{"run k true", "expected a key, then --"},
-		{"run k --wat -- true", "there is no flag --wat; did you mean --wait"},
-		{"run k --quiet -- true", "there is no flag --quiet\n"},
-		{"run k --timeout 10s -- true", "there is no flag --timeout; did you mean --wait (how long to wait for the lock), or --unavailable-after"},
-		{"run k -w 10s -- true", "there is no flag -w; did you mean --wait"},
-		{"run k -n -- true", "there is no flag -n; did you mean --try"},
-		{"run k -wait 1s -- true", "there is no flag -wait; did you mean --wait"},
-		{"run k ls -la", "there is no flag -l; write -- before the command that is to run"},
+		{"run k --wat -- true", "unknown flag --wat; did you mean --wait"},
+		{"run k --quiet -- true", "unknown flag --quiet\n"},
+		{"run k --timeout 10s -- true", "unknown flag --timeout; did you mean --wait (how long to wait for the lock), or --unavailable-after"},
+		{"run k -w 10s -- true", "unknown flag -w; did you mean --wait"},
+		{"run k -n -- true", "unknown flag -n; did you mean --try"},
+		{"run k -wait 1s -- true", "unknown flag -wait; did you mean --wait"},
+		{"run k ls -la", "unknown flag -l; put -- before the command to run"},
 		{"query k --timeout 1s", "did you mean --unavailable-after (how long to look for a server)?"},
 		{"ping --address a:1", "did you mean --addr"},
 		{"status --addr a:1", "did you mean --address (address of Caddy's admin endpoint"},
-		{"status --address https://a:1", "write host:port"},
+		{"status --address https://a:1", "use host:port"},
 		{"run k --wait 10 -- true", "--wait is \"10\": it needs a unit: write 10s"},
-		{"run k --try=maybe -- true", "write true or false"},
-		{"ls --limit few", "--limit is \"few\": write a whole number"},
+		{"run k --try=maybe -- true", "expected true or false"},
+		{"ls --limit few", "--limit is \"few\": expected a whole number"},
 		{"release k 1 2", "not 3 arguments"},
-		{"force-release k --yes --token=", "is no token"},
+		{"force-release k --yes --token=", "invalid token"},
 		{"unlock k", "did you mean release?"},
 		{"list", "did you mean ls?"},
 		{"stats", "did you mean status?"},
@@ -112,13 +112,13 @@ func TestProcessCommandLinesThatAreWrongAreSentencesOfUsage(t *testing.T) {
 		{"run k --addr a:b -- true", "port"},
 		{"acquire", "expected a key"},
 		{"release k", "expected a key and a token"},
-		{"release k x1", "is no token"},
+		{"release k x1", "invalid token"},
 		{"bench --workload fast", "NxM"},
-		{"wat", "is no command"},
+		{"wat", "unknown command"},
 	} {
 		stdout, stderr := s.want(64, strings.Fields(wrong.args)...)
 		if !strings.Contains(stderr, wrong.says) || stdout != "" {
-			t.Errorf("caddy lock %s says %q, %q; expected %q", wrong.args, stderr, stdout, wrong.says)
+			t.Errorf("caddy lock %s: got stderr %q and stdout %q, want stderr with %q", wrong.args, stderr, stdout, wrong.says)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func TestProcessWithoutAServerIsUnavailable(t *testing.T) {
 	}
 }
 
-func TestProcessTokensGoFromAcquireToKeepAndRelease(t *testing.T) {
+func TestProcessAcquireKeepRelease(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	out, _ := s.want(0, "acquire", "k", "--lease", "10m")
@@ -153,7 +153,7 @@ func TestProcessTokensGoFromAcquireToKeepAndRelease(t *testing.T) {
 	s.want(79, "keep", "k", token)
 }
 
-func TestProcessAcquireSpeaksJSON(t *testing.T) {
+func TestProcessAcquirePrintsJSON(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	out, _ := s.want(0, "acquire", "k", "--json", "--lease", "90s")
@@ -176,7 +176,7 @@ func TestProcessAcquireSpeaksJSON(t *testing.T) {
 	}
 }
 
-func TestProcessATokenThatCannotBePrintedIsReleased(t *testing.T) {
+func TestProcessAcquireReleasesIfOutputFails(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	read, write, err := os.Pipe()
@@ -190,26 +190,26 @@ func TestProcessATokenThatCannotBePrintedIsReleased(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = write.Close()
-	s.wantEnd(cmd, 70)
+	s.wantExit(cmd, 70)
 	if !s.isFree("k") {
-		t.Error("nobody knows the token and the lock is held")
+		t.Error("the lock is held although its token was not printed")
 	}
 }
 
 func TestProcessSignalsReachTheCommand(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	cmd := s.begin("k", nil, `trap 'echo usr1' USR1; trap 'echo term; exit 3' TERM; echo begun; while :; do sleep 0.05; done`)
+	cmd := s.startRun("k", nil, `trap 'echo usr1' USR1; trap 'echo term; exit 3' TERM; echo begun; while :; do sleep 0.05; done`)
 	_ = cmd.Process.Signal(syscall.SIGUSR1)
 	s.eventually("USR1 is passed on", func() bool { return s.printed("k", "usr1") })
 	_ = cmd.Process.Signal(syscall.SIGTERM)
-	s.wantEnd(cmd, 3)
+	s.wantExit(cmd, 3)
 	if !s.isFree("k") {
 		t.Error("the lock is still held")
 	}
 }
 
-func TestProcessASignalWithdrawsWhoWaits(t *testing.T) {
+func TestProcessSignalCancelsWaiter(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	out, _ := s.want(0, "acquire", "k", "--lease", "10m")
@@ -223,20 +223,20 @@ func TestProcessASignalWithdrawsWhoWaits(t *testing.T) {
 			return strings.Contains(held, "waiters="+n+"\n")
 		}
 	}
-	s.eventually("it waits", waits("1"))
+	s.eventually("the client is queued", waits("1"))
 	_ = waiter.Process.Signal(syscall.SIGTERM)
-	s.wantEnd(waiter, 128+15)
+	s.wantExit(waiter, 128+15)
 	if !waits("0")() {
-		t.Error("it still waits")
+		t.Error("the waiter is still queued")
 	}
 	s.want(0, "release", "k", strings.TrimSpace(out))
 }
 
-func TestProcessALostLockEndsTheCommand(t *testing.T) {
+func TestProcessLostLockTerminatesCommand(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	polite := s.begin("polite", []string{"--lease", "9s"}, `echo begun; echo "$LOCK_TOKEN" >polite; exec sleep 1000`)
-	stubborn := s.begin("stubborn", []string{"--lease", "9s", "--grace", "100ms"},
+	polite := s.startRun("polite", []string{"--lease", "9s"}, `echo begun; echo "$LOCK_TOKEN" >polite; exec sleep 1000`)
+	stubborn := s.startRun("stubborn", []string{"--lease", "9s", "--grace", "100ms"},
 		`trap '' TERM; echo begun; echo "$LOCK_TOKEN" >stubborn; while :; do sleep 0.05; done`)
 	for _, key := range []string{"polite", "stubborn"} {
 		var token string
@@ -247,8 +247,8 @@ func TestProcessALostLockEndsTheCommand(t *testing.T) {
 		})
 		s.want(0, "release", key, token)
 	}
-	s.wantEnd(polite, 79)
-	s.wantEnd(stubborn, 79)
+	s.wantExit(polite, 79)
+	s.wantExit(stubborn, 79)
 	for _, key := range []string{"polite", "stubborn"} {
 		if !s.printed(key, "not held") && !s.printed(key, "lost") {
 			t.Errorf("%s: the wrapper does not say why", key)
@@ -256,21 +256,21 @@ func TestProcessALostLockEndsTheCommand(t *testing.T) {
 	}
 }
 
-func TestProcessAServerThatDiesLosesTheLock(t *testing.T) {
+func TestProcessServerCrashLosesLock(t *testing.T) {
 	s := newShell(t)
 	server := s.serve()
-	cmd := s.begin("k", []string{"--lease", "3s"}, `echo begun; exec sleep 1000`)
+	cmd := s.startRun("k", []string{"--lease", "3s"}, `echo begun; exec sleep 1000`)
 	_ = server.Process.Kill()
-	s.wantEnd(cmd, 79)
+	s.wantExit(cmd, 79)
 }
 
-func TestProcessNoReleaseComesBeforeWhatTheCommandLeftBehindIsGone(t *testing.T) {
+func TestProcessReleaseWaitsForLeftovers(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	if err := syscall.Mkfifo(filepath.Join(s.dir, "wait"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	first := s.begin("k", []string{"--grace", "100ms"},
+	first := s.startRun("k", []string{"--grace", "100ms"},
 		`(trap '' TERM; while :; do sleep 0.05; done) >/dev/null 2>&1 & echo $! >left; echo begun; read line <wait`)
 	next := s.caddy("lock", "run", "k", "--", "sh", "-c", `kill -0 $(cat left) && exit 9; exit 0`)
 	if err := next.Start(); err != nil {
@@ -283,21 +283,21 @@ func TestProcessNoReleaseComesBeforeWhatTheCommandLeftBehindIsGone(t *testing.T)
 	if err := os.WriteFile(filepath.Join(s.dir, "wait"), []byte("go\n"), 0); err != nil {
 		t.Fatal(err)
 	}
-	s.wantEnd(first, 0)
-	s.wantEnd(next, 0)
+	s.wantExit(first, 0)
+	s.wantExit(next, 0)
 	if !s.isFree("k") {
 		t.Error("the lock is still held")
 	}
 }
 
-// JSON has no bytes that are no text, and two such keys must not look the same.
-func TestProcessAKeyThatIsNoTextIsWholeInJSON(t *testing.T) {
+// JSON strings cannot hold invalid UTF-8, but two such keys must stay distinguishable.
+func TestProcessBinaryKeySurvivesJSON(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	for _, args := range [][]string{{"acquire", "\xff/k", "--json"}, {"query", "\xff/k", "--json"}} {
 		out, _ := s.want(0, args...)
 		var got api.Key
-		if err := json.Unmarshal([]byte(out), &got); err != nil || got.Whole() != "\xff/k" {
+		if err := json.Unmarshal([]byte(out), &got); err != nil || got.Raw() != "\xff/k" {
 			t.Errorf("caddy lock %q prints %q (%v)", args, out, err)
 		}
 	}
@@ -322,7 +322,7 @@ func TestProcessBenchMeasuresAndPrints(t *testing.T) {
 	}
 }
 
-func TestProcessHelpHasAnExampleAndTheExitCodes(t *testing.T) {
+func TestProcessHelpHasExamplesAndExitCodes(t *testing.T) {
 	s := newShell(t)
 	for _, name := range []string{"run", "acquire", "release", "keep", "query", "bench",
 		"status", "ls", "show", "force-release", "events", "handoff"} {
@@ -333,8 +333,8 @@ func TestProcessHelpHasAnExampleAndTheExitCodes(t *testing.T) {
 	}
 }
 
-// The help of one flag speaks of "the four below".
-func TestProcessHelpHasFlagsThatBelongTogetherInOrder(t *testing.T) {
+// The help of --tls refers to "the next four flags".
+func TestProcessHelpKeepsTLSFlagsInOrder(t *testing.T) {
 	s := newShell(t)
 	out, _ := s.want(0, "query", "--help")
 	for _, flag := range []string{"--tls ", "--ca ", "--cert ", "--key ", "--server-name "} {
@@ -346,17 +346,17 @@ func TestProcessHelpHasFlagsThatBelongTogetherInOrder(t *testing.T) {
 	}
 }
 
-func TestProcessVerboseTellsTheStoryOfARun(t *testing.T) {
+func TestProcessVerboseLogsEachStep(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	_, says := s.want(0, "run", "k", "-v", "--", "true")
-	for _, part := range []string{"asking for the lock", "connected to a lock server", "lock acquired", "command started", "command ended", "lock released"} {
+	_, stderr := s.want(0, "run", "k", "-v", "--", "true")
+	for _, part := range []string{"acquiring the lock", "connected to a lock server", "lock acquired", "command started", "command ended", "lock released"} {
 		var found bool
-		if _, says, found = strings.Cut(says, part); !found {
-			t.Errorf("it does not say %q in its turn", part)
+		if _, stderr, found = strings.Cut(stderr, part); !found {
+			t.Errorf("log line %q is missing or out of order", part)
 		}
 	}
-	if strings.Contains(says, "lost") {
-		t.Errorf("all went well, but it says %q", says)
+	if strings.Contains(stderr, "lost") {
+		t.Errorf("a successful run logged a loss: %q", stderr)
 	}
 }

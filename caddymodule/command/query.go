@@ -12,13 +12,13 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-const queryHelp = `Says of each KEY whether it is held: "KEY free" or
-"KEY held token=… left=… waiters=…", one line for each, in the order given. It
-is for people and monitoring: the answer is past when it arrives.
+const queryHelp = `Prints one line for each KEY, in order: "KEY free" or
+"KEY held token=… left=… waiters=…". Use it for monitoring only, because the result
+may be stale by the time it arrives.
 
-A key with a space, a quote, a backslash or something unprintable in it is
-quoted, with \x20 for a space, so that it always is one field. All commands
-take it in this form, too.
+A key that contains a space, a quote, a backslash or an unprintable character is
+quoted, with \x20 for a space, so that it is always one field. All commands accept
+keys in this form.
 
 ` + exitHelp
 
@@ -28,9 +28,9 @@ const queryExample = `
 
 func newQuery(sys *system) *cobra.Command {
 	q := &query{sys: sys}
-	cmd := sys.subcommand("query KEY... [flags]", "Says who holds keys", queryHelp, queryExample, q.run)
+	cmd := sys.subcommand("query KEY... [flags]", "Shows whether keys are held", queryHelp, queryExample, q.run)
 	cmd.Flags().BoolVar(&q.json, "json", false, "print a JSON object for each key")
-	q.connection = addConnection(cmd, sys)
+	q.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }
 
@@ -42,18 +42,18 @@ type query struct {
 
 func (q *query) run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
-		return usage("expected at least one key")
+		return usageErrorf("expected at least one key")
 	}
 	keys := make([]string, len(args))
 	for i, arg := range args {
 		var err error
-		if keys[i], err = keyOf(arg); err != nil {
+		if keys[i], err = parseKey(arg); err != nil {
 			return err
 		}
 	}
-	return q.connection.with(func(locks *client.Client) error {
+	return q.connection.withClient(func(locks *client.Client) error {
 		for _, key := range keys {
-			if err := q.ask(ctx, locks, key); err != nil {
+			if err := q.printKey(ctx, locks, key); err != nil {
 				return err
 			}
 		}
@@ -61,28 +61,28 @@ func (q *query) run(ctx context.Context, args []string) error {
 	})
 }
 
-func (q *query) ask(ctx context.Context, locks *client.Client, key string) error {
+func (q *query) printKey(ctx context.Context, locks *client.Client, key string) error {
 	status, err := locks.Query(ctx, key)
 	if err != nil {
 		return err
 	}
-	if _, err := q.sys.stdout.Write(q.answer(status)); err != nil {
-		return fmt.Errorf("writing the answer: %w", err)
+	if _, err := q.sys.stdout.Write(q.format(status)); err != nil {
+		return fmt.Errorf("writing the output: %w", err)
 	}
 	return nil
 }
 
-func (q *query) answer(s client.Status) []byte {
+func (q *query) format(s client.Status) []byte {
 	if q.json {
 		return jsonLine(jsonStatus(s))
 	}
 	if s.Token == 0 {
-		return []byte(field(s.Key) + " free\n")
+		return []byte(quoteKey(s.Key) + " free\n")
 	}
-	return fmt.Appendf(nil, "%s held token=%d left=%s waiters=%d\n", field(s.Key), s.Token, s.Left, s.Waiters)
+	return fmt.Appendf(nil, "%s held token=%d left=%s waiters=%d\n", quoteKey(s.Key), s.Token, s.Left, s.Waiters)
 }
 
-// heldStatus is a key's status in JSON. What follows Held is left out for a free key.
+// heldStatus is a key's status in JSON. A free key omits the fields after Held.
 type heldStatus struct {
 	api.Key
 	Held      bool         `json:"held"`

@@ -7,20 +7,19 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const summary = "Acquires, keeps and releases locks, and runs commands under them"
+const summary = "Acquires, renews and releases locks, and runs commands under them"
 
 func init() {
 	caddycmd.RegisterCommand(caddycmd.Command{
 		Name:      "lock",
 		Usage:     "<command>",
 		Short:     summary,
-		CobraFunc: func(lock *cobra.Command) { fill(lock, processSystem()) },
+		CobraFunc: func(lock *cobra.Command) { setUpLockCommand(lock, processSystem()) },
 	})
 }
 
-// exitThroughCaddy returns an error that Caddy's Main turns into the exit code. It
-// takes any error for 1, and lets other codes through only from its own wrapper,
-// whose type it keeps to itself.
+// exitThroughCaddy returns an error that makes Caddy's Main exit with code. Main maps every error
+// to 1, except an unexported type that only WrapCommandFuncForCobra creates.
 func exitThroughCaddy(code int) error {
 	if code == 1 {
 		return errors.New("exit status 1")

@@ -9,10 +9,9 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-const releaseHelp = `Releases the lock KEY that TOKEN holds. A TOKEN of - is read from standard input.
-If the token does not hold the key any more, the exit code is 79, and standard error
-says whether somebody else does. With access rules, the lock of another client needs
-the right release.
+const releaseHelp = `Releases the lock KEY with TOKEN. A TOKEN of - is read from standard input. If the
+lock has already ended, the exit code is 79, and the error says whether the key has a
+new holder. With access rules, releasing another client's lock needs "allow release".
 
 ` + exitHelp
 
@@ -28,16 +27,16 @@ func newRelease(sys *system) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.with(func(locks *client.Client) error {
-				return plainly(locks.Release(ctx, key, token))
+			return c.withClient(func(locks *client.Client) error {
+				return unwrapNotHeld(locks.Release(ctx, key, token))
 			})
 		})
-	c = addConnection(cmd, sys)
+	c = addConnectionFlags(cmd, sys)
 	return cmd
 }
 
-// plainly reduces the error of a token that holds nothing to what it says itself.
-func plainly(err error) error {
+// unwrapNotHeld strips the wrapping from a NotHeldError, whose own message is complete.
+func unwrapNotHeld(err error) error {
 	if notHeld, is := errors.AsType[*client.NotHeldError](err); is {
 		return notHeld
 	}

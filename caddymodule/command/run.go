@@ -14,26 +14,26 @@ import (
 
 const (
 	defaultGrace = 10 * time.Second
-	// maxPending is how many signals wait for the command at most.
+	// maxPending limits the signals queued for the command.
 	maxPending = 64
 )
 
-const runHelp = `Acquires the lock KEY, runs a command, and releases the lock when the command and
-what it left in its process group have ended. Meanwhile the lease is renewed.
-The command finds the key in LOCK_KEY and the fencing token in LOCK_TOKEN, and
-signals are passed on to it. It does not find LOCK_ACCESS_TOKEN and LOCK_SECRET:
-if it calls caddy lock itself and needs them, write --pass-secrets.
+const runHelp = `Acquires the lock KEY, runs a command, and renews the lease while it runs. The lock
+is released once the command's whole process group has exited. Signals are forwarded.
 
-If the lock is lost, the command and its group are sent TERM, and KILL after
---grace. What the command leaves running behind it has --grace to end by itself,
-and is then ended in the same way.
+The command gets the key in LOCK_KEY and the fencing token in LOCK_TOKEN.
+LOCK_ACCESS_TOKEN and LOCK_SECRET are removed from its environment, unless you pass
+--pass-secrets.
 
-If this process is killed, the command is killed, too (on Linux), but not what
-the command has started; the lock ends with its lease. A command that is paused
-for longer than the lease writes on for a moment when it wakes up: where that
-must not be, let what it writes to check LOCK_TOKEN, and refuse smaller ones.
+If the lock is lost, the group is sent TERM, and KILL after --grace. Processes that
+outlive the command get --grace to exit, and are then terminated in the same way.
 
-` + exitHelpOfRun
+If this process is killed, the lock expires with its lease. On Linux the command is
+killed too, but not its children. A command that is paused for longer than the lease
+can still write briefly when it resumes. To prevent that, make the protected
+resource check LOCK_TOKEN and reject smaller tokens.
+
+` + runExitHelp
 
 const runExample = `
   caddy lock run deploy/prod -- ./deploy.sh --fast
@@ -43,26 +43,26 @@ const runExample = `
 func newRun(sys *system) *cobra.Command {
 	r := &run{sys: sys, grace: defaultGrace}
 	cmd := &cobra.Command{
-		Use: "run KEY [flags] -- COMMAND [ARG...]", Short: "Runs a command while it holds a lock",
+		Use: "run KEY [flags] -- COMMAND [ARG...]", Short: "Runs a command while holding a lock",
 		Long: runHelp, Example: strings.Trim(runExample, "\n"),
 		DisableFlagsInUseLine: true,
 		Args:                  cobra.ArbitraryArgs,
 		ValidArgsFunction:     filesAfterKey,
-		RunE:                  sys.ending(r.run),
+		RunE:                  sys.withExitCode(r.run),
 	}
-	r.waiting = addWaiting(cmd)
-	cmd.Flags().Var(&durationValue{value: &r.grace}, "grace", "how long a command that is to end may take before it is killed")
-	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "leave LOCK_ACCESS_TOKEN and LOCK_SECRET in the command's environment, for a caddy lock within it")
-	r.connection = addConnection(cmd, sys)
+	r.flags = addAcquireFlags(cmd)
+	cmd.Flags().Var(&durationValue{value: &r.grace}, "grace", "how long the command has between TERM and KILL")
+	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "leave LOCK_ACCESS_TOKEN and LOCK_SECRET in the command's environment, for a nested caddy lock")
+	r.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }
 
 type run struct {
 	sys        *system
-	waiting    *waiting
+	flags      *acquireFlags
 	connection *connection
 	grace      time.Duration
-	// passSecrets hands the access token and other secrets on to the command.
+	// passSecrets keeps the access token and other secrets in the command's environment.
 	passSecrets bool
 	signals     chan os.Signal
 }
@@ -72,7 +72,7 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := r.waiting.check(); err != nil {
+	if err := r.flags.check(); err != nil {
 		return err
 	}
 	path, err := lookUp(argv[0])
@@ -81,32 +81,33 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	}
 	r.sys.warnOfOddKey(cmd.CommandPath(), key)
 	r.signals = make(chan os.Signal, maxPending)
-	r.sys.notify(r.signals, endingSignals()...)
+	r.sys.notify(r.signals, terminatingSignals()...)
 	defer r.sys.stopNotify(r.signals)
-	return r.connection.with(func(locks *client.Client) error {
+	return r.connection.withClient(func(locks *client.Client) error {
 		lock, err := r.acquire(locks, key)
 		if err != nil {
 			return err
 		}
-		return r.under(lock, cmd.CommandPath(), path, argv)
+		return r.runLocked(lock, cmd.CommandPath(), path, argv)
 	})
 }
 
-// splitAtDash returns what is before -- and what is after it.
+// splitAtDash returns the key before "--" and the command after it.
 func splitAtDash(args []string, dash int) (key string, argv []string, err error) {
 	switch {
 	case dash < 0:
-		return "", nil, usage("expected a key, then -- and the command to run")
+		return "", nil, usageErrorf("expected a key, then -- and the command to run")
 	case dash != 1:
-		return "", nil, usage("expected one key before --, not %d", dash)
+		return "", nil, usageErrorf("expected one key before --, not %d", dash)
 	case len(args) == 1:
-		return "", nil, usage("there is no command after --")
+		return "", nil, usageErrorf("missing command after --")
 	}
-	key, err = keyOf(args[0])
+	key, err = parseKey(args[0])
 	return key, args[1:], err
 }
 
-// acquire gives up at a signal. The next one reaches r.signals as before.
+// acquire waits for the lock or a signal. It consumes a signal only if it returns that signal as
+// its error.
 func (r *run) acquire(locks *client.Client, key string) (*client.Lock, error) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	done := make(chan struct{})
@@ -120,37 +121,37 @@ func (r *run) acquire(locks *client.Client, key string) (*client.Lock, error) {
 		case <-ctx.Done():
 		}
 	}()
-	lock, err := r.waiting.acquire(ctx, locks, r.connection.logger(), key)
+	lock, err := r.flags.acquire(ctx, locks, r.connection.logger(), key)
 	cancel(nil)
 	<-done
-	if ended != nil { // perhaps just after the grant
-		return nil, ended // the client releases what was acquired
+	if ended != nil { // The grant may have arrived as well.
+		return nil, ended // Closing the client releases it.
 	}
 	return lock, err
 }
 
-// under runs the command. Whatever goes wrong before it has started, the client
-// releases the lock.
-func (r *run) under(lock *client.Lock, name, path string, argv []string) error {
+// runLocked runs the command under lock. If the command does not start, closing the client releases
+// the lock.
+func (r *run) runLocked(lock *client.Lock, name, path string, argv []string) error {
 	environ := r.sys.environ
 	if !r.passSecrets {
 		environ = withoutSecrets(environ)
 	}
 	environ = withLock(environ, lock)
-	r.sys.notify(r.signals, passedSignals()...) // first: Ctrl+Z must never stop the wrapper alone
+	r.sys.notify(r.signals, jobControlSignals()...) // Before the start, so that Ctrl+Z never stops only the wrapper.
 	if err := lock.Err(); err != nil {
-		return coded(exitNotHeld, "%w; the command was not started", err) // This process was stopped.
+		return exitErrorf(exitNotHeld, "%w; the command was not started", err) // The wrapper was paused after the grant.
 	}
 	started, err := startJob(path, argv, environ, []*os.File{r.sys.stdin, r.sys.stdout, r.sys.stderr})
 	if err != nil {
-		return cannotStart(argv[0], path, err)
+		return startError(argv[0], path, err)
 	}
 	r.connection.logger().Info("command started", "path", path)
-	w := &watch{run: r, name: name, lock: lock, job: started}
-	return w.finish(w.untilGone(started.stopped, started.ended))
+	w := &supervisor{run: r, name: name, lock: lock, job: started}
+	return w.finish(w.wait(started.stopped, started.ended))
 }
 
-// withLock adds the lock to an environment, in the place of one around it.
+// withLock sets LOCK_KEY and LOCK_TOKEN, replacing the values of an enclosing wrapper.
 func withLock(environ []string, lock *client.Lock) []string {
 	list := make([]string, 0, len(environ)+2)
 	for _, variable := range environ {

@@ -14,8 +14,8 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// It either ends the run, or the command gets it.
-func TestASignalThatComesWithTheGrantIsNotLost(t *testing.T) {
+// The signal must either end the run or reach the command.
+func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	locks, err := client.New([]string{s.addr})
@@ -23,7 +23,7 @@ func TestASignalThatComesWithTheGrantIsNotLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer locks.Close(context.Background())
-	r := &run{connection: new(connection), waiting: &waiting{lease: time.Minute}, signals: make(chan os.Signal, maxPending)}
+	r := &run{connection: new(connection), flags: &acquireFlags{lease: time.Minute}, signals: make(chan os.Signal, maxPending)}
 	after := 100 * time.Microsecond
 	for i := range 5000 {
 		sent := make(chan struct{})
@@ -34,7 +34,7 @@ func TestASignalThatComesWithTheGrantIsNotLost(t *testing.T) {
 		lock, err := r.acquire(locks, fmt.Sprint(i))
 		<-sent
 		if _, ends := errors.AsType[*signalError](err); ends {
-			after += after / 10 // so that it comes with the grant
+			after += after / 10 // Converge on the moment of the grant.
 			continue
 		}
 		if err != nil {
@@ -42,7 +42,7 @@ func TestASignalThatComesWithTheGrantIsNotLost(t *testing.T) {
 		}
 		after -= after / 10
 		if len(r.signals) == 0 {
-			t.Fatalf("the signal of run %d reaches nobody", i)
+			t.Fatalf("run %d lost its signal", i)
 		}
 		<-r.signals
 		lock.Detach()
@@ -50,7 +50,7 @@ func TestASignalThatComesWithTheGrantIsNotLost(t *testing.T) {
 }
 
 // This process may have been stopped between the grant and the start.
-func TestNoCommandStartsUnderALockThatIsLost(t *testing.T) {
+func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	locks, err := client.New([]string{s.addr})
@@ -70,8 +70,8 @@ func TestNoCommandStartsUnderALockThatIsLost(t *testing.T) {
 	}
 	r := &run{sys: processSystem(), signals: make(chan os.Signal, maxPending)}
 	defer r.sys.stopNotify(r.signals)
-	// To start what does not exist would be another error.
-	if err := r.under(lock, "run", "/nowhere", []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
-		t.Errorf("the run ends with %v", err)
+	// An attempt to start this path would return a different error.
+	if err := r.runLocked(lock, "run", "/nowhere", []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
+		t.Errorf("got %v, want ErrLost", err)
 	}
 }

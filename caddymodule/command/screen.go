@@ -11,10 +11,11 @@ import (
 	"golang.org/x/term"
 )
 
-// screen is what standard output can show.
+// screen formats text for standard output.
 type screen struct {
 	out *os.File
-	// width and height are those of a terminal; 0 elsewhere, where nothing is cut.
+	// width and height are the terminal's size. They are 0 without a terminal, and nothing is
+	// shortened then.
 	width, height int
 	colours       bool
 }
@@ -31,7 +32,7 @@ func (s *system) screen() *screen {
 	return &screen{s.stdout, width, height, s.getenv("NO_COLOR") == "" && s.getenv("TERM") != "dumb"}
 }
 
-// colour is how a terminal is told one.
+// colour is an ANSI SGR parameter.
 type colour string
 
 const (
@@ -50,15 +51,14 @@ func (s *screen) paint(c colour, text string) string {
 	return "\x1b[" + string(c) + "m" + text + "\x1b[0m"
 }
 
-// clearRest clears the rest of a line, and clearBelow what is below.
+// ANSI sequences that move the cursor home, and clear to the end of the line or the screen.
 const (
 	home       = "\x1b[H"
 	clearRest  = "\x1b[K"
 	clearBelow = "\x1b[J"
 )
 
-// wrap breaks lines without colours between words, where a terminal would break them
-// anywhere. Elsewhere they stay as they are.
+// wrap word-wraps uncoloured text to the terminal's width, if there is a terminal.
 func (s *screen) wrap(text string) string {
 	if s.width == 0 {
 		return text
@@ -91,23 +91,23 @@ func wrapLine(line string, width int) string {
 	return text.String()
 }
 
-// print ends a subcommand that nobody reads any more, such as one before "| head", as
-// the system would.
+// print writes text. If the reader has closed the pipe, as "| head" does, it returns an error that
+// ends the subcommand as SIGPIPE would.
 func (s *screen) print(text string) error {
 	switch _, err := s.out.WriteString(text); {
 	case errors.Is(err, syscall.EPIPE):
 		return &signalError{syscall.SIGPIPE}
 	case err != nil:
-		return fmt.Errorf("writing the answer: %w", err)
+		return fmt.Errorf("writing the output: %w", err)
 	}
 	return nil
 }
 
-// makeRoom scrolls up what a terminal shows, so that it is not painted over.
-func (s *screen) makeRoom() { _, _ = s.out.WriteString(strings.Repeat("\n", s.height)) }
+// scrollUp moves the terminal's content into the scrollback, so that repaint does not erase it.
+func (s *screen) scrollUp() { _, _ = s.out.WriteString(strings.Repeat("\n", s.height)) }
 
-// repaint shows text in place of what a terminal shows, as far as there is room.
-// Elsewhere it prints it.
+// repaint replaces the terminal's content with as much of text as fits. Without a terminal it just
+// prints text.
 func (s *screen) repaint(text string) error {
 	if s.width == 0 {
 		return s.print(text)

@@ -10,19 +10,18 @@ import (
 
 const (
 	accessTokenVariable = "LOCK_ACCESS_TOKEN"
-	// withheldVariable tells a "caddy lock" within the command of a run that the run has an
-	// access token and did not pass it on.
+	// withheldVariable tells a nested "caddy lock" that the wrapper removed the access token.
 	withheldVariable = "LOCK_WITHHELD"
 )
 
-// isSecret reports whether the value of a variable is a secret of lock clients or servers:
-// LOCK_ACCESS_TOKEN, LOCK_SECRET, or one such as OLD_LOCK_SECRET.
+// isSecret reports whether name is LOCK_ACCESS_TOKEN, LOCK_SECRET, or a prefixed form such as
+// OLD_LOCK_SECRET.
 func isSecret(name string) bool {
 	name = "_" + name
 	return strings.HasSuffix(name, "_"+accessTokenVariable) || strings.HasSuffix(name, "_LOCK_SECRET")
 }
 
-// withoutSecrets returns the variables that any command may know.
+// withoutSecrets returns environ without the secret variables.
 func withoutSecrets(environ []string) []string {
 	list := make([]string, 0, len(environ)+1)
 	withheld := false
@@ -39,13 +38,12 @@ func withoutSecrets(environ []string) []string {
 	return list
 }
 
-// explainDenied says in the error of a request that was denied how the access token gets
-// through the "caddy lock run" around this process.
+// explainDenied adds a hint to a denial if an enclosing wrapper removed the access token.
 func (c *connection) explainDenied(err error) error {
 	if !errors.Is(err, wire.CodeDenied) || c.accessTokenFile != "" ||
 		c.sys.getenv(accessTokenVariable) != "" || c.sys.getenv(withheldVariable) == "" {
 		return err
 	}
-	return fmt.Errorf("%w; the 'caddy lock run' around this command does not pass %s on: write --pass-secrets there, or --access-token-file here",
+	return fmt.Errorf("%w; the enclosing 'caddy lock run' removed %s: use --pass-secrets there, or --access-token-file here",
 		err, accessTokenVariable)
 }

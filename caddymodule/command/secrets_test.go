@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-func TestSecretsAreNotAmongTheVariablesOfACommand(t *testing.T) {
+func TestWithoutSecretsRemovesSecrets(t *testing.T) {
 	t.Parallel()
 	got := withoutSecrets([]string{"PATH=/bin", "LOCK_ACCESS_TOKEN=a=b", "LOCK_SECRET=x", "OLD_LOCK_SECRET=x", "LOCK_ADDR=a:1", "LOCK_TLS_KEY=/key", "LOCK_SECRET_FILE=/x", "CLOCK_SECRET=y"})
 	want := []string{"PATH=/bin", "LOCK_ADDR=a:1", "LOCK_TLS_KEY=/key", "LOCK_SECRET_FILE=/x", "CLOCK_SECRET=y", "LOCK_WITHHELD=LOCK_ACCESS_TOKEN"}
@@ -25,11 +25,11 @@ func TestSecretsAreNotAmongTheVariablesOfACommand(t *testing.T) {
 	}
 }
 
-// TestProcessACommandHasTheAccessTokenOnlyIfAsked: what it prints, logs or starts cannot
-// tell the token, and a caddy lock within it says what it lacks.
-func TestProcessACommandHasTheAccessTokenOnlyIfAsked(t *testing.T) {
+// The command cannot leak a token that it does not have. A nested "caddy lock" explains why the
+// token is missing.
+func TestProcessAccessTokenNeedsPassSecrets(t *testing.T) {
 	s := newShell(t)
-	s.serveWith(fmt.Sprintf(`"access":{"allow":{"query":["nobodys"]},"clients":[{"name":"ops","token_sha256":["%x"],"allow":{"acquire":["*"]}}]}`,
+	s.serveWith(fmt.Sprintf(`"access":{"allow":{"query":["probe"]},"clients":[{"name":"ops","token_sha256":["%x"],"allow":{"acquire":["*"]}}]}`,
 		sha256.Sum256([]byte(testToken))))
 	run := func(args ...string) (stdout, stderr string, code int) {
 		cmd := s.caddy(append([]string{"lock", "run", "k"}, args...)...)
@@ -45,19 +45,19 @@ func TestProcessACommandHasTheAccessTokenOnlyIfAsked(t *testing.T) {
 	caddy := s.caddy().Path
 	for _, inner := range [][]string{{"run", "inner", "--", "true"}, {"acquire", "inner", "--try"}, {"bench", "--workload", "1x1", "--duration", "1ms"}} {
 		args := append([]string{"--", caddy, "lock"}, inner...)
-		if _, errs, code := run(args...); code != exitRefused || !strings.Contains(errs, "write --pass-secrets there") {
-			t.Errorf("%s within a run exits with %d and says %q", inner[0], code, errs)
+		if _, errs, code := run(args...); code != exitRefused || !strings.Contains(errs, "use --pass-secrets there") {
+			t.Errorf("%s within a run exits with %d, stderr %q", inner[0], code, errs)
 		}
 		if _, errs, code := run(append([]string{"--pass-secrets"}, args...)...); code != 0 {
-			t.Errorf("%s within a run with --pass-secrets exits with %d and says %q", inner[0], code, errs)
+			t.Errorf("%s within a run with --pass-secrets exits with %d, stderr %q", inner[0], code, errs)
 		}
 	}
 	if _, errs := s.want(exitRefused, "acquire", "inner"); strings.Contains(errs, "--pass-secrets") {
-		t.Errorf("without a run around it, it says %q", errs)
+		t.Errorf("outside a run: got %q, want no hint about --pass-secrets", errs)
 	}
 }
 
-func TestAnAccessTokenInTheClearIsWarnedOf(t *testing.T) {
+func TestWarnsOfUnencryptedAccessToken(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		addr    string
@@ -74,15 +74,15 @@ func TestAnAccessTokenInTheClearIsWarnedOf(t *testing.T) {
 		{addr: "lock1:7301", args: []string{"--tls=false"}},
 		{addr: "lock1:7301", environ: "LOCK_TLS=off"},
 	} {
-		sys, said := saying(t, "LOCK_ACCESS_TOKEN="+testToken, c.environ)
+		sys, said := captureStderr(t, "LOCK_ACCESS_TOKEN="+testToken, c.environ)
 		conn := &connection{sys: sys, flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
-		conn.security.addFlags(conn.flags)
+		conn.tls.addFlags(conn.flags)
 		if err := conn.flags.Parse(c.args); err != nil {
 			t.Fatal(err)
 		}
 		token, err := conn.accessTokenFor([]string{"127.0.0.1:1", c.addr}, c.config)
-		if warned := strings.Contains(said(), "the access token goes to "+c.addr+" in the clear"); token != testToken || err != nil || warned != c.warned {
-			t.Errorf("%+v: %q (%v), and it says %q", c, token, err, said())
+		if warned := strings.Contains(said(), "the access token is sent to "+c.addr+" unencrypted"); token != testToken || err != nil || warned != c.warned {
+			t.Errorf("%+v: %q (%v), stderr %q", c, token, err, said())
 		}
 	}
 }

@@ -10,9 +10,11 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,13 +23,14 @@ import (
 	_ "github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/leaks"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// asCaddy makes this test binary a caddy.
+// asCaddy is the environment variable that makes this test binary act as caddy.
 const asCaddy = "CADDYLOCK_TEST_AS_CADDY"
 
-// patience is how long a test waits for what must come.
-const patience = 30 * time.Second
+// testTimeout bounds every wait for an expected event.
+const testTimeout = 30 * time.Second
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asCaddy) != "" {
@@ -35,12 +38,24 @@ func TestMain(m *testing.M) {
 		caddycmd.Main()
 		return
 	}
+	restoreSignalsForChildren()
 	clustertest.OverlapWaits()
 	leaks.Main(m)
 }
 
-// shell runs "caddy lock" against a server of its own, in processes: this test
-// binary, or the one that CADDYLOCK_BINARY names.
+// restoreSignalsForChildren makes child processes start with the default action for SIGINT and
+// SIGHUP, even if the tests run in the background or under nohup. An ignored signal stays ignored
+// across exec, but a caught one is reset.
+func restoreSignalsForChildren() {
+	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
+	}
+}
+
+// shell runs "caddy lock" processes against its own server. They use this test binary, or
+// CADDYLOCK_BINARY if it is set.
 type shell struct {
 	t         *testing.T
 	dir, addr string
@@ -54,7 +69,7 @@ type shell struct {
 func newShell(t *testing.T) *shell {
 	t.Helper()
 	t.Parallel()
-	s := &shell{t: t, dir: t.TempDir(), addr: clustertest.FreeAddr(t), probe: clustertest.NewLeakProbe(t)}
+	s := &shell{t: t, dir: t.TempDir(), addr: ports.Free(t), probe: clustertest.NewLeakProbe(t)}
 	t.Cleanup(s.clean)
 	return s
 }
@@ -115,26 +130,23 @@ func (s *shell) serveWith(options string) *exec.Cmd {
 
 // isReady reports whether the server answers a query. It costs much less than a process.
 func (s *shell) isReady() bool {
-	network, addr := "tcp", s.addr
-	if path, is := strings.CutPrefix(addr, "unix/"); is {
-		network, addr = "unix", path
-	}
-	conn, err := net.DialTimeout(network, addr, patience)
+	network, addr := networkOf(s.addr)
+	conn, err := net.DialTimeout(network, addr, testTimeout)
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
-	fmt.Fprintln(conn, "Q nobodys")
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
+	fmt.Fprintln(conn, "Q probe")
 	reply, _ := bufio.NewReader(conn).ReadString('\n')
 	return strings.HasPrefix(reply, "Q 0 ")
 }
 
 func (s *shell) eventually(what string, is func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(patience); !is(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !is(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			s.t.Fatalf("it never came about that %s", what)
+			s.t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -161,23 +173,22 @@ func (s *shell) want(code int, args ...string) (stdout, stderr string) {
 	s.t.Helper()
 	stdout, stderr, got := s.lock(args...)
 	if got != code {
-		s.t.Fatalf("caddy lock %q exits with %d, not %d; it says %q", args, got, code, stderr)
+		s.t.Fatalf("caddy lock %q: got exit code %d, want %d; stderr %q", args, got, code, stderr)
 	}
 	if code != 0 && strings.Count(stderr, "\n") > 1 {
-		s.t.Errorf("caddy lock %q says more than a sentence: %q", args, stderr)
+		s.t.Errorf("caddy lock %q: got stderr %q, want one line", args, stderr)
 	}
 	return stdout, stderr
 }
 
-// isFree reports whether nobody holds a key.
 func (s *shell) isFree(key string) bool {
 	s.t.Helper()
 	out, _ := s.want(0, "query", key)
 	return out == key+" free\n"
 }
 
-// begin starts "caddy lock run" and waits for the command to print a line.
-func (s *shell) begin(key string, flags []string, script string) *exec.Cmd {
+// startRun starts "caddy lock run" and waits until the script prints "begun".
+func (s *shell) startRun(key string, flags []string, script string) *exec.Cmd {
 	s.t.Helper()
 	args := append(append([]string{"lock", "run", key}, flags...), "--", "sh", "-c", script)
 	cmd := s.caddy(args...)
@@ -205,18 +216,18 @@ func (s *shell) printed(key, what string) bool {
 }
 
 // wantEnd waits for a process to end with a code.
-func (s *shell) wantEnd(cmd *exec.Cmd, code int) {
+func (s *shell) wantExit(cmd *exec.Cmd, code int) {
 	s.t.Helper()
-	stop := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
+	stop := time.AfterFunc(testTimeout, func() { _ = cmd.Process.Kill() })
 	defer stop.Stop()
 	_ = cmd.Wait()
 	if got := cmd.ProcessState.ExitCode(); got != code {
-		s.t.Fatalf("it ends with %v, not with exit code %d", cmd.ProcessState, code)
+		s.t.Fatalf("got %v, want exit code %d", cmd.ProcessState, code)
 	}
 }
 
-// runs reports whether a process runs; a dead one that nobody waited for does not.
-func runs(pid int) bool {
+// isRunning reports whether a process exists and is not a zombie.
+func isRunning(pid int) bool {
 	state, err := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(pid)).Output()
 	return err == nil && !strings.HasPrefix(strings.TrimSpace(string(state)), "Z")
 }

@@ -3,19 +3,19 @@ package command
 import "github.com/mattn/go-runewidth"
 
 const (
-	// ellipsis stands for what is cut.
+	// ellipsis marks omitted text.
 	ellipsis = "…"
-	// narrowestBothEnds is from which width on a text that is cut keeps its end.
-	narrowestBothEnds = 5
+	// minWidthForTail is the smallest width at which a shortened text keeps its end.
+	minWidthForTail = 5
 )
 
-// shorten cuts text to a width. It keeps the beginning, head columns wide, and the end.
+// shorten fits text into width columns. It keeps the first head columns and the end.
 func shorten(text string, width, head int) string {
 	whole := runewidth.StringWidth(text)
 	switch {
 	case whole <= width:
 		return text
-	case width < narrowestBothEnds || head >= width-1:
+	case width < minWidthForTail || head >= width-1:
 		return runewidth.Truncate(text, width, ellipsis)
 	}
 	begin := runewidth.Truncate(text, head, "")
@@ -23,9 +23,9 @@ func shorten(text string, width, head int) string {
 	return begin + runewidth.TruncateLeft(text, whole-rest, ellipsis)
 }
 
-// shortenApart cuts texts to a width so that they stay different, if that can be: some keys
-// differ at their ends, and some at their beginnings.
-func shortenApart(texts []string, width int) (best []string) {
+// shortenDistinct shortens texts to width, and places the ellipsis so that as many as possible stay
+// distinct.
+func shortenDistinct(texts []string, width int) (best []string) {
 	mostDifferent := 0
 	for _, head := range []int{width / 3, width / 2, width * 2 / 3, 0, width - 1} {
 		short := make([]string, len(texts))

@@ -14,13 +14,12 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/api"
 )
 
-const showHelp = `Shows who holds KEY, since when, and who waits for it, in the order of their turns.
-If nobody does either, the exit code is 79.
+const showHelp = `Shows the holder of KEY and its waiters in queue order. If the key has neither, the
+exit code is 79.
 
-It asks the Caddy of one node, over Caddy's admin endpoint. A standby answers from its
-copy, which may be some milliseconds old.
+It uses one node's admin endpoint. A standby may lag by a few milliseconds.
 
-` + exitHelpOfAdmin
+` + adminExitHelp
 
 const showExample = `
   caddy lock show deploy/prod
@@ -28,16 +27,16 @@ const showExample = `
 
 func newShow(sys *system) *cobra.Command {
 	s := &show{sys: sys}
-	cmd := sys.subcommand("show KEY [flags]", "Shows who holds a key and who waits for it", showHelp, showExample, s.run)
+	cmd := sys.subcommand("show KEY [flags]", "Shows a key's holder and waiters", showHelp, showExample, s.run)
 	cmd.Flags().BoolVar(&s.json, "json", false, "print a JSON object")
-	s.admin = addAdmin(cmd)
+	s.admin = addAdminFlags(cmd)
 	cmd.ValidArgsFunction = s.admin.completeKey
 	return cmd
 }
 
 type show struct {
 	sys   *system
-	admin *admin
+	admin *adminClient
 	json  bool
 }
 
@@ -46,7 +45,7 @@ func (s *show) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.admin.find(); err != nil {
+	if err := s.admin.resolve(); err != nil {
 		return err
 	}
 	lock, err := s.admin.lock(ctx, key)
@@ -59,7 +58,7 @@ func (s *show) run(ctx context.Context, args []string) error {
 	}
 	text := describe(&lock.Lock, lock.WaitersIncomplete)
 	if lock.Role != "active" {
-		text += "says      " + roleOf(&lock.Source) + "\n"
+		text += "source    " + sourceText(&lock.Source) + "\n"
 	}
 	if len(lock.Queue) > 0 {
 		text += "\n" + screen.table(waiterRows(lock.Queue)...)
@@ -70,17 +69,17 @@ func (s *show) run(ctx context.Context, args []string) error {
 	return screen.print(text)
 }
 
-// describe tells of a lock on a few lines. incomplete says that others may wait, too.
+// describe formats a lock on a few lines. incomplete means that there may be more waiters.
 func describe(l *api.Lock, incomplete bool) string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "key       %s\n", field(l.Whole()))
+	fmt.Fprintf(&text, "key       %s\n", quoteKey(l.Raw()))
 	if l.Hold == nil {
-		text.WriteString("held by   nobody: those who wait are away\n")
+		text.WriteString("held by   none (all waiters are disconnected)\n")
 	} else {
 		since := time.Now().Add(-time.Duration(l.HeldFor)).Format(time.DateTime)
 		fmt.Fprintf(&text, "held by   %s\n", ownerText(&l.Holder))
-		fmt.Fprintf(&text, "since     %s (%s)\n", since, span(time.Duration(l.HeldFor)))
-		fmt.Fprintf(&text, "lease     %s, of which %s is left\n", span(time.Duration(l.Lease)), span(time.Duration(l.LeaseLeft)))
+		fmt.Fprintf(&text, "since     %s (%s)\n", since, formatDuration(time.Duration(l.HeldFor)))
+		fmt.Fprintf(&text, "lease     %s, of which %s is left\n", formatDuration(time.Duration(l.Lease)), formatDuration(time.Duration(l.LeaseLeft)))
 		fmt.Fprintf(&text, "token     %d\n", l.Token)
 	}
 	if incomplete && l.Waiters == 0 {
@@ -91,7 +90,7 @@ func describe(l *api.Lock, incomplete bool) string {
 	return text.String()
 }
 
-// ownerText names a client by all that is known of it.
+// ownerText formats a client's identity, ID and address.
 func ownerText(o *api.Owner) string {
 	var names []string
 	for _, name := range []string{o.Identity, o.Client} {
@@ -105,18 +104,18 @@ func ownerText(o *api.Owner) string {
 	return printable(strings.Join(names, " ") + " at " + o.Address)
 }
 
-// holderName names a client by what people know it by.
+// holderName returns a client's identity, or its address if it is anonymous.
 func holderName(o *api.Owner) string { return cmp.Or(o.Identity, o.Address) }
 
 func waiterRows(queue []api.Waiter) [][]cell {
-	rows := [][]cell{cells("TURN", "WAITER", "WAITS FOR", "GIVES UP IN", "LEASE")}
+	rows := [][]cell{cells("TURN", "WAITER", "WAITED", "TIMES OUT IN", "LEASE")}
 	for i, w := range queue {
-		row := cells(strconv.Itoa(i+1), ownerText(&w.Owner), span(time.Duration(w.Waited)), "never", span(time.Duration(w.Lease)))
+		row := cells(strconv.Itoa(i+1), ownerText(&w.Owner), formatDuration(time.Duration(w.Waited)), "never", formatDuration(time.Duration(w.Lease)))
 		if w.WaitLeft != nil {
-			row[3].text = span(time.Duration(*w.WaitLeft))
+			row[3].text = formatDuration(time.Duration(*w.WaitLeft))
 		}
 		if w.Away {
-			row[0].text += " away"
+			row[0].text += " disconnected"
 			row[0].colour = yellow
 		}
 		rows = append(rows, row)
@@ -124,25 +123,15 @@ func waiterRows(queue []api.Waiter) [][]cell {
 	return rows
 }
 
-func oneKey(args []string) (string, error) {
-	if len(args) != 1 {
-		return "", usage("expected a key, not %s", count(len(args), "argument", "arguments"))
-	}
-	return keyOf(args[0])
-}
-
-// ofKey names a key in a query: there nothing on the way takes "//" or ".." for more
-// than text.
-func ofKey(key string) url.Values { return url.Values{"key": {key}} }
-
+// keyPath takes the key as a query parameter, because "//" and ".." in a path would be cleaned.
 const keyPath = "/lock/keys/"
 
-// lock asks for all about a key.
-func (a *admin) lock(ctx context.Context, key string) (lock *api.Detail, err error) {
+// lock fetches a key's holder and queue.
+func (a *adminClient) lock(ctx context.Context, key string) (lock *api.Detail, err error) {
 	lock = new(api.Detail)
-	err = a.get(ctx, keyPath, ofKey(key), lock)
-	if codeOf(err) == exitNotHeld && strings.Contains(key, ellipsis) {
-		return nil, coded(exitNotHeld, "%w; a terminal shows keys cut, with %s for what is left out: 'caddy lock ls | cat' shows them whole", err, ellipsis)
+	err = a.get(ctx, keyPath, url.Values{"key": {key}}, lock)
+	if exitCode(err) == exitNotHeld && strings.Contains(key, ellipsis) {
+		return nil, exitErrorf(exitNotHeld, "%w; %s marks a key that was shortened for the terminal: 'caddy lock ls | cat' shows full keys", err, ellipsis)
 	}
 	return lock, err
 }

@@ -5,12 +5,12 @@ import (
 	"os"
 )
 
-// untilSignal returns a context that ends with a signal that would end the process,
-// with a *signalError as its cause.
+// untilSignal returns a context that a terminating signal cancels, with a *signalError as its
+// cause.
 func (s *system) untilSignal() (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
-	s.notify(signals, endingSignals()...)
+	s.notify(signals, terminatingSignals()...)
 	go func() {
 		select {
 		case sig := <-signals:

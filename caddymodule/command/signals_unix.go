@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// endingSignals end a process that does not expect them.
-func endingSignals() []os.Signal {
+// terminatingSignals lists the signals that end a process by default.
+func terminatingSignals() []os.Signal {
 	return []os.Signal{
 		unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM,
 	}
 }
 
-// passedSignals are what a running command is sent besides endingSignals.
-func passedSignals() []os.Signal {
+// jobControlSignals lists the signals that are forwarded in addition to terminatingSignals.
+func jobControlSignals() []os.Signal {
 	return []os.Signal{unix.SIGWINCH, unix.SIGCONT, unix.SIGTSTP}
 }

@@ -5,9 +5,8 @@ import (
 	"syscall"
 )
 
-// endingSignals ask a process to end: Ctrl+C, Ctrl+Break, and the closing of the
-// console.
-func endingSignals() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM} }
+// terminatingSignals covers Ctrl+C, Ctrl+Break and closing the console.
+func terminatingSignals() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM} }
 
-// passedSignals is empty: Windows has no others.
-func passedSignals() []os.Signal { return nil }
+// jobControlSignals returns nil, because Windows has none.
+func jobControlSignals() []os.Signal { return nil }

@@ -5,15 +5,14 @@ package command
 import (
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 )
 
-// file writes an executable file in the shell's folder, and returns how to name it there.
-func (s *shell) file(name, text string) string {
+// writeExecutable creates an executable in the shell's directory and returns its relative path.
+func (s *shell) writeExecutable(name, text string) string {
 	s.t.Helper()
 	if err := os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o700); err != nil {
 		s.t.Fatal(err)
@@ -21,38 +20,38 @@ func (s *shell) file(name, text string) string {
 	return "./" + name
 }
 
-// As they do under cron, flock, env and nice.
-func TestProcessScriptsThatNameNoInterpreterRun(t *testing.T) {
+// Such scripts also run under cron, flock, env and nice.
+func TestProcessScriptsWithoutShebangRun(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	for name, text := range map[string]string{
 		"plain": "echo ran $1\n", "blank line first": "\n#!/bin/sh\necho ran $1\n", "byte-order mark first": "\ufeff#!/bin/sh\necho ran $1\n",
 		"data behind the code": "echo ran $1; exit\n\x00\x01",
 	} {
-		script := s.file(name, text)
+		script := s.writeExecutable(name, text)
 		if out, _, code := s.lock("run", "k", "--", script, "well"); out != "ran well\n" || code != 0 {
-			t.Errorf("%s: it prints %q and exits with %d", name, out, code)
+			t.Errorf("%s: got %q and exit code %d, want the script's output and 0", name, out, code)
 		}
 	}
-	s.want(0, "run", "k", "--", s.file("empty", ""))
+	s.want(0, "run", "k", "--", s.writeExecutable("empty", ""))
 }
 
-func TestProcessWhatCannotStartSaysWhy(t *testing.T) {
+func TestProcessStartFailuresAreExplained(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	// The head of a program for MIPS.
-	binary := s.file("binary", "\x7fELF\x02\x01\x01"+strings.Repeat("\x00", 9)+"\x02\x00\x08\x00"+strings.Repeat("\x00", 100))
+	// The ELF header of a MIPS program.
+	binary := s.writeExecutable("binary", "\x7fELF\x02\x01\x01"+strings.Repeat("\x00", 9)+"\x02\x00\x08\x00"+strings.Repeat("\x00", 100))
 	for command, want := range map[string]struct {
 		code int
 		says string
 	}{
-		binary:                                  {exitNoExec, "another system or processor"},
-		s.file("strange", "#!/no/such thing\n"): {exitNotFound, `"/no/such thing"`},
-		s.file("windows", "#!/bin/sh\r\ntrue\r\n"): {exitNotFound, "carriage return"},
+		binary: {exitNoExec, "another system or processor"},
+		s.writeExecutable("strange", "#!/no/such thing\n"):    {exitNotFound, `"/no/such thing"`},
+		s.writeExecutable("windows", "#!/bin/sh\r\ntrue\r\n"): {exitNotFound, "carriage return"},
 		s.dir: {exitNoExec, "directory"},
 	} {
-		if _, says := s.want(want.code, "run", "k", "--", command); !strings.Contains(says, want.says) {
-			t.Errorf("%s: it says %q", command, says)
+		if _, stderr := s.want(want.code, "run", "k", "--", command); !strings.Contains(stderr, want.says) {
+			t.Errorf("%s: got %q, want %q", command, stderr, want.says)
 		}
 	}
 	if !s.isFree("k") {
@@ -60,7 +59,7 @@ func TestProcessWhatCannotStartSaysWhy(t *testing.T) {
 	}
 }
 
-// inShell runs a script of a shell in which $caddy is the command line.
+// inShell returns a command that runs script in the named shell, with $caddy set to the binary.
 func (s *shell) inShell(name, script string) *exec.Cmd {
 	s.t.Helper()
 	path, err := exec.LookPath(name)
@@ -73,14 +72,11 @@ func (s *shell) inShell(name, script string) *exec.Cmd {
 	return cmd
 }
 
-// The example is what people copy. Not every shell runs an EXIT trap after a signal.
-func TestProcessTheExampleOfAcquireReleasesAfterASignal(t *testing.T) {
+// Users copy this example, and not every shell runs an EXIT trap after a signal.
+func TestProcessAcquireExampleReleasesAfterSignal(t *testing.T) {
 	for _, name := range []string{"dash", "bash"} {
 		for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
 			t.Run(name+" "+sig.String(), func(t *testing.T) {
-				if signal.Ignored(sig) {
-					t.Skip("the tests were started to ignore it, and then no shell can trap it")
-				}
 				s := newShell(t)
 				s.serve()
 				example := strings.ReplaceAll(acquireExample, "caddy lock", `"$caddy" lock`)
@@ -94,7 +90,7 @@ func TestProcessTheExampleOfAcquireReleasesAfterASignal(t *testing.T) {
 					t.Fatal("the script works without its lock")
 				}
 				_ = script.Process.Signal(sig)
-				s.wantEnd(script, 1)
+				s.wantExit(script, 1)
 				if !s.isFree("deploy/prod") {
 					t.Error("the lock is still held")
 				}
@@ -103,7 +99,7 @@ func TestProcessTheExampleOfAcquireReleasesAfterASignal(t *testing.T) {
 	}
 }
 
-// Both have the example of acquire.
+// Copies of the acquire example in the docs need both traps as well.
 func TestDocsReleaseAfterASignalToo(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"../../docs/command-line.md", "../../README.md"} {

@@ -7,15 +7,15 @@ import (
 	"syscall"
 )
 
-// system is what a subcommand uses of the process that it runs in.
+// system holds the process resources that subcommands use. Tests substitute their own.
 type system struct {
 	stdin, stdout, stderr *os.File
-	// args and environ are as os.Args and os.Environ have them.
+	// args and environ have the format of os.Args and os.Environ.
 	args, environ []string
-	// notify and stopNotify are those of os/signal.
+	// notify and stopNotify stand for signal.Notify and signal.Stop.
 	notify     func(c chan<- os.Signal, signals ...os.Signal)
 	stopNotify func(c chan<- os.Signal)
-	// exit makes the error that ends the process with a code.
+	// exit returns an error that ends the process with code.
 	exit func(code int) error
 }
 
@@ -28,8 +28,8 @@ func processSystem() *system {
 	}
 }
 
-// notifyUnlessIgnored is signal.Notify that leaves alone what whoever started the
-// process made it ignore: nohup, or a shell that runs it in the background.
+// notifyUnlessIgnored is like signal.Notify but skips ignored signals, such as SIGHUP under nohup
+// or SIGINT in a background job.
 func notifyUnlessIgnored(c chan<- os.Signal, signals ...os.Signal) {
 	for _, sig := range signals {
 		if !signal.Ignored(sig) {
@@ -38,16 +38,15 @@ func notifyUnlessIgnored(c chan<- os.Signal, signals ...os.Signal) {
 	}
 }
 
-// surviveClosedPipes makes a write to a standard output or error that nobody reads
-// fail, instead of ending the process before it has released its locks. Unlike
-// ignoring the signal, this is not handed on to commands.
+// surviveClosedPipes catches SIGPIPE, so that a closed stdout or stderr cannot kill the process
+// before it releases its locks. Ignoring the signal would also affect child processes.
 func (s *system) surviveClosedPipes() (undo func()) {
 	c := make(chan os.Signal, 1)
 	s.notify(c, syscall.SIGPIPE)
 	return func() { s.stopNotify(c) }
 }
 
-// getenv returns a variable; "" if it is not set.
+// getenv is like os.Getenv.
 func (s *system) getenv(name string) string {
 	for i := len(s.environ) - 1; i >= 0; i-- {
 		if value, is := strings.CutPrefix(s.environ[i], name+"="); is {

@@ -8,11 +8,11 @@ import (
 
 const (
 	columnGap = 2
-	// narrowColumn is how far a column is cut before others are.
-	narrowColumn = 8
+	// minColumnWidth is the width below which shrink does not narrow a column.
+	minColumnWidth = 8
 )
 
-// cell is what stands in a table. Its text must be printable.
+// cell is a table cell. Its text must be printable.
 type cell struct {
 	text   string
 	colour colour
@@ -26,8 +26,8 @@ func cells(texts ...string) []cell {
 	return row
 }
 
-// table shows rows in columns, the first of them as the head. On a terminal it is as
-// wide as that at most: the widest columns are cut.
+// table formats rows in columns. The first row is the header. On a terminal, the widest columns are
+// shortened to fit.
 func (s *screen) table(rows ...[]cell) string {
 	widths := columnWidths(rows)
 	if s.width > 0 && total(widths) > s.width {
@@ -70,7 +70,7 @@ func columnWidths(rows [][]cell) []int {
 	return widths
 }
 
-// withoutEmptyColumns returns the rows without columns that have nothing but a head.
+// withoutEmptyColumns drops the columns that have only a header.
 func withoutEmptyColumns(rows [][]cell) [][]cell {
 	isFilled := make([]bool, len(rows[0]))
 	for _, row := range rows[1:] {
@@ -97,8 +97,8 @@ func total(widths []int) int {
 	return sum
 }
 
-// shrink makes the widest columns narrower, until all fit or all are narrow. The first
-// column, which says what a row is about, keeps twice as much as the others.
+// shrink narrows the widest columns until the table fits or all are at the minimum. The first
+// column identifies the row, so it keeps twice the width of the others.
 func shrink(widths []int, width int) {
 	for excess := total(widths) - width; excess > 0; excess-- {
 		widest, most := -1, 0
@@ -106,7 +106,7 @@ func shrink(widths []int, width int) {
 			if column == 0 {
 				w /= 2
 			}
-			if widths[column] > narrowColumn && w > most {
+			if widths[column] > minColumnWidth && w > most {
 				widest, most = column, w
 			}
 		}
@@ -117,14 +117,14 @@ func shrink(widths []int, width int) {
 	}
 }
 
-// shortenColumns cuts what is below the heads.
+// shortenColumns fits the cells below the header to widths.
 func shortenColumns(rows [][]cell, widths []int) {
 	for column, width := range widths {
 		texts := make([]string, len(rows)-1)
 		for i, row := range rows[1:] {
 			texts[i] = row[column].text
 		}
-		for i, text := range shortenApart(texts, width) {
+		for i, text := range shortenDistinct(texts, width) {
 			rows[i+1][column].text = text
 		}
 	}

@@ -13,8 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newTerminal returns both ends of a pseudo terminal: what a person types goes
-// into ours.
+// newTerminal returns both ends of a pseudo-terminal. Writing to ours simulates typing.
 func newTerminal(t *testing.T) (ours, theirs *os.File) {
 	t.Helper()
 	ours, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -60,9 +59,8 @@ func (s *shell) startOnTerminal(cmd *exec.Cmd) (keyboard *os.File) {
 	return keyboard
 }
 
-// untilContinued ends with code 6 when it is continued. It starts nothing after it
-// has begun: a shell whose new child is stopped before it has become another
-// program waits for that and cannot stop itself.
+// untilContinued is a script that exits with code 6 on SIGCONT. It must not fork after printing
+// "begun". If a child is stopped before its exec, the shell waits for it and cannot stop.
 const untilContinued = `trap 'echo continued >>out; kill $!; exit 6' CONT; sleep 1000 & echo begun >>out; wait`
 
 func TestProcessCtrlCReachesTheCommandOnce(t *testing.T) {
@@ -74,7 +72,7 @@ func TestProcessCtrlCReachesTheCommandOnce(t *testing.T) {
 	}
 	s.eventually("the command was interrupted", func() bool { return strings.Contains(s.read("out"), "int") })
 	_ = cmd.Process.Signal(syscall.SIGTERM)
-	s.wantEnd(cmd, 5)
+	s.wantExit(cmd, 5)
 	if n := strings.Count(s.read("out"), "int"); n != 1 {
 		t.Errorf("the command was interrupted %d times", n)
 	}
@@ -83,59 +81,59 @@ func TestProcessCtrlCReachesTheCommandOnce(t *testing.T) {
 	}
 }
 
-func TestProcessTheCommandReadsFromTheTerminal(t *testing.T) {
+func TestProcessCommandReadsFromTerminal(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	cmd, keyboard := s.onTerminal(`echo begun >>out; read line; echo "read $line" >>out`)
 	if _, err := keyboard.WriteString("yes\n"); err != nil {
 		t.Fatal(err)
 	}
-	s.wantEnd(cmd, 0)
+	s.wantExit(cmd, 0)
 	if !strings.Contains(s.read("out"), "read yes") {
 		t.Errorf("the command wrote %q", s.read("out"))
 	}
 }
 
-// Nobody could continue a wrapper that leads its session, so it does not stop, and
-// continues the command.
-func TestProcessCtrlZWithoutAShellDoesNotHangTheCommand(t *testing.T) {
+// A wrapper that leads its session has no shell to continue it, so it must resume the command
+// instead of stopping.
+func TestProcessCtrlZWithoutShellDoesNotHang(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	cmd, keyboard := s.onTerminal(untilContinued)
 	if _, err := keyboard.WriteString("\x1a"); err != nil {
 		t.Fatal(err)
 	}
-	s.wantEnd(cmd, 6)
+	s.wantExit(cmd, 6)
 	if !s.isFree("k") {
 		t.Error("the lock is still held")
 	}
 }
 
-// typist is a person at an interactive shell, who runs commands under the lock k.
-type typist struct {
+// interactiveShell is a shell on a terminal. run is the command prefix that takes the lock "k".
+type interactiveShell struct {
 	*shell
 	keyboard *os.File
 	run      string
 }
 
-func newTypist(t *testing.T) *typist {
+func newInteractiveShell(t *testing.T) *interactiveShell {
 	t.Helper()
 	s := newShell(t)
 	s.serve()
 	run := s.caddy("lock", "run", "k", "--lease", "10m", "--")
 	interactive := exec.Command("sh", "-i")
 	interactive.Dir, interactive.Env = run.Dir, append(run.Env, "PS1=")
-	return &typist{s, s.startOnTerminal(interactive), strings.Join(run.Args, " ")}
+	return &interactiveShell{s, s.startOnTerminal(interactive), strings.Join(run.Args, " ")}
 }
 
-func (p *typist) types(text string) {
+func (p *interactiveShell) enter(text string) {
 	p.t.Helper()
 	if _, err := p.keyboard.WriteString(text); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-func (p *typist) script(text string) (path string) {
+func (p *interactiveShell) script(text string) (path string) {
 	p.t.Helper()
 	path = filepath.Join(p.dir, "script")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -144,31 +142,31 @@ func (p *typist) script(text string) (path string) {
 	return path
 }
 
-// out waits until something was written to the file out.
-func (p *typist) out(what string) {
+// awaitOutput waits until the file "out" contains the text.
+func (p *interactiveShell) awaitOutput(what string) {
 	p.t.Helper()
 	p.eventually(fmt.Sprintf("%q is written", what), func() bool { return strings.Contains(p.read("out"), what) })
 }
 
-func TestProcessCtrlZAndFgOfAShellStopAndContinueTheCommand(t *testing.T) {
+func TestProcessCtrlZAndFgStopAndContinueCommand(t *testing.T) {
 	for name, line := range map[string]string{
 		"alone": "%s", "before a pipe": "%s | cat", "behind a pipe": "sleep 0 | %s", "in a script": "sh -c '%s; exit $?'",
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newTypist(t)
-			p.types(fmt.Sprintf(line, p.run+" sh "+p.script(untilContinued)) + "\n")
-			p.out("begun")
-			p.types("\x1a")
-			p.types("echo prompt >>out\n")
-			p.out("prompt") // the shell has the terminal
+			p := newInteractiveShell(t)
+			p.enter(fmt.Sprintf(line, p.run+" sh "+p.script(untilContinued)) + "\n")
+			p.awaitOutput("begun")
+			p.enter("\x1a")
+			p.enter("echo prompt >>out\n")
+			p.awaitOutput("prompt") // the shell has the terminal
 			if strings.Contains(p.read("out"), "continued") {
-				t.Error("the command was continued before anybody asked for it")
+				t.Error("the command continued before fg")
 			}
-			p.types("fg\n")
-			p.out("continued")
-			p.types("echo code $? >>out; exit\n")
-			if p.out("code"); name != "before a pipe" {
-				p.out("code 6")
+			p.enter("fg\n")
+			p.awaitOutput("continued")
+			p.enter("echo code $? >>out; exit\n")
+			if p.awaitOutput("code"); name != "before a pipe" {
+				p.awaitOutput("code 6")
 			}
 			if !p.isFree("k") {
 				t.Error("the lock is still held")
@@ -177,64 +175,63 @@ func TestProcessCtrlZAndFgOfAShellStopAndContinueTheCommand(t *testing.T) {
 	}
 }
 
-// Whoever reads from a terminal that another group has is stopped with its own group, and so
-// would be the wrapper, which renews the lock.
-func TestProcessAPagerBehindTheCommandHasTheTerminal(t *testing.T) {
-	p := newTypist(t)
+// A pager that reads the terminal from the background stops its whole group. That includes the
+// wrapper, which must keep renewing the lock.
+func TestProcessPagerKeepsTerminal(t *testing.T) {
+	p := newInteractiveShell(t)
 	command := p.script(`echo begun; until grep -q key out; do sleep 0.05; done; echo ended >>out`)
-	p.types(p.run + " sh " + command + " | { read begun; echo asks >>out; read key </dev/tty; echo key $key >>out; cat; }\n")
-	p.out("asks")
-	p.types("q\n")
-	p.out("key q")
-	p.out("ended")
+	p.enter(p.run + " sh " + command + " | { read begun; echo asks >>out; read key </dev/tty; echo key $key >>out; cat; }\n")
+	p.awaitOutput("asks")
+	p.enter("q\n")
+	p.awaitOutput("key q")
+	p.awaitOutput("ended")
 }
 
-// As ssh and sudo do for a password.
-func TestProcessTheCommandHasTheTerminalThoughItsInputIsAFile(t *testing.T) {
-	p := newTypist(t)
-	p.types(p.run + " sh " + p.script(`echo begun >>out; read word </dev/tty; echo got $word >>out`) + " </dev/null | cat\n")
-	p.out("begun")
-	p.types("secret\n")
-	p.out("got secret")
+// ssh and sudo read passwords from /dev/tty.
+func TestProcessCommandGetsTerminalDespiteRedirectedInput(t *testing.T) {
+	p := newInteractiveShell(t)
+	p.enter(p.run + " sh " + p.script(`echo begun >>out; read word </dev/tty; echo got $word >>out`) + " </dev/null | cat\n")
+	p.awaitOutput("begun")
+	p.enter("secret\n")
+	p.awaitOutput("got secret")
 }
 
-// The process that was to become the command has the terminal already.
-func TestProcessACommandThatDoesNotStartGivesTheTerminalBack(t *testing.T) {
-	p := newTypist(t)
-	program := p.file("program", "\x7fELF\x00") // of no system
-	p.types("sh -c '" + p.run + " " + program + "; echo code $? >>out; read word </dev/tty; echo got $word >>out'\n")
-	p.out("code 126")
-	p.types("secret\n")
-	p.out("got secret")
+// The child takes the terminal before its exec fails.
+func TestProcessFailedStartReturnsTerminal(t *testing.T) {
+	p := newInteractiveShell(t)
+	program := p.writeExecutable("program", "\x7fELF\x00") // invalid on every system
+	p.enter("sh -c '" + p.run + " " + program + "; echo code $? >>out; read word </dev/tty; echo got $word >>out'\n")
+	p.awaitOutput("code 126")
+	p.enter("secret\n")
+	p.awaitOutput("got secret")
 }
 
-func TestProcessACommandInTheBackgroundHasTheTerminalAfterFg(t *testing.T) {
-	p := newTypist(t)
-	p.types(p.run + " sh " + p.script(`echo begun >>out; read word; echo got $word >>out`) + " &\n")
-	p.out("begun")
-	p.types("echo prompt >>out\n")
-	p.out("prompt")
-	p.types("fg\n")
-	p.types("secret\n")
-	p.out("got secret")
+func TestProcessBackgroundCommandGetsTerminalAfterFg(t *testing.T) {
+	p := newInteractiveShell(t)
+	p.enter(p.run + " sh " + p.script(`echo begun >>out; read word; echo got $word >>out`) + " &\n")
+	p.awaitOutput("begun")
+	p.enter("echo prompt >>out\n")
+	p.awaitOutput("prompt")
+	p.enter("fg\n")
+	p.enter("secret\n")
+	p.awaitOutput("got secret")
 }
 
-// sized gives a terminal a width.
-func sized(t *testing.T, terminal *os.File, width uint16) {
+func setWidth(t *testing.T, terminal *os.File, width uint16) {
 	t.Helper()
 	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: width}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// screenOf runs a subcommand at a terminal of 60 columns and returns what it shows there,
-// and its exit code. What a person types is typed once there is a question.
+// screenOf runs a subcommand on a terminal with 60 columns and returns its output and exit code. It
+// enters types at the confirmation prompt.
 func (o *operator) screenOf(env []string, types string, args ...string) (shown string, code int) {
 	o.t.Helper()
 	cmd := o.caddy(append(append([]string{"lock"}, args...), "--address", o.admin)...)
 	cmd.Env = append(append(cmd.Env, "TERM=xterm", "NO_COLOR="), env...)
 	ours, theirs := newTerminal(o.t)
-	sized(o.t, theirs, 60)
+	setWidth(o.t, theirs, 60)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs, theirs, theirs
 	if err := cmd.Start(); err != nil {
 		o.t.Fatal(err)
@@ -243,7 +240,7 @@ func (o *operator) screenOf(env []string, types string, args ...string) (shown s
 	var text strings.Builder
 	buffer := make([]byte, 4096)
 	for {
-		n, err := ours.Read(buffer) // fails once nobody has the other end
+		n, err := ours.Read(buffer) // Fails once the other end is closed.
 		text.Write(buffer[:n])
 		if err != nil {
 			break
@@ -259,7 +256,7 @@ func (o *operator) screenOf(env []string, types string, args ...string) (shown s
 	return strings.ReplaceAll(text.String(), "\r\n", "\n"), cmd.ProcessState.ExitCode()
 }
 
-func TestProcessATerminalHasColoursAndNoLongLines(t *testing.T) {
+func TestProcessTerminalOutputIsColouredAndFits(t *testing.T) {
 	o := newOperator(t)
 	o.acquire("orders/" + strings.Repeat("long", 50))
 	shown, _ := o.screenOf(nil, "", "ls")
@@ -277,32 +274,32 @@ func TestProcessATerminalHasColoursAndNoLongLines(t *testing.T) {
 	}
 }
 
-func TestProcessAtATerminalALockIsTakenAwayOnlyAfterAYes(t *testing.T) {
+func TestProcessForceReleaseAsksForConfirmation(t *testing.T) {
 	o := newOperator(t)
 	token := o.acquire("k")
 	shown, code := o.screenOf(nil, "\n", "force-release", "k")
 	if code != exitRefused || !strings.Contains(shown, token) || !strings.Contains(shown, "nothing was changed") {
-		t.Errorf("no answer ends with %d: %s", code, shown)
+		t.Errorf("empty answer: got exit code %d, want a refusal: %s", code, shown)
 	}
 	if o.isFree("k") {
-		t.Fatal("the lock was taken away without a yes")
+		t.Fatal("the lock was released without confirmation")
 	}
 	if shown, code = o.screenOf(nil, "y\n", "force-release", "k"); code != 0 || !o.isFree("k") {
-		t.Errorf("a yes ends with %d: %s", code, shown)
+		t.Errorf("answer y: got exit code %d, want 0 and a free key: %s", code, shown)
 	}
 }
 
-func TestProcessAtATerminalAllLocksOfAClientAreShownBeforeTheyAreTaken(t *testing.T) {
+func TestProcessForceReleaseHolderPreviewsLocks(t *testing.T) {
 	o := newOperator(t)
 	o.acquire("k/1")
 	o.acquire("k/2")
 	args := []string{"force-release", "--holder", "127.0.0.1"}
 	shown, code := o.screenOf(nil, "n\n", args...)
-	if code != exitRefused || o.isFree("k/1") || !strings.Contains(shown, "k/2") || !strings.Contains(shown, "Take 2 locks away from 127.0.0.1?") {
-		t.Errorf("a no ends with %d: %s", code, shown)
+	if code != exitRefused || o.isFree("k/1") || !strings.Contains(shown, "k/2") || !strings.Contains(shown, "Force-release 2 locks held by 127.0.0.1?") {
+		t.Errorf("answer n: got exit code %d, want a preview and a refusal: %s", code, shown)
 	}
 	if shown, code = o.screenOf(nil, "y\n", args...); code != 0 || !o.isFree("k/1") || !o.isFree("k/2") {
-		t.Errorf("a yes ends with %d: %s", code, shown)
+		t.Errorf("answer y: got exit code %d, want 0 and free keys: %s", code, shown)
 	}
 }
 
@@ -316,29 +313,29 @@ func TestProcessWatchingRepaintsUntilInterrupted(t *testing.T) {
 	for strings.Count(text.String(), home) < 3 {
 		n, err := screen.Read(buffer)
 		if err != nil {
-			t.Fatalf("it ends with %v after %q", err, text.String())
+			t.Fatalf("reading the terminal: %v after %q", err, text.String())
 		}
 		text.Write(buffer[:n])
 	}
 	if _, err := screen.WriteString("\x03"); err != nil {
 		t.Fatal(err)
 	}
-	o.wantEnd(cmd, 0)
+	o.wantExit(cmd, 0)
 }
 
-// A script for which Ctrl+C ends the command only would deploy what was not built.
-func TestProcessCtrlCEndsAScriptAroundTheWrapper(t *testing.T) {
+// If Ctrl+C ended only the command, a script could go on to deploy after an interrupted build.
+func TestProcessCtrlCEndsCallingScript(t *testing.T) {
 	for name, line := range map[string]string{"alone": "%s", "before a pipe": "%s | cat"} {
 		t.Run(name, func(t *testing.T) {
-			p := newTypist(t)
+			p := newInteractiveShell(t)
 			run := fmt.Sprintf(line, p.run+" sh "+p.script("echo begun >>out; exec sleep 1000"))
-			p.types("sh -c '" + run + "; echo next >>out'\n")
-			p.out("begun")
-			p.types("\x03")
-			p.types("echo prompt >>out\n")
-			p.out("prompt")
+			p.enter("sh -c '" + run + "; echo next >>out'\n")
+			p.awaitOutput("begun")
+			p.enter("\x03")
+			p.enter("echo prompt >>out\n")
+			p.awaitOutput("prompt")
 			if strings.Contains(p.read("out"), "next") {
-				t.Error("the script goes on")
+				t.Error("the script continued after Ctrl+C")
 			}
 			if !p.isFree("k") {
 				t.Error("the lock is still held")
@@ -347,20 +344,21 @@ func TestProcessCtrlCEndsAScriptAroundTheWrapper(t *testing.T) {
 	}
 }
 
-// The inner wrapper cannot have the terminal from its own group, which never has it.
-func TestProcessACommandOfAWrapperWithinAnotherHasTheTerminal(t *testing.T) {
-	p := newTypist(t)
+// The inner wrapper's group is never in the foreground, so it must take the terminal from the outer
+// wrapper's group.
+func TestProcessNestedRunGetsTerminal(t *testing.T) {
+	p := newInteractiveShell(t)
 	within := strings.Replace(p.run, " run k ", " run within ", 1)
-	p.types(p.run + " " + within + " sh " + p.script(`echo begun >>out; read word </dev/tty; echo got $word >>out`) + " | cat\n")
-	p.out("begun")
-	p.types("secret\n")
-	p.out("got secret")
+	p.enter(p.run + " " + within + " sh " + p.script(`echo begun >>out; read word </dev/tty; echo got $word >>out`) + " | cat\n")
+	p.awaitOutput("begun")
+	p.enter("secret\n")
+	p.awaitOutput("got secret")
 }
 
-// Only Ctrl+C is for all of them.
-func TestProcessAnInterruptOfTheWrapperAloneLeavesWhoStartedItAlone(t *testing.T) {
-	p := newTypist(t)
+// Only Ctrl+C is propagated to the wrapper's group.
+func TestProcessSIGINTToWrapperSparesCaller(t *testing.T) {
+	p := newInteractiveShell(t)
 	wrapper := strings.ReplaceAll(p.run, "--lease 10m", "--lease 11m")
-	p.types(`sh -c '` + wrapper + ` sh ` + p.script(`echo begun >>out; kill -INT $PPID; exec sleep 1000`) + `; echo next >>out'` + "\n")
-	p.out("next")
+	p.enter(`sh -c '` + wrapper + ` sh ` + p.script(`echo begun >>out; kill -INT $PPID; exec sleep 1000`) + `; echo next >>out'` + "\n")
+	p.awaitOutput("next")
 }

@@ -8,12 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terminal is that of the wrapper's session, if there is one. The wrapper lends it to the
-// command: only then does Ctrl+C reach the command, and nobody else, and may it read.
+// terminal is the wrapper's controlling terminal, if any. The wrapper lends it to the command, so
+// that the command can read from it and is the only one to receive Ctrl+C.
 type terminal struct{ *os.File }
 
-// openTerminal returns the terminal, which stays open, or what takes its place where the
-// system has no name for it.
+// openTerminal opens /dev/tty for the life of the process, and falls back to stdin.
 func openTerminal(stdin *os.File) terminal {
 	if file, err := os.OpenFile("/dev/tty", os.O_RDWR, 0); err == nil {
 		return terminal{file}
@@ -21,21 +20,20 @@ func openTerminal(stdin *os.File) terminal {
 	return terminal{stdin}
 }
 
-// has reports whether a process group is the one in the foreground. In the background the
-// terminal is not ours to give.
-func (t terminal) has(group int) bool {
+// isForeground reports whether group is the terminal's foreground process group.
+func (t terminal) isForeground(group int) bool {
 	foreground, err := unix.IoctlGetInt(int(t.Fd()), unix.TIOCGPGRP)
 	return err == nil && foreground == group
 }
 
-// give makes a group the one in the foreground. Who does that from the background has to ignore
-// SIGTTOU. It fails when the terminal is gone, and then there is nothing to give.
-func (t terminal) give(group int) {
+// setForeground moves group to the foreground. A caller in the background must ignore SIGTTOU. The
+// call fails only if the terminal is gone, so the error is dropped.
+func (t terminal) setForeground(group int) {
 	_ = unix.IoctlSetPointerInt(int(t.Fd()), unix.TIOCSPGRP, group)
 }
 
-// isJobOfShell reports whether a shell waits for the wrapper's group, and can continue it. A
-// group that leads its session, as that of a container's first process, has none.
+// isJobOfShell reports whether a shell can continue the wrapper's group after a stop. A session
+// leader, such as a container's first process, has no such shell.
 func isJobOfShell() bool {
 	session, err := unix.Getsid(0)
 	return err == nil && session != unix.Getpgrp()

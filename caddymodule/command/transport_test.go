@@ -18,7 +18,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
-// forward hands connections on to the shell's server.
+// forward proxies the listener's connections to the shell's server.
 func (s *shell) forward(listener net.Listener) {
 	s.t.Cleanup(func() { _ = listener.Close() })
 	go func() {
@@ -49,7 +49,7 @@ func (s *shell) join(conn net.Conn) {
 func TestProcessSpeaksTLS(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	web := httptest.NewTLSServer(nil) // for its certificate: of 127.0.0.1 and example.com
+	web := httptest.NewTLSServer(nil) // Provides a certificate for 127.0.0.1 and example.com.
 	defer web.Close()
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: web.TLS.Certificates})
 	if err != nil {
@@ -67,25 +67,25 @@ func TestProcessSpeaksTLS(t *testing.T) {
 	}
 	s.want(0, "query", "--addr", addr, "--ca", ca, "--server-name", "example.com", "k")
 	s.want(0, "bench", "--addr", addr, "--ca", ca, "--workload", "1x1", "--duration", "10ms")
-	if _, says := s.want(69, "query", "--addr", addr, "--ca", ca, "--server-name", "other.org", "--unavailable-after", "0", "k"); !strings.Contains(says, "other.org") {
-		t.Errorf("with another name it says %q", says)
+	if _, stderr := s.want(69, "query", "--addr", addr, "--ca", ca, "--server-name", "other.org", "--unavailable-after", "0", "k"); !strings.Contains(stderr, "other.org") {
+		t.Errorf("wrong server name: got %q, want an error that names it", stderr)
 	}
-	if _, says := s.want(69, "query", "--addr", addr, "--tls", "--unavailable-after", "0", "k"); !strings.Contains(says, "certificate") {
-		t.Errorf("without the CA it says %q", says)
+	if _, stderr := s.want(69, "query", "--addr", addr, "--tls", "--unavailable-after", "0", "k"); !strings.Contains(stderr, "certificate") {
+		t.Errorf("without the CA: got %q, want a certificate error", stderr)
 	}
 	for _, command := range []string{"ping", "query k --unavailable-after 0"} {
-		for flags, missing := range map[string]string{"--tls": "write --ca ", "--server-name other.org --ca " + ca: "write --server-name "} {
-			if _, says := s.want(69, append(strings.Fields(command+" "+flags), "--addr", addr)...); !strings.Contains(says, missing) {
-				t.Errorf("%s %s says %q, want %s", command, flags, says, missing)
+		for flags, missing := range map[string]string{"--tls": "set --ca ", "--server-name other.org --ca " + ca: "set --server-name "} {
+			if _, stderr := s.want(69, append(strings.Fields(command+" "+flags), "--addr", addr)...); !strings.Contains(stderr, missing) {
+				t.Errorf("%s %s says %q, want %s", command, flags, stderr, missing)
 			}
 		}
 	}
 	for _, command := range []string{"ping", "query k --unavailable-after 0", "bench --workload 1x1 --duration 10ms"} {
-		if _, says := s.want(69, append(strings.Fields(command), "--addr", addr)...); !strings.Contains(says, "may expect TLS") {
-			t.Errorf("%s without --tls says %q", command, says)
+		if _, stderr := s.want(69, append(strings.Fields(command), "--addr", addr)...); !strings.Contains(stderr, "may expect TLS") {
+			t.Errorf("%s without --tls says %q", command, stderr)
 		}
-		if _, says := s.want(69, append(strings.Fields(command), "--tls")...); !strings.Contains(says, "does not speak TLS") {
-			t.Errorf("%s with --tls to a port in the clear says %q", command, says)
+		if _, stderr := s.want(69, append(strings.Fields(command), "--tls")...); !strings.Contains(stderr, "does not speak TLS") {
+			t.Errorf("%s with --tls to a port in the clear says %q", command, stderr)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func TestProcessSpeaksTLS(t *testing.T) {
 func TestProcessSpeaksOverAUnixSocket(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	dir, err := os.MkdirTemp("", "lock") // short, as the path of a socket has to be
+	dir, err := os.MkdirTemp("", "lock") // Socket paths must be short.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,20 +108,20 @@ func TestProcessSpeaksOverAUnixSocket(t *testing.T) {
 	s.want(0, "bench", "--addr", "unix/"+path, "--workload", "1x1", "--duration", "10ms")
 }
 
-func TestProcessAReleaseThatNobodyTakesIsAWarning(t *testing.T) {
+func TestProcessFailedReleaseIsWarning(t *testing.T) {
 	s := newShell(t)
 	server := s.serve()
-	cmd := s.begin("k", []string{"--lease", "10m"}, `trap 'exit 4' USR1; echo begun; while :; do sleep 0.05; done`)
+	cmd := s.startRun("k", []string{"--lease", "10m"}, `trap 'exit 4' USR1; echo begun; while :; do sleep 0.05; done`)
 	_ = server.Process.Kill()
 	_ = server.Wait()
 	_ = cmd.Process.Signal(syscall.SIGUSR1)
-	s.wantEnd(cmd, 4)
-	if !s.printed("k", "warning: the lock is left to its lease") {
+	s.wantExit(cmd, 4)
+	if !s.printed("k", "warning: could not release the lock") {
 		t.Error("the wrapper does not warn")
 	}
 }
 
-func TestErrorsOfTheBenchHaveTheirExitCodes(t *testing.T) {
+func TestBenchErrorsMapToExitCodes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		err  error
@@ -135,8 +135,8 @@ func TestErrorsOfTheBenchHaveTheirExitCodes(t *testing.T) {
 		{tls.AlertError(42), exitUnavailable},
 		{errors.New("a reply to nothing"), exitOther},
 	} {
-		if got := codeOf(benchError(load.Workload{Connections: 1, InFlight: 1}, c.err)); got != c.code {
-			t.Errorf("%v exits with %d, not %d", c.err, got, c.code)
+		if got := exitCode(benchError(load.Workload{Connections: 1, InFlight: 1}, c.err)); got != c.code {
+			t.Errorf("%v: got exit code %d, want %d", c.err, got, c.code)
 		}
 	}
 }

@@ -1,25 +1,23 @@
-// Package statuspage is a web page that shows the lock server of this process: who is
-// active, whether something is wrong, which keys are wanted most, who holds them and who
-// waits. The Caddyfile directive is lock_status.
+// Package statuspage serves a web page for the lock server in this process. It shows the cluster's
+// health, the most contended keys, and their holders and waiters. The Caddyfile directive is
+// lock_status.
 //
-// Everything the page needs comes from this binary, in the folder page: plain HTML, CSS
-// and JavaScript modules that the browser loads as they are. What it shows comes from
-// package api, which answers beside the page:
+// The page is embedded from the directory page. It is plain HTML, CSS and JavaScript modules, with
+// no build step. Its data comes from package api, which is mounted beside it:
 //
 //	GET    ./                    the page
-//	GET    ./status, ./keys, …   what package api answers
+//	GET    ./status, ./keys, …   the API
 //	DELETE ./keys/{key}?token=   only with force_release
 //
-// # Who may do what
+// # Security
 //
-// The page shows keys, clients and tokens, and without access rules a token releases its lock:
-// protect the route, such as with basic_auth. If the access rules have operators, a login or a
-// client certificate says which of them asks. That one sees and takes away what its rules allow,
-// and all others are refused. The page itself guards against other web sites and
-// against what clients write into keys and ids:
+// The page shows keys, clients and tokens, and without access rules a token is enough to release
+// a lock. Protect the route, for example with basic_auth. If the access rules define operators,
+// the login or client certificate must identify one, and that operator's rules apply.
 //
-//   - A lock is taken away by the method DELETE only, and a browser that says that
-//     another site asks for it is refused: it would send the operator's password along.
-//   - The page runs no script and no style but its own files, and makes text of all that
-//     clients chose.
+// The page defends itself against other web sites and against hostile keys and client IDs:
+//
+//   - Force-release requires DELETE, and cross-origin requests are rejected, because the browser
+//     would attach the operator's credentials.
+//   - The page loads only its own scripts and styles, and renders client data only as text.
 package statuspage

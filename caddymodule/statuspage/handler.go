@@ -21,19 +21,18 @@ import (
 func init() {
 	caddy.RegisterModule(&Handler{})
 	httpcaddyfile.RegisterHandlerDirective("lock_status", parseDirective)
-	// After all that guards a site: basic_auth, abort, error, respond.
+	// Run after the directives that guard a site: basic_auth, abort, error, respond.
 	httpcaddyfile.RegisterDirectiveOrder("lock_status", httpcaddyfile.After, "respond")
 }
 
-// Handler serves a page that shows the locks of this process and its cluster, and what
-// the page asks for. It is the last handler of its route, and answers at / of what it is
-// given: to mount it elsewhere, strip the path before it, as handle_path does.
+// Handler serves the status page and its API. It is the last handler of its route and expects the
+// page at /. To mount it elsewhere, strip the prefix with handle_path.
 //
-// Whoever reaches it sees all keys with their holders and tokens, unless the access rules name
-// operators. Protect it.
+// Unless the access rules define operators, every visitor sees all keys, holders and tokens, so
+// protect the route.
 type Handler struct {
-	// Let those who see the page take locks away from their holders: operators those that the
-	// access rules allow them. Default: false.
+	// Allow visitors to force-release locks. Operators are limited to the keys that the access
+	// rules allow them. Default: false.
 	ForceRelease bool `json:"force_release,omitempty"`
 
 	api *api.Handler
@@ -47,8 +46,8 @@ func (*Handler) CaddyModule() caddy.ModuleInfo {
 	}
 }
 
-// Provision prepares the answers. The lock server is found at every request: it can come with
-// another configuration.
+// Provision sets up the API. The node is looked up on every request, because a later configuration
+// may start it.
 func (h *Handler) Provision(ctx caddy.Context) error {
 	h.api = api.New(api.Config{
 		Node:     caddymodule.RunningNode,
@@ -65,13 +64,13 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("subscribing to the event stopping: %w", err)
 	}
 	if h.ForceRelease {
-		warnOfOpenPage(ctx)
+		warnIfUnprotected(ctx)
 	}
 	return nil
 }
 
-// stoppingHandler ends the streams of events before the HTTP app waits for them: for
-// ever, if no grace_period is set. The browser opens a new one after a reload.
+// stoppingHandler ends the event streams when the configuration stops. Without a grace_period, the
+// HTTP app would wait for them forever. Browsers reconnect after a reload.
 type stoppingHandler struct{ api *api.Handler }
 
 // Handle implements [caddyevents.Handler].
@@ -80,22 +79,22 @@ func (s stoppingHandler) Handle(context.Context, caddy.Event) error {
 	return nil
 }
 
-// user names who asks, as authentication or a client certificate has it.
+// user returns the requester's login name or certificate subject.
 func user(r *http.Request) string {
 	return cmp.Or(placeholder(r, "http.auth.user.id"), placeholder(r, "http.request.tls.client.subject"))
 }
 
-// placeholder returns what one of Caddy's placeholders stands for; "" for nothing.
+// placeholder returns the value of a Caddy placeholder, or "" if it is unset.
 func placeholder(r *http.Request, name string) string {
-	known, is := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	replacer, is := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	if !is {
 		return ""
 	}
-	value, _ := known.GetString(name)
+	value, _ := replacer.GetString(name)
 	return value
 }
 
-// operator returns which of the operators asks.
+// operator returns the operator that sent r.
 func operator(operators access.Operators, r *http.Request) (*access.Operator, error) {
 	return caddymodule.OperatorOf(operators, placeholder(r, "http.auth.user.id"), r.TLS)
 }
@@ -114,14 +113,14 @@ func parseDirective(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error)
 func (h *Handler) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	d.Next() // consume the directive's name
 	if d.NextArg() {
-		return d.Errf("lock_status takes nothing on its line but a matcher, and has '%s'; write its options into a block, { … }", d.Val())
+		return d.Errf("lock_status: unexpected argument '%s'; put options in a block, { … }", d.Val())
 	}
 	for d.NextBlock(0) {
 		if d.Val() != "force_release" {
-			return d.Errf("lock_status has no option '%s'; write force_release, or leave it out", d.Val())
+			return d.Errf("lock_status: unknown option '%s'; the only option is force_release", d.Val())
 		}
 		if d.NextArg() {
-			return d.Errf("lock_status option force_release takes no value, but has '%s'; write it alone", d.Val())
+			return d.Errf("lock_status: force_release takes no value, got '%s'", d.Val())
 		}
 		h.ForceRelease = true
 	}

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-func TestTheDirectiveNeedsNoOrder(t *testing.T) {
+func TestDirectiveRunsAfterGuards(t *testing.T) {
 	t.Parallel()
 	json, err := adapt(":80 {\nlock_status {\nforce_release\n}\nrespond /secret 403\nbasic_auth {\nops {env.OPS_PASSWORD_HASH}\n}\n}")
 	if err != nil {
@@ -25,12 +26,12 @@ func TestTheDirectiveNeedsNoOrder(t *testing.T) {
 	}
 }
 
-func TestAWrongDirectiveSaysWhatToWrite(t *testing.T) {
+func TestDirectiveErrors(t *testing.T) {
 	t.Parallel()
 	for config, want := range map[string]string{
-		"lock_status on":                         "lock_status takes nothing on its line but a matcher, and has 'on'; write its options into a block, { … }",
-		"lock_status {\nforce\n}":                "lock_status has no option 'force'; write force_release, or leave it out",
-		"lock_status {\nforce_release always\n}": "lock_status option force_release takes no value, but has 'always'; write it alone",
+		"lock_status on":                         "lock_status: unexpected argument 'on'; put options in a block, { … }",
+		"lock_status {\nforce\n}":                "lock_status: unknown option 'force'; the only option is force_release",
+		"lock_status {\nforce_release always\n}": "lock_status: force_release takes no value, got 'always'",
 	} {
 		if _, err := adapt(":80 {\n" + config + "\n}"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", config, err, want)
@@ -38,12 +39,11 @@ func TestAWrongDirectiveSaysWhatToWrite(t *testing.T) {
 	}
 }
 
-// An HTTP server that stops waits for the requests that are under way, and a stream of
-// events has no end of its own.
-func TestAnOpenPageDelaysNoReloadAndNoStop(t *testing.T) {
+// A stopping HTTP server waits for active requests, and an event stream never ends by itself.
+func TestOpenPageDoesNotDelayReloadOrStop(t *testing.T) {
 	t.Parallel()
 	cluster := clustertest.Start(t, clustertest.Config{})
-	node, addr := cluster.Nodes[2], clustertest.FreeAddr(t)
+	node, addr := cluster.Nodes[2], ports.Free(t)
 	configure := func(more string) {
 		node.Write(cluster.Config(node, cluster.Addrs()...) + fmt.Sprintf("http://%s {\nlock_status\n%s\n}\n", addr, more))
 		node.Reload()
@@ -88,6 +88,6 @@ func (e events) wantEnd() {
 	select {
 	case <-e.ended:
 	case <-time.After(clustertest.Patience):
-		e.t.Fatal("the stream of events does not end")
+		e.t.Fatal("timed out waiting for the event stream to end")
 	}
 }

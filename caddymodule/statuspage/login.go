@@ -15,22 +15,22 @@ import (
 	"github.com/caddylock/caddylock/replication/logline"
 )
 
-// open are the addresses that the operator was told of.
-var open sync.Map
+// warnedListeners is the set of addresses that warnIfUnprotected has logged.
+var warnedListeners sync.Map
 
-// warnOfOpenPage tells the operator, once for each address, where everybody who sees the
-// page may take locks away from their holders. It is for Provision.
-func warnOfOpenPage(ctx caddy.Context) {
+// warnIfUnprotected warns, once per address, if other machines can reach the page without
+// authenticating. It must be called from Provision.
+func warnIfUnprotected(ctx caddy.Context) {
 	server, is := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	if !is || hasLogin(ctx, server) || asksForCertificates(server) {
+	if !is || hasLogin(ctx, server) || requiresClientCerts(server) {
 		return
 	}
 	for _, listen := range server.Listen {
 		if !isReachable(listen) {
 			continue
 		}
-		if _, told := open.LoadOrStore(listen, true); !told {
-			logline.Printable(ctx.Logger()).Warn("the status page lets everybody who opens it take locks away, unless the access rules have operators; write basic_auth before lock_status, or leave force_release out",
+		if _, warned := warnedListeners.LoadOrStore(listen, true); !warned {
+			logline.Printable(ctx.Logger()).Warn("anyone who can open the status page can force-release locks, unless the access rules define operators; add basic_auth before lock_status, or remove force_release",
 				zap.String("event", "open-status-page"), zap.String("listen", listen))
 		}
 	}
@@ -46,9 +46,9 @@ func isReachable(listen string) bool {
 	return addr.Host != "localhost" && (err != nil || !ip.IsLoopback())
 }
 
-// asksForCertificates reports whether one of the server's sites wants to know its clients
-// by certificates. Which site that is, is not looked at.
-func asksForCertificates(server *caddyhttp.Server) bool {
+// requiresClientCerts reports whether any site of the server requires client certificates. It does
+// not check that this is the page's site.
+func requiresClientCerts(server *caddyhttp.Server) bool {
 	return slices.ContainsFunc(server.TLSConnPolicies, func(policy *caddytls.ConnectionPolicy) bool {
 		auth := policy.ClientAuthentication
 		return auth != nil && auth.Active() && auth.Mode != "request" && auth.Mode != "verify_if_given"
@@ -74,8 +74,8 @@ func hasLogin(ctx caddy.Context, server *caddyhttp.Server) bool {
 	return slices.ContainsFunc(lists, func(routes caddyhttp.RouteList) bool { return loginIn(routes, paths) })
 }
 
-// beingProvisioned returns the place of the route that the handler is in; -1 if there is
-// none. Caddy has emptied the configuration of those before it.
+// beingProvisioned returns the index of the route that contains the handler, or -1. It relies on
+// Caddy clearing HandlersRaw in the routes that it has already provisioned.
 func beingProvisioned(routes caddyhttp.RouteList) int {
 	return slices.IndexFunc(routes, func(route caddyhttp.Route) bool { return route.HandlersRaw != nil })
 }
@@ -88,7 +88,7 @@ func loginIn(routes caddyhttp.RouteList, paths []string) bool {
 		return false
 	}
 	for _, route := range routes[:last] {
-		if slices.ContainsFunc(route.Handlers, isLogin) && concerns(route.MatcherSets, paths) {
+		if slices.ContainsFunc(route.Handlers, isLogin) && coversPaths(route.MatcherSets, paths) {
 			return true
 		}
 	}
@@ -103,15 +103,15 @@ func isLogin(handler caddyhttp.MiddlewareHandler) bool {
 	return is && isLoginName(module.CaddyModule().ID.Name())
 }
 
-// isLoginName reports whether a handler lets only users through. The directive forward_auth is
-// a reverse_proxy. Any other reverse_proxy answers the request itself.
+// isLoginName reports whether the named handler authenticates requests. forward_auth expands to a
+// reverse_proxy. Any other reverse_proxy ends the route, so the page is not reached.
 func isLoginName(name string) bool {
 	return strings.Contains(name, "auth") || name == "reverse_proxy"
 }
 
-// concerns reports whether a login with these matchers is asked for at one of the paths. A
-// matcher of anything but paths counts as if it were.
-func concerns(login caddyhttp.MatcherSets, paths []string) bool {
+// coversPaths reports whether a login with these matchers applies to one of paths. Matchers of
+// other kinds are assumed to match.
+func coversPaths(login caddyhttp.MatcherSets, paths []string) bool {
 	protected := pathsOf(login)
 	if len(protected) == 0 {
 		return true
@@ -122,7 +122,7 @@ func concerns(login caddyhttp.MatcherSets, paths []string) bool {
 	})
 }
 
-// pathsOf returns the patterns of all matchers of paths.
+// pathsOf returns the patterns of all path matchers.
 func pathsOf(sets caddyhttp.MatcherSets) (paths []string) {
 	for _, set := range sets {
 		for _, matcher := range set {

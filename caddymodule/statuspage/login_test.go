@@ -10,9 +10,8 @@ import (
 	"github.com/caddyserver/caddy/v2"
 )
 
-// Whoever opens such a page can take locks away.
-func TestAnOpenPageThatTakesLocksAwayIsWarnedOf(t *testing.T) {
-	open.Clear() // A process warns of each address once.
+func TestWarnsOfUnprotectedForceRelease(t *testing.T) {
+	warnedListeners.Clear() // A process warns of each address once.
 	const page = "lock_status {\nforce_release\n}\n"
 	const login = "basic_auth {\nops $2a$14$aCnNGJtgVIWsPJZZ2jTj5OfRfFu1Qdc8hjvJgx5b4wAr2Vsf2.0nq\n}\n"
 	const certificates = "tls internal {\nclient_auth {\nmode require_and_verify\n}\n}\n"
@@ -20,18 +19,18 @@ func TestAnOpenPageThatTakesLocksAwayIsWarnedOf(t *testing.T) {
 		site   string
 		warned bool
 	}{
-		"no login":                       {":8101 {\n" + page + "}\n", true},
-		"no login, with a name":          {"https://a.test:8102 {\n" + page + "}\n", true},
-		"a login for something else":     {":8103 {\n" + strings.Replace(login, "basic_auth", "basic_auth /files/*", 1) + page + "}\n", true},
-		"nothing to take away with":      {":8104 {\nlock_status\n}\n", false},
-		"a login":                        {":8105 {\n" + login + page + "}\n", false},
-		"a login, with a name":           {"https://a.test:8106 {\n" + login + page + "}\n", false},
-		"a login for the page":           {":8107 {\n" + strings.Replace(login, "basic_auth", "basic_auth /locks/*", 1) + "handle_path /locks/* {\n" + page + "}\n}\n", false},
-		"a login in the block":           {":8108 {\nhandle_path /locks/* {\n" + login + page + "}\n}\n", false},
-		"a login elsewhere":              {":8109 {\nforward_auth localhost:9 {\nuri /\n}\n" + page + "}\n", false},
-		"certificates":                   {"https://a.test:8110 {\n" + certificates + page + "}\n", false},
-		"no way in from other machines":  {"http://127.0.0.1:8111 {\nbind 127.0.0.1\n" + page + "}\n", false},
-		"no login in the block for them": {":8112 {\nhandle /files/* {\n" + login + "}\nhandle {\n" + page + "}\n}\n", true},
+		"no login":                   {":8101 {\n" + page + "}\n", true},
+		"no login, with a name":      {"https://a.test:8102 {\n" + page + "}\n", true},
+		"a login for something else": {":8103 {\n" + strings.Replace(login, "basic_auth", "basic_auth /files/*", 1) + page + "}\n", true},
+		"no force_release":           {":8104 {\nlock_status\n}\n", false},
+		"a login":                    {":8105 {\n" + login + page + "}\n", false},
+		"a login, with a name":       {"https://a.test:8106 {\n" + login + page + "}\n", false},
+		"a login for the page":       {":8107 {\n" + strings.Replace(login, "basic_auth", "basic_auth /locks/*", 1) + "handle_path /locks/* {\n" + page + "}\n}\n", false},
+		"a login in the block":       {":8108 {\nhandle_path /locks/* {\n" + login + page + "}\n}\n", false},
+		"forward_auth":               {":8109 {\nforward_auth localhost:9 {\nuri /\n}\n" + page + "}\n", false},
+		"certificates":               {"https://a.test:8110 {\n" + certificates + page + "}\n", false},
+		"loopback only":              {"http://127.0.0.1:8111 {\nbind 127.0.0.1\n" + page + "}\n", false},
+		"a login in another block":   {":8112 {\nhandle /files/* {\n" + login + "}\nhandle {\n" + page + "}\n}\n", true},
 	} {
 		log := filepath.Join(t.TempDir(), "log")
 		adapted, err := adapt("{\nadmin off\nskip_install_trust\nauto_https disable_redirects\nlog {\noutput file " + log + "\n}\n}\n" + c.site)
@@ -46,7 +45,7 @@ func TestAnOpenPageThatTakesLocksAwayIsWarnedOf(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 		text, _ := os.ReadFile(log)
-		if strings.Contains(string(text), "the status page lets everybody") != c.warned {
+		if strings.Contains(string(text), "anyone who can open the status page") != c.warned {
 			t.Errorf("%s: want a warning: %t, with the log\n%s", what, c.warned, text)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	_ "github.com/mholt/caddy-l4"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 func TestMain(m *testing.M) {
@@ -30,14 +31,14 @@ func adapt(config string) ([]byte, error) {
 	return json, err
 }
 
-// site is a node without peers that has a site with these directives. It returns where
-// both are. Caddy is one per process, so such tests cannot be parallel.
+// site starts a single node and an HTTP site with the given directives, and returns their
+// addresses. A process has only one Caddy, so these tests cannot run in parallel.
 func site(t *testing.T, directives string) (locks, url string) {
 	t.Helper()
 	return siteWith(t, "", directives)
 }
 
-// siteWith is a site of a node with these options of lock.
+// siteWith is like site, with options for the lock block.
 func siteWith(t *testing.T, options, directives string) (locks, url string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -47,7 +48,7 @@ func siteWith(t *testing.T, options, directives string) (locks, url string) {
 	clustertest.WantNoLeaks(t)
 	caddy.DefaultStorage = &certmagic.FileStorage{Path: caddy.AppDataDir()}
 	caddy.ConfigAutosavePath = filepath.Join(dir, "autosave.json")
-	locks, addr := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
+	locks, addr := ports.Free(t), ports.Free(t)
 	json, err := adapt(fmt.Sprintf(`
 {
 	admin off

@@ -17,9 +17,9 @@ import (
 //go:embed page
 var files embed.FS
 
-// types are those of the files that the page loads. Go would ask the system for them,
-// which may know JavaScript as plain text, and then the browser runs none of it.
-var types = map[string]string{
+// contentTypes maps the page's file extensions to MIME types. The system's table may list
+// JavaScript as plain text, which browsers refuse to run.
+var contentTypes = map[string]string{
 	".css": "text/css; charset=utf-8",
 	".js":  "text/javascript; charset=utf-8",
 	".svg": "image/svg+xml",
@@ -30,15 +30,15 @@ var types = map[string]string{
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// sameOrigin refuses what another web site has a browser do. It goes by the headers that
-// browsers add and scripts cannot change; programs that are no browsers send none.
+// sameOrigin rejects cross-origin browser requests. It relies on headers that browsers add and
+// scripts cannot change. Other clients send none of them and pass.
 var sameOrigin = http.NewCrossOriginProtection()
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.Handler) error {
-	protect(w.Header())
+	setSecurityHeaders(w.Header())
 	at := strings.TrimPrefix(r.URL.Path, "/")
-	kind, isFile := types[path.Ext(at)]
+	kind, isFile := contentTypes[path.Ext(at)]
 	switch {
 	case at == "" && !endsInSlash(r):
 		redirect(w, r)
@@ -48,10 +48,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.
 		w.Header().Set("Content-Type", kind)
 		http.ServeFileFS(w, r, files, "page/"+at)
 	case strings.HasSuffix(at, "/") && !strings.HasPrefix(at, "keys/") && r.Method != http.MethodDelete:
-		refuse(w, http.StatusNotFound, "the status page is not at this path, but at /; to have it here, write handle_path /"+at+"* { lock_status }")
+		writeError(w, http.StatusNotFound, "the status page is served at /; to mount it here, use handle_path /"+at+"* { lock_status }")
 	default:
 		if err := sameOrigin.Check(r); err != nil {
-			refuse(w, http.StatusForbidden, "another web site asks for this: "+err.Error())
+			writeError(w, http.StatusForbidden, "cross-origin request rejected: "+err.Error())
 			return nil
 		}
 		h.api.ServeHTTP(w, r)
@@ -59,10 +59,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.
 	return nil
 }
 
-// servePage refuses who is no operator at once. Without a lock server the page is there all the
-// same, and says so.
+// servePage serves index.html, unless the requester is denied access. If no lock server is running,
+// the page still loads and reports that.
 func (h *Handler) servePage(w http.ResponseWriter, r *http.Request) {
-	if failure, is := errors.AsType[*api.Error](h.api.Admits(r)); is && failure.Status == http.StatusForbidden {
+	if failure, is := errors.AsType[*api.Error](h.api.Authorize(r)); is && failure.Status == http.StatusForbidden {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.WriteHeader(failure.Status)
 		_, _ = fmt.Fprintln(w, failure) // #nosec G705 -- browsers show plain text as it is
@@ -72,21 +72,21 @@ func (h *Handler) servePage(w http.ResponseWriter, r *http.Request) {
 	http.ServeFileFS(w, r, files, "page/index.html")
 }
 
-func protect(header http.Header) {
+func setSecurityHeaders(header http.Header) {
 	header.Set("Content-Security-Policy", policy)
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Referrer-Policy", "no-referrer")
 	header.Set("Cross-Origin-Resource-Policy", "same-origin")
-	// The browser asks again, so that a page and its scripts are of one version.
+	// Always revalidate, so that the page and its scripts come from the same version.
 	header.Set("Cache-Control", "no-cache")
 }
 
-// endsInSlash reports whether what the browser asked for ends in a slash. Without one it
-// would look for the page's files beside the page's folder.
-func endsInSlash(r *http.Request) bool { return strings.HasSuffix(asked(r).URL.Path, "/") }
+// endsInSlash reports whether the original path ends in a slash. Without one, the browser would
+// resolve the page's files against the parent directory.
+func endsInSlash(r *http.Request) bool { return strings.HasSuffix(originalRequest(r).URL.Path, "/") }
 
-// asked returns the request before Caddy rewrote it.
-func asked(r *http.Request) *http.Request {
+// originalRequest returns the request before Caddy rewrote it.
+func originalRequest(r *http.Request) *http.Request {
 	if original, is := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); is {
 		return &original
 	}
@@ -94,11 +94,11 @@ func asked(r *http.Request) *http.Request {
 }
 
 func redirect(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Location", "./"+path.Base(asked(r).URL.EscapedPath())+"/")
+	w.Header().Set("Location", "./"+path.Base(originalRequest(r).URL.EscapedPath())+"/")
 	w.WriteHeader(http.StatusFound)
 }
 
-func refuse(w http.ResponseWriter, status int, why string) {
+func writeError(w http.ResponseWriter, status int, why string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(map[string]string{"error": why})

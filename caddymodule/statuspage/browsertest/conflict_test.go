@@ -9,7 +9,7 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// conflict has the page hear of a conflict, which takes a broken network otherwise.
+// conflict fakes a conflict event, which would otherwise need a partition.
 const conflict = `window.EventSource = class {
 	addEventListener(kind, listener) {
 		if (kind === "conflict") {
@@ -22,7 +22,7 @@ const conflict = `window.EventSource = class {
 	close() {}
 };`
 
-func TestAKeyThatHadTwoHoldersIsTold(t *testing.T) {
+func TestPageShowsConflict(t *testing.T) {
 	cluster := startPagesOf(t, clustertest.Config{Size: 1})
 	browser := startBrowser(t)
 	url := cluster.urls[cluster.Nodes[0]]
@@ -31,6 +31,6 @@ func TestAKeyThatHadTwoHoldersIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.do(chromedp.Navigate(url))
-	p.await("#events", "orders/7 had two holders", "The lock of 10.0.0.1:5", "lost-client is void; that of 10.0.0.2:5 counts")
-	p.wantNoComplaint()
+	p.await("#events", "orders/7 had two holders", "The lock of 10.0.0.1:5", "lost-client is void; the lock of 10.0.0.2:5 was kept")
+	p.wantCleanConsole()
 }

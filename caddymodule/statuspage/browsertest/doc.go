@@ -1,10 +1,8 @@
-// Package browsertest tries the status page as an operator does: in a Chromium without a
-// window, on a cluster of real processes. It is a module of its own, so that nobody who
-// uses the lock server gets to know the browser's driver.
+// Package browsertest tests the status page in headless Chromium, against a cluster of real
+// processes. It is a separate module, so that users of the lock server do not depend on the browser
+// driver.
 //
-// Without a chromium on the PATH, or one that CHROMIUM names, its tests are skipped.
+// The tests are skipped unless Chromium is on the PATH or named by CHROMIUM. To save screenshots:
 //
 //	go test -args -screenshots /tmp/shots
-//
-// also leaves pictures of what the page looks like.
 package browsertest

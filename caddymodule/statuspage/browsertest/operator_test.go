@@ -12,8 +12,8 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// office has an operator who may do everything, and one who may not.
-const office = `
+// operatorRules defines one unrestricted and one restricted operator.
+const operatorRules = `
 access {
 	allow acquire jobs/* team-a/* team-b/*
 	quota anonymous {
@@ -30,8 +30,8 @@ access {
 	}
 }`
 
-func TestEachOperatorIsShownWhatItMayDo(t *testing.T) {
-	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: office})
+func TestPageRespectsOperatorRights(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: operatorRules})
 	browser := startBrowser(t)
 	all := cluster.urls[cluster.Nodes[0]]
 	some := strings.Replace(all, "ops:", "anna:", 1)
@@ -43,19 +43,19 @@ func TestEachOperatorIsShownWhatItMayDo(t *testing.T) {
 		}
 	}
 
-	t.Run("One who may see all keys is told who is denied and near a limit", func(t *testing.T) {
+	t.Run("unrestricted operator sees denials and limits", func(t *testing.T) {
 		for name, s := range map[string]screen{"all": desktop, "all-dark": {1400, 900, "dark"}, "all-phone": phone} {
 			p := open(t, browser, all, s)
-			p.await("#denials tbody", "payroll/U+202E24", "no right")
-			p.await("#near tbody", "clients without a name", "5 of 5 keys", "its quota")
-			p.shoot("operator-" + name)
-			p.wantNoComplaint()
+			p.await("#denials tbody", "payroll/U+202E24", "not allowed")
+			p.await("#near tbody", "anonymous clients", "5 of 5 keys", "quota")
+			p.screenshot("operator-" + name)
+			p.wantCleanConsole()
 		}
 	})
-	t.Run("A name from right to left leaves the others in their places", func(t *testing.T) {
+	t.Run("right-to-left text does not reorder a key", func(t *testing.T) {
 		p := open(t, browser, all, desktop)
 		p.await("#keys tbody", "team-b/x")
-		// The places of the first and the last letters, from left to right.
+		// Compare the horizontal positions of the key's three parts.
 		const places = `(() => {
 			const link = document.querySelector(%q), range = document.createRange();
 			const at = (node, from) => { range.setStart(node, from); range.setEnd(node, from + 1); return range.getBoundingClientRect().left; };
@@ -66,31 +66,31 @@ func TestEachOperatorIsShownWhatItMayDo(t *testing.T) {
 			t.Errorf("team-b/NAME/42 is written in another order (%v)", err)
 		}
 	})
-	t.Run("One who may see some is shown these, and no button that is refused", func(t *testing.T) {
+	t.Run("restricted operator sees only allowed keys and buttons", func(t *testing.T) {
 		for name, s := range map[string]screen{"some": desktop, "some-phone": phone} {
 			p := open(t, browser, some, s)
-			p.await("#operator", "You are anna and see team-a/*; you may take away team-a/jobs/*")
+			p.await("#operator", "Signed in as anna · can see team-a/* · can force-release team-a/jobs/*")
 			p.await("#keys tbody", "team-a/ledger", "team-a/jobs/nightly")
-			if text := p.text("body"); strings.Contains(text, "team-b") || strings.Contains(text, "Denied lately") || strings.Contains(text, "Near a limit") {
-				t.Errorf("the page says more than it should:\n%s", text)
+			if text := p.text("body"); strings.Contains(text, "team-b") || strings.Contains(text, "Recent denials") || strings.Contains(text, "Near a limit") {
+				t.Errorf("the page shows restricted data:\n%s", text)
 			}
-			p.shoot("operator-" + name)
+			p.screenshot("operator-" + name)
 			p.click(linkTo("team-a/ledger"))
 			p.await("#key", "Held by")
-			p.do(chromedp.WaitNotVisible(chromedp.CSS("button[name=take]")))
+			p.do(chromedp.WaitNotVisible(chromedp.CSS("button[name=release]")))
 			p.click("button[name=close]")
 			p.click(linkTo("team-a/jobs/nightly"))
 			p.await("#key-name", "team-a/jobs/nightly")
-			p.do(chromedp.WaitVisible(chromedp.CSS("button[name=take]")))
-			p.wantNoComplaint()
+			p.do(chromedp.WaitVisible(chromedp.CSS("button[name=release]")))
+			p.wantCleanConsole()
 		}
 	})
-	t.Run("A key of others stays unknown", func(t *testing.T) {
+	t.Run("hidden key is not revealed", func(t *testing.T) {
 		p := open(t, browser, some+"#key=team-b%2Fx", desktop)
-		p.await("#key", "You are not told about it", "operator 'anna' may not look at the key")
+		p.await("#key", "Access denied", "operator 'anna' may not look at the key")
 		if text := p.text("#key"); strings.Contains(text, "Held by") || strings.Contains(text, "free") {
-			t.Errorf("the page tells of it:\n%s", text)
+			t.Errorf("the page reveals the key's state:\n%s", text)
 		}
-		p.shoot("operator-refused")
+		p.screenshot("operator-refused")
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // pages is a cluster whose nodes have a status page each, for an operator with a password.
@@ -22,7 +23,7 @@ type pages struct {
 
 const (
 	operator = "ops:night"
-	// accounts have a hash that is quick to compare, of the same password.
+	// accounts share one password, with a hash that is cheap to verify.
 	accounts = "ops $2a$04$qRxOalY0rxG6QjB8KZztK.VYjOe9mzdOd3Ybi6Yuki4mxu/WqxPcu\n\t\t" +
 		"anna $2a$04$qRxOalY0rxG6QjB8KZztK.VYjOe9mzdOd3Ybi6Yuki4mxu/WqxPcu"
 )
@@ -38,7 +39,7 @@ func startPagesOf(t *testing.T, config clustertest.Config) pages {
 	t.Helper()
 	p := pages{clustertest.Start(t, config), make(map[*clustertest.Node]string)}
 	for _, node := range p.Nodes {
-		addr := clustertest.FreeAddr(t)
+		addr := ports.Free(t)
 		p.urls[node] = "http://" + operator + "@" + addr + "/"
 		node.Write(p.Config(node, p.Addrs()...) + fmt.Sprintf(`
 http://%s {
@@ -82,64 +83,64 @@ func TestStatusPage(t *testing.T) {
 	browser := startBrowser(t)
 	active, standby := cluster.Active(), cluster.Nodes[2]
 
-	t.Run("An empty cluster says so", func(t *testing.T) {
+	t.Run("empty cluster", func(t *testing.T) {
 		p := open(t, browser, cluster.urls[active], desktop)
-		p.await("#verdict", "✓", active.Addr+" is active", "Both standbys have all the locks.")
-		p.await("#cluster", standby.Addr, "standby")
-		p.await("#longest", "Nobody waits for a lock.")
-		p.await("#keys", "No key is held, and nobody waits for one.")
-		p.shoot("empty")
-		p.wantNoComplaint()
+		p.await("#verdict", "✓", active.Addr+" is active", "Both standbys are in sync.")
+		p.await("#cluster", standby.Addr, "standby", "serving clients", "in sync")
+		p.await("#longest", "No clients are waiting.")
+		p.await("#keys", "No keys are held or waited for.")
+		p.screenshot("empty")
+		p.wantCleanConsole()
 	})
-	t.Run("Captions of plots do not run into each other", func(t *testing.T) {
+	t.Run("plot captions do not overlap", func(t *testing.T) {
 		p := open(t, browser, cluster.urls[active], laptop)
-		p.await("#plots", "Wait for a grant")
+		p.await("#plots", "Mean wait")
 		const cut = `[...document.querySelectorAll("figcaption")].filter(c => c.scrollWidth > c.clientWidth).length`
 		if n, err := chromedp.Run(p.ctx, chromedp.Evaluate[int64](cut)); err != nil || n != 0 {
 			t.Errorf("%d captions are wider than their plots, %v", n, err)
 		}
 	})
-	t.Run("The holder of the most wanted key is found, and the lock taken away", func(t *testing.T) {
-		takeAway(t, browser, cluster, active)
+	t.Run("force-release of the most contended key", func(t *testing.T) {
+		forceRelease(t, browser, cluster, active)
 	})
-	t.Run("A standby shows the locks and sends to the active node", func(t *testing.T) { openStandby(t, browser, cluster, active, standby) })
-	t.Run("Keys are text, whatever they are", func(t *testing.T) { openHostileKeys(t, browser, cluster, active) })
-	t.Run("A key is opened just as another is closed", func(t *testing.T) {
+	t.Run("standby shows locks and points to the active node", func(t *testing.T) { openStandby(t, browser, cluster, active, standby) })
+	t.Run("hostile keys are rendered as text", func(t *testing.T) { openHostileKeys(t, browser, cluster, active) })
+	t.Run("key opens while another closes", func(t *testing.T) {
 		hold(t, newClient(t, cluster), "one/key", "another/key")
 		p := open(t, browser, cluster.urls[active], desktop)
 		p.await(linkTo("another/key"), "another/key")
 		p.click(linkTo("one/key"))
 		for _, next := range []string{"another/key", "one/key", "one/key"} {
 			p.await("#key", "Held by")
-			// The browser may tell of the end of a dialog late.
+			// The browser may deliver a dialog's close event late.
 			p.run(fmt.Sprintf(`document.querySelector("button[name=close]").click();
 				document.querySelector(%q).click();
 				document.querySelector("#key").dispatchEvent(new Event("close"))`, linkTo(next)))
 			p.await("#key-name", next)
 			p.do(chromedp.WaitVisible(chromedp.CSS("#key")))
 		}
-		p.wantNoComplaint()
+		p.wantCleanConsole()
 	})
-	t.Run("A thousand keys are searched and paged", func(t *testing.T) { turnPages(t, browser, cluster, active) })
-	t.Run("A lost connection is said", func(t *testing.T) {
+	t.Run("search and pagination", func(t *testing.T) { turnPages(t, browser, cluster, active) })
+	t.Run("lost connection", func(t *testing.T) {
 		p := open(t, browser, cluster.urls[standby], phone)
 		p.await("#live", "live, ")
-		standby.Run("stop") // which an open page must not delay
+		standby.Run("stop") // The open page must not delay this.
 		standby.WantEnd()
-		p.await("#verdict", "✕", "No connection since", "What you see below is from then.")
-		p.await("#events", "Nothing is heard since")
-		p.shoot("lost")
-		open(t, browser, cluster.urls[active], desktop).await("#verdict", "!", standby.Addr+" is not heard")
+		p.await("#verdict", "✕", "No connection since", "The data below is out of date.")
+		p.await("#events", "Event stream disconnected since")
+		p.screenshot("lost")
+		open(t, browser, cluster.urls[active], desktop).await("#verdict", "!", "1 of 3 nodes is unreachable", standby.Addr+" is unreachable")
 		standby.Start()
 		p.await("#live", "live, ")
 		p.await("#verdict", active.Addr+" is active")
 	})
-	t.Run("What nobody looks at is not live", func(t *testing.T) {
+	t.Run("hidden tab pauses", func(t *testing.T) {
 		p := open(t, browser, cluster.urls[active], desktop)
 		p.await("#live", "live, ")
-		p.hide(true)
+		p.setHidden(true)
 		p.await("#live", "paused since ")
-		p.hide(false)
+		p.setHidden(false)
 		p.await("#live", "live, ")
 	})
 }
@@ -148,13 +149,13 @@ func openStandby(t *testing.T, browser context.Context, cluster pages, active, s
 	hold(t, newClient(t, cluster), "reports/daily")
 	p := open(t, browser, cluster.urls[standby]+"#key=reports%2Fdaily", desktop)
 	p.await("#key", "Held by", "open the page of the active node, "+active.Addr)
-	p.do(chromedp.WaitNotVisible(chromedp.CSS("button[name=take]")))
-	p.await("#longest", "Nobody waits for a lock that this standby knows of.", "wait at the active node, "+active.Addr)
-	p.shoot("standby")
-	p.wantNoComplaint()
+	p.do(chromedp.WaitNotVisible(chromedp.CSS("button[name=release]")))
+	p.await("#longest", "This standby knows of no waiters.", "only on the active node, "+active.Addr)
+	p.screenshot("standby")
+	p.wantCleanConsole()
 }
 
-func takeAway(t *testing.T, browser context.Context, cluster pages, active *clustertest.Node) {
+func forceRelease(t *testing.T, browser context.Context, cluster pages, active *clustertest.Node) {
 	holder, waiter := newClient(t, cluster), newClient(t, cluster)
 	lost := hold(t, holder, "deploy/prod")[0]
 	granted := make(chan error, 1)
@@ -165,33 +166,33 @@ func takeAway(t *testing.T, browser context.Context, cluster pages, active *clus
 
 	p := open(t, browser, cluster.urls[active], desktop)
 	p.await("#longest tbody", "deploy/prod")
-	p.shoot("wanted")
+	p.screenshot("wanted")
 	p.click("#longest a")
 	p.await("#key", "Held by", "never")
-	p.click("button[name=take]")
-	p.await(".confirm", "Take deploy/prod away from 127.0.0.1:", "the first in the queue, at once.")
-	p.shoot("confirm")
-	// What has the focus is the way out.
+	p.click("button[name=release]")
+	p.await(".confirm", "Force-release deploy/prod, held by 127.0.0.1:", "the next waiter.")
+	p.screenshot("confirm")
+	// Cancel has the focus, so Enter is safe.
 	p.do(chromedp.KeyEvent(kb.Enter), chromedp.WaitNotVisible(chromedp.CSS(".confirm")))
 	select {
 	case <-lost.Done():
-		t.Fatal("the lock was taken away without a confirmation")
+		t.Fatal("the lock was released without confirmation")
 	default:
 	}
-	p.click("button[name=take]")
+	p.click("button[name=release]")
 	p.click("button[name=confirm]")
-	p.await("#key", "Taken away from 127.0.0.1:")
+	p.await("#key", "Released the lock held by 127.0.0.1:")
 	if err := <-granted; err != nil {
 		t.Errorf("the waiter gets no lock: %v", err)
 	}
 	p.do(chromedp.KeyEvent(kb.Escape), chromedp.WaitNotVisible(chromedp.CSS("#key")))
-	p.await("#events", "deploy/prod was taken away from 127.0.0.1:")
-	p.wantNoComplaint()
+	p.await("#events", "deploy/prod was force-released from 127.0.0.1:")
+	p.wantCleanConsole()
 }
 
 func openHostileKeys(t *testing.T, browser context.Context, cluster pages, active *clustertest.Node) {
 	long := strings.Repeat("0123456789abcdef", 64)
-	// What the page has to say, by key.
+	// The expected rendering of each key.
 	shown := map[string]string{
 		"<script>document.title='owned'</script>":   "<script>document.title='owned'</script>",
 		"<img src=x onerror=document.title=1>&amp;": "<img src=x onerror=document.title=1>&amp;",
@@ -208,7 +209,7 @@ func openHostileKeys(t *testing.T, browser context.Context, cluster pages, activ
 	}
 	p := open(t, browser, cluster.urls[active], phone)
 	p.await("#keys tbody", "orders/")
-	p.shoot("hostile")
+	p.screenshot("hostile")
 	if wide, err := chromedp.Run(p.ctx, chromedp.Evaluate[int64]("document.documentElement.scrollWidth")); err != nil || wide > phone.width {
 		t.Errorf("the page is %d pixels wide on a phone of %d, %v", wide, phone.width, err)
 	}
@@ -221,14 +222,14 @@ func openHostileKeys(t *testing.T, browser context.Context, cluster pages, activ
 		p.click("button[name=close]")
 		p.do(chromedp.WaitNotVisible(chromedp.CSS("#key")))
 	}
-	p.wantNoComplaint()
+	p.wantCleanConsole()
 }
 
 // linkTo selects the link that opens a key.
 func linkTo(key string) string { return fmt.Sprintf(`#keys a[href="#key=%s"]`, reference(key)) }
 
-// reference is a key as the page writes it: encodeURIComponent, or all bytes encoded if
-// it is no text.
+// reference encodes a key as the page does: like encodeURIComponent, or byte by byte if it is not
+// valid UTF-8.
 func reference(key string) string {
 	if strings.ToValidUTF8(key, "") != key {
 		return strings.ToLower(strings.ReplaceAll(fmt.Sprintf("% X", " "+key)[2:], " ", "%"))
@@ -243,7 +244,7 @@ func turnPages(t *testing.T, browser context.Context, cluster pages, active *clu
 	}
 	p := open(t, browser, cluster.urls[active], desktop)
 	p.await("#keys nav", "page 1")
-	p.shoot("many")
+	p.screenshot("many")
 	p.click("button[name=next]")
 	p.await("#keys nav", "page 2")
 	p.do(chromedp.SendKeys(chromedp.CSS("input[name=prefix]"), "orders/77"))
@@ -255,6 +256,6 @@ func turnPages(t *testing.T, browser context.Context, cluster pages, active *clu
 		return nil
 	})
 	p.do(chromedp.SendKeys(chromedp.CSS("input[name=prefix]"), "x"))
-	p.await("#keys", "No such key starts with this.")
-	p.wantNoComplaint()
+	p.await("#keys", "No keys match this prefix.")
+	p.wantCleanConsole()
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-var screenshots = flag.String("screenshots", "", "a `folder` for pictures of the page")
+var screenshots = flag.String("screenshots", "", "a `folder` for screenshots")
 
 // startBrowser returns the context of a browser that ends with the test.
 func startBrowser(t *testing.T) context.Context {
@@ -27,7 +27,7 @@ func startBrowser(t *testing.T) context.Context {
 		chromedp.ExecPath(findChromium(t)), chromedp.DisableGPU,
 		chromedp.WSURLReadTimeout(clustertest.Patience), chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true))
 	if os.Geteuid() == 0 {
-		options = append(options, chromedp.NoSandbox) // it does not start as root else
+		options = append(options, chromedp.NoSandbox) // Chromium's sandbox does not run as root.
 	}
 	ctx, cancel := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(cancel)
@@ -50,7 +50,7 @@ func findChromium(t *testing.T) string {
 	return ""
 }
 
-// screen is what a page is looked at on.
+// screen is an emulated display.
 type screen struct {
 	width, height int64
 	scheme        string // light or dark
@@ -68,9 +68,8 @@ type tab struct {
 	ctx context.Context
 
 	mu sync.Mutex
-	// complaints are what the browser has said on its console, such as violations of
-	// the page's policy.
-	complaints []string
+	// consoleMessages collects the console output, such as policy violations.
+	consoleMessages []string
 }
 
 func open(t *testing.T, browser context.Context, url string, s screen) *tab {
@@ -85,7 +84,7 @@ func open(t *testing.T, browser context.Context, url string, s screen) *tab {
 				return
 			}
 			p.mu.Lock()
-			p.complaints = append(p.complaints, m.Text)
+			p.consoleMessages = append(p.consoleMessages, m.Text)
 			p.mu.Unlock()
 		}
 	}()
@@ -107,8 +106,8 @@ func (p *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// click clicks an element that can be seen, in one step: rows move when something new has
-// come, and the pointer would hit another one.
+// click clicks a visible element through a script. A simulated pointer could miss, because rows
+// move when the page updates.
 func (p *tab) click(selector string) {
 	p.t.Helper()
 	p.do(chromedp.WaitVisible(chromedp.CSS(selector)))
@@ -123,47 +122,45 @@ func (p *tab) run(script string) {
 	}
 }
 
-// text returns what can be read in an element; nothing if there is none.
+// text returns an element's visible text, or "" if it does not exist.
 func (p *tab) text(selector string) string {
 	text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string](fmt.Sprintf("document.querySelector(%q)?.innerText ?? ''", selector)))
 	return text
 }
 
-// await waits until an element says all of these.
+// await waits until an element contains all of texts.
 func (p *tab) await(selector string, texts ...string) {
 	p.t.Helper()
 	clustertest.Eventually(p.t, func() error {
 		is := p.text(selector)
 		for _, text := range texts {
 			if !strings.Contains(is, text) {
-				return fmt.Errorf("%s says %q, want %q", selector, is, text)
+				return fmt.Errorf("%s: got %q, want %q", selector, is, text)
 			}
 		}
 		return nil
 	})
 }
 
-// hide has the page believe that somebody looks at another tab, or at this one again.
-func (p *tab) hide(is bool) {
+// setHidden simulates switching away from the tab, or back to it.
+func (p *tab) setHidden(hidden bool) {
 	p.t.Helper()
-	script := fmt.Sprintf("Object.defineProperty(document, 'hidden', {value: %t, configurable: true}); document.dispatchEvent(new Event('visibilitychange'))", is)
-	if _, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](script)); err != nil {
-		p.t.Fatal(err)
-	}
+	script := fmt.Sprintf("Object.defineProperty(document, 'hidden', {value: %t, configurable: true}); document.dispatchEvent(new Event('visibilitychange'))", hidden)
+	p.run(script)
 }
 
-// wantNoComplaint fails if the browser has found something wrong with the page.
-func (p *tab) wantNoComplaint() {
+// wantCleanConsole fails the test if the browser has logged anything.
+func (p *tab) wantCleanConsole() {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.complaints) > 0 {
-		p.t.Errorf("the browser complains: %q", p.complaints)
+	if len(p.consoleMessages) > 0 {
+		p.t.Errorf("got console messages %q, want none", p.consoleMessages)
 	}
 }
 
-// shoot leaves a picture, if that is wished for.
-func (p *tab) shoot(name string) {
+// screenshot saves a screenshot if -screenshots is set.
+func (p *tab) screenshot(name string) {
 	p.t.Helper()
 	if *screenshots == "" {
 		return

@@ -1,27 +1,27 @@
-import { clock, element, me, number, owner } from "./format.js";
+import { clock, element, viewer, number, owner } from "./format.js";
 import { keyLink } from "./overview.js";
 import { showRows } from "./rows.js";
-import { ask, referenceTo } from "./server.js";
+import { request, encodeKey } from "./server.js";
 
-// What clients were refused lately. Only who may look at all keys is told.
+// The table of recent denials. Only operators that may see all keys get it.
 
-const most = 8;
+const maxDenials = 8;
 
 const section = document.querySelector("#denials");
 
 const reasons = {
-	"no-right": "no right",
+	"no-right": "not allowed",
 	"unknown-access-token": "unknown access token",
-	"ended-access-token": "access token has ended",
+	"ended-access-token": "access token expired",
 	"revoked-certificate": "certificate was revoked",
 	"lock-of-another-identity": "lock of another client",
-	"wrong-token": "one token after another",
+	"wrong-token": "guessing tokens",
 	"quota": "quota",
 };
 
-// showDenials asks for them and shows them.
+// showDenials fetches and renders the denials.
 export async function showDenials() {
-	const denials = me.seesAll ? (await ask(`denials?limit=${most}`)).denials : [];
+	const denials = viewer.seesAll ? (await request(`denials?limit=${maxDenials}`)).denials : [];
 	section.hidden = denials.length === 0;
 	showRows(section.querySelector("tbody"), denials, nameOf, (denial) => [
 		owner(denial),
@@ -32,4 +32,4 @@ export async function showDenials() {
 	]);
 }
 
-const nameOf = (denial) => [denial.op, denial.reason, denial.limit, denial.identity || denial.address, referenceTo(denial)].join(" ");
+const nameOf = (denial) => [denial.op, denial.reason, denial.limit, denial.identity || denial.address, encodeKey(denial)].join(" ");

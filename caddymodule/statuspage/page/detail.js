@@ -1,37 +1,36 @@
-import { count, duration, element, nobodyWaits, owner, visible, visibleKey, wholeOwner } from "./format.js";
-import { repeat } from "./repeat.js";
+import { count, duration, element, noWaitersText, owner, visible, visibleKey, ownerWithID } from "./format.js";
+import { poll } from "./poll.js";
 import { showRows } from "./rows.js";
-import { askForKey, takeAway } from "./server.js";
+import { fetchKey, forceRelease } from "./server.js";
 
-// One key with its holder and its queue, in a dialog. The address of the page names it
-// (#key=…), so that it can be sent to somebody.
+// The dialog with one key's holder and queue. The key is in the URL (#key=…), so that operators can
+// share a link to it.
 
 const interval = 1000;
 
 const dialog = document.querySelector("#key");
 const at = (selector) => dialog.querySelector(selector);
-const [take, leave, confirm, close] = ["take", "leave", "confirm", "close"].map((name) => at(`button[name=${name}]`));
+const [release, cancel, confirm, close] = ["release", "cancel", "confirm", "close"].map((name) => at(`button[name=${name}]`));
 
-// shown is the key's reference, empty while the dialog is closed; lock is what was last
-// heard of it.
+// shown is the percent-encoded key, or empty while the dialog is closed. lock is its latest state.
 let shown = "";
 let lock = null;
-// asked is whose lock the operator is asked about. It does not follow the key to its
-// next holder.
-let asked = null;
+// pending is the lock that awaits the operator's confirmation. It does not change when the key gets
+// a new holder.
+let pending = null;
 
-async function look() {
-	const reference = shown;
-	if (!reference) {
+async function refresh() {
+	const encodedKey = shown;
+	if (!encodedKey) {
 		return;
 	}
 	try {
-		const answer = await askForKey(reference);
-		if (reference === shown) {
+		const answer = await fetchKey(encodedKey);
+		if (encodedKey === shown) {
 			show(answer);
 		}
 	} catch (error) {
-		if (reference === shown) {
+		if (encodedKey === shown) {
 			showFailure(error);
 		}
 	}
@@ -42,101 +41,102 @@ function showFailure(error) {
 		show({ key: lock?.key ?? decode(shown), key_bytes: lock?.key_bytes, waiters: 0, queue: [] });
 	}
 	if (error.status === 403) {
-		at(".state").textContent = `You are not told about it: ${error.message}.`;
+		at(".state").textContent = `Access denied: ${error.message}.`;
 		at(".empty").textContent = "";
 	} else if (error.status !== 404) {
-		at(".state").textContent = error.status ? `This is old: ${error.message}.` : "No connection. This is old.";
+		at(".state").textContent = error.status ? `Could not refresh: ${error.message}.` : "No connection. This data is out of date.";
 	}
 }
 
-// decode is for the name of a key that was never heard of: free, and perhaps no text.
-function decode(reference) {
+// decode returns a display name for a key that the server has not described. The key may be invalid
+// UTF-8.
+function decode(encodedKey) {
 	try {
-		return decodeURIComponent(reference);
+		return decodeURIComponent(encodedKey);
 	} catch {
-		return reference;
+		return encodedKey;
 	}
 }
 
 function show(answer) {
 	lock = answer;
 	at("#key-name").replaceChildren(...visibleKey(lock));
-	at(".state").textContent = lock.holder ? "" : lock.waiters ? "Nobody holds it: those who wait are away." : "It is free: nobody holds it or waits for it.";
-	at(".elsewhere").textContent = lock.may_force_release && lock.holder && !decides() ? `To take it away, open the page of the active node${lock.active ? ", " + lock.active : ""}.` : "";
+	at(".state").textContent = lock.holder ? "" : lock.waiters ? "Not held: all waiters are disconnected." : "This key is free.";
+	at(".elsewhere").textContent = lock.may_force_release && lock.holder && !isActive() ? `To force-release it, open the page of the active node${lock.active ? ", " + lock.active : ""}.` : "";
 	showFacts();
-	showTake();
-	if (asked && !confirm.disabled && asked.token !== lock.token) {
-		endQuestion("Its holder has changed meanwhile. Nothing was taken away.");
+	showReleaseButton();
+	if (pending && !confirm.disabled && pending.token !== lock.token) {
+		endPrompt("The holder has changed. Nothing was released.");
 	}
-	showRows(at("tbody"), lock.queue.map((waiter, place) => ({ ...waiter, place: place + 1 })), (waiter) => String(waiter.place), (waiter) => [
-		String(waiter.place),
-		[...wholeOwner(waiter), waiter.away ? element("em", {}, " away, passed over") : ""],
+	showRows(at("tbody"), lock.queue.map((waiter, index) => ({ ...waiter, index: index + 1 })), (waiter) => String(waiter.index), (waiter) => [
+		String(waiter.index),
+		[...ownerWithID(waiter), waiter.away ? element("em", {}, " disconnected, skipped") : ""],
 		duration(waiter.waited),
 		waiter.wait_left === undefined ? "never" : duration(waiter.wait_left),
 	]);
 	const more = lock.waiters - lock.queue.length;
-	at(".empty").textContent = more ? `And ${count(more, "client")} more.` : lock.queue.length ? "" : nobodyWaits(lock, "it");
+	at(".empty").textContent = more ? `And ${count(more, "client")} more.` : lock.queue.length ? "" : noWaitersText(lock, true);
 }
 
-// decides reports whether the node that answers can take the lock away.
-const decides = () => lock.role === "active";
+// isActive reports whether the responding node is active, which force-release requires.
+const isActive = () => lock.role === "active";
 
-function showTake() {
-	take.hidden = !lock?.may_force_release || asked !== null || !lock.holder || !decides();
+function showReleaseButton() {
+	release.hidden = !lock?.may_force_release || pending !== null || !lock.holder || !isActive();
 }
 
 function showFacts() {
 	const facts = lock.holder ? [
-		["Held by", wholeOwner(lock.holder)],
+		["Held by", ownerWithID(lock.holder)],
 		["For", duration(lock.held_for)],
-		["Lease", `ends in ${duration(lock.lease_left)}, unless it is renewed; it is ${duration(lock.lease)} long`],
+		["Lease", `${duration(lock.lease)}, expires in ${duration(lock.lease_left)} unless renewed`],
 		["Token", lock.token],
 	] : [];
 	const next = facts.flatMap(([name, value]) => [element("dt", {}, name), element("dd", {}, ...[value].flat())]);
 	at("dl").replaceChildren(...next);
 }
 
-const lookAgain = repeat(look, interval);
+const refreshNow = poll(refresh, interval);
 
-// The question names the holder, since another one may have the key by now.
-take.addEventListener("click", () => {
-	asked = lock;
-	at("#confirm-question").replaceChildren("Take ", element("b", { className: "key" }, ...visibleKey(lock)), " away from ",
-		element("b", {}, ...wholeOwner(lock.holder)), "?");
+// The prompt names the holder, because the key may have changed hands.
+release.addEventListener("click", () => {
+	pending = lock;
+	at("#confirm-question").replaceChildren("Force-release ", element("b", { className: "key" }, ...visibleKey(lock)), ", held by ",
+		element("b", {}, ...ownerWithID(lock.holder)), "?");
 	const next = lock.queue.find((waiter) => !waiter.away);
-	at(".consequence").replaceChildren("It is not told, and may go on working until its next renewal fails. ",
-		...next ? ["The lock goes to ", ...owner(next), ", the first in the queue, at once."] : ["Nobody is there to get the lock: the key is free then."]);
+	at(".consequence").replaceChildren("The holder is not notified and may keep working until its next renewal fails. ",
+		...next ? ["The lock goes to ", ...owner(next), ", the next waiter."] : ["No waiter is connected, so the key becomes free."]);
 	at(".confirm").hidden = false;
-	showTake();
-	leave.focus();
+	showReleaseButton();
+	cancel.focus();
 });
 
-leave.addEventListener("click", () => endQuestion());
+cancel.addEventListener("click", () => endPrompt());
 
 confirm.addEventListener("click", async () => {
-	const reference = shown, { token, holder } = asked;
+	const encodedKey = shown, { token, holder } = pending;
 	confirm.disabled = true;
-	const outcome = await takeAway(reference, token).then(
-		() => ["Taken away from ", ...wholeOwner(holder), "."],
-		(error) => [`Not taken away: ${error.message}.`]);
-	if (reference === shown) {
-		endQuestion(...outcome);
-		lookAgain();
+	const outcome = await forceRelease(encodedKey, token).then(
+		() => ["Released the lock held by ", ...ownerWithID(holder), "."],
+		(error) => [`Force-release failed: ${error.message}.`]);
+	if (encodedKey === shown) {
+		endPrompt(...outcome);
+		refreshNow();
 	}
 });
 
-function endQuestion(...outcome) {
-	asked = null;
+function endPrompt(...outcome) {
+	pending = null;
 	confirm.disabled = false;
 	at(".confirm").hidden = true;
 	at(".outcome").replaceChildren(...outcome);
-	showTake();
-	(take.hidden ? close : take).focus();
+	showReleaseButton();
+	(release.hidden ? close : release).focus();
 }
 
-// forget removes what is there of another key.
-function forget() {
-	lock = asked = null;
+// resetDialog clears the previous key's data.
+function resetDialog() {
+	lock = pending = null;
 	confirm.disabled = false;
 	at("#key-name").replaceChildren(...visible(decode(shown)));
 	at("dl").replaceChildren();
@@ -145,26 +145,26 @@ function forget() {
 	for (const text of [".state", ".elsewhere", ".outcome", ".empty"]) {
 		at(text).textContent = "";
 	}
-	showTake();
+	showReleaseButton();
 }
 
-// follow opens and closes the dialog as the page's address says.
-function follow() {
+// syncWithURL opens or closes the dialog to match the URL.
+function syncWithURL() {
 	shown = location.hash.startsWith("#key=") ? location.hash.slice("#key=".length) : "";
 	if (!shown) {
 		dialog.close();
 		return;
 	}
-	forget();
+	resetDialog();
 	if (!dialog.open) {
 		dialog.showModal();
 	}
-	lookAgain();
+	refreshNow();
 }
 
-// leaveKey takes the key out of the page's address once its dialog is closed, unless another
-// one is opened already.
-function leaveKey() {
+// clearURL removes the key from the URL after the dialog closes, unless another key is already
+// open.
+function clearURL() {
 	if (shown && location.hash === `#key=${shown}` && !dialog.open) {
 		history.pushState(null, "", location.pathname + location.search);
 		shown = "";
@@ -173,8 +173,8 @@ function leaveKey() {
 
 close.addEventListener("click", () => {
 	dialog.close();
-	leaveKey();
+	clearURL();
 });
-dialog.addEventListener("close", leaveKey); // by the Escape key, too, and a moment later
-addEventListener("hashchange", follow);
-follow();
+dialog.addEventListener("close", clearURL); // Also covers Escape. The event arrives asynchronously.
+addEventListener("hashchange", syncWithURL);
+syncWithURL();

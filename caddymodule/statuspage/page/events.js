@@ -1,12 +1,13 @@
-import { clock, count, duration, element, owner, wholeOwner } from "./format.js";
+import { clock, count, duration, element, owner, ownerWithID } from "./format.js";
+import { roleText } from "./health.js";
 import { keyLink } from "./overview.js";
 import { addressOf } from "./server.js";
 
-// What happened lately, as the server tells it: only what somebody may want to know at
-// night. A busy server grants too much to be read.
+// The list of recent events. It shows only notable ones, because a busy server grants too many
+// locks to read.
 
-const most = 50;
-// How long to wait before the stream is opened anew, in milliseconds.
+const maxEvents = 50;
+// The delay before reconnecting, in milliseconds.
 const pause = 3000;
 
 const section = document.querySelector("#events");
@@ -14,11 +15,11 @@ const list = section.querySelector("ol");
 const gap = section.querySelector(".gap");
 
 const sentences = {
-	expired: (event) => ["The lease of ", keyLink(event), ` ended while ${count(event.waiters, "client")} waited. It was held for ${duration(event.for)} by `, ...owner(event.holder)],
-	forced: (event) => [keyLink(event), " was taken away from ", ...owner(event.holder), `, who had it for ${duration(event.for)}`],
-	conflict: (event) => [keyLink(event), " had two holders, because two nodes did not hear each other. The lock of ", ...wholeOwner(event.lost.holder), " is void",
-		...event.holder.address ? ["; that of ", ...wholeOwner(event.holder), " counts"] : []],
-	role: (event) => [`This node's role is now ${event.role}`, event.role === "active" ? "" : event.active ? `; ${event.active} is active` : "; no active node is known"],
+	expired: (event) => ["The lease of ", keyLink(event), ` expired while ${count(event.waiters, "client")} waited. It was held for ${duration(event.for)} by `, ...owner(event.holder)],
+	forced: (event) => [keyLink(event), " was force-released from ", ...owner(event.holder), ` after ${duration(event.for)}`],
+	conflict: (event) => [keyLink(event), " had two holders, because two nodes could not reach each other. The lock of ", ...ownerWithID(event.lost.holder), " is void",
+		...event.holder.address ? ["; the lock of ", ...ownerWithID(event.holder), " was kept"] : []],
+	role: (event) => [`This node is ${roleText(event.role)}`, event.role !== "standby" ? "" : event.active ? `; ${event.active} is active` : "; no active node is known"],
 };
 
 let stream = null, timer, interrupted;
@@ -35,7 +36,7 @@ function open() {
 	});
 	stream.addEventListener("error", () => {
 		if (!gap.textContent) {
-			gap.textContent = `Nothing is heard since ${clock(new Date())}.`;
+			gap.textContent = `Event stream disconnected since ${clock(new Date())}.`;
 		}
 		close();
 		timer = setTimeout(open, pause);
@@ -51,7 +52,7 @@ function close() {
 	stream = null;
 }
 
-// add puts an event on top. Every stream begins with the last ones, which may be here.
+// add prepends an event. It skips duplicates, because every stream replays the recent events.
 function add(kind, id, event) {
 	const name = `${id} ${event.time}`;
 	if (Array.from(list.children).some((item) => item.dataset.name === name)) {
@@ -61,7 +62,7 @@ function add(kind, id, event) {
 	const item = element("li", { className: kind }, element("time", { dateTime: event.time }, clock(moment)), " ", element("span", {}, ...sentences[kind](event)));
 	item.dataset.name = name;
 	list.prepend(item);
-	while (list.children.length > most) {
+	while (list.children.length > maxEvents) {
 		list.lastChild.remove();
 	}
 	showEmpty();
@@ -69,11 +70,11 @@ function add(kind, id, event) {
 
 function showEmpty() {
 	section.querySelector(".empty").textContent = list.children.length ? "" :
-		"Nothing yet. Here come leases that end while others wait, locks that are taken away, keys that had two holders, and changes of the active node.";
+		"No events yet. This list shows leases that expire while clients wait, force-releases, keys that had two holders, and role changes.";
 }
 
-// watchEvents keeps a stream open while somebody can see the page, and calls onInterrupted
-// when one breaks: nothing tells sooner that the server is gone.
+// watchEvents keeps a stream open while the page is visible. It calls onInterrupted when the stream
+// breaks, which is the earliest sign that the server is down.
 export function watchEvents(onInterrupted) {
 	interrupted = onInterrupted;
 	document.addEventListener("visibilitychange", () => document.hidden ? close() : open());

@@ -1,14 +1,14 @@
-// How values are shown. Whatever clients chose, such as keys and ids, becomes text
-// nodes only, with what cannot be seen made visible.
+// Formatting. Client data, such as keys and IDs, only ever becomes text nodes, and invisible
+// characters are shown as code points.
 
-// element makes an element. Children are elements or texts; null is left out.
+// element creates an element. Children are nodes or strings, and null is skipped.
 export function element(name, properties, ...children) {
-	const made = Object.assign(document.createElement(name), properties);
-	made.append(...children.filter((child) => child !== null));
-	return made;
+	const node = Object.assign(document.createElement(name), properties);
+	node.append(...children.filter((child) => child !== null));
+	return node;
 }
 
-// duration writes seconds as people say them: two units at most.
+// duration formats seconds with at most two units.
 export function duration(seconds) {
 	if (seconds < 0.0005) {
 		return "0 s";
@@ -40,36 +40,38 @@ export function number(value) {
 // count writes "1 waiter" or "1,234 waiters".
 export const count = (value, one, many = one + "s") => `${value.toLocaleString("en")} ${value === 1 ? one : many}`;
 
-// me is who looks at the page, as the server said last.
-export const me = { seesAll: true };
+// viewer holds the current operator's rights, from the latest status.
+export const viewer = { seesAll: true };
 
-// nobodyWaits says so, as far as a standby knows and the operator may see.
-export function nobodyWaits(source, what = me.seesAll ? "a lock" : "a lock that you may see") {
+// noWaitersText describes an empty list of waiters. The list may be incomplete on a standby, or
+// if the operator cannot see all the keys in question.
+export function noWaitersText(source, seesAll = viewer.seesAll) {
+	const scope = seesAll ? "" : " for the keys that you can see";
 	return source.waiters_incomplete
-		? `Nobody waits for ${what} that this standby knows of. Clients that do not name themselves wait at the active node${source.active ? ", " + source.active : ""}.`
-		: `Nobody waits for ${what}.`;
+		? `This standby knows of no waiters${scope}. Waiters without a client ID appear only on the active node${source.active ? ", " + source.active : ""}.`
+		: `No clients are waiting${scope}.`;
 }
 
-// clock writes a moment of today as a time, and an earlier one with its date.
+// clock formats a time, with its date unless it is today.
 export function clock(moment) {
 	const time = moment.toLocaleTimeString("en-GB");
 	return moment.toDateString() === new Date().toDateString() ? time : `${moment.toLocaleDateString("en-CA")} ${time}`;
 }
 
-// What has no shape of its own, or moves its neighbours: control and format characters,
-// marks of direction, spaces other than the usual one, replacements of what could not be
-// decoded, and accents on top of four others.
-const unseen = /(?<=\p{M}{4})\p{M}+|[\p{C}\p{Zl}\p{Zp}\u034f\u115f\u1160\u3164\uffa0\ufe00-\ufe0f\ufffd]|(?! )\p{Zs}|^ +| +$/gu;
+// invisible matches characters that have no glyph or disturb the text around them: control and
+// format characters, direction marks, unusual spaces, replacement characters, and combining marks
+// beyond the fourth.
+const invisible = /(?<=\p{M}{4})\p{M}+|[\p{C}\p{Zl}\p{Zp}\u034f\u115f\u1160\u3164\uffa0\ufe00-\ufe0f\ufffd]|(?! )\p{Zs}|^ +| +$/gu;
 
-// foreign is what may be written from right to left. It must not take its neighbours along:
-// with a Hebrew name in it, a/NAME/42 would read a/42/NAME.
-const foreign = /([^\x00-\x7f]+(?: [^\x00-\x7f]+)*)/;
+// nonASCII matches text that may run right to left and so must be isolated. With a Hebrew name,
+// a/NAME/42 would otherwise read a/42/NAME.
+const nonASCII = /([^\x00-\x7f]+(?: [^\x00-\x7f]+)*)/;
 
-// visible returns nodes for a text that somebody else chose.
+// visible renders untrusted text as nodes.
 export function visible(text) {
 	const nodes = [];
 	let end = 0;
-	for (const match of text.matchAll(unseen)) {
+	for (const match of text.matchAll(invisible)) {
 		nodes.push(...isolated(text.slice(end, match.index)), element("i", { className: "code" }, codes(match[0])));
 		end = match.index + match[0].length;
 	}
@@ -77,11 +79,11 @@ export function visible(text) {
 	return nodes;
 }
 
-const isolated = (text) => text.split(foreign).map((part, place) => place % 2 ? element("bdi", {}, part) : part).filter((part) => part !== "");
+const isolated = (text) => text.split(nonASCII).map((part, index) => index % 2 ? element("bdi", {}, part) : part).filter((part) => part !== "");
 
 const codes = (text) => Array.from(text, (char) => "U+" + char.codePointAt(0).toString(16).toUpperCase().padStart(4, "0")).join(" ");
 
-// visibleKey returns nodes for a key. One that is no text is shown by its bytes.
+// visibleKey renders a key as nodes. A key that is not valid UTF-8 is shown as bytes.
 export function visibleKey(lock) {
 	if (!lock.key_bytes) {
 		return visible(lock.key);
@@ -95,14 +97,13 @@ export function visibleKey(lock) {
 
 const hex = (byte) => "0x" + byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0");
 
-// owner returns nodes that say who holds or waits, in brief: who it is, if that is known,
-// and where it connected from.
-export function owner(who) {
-	const address = element("span", { className: "address" }, who.address);
-	return who.identity ? [element("b", {}, ...visible(who.identity)), address] : [address];
+// owner renders a client's identity, if any, and its address.
+export function owner(client) {
+	const address = element("span", { className: "address" }, client.address);
+	return client.identity ? [element("b", {}, ...visible(client.identity)), address] : [address];
 }
 
-// wholeOwner adds the id that the client gave itself.
-export function wholeOwner(who) {
-	return who.client ? [...owner(who), element("span", { className: "client" }, ...visible(who.client))] : owner(who);
+// ownerWithID also renders the client's ID.
+export function ownerWithID(client) {
+	return client.client ? [...owner(client), element("span", { className: "client" }, ...visible(client.client))] : owner(client);
 }

@@ -1,44 +1,45 @@
-import { clock, duration, me, nobodyWaits, number, owner } from "./format.js";
+import { clock, duration, viewer, noWaitersText, number, owner } from "./format.js";
 import { keyLink } from "./overview.js";
-import { repeat } from "./repeat.js";
+import { poll } from "./poll.js";
 import { showRows } from "./rows.js";
-import { ask, referenceTo } from "./server.js";
+import { request, encodeKey } from "./server.js";
 
 const interval = 4000;
 const pageLength = 50;
 // How long a search may take, in milliseconds.
-const longestSearch = 60000;
+const searchTimeout = 60000;
 
 const section = document.querySelector("#keys");
 const form = section.querySelector("form");
 const empty = section.querySelector(".empty");
 const { first, next } = Object.fromEntries(Array.from(section.querySelectorAll("nav button"), (button) => [button.name, button]));
 
-// Where the page that is shown begins: after each of these, in turn.
-let trail = [];
+// cursors has the cursor of each page after the first, up to the current one. after is the cursor
+// of the next page.
+let cursors = [];
 let after = "";
 
-// wish is what the operator wants to see.
-function wish() {
-	const query = new URLSearchParams({ limit: pageLength, prefix: form.elements.prefix.value, after: trail.at(-1) ?? "" });
+// currentQuery returns the query string for the form and the current page.
+function currentQuery() {
+	const query = new URLSearchParams({ limit: pageLength, prefix: form.elements.prefix.value, after: cursors.at(-1) ?? "" });
 	if (form.elements.waiting.checked) {
 		query.set("waiting", "true");
 	}
 	return query.toString();
 }
 
-// look returns for how long to leave the server alone: it may have to go through
-// millions of keys to find a page of them.
-async function look() {
-	const wished = wish(), start = performance.now();
+// refresh loads the page of keys and returns the minimum pause before the next load. The server may
+// scan millions of keys, so the pause keeps it idle 90% of the time.
+async function refresh() {
+	const query = currentQuery(), start = performance.now();
 	try {
-		const answer = await ask(`keys?${wished}`, { patience: longestSearch });
-		if (wished === wish()) {
+		const answer = await request(`keys?${query}`, { timeout: searchTimeout });
+		if (query === currentQuery()) {
 			show(answer);
 		}
 	} catch (error) {
-		// That the connection is lost is said above all; this is for what the server refuses.
-		empty.textContent = error.status ? `The list is old: ${error.message}.` : "";
+		// The verdict reports a lost connection. Show only errors from the server here.
+		empty.textContent = error.status ? `Could not refresh the list: ${error.message}.` : "";
 	}
 	return 9 * (performance.now() - start);
 }
@@ -46,45 +47,45 @@ async function look() {
 function show(answer) {
 	const { keys, more, after: last } = answer;
 	after = last ?? "";
-	showRows(section.querySelector("tbody"), keys, referenceTo, (lock) => [
+	showRows(section.querySelector("tbody"), keys, encodeKey, (lock) => [
 		keyLink(lock),
-		lock.holder ? owner(lock.holder) : "nobody",
+		lock.holder ? owner(lock.holder) : "none",
 		lock.holder ? duration(lock.held_for) : "–",
 		lock.holder ? duration(lock.lease_left) : "–",
 		number(lock.waiters),
 	]);
-	empty.textContent = keys.length ? "" : whyEmpty(answer);
-	first.disabled = trail.length === 0;
+	empty.textContent = keys.length ? "" : emptyText(answer);
+	first.disabled = cursors.length === 0;
 	next.disabled = !more;
-	section.querySelector("nav").hidden = trail.length === 0 && !more;
-	section.querySelector(".page").textContent = `page ${trail.length + 1}`;
+	section.querySelector("nav").hidden = cursors.length === 0 && !more;
+	section.querySelector(".page").textContent = `page ${cursors.length + 1}`;
 	section.ariaBusy = "false";
 	section.querySelector(".moment").textContent = `as of ${clock(new Date())}`;
 }
 
-function whyEmpty(answer) {
-	if (trail.length) {
+function emptyText(answer) {
+	if (cursors.length) {
 		return "Nothing is left on this page.";
 	}
 	if (form.elements.prefix.value) {
-		return `No such key starts with this. Upper and lower case differ; a key that is not here is free${me.seesAll ? "" : ", or not for you to see"}.`;
+		return `No keys match this prefix. The search is case-sensitive. A key that is not listed is free${viewer.seesAll ? "" : ", or hidden from you"}.`;
 	}
 	if (form.elements.waiting.checked) {
-		return nobodyWaits(answer);
+		return noWaitersText(answer);
 	}
-	return me.seesAll ? "No key is held, and nobody waits for one." : "No key that you may see is held or waited for.";
+	return viewer.seesAll ? "No keys are held or waited for." : "No key that you may see is held or waited for.";
 }
 
-const lookAgain = repeat(look, interval);
+const refreshNow = poll(refresh, interval);
 
 function turnTo(pages) {
-	trail = pages;
+	cursors = pages;
 	section.ariaBusy = "true";
-	lookAgain();
+	refreshNow();
 }
 
 first.addEventListener("click", () => turnTo([]));
-next.addEventListener("click", () => turnTo([...trail, after]));
+next.addEventListener("click", () => turnTo([...cursors, after]));
 form.addEventListener("submit", (event) => event.preventDefault());
 let typing;
 form.addEventListener("input", () => {

@@ -4,56 +4,55 @@ import { showDenials } from "./denials.js";
 import { watchEvents } from "./events.js";
 import { clock } from "./format.js";
 import { showContended, showStatus, showVerdict } from "./overview.js";
-import { repeat } from "./repeat.js";
-import { ask } from "./server.js";
+import { poll } from "./poll.js";
+import { request } from "./server.js";
 
 const interval = 2000;
-const wanted = 8;
+const contendedLimit = 8;
 
 const live = document.querySelector("#live");
 
-// heard is when the server last answered; null if it never has.
-let heard = null;
+// lastUpdate is the time of the last successful refresh, or null.
+let lastUpdate = null;
 
-async function look() {
+async function refresh() {
 	let answers;
 	try {
-		answers = await Promise.all([ask("status"), ask(`contended?limit=${wanted}`)]);
+		answers = await Promise.all([request("status"), request(`contended?limit=${contendedLimit}`)]);
 	} catch (error) {
-		showLost(error);
+		showFailure(error);
 		return;
 	}
-	heard = new Date();
-	showLive(true, `live, ${clock(heard)}`);
+	lastUpdate = new Date();
+	showLive(true, `live, ${clock(lastUpdate)}`);
 	showStatus(answers[0]);
 	showContended(answers[1]);
-	await showDenials().catch(() => {}); // The next look tells if the connection is lost.
+	await showDenials().catch(() => {}); // The next refresh reports a lost connection.
 }
 
-// showLost says how old everything on the page is, and why.
-function showLost(error) {
+// showFailure explains why the page is out of date.
+function showFailure(error) {
 	if (error.status === 403) {
-		showLive(false, "no operator");
-		showVerdict({ level: "bad", headline: "The locks are not for you to see", notes: [`The server says: ${error.message}.`] });
+		showLive(false, "access denied");
+		showVerdict({ level: "bad", headline: "Access denied", notes: [{ text: `Reason: ${error.message}.` }] });
 		return;
 	}
-	const lost = `${error.status ? "No answer" : "No connection"} ${heard ? `since ${clock(heard)}` : "yet"}`;
-	showLive(false, lost);
-	showVerdict({
-		level: "bad", headline: lost,
-		notes: [error.status ? `The server says: ${error.message}.` : "The server is down, or the network between.",
-			...heard ? ["What you see below is from then."] : []],
-	});
+	const headline = `${error.status ? "No status" : "No connection"} ${lastUpdate ? `since ${clock(lastUpdate)}` : "yet"}`;
+	const cause = error.status
+		? { text: "The server returned an error.", detail: error.message }
+		: { text: "The server or the network is down." };
+	showLive(false, headline);
+	showVerdict({ level: "bad", headline, notes: [cause, ...lastUpdate ? [{ text: "The data below is out of date." }] : []] });
 }
 
-function showLive(is, text) {
-	document.body.dataset.live = is;
+function showLive(isLive, text) {
+	document.body.dataset.live = isLive;
 	live.textContent = text;
 }
 
-watchEvents(repeat(look, interval));
+watchEvents(poll(refresh, interval));
 
-// What is left from before the tab was hidden is not live until the server answers.
+// A hidden tab stops polling, so its data is stale until the next refresh.
 document.addEventListener("visibilitychange", () => {
 	if (document.hidden) {
 		showLive(false, `paused since ${clock(new Date())}`);

@@ -1,26 +1,30 @@
-import { count, duration, element, me, nobodyWaits, number, owner, visible, visibleKey } from "./format.js";
-import { judge } from "./judge.js";
+import { count, duration, element, viewer, noWaitersText, number, owner, visible, visibleKey } from "./format.js";
+import { assessHealth, peerState, roleText } from "./health.js";
 import { Plot } from "./plot.js";
 import { showRows } from "./rows.js";
-import { referenceTo } from "./server.js";
+import { encodeKey } from "./server.js";
 
 const at = (selector) => document.querySelector(selector);
 
-// keyLink opens a key.
+// keyLink returns a link that opens the key's dialog.
 export function keyLink(lock) {
-	return element("a", { className: "key", href: `#key=${referenceTo(lock)}` }, ...visibleKey(lock));
+	return element("a", { className: "key", href: `#key=${encodeKey(lock)}` }, ...visibleKey(lock));
 }
 
 const marks = { good: "✓", warning: "!", bad: "✕" };
 
-// showVerdict says in two seconds who is active and whether something is wrong.
+// showVerdict renders the banner at the top of the page. See assessHealth for its argument.
 export function showVerdict({ level, headline, notes }) {
 	const verdict = at("#verdict");
+	const expanded = Array.from(verdict.querySelectorAll("details[open] summary"), (summary) => summary.textContent);
+	const renderNote = ({ text, detail }) => detail
+		? element("details", { open: expanded.includes(text) }, element("summary", {}, text), element("samp", {}, detail))
+		: element("p", {}, text);
 	const next = [
 		element("span", { className: "mark", ariaHidden: "true" }, marks[level]),
-		element("div", {}, element("strong", {}, headline), ...notes.map((note) => element("p", {}, note))),
+		element("div", {}, element("strong", {}, headline), ...notes.map(renderNote)),
 	];
-	// It is read out when it changes, so it changes only then.
+	// Screen readers announce every update, so skip updates that change nothing.
 	if (verdict.dataset.level !== level || verdict.textContent !== next.map((node) => node.textContent).join("")) {
 		verdict.dataset.level = level;
 		verdict.replaceChildren(...next);
@@ -29,33 +33,33 @@ export function showVerdict({ level, headline, notes }) {
 }
 
 const plots = {
-	granted: new Plot(at("#plots"), "Grants a second", number),
-	waited: new Plot(at("#plots"), "Wait for a grant, mean", duration),
-	waiting: new Plot(at("#plots"), "Acquires that wait", number),
+	granted: new Plot(at("#plots"), "Grants per second", number),
+	waited: new Plot(at("#plots"), "Mean wait", duration),
+	waiting: new Plot(at("#plots"), "Waiters", number),
 	longest: new Plot(at("#plots"), "Longest wait now", duration),
 };
 
 let before = null;
 
-// showStatus shows what a node says of itself and its peers.
+// showStatus renders a response from /status.
 export function showStatus(status) {
-	me.seesAll = !status.operator || status.operator.sees_all;
-	showVerdict(judge(status));
+	viewer.seesAll = !status.operator || status.operator.sees_all;
+	showVerdict(assessHealth(status));
 	showOperator(status.operator);
 	showNearLimits(status.near_limits);
 	at("#source").replaceChildren(
-		status.node ? `seen from ${status.node}, ${status.role}` : "a node without peers",
+		status.node ? `seen from ${status.node}, ${roleText(status.role)}` : "single node",
 		` · up ${duration(status.uptime)} · ${count(status.held, "lock")} held · ${count(status.connections, "connection")}`);
 	at("#cluster").hidden = status.peers.length === 0;
 	showRows(at("#cluster tbody"), status.peers, (peer) => peer.address, (peer) => [
 		[element("span", { className: "address" }, peer.address), peer.this ? element("span", { className: "this" }, "this node") : ""],
-		roleOf(peer),
-		copyOf(peer),
+		element(peer.role === "active" ? "strong" : "span", {}, roleText(peer.role)),
+		peerState(peer),
 	]);
 	plot(status);
 }
 
-// showOperator says what the operator may do, if that is not everything.
+// showOperator shows the operator's rights. An administrator has no operator entry.
 function showOperator(operator) {
 	if (!operator) {
 		at("#operator").replaceChildren();
@@ -63,55 +67,37 @@ function showOperator(operator) {
 	}
 	const { name, allow, deny } = operator;
 	const seen = [...allow.look, ...allow.force_release.filter((key) => !allow.look.some((other) => includes(other, key)))];
-	at("#operator").replaceChildren("You are ", element("b", {}, name), " and see ", ...keyList(seen, deny.look), "; you may take away ", ...keyList(allow.force_release, deny.force_release));
+	at("#operator").replaceChildren("Signed in as ", element("b", {}, name), " · can see ", ...keyList(seen, deny.look), " · can force-release ", ...keyList(allow.force_release, deny.force_release));
 }
 
-// includes reports whether a rule for keys includes another one.
+// includes reports whether one key pattern covers another.
 const includes = (rule, other) => rule === other || rule.endsWith("*") && other.startsWith(rule.slice(0, -1));
 
 function keyList(allowed, denied) {
 	if (!allowed.length) {
 		return ["nothing"];
 	}
-	const list = (keys) => keys.flatMap((key, place) => [place ? ", " : "", element("span", { className: "key" }, ...visible(key))]);
+	const list = (keys) => keys.flatMap((key, index) => [index ? ", " : "", element("span", { className: "key" }, ...visible(key))]);
 	return [...allowed.includes("*") ? ["everything"] : list(allowed), ...denied.length ? [" but not ", ...list(denied)] : []];
 }
 
-const bounds = { limit: "the server", quota: "its quota", share: "what is left for others" };
+const bounds = { limit: "server limit", quota: "quota", share: "fair share" };
 
-// showNearLimits shows what clients have used up nearly.
+// showNearLimits lists the identities that are close to a limit.
 function showNearLimits(usages) {
 	const near = usages.flatMap((usage) => ["keys", "waiters", "connections"]
 		.map((what) => ({ identity: usage.identity, what, ...usage[what] })).filter((allowance) => allowance.near));
 	at("#near").hidden = near.length === 0;
 	showRows(at("#near tbody"), near, ({ identity, what }) => `${what} ${identity}`, (allowance) => [
-		allowance.identity ? element("b", {}, ...visible(allowance.identity)) : "clients without a name",
+		allowance.identity ? element("b", {}, ...visible(allowance.identity)) : "anonymous clients",
 		`${number(allowance.used)} of ${count(allowance.limit, allowance.what.slice(0, -1))}`,
 		bounds[allowance.bound] ?? allowance.bound,
 		number(allowance.refused),
 	]);
 }
 
-function roleOf(peer) {
-	return element(peer.role === "active" ? "strong" : "span", {}, peer.role || "not heard");
-}
-
-function copyOf(peer) {
-	if (peer.role === "active") {
-		return "decides";
-	}
-	return peer.held_off ? `${stateOf(peer)}, not to be active for ${duration(peer.held_off)}` : stateOf(peer);
-}
-
-function stateOf(peer) {
-	if (!peer.synced) {
-		return peer.role ? "incomplete" : "unknown";
-	}
-	return peer.lag ? `${count(peer.lag, "change")} (${duration(peer.lag_time)}) behind` : "complete";
-}
-
-// plot adds what has happened since the status before. Only the active node grants; it
-// counts anew after a restart.
+// plot adds a point to each plot. Rates come from the difference to the previous status. Only the
+// active node grants, and a restart resets its counters.
 function plot(status) {
 	const now = Date.now();
 	const since = before?.started === status.started ? status.uptime - before.uptime : 0;
@@ -126,18 +112,18 @@ function plot(status) {
 	plots.longest.show(!status.waiters_incomplete);
 }
 
-// showContended shows the keys that are wanted most.
+// showContended renders a response from /contended.
 export function showContended(answer) {
-	showWanted("#longest", answer.longest, answer);
-	showWanted("#crowded", answer.crowded, answer);
+	showRanking("#longest", answer.longest, answer);
+	showRanking("#crowded", answer.crowded, answer);
 }
 
-function showWanted(section, locks, source) {
-	showRows(at(`${section} tbody`), locks, referenceTo, (lock) => [
+function showRanking(section, locks, source) {
+	showRows(at(`${section} tbody`), locks, encodeKey, (lock) => [
 		keyLink(lock),
 		duration(lock.longest_wait),
 		number(lock.waiters),
-		lock.holder ? owner(lock.holder) : "nobody",
+		lock.holder ? owner(lock.holder) : "none",
 	]);
-	at(`${section} .empty`).textContent = locks.length ? "" : nobodyWaits(source);
+	at(`${section} .empty`).textContent = locks.length ? "" : noWaitersText(source);
 }

@@ -1,73 +1,71 @@
 import { element } from "./format.js";
 
-// What a plot shows at least and at most, and after how long without a value its line
-// breaks, in milliseconds.
+// The minimum and maximum time span of a plot, and the gap that breaks its line, in milliseconds.
 const shortestSpan = 30 * 1000;
 const longestSpan = 5 * 60 * 1000;
 const longestStep = 15 * 1000;
 
 const width = 300, height = 48;
 
-// Plot is a line of the last minutes, with the newest and the greatest value in
-// words.
+// Plot is a sparkline of the last few minutes, labelled with its latest and peak values.
 export class Plot {
 	#points = [];
-	#write;
+	#format;
 	#value = element("strong", {}, "–");
-	#most = element("span", { className: "peak" });
+	#peak = element("span", { className: "peak" });
 	#start = element("span", { className: "axis" });
-	#picture = picture("svg", { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", "aria-hidden": "true" });
-	#line = picture("path", { class: "line" });
+	#svg = svg("svg", { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", "aria-hidden": "true" });
+	#line = svg("path", { class: "line" });
 	#figure;
 
-	// write makes a value a text.
-	constructor(parent, title, write) {
-		this.#write = write;
-		this.#picture.append(picture("path", { class: "ground", d: `M0 ${height - 1}H${width}` }), this.#line);
-		this.#figure = element("figure", {}, element("figcaption", {}, title), this.#value, this.#picture, this.#start, this.#most);
+	// format converts a value to text.
+	constructor(parent, title, format) {
+		this.#format = format;
+		this.#svg.append(svg("path", { class: "baseline", d: `M0 ${height - 1}H${width}` }), this.#line);
+		this.#figure = element("figure", {}, element("figcaption", {}, title), this.#value, this.#svg, this.#start, this.#peak);
 		parent.append(this.#figure);
 	}
 
-	// show shows the plot, or hides it while its values mean nothing.
-	show(is) {
-		this.#figure.hidden = !is;
+	// show shows or hides the plot.
+	show(visible) {
+		this.#figure.hidden = !visible;
 	}
 
-	// add takes the value of a moment; null if there is none to tell.
-	add(moment, value) {
-		this.#points.push({ moment, value });
-		while (this.#points[0].moment < moment - longestSpan) {
+	// add appends a point. A null value leaves a gap.
+	add(time, value) {
+		this.#points.push({ time, value });
+		while (this.#points[0].time < time - longestSpan) {
 			this.#points.shift();
 		}
-		const span = Math.max(moment - this.#points[0].moment, shortestSpan);
+		const span = Math.max(time - this.#points[0].time, shortestSpan);
 		const values = this.#points.map((point) => point.value).filter((known) => known !== null);
-		const most = Math.max(...values, 0);
-		this.#value.textContent = value === null ? "–" : this.#write(value);
-		this.#most.textContent = values.length > 1 ? `peak ${this.#write(most)}` : "";
+		const peak = Math.max(...values, 0);
+		this.#value.textContent = value === null ? "–" : this.#format(value);
+		this.#peak.textContent = values.length > 1 ? `peak ${this.#format(peak)}` : "";
 		this.#start.textContent = span < 60000 ? `${Math.round(span / 1000)} s ago` : `${Math.round(span / 60000)} min ago`;
-		this.#line.setAttribute("d", this.#path(moment, span, most || 1));
+		this.#line.setAttribute("d", this.#path(time, span, peak || 1));
 	}
 
-	#path(now, span, most) {
+	#path(now, span, peak) {
 		let path = "", before = -Infinity;
-		for (const { moment, value } of this.#points) {
+		for (const { time, value } of this.#points) {
 			if (value === null) {
 				before = -Infinity;
 				continue;
 			}
-			const x = width * (1 - (now - moment) / span);
-			const y = height - 2 - (height - 4) * value / most;
-			path += `${moment - before > longestStep ? "M" : "L"}${x.toFixed(1)} ${y.toFixed(1)}`;
-			before = moment;
+			const x = width * (1 - (now - time) / span);
+			const y = height - 2 - (height - 4) * value / peak;
+			path += `${time - before > longestStep ? "M" : "L"}${x.toFixed(1)} ${y.toFixed(1)}`;
+			before = time;
 		}
 		return path;
 	}
 }
 
-function picture(name, attributes) {
-	const made = document.createElementNS("http://www.w3.org/2000/svg", name);
+function svg(name, attributes) {
+	const node = document.createElementNS("http://www.w3.org/2000/svg", name);
 	for (const [attribute, value] of Object.entries(attributes)) {
-		made.setAttribute(attribute, value);
+		node.setAttribute(attribute, value);
 	}
-	return made;
+	return node;
 }

@@ -1,17 +1,17 @@
 import { element } from "./format.js";
 
-// showRows makes the rows of a table's body those of the items. A row whose item is
-// still there stays the same element, so that focus and selection survive. idOf names an
-// item; cellsOf returns its cells, each a text, a node or a list of them.
+// showRows renders items into a table body. It reuses each item's row, so that focus and selection
+// survive. idOf returns an item's ID. cellsOf returns its cells, each a string, a node or a list of
+// them.
 export function showRows(body, items, idOf, cellsOf) {
 	const earlier = new Map(Array.from(body.rows, (row) => [row.dataset.id, row]));
-	items.forEach((item, place) => {
+	items.forEach((item, index) => {
 		const id = idOf(item);
 		const row = earlier.get(id) ?? newRow(body, id);
 		earlier.delete(id);
 		fill(row, cellsOf(item));
-		if (body.rows[place] !== row) {
-			body.insertBefore(row, body.rows[place] ?? null);
+		if (body.rows[index] !== row) {
+			body.insertBefore(row, body.rows[index] ?? null);
 		}
 	});
 	earlier.forEach((row) => row.remove());
@@ -29,7 +29,7 @@ function newRow(body, id) {
 	return row;
 }
 
-// fill changes only the cells that say something else.
+// fill updates only the cells that changed.
 function fill(row, contents) {
 	contents.forEach((content, column) => {
 		const cell = row.cells[column];

@@ -1,39 +1,38 @@
-// What the server is asked, and how.
+// Requests to the API.
 
-// addressOf returns the address of a path beside the page, which can be mounted anywhere.
-// If the operator wrote a password into the page's address, the browser refuses to fetch
-// from that; location.href is without it.
+// addressOf resolves a path relative to the page, which can be mounted anywhere. Browsers refuse to
+// fetch URLs with credentials, so it uses location.href, which omits them.
 export const addressOf = (path) => new URL(path, location.href);
 
-// After how long without an answer the connection counts as lost, in milliseconds.
-const usualPatience = 5000;
+// The default request timeout in milliseconds.
+const defaultTimeout = 5000;
 
-// Refused is thrown when the server answers that it does not do what was asked.
-export class Refused extends Error {
+// APIError is thrown for a response with an error status.
+export class APIError extends Error {
 	constructor(status, message) {
 		super(message);
 		this.status = status;
 	}
 }
 
-export async function ask(path, { method = "GET", patience = usualPatience } = {}) {
-	const answer = await fetch(addressOf(path), { method, cache: "no-store", signal: AbortSignal.timeout(patience) });
+export async function request(path, { method = "GET", timeout = defaultTimeout } = {}) {
+	const answer = await fetch(addressOf(path), { method, cache: "no-store", signal: AbortSignal.timeout(timeout) });
 	const body = await answer.json().catch(() => ({}));
 	if (!answer.ok) {
-		throw new Refused(answer.status, body.error ?? `${answer.status} ${answer.statusText}`);
+		throw new APIError(answer.status, body.error ?? `${answer.status} ${answer.statusText}`);
 	}
 	return body;
 }
 
-// A reference is a key percent-encoded, byte by byte: keys need not be text.
-export function referenceTo(lock) {
+// encodeKey percent-encodes a key, which need not be valid UTF-8.
+export function encodeKey(lock) {
 	if (!lock.key_bytes) {
 		return encodeURIComponent(lock.key);
 	}
 	return Array.from(atob(lock.key_bytes), (byte) => "%" + byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
 }
 
-export const askForKey = (reference) => ask(`keys/?key=${reference}`);
+export const fetchKey = (encodedKey) => request(`keys/?key=${encodedKey}`);
 
-// takeAway takes a lock from the holder of the token, and from nobody else.
-export const takeAway = (reference, token) => ask(`keys/?key=${reference}&token=${token}`, { method: "DELETE" });
+// forceRelease ends a lock only if it still has this token.
+export const forceRelease = (encodedKey, token) => request(`keys/?key=${encodedKey}&token=${token}`, { method: "DELETE" });

@@ -1,0 +1,173 @@
+package api
+
+import (
+	"math"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
+)
+
+// Seconds is a duration that is encoded in JSON as a number of seconds.
+type Seconds time.Duration
+
+// MarshalJSON rounds to milliseconds.
+func (s Seconds) MarshalJSON() ([]byte, error) {
+	milliseconds := time.Duration(s).Round(time.Millisecond).Milliseconds()
+	return strconv.AppendFloat(nil, float64(milliseconds)/1000, 'f', -1, 64), nil
+}
+
+// UnmarshalJSON reads a number of seconds.
+func (s *Seconds) UnmarshalJSON(text []byte) error {
+	number, err := strconv.ParseFloat(string(text), 64)
+	*s = Seconds(math.Round(number * float64(time.Second)))
+	return err
+}
+
+// Source identifies the node that responded. A standby responds from its copy, which may lag by a
+// few milliseconds.
+type Source struct {
+	// Node is the node's address. It is empty for a node without peers.
+	Node string `json:"node"`
+	// Role is "active", "standby", or a transitional role.
+	Role string `json:"role"`
+	// Active is the address of the active node. It is empty if no active node is known or the node
+	// has no peers.
+	Active string `json:"active"`
+	// WaitersIncomplete reports whether waiters may be missing. A standby knows only the resendable
+	// acquires, which come from named clients.
+	WaitersIncomplete bool `json:"waiters_incomplete"`
+}
+
+// Key is a lock's key in JSON. A key may contain arbitrary bytes.
+type Key struct {
+	Text string `json:"key"`
+	// Bytes is set if the key is not valid UTF-8, because Text then has replacement characters.
+	Bytes []byte `json:"key_bytes,omitempty"`
+}
+
+// KeyOf returns the JSON form of key.
+func KeyOf(key string) Key {
+	if utf8.ValidString(key) {
+		return Key{Text: key}
+	}
+	return Key{Text: key, Bytes: []byte(key)}
+}
+
+// Raw returns the exact bytes of the key.
+func (k Key) Raw() string {
+	if k.Bytes != nil {
+		return string(k.Bytes)
+	}
+	return k.Text
+}
+
+// Owner identifies a holder or a waiter.
+type Owner struct {
+	// Client is the ID that the client chose, if any.
+	Client string `json:"client,omitempty"`
+	// Identity is the name that the client authenticated as, if any.
+	Identity string `json:"identity,omitempty"`
+	// Address is the client's remote address.
+	Address string `json:"address"`
+}
+
+func ownerOf(o lockcore.Owner) Owner {
+	return Owner{Client: o.Client, Identity: o.Identity, Address: o.Addr}
+}
+
+// Lock is a key that is held or waited for.
+type Lock struct {
+	Key
+	// Hold is nil if the key has no holder, which happens when all its waiters are disconnected.
+	*Hold
+	Waiters int `json:"waiters"`
+	// LongestWait is the age of the oldest current waiter.
+	LongestWait Seconds `json:"longest_wait"`
+}
+
+// Hold describes the current grant of a key.
+type Hold struct {
+	Token  uint64 `json:"token,string"`
+	Holder Owner  `json:"holder"`
+	// Lease is the full length of the lease.
+	Lease     Seconds `json:"lease"`
+	LeaseLeft Seconds `json:"lease_left"`
+	HeldFor   Seconds `json:"held_for"`
+	// GrantedAt is the time of the response minus HeldFor.
+	GrantedAt time.Time `json:"granted_at"`
+}
+
+func lockOf(l *replication.Lock) Lock {
+	lock := Lock{Key: KeyOf(l.Key), Waiters: l.Waiters, LongestWait: Seconds(l.Waited)}
+	if l.Token != 0 {
+		lock.Hold = &Hold{
+			Token: l.Token, Holder: ownerOf(l.Holder),
+			Lease: Seconds(l.Lease), LeaseLeft: Seconds(l.Left), HeldFor: Seconds(l.Age),
+			GrantedAt: time.Now().Add(-l.Age).UTC().Truncate(time.Millisecond),
+		}
+	}
+	return lock
+}
+
+func locksOf(list []replication.Lock) []Lock {
+	locks := make([]Lock, len(list))
+	for i := range list {
+		locks[i] = lockOf(&list[i])
+	}
+	return locks
+}
+
+// Waiter is a queued acquire.
+type Waiter struct {
+	Owner
+	Waited Seconds `json:"waited"`
+	// WaitLeft is nil if it waits without limit.
+	WaitLeft *Seconds `json:"wait_left,omitempty"`
+	// Lease is the requested lease.
+	Lease Seconds `json:"lease"`
+	// Away reports whether the waiter is disconnected, and so is skipped until it reconnects. It is
+	// always false on a standby.
+	Away bool `json:"away"`
+}
+
+func waitersOf(list []replication.Waiter) []Waiter {
+	waiters := make([]Waiter, len(list))
+	for i, w := range list {
+		waiters[i] = Waiter{Owner: ownerOf(w.Owner), Waited: Seconds(w.Age), Lease: Seconds(w.Lease), Away: w.Away}
+		if w.Left != lockcore.Forever {
+			left := Seconds(w.Left)
+			waiters[i].WaitLeft = &left
+		}
+	}
+	return waiters
+}
+
+// Detail is a key with its queue.
+type Detail struct {
+	Source
+	Lock
+	// Queue lists the first 1000 waiters in order of arrival.
+	Queue []Waiter `json:"queue"`
+	// MayForceRelease reports whether the requester may force-release the lock on the active node.
+	MayForceRelease bool `json:"may_force_release"`
+}
+
+// Page is one page of the keys that are held or waited for. The node chooses the order.
+type Page struct {
+	Source
+	Keys []Lock `json:"keys"`
+	// More reports whether there is a next page. Pass After as the parameter "after" to get it.
+	More  bool   `json:"more"`
+	After string `json:"after,omitempty"`
+}
+
+// Contended lists the most contended keys.
+type Contended struct {
+	Source
+	// Longest has the keys with the longest waits, and Crowded the keys with the most waiters.
+	Longest []Lock `json:"longest"`
+	Crowded []Lock `json:"crowded"`
+}

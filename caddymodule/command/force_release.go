@@ -1,0 +1,147 @@
+package command
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"golang.org/x/term"
+
+	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+const forceHelp = `Ends the lock on KEY without its holder's consent. The next waiter gets the key, with
+a new token. The server logs the requester.
+
+The holder finds out only when it renews or releases the lock, and may keep writing
+until then. Stop it first if you can. A resource that checks fencing tokens is safe.
+
+On a terminal, the command shows the holder and asks for confirmation. In a script,
+pass the --token that "caddy lock show" prints, or --yes for any current holder.
+
+--holder releases all locks of one client, and KEY is then an optional prefix. Give
+the client's identity, ID or address, as "caddy lock show" prints them.
+
+It uses the admin endpoint of the active node.
+
+` + adminExitHelp
+
+const forceExample = `
+  caddy lock force-release deploy/prod
+  caddy lock force-release deploy/prod --token 1928545113132236801
+  caddy lock force-release shared/ --holder team-b`
+
+func newForceRelease(sys *system) *cobra.Command {
+	f := &forceRelease{sys: sys}
+	cmd := sys.subcommand("force-release KEY [flags]", "Releases a lock without its holder's consent", forceHelp, forceExample, f.run)
+	f.flags = cmd.Flags()
+	cmd.Flags().StringVar(&f.token, "token", "", "release the lock only if it has this `token`")
+	cmd.Flags().StringVar(&f.holder, "holder", "", "release all locks of the client `NAME`")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
+	f.admin = addAdminFlags(cmd)
+	cmd.ValidArgsFunction = f.admin.completeKey
+	return cmd
+}
+
+type forceRelease struct {
+	sys   *system
+	admin *adminClient
+	flags *pflag.FlagSet
+	token string
+	// holder, if set, selects all locks of one client.
+	holder string
+	yes    bool
+}
+
+func (f *forceRelease) run(ctx context.Context, args []string) error {
+	if f.flags.Changed("holder") {
+		return f.runForHolder(ctx, args)
+	}
+	key, err := oneKey(args)
+	if err != nil {
+		return err
+	}
+	if f.flags.Changed("token") { // Reject an empty token, which is probably an unset variable.
+		if _, err := parseToken(f.token); err != nil {
+			return err
+		}
+	} else if !f.canConfirm() {
+		return usageErrorf("cannot ask for confirmation without a terminal; pass the holder's --token, or --yes")
+	}
+	if err := f.admin.resolve(); err != nil {
+		return err
+	}
+	if f.token == "" {
+		if f.token, err = f.confirmHolder(ctx, key); err != nil {
+			return err
+		}
+	}
+	was, err := f.admin.forceRelease(ctx, key, f.token)
+	if err != nil {
+		return err
+	}
+	next := "no waiters"
+	if was.Waiters > 0 {
+		next = count(was.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
+	}
+	return f.sys.screen().print(fmt.Sprintf("force-released %s, held by %s; %s\n", quoteKey(key), ownerText(&was.Holder), next))
+}
+
+// canConfirm reports whether --yes is set or there is a terminal to prompt on.
+func (f *forceRelease) canConfirm() bool { return f.yes || term.IsTerminal(int(f.sys.stdin.Fd())) }
+
+// confirmHolder returns the current holder's token, once the user has confirmed the release.
+func (f *forceRelease) confirmHolder(ctx context.Context, key string) (token string, err error) {
+	lock, err := f.admin.lock(ctx, key)
+	if err != nil {
+		return "", err
+	}
+	if lock.Hold == nil {
+		return "", exitErrorf(exitNotHeld, "%q is not held; all its waiters are disconnected", key)
+	}
+	if !f.yes {
+		_, _ = f.sys.stderr.WriteString(describe(&lock.Lock, lock.WaitersIncomplete))
+		if err := f.sys.confirm(ctx, "Force-release this lock?"); err != nil {
+			return "", err
+		}
+	}
+	return wire.FormatToken(lock.Token), nil
+}
+
+// forceRelease ends the lock with this key and token, and returns its last state.
+func (a *adminClient) forceRelease(ctx context.Context, key, token string) (*api.Lock, error) {
+	was := new(api.Lock)
+	if err := a.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "token": {token}}, was); err != nil {
+		return nil, err
+	}
+	if was.Hold == nil {
+		return nil, a.badResponse(errors.New("the holder is missing"))
+	}
+	return was, nil
+}
+
+// confirm fails unless the answer is yes.
+func (s *system) confirm(ctx context.Context, question string) error {
+	_, _ = fmt.Fprintf(s.stderr, "%s [y/N] ", question)
+	answer := make(chan string, 1)
+	go func() { // Abandoned if ctx ends, because the process then exits.
+		line, _ := bufio.NewReader(s.stdin).ReadString('\n')
+		answer <- line
+	}()
+	select {
+	case line := <-answer:
+		if word := strings.ToLower(strings.TrimSpace(line)); word == "y" || word == "yes" {
+			return nil
+		}
+		return exitErrorf(exitRefused, "nothing was changed")
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

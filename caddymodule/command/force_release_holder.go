@@ -1,0 +1,92 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net"
+	"net/url"
+	"slices"
+
+	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// isOwner reports whether name is the client's identity, its ID, or its address with or without the
+// port.
+func isOwner(o *api.Owner, name string) bool {
+	host, _, _ := net.SplitHostPort(o.Address)
+	return name != "" && slices.Contains([]string{o.Identity, o.Client, o.Address, host}, name)
+}
+
+// runForHolder implements force-release --holder.
+func (f *forceRelease) runForHolder(ctx context.Context, args []string) error {
+	switch {
+	case f.holder == "": // Probably an unset variable in a script.
+		return usageErrorf("--holder is empty; pass the client's identity, ID or address")
+	case f.flags.Changed("token"):
+		return usageErrorf("--token and --holder cannot be combined")
+	case len(args) > 1:
+		return usageErrorf("expected one prefix at most, not %s", count(len(args), "argument", "arguments"))
+	case !f.canConfirm():
+		return usageErrorf("cannot ask for confirmation without a terminal; pass --yes to release all locks of %s", printable(f.holder))
+	}
+	if err := f.admin.resolve(); err != nil {
+		return err
+	}
+	prefix := ""
+	if len(args) == 1 {
+		prefix = unquoteKey(args[0])
+	}
+	return f.releaseAll(ctx, prefix)
+}
+
+// releaseAll force-releases the holder's locks on keys that begin with prefix.
+func (f *forceRelease) releaseAll(ctx context.Context, prefix string) error {
+	locks, err := f.locksOf(ctx, prefix)
+	if err != nil {
+		return err
+	}
+	if len(locks) == 0 {
+		return exitErrorf(exitNotHeld, "%s holds no key that begins with %q", printable(f.holder), prefix)
+	}
+	all := count(len(locks), "lock", "locks")
+	if !f.yes {
+		_, _ = f.sys.stderr.WriteString(f.sys.screen().table(lockRows(locks[:min(len(locks), maxPreviewLocks)])...))
+		if err := f.sys.confirm(ctx, fmt.Sprintf("Force-release %s held by %s?", all, printable(f.holder))); err != nil {
+			return err
+		}
+	}
+	released := 0
+	for i := range locks {
+		_, err := f.admin.forceRelease(ctx, locks[i].Raw(), wire.FormatToken(locks[i].Token))
+		switch {
+		case err == nil:
+			released++
+		case !f.alreadyEnded(ctx, err, &locks[i]):
+			return fmt.Errorf("force-released only %d of %s: %w", released, all, err)
+		}
+	}
+	return f.sys.screen().print(fmt.Sprintf("force-released %s held by %s\n", count(released, "lock", "locks"), printable(f.holder)))
+}
+
+// maxPreviewLocks limits the locks shown before the confirmation prompt.
+const maxPreviewLocks = 10
+
+func (f *forceRelease) locksOf(ctx context.Context, prefix string) (locks []api.Lock, err error) {
+	l := &list{admin: f.admin, holder: f.holder, limit: math.MaxInt}
+	_, err = l.pages(ctx, url.Values{"prefix": {prefix}, "held": {"true"}}, func(_ api.Source, keys []api.Lock) error {
+		locks = append(locks, keys...)
+		return nil
+	})
+	return locks, err
+}
+
+// alreadyEnded reports whether a force-release failed because the lock had already ended.
+func (f *forceRelease) alreadyEnded(ctx context.Context, failure error, lock *api.Lock) bool {
+	if exitCode(failure) != exitRefused {
+		return exitCode(failure) == exitNotHeld
+	}
+	now, err := f.admin.lock(ctx, lock.Raw())
+	return exitCode(err) == exitNotHeld || err == nil && (now.Hold == nil || now.Token != lock.Token)
+}

@@ -1,0 +1,135 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+const (
+	mayWrite  fs.FileMode = 0o222
+	mayRead   fs.FileMode = 0o444
+	groupsAll fs.FileMode = 0o070
+	othersAll fs.FileMode = 0o007
+)
+
+// readPrivate reads a file that holds a secret. It rejects a file that other users can write,
+// because they could choose this process's identity. It warns if they can read it.
+func (s *system) readPrivate(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if info.Mode().IsRegular() { // Skip pipes, such as <(command).
+		if err := checkWriters(path, info); err != nil {
+			return nil, err
+		}
+		if readableByOthers(path, info) {
+			of, _ := ownerOf(info)
+			s.printStderr("caddy lock", fmt.Sprintf("warning: %s has mode %#o, so others can read it; run %s",
+				path, info.Mode().Perm(), restrictCommand(path, of, owner{os.Geteuid(), os.Getegid()})))
+		}
+	}
+	return io.ReadAll(file)
+}
+
+// checkWriters fails if other users can write or replace the file. Files on a read-only file system
+// always pass.
+func checkWriters(path string, info fs.FileInfo) error {
+	of, known := ownerOf(info)
+	if !known || isReadOnly(path) {
+		return nil
+	}
+	if mode := info.Mode().Perm(); rightsOfOthers(mode, of)&mayWrite != 0 {
+		return fmt.Errorf("%s has mode %#o, so others can write it; run chmod %s %s", path, mode, safeMode(of), shellQuote(path))
+	}
+	for _, folder := range parentDirs(path) {
+		info, err := os.Stat(folder)
+		if err == nil && mayReplace(info) {
+			return fmt.Errorf("%s is in the directory %s with mode %#o, so others can replace it; run chmod go-w %s",
+				path, folder, info.Mode().Perm(), shellQuote(folder))
+		}
+	}
+	return nil
+}
+
+// safeMode returns a chmod argument that stops other users from writing the file and keeps it
+// readable for this process.
+func safeMode(of owner) string {
+	if of.uid == os.Geteuid() {
+		return "600"
+	}
+	return "go-w"
+}
+
+// restrictCommand returns a shell command that hides the file from other users. A reader that does
+// not own the file keeps access through its group.
+func restrictCommand(path string, of, reader owner) string {
+	word := shellQuote(path)
+	if reader.uid == of.uid || reader.uid == 0 {
+		return "chmod 600 " + word
+	}
+	return fmt.Sprintf("chown :%d %s && chmod 640 %s", reader.gid, word, word)
+}
+
+// rightsOfOthers returns the permission bits that apply to other users. It treats a group with the
+// owner's ID as that user's private group.
+func rightsOfOthers(mode fs.FileMode, of owner) fs.FileMode {
+	if of.uid == of.gid {
+		return mode & othersAll
+	}
+	return mode & (groupsAll | othersAll)
+}
+
+// parentDirs returns the directory of path and, for a symbolic link, the directory of its target.
+func parentDirs(path string) []string {
+	if whole, err := filepath.Abs(path); err == nil {
+		path = whole
+	}
+	folders := []string{filepath.Dir(path)}
+	if target, err := filepath.EvalSymlinks(path); err == nil && filepath.Dir(target) != folders[0] {
+		folders = append(folders, filepath.Dir(target))
+	}
+	return folders
+}
+
+// mayReplace reports whether other users can replace files in a directory. The sticky bit, as on
+// /tmp, prevents that.
+func mayReplace(folder fs.FileInfo) bool {
+	of, known := ownerOf(folder)
+	return known && folder.Mode()&fs.ModeSticky == 0 && rightsOfOthers(folder.Mode(), of)&mayWrite != 0
+}
+
+// readableByOthers reports whether the file is world-readable, or group-readable and owned by this
+// user. Symbolic links are exempt, because Kubernetes mounts secrets as links to files with mode
+// 0644, in containers without other users.
+func readableByOthers(path string, info fs.FileInfo) bool {
+	of, known := ownerOf(info)
+	if link, err := os.Lstat(path); !known || err != nil || link.Mode()&fs.ModeSymlink != 0 || isReadOnly(path) {
+		return false
+	}
+	readers := rightsOfOthers(info.Mode(), of) & mayRead
+	if of.uid != os.Geteuid() {
+		readers &= othersAll
+	}
+	return readers != 0
+}
+
+// owner is a file's user and group.
+type owner struct{ uid, gid int }
+
+// shellQuote quotes text as one shell word, if necessary.
+func shellQuote(text string) string {
+	if !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || strings.ContainsRune("\"'`$&|;<>()*?[]#~!{}\\", r) }) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

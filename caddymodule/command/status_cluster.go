@@ -1,0 +1,125 @@
+package command
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/caddymodule/api"
+)
+
+// The status page uses the same terms as this file. See statuspage/page/health.js.
+
+// clusterAlert returns the headline for a cluster that has no active node or has unreachable
+// nodes. Otherwise it returns "".
+func clusterAlert(s *api.Status) string {
+	unreachable, standbysInSync := 0, 0
+	for _, p := range s.Peers {
+		switch {
+		case isUnreachable(&p):
+			unreachable++
+		case p.Synced && p.Address != s.Active:
+			standbysInSync++
+		}
+	}
+	var alerts []string
+	if len(s.Peers) > 0 && s.Active == "" {
+		alerts = append(alerts, "no active node")
+	}
+	if unreachable > 0 {
+		verb := "are"
+		if unreachable == 1 {
+			verb = "is"
+		}
+		alerts = append(alerts, fmt.Sprintf("%d of %d nodes %s unreachable", unreachable, len(s.Peers), verb))
+		if s.Active != "" && standbysInSync == 0 {
+			alerts = append(alerts, "locks are lost if the active node crashes")
+		}
+	}
+	return strings.Join(alerts, "; ")
+}
+
+// isUnreachable reports whether a peer has no link, or has gone silent on a link that is still open.
+func isUnreachable(p *api.Peer) bool { return !p.This && (!p.Linked || p.Role == "") }
+
+// roleText returns the display name of a role from the API.
+func roleText(role string) string {
+	switch role {
+	case "":
+		return "unknown"
+	case "candidate":
+		return "taking over"
+	case "handing":
+		return "handing off"
+	case "fenced":
+		return "stepping down"
+	case "checking":
+		return "resuming after a pause"
+	}
+	return printable(role)
+}
+
+// sourceText names the responding node, its role and the active node.
+func sourceText(s *api.Source) string {
+	if s.Node == "" {
+		return "single node, no peers configured"
+	}
+	text := s.Node + " is " + roleText(s.Role)
+	if s.Active != s.Node && s.Active != "" {
+		text += "; " + s.Active + " is active"
+	}
+	return printable(text)
+}
+
+func peerRows(s *api.Status) [][]cell {
+	rows := [][]cell{cells("NODE", "ROLE", "BEHIND", "STATE")}
+	for _, p := range s.Peers {
+		row := cells(printable(p.Address), roleText(p.Role), "", "")
+		if p.Role == "active" {
+			row[1].colour = green
+		}
+		if p.Lag != nil && p.LagTime != nil {
+			row[2].text = lagText(*p.Lag, time.Duration(*p.LagTime))
+		}
+		row[3] = peerState(&p)
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func peerState(p *api.Peer) cell {
+	switch {
+	case isUnreachable(p):
+		return cell{"unreachable", red}
+	case p.Role == "active":
+		return cell{"serving clients", plain}
+	case p.Synced && p.HeldOff > 0:
+		return cell{"in sync, no failback for " + formatDuration(time.Duration(p.HeldOff)), plain}
+	case p.Synced:
+		return cell{"in sync", plain}
+	default:
+		return cell{"catching up", yellow}
+	}
+}
+
+// peerWarnings lists the peers' errors. They stand outside the table, which would shorten them.
+func (s *screen) peerWarnings(peers []api.Peer) string {
+	var text strings.Builder
+	for _, p := range peers {
+		switch {
+		case p.Error == "":
+		case isUnreachable(&p):
+			text.WriteString(s.warn(p.Address + " is unreachable (" + p.Error + ")"))
+		default:
+			text.WriteString(s.warn(p.Address + ": " + p.Error))
+		}
+	}
+	return text.String()
+}
+
+func lagText(changes uint64, age time.Duration) string {
+	if changes == 0 {
+		return "0"
+	}
+	return fmt.Sprintf("%s (%s)", count(changes, "change", "changes"), formatDuration(age))
+}

@@ -1,0 +1,132 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/replication"
+
+	"github.com/caddylock/caddylock/caddymodule/api"
+)
+
+// A denial appears in the status once it has been repeated minRepeatedDenials times, most recently
+// within recentDenial.
+const (
+	minRepeatedDenials = 100
+	recentDenial       = time.Minute
+	maxDenialWarnings  = 3
+)
+
+// denialWarnings names the clients that retry a denied request in a loop, which wastes the
+// server's CPU.
+func (s *screen) denialWarnings(all []api.Denial, now time.Time) string {
+	often := slices.DeleteFunc(slices.Clone(all), func(d api.Denial) bool {
+		return d.Count < minRepeatedDenials || now.Sub(d.Last) > recentDenial
+	})
+	slices.SortStableFunc(often, func(a, b api.Denial) int { return cmp.Compare(b.Count, a.Count) })
+	var text strings.Builder
+	for i := range often[:min(len(often), maxDenialWarnings)] {
+		text.WriteString(s.warn(denialWarning(&often[i])))
+	}
+	return text.String()
+}
+
+func denialWarning(d *api.Denial) string {
+	what := d.Op
+	if d.Raw() != "" {
+		what += " " + quoteKey(d.Raw())
+	}
+	return fmt.Sprintf("%s was denied '%s' %d times since %s (%s); see caddy lock denials",
+		cmp.Or(d.Identity, d.Address), what, d.Count, d.First.Local().Format(time.DateTime), strings.TrimSpace(d.Reason+" "+d.Limit))
+}
+
+// maxLimitWarnings limits the identities named in the status.
+const maxLimitWarnings = 5
+
+// limitWarnings returns one line for each identity that is near a limit.
+func (s *screen) limitWarnings(near []api.Usage) string {
+	var text strings.Builder
+	for i := range near {
+		if i == maxLimitWarnings {
+			text.WriteString(s.warn(fmt.Sprintf("%s near a limit; see --json", count(len(near)-i, "more client is", "more clients are"))))
+			break
+		}
+		text.WriteString(s.warn(nearLimitText(&near[i])))
+	}
+	return text.String()
+}
+
+func nearLimitText(u *api.Usage) string {
+	name := cmp.Or(u.Identity, "anonymous clients")
+	var parts []string
+	for _, of := range []struct {
+		a         *api.Allowance
+		one, more string
+	}{{&u.Keys, "key", "keys"}, {&u.Waiters, "waiter", "waiters"}, {&u.Connections, "connection", "connections"}} {
+		if of.a.Near {
+			parts = append(parts, fmt.Sprintf("%d of %s (%s)", of.a.Used, count(of.a.Limit, of.one, of.more), boundText(of.a)))
+		}
+	}
+	return fmt.Sprintf("near a limit: %s, %s", name, strings.Join(parts, ", "))
+}
+
+func boundText(a *api.Allowance) string {
+	text := a.Bound
+	switch replication.Bound(a.Bound) {
+	case replication.BoundQuota:
+		text = "quota"
+	case replication.BoundShare:
+		text = "fair share"
+	}
+	if a.Refused > 0 {
+		text += fmt.Sprintf("; %d rejected", a.Refused)
+	}
+	return text
+}
+
+// maxTokenWarnings limits the access tokens named in the status.
+const maxTokenWarnings = 5
+
+// tokenWarnings returns one line for each access token that has expired or expires soon.
+func (s *screen) tokenWarnings(ends []api.TokenExpiry, now time.Time) string {
+	var text strings.Builder
+	for i, end := range ends {
+		if i == maxTokenWarnings {
+			text.WriteString(s.warn(fmt.Sprintf("%s expired or expiring soon; see --json", count(len(ends)-i, "more access token", "more access tokens"))))
+			break
+		}
+		text.WriteString(s.warn(tokenWarning(&end, now)))
+	}
+	return text.String()
+}
+
+func tokenWarning(end *api.TokenExpiry, now time.Time) string {
+	at := end.Until.UTC().Format("2006-01-02 15:04 UTC")
+	if end.Ended {
+		return fmt.Sprintf("an access token of %s expired at %s; remove it from the access rules", end.Identity, at)
+	}
+	return fmt.Sprintf("an access token of %s expires at %s, in %s; give the client a new one", end.Identity, at, formatDuration(end.Until.Sub(now)))
+}
+
+func storageWarning(s *api.Status) string {
+	if s.StorageError == "" {
+		return ""
+	}
+	return "cannot write the data directory: locks are lost if this node is the last to stop (" + s.StorageError + ")"
+}
+
+// guesserWarning names a client that guessed fencing tokens, through a bug or on purpose.
+func guesserWarning(s *api.Status) string {
+	if s.Guesser == nil {
+		return ""
+	}
+	who := s.Guesser.Address
+	if s.Guesser.Identity != "" {
+		who = s.Guesser.Identity + " at " + who
+	}
+	return "disconnected " + who + " at " + s.Guesser.Time.Local().Format(time.TimeOnly) +
+		" for guessing fencing tokens; see caddy lock denials"
+}

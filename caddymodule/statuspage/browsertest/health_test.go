@@ -1,0 +1,36 @@
+package browsertest
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestPageShowsHandoffAndOutage(t *testing.T) {
+	cluster := startPages(t)
+	browser := startBrowser(t)
+	survivor := cluster.Active()
+	p := open(t, browser, cluster.urls[survivor], desktop)
+	p.await("#verdict", "Both standbys are in sync.")
+
+	survivor.HandOff()
+	p.await("#events", "This node is handing off", "This node is stepping down")
+
+	others := cluster.Others(survivor)
+	for _, node := range others {
+		node.Kill()
+	}
+	p.await("#verdict strong", "2 of 3 nodes are unreachable")
+	p.await("#verdict", "✕", survivor.Addr+" is active.", "locks are lost if the active node crashes",
+		others[0].Addr+" is unreachable.", others[1].Addr+" is unreachable.")
+	p.await("#cluster", "unreachable")
+
+	const rawError = "connection refused"
+	p.click("#verdict summary")
+	p.await("#verdict details", rawError)
+	p.screenshot("outage")
+	p.click("#verdict summary")
+	if text := p.text("body"); strings.Contains(text, rawError) {
+		t.Errorf("the raw error is visible while its details are closed:\n%s", text)
+	}
+	p.wantCleanConsole()
+}

@@ -1,0 +1,108 @@
+import { count, duration } from "./format.js";
+
+// The cluster's health in an operator's terms. "caddy lock status" uses the same terms. See
+// command/status_cluster.go.
+
+// The fraction of a limit at which the page warns.
+const warningThreshold = 0.9;
+
+const roleNames = {
+	"": "unknown",
+	candidate: "taking over",
+	handing: "handing off",
+	fenced: "stepping down",
+	checking: "resuming after a pause",
+};
+
+// roleText returns the display name of a role from the API.
+export const roleText = (role) => roleNames[role] ?? role;
+
+// isUnreachable reports whether a peer has no link, or has gone silent on a link that is still open.
+const isUnreachable = (peer) => !peer.this && (!peer.linked || !peer.role);
+
+export function peerState(peer) {
+	if (isUnreachable(peer)) {
+		return "unreachable";
+	}
+	if (peer.role === "active") {
+		return "serving clients";
+	}
+	return [
+		peer.synced ? "in sync" : "catching up",
+		peer.synced && peer.lag && `${count(peer.lag, "change")} (${duration(peer.lag_time)}) behind`,
+		peer.held_off && `no failback for ${duration(peer.held_off)}`,
+	].filter(Boolean).join(", ");
+}
+
+// assessHealth returns a verdict on the cluster as one node sees it: a level (good, warning or bad),
+// a headline and notes. Each note has a plain text, and may have a raw error as its detail.
+export function assessHealth(status) {
+	const { peers } = status;
+	const active = status.role === "active" ? status.node || "This node" : status.active;
+	const problems = [...peers.flatMap(peerProblems), ...storageProblems(status), ...guesserProblems(status), ...limitProblems(status)];
+	if (!active) {
+		const text = `This node is ${roleText(status.role)}. It cannot serve clients until a node is active.`;
+		return { level: "bad", headline: "No active node", notes: [{ text }, ...problems] };
+	}
+	const standbys = peers.filter((peer) => peer.address !== active);
+	const atRisk = standbys.length > 0 && !standbys.some((peer) => peer.synced && !isUnreachable(peer));
+	if (atRisk) {
+		problems.unshift({ text: "No standby is in sync: locks are lost if the active node crashes." });
+	}
+	const unreachable = peers.filter(isUnreachable).length;
+	if (unreachable) {
+		return {
+			level: atRisk ? "bad" : "warning",
+			headline: `${unreachable} of ${peers.length} nodes ${unreachable === 1 ? "is" : "are"} unreachable`,
+			notes: [{ text: `${active} is active.` }, ...problems],
+		};
+	}
+	return {
+		level: problems.length ? "warning" : "good",
+		headline: `${active} is active`,
+		notes: problems.length ? problems : [{ text: healthyText(standbys.length) }],
+	};
+}
+
+function healthyText(standbys) {
+	switch (standbys) {
+	case 0:
+		return "No peers are configured, so there is no failover.";
+	case 1:
+		return "The standby is in sync.";
+	case 2:
+		return "Both standbys are in sync.";
+	default:
+		return `All ${standbys} standbys are in sync.`;
+	}
+}
+
+function peerProblems(peer) {
+	if (isUnreachable(peer)) {
+		return [{ text: `${peer.address} is unreachable.`, detail: peer.error }];
+	}
+	if (peer.error) { // For a reachable peer this is already a plain statement.
+		return [{ text: `${peer.address}: ${peer.error}.` }];
+	}
+	return peer.synced ? [] : [{ text: `${peer.address} is catching up.` }];
+}
+
+function storageProblems({ storage_error: detail }) {
+	return detail ? [{ text: "Cannot write the data directory: locks are lost if this node is the last to stop.", detail }] : [];
+}
+
+function guesserProblems({ guesser }) {
+	if (!guesser) {
+		return [];
+	}
+	const client = guesser.identity ? `${guesser.identity} at ${guesser.address}` : guesser.address;
+	return [{ text: `Disconnected ${client} for guessing fencing tokens.` }];
+}
+
+function limitProblems({ held, connections, limits }) {
+	return [
+		[held, limits.keys, "key", limits.keys_limited_by],
+		[connections, limits.max_connections, "connection", "max_connections"],
+	].filter(([used, limit]) => used >= warningThreshold * limit)
+		.map(([used, limit, unit, source]) => ({ text: `${used.toLocaleString("en")} of ${count(limit, unit)} in use (${source}).` }));
+}

@@ -1,0 +1,23 @@
+// poll calls refresh every interval milliseconds while the page is visible. refresh may return a
+// longer pause, and must handle its own errors. poll returns a function that refreshes immediately.
+export function poll(refresh, interval) {
+	let timer, busy = false, again = false;
+	async function run() {
+		clearTimeout(timer);
+		if (document.hidden) {
+			return;
+		}
+		if (busy) {
+			again = true;
+			return;
+		}
+		busy = true;
+		const pause = await refresh() ?? 0;
+		busy = false;
+		timer = setTimeout(run, again ? 0 : Math.max(interval, pause));
+		again = false;
+	}
+	document.addEventListener("visibilitychange", run);
+	run();
+	return run;
+}
