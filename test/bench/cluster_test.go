@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// clusterOptions are those of a node: its address, all addresses, and the mode of
-// replication.
+// clusterOptions is a format for a node's address, all addresses, and the replication mode.
 const clusterOptions = `advertise %s
 		peers %s
 		secret ` + clusterSecret + `
@@ -16,20 +15,19 @@ const clusterOptions = `advertise %s
 
 const clusterSecret = "nobody-else-knows-this"
 
-// What the active node logs of a peer that it hears, and of one that is in sync.
+// The active node logs these events when a peer becomes reachable and when it is in sync.
 const (
 	peerAlive = `"event":"peer-alive"`
 	inSync    = `"event":"standby-synced"`
 )
 
-// startMember starts one of the nodes that have the addresses.
+// startMember starts node i of the cluster with the given addresses.
 func startMember(b *testing.B, addrs []string, i int, replication string) *process {
 	b.Helper()
 	return startNode(b, addrs[i], fmt.Sprintf(clusterOptions, addrs[i], strings.Join(addrs, " "), replication))
 }
 
-// startCluster starts a cluster and returns its active node, once all others are in
-// sync.
+// startCluster starts a cluster and returns its active node once all standbys are in sync.
 func startCluster(b *testing.B, replication string, size int) *process {
 	b.Helper()
 	addrs := freeAddresses(b, size)
@@ -41,8 +39,8 @@ func startCluster(b *testing.B, replication string, size int) *process {
 	return active
 }
 
-// BenchmarkCluster compares the active node of a cluster with a node that is alone:
-// by its processor time with many requests in flight, and by the latency with one.
+// BenchmarkCluster compares the active node of a cluster with a single node. It measures CPU time
+// with many requests in flight, and latency with one.
 func BenchmarkCluster(b *testing.B) {
 	lone, echo := startServer(b), startEcho(b)
 	for _, c := range []struct {
@@ -58,7 +56,7 @@ func BenchmarkCluster(b *testing.B) {
 }
 
 func benchmarkActive(b *testing.B, lone, active *process) {
-	onLone, onActive := openLanes(b, lone, 8, 64), openLanes(b, active, 8, 64)
+	onLone, onActive := openGenerator(b, lone, 8, 64), openGenerator(b, active, 8, 64)
 	f := figures{}
 	for b.Loop() {
 		for _, r := range alternate(b, onLone.runPairs, onActive.runPairs) {
@@ -72,10 +70,10 @@ func benchmarkActive(b *testing.B, lone, active *process) {
 	f.report(b)
 }
 
-// benchmarkRoundTrips gives the median latencies of single requests, and how many
-// round trips to the echo the cluster adds to those of the lone node.
+// benchmarkRoundTrips reports median request latencies, and the latency that replication adds in
+// units of round trips to the echo server.
 func benchmarkRoundTrips(b *testing.B, echo, lone, active *process) {
-	onEcho, onLone, onActive := openLanes(b, echo, 1, 1), openLanes(b, lone, 1, 1), openLanes(b, active, 1, 1)
+	onEcho, onLone, onActive := openGenerator(b, echo, 1, 1), openGenerator(b, lone, 1, 1), openGenerator(b, active, 1, 1)
 	f := figures{}
 	for b.Loop() {
 		for range *rounds {
@@ -84,7 +82,7 @@ func benchmarkRoundTrips(b *testing.B, echo, lone, active *process) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			trip, single, all := typical(r.base), typical(alone), typical(r.server)
+			trip, single, all := medianLatency(r.base), medianLatency(alone), medianLatency(r.server)
 			f.micros("echo-µs", trip)
 			f.micros("lone-µs", single)
 			f.micros("active-µs", all)
@@ -94,4 +92,4 @@ func benchmarkRoundTrips(b *testing.B, echo, lone, active *process) {
 	f.report(b)
 }
 
-func typical(s *sample) time.Duration { return s.latency.Quantile(0.5) }
+func medianLatency(s *sample) time.Duration { return s.latency.Quantile(0.5) }

@@ -7,24 +7,24 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
-// openContested opens lanes with one slot each, all with the same key.
-func openContested(b *testing.B, server *process, clients int) *lanes {
+// openContended opens connections that all use the same key, with one request in flight each.
+func openContended(b *testing.B, server *process, clients int) *generator {
 	b.Helper()
 	return open(b, server, clients, func(int) load.LaneConfig {
 		return load.LaneConfig{Slots: 1, Lease: lease}
 	})
 }
 
-// runHandovers lets the lanes, which want one key, pass it around for a time.
-func (l *lanes) runHandovers(d time.Duration) (*sample, error) {
+// runHandovers lets the connections compete for their key for d.
+func (g *generator) runHandovers(d time.Duration) (*sample, error) {
 	var contest load.Contest
-	contenders := make([]*load.Contender, len(l.all))
+	contenders := make([]*load.Contender, len(g.conns))
 	for i := range contenders {
 		contenders[i] = contest.NewContender()
 	}
 	timer := time.AfterFunc(d, contest.Stop)
 	defer timer.Stop()
-	s, err := l.run(d+drainTimeout, func(lane int) load.Plan { return contenders[lane] })
+	s, err := g.run(d+drainTimeout, func(i int) load.Plan { return contenders[i] })
 	if err != nil {
 		return nil, err
 	}
@@ -34,17 +34,17 @@ func (l *lanes) runHandovers(d time.Duration) (*sample, error) {
 	return s, nil
 }
 
-// benchmarkContended compares a handover, whose lines are those of one pair, with
-// a pair on as many connections to the echo, and with one on a single connection:
-// there, too, each line has to wait for the one before it.
+// benchmarkContended compares a handover, which takes the same lines as a pair, with two echo
+// baselines. One has the same number of connections. The other has a single connection, where each
+// line waits for the previous one as it does in a handover.
 func benchmarkContended(b *testing.B, echo, server *process, clients int) {
-	onServer := openContested(b, server, clients)
-	onEcho, single := openLanes(b, echo, clients, 1), openLanes(b, echo, 1, 1)
+	onServer := openContended(b, server, clients)
+	onEcho, single := openGenerator(b, echo, clients, 1), openGenerator(b, echo, 1, 1)
 	f := figures{}
 	for b.Loop() {
-		taken := alternate(b, onEcho.runPairs, onServer.runHandovers)
-		f.addRounds(taken, "handover")
-		f.addHandovers(taken)
+		results := alternate(b, onEcho.runPairs, onServer.runHandovers)
+		f.addRounds(results, "handover")
+		f.addHandovers(results)
 		for _, r := range alternate(b, single.runPairs, onServer.runHandovers) {
 			f.add("echo-1x1-µs/pair", r.base.cpuEach())
 			f.add("cpu-ratio-1x1", r.server.cpuEach()/r.base.cpuEach())
@@ -53,9 +53,9 @@ func benchmarkContended(b *testing.B, echo, server *process, clients int) {
 	f.report(b)
 }
 
-func (f figures) addHandovers(taken []round) {
+func (f figures) addHandovers(results []round) {
 	var gaps load.Histogram
-	for _, r := range taken {
+	for _, r := range results {
 		f.add("fairness", float64(r.server.most)/float64(r.server.fewest))
 		gaps.Merge(&r.server.gaps)
 	}

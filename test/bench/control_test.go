@@ -9,16 +9,19 @@ import (
 	"runtime/debug"
 	"runtime/pprof"
 	"time"
+
+	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 )
 
-// The child's side of the control pipe: a line of stdin asks, a line of stdout
-// answers. The end of stdin ends the child, however its parent came to its end.
+// This file is the child's side of the control pipe. The parent sends one of these commands per
+// line on stdin, and the child replies on stdout. The child exits at the end of stdin, so it never
+// outlives its parent.
 const (
-	askUsage = "usage"
-	askGC    = "gc"
+	commandUsage = "usage"
+	commandGC    = "gc"
 )
 
-// usage is what a process has taken of the machine.
+// usage is the resource usage of a process.
 type usage struct {
 	cpu  time.Duration // user and system, since the process started
 	rss  int64         // resident bytes
@@ -27,16 +30,16 @@ type usage struct {
 	goroutines, descriptors int
 }
 
-// usageFormat is the answer to both questions: nanoseconds, bytes, bytes, and numbers.
+// usageFormat is the reply to both commands. It has the fields of usage, in order.
 const usageFormat = "ok %d %d %d %d %d\n"
 
-// obeyParent starts answering the control pipe, and the profile if one is wanted.
-func obeyParent() {
-	answers := os.Stdout
-	os.Stdout = os.Stderr // nobody else may write among the answers
+// startControl serves the control pipe in the background, and starts the CPU profile if requested.
+func startControl() {
+	replies := os.Stdout
+	os.Stdout = os.Stderr // Keep other output out of the control pipe.
 	stopProfile := startProfile()
 	go func() {
-		err := answerControl(os.Stdin, answers)
+		err := serveControl(os.Stdin, replies)
 		stopProfile()
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "control pipe:", err)
@@ -46,25 +49,25 @@ func obeyParent() {
 	}()
 }
 
-func answerControl(questions io.Reader, answers io.Writer) error {
-	lines := bufio.NewScanner(questions)
+func serveControl(commands io.Reader, replies io.Writer) error {
+	lines := bufio.NewScanner(commands)
 	for lines.Scan() {
-		if lines.Text() == askGC {
+		if lines.Text() == commandGC {
 			collectGarbage()
 		}
 		u, err := ownUsage()
 		if err != nil {
 			return err
 		}
-		if _, err := fmt.Fprintf(answers, usageFormat, u.cpu, u.rss, u.heap, u.goroutines, u.descriptors); err != nil {
+		if _, err := fmt.Fprintf(replies, usageFormat, u.cpu, u.rss, u.heap, u.goroutines, u.descriptors); err != nil {
 			return err
 		}
 	}
 	return lines.Err()
 }
 
-// collectGarbage gives back all memory that can be. FreeOSMemory collects once
-// more: a sync.Pool keeps what it has for one collection.
+// collectGarbage returns as much memory as possible to the system. It collects twice, because the
+// contents of a sync.Pool survive one collection.
 func collectGarbage() {
 	runtime.GC()
 	debug.FreeOSMemory()
@@ -73,13 +76,13 @@ func collectGarbage() {
 func ownUsage() (usage, error) {
 	var u usage
 	var err error
-	if u.cpu, err = cpuTime(); err != nil {
-		return u, fmt.Errorf("reading processor time: %w", err)
+	if u.cpu, err = procstat.CPUTime(os.Getpid()); err != nil {
+		return u, fmt.Errorf("reading CPU time: %w", err)
 	}
-	if u.rss, err = residentBytes(); err != nil {
+	if u.rss, err = procstat.ResidentBytes(os.Getpid()); err != nil {
 		return u, fmt.Errorf("reading resident memory: %w", err)
 	}
-	if u.descriptors, err = openDescriptors(); err != nil {
+	if u.descriptors, err = procstat.Descriptors(os.Getpid()); err != nil {
 		return u, fmt.Errorf("counting descriptors: %w", err)
 	}
 	u.goroutines = runtime.NumGoroutine()
@@ -89,7 +92,7 @@ func ownUsage() (usage, error) {
 	return u, nil
 }
 
-// startProfile profiles the lock server until the function returned is called.
+// startProfile profiles the lock server until stop is called.
 func startProfile() (stop func()) {
 	name := os.Getenv(profileVariable)
 	if name == "" || os.Getenv(roleVariable) != roleServer {

@@ -14,23 +14,23 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/peer"
+	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 )
 
-// A disturbance misuses a server until its context ends, at a pace of one step a
-// millisecond: at full speed it would measure how two processes share a core. It calls
-// ready once it has built up what it needs for that.
+// A disturbance misuses a server until ctx ends, and calls ready once its connections are set up.
+// It takes one step per millisecond, because at full speed the benchmark would only measure how two
+// processes share a core.
 type disturbance func(ctx context.Context, addr string, ready func()) (tally, error)
 
-// tally counts what a disturbance did, by unit.
+// tally holds the counters of a disturbance, by unit.
 type tally map[string]int
 
 const (
-	// mostConnections of a disturbance, if the descriptors suffice.
-	mostConnections = 10_000
-	// mostStuck and mostDribbling are so many connections at most.
-	mostStuck     = 200
-	mostDribbling = 1000
-	// spareDescriptors are those this process and the server need besides.
+	// The limits on the number of connections, by kind of disturbance.
+	maxSilentConns    = 10_000
+	maxStuckConns     = 200
+	maxDribblingConns = 1000
+	// spareDescriptors is the part of the descriptor limit that is left for other uses.
 	spareDescriptors = 500
 )
 
@@ -50,15 +50,14 @@ func everyStep(ctx context.Context, step func() error) error {
 	}
 }
 
-// leaveRepliesUnread asks for 16 kB of replies in each step and reads none. When
-// the server takes no more from it, it leaves that connection stuck and goes on
-// with another one, as long as it may.
+// leaveRepliesUnread requests 16 kB of replies per step and reads none. When the server stops
+// reading, it leaves that connection stuck and opens another, up to maxStuckConns.
 func leaveRepliesUnread(ctx context.Context, addr string, ready func()) (tally, error) {
 	ready()
 	requests := bytes.Repeat([]byte("Q "+strings.Repeat("k", 1000)+"\n"), 16)
-	var stuck crowd
+	var stuck connSet
 	defer stuck.close()
-	for ctx.Err() == nil && len(stuck) < mostStuck {
+	for ctx.Err() == nil && len(stuck) < maxStuckConns {
 		conn, err := stuck.dial(addr)
 		if err != nil {
 			return nil, err
@@ -71,8 +70,7 @@ func leaveRepliesUnread(ctx context.Context, addr string, ready func()) (tally, 
 	return tally{"stuck-connections": len(stuck)}, nil
 }
 
-// fillUp sends lines in each step, reading nothing, until the server takes no
-// more for some steps.
+// fillUp sends lines in each step, without reading, until a write blocks.
 func fillUp(ctx context.Context, conn net.Conn, lines []byte) error {
 	if err := conn.(*net.TCPConn).SetReadBuffer(4 << 10); err != nil {
 		return err
@@ -88,18 +86,18 @@ func fillUp(ctx context.Context, conn net.Conn, lines []byte) error {
 	return fmt.Errorf("sending without reading: %w", err)
 }
 
-// dribble begins something on each of mostDribbling connections, and goes on with it by a
-// byte now and then: one of them in each step.
-func dribble(begin string) disturbance {
+// dribble sends prefix on maxDribblingConns connections. Then it sends one more byte per step, on
+// each connection in turn.
+func dribble(prefix string) disturbance {
 	return func(ctx context.Context, addr string, ready func()) (tally, error) {
-		var open crowd
+		var open connSet
 		defer open.close()
-		for range mostDribbling {
+		for range maxDribblingConns {
 			conn, err := open.dial(addr)
 			if err != nil {
 				return nil, err
 			}
-			if _, err := io.WriteString(conn, begin); err != nil {
+			if _, err := io.WriteString(conn, prefix); err != nil {
 				return nil, err
 			}
 		}
@@ -120,14 +118,13 @@ const (
 	halfHandshake = "\x16\x03\x01\x08\x00\x01"
 )
 
-// sendEndlessLines sends 16 kB of a line without an end in each step, on a new connection
-// when it is cut off.
+// sendEndlessLines sends 16 kB per step without a newline, and reconnects when it is disconnected.
 func sendEndlessLines(ctx context.Context, addr string, ready func()) (tally, error) {
 	ready()
 	piece := bytes.Repeat([]byte("x"), 16<<10)
-	var open crowd
+	var open connSet
 	defer func() { open.close() }()
-	cut := 0
+	disconnects := 0
 	err := everyStep(ctx, func() error {
 		if len(open) == 0 {
 			if _, err := open.dial(addr); err != nil {
@@ -138,18 +135,22 @@ func sendEndlessLines(ctx context.Context, addr string, ready func()) (tally, er
 		if _, err := open[0].Write(piece); err != nil {
 			open.close()
 			open = nil
-			cut++
+			disconnects++
 		}
 		return nil
 	})
-	return tally{"cut-off": cut}, err
+	return tally{"disconnects": disconnects}, err
 }
 
-// beSilent opens ten thousand connections and says nothing on them.
-func beSilent(ctx context.Context, addr string, ready func()) (tally, error) {
-	var open crowd
+// staySilent opens up to maxSilentConns connections and sends nothing.
+func staySilent(ctx context.Context, addr string, ready func()) (tally, error) {
+	var open connSet
 	defer open.close()
-	for range min(mostConnections, descriptorLimit()-spareDescriptors) {
+	limit, err := procstat.DescriptorLimit()
+	if err != nil {
+		return nil, err
+	}
+	for range min(maxSilentConns, limit-spareDescriptors) {
 		if _, err := open.dial(addr); err != nil {
 			return nil, err
 		}
@@ -159,83 +160,83 @@ func beSilent(ctx context.Context, addr string, ready func()) (tally, error) {
 	return tally{"connections": len(open)}, nil
 }
 
-// comeAndGo opens a connection in each step, and closes it in the next one.
-func comeAndGo(ctx context.Context, addr string, ready func()) (tally, error) {
+// churnConnections opens a connection in each step and closes it in the next.
+func churnConnections(ctx context.Context, addr string, ready func()) (tally, error) {
 	ready()
-	var open crowd
+	var open connSet
 	defer func() { open.close() }()
-	came := 0
+	opened := 0
 	err := everyStep(ctx, func() error {
 		open.close()
 		open = nil
-		came++
+		opened++
 		_, err := open.dial(addr)
 		return err
 	})
-	return tally{"connections": came}, err
+	return tally{"connections": opened}, err
 }
 
-// lie links with the server as a peer that knows the secret, says that what it sends next
-// has no bytes, and links again when it is cut off.
-func lie(ctx context.Context, addr string, ready func()) (tally, error) {
+// sendEmptyFrames authenticates as a peer, sends an invalid frame of length zero, and reconnects
+// when it is disconnected.
+func sendEmptyFrames(ctx context.Context, addr string, ready func()) (tally, error) {
 	ready()
-	l := new(liar)
-	links := peer.New(l)
+	p := new(badPeer)
+	links := peer.New(p)
 	links.Configure(peer.Config{
-		Self: liarsAddress, Peers: []string{addr}, Secrets: []string{clusterSecret}, Redial: time.Millisecond,
+		Self: badPeerAddr, Peers: []string{addr}, Secrets: []string{clusterSecret}, Redial: time.Millisecond,
 	})
 	<-ctx.Done()
 	links.Close()
-	return tally{"links": int(l.links.Load())}, nil
+	return tally{"links": int(p.links.Load())}, nil
 }
 
-// liarsAddress is where the server looks for the peer that lies. Nobody listens there.
-const liarsAddress = "127.0.0.1:1"
+// badPeerAddr is the address of the misbehaving peer in the list of peers. It has no listener.
+const badPeerAddr = "127.0.0.1:1"
 
-type liar struct {
+type badPeer struct {
 	links atomic.Int64
-	// told is the link on which it has lied.
-	told atomic.Pointer[peer.Link]
+	// sentOn is the last link on which the invalid frame was sent.
+	sentOn atomic.Pointer[peer.Link]
 }
 
-func (l *liar) Up(*peer.Link)                          { l.links.Add(1) }
-func (l *liar) Frame(*peer.Link, []byte) error         { return nil }
-func (l *liar) Down(*peer.Link, error)                 {}
-func (l *liar) DialFailed(string, peer.Failure, error) {}
+func (p *badPeer) Up(*peer.Link)                          { p.links.Add(1) }
+func (p *badPeer) Frame(*peer.Link, []byte) error         { return nil }
+func (p *badPeer) Down(*peer.Link, error)                 {}
+func (p *badPeer) DialFailed(string, peer.Failure, error) {}
 
-func (l *liar) Pull(link *peer.Link, buf []byte, _ int) []byte {
-	if l.told.Swap(link) == link {
+func (p *badPeer) Pull(link *peer.Link, buf []byte, _ int) []byte {
+	if p.sentOn.Swap(link) == link {
 		return buf
 	}
 	return append(buf, 0, 0, 0, 0)
 }
 
-// floodWithWaiters sends acquires of one held key in each step. Past
-// max_waiters_per_key they are refused.
+// floodWithWaiters sends acquires for one held key in each step. The server rejects those beyond
+// max_waiters_per_key.
 func floodWithWaiters(ctx context.Context, addr string, ready func()) (tally, error) {
 	ready()
-	t, err := dialTalker(addr)
+	conn, err := dialLineConn(addr)
 	if err != nil {
 		return nil, err
 	}
-	defer t.Close()
+	defer conn.Close()
 	line := fmt.Sprintf("A 3600 0 flooded-%d", time.Now().UnixNano())
-	if err := t.expect(line, "A "); err != nil {
+	if err := conn.expect(line, "A "); err != nil {
 		return nil, err
 	}
-	_ = t.SetDeadline(time.Time{})
+	_ = conn.SetDeadline(time.Time{})
 	refused := make(chan int)
-	go func() { refused <- countRefusals(t.Conn) }()
-	sent, err := sendRepeatedly(ctx, t, bytes.Repeat([]byte(line+"\n"), floodStep))
-	t.Close()
+	go func() { refused <- countRejections(conn.Conn) }()
+	sent, err := sendRepeatedly(ctx, conn, bytes.Repeat([]byte(line+"\n"), floodStep))
+	conn.Close()
 	return tally{"acquires": sent * floodStep, "refused": <-refused}, err
 }
 
 // floodStep is how many acquires a flood sends in a step.
 const floodStep = 100
 
-// sendRepeatedly sends lines in each step and returns how often it did. It closes
-// the connection when the context ends.
+// sendRepeatedly sends lines in each step and returns the number of steps. It closes the connection
+// when ctx ends.
 func sendRepeatedly(ctx context.Context, conn net.Conn, lines []byte) (sent int, err error) {
 	unblock := context.AfterFunc(ctx, func() { conn.Close() })
 	defer unblock()
@@ -250,8 +251,8 @@ func sendRepeatedly(ctx context.Context, conn net.Conn, lines []byte) (sent int,
 	return sent, err
 }
 
-// countRefusals reads until the connection is closed.
-func countRefusals(conn net.Conn) int {
+// countRejections counts too-many-waiters errors until the connection is closed.
+func countRejections(conn net.Conn) int {
 	n := 0
 	for replies := bufio.NewScanner(conn); replies.Scan(); {
 		if bytes.HasPrefix(replies.Bytes(), []byte("E A too-many-waiters ")) {
@@ -261,10 +262,10 @@ func countRefusals(conn net.Conn) int {
 	return n
 }
 
-// crowd is a number of open connections.
-type crowd []net.Conn
+// connSet is a set of open connections.
+type connSet []net.Conn
 
-func (c *crowd) dial(addr string) (net.Conn, error) {
+func (c *connSet) dial(addr string) (net.Conn, error) {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("opening connection %d: %w", len(*c)+1, err)
@@ -273,7 +274,7 @@ func (c *crowd) dial(addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-func (c *crowd) close() {
+func (c *connSet) close() {
 	for _, conn := range *c {
 		conn.Close()
 	}

@@ -14,10 +14,10 @@ import (
 
 const roleDisturber = "disturber"
 
-// serveDisturbance disturbs a server between every two lines of the input. It answers the
-// first one when that has begun, and the second one by what was done.
+// serveDisturbance is the main function of the disturbing process. Lines on stdin alternately start
+// and stop the disturbance. It replies to a start when it is ready, and to a stop with its tally.
 func serveDisturbance() {
-	answers := json.NewEncoder(os.Stdout)
+	replies := json.NewEncoder(os.Stdout)
 	i := slices.IndexFunc(neighbours, func(n neighbour) bool { return n.name == os.Getenv(disturbanceVariable) })
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -25,10 +25,10 @@ func serveDisturbance() {
 			lines.Scan()
 			cancel()
 		}()
-		counts, err := neighbours[i].disturb(ctx, os.Getenv(addressVariable), func() { _ = answers.Encode(tally{}) })
+		counts, err := neighbours[i].disturb(ctx, os.Getenv(addressVariable), func() { _ = replies.Encode(tally{}) })
 		if err == nil {
 			<-ctx.Done()
-			err = answers.Encode(counts)
+			err = replies.Encode(counts)
 		}
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "disturbing:", err)
@@ -37,12 +37,12 @@ func serveDisturbance() {
 	}
 }
 
-// disturber is the process that disturbs. It has the lowest priority: a real one has a
-// machine of its own.
+// disturber controls the disturbing process. That process has the lowest priority, because a real
+// misbehaving client would run on another machine.
 type disturber struct {
-	b    *testing.B
-	in   io.WriteCloser
-	said *json.Decoder
+	b   *testing.B
+	in  io.WriteCloser
+	out *json.Decoder
 }
 
 func startDisturber(b *testing.B, n *neighbour, addr string) *disturber {
@@ -72,23 +72,23 @@ func startDisturber(b *testing.B, n *neighbour, addr string) *disturber {
 	return &disturber{b, in, json.NewDecoder(out)}
 }
 
-// begin returns when the server is being disturbed.
+// begin starts the disturbance and waits until it is ready.
 func (d *disturber) begin() {
 	d.b.Helper()
-	d.ask()
+	d.toggle()
 }
 
-// end returns what was done.
+// end stops the disturbance and returns its tally.
 func (d *disturber) end() tally {
 	d.b.Helper()
-	return d.ask()
+	return d.toggle()
 }
 
-func (d *disturber) ask() (counts tally) {
+func (d *disturber) toggle() (counts tally) {
 	d.b.Helper()
 	_, err := io.WriteString(d.in, "\n")
 	if err == nil {
-		err = d.said.Decode(&counts)
+		err = d.out.Decode(&counts)
 	}
 	if err != nil {
 		d.b.Fatalf("disturbing: %v", err)

@@ -5,8 +5,12 @@ import (
 	"testing"
 )
 
-// BenchmarkEndToEnd compares the lock server with the echo, over connections ×
-// requests in flight on each, and with one key that 64 clients want.
+// BenchmarkEndToEnd compares the lock server with the echo server. A case such as 8x64 has 8
+// connections with 64 requests in flight on each. Every request has its own key, and latency is
+// measured per request.
+//
+// In contended64, 64 clients compete for one key. Latency runs from sending a release to reading
+// the next grant.
 func BenchmarkEndToEnd(b *testing.B) {
 	server, echo := startServer(b), startEcho(b)
 	for _, shape := range []struct{ connections, inFlight int }{
@@ -20,13 +24,13 @@ func BenchmarkEndToEnd(b *testing.B) {
 }
 
 func benchmarkPairs(b *testing.B, echo, server *process, connections, inFlight int) {
-	onEcho := openLanes(b, echo, connections, inFlight)
-	onServer := openLanes(b, server, connections, inFlight)
+	onEcho := openGenerator(b, echo, connections, inFlight)
+	onServer := openGenerator(b, server, connections, inFlight)
 	f := figures{}
 	for b.Loop() {
-		taken := alternate(b, onEcho.runPairs, onServer.runPairs)
-		f.addRounds(taken, "pair")
-		_, latency := latencies(taken)
+		results := alternate(b, onEcho.runPairs, onServer.runPairs)
+		f.addRounds(results, "pair")
+		_, latency := latencies(results)
 		f.micros("p50-µs", latency.Quantile(0.5))
 		f.micros("p99-µs", latency.Quantile(0.99))
 	}

@@ -1,112 +1,130 @@
 package bench
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
-// keptRole keeps the role where it is until it is to move, which silence does as soon as by
-// default.
-const keptRole = "failback_delay 1h\nfailure_timeout 2s"
+// failoverOptions disables failback and sets failure_timeout to the server's default.
+const failoverOptions = "failback_delay 1h\nfailure_timeout 2s"
 
 // BenchmarkFailover kills the active node.
 func BenchmarkFailover(b *testing.B) {
-	measureMoves(b, nil, func(active *clustertest.Node) (restore func()) {
+	measureGaps(b, nil, func(active *clustertest.Node) (restore func()) {
 		active.Kill()
 		return active.Start
 	})
 }
 
-// BenchmarkHandoff has the active node hand off: because it is asked to, or because
-// its process is to end. That loses no lock.
+// BenchmarkHandoff measures handoffs on request and on SIGTERM. Neither may lose a lock.
 func BenchmarkHandoff(b *testing.B) {
-	for name, move := range map[string]func(active *clustertest.Node) (restore func()){
+	for name, disrupt := range map[string]func(active *clustertest.Node) (restore func()){
 		"asked": func(active *clustertest.Node) func() {
 			active.HandOff()
 			return func() {}
 		},
 		"stopped": func(active *clustertest.Node) func() {
-			active.Signal(syscall.SIGTERM)
-			active.WantEnd()
+			active.Stop()
 			return active.Start
 		},
 	} {
 		b.Run(name, func(b *testing.B) {
-			if lost := measureMoves(b, nil, move); lost > 0 {
+			if lost := measureGaps(b, nil, disrupt); lost > 0 {
 				b.Errorf("%d locks were lost", lost)
 			}
 		})
 	}
 }
 
-// BenchmarkVanished cuts the active node off from everybody, without a word.
+// BenchmarkVanished silently drops all packets to and from the active node. Each node runs in its
+// own network namespace.
 func BenchmarkVanished(b *testing.B) {
 	network, printed := clustertest.Isolated(b, "-test.run=^$", "-test.bench=^BenchmarkVanished$",
 		"-test.benchtime=1x", "-bench.moves="+strconv.Itoa(*moves))
 	if network == nil {
-		reportAgain(b, printed)
+		forwardMetrics(b, printed)
 		return
 	}
-	measureMoves(b, network, func(active *clustertest.Node) (restore func()) {
+	measureGaps(b, network, func(active *clustertest.Node) (restore func()) {
 		network.Unplug(active)
 		return func() { network.Plug(active) }
 	})
 }
 
 const (
-	// enoughGrants is how many grants to each caller show that a cluster serves.
+	// enoughGrants is the number of grants per caller that shows that the cluster is serving.
 	enoughGrants = 125
-	// settling is how long a cluster is left alone before the next move, so that the
-	// start of a process is not measured, too. The second half of it is the quiet that
-	// a move is compared with.
-	settling = 400 * time.Millisecond
+	// settleTime is the pause before each role change, which keeps the start of a process out of
+	// the measurement. Its second half is the quiet baseline.
+	settleTime = 400 * time.Millisecond
 )
 
-// measureMoves measures for how long a caller of a busy client is granted nothing when the
-// active node changes, and returns how many locks were lost. Move makes the node change, and
-// restore makes the cluster whole again.
-func measureMoves(b *testing.B, network *clustertest.Network,
-	move func(active *clustertest.Node) (restore func())) (lost int) {
-	cluster := clustertest.Start(b, clustertest.Config{Options: keptRole, Network: network})
-	pulse := clustertest.StartPulse(b, cluster.Addrs()...)
+// measureGaps calls disrupt -bench.moves times, and returns the number of lost locks. disrupt must
+// make another node active, and return a function that brings the old one back.
+//
+// gap-…-ms is the longest time that one of a client's eight busy goroutines went without a grant.
+// quiet-…-ms is the same for the 200 ms before, so it shows the noise of the machine.
+func measureGaps(b *testing.B, network *clustertest.Network,
+	disrupt func(active *clustertest.Node) (restore func())) int64 {
+	cluster := clustertest.Start(b, clustertest.Config{Options: failoverOptions, Network: network})
+	var lost atomic.Int64
+	pair := workload.ClientPair(clustertest.NewClient(b, cluster.Addrs()...))
+	meter := workload.StartGapMeter(b.Context(), func(ctx context.Context, key string) error {
+		err := pair(ctx, key)
+		if errors.Is(err, client.ErrLost) {
+			lost.Add(1)
+			return nil
+		}
+		if err != nil && ctx.Err() == nil {
+			b.Errorf("%s: %v", key, err)
+		}
+		return err
+	})
+	defer meter.Stop()
 	var quiet, gaps []time.Duration
 	for b.Loop() {
 		for range *moves {
 			active := cluster.Active()
-			time.Sleep(settling / 2)
-			pulse.Gap()
-			time.Sleep(settling / 2)
-			quiet = append(quiet, pulse.Gap())
-			restore := move(active)
-			pulse.Await(enoughGrants)
-			gaps = append(gaps, pulse.Gap())
+			time.Sleep(settleTime / 2)
+			meter.TakeGap()
+			time.Sleep(settleTime / 2)
+			quiet = append(quiet, meter.TakeGap())
+			restore := disrupt(active)
+			if err := meter.Await(b.Context(), enoughGrants, clustertest.Patience); err != nil {
+				b.Fatal(err)
+			}
+			gaps = append(gaps, meter.TakeGap())
 			restore()
-			cluster.AwaitWhole()
+			cluster.AwaitInSync()
 		}
 	}
 	b.ReportMetric(0, "ns/op")
 	reportGaps(b, "gap", gaps)
 	reportGaps(b, "quiet", quiet)
-	return pulse.Lost()
+	return lost.Load()
 }
 
-func reportGaps(b *testing.B, what string, gaps []time.Duration) {
+func reportGaps(b *testing.B, name string, gaps []time.Duration) {
 	slices.Sort(gaps)
-	b.ReportMetric(millis(gaps[len(gaps)/2]), what+"-median-ms")
-	b.ReportMetric(millis(gaps[len(gaps)-1]), what+"-max-ms")
+	b.ReportMetric(millis(gaps[len(gaps)/2]), name+"-median-ms")
+	b.ReportMetric(millis(gaps[len(gaps)-1]), name+"-max-ms")
 }
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// reportAgain reports what the same benchmark has reported in another process.
-func reportAgain(b *testing.B, printed string) {
+// forwardMetrics reports the metrics that this benchmark printed in a child process.
+func forwardMetrics(b *testing.B, printed string) {
 	b.Helper()
 	for line := range strings.Lines(printed) {
 		fields := strings.Fields(line)

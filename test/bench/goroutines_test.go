@@ -2,32 +2,29 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"sync"
+	"os"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/bench/internal/procstat"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
-// pairer is a client that many goroutines share.
-type pairer interface {
-	// pair acquires a key and releases it.
-	pair(ctx context.Context, key string) error
-}
-
-// contender is a client that is compared with others. It is closed with the
-// benchmark.
-type contender struct {
+// clientKind is a client implementation. Its connections are closed when the benchmark ends.
+type clientKind struct {
 	name string
-	open func(b *testing.B, addr string, connections int) pairer
+	open func(b *testing.B, addr string, connections int) workload.PairFunc
 }
 
-// contenders run in turn; the others are compared with the first.
-var contenders = []contender{{"raw", dialRaw}, {"library", openLibrary}}
+// clientKinds lists the clients to compare. The first is the baseline.
+var clientKinds = []clientKind{{"raw", dialRaw}, {"library", openLibrary}}
 
-// BenchmarkGoroutines measures what many goroutines, each with a key of its own,
-// cost the process they run in, by the client that they share. Its processor time
-// is that of the whole process, the loop of the goroutines included.
+// BenchmarkGoroutines compares the Go client with rawClient when many goroutines share it, each
+// with its own key. client-µs/pair is the CPU time of this whole process, including the garbage
+// collector and the goroutines' loops. cpu-ratio is that time relative to rawClient.
 func BenchmarkGoroutines(b *testing.B) {
 	server := startServer(b)
 	for _, shape := range []struct{ goroutines, connections int }{{1000, 2}, {512, 8}} {
@@ -38,80 +35,76 @@ func BenchmarkGoroutines(b *testing.B) {
 }
 
 func benchmarkGoroutines(b *testing.B, server *process, goroutines, connections int) {
-	clients := make([]pairer, len(contenders))
-	for i, c := range contenders {
+	clients := make([]workload.PairFunc, len(clientKinds))
+	for i, c := range clientKinds {
 		clients[i] = c.open(b, server.addr, connections)
-	}
-	keys := make([]string, goroutines)
-	for i := range keys {
-		keys[i] = fmt.Sprintf("caller/%09d", i)
 	}
 	f := figures{}
 	for b.Loop() {
-		callInTurn(b, server, clients, keys, *sliceLength/5)
+		callInTurn(b, server, clients, goroutines, *sliceLength/5)
 		for range *rounds {
-			f.addCalls(callInTurn(b, server, clients, keys, *sliceLength))
+			f.addCalls(callInTurn(b, server, clients, goroutines, *sliceLength))
 		}
 	}
 	f.report(b)
 }
 
-// calls is what was measured of one client in one go.
-type calls struct {
-	pairs     int
+// clientSample is one slice of one client.
+type clientSample struct {
+	pairs     int64
 	elapsed   time.Duration
 	clientCPU time.Duration
 	serverCPU time.Duration
 }
 
-func (c *calls) rate() float64 { return float64(c.pairs) / c.elapsed.Seconds() }
+func (c *clientSample) rate() float64 { return float64(c.pairs) / c.elapsed.Seconds() }
 
-// clientEach and serverEach return microseconds of processor time.
-func (c *calls) clientEach() float64 { return c.clientCPU.Seconds() * 1e6 / float64(c.pairs) }
-func (c *calls) serverEach() float64 { return c.serverCPU.Seconds() * 1e6 / float64(c.pairs) }
+// clientEach and serverEach return microseconds of CPU time per pair.
+func (c *clientSample) clientEach() float64 { return c.clientCPU.Seconds() * 1e6 / float64(c.pairs) }
+func (c *clientSample) serverEach() float64 { return c.serverCPU.Seconds() * 1e6 / float64(c.pairs) }
 
-// callInTurn gives each client a slice, one right after the other.
-func callInTurn(b *testing.B, server *process, clients []pairer, keys []string, d time.Duration) []*calls {
+// callInTurn runs one slice for each client.
+func callInTurn(b *testing.B, server *process, clients []workload.PairFunc, goroutines int, d time.Duration) []*clientSample {
 	b.Helper()
-	taken := make([]*calls, len(clients))
-	for i, client := range clients {
+	results := make([]*clientSample, len(clients))
+	for i, pair := range clients {
 		var err error
-		if taken[i], err = measureCalls(server, client, keys, d); err != nil {
-			b.Fatalf("%s client: %v", contenders[i].name, err)
+		if results[i], err = measureCalls(server, pair, goroutines, d); err != nil {
+			b.Fatalf("%s client: %v", clientKinds[i].name, err)
 		}
 	}
-	return taken
+	return results
 }
 
-// addCalls adds a round of all contenders.
-func (f figures) addCalls(taken []*calls) {
-	for i, c := range taken {
-		name := contenders[i].name
+// addCalls adds one round, which has a sample for each of clientKinds.
+func (f figures) addCalls(results []*clientSample) {
+	for i, c := range results {
+		name := clientKinds[i].name
 		f.add(name+"-pairs/s", c.rate())
 		f.add(name+"-client-µs/pair", c.clientEach())
 		f.add(name+"-server-µs/pair", c.serverEach())
 		if i > 0 {
-			f.add(name+"-cpu-ratio", c.clientEach()/taken[0].clientEach())
+			f.add(name+"-cpu-ratio", c.clientEach()/results[0].clientEach())
 		}
 	}
 }
 
-func measureCalls(server *process, client pairer, keys []string, d time.Duration) (*calls, error) {
+func measureCalls(server *process, pair workload.PairFunc, goroutines int, d time.Duration) (*clientSample, error) {
 	serverBefore, err := server.usage()
 	if err != nil {
 		return nil, err
 	}
-	clientBefore, err := cpuTime()
+	clientBefore, err := procstat.CPUTime(os.Getpid())
 	if err != nil {
 		return nil, err
 	}
 	start := time.Now()
-	pairs, err := callFor(client, keys, d)
+	pairs, err := workload.Run(context.Background(), pair, goroutines, d)
 	if err != nil {
 		return nil, err
 	}
-	c := &calls{pairs: pairs, elapsed: time.Since(start)}
-	clientAfter, err := cpuTime()
+	c := &clientSample{pairs: pairs, elapsed: time.Since(start)}
+	clientAfter, err := procstat.CPUTime(os.Getpid())
 	if err != nil {
 		return nil, err
 	}
@@ -123,37 +116,24 @@ func measureCalls(server *process, client pairer, keys []string, d time.Duration
 	return c, nil
 }
 
-// callFor runs a goroutine for each key and returns how many pairs they made.
-func callFor(client pairer, keys []string, d time.Duration) (int, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), d+drainTimeout)
-	defer cancel()
-	stop := make(chan struct{})
-	timer := time.AfterFunc(d, func() { close(stop) })
-	defer timer.Stop()
-	counts, errs := make([]int, len(keys)), make([]error, len(keys))
-	var running sync.WaitGroup
-	for i, key := range keys {
-		running.Go(func() { counts[i], errs[i] = callUntil(ctx, stop, client, key) })
-	}
-	running.Wait()
-	sum := 0
-	for _, n := range counts {
-		sum += n
-	}
-	return sum, errors.Join(errs...)
-}
-
-// callUntil makes pairs, at least one.
-func callUntil(ctx context.Context, stop <-chan struct{}, client pairer, key string) (int, error) {
-	for n := 0; ; {
-		if err := client.pair(ctx, key); err != nil {
-			return n, err
+// openLibrary opens Go clients and uses them in turn. Each has two connections to the server.
+func openLibrary(b *testing.B, addr string, connections int) workload.PairFunc {
+	b.Helper()
+	var pairs []workload.PairFunc
+	for range connections / 2 {
+		c, err := client.New([]string{addr})
+		if err != nil {
+			b.Fatal(err)
 		}
-		n++
-		select {
-		case <-stop:
-			return n, nil
-		default:
-		}
+		b.Cleanup(func() {
+			if err := c.Close(context.Background()); err != nil {
+				b.Error(err)
+			}
+		})
+		pairs = append(pairs, workload.ClientPair(c))
+	}
+	var next atomic.Uint64
+	return func(ctx context.Context, key string) error {
+		return pairs[next.Add(1)%uint64(len(pairs))](ctx, key)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// The environment that makes the test binary one of the servers it measures.
+// These environment variables make the test binary run as a child process of a benchmark.
 const (
 	roleVariable    = "CADDYLOCK_BENCH_ROLE"
 	addressVariable = "CADDYLOCK_BENCH_ADDRESS"
@@ -24,12 +24,12 @@ const (
 
 var (
 	sliceLength = flag.Duration("bench.slice", 500*time.Millisecond, "length of a slice of load")
-	rounds      = flag.Int("bench.rounds", 5, "alternations of what is compared in a benchmark")
-	manyKeys    = flag.Int("bench.keys", 10_000_000, "different keys used one after the other by BenchmarkMemory/keys")
+	rounds      = flag.Int("bench.rounds", 5, "number of slices for each side of a comparison")
+	manyKeys    = flag.Int("bench.keys", 10_000_000, "distinct keys used by BenchmarkMemory/keys")
 	heldKeys    = flag.Int("bench.held", 1_000_000, "keys held at once by BenchmarkMemory/held and BenchmarkJoin")
-	moves       = flag.Int("bench.moves", 20, "how often the active node changes in a benchmark of a cluster")
-	soak        = flag.Duration("bench.soak", 10*time.Second, "how long BenchmarkSoak goes on")
-	window      = flag.Duration("bench.window", 10*time.Second, "how long the processor time of BenchmarkParked is taken")
+	moves       = flag.Int("bench.moves", 20, "number of failovers or handoffs per benchmark")
+	soak        = flag.Duration("bench.soak", 10*time.Second, "duration of BenchmarkSoak")
+	window      = flag.Duration("bench.window", 10*time.Second, "how long BenchmarkParked measures CPU time")
 )
 
 func TestMain(m *testing.M) {
@@ -42,15 +42,15 @@ func TestMain(m *testing.M) {
 	case "":
 		os.Exit(m.Run())
 	case roleServer:
-		obeyParent()
+		startControl()
 		serveLocks()
 	case roleEcho:
-		obeyParent()
+		startControl()
 		serveEcho()
 	case roleDisturber:
 		serveDisturbance()
 	default:
-		fmt.Fprintf(os.Stderr, "%s is %q; it may be %s, %s or %s\n", roleVariable, role, roleServer, roleEcho, roleDisturber)
+		fmt.Fprintf(os.Stderr, "%s is %q, want %s, %s or %s\n", roleVariable, role, roleServer, roleEcho, roleDisturber)
 		os.Exit(2)
 	}
 }

@@ -8,36 +8,35 @@ import (
 )
 
 const (
-	memoryLanes = 8
+	memoryConns = 8
 	memorySlots = 500
-	// memoryTimeout bounds the loads of BenchmarkMemory, which end by themselves.
+	// memoryTimeout bounds a load with a fixed number of keys.
 	memoryTimeout = 10 * time.Minute
 )
 
-// BenchmarkMemory measures what is resident in the server after it has collected
-// its garbage, over what was before.
+// BenchmarkMemory measures how the server's memory grows, after a garbage collection.
 func BenchmarkMemory(b *testing.B) {
 	b.Run("held", benchmarkHeld)
 	b.Run("keys", benchmarkKeys)
 	b.Run("idle-connections", benchmarkIdleConnections)
 }
 
-// benchmarkHeld: bytes for each of a million held locks with 16-byte keys, and
-// what is left of them after their release.
+// benchmarkHeld measures the bytes per held lock with 16-byte keys, and how many remain after the
+// locks are released.
 func benchmarkHeld(b *testing.B) {
 	f := figures{}
 	for b.Loop() {
 		server := startWarm(b)
 		empty := server.collect(b)
-		l := openLanes(b, server, memoryLanes, memorySlots)
-		holds := make([]*hold, len(l.all))
-		for i, lane := range l.all {
-			holds[i] = newHold(lane, perSlot(*heldKeys))
+		g := openGenerator(b, server, memoryConns, memorySlots)
+		holds := make([]*hold, len(g.conns))
+		for i, conn := range g.conns {
+			holds[i] = newHold(conn, perSlot(*heldKeys))
 		}
-		acquired := runMemory(b, l, func(lane int) load.Plan { return holds[lane] })
+		acquired := runMemory(b, g, func(i int) load.Plan { return holds[i] })
 		full := server.collect(b)
-		runMemory(b, l, func(lane int) load.Plan { return giveBack{holds[lane]} })
-		l.close()
+		runMemory(b, g, func(i int) load.Plan { return releaseAll{holds[i]} })
+		g.close()
 		left := server.collect(b)
 
 		locks := float64(acquired.units)
@@ -51,16 +50,16 @@ func benchmarkHeld(b *testing.B) {
 	f.report(b)
 }
 
-// benchmarkKeys: what is left of ten million different keys, acquired and
-// released one after the other.
+// benchmarkKeys measures the memory that remains after many distinct keys were acquired and
+// released.
 func benchmarkKeys(b *testing.B) {
 	f := figures{}
 	for b.Loop() {
 		server := startWarm(b)
 		before := server.collect(b)
-		l := openLanes(b, server, memoryLanes, memorySlots)
-		used := runMemory(b, l, func(lane int) load.Plan { return newChurn(l.all[lane], perSlot(*manyKeys)) })
-		l.close()
+		g := openGenerator(b, server, memoryConns, memorySlots)
+		used := runMemory(b, g, func(i int) load.Plan { return newChurn(g.conns[i], perSlot(*manyKeys)) })
+		g.close()
 		after := server.collect(b)
 
 		f.add("growth-B", float64(after.rss-before.rss))
@@ -71,16 +70,15 @@ func benchmarkKeys(b *testing.B) {
 	f.report(b)
 }
 
-// benchmarkIdleConnections: bytes for each of a thousand connections that have
-// said something once.
+// benchmarkIdleConnections measures the bytes per connection that has sent one ping.
 func benchmarkIdleConnections(b *testing.B) {
 	const connections = 1000
 	f := figures{}
 	for b.Loop() {
 		server := startWarm(b)
 		before := server.collect(b)
-		for _, t := range dialTalkers(b, server.addr, connections) {
-			if err := t.expect("P", "P"); err != nil {
+		for _, conn := range dialLineConns(b, server.addr, connections) {
+			if err := conn.expect("P", "P"); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -91,30 +89,30 @@ func benchmarkIdleConnections(b *testing.B) {
 	f.report(b)
 }
 
-// startWarm starts a server and uses it a little: what a first request makes
-// resident is not the memory of locks.
+// startWarm starts a server and warms it up, so that pages touched by the first requests are not
+// attributed to locks.
 func startWarm(b *testing.B) *process {
 	b.Helper()
 	server := startServer(b)
-	l := openLanes(b, server, memoryLanes, memorySlots)
-	defer l.close()
-	if _, err := l.runPairs(100 * time.Millisecond); err != nil {
+	g := openGenerator(b, server, memoryConns, memorySlots)
+	defer g.close()
+	if _, err := g.runPairs(100 * time.Millisecond); err != nil {
 		b.Fatal(err)
 	}
 	return server
 }
 
-func runMemory(b *testing.B, l *lanes, planOf func(lane int) load.Plan) *sample {
+func runMemory(b *testing.B, g *generator, scriptOf func(i int) load.Plan) *sample {
 	b.Helper()
-	s, err := l.run(memoryTimeout, planOf)
+	s, err := g.run(memoryTimeout, scriptOf)
 	if err != nil {
 		b.Fatal(err)
 	}
 	return s
 }
 
-// perSlot shares keys out to the slots of memoryLanes, rounded up.
+// perSlot divides keys among the slots of all connections, rounding up.
 func perSlot(keys int) int {
-	const slots = memoryLanes * memorySlots
+	const slots = memoryConns * memorySlots
 	return (keys + slots - 1) / slots
 }

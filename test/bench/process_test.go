@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -20,24 +21,23 @@ const (
 	stopTimeout  = 10 * time.Second
 )
 
-// process is a server that is measured: a child, and the control pipe to it.
-// One goroutine uses it at a time.
+// process is a server in a child process, with its control pipe. It is not safe for concurrent use.
 type process struct {
-	role      string
-	addr      string
-	cmd       *exec.Cmd
-	questions io.WriteCloser
-	answers   *bufio.Reader
-	log       string        // the file of its standard error
-	ended     chan struct{} // closed once the child has ended
+	role     string
+	addr     string
+	cmd      *exec.Cmd
+	commands io.WriteCloser
+	replies  *bufio.Reader
+	log      string        // the file of its standard error
+	ended    chan struct{} // closed once the child has ended
 }
 
-// startProcess starts the test binary again in a role, waits until it answers,
-// and ends it with the benchmark.
+// startProcess runs the test binary in a role and waits until it serves. The process is stopped
+// when the benchmark ends.
 func startProcess(b *testing.B, role, addr string, env ...string) *process {
 	b.Helper()
-	if !supported {
-		b.Skip("the processor time and memory of another process are read on Linux only")
+	if runtime.GOOS != "linux" {
+		b.Skip("the benchmarks need Linux")
 	}
 	p := &process{role: role, addr: addr, ended: make(chan struct{})}
 	if err := p.start(b, env); err != nil {
@@ -63,14 +63,14 @@ func (p *process) start(b *testing.B, env []string) error {
 	p.cmd.Env = append(os.Environ(), roleVariable+"="+p.role, addressVariable+"="+p.addr)
 	p.cmd.Env = append(p.cmd.Env, env...)
 	p.cmd.Stderr = log
-	if p.questions, err = p.cmd.StdinPipe(); err != nil {
+	if p.commands, err = p.cmd.StdinPipe(); err != nil {
 		return err
 	}
-	answers, err := p.cmd.StdoutPipe()
+	replies, err := p.cmd.StdoutPipe()
 	if err != nil {
 		return err
 	}
-	p.answers = bufio.NewReader(answers)
+	p.replies = bufio.NewReader(replies)
 	if err := p.cmd.Start(); err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (p *process) start(b *testing.B, env []string) error {
 
 // stop closes the control pipe, which ends the child.
 func (p *process) stop(b *testing.B) {
-	p.questions.Close()
+	p.commands.Close()
 	select {
 	case <-p.ended:
 	case <-time.After(stopTimeout):
@@ -94,14 +94,14 @@ func (p *process) stop(b *testing.B) {
 	}
 }
 
-// showLog shows what a server had to say, if the benchmark failed.
+// showLog prints the end of a server's log if the benchmark failed.
 func showLog(b *testing.B, name string) {
 	if !b.Failed() {
 		return
 	}
-	const most = 4 << 10
+	const tailBytes = 4 << 10
 	text, _ := os.ReadFile(name)
-	b.Logf("end of %s:\n%s", filepath.Base(name), text[max(0, len(text)-most):])
+	b.Logf("end of %s:\n%s", filepath.Base(name), text[max(0, len(text)-tailBytes):])
 }
 
 func (p *process) awaitReady(b *testing.B) {
@@ -122,22 +122,21 @@ func (p *process) awaitReady(b *testing.B) {
 	}
 }
 
-// query fails while the lock server has a listener but neither decides yet nor
-// knows who does.
+// query returns an error until the server answers or redirects requests.
 func (p *process) query() error {
-	t, err := dialTalker(p.addr)
+	conn, err := dialLineConn(p.addr)
 	if err != nil {
 		return err
 	}
-	defer t.Close()
-	reply, err := t.ask("Q ready")
+	defer conn.Close()
+	reply, err := conn.ask("Q ready")
 	if err == nil && !strings.HasPrefix(reply, "Q ") && !strings.HasPrefix(reply, "M ") {
-		err = fmt.Errorf("it says %q", reply)
+		err = fmt.Errorf("unexpected reply %q", reply)
 	}
 	return err
 }
 
-// awaitLogged waits until the process has logged a text so many times.
+// awaitLogged waits until the process has logged text the given number of times.
 func (p *process) awaitLogged(b *testing.B, text string, times int) {
 	b.Helper()
 	for end := time.Now().Add(startTimeout); p.logged(b, text) < times; time.Sleep(time.Millisecond) {
@@ -157,27 +156,27 @@ func (p *process) logged(b *testing.B, text string) int {
 	return bytes.Count(log, []byte(text))
 }
 
-// usage returns what the process has taken until now.
-func (p *process) usage() (usage, error) { return p.ask(askUsage) }
+// usage returns the current resource usage of the process.
+func (p *process) usage() (usage, error) { return p.ask(commandUsage) }
 
-// collect makes the process collect its garbage and returns what is left.
+// collect returns the resource usage of the process after a garbage collection.
 func (p *process) collect(b *testing.B) usage {
 	b.Helper()
-	u, err := p.ask(askGC)
+	u, err := p.ask(commandGC)
 	if err != nil {
 		b.Fatal(err)
 	}
 	return u
 }
 
-func (p *process) ask(question string) (usage, error) {
+func (p *process) ask(command string) (usage, error) {
 	var u usage
-	if _, err := io.WriteString(p.questions, question+"\n"); err != nil {
-		return u, fmt.Errorf("asking the %s for its %s: %w", p.role, question, err)
+	if _, err := io.WriteString(p.commands, command+"\n"); err != nil {
+		return u, fmt.Errorf("asking the %s for its %s: %w", p.role, command, err)
 	}
-	answer, err := p.answers.ReadString('\n')
+	answer, err := p.replies.ReadString('\n')
 	if err != nil {
-		return u, fmt.Errorf("asking the %s for its %s: %w", p.role, question, err)
+		return u, fmt.Errorf("asking the %s for its %s: %w", p.role, command, err)
 	}
 	if _, err := fmt.Sscanf(answer, usageFormat, &u.cpu, &u.rss, &u.heap, &u.goroutines, &u.descriptors); err != nil {
 		return u, fmt.Errorf("the %s answered %q: %w", p.role, strings.TrimSpace(answer), err)

@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
-// rawClient is the least that lets many goroutines share connections: no renewal,
-// no reconnecting, no contexts while it waits. What a client library does beyond
-// that is what it costs beyond that.
+// rawClient is the minimal client that lets many goroutines share connections. It does not renew,
+// reconnect or watch contexts, so it is the baseline for the cost of those features.
 type rawClient struct {
 	conns []*rawConn
 	next  atomic.Uint64
@@ -27,29 +27,29 @@ type rawConn struct {
 	wake  chan struct{} // there is something to write
 	ended chan struct{} // closed by the reader
 
-	mu     sync.Mutex
-	out    []byte
-	tag    uint64 // the last one used
-	asking map[uint64]*rawCall
-	err    error // why the connection takes no more
+	mu      sync.Mutex
+	out     []byte
+	tag     uint64 // the last one used
+	pending map[uint64]*rawCall
+	err     error // why the connection has failed
 }
 
-// rawCall is a request of one goroutine, and the next one after its answer.
+// rawCall is a request in flight. A goroutine reuses it for its next request.
 type rawCall struct {
-	key    []byte
-	answer chan rawAnswer
+	key   []byte
+	reply chan rawReply
 }
 
-type rawAnswer struct {
+type rawReply struct {
 	kind  wire.Kind
 	token uint64
 	err   error
 }
 
-var rawCalls = sync.Pool{New: func() any { return &rawCall{answer: make(chan rawAnswer, 1)} }}
+var rawCalls = sync.Pool{New: func() any { return &rawCall{reply: make(chan rawReply, 1)} }}
 
-// dialRaw opens connections that are closed with the benchmark.
-func dialRaw(b *testing.B, addr string, connections int) pairer {
+// dialRaw opens connections that are closed when the benchmark ends.
+func dialRaw(b *testing.B, addr string, connections int) workload.PairFunc {
 	b.Helper()
 	c := &rawClient{}
 	for i := range connections {
@@ -59,15 +59,15 @@ func dialRaw(b *testing.B, addr string, connections int) pairer {
 		}
 		c.conns = append(c.conns, startRawConn(b, conn))
 	}
-	return c
+	return c.pair
 }
 
 func startRawConn(tb testing.TB, conn net.Conn) *rawConn {
 	c := &rawConn{
-		Conn:   conn,
-		wake:   make(chan struct{}, 1),
-		ended:  make(chan struct{}),
-		asking: map[uint64]*rawCall{},
+		Conn:    conn,
+		wake:    make(chan struct{}, 1),
+		ended:   make(chan struct{}),
+		pending: map[uint64]*rawCall{},
 	}
 	var running sync.WaitGroup
 	running.Go(c.write)
@@ -79,7 +79,7 @@ func startRawConn(tb testing.TB, conn net.Conn) *rawConn {
 	return c
 }
 
-// pair looks at its context before it starts and not again.
+// pair is a workload.PairFunc. It checks ctx only at the start.
 func (c *rawClient) pair(ctx context.Context, key string) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -88,11 +88,11 @@ func (c *rawClient) pair(ctx context.Context, key string) error {
 	call := rawCalls.Get().(*rawCall)
 	defer rawCalls.Put(call)
 	call.key = append(call.key[:0], key...)
-	token, err := conn.ask(call, wire.Request{Op: wire.OpAcquire, Lease: lease, Wait: wire.Forever}, wire.KindGranted)
+	token, err := conn.roundTrip(call, wire.Request{Op: wire.OpAcquire, Lease: lease, Wait: wire.Forever}, wire.KindGranted)
 	if err != nil {
 		return fmt.Errorf("acquiring %q: %w", key, err)
 	}
-	released, err := conn.ask(call, wire.Request{Op: wire.OpRelease, Token: token}, wire.KindReleased)
+	released, err := conn.roundTrip(call, wire.Request{Op: wire.OpRelease, Token: token}, wire.KindReleased)
 	if err == nil && (token == 0 || released != token) {
 		err = fmt.Errorf("token %d was granted, %d was released", token, released)
 	}
@@ -102,15 +102,14 @@ func (c *rawClient) pair(ctx context.Context, key string) error {
 	return nil
 }
 
-// ask sends a request about the call's key, waits for the answer and returns the
-// token in it.
-func (c *rawConn) ask(call *rawCall, r wire.Request, want wire.Kind) (uint64, error) {
+// roundTrip sends a request for the call's key and returns the token in the reply.
+func (c *rawConn) roundTrip(call *rawCall, r wire.Request, want wire.Kind) (uint64, error) {
 	if err := c.send(call, &r); err != nil {
 		return 0, err
 	}
-	a := <-call.answer
+	a := <-call.reply
 	if a.err == nil && a.kind != want {
-		a.err = fmt.Errorf("the answer is of kind %c", a.kind)
+		a.err = fmt.Errorf("got a reply of kind %c, want %c", a.kind, want)
 	}
 	return a.token, a.err
 }
@@ -123,7 +122,7 @@ func (c *rawConn) send(call *rawCall, r *wire.Request) error {
 	}
 	c.tag++
 	r.Tag, r.Key = c.tag, call.key
-	c.asking[c.tag] = call
+	c.pending[c.tag] = call
 	c.out = wire.AppendRequest(c.out, r)
 	select {
 	case c.wake <- struct{}{}:
@@ -132,9 +131,9 @@ func (c *rawConn) send(call *rawCall, r *wire.Request) error {
 	return nil
 }
 
-// write sends what has gathered. It lets others run first: the goroutines that
-// the reader has just woken, whose requests then go out in the same write. Without
-// that a pair takes three times the processor time.
+// write sends the buffered requests. It yields first, so that the goroutines that the reader has
+// just woken can add their requests to the same write. Without that, a pair costs three times the
+// CPU time.
 func (c *rawConn) write() {
 	var spare []byte
 	for {
@@ -156,38 +155,38 @@ func (c *rawConn) write() {
 	}
 }
 
-// read hands out answers until the connection ends, and then that.
+// read dispatches replies until the connection fails, and then fails the pending calls.
 func (c *rawConn) read() {
 	defer close(c.ended)
 	in := bufio.NewReaderSize(c, 64<<10)
 	for {
 		line, err := in.ReadSlice('\n')
 		if err == nil {
-			err = c.take(line[:len(line)-1])
+			err = c.dispatch(line[:len(line)-1])
 		}
 		if err != nil {
-			c.fail(fmt.Errorf("reading answers: %w", err))
+			c.fail(fmt.Errorf("reading replies: %w", err))
 			return
 		}
 	}
 }
 
-func (c *rawConn) take(line []byte) error {
+func (c *rawConn) dispatch(line []byte) error {
 	var r wire.Reply
 	if err := wire.ParseReply(line, &r); err != nil {
 		return err
 	}
 	c.mu.Lock()
-	call := c.asking[r.Tag]
-	right := call != nil && string(r.Key) == string(call.key)
-	if right {
-		delete(c.asking, r.Tag)
+	call := c.pending[r.Tag]
+	matches := call != nil && string(r.Key) == string(call.key)
+	if matches {
+		delete(c.pending, r.Tag)
 	}
 	c.mu.Unlock()
-	if !right {
-		return fmt.Errorf("%q answers nothing", line)
+	if !matches {
+		return fmt.Errorf("reply %q matches no request", line)
 	}
-	call.answer <- rawAnswer{kind: r.Kind, token: r.Token}
+	call.reply <- rawReply{kind: r.Kind, token: r.Token}
 	return nil
 }
 
@@ -196,8 +195,8 @@ func (c *rawConn) fail(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.err = err
-	for _, call := range c.asking {
-		call.answer <- rawAnswer{err: err}
+	for _, call := range c.pending {
+		call.reply <- rawReply{err: err}
 	}
-	clear(c.asking)
+	clear(c.pending)
 }

@@ -7,29 +7,28 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
-// slicer puts a load on a server for a time.
-type slicer func(time.Duration) (*sample, error)
+// sliceFunc puts load on a server for the given time.
+type sliceFunc func(time.Duration) (*sample, error)
 
-// round is one slice of each, one right after the other.
+// round is a slice of the baseline followed by a slice of the server.
 type round struct{ base, server *sample }
 
-// alternate runs slices of echo and server in turn. The first slices of both,
-// shorter ones, warm up and do not count.
-func alternate(b *testing.B, echo, server slicer) []round {
+// alternate runs -bench.rounds rounds, after a short one for warming up.
+func alternate(b *testing.B, base, server sliceFunc) []round {
 	b.Helper()
-	oneRound(b, echo, server, *sliceLength/5)
-	taken := make([]round, *rounds)
-	for i := range taken {
-		taken[i] = oneRound(b, echo, server, *sliceLength)
+	oneRound(b, base, server, *sliceLength/5)
+	results := make([]round, *rounds)
+	for i := range results {
+		results[i] = oneRound(b, base, server, *sliceLength)
 	}
-	return taken
+	return results
 }
 
-func oneRound(b *testing.B, echo, server slicer, d time.Duration) round {
+func oneRound(b *testing.B, base, server sliceFunc, d time.Duration) round {
 	b.Helper()
 	var r round
 	var err error
-	if r.base, err = echo(d); err != nil {
+	if r.base, err = base(d); err != nil {
 		b.Fatal(err)
 	}
 	if r.server, err = server(d); err != nil {
@@ -38,9 +37,9 @@ func oneRound(b *testing.B, echo, server slicer, d time.Duration) round {
 	return r
 }
 
-// addRounds adds what rounds say of the rate and the processor time of a unit.
-func (f figures) addRounds(taken []round, unit string) {
-	for _, r := range taken {
+// addRounds adds the rate and the CPU time per unit of each round.
+func (f figures) addRounds(results []round, unit string) {
+	for _, r := range results {
 		f.add(unit+"s/s", r.server.rate())
 		f.add("echo-pairs/s", r.base.rate())
 		f.add("server-µs/"+unit, r.server.cpuEach())
@@ -49,11 +48,11 @@ func (f figures) addRounds(taken []round, unit string) {
 	}
 }
 
-// latencies puts the request latencies of rounds together.
-func latencies(taken []round) (echo, server load.Histogram) {
-	for _, r := range taken {
-		echo.Merge(&r.base.latency)
+// latencies merges the request latencies of the rounds.
+func latencies(results []round) (base, server load.Histogram) {
+	for _, r := range results {
+		base.Merge(&r.base.latency)
 		server.Merge(&r.server.latency)
 	}
-	return echo, server
+	return base, server
 }

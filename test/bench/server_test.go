@@ -15,15 +15,13 @@ import (
 
 const roleServer = "server"
 
-// serveLocks runs Caddy as its command line would. It does not return while
-// Caddy serves.
+// serveLocks is the main function of the lock server's process.
 func serveLocks() {
 	os.Args = []string{"caddy", "run", "--config", os.Getenv(configVariable), "--adapter", "caddyfile"}
 	caddycmd.Main()
 }
 
-// caddyfile is the configuration that is measured: every option of the lock that is
-// not named has its default.
+// caddyfile is a format for the lock options, the address and further listeners.
 const caddyfile = `{
 	admin off
 	persist_config off
@@ -41,13 +39,13 @@ const caddyfile = `{
 }
 `
 
-// startServer starts a lock server that is alone.
+// startServer starts a single node with default options.
 func startServer(b *testing.B) *process {
 	b.Helper()
 	return startNode(b, ports.Free(b), "")
 }
 
-// startNode starts a lock server with storage of its own, and perhaps more listeners.
+// startNode starts a lock server with its own data directory.
 func startNode(b *testing.B, addr, options string, listeners ...string) *process {
 	b.Helper()
 	home := b.TempDir()

@@ -9,37 +9,40 @@ import (
 )
 
 const (
-	// soakLanes × soakSlots × soakRounds keys are used in a turn.
-	soakLanes, soakSlots, soakRounds = 8, 64, 200
-	// soakTurn is how often a turn begins, if the last one is over.
+	// Each turn uses soakConns × soakSlots × soakRounds new keys.
+	soakConns, soakSlots, soakRounds = 8, 64, 200
+	// soakTurn is the interval between turns, if the server keeps up.
 	soakTurn = time.Second
-	// soakSamples is how often the server is looked at.
+	// soakSamples is the number of times that the server's usage is sampled.
 	soakSamples = 40
 )
 
-// BenchmarkSoak measures what grows in a server that goes on for long.
+// BenchmarkSoak looks for slow growth in a long-running server. Ten thousand waiters stay queued.
+// Every second, new connections acquire and release a hundred thousand new keys, and a holder and a
+// waiter disconnect. Usage is sampled after garbage collections. The metrics …/hour are slopes, and
+// should be near zero.
 func BenchmarkSoak(b *testing.B) {
 	f := figures{}
 	for b.Loop() {
 		server := startWarm(b)
-		parked := dialTalkers(b, server.addr, parkedConnections)
-		park(b, dialTalkers(b, server.addr, 1)[0], parked)
+		waiting := dialLineConns(b, server.addr, waiterConns)
+		queueWaiters(b, dialLineConns(b, server.addr, 1)[0], waiting)
 		trends := map[string]*trend{"heap-B": {}, "rss-B": {}, "goroutines": {}, "descriptors": {}}
 		start := time.Now()
-		pinged, looked := start, start.Add(-*soak)
+		pinged, sampled := start, start.Add(-*soak)
 		for turn := 0; time.Since(start) < *soak; turn++ {
 			if time.Since(pinged) >= pingInterval {
 				pinged = time.Now()
-				for _, t := range parked {
+				for _, t := range waiting {
 					pingOne(b, t)
 				}
 			}
 			f.add("pairs/turn", float64(useKeys(b, server, turn)))
-			leave(b, server, turn)
-			if time.Since(looked) >= *soak/soakSamples {
-				looked = time.Now()
+			abandonLock(b, server, turn)
+			if time.Since(sampled) >= *soak/soakSamples {
+				sampled = time.Now()
 				u := server.collect(b)
-				at := looked.Sub(start)
+				at := sampled.Sub(start)
 				trends["heap-B"].add(at, float64(u.heap))
 				trends["rss-B"].add(at, float64(u.rss))
 				trends["goroutines"].add(at, float64(u.goroutines))
@@ -55,51 +58,50 @@ func BenchmarkSoak(b *testing.B) {
 	f.report(b)
 }
 
-// useKeys acquires and releases keys that nobody has used, over connections of their own,
-// and returns how many.
+// useKeys acquires and releases new keys over new connections, and returns their number.
 func useKeys(b *testing.B, server *process, turn int) int64 {
 	b.Helper()
-	l := &lanes{target: server}
-	defer l.close()
-	for i := range soakLanes {
-		lane, err := dialLane(server, load.LaneConfig{Number: i, Slots: soakSlots, Prefix: fmt.Sprintf("soak/%06d/", turn), Lease: lease})
+	g := &generator{target: server}
+	defer g.close()
+	for i := range soakConns {
+		conn, err := dialLoad(server, load.LaneConfig{Number: i, Slots: soakSlots, Prefix: fmt.Sprintf("soak/%06d/", turn), Lease: lease})
 		if err != nil {
 			b.Fatal(err)
 		}
-		l.all = append(l.all, lane)
+		g.conns = append(g.conns, conn)
 	}
-	s, err := l.run(memoryTimeout, func(lane int) load.Plan { return newChurn(l.all[lane], soakRounds) })
+	s, err := g.run(memoryTimeout, func(i int) load.Plan { return newChurn(g.conns[i], soakRounds) })
 	if err != nil {
 		b.Fatal(err)
 	}
 	return s.units
 }
 
-// leave has one client hang up with a lock, and one that waits for it.
-func leave(b *testing.B, server *process, turn int) {
+// abandonLock connects a holder and a waiter, and disconnects both.
+func abandonLock(b *testing.B, server *process, turn int) {
 	b.Helper()
 	key := fmt.Sprintf("left/%06d", turn)
-	for _, says := range []struct{ line, want string }{{"A 2 0 " + key, "A "}, {"A 2 0 " + key + "\nP", "P"}} {
-		t, err := dialTalker(server.addr)
+	for _, request := range []struct{ line, want string }{{"A 2 0 " + key, "A "}, {"A 2 0 " + key + "\nP", "P"}} {
+		t, err := dialLineConn(server.addr)
 		if err != nil {
 			b.Fatal(err)
 		}
 		defer t.Close()
-		if err := t.expect(says.line, says.want); err != nil {
+		if err := t.expect(request.line, request.want); err != nil {
 			b.Fatal(err)
 		}
 	}
 }
 
-// trend is how a figure goes with time.
+// trend is a time series.
 type trend struct{ hours, values []float64 }
 
 func (t *trend) add(at time.Duration, value float64) {
 	t.hours, t.values = append(t.hours, at.Hours()), append(t.values, value)
 }
 
-// slope returns that of the line that fits best, the least squares one, an hour. What comes
-// in the first fifth does not count: a server takes what it needs then.
+// slope returns the least-squares slope per hour. It skips the first fifth of the samples, in which
+// the server warms up.
 func (t *trend) slope() float64 {
 	hours, values := t.hours[len(t.hours)/5:], t.values[len(t.values)/5:]
 	var x, y, xx, xy float64
@@ -108,20 +110,20 @@ func (t *trend) slope() float64 {
 		xx, xy = xx+hours[i]*hours[i], xy+hours[i]*values[i]
 	}
 	n := float64(len(hours))
-	if across := n*xx - x*x; across > 0 {
-		return (n*xy - x*y) / across
+	if variance := n*xx - x*x; variance > 0 {
+		return (n*xy - x*y) / variance
 	}
 	return 0
 }
 
-func TestASlopeIsThatOfTheLine(t *testing.T) {
+func TestSlopeIgnoresWarmUp(t *testing.T) {
 	t.Parallel()
 	var line trend
 	for i := range 10 {
 		line.add(time.Duration(i)*time.Minute, 5+float64(i)*2)
 	}
-	line.values[0] = 1e9 // the start does not count
+	line.values[0] = 1e9 // The warm-up is ignored.
 	if got := line.slope(); got < 119.999 || got > 120.001 {
-		t.Errorf("2 more every minute are %v an hour, want 120", got)
+		t.Errorf("got a slope of %v, want 120", got)
 	}
 }

@@ -14,30 +14,28 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/client/fence"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
 const (
-	// numClients are the programs that call, as far as servers can tell.
-	numClients = 24
-	// lanes are how many goroutines of each client call.
-	lanes = 3
-	// hotKeys are contended for, long ones are held for longer than their lease.
+	// numClients is the number of clients. Each has its own connections and client ID.
+	numClients          = 24
+	goroutinesPerClient = 3
+	// Callers compete for the hot keys, and hold the long keys for longer than one lease.
 	hotKeys, longKeys = 6, 12
-	// usualLease is how long a key is blocked at most whose release was lost; longLease
-	// is that of locks that are renewed, shortLease of those that are not.
-	usualLease, longLease, shortLease = 10 * time.Second, 8 * time.Second, 400 * time.Millisecond
-	// patience is how long a call may take. It only ends one that hangs.
-	patience = 2 * clustertest.Patience
+	// defaultLease bounds how long a key stays locked if its release is lost. longLease is for
+	// locks that are renewed, and shortLease for locks that are left to expire.
+	defaultLease, longLease, shortLease = 10 * time.Second, 8 * time.Second, 400 * time.Millisecond
+	// callTimeout bounds a call. Only a hung call reaches it.
+	callTimeout = 2 * clustertest.Patience
 )
 
-// callers are clients that use a cluster for a round, and note all that they are told.
+// callers is the set of clients that use the cluster for one round and record a history.
 type callers struct {
 	history
-	lines     *lines
-	guard     fence.Memory
-	resources sync.Map // by keys
+	traffic   *traffic
+	resources sync.Map // *workload.Counter by key
 	stop      context.CancelFunc
 	running   sync.WaitGroup
 	all       []*caller
@@ -51,48 +49,43 @@ type caller struct {
 	grants atomic.Int64
 }
 
-// resource is what a key protects. The fence guards it.
-type resource struct{ value, written int }
-
-// call starts the clients of a round. dial connects one of them to a server.
-func call(seed uint64, addrs []string, dial func(ctx context.Context, client int, addr string) (net.Conn, error)) (*callers, error) {
+// startCallers starts the clients of a round. They connect through dial.
+func startCallers(seed uint64, addrs []string, dial func(ctx context.Context, client int, addr string) (net.Conn, error)) (*callers, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	c := &callers{history: history{began: time.Now()}, stop: stop}
-	c.lines = newLines(c.now)
+	c.traffic = newTraffic(c.now)
 	for i := range numClients {
 		observed := func(ctx context.Context, _, addr string) (net.Conn, error) {
 			conn, err := dial(ctx, i, addr)
 			if err != nil {
 				return nil, err
 			}
-			return c.lines.observe(conn, i, uint64(slices.Index(addrs, addr))), nil
+			return c.traffic.observe(conn, i, uint64(slices.Index(addrs, addr))), nil
 		}
-		// Each client has another address first.
-		order := append(append([]string(nil), addrs[i%len(addrs):]...), addrs[:i%len(addrs)]...)
-		locks, err := client.New(order, client.WithDialer(observed), client.WithUnavailableAfter(patience))
+		locks, err := client.New(workload.Rotate(addrs, i), client.WithDialer(observed), client.WithUnavailableAfter(callTimeout))
 		if err != nil {
 			stop()
 			return nil, err
 		}
 		c.all = append(c.all, &caller{callers: c, number: i, locks: locks})
 	}
-	for _, who := range c.all {
-		for lane := range lanes {
-			r := rand.New(rand.NewPCG(seed, uint64(who.number*lanes+lane)))
-			c.running.Go(func() { who.run(ctx, r, seed) })
+	for _, one := range c.all {
+		for i := range goroutinesPerClient {
+			r := rand.New(rand.NewPCG(seed, uint64(one.number*goroutinesPerClient+i)))
+			c.running.Go(func() { one.run(ctx, r, seed) })
 		}
 	}
 	return c, nil
 }
 
-// awaitGrants waits until every client has been granted some keys from now on.
+// awaitGrants waits until every client has received a few more grants.
 func (c *callers) awaitGrants() error {
 	const enough = 5
 	before := make([]int64, len(c.all))
-	for i, who := range c.all {
-		before[i] = who.grants.Load()
+	for i, one := range c.all {
+		before[i] = one.grants.Load()
 	}
-	for end := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(callTimeout); ; time.Sleep(5 * time.Millisecond) {
 		i := 0
 		for i < len(c.all) && c.all[i].grants.Load() >= before[i]+enough {
 			i++
@@ -101,139 +94,139 @@ func (c *callers) awaitGrants() error {
 			return nil
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("client %d was granted %d keys in %s", i, c.all[i].grants.Load()-before[i], patience)
+			return fmt.Errorf("client %d got only %d grants in %s", i, c.all[i].grants.Load()-before[i], callTimeout)
 		}
 	}
 }
 
-// end stops all clients. From then on nothing is added to the history.
-func (c *callers) end() {
+// close stops all clients. The history is complete when it returns.
+func (c *callers) close() {
 	c.stop()
 	c.running.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	for _, who := range c.all {
-		if err := who.locks.Close(ctx); err != nil {
-			c.fail(fmt.Errorf("closing client %d: %w", who.number, err))
+	for _, one := range c.all {
+		if err := one.locks.Close(ctx); err != nil {
+			c.fail(fmt.Errorf("closing client %d: %w", one.number, err))
 		}
 	}
 }
 
-// run calls until ctx ends.
+// run makes random calls until ctx ends.
 func (c *caller) run(ctx context.Context, r *rand.Rand, seed uint64) {
 	for ctx.Err() == nil {
 		hot := fmt.Sprintf("%d/hot/%d", seed, r.IntN(hotKeys))
 		long := fmt.Sprintf("%d/long/%d", seed, r.IntN(longKeys))
 		switch n := r.IntN(100); {
 		case n < 60:
-			c.work(ctx, hot, client.WithLease(usualLease))
+			c.work(ctx, hot)
 		case n < 70:
-			c.work(ctx, hot, client.WithLease(usualLease), client.WithWait(time.Duration(1+r.IntN(500))*time.Millisecond))
+			c.work(ctx, hot, client.WithWait(time.Duration(1+r.IntN(500))*time.Millisecond))
 		case n < 80:
-			c.work(ctx, hot, client.WithLease(usualLease), client.WithoutWait())
+			c.work(ctx, hot, client.WithoutWait())
 		case n < 87:
-			c.giveUp(ctx, hot, time.Duration(r.IntN(200))*time.Millisecond)
+			c.acquireImpatiently(ctx, hot, time.Duration(r.IntN(200))*time.Millisecond)
 		case n < 92:
-			c.holdOn(ctx, long, time.Duration(r.IntN(10_000))*time.Millisecond)
+			c.holdLong(ctx, long, time.Duration(r.IntN(10_000))*time.Millisecond)
 		case n < 96:
 			c.overrun(ctx, long)
 		default:
-			c.leave(ctx, long)
+			c.abandon(ctx, long)
 		}
-		pause(ctx, time.Duration(r.IntN(40))*time.Millisecond)
+		sleep(ctx, time.Duration(r.IntN(40))*time.Millisecond)
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):
 	}
 }
 
-// hold is a lock that is held, and what is noted about it.
-type hold struct {
+// heldLock is a lock together with its entry in the history.
+type heldLock struct {
 	*client.Lock
-	*tenure
-	// first is the end of the lease as it was known at the beginning.
-	first time.Time
-	ended atomic.Int64 // instant at which the client said that it has ended; or 0
-	watch func() bool  // stops watching
+	*attempt
+	// firstDeadline is the end of the lease as known at the grant.
+	firstDeadline time.Time
+	ended         atomic.Int64 // instant at which the client reported the lock's end, or 0
+	stopWatching  func() bool  // stops the callback that sets ended
 }
 
-// over reports whether a call ended because its context did, or is about to.
-func over(ctx context.Context, err error) bool {
-	_, soon := ctx.Deadline()
-	return ctx.Err() != nil || soon && errors.Is(err, context.DeadlineExceeded)
+// cancelled reports whether a call failed because its context ended or was about to end.
+func cancelled(ctx context.Context, err error) bool {
+	_, hasDeadline := ctx.Deadline()
+	return ctx.Err() != nil || hasDeadline && errors.Is(err, context.DeadlineExceeded)
 }
 
-// unanswered reports whether no server could be asked, although there was time. A release
-// whose context has ended goes on in the background.
+// unanswered reports whether a release reached no server although it had time. A release whose
+// context has ended does not count, because it continues in the background.
 func unanswered(ctx context.Context, err error) bool {
-	return errors.Is(err, client.ErrUnavailable) && !over(ctx, err)
+	return errors.Is(err, client.ErrUnavailable) && !cancelled(ctx, err)
 }
 
-// acquire returns nil if the key was not granted. An acquire without a context of its
-// own must come to an end by itself.
-func (c *caller) acquire(ctx context.Context, key string, lease time.Duration, opts ...client.LockOption) *hold {
-	within, cancel := context.WithTimeout(ctx, patience)
+// acquire returns nil if the key was not granted. It records a failure unless the wait timed out or
+// ctx ended.
+func (c *caller) acquire(ctx context.Context, key string, lease time.Duration, opts ...client.LockOption) *heldLock {
+	within, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	t := &tenure{client: c.number, key: key, lease: lease, outcome: refused, asked: c.now()}
+	a := &attempt{client: c.number, key: key, lease: lease, outcome: notGranted, acquireStart: c.now()}
 	l, err := c.locks.Acquire(within, key, append(opts, client.WithLease(lease))...)
-	t.answered = c.now()
+	a.acquireEnd = c.now()
 	if err != nil {
-		if !over(ctx, err) && !errors.Is(err, client.ErrTimeout) {
-			c.fail(fmt.Errorf("after %s: %w", t.answered-t.asked, err))
+		if !cancelled(ctx, err) && !errors.Is(err, client.ErrTimeout) {
+			c.fail(fmt.Errorf("after %s: %w", a.acquireEnd-a.acquireStart, err))
 		}
-		c.add(t)
+		c.add(a)
 		return nil
 	}
 	c.grants.Add(1)
-	t.token, t.since = l.Token(), t.answered
-	h := &hold{Lock: l, tenure: t, first: l.Deadline()}
-	h.watch = context.AfterFunc(l.Context(), func() { h.ended.CompareAndSwap(0, int64(c.now())) })
+	a.token, a.heldFrom = l.Token(), a.acquireEnd
+	h := &heldLock{Lock: l, attempt: a, firstDeadline: l.Deadline()}
+	h.stopWatching = context.AfterFunc(l.Context(), func() { h.ended.CompareAndSwap(0, int64(c.now())) })
 	return h
 }
 
-// doubt notes that the program stops believing that it holds the lock.
-func (c *caller) doubt(h *hold) {
-	h.watch()
-	h.leaving = c.now()
+// stopUsing records that the caller no longer relies on the lock.
+func (c *caller) stopUsing(h *heldLock) {
+	h.stopWatching()
+	h.releaseStart = c.now()
 	known := h.Deadline()
 	h.deadline = known.Sub(c.began)
-	h.believed = min(h.leaving, h.deadline)
-	if known.Equal(h.first) {
-		// No renewal was answered: the lease began at some moment of the acquire.
-		h.deadline = min(h.deadline, h.asked+h.lease)
+	h.heldUntil = min(h.releaseStart, h.deadline)
+	if known.Equal(h.firstDeadline) {
+		// No renewal was confirmed, so the lease may have begun as early as the acquire.
+		h.deadline = min(h.deadline, h.acquireStart+h.lease)
 	}
 	if at := instant(h.ended.Load()); at != 0 {
-		h.believed = min(h.believed, at)
+		h.heldUntil = min(h.heldUntil, at)
 	}
 }
 
-// release gives a lock back.
-func (c *caller) release(ctx context.Context, h *hold) {
-	c.doubt(h)
+// release releases the lock and records the outcome.
+func (c *caller) release(ctx context.Context, h *heldLock) {
+	c.stopUsing(h)
 	err := h.Release(ctx)
-	h.gone = c.now()
+	h.releaseEnd = c.now()
 	switch {
 	case err == nil:
 		h.outcome = released
 	case errors.Is(err, client.ErrLost):
 		h.outcome = lost
 	default:
-		h.outcome = left
+		h.outcome = unconfirmed
 		h.unanswered = unanswered(ctx, err)
-		if !h.unanswered && !over(ctx, err) {
-			c.fail(fmt.Errorf("after %s: %w", h.gone-h.leaving, err))
+		if !h.unanswered && !cancelled(ctx, err) {
+			c.fail(fmt.Errorf("after %s: %w", h.releaseEnd-h.releaseStart, err))
 		}
 	}
-	c.add(h.tenure)
+	c.add(h.attempt)
 }
 
-// work acquires a key, updates what it protects, and releases it.
+// work acquires a key, updates its resource, and releases the key.
 func (c *caller) work(ctx context.Context, key string, opts ...client.LockOption) {
-	h := c.acquire(ctx, key, usualLease, opts...)
+	h := c.acquire(ctx, key, defaultLease, opts...)
 	if h == nil {
 		return
 	}
@@ -241,47 +234,34 @@ func (c *caller) work(ctx context.Context, key string, opts ...client.LockOption
 	c.release(context.Background(), h)
 }
 
-// update reads, works, and writes what follows from what was read.
+// update increments the counter of a key.
 func (c *callers) update(key string, token uint64) {
-	found, _ := c.resources.LoadOrStore(key, new(resource))
-	r, read := found.(*resource), 0
-	err := c.guard.Do(key, token, func() error {
-		read = r.value
-		return nil
-	})
-	time.Sleep(time.Millisecond)
-	if err == nil {
-		// What is refused here came too late, which is what a fence is for.
-		_ = c.guard.Do(key, token, func() error {
-			r.value = read + 1
-			r.written++
-			return nil
-		})
-	}
+	counter, _ := c.resources.LoadOrStore(key, new(workload.Counter))
+	// A rejected update is not a failure, because the fence has stopped a stale holder.
+	_ = counter.(*workload.Counter).Increment(token, time.Millisecond)
 }
 
-// checkUpdates wants no update to be lost. It returns what is wrong, or nothing.
-func (c *callers) checkUpdates() (wrong string) {
-	c.resources.Range(func(key, found any) bool {
-		if r := found.(*resource); r.value != r.written {
-			wrong = fmt.Sprintf("of %d updates of %s, %d are lost", r.written, key, r.written-r.value)
+// checkUpdates checks that no update was lost.
+func (c *callers) checkUpdates() error {
+	for key, counter := range c.resources.Range {
+		if err := counter.(*workload.Counter).Check(); err != nil {
+			return fmt.Errorf("%s: %w", key, err)
 		}
-		return wrong == ""
-	})
-	return wrong
+	}
+	return nil
 }
 
-// giveUp acquires a key with a context that soon ends, and releases it with the same.
-func (c *caller) giveUp(ctx context.Context, key string, after time.Duration) {
+// acquireImpatiently acquires and releases a key under one context that ends soon.
+func (c *caller) acquireImpatiently(ctx context.Context, key string, after time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, after)
 	defer cancel()
-	if h := c.acquire(ctx, key, usualLease); h != nil {
+	if h := c.acquire(ctx, key, defaultLease); h != nil {
 		c.release(ctx, h)
 	}
 }
 
-// holdOn keeps a lock for longer than its lease.
-func (c *caller) holdOn(ctx context.Context, key string, d time.Duration) {
+// holdLong holds a lock for d, which may be longer than its lease.
+func (c *caller) holdLong(ctx context.Context, key string, d time.Duration) {
 	h := c.acquire(ctx, key, longLease, client.WithWait(time.Second))
 	if h == nil {
 		return
@@ -294,15 +274,15 @@ func (c *caller) holdOn(ctx context.Context, key string, d time.Duration) {
 	c.release(context.Background(), h)
 }
 
-// keepShort acquires a lock whose lease is short. It may be over when the grant arrives,
-// so the program believes in it once it was renewed.
-func (c *caller) keepShort(ctx context.Context, key string) *hold {
+// acquireShort acquires a lock with a short lease. The lease may be over when the grant arrives, so
+// the caller relies on the lock only after one renewal.
+func (c *caller) acquireShort(ctx context.Context, key string) *heldLock {
 	h := c.acquire(ctx, key, shortLease, client.WithoutRenewal(), client.WithWait(time.Second))
 	if h != nil {
 		h.overruns = true
-		h.since = never
+		h.heldFrom = never
 		if h.Keep(ctx, shortLease) == nil {
-			h.since = c.now()
+			h.heldFrom = c.now()
 		}
 	}
 	return h
@@ -310,7 +290,7 @@ func (c *caller) keepShort(ctx context.Context, key string) *hold {
 
 // overrun holds a lock until its lease is over.
 func (c *caller) overrun(ctx context.Context, key string) {
-	h := c.keepShort(ctx, key)
+	h := c.acquireShort(ctx, key)
 	if h == nil {
 		return
 	}
@@ -318,15 +298,15 @@ func (c *caller) overrun(ctx context.Context, key string) {
 	c.release(context.Background(), h)
 }
 
-// leave leaves a lock to its lease.
-func (c *caller) leave(ctx context.Context, key string) {
-	h := c.keepShort(ctx, key)
+// abandon acquires a lock and neither renews nor releases it.
+func (c *caller) abandon(ctx context.Context, key string) {
+	h := c.acquireShort(ctx, key)
 	if h == nil {
 		return
 	}
-	c.doubt(h)
+	c.stopUsing(h)
 	h.Detach()
-	h.outcome, h.leaving = left, 0
-	h.gone = c.now()
-	c.add(h.tenure)
+	h.outcome, h.releaseStart = unconfirmed, 0
+	h.releaseEnd = c.now()
+	c.add(h.attempt)
 }

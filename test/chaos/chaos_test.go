@@ -5,7 +5,6 @@ package chaos
 import (
 	"flag"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,12 +20,12 @@ import (
 )
 
 var (
-	flagFor      = flag.Duration("chaos.for", 0, "for how long to run; without it a few rounds")
-	flagSeed     = flag.Uint64("chaos.seed", 0, "run the round of this seed alone")
+	flagFor      = flag.Duration("chaos.for", 0, "how long to run (default: two rounds)")
+	flagSeed     = flag.Uint64("chaos.seed", 0, "run only the round with this seed")
 	flagFrom     = flag.Uint64("chaos.from", 1, "the first seed")
-	flagClock    = flag.Bool("chaos.clock", false, "set wall clocks, too; builds a caddy for it")
-	flagMutant   = flag.String("chaos.mutant", "", "build caddy with the fault of replication/mutants/mutants.txt whose sentence has this in it, to see whether that shows")
-	flagLoopback = flag.Bool("chaos.loopback", false, "run on the loopback, without the faults that take network namespaces")
+	flagClock    = flag.Bool("chaos.clock", false, "also shift wall clocks, with a patched caddy")
+	flagMutant   = flag.String("chaos.mutant", "", "build caddy with the mutant of replication/mutants whose title contains this text")
+	flagLoopback = flag.Bool("chaos.loopback", false, "run on the loopback, without the faults that need network namespaces")
 )
 
 func TestMain(m *testing.M) {
@@ -39,10 +38,10 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	// fewRounds are run without flags.
-	fewRounds = 2
-	// summary is after how many rounds one sees what was found until then.
-	summary = 25
+	// defaultRounds is the number of rounds without flags.
+	defaultRounds = 2
+	// summaryEvery is the number of rounds between two printed summaries.
+	summaryEvery = 25
 )
 
 func TestChaos(t *testing.T) {
@@ -53,21 +52,21 @@ func TestChaos(t *testing.T) {
 	if !*flagLoopback {
 		defer func() {
 			if t.Skipped() {
-				t.Log("-args -chaos.loopback runs what needs no network namespaces")
+				t.Log("-args -chaos.loopback runs the faults that need no network namespaces")
 			}
 		}()
 		if network, _ = clustertest.Isolated(t, append(os.Args[1:], "-test.run=^TestChaos$", "-test.v")...); network == nil {
 			return
 		}
 	}
-	possible := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool { return f.time && !*flagClock || f.isolated && *flagLoopback })
+	possible := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool { return f.shiftsClock && !*flagClock || f.needsNamespaces && *flagLoopback })
 	if *flagMutant != "" {
 		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("..", "..", "replication", "mutants", "mutants.txt"), *flagMutant))
 	} else if *flagClock {
 		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("testdata", "clock.txt"), ""))
 	}
-	w := newWorld(t, network)
-	first := w.idle()
+	bed := newTestbed(t, network)
+	first := bed.idleUsage()
 	found := newFindings()
 	for seed, began := *flagFrom, time.Now(); ; seed++ {
 		if *flagSeed != 0 {
@@ -75,41 +74,41 @@ func TestChaos(t *testing.T) {
 		}
 		p := newPlan(seed, possible)
 		t.Log(p)
-		if err := w.round(p, found); err != nil {
+		if err := bed.round(p, found); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		if found.rounds%summary == 0 {
+		if found.rounds%summaryEvery == 0 {
 			t.Log(found)
 		}
-		if *flagSeed != 0 || *flagFor == 0 && found.rounds == fewRounds || *flagFor != 0 && time.Since(began) > *flagFor {
+		if *flagSeed != 0 || *flagFor == 0 && found.rounds == defaultRounds || *flagFor != 0 && time.Since(began) > *flagFor {
 			break
 		}
 	}
-	w.awaitIdle(first)
+	bed.awaitIdle(first)
 	t.Log(found)
 }
 
-// idle returns what the processes need while nobody uses them.
-func (w *world) idle() (most usage) {
-	w.tb.Helper()
-	for _, n := range w.cluster.Nodes {
+// idleUsage returns the highest usage of each resource among the idle nodes.
+func (bed *testbed) idleUsage() (most usage) {
+	bed.tb.Helper()
+	for _, n := range bed.cluster.Nodes {
 		u, err := measure(n)
 		if err != nil {
-			w.tb.Fatal(err)
+			bed.tb.Fatal(err)
 		}
 		most = usage{max(most.descriptors, u.descriptors), max(most.goroutines, u.goroutines), max(most.heap, u.heap)}
 	}
 	return most
 }
 
-// awaitIdle waits until the processes need no more than at first.
-func (w *world) awaitIdle(first usage) {
-	w.tb.Helper()
-	clustertest.Eventually(w.tb, func() error { return w.idle().checkAgainst(first) })
-	w.tb.Logf("the processes needed %+v at first, and now %+v", first, w.idle())
+// awaitIdle waits until the nodes' usage is back at its initial level.
+func (bed *testbed) awaitIdle(first usage) {
+	bed.tb.Helper()
+	clustertest.Eventually(bed.tb, func() error { return bed.idleUsage().checkAgainst(first) })
+	bed.tb.Logf("idle usage: %+v at first, %+v now", first, bed.idleUsage())
 }
 
-// build makes a caddy with the first changes of a list whose sentence has these words.
+// build builds a caddy with the first patch in list whose title contains words.
 func build(t *testing.T, list, words string) (binary string) {
 	t.Helper()
 	all := mutants.Load(t, list)
@@ -117,12 +116,6 @@ func build(t *testing.T, list, words string) (binary string) {
 	if i < 0 {
 		t.Fatalf("%s has no %q", list, words)
 	}
-	t.Log("caddy is changed: ", all[i].Sentence)
-	dir := t.TempDir()
-	binary = filepath.Join(dir, "caddy.test")
-	build := exec.Command("go", "test", "-c", "-ldflags=-s -w", "-overlay", all[i].Overlay(t, filepath.Join("..", ".."), dir), "-o", binary, ".")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building a caddy that is changed: %v\n%s", err, out)
-	}
-	return binary
+	t.Log("patching caddy: ", all[i].Sentence)
+	return clustertest.Build(t, all[i].Overlay(t, filepath.Join("..", ".."), t.TempDir()))
 }

@@ -11,204 +11,205 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
-// held is a tenure of a key that was held between two moments, of a lease without end.
-func held(token uint64, from, to instant) *tenure {
-	return &tenure{
+// held returns an attempt that held its key between two instants, with a very long lease.
+func held(token uint64, from, to instant) *attempt {
+	return &attempt{
 		key: "k", token: token, outcome: released, lease: time.Hour, deadline: time.Hour,
-		asked: from - 1, answered: from, since: from, believed: to, leaving: to, gone: to + 1,
+		acquireStart: from - 1, acquireEnd: from, heldFrom: from, heldUntil: to, releaseStart: to, releaseEnd: to + 1,
 	}
 }
 
-// wants holds what a checker says against whether something is wrong.
-func wants(t *testing.T, what, said string, wrong bool) {
+// wantViolation checks that a checker returned an error if and only if want is true.
+func wantViolation(t *testing.T, name string, err error, want bool) {
 	t.Helper()
-	if (said != "") != wrong {
-		t.Errorf("%s: it says %q", what, said)
+	if (err != nil) != want {
+		t.Errorf("%s: got %v, want a violation: %t", name, err, want)
 	}
 }
 
-func TestMutexIsHeldByOneAtATime(t *testing.T) {
+func TestCheckMutex(t *testing.T) {
 	t.Parallel()
-	expires := func(at instant) *tenure {
-		gone := held(1, 10, 20)
-		gone.outcome, gone.deadline = lost, at
-		return gone
+	expires := func(at instant) *attempt {
+		lock := held(1, 10, 20)
+		lock.outcome, lock.deadline = lost, at
+		return lock
 	}
 	unknown := held(1, 10, 20)
-	unknown.outcome = left
-	for what, c := range map[string]struct {
-		history []*tenure
-		wrong   bool
+	unknown.outcome = unconfirmed
+	for name, c := range map[string]struct {
+		history   []*attempt
+		violation bool
 	}{
-		"one after the other":                        {[]*tenure{held(1, 10, 20), held(2, 30, 40)}, false},
-		"two at once":                                {[]*tenure{held(1, 10, 20), held(2, 15, 40)}, true},
-		"tokens that shrink":                         {[]*tenure{held(2, 10, 20), held(1, 30, 40)}, true},
-		"a grant after the lease":                    {[]*tenure{expires(15), held(2, 16, 40)}, false},
-		"a grant within the lease":                   {[]*tenure{expires(25), held(2, 22, 40)}, true},
-		"a grant after a release without an answer":  {[]*tenure{unknown, held(2, 21, 40)}, false},
-		"a grant before a release without an answer": {[]*tenure{unknown, held(2, 19, 40)}, true},
+		"one after the other":                        {[]*attempt{held(1, 10, 20), held(2, 30, 40)}, false},
+		"two at once":                                {[]*attempt{held(1, 10, 20), held(2, 15, 40)}, true},
+		"tokens that shrink":                         {[]*attempt{held(2, 10, 20), held(1, 30, 40)}, true},
+		"a grant after the lease":                    {[]*attempt{expires(15), held(2, 16, 40)}, false},
+		"a grant within the lease":                   {[]*attempt{expires(25), held(2, 22, 40)}, true},
+		"a grant after a release without an answer":  {[]*attempt{unknown, held(2, 21, 40)}, false},
+		"a grant before a release without an answer": {[]*attempt{unknown, held(2, 19, 40)}, true},
 	} {
-		wants(t, what, checkMutex(c.history), c.wrong)
+		wantViolation(t, name, checkMutex(c.history), c.violation)
 	}
 }
 
-func TestTokensGrowInTheOrderOfTime(t *testing.T) {
+func TestCheckTokenOrder(t *testing.T) {
 	t.Parallel()
-	at := func(token uint64, asked, answered instant) *tenure {
-		return &tenure{token: token, asked: asked, answered: answered}
+	at := func(token uint64, acquireStart, acquireEnd instant) *attempt {
+		return &attempt{token: token, acquireStart: acquireStart, acquireEnd: acquireEnd}
 	}
-	wants(t, "in order", checkOrder([]*tenure{at(1, 10, 20), at(2, 30, 40)}, 0), false)
-	wants(t, "at the same time", checkOrder([]*tenure{at(2, 10, 20), at(1, 15, 40)}, 0), false)
-	wants(t, "out of order", checkOrder([]*tenure{at(2, 10, 20), at(1, 30, 40)}, 0), true)
-	reigns := []*tenure{at(1<<27, 10, 20), at(1, 30, 40)}
-	wants(t, "beside another active node", checkTokens(twoActives, 50, reigns), false)
-	wants(t, "after a partition", checkTokens(twoActives, 25, reigns), true)
-	wants(t, "after a crash", checkTokens(losesGrants, 50, reigns), true)
+	wantViolation(t, "in order", checkOrder([]*attempt{at(1, 10, 20), at(2, 30, 40)}, 0), false)
+	wantViolation(t, "at the same time", checkOrder([]*attempt{at(2, 10, 20), at(1, 15, 40)}, 0), false)
+	wantViolation(t, "out of order", checkOrder([]*attempt{at(2, 10, 20), at(1, 30, 40)}, 0), true)
+	terms := []*attempt{at(1<<27, 10, 20), at(1, 30, 40)}
+	wantViolation(t, "beside another active node", checkTokens(twoActives, 50, terms), false)
+	wantViolation(t, "after a partition", checkTokens(twoActives, 25, terms), true)
+	wantViolation(t, "after a crash", checkTokens(losesGrants, 50, terms), true)
 }
 
-func TestTokensAreIssuedOnce(t *testing.T) {
+func TestCheckUnique(t *testing.T) {
 	t.Parallel()
-	all := make(tokens)
-	wants(t, "two tokens", all.check([]*tenure{held(1, 10, 20), held(2, 30, 40)}), false)
-	wants(t, "one of them again", all.check([]*tenure{held(2, 50, 60)}), true)
+	all := make(workload.Tokens)
+	wantViolation(t, "two tokens", checkUnique(all, []*attempt{held(1, 10, 20), held(2, 30, 40)}), false)
+	wantViolation(t, "one of them again", checkUnique(all, []*attempt{held(2, 50, 60)}), true)
 }
 
-func TestHoldersThatOverlapAreFound(t *testing.T) {
+func TestCheckOverlaps(t *testing.T) {
 	t.Parallel()
-	history := []*tenure{held(1, 10, 20), held(2, 20, 30), held(3, 28, 40)}
+	history := []*attempt{held(1, 10, 20), held(2, 20, 30), held(3, 28, 40)}
 	if found := overlaps(history); len(found) != 1 || found[0].lasted != 2 {
-		t.Errorf("it finds %v", found)
+		t.Errorf("got overlaps %v, want one of 2ns", found)
 	}
-	wants(t, "without a fault", newFindings().checkOverlaps(harmless, 100, history), true)
-	wants(t, "during a partition", newFindings().checkOverlaps(twoActives, 100, history), false)
-	wants(t, "after a partition", newFindings().checkOverlaps(twoActives, 5, history), true)
-	late := []*tenure{held(1, 10, time.Minute), held(2, 20, time.Minute)}
-	wants(t, "long after a partition", newFindings().checkOverlaps(twoActives, 15, late), true)
+	wantViolation(t, "without a fault", newFindings().checkOverlaps(harmless, 100, history), true)
+	wantViolation(t, "during a partition", newFindings().checkOverlaps(twoActives, 100, history), false)
+	wantViolation(t, "after a partition", newFindings().checkOverlaps(twoActives, 5, history), true)
+	late := []*attempt{held(1, 10, time.Minute), held(2, 20, time.Minute)}
+	wantViolation(t, "long after a partition", newFindings().checkOverlaps(twoActives, 15, late), true)
 }
 
-func TestLostLocksAreFound(t *testing.T) {
+func TestCheckLosses(t *testing.T) {
 	t.Parallel()
-	gone := held(1, 10, 20)
-	gone.outcome = lost
-	wants(t, "without a fault", newFindings().checkLosses(harmless, []*tenure{gone}), true)
-	wants(t, "after a crash", newFindings().checkLosses(losesGrants, []*tenure{gone}), false)
-	gone.overruns = true
-	wants(t, "on purpose", newFindings().checkLosses(harmless, []*tenure{gone}), false)
+	lock := held(1, 10, 20)
+	lock.outcome = lost
+	wantViolation(t, "without a fault", newFindings().checkLosses(harmless, []*attempt{lock}), true)
+	wantViolation(t, "after a crash", newFindings().checkLosses(losesGrants, []*attempt{lock}), false)
+	lock.overruns = true
+	wantViolation(t, "on purpose", newFindings().checkLosses(harmless, []*attempt{lock}), false)
 }
 
-func TestAReleaseThatGoesOnIsNotLost(t *testing.T) {
+func TestBackgroundReleaseIsNotLost(t *testing.T) {
 	t.Parallel()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if unanswered(ended, errors.Join(context.Canceled, client.ErrUnavailable)) {
-		t.Error("one whose context has ended counts as lost")
+		t.Error("a release whose context has ended counts as lost")
 	}
 	if !unanswered(t.Context(), client.ErrUnavailable) {
-		t.Error("one that no server took does not count as lost")
+		t.Error("a release that reached no server does not count as lost")
 	}
 }
 
-func TestLostUpdatesAreFound(t *testing.T) {
+func TestCheckUpdates(t *testing.T) {
 	t.Parallel()
 	c := new(callers)
 	c.update("k", 2)
 	c.update("k", 1)
-	wants(t, "guarded updates", c.checkUpdates(), false)
-	c.resources.Store("k", &resource{value: 1, written: 2})
-	wants(t, "an update that is lost", c.checkUpdates(), true)
+	wantViolation(t, "guarded updates", c.checkUpdates(), false)
+	c.resources.Store("k", &workload.Counter{Value: 1, Writes: 2})
+	wantViolation(t, "an update that is lost", c.checkUpdates(), true)
 }
 
-// talk is a connection whose lines are noted at the moments that a test sets.
-type talk struct {
+// fakeConn feeds lines to the recorder at instants that the test chooses.
+type fakeConn struct {
 	*conn
 	at *instant
 }
 
-func (t talk) says(at instant, r wire.Request) {
+func (t fakeConn) send(at instant, r wire.Request) {
 	*t.at = at
 	t.request(&r)
 }
 
-func (t talk) hears(at instant, r wire.Reply) {
+func (t fakeConn) receive(at instant, r wire.Reply) {
 	*t.at = at
 	t.reply(&r)
 }
 
-func talks() (all *lines, first, second talk) {
+func newFakeConns() (all *traffic, first, second fakeConn) {
 	at := new(instant)
-	all = newLines(func() instant { return *at })
-	return all, talk{all.observe(nil, 1, 1).(*conn), at}, talk{all.observe(nil, 2, 2).(*conn), at}
+	all = newTraffic(func() instant { return *at })
+	return all, fakeConn{all.observe(nil, 1, 1).(*conn), at}, fakeConn{all.observe(nil, 2, 2).(*conn), at}
 }
 
-func TestWaitersThatAreOvertakenAreFound(t *testing.T) {
+func TestCheckFIFO(t *testing.T) {
 	t.Parallel()
-	for what, c := range map[string]struct {
-		known instant // when the first is known to be in the queue
-		again bool    // the first asks again
-		first uint64  // its token
-		wrong bool
+	for name, c := range map[string]struct {
+		known     instant // when the first waiter is known to be queued
+		again     bool    // whether it resends its acquire
+		first     uint64  // its token
+		violation bool
 	}{
 		"in order":                     {known: 20, first: 1},
-		"overtaken":                    {known: 20, first: 9, wrong: true},
+		"overtaken":                    {known: 20, first: 9, violation: true},
 		"perhaps at the same time":     {known: 40, first: 9},
-		"overtaken while it moved":     {known: 20, first: 9, again: true},
-		"another reign for the second": {known: 20, first: 1 << 30},
+		"overtaken while reconnecting": {known: 20, first: 9, again: true},
+		"different generations":        {known: 20, first: 1 << 30},
 	} {
-		all, a, b := talks()
-		a.says(10, wire.Request{Op: wire.OpAcquire, Tag: 1, Key: []byte("k")})
-		a.says(11, wire.Request{Op: wire.OpQuery, Tag: 2, Key: []byte("k")})
+		all, a, b := newFakeConns()
+		a.send(10, wire.Request{Op: wire.OpAcquire, Tag: 1, Key: []byte("k")})
+		a.send(11, wire.Request{Op: wire.OpQuery, Tag: 2, Key: []byte("k")})
 		if c.known < 30 {
-			a.hears(c.known, wire.Reply{Kind: wire.KindQueried, Tag: 2})
+			a.receive(c.known, wire.Reply{Kind: wire.KindQueried, Tag: 2})
 		}
-		b.says(30, wire.Request{Op: wire.OpAcquire, Tag: 1, Key: []byte("k")})
+		b.send(30, wire.Request{Op: wire.OpAcquire, Tag: 1, Key: []byte("k")})
 		if c.known >= 30 {
-			a.hears(c.known, wire.Reply{Kind: wire.KindQueried, Tag: 2})
+			a.receive(c.known, wire.Reply{Kind: wire.KindQueried, Tag: 2})
 		}
 		if c.again {
-			a.says(45, wire.Request{Op: wire.OpAcquire, Tag: 1, Key: []byte("k")})
+			a.send(45, wire.Request{Op: wire.OpAcquire, Tag: 1, Key: []byte("k")})
 		}
-		b.hears(50, wire.Reply{Kind: wire.KindGranted, Tag: 1, Token: 5})
-		a.hears(60, wire.Reply{Kind: wire.KindGranted, Tag: 1, Token: c.first})
-		wrong, _ := all.checkFIFO()
-		wants(t, what, wrong, c.wrong)
+		b.receive(50, wire.Reply{Kind: wire.KindGranted, Tag: 1, Token: 5})
+		a.receive(60, wire.Reply{Kind: wire.KindGranted, Tag: 1, Token: c.first})
+		_, err := all.checkFIFO()
+		wantViolation(t, name, err, c.violation)
 	}
 }
 
-func TestRenewalsAfterTheEndAreFound(t *testing.T) {
+func TestCheckRenewals(t *testing.T) {
 	t.Parallel()
-	all, a, _ := talks()
-	ended := []*tenure{held(7, 10, 20)}
+	all, a, _ := newFakeConns()
+	ended := []*attempt{held(7, 10, 20)}
 	keep := wire.Request{Op: wire.OpKeep, Tag: 1, Token: 7, Key: []byte("k")}
-	a.says(15, keep)
-	a.says(22, keep)
-	wants(t, "one that was on its way", all.checkRenewals(ended), false)
-	a.says(23, keep)
-	wants(t, "one more", all.checkRenewals(ended), true)
+	a.send(15, keep)
+	a.send(22, keep)
+	wantViolation(t, "one renewal in flight", all.checkRenewals(ended), false)
+	a.send(23, keep)
+	wantViolation(t, "one more", all.checkRenewals(ended), true)
 }
 
 // In a partition a lock can be renewed on one side and end on the other.
-func TestALeaseEndsWhereItIsNotRenewed(t *testing.T) {
+func TestOnlyRenewalsAtTheGranterExtendItsLease(t *testing.T) {
 	t.Parallel()
-	all, granter, other := talks()
+	all, granter, other := newFakeConns()
 	const token = 1<<26 | 7
 	lock := held(token, 10, 100)
 	lock.lease, lock.deadline = 20, 120
 	for i, c := range []struct {
-		node talk
+		node fakeConn
 		end  instant
 	}{{granter, 40}, {other, 40}, {granter, 80}} {
 		at := instant(20 * (i + 1))
-		c.node.says(at, wire.Request{Op: wire.OpKeep, Tag: 5, Token: token, Key: []byte("k")})
-		c.node.hears(at+5, wire.Reply{Kind: wire.KindKept, Tag: 5, Token: token, Key: []byte("k")})
+		c.node.send(at, wire.Request{Op: wire.OpKeep, Tag: 5, Token: token, Key: []byte("k")})
+		c.node.receive(at+5, wire.Reply{Kind: wire.KindKept, Tag: 5, Token: token, Key: []byte("k")})
 		if end := all.endAtGranter(lock); end != c.end {
-			t.Errorf("after renewal %d it can end at %d, want %d", i+1, end, c.end)
+			t.Errorf("after renewal %d: got lease end %d, want %d", i+1, end, c.end)
 		}
 	}
 }
 
-func TestProcessesThatGrowAreFound(t *testing.T) {
+func TestProcessGrowthIsDetected(t *testing.T) {
 	t.Parallel()
 	first := usage{10, 20, 1 << 20}
 	if err := first.checkAgainst(first); err != nil {
@@ -216,17 +217,17 @@ func TestProcessesThatGrowAreFound(t *testing.T) {
 	}
 	for _, grown := range []usage{{100, 20, 1 << 20}, {10, 200, 1 << 20}, {10, 20, 1 << 30}} {
 		if err := grown.checkAgainst(first); err == nil || !strings.Contains(err.Error(), "at first") {
-			t.Errorf("%+v is no more than %+v: %v", grown, first, err)
+			t.Errorf("%+v against %+v: got %v, want an error", grown, first, err)
 		}
 	}
 }
 
-// TestSeedsMeanTheSamePlan: a round can be run again.
-func TestSeedsMeanTheSamePlan(t *testing.T) {
+// A round can be replayed from its seed.
+func TestPlanIsDeterministic(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
 		if a, b := newPlan(seed, faults).String(), newPlan(seed, faults).String(); a != b {
-			t.Fatalf("it is\n%s\nand then\n%s", a, b)
+			t.Fatalf("one seed gave two plans:\n%s\n%s", a, b)
 		}
 	}
 }

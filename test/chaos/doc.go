@@ -1,35 +1,34 @@
-// Package chaos lets everything go wrong at a cluster of real caddy processes, while
-// clients use it, and holds what these were told against the rules.
+// Package chaos injects faults into a cluster of real caddy processes while clients use it, and
+// checks the clients' history against the guarantees.
 //
 //	go test -v -timeout 0 ./test/chaos -args -chaos.for 40m -chaos.clock   # seeds 1, 2, …
-//	go test -v ./test/chaos -args -chaos.seed 17 -chaos.clock              # one again
+//	go test -v ./test/chaos -args -chaos.seed 17 -chaos.clock              # replay one round
 //
-// Three nodes, the clients and some strangers have hosts of their own, in network
-// namespaces, and speak TLS with certificates on both sides. A run is made of rounds. The
-// seed of a round decides which faults happen, when, and for how long: one after the
-// other, as a careful operator does things, or all at once. Then the faults end, the
-// cluster has to become whole, every client has to be served, and the history is checked.
+// Three nodes, the clients and a few misbehaving clients run in separate network namespaces and
+// use mutual TLS. That needs Linux, the ip command (iproute2) and permission to create namespaces.
+// The flag -chaos.loopback runs only the faults that need no namespaces.
 //
-// It takes Linux, the command ip (iproute2), and the right to make namespaces. Without
-// them -chaos.loopback runs what is possible.
+// A run consists of rounds. A round's seed determines which faults occur, when and for how long,
+// and whether they overlap. After the faults, the cluster must get back in sync and serve every
+// client. Then the history is checked.
 //
-// # What is checked
+// # Checks
 //
-//   - For every key there is an order of all calls in which it has one holder at a time,
-//     leases end when they may, and tokens grow (porcupine finds it). Where faults may
-//     cost locks, this holds for each reign.
-//   - A token is issued once, and is greater than all that were there before it was asked
-//     for: over all reigns, but for the time in which two nodes may be active.
-//   - What a key protects loses no update, whatever happens, since it refuses smaller
-//     tokens.
-//   - Who waits is granted the key in order, as far as the lines on the connections prove
-//     an order.
-//   - A lock is not renewed after its end.
-//   - No call fails. When the cluster is whole again, every client is served.
-//   - Two programs that believe to hold one key at once are counted where a crash or a
-//     partition allows it, and wrong elsewhere.
-//   - After each round every node has given back the connections, slots, quota, waiters,
-//     parked requests, descriptors and goroutines of its clients.
-//   - In the end the processes need no more descriptors, goroutines and memory than at
-//     first.
+// A term is a period in which one node is active with one generation.
+//
+//   - Each key is a linearizable mutex, as checked by porcupine: it has one holder at a time, no
+//     lease expires early, and its tokens increase. If the faults may lose locks, this must hold
+//     within each term.
+//   - Every token is unique, and greater than all tokens granted before its acquire began. While
+//     two nodes may be active, the order must hold within each term.
+//   - A resource that rejects stale tokens never loses an update.
+//   - Waiters get their key in order of arrival, wherever the recorded traffic shows that order.
+//   - Clients do not renew a lock that has ended.
+//   - No call fails.
+//   - Two callers rely on one key at once only if a crash or a partition allows it. Such overlaps
+//     are measured.
+//   - After each round, every node has freed its clients' connections, slots, quota, waiters,
+//     buffered requests, descriptors and goroutines.
+//   - After the last round, the processes use about as many descriptors and goroutines, and as
+//     much memory, as at the start.
 package chaos

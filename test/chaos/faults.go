@@ -13,47 +13,47 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// faults are all that can go wrong. Their order is part of what a seed means.
-var faults = slices.Concat(processFaults, networkFaults, machineFaults, configurationFaults, strangerFaults)
+// faults lists all faults. Changing their order changes the plan of every seed.
+var faults = slices.Concat(processFaults, networkFaults, machineFaults, configurationFaults, clientFaults)
 
 const (
-	blink  = 100 * time.Millisecond
+	moment = 100 * time.Millisecond
 	second = time.Second
-	// short is how long a node is asked that may be stopped.
-	short = 2 * second
+	// adminTimeout bounds an admin request to a node that may be paused.
+	adminTimeout = 2 * second
 )
 
 var processFaults = []*fault{
-	{name: "the active node is killed", harm: harmlessInSync, longest: 3 * second, begin: kill((*world).active)},
-	{name: "a standby is killed", harm: harmlessAlone, longest: 3 * second, begin: kill((*world).standby)},
-	{name: "the active node and a standby are killed", harm: losesGrants, longest: 3 * second, begin: kill((*world).active, (*world).standby)},
-	{name: "all nodes are killed", harm: losesGrants, longest: 2 * second, begin: kill((*world).active, (*world).standby, (*world).standby)},
-	{name: "a node is killed while it hands off", harm: losesGrants, longest: 2 * second, begin: killInHandoff((*world).active)},
-	{name: "a node is killed while the active one hands off", harm: losesGrants, longest: 2 * second, begin: killInHandoff((*world).standby)},
-	{name: "the active node is stopped for less than a lease", harm: twoActives, shortest: blink, longest: 4 * second, begin: freeze((*world).active)},
-	{name: "the active node is stopped for more than a lease", harm: twoActives, shortest: longLease + second, longest: longLease + 2*second, begin: freeze((*world).active)},
-	{name: "a standby is stopped", harm: twoActives, shortest: blink, longest: 4 * second, begin: freeze((*world).standby)},
+	{name: "the active node is killed", harm: harmlessInSync, longest: 3 * second, begin: kill((*testbed).active)},
+	{name: "a standby is killed", harm: harmlessAlone, longest: 3 * second, begin: kill((*testbed).standby)},
+	{name: "the active node and a standby are killed", harm: losesGrants, longest: 3 * second, begin: kill((*testbed).active, (*testbed).standby)},
+	{name: "all nodes are killed", harm: losesGrants, longest: 2 * second, begin: kill((*testbed).active, (*testbed).standby, (*testbed).standby)},
+	{name: "a node is killed while it hands off", harm: losesGrants, longest: 2 * second, begin: killInHandoff((*testbed).active)},
+	{name: "a node is killed while the active one hands off", harm: losesGrants, longest: 2 * second, begin: killInHandoff((*testbed).standby)},
+	{name: "the active node is paused for less than a lease", harm: twoActives, shortest: moment, longest: 4 * second, begin: pause((*testbed).active)},
+	{name: "the active node is paused for more than a lease", harm: twoActives, shortest: longLease + second, longest: longLease + 2*second, begin: pause((*testbed).active)},
+	{name: "a standby is paused", harm: twoActives, shortest: moment, longest: 4 * second, begin: pause((*testbed).standby)},
 	{name: "a node is restarted", planned: true, longest: second, begin: restart},
-	{name: "the active node hands off", longest: second, begin: func(w *world, _ *rand.Rand) func() {
-		w.handOff()
-		return nothing
+	{name: "the active node hands off", longest: second, begin: func(bed *testbed, _ *rand.Rand) func() {
+		bed.handOff()
+		return noop
 	}},
 }
 
-func nothing() {}
+func noop() {}
 
-// active returns the node that says that it is active; else any that runs, or nil.
-func (w *world) active(r *rand.Rand) *clustertest.Node {
-	if said := w.cluster.SayActive(); len(said) > 0 {
-		return said[r.IntN(len(said))]
+// active returns a node that claims to be active, or else any running node, or nil.
+func (bed *testbed) active(r *rand.Rand) *clustertest.Node {
+	if active := bed.cluster.ActiveNodes(); len(active) > 0 {
+		return active[r.IntN(len(active))]
 	}
-	return w.standby(r)
+	return bed.standby(r)
 }
 
-// standby returns a node that runs and does not say that it is active; or nil.
-func (w *world) standby(r *rand.Rand) *clustertest.Node {
-	active := w.cluster.SayActive()
-	others := slices.DeleteFunc(slices.Clone(w.cluster.Nodes), func(n *clustertest.Node) bool {
+// standby returns a running node that does not claim to be active, or nil.
+func (bed *testbed) standby(r *rand.Rand) *clustertest.Node {
+	active := bed.cluster.ActiveNodes()
+	others := slices.DeleteFunc(slices.Clone(bed.cluster.Nodes), func(n *clustertest.Node) bool {
 		return !n.Running() || slices.Contains(active, n)
 	})
 	if len(others) == 0 {
@@ -62,24 +62,24 @@ func (w *world) standby(r *rand.Rand) *clustertest.Node {
 	return others[r.IntN(len(others))]
 }
 
-// choice chooses a node.
-type choice = func(w *world, r *rand.Rand) *clustertest.Node
+// nodePicker chooses the node for a fault. It may return nil.
+type nodePicker = func(bed *testbed, r *rand.Rand) *clustertest.Node
 
-// kill ends processes in no order at all, and starts them again.
-func kill(choices ...choice) func(w *world, r *rand.Rand) (end func()) {
-	return func(w *world, r *rand.Rand) func() {
+// kill kills the chosen nodes, and starts them again when the fault ends.
+func kill(pickers ...nodePicker) func(bed *testbed, r *rand.Rand) (end func()) {
+	return func(bed *testbed, r *rand.Rand) func() {
 		var killed []*clustertest.Node
-		for _, choose := range choices {
-			if n := choose(w, r); n != nil {
+		for _, pick := range pickers {
+			if n := pick(bed, r); n != nil {
 				n.Kill()
 				killed = append(killed, n)
 			}
 		}
-		return func() { startAgain(killed) }
+		return func() { startStopped(killed) }
 	}
 }
 
-func startAgain(nodes []*clustertest.Node) {
+func startStopped(nodes []*clustertest.Node) {
 	for _, n := range nodes {
 		if !n.Running() {
 			n.Start()
@@ -87,38 +87,38 @@ func startAgain(nodes []*clustertest.Node) {
 	}
 }
 
-// handOff asks the active node to hand off. It may have no successor.
-func (w *world) handOff() {
-	for _, n := range w.cluster.SayActive() {
-		_, _ = n.Ask(short, http.MethodPost, "/lock/handoff", "")
+// handOff asks the active node to hand off. That may fail for lack of a standby.
+func (bed *testbed) handOff() {
+	for _, n := range bed.cluster.ActiveNodes() {
+		_, _ = n.AdminRequest(adminTimeout, http.MethodPost, "/lock/handoff", "")
 	}
 }
 
-// killInHandoff kills a node some milliseconds after a handoff was asked for.
-func killInHandoff(victim choice) func(w *world, r *rand.Rand) (end func()) {
-	return func(w *world, r *rand.Rand) func() {
-		n := victim(w, r)
+// killInHandoff kills a node up to 20 ms after requesting a handoff.
+func killInHandoff(victim nodePicker) func(bed *testbed, r *rand.Rand) (end func()) {
+	return func(bed *testbed, r *rand.Rand) func() {
+		n := victim(bed, r)
 		if n == nil {
-			return nothing
+			return noop
 		}
-		asked := make(chan struct{})
+		requested := make(chan struct{})
 		go func() {
-			defer close(asked)
-			w.handOff()
+			defer close(requested)
+			bed.handOff()
 		}()
 		time.Sleep(time.Duration(r.IntN(20_000)) * time.Microsecond)
 		n.Kill()
-		<-asked
-		return func() { startAgain([]*clustertest.Node{n}) }
+		<-requested
+		return func() { startStopped([]*clustertest.Node{n}) }
 	}
 }
 
-// freeze stops a process that does not know it.
-func freeze(victim choice) func(w *world, r *rand.Rand) (end func()) {
-	return func(w *world, r *rand.Rand) func() {
-		n := victim(w, r)
+// pause suspends a node with SIGSTOP.
+func pause(victim nodePicker) func(bed *testbed, r *rand.Rand) (end func()) {
+	return func(bed *testbed, r *rand.Rand) func() {
+		n := victim(bed, r)
 		if n == nil {
-			return nothing
+			return noop
 		}
 		n.Signal(syscall.SIGSTOP)
 		return func() {
@@ -129,28 +129,27 @@ func freeze(victim choice) func(w *world, r *rand.Rand) (end func()) {
 	}
 }
 
-// restart stops a node as an operator does, and starts it again.
-func restart(w *world, r *rand.Rand) (end func()) {
-	n := w.cluster.Nodes[r.IntN(len(w.cluster.Nodes))]
-	n.Signal(syscall.SIGTERM)
-	n.WantEnd()
+// restart stops a node gracefully, and starts it again when the fault ends.
+func restart(bed *testbed, r *rand.Rand) (end func()) {
+	n := bed.randomNode(r)
+	n.Stop()
 	return n.Start
 }
 
 var configurationFaults = []*fault{
 	{name: "every 50 ms a node is reloaded", shortest: second, longest: 4 * second, begin: reloads},
-	{name: "nodes get configurations that are wrong", longest: blink, begin: wrongConfigurations},
-	{name: "nodes get other certificates", longest: second, begin: rotate},
+	{name: "nodes get invalid configurations", longest: moment, begin: loadInvalidConfigs},
+	{name: "nodes get new certificates", longest: second, begin: rotateCertificates},
 }
 
 // reloads reloads one node after the other.
-func reloads(w *world, _ *rand.Rand) (end func()) {
+func reloads(bed *testbed, _ *rand.Rand) (end func()) {
 	return repeatedly(50*time.Millisecond, func(i int) {
-		_ = w.reload(short, w.cluster.Nodes[i%len(w.cluster.Nodes)]) // it may be down
+		_ = bed.reload(adminTimeout, bed.cluster.Nodes[i%len(bed.cluster.Nodes)]) // The node may be down.
 	})
 }
 
-// repeatedly calls do at each interval until it is told to end.
+// repeatedly calls do in the background, with a pause between calls, until end is called.
 func repeatedly(interval time.Duration, do func(i int)) (end func()) {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -170,28 +169,28 @@ func repeatedly(interval time.Duration, do func(i int)) (end func()) {
 	}
 }
 
-// wrongConfigurations loads one that cannot be read, and one that fails when it starts.
-func wrongConfigurations(w *world, _ *rand.Rand) (end func()) {
-	for _, n := range w.cluster.Nodes {
-		config := w.cluster.Config(n, w.cluster.Addrs()...)
-		for _, wrong := range []string{
+// loadInvalidConfigs loads one configuration that does not parse and one that fails to start.
+func loadInvalidConfigs(bed *testbed, _ *rand.Rand) (end func()) {
+	for _, n := range bed.cluster.Nodes {
+		config := bed.cluster.Config(n, bed.cluster.Addrs()...)
+		for _, invalid := range []string{
 			strings.Replace(config, "heartbeat 100ms", "heartbeat never", 1),
-			// Nobody has this address.
+			// Listening fails, because no host has this address.
 			strings.Replace(config, "layer4 {", "layer4 {\n\t\t192.0.2.1:7301 {\n\t\t\troute {\n\t\t\t\tlock\n\t\t\t}\n\t\t}", 1),
 		} {
-			if err := load(short, n, wrong); err == nil {
-				w.tb.Errorf("%s takes this configuration:\n%s", n.Addr, wrong)
+			if err := load(adminTimeout, n, invalid); err == nil {
+				bed.tb.Errorf("%s accepted an invalid configuration:\n%s", n.Addr, invalid)
 			}
 		}
 	}
-	return nothing
+	return noop
 }
 
-// rotate gives the nodes certificates of the other authority.
-func rotate(w *world, r *rand.Rand) (end func()) {
-	for _, n := range w.cluster.Nodes {
-		w.trusted[r.IntN(len(w.trusted))].certify(n)
-		_ = w.reload(short, n) // it may be down
+// rotateCertificates gives each node a new certificate from a random trusted CA.
+func rotateCertificates(bed *testbed, r *rand.Rand) (end func()) {
+	for _, n := range bed.cluster.Nodes {
+		bed.issueCertificate(n, bed.trusted[r.IntN(len(bed.trusted))])
+		_ = bed.reload(adminTimeout, n) // The node may be down.
 	}
-	return nothing
+	return noop
 }

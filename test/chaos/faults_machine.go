@@ -17,88 +17,88 @@ import (
 )
 
 var machineFaults = []*fault{
-	{name: "the disk of a node is full", isolated: true, disk: true, longest: 5 * second, begin: fill},
-	{name: "the disk of a node cannot be written", isolated: true, disk: true, longest: 5 * second, begin: protect},
-	{name: "a node has no descriptors left", harm: twoActives, shortest: second, longest: 4 * second, begin: exhaust},
-	{name: "the clock of a node is set by an hour", time: true, longest: 4 * second, begin: setClock},
+	{name: "a node's disk is full", needsNamespaces: true, breaksDisk: true, longest: 5 * second, begin: fillDisk},
+	{name: "a node's disk is read-only", needsNamespaces: true, breaksDisk: true, longest: 5 * second, begin: remountReadOnly},
+	{name: "a node has no descriptors left", harm: twoActives, shortest: second, longest: 4 * second, begin: exhaustDescriptors},
+	{name: "a node's clock jumps by an hour", shiftsClock: true, longest: 4 * second, begin: shiftClock},
 }
 
-func (w *world) any(r *rand.Rand) *clustertest.Node {
-	return w.cluster.Nodes[r.IntN(len(w.cluster.Nodes))]
+func (bed *testbed) randomNode(r *rand.Rand) *clustertest.Node {
+	return bed.cluster.Nodes[r.IntN(len(bed.cluster.Nodes))]
 }
 
-// fill writes to a node's disk until nothing fits on it.
-func fill(w *world, r *rand.Rand) (end func()) {
-	ballast := filepath.Join(disk(w.any(r)), "ballast")
+// fillDisk writes to a node's disk until it is full.
+func fillDisk(bed *testbed, r *rand.Rand) (end func()) {
+	ballast := filepath.Join(dataDir(bed.randomNode(r)), "ballast")
 	file, err := os.Create(ballast)
 	if err != nil {
-		w.tb.Fatal(err)
+		bed.tb.Fatal(err)
 	}
 	defer func() { _ = file.Close() }()
 	for err == nil {
 		_, err = file.Write(make([]byte, 4096))
 	}
 	if !errors.Is(err, unix.ENOSPC) {
-		w.tb.Fatal(err)
+		bed.tb.Fatal(err)
 	}
 	return func() { _ = os.Remove(ballast) }
 }
 
-// protect makes a node's disk one that can only be read.
-func protect(w *world, r *rand.Rand) (end func()) {
-	data := disk(w.any(r))
+// remountReadOnly makes a node's disk read-only.
+func remountReadOnly(bed *testbed, r *rand.Rand) (end func()) {
+	data := dataDir(bed.randomNode(r))
 	remount := func(flags uintptr) {
 		if err := unix.Mount("", data, "", unix.MS_REMOUNT|flags, ""); err != nil {
-			w.tb.Error(fmt.Errorf("mounting a disk again: %w", err))
+			bed.tb.Error(fmt.Errorf("remounting a disk: %w", err))
 		}
 	}
 	remount(unix.MS_RDONLY)
 	return func() { remount(0) }
 }
 
-// crowd is how many connections use up what is left of a node's descriptors.
-const crowd = 60
+// exhaustingConns is the number of connections that use up a node's remaining descriptors.
+const exhaustingConns = 60
 
-// exhaust leaves a node few descriptors, and uses them. It takes a reload for it to
-// accept connections again.
-func exhaust(w *world, r *rand.Rand) (end func()) {
-	n := w.active(r)
+// exhaustDescriptors lowers a node's descriptor limit and opens connections beyond it. The node
+// accepts connections again only after a reload.
+func exhaustDescriptors(bed *testbed, r *rand.Rand) (end func()) {
+	n := bed.active(r)
 	if n == nil {
-		return nothing
+		return noop
 	}
 	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid()))
 	if err != nil {
-		return nothing // it has just ended
+		return noop // The process has just exited.
 	}
 	var before unix.Rlimit
-	few := unix.Rlimit{Cur: uint64(len(files) + crowd/4)}
+	few := unix.Rlimit{Cur: uint64(len(files) + exhaustingConns/4)}
 	if err := unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, nil, &before); err != nil {
-		w.tb.Fatal(err)
+		bed.tb.Fatal(err)
 	}
 	few.Max = before.Max
 	if err := unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, &few, nil); err != nil {
-		w.tb.Fatal(err)
+		bed.tb.Fatal(err)
 	}
-	pid, leave := n.Pid(), w.connect(n, crowd)
+	pid, disconnect := n.Pid(), bed.openSilent(n, exhaustingConns)
 	return func() {
-		leave()
+		disconnect()
 		if n.Running() && n.Pid() == pid {
 			_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &before, nil)
-			_ = w.reload(short, n) // it may have been stopped
+			_ = bed.reload(adminTimeout, n) // The node may be paused.
 		}
 	}
 }
 
-// setClock sets the wall clock of a node forth or back, and right again.
-func setClock(w *world, r *rand.Rand) (end func()) {
-	n := w.any(r)
+// shiftClock moves a node's wall clock an hour forward or back; see testdata/clock.txt.
+func shiftClock(bed *testbed, r *rand.Rand) (end func()) {
+	n := bed.randomNode(r)
 	step := time.Hour
 	if r.IntN(2) == 0 {
 		step = -step
 	}
 	set := func(to time.Duration) {
 		if err := os.WriteFile(filepath.Join(n.Dir(), "clock"), []byte(strconv.FormatInt(int64(to), 10)), 0o600); err != nil {
-			w.tb.Fatal(err)
+			bed.tb.Fatal(err)
 		}
 	}
 	set(step)

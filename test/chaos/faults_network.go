@@ -10,31 +10,31 @@ import (
 )
 
 var networkFaults = []*fault{
-	{name: "nodes do not reach each other, clients reach all", harm: twoActives, isolated: true, shortest: blink, longest: 6 * second,
-		begin: func(w *world, _ *rand.Rand) func() { return cut(between(w.hosts(), w.hosts())) }},
-	{name: "clients do not reach the active node", harm: twoActives, isolated: true, shortest: blink, longest: 6 * second,
-		begin: func(w *world, r *rand.Rand) func() { return cut(both(hostOf(w.active(r)), w.clients)) }},
-	{name: "a node reaches nobody, but is reached", harm: twoActives, isolated: true, shortest: blink, longest: 6 * second,
-		begin: func(w *world, r *rand.Rand) func() { return cut(between(hostOf(w.active(r)), w.everybody())) }},
-	{name: "nobody reaches a node, but it reaches all", harm: twoActives, isolated: true, shortest: blink, longest: 6 * second,
-		begin: func(w *world, r *rand.Rand) func() { return cut(between(w.everybody(), hostOf(w.active(r)))) }},
-	{name: "the network falls into halves", harm: twoActives, isolated: true, shortest: second, longest: 6 * second, begin: halves},
-	{name: "links of a node come and go", harm: twoActives, isolated: true, shortest: second, longest: 6 * second, begin: flap},
+	{name: "nodes are partitioned, but clients reach them all", harm: twoActives, needsNamespaces: true, shortest: moment, longest: 6 * second,
+		begin: func(bed *testbed, _ *rand.Rand) func() { return block(between(bed.nodeHosts(), bed.nodeHosts())) }},
+	{name: "clients cannot reach the active node", harm: twoActives, needsNamespaces: true, shortest: moment, longest: 6 * second,
+		begin: func(bed *testbed, r *rand.Rand) func() { return block(bothWays(hostOf(bed.active(r)), bed.clients)) }},
+	{name: "a node's outgoing packets are dropped", harm: twoActives, needsNamespaces: true, shortest: moment, longest: 6 * second,
+		begin: func(bed *testbed, r *rand.Rand) func() { return block(between(hostOf(bed.active(r)), bed.allHosts())) }},
+	{name: "a node's incoming packets are dropped", harm: twoActives, needsNamespaces: true, shortest: moment, longest: 6 * second,
+		begin: func(bed *testbed, r *rand.Rand) func() { return block(between(bed.allHosts(), hostOf(bed.active(r)))) }},
+	{name: "the network splits in two", harm: twoActives, needsNamespaces: true, shortest: second, longest: 6 * second, begin: splitNetwork},
+	{name: "a node's network flaps", harm: twoActives, needsNamespaces: true, shortest: second, longest: 6 * second, begin: flap},
 }
 
-// oneWay is what can be cut: what one host sends to another.
-type oneWay struct{ from, to *clustertest.Host }
+// route is one direction between two hosts.
+type route struct{ from, to *clustertest.Host }
 
-// hosts are those of the nodes.
-func (w *world) hosts() (all []*clustertest.Host) {
-	for _, n := range w.cluster.Nodes {
+// nodeHosts returns the hosts of the nodes.
+func (bed *testbed) nodeHosts() (all []*clustertest.Host) {
+	for _, n := range bed.cluster.Nodes {
 		all = append(all, n.Host())
 	}
 	return all
 }
 
-// everybody is all nodes and clients.
-func (w *world) everybody() []*clustertest.Host { return append(w.hosts(), w.clients...) }
+// allHosts returns the hosts of the nodes and the clients.
+func (bed *testbed) allHosts() []*clustertest.Host { return append(bed.nodeHosts(), bed.clients...) }
 
 func hostOf(n *clustertest.Node) []*clustertest.Host {
 	if n == nil {
@@ -43,47 +43,47 @@ func hostOf(n *clustertest.Node) []*clustertest.Host {
 	return []*clustertest.Host{n.Host()}
 }
 
-func between(from, to []*clustertest.Host) (ways []oneWay) {
+func between(from, to []*clustertest.Host) (routes []route) {
 	for _, a := range from {
 		for _, b := range to {
 			if a != b {
-				ways = append(ways, oneWay{a, b})
+				routes = append(routes, route{a, b})
 			}
 		}
 	}
-	return ways
+	return routes
 }
 
-func both(a, b []*clustertest.Host) []oneWay { return append(between(a, b), between(b, a)...) }
+func bothWays(a, b []*clustertest.Host) []route { return append(between(a, b), between(b, a)...) }
 
-// cut loses what is sent these ways until it ends.
-func cut(ways []oneWay) (end func()) {
-	for _, way := range ways {
-		way.from.Cut(way.to)
+// block drops all packets on the routes until end is called.
+func block(routes []route) (end func()) {
+	for _, r := range routes {
+		r.from.Block(r.to)
 	}
 	return func() {
-		for _, way := range ways {
-			way.from.Mend(way.to)
+		for _, r := range routes {
+			r.from.Unblock(r.to)
 		}
 	}
 }
 
-// halves leaves nodes and clients on both sides.
-func halves(w *world, r *rand.Rand) (end func()) {
+// splitNetwork partitions the network with nodes and clients on both sides.
+func splitNetwork(bed *testbed, r *rand.Rand) (end func()) {
 	var sides [2][]*clustertest.Host
-	nodes, clients := w.hosts(), w.clients
+	nodes, clients := bed.nodeHosts(), bed.clients
 	r.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	sides[0] = append(sides[0], nodes[0], clients[0])
 	sides[1] = append(append(sides[1], nodes[1:]...), clients[1:]...)
-	return cut(both(sides[0], sides[1]))
+	return block(bothWays(sides[0], sides[1]))
 }
 
-// flap cuts a node off from everybody and back, again and again.
-func flap(w *world, r *rand.Rand) (end func()) {
-	ways := both(hostOf(w.cluster.Nodes[r.IntN(len(w.cluster.Nodes))]), w.everybody())
+// flap repeatedly isolates a node and reconnects it.
+func flap(bed *testbed, r *rand.Rand) (end func()) {
+	routes := bothWays(hostOf(bed.randomNode(r)), bed.allHosts())
 	return repeatedly(time.Duration(50+r.IntN(500))*time.Millisecond, func(int) {
-		mend := cut(ways)
+		unblock := block(routes)
 		time.Sleep(time.Duration(50+r.IntN(500)) * time.Millisecond)
-		mend()
+		unblock()
 	})
 }

@@ -3,7 +3,10 @@
 package chaos
 
 import (
+	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -14,60 +17,56 @@ type instant = time.Duration
 // never is after every instant.
 const never instant = math.MaxInt64
 
-// outcome is how a tenure came to its end.
+// outcome says how an attempt ended.
 type outcome string
 
 const (
-	// refused: the key was not granted.
-	refused outcome = "refused"
-	// released: the server confirmed the release.
-	released outcome = "released"
-	// lost: the lock ended before it was released.
-	lost outcome = "lost"
-	// left: nobody knows whether the server took a release, or there was none.
-	left outcome = "left"
+	notGranted  outcome = "not granted"
+	released    outcome = "released"    // The server confirmed the release.
+	lost        outcome = "lost"        // The lock ended before its release.
+	unconfirmed outcome = "unconfirmed" // No release was sent, or none was confirmed.
 )
 
-// tenure is an acquire and what became of it.
-type tenure struct {
+// attempt records one acquire and, if it was granted, the life of the lock.
+type attempt struct {
 	client int
 	key    string
 	lease  time.Duration
 	token  uint64
 	outcome
-	// The acquire was called at asked, and returned at answered.
-	asked, answered instant
-	// The program believed that it held the lock from since until believed.
-	since, believed instant
-	// deadline is when the server may end the lease at the earliest.
+	// The acquire call ran from acquireStart to acquireEnd.
+	acquireStart, acquireEnd instant
+	// The caller relied on the lock from heldFrom to heldUntil.
+	heldFrom, heldUntil instant
+	// deadline is the earliest instant at which the server may expire the lease.
 	deadline instant
-	// The release was called at leaving, and returned at gone.
-	leaving, gone instant
-	// unanswered: no server could be asked for as long as a release is tried.
+	// The release call ran from releaseStart to releaseEnd.
+	releaseStart, releaseEnd instant
+	// unanswered reports whether the release gave up without reaching a server.
 	unanswered bool
-	// overruns: the program held the lock for longer than its lease, on purpose.
+	// overruns reports whether the caller let the lease expire on purpose.
 	overruns bool
 }
 
 // granted reports whether the key was granted.
-func (t *tenure) granted() bool { return t.outcome != refused }
+func (a *attempt) granted() bool { return a.outcome != notGranted }
 
-// history is what the clients have done in a round.
+// history records the calls of one round.
 type history struct {
 	began time.Time
 
-	mu      sync.Mutex
-	tenures []*tenure
-	// failed are errors that no call should end with.
+	mu       sync.Mutex
+	attempts []*attempt
+	// failed holds the unexpected errors.
 	failed []error
 }
 
 func (h *history) now() instant { return time.Since(h.began) }
 
-func (h *history) add(t *tenure) {
+func (h *history) add(a *attempt) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.tenures = append(h.tenures, t)
+	h.attempts = append(h.attempts, a)
 }
 
 func (h *history) fail(err error) {
@@ -76,19 +75,37 @@ func (h *history) fail(err error) {
 	h.failed = append(h.failed, err)
 }
 
-// grants returns the tenures whose key was granted, by the keys.
-func (h *history) grants() map[string][]*tenure {
-	byKey := make(map[string][]*tenure)
-	for _, t := range h.tenures {
-		if t.granted() {
-			byKey[t.key] = append(byKey[t.key], t)
+// grants returns the granted attempts by key.
+func (h *history) grants() map[string][]*attempt {
+	byKey := make(map[string][]*attempt)
+	for _, a := range h.attempts {
+		if a.granted() {
+			byKey[a.key] = append(byKey[a.key], a)
 		}
 	}
 	return byKey
 }
 
-// place is that of the node which has granted a token, on the list of peers.
-func place(token uint64) uint64 { return token >> 26 & 15 }
+// nodeIndex returns the position in the list of peers of the node that issued a token.
+func nodeIndex(token uint64) uint64 { return token >> 26 & 15 }
 
-// reign names the node and the time for which it was active that a token is of.
-func reign(token uint64) uint64 { return token >> 26 }
+// term returns a token's generation and node index. Together they identify one period in which one
+// node was active.
+func term(token uint64) uint64 { return token >> 26 }
+
+func (a *attempt) String() string {
+	return fmt.Sprintf("%s: client %d asked at %s, got token %d at %s, relied on it from %s until %s, %s at %s, lease until %s",
+		a.key, a.client, a.acquireStart, a.token, a.acquireEnd, a.heldFrom, a.heldUntil, a.outcome, a.releaseEnd, a.deadline)
+}
+
+// maxHistoryLines is how much of a key's history an error shows.
+const maxHistoryLines = 200
+
+func describe(attempts []*attempt) string {
+	slices.SortFunc(attempts, func(a, b *attempt) int { return int(a.acquireEnd - b.acquireEnd) })
+	var b strings.Builder
+	for _, a := range attempts[max(0, len(attempts)-maxHistoryLines):] {
+		fmt.Fprintln(&b, a)
+	}
+	return b.String()
+}

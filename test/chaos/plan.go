@@ -11,62 +11,63 @@ import (
 	"time"
 )
 
-// harm is what a fault may do to locks.
+// harm is the worst effect that a fault may have on locks, in ascending order.
 type harm int
 
 const (
-	// harmless: no lock is lost.
+	// A harmless fault loses no lock.
 	harmless harm = iota
-	// harmlessAlone: the same, if nothing else happens at the time.
+	// A harmlessAlone fault loses no lock unless it overlaps another fault.
 	harmlessAlone
-	// harmlessInSync: the same, and only with "replication sync".
+	// A harmlessInSync fault is harmlessAlone, but only with "replication sync".
 	harmlessInSync
-	// losesGrants: those that were made last may be lost.
+	// A losesGrants fault may lose the most recent grants.
 	losesGrants
-	// twoActives: two nodes may be active at once.
+	// A twoActives fault may leave two nodes active at once.
 	twoActives
 )
 
-// fault is something that goes wrong, or that an operator does.
+// fault is a failure or an operator's action.
 type fault struct {
 	name string
 	harm harm
-	// It lasts for shortest to longest.
+	// shortest and longest bound its duration.
 	shortest, longest time.Duration
-	// planned: it is done to a cluster that is whole, as an operator would.
+	// planned reports whether the fault needs a cluster that is in sync, as maintenance does.
 	planned bool
-	// isolated: it takes hosts of their own.
-	isolated bool
-	// time and disk: a clock that is set back while nothing can be stored makes tokens
-	// begin anew. It is a known limit, so these do not come together.
-	time, disk bool
-	// begin makes it happen, and returns what ends it.
-	begin func(w *world, r *rand.Rand) (end func())
+	// needsNamespaces reports whether the fault is impossible with -chaos.loopback.
+	needsNamespaces bool
+	// A round never combines shiftsClock with breaksDisk. It is a known limit that tokens go back
+	// if the clock is set back while the disk cannot be written.
+	shiftsClock, breaksDisk bool
+	// begin injects the fault and returns a function that ends it.
+	begin func(bed *testbed, r *rand.Rand) (end func())
 }
 
-// act is a fault with its time.
-type act struct {
+// scheduledFault is a fault with its start time and duration.
+type scheduledFault struct {
 	*fault
 	at, lasts time.Duration
 	seed      uint64
 }
 
-// plan is what happens in a round.
+// plan is the schedule of one round.
 type plan struct {
 	seed uint64
-	// oneByOne: the cluster is whole again before the next fault.
+	// If oneByOne is set, the cluster gets back in sync before each fault. Otherwise faults
+	// overlap.
 	oneByOne, sync bool
-	acts           []act
+	faults         []scheduledFault
 }
 
 const (
-	// window is the time in which faults begin that overlap.
+	// window is the period in which overlapping faults start.
 	window = 8 * time.Second
-	// minActs and maxActs bound how many faults a round has.
-	minActs, maxActs = 2, 5
+	// minFaults and maxFaults bound the number of faults in a round.
+	minFaults, maxFaults = 2, 5
 )
 
-// newPlan returns the plan of a seed: the same each time.
+// newPlan derives a plan from a seed, deterministically.
 func newPlan(seed uint64, faults []*fault) *plan {
 	r := rand.New(rand.NewPCG(seed, 0))
 	p := &plan{seed: seed, oneByOne: r.IntN(5) < 2, sync: r.IntN(2) == 0}
@@ -77,10 +78,10 @@ func newPlan(seed uint64, faults []*fault) *plan {
 		}
 	}
 	clock := r.IntN(2) == 0
-	possible = slices.DeleteFunc(possible, func(f *fault) bool { return f.time && !clock || f.disk && clock })
-	for range minActs + r.IntN(maxActs-minActs+1) {
+	possible = slices.DeleteFunc(possible, func(f *fault) bool { return f.shiftsClock && !clock || f.breaksDisk && clock })
+	for range minFaults + r.IntN(maxFaults-minFaults+1) {
 		f := possible[r.IntN(len(possible))]
-		p.acts = append(p.acts, act{
+		p.faults = append(p.faults, scheduledFault{
 			fault: f, at: time.Duration(r.Int64N(int64(window))), seed: r.Uint64(),
 			lasts: f.shortest + time.Duration(r.Int64N(int64(f.longest-f.shortest)+1)),
 		})
@@ -88,14 +89,14 @@ func newPlan(seed uint64, faults []*fault) *plan {
 	return p
 }
 
-// harm is the worst that the faults may do: harmless, losesGrants or twoActives.
+// harm returns the worst effect of the whole plan: harmless, losesGrants or twoActives.
 func (p *plan) harm() harm {
 	if p.oneByOne {
 		return harmless
 	}
 	worst := harmless
-	for _, a := range p.acts {
-		worst = max(worst, a.harm)
+	for _, f := range p.faults {
+		worst = max(worst, f.harm)
 	}
 	if worst == harmless {
 		return harmless
@@ -109,46 +110,46 @@ func (p *plan) String() string {
 	if p.oneByOne {
 		b.WriteString(", one by one")
 	}
-	for _, a := range p.acts {
+	for _, f := range p.faults {
 		b.WriteString("\n\t")
 		if !p.oneByOne {
-			fmt.Fprintf(&b, "after %s ", a.at.Round(time.Millisecond))
+			fmt.Fprintf(&b, "after %s ", f.at.Round(time.Millisecond))
 		}
-		fmt.Fprintf(&b, "%s for %s", a.name, a.lasts.Round(time.Millisecond))
+		fmt.Fprintf(&b, "%s for %s", f.name, f.lasts.Round(time.Millisecond))
 	}
 	return b.String()
 }
 
-// play lets everything happen and end. whole waits until the cluster is.
-func (p *plan) play(w *world, whole func()) {
+// play injects the faults and returns when all have ended.
+func (p *plan) play(bed *testbed) {
 	if p.oneByOne {
-		for _, a := range p.acts {
-			end := a.start(w)
-			time.Sleep(a.lasts)
+		for _, f := range p.faults {
+			end := f.start(bed)
+			time.Sleep(f.lasts)
 			end()
-			whole()
+			bed.cluster.AwaitInSync()
 		}
 		return
 	}
-	type moment struct {
+	type event struct {
 		at time.Duration
 		do func()
 	}
-	var moments []moment
-	for _, a := range p.acts {
+	var events []event
+	for _, f := range p.faults {
 		var end func()
-		moments = append(moments,
-			moment{a.at, func() { end = a.start(w) }},
-			moment{a.at + a.lasts, func() { end() }})
+		events = append(events,
+			event{f.at, func() { end = f.start(bed) }},
+			event{f.at + f.lasts, func() { end() }})
 	}
-	slices.SortStableFunc(moments, func(a, b moment) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(events, func(x, y event) int { return cmp.Compare(x.at, y.at) })
 	began := time.Now()
-	for _, m := range moments {
-		time.Sleep(m.at - time.Since(began))
-		m.do()
+	for _, e := range events {
+		time.Sleep(e.at - time.Since(began))
+		e.do()
 	}
 }
 
-func (a act) start(w *world) (end func()) {
-	return a.begin(w, rand.New(rand.NewPCG(a.seed, 0)))
+func (f scheduledFault) start(bed *testbed) (end func()) {
+	return f.begin(bed, rand.New(rand.NewPCG(f.seed, 0)))
 }

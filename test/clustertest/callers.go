@@ -5,52 +5,51 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/client/fence"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
 const (
-	// numClients are the programs that call, as far as servers can tell.
+	// numClients is the number of clients. Each has its own connections and client ID.
 	numClients = 3
-	// contenders are how many goroutines of each client want contended keys.
-	contenders = 8
-	// contended is how many keys they want.
-	contended = 4
-	// kept is how many locks each client keeps all the time.
-	kept = 4
-	// work is how long a contender has its key.
-	work = 2 * time.Millisecond
-	// lease is how long a key is blocked at most whose release was lost.
+	// contendersPerClient goroutines of each client compete for numContendedKeys keys.
+	contendersPerClient = 8
+	numContendedKeys    = 4
+	// keptPerClient is the number of locks that each client holds until it is stopped.
+	keptPerClient = 4
+	// workTime is how long a contender holds its key.
+	workTime = 2 * time.Millisecond
+	// lease bounds how long a key stays locked if its release is lost.
 	lease = 10 * time.Second
 )
 
-// Callers use a cluster until they are stopped, and check what they are told.
+// Callers is a set of Go clients that use a cluster and check its replies until they are stopped.
 type Callers struct {
 	tb      testing.TB
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	guard   fence.Memory
-	keys    [contended]resource
+	keys    [numContendedKeys]resource
 
 	clients [numClients]*client.Client
 
 	mu     sync.Mutex
 	grants [numClients]int
-	tokens map[uint64]string // all that were granted, with their keys
+	tokens workload.Tokens
 	report Report
 }
 
-// Report is what callers have found.
+// Report lists the anomalies that [Callers] have seen. Some faults allow some of them.
 type Report struct {
-	// Failed are the errors of calls that should not have any.
+	// Failed holds the errors of failed calls.
 	Failed []error
-	// Lost are the errors of locks that ended before their holders wanted it.
+	// Lost holds the errors of locks that ended before they were released.
 	Lost []error
-	// Overlaps counts the grants of keys that somebody still held, Stale the writes
-	// that a resource refused because it had seen a greater token.
+	// Overlaps counts grants of a key that was still held. Stale counts updates that a resource
+	// rejected because it had seen a greater token.
 	Overlaps, Stale int
 }
 
@@ -61,65 +60,56 @@ type caller struct {
 	locks  *client.Client
 }
 
-// resource is what a contended key protects. All but holders is guarded by the
-// fence.
+// resource is the data that a contended key protects.
 type resource struct {
-	value, written int
-
-	mu      sync.Mutex
-	holders int
+	counter workload.Counter
+	holders atomic.Int64
 }
 
-// Call starts callers on the servers at addrs. They are stopped with the test at the
-// latest.
+// Call starts callers on the servers at addrs and waits until they are served. They stop at the end
+// of the test at the latest.
 func Call(tb testing.TB, addrs ...string) *Callers {
 	tb.Helper()
 	ctx, stop := context.WithCancel(context.Background())
-	c := &Callers{tb: tb, stop: stop, tokens: make(map[uint64]string)}
+	c := &Callers{tb: tb, stop: stop, tokens: make(workload.Tokens)}
 	tb.Cleanup(stop)
 	for i := range numClients {
-		// Each client has another address first.
-		order := append(append([]string(nil), addrs[i%len(addrs):]...), addrs[:i%len(addrs)]...)
-		who := caller{c, i, NewClient(tb, order...)}
-		c.clients[i] = who.locks
-		for k := range kept {
-			c.running.Go(func() { who.keep(ctx, fmt.Sprintf("kept/%d/%d", i, k)) })
+		one := caller{c, i, NewClient(tb, workload.Rotate(addrs, i)...)}
+		c.clients[i] = one.locks
+		for k := range keptPerClient {
+			c.running.Go(func() { one.keep(ctx, fmt.Sprintf("kept/%d/%d", i, k)) })
 		}
-		for k := range contenders {
-			c.running.Go(func() { who.contend(ctx, k%contended) })
+		for k := range contendersPerClient {
+			c.running.Go(func() { one.contend(ctx, k%numContendedKeys) })
 		}
 	}
 	c.AwaitGrants()
 	return c
 }
 
-// NewClient returns a client that is closed with the test. It is as patient as the test,
-// however slow the machine is.
+// NewClient returns a client that is closed when the test ends. It keeps trying the servers for
+// [Patience], so that a slow machine does not fail its calls.
 func NewClient(tb testing.TB, addrs ...string) *client.Client {
 	tb.Helper()
 	locks, err := client.New(addrs, client.WithUnavailableAfter(Patience))
 	if err != nil {
 		tb.Fatal(err)
 	}
-	tb.Cleanup(func() {
-		over, cancel := context.WithCancel(context.Background())
-		cancel()
-		_ = locks.Close(over)
-	})
+	tb.Cleanup(func() { workload.CloseNow(locks) })
 	return locks
 }
 
-// enough is how many grants show that a client is served.
-const enough = 100
+// enoughGrants is the number of grants that shows that a client is being served.
+const enoughGrants = 100
 
-// AwaitGrants waits until every client has been granted a number of keys from now on.
+// AwaitGrants waits until every client has received enoughGrants more grants.
 func (c *Callers) AwaitGrants() {
 	c.tb.Helper()
 	before := c.counts()
 	Eventually(c.tb, func() error {
 		for i, n := range c.counts() {
-			if got := n - before[i]; got < enough {
-				return fmt.Errorf("client %d was granted %d keys", i, got)
+			if got := n - before[i]; got < enoughGrants {
+				return fmt.Errorf("client %d got %d grants, want %d", i, got, enoughGrants)
 			}
 		}
 		return nil
@@ -132,28 +122,28 @@ func (c *Callers) counts() [numClients]int {
 	return c.grants
 }
 
-// AwaitConnections waits until every client has made so many since it began.
+// AwaitConnections waits until every client has opened count connections in total.
 func (c *Callers) AwaitConnections(count uint64) {
 	c.tb.Helper()
 	Eventually(c.tb, func() error {
 		for i, locks := range c.clients {
 			if made := locks.Stats().Connects; made < count {
-				return fmt.Errorf("client %d has made %d connections", i, made)
+				return fmt.Errorf("client %d opened %d connections, want %d", i, made, count)
 			}
 		}
 		return nil
 	})
 }
 
-// Stop ends the callers and returns what they have found. That a token was issued
-// twice or an update was lost fails the test at once: that must never be.
+// Stop stops the callers and returns their report. Duplicate tokens and lost updates are not in the
+// report: no fault excuses them, so they fail the test directly.
 func (c *Callers) Stop() Report {
 	c.tb.Helper()
 	c.stop()
 	c.running.Wait()
 	for i := range c.keys {
-		if r := &c.keys[i]; r.value != r.written {
-			c.tb.Errorf("of %d updates of resource %d, %d are lost", r.written, i, r.written-r.value)
+		if err := c.keys[i].counter.Check(); err != nil {
+			c.tb.Errorf("resource %d: %v", i, err)
 		}
 	}
 	c.mu.Lock()
@@ -161,24 +151,22 @@ func (c *Callers) Stop() Report {
 	return c.report
 }
 
-// granted notes a lock.
-func (c caller) granted(l *client.Lock) {
+func (c caller) recordGrant(l *client.Lock) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.grants[c.number]++
-	c.issued(l.Token(), l.Key())
+	c.recordToken(l.Token(), l.Key())
 }
 
-// issued notes a token, which must be a new one. It is called with mu held.
-func (c *Callers) issued(token uint64, key string) {
-	if other, twice := c.tokens[token]; twice {
-		c.tb.Errorf("token %d was granted for %s and for %s", token, other, key)
+// recordToken fails the test if the token was issued before. The caller holds c.mu.
+func (c *Callers) recordToken(token uint64, key string) {
+	if err := c.tokens.Add(token, key); err != nil {
+		c.tb.Errorf("%v", err)
 	}
-	c.tokens[token] = key
 }
 
-// ended notes how a call ended.
-func (c *Callers) ended(err error) {
+// recordError adds the error of a call, if any, to the report.
+func (c *Callers) recordError(err error) {
 	if err == nil {
 		return
 	}
@@ -198,11 +186,11 @@ func (c caller) acquire(ctx context.Context, key string) *client.Lock {
 	l, err := c.locks.Acquire(within, key, client.WithLease(lease))
 	if err != nil {
 		if ctx.Err() == nil {
-			c.ended(err)
+			c.recordError(err)
 		}
 		return nil
 	}
-	c.granted(l)
+	c.recordGrant(l)
 	return l
 }
 
@@ -222,10 +210,10 @@ func (c caller) keep(ctx context.Context, key string) {
 func (c *Callers) release(l *client.Lock) {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	c.ended(l.Release(ctx))
+	c.recordError(l.Release(ctx))
 }
 
-// contend acquires a key time and again, and updates what it protects.
+// contend repeatedly acquires contended key i and updates its resource.
 func (c caller) contend(ctx context.Context, i int) {
 	for ctx.Err() == nil {
 		l := c.acquire(ctx, fmt.Sprintf("contended/%d", i))
@@ -234,50 +222,24 @@ func (c caller) contend(ctx context.Context, i int) {
 		}
 		c.enter(i)
 		c.update(i, l.Token())
-		c.keys[i].leave()
+		c.keys[i].holders.Add(-1)
 		c.release(l)
 	}
 }
 
+// enter counts a holder of contended key i, and an overlap if the key has another.
 func (c *Callers) enter(i int) {
-	r := &c.keys[i]
-	r.mu.Lock()
-	r.holders++
-	overlaps := r.holders > 1
-	r.mu.Unlock()
-	if overlaps {
+	if c.keys[i].holders.Add(1) > 1 {
 		c.mu.Lock()
+		defer c.mu.Unlock()
 		c.report.Overlaps++
-		c.mu.Unlock()
 	}
 }
 
-func (r *resource) leave() {
-	r.mu.Lock()
-	r.holders--
-	r.mu.Unlock()
-}
-
-// update reads, works, and writes what follows from what was read.
 func (c *Callers) update(i int, token uint64) {
-	r := &c.keys[i]
-	name := fmt.Sprint(i)
-	read := 0
-	err := c.guard.Do(name, token, func() error {
-		read = r.value
-		return nil
-	})
-	time.Sleep(work)
-	if err == nil {
-		err = c.guard.Do(name, token, func() error {
-			r.value = read + 1
-			r.written++
-			return nil
-		})
-	}
-	if err != nil {
+	if c.keys[i].counter.Increment(token, workTime) != nil {
 		c.mu.Lock()
+		defer c.mu.Unlock()
 		c.report.Stale++
-		c.mu.Unlock()
 	}
 }

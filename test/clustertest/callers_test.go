@@ -5,38 +5,39 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
-// failures collects errors instead of failing.
-type failures struct {
+// errorRecorder records errors instead of failing the test.
+type errorRecorder struct {
 	testing.TB
-	said []string
+	errors []string
 }
 
-func (f *failures) Errorf(format string, args ...any) {
-	f.said = append(f.said, fmt.Sprintf(format, args...))
+func (e *errorRecorder) Errorf(format string, args ...any) {
+	e.errors = append(e.errors, fmt.Sprintf(format, args...))
 }
 
-func TestCallersNoticeWhatIsWrong(t *testing.T) {
+func TestCallersReportAnomalies(t *testing.T) {
 	t.Parallel()
-	tb := &failures{TB: t}
-	c := &Callers{tb: tb, stop: func() {}, tokens: make(map[uint64]string)}
+	tb := &errorRecorder{TB: t}
+	c := &Callers{tb: tb, stop: func() {}, tokens: make(workload.Tokens)}
 	c.enter(0)
 	c.enter(0)
 	c.update(1, 5)
 	c.update(1, 4)
-	c.ended(nil)
-	c.ended(fmt.Errorf("releasing: %w", client.ErrNotHeld))
-	c.ended(client.ErrUnavailable)
-	c.issued(7, "one")
-	c.issued(8, "one")
-	c.issued(7, "another")
-	c.keys[2].written = 3
+	c.recordError(nil)
+	c.recordError(fmt.Errorf("releasing: %w", client.ErrNotHeld))
+	c.recordError(client.ErrUnavailable)
+	c.recordToken(7, "one")
+	c.recordToken(8, "one")
+	c.recordToken(7, "another")
+	c.keys[2].counter.Writes = 3
 	r := c.Stop()
 	if r.Overlaps != 1 || r.Stale != 1 || len(r.Lost) != 1 || len(r.Failed) != 1 {
-		t.Errorf("they report %+v", r)
+		t.Errorf("got report %+v, want one anomaly of each kind", r)
 	}
-	if len(tb.said) != 2 {
-		t.Errorf("they complain of %q, want a token and lost updates", tb.said)
+	if len(tb.errors) != 2 {
+		t.Errorf("got errors %q, want a duplicate token and lost updates", tb.errors)
 	}
 }

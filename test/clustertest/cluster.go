@@ -10,62 +10,62 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// Config is what a cluster is like. The zero value is three nodes on the loopback,
-// with default options but for one.
+// Config describes a cluster. The zero value is three nodes on the loopback interface.
 type Config struct {
-	// Size is how many nodes there are; 0 is three.
+	// Size is the number of nodes. The default is 3.
 	Size int
-	// Binaries are the programs of the first nodes, in order; "" is the usual one.
+	// Binaries sets [Node.Binary] for the first nodes, in order.
 	Binaries []string
-	// Options are lines of the lock app's block. Unless they say how soon a node is dead,
-	// it is after a silence of 15 seconds.
+	// Options holds lines for the lock block of the Caddyfile. Unless they set failure_timeout, it
+	// is 15 seconds.
 	Options string
-	// Network is where the nodes are; nil is the loopback.
+	// Network, if not nil, gives each node its own host.
 	Network *Network
-	// Configure makes a node's configuration out of the usual one; nil leaves that.
-	Configure func(n *Node, usual string) string
-	// Dial connects to a node as its clients do; nil is in the clear.
+	// Configure, if not nil, derives a node's Caddyfile from the generated one.
+	Configure func(n *Node, base string) string
+	// Dial connects to a node as a client. The default is plain TCP.
 	Dial func(addr string) (net.Conn, error)
 }
 
-// usualSize is how many nodes a cluster has.
-const usualSize = 3
+const defaultSize = 3
 
-// usualOptions leave nodes on a busy machine time: one that gets no processor is not dead.
-// Who is killed is known to be, for its connections are refused.
-const usualOptions = "failure_timeout 15s"
+// defaultOptions keeps a node that is starved of CPU from being declared dead. A killed node is
+// still detected at once, because connections to it are refused.
+const defaultOptions = "failure_timeout 15s"
 
-// Cluster is nodes that serve locks together.
+// Cluster is a set of nodes that serve locks together.
 type Cluster struct {
-	// Nodes are in the order of their priority, the highest first.
+	// Nodes is ordered by priority, highest first.
 	Nodes []*Node
 
 	tb        testing.TB
 	options   string
-	configure func(n *Node, usual string) string
+	configure func(n *Node, base string) string
 }
 
-// Start starts a cluster and waits until it is whole. The test has to close its connections
-// in its cleanup at the latest, see [Cluster.AwaitIdle].
+// Start starts a cluster and waits until it is in sync. The test must close its connections in its
+// cleanup at the latest; see [Cluster.AwaitIdle].
 func Start(tb testing.TB, config Config) *Cluster {
 	tb.Helper()
 	c := &Cluster{tb: tb, options: config.Options, configure: config.Configure}
 	if !strings.Contains(c.options, "failure_timeout") {
-		c.options += "\n" + usualOptions
+		c.options += "\n" + defaultOptions
 	}
 	if c.configure == nil {
-		c.configure = func(_ *Node, usual string) string { return usual }
+		c.configure = func(_ *Node, base string) string { return base }
 	}
 	if config.Dial == nil {
 		config.Dial = func(addr string) (net.Conn, error) { return net.DialTimeout("tcp", addr, time.Second) }
 	}
-	for range cmp.Or(config.Size, usualSize) {
+	for range cmp.Or(config.Size, defaultSize) {
 		if config.Network != nil {
 			c.Nodes = append(c.Nodes, config.Network.newNode(tb))
 		} else {
-			c.Nodes = append(c.Nodes, newNode(tb, FreeAddr(tb)))
+			c.Nodes = append(c.Nodes, newNode(tb, ports.Free(tb)))
 		}
 	}
 	for i, n := range c.Nodes {
@@ -76,12 +76,12 @@ func Start(tb testing.TB, config Config) *Cluster {
 		n.Write(c.Config(n, c.Addrs()...))
 		n.Start()
 	}
-	c.AwaitWhole()
+	c.AwaitInSync()
 	tb.Cleanup(c.AwaitIdle)
 	return c
 }
 
-// Addrs are where the nodes serve.
+// Addrs returns the addresses of the nodes.
 func (c *Cluster) Addrs() []string {
 	var addrs []string
 	for _, n := range c.Nodes {
@@ -90,7 +90,7 @@ func (c *Cluster) Addrs() []string {
 	return addrs
 }
 
-// Config is the configuration of a node in a cluster of these peers.
+// Config returns the Caddyfile of n with the given list of peers.
 func (c *Cluster) Config(n *Node, peers ...string) string {
 	return c.config(n, fmt.Sprintf(`
 	lock {
@@ -109,14 +109,14 @@ func (c *Cluster) Config(n *Node, peers ...string) string {
 	}`, n.Addr, strings.Join(peers, " "), c.options, n.Addr))
 }
 
-// WithoutLocks is a configuration of a node that serves no locks.
+// WithoutLocks returns a Caddyfile for n without the lock app.
 func (c *Cluster) WithoutLocks(n *Node) string { return c.config(n, "") }
 
 func (c *Cluster) config(n *Node, options string) string {
 	return c.configure(n, fmt.Sprintf("{\n\tadmin %s\n\tpersist_config off\n%s\n}\n", n.Admin(), options))
 }
 
-// Eventually waits until check returns no error.
+// Eventually polls check until it returns nil, and fails the test after [Patience].
 func Eventually(tb testing.TB, check func() error) {
 	tb.Helper()
 	var err error
@@ -128,41 +128,41 @@ func Eventually(tb testing.TB, check func() error) {
 	tb.Fatal(err)
 }
 
-// AwaitWhole waits until all nodes that run agree on one that is active, and it says
-// that the others have all the locks.
-func (c *Cluster) AwaitWhole() {
+// AwaitInSync waits until the running nodes agree on the active node, and that node reports all the
+// others as in sync.
+func (c *Cluster) AwaitInSync() {
 	c.tb.Helper()
 	Eventually(c.tb, func() error {
 		active := c.Active()
 		for _, n := range c.Others(active) {
 			if n.Running() && !active.hasInSync(n) {
-				return fmt.Errorf("%s does not say that %s has all the locks", active.Addr, n.Addr)
+				return fmt.Errorf("%s does not report %s as in sync", active.Addr, n.Addr)
 			}
 		}
 		return nil
 	})
 }
 
-// Active waits until all nodes that run agree on one that is active, and returns it.
+// Active waits until the running nodes agree on the active node, and returns it.
 func (c *Cluster) Active() (active *Node) {
 	c.tb.Helper()
 	Eventually(c.tb, func() error {
-		said, err := c.roles()
+		views, err := c.views()
 		if err != nil {
 			return err
 		}
 		active = nil
-		for n, r := range said {
-			if r.active == n.Addr {
+		for n, v := range views {
+			if v.active == n.Addr {
 				active = n
 			}
 		}
 		if active == nil {
-			return fmt.Errorf("no node that runs is active: %v", said)
+			return fmt.Errorf("no running node is active: %v", views)
 		}
-		for _, r := range said {
-			if r.active != active.Addr {
-				return fmt.Errorf("the nodes do not agree on who is active: %v", said)
+		for _, v := range views {
+			if v.active != active.Addr {
+				return fmt.Errorf("the nodes disagree on the active node: %v", views)
 			}
 		}
 		return nil
@@ -170,99 +170,107 @@ func (c *Cluster) Active() (active *Node) {
 	return active
 }
 
-// AwaitActive waits until a node is the active one.
+// AwaitActive waits until the running nodes agree that n is active.
 func (c *Cluster) AwaitActive(n *Node) {
 	c.tb.Helper()
 	Eventually(c.tb, func() error {
 		if active := c.Active(); active != n {
-			return fmt.Errorf("%s is active, not %s", active.Addr, n.Addr)
+			return fmt.Errorf("%s is active, want %s", active.Addr, n.Addr)
 		}
 		return nil
 	})
 }
 
-// SayActive returns the nodes that say now that they are active.
-func (c *Cluster) SayActive() (active []*Node) {
+// ActiveNodes returns the nodes that currently claim to be active.
+func (c *Cluster) ActiveNodes() (active []*Node) {
 	for _, n := range c.Nodes {
 		if !n.Running() {
 			continue
 		}
-		if r, err := n.role(); err == nil && r.active == n.Addr {
+		if v, err := n.view(); err == nil && v.active == n.Addr {
 			active = append(active, n)
 		}
 	}
 	return active
 }
 
-// AwaitActives waits until so many nodes are active, beside each other.
-func (c *Cluster) AwaitActives(want int) {
+// AwaitActiveCount waits until exactly want nodes claim to be active.
+func (c *Cluster) AwaitActiveCount(want int) {
 	c.tb.Helper()
 	Eventually(c.tb, func() error {
-		said, err := c.roles()
+		views, err := c.views()
 		actives := 0
-		for n, r := range said {
-			if r.active == n.Addr {
+		for n, v := range views {
+			if v.active == n.Addr {
 				actives++
 			}
 		}
 		if err == nil && actives != want {
-			err = fmt.Errorf("%d nodes are active, want %d: %v", actives, want, said)
+			err = fmt.Errorf("%d nodes are active, want %d: %v", actives, want, views)
 		}
 		return err
 	})
 }
 
-// roles asks all nodes that run who is active.
-func (c *Cluster) roles() (map[*Node]role, error) {
-	said := make(map[*Node]role)
+// views asks every running node which node is active.
+func (c *Cluster) views() (map[*Node]view, error) {
+	views := make(map[*Node]view)
 	for _, n := range c.Nodes {
 		if !n.Running() {
 			continue
 		}
-		r, err := n.role()
+		v, err := n.view()
 		if err != nil {
-			return nil, fmt.Errorf("asking %s who is active: %w", n.Addr, err)
+			return nil, fmt.Errorf("asking %s for the active node: %w", n.Addr, err)
 		}
-		said[n] = r
+		views[n] = v
 	}
-	return said, nil
+	return views, nil
 }
 
-// role is what a node says of itself.
-type role struct {
+// view is one node's opinion of which node is active.
+type view struct {
 	node string
-	// active is the address of the active node; ? for none.
+	// active is the address of the active node, or "?" if there is none.
 	active string
 }
 
-func (r role) String() string { return r.node + " says " + r.active }
+func (v view) String() string { return v.node + " says " + v.active }
 
-func (n *Node) role() (role, error) {
-	r := role{node: n.Addr}
+func (n *Node) view() (view, error) {
+	v := view{node: n.Addr}
 	conn, err := n.dial(n.Addr)
 	if err != nil {
-		return r, err
+		return v, err
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(time.Second))
 	if _, err := fmt.Fprintf(conn, "H %s 1\n", rand.Text()); err != nil {
-		return r, err
+		return v, err
 	}
-	answer, err := bufio.NewReader(conn).ReadString('\n')
+	reply, err := bufio.NewReader(conn).ReadString('\n')
 	if err != nil {
-		return r, err
+		return v, err
 	}
-	var is string
-	if _, err := fmt.Sscanf(answer, "H lock/1 %s %s", &is, &r.active); err != nil {
-		return r, fmt.Errorf("it answers %q", answer)
+	var role string
+	if _, err := fmt.Sscanf(reply, "H lock/1 %s %s", &role, &v.active); err != nil {
+		return v, fmt.Errorf("unexpected reply to hello: %q", reply)
 	}
-	if is == "active" {
-		r.active = n.Addr
+	if role == "active" {
+		v.active = n.Addr
 	}
-	return r, nil
+	return v, nil
 }
 
-// Others are the nodes but for one.
+// Others returns all nodes except n.
 func (c *Cluster) Others(n *Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(other *Node) bool { return other == n })
+}
+
+// Restart stops n gracefully, starts it again, and waits until the cluster is in sync.
+func (c *Cluster) Restart(n *Node) {
+	c.tb.Helper()
+	n.Stop()
+	n.Start()
+	c.AwaitInSync()
 }

@@ -32,7 +32,7 @@ func openDescriptors() map[string]descriptor {
 	return open
 }
 
-// socketOption returns 0 if fd is no socket.
+// socketOption returns 0 if fd is not a socket.
 func socketOption(fd, option int) int {
 	value, _ := syscall.GetsockoptInt(fd, syscall.SOL_SOCKET, option)
 	return value

@@ -1,5 +1,5 @@
-// Package clustertest runs clusters of real caddy processes for tests and
-// benchmarks, disturbs them, and puts callers on them who check what they are told.
+// Package clustertest runs clusters of real caddy processes for tests and benchmarks. A test
+// starts a cluster, puts clients on it, injects a fault, and checks what the clients saw:
 //
 //	cluster := clustertest.Start(t, clustertest.Config{})
 //	callers := clustertest.Call(t, cluster.Addrs()...)
@@ -7,29 +7,25 @@
 //	callers.AwaitGrants()
 //	report := callers.Stop()
 //
-// The processes are this test binary started again, which has to become a caddy
-// then ([IsCaddy]), or the binary that CADDYLOCK_BINARY names. They end with the
-// test.
-//
-// # Leaks
-//
-// At the end of a test, a [LeakProbe] asks every running node whether it has given back its
-// clients' connections, slots, quota, waiters, parked requests, descriptors and goroutines.
-// Only test binaries answer ([AnswerLeakProbe]). [StopIdle] and [WantNoLeaks] check a Caddy
-// in the test's process.
+// Each node runs the program that CADDYLOCK_BINARY names, or else the test binary itself, whose
+// TestMain must then run Caddy (see [IsCaddy]). The processes are killed when the test ends.
 //
 // # Callers
 //
-// [Callers] use the Go client as programs do. Some contend for a few keys and update
-// what these protect, which refuses smaller tokens; some keep a lock for as long as they
-// run. They know when a call failed, a lock was lost, a key had two holders, an update
-// was lost, or a token was issued twice. A [Pulse] only measures for how long one of its
-// callers is granted nothing.
+// [Callers] use the Go client as an application does. Some compete for a few keys and update a
+// fenced resource. Others hold one lock for the whole test. They detect failed calls, lost locks,
+// keys with two holders, lost updates and duplicate tokens.
+//
+// # Leaks
+//
+// At the end of a test, a [LeakProbe] asks every running node whether it has freed its clients'
+// connections, slots, quota, waiters, buffered requests, descriptors and goroutines. Only test
+// binaries answer (see [AnswerLeakProbe]). [StopIdle] and [WantNoLeaks] check a Caddy that runs in
+// the test's own process.
 //
 // # Networks
 //
-// Within [Isolated] the nodes have hosts of their own, in network namespaces on a
-// bridge, whose links can be cut without anybody being told, as a broken network
-// does, also in one direction ([Host.Cut]). It takes Linux, the command ip, and the right to make namespaces; where
-// these are missing the test is skipped.
+// [Isolated] gives each node a network namespace on a common bridge. A test can then drop packets
+// silently, as a broken network does, even in one direction only. This needs Linux, the ip command
+// and permission to create namespaces. Without them the test is skipped.
 package clustertest

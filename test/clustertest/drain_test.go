@@ -3,34 +3,32 @@ package clustertest
 import (
 	"bytes"
 	"strings"
-	"syscall"
 	"testing"
 )
 
-func TestProcessIsDrainedAsSoonAsAnotherCanTakeOver(t *testing.T) {
+func TestProcessDrainWaitsForAStandby(t *testing.T) {
 	cluster := Start(t, Config{})
 	active := cluster.Active()
 	for _, node := range cluster.Others(active) {
-		node.Signal(syscall.SIGTERM)
-		node.WantEnd()
+		node.Stop()
 	}
 	callers := Call(t, active.Addr)
 	drain := active.Command("lock", "drain", "--address", active.Admin(), "--wait", Patience.String())
-	var says bytes.Buffer
-	drain.Stdout, drain.Stderr = &says, &says
+	var output bytes.Buffer
+	drain.Stdout, drain.Stderr = &output, &output
 	if err := drain.Start(); err != nil {
 		t.Fatal(err)
 	}
 	for _, node := range cluster.Others(active) {
 		node.Start()
 	}
-	if err := drain.Wait(); err != nil || !strings.HasSuffix(says.String(), " is active\n") {
-		t.Fatalf("%v: it says %q", err, says.String())
+	if err := drain.Wait(); err != nil || !strings.HasSuffix(output.String(), " is active\n") {
+		t.Fatalf("drain: got error %v and output %q, want the new active node", err, output.String())
 	}
 	if cluster.Active() == active {
-		t.Error("the node is active")
+		t.Error("the drained node is still active")
 	}
-	active.Run("lock", "drain") // has nothing to do any more
+	active.Run("lock", "drain") // Draining a standby succeeds at once.
 	callers.AwaitGrants()
 	callers.Stop().wantFlawless(t)
 }

@@ -12,8 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Host is a host on a network: a network namespace, which processes may end in and
-// start in again.
+// Host is a network namespace attached to a [Network]. It outlives the processes in it.
 type Host struct {
 	network *Network
 	number  int
@@ -21,25 +20,26 @@ type Host struct {
 	ns      *os.File
 }
 
-// NewHost plugs another host in. It ends with the test.
+// NewHost adds a host to the network until the test ends.
 func (n *Network) NewHost() *Host {
 	n.tb.Helper()
 	number := len(n.hosts) + 1
 	h := &Host{network: n, number: number, addr: fmt.Sprintf("10.77.0.%d", 1+number)}
 	var err error
-	n.apart(func() {
+	n.onLockedThread(func() {
 		if err = unix.Unshare(unix.CLONE_NEWNET); err == nil {
 			h.ns, err = os.Open("/proc/thread-self/ns/net")
 		}
 	})
 	if err != nil {
-		n.tb.Fatal(fmt.Errorf("making a network namespace: %w", err))
+		n.tb.Fatal(fmt.Errorf("creating a network namespace: %w", err))
 	}
 	n.tb.Cleanup(func() { _ = h.ns.Close() })
 	h.ip("link set lo up")
-	// By its file: that of the process is what its first thread has at the moment.
+	// Name our namespace by its file. A process ID would name the namespace of the main thread,
+	// which may be visiting a host.
 	home := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), n.home.Fd())
-	h.ip(fmt.Sprintf("link add eth0 address %s type veth peer name %s netns %s", h.hardware(), h.port(), home))
+	h.ip(fmt.Sprintf("link add eth0 address %s type veth peer name %s netns %s", h.mac(), h.port(), home))
 	h.ip(fmt.Sprintf("address add %s/24 dev eth0", h.addr))
 	h.ip("link set eth0 up")
 	n.ip(fmt.Sprintf("link set %s master bridge up", h.port()))
@@ -47,31 +47,31 @@ func (n *Network) NewHost() *Host {
 	return h
 }
 
-// apart calls f in a thread that may change to another network namespace, and brings
-// it back.
-func (n *Network) apart(f func()) {
+// onLockedThread calls f, which may switch the thread's network namespace, and then switches the
+// thread back.
+func (n *Network) onLockedThread(f func()) {
 	runtime.LockOSThread()
 	defer func() {
 		if err := unix.Setns(int(n.home.Fd()), unix.CLONE_NEWNET); err != nil {
-			panic(fmt.Errorf("a thread does not come back from a network namespace: %w", err))
+			panic(fmt.Errorf("leaving a network namespace: %w", err))
 		}
 		runtime.UnlockOSThread()
 	}()
 	f()
 }
 
-// Do calls f on the host: the sockets that it makes and the processes that it starts
-// belong there, but not those of goroutines that it starts.
+// Do calls f in the host's namespace. Sockets and processes that f creates belong to the host,
+// unless f creates them in another goroutine.
 func (h *Host) Do(f func()) {
-	h.network.apart(func() {
+	h.network.onLockedThread(func() {
 		if err := unix.Setns(int(h.ns.Fd()), unix.CLONE_NEWNET); err != nil {
-			panic(fmt.Errorf("changing to a network namespace: %w", err))
+			panic(fmt.Errorf("entering a network namespace: %w", err))
 		}
 		f()
 	})
 }
 
-// start starts a command on the host. It ends with this process at the latest.
+// start starts cmd on the host. The command is killed when this process exits.
 func (h *Host) start(cmd *exec.Cmd) (err error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	h.Do(func() { err = cmd.Start() })
@@ -93,29 +93,28 @@ func (h *Host) ip(args string) {
 	}
 }
 
-// port is the bridge's end of its cable.
+// port returns the name of the bridge's end of the host's veth pair.
 func (h *Host) port() string { return fmt.Sprintf("port%d", h.number) }
 
-func (h *Host) hardware() string { return fmt.Sprintf("02:00:00:00:01:%02x", h.number) }
+func (h *Host) mac() string { return fmt.Sprintf("02:00:00:00:01:%02x", h.number) }
 
-// Cut loses whatever the host sends to others from now on, without telling anybody. What
-// they send arrives.
-func (h *Host) Cut(others ...*Host) {
+// Block silently drops the packets that h sends to others. Their packets still reach h.
+func (h *Host) Block(others ...*Host) {
 	h.network.tb.Helper()
 	for _, other := range others {
-		h.reach(other, "02:00:00:00:02:00") // nobody's
+		h.setNeighbour(other, "02:00:00:00:02:00") // No host has this address.
 	}
 }
 
-// Mend ends what Cut did.
-func (h *Host) Mend(others ...*Host) {
+// Unblock undoes [Host.Block].
+func (h *Host) Unblock(others ...*Host) {
 	h.network.tb.Helper()
 	for _, other := range others {
-		h.reach(other, other.hardware())
+		h.setNeighbour(other, other.mac())
 	}
 }
 
-func (h *Host) reach(other *Host, hardware string) {
+func (h *Host) setNeighbour(other *Host, mac string) {
 	h.network.tb.Helper()
-	h.ip(fmt.Sprintf("neighbour replace %s lladdr %s dev eth0 nud permanent", other.addr, hardware))
+	h.ip(fmt.Sprintf("neighbour replace %s lladdr %s dev eth0 nud permanent", other.addr, mac))
 }

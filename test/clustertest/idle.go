@@ -13,25 +13,25 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/inuse"
 )
 
-// WantNoLeaks fails a test that runs Caddy in its own process, and so is not parallel, if it
-// leaves a node, slots, sockets, files or goroutines of the server behind. Caddy's own goroutines
-// and log files do not count, because Caddy keeps some of them after it has stopped.
+// WantNoLeaks fails the test if it leaves a node, connection slots, sockets, files or server
+// goroutines behind. It is for tests that run Caddy in their own process, which cannot be parallel.
+// It ignores Caddy's own goroutines and log files, because some of them outlive a stop.
 func WantNoLeaks(tb testing.TB) {
 	if inuse.Read().Node != nil {
-		return // The test has started Caddy before, and that call checks.
+		return // An earlier call in this test has registered the check.
 	}
 	before := openDescriptors()
 	check := func() error {
-		c := takeCensus()
-		if c.Node != nil {
-			return fmt.Errorf("%d configurations still refer to the node", c.References)
+		u := readUsage()
+		if u.Node != nil {
+			return fmt.Errorf("%d configurations still refer to the node", u.References)
 		}
 		for id, d := range openDescriptors() {
 			if _, old := before[id]; !old && !logFile.MatchString(d.name) {
 				return fmt.Errorf("a descriptor is still open: %s", d.name)
 			}
 		}
-		return c.check()
+		return u.check()
 	}
 	tb.Cleanup(func() { AwaitNoLeaks(tb, check) })
 }
@@ -52,7 +52,7 @@ func StopIdle(tb testing.TB, stop func() error) {
 			AwaitNoLeaks(tb, node.CheckIdle)
 		}
 	}()
-	AwaitNoLeaks(tb, func() error { return takeCensus().check() })
+	AwaitNoLeaks(tb, func() error { return readUsage().check() })
 }
 
 // AwaitNoLeaks polls a leak check until it passes. It skips the check if the test has failed,
@@ -73,16 +73,17 @@ func AwaitNoLeaks(tb testing.TB, check func() error) {
 	}
 }
 
-// checkProcess checks a process that runs nothing but Caddy, and had some descriptors before.
+// checkProcess checks a process that runs only Caddy. It ignores the descriptors in before.
 func checkProcess(before map[string]descriptor) error {
-	c := takeCensus()
-	// One connection is the probe's.
-	return errors.Join(c.check(), checkDescriptors(before, openDescriptors(), c.links+1))
+	u := readUsage()
+	// One connection belongs to the probe.
+	return errors.Join(u.check(), checkDescriptors(before, openDescriptors(), u.links+1))
 }
 
-// census is what the lock server of this process has in use. It is compared with what an idle
-// server needs and not with an earlier census, because tests restart and reconfigure nodes.
-type census struct {
+// usage lists the resources that the lock server in this process holds. It is compared with the
+// needs of an idle server and not with an earlier reading, because tests restart and reconfigure
+// nodes.
+type usage struct {
 	inuse.State
 	peers, links int
 	// stacks belong to the server's goroutines.
@@ -91,15 +92,15 @@ type census struct {
 
 const module = "github.com/caddylock/caddylock/"
 
-func takeCensus() census {
-	c := census{State: inuse.Read()}
-	if c.Node != nil {
-		for _, peer := range c.Node.Status().Peers {
+func readUsage() usage {
+	u := usage{State: inuse.Read()}
+	if u.Node != nil {
+		for _, peer := range u.Node.Status().Peers {
 			if !peer.This {
-				c.peers++
+				u.peers++
 			}
 			if peer.Linked {
-				c.links++
+				u.links++
 			}
 		}
 	}
@@ -107,29 +108,29 @@ func takeCensus() census {
 	_ = pprof.Lookup("goroutine").WriteTo(&all, 2)
 	for stack := range strings.SplitSeq(all.String(), "\n\n") {
 		if belongsToServer(stack) {
-			c.stacks = append(c.stacks, stack)
+			u.stacks = append(u.stacks, stack)
 		}
 	}
-	return c
+	return u
 }
 
 // belongsToServer reports whether a goroutine runs code of the server, or was started by it.
 func belongsToServer(stack string) bool {
-	ofTest := strings.Contains(stack, "_test.go:") || strings.Contains(stack, module+"test/clustertest.")
-	return strings.Contains(stack, module) && !ofTest && !permanent.MatchString(stack)
+	fromTest := strings.Contains(stack, "_test.go:") || strings.Contains(stack, module+"test/clustertest.")
+	return strings.Contains(stack, module) && !fromTest && !permanent.MatchString(stack)
 }
 
 // permanent matches goroutines that last as long as the process: event loops, and goroutines
 // that an init function starts.
 var permanent = regexp.MustCompile(`created by \S+(/eventloop\.|\.init\.\d+ )`)
 
-// acceptedLink is the function that serves a link that the peer has dialled. Such a link has a slot.
+// acceptedLink is the function that serves a link dialled by a peer. Each such link takes a slot.
 const acceptedLink = "(*Links).Accept("
 
-// lastingGoroutines returns how many goroutines of an idle server may be in which function.
+// lastingGoroutines maps a function to the number of goroutines that an idle server may have in it.
 // A new goroutine that lasts as long as the server needs a line here.
-func (c census) lastingGoroutines() map[string]int {
-	if c.Node == nil {
+func (u usage) lastingGoroutines() map[string]int {
+	if u.Node == nil {
 		return nil
 	}
 	return map[string]int{
@@ -137,28 +138,28 @@ func (c census) lastingGoroutines() map[string]int {
 		"(*Node).storeBounds(":  1,
 		"(*Node).pingSelf(":     1,
 		"(*revocations).watch(": 1,
-		"claim.drain(":          c.Addresses,
-		"(*dialler).run(":       c.peers,
-		"(*Link).writeAll(":     c.links,
-		acceptedLink:            c.links,
+		"claim.drain(":          u.Addresses,
+		"(*dialler).run(":       u.peers,
+		"(*Link).writeAll(":     u.links,
+		acceptedLink:            u.links,
 	}
 }
 
-func (c census) check() error {
+func (u usage) check() error {
 	var errs []error
-	if c.Node != nil {
-		errs = append(errs, c.Node.CheckIdle())
+	if u.Node != nil {
+		errs = append(errs, u.Node.CheckIdle())
 	}
-	if c.References > 1 {
-		errs = append(errs, fmt.Errorf("%d configurations refer to the node, want 1", c.References))
+	if u.References > 1 {
+		errs = append(errs, fmt.Errorf("%d configurations refer to the node, want 1", u.References))
 	}
-	found, extra := matchGoroutines(c.stacks, c.lastingGoroutines())
+	found, extra := matchGoroutines(u.stacks, u.lastingGoroutines())
 	if len(extra) > 0 {
 		errs = append(errs, fmt.Errorf("%d goroutines are not in lastingGoroutines, the first:\n%s", len(extra), extra[0]))
 	}
-	if c.Slots != found[acceptedLink] || c.Pending+c.Proved > c.Slots {
-		errs = append(errs, fmt.Errorf("%d slots are taken (%d pending, %d proved), want %d for peers",
-			c.Slots, c.Pending, c.Proved, found[acceptedLink]))
+	if u.Slots != found[acceptedLink] || u.Pending+u.Proved > u.Slots {
+		errs = append(errs, fmt.Errorf("%d slots are taken (%d pending, %d authenticated), want %d for peers",
+			u.Slots, u.Pending, u.Proved, found[acceptedLink]))
 	}
 	return errors.Join(errs...)
 }
@@ -185,8 +186,8 @@ type descriptor struct {
 	connected bool
 }
 
-// checkDescriptors looks at the descriptors that were opened since before. It allows a number
-// of connections, and one descriptor for each file and listening address.
+// checkDescriptors checks the descriptors that are in now but not in before. It allows
+// maxConnections connections, and one descriptor for each file and listening address.
 func checkDescriptors(before, now map[string]descriptor, maxConnections int) (err error) {
 	var connections []string
 	seen := make(map[string]bool)

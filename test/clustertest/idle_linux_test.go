@@ -9,7 +9,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/inuse"
 )
 
-func TestTheLeakProbeNamesAllThatAnOpenConnectionUses(t *testing.T) {
+func TestLeakProbeReportsAnOpenConnection(t *testing.T) {
 	t.Setenv("CADDYLOCK_BINARY", "")
 	cluster := Start(t, Config{Size: 2})
 	cluster.AwaitIdle()
@@ -31,21 +31,21 @@ func TestTheLeakProbeNamesAllThatAnOpenConnectionUses(t *testing.T) {
 	})
 }
 
-func TestCountersThatDidNotReturnAreLeaks(t *testing.T) {
+func TestNonzeroCountersAreLeaks(t *testing.T) {
 	for _, state := range []inuse.State{{}, {Slots: 1}, {Slots: -1}, {Pending: 1}, {Proved: 1}, {References: 2}} {
-		if err := (census{State: state}).check(); (err == nil) != (state == inuse.State{}) {
+		if err := (usage{State: state}).check(); (err == nil) != (state == inuse.State{}) {
 			t.Errorf("checking %+v: %v", state, err)
 		}
 	}
 }
 
-func TestASecondGoroutineOfALastingKindIsALeak(t *testing.T) {
-	if _, extra := matchGoroutines([]string{"sweep()", "sweep()"}, map[string]int{"sweep(": 1}); len(extra) != 1 {
-		t.Errorf("the leaked goroutines are %q, want one", extra)
+func TestExtraLastingGoroutineIsALeak(t *testing.T) {
+	if _, extra := matchGoroutines([]string{"loop()", "loop()"}, map[string]int{"loop(": 1}); len(extra) != 1 {
+		t.Errorf("got leaked goroutines %q, want one", extra)
 	}
 }
 
-func TestAFileThatIsOpenTwiceIsALeak(t *testing.T) {
+func TestFileOpenedTwiceIsALeak(t *testing.T) {
 	before := openDescriptors()
 	for _, leaked := range []bool{false, true} {
 		file, err := os.Open("doc.go")
@@ -54,7 +54,7 @@ func TestAFileThatIsOpenTwiceIsALeak(t *testing.T) {
 		}
 		defer file.Close()
 		if err := checkDescriptors(before, openDescriptors(), 0); strings.Contains(fmt.Sprint(err), "doc.go") != leaked {
-			t.Errorf("the file has leaked: %t, but the check returns %v", leaked, err)
+			t.Errorf("got %v, want a leak: %t", err, leaked)
 		}
 	}
 }

@@ -21,7 +21,7 @@ const (
 	noLeaks = "ok"
 )
 
-// LeakProbe asks a caddy process what it has leaked. It has its own socket, so it also works
+// LeakProbe asks a caddy process to check itself for leaks. It has its own socket, so it also works
 // without an admin endpoint.
 type LeakProbe struct{ socket string }
 
@@ -36,7 +36,7 @@ func NewLeakProbe(tb testing.TB) *LeakProbe {
 	return &LeakProbe{filepath.Join(dir, "pid-")}
 }
 
-// Attach prepares a command, before its start, to be checked. A probe serves any number of them.
+// Attach enables the probe in cmd. Call it before cmd starts. One probe can serve many commands.
 func (p *LeakProbe) Attach(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, probeVariable+"="+p.socket) }
 
 // Check returns an error if the process has more in use than a server without clients needs.
@@ -71,7 +71,7 @@ func AnswerLeakProbe() {
 		return
 	}
 	socket = fmt.Sprint(socket, os.Getpid())
-	_ = os.Remove(socket) // An earlier process of the test may have had the same number.
+	_ = os.Remove(socket) // An earlier process of the test may have had the same ID.
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		panic(err)
@@ -93,8 +93,8 @@ func AnswerLeakProbe() {
 	}()
 }
 
-// AwaitIdle waits until the running nodes have given back all that their clients used. Every
-// client must have disconnected. A cluster also does this by itself when its test ends.
+// AwaitIdle waits until the running nodes have freed all resources of their clients. Every client
+// must have disconnected. The cluster also calls AwaitIdle when its test ends.
 func (c *Cluster) AwaitIdle() {
 	c.tb.Helper()
 	for _, n := range c.Nodes {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// fullPipe is a named pipe that nobody reads, and so a log that keeps waiting who writes to
-// it: like that of a container whose collector hangs, or of a terminal with Ctrl+S.
+// fullPipe is a named pipe without a reader. As a log file it blocks its writer, like a hung log
+// collector or a terminal after Ctrl+S.
 type fullPipe struct {
 	name string
 	fd   int
@@ -41,15 +41,15 @@ func (p *fullPipe) fill(t *testing.T) {
 	}
 }
 
-// drain lets the writer go on.
+// drain unblocks the writer.
 func (p *fullPipe) drain() { _, _ = syscall.Read(p.fd, make([]byte, 1<<20)) }
 
-func TestProcessServesThoughNobodyReadsItsLog(t *testing.T) {
+func TestProcessServesWhileItsLogIsBlocked(t *testing.T) {
 	pipes := make(map[*Node]*fullPipe)
-	cluster := Start(t, Config{Options: "failure_timeout 2s", Configure: func(n *Node, usual string) string {
+	cluster := Start(t, Config{Options: "failure_timeout 2s", Configure: func(n *Node, base string) string {
 		pipes[n] = newPipe(t, n.path("pipe"))
 		log := fmt.Sprintf("\tlog unread {\n\t\toutput file %s {\n\t\t\troll_disabled\n\t\t}\n\t}\n", pipes[n].name)
-		return strings.Replace(usual, "\n", "\n"+log, 1)
+		return strings.Replace(base, "\n", "\n"+log, 1)
 	}})
 	callers := Call(t, cluster.Addrs()...)
 	active := cluster.Active()
@@ -66,7 +66,7 @@ func TestProcessServesThoughNobodyReadsItsLog(t *testing.T) {
 			return nil
 		})
 	}
-	other.Kill() // is worth a line in the log
+	other.Kill() // The active node logs this.
 	wantSynced(0)
 	other.Start()
 	wantSynced(1)

@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// metrics are the lines about locks that the admin endpoint has for Prometheus.
+// metrics returns the node's lock metrics in Prometheus's text format.
 func (n *Node) metrics() string {
 	n.tb.Helper()
-	body, err := n.Ask(Patience, http.MethodGet, "/metrics", "")
+	body, err := n.AdminRequest(Patience, http.MethodGet, "/metrics", "")
 	if err != nil {
 		n.tb.Fatal(err)
 	}
@@ -26,20 +26,20 @@ func (n *Node) metrics() string {
 }
 
 var (
-	typeLine  = regexp.MustCompile(`(?m)^# TYPE (\S+)`)
-	tableRow  = regexp.MustCompile("(?m)^\\| `(caddy_lock_\\w+)(?:\\{(.*?)\\})?` \\|")
-	selector  = regexp.MustCompile(`(caddy_lock_\w+)(?:\{(.*?)\})?`)
-	quoted    = regexp.MustCompile(`"[^"]*"`)
-	word      = regexp.MustCompile(`\w+`)
-	oneValue  = regexp.MustCompile(`\w+="[^"$]*"`)
-	partOfOne = regexp.MustCompile(`_(bucket|sum|count)$`)
+	typeLine        = regexp.MustCompile(`(?m)^# TYPE (\S+)`)
+	tableRow        = regexp.MustCompile("(?m)^\\| `(caddy_lock_\\w+)(?:\\{(.*?)\\})?` \\|")
+	selector        = regexp.MustCompile(`(caddy_lock_\w+)(?:\{(.*?)\})?`)
+	quoted          = regexp.MustCompile(`"[^"]*"`)
+	word            = regexp.MustCompile(`\w+`)
+	exactMatcher    = regexp.MustCompile(`\w+="[^"$]*"`)
+	histogramSuffix = regexp.MustCompile(`_(bucket|sum|count)$`)
 )
 
 // labelsIn returns the names in a list such as `code="denied",job=~"$job"`.
 func labelsIn(list string) []string { return word.FindAllString(quoted.ReplaceAllString(list, ""), -1) }
 
-// exported returns the labels of each metric, by its name.
-func exported(metrics string) map[string][]string {
+// labelsByMetric maps the name of each metric to the names of its labels.
+func labelsByMetric(metrics string) map[string][]string {
 	all := make(map[string][]string)
 	for _, m := range typeLine.FindAllStringSubmatch(metrics, -1) {
 		sample := regexp.MustCompile(`(?m)^` + m[1] + `(?:_sum)?(?:\{(.*)\})? `).FindStringSubmatch(metrics)
@@ -57,8 +57,8 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
-// What the documentation, the alert rules and the dashboard say of metrics is so.
-func TestProcessMetricsAreThoseThatOthersName(t *testing.T) {
+// The manual, the alert rules and the dashboard must match the metrics that a node exports.
+func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
 	// An identity has metrics if it has a lock and a quota.
 	cluster := Start(t, Config{Options: `access {
 		allow acquire *
@@ -72,18 +72,18 @@ func TestProcessMetricsAreThoseThatOthersName(t *testing.T) {
 		t.Fatalf("%v: %s", err, printed)
 	}
 	metrics := active.metrics()
-	labels := exported(metrics)
+	labels := labelsByMetric(metrics)
 
 	t.Run("documentation", func(t *testing.T) {
 		documented := make(map[string][]string)
 		for _, row := range tableRow.FindAllStringSubmatch(readFile(t, "../../docs/metrics.md"), -1) {
 			documented[row[1]] = labelsIn(row[2])
 		}
-		for name, has := range labels {
-			if said, ok := documented[name]; !ok {
+		for name, actual := range labels {
+			if inTable, ok := documented[name]; !ok {
 				t.Errorf("%s is not in the table", name)
-			} else if !slices.Equal(said, has) {
-				t.Errorf("%s has the labels %q, and %q in the table", name, has, said)
+			} else if !slices.Equal(inTable, actual) {
+				t.Errorf("%s has the labels %q, and %q in the table", name, actual, inTable)
 			}
 		}
 		for name := range documented {
@@ -97,7 +97,7 @@ func TestProcessMetricsAreThoseThatOthersName(t *testing.T) {
 			text := strings.ReplaceAll(readFile(t, "../../packaging/"+file), `\"`, `"`)
 			selectors := selector.FindAllStringSubmatch(text, -1)
 			if len(selectors) == 0 {
-				t.Error("it names no metric")
+				t.Error("the file names no metric")
 			}
 			for _, s := range selectors {
 				wantSelects(t, s[1], s[2], metrics, labels)
@@ -106,22 +106,22 @@ func TestProcessMetricsAreThoseThatOthersName(t *testing.T) {
 	}
 }
 
-// wantSelects wants a selector to find something in metrics, whose labels are these.
+// wantSelects checks that the selector name{matchers} matches one of the metrics.
 func wantSelects(t *testing.T, name, matchers, metrics string, labels map[string][]string) {
 	t.Helper()
-	has, ok := labels[name]
+	actual, ok := labels[name]
 	if !ok {
-		has, ok = labels[partOfOne.ReplaceAllString(name, "")]
+		actual, ok = labels[histogramSuffix.ReplaceAllString(name, "")]
 	}
 	if !ok {
 		t.Errorf("there is no %s", name)
 	}
 	for _, label := range labelsIn(matchers) {
-		if label != "job" && !slices.Contains(has, label) { // which Prometheus adds
+		if label != "job" && !slices.Contains(actual, label) { // Prometheus adds job.
 			t.Errorf("%s has no label %s", name, label)
 		}
 	}
-	for _, value := range oneValue.FindAllString(matchers, -1) {
+	for _, value := range exactMatcher.FindAllString(matchers, -1) {
 		if !regexp.MustCompile(`(?m)^` + name + `\{.*` + value).MatchString(metrics) {
 			t.Errorf("there is no %s{%s}", name, value)
 		}

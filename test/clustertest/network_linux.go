@@ -12,24 +12,25 @@ import (
 	"testing"
 )
 
-// inNetwork says that this process has a network namespace of its own.
-const inNetwork = "CADDYLOCK_CLUSTERTEST_IN_NETWORK"
+// inNetworkVariable is set in the process that [Isolated] starts.
+const inNetworkVariable = "CADDYLOCK_CLUSTERTEST_IN_NETWORK"
 
-// Network is a network with a host for each node. This process is on it, too.
+// Network is a bridge that connects this process and a number of hosts.
 type Network struct {
 	tb    testing.TB
 	home  *os.File // the network namespace of this process
 	hosts []*Host
 }
 
-// Isolated runs a test or benchmark again, in another process with these arguments that
-// has a network of its own, and mounts of its own, and returns that network there. It runs
-// once there, however often it does here. In the first process Isolated returns nil and what
-// the other one has printed, once that has ended; with -test.v one sees it before. Where
-// there can be no such network the test is skipped.
+// Isolated reruns the test binary with args in new network and mount namespaces. The child runs the
+// test or benchmark once, whatever -count and -cpu say.
+//
+// In the child, Isolated returns the network. In the parent, it waits for the child and returns nil
+// and the child's output, which -test.v also streams. It skips the test if the system cannot create
+// the namespaces.
 func Isolated(tb testing.TB, args ...string) (n *Network, printed string) {
 	tb.Helper()
-	if os.Getenv(inNetwork) == "" {
+	if os.Getenv(inNetworkVariable) == "" {
 		return nil, runIsolated(tb, args)
 	}
 	home, err := os.Open("/proc/self/ns/net")
@@ -39,8 +40,8 @@ func Isolated(tb testing.TB, args ...string) (n *Network, printed string) {
 	tb.Cleanup(func() { _ = home.Close() })
 	n = &Network{tb: tb, home: home}
 	n.ip("link set lo up")
-	// Without an address of its own a bridge has that of one of its ports, and another
-	// one when that is unplugged: then it is the bridge that nobody reaches.
+	// The bridge needs a fixed MAC address. Otherwise it borrows the address of a port, and becomes
+	// unreachable when that port is unplugged.
 	n.ip("link add bridge address 02:00:00:00:00:01 type bridge")
 	n.ip("address add 10.77.0.1/24 dev bridge")
 	n.ip("link set bridge up")
@@ -50,14 +51,14 @@ func Isolated(tb testing.TB, args ...string) (n *Network, printed string) {
 func runIsolated(tb testing.TB, args []string) (printed string) {
 	tb.Helper()
 	if _, err := exec.LookPath("ip"); err != nil {
-		tb.Skip("no network namespaces without the command ip (iproute2)")
+		tb.Skip("network namespaces need the ip command (iproute2)")
 	}
 	binary, err := os.Executable()
 	if err != nil {
 		tb.Fatal(err)
 	}
 	cmd := exec.Command(binary, append(args[:len(args):len(args)], "-test.count=1", "-test.cpu=")...)
-	cmd.Env = append(os.Environ(), inNetwork+"=1")
+	cmd.Env = append(os.Environ(), inNetworkVariable+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWNS,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
@@ -72,18 +73,18 @@ func runIsolated(tb testing.TB, args []string) (printed string) {
 	cmd.Stderr = cmd.Stdout
 	err = cmd.Run()
 	if _, ran := errors.AsType[*exec.ExitError](err); err != nil && !ran {
-		tb.Skipf("no network namespace can be made here: %v", err)
+		tb.Skipf("cannot create a network namespace: %v", err)
 	}
 	if err != nil && testing.Verbose() {
-		tb.Fatalf("in a network of its own: %v", err)
+		tb.Fatalf("in the network namespace: %v", err)
 	}
 	if err != nil {
-		tb.Fatalf("in a network of its own: %v\n%s", err, &out)
+		tb.Fatalf("in the network namespace: %v\n%s", err, &out)
 	}
 	return out.String()
 }
 
-// ip runs the command ip.
+// ip runs ip(8) and fails the test on an error.
 func (n *Network) ip(args string) {
 	n.tb.Helper()
 	if err := ip(args); err != nil {
@@ -106,7 +107,7 @@ func (n *Network) newNode(tb testing.TB) *Node {
 	return node
 }
 
-// Unplug cuts nodes off from everybody. Nobody is told: what is sent is lost.
+// Unplug silently drops all packets to and from the nodes.
 func (n *Network) Unplug(nodes ...*Node) {
 	n.tb.Helper()
 	for _, node := range nodes {
@@ -114,7 +115,7 @@ func (n *Network) Unplug(nodes ...*Node) {
 	}
 }
 
-// Plug ends what Unplug did.
+// Plug undoes [Network.Unplug].
 func (n *Network) Plug(nodes ...*Node) {
 	n.tb.Helper()
 	for _, node := range nodes {
@@ -122,16 +123,15 @@ func (n *Network) Plug(nodes ...*Node) {
 	}
 }
 
-// Part cuts nodes off from each other, but neither from this process nor from nodes
-// that are not named.
-func (n *Network) Part(nodes ...*Node) { n.isolate("on", nodes) }
+// Partition drops all packets between the nodes. This process and other nodes still reach them.
+func (n *Network) Partition(nodes ...*Node) { n.isolate("on", nodes) }
 
-// Join ends what Part did.
-func (n *Network) Join(nodes ...*Node) { n.isolate("off", nodes) }
+// Heal undoes [Network.Partition].
+func (n *Network) Heal(nodes ...*Node) { n.isolate("off", nodes) }
 
-func (n *Network) isolate(how string, nodes []*Node) {
+func (n *Network) isolate(onOrOff string, nodes []*Node) {
 	n.tb.Helper()
 	for _, node := range nodes {
-		n.ip("link set " + node.host.port() + " type bridge_slave isolated " + how)
+		n.ip("link set " + node.host.port() + " type bridge_slave isolated " + onOrOff)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Network is a network with a host for each node, which only Linux can make.
+// Network is available on Linux only.
 type Network struct{}
 
 // Isolated skips the test.
@@ -19,19 +19,19 @@ func Isolated(tb testing.TB, _ ...string) (n *Network, printed string) {
 
 func (*Network) newNode(testing.TB) *Node { panic("clustertest: there is no network") }
 
-// Unplug cannot be called.
+// Unplug is a stub.
 func (*Network) Unplug(...*Node) {}
 
-// Plug cannot be called.
+// Plug is a stub.
 func (*Network) Plug(...*Node) {}
 
-// Part cannot be called.
-func (*Network) Part(...*Node) {}
+// Partition is a stub.
+func (*Network) Partition(...*Node) {}
 
-// Join cannot be called.
-func (*Network) Join(...*Node) {}
+// Heal is a stub.
+func (*Network) Heal(...*Node) {}
 
-// Host is a host on a network.
+// Host is available on Linux only.
 type Host struct{}
 
 func (*Host) start(cmd *exec.Cmd) error { return cmd.Start() }

@@ -12,7 +12,7 @@ func isolated(t *testing.T) *Network {
 	return network
 }
 
-func TestProcessThatIsCutOffFollowsWhenItIsBack(t *testing.T) {
+func TestProcessRejoinsAfterBeingUnplugged(t *testing.T) {
 	network := isolated(t)
 	if network == nil {
 		return
@@ -23,23 +23,23 @@ func TestProcessThatIsCutOffFollowsWhenItIsBack(t *testing.T) {
 	network.Unplug(active)
 	callers.AwaitGrants()
 	network.Plug(active)
-	cluster.AwaitWhole()
+	cluster.AwaitInSync()
 	callers.AwaitGrants()
 	callers.Stop().wantNoFailure(t)
 }
 
-func TestProcessesThatAreCutOffFromEachOtherAgreeAfterwards(t *testing.T) {
+func TestProcessesConvergeAfterAPartition(t *testing.T) {
 	network := isolated(t)
 	if network == nil {
 		return
 	}
 	cluster := Start(t, Config{Options: "failure_timeout 1s", Network: network})
 	callers := Call(t, cluster.Addrs()...)
-	network.Part(cluster.Nodes...)
-	cluster.AwaitActives(len(cluster.Nodes))
+	network.Partition(cluster.Nodes...)
+	cluster.AwaitActiveCount(len(cluster.Nodes))
 	callers.AwaitGrants()
-	network.Join(cluster.Nodes...)
-	cluster.AwaitWhole()
+	network.Heal(cluster.Nodes...)
+	cluster.AwaitInSync()
 	callers.AwaitGrants()
 	callers.Stop().wantNoFailure(t)
 }

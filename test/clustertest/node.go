@@ -17,88 +17,86 @@ import (
 	"time"
 )
 
-// asCaddy makes a test binary a caddy.
-const asCaddy = "CADDYLOCK_CLUSTERTEST_AS_CADDY"
+// asCaddyVariable is set in a test binary that should run as caddy.
+const asCaddyVariable = "CADDYLOCK_CLUSTERTEST_AS_CADDY"
 
-// IsCaddy reports whether this process was started to be a caddy. TestMain has to
-// make it one then.
-func IsCaddy() bool { return os.Getenv(asCaddy) != "" }
+// IsCaddy reports whether this process was started as a node. If so, TestMain must run Caddy
+// instead of the tests.
+func IsCaddy() bool { return os.Getenv(asCaddyVariable) != "" }
 
-// Patience is how long a test waits for what must happen. It only ends one that
-// hangs.
+// Patience bounds every wait for something that must happen. Only a hung test reaches it.
 const Patience = 60 * time.Second
 
-// Node is one node of a cluster, and its process while it runs.
+// Node is one member of a cluster. Its address and data outlive restarts of its process.
 type Node struct {
-	// Addr is where it serves.
+	// Addr is the address of the lock listener.
 	Addr string
-	// Binary is the program that Start starts, if it is not the usual one.
+	// Binary is the program to run. The default is $CADDYLOCK_BINARY, or else this test binary.
 	Binary string
 
 	tb   testing.TB
-	host *Host // in a network of its own; or nil
-	// dial connects to where it serves.
+	host *Host // nil on the loopback interface
 	dial func(addr string) (net.Conn, error)
-	// dir holds its configuration, its data, and the socket of its admin endpoint.
+	// dir holds the configuration, the data, the log and the admin socket.
 	dir   string
 	cmd   *exec.Cmd
 	probe *LeakProbe
-	// ended is closed when the process has ended.
-	ended chan struct{}
+	// exited is closed when the process has exited.
+	exited chan struct{}
 }
 
 func newNode(tb testing.TB, addr string) *Node {
 	tb.Helper()
-	// The name is short because that of a Unix socket is limited.
+	// tb.TempDir can be too long for the path of a Unix socket.
 	dir, err := os.MkdirTemp("", "node")
 	if err != nil {
 		tb.Fatal(err)
 	}
 	n := &Node{Addr: addr, tb: tb, dir: dir, probe: NewLeakProbe(tb)}
 	tb.Cleanup(func() {
-		n.clean()
+		n.cleanUp()
 		_ = os.RemoveAll(dir)
 	})
 	return n
 }
 
-// shown is how much of a log a test shows that failed.
-const shown = 1 << 16
+// logTailBytes is how much of each node's log a failed test prints.
+const logTailBytes = 1 << 16
 
-// clean kills the process, and shows what it said if the test failed.
-func (n *Node) clean() {
+// cleanUp kills the process, and prints the end of its log if the test failed.
+func (n *Node) cleanUp() {
 	if n.cmd != nil {
 		_ = n.cmd.Process.Kill()
-		<-n.ended
+		<-n.exited
 	}
 	if n.tb.Failed() {
 		log := n.log()
-		n.tb.Logf("the end of the log of %s:\n%s", n.Addr, log[max(0, len(log)-shown):])
+		n.tb.Logf("the end of the log of %s:\n%s", n.Addr, log[max(0, len(log)-logTailBytes):])
 	}
 }
 
 func (n *Node) path(name string) string { return filepath.Join(n.dir, name) }
 
-// Dir returns the directory of what the node keeps. Its data is in caddy, below.
+// Dir returns the node's home directory. Caddy's data is in the subdirectory "caddy".
 func (n *Node) Dir() string { return n.dir }
 
-// Host returns where the node is; nil if it has no host of its own.
+// Host returns the node's host, or nil on the loopback interface.
 func (n *Node) Host() *Host { return n.host }
 
-// Pid returns the number of its process, also when that has ended.
+// Pid returns the ID of the node's latest process, which may have exited.
 func (n *Node) Pid() int { return n.cmd.Process.Pid }
 
-// log is what the process has said, and the ones before it.
+// log returns the output of all the node's processes so far.
 func (n *Node) log() string {
 	text, _ := os.ReadFile(n.path("log"))
 	return string(text)
 }
 
-// hasInSync reports whether the process, which is active, says that another node has all
-// the locks. Nodes of every release say so at their admin endpoint.
+// hasInSync reports whether the active node n considers other to be in sync. It asks the admin
+// endpoint, which works with every release.
 func (n *Node) hasInSync(other *Node) bool {
 	n.tb.Helper()
-	answer, err := n.Ask(time.Second, http.MethodGet, "/lock/status", "")
+	answer, err := n.AdminRequest(time.Second, http.MethodGet, "/lock/status", "")
 	if err != nil {
 		return n.hasLoggedInSync(other)
 	}
@@ -126,7 +124,7 @@ func (n *Node) hasLoggedInSync(other *Node) bool {
 	return last("standby-synced"+peer) > max(last("became-active"), last("peer-stopped"+peer), last("peer-dead"+peer))
 }
 
-// Command returns a command of the node's program, with its data.
+// Command returns a command that runs the node's program in the node's environment.
 func (n *Node) Command(args ...string) *exec.Cmd {
 	n.tb.Helper()
 	binary := cmp.Or(n.Binary, os.Getenv("CADDYLOCK_BINARY"))
@@ -137,11 +135,11 @@ func (n *Node) Command(args ...string) *exec.Cmd {
 		}
 	}
 	cmd := exec.Command(binary, args...)
-	cmd.Env = append(os.Environ(), asCaddy+"=1", "HOME="+n.dir, "XDG_DATA_HOME="+n.dir, "XDG_CONFIG_HOME="+n.dir)
+	cmd.Env = append(os.Environ(), asCaddyVariable+"=1", "HOME="+n.dir, "XDG_DATA_HOME="+n.dir, "XDG_CONFIG_HOME="+n.dir)
 	return cmd
 }
 
-// Write writes the configuration that Start and Reload take.
+// Write writes the Caddyfile for the next Start or Reload.
 func (n *Node) Write(config string) {
 	n.tb.Helper()
 	if err := os.WriteFile(n.path("Caddyfile"), []byte(config), 0o600); err != nil {
@@ -171,21 +169,21 @@ func (n *Node) Start() {
 	if err != nil {
 		n.tb.Fatal(err)
 	}
-	cmd, ended := n.cmd, make(chan struct{})
-	n.ended = ended
+	cmd, exited := n.cmd, make(chan struct{})
+	n.exited = exited
 	go func() {
 		_ = cmd.Wait()
-		close(ended)
+		close(exited)
 	}()
 }
 
-// Running reports whether the process runs.
+// Running reports whether the process is running.
 func (n *Node) Running() bool {
 	if n.cmd == nil {
 		return false
 	}
 	select {
-	case <-n.ended:
+	case <-n.exited:
 		return false
 	default:
 		return true
@@ -200,27 +198,34 @@ func (n *Node) Signal(sig syscall.Signal) {
 	}
 }
 
-// WantEnd waits for the process to end, in good order.
+// WantEnd waits for the process to exit, and checks that its exit code is 0.
 func (n *Node) WantEnd() {
 	n.tb.Helper()
 	select {
-	case <-n.ended:
+	case <-n.exited:
 	case <-time.After(Patience):
-		n.tb.Fatalf("%s does not end", n.Addr)
+		n.tb.Fatalf("%s did not exit", n.Addr)
 	}
 	if state := n.cmd.ProcessState; !state.Success() {
-		n.tb.Errorf("%s ended with %s", n.Addr, state)
+		n.tb.Errorf("%s exited with %s", n.Addr, state)
 	}
 }
 
-// Kill ends the process in no order at all.
+// Stop sends SIGTERM and waits for a clean exit.
+func (n *Node) Stop() {
+	n.tb.Helper()
+	n.Signal(syscall.SIGTERM)
+	n.WantEnd()
+}
+
+// Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() {
 	n.tb.Helper()
 	n.Signal(syscall.SIGKILL)
-	<-n.ended
+	<-n.exited
 }
 
-// Run runs a command of caddy's on the process, such as stop.
+// Run runs a caddy subcommand, such as stop, against the node's admin endpoint.
 func (n *Node) Run(args ...string) {
 	n.tb.Helper()
 	if out, err := n.Command(append(args, "--address", n.Admin())...).CombinedOutput(); err != nil {
@@ -228,24 +233,24 @@ func (n *Node) Run(args ...string) {
 	}
 }
 
-// Reload has the process take the configuration that was written last.
+// Reload loads the Caddyfile that was written last.
 func (n *Node) Reload() {
 	n.tb.Helper()
 	n.Run("reload", "--config", n.path("Caddyfile"), "--adapter", "caddyfile")
 }
 
-// HandOff has the process, which is active, make another node active.
+// HandOff asks the node, which must be active, to hand off to a standby.
 func (n *Node) HandOff() {
 	n.tb.Helper()
-	if _, err := n.Ask(Patience, http.MethodPost, "/lock/handoff", ""); err != nil {
+	if _, err := n.AdminRequest(Patience, http.MethodPost, "/lock/handoff", ""); err != nil {
 		n.tb.Fatal(err)
 	}
 }
 
-// Ask sends a request to the admin endpoint and returns the answer. A body is a
-// Caddyfile. No success, and no answer in time, is an error.
-func (n *Node) Ask(within time.Duration, method, uri, body string) (answer string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), within)
+// AdminRequest sends a request to the admin endpoint and returns the response body. The request
+// body, if any, is a Caddyfile. A timeout or a status other than 200 is an error.
+func (n *Node) AdminRequest(timeout time.Duration, method, uri, body string) (answer string, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, "http://caddy"+uri, strings.NewReader(body))
 	if err != nil {

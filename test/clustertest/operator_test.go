@@ -10,14 +10,14 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// lock runs a subcommand of "caddy lock" that asks the node, and returns all it prints.
+// lock runs a subcommand of "caddy lock" against the node and returns its output.
 func (n *Node) lock(args ...string) (printed string, err error) {
 	n.tb.Helper()
 	out, err := n.Command(append(append([]string{"lock"}, args...), "--address", n.Admin())...).CombinedOutput()
 	return string(out), err
 }
 
-// wantPrinted runs a subcommand until it prints all of some texts.
+// wantPrinted repeats a subcommand until its output contains all the texts.
 func (n *Node) wantPrinted(args []string, texts ...string) {
 	n.tb.Helper()
 	Eventually(n.tb, func() error {
@@ -31,7 +31,7 @@ func (n *Node) wantPrinted(args []string, texts ...string) {
 	})
 }
 
-// events starts "caddy lock events", and returns what has been printed.
+// events starts "caddy lock events" and returns a function that reads its output so far.
 func (n *Node) events(args ...string) (printed func() string) {
 	n.tb.Helper()
 	out, err := os.Create(n.path("events"))
@@ -54,8 +54,8 @@ func (n *Node) events(args ...string) (printed func() string) {
 	}
 }
 
-// What an operator does at night, while others go on working.
-func TestProcessesTellWhoHoldsWhatAndGiveItToTheNext(t *testing.T) {
+// An operator finds a stuck lock and releases it by force, without disturbing other clients.
+func TestProcessOperatorInspectsAndForceReleases(t *testing.T) {
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	callers.AwaitGrants()
@@ -65,7 +65,7 @@ func TestProcessesTellWhoHoldsWhatAndGiveItToTheNext(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	queue := lineUp(ctx, t, cluster.Addrs(), "deploy", 3)
+	queue := enqueueWaiters(ctx, t, cluster.Addrs(), "deploy", 3)
 	active := cluster.Active()
 	standby := cluster.Others(active)[0]
 	token := fmt.Sprint(holder.Token())
@@ -75,7 +75,7 @@ func TestProcessesTellWhoHoldsWhatAndGiveItToTheNext(t *testing.T) {
 	}
 	standby.wantPrinted([]string{"show", "deploy"}, token, "waiters   at least 3", standby.Addr+" is standby; "+active.Addr+" is active")
 	if printed, err := standby.lock("force-release", "deploy", "--token", token); err == nil || !strings.Contains(printed, active.Addr+" is") {
-		t.Errorf("a standby takes a lock away, or does not say who can: %v, %q", err, printed)
+		t.Errorf("force-release on a standby: got %v, %q, want an error that names the active node", err, printed)
 	}
 
 	printed := active.events("--kinds", "notable")
@@ -85,10 +85,10 @@ func TestProcessesTellWhoHoldsWhatAndGiveItToTheNext(t *testing.T) {
 	queue.wantOrder(ctx)
 	active.HandOff()
 	Eventually(t, func() error {
-		told := printed()
-		forced, moved := strings.Index(told, " forced   deploy "), strings.Index(told, "this node is standby; active is ")
+		output := printed()
+		forced, moved := strings.Index(output, " forced   deploy "), strings.Index(output, "this node is standby; active is ")
 		if forced < 0 || moved < forced {
-			return fmt.Errorf("the events are\n%s", told)
+			return fmt.Errorf("want a forced release and then a handoff, got\n%s", output)
 		}
 		return nil
 	})

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// wantNoFailure wants every call to have come to a good end.
+// wantNoFailure checks that no call failed. Locks may have been lost.
 func (r Report) wantNoFailure(t *testing.T) {
 	t.Helper()
 	if len(r.Failed) > 0 {
@@ -14,7 +14,7 @@ func (r Report) wantNoFailure(t *testing.T) {
 	}
 }
 
-// wantFlawless wants nobody to have noticed anything.
+// wantFlawless checks that the report is empty.
 func (r Report) wantFlawless(t *testing.T) {
 	t.Helper()
 	r.wantNoFailure(t)
@@ -22,38 +22,38 @@ func (r Report) wantFlawless(t *testing.T) {
 		t.Errorf("%d locks were lost, the first: %v", len(r.Lost), r.Lost[0])
 	}
 	if r.Overlaps > 0 || r.Stale > 0 {
-		t.Errorf("%d keys were granted beside another holder, %d writes were refused", r.Overlaps, r.Stale)
+		t.Errorf("got %d grants of held keys and %d stale writes, want none", r.Overlaps, r.Stale)
 	}
 }
 
-func TestProcessThatIsActiveIsKilled(t *testing.T) {
+func TestProcessFailoverAfterKill(t *testing.T) {
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	cluster.Active().Kill()
 	callers.AwaitGrants()
-	cluster.AwaitWhole()
+	cluster.AwaitInSync()
 	callers.Stop().wantNoFailure(t)
 }
 
-func TestProcessThatIsActiveIsKilledAndNoGrantIsLostInSync(t *testing.T) {
+func TestProcessSyncFailoverLosesNoGrant(t *testing.T) {
 	t.Parallel()
 	cluster := Start(t, Config{Options: "replication sync"})
 	callers := Call(t, cluster.Addrs()...)
 	cluster.Active().Kill()
 	callers.AwaitGrants()
-	cluster.AwaitWhole()
+	cluster.AwaitInSync()
 	callers.Stop().wantFlawless(t)
 }
 
-func TestProcessThatWasPausedFollows(t *testing.T) {
+func TestProcessRejoinsAfterAPause(t *testing.T) {
 	cluster := Start(t, Config{Options: "failure_timeout 1s"})
 	callers := Call(t, cluster.Addrs()...)
 	active := cluster.Active()
 	active.Signal(syscall.SIGSTOP)
 	callers.AwaitGrants()
 	active.Signal(syscall.SIGCONT)
-	cluster.AwaitWhole()
+	cluster.AwaitInSync()
 	callers.AwaitGrants()
 	callers.Stop().wantNoFailure(t)
 }
@@ -63,11 +63,10 @@ func TestProcessesRestartOneAfterTheOther(t *testing.T) {
 	cluster := Start(t, Config{Options: "failback_delay 500ms"})
 	callers := Call(t, cluster.Addrs()...)
 	for _, node := range cluster.Nodes {
-		node.Signal(syscall.SIGTERM)
-		node.WantEnd()
+		node.Stop()
 		callers.AwaitGrants()
 		node.Start()
-		cluster.AwaitWhole()
+		cluster.AwaitInSync()
 		callers.AwaitGrants()
 	}
 	cluster.AwaitActive(cluster.Nodes[0])
@@ -94,12 +93,12 @@ func TestProcessHandsOffWhenAReloadRemovesTheLocks(t *testing.T) {
 	active.Reload()
 	callers.AwaitGrants()
 	if !active.Running() {
-		t.Error("the process has ended")
+		t.Error("the process has exited")
 	}
 	callers.Stop().wantFlawless(t)
 }
 
-func TestProcessesTakeAPeerOffTheListAndOnAgain(t *testing.T) {
+func TestProcessesRemoveAndAddAPeer(t *testing.T) {
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
@@ -112,11 +111,10 @@ func TestProcessesTakeAPeerOffTheListAndOnAgain(t *testing.T) {
 		callers.AwaitGrants()
 	}
 	reload(cluster.Addrs()[:2]...)
-	last.Signal(syscall.SIGTERM)
-	last.WantEnd()
+	last.Stop()
 	reload(cluster.Addrs()...)
 	last.Start()
-	cluster.AwaitWhole()
+	cluster.AwaitInSync()
 	callers.AwaitGrants()
 	callers.Stop().wantFlawless(t)
 }
@@ -130,10 +128,7 @@ func TestProcessesWithoutAdminEndpointsObeySignals(t *testing.T) {
 	}
 	for _, node := range cluster.Nodes {
 		withoutAdmin(node, addrs...)
-		node.Signal(syscall.SIGTERM)
-		node.WantEnd()
-		node.Start()
-		cluster.AwaitWhole()
+		cluster.Restart(node)
 	}
 	callers := Call(t, addrs...)
 	for _, node := range cluster.Nodes {
@@ -141,8 +136,7 @@ func TestProcessesWithoutAdminEndpointsObeySignals(t *testing.T) {
 		node.Signal(syscall.SIGUSR1)
 	}
 	cluster.AwaitActive(cluster.Nodes[1])
-	cluster.Nodes[1].Signal(syscall.SIGTERM)
-	cluster.Nodes[1].WantEnd()
+	cluster.Nodes[1].Stop()
 	cluster.AwaitActive(cluster.Nodes[2])
 	callers.AwaitGrants()
 	callers.Stop().wantFlawless(t)

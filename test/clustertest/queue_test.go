@@ -4,20 +4,22 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
-// queue is acquires that wait for one key, each of a client of its own.
+// queue is a set of clients that wait for the same key.
 type queue struct {
 	t       *testing.T
 	clients []*client.Client
-	// granted tells whose turn it is, as soon as it is.
+	// granted receives the index of each client when it gets the key.
 	granted chan int
 }
 
-// lineUp has clients wait for a key that somebody holds, one behind the other.
-func lineUp(ctx context.Context, t *testing.T, addrs []string, key string, length int) *queue {
+// enqueueWaiters queues length new clients, in order, for a key that is held.
+func enqueueWaiters(ctx context.Context, t *testing.T, addrs []string, key string, length int) *queue {
 	t.Helper()
 	q := &queue{t: t, granted: make(chan int, length)}
 	for i := range length {
@@ -32,7 +34,7 @@ func lineUp(ctx context.Context, t *testing.T, addrs []string, key string, lengt
 		Eventually(t, func() error {
 			status, err := waiter.Query(ctx, key)
 			if err == nil && status.Waiters != i+1 {
-				err = fmt.Errorf("%d wait, want %d", status.Waiters, i+1)
+				err = fmt.Errorf("got %d waiters, want %d", status.Waiters, i+1)
 			}
 			return err
 		})
@@ -40,40 +42,35 @@ func lineUp(ctx context.Context, t *testing.T, addrs []string, key string, lengt
 	return q
 }
 
-// awaitReturn waits until every client has been served so often by the node that is
-// active now that its acquire has long been asked for again there. A waiter that has
-// not come back would be passed over.
-func (q *queue) awaitReturn(ctx context.Context) {
+// awaitReconnect lets every client complete so many calls on the current active node that it has
+// certainly resent its acquire there. A disconnected waiter would be skipped.
+func (q *queue) awaitReconnect(ctx context.Context) {
 	q.t.Helper()
 	for i, c := range q.clients {
-		for range enough {
-			l, err := c.Acquire(ctx, fmt.Sprintf("own/%d", i))
-			if err == nil {
-				err = l.Release(ctx)
-			}
-			if err != nil {
+		for range enoughGrants {
+			if err := workload.ClientPair(c)(ctx, fmt.Sprintf("own/%d", i)); err != nil {
 				q.t.Fatal(err)
 			}
 		}
 	}
 }
 
-// wantOrder wants the clients to be granted the key in the order in which they came.
+// wantOrder checks that the clients get the key in the order in which they queued.
 func (q *queue) wantOrder(ctx context.Context) {
 	q.t.Helper()
 	for want := range q.clients {
 		select {
 		case got := <-q.granted:
 			if got != want {
-				q.t.Errorf("it is the turn of client %d, want %d", got, want)
+				q.t.Errorf("client %d got the key, want client %d", got, want)
 			}
 		case <-ctx.Done():
-			q.t.Fatalf("client %d is never granted the key", want)
+			q.t.Fatalf("client %d never got the key", want)
 		}
 	}
 }
 
-func TestProcessHandsOffAQueueInItsOrder(t *testing.T) {
+func TestProcessHandoffKeepsQueueOrder(t *testing.T) {
 	t.Parallel()
 	cluster := Start(t, Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
@@ -82,11 +79,44 @@ func TestProcessHandsOffAQueueInItsOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q := lineUp(ctx, t, cluster.Addrs(), "k", 10)
+	q := enqueueWaiters(ctx, t, cluster.Addrs(), "k", 10)
 	cluster.Active().HandOff()
-	q.awaitReturn(ctx)
+	q.awaitReconnect(ctx)
 	if err := lock.Release(ctx); err != nil {
 		t.Error(err)
 	}
 	q.wantOrder(ctx)
+}
+
+func TestFullRestartKeepsLocksAndQueues(t *testing.T) {
+	for name, order := range map[string][]int{
+		"last stopped starts first": {2, 0, 1},
+		"all at once":               {0, 1, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cluster := Start(t, Config{Options: "reconnect_grace 1m"})
+			ctx, cancel := context.WithTimeout(t.Context(), Patience)
+			defer cancel()
+			lock, err := NewClient(t, cluster.Addrs()...).Acquire(ctx, "k", client.WithLease(time.Hour))
+			if err != nil {
+				t.Fatal(err)
+			}
+			q := enqueueWaiters(ctx, t, cluster.Addrs(), "k", 5)
+			for _, i := range []int{1, 0, 2} {
+				cluster.Nodes[i].Stop()
+			}
+			for i, k := range order {
+				cluster.Nodes[k].Start()
+				if i == 0 && k == 2 {
+					cluster.AwaitActive(cluster.Nodes[k])
+				}
+			}
+			cluster.AwaitInSync()
+			q.awaitReconnect(ctx)
+			if err := lock.Release(ctx); err != nil {
+				t.Error(err)
+			}
+			q.wantOrder(ctx)
+		})
+	}
 }

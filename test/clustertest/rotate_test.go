@@ -1,55 +1,46 @@
 package clustertest
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/testca"
 )
 
-// change reloads one node after the other. While only the first has its new
-// configuration, the last is restarted, so that links are made between old and new.
-func (c *Cluster) change(callers *Callers, config func(n *Node) string) {
+// rollOut reloads one node after the other. While only the first has the new configuration, it
+// restarts the last, so that an old and a new node must establish a link.
+func (c *Cluster) rollOut(callers *Callers, config func(n *Node) string) {
 	c.tb.Helper()
 	for i, node := range c.Nodes {
 		node.Write(config(node))
-		// The files that it names may have changed, and it not.
+		// Force the reload, because only the certificate files may have changed.
 		node.Run("reload", "--force", "--config", node.path("Caddyfile"), "--adapter", "caddyfile")
 		if i == 0 {
-			c.restart(c.Nodes[usualSize-1])
+			c.Restart(c.Nodes[defaultSize-1])
 		}
 	}
 	callers.AwaitGrants()
 }
 
-// restartAll restarts one node after the other: no link is left from before.
+// restartAll restarts one node after the other, so that no old link remains.
 func (c *Cluster) restartAll() {
 	c.tb.Helper()
 	for _, node := range c.Nodes {
-		c.restart(node)
+		c.Restart(node)
 	}
 }
 
-func (c *Cluster) restart(n *Node) {
-	c.tb.Helper()
-	n.Signal(syscall.SIGTERM)
-	n.WantEnd()
-	n.Start()
-	c.AwaitWhole()
-}
-
-func TestRollingChangeOfTheSecret(t *testing.T) {
+func TestRollingSecretRotation(t *testing.T) {
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	for _, secrets := range []string{`"known to all nodes" "known to all tomorrow"`, `"known to all tomorrow" "known to all nodes"`, `"known to all tomorrow"`} {
-		cluster.change(callers, func(n *Node) string {
+		cluster.rollOut(callers, func(n *Node) string {
 			return strings.Replace(cluster.Config(n, cluster.Addrs()...), `"known to all nodes"`, secrets, 1)
 		})
 	}
@@ -57,21 +48,20 @@ func TestRollingChangeOfTheSecret(t *testing.T) {
 	callers.Stop().wantFlawless(t)
 }
 
-// secured is a configuration whose listener takes TLS, beside what else speaks the
-// lock protocol to it. peers is how it reaches others.
-func (c *Cluster) secured(n *Node, peers, alsoClear string) string {
-	config := strings.Replace(c.Config(n, c.Addrs()...), "insecure_peers", peers, 1)
+// tlsConfig returns a Caddyfile whose listener accepts both TLS and plaintext. peerOptions says how
+// the node dials its peers. extraRoutes goes before the other routes.
+func (c *Cluster) tlsConfig(n *Node, peerOptions, extraRoutes string) string {
+	config := strings.Replace(c.Config(n, c.Addrs()...), "insecure_peers", peerOptions, 1)
 	config = strings.Replace(config, "{\n\tadmin", "{\n\tauto_https disable_redirects\n\tadmin", 1)
-	usual := "route {\n\t\t\t\tlock\n\t\t\t}"
-	if !strings.Contains(config, usual) {
-		c.tb.Fatalf("the usual configuration has not the route\n%s", usual)
+	route := "route {\n\t\t\t\tlock\n\t\t\t}"
+	if !strings.Contains(config, route) {
+		c.tb.Fatalf("the generated configuration lacks the route\n%s", route)
 	}
-	config = strings.Replace(config, usual, alsoClear+documentedRoutes(c.tb), 1)
+	config = strings.Replace(config, route, extraRoutes+documentedRoutes(c.tb), 1)
 	return config + fmt.Sprintf("https://127.0.0.1 {\n\tbind unix/%s\n\ttls %s %s\n}\n", n.path("site"), n.path("cert.pem"), n.path("key.pem"))
 }
 
-// documentedRoutes are those with which OPERATING.md has a listener take TLS beside what is in
-// the clear.
+// documentedRoutes returns the routes that the manual gives for accepting both TLS and plaintext.
 func documentedRoutes(tb testing.TB) string {
 	tb.Helper()
 	manual, err := os.ReadFile("../../docs/operating.md")
@@ -81,21 +71,21 @@ func documentedRoutes(tb testing.TB) string {
 	_, section, _ := strings.Cut(string(manual), "**From the clear to TLS**")
 	parts := strings.SplitN(section, "```", 3)
 	if len(parts) != 3 {
-		tb.Fatal("OPERATING.md does not show a listener for TLS and in the clear")
+		tb.Fatal("the manual shows no listener for both TLS and plaintext")
 	}
 	return parts[1]
 }
 
-// noClearPeers is a route that lets peers in only with TLS, and clients as they like. It has
-// to know them by two bytes: a client that sends P has no more.
-const noClearPeers = `@peers regexp ^PE 2
+// noPlaintextPeers is a route that rejects peers, but not clients, without TLS. It must decide on
+// two bytes, because a ping has no more.
+const noPlaintextPeers = `@peers regexp ^PE 2
 			route @peers {
 				close
 			}
 			`
 
-// wantReachable wants each node to answer what a node asks at its own address, to find out
-// whether clients can reach it.
+// wantReachable checks that each node answers a ping at its own address, as its self-check
+// requires, and that no self-check has failed.
 func (c *Cluster) wantReachable() {
 	c.tb.Helper()
 	for _, n := range c.Nodes {
@@ -111,9 +101,9 @@ func (c *Cluster) wantReachable() {
 		}
 		_ = conn.Close()
 		if err != nil || string(answer) != "P\n" {
-			c.tb.Errorf("%s answers P by %q, %v", n.Addr, answer, err)
+			c.tb.Errorf("ping to %s: got %q, %v, want P", n.Addr, answer, err)
 		}
-		for _, warning := range []string{"this node does not answer at its own address", "clients cannot reach this node at its own address"} {
+		for _, warning := range []string{`"event":"own-address-silent"`, `"event":"unreachable"`} {
 			if strings.Contains(n.log(), warning) {
 				c.tb.Errorf("%s warns: %s", n.Addr, warning)
 			}
@@ -121,70 +111,37 @@ func (c *Cluster) wantReachable() {
 	}
 }
 
-func trusting(cas ...*authority) string {
-	files := ""
-	for _, ca := range cas {
-		files += " " + ca.file
-	}
-	return "peer_tls {\n\t\t\ttrust_pool file" + files + "\n\t\t}"
+func trusting(caFiles ...string) string {
+	return "peer_tls {\n\t\t\ttrust_pool file " + strings.Join(caFiles, " ") + "\n\t\t}"
 }
 
-func TestRollingChangeToTLSAndThenToOtherCertificates(t *testing.T) {
+func TestRollingSwitchToTLSAndCARotation(t *testing.T) {
 	t.Parallel()
 	cluster := Start(t, Config{})
-	first := newAuthority(t, cluster.Nodes[0].path("first.pem"))
-	second := newAuthority(t, cluster.Nodes[0].path("second.pem"))
+	first, second := testca.New(), testca.New()
+	firstFile, secondFile := cluster.Nodes[0].path("first.pem"), cluster.Nodes[0].path("second.pem")
+	if err := errors.Join(testca.WriteRoots(firstFile, first), testca.WriteRoots(secondFile, second)); err != nil {
+		t.Fatal(err)
+	}
 	callers := Call(t, cluster.Addrs()...)
 	for _, step := range []struct {
-		issuer           *authority
-		peers, alsoClear string
+		issuer                   *testca.CA
+		peerOptions, extraRoutes string
 	}{
 		{first, "insecure_peers", ""},
-		{first, trusting(first), ""},
-		{first, trusting(first, second), noClearPeers},
-		{second, trusting(first, second), noClearPeers},
-		{second, trusting(second), noClearPeers},
+		{first, trusting(firstFile), ""},
+		{first, trusting(firstFile, secondFile), noPlaintextPeers},
+		{second, trusting(firstFile, secondFile), noPlaintextPeers},
+		{second, trusting(secondFile), noPlaintextPeers},
 	} {
-		cluster.change(callers, func(n *Node) string {
-			step.issuer.issue(n.path("cert.pem"), n.path("key.pem"))
-			return cluster.secured(n, step.peers, step.alsoClear)
+		cluster.rollOut(callers, func(n *Node) string {
+			if err := step.issuer.IssueFiles("127.0.0.1", n.path("cert.pem"), n.path("key.pem")); err != nil {
+				t.Fatal(err)
+			}
+			return cluster.tlsConfig(n, step.peerOptions, step.extraRoutes)
 		})
 		cluster.wantReachable()
 	}
 	cluster.restartAll()
 	callers.Stop().wantFlawless(t)
-}
-
-func TestNodesAreAllStoppedAndStartedWithTheirLocks(t *testing.T) {
-	for name, order := range map[string][]int{
-		"the one stopped last first": {2, 0, 1},
-		"all at once":                {0, 1, 2},
-	} {
-		t.Run(name, func(t *testing.T) {
-			cluster := Start(t, Config{Options: "reconnect_grace 1m"})
-			ctx, cancel := context.WithTimeout(t.Context(), Patience)
-			defer cancel()
-			lock, err := NewClient(t, cluster.Addrs()...).Acquire(ctx, "k", client.WithLease(time.Hour))
-			if err != nil {
-				t.Fatal(err)
-			}
-			q := lineUp(ctx, t, cluster.Addrs(), "k", 5)
-			for _, i := range []int{1, 0, 2} {
-				cluster.Nodes[i].Signal(syscall.SIGTERM)
-				cluster.Nodes[i].WantEnd()
-			}
-			for i, k := range order {
-				cluster.Nodes[k].Start()
-				if i == 0 && k == 2 {
-					cluster.AwaitActive(cluster.Nodes[k])
-				}
-			}
-			cluster.AwaitWhole()
-			q.awaitReturn(ctx)
-			if err := lock.Release(ctx); err != nil {
-				t.Error(err)
-			}
-			q.wantOrder(ctx)
-		})
-	}
 }

@@ -15,13 +15,13 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// teams is how many clients the rules name.
+// teams is the number of identities in the rules.
 const teams = 12
 
 func teamToken(i int) string { return fmt.Sprintf("compat-compat-compat-team-%d", i) }
 
-// someRules returns lines that allow a few things.
-func someRules(r *rand.Rand) string {
+// randomRules returns up to three random allow lines.
+func randomRules(r *rand.Rand) string {
 	keys := []string{"*", "a*", "a/*", "a/b", "a/b/*", "b", "{user}.x", "{user}*"}
 	var lines strings.Builder
 	for range r.IntN(4) {
@@ -31,23 +31,23 @@ func someRules(r *rand.Rand) string {
 	return lines.String()
 }
 
-// accessOptions are a block access as the earlier commit knows it.
+// accessOptions returns a random access block in the syntax of the earlier commit.
 func accessOptions(seed uint64) string {
 	r := rand.New(rand.NewPCG(seed, 0))
 	var block strings.Builder
-	fmt.Fprintf(&block, "access {\nallow query b\n%s", someRules(r))
+	fmt.Fprintf(&block, "access {\nallow query b\n%s", randomRules(r))
 	for i := range teams {
-		fmt.Fprintf(&block, "client team-%d {\ntoken_sha256 %x\n%s}\n", i, sha256.Sum256([]byte(teamToken(i))), someRules(r))
+		fmt.Fprintf(&block, "client team-%d {\ntoken_sha256 %x\n%s}\n", i, sha256.Sum256([]byte(teamToken(i))), randomRules(r))
 	}
 	return block.String() + "}\n"
 }
 
-// number is what differs between two runs: a token, or what is left of a lease.
+// number matches tokens and remaining leases, which differ between runs.
 var number = regexp.MustCompile(`\b[0-9]{2,}(\.[0-9]+)?\b`)
 
-// answers returns what a client is told that asks for everything. An empty token is a client
-// without a name.
-func answers(t *testing.T, addr, token string) (all []string) {
+// transcript tries every operation on a set of keys and returns the requests with their replies.
+// With an empty token the client is anonymous.
+func transcript(t *testing.T, addr, token string) (all []string) {
 	t.Helper()
 	conn, err := net.DialTimeout("tcp", addr, clustertest.Patience)
 	if err != nil {
@@ -79,24 +79,24 @@ func answers(t *testing.T, addr, token string) (all []string) {
 	return all
 }
 
-// Rules of the earlier commit allow and deny the same now, to every client.
-func TestRollingOldAccessRulesMeanWhatTheyMeant(t *testing.T) {
+// Access rules written for the earlier commit still allow and deny the same requests.
+func TestRollingOldAccessRulesKeepTheirMeaning(t *testing.T) {
 	t.Parallel()
 	program := earlierProgram(t)
 	for seed := range uint64(3) {
-		var told [2][][]string
+		var transcripts [2][][]string
 		for i, binary := range []string{program, ""} {
-			config := lone(binary)
+			config := singleNode(binary)
 			config.Options = accessOptions(seed)
 			addr := clustertest.Start(t, config).Nodes[0].Addr
-			told[i] = append(told[i], answers(t, addr, ""))
+			transcripts[i] = append(transcripts[i], transcript(t, addr, ""))
 			for team := range teams {
-				told[i] = append(told[i], answers(t, addr, teamToken(team)))
+				transcripts[i] = append(transcripts[i], transcript(t, addr, teamToken(team)))
 			}
 		}
-		for who := range told[0] {
-			if !slices.Equal(told[0][who], told[1][who]) {
-				t.Errorf("seed %d: client %d was told\n%q\nand now\n%q", seed, who, told[0][who], told[1][who])
+		for client := range transcripts[0] {
+			if !slices.Equal(transcripts[0][client], transcripts[1][client]) {
+				t.Errorf("seed %d: client %d got from the earlier commit\n%q\nand from this one\n%q", seed, client, transcripts[0][client], transcripts[1][client])
 			}
 		}
 	}

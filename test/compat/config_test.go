@@ -14,8 +14,8 @@ import (
 	_ "github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile" // the adapter
 )
 
-// The files are Caddyfiles with all options of their time, and the JSON that they mean.
-func TestConfigurationsMeanWhatTheyMeant(t *testing.T) {
+// Each file holds a Caddyfile and the JSON that it adapted to at its commit.
+func TestOldConfigurationsKeepTheirMeaning(t *testing.T) {
 	files, err := filepath.Glob("testdata/*/adapt/*")
 	if err != nil || len(files) == 0 {
 		t.Fatal("there are no configurations", err)
@@ -25,61 +25,60 @@ func TestConfigurationsMeanWhatTheyMeant(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		caddyfile, meaning, _ := strings.Cut(string(file), "----------\n")
+		caddyfile, wantJSON, _ := strings.Cut(string(file), "----------\n")
 		adapted, _, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte(caddyfile), nil)
 		if err != nil {
-			t.Errorf("%s is refused: %v", name, err)
+			t.Errorf("%s is rejected: %v", name, err)
 			continue
 		}
 		var got, want any
 		if err := json.Unmarshal(adapted, &got); err != nil {
 			t.Fatal(err)
 		}
-		if err := json.Unmarshal([]byte(meaning), &want); err != nil {
+		if err := json.Unmarshal([]byte(wantJSON), &want); err != nil {
 			t.Fatal(err)
 		}
-		if lacks := difference(want, got); lacks != "" {
-			t.Errorf("%s is adapted to another configuration: %s", name, lacks)
+		if diff := difference(want, got); diff != "" {
+			t.Errorf("%s adapts to a different configuration: %s", name, diff)
 		}
 		eachModule("", want, func(id string, config any) {
 			if err := load(id, config); err != nil {
-				t.Errorf("%s: the JSON of %s is refused: %v", name, id, err)
+				t.Errorf("%s: the JSON of %s is rejected: %v", name, id, err)
 			}
 		})
 	}
 }
 
-// difference says what a configuration lacks that another one has; "" for nothing. It may have
-// more.
+// difference describes a part of want that got lacks, or returns "". It ignores extra fields.
 func difference(want, got any) string {
 	switch want := want.(type) {
 	case map[string]any:
 		fields, _ := got.(map[string]any)
 		for name, value := range want {
-			if lacks := difference(value, fields[name]); lacks != "" {
-				return name + "." + lacks
+			if diff := difference(value, fields[name]); diff != "" {
+				return name + "." + diff
 			}
 		}
 		return ""
 	case []any:
 		list, _ := got.([]any)
 		if len(list) != len(want) {
-			return fmt.Sprintf("%v instead of %v", got, want)
+			return fmt.Sprintf("got %v, want %v", got, want)
 		}
 		for i := range want {
-			if lacks := difference(want[i], list[i]); lacks != "" {
-				return lacks
+			if diff := difference(want[i], list[i]); diff != "" {
+				return diff
 			}
 		}
 		return ""
 	}
 	if !reflect.DeepEqual(want, got) {
-		return fmt.Sprintf("%v instead of %v", got, want)
+		return fmt.Sprintf("got %v, want %v", got, want)
 	}
 	return ""
 }
 
-// eachModule calls do for the configuration of every module of the lock server in another one.
+// eachModule calls do for each of this plugin's modules in a decoded JSON configuration.
 func eachModule(name string, config any, do func(id string, config any)) {
 	switch config := config.(type) {
 	case map[string]any:
@@ -102,13 +101,13 @@ func eachModule(name string, config any, do func(id string, config any)) {
 	}
 }
 
-// load reads a module's configuration as Caddy does: a field that is not known is an error.
+// load decodes a module's configuration as Caddy does, rejecting unknown fields.
 func load(id string, config any) error {
 	info, err := caddy.GetModule(id)
 	if err != nil {
 		return err
 	}
-	if fields, is := config.(map[string]any); is {
+	if fields, ok := config.(map[string]any); ok {
 		delete(fields, "handler")
 	}
 	text, err := json.Marshal(config)

@@ -15,12 +15,15 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// earlier is the commit whose program nodes and clients of today work together with.
+// earlier is the commit that current nodes and clients must interoperate with.
 const earlier = "034df0c"
 
-const module = "../.."
+// earlierClustertest is the directory of package clustertest at that commit.
+const earlierClustertest = "./caddymodule/clustertest"
 
-// build is the program of the earlier commit, which is built once.
+const repository = "../.."
+
+// build caches the program of the earlier commit.
 var build struct {
 	once   sync.Once
 	dir    string
@@ -28,11 +31,11 @@ var build struct {
 	err    error
 }
 
-// errNoHistory: the clone is shallow, or there is none.
+// errNoHistory means that the source tree is a shallow clone or no clone at all.
 var errNoHistory = errors.New("NOT CHECKED: the history of this clone lacks commit " + earlier + ", so its program cannot be built; fetch all of it")
 
-// earlierProgram returns the program of the earlier commit: a caddy, as this test binary is
-// one, which also calls servers. Without the commit the test is skipped.
+// earlierProgram returns the clustertest test binary of the earlier commit, which can run as caddy
+// or as a set of clients. It skips the test if the commit is not available.
 func earlierProgram(t *testing.T) string {
 	t.Helper()
 	build.once.Do(func() { build.binary, build.err = buildEarlier() })
@@ -53,7 +56,7 @@ func buildEarlier() (binary string, err error) {
 		return "", err
 	}
 	archive := exec.Command("git", "archive", earlier)
-	archive.Dir = module
+	archive.Dir = repository
 	source, err := archive.Output()
 	if err != nil {
 		return "", err
@@ -63,15 +66,15 @@ func buildEarlier() (binary string, err error) {
 	if out, err := unpack.CombinedOutput(); err != nil {
 		return "", errors.New(string(out))
 	}
-	callers, err := os.ReadFile("testdata/callers_test.go")
+	test, err := os.ReadFile("testdata/callers_test.go")
 	if err == nil {
-		err = os.WriteFile(filepath.Join(build.dir, "caddymodule/clustertest/compat_test.go"), callers, 0o600)
+		err = os.WriteFile(filepath.Join(build.dir, earlierClustertest, "compat_test.go"), test, 0o600)
 	}
 	if err != nil {
 		return "", err
 	}
 	binary = filepath.Join(build.dir, "caddy.test")
-	compile := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", binary, "./caddymodule/clustertest")
+	compile := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", binary, earlierClustertest)
 	compile.Dir = build.dir
 	if out, err := compile.CombinedOutput(); err != nil {
 		return "", errors.New("building the program of " + earlier + ": " + string(out))
@@ -79,31 +82,32 @@ func buildEarlier() (binary string, err error) {
 	return binary, nil
 }
 
-// callers are clients of the earlier commit, which call servers and check what they are told.
-type callers struct {
-	t       *testing.T
-	cmd     *exec.Cmd
-	ask     *os.File
-	answers *bufio.Reader
-	said    *bytes.Buffer
+// earlierCallers is a process that runs the clustertest.Callers of the earlier commit; see
+// testdata/callers_test.go.
+type earlierCallers struct {
+	t      *testing.T
+	cmd    *exec.Cmd
+	stdin  *os.File
+	stdout *bufio.Reader
+	stderr *bytes.Buffer
 }
 
-// callAsEarlier starts them, and waits until they are served.
-func callAsEarlier(t *testing.T, addrs []string) *callers {
+// startEarlierCallers starts the process and waits until its clients are served.
+func startEarlierCallers(t *testing.T, addrs []string) *earlierCallers {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*clustertest.Patience)
 	t.Cleanup(cancel)
-	c := &callers{t: t, said: new(bytes.Buffer)}
+	c := &earlierCallers{t: t, stderr: new(bytes.Buffer)}
 	c.cmd = exec.CommandContext(ctx, earlierProgram(t), "-test.run=^TestCompatCallers$", "-test.timeout=10m")
 	c.cmd.Env = append(os.Environ(), "COMPAT_SERVERS="+strings.Join(addrs, " "))
-	c.cmd.Stderr = c.said
-	in, ask, err := os.Pipe()
+	c.cmd.Stderr = c.stderr
+	in, stdin, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = ask.Close() })
-	c.ask, c.cmd.Stdin = ask, in
-	answers, err := c.cmd.StdoutPipe()
+	t.Cleanup(func() { _ = stdin.Close() })
+	c.stdin, c.cmd.Stdin = stdin, in
+	stdout, err := c.cmd.StdoutPipe()
 	if err == nil {
 		err = c.cmd.Start()
 	}
@@ -111,37 +115,37 @@ func callAsEarlier(t *testing.T, addrs []string) *callers {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.answers = bufio.NewReader(answers)
+	c.stdout = bufio.NewReader(stdout)
 	c.awaitGranted()
 	return c
 }
 
-func (c *callers) awaitGranted() {
+func (c *earlierCallers) awaitGranted() {
 	c.t.Helper()
-	line, err := c.answers.ReadString('\n')
+	line, err := c.stdout.ReadString('\n')
 	if err != nil || line != "granted\n" {
 		rest := new(strings.Builder)
-		_, _ = c.answers.WriteTo(rest)
-		c.t.Fatalf("clients of %s are not served (%v): %s%s%s", earlier, err, line, rest, c.said)
+		_, _ = c.stdout.WriteTo(rest)
+		c.t.Fatalf("clients of %s are not served (%v): %s%s%s", earlier, err, line, rest, c.stderr)
 	}
 }
 
-// AwaitGrants waits until every client was granted keys from now on.
-func (c *callers) AwaitGrants() {
+// AwaitGrants waits until every client has received more grants.
+func (c *earlierCallers) AwaitGrants() {
 	c.t.Helper()
-	if _, err := c.ask.WriteString("\n"); err != nil {
+	if _, err := c.stdin.WriteString("\n"); err != nil {
 		c.t.Fatal(err)
 	}
 	c.awaitGranted()
 }
 
-// wantFlawless ends them, and wants none of them to have noticed anything.
-func (c *callers) wantFlawless() {
+// wantFlawless stops the clients and checks that they saw no anomaly.
+func (c *earlierCallers) wantFlawless() {
 	c.t.Helper()
-	_ = c.ask.Close()
+	_ = c.stdin.Close()
 	rest := new(strings.Builder)
-	_, _ = c.answers.WriteTo(rest)
+	_, _ = c.stdout.WriteTo(rest)
 	if err := c.cmd.Wait(); err != nil {
-		c.t.Errorf("clients of %s: %v\n%s%s", earlier, err, rest, c.said)
+		c.t.Errorf("clients of %s: %v\n%s%s", earlier, err, rest, c.stderr)
 	}
 }

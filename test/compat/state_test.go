@@ -8,39 +8,37 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// A node that is alone finds the locks of its last stop, whichever program wrote them.
-func TestRollingStateOfALoneNodeIsTakenUpByAnotherCommit(t *testing.T) {
+// A single node restores its saved locks across an upgrade and a downgrade.
+func TestRollingStateFileWorksAcrossCommits(t *testing.T) {
 	t.Parallel()
 	program := earlierProgram(t)
-	cluster := clustertest.Start(t, lone(program))
+	cluster := clustertest.Start(t, singleNode(program))
 	node := cluster.Nodes[0]
-	occupy(t, node)
+	seedLocks(t, node)
 	want := locksOf(t, node)
 	for _, next := range []string{"", program, ""} {
 		replace(cluster, node, next)
 		if got := locksOf(t, node); got != want {
-			t.Errorf("after the program was replaced there is\n%swant\n%s", got, want)
+			t.Errorf("after the program was replaced: got\n%swant\n%s", got, want)
 		}
 	}
 }
 
-// lone is a node without peers whose waiters have time to come back.
-func lone(program string) clustertest.Config {
+// singleNode configures a node without peers that keeps disconnected waiters for an hour.
+func singleNode(program string) clustertest.Config {
 	return clustertest.Config{Size: 1, Binaries: []string{program}, Options: "reconnect_grace 1h\nfailure_timeout 1m\n" + options}
 }
 
-// locksOf lists what survives a restart: each lock with its token, its client and the clients
-// that named themselves and wait.
+// locksOf lists the state that survives a restart: each lock's token, holder and named waiters.
 func locksOf(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
 	var page struct{ Keys []struct{ Key string } }
-	read(t, n, "/lock/keys", &page)
+	getJSON(t, n, "/lock/keys", &page)
 	var list []string
 	for _, k := range page.Keys {
 		var lock struct {
@@ -51,7 +49,7 @@ func locksOf(t *testing.T, n *clustertest.Node) string {
 		if strings.ContainsRune(k.Key, '\uFFFD') {
 			k.Key = "\xff"
 		}
-		read(t, n, "/lock/keys/"+fmt.Sprintf("%%%02X", k.Key[0])+k.Key[1:], &lock)
+		getJSON(t, n, "/lock/keys/"+fmt.Sprintf("%%%02X", k.Key[0])+k.Key[1:], &lock)
 		line := fmt.Sprintf("%q: token %s, holder %s %s, waiting", k.Key, lock.Token, lock.Holder.Client, lock.Holder.Identity)
 		for _, waiter := range lock.Queue {
 			if waiter.Client != "" {
@@ -64,9 +62,9 @@ func locksOf(t *testing.T, n *clustertest.Node) string {
 	return strings.Join(list, "")
 }
 
-func read(t *testing.T, n *clustertest.Node, route string, into any) {
+func getJSON(t *testing.T, n *clustertest.Node, route string, into any) {
 	t.Helper()
-	answer, err := n.Ask(clustertest.Patience, http.MethodGet, route, "")
+	answer, err := n.AdminRequest(clustertest.Patience, http.MethodGet, route, "")
 	if err == nil {
 		err = json.Unmarshal([]byte(answer), into)
 	}
@@ -75,52 +73,49 @@ func read(t *testing.T, n *clustertest.Node, route string, into any) {
 	}
 }
 
-// stored is the folder with all that a stopped node leaves.
-func stored(n *clustertest.Node) string { return filepath.Join(n.Dir(), "caddy") }
+// dataDir returns the node's data directory.
+func dataDir(n *clustertest.Node) string { return filepath.Join(n.Dir(), "caddy") }
 
-// The folders have what a node left at its stop, and locks.txt beside them the locks that it
-// had.
-func TestStoredLocksAreTakenUp(t *testing.T) {
-	cluster := clustertest.Start(t, lone(""))
+// Each state directory is the data directory of a stopped node. locks.txt lists its locks.
+func TestRecordedStateIsRestored(t *testing.T) {
+	cluster := clustertest.Start(t, singleNode(""))
 	node := cluster.Nodes[0]
 	if *record != "" {
-		occupy(t, node)
+		seedLocks(t, node)
 		recordState(t, node)
 		return
 	}
 	folders, err := filepath.Glob("testdata/*/state")
 	if err != nil || len(folders) == 0 {
-		t.Fatal("there are no stored locks", err)
+		t.Fatal("there are no recorded state directories", err)
 	}
 	for _, folder := range folders {
 		want, err := os.ReadFile(filepath.Join(filepath.Dir(folder), "locks.txt"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		node.Signal(syscall.SIGTERM)
-		node.WantEnd()
-		if err := os.RemoveAll(stored(node)); err != nil {
+		node.Stop()
+		if err := os.RemoveAll(dataDir(node)); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.CopyFS(stored(node), os.DirFS(folder)); err != nil {
+		if err := os.CopyFS(dataDir(node), os.DirFS(folder)); err != nil {
 			t.Fatal(err)
 		}
 		node.Start()
-		cluster.AwaitWhole()
+		cluster.AwaitInSync()
 		if got := locksOf(t, node); got != string(want) {
-			t.Errorf("of %s it has\n%swant\n%s", folder, got, want)
+			t.Errorf("restored from %s: got\n%swant\n%s", folder, got, want)
 		}
 	}
 }
 
 func recordState(t *testing.T, node *clustertest.Node) {
 	locks := locksOf(t, node)
-	node.Signal(syscall.SIGTERM)
-	node.WantEnd()
+	node.Stop()
 	folder := filepath.Join("testdata", *record, "state")
 	err := os.RemoveAll(folder)
 	if err == nil {
-		err = os.CopyFS(folder, os.DirFS(stored(node)))
+		err = os.CopyFS(folder, os.DirFS(dataDir(node)))
 	}
 	if err == nil {
 		err = os.WriteFile(filepath.Join("testdata", *record, "locks.txt"), []byte(locks), 0o600)

@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// TestCompatCallers is put into a checkout of an earlier commit, so that its client calls
-// servers of another one. It says "granted" once all callers were granted keys, and again for
-// every line that it reads. What they notice at the end of its input fails it.
+// TestCompatCallers is copied into a checkout of an earlier commit to run that commit's client. It
+// prints "granted" once all callers are served, and again for each line on stdin. At the end of
+// stdin it fails if the callers saw an anomaly.
 func TestCompatCallers(t *testing.T) {
 	callers := Call(t, strings.Fields(os.Getenv("COMPAT_SERVERS"))...)
 	fmt.Println("granted")
-	for asked := bufio.NewScanner(os.Stdin); asked.Scan(); {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		callers.AwaitGrants()
 		fmt.Println("granted")
 	}

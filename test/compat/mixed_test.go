@@ -2,53 +2,49 @@ package compat
 
 import (
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// both are clients of today and of the earlier commit.
-type both struct {
+// mixedCallers runs clients of the current and of the earlier commit.
+type mixedCallers struct {
 	t       *testing.T
-	now     *clustertest.Callers
-	earlier *callers
+	current *clustertest.Callers
+	earlier *earlierCallers
 }
 
-func call(t *testing.T, cluster *clustertest.Cluster) both {
+func startMixedCallers(t *testing.T, cluster *clustertest.Cluster) mixedCallers {
 	t.Helper()
-	return both{t, clustertest.Call(t, cluster.Addrs()...), callAsEarlier(t, cluster.Addrs())}
+	return mixedCallers{t, clustertest.Call(t, cluster.Addrs()...), startEarlierCallers(t, cluster.Addrs())}
 }
 
-func (b both) awaitGrants() {
-	b.t.Helper()
-	b.now.AwaitGrants()
-	b.earlier.AwaitGrants()
+func (m mixedCallers) awaitGrants() {
+	m.t.Helper()
+	m.current.AwaitGrants()
+	m.earlier.AwaitGrants()
 }
 
-func (b both) wantFlawless() {
-	b.t.Helper()
-	b.earlier.wantFlawless()
-	if r := b.now.Stop(); len(r.Failed)+len(r.Lost)+r.Overlaps+r.Stale > 0 {
-		b.t.Errorf("clients of today noticed something: %+v", r)
+func (m mixedCallers) wantFlawless() {
+	m.t.Helper()
+	m.earlier.wantFlawless()
+	if r := m.current.Stop(); len(r.Failed)+len(r.Lost)+r.Overlaps+r.Stale > 0 {
+		m.t.Errorf("current clients: got report %+v, want no anomaly", r)
 	}
 }
 
-// replace stops a node in good order and starts it with another program; "" is today's.
+// replace restarts a node with another program. The empty string selects the current one.
 func replace(cluster *clustertest.Cluster, node *clustertest.Node, program string) {
-	node.Signal(syscall.SIGTERM)
-	node.WantEnd()
 	node.Binary = program
-	node.Start()
-	cluster.AwaitWhole()
+	cluster.Restart(node)
 }
 
-// A cluster is upgraded one node after the other, and one of them is put back.
+// The cluster is upgraded node by node, and then one node is rolled back.
 func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 	t.Parallel()
 	program := earlierProgram(t)
 	cluster := clustertest.Start(t, clustertest.Config{Options: "failback_delay 500ms", Binaries: []string{program, program, program}})
-	clients := call(t, cluster)
+	clients := startMixedCallers(t, cluster)
 	for _, node := range cluster.Nodes {
 		replace(cluster, node, "")
 		clients.awaitGrants()
@@ -58,22 +54,21 @@ func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 	clients.wantFlawless()
 }
 
-// Two nodes, one of each, hand the active role to and fro, and each crashes while it is
-// active and while it follows.
-func TestRollingNodesOfTwoCommitsAreOneCluster(t *testing.T) {
+// An old and a new node hand off to each other. Then each crashes, as standby and as active node.
+func TestRollingMixedClusterHandsOffAndFailsOver(t *testing.T) {
 	t.Parallel()
 	program := earlierProgram(t)
 	cluster := clustertest.Start(t, clustertest.Config{
 		Size: 2, Binaries: []string{program}, Options: "replication sync\nfailback_delay 1h",
 	})
-	clients := call(t, cluster)
+	clients := startMixedCallers(t, cluster)
 	for range 2 {
 		active := cluster.Active()
 		standby := cluster.Others(active)[0]
 		active.HandOff()
 		cluster.AwaitActive(standby)
 		clients.awaitGrants()
-		cluster.AwaitWhole()
+		cluster.AwaitInSync()
 	}
 	for range 2 {
 		active := cluster.Active()
@@ -81,33 +76,33 @@ func TestRollingNodesOfTwoCommitsAreOneCluster(t *testing.T) {
 			node.Kill()
 			clients.awaitGrants()
 			node.Start()
-			cluster.AwaitWhole()
+			cluster.AwaitInSync()
 		}
 	}
 	clients.wantFlawless()
 }
 
-// Operators and scripts have the command line of one commit, and servers that of another.
-func TestRollingCommandLineAsksServersOfAnotherCommit(t *testing.T) {
+// The command line of either commit works with a server of the other.
+func TestRollingCommandLineWorksAcrossCommits(t *testing.T) {
 	t.Parallel()
 	program := earlierProgram(t)
-	for name, programs := range map[string]struct{ server, line string }{
+	for name, programs := range map[string]struct{ server, cli string }{
 		"earlier server": {program, ""}, "earlier command line": {"", program},
 	} {
 		t.Run(name, func(t *testing.T) {
-			node := clustertest.Start(t, lone(programs.server)).Nodes[0]
-			occupy(t, node)
-			asks := *node
-			asks.Binary = programs.line
-			u := &user{t: t, active: &asks}
-			for _, c := range []struct{ args, says string }{
+			node := clustertest.Start(t, singleNode(programs.server)).Nodes[0]
+			seedLocks(t, node)
+			cliNode := *node
+			cliNode.Binary = programs.cli
+			p := &prober{t: t, active: &cliNode}
+			for _, c := range []struct{ args, want string }{
 				{"status", "2 keys are held"}, {"status --json", `"held":2`}, {"ls", "held"}, {"ls --waiting --json", `"key":"held"`},
 				{"show held", "holder.........."}, {"show held --json", "waiter.........."}, {"query held", "held"},
 				{"ping --ready", ""}, {"acquire free --lease 1ms", ""}, {"run free -- echo done", "done"},
 				{"bench --workload 1x1 --duration 10ms", ""}, {"force-release held --yes", "held"},
 			} {
-				if out, err := u.lock(c.args).CombinedOutput(); err != nil || !strings.Contains(string(out), c.says) {
-					t.Errorf("caddy lock %s says %q (%v), want %q", c.args, out, err, c.says)
+				if out, err := p.lock(c.args).CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
+					t.Errorf("caddy lock %s: got %q (%v), want %q", c.args, out, err, c.want)
 				}
 			}
 		})

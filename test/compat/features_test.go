@@ -16,43 +16,45 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// offers are lines that each name one thing that users can use.
-type offers map[string]bool
+// features is a set of lines that each name one thing that users can depend on. The lines are
+// compared with recorded files, so their wording must not change.
+type features map[string]bool
 
-func (o offers) add(format string, args ...any) { o[fmt.Sprintf(format, args...)] = true }
+func (f features) add(format string, args ...any) { f[fmt.Sprintf(format, args...)] = true }
 
-func (o offers) missing(list []string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(line string) bool { return o[line] })
+func (f features) missing(list []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(line string) bool { return f[line] })
 }
 
-// answer adds the fields of a JSON answer, with their types. What is null may be there later.
-func (o offers) answer(t *testing.T, from, text string) {
+// addJSON adds the fields of a JSON document with their types. It skips null fields, which a later
+// probe may find set.
+func (f features) addJSON(t *testing.T, from, text string) {
 	t.Helper()
 	var value any
 	if err := json.Unmarshal([]byte(text), &value); err != nil {
-		t.Fatalf("%s answers %q: %v", from, text, err)
+		t.Fatalf("%s returned %q: %v", from, text, err)
 	}
-	o.add("%s", from)
+	f.add("%s", from)
 	route, _, _ := strings.Cut(from, "?")
-	o.fields(route+" ", value)
+	f.addFields(route+" ", value)
 }
 
-func (o offers) fields(path string, value any) {
+func (f features) addFields(path string, value any) {
 	switch value := value.(type) {
 	case map[string]any:
 		for name, field := range value {
-			o.fields(path+"."+name, field)
+			f.addFields(path+"."+name, field)
 		}
 	case []any:
 		for _, one := range value {
-			o.fields(path+"[]", one)
+			f.addFields(path+"[]", one)
 		}
 	case string:
-		o.add("%s string", path)
+		f.add("%s string", path)
 	case float64:
-		o.add("%s number", path)
+		f.add("%s number", path)
 	case bool:
-		o.add("%s boolean", path)
+		f.add("%s boolean", path)
 	}
 }
 
@@ -63,8 +65,8 @@ var (
 	helpVariable = regexp.MustCompile(`\bLOCK_[A-Z_]+\b`)
 )
 
-// help adds what the help of a command names, and that of the commands below it.
-func (o offers) help(run func(args ...string) string, command ...string) {
+// addHelp adds the flags, exit codes and variables in the help of a command and its subcommands.
+func (f features) addHelp(run func(args ...string) string, command ...string) {
 	text := run(append(command, "--help")...)
 	name := strings.Join(command, " ")
 	for line := range strings.Lines(text) {
@@ -73,19 +75,19 @@ func (o offers) help(run func(args ...string) string, command ...string) {
 			if flag[3] != "" {
 				value = " VALUE"
 			}
-			o.add("%s --%s%s", name, flag[2], value)
+			f.add("%s --%s%s", name, flag[2], value)
 			if flag[1] != "" {
-				o.add("%s -%s", name, flag[1])
+				f.add("%s -%s", name, flag[1])
 			}
 		}
 		if code := helpExitCode.FindStringSubmatch(line); code != nil {
-			o.add("%s exit code %s", name, code[1])
+			f.add("%s exit code %s", name, code[1])
 		}
 		for _, variable := range helpVariable.FindAllString(line, -1) {
-			o.add("%s environment %s", name, variable)
+			f.add("%s environment %s", name, variable)
 		}
 		if sub := helpCommand.FindStringSubmatch(line); sub != nil && len(command) == 1 && sub[1] != "help" {
-			o.help(run, append(command, sub[1])...)
+			f.addHelp(run, append(command, sub[1])...)
 		}
 	}
 }
@@ -96,11 +98,11 @@ var (
 	metricLabel  = regexp.MustCompile(`(\w+)="([^"]*)"`)
 )
 
-// metrics adds the metrics, their types and their labels. Addresses are not the same twice.
-func (o offers) metrics(text string) {
+// addMetrics adds the metrics with their types and labels. It masks addresses, which vary.
+func (f features) addMetrics(text string) {
 	for line := range strings.Lines(text) {
 		if kind := metricType.FindStringSubmatch(line); kind != nil {
-			o.add("metric %s", kind[1])
+			f.add("metric %s", kind[1])
 		}
 		sample := metricSample.FindStringSubmatch(line)
 		if sample == nil {
@@ -110,20 +112,19 @@ func (o offers) metrics(text string) {
 			if strings.Contains(label[2], ":") {
 				label[2] = "ADDRESS"
 			}
-			o.add("metric %s{%s=%q}", sample[1], label[1], label[2])
+			f.add("metric %s{%s=%q}", sample[1], label[1], label[2])
 		}
 	}
 }
 
-// record, in go test ./test/compat -run Offered -args -compat.record FOLDER, writes
-// offered.txt into a folder of testdata. CADDYLOCK_BINARY names the program to use.
-var record = flag.String("compat.record", "", "the folder of testdata that is written anew")
+// The script test/compat/record sets this flag, and names the program in CADDYLOCK_BINARY.
+var record = flag.String("compat.record", "", "record into this directory of testdata instead of checking")
 
-func TestProcessOffersAllThatItDid(t *testing.T) {
-	u := use(t)
-	u.watch()
+func TestProcessKeepsRecordedFeatures(t *testing.T) {
+	p := probe(t)
+	p.events()
 	if *record != "" {
-		text := strings.Join(slices.Sorted(maps.Keys(u.found)), "\n") + "\n"
+		text := strings.Join(slices.Sorted(maps.Keys(p.found)), "\n") + "\n"
 		if err := os.WriteFile(filepath.Join("testdata", *record, "offered.txt"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -139,12 +140,12 @@ func TestProcessOffersAllThatItDid(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
-		for end := time.Now().Add(clustertest.Patience / 4); len(u.found.missing(want)) > 0 && time.Now().Before(end); {
-			u.look()
-			u.watch()
+		for end := time.Now().Add(clustertest.Patience / 4); len(p.found.missing(want)) > 0 && time.Now().Before(end); {
+			p.readOnlyRoutes()
+			p.events()
 		}
-		for _, line := range u.found.missing(want) {
-			t.Errorf("%s: programs use what is not there: %s", filepath.Dir(list), line)
+		for _, line := range p.found.missing(want) {
+			t.Errorf("%s: missing feature: %s", filepath.Dir(list), line)
 		}
 	}
 }

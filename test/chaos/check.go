@@ -1,0 +1,94 @@
+//go:build linux
+
+package chaos
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// check checks the history of a round. recovered is when the cluster was back in sync.
+func (c *callers) check(h harm, recovered instant, found *findings) error {
+	if len(c.failed) > 0 {
+		return fmt.Errorf("%d calls failed, the first: %w", len(c.failed), c.failed[0])
+	}
+	byKey := c.grants()
+	all := slices.Concat(slices.Collect(maps.Values(byKey))...)
+	found.grants += len(all)
+	if h == twoActives {
+		for _, a := range all {
+			a.deadline = c.traffic.endAtGranter(a)
+		}
+	}
+	certain, fifoErr := c.traffic.checkFIFO()
+	found.certain += certain
+	if err := cmp.Or(
+		c.checkUpdates(), checkUnique(found.tokens, all), fifoErr, c.traffic.checkRenewals(all),
+		checkTokens(h, recovered, all), found.checkLosses(h, all),
+	); err != nil {
+		return err
+	}
+	for key, attempts := range byKey {
+		if err := cmp.Or(checkKey(h, attempts), found.checkOverlaps(h, recovered, attempts)); err != nil {
+			return fmt.Errorf("%s: %w\n%s", key, err, describe(attempts))
+		}
+	}
+	return nil
+}
+
+// checkTokens checks that tokens increase across terms. While two nodes may be active, they need to
+// increase only within each term.
+func checkTokens(h harm, recovered instant, all []*attempt) error {
+	if h < twoActives {
+		return checkOrder(all, 0)
+	}
+	for _, term := range byTerm(all) {
+		if err := checkOrder(term, 0); err != nil {
+			return err
+		}
+	}
+	return checkOrder(all, recovered)
+}
+
+// checkKey checks that a key behaves as a mutex across terms, or within each term if grants may
+// have been lost.
+func checkKey(h harm, attempts []*attempt) error {
+	if h == harmless {
+		return checkMutex(attempts)
+	}
+	for _, term := range byTerm(attempts) {
+		if err := checkMutex(term); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkLosses counts lost locks. A harmless round must have none.
+func (f *findings) checkLosses(h harm, all []*attempt) error {
+	for _, a := range all {
+		if (a.outcome != lost || a.overruns) && !a.unanswered {
+			continue
+		}
+		f.lost[h]++
+		if h == harmless {
+			return fmt.Errorf("a lock or its release was lost: %s", a)
+		}
+	}
+	return nil
+}
+
+// checkOverlaps records for how long a key had two holders. An overlap is a violation in a harmless
+// round, between locks acquired after the recovery, and more than a lease after the recovery.
+func (f *findings) checkOverlaps(h harm, recovered instant, attempts []*attempt) error {
+	for _, o := range overlaps(attempts) {
+		f.longest[h] = max(f.longest[h], o.lasted)
+		if h == harmless || o.first.acquireStart > recovered || o.second.heldFrom+o.lasted > recovered+defaultLease {
+			return errors.New(o.String())
+		}
+	}
+	return nil
+}

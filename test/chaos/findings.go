@@ -1,0 +1,68 @@
+//go:build linux
+
+package chaos
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/test/workload"
+)
+
+// findings accumulates the results of all rounds.
+type findings struct {
+	rounds, calls, grants int
+	// stalled counts the rounds in which a node was starved of CPU although no fault paused it.
+	stalled int
+	// certain counts the adjacent waiters whose order checkFIFO could verify.
+	certain int
+	faults  map[string]int
+	// lost counts the locks that ended before their release. longest is the longest time for which
+	// a key had two holders. Both are indexed by the harm of the round.
+	lost    [twoActives + 1]int
+	longest [twoActives + 1]time.Duration
+	// recovery is the longest time from the end of the faults until the cluster was in sync and
+	// served every client.
+	recovery time.Duration
+	// idle is the longest time that the nodes took to free their clients' resources.
+	idle   time.Duration
+	tokens workload.Tokens
+}
+
+func newFindings() *findings {
+	return &findings{faults: make(map[string]int), tokens: make(workload.Tokens)}
+}
+
+func (f *findings) count(p *plan, c *callers) {
+	f.rounds++
+	f.calls += len(c.attempts)
+	for _, a := range p.faults {
+		f.faults[a.name]++
+	}
+}
+
+// String formats the findings as Markdown.
+func (f *findings) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%d rounds, %d acquires, %d of them granted; verified the order of %d adjacent waiters\n", f.rounds, f.calls, f.grants, f.certain)
+	fmt.Fprintf(&b, "after the faults the cluster was in sync and served every client within %s\n\n", f.recovery.Round(time.Millisecond))
+	fmt.Fprintf(&b, "after a round the nodes were idle within %s\n\n", f.idle.Round(time.Millisecond))
+	if f.stalled > 0 {
+		fmt.Fprintf(&b, "%d rounds were checked as if two nodes were active, because the machine starved a node of CPU\n\n", f.stalled)
+	}
+	b.WriteString("| fault | times |\n|---|---|\n")
+	for _, name := range slices.Sorted(maps.Keys(f.faults)) {
+		fmt.Fprintf(&b, "| %s | %d |\n", name, f.faults[name])
+	}
+	b.WriteString("\n| worst allowed effect | locks lost | longest time with two holders of a key |\n|---|---|---|\n")
+	for h, name := range []string{harmless: "none", losesGrants: "recent grants lost", twoActives: "two active nodes"} {
+		if name == "" {
+			continue
+		}
+		fmt.Fprintf(&b, "| %s | %d | %s |\n", name, f.lost[h], f.longest[h].Round(time.Millisecond))
+	}
+	return b.String()
+}

@@ -1,0 +1,176 @@
+//go:build linux
+
+package chaos
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/testca"
+)
+
+// options configures all nodes. The times are short so that a round sees many role changes.
+const options = `failure_timeout 2s
+		heartbeat 100ms
+		failback_delay 500ms
+		replication async`
+
+// clientHosts is the number of hosts for the well-behaved clients.
+const clientHosts = 3
+
+// testbed is a cluster with its network and certificates.
+type testbed struct {
+	tb      testing.TB
+	cluster *clustertest.Cluster
+	// clients holds the hosts of the callers, and rogueHost runs the misbehaving clients. Both are
+	// nil with -chaos.loopback.
+	clients   []*clustertest.Host
+	rogueHost *clustertest.Host
+	trusted   []*testca.CA // The first issues the initial certificates.
+	tls       *tls.Config
+	sync      bool   // whether replication is synchronous
+	seed      uint64 // the seed of the current round
+}
+
+func newTestbed(tb testing.TB, network *clustertest.Network) *testbed {
+	tb.Helper()
+	bed := &testbed{tb: tb, trusted: []*testca.CA{testca.New(), testca.New()}}
+	bed.tls = &tls.Config{
+		RootCAs:      testca.Pool(bed.trusted...),
+		Certificates: []tls.Certificate{bed.trusted[0].Issue("127.0.0.1")},
+	}
+	if network != nil {
+		for range clientHosts {
+			bed.clients = append(bed.clients, network.NewHost())
+		}
+		bed.rogueHost = network.NewHost()
+	}
+	bed.cluster = clustertest.Start(tb, clustertest.Config{
+		Options: options, Network: network, Configure: bed.configure,
+		Dial: func(addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
+			return bed.dial(ctx, nil, addr)
+		},
+	})
+	return bed
+}
+
+// configure returns a node's Caddyfile. The first call also creates its certificates and disk.
+func (bed *testbed) configure(n *clustertest.Node, base string) string {
+	bed.tb.Helper()
+	if _, err := os.Stat(filepath.Join(n.Dir(), "cert.pem")); err != nil {
+		if err := testca.WriteRoots(filepath.Join(n.Dir(), "trusted.pem"), bed.trusted...); err != nil {
+			bed.tb.Fatal(err)
+		}
+		bed.issueCertificate(n, bed.trusted[0])
+		bed.mountDisk(n)
+	}
+	if bed.sync {
+		base = strings.Replace(base, "replication async", "replication sync", 1)
+	}
+	return withMutualTLS(n, base)
+}
+
+// mountDisk mounts a small tmpfs as the node's data directory, if we have a mount namespace.
+func (bed *testbed) mountDisk(n *clustertest.Node) {
+	bed.tb.Helper()
+	if bed.rogueHost == nil {
+		return
+	}
+	data := dataDir(n)
+	if err := os.Mkdir(data, 0o700); err != nil {
+		bed.tb.Fatal(err)
+	}
+	if err := unix.Mount("chaos", data, "tmpfs", 0, "size=1m"); err != nil {
+		bed.tb.Fatal(fmt.Errorf("mounting a disk of a node: %w", err))
+	}
+	bed.tb.Cleanup(func() { _ = unix.Unmount(data, unix.MNT_DETACH) })
+}
+
+// dataDir returns the node's data directory.
+func dataDir(n *clustertest.Node) string { return filepath.Join(n.Dir(), "caddy") }
+
+// dial opens a TLS connection from a host, or from this process's namespace if from is nil.
+func (bed *testbed) dial(ctx context.Context, from *clustertest.Host, addr string) (net.Conn, error) {
+	dial := new(net.Dialer).DialContext
+	if from != nil {
+		dial = from.Dial
+	}
+	conn, err := dial(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	config := bed.tls.Clone()
+	config.ServerName, _, _ = net.SplitHostPort(addr)
+	tlsConn := tls.Client(conn, config)
+	if err := tlsConn.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("TLS handshake with %s: %w", addr, err)
+	}
+	return tlsConn, nil
+}
+
+// dialAs opens a connection from the host of the given client.
+func (bed *testbed) dialAs(ctx context.Context, client int, addr string) (net.Conn, error) {
+	if bed.clients == nil {
+		return bed.dial(ctx, nil, addr)
+	}
+	return bed.dial(ctx, bed.clients[client%len(bed.clients)], addr)
+}
+
+// load loads a configuration into n, even if it is unchanged.
+func load(timeout time.Duration, n *clustertest.Node, config string) error {
+	_, err := n.AdminRequest(timeout, http.MethodPost, "/load", config)
+	return err
+}
+
+// reload loads the node's current Caddyfile again.
+func (bed *testbed) reload(timeout time.Duration, n *clustertest.Node) error {
+	text, err := os.ReadFile(filepath.Join(n.Dir(), "Caddyfile"))
+	if err != nil {
+		return err
+	}
+	return load(timeout, n, string(text))
+}
+
+// setReplication switches all nodes to synchronous or asynchronous replication.
+func (bed *testbed) setReplication(sync bool) {
+	bed.tb.Helper()
+	if bed.sync == sync {
+		return
+	}
+	bed.sync = sync
+	for _, n := range bed.cluster.Nodes {
+		n.Write(bed.cluster.Config(n, bed.cluster.Addrs()...))
+		if err := bed.reload(clustertest.Patience, n); err != nil {
+			bed.tb.Fatal(err)
+		}
+	}
+}
+
+// stalls counts the pauses and failed self-checks in the nodes' logs. A busy machine causes them
+// even without a fault.
+func (bed *testbed) stalls() (times int) {
+	bed.tb.Helper()
+	for _, n := range bed.cluster.Nodes {
+		log, err := os.ReadFile(filepath.Join(n.Dir(), "log"))
+		if err != nil {
+			bed.tb.Fatal(err)
+		}
+		times += bytes.Count(log, []byte(`"event":"paused"`)) + bytes.Count(log, []byte(`"event":"own-address-silent"`))
+	}
+	return times
+}
