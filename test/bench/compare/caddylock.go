@@ -15,9 +15,10 @@ import (
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
-// caddyfile is the configuration of a node. Every option that is not named has its default.
+// caddyfile is a format for the lock options, the address, a handler before lock, and sites.
 const caddyfile = `{
 	admin off
 	persist_config off
@@ -49,47 +50,47 @@ const (
 }`
 )
 
-// What a node logs when another one knows all that it knows.
+// standbyInSync is the event that the active node logs when a standby is in sync.
 const standbyInSync = `"event":"standby-synced"`
 
-// serveLocks is what this program does as a lock server: it is Caddy then.
+// serveLocks is the main function of a lock server's process.
 func serveLocks() {
-	go doWhatIsAsked()
+	go serveControl()
 	os.Args = append([]string{"caddy"}, os.Args[1:]...)
 	caddycmd.Main()
 }
 
-// What a lock server does if it reads this on its standard input.
+// A lock server accepts these commands on stdin.
 const (
-	// returnMemory is to collect garbage and to give all memory back that it can.
+	// returnMemory collects garbage and returns free memory to the system.
 	returnMemory   = "return memory"
 	collectGarbage = "collect garbage"
 )
 
-// doneMark is what it logs then, after what was asked for.
+// doneMark follows the command in the log once the command has finished.
 const doneMark = ": done"
 
-func doWhatIsAsked() {
-	for asked := bufio.NewScanner(os.Stdin); asked.Scan(); {
-		switch asked.Text() {
+func serveControl() {
+	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); {
+		switch commands.Text() {
 		case returnMemory:
 			debug.FreeOSMemory()
 		case collectGarbage:
 			runtime.GC()
 		}
-		fmt.Fprintln(os.Stderr, asked.Text()+doneMark)
+		fmt.Fprintln(os.Stderr, commands.Text()+doneMark)
 	}
 }
 
-// ask has a lock server do something, and waits until it is done.
-func (p *process) ask(ctx context.Context, what string) error {
-	before := p.says(what + doneMark)
-	if _, err := io.WriteString(p.stdin, what+"\n"); err != nil {
+// control sends a command to a lock server and waits until it has finished.
+func (p *process) control(ctx context.Context, command string) error {
+	before := p.logged(command + doneMark)
+	if _, err := io.WriteString(p.stdin, command+"\n"); err != nil {
 		return err
 	}
 	return p.await(ctx, func(context.Context) error {
-		if p.says(what+doneMark) == before {
-			return fmt.Errorf("it does not %s", what)
+		if p.logged(command+doneMark) == before {
+			return fmt.Errorf("command %q has not finished", command)
 		}
 		return nil
 	})
@@ -107,13 +108,13 @@ func startCaddylock(ctx context.Context, s *service) error {
 			return err
 		}
 	}
-	s.dial = s.speaks(addrs[0], "Q ready", "Q 0 ")
+	s.dial = s.checkedDialer(addrs[0], "Q ready", "Q 0 ")
 	if err := s.awaitDial(ctx); err != nil {
 		return err
 	}
 	return s.active().await(ctx, func(context.Context) error {
-		if known := s.active().says(standbyInSync); known < s.standbys {
-			return fmt.Errorf("%d of %d standbys have all the locks", known, s.standbys)
+		if inSync := s.active().logged(standbyInSync); inSync < s.standbys {
+			return fmt.Errorf("%d of %d standbys are in sync", inSync, s.standbys)
 		}
 		return nil
 	})
@@ -128,9 +129,9 @@ func (s *service) startNode(i int, site string, addrs []string) error {
 		}
 		options = fmt.Sprintf(clusterOptions, addrs[i], strings.Join(addrs, " "), mode)
 	}
-	if s.identity != nil {
+	if s.certificate != nil {
 		handler = "tls"
-		sites = fmt.Sprintf(certificateSite, site, s.identity.certFile, s.identity.keyFile)
+		sites = fmt.Sprintf(certificateSite, site, s.certificate.certFile, s.certificate.keyFile)
 	}
 	home := filepath.Join(s.dir, fmt.Sprint("node", i))
 	if err := os.Mkdir(home, 0o700); err != nil {
@@ -144,22 +145,12 @@ func (s *service) startNode(i int, site string, addrs []string) error {
 		"run", "--config", config, "--adapter", "caddyfile")
 }
 
-// caddylockClient uses the Go client, whose connections survive a move.
-func caddylockClient(s *service) (pairer, error) {
+// caddylockClient opens one Go client with default options.
+func caddylockClient(s *service) (workload.PairFunc, error) {
 	c, err := client.New(s.addrs)
 	if err != nil {
 		return nil, err
 	}
-	s.closers = append(s.closers, func() {
-		over, cancel := context.WithCancel(context.Background())
-		cancel()
-		_ = c.Close(over)
-	})
-	return func(ctx context.Context, key string) error {
-		l, err := c.Acquire(ctx, key)
-		if err != nil {
-			return err
-		}
-		return l.Release(ctx)
-	}, nil
+	s.closers = append(s.closers, func() { workload.CloseNow(c) })
+	return workload.ClientPair(c), nil
 }

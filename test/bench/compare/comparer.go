@@ -15,48 +15,47 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
-// options are those of the command line.
+// options holds the command-line flags.
 type options struct {
 	run    *regexp.Regexp
 	rounds int
 	slice  time.Duration
 	locks  int
-	// clients is how many connections there are at most, but for what comparisons name.
+	// clients is the greatest number of connections in the grow/ measurements.
 	clients int
-	// serverCores is a list for taskset; "" stands for all.
+	// serverCores is a CPU list for taskset, or "" for all cores.
 	serverCores string
 	moves       int
-	plot        string
-	// curves is the file of the other plot.
-	curves string
+	// These are the paths of the pictures.
+	plot, curves, headline string
 }
 
-// comparer measures what was chosen and writes down what comes of it.
+// comparer runs the selected measurements and prints their results.
 type comparer struct {
 	options
 	out io.Writer
-	// dir is for all that is kept meanwhile.
+	// dir is a temporary directory for the services.
 	dir string
-	// failures counts what was to be measured of this program's servers and was not.
+	// failures counts the failed measurements of caddylock and the echo server.
 	failures int
 }
 
-// row is what was measured of one service.
+// row holds the samples of one service.
 type row struct {
 	kind    kind
 	service *service
 	load    load.Workload
 	measure measurement
 	samples []*sample
-	err     error // why there is nothing more
+	err     error // the error that ended the measurement
 }
 
-// measurement puts a load on a service for a time.
+// measurement puts load on a service for d.
 type measurement func(ctx context.Context, d time.Duration) (*sample, error)
 
-// table is what was measured by one workload.
+// table holds the results of one scenario.
 type table struct {
-	workload
+	scenario
 	load load.Workload
 	rows []*row
 }
@@ -66,35 +65,35 @@ func (t table) isMeasured() bool {
 	return slices.ContainsFunc(t.rows, func(r *row) bool { return r.err == nil })
 }
 
-// chosen returns the workloads that the command line wants.
-func (c *comparer) chosen(workloads []workload) (chosen []workload) {
-	for _, w := range workloads {
+// selected returns the scenarios that match -run.
+func (c *comparer) selected(scenarios []scenario) (selected []scenario) {
+	for _, w := range scenarios {
 		if c.run.MatchString(w.name) {
-			chosen = append(chosen, w)
+			selected = append(selected, w)
 		}
 	}
-	return chosen
+	return selected
 }
 
-// compare carries a comparison out, prints its tables, and returns them.
-func (c *comparer) compare(ctx context.Context, what comparison) (tables []table, err error) {
-	workloads := c.chosen(what.workloads)
-	if len(workloads) == 0 {
+// compare runs a comparison, prints its tables, and returns them.
+func (c *comparer) compare(ctx context.Context, comp comparison) (tables []table, err error) {
+	scenarios := c.selected(comp.scenarios)
+	if len(scenarios) == 0 {
 		return nil, nil
 	}
 	var rows []row
-	for _, k := range installed(what.kinds...) {
-		s, err := c.start(ctx, k, what.setting)
+	for _, k := range installed(comp.kinds...) {
+		s, err := c.start(ctx, k, comp.setting)
 		defer s.close()
 		rows = append(rows, row{kind: k, service: s, err: err})
 	}
-	for _, w := range workloads {
-		t := table{workload: w}
+	for _, w := range scenarios {
+		t := table{scenario: w}
 		if t.load, err = load.ParseWorkload(path.Base(w.name)); err != nil {
 			return nil, err
 		}
 		for _, r := range rows {
-			r.load = r.kind.workload(t.load)
+			r.load = r.kind.closestWorkload(t.load)
 			r.measure = func(ctx context.Context, d time.Duration) (*sample, error) {
 				return r.service.measure(ctx, r.load, d)
 			}
@@ -111,9 +110,9 @@ func (c *comparer) compare(ctx context.Context, what comparison) (tables []table
 	return tables, nil
 }
 
-// start starts a service. It has to be closed also if it failed.
-func (c *comparer) start(ctx context.Context, k kind, what setting) (*service, error) {
-	s := &service{setting: what, on: c.serverCores}
+// start starts a service. The caller must close it even after an error.
+func (c *comparer) start(ctx context.Context, k kind, setup setting) (*service, error) {
+	s := &service{setting: setup, cpuList: c.serverCores}
 	var err error
 	if s.dir, err = os.MkdirTemp(c.dir, ""); err == nil {
 		err = k.start(ctx, s)
@@ -124,8 +123,8 @@ func (c *comparer) start(ctx context.Context, k kind, what setting) (*service, e
 	return s, err
 }
 
-// alternate measures one slice of each in turn, and another one is first each time. The first
-// slices, shorter ones, warm up and do not count.
+// alternate measures the rows in turn, starting each round with a different one. It discards a
+// short first round, which warms up.
 func (c *comparer) alternate(ctx context.Context, rows []*row, slice time.Duration) {
 	for round := range c.rounds + 1 {
 		for i := range rows {
@@ -151,13 +150,13 @@ func (c *comparer) print(t table) {
 	if t.load.Contended {
 		unit = "handover"
 	}
-	heads := []string{"", unit + "s/s", "p50 µs", "p99 µs", "p99.9 µs", "server CPU µs/" + unit}
-	// Of many keys a client gets too few for the ratio to say something.
+	headers := []string{"", unit + "s/s", "p50 µs", "p99 µs", "p99.9 µs", "server CPU µs/" + unit}
+	// With many keys, a client gets too few grants for the ratio to mean anything.
 	fairness := t.load.Contended && t.load.Keys == 0
 	if fairness {
-		heads = append(heads, "most/least of a client")
+		headers = append(headers, "fairness (most/fewest grants)")
 	}
-	text := newText(c.out, t.title, heads...)
+	text := newMarkdownTable(c.out, t.title, headers...)
 	defer text.end()
 	for _, r := range t.rows {
 		if r.err != nil {
@@ -166,24 +165,24 @@ func (c *comparer) print(t table) {
 		}
 		cells := []string{
 			r.name(t.load),
-			of(r.samples, func(s *sample) float64 { return s.Rate() }).spread(),
-			short(of(r.samples, func(s *sample) float64 { return micros(s.Latency.P50) }).median()),
-			short(of(r.samples, func(s *sample) float64 { return micros(s.Latency.P99) }).median()),
-			short(of(r.samples, func(s *sample) float64 { return micros(s.Latency.P999) }).median()),
-			of(r.samples, (*sample).cpuEach).spread(),
+			collect(r.samples, (*sample).Rate).spread(),
+			short(collect(r.samples, func(s *sample) float64 { return micros(s.Latency.P50) }).median()),
+			short(collect(r.samples, func(s *sample) float64 { return micros(s.Latency.P99) }).median()),
+			short(collect(r.samples, func(s *sample) float64 { return micros(s.Latency.P999) }).median()),
+			collect(r.samples, (*sample).cpuEach).spread(),
 		}
 		if fairness {
-			cells = append(cells, short(of(r.samples, (*sample).fairness).median()))
+			cells = append(cells, short(collect(r.samples, (*sample).fairness).median()))
 		}
 		text.row(cells...)
 	}
 }
 
-// begin says what is measured from now on, to who waits for it.
+// begin reports progress.
 func (c *comparer) begin(name string) { fmt.Fprintln(os.Stderr, "measuring", name) }
 
-// failure is what a table says of one. Others may fail: etcd takes so long for many requests
-// on a slow disk that it gives them up.
+// failure returns the table cell for an error. Errors of other products do not fail the run,
+// because etcd times out under heavy load on a slow disk.
 func (c *comparer) failure(k kind, err error) string {
 	if k.program == "" {
 		c.failures++
@@ -191,7 +190,7 @@ func (c *comparer) failure(k kind, err error) string {
 	return "failed: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 }
 
-// name says also what a service did if that was not the same as for the others.
+// name returns the row's label. It includes the row's workload if that differs from w.
 func (r *row) name(w load.Workload) string {
 	if r.load == w {
 		return r.kind.name
@@ -199,19 +198,19 @@ func (r *row) name(w load.Workload) string {
 	return r.kind.name + ", " + r.load.String()
 }
 
-// introduce says who takes part, who does not, and why.
-func (c *comparer) introduce() {
+// printIntro prints the setup, and the version of each product or how to install it.
+func (c *comparer) printIntro() {
 	where := fmt.Sprintf("the %d cores of this machine", runtime.NumCPU())
 	if c.serverCores != "" {
 		where = fmt.Sprintf("core %s, with %d for the load generator", c.serverCores, runtime.NumCPU())
 	}
-	fmt.Fprintf(c.out, "caddylock beside others, on %s. Medians of %d times %s, and from the least to the greatest.\n",
+	fmt.Fprintf(c.out, "Servers run on %s. Figures are the median (minimum–maximum) of %d slices of %s.\n",
 		where, c.rounds, c.slice)
 	for _, k := range []kind{redisKind, etcdKind} {
 		if k.installed() {
-			fmt.Fprintf(c.out, "%s is %s.\n", k.name, k.version())
+			fmt.Fprintf(c.out, "%s version: %s\n", k.name, k.version())
 		} else {
-			fmt.Fprintf(c.out, "%s takes no part: no %s is installed (with Debian: apt-get install %s).\n", k.name, k.program, k.debian)
+			fmt.Fprintf(c.out, "%s is skipped: %s is not installed (on Debian: apt-get install %s).\n", k.name, k.program, k.debian)
 		}
 	}
 }

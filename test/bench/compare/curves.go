@@ -20,22 +20,22 @@ const (
 	unitHeight   = vg.Length(15)
 )
 
-// panel is a small plot of how one figure changes with another.
+// panel is a small plot of one figure against one parameter.
 type panel struct {
-	// unit is that of the figures. Panels with the same one have the same scale, so that what
-	// rises twice as much looks so.
+	// unit labels the y axis. Panels with the same unit share a scale, so their slopes are
+	// comparable.
 	unit  string
-	title string // of what they change with
+	title string // labels the x axis
 	ticks []plot.Tick
 	lines []line
 }
 
-// isEmpty reports whether nothing could be measured. There is no scale then.
+// isEmpty reports whether the panel has no points, and therefore no scale.
 func (p panel) isEmpty() bool {
 	return !slices.ContainsFunc(p.lines, func(l line) bool { return len(l.points) > 0 })
 }
 
-// line is that of one service.
+// line is the curve of one service.
 type line struct {
 	kind   kind
 	points []point
@@ -46,7 +46,7 @@ type point struct {
 	figures figures
 }
 
-// drawCurves measures and draws what is best seen as curves.
+// drawCurves runs and plots the grow/ and tail measurements.
 func (c *comparer) drawCurves(ctx context.Context) error {
 	var panels []panel
 	for _, measure := range []func(context.Context) ([]panel, error){c.grow, c.tail} {
@@ -98,7 +98,7 @@ func writeCurves(file string, panels []panel) error {
 	return writeImage(file, image)
 }
 
-// scaleOf returns the whole decades that all figures of a unit are in.
+// scaleOf returns the powers of ten that enclose all figures of a unit.
 func scaleOf(unit string, panels []panel) (least, greatest float64) {
 	least = math.Inf(1)
 	for _, p := range panels {
@@ -138,7 +138,7 @@ func (l line) Plot(canvas draw.Canvas, p *plot.Plot) {
 	canvas.StrokeLines(stroke, medians)
 }
 
-// DataRange implements plot.DataRanger. One without points has no range.
+// DataRange implements plot.DataRanger. A line without points has an empty range.
 func (l line) DataRange() (xmin, xmax, ymin, ymax float64) {
 	xmin, ymin = math.Inf(1), math.Inf(1)
 	xmax, ymax = math.Inf(-1), math.Inf(-1)

@@ -9,7 +9,7 @@ import (
 	"gonum.org/v1/plot"
 )
 
-func TestTheCurvesAreAnImageWithAllNames(t *testing.T) {
+func TestCurvesHaveAllLabels(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "plot.svg")
 	grown := panel{unit: "µs", title: "connections", lines: []line{{kind: caddylockKind}, {kind: redisKind}}}
 	for _, size := range []int{10, 10_000} {
@@ -22,12 +22,12 @@ func TestTheCurvesAreAnImageWithAllNames(t *testing.T) {
 	text := textOf(t, file)
 	for _, want := range []string{"µs", "connections", "ms", "cores", "10k", caddylockKind.name, redisKind.name} {
 		if !strings.Contains(text, want) {
-			t.Errorf("%q is not in the plot, which says %q", want, text)
+			t.Errorf("the plot lacks %q in its text %q", want, text)
 		}
 	}
 }
 
-func TestSizesEndWithTheGreatest(t *testing.T) {
+func TestUpToEndsAtTheLimit(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		most, least, factor int
@@ -38,16 +38,16 @@ func TestSizesEndWithTheGreatest(t *testing.T) {
 		{5, 10, 10, []int{5}},
 	} {
 		if got := upTo(test.most, test.least, test.factor); !slices.Equal(got, test.want) {
-			t.Errorf("up to %d there are %v, want %v", test.most, got, test.want)
+			t.Errorf("upTo(%d): got %v, want %v", test.most, got, test.want)
 		}
 	}
 }
 
-func TestSizesLoseNothing(t *testing.T) {
+func TestSizeTextIsExact(t *testing.T) {
 	t.Parallel()
 	for want, size := range map[string]int{"16": 16, "1024": 1024, "7.5k": 7500, "10k": 10_000, "1M": 1_000_000} {
 		if got := sizeText(size); got != want {
-			t.Errorf("%d is written %s, want %s", size, got, want)
+			t.Errorf("sizeText(%d): got %s, want %s", size, got, want)
 		}
 	}
 }

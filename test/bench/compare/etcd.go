@@ -17,8 +17,8 @@ import (
 
 const etcdProgram = "etcd"
 
-// startEtcd starts as many members as there are nodes. They store and agree on everything
-// before they answer, whatever the setting says.
+// startEtcd starts one member per node. Whatever the setting, etcd persists and replicates every
+// write before it replies.
 func startEtcd(ctx context.Context, s *service) error {
 	addrs, err := freeAddrs(2 * (s.standbys + 1))
 	if err != nil {
@@ -45,8 +45,8 @@ func startEtcd(ctx context.Context, s *service) error {
 func (s *service) runEtcd(members, peers []string) error {
 	scheme := "http://"
 	var security []string
-	if s.identity != nil {
-		scheme, security = "https://", []string{"--cert-file", s.identity.certFile, "--key-file", s.identity.keyFile}
+	if s.certificate != nil {
+		scheme, security = "https://", []string{"--cert-file", s.certificate.certFile, "--key-file", s.certificate.keyFile}
 	}
 	var cluster []string
 	for i, peer := range peers {
@@ -70,13 +70,13 @@ func (s *service) runEtcd(members, peers []string) error {
 
 func (s *service) etcdClient(addrs ...string) (*clientv3.Client, error) {
 	config := clientv3.Config{Endpoints: addrs, DialTimeout: startTimeout, Logger: zap.NewNop()}
-	if s.identity != nil {
-		config.TLS = s.identity.trusting.Clone()
+	if s.certificate != nil {
+		config.TLS = s.certificate.clientConfig.Clone()
 	}
 	return clientv3.New(config)
 }
 
-// awaitLeader waits until the members have one, and returns which it is.
+// awaitLeader waits for a leader and returns its index in members.
 func (s *service) awaitLeader(ctx context.Context, members []string) (leader int, err error) {
 	client, err := s.etcdClient(members...)
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *service) awaitLeader(ctx context.Context, members []string) (leader int
 				return nil
 			}
 		}
-		return errors.New("no member of etcd leads")
+		return errors.New("etcd has no leader")
 	})
 	return leader, err
 }

@@ -11,14 +11,14 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
-// maxEtcdClients is how many connections the sessions of etcd share at most, which costs it
-// less than one for each.
+// maxEtcdClients limits the connections that the sessions share. Sharing costs etcd less than a
+// connection per session.
 const maxEtcdClients = 64
 
-// etcdPool has the sessions of etcd that no connection uses. Making one takes longer than
-// most other things that one does with it.
+// etcdPool reuses etcd sessions, which are expensive to create.
 type etcdPool struct {
 	newClient func() (*clientv3.Client, error)
 
@@ -28,7 +28,7 @@ type etcdPool struct {
 	sessions int
 }
 
-// dial returns a connection whose other end does with etcd's mutexes what a lane asks for.
+// dial returns a connection that translates the lock protocol into calls of etcd's mutexes.
 func (p *etcdPool) dial() (net.Conn, error) {
 	session, err := p.take()
 	if err != nil {
@@ -45,7 +45,7 @@ func (p *etcdPool) dial() (net.Conn, error) {
 	return c, nil
 }
 
-// etcdConn is the lane's end.
+// etcdConn is the load generator's end of that connection.
 type etcdConn struct {
 	net.Conn
 	failure chan error // why the other end was closed
@@ -97,7 +97,7 @@ type etcdLocks struct {
 	session *concurrency.Session
 	held    sync.Map // *concurrency.Mutex by key
 
-	mu      sync.Mutex // of writes
+	mu      sync.Mutex // serializes writes to conn
 	conn    net.Conn
 	failure chan error
 }
@@ -147,7 +147,7 @@ func (e *etcdLocks) answer(ctx context.Context, line string) error {
 	return err
 }
 
-// acquire returns the revision of the grant, which is greater than that of the one before.
+// acquire returns the revision of the grant, which serves as its token.
 func (e *etcdLocks) acquire(ctx context.Context, key string) (revision uint64, err error) {
 	m := concurrency.NewMutex(e.session, key)
 	if err := m.Lock(ctx); err != nil {
@@ -160,16 +160,16 @@ func (e *etcdLocks) acquire(ctx context.Context, key string) (revision uint64, e
 func (e *etcdLocks) release(ctx context.Context, key string) error {
 	m, held := e.held.LoadAndDelete(key)
 	if !held {
-		return fmt.Errorf("nobody holds %q", key)
+		return fmt.Errorf("%q is not held", key)
 	}
 	return m.(*concurrency.Mutex).Unlock(ctx)
 }
 
-// readRevision takes any: those of different keys may come in another order than they grow.
+// readRevision accepts any revision, because grants of different keys may arrive out of order.
 func readRevision(text []byte) (token []byte, ok bool) { return text, len(text) > 0 }
 
-// etcdMutexes uses the client of etcd with all members, and one session.
-func etcdMutexes(s *service) (pairer, error) {
+// etcdMutexes uses concurrency.Mutex with one client and one session.
+func etcdMutexes(s *service) (workload.PairFunc, error) {
 	c, err := s.etcdClient(s.addrs...)
 	if err != nil {
 		return nil, err

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// figures are several measurements of the same thing.
+// figures holds repeated measurements of one quantity, in ascending order.
 type figures []float64
 
-// of collects one from each sample.
-func of(samples []*sample, figure func(*sample) float64) figures {
+// collect extracts one figure from each sample.
+func collect(samples []*sample, figure func(*sample) float64) figures {
 	f := make(figures, len(samples))
 	for i, s := range samples {
 		f[i] = figure(s)
@@ -27,17 +27,17 @@ func (f figures) min() float64 { return f[0] }
 
 func (f figures) max() float64 { return f[len(f)-1] }
 
-// spread is the median, then the least and the greatest.
+// spread formats the figures as "median (minimum–maximum)".
 func (f figures) spread() string {
 	return fmt.Sprintf("%s (%s–%s)", short(f.median()), short(f.min()), short(f.max()))
 }
 
-// short writes three digits that count, and thousands and millions as k and M.
+// short formats v with three significant digits and a suffix k or M.
 func short(v float64) string {
 	if v == 0 {
 		return "0"
 	}
-	// Rounded first, because that may make a thousand of it.
+	// Round first, because 999.7 becomes 1.00k.
 	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
 	v, unit := thousands(v)
 	decimals := max(0, 2-int(math.Floor(math.Log10(math.Abs(v)))))

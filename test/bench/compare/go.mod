@@ -3,6 +3,7 @@ module github.com/caddylock/caddylock/test/bench/compare
 go 1.26.0
 
 require (
+	github.com/bsm/redislock v0.10.0
 	github.com/caddylock/caddylock v0.0.0
 	github.com/caddyserver/caddy/v2 v2.11.9
 	github.com/redis/go-redis/v9 v9.23.0

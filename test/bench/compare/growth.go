@@ -11,79 +11,80 @@ import (
 	"gonum.org/v1/plot"
 
 	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 )
 
-// growth is what a pair costs while one thing grows and everything else stays as it is.
+// growth measures the cost of a pair as one parameter grows.
 type growth struct {
 	name string
-	// what grows, for people, and beside is what stays as it is.
-	what, beside string
-	kinds        []kind
-	// sizes are those that it grows to, each measured in a scene of its own.
-	sizes []int
-	scene func(size int) scene
+	// parameter and fixed describe what varies and what does not, for titles.
+	parameter, fixed string
+	kinds            []kind
+	// sizes lists the values of the parameter, and conditions returns the setup for one of them.
+	sizes      []int
+	conditions func(size int) conditions
 }
 
-// scene is what services are measured in.
-type scene struct {
+// conditions describes one point of a growth measurement.
+type conditions struct {
 	load.Workload
-	// held is how many locks others hold meanwhile. The clients take as many other keys in
-	// turn, or one for each request in flight if those are more.
+	// held is the number of locks held in the background. The clients cycle through as many other
+	// keys, but use at least one key per request in flight.
 	held int
-	// longer is how many bytes keys have above the least.
-	longer int
-	// cores is how many of them a server may use; 0 stands for all.
+	// keyPadding is the number of bytes added to each key.
+	keyPadding int
+	// cores is the server's GOMAXPROCS, or 0 for the default.
 	cores int
 }
 
-// pipelines are for what the cost of the sockets would hide otherwise.
-var pipelines = load.Workload{Connections: 8, InFlight: 64}
+// pipelined is the workload for effects that the cost of sockets would otherwise hide.
+var pipelined = load.Workload{Connections: 8, InFlight: 64}
 
 func (c *comparer) growths() []growth {
 	all := []kind{echoKind, caddylockKind, redisKind}
 	return []growth{{
-		name: "grow/connections", what: "connections", beside: "1 request in flight on each",
+		name: "grow/connections", parameter: "connections", fixed: "1 request in flight on each",
 		kinds: all, sizes: upTo(c.clients, 10, 10),
-		scene: func(size int) scene { return scene{Workload: load.Workload{Connections: size, InFlight: 1}} },
+		conditions: func(size int) conditions { return conditions{Workload: load.Workload{Connections: size, InFlight: 1}} },
 	}, {
-		name: "grow/waiters", what: "clients that want one key", beside: "a pair is a handover",
+		name: "grow/waiters", parameter: "clients on one key", fixed: "a pair is a handover",
 		kinds: all, sizes: append([]int{2}, upTo(c.clients, 10, 10)...),
-		scene: func(size int) scene {
-			return scene{Workload: load.Workload{Connections: size, InFlight: 1, Contended: true}}
+		conditions: func(size int) conditions {
+			return conditions{Workload: load.Workload{Connections: size, InFlight: 1, Contended: true}}
 		},
 	}, {
-		name: "grow/locks", what: "locks held by others", beside: "8 connections, 64 requests in flight on each, for as many other keys in turn",
+		name: "grow/locks", parameter: "locks held by others", fixed: "8 connections, 64 requests in flight on each, for as many other keys in turn",
 		kinds: all, sizes: upTo(c.locks, 1, 100),
-		scene: func(size int) scene { return scene{Workload: pipelines, held: size} },
+		conditions: func(size int) conditions { return conditions{Workload: pipelined, held: size} },
 	}, {
-		name: "grow/bytes", what: "bytes of a key", beside: "8 connections, 64 requests in flight on each",
+		name: "grow/bytes", parameter: "bytes of a key", fixed: "8 connections, 64 requests in flight on each",
 		kinds: all, sizes: []int{load.KeyLength, 64, 256, 1024},
-		scene: func(size int) scene { return scene{Workload: pipelines, longer: size - load.KeyLength} },
+		conditions: func(size int) conditions { return conditions{Workload: pipelined, keyPadding: size - load.KeyLength} },
 	}, {
-		// Redis uses one, whatever there is.
-		name: "grow/cores", what: "cores for the server", beside: "8 connections, 64 requests in flight on each",
+		// Redis always uses one core.
+		name: "grow/cores", parameter: "cores for the server", fixed: "8 connections, 64 requests in flight on each",
 		kinds: []kind{echoKind, caddylockKind}, sizes: []int{1, 2},
-		scene: func(size int) scene { return scene{Workload: pipelines, cores: size} },
+		conditions: func(size int) conditions { return conditions{Workload: pipelined, cores: size} },
 	}}
 }
 
-// upTo returns sizes that grow by a factor, and most as the last one.
-func upTo(most, least, factor int) (sizes []int) {
-	for size := least; size < most; size *= factor {
+// upTo returns a geometric series from first that is cut off at, and ends with, last.
+func upTo(last, first, factor int) (sizes []int) {
+	for size := first; size < last; size *= factor {
 		sizes = append(sizes, size)
 	}
-	return append(sizes, most)
+	return append(sizes, last)
 }
 
-// fitClients lowers how many there are to what the limit of open files leaves room for. A lock
-// server keeps up to five eighths of it for other things.
+// fitClients lowers c.clients to fit the descriptor limit. A lock server reserves up to five
+// eighths of that limit for other uses.
 func (c *comparer) fitClients() error {
-	files, err := openFiles()
+	files, err := procstat.DescriptorLimit()
 	c.clients = min(c.clients, files/8*3)
 	return err
 }
 
-// grow measures everything that grows, and returns how it is drawn.
+// grow runs the grow/ measurements and returns their panels.
 func (c *comparer) grow(ctx context.Context) (panels []panel, err error) {
 	if err := c.fitClients(); err != nil {
 		return nil, err
@@ -107,26 +108,26 @@ func (c *comparer) grow(ctx context.Context) (panels []panel, err error) {
 	return panels, nil
 }
 
-// growTo measures services that are new for each size, so that nothing is left of others.
+// growTo measures one size. It starts new services, so that no state remains from other sizes.
 func (c *comparer) growTo(ctx context.Context, g growth, size int) (rows []*row, err error) {
-	in := g.scene(size)
+	cond := g.conditions(size)
 	for _, k := range installed(g.kinds...) {
-		s, err := c.start(ctx, k, setting{cores: in.cores})
+		s, err := c.start(ctx, k, setting{cores: cond.cores})
 		defer s.close()
-		if err == nil && in.held > 0 && !k.grantsNothing {
-			err = s.holdAll(ctx, in.held)
+		if err == nil && cond.held > 0 && !k.grantsNothing {
+			err = s.holdAll(ctx, cond.held)
 		}
-		r := &row{kind: k, service: s, load: in.Workload, err: err}
-		if k.grantsNothing && in.Contended {
-			// The lines of a handover wait for each other, as those of one connection do.
+		r := &row{kind: k, service: s, load: cond.Workload, err: err}
+		if k.grantsNothing && cond.Contended {
+			// Handovers are sequential, like the requests of a single connection.
 			r.load = load.Workload{Connections: 1, InFlight: 1}
 		}
 		r.measure = func(ctx context.Context, d time.Duration) (*sample, error) {
-			return s.measureIn(ctx, in, r.load, d)
+			return s.measureUnder(ctx, cond, r.load, d)
 		}
 		rows = append(rows, r)
 	}
-	// The processor time of a pair varies less than what else is measured.
+	// CPU time varies less than the other figures, so shorter slices suffice.
 	c.alternate(ctx, rows, c.slice/4)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -134,9 +135,9 @@ func (c *comparer) growTo(ctx context.Context, g growth, size int) (rows []*row,
 	return rows, nil
 }
 
-func (s *service) measureIn(ctx context.Context, in scene, w load.Workload, d time.Duration) (*sample, error) {
-	opened, err := s.openLanes(ctx, w, func(lane int) load.LaneConfig {
-		config := load.LaneConfig{Number: lane, Prefix: strings.Repeat("k", in.longer)}
+func (s *service) measureUnder(ctx context.Context, cond conditions, w load.Workload, d time.Duration) (*sample, error) {
+	opened, err := s.openConns(ctx, w, func(i int) load.LaneConfig {
+		config := load.LaneConfig{Number: i, Prefix: strings.Repeat("k", cond.keyPadding)}
 		if w.Contended {
 			config.Number = 0
 		}
@@ -150,31 +151,31 @@ func (s *service) measureIn(ctx context.Context, in scene, w load.Workload, d ti
 		var contest load.Contest
 		return s.drive(ctx, opened, d, contest.Stop, func(int) load.Plan { return contest.NewContender() })
 	}
-	plan := &turns{keys: max(in.held/(w.Connections*w.InFlight), 1)}
-	return s.drive(ctx, opened, d, plan.Stop, func(int) load.Plan { return plan })
+	script := &keyCycle{keys: max(cond.held/(w.Connections*w.InFlight), 1)}
+	return s.drive(ctx, opened, d, script.Stop, func(int) load.Plan { return script })
 }
 
 func (c *comparer) printGrowth(g growth, steps [][]*row) {
-	heads := []string{"server CPU µs/pair"}
+	headers := []string{"server CPU µs/pair"}
 	for _, size := range g.sizes {
-		heads = append(heads, sizeText(size))
+		headers = append(headers, sizeText(size))
 	}
-	t := newText(c.out, fmt.Sprintf("More %s (%s)", g.what, g.beside), heads...)
+	t := newMarkdownTable(c.out, fmt.Sprintf("More %s (%s)", g.parameter, g.fixed), headers...)
 	defer t.end()
 	for i, first := range steps[0] {
-		cells := []string{first.name(g.scene(g.sizes[0]).Workload)}
+		cells := []string{first.name(g.conditions(g.sizes[0]).Workload)}
 		for _, rows := range steps {
 			if r := rows[i]; r.err != nil {
 				cells = append(cells, c.failure(r.kind, r.err))
 			} else {
-				cells = append(cells, of(r.samples, (*sample).cpuEach).spread())
+				cells = append(cells, collect(r.samples, (*sample).cpuEach).spread())
 			}
 		}
 		t.row(cells...)
 	}
 }
 
-// sizeText writes thousands and millions as k and M if nothing gets lost.
+// sizeText formats a size with the suffix k or M if that is exact.
 func sizeText(size int) string {
 	scaled, unit := thousands(float64(size))
 	if scaled*10 != math.Trunc(scaled*10) {
@@ -183,9 +184,9 @@ func sizeText(size int) string {
 	return strconv.FormatFloat(scaled, 'f', -1, 64) + unit
 }
 
-// panel returns what is drawn of it.
+// panel returns the plot of the results.
 func (g growth) panel(steps [][]*row) panel {
-	p := panel{unit: "µs of server CPU for a pair", title: g.what}
+	p := panel{unit: "µs of server CPU for a pair", title: g.parameter}
 	for _, size := range g.sizes {
 		p.ticks = append(p.ticks, plot.Tick{Value: float64(size), Label: sizeText(size)})
 	}
@@ -193,7 +194,7 @@ func (g growth) panel(steps [][]*row) panel {
 		l := line{kind: first.kind}
 		for n, rows := range steps {
 			if rows[i].err == nil {
-				l.points = append(l.points, point{float64(g.sizes[n]), of(rows[i].samples, (*sample).cpuEach)})
+				l.points = append(l.points, point{float64(g.sizes[n]), collect(rows[i].samples, (*sample).cpuEach)})
 			}
 		}
 		p.lines = append(p.lines, l)

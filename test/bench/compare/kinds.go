@@ -11,22 +11,22 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
-// kind is a kind of service that takes part.
+// kind is a product in one configuration.
 type kind struct {
-	name string
-	// color is that of its dots.
-	color color.Color
-	// program has to be installed, and package is Debian's that has it; "" is this program.
+	name  string
+	color color.RGBA
+	// program is the executable to look for in PATH, or "" if this program plays the server. debian
+	// is the Debian package that contains it.
 	program, debian string
-	// start starts a service and sets what it can do.
+	// start starts the processes of s and sets its dialer.
 	start func(ctx context.Context, s *service) error
-	// grantsNothing: clients that want the same key have to go each for themselves.
+	// grantsNothing reports whether the service has no locks, so clients cannot compete for a key.
 	grantsNothing bool
-	// listens: its processes do what process.ask asks for.
-	listens bool
+	// controllable reports whether the processes accept commands from process.control.
+	controllable bool
 }
 
-// The colors can be told from each other, and from a white and a black page.
+// The colours are distinguishable from each other, on both white and black pages.
 var (
 	echoKind = kind{
 		name: "bare echo", color: color.RGBA{0x8c, 0x8c, 0x8c, 0xff},
@@ -34,9 +34,9 @@ var (
 	}
 	caddylockKind = kind{
 		name: "caddylock", color: color.RGBA{0x3b, 0x82, 0xf6, 0xff},
-		start: startCaddylock, listens: true,
+		start: startCaddylock, controllable: true,
 	}
-	// collectingKind has a row, but no server of its own.
+	// collectingKind labels a second row of caddylockKind's server.
 	collectingKind = kind{
 		name: "caddylock collecting garbage", color: color.RGBA{0x1e, 0x40, 0xaf, 0xff},
 	}
@@ -44,9 +44,9 @@ var (
 		name: "Redis", color: color.RGBA{0xe5, 0x48, 0x4d, 0xff},
 		program: redisProgram, debian: "redis-server", start: startRedis,
 	}
-	storingRedisKind = kind{
+	persistentRedisKind = kind{
 		name: "Redis, appendfsync everysec", color: color.RGBA{0xd9, 0x7a, 0x06, 0xff},
-		program: redisProgram, debian: "redis-server", start: startStoringRedis,
+		program: redisProgram, debian: "redis-server", start: startPersistentRedis,
 	}
 	sentinelKind = kind{
 		name: "Redis Sentinel", program: redisProgram, debian: "redis-server", start: startRedisWithSentinels,
@@ -57,8 +57,8 @@ var (
 	}
 )
 
-// workload returns what comes closest to a workload.
-func (k kind) workload(w load.Workload) load.Workload {
+// closestWorkload returns w, or the closest workload that the kind supports.
+func (k kind) closestWorkload(w load.Workload) load.Workload {
 	if !k.grantsNothing || !w.Contended {
 		return w
 	}
@@ -70,18 +70,18 @@ func (k kind) installed() bool {
 	return k.program == "" || err == nil
 }
 
-// installed returns those that can take part.
+// installed returns the kinds that can run on this machine.
 func installed(kinds ...kind) []kind {
 	return slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return !k.installed() })
 }
 
 var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
 
-// version is what the program says of itself.
+// version returns the version of the installed program.
 func (k kind) version() string {
 	out, err := exec.Command(k.program, "--version").Output()
 	if err != nil {
-		return "of unknown version"
+		return "unknown"
 	}
 	return versionNumber.FindString(strings.TrimSpace(string(out)))
 }

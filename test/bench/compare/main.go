@@ -17,7 +17,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
-// The environment that makes this program one of the servers that it measures.
+// roleVariable makes this program run as one of the servers that it measures.
 const (
 	roleVariable = "CADDYLOCK_COMPARE_ROLE"
 	roleLocks    = "locks"
@@ -25,13 +25,13 @@ const (
 )
 
 func main() {
-	if err := play(os.Getenv(roleVariable)); err != nil {
+	if err := runRole(os.Getenv(roleVariable)); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func play(role string) error {
+func runRole(role string) error {
 	switch role {
 	case roleLocks:
 		serveLocks()
@@ -49,21 +49,22 @@ func play(role string) error {
 }
 
 func parseFlags() (o options, err error) {
-	name := flag.String("run", ".", "measure what `regexp` matches: 8x64, tls/, grow/, tail, held, crash …")
-	flag.IntVar(&o.rounds, "rounds", 5, "how often each service is measured, in turn with the others")
-	flag.DurationVar(&o.slice, "slice", time.Second, "how long each time")
-	flag.IntVar(&o.locks, "locks", 1_000_000, "how many are held at once, to see what they cost")
-	flag.IntVar(&o.clients, "clients", load.MaxLanes, "up to how many connections, and clients that want one key, there are")
-	flag.StringVar(&o.serverCores, "server-cores", "", "the `list` of cores that the servers may use, as taskset takes it; all by default")
-	flag.IntVar(&o.moves, "moves", 5, "how often an active node is killed, and how often one hands off")
-	flag.StringVar(&o.plot, "plot", "comparison.svg", "the `file` of the plot of the first seven")
-	flag.StringVar(&o.curves, "curves", "growth.svg", "the `file` of the plot of grow/ and tail")
+	name := flag.String("run", ".", "run the measurements that match `regexp`: library/, 8x64, tls/, grow/, tail, held, crash …")
+	flag.IntVar(&o.rounds, "rounds", 5, "number of slices per service")
+	flag.DurationVar(&o.slice, "slice", time.Second, "length of a slice")
+	flag.IntVar(&o.locks, "locks", 1_000_000, "number of held locks in held, tail and grow/locks")
+	flag.IntVar(&o.clients, "clients", load.MaxLanes, "greatest number of connections in grow/")
+	flag.StringVar(&o.serverCores, "server-cores", "", "taskset `list` of the servers' cores (default all)")
+	flag.IntVar(&o.moves, "moves", 5, "number of repetitions of crash and handoff")
+	flag.StringVar(&o.plot, "plot", "comparison.svg", "`file` for the plot of the single-node measurements")
+	flag.StringVar(&o.curves, "curves", "growth.svg", "`file` for the plot of grow/ and tail")
+	flag.StringVar(&o.headline, "headline", "headline.svg", "`file` for the bar chart of library/ and 8x64")
 	flag.Parse()
 	if min(o.rounds, o.locks, o.clients, o.moves) < 1 || o.slice <= 0 {
 		return o, errors.New("-rounds, -slice, -locks, -clients and -moves must be above 0")
 	}
 	if o.clients > load.MaxLanes {
-		return o, fmt.Errorf("-clients may be %d at most", load.MaxLanes)
+		return o, fmt.Errorf("-clients must be at most %d", load.MaxLanes)
 	}
 	if o.run, err = regexp.Compile(*name); err != nil {
 		return o, fmt.Errorf("-run: %w", err)
@@ -71,27 +72,32 @@ func parseFlags() (o options, err error) {
 	return o, nil
 }
 
-// run measures and prints everything that the options want.
+// run runs and prints the selected measurements.
 func run(ctx context.Context, o options, out io.Writer) error {
 	if runtime.GOMAXPROCS(0) < 2 {
-		runtime.GOMAXPROCS(2) // The load generator runs in event loops. There are none for one.
+		runtime.GOMAXPROCS(2) // The load generator needs an event loop, which needs two.
 	}
 	dir, err := os.MkdirTemp("", "compare")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	id, err := newIdentity(dir)
+	cert, err := newCertificate(dir)
 	if err != nil {
 		return err
 	}
 	c := &comparer{options: o, out: out, dir: dir}
-	c.introduce()
-	for i, what := range comparisons(id) {
-		tables, err := c.compare(ctx, what)
+	c.printIntro()
+	all, err := c.compareLibraries(ctx)
+	if err != nil {
+		return err
+	}
+	for i, comp := range comparisons(cert) {
+		tables, err := c.compare(ctx, comp)
 		if err != nil {
 			return err
 		}
+		all = append(all, tables...)
 		if i > 0 || !slices.ContainsFunc(tables, table.isMeasured) {
 			continue
 		}
@@ -99,6 +105,9 @@ func run(ctx context.Context, o options, out io.Writer) error {
 			return err
 		}
 		fmt.Fprintf(out, "\nThese are plotted in %s.\n", c.plot)
+	}
+	if err := c.drawHeadline(all); err != nil {
+		return err
 	}
 	if err := c.drawCurves(ctx); err != nil {
 		return err

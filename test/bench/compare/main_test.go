@@ -22,17 +22,17 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// redisFailed finds what went wrong with Redis. The disk that etcd needs may be slow.
+// redisFailed matches a failed Redis row. Failures of etcd are tolerated, because it needs a fast
+// disk.
 var redisFailed = regexp.MustCompile(`Redis.*\| failed.*`)
 
 var rowOfCaddylock = regexp.MustCompile(`(?m)^\| ` + caddylockKind.name + ` +\|`)
 
-// The figures of so short a time say nothing, but everything has to work: with this server,
-// and with the others that are installed.
+// This is a smoke test of caddylock and of the products that are installed. It ignores the figures.
 func TestEverythingIsMeasured(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{
-		"1x1", "8x64", "contended64", "tls/8x64", "async/8x64", "sync/8x64",
+		"library/1", "library/64", "1x1", "8x64", "contended64", "tls/8x64", "async/8x64", "sync/8x64",
 		"grow/connections", "grow/waiters", "grow/locks", "grow/bytes", "grow/cores", "tail", "held", "crash", "handoff",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -62,8 +62,8 @@ func TestEverythingIsMeasured(t *testing.T) {
 	}
 }
 
-// No machine has the second core, so nothing can be measured there, and that is said.
-func TestServersKeepToTheirCores(t *testing.T) {
+// No machine has core 8191, so every measurement on it must report a failure.
+func TestServersArePinnedToCores(t *testing.T) {
 	t.Parallel()
 	for cores, works := range map[string]bool{"0": true, "8191": false} {
 		for _, name := range []string{"1x1", "grow/cores", "tail", "held"} {
@@ -80,11 +80,11 @@ func TestServersKeepToTheirCores(t *testing.T) {
 	}
 }
 
-func TestThePlotIsAnImageWithAllNames(t *testing.T) {
+func TestPlotHasAllLabels(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "plot.svg")
 	samples := []*sample{{Result: load.Result{Pairs: 100, Elapsed: time.Second}, cpu: time.Millisecond}}
 	err := writePlot(file, []table{{
-		workload: workload{short: "1 connection"},
+		scenario: scenario{short: "1 connection"},
 		rows:     []*row{{kind: caddylockKind, samples: samples}, {kind: etcdKind, err: io.EOF}},
 	}})
 	if err != nil {
@@ -93,25 +93,25 @@ func TestThePlotIsAnImageWithAllNames(t *testing.T) {
 	text := textOf(t, file)
 	for _, want := range []string{"1 connection", caddylockKind.name, etcdKind.name} {
 		if !strings.Contains(text, want) {
-			t.Errorf("%q is not in the plot, which says %q", want, text)
+			t.Errorf("the plot lacks %q in its text %q", want, text)
 		}
 	}
 }
 
-func TestWhoIsNotInstalledIsNamed(t *testing.T) {
+func TestMissingProductsAreReported(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	var out strings.Builder
 	if err := run(t.Context(), options{run: regexp.MustCompile("^none$")}, &out); err != nil {
 		t.Error(err)
 	}
 	for _, k := range []kind{redisKind, etcdKind} {
-		if !strings.Contains(out.String(), k.name+" takes no part") {
-			t.Errorf("nothing says that %s is missing:\n%s", k.name, &out)
+		if !strings.Contains(out.String(), k.name+" is skipped") {
+			t.Errorf("the output does not say that %s is missing:\n%s", k.name, &out)
 		}
 	}
 }
 
-// textOf returns all that an image says.
+// textOf returns the text in an SVG file.
 func textOf(t *testing.T, file string) string {
 	t.Helper()
 	image, err := os.Open(file)
@@ -128,8 +128,8 @@ func textOf(t *testing.T, file string) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if said, is := token.(xml.CharData); is {
-			text.Write(said)
+		if chars, ok := token.(xml.CharData); ok {
+			text.Write(chars)
 		}
 	}
 }

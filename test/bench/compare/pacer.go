@@ -12,30 +12,30 @@ import (
 	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
-var errNoEventLoop = errors.New("acquires at even times need an event loop, which only Linux has")
+var errNoEventLoop = errors.New("paced acquires need an event loop, which only Linux has")
 
-// pacer lets the lanes of its connections acquire at even times, in turn. They run in event
-// loops, for a load generator of many threads makes others late.
+// pacer lets its connections send acquires in turn, at a fixed rate. It runs in the event loops,
+// because a load generator with many threads would delay the server.
 type pacer struct {
 	conns []*pacedConn
-	// timer is for when the loops have nothing else to do.
+	// timer wakes the pacer when the loops are idle.
 	timer eventloop.Conn
 	step  time.Duration
 
 	mu   sync.Mutex
-	next int       // whose turn it is
-	due  time.Time // is when
+	next int       // the connection with the next turn
+	due  time.Time // the time of that turn
 }
 
-// dialBy returns what opens connections that wait for the pacer.
-func (p *pacer) dialBy(dial dialer) dialer {
+// wrap returns a dialer whose connections are paced.
+func (p *pacer) wrap(dial dialer) dialer {
 	return func(ctx context.Context, w load.Workload) (net.Conn, error) {
 		conn, err := dial(ctx, w)
 		if err != nil {
 			return nil, err
 		}
-		served, is := conn.(loopedConn)
-		if !is {
+		served, ok := conn.(loopedConn)
+		if !ok {
 			conn.Close()
 			return nil, errNoEventLoop
 		}
@@ -44,8 +44,7 @@ func (p *pacer) dialBy(dial dialer) dialer {
 	}
 }
 
-// start has the first connection's turn come at a time, and each other one a step later than
-// the one before.
+// start schedules the first turn, and one more after each step.
 func (p *pacer) start(first time.Time, step time.Duration) error {
 	p.due, p.step = first, step
 	timer, err := newTimer(max(time.Until(first), 1), step)
@@ -66,7 +65,7 @@ func (p *pacer) start(first time.Time, step time.Duration) error {
 
 func (p *pacer) stop() { _ = p.timer.Close() }
 
-// catchUp gives all their turn for whom it is time.
+// catchUp runs all turns that are due.
 func (p *pacer) catchUp() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,22 +75,22 @@ func (p *pacer) catchUp() {
 	}
 }
 
-// loopedConn is a connection whose lane runs in an event loop.
+// loopedConn is a connection that is served by an event loop.
 type loopedConn interface {
 	net.Conn
 	Serve(ready func() (more bool))
 	TryRead(p []byte) (n int, err error)
 }
 
-// pacedConn keeps each acquire of its lane until a tick has come for it. The lane has one slot.
+// pacedConn delays each acquire until its tick. It supports one request in flight.
 type pacedConn struct {
 	loopedConn
 	pacer *pacer
 
-	// mu is for turns, which may come from another loop.
+	// mu guards against ticks from another event loop.
 	mu      sync.Mutex
 	acquire []byte // waits for a tick
-	ticks   int    // have come while the lane was busy
+	ticks   int    // ticks that arrived while the connection was busy
 }
 
 func (c *pacedConn) Write(line []byte) (int, error) {
@@ -107,8 +106,8 @@ func (c *pacedConn) Write(line []byte) (int, error) {
 	return c.loopedConn.Write(line)
 }
 
-// TryRead reads an answer. Whoever's turn comes while there are many is not to wait for all of
-// them: the server would wait, too, and then answer all at once again.
+// TryRead runs the turns that are due before it reads. Otherwise they would wait for a whole batch
+// of replies, and reach the server as another batch.
 func (c *pacedConn) TryRead(p []byte) (int, error) {
 	c.pacer.catchUp()
 	c.mu.Lock()
@@ -116,7 +115,7 @@ func (c *pacedConn) TryRead(p []byte) (int, error) {
 	return c.loopedConn.TryRead(p)
 }
 
-// tick sends the acquire that is due, or lets the next one go at once.
+// tick sends the delayed acquire, or lets the next one pass at once.
 func (c *pacedConn) tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,6 +123,6 @@ func (c *pacedConn) tick() {
 		c.ticks++
 		return
 	}
-	_, _ = c.loopedConn.Write(c.acquire) // If the connection is broken the lane reads that.
+	_, _ = c.loopedConn.Write(c.acquire) // The next read reports a broken connection.
 	c.acquire = c.acquire[:0]
 }

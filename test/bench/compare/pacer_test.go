@@ -6,54 +6,54 @@ import (
 	"time"
 )
 
-// written is a connection that remembers what was sent.
-type written struct {
+// recordingConn records the lines written to it.
+type recordingConn struct {
 	loopedConn
 	lines []string
 }
 
-func (w *written) Write(line []byte) (int, error) {
+func (w *recordingConn) Write(line []byte) (int, error) {
 	w.lines = append(w.lines, string(line))
 	return len(line), nil
 }
 
-// A schedule that starts anew after a pause would hide what was late.
-func TestAnAcquireWaitsForATickAndNoTickIsLost(t *testing.T) {
+// Dropping ticks after a stall would hide the latency of the stall.
+func TestPacedConnLosesNoTick(t *testing.T) {
 	t.Parallel()
-	var sent written
+	var sent recordingConn
 	conn := &pacedConn{loopedConn: &sent}
 	for _, step := range []struct {
-		does string // "" is a tick
-		want []string
+		write string // "" is a tick
+		want  []string
 	}{
 		{"A 1", nil},
 		{"", []string{"A 1"}},
-		{"", []string{"A 1"}}, // It comes before the release,
-		{"", []string{"A 1"}}, // and so does the one after it.
+		{"", []string{"A 1"}}, // Two ticks arrive before the release.
+		{"", []string{"A 1"}},
 		{"R 1", []string{"A 1", "R 1"}},
 		{"A 2", []string{"A 1", "R 1", "A 2"}},
 		{"R 2", []string{"A 1", "R 1", "A 2", "R 2"}},
 		{"A 3", []string{"A 1", "R 1", "A 2", "R 2", "A 3"}},
 		{"A 4", []string{"A 1", "R 1", "A 2", "R 2", "A 3"}},
 	} {
-		if step.does == "" {
+		if step.write == "" {
 			conn.tick()
-		} else if n, err := conn.Write([]byte(step.does)); n != len(step.does) || err != nil {
+		} else if n, err := conn.Write([]byte(step.write)); n != len(step.write) || err != nil {
 			t.Fatal(n, err)
 		}
 		if !slices.Equal(sent.lines, step.want) {
-			t.Fatalf("after %q it has sent %q, want %q", step.does, sent.lines, step.want)
+			t.Fatalf("after %q: sent %q, want %q", step.write, sent.lines, step.want)
 		}
 	}
 }
 
-// flushes tells of each line that is sent.
-type flushes struct {
+// timingConn reports the time of each write.
+type timingConn struct {
 	loopedConn
 	sent chan time.Time
 }
 
-func (f flushes) Write(line []byte) (int, error) {
+func (f timingConn) Write(line []byte) (int, error) {
 	f.sent <- time.Now()
 	return len(line), nil
 }
@@ -64,7 +64,7 @@ func TestNoAcquireIsSentBeforeItIsDue(t *testing.T) {
 	var p pacer
 	sent := make(chan time.Time, 10)
 	for range 2 {
-		p.conns = append(p.conns, &pacedConn{loopedConn: flushes{sent: sent}})
+		p.conns = append(p.conns, &pacedConn{loopedConn: timingConn{sent: sent}})
 	}
 	began := time.Now()
 	switch err := p.start(began.Add(first), interval); err {

@@ -15,26 +15,28 @@ import (
 	"gonum.org/v1/plot/vg/vgsvg"
 )
 
-// ink has the same contrast, 4.3 to 1, with a white page and a nearly black one: the plot has
-// no background of its own.
+// ink has a contrast of 4.3 to 1 with both a white and a nearly black page. The pictures have no
+// background of their own.
 var ink = color.Gray{Y: 0x79}
 
-// faint is for lines that only guide the eye.
+const fontFamily = "Liberation Sans,Arial,Helvetica,sans-serif"
+
+// faint is the colour of grid lines.
 var faint = color.NRGBA{R: 0x79, G: 0x79, B: 0x79, A: 0x80}
 
 const (
 	plotWidth  = vg.Length(660)
 	costsWidth = vg.Length(260) // of the panel on the right
 	rowHeight  = vg.Length(40)
-	// frameHeight is that of the legend above and the scales below.
+	// frameHeight is the height of the legend plus the x axis.
 	frameHeight  = vg.Length(70)
 	legendHeight = vg.Length(24)
 	textSize     = vg.Length(9)
 	dotRadius    = vg.Length(3)
 )
 
-// writePlot writes an SVG with a dot for each median, and a line from the least to the
-// greatest of what was measured. The tables are those of one comparison.
+// writePlot plots the tables of one comparison as an SVG, with a dot for each median and a line
+// from minimum to maximum.
 func writePlot(file string, tables []table) error {
 	image, canvas := newImage(frameHeight + rowHeight*vg.Length(len(tables)))
 	var kinds []kind
@@ -44,7 +46,7 @@ func writePlot(file string, tables []table) error {
 	drawLegend(draw.Crop(canvas, 0, 0, canvas.Max.Y-legendHeight, 0), kinds)
 
 	below := draw.Crop(canvas, 0, -dotRadius, 0, -legendHeight)
-	rates := newPanel(tables, "pairs a second", func(s *sample) float64 { return s.Rate() })
+	rates := newPanel(tables, "pairs a second", (*sample).Rate)
 	rates.Draw(draw.Crop(below, 0, -costsWidth, 0, 0))
 	costs := newPanel(tables, "µs of server CPU for a pair", (*sample).cpuEach)
 	costs.Y.Tick.Marker = plot.ConstantTicks{} // the names are on the left
@@ -63,8 +65,8 @@ func writeImage(file string, image *vgsvg.Canvas) error {
 	if _, err := image.WriteTo(&text); err != nil {
 		return err
 	}
-	// Not everybody has the font, but everybody has one of the same measures.
-	svg := bytes.ReplaceAll(text.Bytes(), []byte("Liberation Sans"), []byte("Liberation Sans,Arial,Helvetica,sans-serif"))
+	// Add fallback fonts with the same metrics.
+	svg := bytes.ReplaceAll(text.Bytes(), []byte("Liberation Sans"), []byte(fontFamily))
 	return os.WriteFile(file, svg, 0o644)
 }
 
@@ -85,7 +87,7 @@ func drawLegend(canvas draw.Canvas, kinds []kind) {
 	}
 }
 
-// newPanel has a row for each table, the first one on top, and in it one for each service.
+// newPanel returns a plot with a band for each table, from the top, and a dot for each service.
 func newPanel(tables []table, title string, figure func(*sample) float64) *plot.Plot {
 	p := newPlot(title)
 	p.X.Scale, p.X.Tick.Marker = plot.LogScale{}, plot.TickerFunc(decades)
@@ -99,7 +101,7 @@ func newPanel(tables []table, title string, figure func(*sample) float64) *plot.
 		for k, r := range t.rows {
 			if r.err == nil && r.load == t.load {
 				within := 0.5 - float64(k+1)/float64(len(t.rows)+1)
-				p.Add(dot{r.kind.color, of(r.samples, figure), float64(place) + within})
+				p.Add(dot{r.kind.color, collect(r.samples, figure), float64(place) + within})
 			}
 		}
 	}
@@ -108,7 +110,7 @@ func newPanel(tables []table, title string, figure func(*sample) float64) *plot.
 	return p
 }
 
-// newPlot has the colors of all, and a title below.
+// newPlot returns an empty plot in the common style, with title on the x axis.
 func newPlot(title string) *plot.Plot {
 	p := plot.New()
 	p.X.Label.Text = title
@@ -121,7 +123,7 @@ func newPlot(title string) *plot.Plot {
 	return p
 }
 
-// decades are the ticks of a logarithmic scale that begins and ends with one.
+// decades returns a tick for each power of ten. Both limits must be powers of ten.
 func decades(least, greatest float64) []plot.Tick {
 	var ticks []plot.Tick
 	for e := math.Round(math.Log10(least)); e <= math.Round(math.Log10(greatest)); e++ {
@@ -132,7 +134,7 @@ func decades(least, greatest float64) []plot.Tick {
 	return ticks
 }
 
-// separators is the plotter of the lines between so many rows.
+// separators draws the lines between that number of bands.
 type separators int
 
 // Plot implements plot.Plotter.
@@ -144,7 +146,7 @@ func (n separators) Plot(canvas draw.Canvas, p *plot.Plot) {
 	}
 }
 
-// dot is the plotter of one service.
+// dot draws the median and range of one service.
 type dot struct {
 	color   color.Color
 	figures figures
@@ -160,7 +162,7 @@ func (d dot) Plot(canvas draw.Canvas, p *plot.Plot) {
 		vg.Point{X: x(d.figures.median()), Y: y(d.y)})
 }
 
-// DataRange implements plot.DataRanger. The scale ends with whole decades.
+// DataRange implements plot.DataRanger. It rounds the range out to powers of ten.
 func (d dot) DataRange() (xmin, xmax, ymin, ymax float64) {
 	return math.Pow(10, math.Floor(math.Log10(d.figures.min()))), math.Pow(10, math.Ceil(math.Log10(d.figures.max()))), d.y, d.y
 }

@@ -15,21 +15,21 @@ import (
 )
 
 const (
-	// startTimeout is how long a service may take until it serves.
+	// startTimeout is how long a service may take to start serving.
 	startTimeout = 60 * time.Second
-	// stopTimeout is how long a process may take to end in good order.
+	// stopTimeout is how long a process may take to exit after SIGTERM.
 	stopTimeout = 30 * time.Second
 )
 
-// process is one that was started here, and ends with this one at the latest.
+// process is a child process. It never outlives this one.
 type process struct {
 	cmd   *exec.Cmd
 	stdin io.Writer
-	log   string // the file of what it says
+	log   string // path of the file with its output
 	ended chan struct{}
 }
 
-// startProcess starts a program that keeps what it writes in dir.
+// startProcess starts a program with dir as its working directory, and logs its output there.
 func startProcess(dir string, env []string, program string, args ...string) (*process, error) {
 	log, err := os.CreateTemp(dir, filepath.Base(program)+"-*.log")
 	if err != nil {
@@ -53,13 +53,13 @@ func startProcess(dir string, env []string, program string, args ...string) (*pr
 	return p, nil
 }
 
-// kill ends the process in no order at all.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
 	_ = p.cmd.Process.Kill()
 	<-p.ended
 }
 
-// stop ends the process as an operator would.
+// stop sends SIGTERM and waits for the process to exit.
 func (p *process) stop() error {
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return err
@@ -68,17 +68,17 @@ func (p *process) stop() error {
 	case <-p.ended:
 		return nil
 	case <-time.After(stopTimeout):
-		return fmt.Errorf("%s does not end", p.cmd.Path)
+		return fmt.Errorf("%s did not exit", p.cmd.Path)
 	}
 }
 
-// says reports how often the process has said something.
-func (p *process) says(text string) int {
+// logged returns how often text occurs in the process's log.
+func (p *process) logged(text string) int {
 	log, _ := os.ReadFile(p.log)
 	return strings.Count(string(log), text)
 }
 
-// await waits until check returns no error, as long as the process runs.
+// await polls check until it returns nil, the process exits, or startTimeout passes.
 func (p *process) await(ctx context.Context, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -100,7 +100,7 @@ func (p *process) await(ctx context.Context, check func(context.Context) error) 
 	}
 }
 
-// freeAddrs returns loopback addresses that nobody listened at a moment ago.
+// freeAddrs returns loopback addresses that were free a moment ago.
 func freeAddrs(n int) ([]string, error) {
 	addrs := make([]string, n)
 	for i := range addrs {

@@ -17,14 +17,13 @@ import (
 
 const redisProgram = "redis-server"
 
-// startRedis starts Redis as it comes, but for what it stores: nothing, as a lock server that
-// is alone.
+// startRedis starts Redis without persistence, which matches a single caddylock node.
 func startRedis(ctx context.Context, s *service) error {
 	return startRedisWith(ctx, s, "--save", "", "--appendonly", "no")
 }
 
-// startStoringRedis has it append every change to a file and store that every second.
-func startStoringRedis(ctx context.Context, s *service) error {
+// startPersistentRedis starts Redis with an append-only file that is synced every second.
+func startPersistentRedis(ctx context.Context, s *service) error {
 	return startRedisWith(ctx, s, "--save", "", "--appendonly", "yes", "--appendfsync", "everysec")
 }
 
@@ -53,7 +52,7 @@ func startRedisWith(ctx context.Context, s *service, options ...string) error {
 			conn.Close()
 			return nil, err
 		}
-		if loop, is := conn.(eventloop.Conn); is {
+		if loop, ok := conn.(eventloop.Conn); ok {
 			return loopedRedisConn{c, loop}, nil
 		}
 		return c, nil
@@ -73,14 +72,14 @@ func (s *service) runRedis(i int, addr, first string, options []string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
-	// By default it takes no more clients than a load can have, and some may be about to go.
+	// The default equals the largest load, which leaves no room for connections that are closing.
 	maxClients := strconv.Itoa(2 * load.MaxLanes)
 	args := append([]string{"--bind", host, "--dir", dir, "--maxclients", maxClients}, options...)
-	if s.identity == nil {
+	if s.certificate == nil {
 		args = append(args, "--port", port)
 	} else {
 		args = append(args, "--port", "0", "--tls-port", port, "--tls-auth-clients", "no",
-			"--tls-cert-file", s.identity.certFile, "--tls-key-file", s.identity.keyFile)
+			"--tls-cert-file", s.certificate.certFile, "--tls-key-file", s.certificate.keyFile)
 	}
 	if i > 0 {
 		firstHost, firstPort, _ := net.SplitHostPort(first)
@@ -93,9 +92,9 @@ func (s *service) awaitReplicas(ctx context.Context, addr string) error {
 	client := redis.NewClient(&redis.Options{Addr: addr})
 	defer client.Close()
 	return s.active().await(ctx, func(ctx context.Context) error {
-		known, err := client.Wait(ctx, s.standbys, 100*time.Millisecond).Result()
-		if err == nil && known < int64(s.standbys) {
-			err = fmt.Errorf("%d of %d replicas know everything", known, s.standbys)
+		inSync, err := client.Wait(ctx, s.standbys, 100*time.Millisecond).Result()
+		if err == nil && inSync < int64(s.standbys) {
+			err = fmt.Errorf("%d of %d replicas are in sync", inSync, s.standbys)
 		}
 		return err
 	})

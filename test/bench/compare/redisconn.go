@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// releaseScript is what Redis's documentation has for locks: it deletes the key if its
-	// value is still the holder's.
+	// releaseScript is the release from Redis's documentation. It deletes the key if the value is
+	// still the holder's.
 	releaseScript = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
-	// queueScript makes the list of a contended key, with its only token.
+	// queueScript creates the list for a contended key, with a single token in it.
 	queueScript = `if redis.call("setnx",KEYS[1]..":made",1) == 1 then redis.call("rpush",KEYS[1],1) end return 1`
 )
 
-// What Redis is to reply, by the first letter of the line in redisConn.expected. The letters
-// of answers to the lane are those of the protocol.
+// The first byte of a line in redisConn.expected says which reply is due from Redis. Grants and
+// releases use the letters of the lock protocol.
 const (
 	expectGrant    = byte(wire.KindGranted)
 	expectRelease  = byte(wire.KindReleased)
@@ -31,19 +31,18 @@ const (
 	expectStandbys = 'w' // to WAIT
 )
 
-// redisConn lets a load.Lane talk to Redis. It sends what the lane writes as Redis's
-// commands, as many at once, and the lane reads the replies as a lock server would have
-// spelled them: so Redis gets the same pipelines, and its replies are measured and checked
-// by the same code. Nothing that is done for a request allocates.
+// redisConn translates between the lock protocol and Redis commands, keeping batches intact. So
+// Redis gets the same pipelines as caddylock, and the same code measures and checks its replies.
+// The translation does not allocate.
 type redisConn struct {
 	net.Conn
-	// queue says that clients wait for a key: it is a list with one token, which BLPOP takes
-	// and RPUSH gives back.
+	// queue reports whether the key is contended. Such a key is a list with one token, which BLPOP
+	// takes and RPUSH returns.
 	queue bool
-	// standbys is how many must know of everything before it is answered.
+	// standbys is the number of replicas that must acknowledge each batch.
 	standbys int
 
-	script    []byte // the hash of the one that is needed
+	script    []byte // the hash of the loaded script
 	wait      []byte // the command that waits for the standbys
 	queueMade bool
 	token     uint64 // of the last acquire
@@ -53,13 +52,13 @@ type redisConn struct {
 	in        []byte
 	unread    int    // in[:unread] is the start of a reply not yet complete
 	expected  []byte // a line for each reply that is due, in the order of the commands
-	answers   []byte // for the lane
-	sure      int    // answers[:sure] may be read
+	answers   []byte // translated replies
+	ready     int    // answers[:ready] may be read
 }
 
-// newRedisConn makes a connection ready for a lane.
+// newRedisConn loads the script that the connection needs.
 func newRedisConn(conn net.Conn, queue bool, standbys int) (*redisConn, error) {
-	// The values of other clients have to differ.
+	// Start at a random token, so that clients use different values.
 	c := &redisConn{Conn: conn, queue: queue, standbys: standbys, in: make([]byte, 4<<10), token: 1<<62 + rand.Uint64N(1<<61)}
 	if standbys > 0 {
 		c.wait = command("WAIT", strconv.Itoa(standbys), "0")
@@ -77,20 +76,20 @@ func newRedisConn(conn net.Conn, queue bool, standbys int) (*redisConn, error) {
 	}
 	_, reply := redcon.ReadNextRESP(c.in[:n])
 	if reply.Type != redcon.Bulk {
-		return nil, fmt.Errorf("the answer to SCRIPT LOAD is %q", c.in[:n])
+		return nil, fmt.Errorf("unexpected reply to SCRIPT LOAD: %q", c.in[:n])
 	}
 	c.script = bytes.Clone(reply.Data)
 	return c, nil
 }
 
-// Write sends the lane's lines.
+// Write translates and sends whole request lines.
 func (c *redisConn) Write(lines []byte) (int, error) {
 	c.out = c.out[:0]
 	for line := range bytes.Lines(lines) {
 		if err := wire.ParseRequest(line[:len(line)-1], &c.request); err != nil {
 			return 0, err
 		}
-		c.ask(&c.request)
+		c.translate(&c.request)
 	}
 	if c.standbys > 0 {
 		c.out = append(c.out, c.wait...)
@@ -102,7 +101,7 @@ func (c *redisConn) Write(lines []byte) (int, error) {
 	return len(lines), nil
 }
 
-func (c *redisConn) ask(r *wire.Request) {
+func (c *redisConn) translate(r *wire.Request) {
 	answer := wire.Reply{Kind: wire.KindReleased, Token: r.Token, Key: r.Key}
 	if r.Op == wire.OpAcquire {
 		c.token++
@@ -129,7 +128,7 @@ func (c *redisConn) ask(r *wire.Request) {
 	c.expected = wire.AppendReply(c.expected, &answer)
 }
 
-// makeQueue sees to it that the list is there, before the first BLPOP.
+// makeQueue creates the list before the connection's first BLPOP.
 func (c *redisConn) makeQueue(key []byte) {
 	if c.queueMade {
 		return
@@ -139,7 +138,7 @@ func (c *redisConn) makeQueue(key []byte) {
 	c.expected = append(c.expected, expectQueue, '\n')
 }
 
-// begin appends the start of a command that has so many words, its name among them.
+// begin appends the start of a command. words includes the command's name.
 func (c *redisConn) begin(words int, name string, key []byte) {
 	c.out = redcon.AppendArray(c.out, words)
 	c.out = redcon.AppendBulkString(c.out, name)
@@ -167,32 +166,32 @@ func command(words ...string) []byte {
 	return out
 }
 
-// Read gives the lane the answers that have come.
+// Read returns translated replies.
 func (c *redisConn) Read(p []byte) (n int, err error) {
 	for n == 0 && err == nil {
-		n, err = c.readBy(c.Conn.Read, p)
+		n, err = c.readWith(c.Conn.Read, p)
 	}
 	return n, err
 }
 
-// readBy reads once, if there is no answer yet.
-func (c *redisConn) readBy(read func([]byte) (int, error), p []byte) (int, error) {
-	if c.sure == 0 {
+// readWith returns translated replies. If none is ready, it calls read once.
+func (c *redisConn) readWith(read func([]byte) (int, error), p []byte) (int, error) {
+	if c.ready == 0 {
 		n, err := read(c.in[c.unread:])
 		if err != nil {
 			return 0, err
 		}
-		if err := c.take(c.in[:c.unread+n]); err != nil {
+		if err := c.parseReplies(c.in[:c.unread+n]); err != nil {
 			return 0, err
 		}
 	}
-	n := copy(p, c.answers[:c.sure])
+	n := copy(p, c.answers[:c.ready])
 	c.answers = c.answers[:copy(c.answers, c.answers[n:])]
-	c.sure -= n
+	c.ready -= n
 	return n, nil
 }
 
-// loopedRedisConn is one whose lane runs in an event loop.
+// loopedRedisConn is a redisConn that is served by an event loop.
 type loopedRedisConn struct {
 	*redisConn
 	loop eventloop.Conn
@@ -200,10 +199,10 @@ type loopedRedisConn struct {
 
 func (c loopedRedisConn) Serve(ready func() (more bool)) { c.loop.Serve(ready) }
 
-func (c loopedRedisConn) TryRead(p []byte) (int, error) { return c.readBy(c.loop.TryRead, p) }
+func (c loopedRedisConn) TryRead(p []byte) (int, error) { return c.readWith(c.loop.TryRead, p) }
 
-// take holds replies against what is expected.
-func (c *redisConn) take(replies []byte) error {
+// parseReplies matches Redis's replies with the expected ones.
+func (c *redisConn) parseReplies(replies []byte) error {
 	expected := c.expected
 	for {
 		n, reply := redcon.ReadNextRESP(replies)
@@ -212,7 +211,7 @@ func (c *redisConn) take(replies []byte) error {
 		}
 		end := bytes.IndexByte(expected, '\n') + 1
 		if end == 0 {
-			return fmt.Errorf("the reply %q of Redis answers nothing", reply.Raw)
+			return fmt.Errorf("reply %q from Redis matches no command", reply.Raw)
 		}
 		if err := c.accept(reply, expected[:end]); err != nil {
 			return err
@@ -222,12 +221,13 @@ func (c *redisConn) take(replies []byte) error {
 	c.expected = c.expected[:copy(c.expected, expected)]
 	c.unread = copy(c.in, replies)
 	if c.unread == len(c.in) {
-		return errors.New("the reply of Redis is too long")
+		return errors.New("reply from Redis is too long")
 	}
 	return nil
 }
 
-// accept takes one reply. What is not sure until the standbys know waits for them.
+// accept checks and translates one reply. With standbys, the translation is not ready until the
+// reply to WAIT arrives.
 func (c *redisConn) accept(reply redcon.RESP, expected []byte) error {
 	ok := false
 	switch expected[0] {
@@ -239,19 +239,19 @@ func (c *redisConn) accept(reply redcon.RESP, expected []byte) error {
 		ok = reply.Type == redcon.Integer && reply.Int() >= int64(c.standbys)
 	}
 	if !ok {
-		return fmt.Errorf("the reply %q of Redis does not lead to %q", reply.Raw, expected)
+		return fmt.Errorf("got %q from Redis, want the equivalent of %q", reply.Raw, expected)
 	}
 	if expected[0] == expectGrant || expected[0] == expectRelease {
 		c.answers = append(c.answers, expected...)
 	}
 	if c.standbys == 0 || expected[0] == expectStandbys {
-		c.sure = len(c.answers)
+		c.ready = len(c.answers)
 	}
 	return nil
 }
 
-// granted returns the answer to an acquire. The token of a contended key is the one that
-// BLPOP took from its list.
+// granted returns the translated reply to an acquire. For a contended key, it has the token that
+// BLPOP took from the list.
 func (c *redisConn) granted(reply redcon.RESP, expected []byte) (answer []byte, ok bool) {
 	if !c.queue {
 		return expected, reply.Type == redcon.String

@@ -14,36 +14,36 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
-// A comparison that counts what Redis has refused would flatter it.
-func TestRedisConnRefusesWrongReplies(t *testing.T) {
+// Counting rejected commands as pairs would inflate Redis's figures.
+func TestRedisConnRejectsWrongReplies(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		queue    bool
 		standbys int
 		replies  []string
 	}{
-		"held by another":         {replies: []string{"$-1"}},
-		"an error":                {replies: []string{"-LOADING Redis is loading the dataset in memory"}},
-		"released by another":     {replies: []string{"+OK", ":0"}},
-		"more than was asked":     {replies: []string{"+OK\r\n+OK"}},
-		"no token":                {queue: true, replies: []string{":1", "*-1"}},
-		"two tokens":              {queue: true, replies: []string{":1", blpopReply, ":2"}},
-		"a standby does not know": {standbys: 2, replies: []string{"+OK", ":1"}},
-		"nor of the release":      {standbys: 2, replies: []string{"+OK", ":2", ":1", ":0"}},
+		"held by another":        {replies: []string{"$-1"}},
+		"an error":               {replies: []string{"-LOADING Redis is loading the dataset in memory"}},
+		"released by another":    {replies: []string{"+OK", ":0"}},
+		"more than was asked":    {replies: []string{"+OK\r\n+OK"}},
+		"no token":               {queue: true, replies: []string{":1", "*-1"}},
+		"two tokens":             {queue: true, replies: []string{":1", blpopReply, ":2"}},
+		"acquire not replicated": {standbys: 2, replies: []string{"+OK", ":1"}},
+		"release not replicated": {standbys: 2, replies: []string{"+OK", ":2", ":1", ":0"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if _, err := pairWith(t, c.queue, c.standbys, c.replies); err == nil || errors.Is(err, io.EOF) {
-				t.Errorf("after %q the pair ended with %v; it should have refused the last one", c.replies, err)
+				t.Errorf("replies %q: got %v, want an error about the last reply", c.replies, err)
 			}
 		})
 	}
 }
 
-// blpopReply brings token 41 of the key that pairWith uses.
+// blpopReply grants token 41 for the key that pairWith uses.
 const blpopReply = "*2\r\n$16\r\n0000/0000000/000\r\n$2\r\n41"
 
-func TestRedisConnSpeaksTheRecipes(t *testing.T) {
+func TestRedisConnSendsDocumentedCommands(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		queue    bool
@@ -59,7 +59,7 @@ func TestRedisConnSpeaksTheRecipes(t *testing.T) {
 			queue: true, replies: []string{":1", blpopReply, ":1"},
 			want: []string{"EVALSHA hash 1 0000/0000000/000", "BLPOP 0000/0000000/000 0", "RPUSH 0000/0000000/000 42"},
 		},
-		"a lock that standbys know": {
+		"a replicated lock": {
 			standbys: 2, replies: []string{"+OK", ":2", ":1", ":2"},
 			want: []string{
 				"SET 0000/0000000/000 TOKEN NX PX 600000", "WAIT 2 0",
@@ -80,13 +80,13 @@ func TestRedisConnSpeaksTheRecipes(t *testing.T) {
 	}
 }
 
-// What the load generator allocates, its collector would take from Redis.
+// Garbage collection in the load generator would take CPU time from Redis.
 func TestRedisConnDoesNotAllocate(t *testing.T) {
-	c, err := newRedisConn(&agreeingRedis{replies: []string{"$4\r\nhash\r\n"}}, false, 0)
+	c, err := newRedisConn(&cannedRedis{replies: []string{"$4\r\nhash\r\n"}}, false, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Conn = &agreeingRedis{replies: []string{"+OK\r\n", ":1\r\n"}}
+	c.Conn = &cannedRedis{replies: []string{"+OK\r\n", ":1\r\n"}}
 	acquire, answer := []byte("A 600 0 key\n"), make([]byte, 100)
 	allocations := testing.AllocsPerRun(100, func() {
 		_, _ = c.Write(acquire)
@@ -94,7 +94,7 @@ func TestRedisConnDoesNotAllocate(t *testing.T) {
 		answer[0] = 'R'
 		_, _ = c.Write(answer[:n])
 		if n, err = c.Read(answer); err != nil || answer[0] != 'R' {
-			t.Fatalf("the release is answered by %q, %v", answer[:n], err)
+			t.Fatalf("release: got %q, %v, want R", answer[:n], err)
 		}
 	})
 	if allocations > 0 {
@@ -102,22 +102,22 @@ func TestRedisConnDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// agreeingRedis gives the same replies over and over, whatever it is told.
-type agreeingRedis struct {
+// cannedRedis ignores commands and cycles through fixed replies.
+type cannedRedis struct {
 	net.Conn
 	replies []string
 	given   int
 }
 
-func (r *agreeingRedis) Write(p []byte) (int, error) { return len(p), nil }
+func (r *cannedRedis) Write(p []byte) (int, error) { return len(p), nil }
 
-func (r *agreeingRedis) Read(p []byte) (int, error) {
+func (r *cannedRedis) Read(p []byte) (int, error) {
 	r.given++
 	return copy(p, r.replies[(r.given-1)%len(r.replies)]), nil
 }
 
-// pairWith makes one pair with a Redis that gives one reply to each command and then hangs
-// up. It returns the commands, with TOKEN for what the connection chose.
+// pairWith makes one pair against a fake Redis that sends the given replies, one per command. It
+// returns the commands, with TOKEN in place of the random token.
 func pairWith(t *testing.T, queue bool, standbys int, replies []string) (commands []string, err error) {
 	t.Helper()
 	ours, theirs := net.Pipe()
@@ -145,13 +145,13 @@ func pairWith(t *testing.T, queue bool, standbys int, replies []string) (command
 		t.Fatal(err)
 	}
 	first := c.token + 1
-	lane, err := load.NewLane(c, load.LaneConfig{Slots: 1, Lease: lease})
+	conn, err := load.NewLane(c, load.LaneConfig{Slots: 1, Lease: lease})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var pairs load.Pairs
 	pairs.Stop() // after the first one
-	err = lane.Run(&pairs)
+	err = conn.Run(&pairs)
 	ours.Close()
 	<-ended
 	for i, command := range commands {

@@ -8,30 +8,31 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/caddylock/caddylock/test/workload"
 )
 
 const (
-	// sentinels watch over a Redis with replicas, and decide by a majority.
+	// sentinels is the number of Sentinel processes. They decide by majority.
 	sentinels = 3
-	// watchedName is what they call it.
-	watchedName = "locks"
-	// sentinelConfig has them take a silent node for dead after 2 seconds, as a node of
-	// caddylock does. Their own default is 30.
+	// masterName is the name under which they monitor Redis.
+	masterName = "locks"
+	// sentinelConfig declares a silent node dead after 2 seconds, like caddylock. Sentinel's own
+	// default is 30 seconds.
 	sentinelConfig = `bind 127.0.0.1
 port %s
-sentinel monitor ` + watchedName + ` %s %s 2
-sentinel down-after-milliseconds ` + watchedName + ` 2000
+sentinel monitor ` + masterName + ` %s %s 2
+sentinel down-after-milliseconds ` + masterName + ` 2000
 `
 )
 
-// quiet keeps the client of Redis from logging each connection that is refused while nobody
-// is active.
-type quiet struct{}
+// discardLogger keeps go-redis from logging every refused connection during a failover.
+type discardLogger struct{}
 
-func (quiet) Printf(context.Context, string, ...any) {}
+func (discardLogger) Printf(context.Context, string, ...any) {}
 
 func startRedisWithSentinels(ctx context.Context, s *service) error {
 	if err := startRedis(ctx, s); err != nil {
@@ -41,11 +42,11 @@ func startRedisWithSentinels(ctx context.Context, s *service) error {
 	if err != nil {
 		return err
 	}
-	watching, err := freeAddrs(sentinels)
+	sentinelAddrs, err := freeAddrs(sentinels)
 	if err != nil {
 		return err
 	}
-	for i, addr := range watching {
+	for i, addr := range sentinelAddrs {
 		_, own, _ := net.SplitHostPort(addr)
 		config := filepath.Join(s.dir, fmt.Sprintf("sentinel%d.conf", i))
 		if err := os.WriteFile(config, fmt.Appendf(nil, sentinelConfig, own, host, port), 0o600); err != nil {
@@ -55,10 +56,10 @@ func startRedisWithSentinels(ctx context.Context, s *service) error {
 			return err
 		}
 	}
-	s.addrs = watching
+	s.addrs = sentinelAddrs
 	return s.active().await(ctx, func(ctx context.Context) error {
-		for _, addr := range watching {
-			if err := knowsAll(ctx, addr, s.standbys); err != nil {
+		for _, addr := range sentinelAddrs {
+			if err := checkDiscovery(ctx, addr, s.standbys); err != nil {
 				return err
 			}
 		}
@@ -66,25 +67,25 @@ func startRedisWithSentinels(ctx context.Context, s *service) error {
 	})
 }
 
-// knowsAll fails as long as a sentinel has not found the replicas and the other sentinels.
-func knowsAll(ctx context.Context, addr string, replicas int) error {
+// checkDiscovery returns an error until a sentinel has found all replicas and other sentinels.
+func checkDiscovery(ctx context.Context, addr string, replicas int) error {
 	c := redis.NewSentinelClient(&redis.Options{Addr: addr})
 	defer c.Close()
-	watched, err := c.Master(ctx, watchedName).Result()
+	master, err := c.Master(ctx, masterName).Result()
 	if err != nil {
 		return err
 	}
-	if watched["num-slaves"] != fmt.Sprint(replicas) || watched["num-other-sentinels"] != fmt.Sprint(sentinels-1) {
+	if master["num-slaves"] != fmt.Sprint(replicas) || master["num-other-sentinels"] != fmt.Sprint(sentinels-1) {
 		return fmt.Errorf("the sentinel at %s knows %s replicas and %s other sentinels",
-			addr, watched["num-slaves"], watched["num-other-sentinels"])
+			addr, master["num-slaves"], master["num-other-sentinels"])
 	}
 	return nil
 }
 
-// sentinelClient uses the client of Redis that asks the sentinels for the active node.
-func sentinelClient(s *service) (pairer, error) {
-	redis.SetLogger(quiet{})
-	c := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: watchedName, SentinelAddrs: s.addrs})
+// sentinelClient uses the failover client of go-redis, which asks the sentinels for the master.
+func sentinelClient(s *service) (workload.PairFunc, error) {
+	redis.SetLogger(discardLogger{})
+	c := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: masterName, SentinelAddrs: s.addrs})
 	s.closers = append(s.closers, func() { _ = c.Close() })
 	release := redis.NewScript(releaseScript)
 	return func(ctx context.Context, key string) error {
@@ -94,26 +95,26 @@ func sentinelClient(s *service) (pairer, error) {
 			return err
 		}
 		if !granted {
-			return fmt.Errorf("somebody else holds %q", key)
+			return fmt.Errorf("%q is already held", key)
 		}
 		return release.Run(ctx, c, []string{key}, value).Err()
 	}, nil
 }
 
-// sentinelFailover asks for another active node and waits until there is one.
+// sentinelFailover requests a failover and waits until the master has changed.
 func sentinelFailover(ctx context.Context, s *service) error {
 	c := redis.NewSentinelClient(&redis.Options{Addr: s.addrs[0]})
 	defer c.Close()
-	before, err := c.GetMasterAddrByName(ctx, watchedName).Result()
+	before, err := c.GetMasterAddrByName(ctx, masterName).Result()
 	if err != nil {
 		return err
 	}
-	if err := c.Failover(ctx, watchedName).Err(); err != nil {
+	if err := c.Failover(ctx, masterName).Err(); err != nil {
 		return err
 	}
 	return s.active().await(ctx, func(ctx context.Context) error {
-		now, err := c.GetMasterAddrByName(ctx, watchedName).Result()
-		if err == nil && strings.Join(now, ":") == strings.Join(before, ":") {
+		now, err := c.GetMasterAddrByName(ctx, masterName).Result()
+		if err == nil && slices.Equal(now, before) {
 			err = errors.New("the active node is still the same")
 		}
 		return err

@@ -12,48 +12,49 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/load"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 )
 
-// lease of every acquire: longer than any measurement.
+// lease is longer than any measurement.
 const lease = 10 * time.Minute
 
-// setting is what services are like that are compared with each other.
+// setting is the setup that the services of one comparison share.
 type setting struct {
-	// identity is what they show with TLS; nil is in the clear.
-	identity *identity
-	// standbys is how many other nodes know what the first one knows.
+	// certificate enables TLS unless it is nil.
+	certificate *certificate
+	// standbys is the number of replicas.
 	standbys int
-	// sync is not to answer before they know.
+	// sync reports whether replies wait for the replicas.
 	sync bool
-	// cores is how many of them each process of this program may use; 0 stands for all.
+	// cores is the GOMAXPROCS of caddylock and the echo server, or 0 for the default.
 	cores int
 }
 
-// dialer opens a connection that a load.Lane can use for a workload. The server has served it
-// once then, so that opening it is no part of what is measured.
+// dialer opens a connection that speaks the lock protocol. It makes one round trip first, so that
+// connecting is not measured.
 type dialer func(ctx context.Context, w load.Workload) (net.Conn, error)
 
-// service is one process that serves, or several that do so together.
+// service is a running server or cluster.
 type service struct {
 	setting
 	dir string
-	// on lists the cores that it may use, for taskset; "" stands for all.
-	on string
-	// addrs are where its nodes serve.
+	// cpuList is the argument for taskset, or "" for all cores.
+	cpuList string
+	// addrs holds the addresses that clients connect to.
 	addrs []string
-	// processes are its nodes; the one that is active comes first.
+	// processes holds the nodes, the active one first.
 	processes []*process
 	dial      dialer
 	// readGrant is for load.Config.
 	readGrant func(text []byte) (token []byte, ok bool)
-	// closers are for the clients that it has.
+	// closers close the service's clients.
 	closers []func()
 }
 
 // run starts one more process.
 func (s *service) run(env []string, program string, args ...string) error {
-	if s.on != "" {
-		program, args = "taskset", append([]string{"--cpu-list", s.on, program}, args...)
+	if s.cpuList != "" {
+		program, args = "taskset", append([]string{"--cpu-list", s.cpuList, program}, args...)
 	}
 	p, err := startProcess(s.dir, env, program, args...)
 	if err == nil {
@@ -62,7 +63,7 @@ func (s *service) run(env []string, program string, args ...string) error {
 	return err
 }
 
-// runSelf starts this program once more, in a role.
+// runSelf starts this program as a server in the given role.
 func (s *service) runSelf(role string, env []string, args ...string) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -74,7 +75,7 @@ func (s *service) runSelf(role string, env []string, args ...string) error {
 	return s.run(append(env, roleVariable+"="+role), program, args...)
 }
 
-// awaitDial waits until the service takes a connection.
+// awaitDial waits until the service accepts a connection.
 func (s *service) awaitDial(ctx context.Context) error {
 	return s.active().await(ctx, func(ctx context.Context) error {
 		conn, err := s.dial(ctx, load.Workload{})
@@ -96,10 +97,10 @@ func (s *service) close() {
 	}
 }
 
-// cpu returns the processor time that all processes have taken.
+// cpu returns the total CPU time of the processes.
 func (s *service) cpu() (total time.Duration, err error) {
 	for _, p := range s.processes {
-		taken, err := cpuTime(p.cmd.Process.Pid)
+		taken, err := procstat.CPUTime(p.cmd.Process.Pid)
 		if err != nil {
 			return 0, err
 		}
@@ -108,10 +109,10 @@ func (s *service) cpu() (total time.Duration, err error) {
 	return total, nil
 }
 
-// resident returns the bytes that all processes keep in memory.
+// resident returns the total RSS of the processes in bytes.
 func (s *service) resident() (total int64, err error) {
 	for _, p := range s.processes {
-		bytes, err := residentBytes(p.cmd.Process.Pid)
+		bytes, err := procstat.ResidentBytes(p.cmd.Process.Pid)
 		if err != nil {
 			return 0, err
 		}
@@ -120,7 +121,7 @@ func (s *service) resident() (total int64, err error) {
 	return total, nil
 }
 
-// sample is what was measured in one go.
+// sample is the result of one slice.
 type sample struct {
 	load.Result
 	cpu time.Duration // of the service
@@ -128,13 +129,13 @@ type sample struct {
 	sinceDue *load.Histogram
 }
 
-// cpuEach returns microseconds for each pair.
+// cpuEach returns microseconds of server CPU time per pair.
 func (s *sample) cpuEach() float64 { return s.cpu.Seconds() * 1e6 / float64(s.Pairs) }
 
-// fairness is how much more the luckiest client got than the unluckiest one.
+// fairness returns the ratio of the most to the fewest grants of any client.
 func (s *sample) fairness() float64 { return float64(s.Most) / float64(s.Fewest) }
 
-// measure puts a load on the service for a time.
+// measure runs a workload on the service for d.
 func (s *service) measure(ctx context.Context, w load.Workload, d time.Duration) (*sample, error) {
 	var before time.Duration
 	result, err := load.Run(ctx, load.Config{
@@ -161,20 +162,20 @@ func (s *service) measure(ctx context.Context, w load.Workload, d time.Duration)
 // connect opens a connection to an address of the service.
 func (s *service) connect(ctx context.Context, addr string) (net.Conn, error) {
 	var config *tls.Config
-	if s.identity != nil {
-		config = s.identity.trusting
+	if s.certificate != nil {
+		config = s.certificate.clientConfig
 	}
 	return load.Dial(ctx, "tcp", addr, config)
 }
 
-// speaks opens connections that were asked something and have answered it as they should.
-func (s *service) speaks(addr, request, want string) dialer {
+// checkedDialer returns a dialer that sends request and expects a reply that starts with want.
+func (s *service) checkedDialer(addr, request, want string) dialer {
 	return func(ctx context.Context, _ load.Workload) (net.Conn, error) {
 		conn, err := s.connect(ctx, addr)
 		if err != nil {
 			return nil, err
 		}
-		if err := greet(conn, request, want); err != nil {
+		if err := roundTrip(conn, request, want); err != nil {
 			conn.Close()
 			return nil, err
 		}
@@ -182,7 +183,7 @@ func (s *service) speaks(addr, request, want string) dialer {
 	}
 }
 
-func greet(conn net.Conn, request, want string) error {
+func roundTrip(conn net.Conn, request, want string) error {
 	_ = conn.SetDeadline(time.Now().Add(startTimeout))
 	if _, err := io.WriteString(conn, request+"\n"); err != nil {
 		return err
@@ -193,7 +194,7 @@ func greet(conn net.Conn, request, want string) error {
 		return err
 	}
 	if !bytes.HasPrefix(answer[:n], []byte(want)) {
-		return fmt.Errorf("%q is answered by %q", request, answer[:n])
+		return fmt.Errorf("sent %q, got %q, want prefix %q", request, answer[:n], want)
 	}
 	return conn.SetDeadline(time.Time{})
 }

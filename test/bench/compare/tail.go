@@ -14,17 +14,16 @@ import (
 )
 
 const (
-	// tailSlices is how many slices are measured at a time: one acquire of ten thousand has
-	// to come several times.
+	// tailSlices lengthens each slice by this factor, so that p99.99 rests on several acquires.
 	tailSlices = 3
-	// tailLead is until when all connections are ready.
+	// tailLead gives all connections time to get ready before the first acquire.
 	tailLead = 10 * time.Millisecond
 )
 
 var tailWorkload = load.Workload{Connections: 64, InFlight: 1}
 
-// tail measures how long acquires take at half of the rate that all can do, and returns how
-// that is drawn.
+// tail measures acquire latency at half the peak rate of the slowest service, and returns its
+// panel.
 func (c *comparer) tail(ctx context.Context) ([]panel, error) {
 	if !c.run.MatchString("tail") {
 		return nil, nil
@@ -39,11 +38,11 @@ func (c *comparer) tail(ctx context.Context) ([]panel, error) {
 		s, err := c.start(ctx, k, setting{})
 		defer s.close()
 		if err == nil {
-			err = c.greatestRate(ctx, k, s, &rate)
+			err = c.lowerToPeakRate(ctx, k, s, &rate)
 		}
 		pace := func(ctx context.Context, d time.Duration) (*sample, error) { return s.pace(ctx, interval, d) }
 		rows = append(rows, &row{kind: k, service: s, measure: pace, err: err})
-		if k.listens {
+		if k.controllable {
 			rows = append(rows, &row{kind: collectingKind, service: s, measure: c.collecting(s, pace), err: err})
 		}
 	}
@@ -56,14 +55,13 @@ func (c *comparer) tail(ctx context.Context) ([]panel, error) {
 	return []panel{tailPanel(rows)}, nil
 }
 
-// percentiles are those that are printed and drawn.
 var percentiles = []float64{50, 99, 99.9, 99.99}
 
 func (r *row) percentile(p float64) figures {
-	return of(r.samples, func(s *sample) float64 { return micros(s.sinceDue.Quantile(p / 100)) })
+	return collect(r.samples, func(s *sample) float64 { return micros(s.sinceDue.Quantile(p / 100)) })
 }
 
-// tailPanel has an axis on which each nine more takes as much room as the one before.
+// tailPanel plots the percentiles on an axis that spaces 99, 99.9 and 99.99 evenly.
 func tailPanel(rows []*row) panel {
 	drawn := panel{unit: "µs until an acquire is granted", title: "percentile, at half load"}
 	at := func(p float64) float64 { return 100 / (100 - p) }
@@ -83,19 +81,19 @@ func tailPanel(rows []*row) panel {
 }
 
 func (c *comparer) printTail(rows []*row) {
-	title := fmt.Sprintf("Acquires of free keys at half of the rate that all can do on 64 connections, from when each was due, beside %s held locks", sizeText(c.locks))
-	heads := []string{"", "acquires/s"}
+	title := fmt.Sprintf("Acquire latency on 64 connections at half the slowest service's peak rate, with %s held locks", sizeText(c.locks))
+	headers := []string{"", "acquires/s"}
 	for _, p := range percentiles {
-		heads = append(heads, fmt.Sprintf("p%v µs", p))
+		headers = append(headers, fmt.Sprintf("p%v µs", p))
 	}
-	t := newText(c.out, title, heads...)
+	t := newMarkdownTable(c.out, title, headers...)
 	defer t.end()
 	for _, r := range rows {
 		if r.err != nil {
 			t.row(r.kind.name, c.failure(r.kind, r.err))
 			continue
 		}
-		cells := []string{r.kind.name, short(of(r.samples, func(s *sample) float64 { return s.Rate() }).median())}
+		cells := []string{r.kind.name, short(collect(r.samples, (*sample).Rate).median())}
 		for _, p := range percentiles {
 			cells = append(cells, r.percentile(p).spread())
 		}
@@ -103,22 +101,21 @@ func (c *comparer) printTail(rows []*row) {
 	}
 }
 
-// greatestRate lowers rate to what a service can do while others hold locks.
-func (c *comparer) greatestRate(ctx context.Context, k kind, s *service, rate *float64) error {
+// lowerToPeakRate fills a service with held locks, and lowers *rate to the service's peak rate.
+func (c *comparer) lowerToPeakRate(ctx context.Context, k kind, s *service, rate *float64) error {
 	if !k.grantsNothing {
 		if err := s.holdAll(ctx, c.locks); err != nil {
 			return err
 		}
 	}
-	most, err := s.measure(ctx, tailWorkload, c.slice)
+	peak, err := s.measure(ctx, tailWorkload, c.slice)
 	if err == nil {
-		*rate = min(*rate, most.Rate())
+		*rate = min(*rate, peak.Rate())
 	}
 	return err
 }
 
-// collecting returns a measurement during which a lock server collects garbage in each slice's
-// time.
+// collecting wraps a measurement so that the lock server collects garbage once per -slice.
 func (c *comparer) collecting(s *service, measure measurement) measurement {
 	return func(ctx context.Context, d time.Duration) (*sample, error) {
 		collecting, stop := context.WithCancel(ctx)
@@ -130,13 +127,13 @@ func (c *comparer) collecting(s *service, measure measurement) measurement {
 	}
 }
 
-// collectGarbageEvery has a lock server do it once at least, until ctx ends. Left alone it
-// hardly ever would, because a pair allocates no more than a key that is new.
+// collectGarbageEvery forces collections in a lock server, at least one, until ctx ends. The server
+// rarely collects by itself, because a pair allocates at most a new key.
 func (p *process) collectGarbageEvery(ctx context.Context, interval time.Duration) error {
 	ticks := time.NewTicker(interval)
 	defer ticks.Stop()
 	for {
-		if err := p.ask(context.WithoutCancel(ctx), collectGarbage); err != nil {
+		if err := p.control(context.WithoutCancel(ctx), collectGarbage); err != nil {
 			return err
 		}
 		select {
@@ -147,39 +144,39 @@ func (p *process) collectGarbageEvery(ctx context.Context, interval time.Duratio
 	}
 }
 
-// pace makes pairs for a time, one on each connection in an interval.
+// pace makes one pair per interval on each connection, for d.
 func (s *service) pace(ctx context.Context, interval, d time.Duration) (*sample, error) {
 	var p pacer
 	paced := *s
-	paced.dial = p.dialBy(s.dial)
-	opened, err := paced.openLanes(ctx, tailWorkload, func(lane int) load.LaneConfig { return load.LaneConfig{Number: lane} })
+	paced.dial = p.wrap(s.dial)
+	opened, err := paced.openConns(ctx, tailWorkload, func(i int) load.LaneConfig { return load.LaneConfig{Number: i} })
 	defer opened.close()
 	if err != nil {
 		return nil, err
 	}
 	step := interval / time.Duration(len(opened))
-	plans, due := make([]pacedPairs, len(opened)), time.Now().Add(tailLead)
-	for i := range plans {
-		plans[i] = pacedPairs{left: max(int(d/interval), 1), due: due.Add(time.Duration(i) * step), interval: step * time.Duration(len(plans))}
+	scripts, due := make([]pacedPairs, len(opened)), time.Now().Add(tailLead)
+	for i := range scripts {
+		scripts[i] = pacedPairs{left: max(int(d/interval), 1), due: due.Add(time.Duration(i) * step), interval: step * time.Duration(len(scripts))}
 	}
 	if err := p.start(due, step); err != nil {
 		return nil, err
 	}
 	defer p.stop()
-	// They end by themselves, with what was due in time.
-	done, err := s.drive(ctx, opened, d, func() {}, func(lane int) load.Plan { return &plans[lane] })
+	// The scripts need no stop, because each makes a fixed number of pairs.
+	done, err := s.drive(ctx, opened, d, func() {}, func(i int) load.Plan { return &scripts[i] })
 	if err != nil {
 		return nil, err
 	}
 	done.sinceDue = new(load.Histogram)
-	for i := range plans {
-		done.sinceDue.Merge(&plans[i].sinceDue)
+	for i := range scripts {
+		done.sinceDue.Merge(&scripts[i].sinceDue)
 	}
 	return done, nil
 }
 
-// pacedPairs is the plan of a lane on a pacedConn: so many pairs, however long the answers
-// take. An acquire that has to wait for the pair before it is late, and that counts.
+// pacedPairs is the script for a pacedConn. It makes a fixed number of pairs, however long they
+// take. Latency runs from when an acquire was due, so it includes waiting for the previous pair.
 type pacedPairs struct {
 	left     int
 	interval time.Duration
@@ -187,7 +184,7 @@ type pacedPairs struct {
 	sinceDue load.Histogram // until each was granted
 }
 
-// Next implements load.Plan.
+// Next records the latency of a grant, and sends the next request.
 func (p *pacedPairs) Next(l *load.Lane, s *load.Slot) error {
 	switch s.Answered() {
 	case wire.OpAcquire:

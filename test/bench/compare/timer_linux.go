@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timer is one of the kernel's, which an event loop can wait for as for a connection.
+// timer is a timerfd, which an event loop can poll like a connection.
 type timer struct{ *os.File }
 
 func (timer) LocalAddr() net.Addr  { return nil }
@@ -18,7 +18,7 @@ func (timer) RemoteAddr() net.Addr { return nil }
 // timerBytes is how much there is to read once the timer has expired.
 const timerBytes = 8
 
-// newTimer returns a timer that expires after a time, and then once in an interval.
+// newTimer returns a timer that expires after first, and then once per interval.
 func newTimer(first, interval time.Duration) (net.Conn, error) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {

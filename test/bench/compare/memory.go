@@ -14,17 +14,17 @@ import (
 const (
 	holders     = 8  // connections
 	holderSlots = 64 // requests in flight on each
-	// holdTimeout ends the acquiring of a service that cannot give all locks in time.
+	// holdTimeout limits the time that a service gets to grant all the locks.
 	holdTimeout = time.Minute
 )
 
-// held measures the memory of locks that are held at once.
+// held measures the memory per held lock.
 func (c *comparer) held(ctx context.Context) error {
 	if !c.run.MatchString("held") {
 		return nil
 	}
 	c.begin("held")
-	t := newText(c.out, "Locks that are held at once, with keys of 16 bytes",
+	t := newMarkdownTable(c.out, "Memory of held locks with 16-byte keys",
 		"", "locks", "bytes of RSS each", "after a garbage collection")
 	defer t.end()
 	for _, k := range installed(caddylockKind, redisKind, etcdKind) {
@@ -46,7 +46,7 @@ func (c *comparer) heldBy(ctx context.Context, k kind) (cells []string, err erro
 	if err != nil {
 		return nil, err
 	}
-	// What the first requests make resident is not the memory of locks.
+	// Warm up, so that pages touched by the first requests are not attributed to locks.
 	if _, err := s.measure(ctx, load.Workload{Connections: holders, InFlight: 1}, c.slice/5); err != nil {
 		return nil, err
 	}
@@ -61,10 +61,10 @@ func (c *comparer) heldBy(ctx context.Context, k kind) (cells []string, err erro
 	cells = []string{short(float64(locks)), "", ""}
 	after, err := s.resident()
 	cells[1] = short(float64(after-before) / float64(locks))
-	if err != nil || !k.listens {
+	if err != nil || !k.controllable {
 		return cells, err
 	}
-	if err := s.active().ask(ctx, returnMemory); err != nil {
+	if err := s.active().control(ctx, returnMemory); err != nil {
 		return nil, err
 	}
 	after, err = s.resident()
@@ -72,11 +72,11 @@ func (c *comparer) heldBy(ctx context.Context, k kind) (cells []string, err erro
 	return cells, err
 }
 
-// hold acquires so many locks, or as many as it can in time, and returns how many. Their keys
-// are those of the last lanes that there can be, and of no other load.
+// hold acquires up to the given number of locks within holdTimeout, and returns how many it got. It
+// uses the keys of the highest connection numbers, which no other load uses.
 func (s *service) hold(ctx context.Context, locks int) (held int64, err error) {
-	opened, err := s.openLanes(ctx, load.Workload{Connections: holders, InFlight: holderSlots}, func(lane int) load.LaneConfig {
-		return load.LaneConfig{Number: load.MaxLanes - 1 - lane}
+	opened, err := s.openConns(ctx, load.Workload{Connections: holders, InFlight: holderSlots}, func(i int) load.LaneConfig {
+		return load.LaneConfig{Number: load.MaxLanes - 1 - i}
 	})
 	defer opened.close()
 	if err != nil {
@@ -95,30 +95,30 @@ func (s *service) hold(ctx context.Context, locks int) (held int64, err error) {
 	return done.Pairs, nil
 }
 
-// holdAll acquires so many locks, no fewer.
+// holdAll is like hold, but fails unless it gets all the locks.
 func (s *service) holdAll(ctx context.Context, locks int) error {
 	held, err := s.hold(ctx, locks)
 	if err == nil && held < int64(locks) {
-		err = fmt.Errorf("after %s it has granted %d of %d locks", holdTimeout, held, locks)
+		err = fmt.Errorf("timed out after %s with %d of %d locks", holdTimeout, held, locks)
 	}
 	return err
 }
 
-// hold is the plan of a lane that acquires ever new keys and releases none.
+// hold is a script that acquires new keys and releases none.
 type hold struct {
 	left *atomic.Int64
 	used [holderSlots]int
 }
 
-// Next implements load.Plan.
-func (h *hold) Next(l *load.Lane, s *load.Slot) error {
+// Next acquires another key while any are left.
+func (h *hold) Next(conn *load.Lane, s *load.Slot) error {
 	if s.Answered() == wire.OpAcquire {
-		l.Count()
+		conn.Count()
 	}
 	if h.left.Add(-1) >= 0 {
 		s.SetRound(h.used[s.Index()])
 		h.used[s.Index()]++
-		l.Acquire(s)
+		conn.Acquire(s)
 	}
 	return nil
 }

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// drainTimeout is how long requests in flight may take after the end of a slice.
+const drainTimeout = 30 * time.Second
+
+// loadConns is a set of connections for custom scripts, which load.Run does not support.
+type loadConns []*load.Lane
+
+// openConns opens the connections of a workload. The caller must close them even after an error.
+func (s *service) openConns(ctx context.Context, w load.Workload, configOf func(i int) load.LaneConfig) (loadConns, error) {
+	var opened loadConns
+	for i := range w.Connections {
+		socket, err := s.dial(ctx, w)
+		if err != nil {
+			return opened, fmt.Errorf("opening connection %d of %d: %w", i+1, w.Connections, err)
+		}
+		config := configOf(i)
+		config.Slots, config.Lease, config.ReadGrant = w.InFlight, lease, s.readGrant
+		conn, err := load.NewLane(socket, config)
+		if err != nil {
+			socket.Close()
+			return opened, err
+		}
+		opened = append(opened, conn)
+	}
+	return opened, nil
+}
+
+func (l loadConns) close() {
+	for _, conn := range l {
+		conn.Conn().Close()
+	}
+}
+
+// drive runs a script on each connection and measures the result. After d, or when ctx ends, it
+// calls stop, which must make the scripts finish.
+func (s *service) drive(ctx context.Context, l loadConns, d time.Duration, stop func(), scriptOf func(i int) load.Plan) (*sample, error) {
+	before, err := s.cpu()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	defer context.AfterFunc(ctx, stop)()
+	begin := time.Now()
+	if err := l.run(begin.Add(d+drainTimeout), scriptOf); err != nil {
+		return nil, err
+	}
+	done := &sample{Result: load.Result{Elapsed: time.Since(begin)}}
+	after, err := s.cpu()
+	done.cpu = after - before
+	for _, conn := range l {
+		done.Pairs += conn.Units()
+	}
+	return done, err
+}
+
+func (l loadConns) run(deadline time.Time, scriptOf func(i int) load.Plan) error {
+	errs := make([]error, len(l))
+	var running sync.WaitGroup
+	for i, conn := range l {
+		_ = conn.Conn().SetDeadline(deadline)
+		running.Go(func() { errs[i] = conn.Run(scriptOf(i)) })
+	}
+	running.Wait()
+	return cmp.Or(errs...)
+}
+
+// keyCycle is a script in which each slot cycles through a number of keys.
+type keyCycle struct {
+	load.Pairs
+	keys int
+}
+
+// Next selects the slot's next key before each acquire.
+func (k *keyCycle) Next(l *load.Lane, s *load.Slot) error {
+	if s.Answered() != wire.OpAcquire {
+		s.SetRound(int(l.Units()) % k.keys)
+	}
+	return k.Pairs.Next(l, s)
+}
