@@ -46,7 +46,7 @@ func serveDenials(v *view, w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	all := Denials{Source: source(v.node), Denials: []Denial{}}
-	if node, is := v.node.(denialLister); is {
+	if node, ok := v.node.(denialLister); ok {
 		list := node.Denials()
 		for _, d := range list[:min(limit, len(list))] {
 			all.Denials = append(all.Denials, denialOf(&d))

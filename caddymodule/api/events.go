@@ -76,7 +76,7 @@ func (h *Handler) EndStreams() { h.end() }
 
 // endWithServer arranges for the streams to end when r's server shuts down.
 func (h *Handler) endWithServer(r *http.Request) {
-	if server, is := r.Context().Value(http.ServerContextKey).(*http.Server); is {
+	if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok {
 		h.registered.Do(func() { server.RegisterOnShutdown(h.end) })
 	}
 }

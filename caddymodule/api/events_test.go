@@ -23,22 +23,22 @@ func (s *server) follow(ctx context.Context, query string) <-chan Event {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	answer, err := s.http.Client().Do(r)
+	resp, err := s.http.Client().Do(r)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if kind := answer.Header.Get("Content-Type"); answer.StatusCode != http.StatusOK || kind != "text/event-stream" {
-		s.t.Fatalf("status %d, %s", answer.StatusCode, kind)
+	if kind := resp.Header.Get("Content-Type"); resp.StatusCode != http.StatusOK || kind != "text/event-stream" {
+		s.t.Fatalf("status %d, %s", resp.StatusCode, kind)
 	}
-	if !answer.Close {
+	if !resp.Close {
 		s.t.Error("connection is reusable despite its write deadline, want Connection: close")
 	}
 	events := make(chan Event)
 	go func() {
 		defer close(events)
-		defer func() { _ = answer.Body.Close() }()
-		for lines := bufio.NewScanner(answer.Body); lines.Scan(); {
-			if data, is := strings.CutPrefix(lines.Text(), "data: "); is {
+		defer func() { _ = resp.Body.Close() }()
+		for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
+			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
 				var e Event
 				if err := json.Unmarshal([]byte(data), &e); err != nil {
 					s.t.Errorf("%s: %v", data, err)
@@ -191,11 +191,11 @@ func TestStalledEventReaderIsDisconnected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := s.http.Client().Do(r)
+	resp, err := s.http.Client().Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = resp.Body.Close() }()
 	key := strings.Repeat("k", 1000)
 	s.eventually("the reader is disconnected", func() bool {
 		for range 100 {

@@ -64,14 +64,14 @@ func checkResponse(t *testing.T, h *Handler, r *http.Request) (after string) {
 	} else if kind != "application/json" {
 		t.Fatalf("%s %s: got content type %q, want JSON", r.Method, r.URL, kind)
 	}
-	var answer struct{ Error, After string }
-	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
+	var resp struct{ Error, After string }
+	if err := json.Unmarshal(w.Body.Bytes(), &resp); err != nil {
 		t.Fatalf("%s %s: got invalid JSON %q: %v", r.Method, r.URL, w.Body, err)
 	}
-	if (w.Code != http.StatusOK) != (answer.Error != "") || w.Code >= http.StatusInternalServerError {
-		t.Fatalf("%s %s: got status %d with error %q", r.Method, r.URL, w.Code, answer.Error)
+	if (w.Code != http.StatusOK) != (resp.Error != "") || w.Code >= http.StatusInternalServerError {
+		t.Fatalf("%s %s: got status %d with error %q", r.Method, r.URL, w.Code, resp.Error)
 	}
-	return answer.After
+	return resp.After
 }
 
 // startNode returns a node that holds all hardKeys.

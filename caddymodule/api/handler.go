@@ -102,7 +102,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // [*Error], and only headers have been set when it is returned.
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request) error {
 	err := h.serve(w, r)
-	if failure, is := errors.AsType[*Error](err); is && failure.Status == http.StatusForbidden {
+	if failure, ok := errors.AsType[*Error](err); ok && failure.Status == http.StatusForbidden {
 		h.LogRefusal(r, err)
 	}
 	return err
@@ -116,7 +116,7 @@ type refusalAuditor interface {
 // LogRefusal records a denied request in the audit trail and, rate-limited, in the log.
 func (h *Handler) LogRefusal(r *http.Request, err error) {
 	if node, failure := h.config.Node(); failure == nil {
-		if audited, is := node.(refusalAuditor); is {
+		if audited, ok := node.(refusalAuditor); ok {
 			audited.AuditRefusal(replication.Requester{User: h.config.User(r), Addr: r.RemoteAddr}, r.Method+" "+r.URL.Path, err)
 		}
 	}

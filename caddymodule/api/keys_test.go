@@ -154,7 +154,7 @@ func TestBadRequestsAreExplained(t *testing.T) {
 	for _, c := range []struct {
 		method, path string
 		status       int
-		says         string
+		message      string
 	}{
 		{"GET", "/lock/", 404, "there is nothing at this path; ask for status, keys, keys/…, contended, usages, denials, may or events"},
 		{"GET", "/lock/status/x", 404, "there is nothing at this path; ask for status, keys, keys/…, contended, usages, denials, may or events"},
@@ -174,7 +174,7 @@ func TestBadRequestsAreExplained(t *testing.T) {
 		{"DELETE", "/lock/keys/a?token=x", 400, `invalid token "x"; pass the token of the lock to release`},
 		{"GET", "/lock/events?kinds=granted,lost", 400, `unknown event kind "lost"; choose from granted,released,expired,forced,conflict,role,notable`},
 	} {
-		s.wantError(c.method, c.path, c.status, c.says)
+		s.wantError(c.method, c.path, c.status, c.message)
 	}
 }
 
@@ -193,11 +193,11 @@ func TestStalledReaderDoesNotBlockShutdown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := s.http.Client().Do(r)
+	resp, err := s.http.Client().Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = resp.Body.Close() }()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if err := s.http.Config.Shutdown(ctx); err != nil {

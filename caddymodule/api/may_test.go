@@ -77,12 +77,12 @@ func TestMayAllowsEverythingWithoutRules(t *testing.T) {
 	if s.request(http.MethodGet, "/lock/may?"+mayQuery("anonymous release x anonymous"), &got); got.Identity != "" || got.Holder == nil || *got.Holder != "" {
 		t.Errorf("got %+v, want an empty identity and holder", got)
 	}
-	for query, says := range map[string]string{
+	for query, message := range map[string]string{
 		"team-a take x":           `unknown operation "take"; use one of acquire, keep, release, query`,
 		"team-a acquire":          `invalid key ""; use 1 to 1024 bytes without line breaks`,
 		"team-a acquire x team-b": "a holder applies only to keep and release; leave it out",
 	} {
-		s.wantError("GET", "/lock/may?"+mayQuery(query), 400, says)
+		s.wantError("GET", "/lock/may?"+mayQuery(query), 400, message)
 	}
 }
 

@@ -86,9 +86,9 @@ func TestOperatorRightsMatrix(t *testing.T) {
 		}
 		for request, allowed := range may {
 			method, path, _ := strings.Cut(request, " ")
-			var answer any
-			if status := s.request(method, "/lock"+path, &answer); allowed == (status == http.StatusForbidden) {
-				t.Errorf("operator %+v, %s: got %d %v, want allowed = %t", d, request, status, answer, allowed)
+			var resp any
+			if status := s.request(method, "/lock"+path, &resp); allowed == (status == http.StatusForbidden) {
+				t.Errorf("operator %+v, %s: got %d %v, want allowed = %t", d, request, status, resp, allowed)
 			}
 		}
 		var page Page

@@ -133,26 +133,26 @@ func (s *server) request(method, path string, into any) (status int) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	answer, err := s.http.Client().Do(r)
+	resp, err := s.http.Client().Do(r)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	defer func() { _ = answer.Body.Close() }()
-	text, err := io.ReadAll(answer.Body)
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	if err := json.Unmarshal(text, into); err != nil {
-		s.t.Fatalf("%s %s: got %d with invalid JSON %q: %v", method, path, answer.StatusCode, text, err)
+		s.t.Fatalf("%s %s: got %d with invalid JSON %q: %v", method, path, resp.StatusCode, text, err)
 	}
-	return answer.StatusCode
+	return resp.StatusCode
 }
 
-func (s *server) wantError(method, path string, status int, says string) {
+func (s *server) wantError(method, path string, status int, message string) {
 	s.t.Helper()
 	var failure struct{ Error string }
-	if got := s.request(method, path, &failure); got != status || failure.Error != says {
-		s.t.Errorf("%s %s: got %d %q, want %d %q", method, path, got, failure.Error, status, says)
+	if got := s.request(method, path, &failure); got != status || failure.Error != message {
+		s.t.Errorf("%s %s: got %d %q, want %d %q", method, path, got, failure.Error, status, message)
 	}
 }
 

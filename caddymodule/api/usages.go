@@ -14,7 +14,7 @@ type Usage struct {
 	Keys        Allowance `json:"keys"`
 	Waiters     Allowance `json:"waiters"`
 	Connections Allowance `json:"connections"`
-	// MaxLease is the longest lease that they may ask for.
+	// MaxLease is the longest lease that the identity may request.
 	MaxLease Seconds `json:"max_lease"`
 }
 

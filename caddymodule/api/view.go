@@ -20,11 +20,11 @@ type view struct {
 
 // view returns the view for the sender of r.
 func (h *Handler) view(n Node, r *http.Request) (*view, error) {
-	who, err := h.OperatorOf(n.Options(), r)
+	operator, err := h.OperatorOf(n.Options(), r)
 	if err != nil {
 		return nil, err
 	}
-	return &view{n, who, h.config.ReadOnly}, nil
+	return &view{n, operator, h.config.ReadOnly}, nil
 }
 
 // OperatorOf returns the operator that sent r, or [access.Administrator] if the access rules in o
@@ -37,23 +37,23 @@ func (h *Handler) OperatorOf(o replication.Options, r *http.Request) (*access.Op
 	if len(operators) == 0 {
 		return access.Administrator, nil
 	}
-	who, err := h.config.Operator(operators, r)
+	operator, err := h.config.Operator(operators, r)
 	if err != nil {
 		return nil, &Error{http.StatusForbidden, err}
 	}
-	return who, nil
+	return operator, nil
 }
 
 // stillAuthorized reports whether v is still valid for r. A reload can change the access rules or
 // revoke the sender's certificate.
 func (h *Handler) stillAuthorized(v *view, r *http.Request) bool {
-	who, err := h.OperatorOf(v.node.Options(), r)
-	return err == nil && who == v.operator
+	operator, err := h.OperatorOf(v.node.Options(), r)
+	return err == nil && operator == v.operator
 }
 
 // RequesterOf identifies the sender of r for the audit trail.
-func (h *Handler) RequesterOf(who *access.Operator, r *http.Request) replication.Requester {
-	return replication.Requester{User: h.config.User(r), Operator: who.Name, Addr: r.RemoteAddr}
+func (h *Handler) RequesterOf(operator *access.Operator, r *http.Request) replication.Requester {
+	return replication.Requester{User: h.config.User(r), Operator: operator.Name, Addr: r.RemoteAddr}
 }
 
 // Authorize returns nil if the sender of r can use the API. Otherwise it returns the [*Error] that
@@ -98,7 +98,7 @@ type contendedFilterer interface {
 
 func (v *view) contended(most int) (longest, crowded []replication.Lock) {
 	may := v.keyFilter()
-	if node, is := v.node.(contendedFilterer); is {
+	if node, ok := v.node.(contendedFilterer); ok {
 		return node.ContendedAmong(most, may)
 	}
 	longest, crowded = v.node.Contended(most)
@@ -136,7 +136,7 @@ func (v *view) forceRelease(key string, token uint64, by replication.Requester) 
 	if !v.mayForceRelease(key) {
 		return lock, v.refuse("force-release", "force_release", key)
 	}
-	if node, is := v.node.(forceReleaser); is {
+	if node, ok := v.node.(forceReleaser); ok {
 		lock, err = node.ForceReleaseFor(key, token, by)
 	} else {
 		lock, err = v.node.ForceRelease(key, token)

@@ -12,7 +12,7 @@ func TestUntilFlagAcceptsDateTimeAndDuration(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"9999-12-30": " until 9999-12-30", "2999-01-01T12:00Z": " until 2999-01-01T12:00:00Z",
-		"2020-01-01": "it is in the past; use a later date", "-5d": "it is in the past", "5": "'5' is no such date; write the last day", "soon": "it has no date",
+		"2020-01-01": "it is in the past; use a later date", "-5d": "it is in the past", "5": "'5' is not a valid date; write the last day", "soon": "expected a date",
 	} {
 		end := new(expiryValue)
 		got := ""

@@ -95,21 +95,21 @@ func (a *adminClient) open(ctx context.Context, method, path string, query url.V
 		path += "?" + query.Encode()
 	}
 	type outcome struct {
-		answer *http.Response
-		err    error
+		resp *http.Response
+		err  error
 	}
 	done := make(chan outcome, 1)
 	go func() {
 		// Caddy creates a client for each request, so the connection is never reused.
-		answer, err := caddycmd.AdminAPIRequest(a.address, method, path, http.Header{"Connection": {"close"}}, nil)
-		done <- outcome{answer, err}
+		resp, err := caddycmd.AdminAPIRequest(a.address, method, path, http.Header{"Connection": {"close"}}, nil)
+		done <- outcome{resp, err}
 	}()
 	select {
 	case o := <-done:
 		if o.err != nil {
 			return nil, a.explain(o.err)
 		}
-		return o.answer.Body, nil
+		return o.resp.Body, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
@@ -165,12 +165,12 @@ func (a *adminClient) explain(err error) error {
 		return exitErrorf(exitUnavailable, "cannot reach Caddy's admin endpoint at %s; check that Caddy is running, or set --address or --config (%w)", a.address, err)
 	}
 	status, _ := strconv.Atoi(parts[1])
-	var said struct {
+	var body struct {
 		Error string `json:"error"`
 	}
-	ours := json.Unmarshal([]byte(parts[2]), &said) == nil && said.Error != ""
+	ours := json.Unmarshal([]byte(parts[2]), &body) == nil && body.Error != ""
 	if !ours {
-		said.Error = fmt.Sprintf("status %d", status)
+		body.Error = fmt.Sprintf("status %d", status)
 	}
 	code := exitOther
 	switch status {
@@ -184,12 +184,12 @@ func (a *adminClient) explain(err error) error {
 		if !ours {
 			return exitErrorf(exitUnavailable, "caddy at %s does not include the lock plugin", a.address)
 		}
-		if strings.HasPrefix(said.Error, noSuchPath) {
+		if strings.HasPrefix(body.Error, noSuchPath) {
 			return exitErrorf(exitOther, "caddy at %s runs an earlier release without this command; restart it with this release", a.address)
 		}
 		code = exitNotHeld
 	}
-	return exitErrorf(code, "caddy at %s: %s", a.address, said.Error)
+	return exitErrorf(code, "caddy at %s: %s", a.address, body.Error)
 }
 
 // serviceSocket is the admin endpoint of the service that packaging/ installs. Only root and

@@ -14,10 +14,10 @@ import (
 func TestAdminErrorsMapToExitCodes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		status int
-		says   string
-		code   int
-		want   string
+		status  int
+		message string
+		code    int
+		want    string
 	}{
 		{403, `{"error":"operator 'anna' may not look at the key \"x\""}`, exitRefused, "operator 'anna' may not"},
 		{404, `{"error":"the key is not held and has no waiters"}`, exitNotHeld, "is not held"},
@@ -25,9 +25,9 @@ func TestAdminErrorsMapToExitCodes(t *testing.T) {
 		// A binary is often replaced before its process is restarted.
 		{404, `{"error":"there is nothing at this path; ask for status, keys, keys/…, contended or events"}`, exitOther, "earlier release without this command; restart it"},
 	} {
-		err := (&adminClient{address: "localhost:2019"}).explain(fmt.Errorf("caddy responded with error: HTTP %d: %s", c.status, c.says))
+		err := (&adminClient{address: "localhost:2019"}).explain(fmt.Errorf("caddy responded with error: HTTP %d: %s", c.status, c.message))
 		if code := exitCode(err); code != c.code || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%d %s: got code %d, %v; want %d, %q", c.status, c.says, code, err, c.code, c.want)
+			t.Errorf("%d %s: got code %d, %v; want %d, %q", c.status, c.message, code, err, c.code, c.want)
 		}
 	}
 }

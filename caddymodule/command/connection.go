@@ -117,10 +117,10 @@ func explainTLS(err error, config *tls.Config) error {
 
 // certificateHint suggests a flag if err is a failure to verify the server's certificate.
 func certificateHint(err error) string {
-	if _, is := errors.AsType[x509.HostnameError](err); is {
+	if _, ok := errors.AsType[x509.HostnameError](err); ok {
 		return "; set --server-name to a name in the certificate"
 	}
-	if _, is := errors.AsType[x509.UnknownAuthorityError](err); is {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return "; set --ca to the certificate of the issuing CA"
 	}
 	return ""
@@ -171,7 +171,7 @@ func parseAddress(text string) (string, error) {
 
 // networkOf splits addr into the arguments of net.Dial.
 func networkOf(addr string) (network, address string) {
-	if path, is := strings.CutPrefix(addr, "unix/"); is {
+	if path, ok := strings.CutPrefix(addr, "unix/"); ok {
 		return "unix", path
 	}
 	return "tcp", addr

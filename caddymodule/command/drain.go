@@ -54,9 +54,9 @@ func (d *drain) run(ctx context.Context, args []string) error {
 		return err
 	}
 	for end, pause := time.Now().Add(d.wait), minDrainBackoff; ; pause = min(2*pause, maxDrainBackoff) {
-		said, err := d.try(ctx)
+		message, err := d.try(ctx)
 		if err == nil {
-			return d.sys.screen().print(said + "\n")
+			return d.sys.screen().print(message + "\n")
 		}
 		if exitCode(err) != exitRefused || time.Now().After(end) {
 			return err
@@ -68,7 +68,7 @@ func (d *drain) run(ctx context.Context, args []string) error {
 }
 
 // try makes one attempt to drain the node, and returns the message to print on success.
-func (d *drain) try(ctx context.Context) (said string, err error) {
+func (d *drain) try(ctx context.Context) (message string, err error) {
 	var now api.Status
 	if err := d.admin.get(ctx, "/lock/status", nil, &now); err != nil {
 		return "", err

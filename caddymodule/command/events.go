@@ -134,7 +134,7 @@ func (e *events) printStream(ctx context.Context, stream io.ReadCloser) error {
 	return nil
 }
 
-func (e *events) warn(sentence string) { e.sys.printStderr("caddy lock events", sentence) }
+func (e *events) warn(message string) { e.sys.printStderr("caddy lock events", message) }
 
 func (e *events) print(screen *screen, event *api.Event) error {
 	if e.json {

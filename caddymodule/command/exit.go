@@ -80,10 +80,10 @@ func exitCode(err error) int {
 	if err == nil {
 		return exitOK
 	}
-	if own, is := errors.AsType[*codedError](err); is {
+	if own, ok := errors.AsType[*codedError](err); ok {
 		return own.code
 	}
-	if sig, is := errors.AsType[*signalError](err); is {
+	if sig, ok := errors.AsType[*signalError](err); ok {
 		return sig.code()
 	}
 	for _, known := range []struct {
@@ -106,7 +106,7 @@ func exitCode(err error) int {
 // report prints err on one line and returns the exit code. It prints nothing for a closed pipe,
 // which is normal in a pipeline.
 func (s *system) report(command string, err error) int {
-	if end, is := errors.AsType[*commandExit](err); is {
+	if end, ok := errors.AsType[*commandExit](err); ok {
 		end.beforeExit()
 		return end.code
 	}
@@ -120,13 +120,13 @@ func (s *system) report(command string, err error) int {
 }
 
 // printStderr writes one line to standard error and ignores write errors.
-func (s *system) printStderr(command, sentence string) {
-	_, _ = fmt.Fprintf(s.stderr, "%s: %s\n", command, printable(strings.ReplaceAll(sentence, "\n", "; ")))
+func (s *system) printStderr(command, message string) {
+	_, _ = fmt.Fprintf(s.stderr, "%s: %s\n", command, printable(strings.ReplaceAll(message, "\n", "; ")))
 }
 
 // signalOr replaces a non-nil err with the signal that ended ctx, if there was one.
 func signalOr(ctx context.Context, err error) error {
-	if sig, is := errors.AsType[*signalError](context.Cause(ctx)); is && err != nil {
+	if sig, ok := errors.AsType[*signalError](context.Cause(ctx)); ok && err != nil {
 		return sig
 	}
 	return err

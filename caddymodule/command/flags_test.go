@@ -90,8 +90,8 @@ func TestWarnsOfTypographicQuotesInKey(t *testing.T) {
 		}
 		(&system{stderr: write}).warnOfOddKey("caddy lock run", key)
 		_ = write.Close()
-		if said, err := io.ReadAll(read); err != nil || string(said) != want {
-			t.Errorf("%q: got %q (%v), want %q", key, said, err, want)
+		if stderr, err := io.ReadAll(read); err != nil || string(stderr) != want {
+			t.Errorf("%q: got %q (%v), want %q", key, stderr, err, want)
 		}
 		_ = read.Close()
 	}

@@ -59,13 +59,13 @@ func TestProcessForceReleaseHolderSkipsEndedLocksAndStopsOnError(t *testing.T) {
 	for _, c := range []struct {
 		deletes map[string]int
 		code    int
-		says    string
+		message string
 	}{
 		{map[string]int{"3": http.StatusNotFound, "4": http.StatusConflict}, 0, "force-released 4 locks held by ours"},
 		{map[string]int{"3": http.StatusNotFound, "5": http.StatusConflict}, exitRefused, "force-released only 2 of 6 locks"},
 		{map[string]int{"6": http.StatusServiceUnavailable}, exitUnavailable, "force-released only 4 of 6 locks"},
 	} {
 		out, stderr := s.want(c.code, "force-release", "--holder", "ours", "--yes", "--address", pagedEndpoint(t, c.deletes))
-		wantParts(t, out+stderr, c.says)
+		wantParts(t, out+stderr, c.message)
 	}
 }

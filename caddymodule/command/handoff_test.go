@@ -42,7 +42,7 @@ func TestProcessHandoffPrintsNewActiveNode(t *testing.T) {
 	} {
 		out, _ := s.want(0, append([]string{"handoff"}, strings.Fields(c.args)...)...)
 		if out != "lock-b:7301 is active now\n" {
-			t.Errorf("handoff %s prints %q", c.args, out)
+			t.Errorf("handoff %s: got %q", c.args, out)
 		}
 		if got := <-asked; got != c.want {
 			t.Errorf("handoff %s asks %s, want %s", c.args, got, c.want)

@@ -60,17 +60,17 @@ func (s *system) flagError(cmd *cobra.Command, err error) error {
 	if errors.Is(err, pflag.ErrHelp) {
 		return err
 	}
-	sentence := err.Error()
-	if wrong, is := errors.AsType[*pflag.InvalidValueError](err); is {
-		sentence = explainInvalid(wrong)
+	message := err.Error()
+	if wrong, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		message = explainInvalid(wrong)
 	}
-	if unknown, is := errors.AsType[*pflag.NotExistError](err); is {
-		sentence = explainUnknown(cmd, unknown)
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		message = explainUnknown(cmd, unknown)
 		if cmd.Name() == "run" && !slices.Contains(s.args, "--") {
-			sentence += "; put -- before the command to run"
+			message += "; put -- before the command to run"
 		}
 	}
-	return s.withExitCode(func(*cobra.Command, []string) error { return usageErrorf("%s", sentence) })(cmd, nil)
+	return s.withExitCode(func(*cobra.Command, []string) error { return usageErrorf("%s", message) })(cmd, nil)
 }
 
 type runE = func(cmd *cobra.Command, args []string) error

@@ -217,13 +217,13 @@ func TestProcessOperatorCommandsPrintJSON(t *testing.T) {
 	var status api.Status
 	out, _ := o.wantAdmin(0, "status", "--json")
 	if err := json.Unmarshal([]byte(out), &status); err != nil || status.Held != 1 || status.Role != "active" || strings.Count(out, "\n") != 1 {
-		t.Errorf("status prints %q (%v)", out, err)
+		t.Errorf("status: got %q (%v)", out, err)
 	}
 	for _, args := range [][]string{{"ls", "--json"}, {"show", "k", "--json"}} {
 		var lock api.Lock
 		out, _ := o.wantAdmin(0, args...)
 		if err := json.Unmarshal([]byte(out), &lock); err != nil || lock.Hold == nil || fmt.Sprint(lock.Token) != token || strings.Count(out, "\n") != 1 {
-			t.Errorf("%s prints %q (%v)", args, out, err)
+			t.Errorf("%s: got %q (%v)", args, out, err)
 		}
 	}
 }
@@ -248,7 +248,7 @@ func TestProcessKeysCannotControlTerminal(t *testing.T) {
 func (o *operator) wantPlain(text string, args ...string) {
 	o.t.Helper()
 	if plain := printable(strings.ReplaceAll(text, "\n", "")); plain != strings.ReplaceAll(text, "\n", "") {
-		o.t.Errorf("caddy lock %q prints %q", args, text)
+		o.t.Errorf("caddy lock %q: got %q", args, text)
 	}
 }
 

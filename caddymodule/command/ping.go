@@ -132,11 +132,11 @@ func (p *ping) probe(ctx context.Context, addr string, config *tls.Config) (serv
 	timeout := cmp.Or(p.connection.unavailableAfter, dialTimeout) // 0 means a single attempt.
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %s", timeout))
 	defer cancel()
-	said, err := p.exchange(ctx, addr, config)
+	state, err := p.exchange(ctx, addr, config)
 	if err != nil && ctx.Err() != nil {
 		return serverState{}, context.Cause(ctx)
 	}
-	return said, explainTLS(err, config)
+	return state, explainTLS(err, config)
 }
 
 func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
@@ -150,12 +150,12 @@ func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (s
 	if _, err := fmt.Fprintf(conn, "H %s 1\nP\n", rand.Text()); err != nil {
 		return serverState{}, fmt.Errorf("sending the ping: %w", err)
 	}
-	said, err := readState(bufio.NewReaderSize(conn, wire.MaxLine))
+	state, err := readState(bufio.NewReaderSize(conn, wire.MaxLine))
 	if err != nil {
 		return serverState{}, fmt.Errorf("waiting for an answer: %w", err)
 	}
-	said.remote = conn.RemoteAddr().String()
-	return said, nil
+	state.remote = conn.RemoteAddr().String()
+	return state, nil
 }
 
 func dialOne(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
@@ -168,7 +168,7 @@ func dialOne(ctx context.Context, addr string, config *tls.Config) (net.Conn, er
 
 // readState reads the replies to H and P. A server that is not accepting clients sends an error
 // instead and closes the connection.
-func readState(lines *bufio.Reader) (said serverState, err error) {
+func readState(lines *bufio.Reader) (state serverState, err error) {
 	for _, want := range []wire.Kind{wire.KindHello, wire.KindPong} {
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
@@ -184,8 +184,8 @@ func readState(lines *bufio.Reader) (said serverState, err error) {
 		case r.Kind != want:
 			return serverState{}, fmt.Errorf("unexpected reply: got %q, want %c", line, want)
 		case want == wire.KindHello && (r.Role == wire.RoleActive || string(r.Active) != "?"):
-			said = serverState{role: r.Role, active: string(r.Active)}
+			state = serverState{role: r.Role, active: string(r.Active)}
 		}
 	}
-	return said, nil
+	return state, nil
 }

@@ -15,7 +15,7 @@ func TestProcessPingPrintsRole(t *testing.T) {
 	s.serve()
 	for _, flags := range [][]string{nil, {"--ready"}, {"--unavailable-after", "0"}} {
 		if out, _ := s.want(0, append([]string{"ping"}, flags...)...); out != s.addr+" active\n" {
-			t.Errorf("ping %q prints %q", flags, out)
+			t.Errorf("ping %q: got %q", flags, out)
 		}
 	}
 }

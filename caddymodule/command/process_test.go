@@ -82,7 +82,7 @@ func TestProcessRunChecksCommandBeforeAcquiring(t *testing.T) {
 
 func TestProcessUsageErrors(t *testing.T) {
 	s := newShell(t)
-	for _, wrong := range []struct{ args, says string }{
+	for _, wrong := range []struct{ args, message string }{
 		{"run k", "expected a key, then --"},
 		{"run k true", "expected a key, then --"},
 		{"run k --wat -- true", "unknown flag --wat; did you mean --wait"},
@@ -117,8 +117,8 @@ func TestProcessUsageErrors(t *testing.T) {
 		{"wat", "unknown command"},
 	} {
 		stdout, stderr := s.want(64, strings.Fields(wrong.args)...)
-		if !strings.Contains(stderr, wrong.says) || stdout != "" {
-			t.Errorf("caddy lock %s: got stderr %q and stdout %q, want stderr with %q", wrong.args, stderr, stdout, wrong.says)
+		if !strings.Contains(stderr, wrong.message) || stdout != "" {
+			t.Errorf("caddy lock %s: got stderr %q and stdout %q, want stderr with %q", wrong.args, stderr, stdout, wrong.message)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func TestProcessAcquireKeepRelease(t *testing.T) {
 	out, _ := s.want(0, "acquire", "k", "--lease", "10m")
 	token := strings.TrimSuffix(out, "\n")
 	if held, _ := s.want(0, "query", "k", "other"); !strings.HasPrefix(held, "k held token="+token+" ") || !strings.HasSuffix(held, "other free\n") {
-		t.Errorf("query says %q of token %s", held, token)
+		t.Errorf("query: got %q of token %s", held, token)
 	}
 	s.want(75, "acquire", "k", "--try")
 	s.want(75, "acquire", "k", "--wait", "1ms")
@@ -163,7 +163,7 @@ func TestProcessAcquirePrintsJSON(t *testing.T) {
 		LeaseMS    int64 `json:"lease_ms"`
 	}
 	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Key != "k" || got.Lease != 90 || got.LeaseMS != 90_000 || got.Token == "" {
-		t.Errorf("acquire printed %q (%v)", out, err)
+		t.Errorf("acquire: got %q (%v)", out, err)
 	}
 	var held struct {
 		Token     string
@@ -172,7 +172,7 @@ func TestProcessAcquirePrintsJSON(t *testing.T) {
 	}
 	out, _ = s.want(0, "query", "--json", "k")
 	if err := json.Unmarshal([]byte(out), &held); err != nil || held.Token != got.Token || held.LeftMS == 0 || math.Round(held.LeaseLeft*1000) != float64(held.LeftMS) {
-		t.Errorf("query printed %q (%v)", out, err)
+		t.Errorf("query: got %q (%v)", out, err)
 	}
 }
 
@@ -298,7 +298,7 @@ func TestProcessBinaryKeySurvivesJSON(t *testing.T) {
 		out, _ := s.want(0, args...)
 		var got api.Key
 		if err := json.Unmarshal([]byte(out), &got); err != nil || got.Raw() != "\xff/k" {
-			t.Errorf("caddy lock %q prints %q (%v)", args, out, err)
+			t.Errorf("caddy lock %q: got %q (%v)", args, out, err)
 		}
 	}
 }
@@ -308,7 +308,7 @@ func TestProcessBenchMeasuresAndPrints(t *testing.T) {
 	s.serve()
 	out, _ := s.want(0, "bench", "--workload", "2x4,contended3", "--duration", "1s")
 	if lines := strings.Split(strings.TrimSpace(out), "\n"); len(lines) != 3 || !strings.Contains(out, "p99.9") {
-		t.Errorf("bench printed %q", out)
+		t.Errorf("bench: got %q", out)
 	}
 	out, _ = s.want(0, "bench", "--workload", "1x1", "--duration", "1s", "--json")
 	var got struct {
@@ -318,7 +318,7 @@ func TestProcessBenchMeasuresAndPrints(t *testing.T) {
 		ElapsedNS int64 `json:"elapsed_ns"`
 	}
 	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Workload != "1x1" || got.Pairs == 0 || got.Elapsed < 1 || got.ElapsedNS < 1e9 {
-		t.Errorf("bench printed %q (%v)", out, err)
+		t.Errorf("bench: got %q (%v)", out, err)
 	}
 }
 
@@ -328,7 +328,7 @@ func TestProcessHelpHasExamplesAndExitCodes(t *testing.T) {
 		"status", "ls", "show", "force-release", "events", "handoff"} {
 		out, _ := s.want(0, name, "--help")
 		if !strings.Contains(out, "caddy lock "+name) || !strings.Contains(out, "Exit codes") || !strings.Contains(out, "Examples") {
-			t.Errorf("caddy lock %s --help prints %q", name, out)
+			t.Errorf("caddy lock %s --help: got %q", name, out)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func newRelease(sys *system) *cobra.Command {
 
 // unwrapNotHeld strips the wrapping from a NotHeldError, whose own message is complete.
 func unwrapNotHeld(err error) error {
-	if notHeld, is := errors.AsType[*client.NotHeldError](err); is {
+	if notHeld, ok := errors.AsType[*client.NotHeldError](err); ok {
 		return notHeld
 	}
 	return err

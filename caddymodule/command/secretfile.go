@@ -51,11 +51,11 @@ func checkWriters(path string, info fs.FileInfo) error {
 	if mode := info.Mode().Perm(); rightsOfOthers(mode, of)&mayWrite != 0 {
 		return fmt.Errorf("%s has mode %#o, so others can write it; run chmod %s %s", path, mode, safeMode(of), shellQuote(path))
 	}
-	for _, folder := range parentDirs(path) {
-		info, err := os.Stat(folder)
+	for _, dir := range parentDirs(path) {
+		info, err := os.Stat(dir)
 		if err == nil && mayReplace(info) {
 			return fmt.Errorf("%s is in the directory %s with mode %#o, so others can replace it; run chmod go-w %s",
-				path, folder, info.Mode().Perm(), shellQuote(folder))
+				path, dir, info.Mode().Perm(), shellQuote(dir))
 		}
 	}
 	return nil
@@ -94,18 +94,18 @@ func parentDirs(path string) []string {
 	if whole, err := filepath.Abs(path); err == nil {
 		path = whole
 	}
-	folders := []string{filepath.Dir(path)}
-	if target, err := filepath.EvalSymlinks(path); err == nil && filepath.Dir(target) != folders[0] {
-		folders = append(folders, filepath.Dir(target))
+	dirs := []string{filepath.Dir(path)}
+	if target, err := filepath.EvalSymlinks(path); err == nil && filepath.Dir(target) != dirs[0] {
+		dirs = append(dirs, filepath.Dir(target))
 	}
-	return folders
+	return dirs
 }
 
 // mayReplace reports whether other users can replace files in a directory. The sticky bit, as on
 // /tmp, prevents that.
-func mayReplace(folder fs.FileInfo) bool {
-	of, known := ownerOf(folder)
-	return known && folder.Mode()&fs.ModeSticky == 0 && rightsOfOthers(folder.Mode(), of)&mayWrite != 0
+func mayReplace(dir fs.FileInfo) bool {
+	of, known := ownerOf(dir)
+	return known && dir.Mode()&fs.ModeSticky == 0 && rightsOfOthers(dir.Mode(), of)&mayWrite != 0
 }
 
 // readableByOthers reports whether the file is world-readable, or group-readable and owned by this

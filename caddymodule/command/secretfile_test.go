@@ -68,7 +68,7 @@ func TestPrivateFileModes(t *testing.T) {
 	} {
 		name := fmt.Sprintf("mode %o in a folder %v", c.file, c.folder)
 		path := privateFile(t, c.folder, c.file)
-		sys, said := captureStderr(t)
+		sys, stderr := captureStderr(t)
 		text, err := sys.readPrivate(path)
 		if (err != nil) != (c.refused != "") || err != nil && !(strings.Contains(err.Error(), c.refused) && strings.Contains(err.Error(), path)) {
 			t.Errorf("%s: error %v, want %q", name, err, c.refused)
@@ -76,7 +76,7 @@ func TestPrivateFileModes(t *testing.T) {
 		if (err == nil) != (string(text) == testToken) {
 			t.Errorf("%s: got content %q", name, text)
 		}
-		if got := said(); (got != "") != (c.warning != "") || !strings.Contains(got, c.warning) {
+		if got := stderr(); (got != "") != (c.warning != "") || !strings.Contains(got, c.warning) {
 			t.Errorf("%s: got stderr %q, want %q", name, got, c.warning)
 		}
 	}
@@ -142,9 +142,9 @@ func TestKubernetesSecretIsReadWithoutWarning(t *testing.T) {
 			}
 		}
 		chmod(t, volume, 0o777|os.ModeSticky)
-		sys, said := captureStderr(t)
-		if text, err := sys.readPrivate(filepath.Join(volume, "token")); err != nil || string(text) != testToken || said() != "" {
-			t.Errorf("mode %o: %q (%v), stderr %q", mode, text, err, said())
+		sys, stderr := captureStderr(t)
+		if text, err := sys.readPrivate(filepath.Join(volume, "token")); err != nil || string(text) != testToken || stderr() != "" {
+			t.Errorf("mode %o: %q (%v), stderr %q", mode, text, err, stderr())
 		}
 		// The target of a link is still checked for writers.
 		chmod(t, filepath.Join(version, "token"), 0o666)
@@ -171,9 +171,9 @@ func TestPrivateFileMayBePipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = writer.Close()
-	sys, said := captureStderr(t)
-	if text, err := sys.readPrivate(fmt.Sprintf("/dev/fd/%d", reader.Fd())); err != nil || string(text) != testToken || said() != "" {
-		t.Errorf("%q (%v), stderr %q", text, err, said())
+	sys, stderr := captureStderr(t)
+	if text, err := sys.readPrivate(fmt.Sprintf("/dev/fd/%d", reader.Fd())); err != nil || string(text) != testToken || stderr() != "" {
+		t.Errorf("%q (%v), stderr %q", text, err, stderr())
 	}
 }
 

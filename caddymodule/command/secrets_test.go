@@ -37,7 +37,7 @@ func TestProcessAccessTokenNeedsPassSecrets(t *testing.T) {
 		return s.finish(cmd)
 	}
 	if out, errs, code := run("--", "env"); code != 0 || strings.Contains(out, testToken) || !strings.Contains(out, "LOCK_KEY=k\n") {
-		t.Errorf("the command exits with %d, says %q and has the variables\n%s", code, errs, out)
+		t.Errorf("the command exits with %d, stderr %q and has the variables\n%s", code, errs, out)
 	}
 	if out, _, code := run("--pass-secrets", "--", "env"); code != 0 || strings.Count(out, testToken) != 2 {
 		t.Errorf("with --pass-secrets it exits with %d and has the variables\n%s", code, out)
@@ -74,15 +74,15 @@ func TestWarnsOfUnencryptedAccessToken(t *testing.T) {
 		{addr: "lock1:7301", args: []string{"--tls=false"}},
 		{addr: "lock1:7301", environ: "LOCK_TLS=off"},
 	} {
-		sys, said := captureStderr(t, "LOCK_ACCESS_TOKEN="+testToken, c.environ)
+		sys, stderr := captureStderr(t, "LOCK_ACCESS_TOKEN="+testToken, c.environ)
 		conn := &connection{sys: sys, flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
 		conn.tls.addFlags(conn.flags)
 		if err := conn.flags.Parse(c.args); err != nil {
 			t.Fatal(err)
 		}
 		token, err := conn.accessTokenFor([]string{"127.0.0.1:1", c.addr}, c.config)
-		if warned := strings.Contains(said(), "the access token is sent to "+c.addr+" unencrypted"); token != testToken || err != nil || warned != c.warned {
-			t.Errorf("%+v: %q (%v), stderr %q", c, token, err, said())
+		if warned := strings.Contains(stderr(), "the access token is sent to "+c.addr+" unencrypted"); token != testToken || err != nil || warned != c.warned {
+			t.Errorf("%+v: %q (%v), stderr %q", c, token, err, stderr())
 		}
 	}
 }

@@ -215,7 +215,7 @@ func (s *shell) printed(key, what string) bool {
 	return strings.Contains(string(text), what)
 }
 
-// wantEnd waits for a process to end with a code.
+// wantExit waits for a process to exit with a code.
 func (s *shell) wantExit(cmd *exec.Cmd, code int) {
 	s.t.Helper()
 	stop := time.AfterFunc(testTimeout, func() { _ = cmd.Process.Kill() })

@@ -67,7 +67,7 @@ func stillIgnored() (mask uint64) {
 	}
 	defer func() { _ = file.Close() }()
 	for lines := bufio.NewScanner(file); lines.Scan(); {
-		if text, is := strings.CutPrefix(lines.Text(), "SigIgn:\t"); is {
+		if text, ok := strings.CutPrefix(lines.Text(), "SigIgn:\t"); ok {
 			mask, _ = strconv.ParseUint(text, 16, 64)
 		}
 	}

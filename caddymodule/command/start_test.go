@@ -42,16 +42,16 @@ func TestProcessStartFailuresAreExplained(t *testing.T) {
 	// The ELF header of a MIPS program.
 	binary := s.writeExecutable("binary", "\x7fELF\x02\x01\x01"+strings.Repeat("\x00", 9)+"\x02\x00\x08\x00"+strings.Repeat("\x00", 100))
 	for command, want := range map[string]struct {
-		code int
-		says string
+		code    int
+		message string
 	}{
 		binary: {exitNoExec, "another system or processor"},
 		s.writeExecutable("strange", "#!/no/such thing\n"):    {exitNotFound, `"/no/such thing"`},
 		s.writeExecutable("windows", "#!/bin/sh\r\ntrue\r\n"): {exitNotFound, "carriage return"},
 		s.dir: {exitNoExec, "directory"},
 	} {
-		if _, stderr := s.want(want.code, "run", "k", "--", command); !strings.Contains(stderr, want.says) {
-			t.Errorf("%s: got %q, want %q", command, stderr, want.says)
+		if _, stderr := s.want(want.code, "run", "k", "--", command); !strings.Contains(stderr, want.message) {
+			t.Errorf("%s: got %q, want %q", command, stderr, want.message)
 		}
 	}
 	if !s.isFree("k") {

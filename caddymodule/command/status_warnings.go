@@ -123,10 +123,10 @@ func guesserWarning(s *api.Status) string {
 	if s.Guesser == nil {
 		return ""
 	}
-	who := s.Guesser.Address
+	client := s.Guesser.Address
 	if s.Guesser.Identity != "" {
-		who = s.Guesser.Identity + " at " + who
+		client = s.Guesser.Identity + " at " + client
 	}
-	return "disconnected " + who + " at " + s.Guesser.Time.Local().Format(time.TimeOnly) +
+	return "disconnected " + client + " at " + s.Guesser.Time.Local().Format(time.TimeOnly) +
 		" for guessing fencing tokens; see caddy lock denials"
 }

@@ -74,11 +74,11 @@ func explainUnknown(cmd *cobra.Command, err *pflag.NotExistError) string {
 			typed = group // A long flag with one dash, such as -wait.
 		}
 	}
-	sentence := "unknown flag " + dashes + typed
+	message := "unknown flag " + dashes + typed
 	if similar := similarFlags(cmd, typed); len(similar) > 0 {
-		sentence += "; did you mean " + strings.Join(similar, ", or ") + "?"
+		message += "; did you mean " + strings.Join(similar, ", or ") + "?"
 	}
-	return sentence
+	return message
 }
 
 // similarFlags returns the flags that the user may have meant, each with a short description.

@@ -111,7 +111,7 @@ func (s runStory) play(t *testing.T) {
 	w := &supervisor{run: r, lock: f, job: f}
 	err = w.finish(w.wait(f.stopped, f.ended))
 	code := exitCode(err)
-	if ended, is := err.(*commandExit); is {
+	if ended, ok := err.(*commandExit); ok {
 		code = ended.code
 	}
 	f.record(fmt.Sprint("exit ", code))

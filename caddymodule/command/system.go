@@ -49,7 +49,7 @@ func (s *system) surviveClosedPipes() (undo func()) {
 // getenv is like os.Getenv.
 func (s *system) getenv(name string) string {
 	for i := len(s.environ) - 1; i >= 0; i-- {
-		if value, is := strings.CutPrefix(s.environ[i], name+"="); is {
+		if value, ok := strings.CutPrefix(s.environ[i], name+"="); ok {
 			return value
 		}
 	}

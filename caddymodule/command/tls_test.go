@@ -70,7 +70,7 @@ func TestTLSUsageErrors(t *testing.T) {
 	if err := os.WriteFile(text, []byte("text"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for args, says := range map[string]string{
+	for args, message := range map[string]string{
 		"--tls=false --ca x":                   "contradict",
 		"--cert x":                             "--key is missing",
 		"--key x":                              "--cert is missing",
@@ -80,7 +80,7 @@ func TestTLSUsageErrors(t *testing.T) {
 		"--cert there-is-none --key there-too": "there-is-none",
 	} {
 		_, err := resolveTLS(args)
-		if exitCode(err) != exitUsage || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "\n") {
+		if exitCode(err) != exitUsage || !strings.Contains(err.Error(), message) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: %v", args, err)
 		}
 	}

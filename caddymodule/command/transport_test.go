@@ -63,7 +63,7 @@ func TestProcessSpeaksTLS(t *testing.T) {
 	}
 	addr := listener.Addr().String()
 	if out, _ := s.want(0, "query", "--addr", addr, "--ca", ca, "k"); out != "k free\n" {
-		t.Errorf("query says %q", out)
+		t.Errorf("query: got %q", out)
 	}
 	s.want(0, "query", "--addr", addr, "--ca", ca, "--server-name", "example.com", "k")
 	s.want(0, "bench", "--addr", addr, "--ca", ca, "--workload", "1x1", "--duration", "10ms")
@@ -76,16 +76,16 @@ func TestProcessSpeaksTLS(t *testing.T) {
 	for _, command := range []string{"ping", "query k --unavailable-after 0"} {
 		for flags, missing := range map[string]string{"--tls": "set --ca ", "--server-name other.org --ca " + ca: "set --server-name "} {
 			if _, stderr := s.want(69, append(strings.Fields(command+" "+flags), "--addr", addr)...); !strings.Contains(stderr, missing) {
-				t.Errorf("%s %s says %q, want %s", command, flags, stderr, missing)
+				t.Errorf("%s %s: got %q, want %s", command, flags, stderr, missing)
 			}
 		}
 	}
 	for _, command := range []string{"ping", "query k --unavailable-after 0", "bench --workload 1x1 --duration 10ms"} {
 		if _, stderr := s.want(69, append(strings.Fields(command), "--addr", addr)...); !strings.Contains(stderr, "may expect TLS") {
-			t.Errorf("%s without --tls says %q", command, stderr)
+			t.Errorf("%s without --tls: got %q", command, stderr)
 		}
 		if _, stderr := s.want(69, append(strings.Fields(command), "--tls")...); !strings.Contains(stderr, "does not speak TLS") {
-			t.Errorf("%s with --tls to a port in the clear says %q", command, stderr)
+			t.Errorf("%s with --tls to a port in the clear: got %q", command, stderr)
 		}
 	}
 }

@@ -121,7 +121,7 @@ func (l *Lane) run(p Plan) error {
 		}
 	}
 	err := l.flush()
-	if conn, is := l.conn.(loopConn); is && err == nil && l.waiting > 0 {
+	if conn, ok := l.conn.(loopConn); ok && err == nil && l.waiting > 0 {
 		tryRead := conn.TryRead
 		conn.Serve(func() (more bool) {
 			// This blocks if the server does not read. Another goroutine then takes over the loop.

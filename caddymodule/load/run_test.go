@@ -185,7 +185,7 @@ func TestRunEndsWithARefusal(t *testing.T) {
 // After these replies, the connection cannot release its locks.
 func TestRunEndsOnUnusableConnection(t *testing.T) {
 	t.Parallel()
-	says := func(text string) func(error) bool {
+	contains := func(text string) func(error) bool {
 		return func(err error) bool { return strings.Contains(err.Error(), text) }
 	}
 	for name, test := range map[string]struct {
@@ -194,12 +194,12 @@ func TestRunEndsOnUnusableConnection(t *testing.T) {
 	}{
 		"release refused":  {"R", "E R not-held <key>", isRefusal(wire.CodeNotHeld)},
 		"release moved":    {"R", "M 10.0.0.2:7301 R <key>", isMoved},
-		"malformed":        {"A", "E malformed expected a lease", says("expected a lease")},
-		"not the protocol": {"A", "HTTP/1.1 400 Bad Request", says("HTTP/1.1 400 Bad Request")},
-		"a timeout":        {"A", "T <key>", says("T bench/")},
-		"another key":      {"A", "A 99999999 orders/42", says("orders/42")},
-		"another refused":  {"A", "E A denied orders/42", says("orders/42")},
-		"a small token":    {"A", "A 1 <key>", says("A 1 ")},
+		"malformed":        {"A", "E malformed expected a lease", contains("expected a lease")},
+		"not the protocol": {"A", "HTTP/1.1 400 Bad Request", contains("HTTP/1.1 400 Bad Request")},
+		"a timeout":        {"A", "T <key>", contains("T bench/")},
+		"another key":      {"A", "A 99999999 orders/42", contains("orders/42")},
+		"another refused":  {"A", "E A denied orders/42", contains("orders/42")},
+		"a small token":    {"A", "A 1 <key>", contains("A 1 ")},
 		"hang up":          {"A", hangUp, isBroken},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -69,15 +69,15 @@ type events struct {
 
 func openStream(t *testing.T, addr string) events {
 	t.Helper()
-	answer, err := http.Get("http://" + addr + "/events?kinds=notable")
+	resp, err := http.Get("http://" + addr + "/events?kinds=notable")
 	if err != nil {
 		t.Fatal(err)
 	}
 	e := events{t, make(chan struct{})}
 	go func() {
 		defer close(e.ended)
-		defer func() { _ = answer.Body.Close() }()
-		for lines := bufio.NewScanner(answer.Body); lines.Scan(); {
+		defer func() { _ = resp.Body.Close() }()
+		for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		}
 	}()
 	return e

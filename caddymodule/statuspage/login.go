@@ -61,7 +61,7 @@ func requiresClientCerts(server *caddyhttp.Server) bool {
 func hasLogin(ctx caddy.Context, server *caddyhttp.Server) bool {
 	lists := []caddyhttp.RouteList{server.Routes}
 	for _, module := range ctx.Modules() {
-		if sub, is := module.(*caddyhttp.Subroute); is {
+		if sub, ok := module.(*caddyhttp.Subroute); ok {
 			lists = append(lists, sub.Routes)
 		}
 	}
@@ -126,7 +126,7 @@ func coversPaths(login caddyhttp.MatcherSets, paths []string) bool {
 func pathsOf(sets caddyhttp.MatcherSets) (paths []string) {
 	for _, set := range sets {
 		for _, matcher := range set {
-			if path, is := matcher.(*caddyhttp.MatchPath); is {
+			if path, ok := matcher.(*caddyhttp.MatchPath); ok {
 				paths = append(paths, *path...)
 			}
 		}

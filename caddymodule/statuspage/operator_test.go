@@ -45,8 +45,8 @@ type session struct {
 
 func (d session) request(method, path string) (status int, body string) {
 	d.t.Helper()
-	answer, body := request(d.t, method, d.url+path, "Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(d.login+":night")))
-	return answer.StatusCode, body
+	resp, body := request(d.t, method, d.url+path, "Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(d.login+":night")))
+	return resp.StatusCode, body
 }
 
 func (d session) get(path string, into any) {
@@ -80,9 +80,9 @@ func TestOperatorSeesOnlyAllowedKeys(t *testing.T) {
 		"concealed", "team-b%2Fconcealed", "team-b/concealed", "?key=team-b/concealed", "?key=team-a/payroll/concealed", "team-a%2F..%2Fteam-b%2Fconcealed", "team-b%2Fconcealed%2F..%2F..%2Fteam-a%2Fx",
 		"team-a//payroll/concealed/../../../concealed", "?key=%74eam-b/concealed", "?key=free", "free",
 	} {
-		held, answer := anna.request(http.MethodGet, "/keys/"+key)
-		if held != http.StatusForbidden && held != http.StatusNotFound || strings.Contains(answer, "holder") {
-			t.Errorf("anna looks at %s: %d %s", key, held, answer)
+		held, resp := anna.request(http.MethodGet, "/keys/"+key)
+		if held != http.StatusForbidden && held != http.StatusNotFound || strings.Contains(resp, "holder") {
+			t.Errorf("anna looks at %s: %d %s", key, held, resp)
 		}
 	}
 	var chief api.Page
@@ -146,9 +146,9 @@ func TestForwardAuthIdentifiesOperator(t *testing.T) {
 	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Remote-User", "anna") }))
 	defer login.Close()
 	_, address := siteWith(t, operatorRules, strings.Replace(ssoDirectives, "localhost:9091", strings.TrimPrefix(login.URL, "http://"), 1))
-	answer, body := request(t, http.MethodGet, address+"/status", "Remote-User", "ops")
-	if answer.StatusCode != http.StatusOK || !strings.Contains(body, `"operator":{"name":"anna"`) {
-		t.Errorf("got %s %s, want operator anna", answer.Status, body)
+	resp, body := request(t, http.MethodGet, address+"/status", "Remote-User", "ops")
+	if resp.StatusCode != http.StatusOK || !strings.Contains(body, `"operator":{"name":"anna"`) {
+		t.Errorf("got %s %s, want operator anna", resp.Status, body)
 	}
 }
 

@@ -62,7 +62,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.
 // servePage serves index.html, unless the requester is denied access. If no lock server is running,
 // the page still loads and reports that.
 func (h *Handler) servePage(w http.ResponseWriter, r *http.Request) {
-	if failure, is := errors.AsType[*api.Error](h.api.Authorize(r)); is && failure.Status == http.StatusForbidden {
+	if failure, ok := errors.AsType[*api.Error](h.api.Authorize(r)); ok && failure.Status == http.StatusForbidden {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.WriteHeader(failure.Status)
 		_, _ = fmt.Fprintln(w, failure) // #nosec G705 -- browsers show plain text as it is
@@ -87,7 +87,7 @@ func endsInSlash(r *http.Request) bool { return strings.HasSuffix(originalReques
 
 // originalRequest returns the request before Caddy rewrote it.
 func originalRequest(r *http.Request) *http.Request {
-	if original, is := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); is {
+	if original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
 		return &original
 	}
 	return r

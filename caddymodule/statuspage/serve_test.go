@@ -17,7 +17,7 @@ import (
 )
 
 // request sends a request with the given header pairs. It does not follow redirects.
-func request(t *testing.T, method, url string, headers ...string) (answer *http.Response, body string) {
+func request(t *testing.T, method, url string, headers ...string) (resp *http.Response, body string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url, http.NoBody)
 	if err != nil {
@@ -26,15 +26,15 @@ func request(t *testing.T, method, url string, headers ...string) (answer *http.
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	if answer, err = http.DefaultTransport.RoundTrip(r); err != nil {
+	if resp, err = http.DefaultTransport.RoundTrip(r); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = answer.Body.Close() }()
-	text, err := io.ReadAll(answer.Body)
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer, string(text)
+	return resp, string(text)
 }
 
 // hold acquires a key until the end of the test.
@@ -55,9 +55,9 @@ func hold(t *testing.T, addr, key string) *client.Lock {
 // A missing file would break the page, and its policy blocks inline scripts and styles.
 func TestPageLoadsUnderItsPolicy(t *testing.T) {
 	_, url := site(t, "lock_status")
-	answer, page := request(t, http.MethodGet, url+"/")
-	if answer.StatusCode != http.StatusOK || answer.Header.Get("Content-Security-Policy") != policy || strings.Contains(policy, "unsafe") {
-		t.Errorf("got %s with %v, want 200 with a strict policy", answer.Status, answer.Header)
+	resp, page := request(t, http.MethodGet, url+"/")
+	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Security-Policy") != policy || strings.Contains(policy, "unsafe") {
+		t.Errorf("got %s with %v, want 200 with a strict policy", resp.Status, resp.Header)
 	}
 	if inline := regexp.MustCompile(`(?i)<style|\s(style|on[a-z]+)=|<script[^>]*>[^<]`).FindString(page); inline != "" {
 		t.Errorf("the page has inline code: %q", inline)
@@ -76,29 +76,29 @@ func TestPageLoadsUnderItsPolicy(t *testing.T) {
 	}
 	for _, named := range regexp.MustCompile(`(?:src|href|from|import)[= ]"([\w./-]+)"`).FindAllStringSubmatch(strings.Join(sources, "\n"), -1) {
 		file := strings.TrimPrefix(named[1], "./")
-		if answer, _ := request(t, http.MethodGet, url+"/"+file); answer.StatusCode != http.StatusOK || answer.Header.Get("X-Content-Type-Options") != "nosniff" {
-			t.Errorf("%s: got %s with %v, want 200 with nosniff", file, answer.Status, answer.Header)
+		if resp, _ := request(t, http.MethodGet, url+"/"+file); resp.StatusCode != http.StatusOK || resp.Header.Get("X-Content-Type-Options") != "nosniff" {
+			t.Errorf("%s: got %s with %v, want 200 with nosniff", file, resp.Status, resp.Header)
 		}
 	}
 }
 
 func TestPageCanBeMountedUnderPrefix(t *testing.T) {
 	addr, url := site(t, "handle_path /locks* {\nlock_status\n}\nhandle /wrong/* {\nlock_status\n}")
-	if answer, _ := request(t, http.MethodGet, url+"/locks"); answer.StatusCode != http.StatusFound || answer.Header.Get("Location") != "./locks/" {
-		t.Errorf("without a slash: %s to %s", answer.Status, answer.Header.Get("Location"))
+	if resp, _ := request(t, http.MethodGet, url+"/locks"); resp.StatusCode != http.StatusFound || resp.Header.Get("Location") != "./locks/" {
+		t.Errorf("without a slash: %s to %s", resp.Status, resp.Header.Get("Location"))
 	}
-	if answer, page := request(t, http.MethodGet, url+"/locks/"); answer.StatusCode != http.StatusOK || !strings.Contains(page, "main.js") {
-		t.Errorf("with a slash: %s", answer.Status)
+	if resp, page := request(t, http.MethodGet, url+"/locks/"); resp.StatusCode != http.StatusOK || !strings.Contains(page, "main.js") {
+		t.Errorf("with a slash: %s", resp.Status)
 	}
-	if answer, status := request(t, http.MethodGet, url+"/locks/status"); answer.StatusCode != http.StatusOK || !strings.Contains(status, `"role":"active"`) {
-		t.Errorf("status: got %s %s, want an active node", answer.Status, status)
+	if resp, status := request(t, http.MethodGet, url+"/locks/status"); resp.StatusCode != http.StatusOK || !strings.Contains(status, `"role":"active"`) {
+		t.Errorf("status: got %s %s, want an active node", resp.Status, status)
 	}
 	hold(t, addr, "folder/")
-	if answer, why := request(t, http.MethodGet, url+"/locks/keys/folder%2F"); answer.StatusCode != http.StatusOK {
-		t.Errorf("a key that ends in a slash: %s %s", answer.Status, why)
+	if resp, why := request(t, http.MethodGet, url+"/locks/keys/folder%2F"); resp.StatusCode != http.StatusOK {
+		t.Errorf("a key that ends in a slash: %s %s", resp.Status, why)
 	}
-	if answer, why := request(t, http.MethodGet, url+"/wrong/"); answer.StatusCode != http.StatusNotFound || !strings.Contains(why, "use handle_path /wrong/* { lock_status }") {
-		t.Errorf("where the path is not stripped: %s %s", answer.Status, why)
+	if resp, why := request(t, http.MethodGet, url+"/wrong/"); resp.StatusCode != http.StatusNotFound || !strings.Contains(why, "use handle_path /wrong/* { lock_status }") {
+		t.Errorf("where the path is not stripped: %s %s", resp.Status, why)
 	}
 }
 
@@ -107,15 +107,15 @@ func TestForceReleaseNeedsOptionAndSameOrigin(t *testing.T) {
 	lock := hold(t, locks, "deploy/prod")
 	path := fmt.Sprintf("keys/?key=deploy/prod&token=%d", lock.Token())
 
-	if answer, key := request(t, http.MethodGet, url+"/look/keys/deploy%2Fprod"); !strings.Contains(key, `"may_force_release":false`) {
-		t.Errorf("read-only page: got %s %s, want may_force_release false", answer.Status, key)
+	if resp, key := request(t, http.MethodGet, url+"/look/keys/deploy%2Fprod"); !strings.Contains(key, `"may_force_release":false`) {
+		t.Errorf("read-only page: got %s %s, want may_force_release false", resp.Status, key)
 	}
-	if answer, why := request(t, http.MethodDelete, url+"/look/"+path); answer.StatusCode != http.StatusForbidden {
-		t.Errorf("read-only page: got %s %s, want 403", answer.Status, why)
+	if resp, why := request(t, http.MethodDelete, url+"/look/"+path); resp.StatusCode != http.StatusForbidden {
+		t.Errorf("read-only page: got %s %s, want 403", resp.Status, why)
 	}
 	for _, header := range [][]string{{"Sec-Fetch-Site", "cross-site"}, {"Sec-Fetch-Site", "same-site"}, {"Origin", "https://evil.example"}} {
-		if answer, why := request(t, http.MethodDelete, url+"/take/"+path, header...); answer.StatusCode != http.StatusForbidden || !strings.Contains(why, "cross-origin request rejected") {
-			t.Errorf("with %v: got %s %s, want 403", header, answer.Status, why)
+		if resp, why := request(t, http.MethodDelete, url+"/take/"+path, header...); resp.StatusCode != http.StatusForbidden || !strings.Contains(why, "cross-origin request rejected") {
+			t.Errorf("with %v: got %s %s, want 403", header, resp.Status, why)
 		}
 	}
 	select {
@@ -123,14 +123,14 @@ func TestForceReleaseNeedsOptionAndSameOrigin(t *testing.T) {
 		t.Fatal("a rejected request released the lock")
 	default:
 	}
-	if answer, key := request(t, http.MethodGet, url+"/take/keys/deploy%2Fprod"); !strings.Contains(key, `"may_force_release":true`) {
-		t.Errorf("got %s %s, want may_force_release true", answer.Status, key)
+	if resp, key := request(t, http.MethodGet, url+"/take/keys/deploy%2Fprod"); !strings.Contains(key, `"may_force_release":true`) {
+		t.Errorf("got %s %s, want may_force_release true", resp.Status, key)
 	}
-	if answer, body := request(t, http.MethodDelete, url+"/take/"+path, "Sec-Fetch-Site", "same-origin"); answer.StatusCode != http.StatusOK {
-		t.Errorf("same origin: got %s %s, want 200", answer.Status, body)
+	if resp, body := request(t, http.MethodDelete, url+"/take/"+path, "Sec-Fetch-Site", "same-origin"); resp.StatusCode != http.StatusOK {
+		t.Errorf("same origin: got %s %s, want 200", resp.Status, body)
 	}
-	if answer, body := request(t, http.MethodGet, url+"/look/keys/?key=deploy/prod"); answer.StatusCode != http.StatusNotFound {
-		t.Errorf("after the release: got %s %s, want 404", answer.Status, body)
+	if resp, body := request(t, http.MethodGet, url+"/look/keys/?key=deploy/prod"); resp.StatusCode != http.StatusNotFound {
+		t.Errorf("after the release: got %s %s, want 404", resp.Status, body)
 	}
 }
 

@@ -25,6 +25,7 @@ func TestPageShowsHandoffAndOutage(t *testing.T) {
 	p.await("#cluster", "unreachable")
 
 	const rawError = "connection refused"
+	p.await("#verdict details + details", others[1].Addr) // Both dials have failed.
 	p.click("#verdict summary")
 	p.await("#verdict details", rawError)
 	p.screenshot("outage")

@@ -25,9 +25,9 @@ async function refresh() {
 		return;
 	}
 	try {
-		const answer = await fetchKey(encodedKey);
+		const response = await fetchKey(encodedKey);
 		if (encodedKey === shown) {
-			show(answer);
+			show(response);
 		}
 	} catch (error) {
 		if (encodedKey === shown) {
@@ -58,8 +58,8 @@ function decode(encodedKey) {
 	}
 }
 
-function show(answer) {
-	lock = answer;
+function show(response) {
+	lock = response;
 	at("#key-name").replaceChildren(...visibleKey(lock));
 	at(".state").textContent = lock.holder ? "" : lock.waiters ? "Not held: all waiters are disconnected." : "This key is free.";
 	at(".elsewhere").textContent = lock.may_force_release && lock.holder && !isActive() ? `To force-release it, open the page of the active node${lock.active ? ", " + lock.active : ""}.` : "";

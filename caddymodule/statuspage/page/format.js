@@ -29,7 +29,7 @@ export function duration(seconds) {
 	return `${whole} s`;
 }
 
-// number writes 0.4, 12, 1,234 or 1.2M.
+// number formats 0.4, 12, 1,234 or 1.2M.
 export function number(value) {
 	if (value >= 1e6) {
 		return `${(value / 1e6).toFixed(1)}M`;
@@ -37,7 +37,7 @@ export function number(value) {
 	return value.toLocaleString("en", { maximumFractionDigits: value < 10 ? 1 : 0 });
 }
 
-// count writes "1 waiter" or "1,234 waiters".
+// count formats "1 waiter" or "1,234 waiters".
 export const count = (value, one, many = one + "s") => `${value.toLocaleString("en")} ${value === 1 ? one : many}`;
 
 // viewer holds the current operator's rights, from the latest status.

@@ -29,7 +29,7 @@ export function peerState(peer) {
 	}
 	return [
 		peer.synced ? "in sync" : "catching up",
-		peer.synced && peer.lag && `${count(peer.lag, "change")} (${duration(peer.lag_time)}) behind`,
+		peer.synced && peer.lag && `${duration(peer.lag_time)} behind`,
 		peer.held_off && `no failback for ${duration(peer.held_off)}`,
 	].filter(Boolean).join(", ");
 }

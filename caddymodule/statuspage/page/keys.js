@@ -33,9 +33,9 @@ function currentQuery() {
 async function refresh() {
 	const query = currentQuery(), start = performance.now();
 	try {
-		const answer = await request(`keys?${query}`, { timeout: searchTimeout });
+		const response = await request(`keys?${query}`, { timeout: searchTimeout });
 		if (query === currentQuery()) {
-			show(answer);
+			show(response);
 		}
 	} catch (error) {
 		// The verdict reports a lost connection. Show only errors from the server here.
@@ -44,8 +44,8 @@ async function refresh() {
 	return 9 * (performance.now() - start);
 }
 
-function show(answer) {
-	const { keys, more, after: last } = answer;
+function show(response) {
+	const { keys, more, after: last } = response;
 	after = last ?? "";
 	showRows(section.querySelector("tbody"), keys, encodeKey, (lock) => [
 		keyLink(lock),
@@ -54,7 +54,7 @@ function show(answer) {
 		lock.holder ? duration(lock.lease_left) : "–",
 		number(lock.waiters),
 	]);
-	empty.textContent = keys.length ? "" : emptyText(answer);
+	empty.textContent = keys.length ? "" : emptyText(response);
 	first.disabled = cursors.length === 0;
 	next.disabled = !more;
 	section.querySelector("nav").hidden = cursors.length === 0 && !more;
@@ -63,7 +63,7 @@ function show(answer) {
 	section.querySelector(".moment").textContent = `as of ${clock(new Date())}`;
 }
 
-function emptyText(answer) {
+function emptyText(response) {
 	if (cursors.length) {
 		return "Nothing is left on this page.";
 	}
@@ -71,9 +71,9 @@ function emptyText(answer) {
 		return `No keys match this prefix. The search is case-sensitive. A key that is not listed is free${viewer.seesAll ? "" : ", or hidden from you"}.`;
 	}
 	if (form.elements.waiting.checked) {
-		return noWaitersText(answer);
+		return noWaitersText(response);
 	}
-	return viewer.seesAll ? "No keys are held or waited for." : "No key that you may see is held or waited for.";
+	return viewer.seesAll ? "No keys are held or waited for." : "None of the keys that you can see is held or waited for.";
 }
 
 const refreshNow = poll(refresh, interval);

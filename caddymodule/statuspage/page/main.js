@@ -16,17 +16,17 @@ const live = document.querySelector("#live");
 let lastUpdate = null;
 
 async function refresh() {
-	let answers;
+	let responses;
 	try {
-		answers = await Promise.all([request("status"), request(`contended?limit=${contendedLimit}`)]);
+		responses = await Promise.all([request("status"), request(`contended?limit=${contendedLimit}`)]);
 	} catch (error) {
 		showFailure(error);
 		return;
 	}
 	lastUpdate = new Date();
 	showLive(true, `live, ${clock(lastUpdate)}`);
-	showStatus(answers[0]);
-	showContended(answers[1]);
+	showStatus(responses[0]);
+	showContended(responses[1]);
 	await showDenials().catch(() => {}); // The next refresh reports a lost connection.
 }
 

@@ -54,7 +54,7 @@ export function showStatus(status) {
 	showRows(at("#cluster tbody"), status.peers, (peer) => peer.address, (peer) => [
 		[element("span", { className: "address" }, peer.address), peer.this ? element("span", { className: "this" }, "this node") : ""],
 		element(peer.role === "active" ? "strong" : "span", {}, roleText(peer.role)),
-		peerState(peer),
+		element("span", { title: peer.lag ? `${count(peer.lag, "change")} behind` : "" }, peerState(peer)),
 	]);
 	plot(status);
 }
@@ -113,9 +113,9 @@ function plot(status) {
 }
 
 // showContended renders a response from /contended.
-export function showContended(answer) {
-	showRanking("#longest", answer.longest, answer);
-	showRanking("#crowded", answer.crowded, answer);
+export function showContended(response) {
+	showRanking("#longest", response.longest, response);
+	showRanking("#crowded", response.crowded, response);
 }
 
 function showRanking(section, locks, source) {

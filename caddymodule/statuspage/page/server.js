@@ -16,10 +16,10 @@ export class APIError extends Error {
 }
 
 export async function request(path, { method = "GET", timeout = defaultTimeout } = {}) {
-	const answer = await fetch(addressOf(path), { method, cache: "no-store", signal: AbortSignal.timeout(timeout) });
-	const body = await answer.json().catch(() => ({}));
-	if (!answer.ok) {
-		throw new APIError(answer.status, body.error ?? `${answer.status} ${answer.statusText}`);
+	const response = await fetch(addressOf(path), { method, cache: "no-store", signal: AbortSignal.timeout(timeout) });
+	const body = await response.json().catch(() => ({}));
+	if (!response.ok) {
+		throw new APIError(response.status, body.error ?? `${response.status} ${response.statusText}`);
 	}
 	return body;
 }
