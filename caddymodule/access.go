@@ -110,16 +110,16 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 			return nil, fmt.Errorf("client '%s' %w", a.Clients[i].Name, err)
 		}
 		if name := a.Clients[i].Name; seen[name] {
-			return nil, fmt.Errorf("has the client '%s' twice; write one block for it", name)
+			return nil, fmt.Errorf("has the client '%s' twice; merge the two blocks", name)
 		}
 		seen[a.Clients[i].Name] = true
 		allowed += len(p.Clients[i].Grants)
 	}
 	if allowed == 0 {
-		return nil, errors.New("allows nothing to any client; write a rule, such as 'allow acquire *', or leave access out")
+		return nil, errors.New("allows nothing to any client; add a rule such as 'allow acquire *', or remove the access block")
 	}
 	if reach, is := p.FindReach(); is {
-		return nil, fmt.Errorf("lets the client '%s' at all that begins with '%s', by a rule with %s, and so at the keys of the client '%s'; rename one of them, so that no name begins with another one and what follows it in the rule",
+		return nil, fmt.Errorf("lets the client '%s' use all keys that start with '%s' through a rule with %s, including the keys of the client '%s'; rename one of them, so that their key prefixes do not overlap",
 			reach.Identity, reach.Key, access.Identity, reach.Other)
 	}
 	if p.Operators, err = a.operators(repl); err != nil {
@@ -132,7 +132,7 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 func (c *AccessClient) client(repl *caddy.Replacer) (client access.Client, err error) {
 	client.Name = c.Name
 	if !nameForm.MatchString(c.Name) {
-		return client, errors.New("has no such name; write 1 to 64 visible characters without spaces")
+		return client, errors.New("has an invalid name; use 1 to 64 visible characters without spaces")
 	}
 	if client.Certificates, client.Combinations, err = readCertificates(c.Certificates); err != nil {
 		return client, err
@@ -142,9 +142,9 @@ func (c *AccessClient) client(repl *caddy.Replacer) (client access.Client, err e
 	}
 	if len(c.Certificates)+len(client.Tokens) == 0 {
 		if c.Name == anonymous || strings.HasSuffix(c.Name, "*") {
-			return client, fmt.Errorf("has no credential, and no block can be for several clients; write 'quota %s { … }' for what they may have, and 'allow' outside of the blocks for what all may do", c.Name)
+			return client, fmt.Errorf("has no credential, and a client block cannot cover several clients; use 'quota %s { … }' to limit them, and 'allow' outside the client blocks for rules that apply to all", c.Name)
 		}
-		return client, errors.New("has no credential; write certificate or token_sha256, by which it is known")
+		return client, errors.New("has no credential; add certificate or token_sha256")
 	}
 	if client.Quota, err = c.quota(); err != nil {
 		return client, err

@@ -36,7 +36,7 @@ func ruleOption[T any](name string, field func(*T) *Allowed) option[T] {
 	example := name + " acquire backup/*"
 	read := func(d *caddyfile.Dispenser, into *T) error {
 		if !d.NextArg() {
-			return errors.New("lacks something; write acquire, release or query and the keys, such as '" + example + "'")
+			return errors.New("is incomplete; write acquire, release or query and the keys, such as '" + example + "'")
 		}
 		right := d.Val()
 		rule := field(into)
@@ -50,7 +50,7 @@ func ruleOption[T any](name string, field func(*T) *Allowed) option[T] {
 			return err
 		}
 		if len(keys) == 0 {
-			return errors.New("lacks something; write acquire, release or query and the keys, such as '" + example + "'")
+			return errors.New("is incomplete; write acquire, release or query and the keys, such as '" + example + "'")
 		}
 		*list = append(*list, keys...)
 		return noBlock(d, example)
@@ -68,12 +68,12 @@ func readKeys(d *caddyfile.Dispenser, words []string) (keys []string, err error)
 		switch {
 		case d.Token().Quoted():
 		case stray != "":
-			return nil, fmt.Errorf(`has the key '%s' with %s in it; write keys with spaces between them, and one that has this character in straight quotation marks, as "backup/a,b"`, key, stray)
+			return nil, fmt.Errorf(`has the key '%s' with %s in it; separate keys with spaces, or quote a key that contains this character, as in "backup/a,b"`, key, stray)
 		case slices.Contains(words, key):
 			last := len(words) - 1
 			return nil, fmt.Errorf(`has the key '%s'; write a line for each of %s and %s, or "%s" for a key of that name`, key, strings.Join(words[:last], ", "), words[last], key)
 		case key == "*" && afterQuoted:
-			return nil, fmt.Errorf(`has * behind "%s", which would be a rule for all keys; write the * before the last quotation mark`, keys[len(keys)-1])
+			return nil, fmt.Errorf(`has * after "%s", which would match all keys; move the * inside the quotes`, keys[len(keys)-1])
 		}
 		keys = append(keys, key)
 	}
@@ -83,11 +83,11 @@ func readKeys(d *caddyfile.Dispenser, words []string) (keys []string, err error)
 // readAccessClient reads a client's name and its block.
 func readAccessClient(d *caddyfile.Dispenser, a *Access) error {
 	if !d.NextArg() {
-		return errors.New("has no name; write one, such as 'client backup { … }'")
+		return errors.New("has no name; add one, such as 'client backup { … }'")
 	}
 	client := AccessClient{Name: d.Val()}
 	if d.NextArg() { // which could be its access token, so it is not shown
-		return fmt.Errorf("'%s' has more than a name on its line; write certificate or token_sha256 into its block, { … }", client.Name)
+		return fmt.Errorf("'%s' has more than a name on its line; put certificate or token_sha256 inside its block, { … }", client.Name)
 	}
 	if err := readBlock(d, &client, accessClientOptions); err != nil {
 		return fmt.Errorf("'%s' %w", client.Name, err)
@@ -102,12 +102,12 @@ func readAccessQuota(d *caddyfile.Dispenser, a *Access) error {
 	var quota AccessQuota
 	for d.NextArg() {
 		if stray := input.Stray(d.Val(), ","); stray != "" {
-			return fmt.Errorf("has '%s' with %s in it; write names or patterns with spaces between them, such as '%s'", d.Val(), stray, example)
+			return fmt.Errorf("has '%s' with %s in it; separate names or patterns with spaces, such as '%s'", d.Val(), stray, example)
 		}
 		quota.Clients = append(quota.Clients, d.Val())
 	}
 	if len(quota.Clients) == 0 {
-		return errors.New("is for no client; write a name or a pattern, such as '" + example + "'")
+		return errors.New("names no client; add a name or a pattern, such as '" + example + "'")
 	}
 	if err := readBlock(d, &quota, quotaOptions(func(q *AccessQuota) *Quota { return &q.Quota })); err != nil {
 		return fmt.Errorf("'%s' %w", strings.Join(quota.Clients, " "), err)
@@ -127,12 +127,12 @@ func readTokens(d *caddyfile.Dispenser, c *AccessClient) error {
 	end := ""
 	if at := slices.IndexFunc(hashes, func(word string) bool { return strings.EqualFold(input.Word(word), until) }); at >= 0 {
 		if len(hashes) != at+2 {
-			return fmt.Errorf("has %d values behind until; write one date there, such as 'until 2027-03-31', and tokens with another date on a line of their own", len(hashes)-at-1)
+			return fmt.Errorf("has %d values after until; write one date there, such as 'until 2027-03-31', and use a separate line for each date", len(hashes)-at-1)
 		}
 		hashes, end = hashes[:at], " "+until+" "+hashes[at+1]
 	}
 	if len(hashes) == 0 {
-		return errors.New("has no value; write what 'caddy lock access-token' prints, such as '" + example + "'")
+		return errors.New("has no value; add the hash that 'caddy lock access-token' prints, such as '" + example + "'")
 	}
 	for _, hash := range hashes {
 		if _, err := input.End(hash); err == nil {
@@ -150,7 +150,7 @@ func readCertificateFields(d *caddyfile.Dispenser, c *AccessClient) error {
 	var args []string
 	for d.NextArg() {
 		if stray := input.Stray(d.Val(), ""); stray != "" && !d.Token().Quoted() {
-			return fmt.Errorf("has '%s' with %s in it; write a field and its value, such as '%s', and a value that has this character in straight quotation marks", d.Val(), stray, example)
+			return fmt.Errorf("has '%s' with %s in it; write a field and its value, such as '%s', and put straight quotes around a value that contains this character", d.Val(), stray, example)
 		}
 		args = append(args, d.Val())
 	}
@@ -177,12 +177,12 @@ func certificateFieldsOf(args []string) (*CertificateField, error) {
 	case len(rest) == 0:
 		return first, nil
 	case strings.EqualFold(rest[0], "and"), rest[0] == "&&":
-		return nil, fmt.Errorf("has '%s' between its fields; leave it out, for all fields of a line are needed", rest[0])
+		return nil, fmt.Errorf("has '%s' between its fields; remove it, because all fields on a line must match anyway", rest[0])
 	case !certificateFields.MatchString(rest[0]):
-		return nil, fmt.Errorf(`has '%s' behind the %s '%s', which is no field; write another field there, such as subject.common_name, or quotation marks around a value with spaces, as in "%s %s"`,
+		return nil, fmt.Errorf(`has '%s' after the %s '%s', which is not a field; use a field such as subject.common_name, or quote a value that contains spaces, as in "%s %s"`,
 			rest[0], field, first.Value, first.Value, rest[0])
 	case len(rest) == 1:
-		return nil, fmt.Errorf("has the field %s without a value; write the one it has to have behind it", rest[0])
+		return nil, fmt.Errorf("has the field %s without a value; add the value to match", rest[0])
 	}
 	var err error
 	first.And, err = certificateFieldsOf(rest)

@@ -49,10 +49,10 @@ func (f *CertificateField) fields() (all []access.Field, err error) {
 
 func (f *CertificateField) field() (access.Field, error) {
 	if !certificateFields.MatchString(f.Field) {
-		return access.Field{}, fmt.Errorf("has the certificate field '%s', which there is not; write one such as subject.common_name, san.dns_names, san.uris or fingerprint", f.Field)
+		return access.Field{}, fmt.Errorf("has the unknown certificate field '%s'; use one such as subject.common_name, san.dns_names, san.uris or fingerprint", f.Field)
 	}
 	if f.Value == "" {
-		return access.Field{}, fmt.Errorf("has the certificate field %s without a value; write the one it has to have", f.Field)
+		return access.Field{}, fmt.Errorf("has the certificate field %s without a value; add the value to match", f.Field)
 	}
 	value, advice := certificateValue(f.Field, f.Value)
 	if advice != "" {

@@ -20,7 +20,7 @@ func RulesIn(config []byte) (*access.Rules, error) {
 		} `json:"apps"`
 	}
 	if err := json.Unmarshal(config, &written); err != nil {
-		return nil, fmt.Errorf("reading it as JSON: %w; name its --adapter if it is another kind of file", err)
+		return nil, fmt.Errorf("parsing it as JSON: %w; pass --adapter if it has another format", err)
 	}
 	rules := written.Apps.Lock.Access
 	if rules == nil {

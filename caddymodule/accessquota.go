@@ -83,7 +83,7 @@ func (q *Quota) quota() (access.Quota, error) {
 func (q *Quota) exceeds(o *replication.Options) error {
 	for _, b := range q.bounds(o) {
 		if b.most > 0 && b.value > b.most {
-			return fmt.Errorf("has the quota %s %s, more than the lock server allows to all clients, %s; write less, or a greater %s into the block lock",
+			return fmt.Errorf("has the quota %s %s, more than the server-wide limit of %s; lower it, or raise %s in the global lock block",
 				b.name, b.text(b.value), b.text(b.most), b.name)
 		}
 	}
@@ -116,9 +116,9 @@ func (a *Access) patternQuotas() (quotas []access.PatternQuota, err error) {
 		q := &a.Quotas[i]
 		switch {
 		case len(q.Clients) == 0:
-			return nil, errors.New("has a quota for no client; write names or patterns of them, such as team-*")
+			return nil, errors.New("has a quota that names no client; add names or patterns, such as team-*")
 		case q.Quota == Quota{}:
-			return nil, fmt.Errorf("quota '%s' has no limit; write max_keys, max_waiters, max_connections or max_lease into its block, { … }", strings.Join(q.Clients, " "))
+			return nil, fmt.Errorf("quota '%s' has no limit; add max_keys, max_waiters, max_connections or max_lease to its block, { … }", strings.Join(q.Clients, " "))
 		}
 		bounds, err := q.quota()
 		if err != nil {
@@ -127,7 +127,7 @@ func (a *Access) patternQuotas() (quotas []access.PatternQuota, err error) {
 		for _, text := range q.Clients {
 			pattern, err := a.pattern(text)
 			if err == nil && seen[pattern] {
-				err = errors.New("is there twice; write one block for it")
+				err = errors.New("appears twice; merge the two blocks")
 			}
 			if err != nil {
 				return nil, fmt.Errorf("quota '%s' %w", text, err)
@@ -146,7 +146,7 @@ func (a *Access) pattern(text string) (p access.Pattern, err error) {
 	}
 	if text == anonymous {
 		if isClient(func(name string) bool { return name == anonymous }) {
-			return p, errors.New("could be for the client of that name or for clients without one; write the first one's into its block, or give it another name")
+			return p, errors.New("could mean the client of that name or all anonymous clients; set the limits in that client's block, or rename the client")
 		}
 		return p, nil
 	}
@@ -155,7 +155,7 @@ func (a *Access) pattern(text string) (p access.Pattern, err error) {
 	case text == "":
 		return p, errors.New("is empty; write the name of a client, such as team-a, or a pattern, such as team-*")
 	case strings.Contains(p.Name, "*") && !isClient(func(name string) bool { return name == text }):
-		return p, errors.New("has * before its end; write * at the end only, for all names that begin so")
+		return p, errors.New("has * before its end; use * only at the end, to match a prefix")
 	case !isClient(p.Matches):
 		return p, fmt.Errorf("matches no client; %s", a.names())
 	}
@@ -172,7 +172,7 @@ func (a *Access) names() string {
 		names[i] = a.Clients[i].Name
 	}
 	if len(names) == 0 {
-		return "access has none with a name; write blocks client, or the word anonymous for clients without a name"
+		return "access defines no clients; add client blocks, or use the word anonymous for clients without a name"
 	}
 	more := ""
 	if len(names) > mostNames {

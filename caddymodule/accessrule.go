@@ -53,13 +53,13 @@ func grantOf(repl *caddy.Replacer, text string) (access.Grant, error) {
 	begin, prefix := strings.CutSuffix(key, "*")
 	switch {
 	case key == "" || len(begin) > wire.MaxKey:
-		return access.Grant{}, fmt.Errorf("a key of %d bytes; write 1 to %d", len(key), wire.MaxKey)
+		return access.Grant{}, fmt.Errorf("a key of %d bytes; the length must be 1 to %d", len(key), wire.MaxKey)
 	case strings.Contains(begin, "*"):
-		return access.Grant{}, fmt.Errorf("'%s'; write * at the end only, for all keys that begin so", text)
+		return access.Grant{}, fmt.Errorf("'%s'; use * only at the end, to match a prefix", text)
 	case prefix && strings.HasSuffix(begin, access.Identity):
-		return access.Grant{}, fmt.Errorf("'%s', and so the keys of the client team-10 to the client team-1; write something between %s and *, such as '%s/*'", text, access.Identity, begin)
+		return access.Grant{}, fmt.Errorf("'%s', which for a client team-1 would also match the keys of team-10; put a separator between %s and *, such as '%s/*'", text, access.Identity, begin)
 	case strings.ContainsAny(begin, "\x00\r\n"):
-		return access.Grant{}, fmt.Errorf("%q, which has a line break or a NUL in it; no key has", text)
+		return access.Grant{}, fmt.Errorf("%q, but keys cannot contain a line break or a NUL", text)
 	}
 	return access.Grant{Key: begin, Prefix: prefix, PerIdentity: strings.Contains(begin, access.Identity)}, nil
 }
@@ -78,7 +78,7 @@ func expandKey(repl *caddy.Replacer, text string) (key string, err error) {
 		}
 		value = strings.Trim(value, "\r\n")
 		if stray := input.Stray(value, ","); stray != "" {
-			err = fmt.Errorf("'%s', where {%s} has %s in it; set it to a key, or to what keys begin with, and nothing around it", text, name, stray)
+			err = fmt.Errorf("'%s', where {%s} has %s in it; set it to a key or key prefix and nothing else", text, name, stray)
 		}
 		if strings.TrimSpace(value) == "" {
 			err = emptyPlaceholder("a key that", name)

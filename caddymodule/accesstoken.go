@@ -49,7 +49,7 @@ func tokenHash(repl *caddy.Replacer, text string) (hash access.TokenHash, end ti
 	}
 	digits, is := hashDigits(text)
 	if !is {
-		return hash, end, errors.New("has a token_sha256 that is no SHA-256 hash; write 64 hexadecimal digits, as 'caddy lock access-token' prints them beside a token")
+		return hash, end, errors.New("has a token_sha256 that is not a SHA-256 hash; write 64 hexadecimal digits, as 'caddy lock access-token' prints them beside a token")
 	}
 	if _, err = hex.Decode(hash[:], []byte(digits)); err != nil || date+another == "" {
 		return hash, end, err
@@ -58,7 +58,7 @@ func tokenHash(repl *caddy.Replacer, text string) (hash access.TokenHash, end ti
 		return hash, end, err
 	}
 	if end, err = input.End(date); err != nil {
-		err = fmt.Errorf("has a wrong date behind until: %w", err)
+		err = fmt.Errorf("has an invalid date after until: %w", err)
 	}
 	return hash, end, err
 }

@@ -33,7 +33,7 @@ func warnOfAccess(rules *access.Rules, now time.Time, log *zap.Logger) {
 		}
 	}
 	if len(lines) > 0 {
-		log.Warn("access rules do nothing, because others deny all that they allow; a deny wins over every allow",
+		log.Warn("some allow rules have no effect: deny rules cover all their keys, and deny always wins",
 			zap.String("event", "access-rules-denied"), zap.Int("count", len(useless)), zap.Strings("rules", lines))
 	}
 	for _, double := range rules.Doubles() {
@@ -41,11 +41,11 @@ func warnOfAccess(rules *access.Rules, now time.Time, log *zap.Logger) {
 		if double.Token {
 			what = "token_sha256"
 		}
-		log.Warn("two clients in the access rules have the same credential, and who shows it is always the first one; give each its own",
+		log.Warn("two clients in the access rules share a credential, so only the first can authenticate with it; give each its own",
 			zap.String("event", "access-credential-twice"), zap.String("identity", double.First), zap.String("other", double.Second), zap.String("credential", what))
 	}
 	for _, end := range rules.TokenEnds(time.Time{}, now) {
-		log.Warn("an access token in the configuration has ended; write a later date behind until, or take it out",
+		log.Warn("a configured access token has expired; set a later date after until, or remove it",
 			zap.String("event", "access-token-over"), zap.String("identity", end.Identity), zap.String("until", end.End.Format(time.RFC3339)))
 	}
 }
@@ -71,7 +71,7 @@ func (a *Access) warnOfKeys(log *zap.Logger) {
 	for _, rule := range rules {
 		for _, key := range slices.Concat(rule.Acquire, rule.Release, rule.Query) {
 			if advice := adviceForKey(key); advice != "" {
-				log.Warn("an access rule is for an unusual key, which is taken as it is written; something else may be meant",
+				log.Warn("a key in the access rules looks like a mistake and is matched literally",
 					zap.String("event", "access-key-unusual"), zap.String("key", key), zap.String("advice", advice))
 			}
 		}
@@ -82,9 +82,9 @@ func adviceForKey(key string) string {
 	found := likeIdentity.FindString(key)
 	switch {
 	case found != "" && found != access.Identity:
-		return "write {identity} for the name of the client"
+		return "use {identity} for the client's name"
 	case strings.HasPrefix(key, "!"):
-		return "write deny for keys that are forbidden"
+		return "use a deny rule to forbid keys"
 	}
 	return ""
 }

@@ -98,7 +98,7 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 }
 
 // errNoNode says that there is nobody to ask.
-var errNoNode = errors.New("no lock server runs in this process; if it is not just starting or stopping, load a configuration that has one, such as a layer4 server with the handler lock")
+var errNoNode = errors.New("no lock server runs in this process; unless it is starting or stopping, load a configuration that has one, such as a layer4 server with the lock handler")
 
 // RunningNode returns the node of this process for package api, or an error that says
 // that there is none.
@@ -120,7 +120,7 @@ func (a *Admin) look(w http.ResponseWriter, r *http.Request) (err error) {
 	// Remote administration compares permissions with the cleaned path, which is that of
 	// another key.
 	if p := r.URL.Path; r.TLS != nil && p != "/lock/keys/" && path.Clean(p) != p {
-		return apiError(http.StatusBadRequest, fmt.Errorf("the path is %q, which is not clean; name the key as /lock/keys/?key=", p))
+		return apiError(http.StatusBadRequest, fmt.Errorf("the path %q is not in canonical form; pass the key as /lock/keys/?key=", p))
 	}
 	http.StripPrefix("/lock", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err = a.api.Serve(w, r)
@@ -168,7 +168,7 @@ func (a *Admin) handoff(w http.ResponseWriter, r *http.Request) error {
 func (a *Admin) mayHandOff(node handoffer, r *http.Request) (*access.Operator, error) {
 	who, err := a.api.OperatorOf(node.Options(), r)
 	if err == nil && !who.Handoff {
-		err = fmt.Errorf("operator '%s' may not make another node active; to allow it, write 'allow handoff' into the operator's block in access", who.Name)
+		err = fmt.Errorf("operator '%s' may not start a handoff; add 'allow handoff' to the operator's block in access", who.Name)
 	}
 	return who, err
 }
@@ -196,17 +196,17 @@ func readHandover(r *http.Request) (replication.Handover, error) {
 	}
 	for name, values := range query {
 		if name != "to" && name != "for" {
-			return replication.Handover{}, fmt.Errorf("there is no parameter '%s'; write to or for", name)
+			return replication.Handover{}, fmt.Errorf("unknown parameter '%s'; use 'to' or 'for'", name)
 		}
 		if len(values) > 1 {
-			return replication.Handover{}, fmt.Errorf("the parameter %s is there twice; write it once", name)
+			return replication.Handover{}, fmt.Errorf("the parameter %s appears twice; write it once", name)
 		}
 	}
 	wish.To, wish.For = query.Get("to"), query.Get("for")
 	body := json.NewDecoder(io.LimitReader(r.Body, maxHandover))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&wish); err != nil && !errors.Is(err, io.EOF) {
-		return replication.Handover{}, fmt.Errorf(`reading the body: %w; write a JSON object such as {"to": "lock-b.example.com:7301", "for": "30m"}, or none`, err)
+		return replication.Handover{}, fmt.Errorf(`reading the body: %w; write a JSON object such as {"to": "lock-b.example.com:7301", "for": "30m"}, or send no body`, err)
 	}
 	if wish.To != "" {
 		if wish.To, err = nodeAddress(wish.To); err != nil {

@@ -80,16 +80,16 @@ func TestAHandoffIsAskedForInTheQueryOrInTheBody(t *testing.T) {
 func TestAWrongWishForAHandoffIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ query, body, want string }{
-		{"?too=lock-b:7301", "", "there is no parameter 'too'; write to or for"},
+		{"?too=lock-b:7301", "", "unknown parameter 'too'; use 'to' or 'for'"},
 		{"?to=lock-b:x", "", `to: address "lock-b:x": the port is not a number from 1 to 65535`},
 		{"?for=30m;to=lock-b:7301", "", "reading the query: invalid semicolon separator in query; write to=ADDRESS&for=DURATION"},
 		{"?to=lock%zz:7301", "", `reading the query: invalid URL escape "%zz"`},
-		{"?for=30m&for=2h", "", "the parameter for is there twice; write it once"},
+		{"?for=30m&for=2h", "", "the parameter for appears twice; write it once"},
 		{"?for=30", "", "for is '30': it needs a unit: write 30s for seconds"},
 		{"?for=-1m", "", "for is '-1m'; write a duration"},
 		{"?for=31d", "", "for is '31d'; write a duration"},
 		{"", `{"too": "lock-b:7301"}`, `unknown field "too"`},
-		{"", `{"for": 30}`, `write a JSON object such as {"to": "lock-b.example.com:7301", "for": "30m"}, or none`},
+		{"", `{"for": 30}`, `write a JSON object such as {"to": "lock-b.example.com:7301", "for": "30m"}, or send no body`},
 		{"", "to=lock-b:7301", "write a JSON object such as "},
 		{"", `{"to": "` + strings.Repeat("x", maxHandover) + `"}`, "reading the body: "},
 	} {

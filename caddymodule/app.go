@@ -207,10 +207,10 @@ func (a *App) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("getting the events app: %w", err)
 	}
 	if err := events.(*caddyevents.App).On("stopping", stoppingHandler{a}); err != nil {
-		return fmt.Errorf("subscribing to the event stopping: %w", err)
+		return fmt.Errorf("subscribing to the stopping event: %w", err)
 	}
 	if err := events.(*caddyevents.App).On("started", startedHandler{a}); err != nil {
-		return fmt.Errorf("subscribing to the event started: %w", err)
+		return fmt.Errorf("subscribing to the started event: %w", err)
 	}
 	a.host = referHost()
 	a.warnOfNoServer(ctx)
@@ -253,7 +253,7 @@ func (a *App) resolve(room int, log *zap.Logger) (settings, error) {
 		return settings{}, err
 	}
 	if o.MaxConnections > room {
-		log.Warn("max_connections is lowered to what the limit of open files leaves room for; raise that limit (ulimit -n, LimitNOFILE)",
+		log.Warn("lowered max_connections to fit the open file limit; raise that limit (ulimit -n, LimitNOFILE)",
 			zap.String("event", "max-connections-lowered"), zap.Int("max_connections", o.MaxConnections), zap.Int("lowered_to", room))
 		o.MaxConnections = room
 	}

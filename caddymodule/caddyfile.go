@@ -28,12 +28,12 @@ var appOptions = []option[App]{
 	durationOption("client_timeout", "15s", func(a *App) *caddy.Duration { return &a.ClientTimeout }),
 	durationOption("max_connection_age", "1h", func(a *App) *caddy.Duration { return &a.MaxConnectionAge }),
 	blockOption("access", accessOptions, func(a *App) **Access { return &a.Access }),
-	listOption("crl_file", "the file of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
+	listOption("crl_file", "the path of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
 	flagOption("audit", func(a *App) *bool { return &a.Audit }),
 	durationOption("shutdown_timeout", "5s", func(a *App) *caddy.Duration { return &a.ShutdownTimeout }),
 	textOption("advertise", "host:port", "lock-a.example.com:7301", func(a *App) *string { return &a.Advertise }),
 	listOption("peers", "the host:port of every node", "lock-a.example.com:7301 lock-b.example.com:7301", func(a *App) *[]string { return &a.Peers }),
-	secretOption("secret", "what all peers share", "{env.LOCK_SECRET}", func(a *App) *[]string { return &a.Secret }),
+	secretOption("secret", "the secret that all peers share", "{env.LOCK_SECRET}", func(a *App) *[]string { return &a.Secret }),
 	blockOption("peer_tls", peerTLSOptions, func(a *App) **PeerTLS { return &a.PeerTLS }),
 	flagOption("insecure_peers", func(a *App) *bool { return &a.InsecurePeers }),
 	wordOption("replication", replicationModes, func(a *App) *string { return &a.Replication }),
@@ -111,7 +111,7 @@ var peerTLSOptions = []option[PeerTLS]{
 func parseGlobalOption(d *caddyfile.Dispenser, earlier any) (any, error) {
 	d.Next() // consume the option's name
 	if earlier != nil {
-		return nil, d.Errf("there are two global options lock; write all options of the lock server into one")
+		return nil, d.Errf("the global option lock appears twice; merge the two blocks")
 	}
 	app := new(App)
 	if err := parseBlock(d, app, appOptions); err != nil {
@@ -124,12 +124,12 @@ func parseGlobalOption(d *caddyfile.Dispenser, earlier any) (any, error) {
 func readTrustPool(d *caddyfile.Dispenser, p *PeerTLS) error {
 	const example = "trust_pool file /etc/caddy/peers-ca.pem"
 	if !d.NextArg() {
-		return errors.New("has no value; write what has the certificates to trust, such as '" + example + "'")
+		return errors.New("has no value; name the source of the CA certificates, such as '" + example + "'")
 	}
 	name := d.Val()
 	module, err := caddyfile.UnmarshalModule(d, trustPoolNamespace+"."+name)
 	if err != nil {
-		return fmt.Errorf("cannot be read; write it such as '%s': %w", example, err)
+		return fmt.Errorf("is invalid; write it like '%s': %w", example, err)
 	}
 	p.TrustPoolRaw = caddyconfig.JSONModuleObject(module, trustPoolKey, name, nil)
 	return nil
@@ -144,7 +144,7 @@ func readClientAuth(d *caddyfile.Dispenser, p *PeerTLS) error {
 	case 2:
 		p.ClientCertificateFile, p.ClientCertificateKeyFile = args[0], args[1]
 	default:
-		return fmt.Errorf("has %d values; write the files of a certificate and its key, such as '%s', or the name of a certificate that Caddy manages", len(args), example)
+		return fmt.Errorf("has %d values; name a certificate file and its key file, such as '%s', or the name of a certificate that Caddy manages", len(args), example)
 	}
 	return noBlock(d, example)
 }

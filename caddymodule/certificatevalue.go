@@ -24,7 +24,7 @@ func certificateValue(field, text string) (value, advice string) {
 	case field == "serial":
 		number, is := serialNumber(text)
 		if !is {
-			return "", "write a decimal number, or what 'openssl x509 -noout -serial' prints, with its serial="
+			return "", "write a decimal number, or the whole output of 'openssl x509 -noout -serial', including serial="
 		}
 		return number, ""
 	case field == "subject" || field == "issuer":
@@ -82,7 +82,7 @@ var foreignName = regexp.MustCompile(`^/|[^\\], | = `)
 func distinguishedName(field, text string) (name, advice string) {
 	name = strings.TrimSpace(strings.TrimPrefix(text, field+"="))
 	if foreignName.MatchString(name) {
-		return "", "write one part of it, such as '" + field + ".common_name backup'"
+		return "", "match one attribute instead, such as '" + field + ".common_name backup'"
 	}
 	return name, ""
 }

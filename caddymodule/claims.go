@@ -62,7 +62,7 @@ func (a *App) takeAddresses(listens bool) (release func(), err error) {
 	if !is {
 		return release, err
 	}
-	a.settings.log.Warn("another process has the address: waiting for it to stop",
+	a.settings.log.Warn("address is in use: waiting for the other process to stop",
 		zap.String("event", "address-taken"), zap.String("listen", taken.Address), zap.Int("pid", taken.PID), zap.Duration("timeout", predecessorTimeout))
 	ctx, cancel := context.WithTimeout(a.ctx, predecessorTimeout)
 	defer cancel()

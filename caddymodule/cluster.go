@@ -39,7 +39,7 @@ func (a *App) resolveCluster(repl *caddy.Replacer) (replication.Cluster, error) 
 			return c, err
 		}
 		if len(advertise) != 1 {
-			return c, fmt.Errorf("advertise has %d addresses; write the one of this node", len(advertise))
+			return c, fmt.Errorf("advertise has %d addresses; write only this node's address", len(advertise))
 		}
 		// A node with a name, and no others.
 		c.Advertise, c.Peers = advertise[0], advertise
@@ -69,7 +69,7 @@ func (a *App) resolveCluster(repl *caddy.Replacer) (replication.Cluster, error) 
 func (a *App) warnOfNoPeers(log *zap.Logger) {
 	isForCluster := a.Advertise != "" || len(a.Secret) > 0 || a.PeerTLS != nil || a.InsecurePeers || a.settings.options.Sync
 	if isForCluster && len(a.settings.cluster.Peers) < 2 {
-		log.Warn("this node is alone: it has options of a cluster, and peers names no other node; list all nodes in peers, or clients that know several of them can hold one key at each",
+		log.Warn("cluster options are set, but peers lists no other node; list all nodes in peers, or several nodes may grant the same key",
 			zap.String("event", "no-peers"))
 	}
 }
@@ -83,12 +83,12 @@ func asListed(addr string, peers []string) string {
 	return addr
 }
 
-// checkDistinct refuses a node that is there twice with capitals in another place. The
+// checkDistinct refuses a node that appears twice with capitals in another place. The
 // cluster itself compares addresses letter by letter.
 func checkDistinct(peers []string) error {
 	for i, addr := range peers {
 		if same := asListed(addr, peers[:i]); same != addr {
-			return fmt.Errorf("peers lists %s and %s, which are one address; write it once", same, addr)
+			return fmt.Errorf("peers lists %s and %s, which are the same address; write it once", same, addr)
 		}
 	}
 	return nil
@@ -98,13 +98,13 @@ func checkDistinct(peers []string) error {
 // the operator asks for.
 func (a *App) checkExposure(c *replication.Cluster) error {
 	if a.PeerTLS != nil && a.InsecurePeers {
-		return errors.New("peer_tls and insecure_peers contradict each other; leave insecure_peers out")
+		return errors.New("peer_tls and insecure_peers contradict each other; remove insecure_peers")
 	}
 	if a.PeerTLS != nil || a.InsecurePeers || len(c.Peers) < 2 || !slices.ContainsFunc(c.Peers, isElsewhere) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(c.Peers), func(addr string) bool { return addr == c.Advertise })
-	return fmt.Errorf("the option insecure_peers or peer_tls is missing: nodes on several machines (%s) need one of them; write insecure_peers to reach %s in the clear, if nobody else can see or change what goes over that network, or else peer_tls, to reach it with TLS",
+	return fmt.Errorf("the option insecure_peers or peer_tls is missing: nodes on several machines (%s) need one of them; add insecure_peers to reach %s unencrypted, if the network is safe from eavesdropping and tampering, or peer_tls to use TLS",
 		strings.Join(c.Peers, " "), others[0])
 }
 
@@ -156,11 +156,11 @@ func checkNodeAddress(addr string) error {
 	ip, _ := netip.ParseAddr(host)
 	switch {
 	case err != nil || strings.HasPrefix(addr, "unix/"):
-		return fmt.Errorf("%q is a socket of this machine; %s", addr, right)
+		return fmt.Errorf("%q is a local socket; %s", addr, right)
 	case ip.IsUnspecified():
-		return fmt.Errorf("%q stands for all addresses of a machine; %s", addr, right)
+		return fmt.Errorf("%q is a wildcard address; %s", addr, right)
 	case ip.Zone() != "":
-		return fmt.Errorf("%q names an interface of this machine; %s", addr, right)
+		return fmt.Errorf("%q names a local interface; %s", addr, right)
 	}
 	return nil
 }
@@ -177,7 +177,7 @@ func secretsOf(repl *caddy.Replacer, texts []string) ([]string, error) {
 		}
 		secret := input.Value("LOCK_SECRET", strings.TrimRight(text, ",; \t\r\n"))
 		if len(secret) < leastSecret {
-			return nil, fmt.Errorf("secret number %d is %d bytes long; write at least %d, such as what 'openssl rand -base64 24' prints", i+1, len(secret), leastSecret)
+			return nil, fmt.Errorf("secret number %d is %d bytes long; use at least %d, such as the output of 'openssl rand -base64 24'", i+1, len(secret), leastSecret)
 		}
 		secrets = append(secrets, secret)
 		if text != secret {
@@ -193,7 +193,7 @@ func expand(repl *caddy.Replacer, option, text string) (string, error) {
 	return repl.ReplaceFunc(text, func(name string, value any) (any, error) {
 		if _, known := repl.Get(name); !known {
 			// The name could be a piece of a secret, so it is not shown.
-			return nil, fmt.Errorf(`%s has something in braces that is no placeholder of Caddy's; write one such as {env.NAME}, or \{ for a brace that is meant`, option)
+			return nil, fmt.Errorf(`%s has an unknown placeholder; use one such as {env.NAME}, or \{ for a literal brace`, option)
 		}
 		if caddy.ToString(value) == "" {
 			return nil, emptyPlaceholder(option, name)
@@ -206,5 +206,5 @@ func emptyPlaceholder(option, name string) error {
 	if path, is := strings.CutPrefix(name, "file."); is {
 		return fmt.Errorf("%s has {%s}, but the file %s is empty or cannot be read by caddy", option, name, path)
 	}
-	return fmt.Errorf("%s has {%s}, which is empty; set it where caddy is started, or write another", option, name)
+	return fmt.Errorf("%s has {%s}, which is empty; set it in caddy's environment, or remove it", option, name)
 }

@@ -15,9 +15,9 @@ import (
 type exposure struct{ event, line string }
 
 var (
-	openWithoutRules = exposure{"open-listener", "whoever can connect may take and release all locks; write access rules into the options of lock, or let only clients with a verified certificate in (client_auth with a trust_pool)"}
-	openByRules      = exposure{"open-access", "clients without a name in the access rules may take or end any lock; write 'allow acquire *' or 'allow release *' into the blocks of clients only, or let only clients with a verified certificate in (client_auth with a trust_pool)"}
-	clearTokens      = exposure{"clear-access-tokens", "access tokens are sent in the clear to a listener without TLS, and can be read on the way; write tls before lock in its routes"}
+	openWithoutRules = exposure{"open-listener", "anyone who can reach this port can take or release any lock; add access rules to the global lock block, or require a verified client certificate (client_auth with a trust_pool)"}
+	openByRules      = exposure{"open-access", "anonymous clients can take or release any lock; move 'allow acquire *' and 'allow release *' into client blocks, or require a verified client certificate (client_auth with a trust_pool)"}
+	clearTokens      = exposure{"clear-access-tokens", "access tokens reach this listener unencrypted; put tls before lock in its routes"}
 )
 
 // exposed has what the operator was told of which address.

@@ -107,7 +107,7 @@ func TestOpenLocksBesideHTTPSAreWarnedOf(t *testing.T) {
 		":8443": {"{\nlock\nremote_ip 10.0.0.0/8 ::1\n}", true},
 	} {
 		log, err := validating(t, "{\nservers {\nlistener_wrappers {\nlayer4 {\n@lock "+c.matcher+"\nroute @lock {\nlock\n}\n}\ntls\n}\n}\n}\n"+port+" {\n}\n")
-		if err != nil || strings.Contains(log, "whoever can connect") != c.warned {
+		if err != nil || strings.Contains(log, "anyone who can reach this port") != c.warned {
 			t.Errorf("locks for %s: %v, want a warning: %t, with the log\n%s", c.matcher, err, c.warned, log)
 		}
 	}

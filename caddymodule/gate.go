@@ -211,7 +211,7 @@ func room(limit int) int {
 // warnOfFewDescriptors tells the operator what a low limit risks.
 func warnOfFewDescriptors(log *zap.Logger) {
 	if limit := descriptorLimit(); limit < advisedDescriptors {
-		log.Warn("the limit of open files is low: a burst of connections that uses it up makes the listeners of layer4 stop accepting until the next reload; raise it (ulimit -n, LimitNOFILE)",
+		log.Warn("the open file limit is low: if a burst of connections exhausts it, layer4 stops accepting until the next reload; raise it (ulimit -n, LimitNOFILE)",
 			zap.String("event", "file-limit-low"), zap.Int("limit", limit), zap.Int("advised", advisedDescriptors))
 	}
 }

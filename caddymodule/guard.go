@@ -119,7 +119,7 @@ func (g *Guard) noteLimit(cx *layer4.Connection) {
 	if h := currentHost(); h != nil {
 		log = log.With(h.node.Load().Crowd().Fields()...)
 	}
-	log.Warn("connections are dropped: as many as may be are open", zap.String("event", "connection-limit"), zap.Int("most", g.limit), addressOf(cx))
+	log.Warn("connection limit reached: rejected a connection", zap.String("event", "connection-limit"), zap.Int("most", g.limit), addressOf(cx))
 }
 
 // sourceOf returns where a connection comes from, if there are access rules: without them the
@@ -136,13 +136,13 @@ func sourceOf(cx *layer4.Connection) string {
 func (g *Guard) report(cx *layer4.Connection, s *slot, err error) {
 	switch {
 	case s.wasEvicted():
-		g.log.Warn("a connection is dropped that has not got to the lock server, to make room for others", zap.String("event", "guard-made-room"), zap.Int("most", g.limit), addressOf(cx))
+		g.log.Warn("too many pending connections: evicted one during its handshake", zap.String("event", "guard-made-room"), zap.Int("most", g.limit), addressOf(cx))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		g.log.Warn("a connection is dropped that has not got to the lock server in time", zap.String("event", "guard-timeout"), zap.Duration("handshake_timeout", g.timeout), addressOf(cx))
+		g.log.Warn("handshake timed out", zap.String("event", "guard-timeout"), zap.Duration("handshake_timeout", g.timeout), addressOf(cx))
 	case isGone(err):
-		g.log.Debug("a connection ended before it was proved", zap.String("event", "guard-client-gone"), zap.Error(err), addressOf(cx))
+		g.log.Debug("client disconnected during the handshake", zap.String("event", "guard-client-gone"), zap.Error(err), addressOf(cx))
 	default:
-		g.log.Warn("a connection failed before it was proved", zap.String("event", "guard-failed"), zap.Error(err), addressOf(cx))
+		g.log.Warn("TLS handshake failed", zap.String("event", "guard-failed"), zap.Error(err), addressOf(cx))
 	}
 }
 

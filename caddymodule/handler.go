@@ -66,17 +66,17 @@ func (h *Handler) Handle(cx *layer4.Connection, _ layer4.Handler) error {
 	s, guarded := cx.GetVar(slotVar).(*slot)
 	if !guarded {
 		if s = connections.enterProved(cx.Conn, h.room); s == nil {
-			h.log.Warn("connections are refused: no more fit under the limit of open files", zap.String("event", "file-limit"), zap.Int("most", h.room), addressOf(cx))
+			h.log.Warn("open file limit reached: rejected a connection", zap.String("event", "file-limit"), zap.Int("most", h.room), addressOf(cx))
 			return nil
 		}
 		defer s.leave()
 	}
 	// That the node ends is in the log already.
 	if err := h.host.serve(gated{stream{cx}, s}); err != nil && !errors.Is(err, replication.ErrStopped) {
-		h.log.Warn("a connection was not served", zap.String("event", "connection-failed"), zap.Error(err), addressOf(cx))
+		h.log.Warn("could not serve a connection", zap.String("event", "connection-failed"), zap.Error(err), addressOf(cx))
 	}
 	if s.wasEvicted() {
-		h.log.Warn("a connection without any right is dropped, to make room for others", zap.String("event", "guard-made-room"), zap.Int("most", s.limit), addressOf(cx))
+		h.log.Warn("too many pending connections: evicted an unauthorized one", zap.String("event", "guard-made-room"), zap.Int("most", s.limit), addressOf(cx))
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (h *Handler) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	}
 	name := input.Word(d.Val())
 	if slices.ContainsFunc(appOptions, func(o option[App]) bool { return o.name == name }) {
-		err = fmt.Errorf("%w, and %s into the block lock of the global options", err, name)
+		err = fmt.Errorf("%w, and move %s to the global lock block", err, name)
 	}
 	return d.WrapErr(fmt.Errorf("lock %w", err))
 }

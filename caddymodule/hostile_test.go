@@ -51,12 +51,12 @@ var attacks = []attack{
 		"a connection without a request makes room for another one",
 	}, {
 		"handshakes that never end", true, 50, 50, dribble,
-		"a connection is dropped that has not got to the lock server in time",
+		"handshake timed out",
 	}, {
 		"silence", true, 500, 500 - slotsAttacked, func(conn net.Conn) error {
 			_, err := conn.Read(make([]byte, 1))
 			return err
-		}, "a connection is dropped that has not got to the lock server, to make room for others",
+		}, "too many pending connections: evicted one during its handshake",
 	},
 }
 

@@ -28,7 +28,7 @@ func nodeFile(suffix string) string {
 func lockNodeFile() (*flock.Flock, error) {
 	path := nodeFile(".lock")
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("making the folder of the lock node's file: %w", err)
+		return nil, fmt.Errorf("creating the lock node's directory: %w", err)
 	}
 	file := flock.New(path, flock.SetPermissions(0o600))
 	locked, err := file.TryLock()
@@ -36,7 +36,7 @@ func lockNodeFile() (*flock.Flock, error) {
 		return nil, fmt.Errorf("locking the lock node's file %s: %w", path, err)
 	}
 	if !locked {
-		return nil, fmt.Errorf("another caddy process already serves this lock node: it holds %s; stop that process first, or give this one a data directory of its own (XDG_DATA_HOME)", path)
+		return nil, fmt.Errorf("another caddy process already serves this lock node: it holds %s; stop that process first, or give this one its own data directory (XDG_DATA_HOME)", path)
 	}
 	return file, nil
 }
@@ -55,10 +55,10 @@ func identity() (string, error) {
 		return makeIdentity(path)
 	}
 	if err != nil {
-		return "", fmt.Errorf("reading the identity of the lock node: %w", err)
+		return "", fmt.Errorf("reading the node ID: %w", err)
 	}
 	if !identityForm.Match(id) {
-		return "", fmt.Errorf("the identity of the lock node in %s is damaged; restore the file, or delete it: locks held when the node was stopped are lost then", path)
+		return "", fmt.Errorf("the node ID in %s is corrupt; restore the file, or delete it and lose the saved locks", path)
 	}
 	return string(id), nil
 }
@@ -72,7 +72,7 @@ func makeIdentity(path string) (string, error) {
 		err = os.Rename(unfinished, path)
 	}
 	if err != nil {
-		return "", fmt.Errorf("writing the identity of the lock node: %w", err)
+		return "", fmt.Errorf("writing the node ID: %w", err)
 	}
 	return id, nil
 }

@@ -69,7 +69,7 @@ func plainDuration(raw json.RawMessage) (json.RawMessage, error) {
 	}
 	n, err := strconv.ParseFloat(string(raw), 64)
 	if err == nil && 0 < n && n < float64(time.Millisecond) {
-		return nil, fmt.Errorf(`a number without a unit counts as nanoseconds; write "%ss" for seconds`, raw)
+		return nil, fmt.Errorf(`a number without a unit means nanoseconds; write "%ss" for seconds`, raw)
 	}
 	if whole, point, _ := strings.Cut(string(raw), "."); err == nil && point != "" && strings.Trim(point, "0") == "" {
 		return json.RawMessage(whole), nil // as programs write it for which all numbers are floating-point

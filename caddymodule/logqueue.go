@@ -67,7 +67,7 @@ func (q *logQueue) write() {
 		}
 		if missing > 0 {
 			e := entries[len(entries)-1]
-			e.Level, e.Time, e.Message = zap.WarnLevel, time.Now(), "the log was not written for a while, and misses entries"
+			e.Level, e.Time, e.Message = zap.WarnLevel, time.Now(), "log output was blocked: dropped some lines"
 			e.fields = []zapcore.Field{zap.Int("missing", missing)}
 			e.write()
 		}

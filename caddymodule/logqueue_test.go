@@ -51,7 +51,7 @@ func TestALogThatKeepsWaitingIsWrittenLater(t *testing.T) {
 		for i := range maxLogEntries {
 			want = append(want, fmt.Sprintf(`warn	later	{"node": "a", "i": %d}`, i))
 		}
-		want = append(want, `warn	the log was not written for a while, and misses entries	{"node": "a", "missing": 5}`)
+		want = append(want, `warn	log output was blocked: dropped some lines	{"node": "a", "missing": 5}`)
 		if got := strings.Join(held.lines, "\n"); got != strings.Join(want, "\n") {
 			t.Errorf("%d lines, want %d; the last are\n%s", len(held.lines), len(want), got[max(0, len(got)-500):])
 		}

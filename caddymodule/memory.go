@@ -55,11 +55,11 @@ func (m memoryLimit) tell(o *replication.Options, log *zap.Logger) {
 	}
 	keys := o.Memory / int64(lockcore.LockBytes(0))
 	if o.FixedMaxKeys && int64(o.MaxKeys) > keys {
-		log.Warn("max_keys may take more memory than there is; leave it out, and as many are allowed as fit",
+		log.Warn("max_keys may exceed the available memory; remove it to allow as many keys as fit",
 			zap.String("event", "max-keys-high"), zap.Int("max_keys", o.MaxKeys), zap.Int64("fit", keys), zap.String("limit", m.from), zap.Int64("limit_mb", m.bytes/megabyte))
 		return
 	}
-	log.Info("memory for locks and clients", zap.String("event", "memory-limit"), zap.Int64("mb", o.Memory/megabyte),
+	log.Info("memory budget for locks and clients", zap.String("event", "memory-limit"), zap.Int64("mb", o.Memory/megabyte),
 		zap.Int64("short_keys", min(keys, int64(o.MaxKeys))), zap.Int64("longest_keys", min(o.Memory/int64(lockcore.LockBytes(o.MaxKeyBytes)), int64(o.MaxKeys))),
 		zap.String("limit", m.from), zap.Int64("limit_mb", m.bytes/megabyte))
 }

@@ -38,7 +38,7 @@ func checkPort(ctx caddy.Context, server lockServer, log *zap.Logger) error {
 				log.Warn("locks are not served over UDP; listen on tcp or unix", zap.String("event", "udp-not-served"), zap.String("listen", text))
 			}
 			if port == "0" {
-				log.Warn("locks are served at a port that the system chooses, and clients cannot know it; write a port such as 7301",
+				log.Warn("serving locks on a random port that clients cannot know; set a port such as 7301",
 					zap.String("event", "random-port"), zap.String("listen", text))
 			}
 		}
@@ -97,7 +97,7 @@ func neighbours(ctx caddy.Context, locks []lockServer) (found []neighbour) {
 	if app, err := ctx.AppIfConfigured("layer4"); err == nil {
 		for name, server := range app.(*layer4.App).Servers {
 			add(lockServer{app: "layer4", name: name, listen: parseListen(server.Listen)}, "the layer4 server "+name,
-				"write another port, or one server with a route for each, that with the matcher lock first")
+				"use another port, or one server with a route for each protocol and the lock matcher's route first")
 		}
 	}
 	if app, err := ctx.AppIfConfigured("http"); err == nil {
@@ -107,11 +107,11 @@ func neighbours(ctx caddy.Context, locks []lockServer) (found []neighbour) {
 				what = "the redirect from HTTP to HTTPS, which 'auto_https disable_redirects' turns off,"
 			}
 			add(lockServer{app: "http", name: name, listen: parseListen(streams(server))}, what,
-				"write another port for locks, or share this one as caddymodule/testdata/beside-https.caddyfile does")
+				"use another port for locks, or share this one as caddymodule/testdata/beside-https.caddyfile does")
 		}
 	}
 	for _, addr := range parseListen(adminListen(ctx)) {
-		found = append(found, neighbour{what: "the admin endpoint", advice: "write another port for one of them", addr: addr, isAdmin: true})
+		found = append(found, neighbour{what: "the admin endpoint", advice: "use another port for one of them", addr: addr, isAdmin: true})
 	}
 	return found
 }

@@ -110,7 +110,7 @@ func TestAnAddressWithoutAPortIsRefused(t *testing.T) {
 			t.Errorf("locks at %s: %v, want the advice to write %s", listen, err, instead)
 		}
 	}
-	if log, err := validating(t, "{\n"+serving("127.0.0.1:0")+"}\n"); err != nil || !strings.Contains(log, "a port that the system chooses") {
+	if log, err := validating(t, "{\n"+serving("127.0.0.1:0")+"}\n"); err != nil || !strings.Contains(log, "on a random port") {
 		t.Errorf("locks at port 0: %v, with the log\n%s", err, log)
 	}
 	if log, err := validating(t, "{\n"+serving("udp/127.0.0.1:7301")+"}\n"); err != nil || !strings.Contains(log, "locks are not served over UDP") {
@@ -143,7 +143,7 @@ func TestAStartLogsWhereLocksAreServed(t *testing.T) {
 	h := newHome(t)
 	p := h.serve(h.config(""))
 	eventually(t, func() error {
-		if want := fmt.Sprintf(`"msg":"locks are served at these addresses","event":"listening","listen":["%s"]`, h.addr); !strings.Contains(p.output(), want) {
+		if want := fmt.Sprintf(`"msg":"listening for lock clients","event":"listening","listen":["%s"]`, h.addr); !strings.Contains(p.output(), want) {
 			return fmt.Errorf("the log does not say %s", want)
 		}
 		return nil

@@ -19,16 +19,16 @@ func OperatorOf(operators access.Operators, login string, state *tls.ConnectionS
 		if who := operators.ByUser(login); who != nil {
 			return who, nil
 		}
-		return nil, fmt.Errorf("no operator has the login %q; write 'user' and this name into the block of an operator, in access", login)
+		return nil, fmt.Errorf("no operator has the login %q; add it as a 'user' to an operator block in access", login)
 	}
 	certificate := certificateOf(state)
 	if certificate == nil {
-		return nil, errors.New("this is for operators, and the request has neither a login nor a client certificate; write basic_auth before lock_status, or client_auth into the site's tls")
+		return nil, errors.New("only operators have access, and the request has neither a login nor a client certificate; put basic_auth before lock_status, or add client_auth to the site's tls")
 	}
 	if who := operators.ByCertificate(certificate); who != nil {
 		return who, nil
 	}
-	return nil, fmt.Errorf("no operator has the client certificate; write 'certificate fingerprint %s', or another field of it, into the block of an operator, in access",
+	return nil, fmt.Errorf("no operator has the client certificate; add 'certificate fingerprint %s', or another of its fields, to an operator block in access",
 		hexSum(state.PeerCertificates[0].Raw))
 }
 
@@ -41,7 +41,7 @@ func adminOperator(operators access.Operators, r *http.Request) (*access.Operato
 	if isFromThisMachine(r) {
 		return access.Administrator, nil
 	}
-	return nil, errors.New("operators have to show a certificate when they come over the network; use Caddy's remote administration, or ask on the server's own machine")
+	return nil, errors.New("remote operators must present a client certificate; use Caddy's remote administration, or send the request from the server itself")
 }
 
 // isFromThisMachine reports whether a request has come over a Unix socket, or from an address

@@ -58,7 +58,7 @@ type OperatorDenied struct {
 
 // operatorOptions are the options of an operator's block in access.
 var operatorOptions = []option[Operator]{
-	listOption("user", "the name of a login", "anna", func(o *Operator) *[]string { return &o.Users }),
+	listOption("user", "a login name", "anna", func(o *Operator) *[]string { return &o.Users }),
 	{name: "certificate", addsUp: true, read: readOperatorCertificate},
 	{name: "allow", addsUp: true, read: func(d *caddyfile.Dispenser, o *Operator) error {
 		return readOperatorRight(d, "allow", &o.Allow.Look, &o.Allow.ForceRelease, &o.Allow.Handoff)
@@ -79,11 +79,11 @@ var operatorOptions = []option[Operator]{
 //	}
 func readOperator(d *caddyfile.Dispenser, a *Access) error {
 	if !d.NextArg() {
-		return errors.New("has no name; write one, such as 'operator anna { … }'")
+		return errors.New("has no name; add one, such as 'operator anna { … }'")
 	}
 	operator := Operator{Name: d.Val()}
 	if d.NextArg() {
-		return fmt.Errorf("'%s' has '%s' behind the name; write user or certificate into its block, { … }", operator.Name, d.Val())
+		return fmt.Errorf("'%s' has '%s' after the name; put user or certificate inside its block, { … }", operator.Name, d.Val())
 	}
 	if err := readBlock(d, &operator, operatorOptions); err != nil {
 		return fmt.Errorf("'%s' %w", operator.Name, err)
@@ -110,13 +110,13 @@ func readOperatorRight(d *caddyfile.Dispenser, option string, look, forceRelease
 		words += ", or handoff"
 	}
 	if !d.NextArg() {
-		return fmt.Errorf("lacks something; write %s, such as '%s'", words, example)
+		return fmt.Errorf("is incomplete; write %s, such as '%s'", words, example)
 	}
 	right := input.Word(d.Val())
 	if right == "handoff" && handoff != nil {
 		*handoff = true
 		if d.NextArg() {
-			return fmt.Errorf("has '%s' behind handoff, which is for the whole cluster; write '%s handoff' alone", d.Val(), option)
+			return fmt.Errorf("has '%s' after handoff, which takes no keys; write '%s handoff' alone", d.Val(), option)
 		}
 		return noBlock(d, option+" handoff")
 	}
@@ -129,7 +129,7 @@ func readOperatorRight(d *caddyfile.Dispenser, option string, look, forceRelease
 		return err
 	}
 	if len(keys) == 0 {
-		return fmt.Errorf("%s lacks its keys; write them behind it, such as '%s'", right, example)
+		return fmt.Errorf("%s has no keys; add them, such as '%s'", right, example)
 	}
 	*list = append(*list, keys...)
 	return noBlock(d, example)
@@ -145,12 +145,12 @@ func (a *Access) operators(repl *caddy.Replacer) ([]access.Operator, error) {
 			return nil, fmt.Errorf("operator '%s' %w", a.Operators[i].Name, err)
 		}
 		if names[o.Name] {
-			return nil, fmt.Errorf("has the operator '%s' twice; write one block for each", o.Name)
+			return nil, fmt.Errorf("has the operator '%s' twice; merge the two blocks", o.Name)
 		}
 		names[o.Name] = true
 		for _, login := range o.Users {
 			if other, is := logins[login]; is && other != o.Name {
-				return nil, fmt.Errorf("has the user '%s' in the operators '%s' and '%s'; write it into one of them, with all that it may do", login, other, o.Name)
+				return nil, fmt.Errorf("has the user '%s' in the operators '%s' and '%s'; list it in only one, and give that operator all its rights", login, other, o.Name)
 			}
 			logins[login] = o.Name
 		}
@@ -162,7 +162,7 @@ func (a *Access) operators(repl *caddy.Replacer) ([]access.Operator, error) {
 func (o *Operator) resolve(repl *caddy.Replacer) (operator access.Operator, err error) {
 	operator.Name, operator.Handoff = o.Name, o.Allow.Handoff
 	if !nameForm.MatchString(o.Name) {
-		return operator, errors.New("has no such name; write 1 to 64 visible characters without spaces")
+		return operator, errors.New("has an invalid name; use 1 to 64 visible characters without spaces")
 	}
 	for _, text := range o.Users {
 		login, err := expand(repl, "user", text)
@@ -170,7 +170,7 @@ func (o *Operator) resolve(repl *caddy.Replacer) (operator access.Operator, err 
 			return operator, err
 		}
 		if login = strings.TrimSpace(login); login == "" {
-			return operator, errors.New("has a user without a name; write the name of a login")
+			return operator, errors.New("has an empty user; write a login name")
 		}
 		operator.Users = append(operator.Users, login)
 	}
@@ -178,13 +178,13 @@ func (o *Operator) resolve(repl *caddy.Replacer) (operator access.Operator, err 
 		return operator, err
 	}
 	if len(o.Users)+len(o.Certificates) == 0 {
-		return operator, errors.New("cannot be known; write 'user' and the name of a login, or certificate")
+		return operator, errors.New("has no credential; add user or certificate")
 	}
 	if operator.Grants, err = operatorGrants(repl, o.Allow.Look, o.Allow.ForceRelease); err != nil {
 		return operator, fmt.Errorf("allows %w", err)
 	}
 	if len(operator.Grants) == 0 && !o.Allow.Handoff {
-		return operator, errors.New("may do nothing; write what is allowed, such as 'allow look team-a/*'")
+		return operator, errors.New("has no rights; add a rule such as 'allow look team-a/*'")
 	}
 	if operator.Denials, err = operatorGrants(repl, o.Deny.Look, o.Deny.ForceRelease); err != nil {
 		return operator, fmt.Errorf("denies %w", err)

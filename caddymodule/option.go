@@ -27,7 +27,7 @@ type option[T any] struct {
 }
 
 // errKind says that a value is not of its option's kind, and nothing more.
-var errKind = errors.New("not of this kind")
+var errKind = errors.New("invalid value")
 
 func unlessKind(is bool) error {
 	if is {
@@ -46,7 +46,7 @@ func valueOption[T any](name, kind, example string, set func(into *T, value stri
 		value := d.Val()
 		// This comes first: what is wrong with "24 h" is not that 24 has no unit.
 		if d.NextArg() {
-			return fmt.Errorf("takes one value, but has also '%s'; write one, without spaces in it", d.Val())
+			return fmt.Errorf("takes one value, but also has '%s'; write one value without spaces", d.Val())
 		}
 		switch err := set(into, value); {
 		case errors.Is(err, errKind):
@@ -154,7 +154,7 @@ func parseBlock[T any](d *caddyfile.Dispenser, into *T, options []option[T]) err
 // readBlock is parseBlock with an error that goes on from the name.
 func readBlock[T any](d *caddyfile.Dispenser, into *T, options []option[T]) error {
 	if d.NextArg() {
-		return fmt.Errorf("takes nothing on its line, but has '%s'; %s", d.Val(), whereToWrite(options))
+		return fmt.Errorf("takes no arguments, but has '%s'; %s", d.Val(), whereToWrite(options))
 	}
 	seen := make(map[string]bool)
 	last := -1
@@ -162,7 +162,7 @@ func readBlock[T any](d *caddyfile.Dispenser, into *T, options []option[T]) erro
 		name := input.Word(d.Val())
 		i := slices.IndexFunc(options, func(o option[T]) bool { return o.name == name })
 		if i < 0 && last >= 0 && options[last].secret && len(name) >= leastSecret {
-			return fmt.Errorf("has a line behind %s that begins with no option; write all values of %s on one line, or %s before each", options[last].name, options[last].name, options[last].name)
+			return fmt.Errorf("has a line after %s that does not start with an option; write all values of %s on one line, or repeat %s before each", options[last].name, options[last].name, options[last].name)
 		}
 		if i < 0 {
 			return fmt.Errorf("has no option '%s'; %s", name, whatToWrite(options))
@@ -182,7 +182,7 @@ func whereToWrite[T any](options []option[T]) string {
 	if len(options) == 0 {
 		return "write nothing after it"
 	}
-	return "write its options into a block, { … }"
+	return "put its options inside a block, { … }"
 }
 
 func whatToWrite[T any](options []option[T]) string {

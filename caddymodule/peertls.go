@@ -58,7 +58,7 @@ const (
 // config returns what to dial with. It loads modules, so it is for Provision only.
 func (p *PeerTLS) config(ctx caddy.Context) (*tls.Config, error) {
 	if p.ClientCertificateFile != "" && p.ClientCertificateAutomate != "" {
-		return nil, errors.New("peer_tls has a client certificate by file and by name; write one of them")
+		return nil, errors.New("peer_tls names both a client certificate file and a managed certificate; use only one")
 	}
 	parts := reverseproxy.TLSConfig{
 		CARaw:                    p.TrustPoolRaw,
@@ -74,11 +74,11 @@ func (p *PeerTLS) config(ctx caddy.Context) (*tls.Config, error) {
 		config = new(tls.Config)
 	}
 	if config.RootCAs != nil && config.RootCAs.Equal(x509.NewCertPool()) {
-		return nil, errors.New("peer_tls has a trust_pool without a certificate, so that no peer could be reached; write one with certificates in PEM")
+		return nil, errors.New("peer_tls has a trust_pool without a certificate, so no peer could be verified; use one with PEM certificates")
 	}
 	if p.ClientCertificateFile != "" {
 		if err := checkUsage(&config.Certificates[0]); err != nil {
-			return nil, fmt.Errorf("client_auth of peer_tls has the certificate %s: %w", p.ClientCertificateFile, err)
+			return nil, fmt.Errorf("peer_tls cannot use the client_auth certificate %s: %w", p.ClientCertificateFile, err)
 		}
 		pair := &certificatePair{cert: p.ClientCertificateFile, key: p.ClientCertificateKeyFile, last: &config.Certificates[0], log: logline.Printable(ctx.Logger())}
 		config.Certificates, config.GetClientCertificate = nil, pair.get
@@ -103,7 +103,7 @@ func (p *PeerTLS) manage() error {
 		return nil
 	}
 	if err := p.manager.Manage(map[string]struct{}{p.ClientCertificateAutomate: {}}); err != nil {
-		return fmt.Errorf("managing the certificate %s of peer_tls: %w", p.ClientCertificateAutomate, err)
+		return fmt.Errorf("managing the peer_tls certificate %s: %w", p.ClientCertificateAutomate, err)
 	}
 	// There is none yet at the first start: managedCertificate checks that one.
 	var err error
@@ -113,13 +113,13 @@ func (p *PeerTLS) manage() error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("client_auth of peer_tls has the certificate %s, which Caddy manages: %w", p.ClientCertificateAutomate, err)
+		return fmt.Errorf("peer_tls cannot use the managed client_auth certificate %s: %w", p.ClientCertificateAutomate, err)
 	}
 	return nil
 }
 
 // errNoClientAuth is why peers would refuse a certificate.
-var errNoClientAuth = errors.New("it lacks the usage clientAuth, as those of public CAs do, so peers would refuse it; write one of a private CA, such as Caddy's own (tls internal)")
+var errNoClientAuth = errors.New("it lacks the usage clientAuth, like certificates from public CAs, so peers would reject it; use one from a private CA, such as Caddy's own (tls internal)")
 
 // checkUsage refuses a certificate that clients may not show.
 func checkUsage(cert *tls.Certificate) error {
@@ -148,7 +148,7 @@ func (p *PeerTLS) managedCertificate(wanted *tls.CertificateRequestInfo) (*tls.C
 			return &managed.Certificate, nil
 		}
 	}
-	return nil, fmt.Errorf("finding the certificate %s of peer_tls: %w", p.ClientCertificateAutomate, err)
+	return nil, fmt.Errorf("finding the peer_tls certificate %s: %w", p.ClientCertificateAutomate, err)
 }
 
 // certificatePair is a certificate whose files may be renewed at any time.
@@ -176,7 +176,7 @@ func (c *certificatePair) get(*tls.CertificateRequestInfo) (*tls.Certificate, er
 		c.last = &pair
 	} else if !bytes.Equal(c.refused, pair.Certificate[0]) {
 		c.refused = pair.Certificate[0]
-		c.log.Warn("the renewed certificate of client_auth is not shown to peers, and the one before it is until it expires",
+		c.log.Warn("cannot use the renewed client_auth certificate: still presenting the previous one to peers",
 			zap.String("event", "certificate-not-shown"), zap.String("file", c.cert), zap.Error(err))
 	}
 	return c.last, nil

@@ -69,15 +69,15 @@ func (f *crlFile) read(now time.Time) (changed bool, err error) {
 	info, err := os.Stat(f.path)
 	switch {
 	case err != nil:
-		return false, fmt.Errorf("crl_file names a file that cannot be read: %w; write the path of one that caddy may read", err)
+		return false, fmt.Errorf("cannot read crl_file: %w; name a file that caddy can read", err)
 	case !info.Mode().IsRegular():
-		return false, fmt.Errorf("crl_file names %s, which is no file; write the path of one", f.path)
+		return false, fmt.Errorf("crl_file names %s, which is not a regular file; name the file that holds the list", f.path)
 	case f.info != nil && os.SameFile(info, f.info) && info.ModTime().Equal(f.info.ModTime()) && info.Size() == f.info.Size():
 		return false, nil
 	}
 	data, err := os.ReadFile(f.path)
 	if err != nil {
-		return false, fmt.Errorf("crl_file names a file that cannot be read: %w; let caddy read it", err)
+		return false, fmt.Errorf("cannot read crl_file: %w; give caddy permission to read it", err)
 	}
 	sum := sha256.Sum256(data)
 	if changed = f.parsed == nil || !bytes.Equal(sum[:], f.sum[:]); changed {
@@ -134,7 +134,7 @@ func (r *revocations) renew() (renewed *revocation.Lists) {
 			var lists *revocation.Lists
 			if lists, err = r.lists(); err == nil {
 				renewed = lists
-				r.log.Info("read the lists of revoked certificates anew", zap.String("event", "crl-read"), zap.String("file", f.path), zap.String("lists", lists.Digest()))
+				r.log.Info("reloaded the certificate revocation lists", zap.String("event", "crl-read"), zap.String("file", f.path), zap.String("lists", lists.Digest()))
 			}
 		}
 		if err == nil {
@@ -145,7 +145,7 @@ func (r *revocations) renew() (renewed *revocation.Lists) {
 		f.info = nil
 		// The first time it may be about to be written.
 		if f.failures++; f.failures == 2 {
-			r.log.Warn("a file of crl_file has changed and cannot be used: what it had before counts on",
+			r.log.Warn("cannot load a changed crl_file: its previous contents stay in effect",
 				zap.String("event", "crl-not-read"), zap.String("file", f.path), zap.Error(err))
 		}
 	}
@@ -159,7 +159,7 @@ func (r *revocations) warnOfOverdue(lists *revocation.Lists) {
 			continue
 		}
 		r.overdue[late] = true
-		r.log.Warn("a list of revoked certificates is out of date, and counts on: put the authority's latest one into crl_file",
+		r.log.Warn("a certificate revocation list is out of date but stays in effect; put the CA's latest list into crl_file",
 			zap.String("event", "crl-overdue"), zap.String("authority", late.Authority), zap.Time("next_update", late.Since))
 	}
 }

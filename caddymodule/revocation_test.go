@@ -125,8 +125,8 @@ func TestListsThatCannotCountAreRefusedWithWhatToWrite(t *testing.T) {
 	}
 	good := write("good.pem", m.clients.revoke())
 	for _, c := range []struct{ path, want string }{
-		{filepath.Join(folder, "missing.pem"), "missing.pem: no such file or directory; write the path of one that caddy may read"},
-		{folder, "which is no file; write the path of one"},
+		{filepath.Join(folder, "missing.pem"), "missing.pem: no such file or directory; name a file that caddy can read"},
+		{folder, "which is not a regular file; name the file that holds the list"},
 		{good + " " + write("empty.pem", nil), "empty.pem, which has no certificate revocation list; write one in PEM or DER, as 'openssl ca -gencrl' makes it"},
 		{m.clients.certFile(), "which has no certificate revocation list"},
 		{write("strange.pem", newAuthority(t).revoke()), "strange.pem with a list of the authority 'CN=Test CA', and no authority in a trust_pool of a listener with the handler lock has signed it"},

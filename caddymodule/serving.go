@@ -58,7 +58,7 @@ func (a *App) warnOfNoServer(ctx caddy.Context) {
 		}
 	}
 	if len(a.servers) == 0 {
-		logline.Printable(ctx.Logger()).Warn("no locks are served: the configuration has options of lock, and no listener; add a block layer4 with an address such as :7301, and in it a route with the handler lock",
+		logline.Printable(ctx.Logger()).Warn("no locks are served: lock is configured, but no listener has the lock handler; add a layer4 server at an address such as :7301 with a route to lock",
 			zap.String("event", "no-listener"))
 	}
 }
@@ -78,7 +78,7 @@ func (h startedHandler) Handle(context.Context, caddy.Event) error {
 	}
 	if len(listen) > 0 {
 		slices.Sort(listen)
-		h.app.settings.log.Info("locks are served at these addresses", zap.String("event", "listening"), zap.Strings("listen", slices.Compact(listen)))
+		h.app.settings.log.Info("listening for lock clients", zap.String("event", "listening"), zap.Strings("listen", slices.Compact(listen)))
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func TestConfigurationsAreRefusedWithWhatToWriteInstead(t *testing.T) {
 		{`{"max_key_bytes": 2000}`, "", "max_key_bytes is 2000; write a number from 1 to 1024"},
 		{`{"max_outbox": 10}`, "", "max_outbox is 10; write a number from 65536 to "},
 		{`{"max_lease": "-1s"}`, "", "max_lease is -1s; write a duration from 1ms to "},
-		{`{"max_lease": 30}`, "", `max_lease is 30: a number without a unit counts as nanoseconds; write "30s" for seconds`},
+		{`{"max_lease": 30}`, "", `max_lease is 30: a number without a unit means nanoseconds; write "30s" for seconds`},
 		{`{"failback_delay": 5}`, "", `failback_delay is 5: a number without a unit`},
 		{`{"failback_delay": "5"}`, "", `failback_delay is "5": it needs a unit: write 5s for seconds`},
 		{`{}`, `, "handshake_timeout": 10`, `handshake_timeout is 10: a number without a unit`},

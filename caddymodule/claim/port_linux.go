@@ -34,7 +34,7 @@ func lockOut() (unlock func(), err error) {
 			continue
 		}
 		if shares {
-			return nil, fmt.Errorf("claiming the addresses of the lock server: process %d has been doing the same for %s; stop it, and try again", pid, patience)
+			return nil, fmt.Errorf("claiming the addresses of the lock server: process %d has blocked all claims for %s; stop it and try again", pid, patience)
 		}
 		// Another user has the name, and must not be able to keep this process from starting.
 		return func() {}, nil
