@@ -1,9 +1,11 @@
 package caddymodule
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
@@ -11,81 +13,82 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// Access says who may do what with which locks. What nothing here allows is denied.
+// Access holds the access rules. Anything that no rule allows is denied.
 type Access struct {
-	// What everybody may do who can connect, clients with a name included.
+	// Rights of all clients, anonymous or authenticated.
 	Allow Allowed `json:"allow,omitzero"`
 
-	// What nobody may do, whatever allows it, here or in a client's block.
+	// Rights denied to all clients. A deny rule overrides every allow rule, including those in
+	// client blocks.
 	Deny Allowed `json:"deny,omitzero"`
 
-	// The clients that may do more. Credentials that fit several are the first one's.
+	// Clients with additional rights. If a credential matches several clients, the first one
+	// applies.
 	Clients []AccessClient `json:"clients,omitempty"`
 
-	// How much clients may have at a time, by patterns of their names.
+	// Quotas for groups of clients, selected by name patterns.
 	Quotas []AccessQuota `json:"quotas,omitempty"`
 
-	// Who may look at the locks and take them away, on the status page and through remote
-	// administration. Default: everybody who gets there.
+	// Operators who may inspect and force-release locks on the status page and through remote
+	// administration. Default: anyone who can reach them.
 	Operators []Operator `json:"operators,omitempty"`
 }
 
-// Allowed has keys for each thing that may be done with them. A key that ends in *
-// stands for all that begin with what is before it, and * alone for all. Placeholders
-// such as {env.PREFIX} are replaced, and {identity} by the name of the client: a client
-// without one gets nothing by such a key. Other braces belong to the key.
+// Allowed lists the keys that each right covers. A key that ends in * is a prefix, and * alone
+// matches all keys. Placeholders such as {env.PREFIX} are expanded. {identity} expands to the
+// client's name and never matches for an anonymous client. Other braces are part of the key.
 type Allowed struct {
-	// Keys to acquire, and to keep and release if the client holds them.
+	// Keys that the client may acquire. It may also renew and release its own locks on them.
 	Acquire []string `json:"acquire,omitempty"`
 
-	// Keys to release, or to keep, also if another client holds them. The token has to be known.
+	// Keys that the client may release or renew even if another client holds them. It must know the
+	// fencing token.
 	Release []string `json:"release,omitempty"`
 
-	// Keys whose holder may be asked for. The answer has the token.
+	// Keys that the client may query. The reply includes the holder's fencing token.
 	Query []string `json:"query,omitempty"`
 }
 
-// AccessClient is a client known by a certificate or an access token, of which it may
-// have several.
+// AccessClient is an identity that authenticates with a certificate or an access token. It may have
+// several of each.
 type AccessClient struct {
-	// What the client is called in logs, and for who asks who holds a lock.
+	// The client's name, shown in logs and as the holder of its locks.
 	Name string `json:"name,omitempty"`
 
-	// Fields of its certificate, any of which is enough.
+	// Certificate fields that identify the client. One matching entry is enough.
 	Certificates []CertificateField `json:"certificates,omitempty"`
 
-	// The SHA-256 of its access tokens, in hexadecimal, as `caddy lock access-token`
-	// prints it. Behind it may stand until when the token is good, as in
-	// "… until 2027-03-31": to the end of that day, UTC, or to a time such as
-	// 2027-03-31T12:00:00Z. Placeholders are replaced.
+	// The SHA-256 hashes of the client's access tokens, in hexadecimal, as printed by `caddy lock
+	// access-token`. An expiry may follow a hash, as in "… until 2027-03-31". It is either a date,
+	// meaning the end of that day in UTC, or a time such as 2027-03-31T12:00:00Z. Placeholders are
+	// expanded.
 	TokenSHA256 []string `json:"token_sha256,omitempty"`
 
-	// What it may do besides what everybody may.
+	// The client's rights, in addition to the rights of all clients.
 	Allow Allowed `json:"allow,omitzero"`
 
-	// What it may not do, whatever allows it.
+	// Rights denied to the client, even if another rule allows them.
 	Deny Allowed `json:"deny,omitzero"`
 
-	// How much it may have at a time. It counts before the quotas by patterns.
+	// The client's quota. It takes precedence over quotas selected by patterns.
 	Quota
 }
 
-// CertificateField is a field of a client certificate and the value it has to have.
+// CertificateField matches a field of a client certificate against a value.
 type CertificateField struct {
-	// The end of one of Caddy's placeholders {l4.tls.client.*}: subject.common_name,
-	// san.dns_names, san.uris, fingerprint and so on. A certificate whose authority was
-	// not verified counts by its fingerprint or public_key_sha256 only.
+	// The field, named like the suffix of Caddy's {l4.tls.client.*} placeholders:
+	// subject.common_name, san.dns_names, san.uris, fingerprint and so on. A certificate that was
+	// not verified against a CA matches only by fingerprint or public_key_sha256.
 	Field string `json:"field,omitempty"`
 
-	// The value; for a field with several values, one of them.
+	// The required value. A field with several values matches if any of them does.
 	Value string `json:"value,omitempty"`
 
-	// Another field that the same certificate has to have as well.
+	// Another field that the same certificate must also match.
 	And *CertificateField `json:"and,omitempty"`
 }
 
-// rules returns what the node goes by, or an error that says what to write instead. A
-// nil Access has none.
+// rules validates the configuration and compiles it for the node. It returns nil if a is nil.
 func (a *Access) rules(repl *caddy.Replacer) (*access.Rules, error) {
 	if a == nil {
 		return nil, nil
@@ -97,10 +100,10 @@ func (a *Access) rules(repl *caddy.Replacer) (*access.Rules, error) {
 	return policy.Rules(), nil
 }
 
-// policy returns what the rules say, or an error that goes on from "access".
+// policy converts the configuration. The caller prefixes errors with "access".
 func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 	p = &access.Policy{Clients: make([]access.Client, len(a.Clients))}
-	if p.Grants, p.Denials, err = readRules(repl, &a.Allow, &a.Deny); err != nil {
+	if p.Grants, p.Denials, err = resolveRules(repl, &a.Allow, &a.Deny); err != nil {
 		return nil, err
 	}
 	allowed := len(p.Grants)
@@ -118,7 +121,7 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 	if allowed == 0 {
 		return nil, errors.New("allows nothing to any client; add a rule such as 'allow acquire *', or remove the access block")
 	}
-	if reach, is := p.FindReach(); is {
+	if reach, ok := p.FindReach(); ok {
 		return nil, fmt.Errorf("lets the client '%s' use all keys that start with '%s' through a rule with %s, including the keys of the client '%s'; rename one of them, so that their key prefixes do not overlap",
 			reach.Identity, reach.Key, access.Identity, reach.Other)
 	}
@@ -131,10 +134,10 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 
 func (c *AccessClient) client(repl *caddy.Replacer) (client access.Client, err error) {
 	client.Name = c.Name
-	if !nameForm.MatchString(c.Name) {
+	if !validName.MatchString(c.Name) {
 		return client, errors.New("has an invalid name; use 1 to 64 visible characters without spaces")
 	}
-	if client.Certificates, client.Combinations, err = readCertificates(c.Certificates); err != nil {
+	if client.Certificates, client.Combinations, err = resolveCertificates(c.Certificates); err != nil {
 		return client, err
 	}
 	if client.Tokens, client.Ends, err = c.tokens(repl); err != nil {
@@ -149,9 +152,40 @@ func (c *AccessClient) client(repl *caddy.Replacer) (client access.Client, err e
 	if client.Quota, err = c.quota(); err != nil {
 		return client, err
 	}
-	client.Grants, client.Denials, err = readRules(repl, &c.Allow, &c.Deny)
+	client.Grants, client.Denials, err = resolveRules(repl, &c.Allow, &c.Deny)
 	return client, err
 }
 
-// nameForm is what a client may be called. It travels between nodes.
-var nameForm = regexp.MustCompile(`^[!-~]{1,64}$`)
+// validName matches the names of clients and operators. Client names are replicated to peers.
+var validName = regexp.MustCompile(`^[!-~]{1,64}$`)
+
+// RulesIn returns the access rules in a Caddy JSON configuration without loading it, or nil if it
+// has none. Access tokens and operator logins are replaced by dummies, because their placeholders
+// often have values only in the service's environment.
+func RulesIn(config []byte) (*access.Rules, error) {
+	var parsed struct {
+		Apps struct {
+			Lock App `json:"lock"`
+		} `json:"apps"`
+	}
+	if err := json.Unmarshal(config, &parsed); err != nil {
+		return nil, fmt.Errorf("parsing it as JSON: %w; pass --adapter if it has another format", err)
+	}
+	rules := parsed.Apps.Lock.Access
+	if rules == nil {
+		return nil, nil
+	}
+	rules.Clients = slices.Clone(rules.Clients)
+	for i := range rules.Clients {
+		if c := &rules.Clients[i]; len(c.TokenSHA256) > 0 {
+			c.TokenSHA256 = []string{fmt.Sprintf("%064x", i)}
+		}
+	}
+	rules.Operators = slices.Clone(rules.Operators)
+	for i := range rules.Operators {
+		if o := &rules.Operators[i]; len(o.Users) > 0 {
+			o.Users = []string{o.Name}
+		}
+	}
+	return rules.rules(caddy.NewReplacer())
+}

@@ -14,49 +14,47 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// Quota is how much the connections of a client may have together at a time. What is not
-// set has no limit of its own.
+// Quota limits the resources that a client uses across all its connections. A field that is not set
+// adds no limit.
 type Quota struct {
-	// How many keys it may hold.
+	// The maximum number of keys that the client may hold.
 	MaxKeys int `json:"max_keys,omitempty"`
 
-	// How many of its acquires may wait.
+	// The maximum number of its acquires that may wait.
 	MaxWaiters int `json:"max_waiters,omitempty"`
 
-	// How many connections it may have.
+	// The maximum number of its connections.
 	MaxConnections int `json:"max_connections,omitempty"`
 
-	// The longest lease it may ask for.
+	// The longest lease that it may request.
 	MaxLease caddy.Duration `json:"max_lease,omitempty"`
 }
 
-// AccessQuota is the quota of each client that one of its patterns matches.
+// AccessQuota applies a quota to each client that matches one of its patterns.
 type AccessQuota struct {
-	// Names of clients. One that ends in * stands for all that begin with what is before it,
-	// and * alone for all clients with a name. The word anonymous stands for the clients
-	// without a name, all together.
+	// Client names. A name that ends in * is a prefix, and * alone matches all authenticated
+	// clients. The word anonymous selects the anonymous clients, which share one quota.
 	Clients []string `json:"clients,omitempty"`
 
 	Quota
 }
 
-// anonymous is what clients without a name are called in a configuration.
+// anonymous is the quota pattern for clients without an identity.
 const anonymous = "anonymous"
 
-// bound is one of the limits of a quota, as people write it.
-type bound struct {
+// quotaLimit is one field of a Quota, prepared for validation.
+type quotaLimit struct {
 	name string
-	// value and most are numbers or nanoseconds; most is what the lock server allows to all
-	// clients together, 0 for no such limit.
-	value, most int64
-	// text writes a value.
-	text func(int64) string
+	// value and serverMax are counts or nanoseconds. serverMax is the server-wide limit, or 0 if
+	// there is none.
+	value, serverMax int64
+	format           func(int64) string
 }
 
-func (q *Quota) bounds(o *replication.Options) []bound {
+func (q *Quota) limits(o *replication.Options) []quotaLimit {
 	number := func(n int64) string { return fmt.Sprint(n) }
 	duration := func(n int64) string { return time.Duration(n).String() }
-	return []bound{
+	return []quotaLimit{
 		{"max_keys", int64(q.MaxKeys), int64(o.MaxKeys), number},
 		{"max_waiters", int64(q.MaxWaiters), int64(o.MaxWaiters), number},
 		{"max_connections", int64(q.MaxConnections), int64(o.MaxConnections), number},
@@ -64,11 +62,11 @@ func (q *Quota) bounds(o *replication.Options) []bound {
 	}
 }
 
-// quota returns what the node goes by, or an error that goes on from whose it is.
+// quota validates and converts q. The caller prefixes errors with the quota's owner.
 func (q *Quota) quota() (access.Quota, error) {
-	for _, b := range q.bounds(new(replication.Options)) {
-		if b.value < 0 {
-			return access.Quota{}, fmt.Errorf("has the quota %s %s; write a value above 0, or leave it out for no limit", b.name, b.text(b.value))
+	for _, l := range q.limits(new(replication.Options)) {
+		if l.value < 0 {
+			return access.Quota{}, fmt.Errorf("has the quota %s %s; write a value above 0, or leave it out for no limit", l.name, l.format(l.value))
 		}
 	}
 	if lease := time.Duration(q.MaxLease); lease > 0 && lease < time.Millisecond {
@@ -79,37 +77,37 @@ func (q *Quota) quota() (access.Quota, error) {
 	}, nil
 }
 
-// exceeds returns an error if the quota allows more than the lock server to all clients.
-func (q *Quota) exceeds(o *replication.Options) error {
-	for _, b := range q.bounds(o) {
-		if b.most > 0 && b.value > b.most {
+// checkWithin returns an error if the quota exceeds a server-wide limit.
+func (q *Quota) checkWithin(o *replication.Options) error {
+	for _, l := range q.limits(o) {
+		if l.serverMax > 0 && l.value > l.serverMax {
 			return fmt.Errorf("has the quota %s %s, more than the server-wide limit of %s; lower it, or raise %s in the global lock block",
-				b.name, b.text(b.value), b.text(b.most), b.name)
+				l.name, l.format(l.value), l.format(l.serverMax), l.name)
 		}
 	}
 	return nil
 }
 
-// checkQuotas returns an error if a quota could never be reached. o has the limits as
-// they are configured, not as this machine lowers them.
+// checkQuotas returns an error if a quota could never be reached. o must hold the configured
+// limits, before they are lowered to fit this machine.
 func (a *Access) checkQuotas(o replication.Options) error {
 	if a == nil {
 		return nil
 	}
 	for i := range a.Clients {
-		if err := a.Clients[i].exceeds(&o); err != nil {
+		if err := a.Clients[i].checkWithin(&o); err != nil {
 			return fmt.Errorf("access client '%s' %w", a.Clients[i].Name, err)
 		}
 	}
 	for i := range a.Quotas {
-		if err := a.Quotas[i].exceeds(&o); err != nil {
+		if err := a.Quotas[i].checkWithin(&o); err != nil {
 			return fmt.Errorf("access quota '%s' %w", strings.Join(a.Quotas[i].Clients, " "), err)
 		}
 	}
 	return nil
 }
 
-// patternQuotas returns those of the patterns, or an error that goes on from "access".
+// patternQuotas converts the quota blocks. The caller prefixes errors with "access".
 func (a *Access) patternQuotas() (quotas []access.PatternQuota, err error) {
 	seen := make(map[access.Pattern]bool)
 	for i := range a.Quotas {
@@ -120,7 +118,7 @@ func (a *Access) patternQuotas() (quotas []access.PatternQuota, err error) {
 		case q.Quota == Quota{}:
 			return nil, fmt.Errorf("quota '%s' has no limit; add max_keys, max_waiters, max_connections or max_lease to its block, { … }", strings.Join(q.Clients, " "))
 		}
-		bounds, err := q.quota()
+		quota, err := q.quota()
 		if err != nil {
 			return nil, fmt.Errorf("quota '%s' %w", strings.Join(q.Clients, " "), err)
 		}
@@ -133,13 +131,13 @@ func (a *Access) patternQuotas() (quotas []access.PatternQuota, err error) {
 				return nil, fmt.Errorf("quota '%s' %w", text, err)
 			}
 			seen[pattern] = true
-			quotas = append(quotas, access.PatternQuota{Pattern: pattern, Quota: bounds})
+			quotas = append(quotas, access.PatternQuota{Pattern: pattern, Quota: quota})
 		}
 	}
 	return quotas, nil
 }
 
-// pattern reads the pattern of a quota, or returns an error that goes on from it.
+// pattern parses a quota's name pattern. The caller prefixes errors with the pattern.
 func (a *Access) pattern(text string) (p access.Pattern, err error) {
 	isClient := func(matches func(name string) bool) bool {
 		return slices.ContainsFunc(a.Clients, func(c AccessClient) bool { return matches(c.Name) })
@@ -157,16 +155,16 @@ func (a *Access) pattern(text string) (p access.Pattern, err error) {
 	case strings.Contains(p.Name, "*") && !isClient(func(name string) bool { return name == text }):
 		return p, errors.New("has * before its end; use * only at the end, to match a prefix")
 	case !isClient(p.Matches):
-		return p, fmt.Errorf("matches no client; %s", a.names())
+		return p, fmt.Errorf("matches no client; %s", a.suggestNames())
 	}
 	return p, nil
 }
 
-// mostNames is how many clients a message names.
-const mostNames = 8
+// maxSuggestedNames limits the client names that an error lists.
+const maxSuggestedNames = 8
 
-// names says which clients there are.
-func (a *Access) names() string {
+// suggestNames returns advice for a pattern that matches no client.
+func (a *Access) suggestNames() string {
 	names := make([]string, len(a.Clients))
 	for i := range a.Clients {
 		names[i] = a.Clients[i].Name
@@ -175,24 +173,14 @@ func (a *Access) names() string {
 		return "access defines no clients; add client blocks, or use the word anonymous for clients without a name"
 	}
 	more := ""
-	if len(names) > mostNames {
-		names, more = names[:mostNames], " and others"
+	if len(names) > maxSuggestedNames {
+		names, more = names[:maxSuggestedNames], " and others"
 	}
 	return "write one of " + strings.Join(names, ", ") + more + ", a pattern such as team-*, or the word anonymous for clients without a name"
 }
 
-// quotaOptions are those that bound what a client may have.
-func quotaOptions[T any](quota func(*T) *Quota) []option[T] {
-	return []option[T]{
-		numberOption("max_keys", "1000", func(t *T) *int { return &quota(t).MaxKeys }),
-		numberOption("max_waiters", "1000", func(t *T) *int { return &quota(t).MaxWaiters }),
-		numberOption("max_connections", "100", func(t *T) *int { return &quota(t).MaxConnections }),
-		durationOption("max_lease", "1h", func(t *T) *caddy.Duration { return &quota(t).MaxLease }),
-	}
-}
-
-// configuredLimits returns the options with the limits that are configured, or else the usual
-// ones.
+// configuredLimits returns o with max_connections as configured or defaulted, ignoring the open
+// file limit.
 func (a *App) configuredLimits(o replication.Options) replication.Options {
 	o.MaxConnections = cmp.Or(a.MaxConnections, replication.DefaultOptions().MaxConnections)
 	return o

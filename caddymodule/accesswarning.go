@@ -12,23 +12,23 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// mostUseless is how many rules one line names.
-const mostUseless = 10
+// maxLoggedRules limits the rules that one warning lists.
+const maxLoggedRules = 10
 
-// likeIdentity is what people write for the name of a client. In a key it is text like any
-// other, as it always was.
-var likeIdentity = regexp.MustCompile(`(?i)\{(identity|client|client_name|clientname|client\.name|name|user|username|access\.client|lock\.identity)\}`)
+// identityLookalike matches {identity} and the placeholders that operators mistake for it. The
+// mistaken ones are valid literal text in a key, so they only cause a warning.
+var identityLookalike = regexp.MustCompile(`(?i)\{(identity|client|client_name|clientname|client\.name|name|user|username|access\.client|lock\.identity)\}`)
 
-// warnOfAccess tells the operator, also one who only validates a configuration, of lines in
-// the block access that do nothing, or another thing than they seem to.
-func warnOfAccess(rules *access.Rules, now time.Time, log *zap.Logger) {
+// warnOfIneffectiveRules logs rules and credentials that have no effect. It also runs during caddy
+// validate.
+func warnOfIneffectiveRules(rules *access.Rules, now time.Time, log *zap.Logger) {
 	if rules == nil {
 		return
 	}
 	useless := rules.Useless()
 	var lines []string
 	for _, d := range useless {
-		if len(lines) < mostUseless {
+		if len(lines) < maxLoggedRules {
 			lines = append(lines, ruleText(&d))
 		}
 	}
@@ -58,9 +58,8 @@ func ruleText(d *access.Decision) string {
 	return text
 }
 
-// warnOfKeys tells the operator of keys that look as if something else was meant. They are taken
-// letter by letter.
-func (a *Access) warnOfKeys(log *zap.Logger) {
+// warnOfUnusualKeys logs keys that look like special syntax but are matched literally.
+func (a *Access) warnOfUnusualKeys(log *zap.Logger) {
 	if a == nil {
 		return
 	}
@@ -79,7 +78,7 @@ func (a *Access) warnOfKeys(log *zap.Logger) {
 }
 
 func adviceForKey(key string) string {
-	found := likeIdentity.FindString(key)
+	found := identityLookalike.FindString(key)
 	switch {
 	case found != "" && found != access.Identity:
 		return "use {identity} for the client's name"

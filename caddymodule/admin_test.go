@@ -38,7 +38,7 @@ func (f *fakeNode) Handoff(_ context.Context, h replication.Handover) (string, e
 func post(t *testing.T, node *fakeNode, query, body string) (status int, answer map[string]string) {
 	t.Helper()
 	a := newAdmin()
-	a.node = func() (handoffer, error) { return node, nil }
+	a.node = func() (handoffNode, error) { return node, nil }
 	w := httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/lock/handoff"+query, strings.NewReader(body))
 	if err := a.handoff(w, r); err != nil {
@@ -91,7 +91,7 @@ func TestAWrongWishForAHandoffIsRefused(t *testing.T) {
 		{"", `{"too": "lock-b:7301"}`, `unknown field "too"`},
 		{"", `{"for": 30}`, `write a JSON object such as {"to": "lock-b.example.com:7301", "for": "30m"}, or send no body`},
 		{"", "to=lock-b:7301", "write a JSON object such as "},
-		{"", `{"to": "` + strings.Repeat("x", maxHandover) + `"}`, "reading the body: "},
+		{"", `{"to": "` + strings.Repeat("x", maxHandoffBody) + `"}`, "reading the body: "},
 	} {
 		node := new(fakeNode)
 		status, answer := post(t, node, c.query, c.body)
@@ -171,7 +171,7 @@ func TestTheAdminEndpointCopesWithNoLockServer(t *testing.T) {
 
 // A host that is referred to is not one that runs.
 func TestAHostThatWasNotStartedHandsNothingOff(t *testing.T) {
-	referHost()
+	acquireHost()
 	defer releaseHost()
 	if _, err := runningNode(); !errors.Is(err, errNoNode) {
 		t.Errorf("the node of a host that was not started: %v", err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig"
+
 	// The adapter, and its global options.
 	_ "github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
 

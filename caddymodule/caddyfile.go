@@ -8,45 +8,46 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/option"
 )
 
 func init() {
 	httpcaddyfile.RegisterGlobalOption("lock", parseGlobalOption)
 }
 
-// appOptions are the options of the app, in the order in which they are listed
-// to the operator.
-var appOptions = []option[App]{
-	durationOption("max_lease", "24h", func(a *App) *caddy.Duration { return &a.MaxLease }),
-	numberOption("max_keys", "10000000", func(a *App) *int { return &a.MaxKeys }),
-	numberOption("max_waiters_per_key", "100000", func(a *App) *int { return &a.MaxWaitersPerKey }),
-	numberOption("max_waiters", "10000000", func(a *App) *int { return &a.MaxWaiters }),
-	numberOption("max_connections", "100000", func(a *App) *int { return &a.MaxConnections }),
-	numberOption("max_key_bytes", "1024", func(a *App) *int { return &a.MaxKeyBytes }),
-	numberOption("max_outbox", "1048576", func(a *App) *int { return &a.MaxOutbox }),
-	durationOption("reconnect_grace", "5s", func(a *App) *caddy.Duration { return &a.ReconnectGrace }),
-	durationOption("client_timeout", "15s", func(a *App) *caddy.Duration { return &a.ClientTimeout }),
-	durationOption("max_connection_age", "1h", func(a *App) *caddy.Duration { return &a.MaxConnectionAge }),
-	blockOption("access", accessOptions, func(a *App) **Access { return &a.Access }),
-	listOption("crl_file", "the path of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
-	flagOption("audit", func(a *App) *bool { return &a.Audit }),
-	durationOption("shutdown_timeout", "5s", func(a *App) *caddy.Duration { return &a.ShutdownTimeout }),
-	textOption("advertise", "host:port", "lock-a.example.com:7301", func(a *App) *string { return &a.Advertise }),
-	listOption("peers", "the host:port of every node", "lock-a.example.com:7301 lock-b.example.com:7301", func(a *App) *[]string { return &a.Peers }),
-	secretOption("secret", "the secret that all peers share", "{env.LOCK_SECRET}", func(a *App) *[]string { return &a.Secret }),
-	blockOption("peer_tls", peerTLSOptions, func(a *App) **PeerTLS { return &a.PeerTLS }),
-	flagOption("insecure_peers", func(a *App) *bool { return &a.InsecurePeers }),
-	wordOption("replication", replicationModes, func(a *App) *string { return &a.Replication }),
-	durationOption("heartbeat", "250ms", func(a *App) *caddy.Duration { return &a.Heartbeat }),
-	durationOption("failure_timeout", "2s", func(a *App) *caddy.Duration { return &a.FailureTimeout }),
-	durationOption("failback_delay", "5s", func(a *App) *caddy.Duration { return &a.FailbackDelay }),
+// appOptions are the options of the global lock block, in the order that errors list them.
+var appOptions = []option.Option[App]{
+	option.Duration("max_lease", "24h", func(a *App) *caddy.Duration { return &a.MaxLease }),
+	option.Number("max_keys", "10000000", func(a *App) *int { return &a.MaxKeys }),
+	option.Number("max_waiters_per_key", "100000", func(a *App) *int { return &a.MaxWaitersPerKey }),
+	option.Number("max_waiters", "10000000", func(a *App) *int { return &a.MaxWaiters }),
+	option.Number("max_connections", "100000", func(a *App) *int { return &a.MaxConnections }),
+	option.Number("max_key_bytes", "1024", func(a *App) *int { return &a.MaxKeyBytes }),
+	option.Number("max_outbox", "1048576", func(a *App) *int { return &a.MaxOutbox }),
+	option.Duration("reconnect_grace", "5s", func(a *App) *caddy.Duration { return &a.ReconnectGrace }),
+	option.Duration("client_timeout", "15s", func(a *App) *caddy.Duration { return &a.ClientTimeout }),
+	option.Duration("max_connection_age", "1h", func(a *App) *caddy.Duration { return &a.MaxConnectionAge }),
+	option.Block("access", accessOptions, func(a *App) **Access { return &a.Access }),
+	option.List("crl_file", "the path of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
+	option.Flag("audit", func(a *App) *bool { return &a.Audit }),
+	option.Duration("shutdown_timeout", "5s", func(a *App) *caddy.Duration { return &a.ShutdownTimeout }),
+	option.Text("advertise", "host:port", "lock-a.example.com:7301", func(a *App) *string { return &a.Advertise }),
+	option.List("peers", "the host:port of every node", "lock-a.example.com:7301 lock-b.example.com:7301", func(a *App) *[]string { return &a.Peers }),
+	option.SecretList("secret", "the secret that all peers share", "{env.LOCK_SECRET}", func(a *App) *[]string { return &a.Secret }),
+	option.Block("peer_tls", peerTLSOptions, func(a *App) **PeerTLS { return &a.PeerTLS }),
+	option.Flag("insecure_peers", func(a *App) *bool { return &a.InsecurePeers }),
+	option.Enum("replication", replicationModes, func(a *App) *string { return &a.Replication }),
+	option.Duration("heartbeat", "250ms", func(a *App) *caddy.Duration { return &a.Heartbeat }),
+	option.Duration("failure_timeout", "2s", func(a *App) *caddy.Duration { return &a.FailureTimeout }),
+	option.Duration("failback_delay", "5s", func(a *App) *caddy.Duration { return &a.FailbackDelay }),
 }
 
-// peerTLSOptions are those of the block peer_tls.
-var peerTLSOptions = []option[PeerTLS]{
-	{name: "trust_pool", read: readTrustPool},
-	textOption("server_name", "a name", "lock.example.com", func(p *PeerTLS) *string { return &p.ServerName }),
-	{name: "client_auth", read: readClientAuth},
+// peerTLSOptions are the options of the peer_tls block.
+var peerTLSOptions = []option.Option[PeerTLS]{
+	{Name: "trust_pool", Read: readTrustPool},
+	option.Text("server_name", "a name", "lock.example.com", func(p *PeerTLS) *string { return &p.ServerName }),
+	{Name: "client_auth", Read: readClientAuth},
 }
 
 // parseGlobalOption sets up the App from Caddyfile tokens. Syntax:
@@ -107,20 +108,20 @@ var peerTLSOptions = []option[PeerTLS]{
 //		}
 //	}
 //
-// Lines with crl_file, with peers, with secret, and those in access add up.
+// crl_file, peers, secret and the options of access may be repeated. Their values accumulate.
 func parseGlobalOption(d *caddyfile.Dispenser, earlier any) (any, error) {
 	d.Next() // consume the option's name
 	if earlier != nil {
 		return nil, d.Errf("the global option lock appears twice; merge the two blocks")
 	}
 	app := new(App)
-	if err := parseBlock(d, app, appOptions); err != nil {
+	if err := option.ParseBlock(d, app, appOptions); err != nil {
 		return nil, err
 	}
 	return httpcaddyfile.App{Name: "lock", Value: caddyconfig.JSON(app, nil)}, nil
 }
 
-// readTrustPool reads the module that has the certificates to trust.
+// readTrustPool reads the module that provides the trusted CA certificates.
 func readTrustPool(d *caddyfile.Dispenser, p *PeerTLS) error {
 	const example = "trust_pool file /etc/caddy/peers-ca.pem"
 	if !d.NextArg() {
@@ -135,7 +136,7 @@ func readTrustPool(d *caddyfile.Dispenser, p *PeerTLS) error {
 	return nil
 }
 
-// readClientAuth reads which certificate to show.
+// readClientAuth reads the certificate to present to peers.
 func readClientAuth(d *caddyfile.Dispenser, p *PeerTLS) error {
 	const example = "client_auth /etc/caddy/lock-a.pem /etc/caddy/lock-a-key.pem"
 	switch args := d.RemainingArgs(); len(args) {
@@ -146,5 +147,5 @@ func readClientAuth(d *caddyfile.Dispenser, p *PeerTLS) error {
 	default:
 		return fmt.Errorf("has %d values; name a certificate file and its key file, such as '%s', or the name of a certificate that Caddy manages", len(args), example)
 	}
-	return noBlock(d, example)
+	return option.NoBlock(d, example)
 }

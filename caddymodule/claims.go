@@ -11,19 +11,20 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/caddymodule/claim"
+	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 )
 
-// predecessorTimeout is how long a process that starts waits for another one to give up its
-// addresses: a new binary may be started while the old one still stops.
+// predecessorTimeout is how long a starting process waits for another to release its addresses. A
+// new binary may start while the old one is still shutting down.
 const predecessorTimeout = 5 * time.Second
 
-// claimFor notes where servers serve locks, for the Provision of a handler, and claims these
-// addresses if the configuration is going to be started. Start would be late: Caddy starts
-// apps in random order, so layer4 could have replaced the Unix socket of another process,
-// or listen beside it.
-func (a *App) claimFor(servers []lockServer) error {
+// claimServers records the servers' addresses, and claims them if the configuration is about to
+// start. Handler.Provision calls it. App.Start would be too late, because Caddy starts apps in
+// random order, and layer4 may already have replaced another process's Unix socket or joined its
+// port.
+func (a *App) claimServers(servers []listeners.Server) error {
 	for _, server := range servers {
-		for _, addr := range server.listen {
+		for _, addr := range server.Listen {
 			a.addrs = append(a.addrs, claimable(addr)...)
 		}
 	}
@@ -33,45 +34,44 @@ func (a *App) claimFor(servers []lockServer) error {
 	return a.claim(caddy.ActiveContext().Context != nil)
 }
 
-// claim makes this process the one that serves locks at the addresses of the app. listens
-// reports whether this process may have open listeners, of a configuration that runs.
-func (a *App) claim(listens bool) error {
-	release, err := a.takeAddresses(listens)
+// claim claims the app's addresses. listening reports whether this process may already have open
+// listeners.
+func (a *App) claim(listening bool) error {
+	release, err := a.takeAddresses(listening)
 	if err != nil {
-		a.refusal = err
+		a.claimErr = err
 		return err
 	}
 	a.unclaim()
-	a.release = release
+	a.releaseClaims = release
 	return nil
 }
 
-// unclaim lets other processes have the addresses.
+// unclaim releases the app's claims, if it has any.
 func (a *App) unclaim() {
-	if a.release != nil {
-		a.release()
-		a.release = nil
+	if a.releaseClaims != nil {
+		a.releaseClaims()
+		a.releaseClaims = nil
 	}
 }
 
-func (a *App) takeAddresses(listens bool) (release func(), err error) {
-	atOnce, cancel := context.WithCancel(a.ctx)
+func (a *App) takeAddresses(listening bool) (release func(), err error) {
+	noWait, cancel := context.WithCancel(a.ctx)
 	cancel()
-	release, err = claim.Take(atOnce, a.addrs, listens)
-	taken, is := errors.AsType[*claim.TakenError](err)
-	if !is {
+	release, err = claim.Take(noWait, a.addrs, listening)
+	taken, ok := errors.AsType[*claim.TakenError](err)
+	if !ok {
 		return release, err
 	}
 	a.settings.log.Warn("address is in use: waiting for the other process to stop",
 		zap.String("event", "address-taken"), zap.String("listen", taken.Address), zap.Int("pid", taken.PID), zap.Duration("timeout", predecessorTimeout))
 	ctx, cancel := context.WithTimeout(a.ctx, predecessorTimeout)
 	defer cancel()
-	return claim.Take(ctx, a.addrs, listens)
+	return claim.Take(ctx, a.addrs, listening)
 }
 
-// claimable returns what processes can share of a listener's address. Without a port they
-// cannot: the system chooses a free one. An abstract Unix socket belongs to one process, and
-// a socket that was inherited to those that were given it.
+// claimable returns the addresses in addr that two processes could share by accident. That excludes
+// port 0, abstract Unix sockets and inherited sockets.
 func claimable(addr caddy.NetworkAddress) (addrs []claim.Address) {
 	switch addr.Network {
 	case "unix", "unixpacket":
@@ -89,9 +89,9 @@ func claimable(addr caddy.NetworkAddress) (addrs []claim.Address) {
 	return addrs
 }
 
-// isStarting reports whether Caddy provisions a configuration in order to start it. It also
-// provisions what it only validates, and nothing but its call stack tells which it is. If
-// another release of Caddy has other names there, addresses are claimed by Start.
+// isStarting reports whether Caddy is provisioning a configuration to start it rather than to
+// validate it. Only the call stack reveals this. If Caddy renames the function, App.Start still
+// claims the addresses.
 func isStarting() bool {
 	callers := make([]uintptr, 512)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers)])

@@ -158,7 +158,7 @@ func TestNoNodeStartsAtAnAddressOfAnotherProcess(t *testing.T) {
 	if err := app.Start(); err == nil || !strings.Contains(err.Error(), "cannot serve locks at :"+port) {
 		t.Errorf("starting the app: %v", err)
 	}
-	if h.file != nil {
+	if h.fileLock != nil {
 		t.Error("the node runs")
 	}
 }

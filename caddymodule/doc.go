@@ -1,66 +1,86 @@
-// Package caddymodule is where the lock server runs: inside Caddy. It turns
-// Caddy's configuration into options of a lock node, and Caddy's lifecycle into
-// the node's start, changes and end. What a lock is, and who may grant one, is
-// decided elsewhere.
+// Package caddymodule runs the lock server inside Caddy. It converts Caddy's configuration into the
+// settings of a node from package replication, and starts, reconfigures and stops that node. It
+// makes no decisions about locks or cluster roles.
 //
-// # Vocabulary
+// # Modules
 //
-//   - App, the Caddy app "lock": the options of one configuration. There is one
-//     for every configuration that is loaded, so for a moment two at a reload.
-//   - host: what outlives configurations. It holds the node and the apps that
-//     are started. There is one in the process.
-//   - Handler, "layer4.handlers.lock": serves the connections of a listener.
-//   - Guard, "layer4.handlers.lock_guard": stands before TLS and keeps clients
-//     that prove nothing from using up what all clients need.
-//   - gate: counts the connections of all handlers and guards in the process.
-//   - slot: the place of one connection in the gate. It is pending until its
-//     connection reaches a lock handler, and with access rules until its client has
-//     shown some right.
-//   - Matcher, "layer4.matchers.lock": knows the protocol by its first bytes.
-//   - Admin, "admin.api.lock": what an operator can have the node tell and do. Most
-//     of it is package api, which knows no Caddy.
-//   - PeerTLS: how the node dials its peers, and knows them.
-//   - member: the app whose cluster counts. It is not the newest one while an app
-//     that is still started means another membership: another name, or none.
-//   - claim: what keeps another process from serving locks at the same address. See
-//     package claim.
-//   - identity: what tells the node from those of other Caddys in a storage that
-//     they share. With the node's lock file it is in the folder lock of Caddy's
-//     data directory.
+//   - [App] (lock) holds the options of one configuration. Two exist during a reload.
+//   - [Handler] (layer4.handlers.lock) passes connections to the node.
+//   - [Guard] (layer4.handlers.lock_guard) limits connections before their TLS handshake.
+//   - [Matcher] (layer4.matchers.lock) recognizes the lock protocol.
+//   - [Admin] (admin.api.lock) adds routes to the admin endpoint.
+//
+// Two things outlive configurations, and the process has one of each. The host owns the node and
+// tracks the running apps. The gate counts connections, each of which has a slot in it.
+//
+// # Files
+//
+// Configuration:
+//
+//	app.go               the app's JSON fields and lifecycle methods
+//	caddyfile*.go        Caddyfile syntax of the global lock block and its access block
+//	settings.go          defaults and validation of limits and timeouts
+//	cluster.go           advertise, peers and secret
+//	peertls.go           peer_tls and dialling peers
+//	access*.go           rules, credentials, quotas, operators, and warnings about them
+//	revocation.go        loading and watching crl_file
+//	audit.go             the audit trail's logger
+//	placeholder.go       placeholder expansion
+//	servers.go           checks of the servers that have a lock handler
+//	openlistener.go      warnings about unprotected listeners
+//
+// Running the node:
+//
+//	host.go              starting, reconfiguring and stopping the node
+//	nodeid.go            the node's ID and lock file in Caddy's data directory
+//	claims.go            when addresses are claimed against other processes
+//	matcher.go, guard.go, handler.go
+//	                     the layer4 modules, in the order that a connection passes them
+//	conn.go              a layer4 connection as the node sees it
+//	admin*.go            admin routes
+//	operatorauth.go      identifying the operator behind an HTTP request
+//	metrics.go           registering the metrics
+//	inuse.go             state for the tests' leak checks
+//
+// Subpackages:
+//
+//	api                  HTTP API behind the admin routes and the status page
+//	statuspage           the lock_status HTTP handler
+//	command, load        the caddy lock commands, and the load generator of caddy lock bench
+//	claim                exclusive claims on listen addresses
+//	inuse                the interface to the leak checks
+//	internal/admission   the gate, which limits and evicts connections
+//	internal/clientcert  matching client certificates against access rules
+//	internal/limits      open file and memory limits
+//	internal/listeners   analysis of Caddy's servers and routes
+//	internal/logqueue    non-blocking logging
+//	internal/metrics     the Prometheus collector
+//	internal/option      table-driven parsing of options
 //
 // # Lifecycle
 //
-//	               Caddy                    App           host            node
-//	load           Provision                checks        is found,
-//	                                        options,      or made
-//	                                        claims
-//	                                        addresses
-//	               Start                    adds itself   takes the file  Start
-//	reload  (new)  Provision, Start         adds itself                   Reconfigure
-//	        (old)  Stop, Cleanup            removes       goes on         Reconfigure, if
-//	                                        itself                        it changes the
-//	                                                                      membership
-//	failed reload
-//	        (new)  [Start, Stop,] Cleanup   removes       the old app's   Reconfigure
-//	                                        itself        options again
-//	exit           event "stopping"                       ends            Shutdown
-//	               Stop                     removes       gives the file
-//	                                        itself        back
+//	               Caddy calls            App and host                  node
+//	load           Provision              validate, claim addresses
+//	               Start                  add the app, lock the file    Start
+//	reload         new: Provision, Start  add the new app               Reconfigure
+//	               old: Stop, Cleanup     remove the old app            Reconfigure, if the
+//	                                                                    membership changes
+//	failed reload  new: [Stop,] Cleanup   remove the new app            Reconfigure with the
+//	                                                                    old options
+//	exit           event "stopping"       shut down, unlock the file    Shutdown
+//	               Stop, Cleanup          remove the app
 //
 // # Invariants
 //
-//  1. Provision changes nothing that lives: no file, no option that counts. It claims
-//     addresses, but only for a configuration that is going to be started.
-//  2. The options that count are those of the app that was started last among
-//     the apps that are still started. So does its cluster, unless it changes the
-//     membership: that waits until the apps before it are gone.
+//  1. Provision changes neither the node's files nor its options. It claims addresses only for a
+//     configuration that is about to start.
+//  2. The node uses the settings of the newest running app. Only a change of membership (joining
+//     a cluster, leaving it, or a new advertised address) waits until the older apps have stopped.
 //  3. The node runs only while this process holds the node's lock file.
-//  4. A connection belongs to the host's node, never to a configuration: no
-//     Cleanup touches it.
-//  5. The connections of this package leave descriptors for the rest of the
-//     process, however many clients come, as long as the limit is not so low that
-//     a burst uses it up before the gate has seen it.
-//  6. Clients at max_connections leave slots in the gate for all peers.
-//  7. No listener for locks is open without a claim to its address.
-//  8. No error and no log line of this package has a secret in it.
+//  4. A connection belongs to the node, so cleaning up a configuration does not affect it.
+//  5. Connections leave file descriptors for the rest of the process, unless the limit is so low
+//     that a burst exhausts it before the gate sees the connections.
+//  6. Clients at max_connections leave enough slots for all peers.
+//  7. Every open lock listener has a claim on its address.
+//  8. No error or log line contains a secret.
 package caddymodule

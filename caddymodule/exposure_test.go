@@ -1,13 +1,10 @@
 package caddymodule
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/mholt/caddy-l4/layer4"
 )
 
 // TestProcessTheOperatorIsToldWhatIsOpenToOthers: what anybody may do who can connect from
@@ -20,7 +17,7 @@ func TestProcessTheOperatorIsToldWhatIsOpenToOthers(t *testing.T) {
 	}
 	access := func(rules string) string { return "access {\n" + rules + "\n}" }
 	team := "client team {\ntoken_sha256 " + strings.Repeat("a1", 32) + "\nallow acquire team/*\n}"
-	open, byRules, clear := openWithoutRules.line, openByRules.line, clearTokens.line
+	open, byRules, clear := `"open-listener"`, `"open-access"`, `"clear-access-tokens"`
 	for _, c := range []struct {
 		what, listen, options, before string
 		warned                        []string
@@ -69,32 +66,6 @@ func TestProcessTheOperatorIsToldWhatIsOpenToOthers(t *testing.T) {
 	}
 }
 
-// Where a connection comes from is what a PROXY header says, if one is believed.
-func TestMatchersSayWhereConnectionsComeFrom(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		before, ranges string
-		open           bool
-	}{
-		{"", `"127.0.0.0/8","::1"`, false},
-		{"", `"10.1.2.3","10.1.2.4/32","127.0.0.1"`, false},
-		{"", `"127.0.0.1","10.0.0.0/8"`, true},
-		{"", `"127.0.0.1/1"`, true},
-		{`{"handler":"proxy_protocol"},`, `"127.0.0.1"`, false},
-		{`{"handler":"proxy_protocol","allow":["10.0.0.0/8"]},`, `"127.0.0.1"`, true},
-		{`{"handler":"proxy_protocol","fallback_policy":"USE"},`, `"127.0.0.1"`, true},
-	} {
-		var routes layer4.RouteList
-		if err := json.Unmarshal([]byte(`[{"handle":[`+c.before+`{"handler":"subroute","routes":[{"match":[{"remote_ip":{"ranges":[`+c.ranges+`]}}],"handle":[{"handler":"lock"}]}]}]}]`), &routes); err != nil {
-			t.Fatal(err)
-		}
-		found := exposuresOf(lockServer{routes: routes}.ways(), nil, false)
-		if open := slices.Contains(found, openWithoutRules); open != c.open {
-			t.Errorf("%s%s: open: %t", c.before, c.ranges, open)
-		}
-	}
-}
-
 // A web server can have the route of the lock server in front of it.
 func TestOpenLocksBesideHTTPSAreWarnedOf(t *testing.T) {
 	freshFolders(t)
@@ -120,7 +91,7 @@ func TestAccessTokensBehindHTTPSAreNotInTheClear(t *testing.T) {
 		port := 8444 + len(behind)
 		log, err := validating(t, fmt.Sprintf("{\nlock {\naccess {\nclient team {\ntoken_sha256 %s\nallow acquire team/*\n}\n}\n}\n"+
 			"servers {\nlistener_wrappers {\nlayer4 {\nroute {\nlock\n}\n}\n%s}\n}\n}\nhttps://localhost:%d {\ntls internal\n}\n", strings.Repeat("a1", 32), behind, port))
-		if err != nil || strings.Contains(log, clearTokens.line) != warned {
+		if err != nil || strings.Contains(log, `"clear-access-tokens"`) != warned {
 			t.Errorf("before %q: %v, want a warning: %t, with the log\n%s", behind, err, warned, log)
 		}
 	}

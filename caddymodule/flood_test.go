@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
@@ -38,7 +39,7 @@ func flood(addr string, most int) []net.Conn {
 }
 
 // fewDescriptors are enough for the gate to see a burst before they are used up.
-const fewDescriptors = advisedDescriptors
+const fewDescriptors = limits.RecommendedFiles
 
 func skipInShort(t *testing.T) {
 	t.Helper()

@@ -111,7 +111,7 @@ func FuzzHandoff(f *testing.F) {
 	f.Fuzz(func(t *testing.T, query, body string) {
 		node := new(fakeNode)
 		a := newAdmin()
-		a.node = func() (handoffer, error) { return node, nil }
+		a.node = func() (handoffNode, error) { return node, nil }
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/lock/handoff", strings.NewReader(body))
 		r.URL.RawQuery = query
 		err := a.handoff(httptest.NewRecorder(), r)
@@ -119,7 +119,7 @@ func FuzzHandoff(f *testing.F) {
 			t.Fatal(err)
 		}
 		asked := node.asked
-		if to, err := nodeAddress(asked.To); asked.To != "" && (err != nil || to != asked.To) || asked.Keep < 0 || asked.Keep > longestKeep {
+		if to, err := parseNodeAddress(asked.To); asked.To != "" && (err != nil || to != asked.To) || asked.Keep < 0 || asked.Keep > maxFailbackPause {
 			t.Fatalf("the node is asked for %+v", asked)
 		}
 	})

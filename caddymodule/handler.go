@@ -1,18 +1,20 @@
 package caddymodule
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
-	"syscall"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/mholt/caddy-l4/layer4"
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/admission"
+	"github.com/caddylock/caddylock/caddymodule/internal/limits"
+	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
+	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/logline"
@@ -22,14 +24,13 @@ func init() {
 	caddy.RegisterModule(&Handler{})
 }
 
-// Handler serves locks on a stream of bytes: a TCP or Unix connection, in the
-// clear or after the handler `tls`. It is the last handler of its route. All
-// handlers of a process serve the same locks; what limits them is configured in
-// the app `lock`.
+// Handler serves the lock protocol on a TCP or Unix connection, either unencrypted or after the
+// `tls` handler. Put it last in its route. All handlers in a process serve the same locks, and the
+// `lock` app configures their limits.
 type Handler struct {
-	host *host
-	room int
-	log  *zap.Logger
+	host  *host
+	limit int
+	log   *zap.Logger
 }
 
 // CaddyModule returns the Caddy module information.
@@ -40,115 +41,48 @@ func (*Handler) CaddyModule() caddy.ModuleInfo {
 	}
 }
 
-// Provision finds the host through the app, which is configured by default if it
-// is not in the configuration.
+// Provision registers the handler's server with the lock app. Caddy creates the app with default
+// options if the configuration has none.
 func (h *Handler) Provision(ctx caddy.Context) error {
 	app, err := ctx.App("lock")
 	if err != nil {
 		return fmt.Errorf("getting the lock app: %w", err)
 	}
 	h.host = app.(*App).host
-	h.room = roomInGate()
+	h.limit = limits.MaxSlots()
 	h.log = logline.NewBudget().Logger(logline.Printable(ctx.Logger()))
 	if err := app.(*App).addServers(ctx); err != nil {
 		return err
 	}
-	return app.(*App).claimFor(lockServers(ctx))
+	return app.(*App).claimServers(listeners.Find(ctx))
 }
 
-// Handle serves the connection until it is over. Configurations may come and go
-// meanwhile.
+// Handle serves the connection until it closes, which may be many reloads later.
 func (h *Handler) Handle(cx *layer4.Connection, _ layer4.Handler) error {
 	if _, packets := cx.LocalAddr().(*net.UDPAddr); packets {
-		h.log.Warn("locks are not served over UDP; listen on tcp or unix", zap.String("event", "udp-not-served"), addressOf(cx))
+		h.log.Warn("locks are not served over UDP; listen on tcp or unix", zap.String("event", "udp-not-served"), clientAddr(cx))
 		return nil
 	}
-	s, guarded := cx.GetVar(slotVar).(*slot)
+	s, guarded := cx.GetVar(slotVar).(*admission.Slot)
 	if !guarded {
-		if s = connections.enterProved(cx.Conn, h.room); s == nil {
-			h.log.Warn("open file limit reached: rejected a connection", zap.String("event", "file-limit"), zap.Int("most", h.room), addressOf(cx))
+		if s = gate.Admit(cx.Conn, h.limit); s == nil {
+			h.log.Warn("open file limit reached: rejected a connection", zap.String("event", "file-limit"), zap.Int("most", h.limit), clientAddr(cx))
 			return nil
 		}
-		defer s.leave()
+		defer s.Release()
 	}
-	// That the node ends is in the log already.
-	if err := h.host.serve(gated{stream{cx}, s}); err != nil && !errors.Is(err, replication.ErrStopped) {
-		h.log.Warn("could not serve a connection", zap.String("event", "connection-failed"), zap.Error(err), addressOf(cx))
+	// The node logs its own shutdown.
+	if err := h.host.serve(gatedConn{nodeConn{cx}, s}); err != nil && !errors.Is(err, replication.ErrStopped) {
+		h.log.Warn("could not serve a connection", zap.String("event", "connection-failed"), zap.Error(err), clientAddr(cx))
 	}
-	if s.wasEvicted() {
-		h.log.Warn("too many pending connections: evicted an unauthorized one", zap.String("event", "guard-made-room"), zap.Int("most", s.limit), addressOf(cx))
+	if s.Evicted() {
+		h.log.Warn("too many pending connections: evicted an unauthorized one", zap.String("event", "guard-made-room"), zap.Int("most", s.Limit()), clientAddr(cx))
 	}
 	return nil
 }
 
-func addressOf(cx *layer4.Connection) zap.Field {
+func clientAddr(cx *layer4.Connection) zap.Field {
 	return zap.String("client_addr", cx.RemoteAddr().String())
-}
-
-// gated is a connection whose slot the node can prove.
-type gated struct {
-	stream
-	*slot
-}
-
-// stream is a connection as the node wants it. Reads go through the layer4
-// connection, which still has the bytes that matchers have looked at.
-type stream struct{ *layer4.Connection }
-
-// CloseWrite says that nothing more is written, in the way of the innermost
-// connection that has one: TLS says it in TLS, TCP and Unix sockets to the other
-// end's system.
-func (s stream) CloseWrite() error {
-	conn := s.Conn
-	for {
-		switch c := conn.(type) {
-		case *layer4.Connection:
-			conn = c.Conn
-		case interface{ CloseWrite() error }:
-			return c.CloseWrite()
-		default:
-			return errors.ErrUnsupported
-		}
-	}
-}
-
-// Buffered returns how many bytes the next Read gets from memory: matchers have looked at them.
-func (s stream) Buffered() int { return len(s.MatchingBytes()) }
-
-// Layers returns TLS and where the layer4 connection below it has its socket, if that is all
-// that is in between.
-func (s stream) Layers() (above *tls.Conn, below *net.Conn) {
-	cx := s.Connection
-	for {
-		switch c := cx.Conn.(type) {
-		case *layer4.Connection:
-			cx = c
-		case *tls.Conn:
-			inner, is := c.NetConn().(*layer4.Connection)
-			if !is || above != nil {
-				return nil, nil
-			}
-			above, cx = c, inner
-		default:
-			return above, &cx.Conn
-		}
-	}
-}
-
-// SyscallConn returns the socket, unless something like TLS is in between. What is written to
-// it is not in the number of bytes that layer4 logs at the end of a connection.
-func (s stream) SyscallConn() (syscall.RawConn, error) {
-	conn := s.Conn
-	for {
-		switch c := conn.(type) {
-		case *layer4.Connection:
-			conn = c.Conn
-		case syscall.Conn:
-			return c.SyscallConn()
-		default:
-			return nil, errors.ErrUnsupported
-		}
-	}
 }
 
 // UnmarshalCaddyfile sets up the Handler from Caddyfile tokens. Syntax:
@@ -156,21 +90,27 @@ func (s stream) SyscallConn() (syscall.RawConn, error) {
 //	lock
 func (h *Handler) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	d.Next() // consume the handler's name
-	err := readBlock(d, h, nil)
+	err := option.ReadBlock(d, h, nil)
 	if err == nil {
 		return nil
 	}
 	name := input.Word(d.Val())
-	if slices.ContainsFunc(appOptions, func(o option[App]) bool { return o.name == name }) {
+	if slices.ContainsFunc(appOptions, func(o option.Option[App]) bool { return o.Name == name }) {
 		err = fmt.Errorf("%w, and move %s to the global lock block", err, name)
 	}
 	return d.WrapErr(fmt.Errorf("lock %w", err))
 }
+
+// gate counts the connections of all handlers and guards. It is global because connections outlive
+// configurations.
+var gate admission.Gate
+
+// slotVar is the connection variable in which Guard passes the slot to Handler.
+const slotVar = "lock_slot"
 
 // Interface guards
 var (
 	_ caddy.Provisioner     = (*Handler)(nil)
 	_ caddyfile.Unmarshaler = (*Handler)(nil)
 	_ layer4.NextHandler    = (*Handler)(nil)
-	_ replication.Gated     = gated{}
 )

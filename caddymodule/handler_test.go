@@ -17,17 +17,17 @@ func TestTheSocketBelowTLSIsFound(t *testing.T) {
 	defer there.Close()
 	config := new(tls.Config)
 	plain := layer4.WrapConnection(here, nil, zap.NewNop())
-	if above, _ := (stream{plain}).Layers(); above != nil {
+	if above, _ := (nodeConn{plain}).Layers(); above != nil {
 		t.Error("there is TLS where there is none")
 	}
 	once := tls.Server(plain, config)
 	secured := plain.Wrap(once)
-	for name, s := range map[string]stream{"": {secured}, " in another layer4 connection": {secured.Wrap(secured)}} {
+	for name, s := range map[string]nodeConn{"": {secured}, " in another layer4 connection": {secured.Wrap(secured)}} {
 		if above, below := s.Layers(); above != once || below != &plain.Conn {
 			t.Errorf("TLS%s: found %p above %p, want %p above %p", name, above, below, once, &plain.Conn)
 		}
 	}
-	twice := stream{secured.Wrap(tls.Server(secured, config))}
+	twice := nodeConn{secured.Wrap(tls.Server(secured, config))}
 	if above, _ := twice.Layers(); above != nil {
 		t.Error("TLS in TLS is not understood, and taken nevertheless")
 	}

@@ -11,8 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
 )
 
 // newApp is an app with default options, outside of Caddy.
@@ -102,7 +105,7 @@ func TestAConnectionThatCameBeforeTheStartIsServedAfterIt(t *testing.T) {
 func TestAHostThatWasNeverStartedClosesItsConnections(t *testing.T) {
 	freshFolders(t)
 	bubble(t, func(t *testing.T) {
-		h := referHost()
+		h := acquireHost()
 		s := dialHost(t, h)
 		s.expect("A 30 0 k", "E A not-ready k")
 		releaseHost()
@@ -148,7 +151,7 @@ func TestEndingIsForOnce(t *testing.T) {
 	mustDo(t, h.add(app))
 	done := make(chan error)
 	for range 4 {
-		go func() { done <- h.end() }()
+		go func() { done <- h.shutdown() }()
 	}
 	for range 4 {
 		mustDo(t, <-done)
@@ -171,7 +174,7 @@ func TestTheNextConfigurationStartsAfterAStopThatCouldNotStoreItsState(t *testin
 		mustDo(t, s.conn.Close())
 		app.settings.storage.(*memoryStorage).full.Store(true)
 		// The garbage collector would close a forgotten file, and so unlock it.
-		defer runtime.KeepAlive(h.file)
+		defer runtime.KeepAlive(h.fileLock)
 		if err := h.remove(app); !errors.Is(err, errDiskFull) {
 			t.Fatalf("stopping with a full disk: %v, want %v", err, errDiskFull)
 		}
@@ -212,12 +215,38 @@ func TestTheIdentityIsMadeOnce(t *testing.T) {
 	freshFolders(t)
 	file, err := lockNodeFile()
 	mustDo(t, err)
-	first, err := identity()
+	first, err := loadNodeID()
 	mustDo(t, err)
-	second, err := identity()
+	second, err := loadNodeID()
 	mustDo(t, err)
-	if first != second || !identityForm.MatchString(first) {
+	if first != second || !validNodeID.MatchString(first) {
 		t.Errorf("the identity is %q, and then %q", first, second)
 	}
 	mustDo(t, file.Unlock())
+}
+
+// blockedLog returns a logger whose writes block until unblock is called.
+func blockedLog() (log *zap.Logger, unblock func()) {
+	unblocked := make(chan struct{})
+	core, _ := observer.New(zap.InfoLevel)
+	wait := func(zapcore.Entry) error { <-unblocked; return nil }
+	return zap.New(core, zap.Hooks(wait)), func() { close(unblocked) }
+}
+
+func TestAfterAReloadTheNodeWritesToTheNewLogWhateverHoldsUpTheOldOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		old, unblock := blockedLog()
+		defer unblock()
+		core, logs := observer.New(zap.InfoLevel)
+		before, after := &App{settings: settings{log: old}}, &App{settings: settings{log: zap.New(core)}}
+		h := newHost()
+		h.env([]*App{before}).Log.Info("before")
+		synctest.Wait()
+		h.env([]*App{before, after}).Log.Info("after")
+		after.logQueue.Flush()
+		if logs.Len() != 1 {
+			t.Errorf("new log: got %v, want one line", logs.All())
+		}
+	})
 }

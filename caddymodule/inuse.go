@@ -12,10 +12,7 @@ func readInUse() (s inuse.State) {
 		s.Node, s.Addresses = h.node.Load(), h.countAddresses()
 	}
 	s.References, _ = hosts.References(nodeName)
-	connections.mu.Lock()
-	defer connections.mu.Unlock()
-	s.Slots, s.Proved = connections.open, connections.clients
-	s.Pending = connections.pending.Len() + connections.strangers.Len()
+	s.Slots, s.Pending, s.Proved = gate.Counts()
 	return s
 }
 

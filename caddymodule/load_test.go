@@ -164,11 +164,7 @@ func TestReloadsLeaveNothingBehind(t *testing.T) {
 	})
 }
 
-func gateOpen() int {
-	connections.mu.Lock()
-	defer connections.mu.Unlock()
-	return connections.open
-}
+func gateOpen() int { return readInUse().Slots }
 
 // openDescriptors is how many files this process has open; 0 where that cannot
 // be known.

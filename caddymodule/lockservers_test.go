@@ -9,13 +9,15 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/mholt/caddy-l4/layer4"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 )
 
 // serverSpy is a handler that notes what lockServers finds when it is provisioned.
 type serverSpy struct{}
 
 // spied has the servers that were found, by app and name.
-var spied map[string]lockServer
+var spied map[string]listeners.Server
 
 func init() { caddy.RegisterModule(serverSpy{}) }
 
@@ -24,8 +26,8 @@ func (serverSpy) CaddyModule() caddy.ModuleInfo {
 }
 
 func (serverSpy) Provision(ctx caddy.Context) error {
-	for _, server := range lockServers(ctx) {
-		spied[server.app+" "+server.name] = server
+	for _, server := range listeners.Find(ctx) {
+		spied[server.App+" "+server.Name] = server
 	}
 	return nil
 }
@@ -35,7 +37,7 @@ func (serverSpy) Handle(*layer4.Connection, layer4.Handler) error { return nil }
 func TestTheServersOfLocksAreFound(t *testing.T) {
 	freshFolders(t)
 	t.Setenv("LOCK_TEST_PORT", "7303")
-	spied = make(map[string]lockServer)
+	spied = make(map[string]listeners.Server)
 	const (
 		locks    = `{"handler": "test_server_spy"}, {"handler": "lock"}`
 		subroute = `{"handler": "test_server_spy"}, {"handler": "subroute", "routes": [{"handle": [{"handler": "lock_guard"}]}, {"handle": [{"handler": "lock"}]}]}`
@@ -56,8 +58,8 @@ func TestTheServersOfLocksAreFound(t *testing.T) {
 	}
 	var got []string
 	for _, key := range slices.Sorted(maps.Keys(spied)) {
-		got = append(got, fmt.Sprint(key, " ", spied[key].listen))
-		if !serveLocks(spied[key].routes) {
+		got = append(got, fmt.Sprint(key, " ", spied[key].Listen))
+		if !listeners.ServesLocks(spied[key].Routes) {
 			t.Errorf("the routes of %s are gone", key)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/mholt/caddy-l4/layer4"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -12,9 +13,8 @@ func init() {
 	caddy.RegisterModule(&Matcher{})
 }
 
-// Matcher matches connections that speak the lock protocol, by their first bytes,
-// so that one port can serve locks beside HTTPS or anything else. A client that
-// speaks TLS is matched after the handler `tls` only.
+// Matcher recognizes the lock protocol by a connection's first bytes, so that locks can share a
+// port with HTTPS or other protocols. It matches a TLS client only after the `tls` handler.
 type Matcher struct{}
 
 // CaddyModule returns the Caddy module information.
@@ -25,7 +25,7 @@ func (*Matcher) CaddyModule() caddy.ModuleInfo {
 	}
 }
 
-// Match returns true if the connection looks like the lock protocol.
+// Match reports whether the connection starts like the lock protocol.
 func (*Matcher) Match(cx *layer4.Connection) (bool, error) {
 	seen := cx.MatchingBytes()
 	match, certain := wire.Recognize(seen)
@@ -44,7 +44,7 @@ func (*Matcher) Match(cx *layer4.Connection) (bool, error) {
 //	lock
 func (m *Matcher) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	d.Next() // consume the matcher's name
-	return parseBlock(d, m, nil)
+	return option.ParseBlock(d, m, nil)
 }
 
 // Interface guards

@@ -139,16 +139,3 @@ func TestAFailedReloadLeavesTheMembershipAlone(t *testing.T) {
 		})
 	}
 }
-
-func TestClientsAtTheLimitLeaveSlotsForPeers(t *testing.T) {
-	t.Parallel()
-	for slots, want := range map[int]int{1: 1, 32: 1, 64: 32, 128: 96, 512: 384, 100_000: 75_000} {
-		got := roomForClients(slots)
-		if got != want {
-			t.Errorf("of %d slots clients may have %d, want %d", slots, got, want)
-		}
-		if slots > peerReserve && slots-got < peerReserve {
-			t.Errorf("of %d slots clients leave %d for peers, want %d", slots, slots-got, peerReserve)
-		}
-	}
-}

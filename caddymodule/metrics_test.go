@@ -75,7 +75,7 @@ func TestMetricsOfANodeThatHasEndedStay(t *testing.T) {
 	locks, admin := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
 	run(t, strings.Replace(plain(locks, ""), "admin off", "admin "+admin, 1))
 	speak(t, locks).acquire("k", "30")
-	if err := currentHost().end(); err != nil {
+	if err := currentHost().shutdown(); err != nil {
 		t.Fatal(err)
 	}
 	got := scrape(t, admin)

@@ -16,7 +16,7 @@ func serving(addr string) string {
 // validating validates a Caddyfile, and returns what is logged.
 func validating(t *testing.T, config string) (log string, err error) {
 	t.Helper()
-	exposed.Clear() // A process warns of each address once.
+	warnedListeners.Clear() // A process warns of each address once.
 	dir, err := os.MkdirTemp(scratch, "")
 	mustDo(t, err)
 	path := filepath.Join(dir, "log")

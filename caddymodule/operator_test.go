@@ -113,7 +113,7 @@ func TestOnlyTheMachineItselfNeedsNoCertificate(t *testing.T) {
 	} {
 		r := httptest.NewRequestWithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, c.to), http.MethodGet, "/lock/status", http.NoBody)
 		r.RemoteAddr = c.from
-		if is := isFromThisMachine(r); is != c.is {
+		if is := isLocalRequest(r); is != c.is {
 			t.Errorf("from %q to %v: %t", c.from, c.to, is)
 		}
 	}

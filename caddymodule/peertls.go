@@ -22,40 +22,39 @@ import (
 	"github.com/caddylock/caddylock/replication/logline"
 )
 
-// PeerTLS is how a node knows that who answers at a peer's address is that peer,
-// and what it shows of itself. Empty, it trusts the system's certificate
-// authorities, and expects the host of the address in the peer's certificate.
+// PeerTLS configures how a node verifies its peers and which certificate it presents to them. By
+// default it trusts the system's CAs and expects each peer's certificate to name the host that was
+// dialled.
 type PeerTLS struct {
-	// What has the certificates of the authorities to trust. Default: the system's.
+	// The source of the trusted CA certificates. Default: the system's CAs.
 	TrustPoolRaw json.RawMessage `json:"trust_pool,omitempty" caddy:"namespace=tls.ca_pool.source inline_key=provider"`
 
-	// The name that is in the certificates of all peers. Default: the host of the
-	// address that is dialled.
+	// The name to expect in every peer's certificate. Default: the host that is dialled.
 	ServerName string `json:"server_name,omitempty"`
 
-	// The file, in PEM, of the certificate to show, for peers that let only clients
-	// with one in. It needs the usage clientAuth, which public authorities do not give.
-	// It is read at every connection, so that it may be renewed.
+	// The PEM file of the certificate to present to peers that require one. It needs the clientAuth
+	// usage, which public CAs do not grant. The file is read for every connection, so renewing it
+	// needs no reload.
 	ClientCertificateFile string `json:"client_certificate_file,omitempty"`
 
-	// The file, in PEM, of the key of the certificate.
+	// The PEM file of the certificate's private key.
 	ClientCertificateKeyFile string `json:"client_certificate_key_file,omitempty"`
 
-	// In place of files: the name of the certificate to show, which Caddy then
-	// obtains and renews.
+	// The name of a client certificate for Caddy to obtain and renew, as an alternative to the
+	// files.
 	ClientCertificateAutomate string `json:"client_certificate_automate,omitempty"`
 
 	// manager is set if Caddy manages the certificate.
 	manager *caddytls.TLS
 }
 
-// What the tag of TrustPoolRaw says.
+// These must match the struct tag of TrustPoolRaw.
 const (
 	trustPoolNamespace = "tls.ca_pool.source"
 	trustPoolKey       = "provider"
 )
 
-// config returns what to dial with. It loads modules, so it is for Provision only.
+// config builds the TLS client configuration. It loads modules, so only Provision may call it.
 func (p *PeerTLS) config(ctx caddy.Context) (*tls.Config, error) {
 	if p.ClientCertificateFile != "" && p.ClientCertificateAutomate != "" {
 		return nil, errors.New("peer_tls names both a client certificate file and a managed certificate; use only one")
@@ -80,7 +79,7 @@ func (p *PeerTLS) config(ctx caddy.Context) (*tls.Config, error) {
 		if err := checkUsage(&config.Certificates[0]); err != nil {
 			return nil, fmt.Errorf("peer_tls cannot use the client_auth certificate %s: %w", p.ClientCertificateFile, err)
 		}
-		pair := &certificatePair{cert: p.ClientCertificateFile, key: p.ClientCertificateKeyFile, last: &config.Certificates[0], log: logline.Printable(ctx.Logger())}
+		pair := &certificateFiles{cert: p.ClientCertificateFile, key: p.ClientCertificateKeyFile, last: &config.Certificates[0], log: logline.Printable(ctx.Logger())}
 		config.Certificates, config.GetClientCertificate = nil, pair.get
 	}
 	if p.ClientCertificateAutomate != "" {
@@ -94,10 +93,9 @@ func (p *PeerTLS) config(ctx caddy.Context) (*tls.Config, error) {
 	return config, nil
 }
 
-// manage has Caddy obtain and renew the certificate that it manages, if there is
-// one. It is for Start: what is only validated needs no certificate, and in
-// Provision Caddy would send events about it while modules are loaded, which is a
-// data race in Caddy 2.11.9.
+// manage asks Caddy to obtain and renew the managed certificate, if there is one. Start calls it,
+// because validation needs no certificate. During Provision, Caddy 2.11.9 would also emit
+// certificate events in a data race with module loading.
 func (p *PeerTLS) manage() error {
 	if p == nil || p.manager == nil {
 		return nil
@@ -105,7 +103,7 @@ func (p *PeerTLS) manage() error {
 	if err := p.manager.Manage(map[string]struct{}{p.ClientCertificateAutomate: {}}); err != nil {
 		return fmt.Errorf("managing the peer_tls certificate %s: %w", p.ClientCertificateAutomate, err)
 	}
-	// There is none yet at the first start: managedCertificate checks that one.
+	// On the first start there is no certificate yet, and managedCertificate checks it later.
 	var err error
 	for _, managed := range caddytls.AllMatchingCertificates(p.ClientCertificateAutomate) {
 		if err = checkUsage(&managed.Certificate); err == nil {
@@ -118,10 +116,9 @@ func (p *PeerTLS) manage() error {
 	return nil
 }
 
-// errNoClientAuth is why peers would refuse a certificate.
 var errNoClientAuth = errors.New("it lacks the usage clientAuth, like certificates from public CAs, so peers would reject it; use one from a private CA, such as Caddy's own (tls internal)")
 
-// checkUsage refuses a certificate that clients may not show.
+// checkUsage rejects a certificate that is not valid for client authentication.
 func checkUsage(cert *tls.Certificate) error {
 	leaf := cert.Leaf
 	if leaf == nil {
@@ -137,7 +134,7 @@ func checkUsage(cert *tls.Certificate) error {
 	return errNoClientAuth
 }
 
-// managedCertificate returns the certificate that the peer takes.
+// managedCertificate returns a managed certificate that the peer accepts.
 func (p *PeerTLS) managedCertificate(wanted *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	err := errors.New("caddy has not obtained it yet")
 	for _, managed := range caddytls.AllMatchingCertificates(p.ClientCertificateAutomate) {
@@ -151,21 +148,21 @@ func (p *PeerTLS) managedCertificate(wanted *tls.CertificateRequestInfo) (*tls.C
 	return nil, fmt.Errorf("finding the peer_tls certificate %s: %w", p.ClientCertificateAutomate, err)
 }
 
-// certificatePair is a certificate whose files may be renewed at any time.
-type certificatePair struct {
+// certificateFiles loads a client certificate from files that may be renewed at any time.
+type certificateFiles struct {
 	cert, key string
 	log       *zap.Logger
 
 	mu sync.Mutex
-	// last is what the files had when they were last read whole.
+	// last is the most recent usable certificate.
 	last *tls.Certificate
-	// refused is the certificate that the operator was last told about.
-	refused []byte
+	// warned is the last unusable certificate that was logged.
+	warned []byte
 }
 
-// get reads the files. While only one of them is renewed, what they had before
-// counts, and so it does if peers would refuse the new one.
-func (c *certificatePair) get(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+// get reloads the files. It keeps the previous certificate while only one file has been renewed, or
+// if peers would reject the new one.
+func (c *certificateFiles) get(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	pair, err := tls.LoadX509KeyPair(c.cert, c.key)
@@ -174,25 +171,24 @@ func (c *certificatePair) get(*tls.CertificateRequestInfo) (*tls.Certificate, er
 	}
 	if err := checkUsage(&pair); err == nil {
 		c.last = &pair
-	} else if !bytes.Equal(c.refused, pair.Certificate[0]) {
-		c.refused = pair.Certificate[0]
+	} else if !bytes.Equal(c.warned, pair.Certificate[0]) {
+		c.warned = pair.Certificate[0]
 		c.log.Warn("cannot use the renewed client_auth certificate: still presenting the previous one to peers",
 			zap.String("event", "certificate-not-shown"), zap.String("file", c.cert), zap.Error(err))
 	}
 	return c.last, nil
 }
 
-// peerKeepAlive finds out that the network to a peer is gone also while nothing
-// is sent.
+// peerKeepAlive detects a broken network path even on an idle connection.
 var peerKeepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 
-// dialPeer makes a connection to a node. The context ends what takes too long.
-type dialPeer = func(ctx context.Context, addr string) (net.Conn, error)
+// dialFunc connects to a peer. ctx limits the dial and the TLS handshake.
+type dialFunc = func(ctx context.Context, addr string) (net.Conn, error)
 
-// dial returns how peers are reached.
-func (a *App) dial(ctx caddy.Context) (dialPeer, error) {
+// peerDialer returns the function with which the node connects to its peers.
+func (a *App) peerDialer(ctx caddy.Context) (dialFunc, error) {
 	if a.PeerTLS == nil {
-		return dialInTheClear, nil
+		return dialTCP, nil
 	}
 	config, err := a.PeerTLS.config(ctx)
 	if err != nil {
@@ -203,9 +199,9 @@ func (a *App) dial(ctx caddy.Context) (dialPeer, error) {
 	}, nil
 }
 
-// dialInTheClear keeps the error of the system: one that is ECONNREFUSED tells the
-// node that the peer's process is not there.
-func dialInTheClear(ctx context.Context, addr string) (net.Conn, error) {
+// dialTCP must wrap the system's error, because the node treats ECONNREFUSED as proof that the
+// peer's process is down.
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := (&net.Dialer{KeepAliveConfig: peerKeepAlive}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("connecting to peer %s: %w", addr, err)
@@ -214,7 +210,7 @@ func dialInTheClear(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 func dialWithTLS(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
-	conn, err := dialInTheClear(ctx, addr)
+	conn, err := dialTCP(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

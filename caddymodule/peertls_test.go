@@ -52,7 +52,7 @@ func tellCertificate(conn *tls.Conn) {
 }
 
 // told returns what the peer tells who dials it so.
-func (p *tlsPeer) told(dial dialPeer, host string) (string, error) {
+func (p *tlsPeer) told(dial dialFunc, host string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	conn, err := dial(ctx, host+p.port)
@@ -66,7 +66,7 @@ func (p *tlsPeer) told(dial dialPeer, host string) (string, error) {
 
 // peerDialer is how a node with these options dials its peers. The node runs until
 // the test ends.
-func peerDialer(t *testing.T, lockOptions string, more ...string) dialPeer {
+func peerDialer(t *testing.T, lockOptions string, more ...string) dialFunc {
 	t.Helper()
 	run(t, plain(clustertest.FreeAddr(t), lockOptions, more...))
 	return nodeEnv(t).Cluster.Dial

@@ -175,7 +175,7 @@ func TestTheNodeStartsAgainInAHostThatWasReferredToMeanwhile(t *testing.T) {
 	config := plain(addr, "")
 	run(t, config)
 	token := speak(t, addr).acquire("k", "3600")
-	referHost()
+	acquireHost()
 	defer releaseHost()
 	for range 3 {
 		mustLoad(t, nothing)

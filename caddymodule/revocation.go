@@ -1,7 +1,6 @@
 package caddymodule
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -12,44 +11,46 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/replication/revocation"
 )
 
 const (
-	// crlInterval is how often it is looked whether a file of crl_file has changed.
+	// crlInterval is how often the files are checked for changes.
 	crlInterval = time.Second
-	// crlSettled is how long before it was read a file was written last, if it is not read again
-	// to make sure: what is written within the same tick of the disk's clock cannot be told apart.
-	crlSettled = 2 * time.Second
+	// crlSettleTime is how old a file must be before its modification time is trusted. Two writes
+	// within one tick of the file system's clock get the same time.
+	crlSettleTime = 2 * time.Second
 )
 
-// revocations are the files of crl_file. They belong to the start of their app, and then to watch.
-type revocations struct {
+// crlWatcher loads the files in crl_file and reloads them when they change. After App.Start, only
+// the watch goroutine uses it.
+type crlWatcher struct {
 	files []*crlFile
-	// trusted are the authorities that clients' certificates are verified against.
+	// trusted are the CAs against which the listeners verify client certificates.
 	trusted []*x509.CertPool
 	log     *zap.Logger
-	// overdue are the lists that the operator was told of.
+	// overdue holds the out-of-date lists that have been logged.
 	overdue map[revocation.Overdue]bool
 }
 
-// crlFile is one of them, and what counts of it: what it had when it was last read whole.
+// crlFile is one watched file with its last valid contents.
 type crlFile struct {
 	path   string
 	parsed *revocation.File
 	sum    [sha256.Size]byte
-	// info is of the last reading; nil if the file is to be read anew.
+	// info is from the last read. If it is nil, the next check reads the file again.
 	info os.FileInfo
-	// failures are how often in a row it could not be read.
+	// failures counts consecutive failed loads.
 	failures int
 }
 
-// readRevocations reads the files. An error says what to write instead.
-func readRevocations(repl *caddy.Replacer, paths []string) (*revocations, error) {
+// newCRLWatcher reads the files. It returns nil if paths is empty.
+func newCRLWatcher(repl *caddy.Replacer, paths []string) (*crlWatcher, error) {
 	if len(paths) == 0 {
 		return nil, nil
 	}
-	r := &revocations{overdue: make(map[revocation.Overdue]bool)}
+	w := &crlWatcher{overdue: make(map[revocation.Overdue]bool)}
 	for _, path := range paths {
 		path, err := expand(repl, "crl_file", path)
 		if err != nil {
@@ -59,9 +60,22 @@ func readRevocations(repl *caddy.Replacer, paths []string) (*revocations, error)
 		if _, err := f.read(time.Now()); err != nil {
 			return nil, err
 		}
-		r.files = append(r.files, f)
+		w.files = append(w.files, f)
 	}
-	return r, nil
+	return w, nil
+}
+
+// trust adds the CAs of a lock server to the accepted signers of lists. w may be nil.
+func (w *crlWatcher) trust(ctx caddy.Context, server listeners.Server) error {
+	if w == nil {
+		return nil
+	}
+	pools, err := server.TrustPools(ctx)
+	if err != nil {
+		return fmt.Errorf("reading the trust_pool of a listener for crl_file: %w", err)
+	}
+	w.trusted = append(w.trusted, pools...)
+	return nil
 }
 
 // read reads the file if it may have changed, and reports whether it has.
@@ -80,7 +94,7 @@ func (f *crlFile) read(now time.Time) (changed bool, err error) {
 		return false, fmt.Errorf("cannot read crl_file: %w; give caddy permission to read it", err)
 	}
 	sum := sha256.Sum256(data)
-	if changed = f.parsed == nil || !bytes.Equal(sum[:], f.sum[:]); changed {
+	if changed = f.parsed == nil || sum != f.sum; changed {
 		parsed, err := revocation.Parse(f.path, data)
 		if err != nil {
 			return false, fmt.Errorf("crl_file names %s, which %w", f.path, err)
@@ -88,53 +102,53 @@ func (f *crlFile) read(now time.Time) (changed bool, err error) {
 		f.parsed, f.sum = parsed, sum
 	}
 	f.info = info
-	if now.Sub(info.ModTime()).Abs() < crlSettled {
+	if now.Sub(info.ModTime()).Abs() < crlSettleTime {
 		f.info = nil
 	}
 	return changed, nil
 }
 
-// lists returns those of all files, if trusted authorities have signed them.
-func (r *revocations) lists() (*revocation.Lists, error) {
-	files := make([]*revocation.File, len(r.files))
-	for i, f := range r.files {
+// lists combines the lists in all files. It fails unless a trusted CA signed each of them.
+func (w *crlWatcher) lists() (*revocation.Lists, error) {
+	files := make([]*revocation.File, len(w.files))
+	for i, f := range w.files {
 		files[i] = f.parsed
 	}
-	lists, err := revocation.New(files, r.trusted)
+	lists, err := revocation.New(files, w.trusted)
 	if err != nil {
 		return nil, fmt.Errorf("crl_file %w", err)
 	}
 	return lists, nil
 }
 
-// watch has lists count that have changed, until ctx is over.
-func (r *revocations) watch(ctx context.Context, lists *revocation.Lists, count func(*revocation.Lists)) {
+// watch calls apply whenever the lists change, until ctx is done.
+func (w *crlWatcher) watch(ctx context.Context, lists *revocation.Lists, apply func(*revocation.Lists)) {
 	ticker := time.NewTicker(crlInterval)
 	defer ticker.Stop()
 	for {
-		r.warnOfOverdue(lists)
+		w.warnOfOverdue(lists)
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		if changed := r.renew(); changed != nil {
+		if changed := w.reload(); changed != nil {
 			lists = changed
-			count(lists)
+			apply(lists)
 		}
 	}
 }
 
-// renew reads the files that have changed. It returns nil if nothing has that counts.
-func (r *revocations) renew() (renewed *revocation.Lists) {
-	for _, f := range r.files {
+// reload returns the new lists, or nil if no file has a valid change.
+func (w *crlWatcher) reload() (reloaded *revocation.Lists) {
+	for _, f := range w.files {
 		before := *f
 		changed, err := f.read(time.Now())
 		if err == nil && (changed || f.failures > 1) {
 			var lists *revocation.Lists
-			if lists, err = r.lists(); err == nil {
-				renewed = lists
-				r.log.Info("reloaded the certificate revocation lists", zap.String("event", "crl-read"), zap.String("file", f.path), zap.String("lists", lists.Digest()))
+			if lists, err = w.lists(); err == nil {
+				reloaded = lists
+				w.log.Info("reloaded the certificate revocation lists", zap.String("event", "crl-read"), zap.String("file", f.path), zap.String("lists", lists.Digest()))
 			}
 		}
 		if err == nil {
@@ -143,41 +157,42 @@ func (r *revocations) renew() (renewed *revocation.Lists) {
 		}
 		*f = before
 		f.info = nil
-		// The first time it may be about to be written.
+		// Ignore the first failure, because the file may be partly written.
 		if f.failures++; f.failures == 2 {
-			r.log.Warn("cannot load a changed crl_file: its previous contents stay in effect",
+			w.log.Warn("cannot load a changed crl_file: its previous contents stay in effect",
 				zap.String("event", "crl-not-read"), zap.String("file", f.path), zap.Error(err))
 		}
 	}
-	return renewed
+	return reloaded
 }
 
-// warnOfOverdue tells the operator, once, of each list that its authority should have replaced.
-func (r *revocations) warnOfOverdue(lists *revocation.Lists) {
+// warnOfOverdue warns once about each list that is past its next update.
+func (w *crlWatcher) warnOfOverdue(lists *revocation.Lists) {
 	for _, late := range lists.Overdue(time.Now()) {
-		if r.overdue[late] {
+		if w.overdue[late] {
 			continue
 		}
-		r.overdue[late] = true
-		r.log.Warn("a certificate revocation list is out of date but stays in effect; put the CA's latest list into crl_file",
+		w.overdue[late] = true
+		w.log.Warn("a certificate revocation list is out of date but stays in effect; put the CA's latest list into crl_file",
 			zap.String("event", "crl-overdue"), zap.String("authority", late.Authority), zap.Time("next_update", late.Since))
 	}
 }
 
-// startRevocations has the lists of crl_file count from the start on.
-func (a *App) startRevocations() (begin func(), err error) {
-	r := a.revocations
-	if r == nil {
+// prepareCRLs verifies the lists and adds them to the app's options. The returned function starts
+// watching the files.
+func (a *App) prepareCRLs() (watch func(), err error) {
+	w := a.crls
+	if w == nil {
 		return func() {}, nil
 	}
-	lists, err := r.lists()
+	lists, err := w.lists()
 	if err != nil {
 		return nil, err
 	}
-	r.log = a.settings.log
+	w.log = a.settings.log
 	a.settings.options.Revoked = lists
 	h := a.host // Cleanup clears the field, perhaps while a list is being read.
 	return func() {
-		go r.watch(a.ctx, lists, func(lists *revocation.Lists) { h.revoke(a, lists) })
+		go w.watch(a.ctx, lists, func(lists *revocation.Lists) { h.setRevoked(a, lists) })
 	}, nil
 }

@@ -144,9 +144,9 @@ func TestListsThatCannotCountAreRefusedWithWhatToWrite(t *testing.T) {
 }
 
 // observed returns the lists of a file as they are before the first change, and their log.
-func observed(t *testing.T, ca *authority, paths ...string) (r *revocations, logged func() []string) {
+func observed(t *testing.T, ca *authority, paths ...string) (r *crlWatcher, logged func() []string) {
 	t.Helper()
-	r, err := readRevocations(caddy.NewReplacer(), paths)
+	r, err := newCRLWatcher(caddy.NewReplacer(), paths)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,26 +175,26 @@ func TestWhileAFileIsDamagedItsLastListCounts(t *testing.T) {
 			t.Errorf("%s: renewed: %t, and the log has %q, want %t and %q", what, renewed != nil, got, want, events)
 		}
 	}
-	expect("nothing has changed", r.renew(), false)
+	expect("nothing has changed", r.reload(), false)
 	for what, damage := range map[string]func(){
 		"half a list":               func() { replace(t, path, two[:len(two)/2]) },
 		"no file":                   func() { _ = os.Remove(path) },
 		"that of another authority": func() { replace(t, path, newAuthority(t).revoke()) },
 	} {
 		damage()
-		expect(what+", which is perhaps being written", r.renew(), false)
-		expect(what, r.renew(), false, "crl-not-read")
-		expect(what+" still", r.renew(), false)
+		expect(what+", which is perhaps being written", r.reload(), false)
+		expect(what, r.reload(), false, "crl-not-read")
+		expect(what+" still", r.reload(), false)
 		if lists, err := r.lists(); err != nil || !strings.HasPrefix(lists.Digest(), "1 revoked") {
 			t.Errorf("%s: what counts is %s (%v)", what, lists.Digest(), err)
 		}
 		replace(t, path, one)
-		expect("the list again", r.renew(), true, "crl-read")
+		expect("the list again", r.reload(), true, "crl-read")
 	}
 	if err := os.WriteFile(path, two, 0o600); err != nil { // as cp does
 		t.Fatal(err)
 	}
-	expect("a new list", r.renew(), true, "crl-read")
+	expect("a new list", r.reload(), true, "crl-read")
 	if lists, _ := r.lists(); !strings.HasPrefix(lists.Digest(), "2 revoked") {
 		t.Errorf("what counts is %s", lists.Digest())
 	}
@@ -211,7 +211,7 @@ func TestEveryChangedFileCountsBesideADamagedOne(t *testing.T) {
 	replace(t, paths[0], ca.revoke(ca.issue("x.example.com")))
 	replace(t, paths[1], []byte("damaged"))
 	replace(t, paths[2], ca.revoke(ca.issue("y.example.com")))
-	if got := r.renew().Digest(); !strings.HasPrefix(got, "2 revoked") {
+	if got := r.reload().Digest(); !strings.HasPrefix(got, "2 revoked") {
 		t.Errorf("the lists have %s, want 2 revoked", got)
 	}
 }
@@ -248,25 +248,25 @@ func TestAListReadDuringTheCleanupOfItsAppIsIgnored(t *testing.T) {
 	ca, path := newAuthority(t), filepath.Join(t.TempDir(), "crl.pem")
 	replace(t, path, ca.revoke())
 	changed := ca.revoke(ca.issue("x.example.com"))
-	h := referHost()
+	h := acquireHost()
 	old := newApp(t, h)
-	old.revocations, _ = observed(t, ca, path)
-	current := newApp(t, referHost())
+	old.crls, _ = observed(t, ca, path)
+	current := newApp(t, acquireHost())
 	defer releaseHost()
 	mustDo(t, h.add(current))
 	bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		held, log := newHeldLog()
+		log, unblock := blockedLog()
 		old.ctx, old.settings.log = caddy.Context{Context: ctx}, log
-		watch, err := old.startRevocations()
+		watch, err := old.prepareCRLs()
 		mustDo(t, err)
 		watch()
 		replace(t, path, changed)
 		time.Sleep(2 * crlInterval) // The watcher has read the list, and waits for the log.
 		cancel()
 		mustDo(t, old.Cleanup())
-		close(held.freed)
+		unblock()
 	})
 	if lists := h.node.Load().Options().Revoked; lists != nil {
 		t.Errorf("the node uses the old configuration's lists: %s", lists.Digest())

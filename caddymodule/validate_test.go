@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
@@ -145,18 +146,26 @@ func TestMaxConnectionsStayBelowTheLimitOfOpenFiles(t *testing.T) {
 	}
 }
 
-func TestRoomLeavesAReserve(t *testing.T) {
+// Who writes a number gets it, and hears if it may be too great.
+func TestAConfiguredNumberOfKeysCountsAlone(t *testing.T) {
 	t.Parallel()
-	for limit, want := range map[int]int{
-		1:         1,
-		256:       128,
-		1024:      512,
-		8192:      4096,
-		20_000:    11_808,
-		1_048_576: 917_504,
-	} {
-		if got := room(limit); got != want {
-			t.Errorf("of %d descriptors connections may take %d, want %d", limit, got, want)
+	memory := limits.Memory{Bytes: 1 << 30, Source: "cgroup"}
+	for _, c := range []struct {
+		configured int
+		event      string
+	}{{0, "memory-limit"}, {1000, "memory-limit"}, {50_000_000, "max-keys-high"}} {
+		s, err := (&App{MaxKeys: c.configured}).resolve(1000, zap.NewNop())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s.options.FixedMaxKeys != (c.configured != 0) {
+			t.Errorf("max_keys %d: memory counts, too: %t", c.configured, !s.options.FixedMaxKeys)
+		}
+		s.options.Memory = memory.ForClients()
+		core, logs := observer.New(zap.InfoLevel)
+		memory.Log(&s.options, zap.New(core))
+		if lines := logs.All(); len(lines) != 1 || lines[0].ContextMap()["event"] != c.event {
+			t.Errorf("max_keys %d is worth %v, want %s", c.configured, lines, c.event)
 		}
 	}
 }

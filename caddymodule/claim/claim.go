@@ -1,19 +1,3 @@
-// Package claim keeps two processes from serving locks at one address. Caddy shares its
-// ports (SO_REUSEPORT) and replaces Unix sockets, so that a new configuration can take over
-// from the old one without a gap. A second process can do the same, and then each of the two
-// grants the same keys.
-//
-// A process claims the addresses at which it serves locks. A claim ends with its process,
-// however that ends.
-//
-//   - A TCP address is claimed by an abstract Unix socket on Linux. The processes that could
-//     share the port see it: all in one network namespace, in containers or not. An
-//     address overlaps with the wildcard of its port. Processes of different users do not
-//     see each other's claims: the system does not let them share a port.
-//   - On other systems it is a locked file in the folder for temporary files. It is seen by
-//     processes that use the same folder, and does not show that an address overlaps with a
-//     wildcard.
-//   - A Unix socket is claimed by a locked file beside it.
 package claim
 
 import (
@@ -25,15 +9,15 @@ import (
 	"time"
 )
 
-// Address is where a server listens, in the words of [net.Listen].
+// Address is a listen address, in the form that [net.Listen] takes.
 type Address struct{ Network, Address string }
 
-// TakenError says that another process has an address.
+// TakenError reports that another process uses an address.
 type TakenError struct {
-	// Address was to be claimed, and the other process has claimed Other. They differ if one
-	// of them is a wildcard. Other is empty if that process listens without a claim.
+	// Address is the requested address, and Other is the one that the other process has claimed.
+	// They can differ if one is a wildcard. Other is empty if that process listens without a claim.
 	Address, Other string
-	// PID is the process that has it; 0 if that is not known.
+	// PID identifies the other process. It is 0 if unknown.
 	PID int
 }
 
@@ -50,37 +34,37 @@ func (e *TakenError) Error() string {
 	return fmt.Sprintf("cannot serve locks at %s: %s; stop that process first, or give this one another address", e.Address, process)
 }
 
-// hold is the claim of a place, which this process has.
-type hold struct {
-	end   func()
-	users int
+// heldClaim is this process's reference-counted claim on an endpoint.
+type heldClaim struct {
+	release func()
+	refs    int
 }
 
 var (
-	// mu guards held, and is held while claims are made and given back.
+	// mu guards held and serializes making and releasing claims.
 	mu sync.Mutex
 	// held are the claims of this process.
-	held = make(map[place]*hold)
+	held = make(map[endpoint]*heldClaim)
 )
 
-// pollInterval is how often Take looks whether the other process is gone.
+// pollInterval is how often Take retries while another process has an address.
 const pollInterval = 50 * time.Millisecond
 
-// Take claims addresses for this process, all of them or none. It waits until ctx is done
-// for another process to give them up, and then returns a [*TakenError]. The process can
-// claim an address more than once; it gives it up when all have called release.
+// Take claims either all of addrs or none. If another process has one, Take retries until ctx is
+// done and then returns a [*TakenError]. A process may claim an address several times, and keeps it
+// until every caller has called release.
 //
-// Programs that know of no claims can share an address, too. If listens is false, nothing in this
-// process listens yet, so that whatever listens at an address is another process.
-func Take(ctx context.Context, addrs []Address, listens bool) (release func(), err error) {
-	places, err := placesOf(addrs)
+// Programs that make no claims can share an address too. Pass false for listening if this process
+// has no listeners yet. Take then treats any listener at an address as another process.
+func Take(ctx context.Context, addrs []Address, listening bool) (release func(), err error) {
+	endpoints, err := resolveAll(addrs)
 	if err != nil {
 		return nil, err
 	}
 	for {
-		err := take(places, listens)
+		err := tryTake(endpoints, listening)
 		if err == nil {
-			return sync.OnceFunc(func() { drop(places) }), nil
+			return sync.OnceFunc(func() { unref(endpoints) }), nil
 		}
 		if _, taken := errors.AsType[*TakenError](err); !taken {
 			return nil, err
@@ -93,65 +77,64 @@ func Take(ctx context.Context, addrs []Address, listens bool) (release func(), e
 	}
 }
 
-// take claims places, or none of them.
-func take(places []place, listens bool) error {
+// tryTake makes one attempt to claim all endpoints.
+func tryTake(endpoints []endpoint, listening bool) error {
 	mu.Lock()
 	defer mu.Unlock()
-	if err := occupy(places); err != nil {
+	if err := claimMissing(endpoints); err != nil {
 		return err
 	}
-	for _, p := range places {
-		if !listens && p.hasListener() {
-			forget(places)
-			return &TakenError{Address: p.String()}
+	for _, ep := range endpoints {
+		if !listening && ep.hasListener() {
+			releaseUnused(endpoints)
+			return &TakenError{Address: ep.String()}
 		}
 	}
-	for _, p := range places {
-		held[p].users++
+	for _, ep := range endpoints {
+		held[ep].refs++
 	}
 	return nil
 }
 
-// occupy makes claims for the places that this process does not have. It is called with mu
-// held.
-func occupy(places []place) error {
-	missing := slices.DeleteFunc(slices.Clone(places), func(p place) bool { return held[p] != nil })
+// claimMissing claims the endpoints that this process does not have yet. The caller holds mu.
+func claimMissing(endpoints []endpoint) error {
+	missing := slices.DeleteFunc(slices.Clone(endpoints), func(ep endpoint) bool { return held[ep] != nil })
 	if len(missing) == 0 {
 		return nil
 	}
-	// With several places to claim, two processes could else stop each other.
-	unlock, err := lockOut()
+	// Without this lock, two processes could each claim some endpoints and block each other.
+	unlock, err := lockClaims()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	for i, p := range missing {
-		end, err := p.claim()
+	for i, ep := range missing {
+		release, err := ep.claim()
 		if err != nil {
-			forget(missing[:i])
+			releaseUnused(missing[:i])
 			return err
 		}
-		held[p] = &hold{end: end}
+		held[ep] = &heldClaim{release: release}
 	}
 	return nil
 }
 
-// drop gives up places that were taken.
-func drop(places []place) {
+// unref undoes one successful tryTake.
+func unref(endpoints []endpoint) {
 	mu.Lock()
 	defer mu.Unlock()
-	for _, p := range places {
-		held[p].users--
+	for _, ep := range endpoints {
+		held[ep].refs--
 	}
-	forget(places)
+	releaseUnused(endpoints)
 }
 
-// forget ends the claims that nothing in this process uses. It is called with mu held.
-func forget(places []place) {
-	for _, p := range places {
-		if h := held[p]; h != nil && h.users == 0 {
-			h.end()
-			delete(held, p)
+// releaseUnused releases the claims that have no references. The caller holds mu.
+func releaseUnused(endpoints []endpoint) {
+	for _, ep := range endpoints {
+		if h := held[ep]; h != nil && h.refs == 0 {
+			h.release()
+			delete(held, ep)
 		}
 	}
 }

@@ -9,39 +9,40 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// claim claims a place for this process. The result ends the claim.
-func (p place) claim() (end func(), err error) {
-	if p.port == 0 {
-		return p.claimFile(p.host + ".lock")
+// claim claims the endpoint for this process.
+func (ep endpoint) claim() (release func(), err error) {
+	if ep.port == 0 {
+		return ep.claimFile(ep.host + ".lock")
 	}
-	return p.claimPort()
+	return ep.claimPort()
 }
 
-// claimFile claims a place by locking a file, which is there as long as the claim is.
-func (p place) claimFile(path string) (end func(), err error) {
+// claimFile claims the endpoint by locking a file. Releasing the claim removes the file.
+func (ep endpoint) claimFile(path string) (release func(), err error) {
 	for {
 		file, locked, err := tryLock(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			// Without its folder there cannot be a socket either. Who opens that says so.
+			// The directory is missing, so no socket can exist in it. Listening will report the
+			// error.
 			return func() {}, nil
 		case err != nil:
-			return nil, fmt.Errorf("claiming %s: %w", p, err)
+			return nil, fmt.Errorf("claiming %s: %w", ep, err)
 		case !locked:
-			return nil, &TakenError{Address: p.String(), Other: p.String()}
+			return nil, &TakenError{Address: ep.String(), Other: ep.String()}
 		case isAt(file, path):
 			return func() {
-				_ = os.Remove(path) // A process that exits leaves it.
+				_ = os.Remove(path) // A leftover file is harmless.
 				_ = file.Unlock()
 			}, nil
 		}
-		// The process that had the file has removed it, after it was opened here.
+		// The previous owner removed the file after this process opened it. Try again.
 		_ = file.Unlock()
 	}
 }
 
-// tryLock locks a file, and makes it if there is none. That comes second: the file may have
-// been left by another user, and some systems then refuse to open it in order to make it.
+// tryLock locks a file, creating it if necessary. It tries without O_CREAT first, because some
+// systems reject that flag for a file that another user left behind.
 func tryLock(path string) (file *flock.Flock, locked bool, err error) {
 	file = flock.New(path, flock.SetFlag(os.O_RDONLY))
 	if locked, err = file.TryLock(); !errors.Is(err, fs.ErrNotExist) {
@@ -60,6 +61,6 @@ func isAt(file *flock.Flock, path string) bool {
 	if err != nil {
 		return false
 	}
-	there, err := os.Stat(path)
-	return err == nil && os.SameFile(locked, there)
+	current, err := os.Stat(path)
+	return err == nil && os.SameFile(locked, current)
 }

@@ -15,11 +15,11 @@ import (
 // prefix begins the names of the abstract sockets.
 const prefix = "@caddylock/"
 
-// lockOut keeps other processes from making claims until unlock is called.
-func lockOut() (unlock func(), err error) {
+// lockClaims keeps other processes from making claims until unlock is called.
+func lockClaims() (unlock func(), err error) {
 	const (
-		name     = prefix + "claiming"
-		patience = 5 * time.Second
+		name    = prefix + "claiming"
+		timeout = 5 * time.Second
 	)
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		socket, err := net.Listen("unix", name)
@@ -29,12 +29,12 @@ func lockOut() (unlock func(), err error) {
 		if !errors.Is(err, syscall.EADDRINUSE) {
 			return nil, fmt.Errorf("claiming the addresses of the lock server: %w", err)
 		}
-		pid, shares := sharer(name)
-		if time.Since(start) < patience && (shares || pid == 0) {
+		pid, sameUser := socketOwner(name)
+		if time.Since(start) < timeout && (sameUser || pid == 0) {
 			continue
 		}
-		if shares {
-			return nil, fmt.Errorf("claiming the addresses of the lock server: process %d has blocked all claims for %s; stop it and try again", pid, patience)
+		if sameUser {
+			return nil, fmt.Errorf("claiming the addresses of the lock server: process %d has blocked all claims for %s; stop it and try again", pid, timeout)
 		}
 		// Another user has the name, and must not be able to keep this process from starting.
 		return func() {}, nil
@@ -42,29 +42,29 @@ func lockOut() (unlock func(), err error) {
 }
 
 // claimPort claims a TCP address by listening at an abstract Unix socket.
-func (p place) claimPort() (end func(), err error) {
-	// p is there for a system whose list of sockets cannot be read.
-	for _, other := range append(claimed(), p) {
-		if held[other] != nil || !p.overlaps(other) {
+func (ep endpoint) claimPort() (release func(), err error) {
+	// Include ep in case the system's socket list is unreadable.
+	for _, other := range append(claimed(), ep) {
+		if held[other] != nil || !ep.overlaps(other) {
 			continue
 		}
-		if pid, shares := sharer(prefix + other.name()); shares {
-			return nil, &TakenError{Address: p.String(), Other: other.String(), PID: pid}
+		if pid, sameUser := socketOwner(prefix + other.name()); sameUser {
+			return nil, &TakenError{Address: ep.String(), Other: other.String(), PID: pid}
 		}
 	}
-	socket, err := net.Listen("unix", prefix+p.name())
+	socket, err := net.Listen("unix", prefix+ep.name())
 	if errors.Is(err, syscall.EADDRINUSE) {
-		// Another user has the name. The system does not let both have the port.
+		// Another user has the name. The kernel does not let two users share the port anyway.
 		return func() {}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("claiming %s: %w", p, err)
+		return nil, fmt.Errorf("claiming %s: %w", ep, err)
 	}
 	go drain(socket)
 	return func() { _ = socket.Close() }, nil
 }
 
-// drain closes the connections of processes that ask who has the claim.
+// drain accepts and closes the connections that other processes make in socketOwner.
 func drain(socket net.Listener) {
 	for {
 		conn, err := socket.Accept()
@@ -76,28 +76,28 @@ func drain(socket net.Listener) {
 }
 
 // claimed returns the TCP addresses that processes of this network namespace have claimed.
-func claimed() (places []place) {
+func claimed() (endpoints []endpoint) {
 	sockets, err := os.ReadFile("/proc/self/net/unix")
 	if err != nil {
 		return nil
 	}
 	for line := range strings.Lines(string(sockets)) {
 		if _, name, ok := strings.Cut(strings.TrimSpace(line), prefix); ok {
-			if p, ok := parseName(name); ok {
-				places = append(places, p)
+			if ep, ok := parseName(name); ok {
+				endpoints = append(endpoints, ep)
 			}
 		}
 	}
-	return places
+	return endpoints
 }
 
-// sharer returns the process that listens at an abstract socket, and reports whether it can
-// share a port with this one: the system lets only processes of one user do that. The
-// process is 0 if there is none, or if it is in another container.
-func sharer(name string) (pid int, shares bool) {
+// socketOwner returns the process that listens at an abstract socket. sameUser reports whether it
+// may belong to this user, and so could share a port with this process. pid is 0 if there is no
+// such process or it is in another container.
+func socketOwner(name string) (pid int, sameUser bool) {
 	conn, err := net.Dial("unix", name)
 	if err != nil {
-		return 0, errors.Is(err, syscall.EAGAIN) // Others have dialled it too often to tell.
+		return 0, errors.Is(err, syscall.EAGAIN) // With a full backlog, assume the same user.
 	}
 	defer func() { _ = conn.Close() }()
 	raw, err := conn.(*net.UnixConn).SyscallConn()

@@ -8,12 +8,11 @@ import (
 	"strings"
 )
 
-// lockOut is not necessary where claims are made one after the other, in the same order by
-// all processes.
-func lockOut() (unlock func(), err error) { return func() {}, nil }
+// lockClaims does nothing here, because all processes lock the files in the same order.
+func lockClaims() (unlock func(), err error) { return func() {}, nil }
 
 // claimPort claims a TCP address by locking a file.
-func (p place) claimPort() (end func(), err error) {
-	name := strings.NewReplacer("/", "-", ":", "_", allHosts, "all").Replace(p.name())
-	return p.claimFile(filepath.Join(os.TempDir(), "caddylock-"+name+".lock"))
+func (ep endpoint) claimPort() (release func(), err error) {
+	name := strings.NewReplacer("/", "-", ":", "_", allHosts, "all").Replace(ep.name())
+	return ep.claimFile(filepath.Join(os.TempDir(), "caddylock-"+name+".lock"))
 }

@@ -1,10 +1,10 @@
-// Package inuse shows the state that caddymodule keeps for the whole process to the leak
-// checks in clustertest. They cannot import caddymodule, because its tests import them.
+// Package inuse exposes caddymodule's process-wide state to the leak checks in clustertest. That
+// package cannot import caddymodule, because caddymodule's tests import it.
 package inuse
 
 import "github.com/caddylock/caddylock/replication"
 
-// State is what the plugin has in use.
+// State describes the resources that the plugin has in use.
 type State struct {
 	// Node is nil if no configuration has a lock app.
 	Node *replication.Node
@@ -14,9 +14,11 @@ type State struct {
 	Addresses int
 	// Slots counts the connections in lock and lock_guard handlers.
 	Slots int
-	// Pending and Proved count the slots whose clients have not shown a right, and have.
-	Pending, Proved int
+	// Pending counts the slots that can be evicted.
+	Pending int
+	// Proved counts the slots of authorized clients and peers.
+	Proved int
 }
 
-// Read returns the present state. Package caddymodule sets it when it is initialized.
+// Read returns the current state. Package caddymodule sets it during initialization.
 var Read func() State

@@ -1,0 +1,114 @@
+package caddymodule
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+
+	"github.com/caddylock/caddylock/replication/access"
+)
+
+// Operator is a person who may inspect or force-release locks on the status page and through
+// Caddy's remote administration.
+type Operator struct {
+	// The operator's name in logs.
+	Name string `json:"name,omitempty"`
+
+	// Login names that identify the operator, from a handler such as basic_auth that runs before
+	// lock_status. Placeholders are expanded.
+	Users []string `json:"users,omitempty"`
+
+	// Certificate fields that identify the operator in requests without a login. One matching entry
+	// is enough.
+	Certificates []CertificateField `json:"certificates,omitempty"`
+
+	// The operator's rights.
+	Allow OperatorAllowed `json:"allow,omitzero"`
+
+	// Exceptions to those rights.
+	Deny OperatorDenied `json:"deny,omitzero"`
+}
+
+// OperatorAllowed lists an operator's rights. Keys have the same syntax as in [Allowed].
+type OperatorAllowed struct {
+	// Keys whose holders and waiters the operator may inspect.
+	Look []string `json:"look,omitempty"`
+
+	// Keys that the operator may inspect and force-release.
+	ForceRelease []string `json:"force_release,omitempty"`
+
+	// Whether the operator may start a handoff. Default: false.
+	Handoff bool `json:"handoff,omitempty"`
+}
+
+// OperatorDenied lists the keys that are excluded from an operator's rights.
+type OperatorDenied struct {
+	// Keys that the operator may neither inspect nor force-release.
+	Look []string `json:"look,omitempty"`
+
+	// Keys that the operator may not force-release.
+	ForceRelease []string `json:"force_release,omitempty"`
+}
+
+// operators converts the operator blocks. The caller prefixes errors with "access".
+func (a *Access) operators(repl *caddy.Replacer) ([]access.Operator, error) {
+	all := make([]access.Operator, len(a.Operators))
+	names, logins := make(map[string]bool), make(map[string]string)
+	for i := range a.Operators {
+		o, err := a.Operators[i].resolve(repl)
+		if err != nil {
+			return nil, fmt.Errorf("operator '%s' %w", a.Operators[i].Name, err)
+		}
+		if names[o.Name] {
+			return nil, fmt.Errorf("has the operator '%s' twice; merge the two blocks", o.Name)
+		}
+		names[o.Name] = true
+		for _, login := range o.Users {
+			if other, ok := logins[login]; ok && other != o.Name {
+				return nil, fmt.Errorf("has the user '%s' in the operators '%s' and '%s'; list it in only one, and give that operator all its rights", login, other, o.Name)
+			}
+			logins[login] = o.Name
+		}
+		all[i] = o
+	}
+	return all, nil
+}
+
+func (o *Operator) resolve(repl *caddy.Replacer) (operator access.Operator, err error) {
+	operator.Name, operator.Handoff = o.Name, o.Allow.Handoff
+	if !validName.MatchString(o.Name) {
+		return operator, errors.New("has an invalid name; use 1 to 64 visible characters without spaces")
+	}
+	for _, text := range o.Users {
+		login, err := expand(repl, "user", text)
+		if err != nil {
+			return operator, err
+		}
+		if login = strings.TrimSpace(login); login == "" {
+			return operator, errors.New("has an empty user; write a login name")
+		}
+		operator.Users = append(operator.Users, login)
+	}
+	if operator.Certificates, operator.Combinations, err = resolveCertificates(o.Certificates); err != nil {
+		return operator, err
+	}
+	if len(o.Users)+len(o.Certificates) == 0 {
+		return operator, errors.New("has no credential; add user or certificate")
+	}
+	if operator.Grants, err = operatorGrants(repl, o.Allow.Look, o.Allow.ForceRelease); err != nil {
+		return operator, fmt.Errorf("allows %w", err)
+	}
+	if len(operator.Grants) == 0 && !o.Allow.Handoff {
+		return operator, errors.New("has no rights; add a rule such as 'allow look team-a/*'")
+	}
+	if operator.Denials, err = operatorGrants(repl, o.Deny.Look, o.Deny.ForceRelease); err != nil {
+		return operator, fmt.Errorf("denies %w", err)
+	}
+	return operator, nil
+}
+
+func operatorGrants(repl *caddy.Replacer, look, forceRelease []string) ([]access.Grant, error) {
+	return parseGrants(repl, []rule{{access.Look, look}, {access.ForceRelease, forceRelease}})
+}

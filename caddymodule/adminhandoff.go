@@ -1,0 +1,120 @@
+package caddymodule
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
+)
+
+// handoffNode is the part of a node that the handoff route uses.
+type handoffNode interface {
+	Options() replication.Options
+	Handoff(ctx context.Context, h replication.Handover) (to string, err error)
+}
+
+const (
+	// maxHandoffBody limits the request body, in bytes.
+	maxHandoffBody = 4096
+	// maxFailbackPause limits the parameter "for". To move the active role permanently, operators
+	// reorder peers.
+	maxFailbackPause = 30 * 24 * time.Hour
+)
+
+func (a *Admin) handoff(w http.ResponseWriter, r *http.Request) error {
+	if r.Method != http.MethodPost {
+		w.Header().Set("Allow", http.MethodPost)
+		return apiError(http.StatusMethodNotAllowed, fmt.Errorf("the method is %s; use POST", r.Method))
+	}
+	handover, err := parseHandoff(r)
+	if err != nil {
+		return apiError(http.StatusBadRequest, err)
+	}
+	node, err := a.node()
+	if err != nil {
+		return apiError(http.StatusServiceUnavailable, err)
+	}
+	operator, err := a.authorizeHandoff(node, r)
+	if err != nil {
+		a.api.LogRefusal(r, err)
+		return apiError(http.StatusForbidden, err)
+	}
+	handover.By = a.api.RequesterOf(operator, r)
+	active, err := node.Handoff(r.Context(), handover)
+	switch {
+	case errors.Is(err, replication.ErrNotActive), errors.Is(err, replication.ErrNoSuccessor),
+		errors.Is(err, replication.ErrUnderWay), errors.Is(err, replication.ErrHandoffFailed):
+		return apiError(http.StatusConflict, err)
+	case errors.Is(err, replication.ErrHandoffUnsure):
+		return apiError(http.StatusGatewayTimeout, err)
+	case err != nil:
+		return apiError(http.StatusInternalServerError, fmt.Errorf("handing off: %w", err))
+	}
+	w.Header().Set("Content-Type", "application/json")
+	return json.NewEncoder(w).Encode(map[string]string{"active": active})
+}
+
+// authorizeHandoff returns the operator who sent r, and an error unless that operator may start a
+// handoff.
+func (a *Admin) authorizeHandoff(node handoffNode, r *http.Request) (*access.Operator, error) {
+	operator, err := a.api.OperatorOf(node.Options(), r)
+	if err == nil && !operator.Handoff {
+		err = fmt.Errorf("operator '%s' may not start a handoff; add 'allow handoff' to the operator's block in access", operator.Name)
+	}
+	return operator, err
+}
+
+// parseHandoff reads the parameters of a handoff. The body overrides the query.
+func parseHandoff(r *http.Request) (replication.Handover, error) {
+	var params struct {
+		To  string `json:"to"`
+		For string `json:"for"`
+	}
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return replication.Handover{}, fmt.Errorf("reading the query: %w; write to=ADDRESS&for=DURATION, percent-encoded", err)
+	}
+	for name, values := range query {
+		if name != "to" && name != "for" {
+			return replication.Handover{}, fmt.Errorf("unknown parameter '%s'; use 'to' or 'for'", name)
+		}
+		if len(values) > 1 {
+			return replication.Handover{}, fmt.Errorf("the parameter %s appears twice; write it once", name)
+		}
+	}
+	params.To, params.For = query.Get("to"), query.Get("for")
+	body := json.NewDecoder(io.LimitReader(r.Body, maxHandoffBody))
+	body.DisallowUnknownFields()
+	if err := body.Decode(&params); err != nil && !errors.Is(err, io.EOF) {
+		return replication.Handover{}, fmt.Errorf(`reading the body: %w; write a JSON object such as {"to": "lock-b.example.com:7301", "for": "30m"}, or send no body`, err)
+	}
+	if params.To != "" {
+		if params.To, err = parseNodeAddress(params.To); err != nil {
+			return replication.Handover{}, fmt.Errorf("to: address %w", err)
+		}
+	}
+	keep, err := parseFailbackPause(params.For)
+	return replication.Handover{To: params.To, Keep: keep}, err
+}
+
+func parseFailbackPause(text string) (time.Duration, error) {
+	if text == "" {
+		return 0, nil
+	}
+	keep, err := input.Duration(text)
+	if err != nil {
+		return 0, fmt.Errorf("for is '%s': %w", text, err)
+	}
+	if keep < 0 || keep > maxFailbackPause {
+		return 0, fmt.Errorf("for is '%s'; write a duration of at most 30d, such as 30m", text)
+	}
+	return keep, nil
+}

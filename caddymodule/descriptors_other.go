@@ -1,6 +1,0 @@
-//go:build !unix
-
-package caddymodule
-
-// descriptorLimit is how many files the process may have open.
-func descriptorLimit() int { return unlimitedDescriptors }

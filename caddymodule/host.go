@@ -1,0 +1,247 @@
+package caddymodule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/gofrs/flock"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/limits"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/revocation"
+)
+
+// hosts holds the one host while any configuration refers to it. The key is a fixed name, so
+// changing options does not create a second node.
+var hosts = caddy.NewUsagePool()
+
+// acquireHost returns the process's host, creating it if necessary. Pair each call with
+// releaseHost.
+func acquireHost() *host {
+	h, _, _ := hosts.LoadOrNew(nodeName, func() (caddy.Destructor, error) { return newHost(), nil })
+	return h.(*host)
+}
+
+func releaseHost() { _, _ = hosts.Delete(nodeName) }
+
+// currentHost returns the process's host without taking a reference, or nil if there is none.
+func currentHost() (found *host) {
+	hosts.Range(func(_, value any) bool {
+		found = value.(*host)
+		return false
+	})
+	return found
+}
+
+// currentNode returns the host's node, which need not be running, or nil if there is no host.
+func currentNode() *replication.Node {
+	if h := currentHost(); h != nil {
+		return h.node.Load()
+	}
+	return nil
+}
+
+// host owns the node and keeps it running across reloads.
+type host struct {
+	// node is never nil. It exists before it starts, so that it can take early connections, and it
+	// stays after it stops.
+	node atomic.Pointer[replication.Node]
+
+	// mu guards the fields below. It is held while the node starts or shuts down.
+	mu sync.Mutex
+	// apps are the running apps, oldest first.
+	apps []*App
+	// fileLock is non-nil exactly while the node runs.
+	fileLock *flock.Flock
+	// prefix is the prefix of the node's storage keys.
+	prefix string
+	// nodeUsed reports whether node was ever started. A node cannot start twice.
+	nodeUsed bool
+}
+
+func newHost() *host {
+	h := &host{}
+	h.node.Store(replication.NewNode())
+	return h
+}
+
+// Destruct implements [caddy.Destructor]. A node that ran has already stopped with the last app. A
+// node that never started may still have connections. Destruct closes them, so that their clients
+// reconnect to the next node.
+func (h *host) Destruct() error {
+	ctx, cancel := context.WithTimeout(context.Background(), defaultShutdownTimeout)
+	defer cancel()
+	return h.node.Load().Shutdown(ctx)
+}
+
+// errExiting keeps a configuration that is loaded during an exit from starting
+// the node again.
+var errExiting = errors.New("caddy is exiting")
+
+// add registers a as the newest running app, and starts or reconfigures the node.
+func (h *host) add(a *App) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if caddy.Exiting() {
+		return errExiting
+	}
+	if h.fileLock != nil {
+		h.setApps(append(slices.Clip(h.apps), a))
+		return nil
+	}
+	if err := h.start(a); err != nil {
+		return err
+	}
+	h.apps = append(h.apps, a)
+	return nil
+}
+
+// setRevoked updates a's revocation lists. They reach the node only while a is the newest app.
+func (h *host) setRevoked(a *App, lists *revocation.Lists) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	a.settings.options.Revoked = lists
+	if len(h.apps) > 0 && newest(h.apps) == a {
+		h.node.Load().SetRevoked(lists)
+	}
+}
+
+// remove unregisters a, if it is registered. The node continues with the settings of the remaining
+// apps, or shuts down if there are none.
+func (h *host) remove(a *App) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	i := slices.Index(h.apps, a)
+	if i < 0 {
+		return nil
+	}
+	if len(h.apps) == 1 {
+		err := h.shutdownLocked()
+		h.apps = nil
+		return err
+	}
+	h.setApps(slices.Concat(h.apps[:i], h.apps[i+1:]))
+	a.logQueue.Flush() // Caddy closes its log next.
+	h.awaitAudit(a)
+	return nil
+}
+
+// setApps replaces the running apps and reconfigures the node if that affects its settings. The
+// caller holds mu.
+func (h *host) setApps(apps []*App) {
+	before := h.apps
+	h.apps = apps
+	same := newest(before) == newest(apps) && clusterApp(before) == clusterApp(apps)
+	if !same && h.fileLock != nil {
+		h.node.Load().Reconfigure(h.env(apps))
+	}
+}
+
+// shutdown stops the node while apps are still running, because the process is exiting.
+func (h *host) shutdown() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.shutdownLocked()
+}
+
+// newest returns the app whose options apply.
+func newest(apps []*App) *App { return apps[len(apps)-1] }
+
+// clusterApp returns the app whose cluster settings apply. That is the newest app with the same
+// membership as the oldest.
+//
+// Joining or leaving a cluster, or changing the advertised address, has effects that cannot be
+// undone, such as giving up the active role. The new configuration may still fail, so such a change
+// waits until the old app has stopped. Changes to other peers, secrets and dialling apply
+// immediately.
+func clusterApp(apps []*App) *App {
+	for _, a := range slices.Backward(apps) {
+		if sameMembership(&a.settings.cluster, &apps[0].settings.cluster) {
+			return a
+		}
+	}
+	return apps[0]
+}
+
+// sameMembership reports whether the node has the same address in a and b, and has peers in either
+// both or neither.
+func sameMembership(a, b *replication.Cluster) bool {
+	return a.Advertise == b.Advertise && (len(a.Peers) > 1) == (len(b.Peers) > 1)
+}
+
+// env returns the node's settings for the given running apps.
+func (h *host) env(apps []*App) replication.Env {
+	s := &newest(apps).settings
+	return replication.Env{
+		Options: s.options,
+		Cluster: clusterApp(apps).settings.cluster,
+		Storage: s.storage,
+		Prefix:  h.prefix,
+		Log:     newest(apps).logQueue.Logger(s.log),
+		Audit:   s.audit,
+
+		TurnedAway: gate.Dropped,
+	}
+}
+
+// start takes the file lock and starts the node with a's settings. It releases the lock on failure.
+// The caller holds mu.
+func (h *host) start(a *App) error {
+	file, err := lockNodeFile()
+	if err != nil {
+		return err
+	}
+	if err := h.startNode(a); err != nil {
+		_ = file.Unlock()
+		return err
+	}
+	h.fileLock = file
+	limits.WarnOfLowFileLimit(a.settings.log)
+	return nil
+}
+
+// startNode starts the node, or a new one if the current one has already run.
+func (h *host) startNode(a *App) error {
+	id, err := loadNodeID()
+	if err != nil {
+		return err
+	}
+	h.prefix = "caddylock/" + id + "/" + nodeName + "/"
+	node := h.node.Load()
+	if h.nodeUsed {
+		node = replication.NewNode()
+	}
+	if err := node.Start(context.Background(), h.env([]*App{a})); err != nil {
+		return fmt.Errorf("starting the lock node: %w", err)
+	}
+	h.node.Store(node)
+	h.nodeUsed = true
+	return nil
+}
+
+// shutdownLocked stops the node, if it runs, and releases the file lock. The caller holds mu and
+// has not yet removed the last app.
+func (h *host) shutdownLocked() error {
+	if h.fileLock == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), newest(h.apps).settings.shutdownTimeout)
+	defer cancel()
+	err := h.node.Load().Shutdown(ctx)
+	newest(h.apps).logQueue.Flush()
+	err = errors.Join(err, h.fileLock.Unlock())
+	h.fileLock = nil
+	return err
+}
+
+// serve serves a connection until it closes.
+func (h *host) serve(conn net.Conn) error { return h.node.Load().Serve(conn) }
+
+// Interface guard
+var _ caddy.Destructor = (*host)(nil)

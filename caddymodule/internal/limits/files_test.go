@@ -1,0 +1,34 @@
+package limits
+
+import (
+	"testing"
+)
+
+func TestRoomLeavesAReserve(t *testing.T) {
+	t.Parallel()
+	for limit, want := range map[int]int{
+		1:         1,
+		256:       128,
+		1024:      512,
+		8192:      4096,
+		20_000:    11_808,
+		1_048_576: 917_504,
+	} {
+		if got := slotsFor(limit); got != want {
+			t.Errorf("of %d descriptors connections may take %d, want %d", limit, got, want)
+		}
+	}
+}
+
+func TestClientsAtTheLimitLeaveSlotsForPeers(t *testing.T) {
+	t.Parallel()
+	for slots, want := range map[int]int{1: 1, 32: 1, 64: 32, 128: 96, 512: 384, 100_000: 75_000} {
+		got := clientsFor(slots)
+		if got != want {
+			t.Errorf("of %d slots clients may have %d, want %d", slots, got, want)
+		}
+		if slots > peerReserve && slots-got < peerReserve {
+			t.Errorf("of %d slots clients leave %d for peers, want %d", slots, slots-got, peerReserve)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package listeners
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/mholt/caddy-l4/layer4"
+)
+
+// Server is a server of the layer4 app or of the http app. An HTTP server can serve locks through
+// the layer4 listener wrapper.
+type Server struct {
+	// App is "layer4" or "http", and Name is the server's name in that app.
+	App, Name string
+	// Listen holds the server's addresses, with placeholders expanded.
+	Listen []caddy.NetworkAddress
+	// Routes are the raw layer4 routes. A route that Caddy had already provisioned is empty.
+	Routes layer4.RouteList
+	// tls describes TLS that the http app terminates before the routes, in the form of a layer4 tls
+	// handler. It is nil if there is none.
+	tls json.RawMessage
+}
+
+// Same reports whether s and other are the same server of the configuration.
+func (s Server) Same(other Server) bool {
+	return s.App == other.App && s.Name == other.Name
+}
+
+// Find returns servers that have a lock handler. Call it while that handler is being provisioned.
+// The result always includes the handler's own server, but may lack others, because Caddy discards
+// raw configuration once it is provisioned.
+func Find(ctx caddy.Context) (found []Server) {
+	for _, module := range ctx.Modules() {
+		switch app := module.(type) {
+		case *layer4.App:
+			for name, server := range app.Servers {
+				if ServesLocks(server.Routes) {
+					found = append(found, Server{"layer4", name, parseListen(server.Listen), copyRoutes(server.Routes), nil})
+				}
+			}
+		case *caddyhttp.App:
+			for name, server := range app.Servers {
+				if routes := wrappedRoutes(server); ServesLocks(routes) {
+					found = append(found, Server{"http", name, parseListen(server.Listen), routes, tlsBeforeRoutes(server)})
+				}
+			}
+		}
+	}
+	return found
+}
+
+// parseListen parses listen addresses. It skips invalid ones, which the server's own app rejects.
+func parseListen(listen []string) (addrs []caddy.NetworkAddress) {
+	for _, text := range listen {
+		if addr, err := caddy.ParseNetworkAddress(caddy.NewReplacer().ReplaceAll(text, "")); err == nil {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+// copyRoutes copies the raw fields that Caddy clears when it provisions the routes.
+func copyRoutes(routes layer4.RouteList) (copies layer4.RouteList) {
+	for _, route := range routes {
+		copies = append(copies, &layer4.Route{MatcherSetsRaw: route.MatcherSetsRaw, HandlersRaw: route.HandlersRaw})
+	}
+	return copies
+}
+
+// wrappedRoutes returns the routes in an HTTP server's layer4 listener wrappers.
+func wrappedRoutes(server *caddyhttp.Server) (routes layer4.RouteList) {
+	for _, raw := range server.ListenerWrappersRaw {
+		var wrapper struct {
+			Wrapper string           `json:"wrapper"`
+			Routes  layer4.RouteList `json:"routes"`
+		}
+		if json.Unmarshal(raw, &wrapper) == nil && wrapper.Wrapper == "layer4" {
+			routes = append(routes, wrapper.Routes...)
+		}
+	}
+	return routes
+}
+
+// tlsBeforeRoutes returns the value for Server.tls. The http app terminates TLS at the position of
+// the tls wrapper, or before all wrappers if that one is not listed.
+func tlsBeforeRoutes(server *caddyhttp.Server) json.RawMessage {
+	var names []string
+	for _, raw := range server.ListenerWrappersRaw {
+		var wrapper struct {
+			Wrapper string `json:"wrapper"`
+		}
+		_ = json.Unmarshal(raw, &wrapper) // Caddy rejects invalid wrappers itself.
+		names = append(names, wrapper.Wrapper)
+	}
+	if len(server.TLSConnPolicies) == 0 || slices.Index(names, "tls") > slices.Index(names, "layer4") {
+		return nil
+	}
+	config, err := json.Marshal(map[string]any{"handler": "tls", "connection_policies": server.TLSConnPolicies})
+	if err != nil {
+		return nil
+	}
+	return config
+}
+
+// ServesLocks reports whether any of the routes has a lock handler.
+func ServesLocks(routes layer4.RouteList) bool {
+	for _, route := range routes {
+		for _, raw := range route.HandlersRaw {
+			var handler any
+			if json.Unmarshal(raw, &handler) == nil && hasLockHandler(handler) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// hasLockHandler reports whether config is a lock handler or contains one, as in a subroute.
+func hasLockHandler(config any) bool {
+	switch config := config.(type) {
+	case map[string]any:
+		if config["handler"] == "lock" {
+			return true
+		}
+		for _, inner := range config {
+			if hasLockHandler(inner) {
+				return true
+			}
+		}
+	case []any:
+		for _, inner := range config {
+			if hasLockHandler(inner) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,158 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// Collector reads a node's counters at each scrape. It has no state, so the values continue across
+// reloads, although Caddy creates a new registry for each configuration.
+type Collector struct {
+	// Node returns the current node, or nil if there is none.
+	Node func() *replication.Node
+}
+
+// Describe implements [prometheus.Collector].
+func (Collector) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range descriptions {
+		out <- d
+	}
+}
+
+// Collect implements [prometheus.Collector]. It emits nothing without a node.
+func (c Collector) Collect(out chan<- prometheus.Metric) {
+	node := c.Node()
+	if node == nil {
+		return
+	}
+	stats, status := node.Stats(), node.Status()
+	s := sink(out)
+	s.decisions(&stats)
+	s.load(&stats)
+	s.identities(node.Usages())
+	s.cluster(&status)
+	s.transitions(&status.Moves)
+}
+
+// sink emits the metrics of one scrape.
+type sink chan<- prometheus.Metric
+
+func (s sink) count(d *prometheus.Desc, value uint64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(value), labels...)
+}
+
+func (s sink) gauge(d *prometheus.Desc, value float64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+}
+
+func (s sink) flag(d *prometheus.Desc, set bool, labels ...string) {
+	var value float64
+	if set {
+		value = 1
+	}
+	s.gauge(d, value, labels...)
+}
+
+func (s sink) histogram(d *prometheus.Desc, h *replication.Histogram) {
+	buckets := make(map[float64]uint64, len(replication.Bounds))
+	var count uint64
+	for i, bound := range replication.Bounds {
+		count += h.Counts[i]
+		buckets[bound.Seconds()] = count
+	}
+	count += h.Counts[len(replication.Bounds)]
+	s <- prometheus.MustNewConstHistogram(d, count, h.Sum, buckets)
+}
+
+func (s sink) durations(d *prometheus.Desc, of replication.Durations, labels ...string) {
+	s <- prometheus.MustNewConstSummary(d, of.Count, of.Total.Seconds(), nil, labels...)
+}
+
+func (s sink) decisions(stats *replication.Stats) {
+	s.count(metricGrants, stats.Granted)
+	s.count(metricReleases, stats.Released)
+	s.count(metricForced, stats.Forced)
+	s.count(metricExpiries, stats.ExpiredWaited, "true")
+	s.count(metricExpiries, stats.Expired-stats.ExpiredWaited, "false")
+	s.count(metricTimeouts, stats.TimedOut)
+	for _, code := range wire.Codes() {
+		stats.Refused[code] += 0 // Export zeros, or rate() would miss the first rejection.
+	}
+	for code, refused := range stats.Refused {
+		s.count(metricRefusals, refused, string(code))
+	}
+	s.count(metricConflict, stats.Conflicts)
+	s.histogram(metricWaits, &stats.Waits)
+	s.histogram(metricHolds, &stats.Holds)
+}
+
+func (s sink) load(stats *replication.Stats) {
+	s.gauge(metricHeld, float64(stats.Held))
+	s.gauge(metricWaiting, float64(stats.Waiting))
+	s.gauge(metricLongestWait, stats.LongestWait.Seconds())
+	s.gauge(metricConnections, float64(stats.Connections))
+	s.count(metricReceived, stats.BytesIn)
+	s.count(metricSent, stats.BytesOut)
+	s.count(metricOverflows, stats.Overflows)
+	s.count(metricWrongTokens, stats.WrongTokens)
+	s.count(metricGuessers, stats.WrongTokenCuts)
+}
+
+// maxIdentities limits the identities that have their own series.
+const maxIdentities = 50
+
+// identities emits the usage of identities that may need an operator's attention.
+func (s sink) identities(usages []replication.Usage) {
+	for _, u := range replication.Fullest(usages, maxIdentities, isLimited) {
+		name := u.Identity
+		for of, a := range map[string]*replication.Allowance{"keys": &u.Keys, "waiters": &u.Waiters, "connections": &u.Connections} {
+			s.gauge(metricIdentityUsed, float64(a.Used), name, of)
+			s.gauge(metricIdentityLimit, float64(a.Limit), name, of)
+			s.count(metricIdentityRefusals, a.Refused, name, of)
+		}
+	}
+}
+
+func isLimited(u *replication.Usage) bool {
+	for _, a := range []*replication.Allowance{&u.Keys, &u.Waiters, &u.Connections} {
+		if a.Bound == replication.BoundQuota || a.Near() || a.Refused > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (s sink) cluster(status *replication.Status) {
+	for _, r := range role.Roles() {
+		s.flag(metricRole, status.Role == r, string(r))
+	}
+	s.gauge(metricGeneration, float64(status.Generation))
+	if status.Role != "" {
+		s.flag(metricStorage, status.StorageError == "")
+	}
+	for i := range status.Peers {
+		p := &status.Peers[i]
+		if !p.This {
+			s.flag(metricPeerUp, p.Role != "", p.Address)
+			s.flag(metricPeerSynced, p.Synced, p.Address)
+		}
+		if p.Linked {
+			s.flag(metricPeerAgrees, !p.Differs, p.Address)
+		}
+		if p.Measured {
+			s.gauge(metricLagEntries, float64(p.Missing), p.Address)
+			s.gauge(metricLagSeconds, p.Behind.Seconds(), p.Address)
+		}
+	}
+}
+
+func (s sink) transitions(m *replication.Moves) {
+	s.durations(metricHandoffs, m.Handoffs)
+	s.count(metricFailedHandoffs, m.FailedHandoffs)
+	s.durations(metricPromotions, m.Takeovers, "handoff")
+	s.durations(metricPromotions, m.Failovers, "failover")
+	s.gauge(metricUnreceived, float64(m.Unreceived))
+}

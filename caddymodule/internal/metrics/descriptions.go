@@ -1,0 +1,55 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+var (
+	metricGrants   = describe("grants_total", "Locks granted.")
+	metricReleases = describe("releases_total", "Locks released by their holders or force-released by an operator.")
+	metricForced   = describe("forced_releases_total", "Locks force-released by an operator.")
+	metricExpiries = describe("expired_leases_total", "Leases that expired because the holder neither renewed nor released them. The label awaited is true if the key had waiters.", "awaited")
+	metricTimeouts = describe("timeouts_total", "Acquires that timed out.")
+	metricRefusals = describe("refusals_total", "Rejected requests, by error code.", "code")
+	metricConflict = describe("conflicting_grants_total", "Keys that had two holders because both sides of a partition granted them. Counted by the node that stays active.")
+	metricWaits    = describe("acquire_wait_seconds", "Time that granted acquires waited.")
+	metricHolds    = describe("hold_seconds", "Time that locks were held.")
+
+	metricHeld        = describe("held_keys", "Keys held now.")
+	metricWaiting     = describe("waiting_acquires", "Acquires waiting now. A standby counts only acquires from named clients.")
+	metricLongestWait = describe("longest_wait_seconds", "Age of the oldest waiting acquire.")
+
+	metricStorage     = describe("storage_writable", "Whether the last write to Caddy's storage succeeded. If not, the locks are lost when the last node stops.")
+	metricConnections = describe("connections", "Client connections open now.")
+	metricReceived    = describe("received_bytes_total", "Bytes received from clients.")
+	metricSent        = describe("sent_bytes_total", "Bytes sent to clients.")
+	metricOverflows   = describe("unread_disconnects_total", "Clients disconnected because they did not read their replies.")
+	metricWrongTokens = describe("wrong_tokens_total", "Releases and renewals that look like guesses at a fencing token.")
+	metricGuessers    = describe("guessing_disconnects_total", "Clients disconnected for guessing fencing tokens.")
+
+	metricIdentityUsed     = describe("identity_used", "Keys, waiters or connections that an identity uses. Covers identities that have a quota, are near a limit or have hit one, at most the 50 nearest to a limit.", "identity", "of")
+	metricIdentityLimit    = describe("identity_limit", "Current limit on an identity's keys, waiters or connections, from its quota and its fair share.", "identity", "of")
+	metricIdentityRefusals = describe("identity_refusals_total", "Requests rejected because the identity had reached its limit.", "identity", "of")
+
+	metricRole       = describe("role", "Role of this node in the cluster: 1 for the current role, 0 for the others.", "role")
+	metricGeneration = describe("generation", "Highest generation in which this node was active or a standby.")
+	metricPeerUp     = describe("peer_up", "Whether the peer is reachable from this node.", "peer")
+	metricPeerSynced = describe("peer_synced", "Whether the peer is in sync, as far as this node knows.", "peer")
+	metricPeerAgrees = describe("peer_agrees", "Whether a connected peer has the same secret, access rules and client-visible settings as this node.", "peer")
+	metricLagEntries = describe("replication_lag_entries", "Log entries that a standby is behind. The active node reports all standbys, and a standby reports itself.", "peer")
+	metricLagSeconds = describe("replication_lag_seconds", "Upper bound on the time that a standby is behind.", "peer")
+
+	metricHandoffs       = describe("handoff_duration_seconds", "Duration of handoffs from this node, from when it stopped granting until it learned that the successor is active.")
+	metricFailedHandoffs = describe("failed_handoffs_total", "Handoffs that failed.")
+	metricPromotions     = describe("promotion_duration_seconds", "Time this node took to become active, since the offer in a handoff, or since the last message from the failed node in a failover.", "cause")
+	metricUnreceived     = describe("failover_unreceived_entries", "Log entries lost in the last failover to this node: the failed node had announced them, but no standby had received them.")
+)
+
+// descriptions lists all metrics.
+var descriptions []*prometheus.Desc
+
+func describe(name, help string, labels ...string) *prometheus.Desc {
+	d := prometheus.NewDesc("caddy_lock_"+name, help, labels, nil)
+	descriptions = append(descriptions, d)
+	return d
+}

@@ -1,0 +1,142 @@
+package option
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+)
+
+// Option describes one line of a Caddyfile block that configures a T.
+type Option[T any] struct {
+	Name string
+	// Repeatable allows the option on several lines.
+	Repeatable bool
+	// Secret marks values that errors must not quote, even if one is misplaced on the next line.
+	Secret bool
+	// Read parses the tokens after the name. The caller prefixes errors with the name.
+	Read func(d *caddyfile.Dispenser, into *T) error
+}
+
+// MinSecretBytes is the minimum length of a secret. An eavesdropper on a peer handshake could
+// brute-force a shorter one.
+const MinSecretBytes = 16
+
+// errInvalid rejects a value without a specific reason.
+var errInvalid = errors.New("invalid value")
+
+func invalidUnless(ok bool) error {
+	if ok {
+		return nil
+	}
+	return errInvalid
+}
+
+// single returns an option with one value. kind describes valid values in errors. set rejects a
+// value with errInvalid or with a more specific error.
+func single[T any](name, kind, example string, set func(into *T, value string) error) Option[T] {
+	read := func(d *caddyfile.Dispenser, into *T) error {
+		if !d.NextArg() {
+			return fmt.Errorf("has no value; write %s, such as '%s %s'", kind, name, example)
+		}
+		value := d.Val()
+		// Check this first, so that the error for "24 h" is about the space and not a missing unit.
+		if d.NextArg() {
+			return fmt.Errorf("takes one value, but also has '%s'; write one value without spaces", d.Val())
+		}
+		switch err := set(into, value); {
+		case errors.Is(err, errInvalid):
+			return fmt.Errorf("cannot be '%s'; write %s, such as '%s %s', or leave it out", value, kind, name, example)
+		case err != nil:
+			return fmt.Errorf("cannot be '%s': %w", value, err)
+		}
+		return NoBlock(d, name+" "+value)
+	}
+	return Option[T]{Name: name, Read: read}
+}
+
+// Duration returns an option that takes a positive duration.
+func Duration[T any](name, example string, field func(*T) *caddy.Duration) Option[T] {
+	return single(name, "a duration above 0", example, func(into *T, value string) error {
+		d, err := input.Duration(value)
+		if err != nil {
+			return err
+		}
+		// Round up, because DecodeJSON rejects less than a millisecond as a forgotten unit.
+		*field(into) = caddy.Duration(max(d, time.Millisecond))
+		return invalidUnless(d > 0)
+	})
+}
+
+// Number returns an option that takes a positive integer.
+func Number[T any](name, example string, field func(*T) *int) Option[T] {
+	return single(name, "a whole number above 0", example, func(into *T, value string) error {
+		n, err := strconv.Atoi(input.Word(value))
+		*field(into) = n
+		return invalidUnless(err == nil && n > 0)
+	})
+}
+
+// Text returns an option that takes one non-empty value, which errors describe as kind.
+func Text[T any](name, kind, example string, field func(*T) *string) Option[T] {
+	return single(name, kind, example, func(into *T, value string) error {
+		*field(into) = input.Word(value)
+		return invalidUnless(*field(into) != "")
+	})
+}
+
+// Enum returns an option that takes one of the given words.
+func Enum[T any](name string, words []string, field func(*T) *string) Option[T] {
+	return single(name, strings.Join(words, " or "), words[0], func(into *T, value string) error {
+		*field(into) = input.Word(value)
+		return invalidUnless(slices.Contains(words, *field(into)))
+	})
+}
+
+// List returns a repeatable option that takes one or more values.
+func List[T any](name, kind, example string, field func(*T) *[]string) Option[T] {
+	read := func(d *caddyfile.Dispenser, into *T) error {
+		values := d.RemainingArgs()
+		if len(values) == 0 {
+			return fmt.Errorf("has no value; write %s, such as '%s %s'", kind, name, example)
+		}
+		*field(into) = append(*field(into), values...)
+		return NoBlock(d, name+" "+example)
+	}
+	return Option[T]{Name: name, Repeatable: true, Read: read}
+}
+
+// SecretList is like List for values that errors must not quote.
+func SecretList[T any](name, kind, example string, field func(*T) *[]string) Option[T] {
+	o := List(name, kind, example, field)
+	o.Secret = true
+	return o
+}
+
+// Flag returns an option that takes no value.
+func Flag[T any](name string, field func(*T) *bool) Option[T] {
+	read := func(d *caddyfile.Dispenser, into *T) error {
+		if d.NextArg() {
+			return fmt.Errorf("takes no value, but has '%s'; write it alone, or leave it out", d.Val())
+		}
+		*field(into) = true
+		return NoBlock(d, name)
+	}
+	return Option[T]{Name: name, Read: read}
+}
+
+// Block returns an option that takes an optional nested block.
+func Block[T, B any](name string, options []Option[B], field func(*T) **B) Option[T] {
+	read := func(d *caddyfile.Dispenser, into *T) error {
+		*field(into) = new(B)
+		return ReadBlock(d, *field(into), options)
+	}
+	return Option[T]{Name: name, Read: read}
+}

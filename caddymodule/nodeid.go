@@ -1,0 +1,78 @@
+package caddymodule
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/gofrs/flock"
+)
+
+// nodeName is part of the node's storage keys and file names. Changing it would orphan existing
+// state files.
+const nodeName = "node"
+
+// nodeFile returns the path of one of the node's files in Caddy's data directory.
+func nodeFile(suffix string) string {
+	return filepath.Join(caddy.AppDataDir(), "lock", nodeName+suffix)
+}
+
+// lockNodeFile takes the file lock that keeps a second process from running the same node. Caddy
+// would not notice one, because it lets processes share a port. The system releases the lock when
+// the process dies.
+func lockNodeFile() (*flock.Flock, error) {
+	path := nodeFile(".lock")
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, fmt.Errorf("creating the lock node's directory: %w", err)
+	}
+	file := flock.New(path, flock.SetPermissions(0o600))
+	locked, err := file.TryLock()
+	if err != nil {
+		return nil, fmt.Errorf("locking the lock node's file %s: %w", path, err)
+	}
+	if !locked {
+		return nil, fmt.Errorf("another caddy process already serves this lock node: it holds %s; stop that process first, or give this one its own data directory (XDG_DATA_HOME)", path)
+	}
+	return file, nil
+}
+
+var validNodeID = regexp.MustCompile(`^[A-Z2-7]{26,}$`)
+
+// loadNodeID returns the ID that separates this node's keys from other nodes' keys in a shared
+// storage, creating it on first use. The caller must hold the node's file lock.
+//
+// Caddy's instance ID is unsuitable, because on the first start several modules can each create
+// one, and the last one wins.
+func loadNodeID() (string, error) {
+	path := nodeFile(".id")
+	id, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return createNodeID(path)
+	}
+	if err != nil {
+		return "", fmt.Errorf("reading the node ID: %w", err)
+	}
+	if !validNodeID.Match(id) {
+		return "", fmt.Errorf("the node ID in %s is corrupt; restore the file, or delete it and lose the saved locks", path)
+	}
+	return string(id), nil
+}
+
+// createNodeID writes a new ID atomically.
+func createNodeID(path string) (string, error) {
+	id := rand.Text()
+	unfinished := path + ".new"
+	err := os.WriteFile(unfinished, []byte(id), 0o600)
+	if err == nil {
+		err = os.Rename(unfinished, path)
+	}
+	if err != nil {
+		return "", fmt.Errorf("writing the node ID: %w", err)
+	}
+	return id, nil
+}
