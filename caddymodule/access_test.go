@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/hex"
 	"fmt"
 	"net"
 	"net/url"
@@ -17,18 +16,12 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/internal/clientcert"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// accessToken is that of these tests.
 const accessToken = "the-access-token-of-deploy"
 
-func hashOf(data []byte) string {
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
-}
-
-// mutualTLS is a listener that knows clients by their certificates.
+// mutualTLS is a listener that identifies clients by their certificates.
 type mutualTLS struct {
 	t                *testing.T
 	addr             string
@@ -37,41 +30,41 @@ type mutualTLS struct {
 }
 
 func newMutualTLS(t *testing.T) *mutualTLS {
-	m := &mutualTLS{t: t, addr: clustertest.FreeAddr(t), servers: newAuthority(t), clients: newAuthority(t)}
+	m := &mutualTLS{t: t, addr: ports.Free(t), servers: newAuthority(t), clients: newAuthority(t)}
 	cert, key := m.servers.files(m.servers.issue(serverName))
 	m.replacements = []string{
-		":7301", m.addr, ":7443", portOf(clustertest.FreeAddr(t)),
+		":7301", m.addr, ":7443", portOf(ports.Free(t)),
 		"/etc/caddy/lock.pem", cert, "/etc/caddy/lock-key.pem", key, "/etc/caddy/clients-ca.pem", m.clients.certFile(),
 	}
 	return m
 }
 
-func (m *mutualTLS) speak(certs ...tls.Certificate) *speaker {
+func (m *mutualTLS) connect(certs ...tls.Certificate) *rawClient {
 	m.t.Helper()
-	return speakTLS(m.t, m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName, Certificates: certs})
+	return connectTLS(m.t, m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName, Certificates: certs})
 }
 
-// hello connects and says one as the first thing.
-func (m *mutualTLS) hello(line string, certs ...tls.Certificate) (s *speaker, answer string) {
+// hello connects, sends line as the first request, and returns the reply.
+func (m *mutualTLS) hello(line string, certs ...tls.Certificate) (s *rawClient, answer string) {
 	m.t.Helper()
 	conn, err := tls.Dial("tcp", m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName, Certificates: certs})
-	mustDo(m.t, err)
-	s = speakOver(m.t, conn)
+	must(m.t, err)
+	s = newRawClient(m.t, conn)
 	return s, s.ask("%s", line)
 }
 
-func TestWhoMayDoWhatIsWrittenDownAndEnforced(t *testing.T) {
+func TestAccessRulesAreEnforced(t *testing.T) {
 	m := newMutualTLS(t)
 	t.Setenv("DEPLOY_TOKEN_SHA256", hashOf([]byte(accessToken)))
 	runFile(t, "testdata/access.caddyfile", m.replacements...)
 
-	backup, nobody := m.speak(m.clients.issue("backup.example.com")), m.speak(m.clients.issue("x.example.com"))
+	backup, unknown := m.connect(m.clients.issue("backup.example.com")), m.connect(m.clients.issue("x.example.com"))
 	if _, got := m.hello("H a-client-of-this-test 1 " + accessToken + "x"); got != "E H denied -" {
-		t.Errorf("a hello with another access token is answered by %q", got)
+		t.Errorf("hello with a wrong access token: got %q, want a denial", got)
 	}
 	deploy, got := m.hello("H a-client-of-this-test 1 " + accessToken)
 	if !strings.HasPrefix(got, "H lock/1 active") {
-		t.Errorf("the hello with the access token is answered by %q", got)
+		t.Errorf("hello with the access token: got %q, want success", got)
 	}
 	for _, key := range []string{"backup/db", "backup/files"} {
 		token := backup.acquire(key, "30")
@@ -81,30 +74,29 @@ func TestWhoMayDoWhatIsWrittenDownAndEnforced(t *testing.T) {
 	deploy.release("backup/db", deploy.acquire("backup/db", "30"))
 	deploy.expect("A 30 try backup/files", "E A denied backup/files")
 	deploy.expect("Q backup/files", "Q 0 0 0 backup/files")
-	nobody.expect("A 30 try backup/db", "E A denied backup/db")
-	nobody.expect("Q public/x", "Q 0 0 0 public/x")
-	inParts(t, m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName}, func(s *speaker) {
+	unknown.expect("A 30 try backup/db", "E A denied backup/db")
+	unknown.expect("Q public/x", "Q 0 0 0 public/x")
+	withSplitConns(t, m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName}, func(s *rawClient) {
 		s.expect("Q public/x", "Q 0 0 0 public/x")
 	})
 }
 
-// TestAReloadChangesWhoMayDoWhat: also on connections that are open, and on all listeners.
-func TestAReloadChangesWhoMayDoWhat(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	run(t, plain(addr, ""))
-	s := speak(t, addr)
+func TestReloadAppliesRulesToOpenConnections(t *testing.T) {
+	addr := ports.Free(t)
+	run(t, plainConfig(addr, ""))
+	s := connect(t, addr)
 	token := s.acquire("k", "3600")
-	mustLoad(t, plain(addr, "access {\nallow query *\n}"))
+	mustLoad(t, plainConfig(addr, "access {\nallow query *\n}"))
 	s.wantHeld("k", token)
 	s.expect("A 30 try other", "E A denied other")
 	s.expect(fmt.Sprintf("R %d k", token), "E R denied k")
-	mustLoad(t, plain(addr, ""))
+	mustLoad(t, plainConfig(addr, ""))
 	s.release("k", token)
 }
 
-// rich returns a certificate with a value in every field that a client can be known by.
-func rich(ca *authority) (cert tls.Certificate, leaf *x509.Certificate) {
-	template := certificate("backup")
+// fullCertificate returns a certificate with a value in every field that rules can match.
+func fullCertificate(ca *authority) (cert tls.Certificate, leaf *x509.Certificate) {
+	template := certificateTemplate("backup")
 	template.Subject = pkix.Name{
 		CommonName: "backup", SerialNumber: "17", Organization: []string{"Example", "Other"}, OrganizationalUnit: []string{"Night"},
 		Country: []string{"FI"}, Locality: []string{"Turku"}, Province: []string{"SW"}, StreetAddress: []string{"Quay 1"}, PostalCode: []string{"20100"},
@@ -126,18 +118,18 @@ func (m *mutualTLS) withAccess(rules string, oldnew ...string) string {
 	return strings.Replace(begin+"access {\n"+rules+"\n}\n"+end, "{\n", "{\n\tadmin off\n", 1)
 }
 
-func knownBy(field, value string) string {
+func certificateRule(field, value string) string {
 	return fmt.Sprintf("client c {\ncertificate %s %q\nallow acquire *\n}", field, value)
 }
 
-func TestAClientIsKnownByAnyFieldOfItsCertificate(t *testing.T) {
+func TestAnyCertificateFieldIdentifiesClient(t *testing.T) {
 	m := newMutualTLS(t)
-	cert, leaf := rich(m.clients)
+	cert, leaf := fullCertificate(m.clients)
 	fingerprint := hashOf(leaf.Raw)
 	public, err := leaf.PublicKey.(*ecdsa.PublicKey).Bytes()
-	mustDo(t, err)
+	must(t, err)
 	run(t, m.withAccess("allow query *"))
-	s := m.speak(cert)
+	s := m.connect(cert)
 	for field, value := range map[string]string{
 		"subject.common_name": "backup", "subject.serial": "17", "subject.organization": "Other", "subject.organization.0": leaf.Subject.Organization[0],
 		"subject.organizational_unit": "Night", "subject.country": "FI", "subject.locality": "Turku", "subject.province": "SW",
@@ -147,9 +139,9 @@ func TestAClientIsKnownByAnyFieldOfItsCertificate(t *testing.T) {
 		"san.ips": "192.0.2.7", "san.uris": "spiffe://example.com/backup",
 		"fingerprint": strings.ToUpper(fingerprint[:2]) + ":" + fingerprint[2:], "public_key_sha256": hashOf(public),
 	} {
-		mustLoad(t, m.withAccess(knownBy(field, value)))
+		mustLoad(t, m.withAccess(certificateRule(field, value)))
 		if got := s.ask("A 30 try %s", field); !strings.HasPrefix(got, "A ") {
-			t.Errorf("a client with the %s %s is told %q", field, value, got)
+			t.Errorf("certificate %s %s: got %q, want a grant", field, value, got)
 		}
 		other := "x" + value
 		if clientcert.IsHash(field) {
@@ -157,28 +149,27 @@ func TestAClientIsKnownByAnyFieldOfItsCertificate(t *testing.T) {
 		} else if field == "serial" {
 			other = value + "0"
 		}
-		mustLoad(t, m.withAccess(knownBy(field, other)))
+		mustLoad(t, m.withAccess(certificateRule(field, other)))
 		s.expect("A 30 try "+field, "E A denied "+field)
 	}
 }
 
-// TestACertificateThatNobodyVerifiedCountsByItsFingerprintOnly: anybody can write any name
-// into one.
-func TestACertificateThatNobodyVerifiedCountsByItsFingerprintOnly(t *testing.T) {
+// A self-signed certificate can contain any name.
+func TestUnverifiedCertificateMatchesOnlyByHash(t *testing.T) {
 	m := newMutualTLS(t)
-	cert, leaf := rich(newAuthority(t))
+	cert, leaf := fullCertificate(newAuthority(t))
 	unverified := []string{"mode verify_if_given", "mode require", "trust_pool file /etc/caddy/clients-ca.pem", "# /etc/caddy/clients-ca.pem"}
-	run(t, m.withAccess(knownBy("subject.common_name", "backup"), unverified...))
-	s := m.speak(cert)
+	run(t, m.withAccess(certificateRule("subject.common_name", "backup"), unverified...))
+	s := m.connect(cert)
 	s.expect("A 30 try k", "E A denied k")
-	mustLoad(t, m.withAccess(knownBy("fingerprint", hashOf(leaf.Raw)), unverified...))
+	mustLoad(t, m.withAccess(certificateRule("fingerprint", hashOf(leaf.Raw)), unverified...))
 	s.acquire("k", "30")
-	// As openssl counts it; Caddy's placeholder leaves out what kind of key it is.
-	mustLoad(t, m.withAccess(knownBy("public_key_sha256", hashOf(leaf.RawSubjectPublicKeyInfo)), unverified...))
+	// This is openssl's hash. Caddy's placeholder omits the algorithm identifier.
+	mustLoad(t, m.withAccess(certificateRule("public_key_sha256", hashOf(leaf.RawSubjectPublicKeyInfo)), unverified...))
 	s.acquire("another", "30")
 }
 
-func TestAccessRulesAreRefusedWithWhatToWriteInstead(t *testing.T) {
+func TestAccessBlockErrors(t *testing.T) {
 	t.Setenv("LOCK_TEST_EMPTY", "")
 	t.Setenv("LOCK_TEST_LIST", "a/,b/")
 	client := func(options string) string { return "access {\nclient backup {\n" + options + "\n}\n}" }
@@ -221,17 +212,14 @@ func TestAccessRulesAreRefusedWithWhatToWriteInstead(t *testing.T) {
 		{"access {\nallow query *\nclient x {\n" + known + "}\nclient x {\n" + known + "}\n}", "access has the client 'x' twice; merge the two blocks"},
 		{"access {\nclient \"two words\" {\n" + known + "}\n}", "access client 'two words' has an invalid name; use 1 to 64 visible characters without spaces"},
 	} {
-		adapted, err := adapt(app(c.options))
-		if err == nil {
-			err = validate(adapted)
-		}
+		err := validateCaddyfile(appConfig(c.options))
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), accessToken) {
 			t.Errorf("%s\nerror: %v\nwant:  %s", c.options, err, c.want)
 		}
 	}
 }
 
-func TestRulesAreForTheKeysThatAreWritten(t *testing.T) {
+func TestRuleKeySyntax(t *testing.T) {
 	t.Setenv("LOCK_TEST_PREFIX", "acme/\n")
 	for text, want := range map[string]access.Grant{
 		"backup/*": {Key: "backup/", Prefix: true}, `"backup/a,b"`: {Key: "backup/a,b"}, "`“x”`": {Key: "“x”"}, "o'brien/x": {Key: "o'brien/x"}, "日本/*": {Key: "日本/", Prefix: true},
@@ -239,14 +227,14 @@ func TestRulesAreForTheKeysThatAreWritten(t *testing.T) {
 		"{user1000}.following": {Key: "{user1000}.following"}, `"release"`: {Key: "release"},
 	} {
 		want.Right = access.Acquire
-		grants, err := adapted(t, "access {\nallow acquire "+text+"\n}").Access.Allow.grants(caddy.NewReplacer())
+		grants, err := adaptApp(t, "access {\nallow acquire "+text+"\n}").Access.Allow.grants(caddy.NewReplacer())
 		if err != nil || len(grants) != 1 || grants[0] != want {
 			t.Errorf("%s: %+v (%v), want %+v", text, grants, err, want)
 		}
 	}
 }
 
-func TestTokenHashesAreReadAsTheyArePrinted(t *testing.T) {
+func TestTokenHashFormats(t *testing.T) {
 	t.Parallel()
 	hash := hashOf([]byte(accessToken))
 	for _, text := range []string{
@@ -259,27 +247,26 @@ func TestTokenHashesAreReadAsTheyArePrinted(t *testing.T) {
 	}
 }
 
-func TestAccessRulesHoldForAllListeners(t *testing.T) {
-	addrs := []string{clustertest.FreeAddr(t), clustertest.FreeAddr(t)}
+func TestAccessRulesApplyToAllListeners(t *testing.T) {
+	addrs := []string{ports.Free(t), ports.Free(t)}
 	another := "layer4 {\n" + addrs[1] + " {\nroute {\nlock\n}\n}\n"
-	run(t, strings.Replace(plain(addrs[0], "access {\nallow query *\n}"), "layer4 {", another, 1))
+	run(t, strings.Replace(plainConfig(addrs[0], "access {\nallow query *\n}"), "layer4 {", another, 1))
 	for _, addr := range addrs {
-		speak(t, addr).expect("A 30 try k", "E A denied k")
+		connect(t, addr).expect("A 30 try k", "E A denied k")
 	}
 }
 
-// TestCaddyReplacesItsOwnVariablesBeforeTheRulesSeeThem: so an empty one cannot be refused, and the
-// README warns of it.
-func TestCaddyReplacesItsOwnVariablesBeforeTheRulesSeeThem(t *testing.T) {
+// Caddy expands {$VAR} before the plugin sees it, so the plugin cannot reject an empty one. The
+// documentation warns about this.
+func TestEmptyCaddyfileVariableWidensRule(t *testing.T) {
 	t.Setenv("LOCK_TEST_EMPTY", "")
-	grants, err := adapted(t, "access {\nallow acquire {$LOCK_TEST_EMPTY}*\n}").Access.Allow.grants(caddy.NewReplacer())
+	grants, err := adaptApp(t, "access {\nallow acquire {$LOCK_TEST_EMPTY}*\n}").Access.Allow.grants(caddy.NewReplacer())
 	if want := (access.Grant{Right: access.Acquire, Prefix: true}); err != nil || len(grants) != 1 || grants[0] != want {
-		t.Errorf("the rule is %+v (%v)", grants, err)
+		t.Errorf("got %+v (%v), want %+v", grants, err, want)
 	}
 }
 
-// TestWhoseAuthorityIsTrustedNoMoreIsOut once its connection has had its time.
-func TestWhoseAuthorityIsTrustedNoMoreIsOut(t *testing.T) {
+func TestUntrustedCAIsRejectedAfterMaxConnectionAge(t *testing.T) {
 	m := newMutualTLS(t)
 	config := func() string {
 		text := configFile(t, "testdata/mtls.caddyfile", m.replacements...)
@@ -287,7 +274,7 @@ func TestWhoseAuthorityIsTrustedNoMoreIsOut(t *testing.T) {
 	}
 	run(t, config())
 	cert := m.clients.issue("client")
-	s := m.speak(cert)
+	s := m.connect(cert)
 	s.acquire("k", "3600")
 	m.replacements[len(m.replacements)-1] = newAuthority(t).certFile()
 	mustLoad(t, config())
@@ -296,6 +283,6 @@ func TestWhoseAuthorityIsTrustedNoMoreIsOut(t *testing.T) {
 	}
 	if conn, err := dialTLS(m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName, Certificates: []tls.Certificate{cert}}); err == nil {
 		_ = conn.Close()
-		t.Error("the client is let in again")
+		t.Error("the client reconnected with a certificate from the untrusted CA")
 	}
 }

@@ -8,9 +8,7 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// FuzzAccess writes lines into the block access. They mean rules, or there is an error. What
-// is read a second time, from the JSON that the first reading gave, means the same; and what a
-// dry run says is what a client may do.
+// FuzzAccess runs checkAccess on arbitrary access blocks.
 func FuzzAccess(f *testing.F) {
 	hash := hashOf(nil)
 	for _, lines := range []string{
@@ -24,8 +22,8 @@ func FuzzAccess(f *testing.F) {
 	f.Fuzz(checkAccess)
 }
 
-// TestAccessOfAnyWordsMeansSomethingOrIsAnError is FuzzAccess with words that belong there.
-func TestAccessOfAnyWordsMeansSomethingOrIsAnError(t *testing.T) {
+// This is FuzzAccess with input built from the block's own keywords.
+func TestRandomAccessBlocks(t *testing.T) {
 	t.Parallel()
 	words := strings.Fields(`allow allow deny acquire release query * a a/* a/b {identity}/* x{identity}/* client client quota { { } } a b a/b a* anonymous
 		token_sha256 ` + hashOf(nil) + " " + hashOf([]byte("a")) + ` until 2099-01-01 2020-01-01 certificate subject.common_name issuer.common_name serial fingerprint 17
@@ -41,7 +39,7 @@ func TestAccessOfAnyWordsMeansSomethingOrIsAnError(t *testing.T) {
 		}
 		checkAccess(t, lines, words[r.IntN(12)])
 	}
-	// What is mostly right gets further.
+	// Nearly valid blocks get past the parser more often.
 	for seed := range uint64(1000) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		word := func(some ...string) string { return some[r.IntN(len(some))] }
@@ -57,9 +55,10 @@ func TestAccessOfAnyWordsMeansSomethingOrIsAnError(t *testing.T) {
 	}
 }
 
-// checkAccess is what FuzzAccess says.
+// checkAccess checks that a valid access block compiles to the same rules twice, that each
+// permission comes from a rule for that right, and that global deny rules apply to every client.
 func checkAccess(t *testing.T, lines, key string) {
-	config, err := adapt(app("access {\n" + lines + "\n}"))
+	config, err := adapt(appConfig("access {\n" + lines + "\n}"))
 	if err != nil || strings.Contains(lines, "{file.") {
 		return
 	}
@@ -68,7 +67,7 @@ func checkAccess(t *testing.T, lines, key string) {
 		return
 	}
 	if again, err := RulesIn(config); err != nil || again.Digest() != rules.Digest() {
-		t.Fatalf("%s\nread again, the rules are others (%v)", lines, err)
+		t.Fatalf("%s\na second parse gave different rules (%v)", lines, err)
 	}
 	for _, right := range []access.Right{access.Acquire, access.Release, access.Query} {
 		all := rules.Decide("", right, []byte(key))

@@ -10,24 +10,24 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// office has a client by each kind of credential.
-func office(lines string) string {
+// twoTeams returns an access block with the given lines and the clients team-a and team-b.
+func twoTeams(lines string) string {
 	return "access {\nallow query *\n" + lines + "\nclient team-a {\ntoken_sha256 " + hashOf([]byte("a")) +
 		"\n}\nclient team-b {\ntoken_sha256 " + hashOf([]byte("b")) + "\n}\n}"
 }
 
-func TestMistakesInRulesOfManyTeamsAreRefusedWithWhatToWriteInstead(t *testing.T) {
+func TestRuleCredentialAndQuotaErrors(t *testing.T) {
 	t.Setenv("LOCK_TEST_DATED", "token_sha256 "+hashOf(nil)+" until 2099-01-01")
 	client := func(options string) string {
 		return "access {\nclient backup {\nallow acquire *\n" + options + "\n}\n}"
 	}
 	token := "token_sha256 " + hashOf(nil)
 	for _, c := range []struct{ options, want string }{
-		{office("deny"), "option deny is incomplete; write acquire, release or query and the keys, such as 'deny acquire backup/*'"},
-		{office("deny read x"), "option deny cannot be 'read'"},
-		{office("deny acquire */x"), "access denies '*/x'; use * only at the end"},
-		{office(`deny acquire ""`), "access denies a key of 0 bytes; the length must be 1 to 1024"},
-		{office("allow acquire {identity}*"), "access allows '{identity}*', which for a client team-1 would also match the keys of team-10; put a separator between {identity} and *, such as '{identity}/*'"},
+		{twoTeams("deny"), "option deny is incomplete; write acquire, release or query and the keys, such as 'deny acquire backup/*'"},
+		{twoTeams("deny read x"), "option deny cannot be 'read'"},
+		{twoTeams("deny acquire */x"), "access denies '*/x'; use * only at the end"},
+		{twoTeams(`deny acquire ""`), "access denies a key of 0 bytes; the length must be 1 to 1024"},
+		{twoTeams("allow acquire {identity}*"), "access allows '{identity}*', which for a client team-1 would also match the keys of team-10; put a separator between {identity} and *, such as '{identity}/*'"},
 		{"access {\nallow acquire {identity}/*\nclient a {\n" + token + "\n}\nclient a/b {\n" + token + "\n}\n}", "access lets the client 'a' use all keys that start with 'a/' through a rule with {identity}, including the keys of the client 'a/b'; rename one of them"},
 
 		{client("certificate issuer.common_name Example CA"), `option certificate has 'CA' after the issuer.common_name 'Example', which is not a field; use a field such as subject.common_name, or quote a value that contains spaces, as in "Example CA"`},
@@ -54,28 +54,25 @@ func TestMistakesInRulesOfManyTeamsAreRefusedWithWhatToWriteInstead(t *testing.T
 		{client(token + "\nmax_waiters -1"), "option max_waiters cannot be '-1'"},
 		{client(token + "\nmax_keys 20000000"), "access client 'backup' has the quota max_keys 20000000, more than the server-wide limit of 10000000; lower it, or raise max_keys in the global lock block"},
 		{client(token+"\nmax_lease 2h") + "\nmax_lease 1h", "has the quota max_lease 2h0m0s, more than the server-wide limit of 1h0m0s"},
-		{office("quota {\nmax_keys 1\n}"), "option quota names no client; add a name or a pattern, such as 'quota team-* { … }'"},
-		{office("quota team-*"), "access quota 'team-*' has no limit; add max_keys, max_waiters, max_connections or max_lease"},
-		{office("quota team-* {\nmax_locks 1\n}"), "option quota 'team-*' has no option 'max_locks'; write one of max_keys, max_waiters, max_connections, max_lease"},
-		{office("quota team-a, team-b {\nmax_keys 1\n}"), "option quota has 'team-a,' with the character , in it; separate names or patterns with spaces"},
-		{office("quota *-a {\nmax_keys 1\n}"), "access quota '*-a' has * before its end; use * only at the end"},
-		{office("quota tema-* {\nmax_keys 1\n}"), "access quota 'tema-*' matches no client; write one of team-a, team-b, a pattern such as team-*, or the word anonymous"},
-		{office("quota team-* {\nmax_keys 1\n}\nquota team-a team-* {\nmax_keys 1\n}"), "access quota 'team-*' appears twice; merge the two blocks"},
-		{office("quota * {\nmax_connections 100001\n}"), "access quota '*' has the quota max_connections 100001, more than"},
+		{twoTeams("quota {\nmax_keys 1\n}"), "option quota names no client; add a name or a pattern, such as 'quota team-* { … }'"},
+		{twoTeams("quota team-*"), "access quota 'team-*' has no limit; add max_keys, max_waiters, max_connections or max_lease"},
+		{twoTeams("quota team-* {\nmax_locks 1\n}"), "option quota 'team-*' has no option 'max_locks'; write one of max_keys, max_waiters, max_connections, max_lease"},
+		{twoTeams("quota team-a, team-b {\nmax_keys 1\n}"), "option quota has 'team-a,' with the character , in it; separate names or patterns with spaces"},
+		{twoTeams("quota *-a {\nmax_keys 1\n}"), "access quota '*-a' has * before its end; use * only at the end"},
+		{twoTeams("quota tema-* {\nmax_keys 1\n}"), "access quota 'tema-*' matches no client; write one of team-a, team-b, a pattern such as team-*, or the word anonymous"},
+		{twoTeams("quota team-* {\nmax_keys 1\n}\nquota team-a team-* {\nmax_keys 1\n}"), "access quota 'team-*' appears twice; merge the two blocks"},
+		{twoTeams("quota * {\nmax_connections 100001\n}"), "access quota '*' has the quota max_connections 100001, more than"},
 		{"access {\nallow query *\nquota * {\nmax_keys 1\n}\n}", "access quota '*' matches no client; access defines no clients; add client blocks"},
 		{"access {\nallow query *\nclient anonymous {\n" + token + "\n}\nquota anonymous {\nmax_keys 1\n}\n}", "access quota 'anonymous' could mean the client of that name or all anonymous clients"},
 	} {
-		adapted, err := adapt(app(c.options))
-		if err == nil {
-			err = validate(adapted)
-		}
+		err := validateCaddyfile(appConfig(c.options))
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(strings.ToLower(err.Error()), accessToken) {
 			t.Errorf("%s\nerror: %v\nwant:  %s", c.options, err, c.want)
 		}
 	}
 }
 
-func TestQuotasInJSONAreCheckedToo(t *testing.T) {
+func TestJSONQuotasAreValidated(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		`{"max_keys": -1}`:    "access client 'a' has the quota max_keys -1; write a value above 0, or leave it out for no limit",
@@ -92,14 +89,12 @@ func TestQuotasInJSONAreCheckedToo(t *testing.T) {
 
 func rulesOf(t *testing.T, config string) *access.Rules {
 	t.Helper()
-	rules, err := adapted(t, config).Access.rules(caddy.NewReplacer())
-	if err != nil {
-		t.Fatal(err)
-	}
+	rules, err := adaptApp(t, config).Access.rules(caddy.NewReplacer())
+	must(t, err)
 	return rules
 }
 
-func TestAnAccessTokenEndsWhenItsDaysAreOver(t *testing.T) {
+func TestAccessTokenExpiryFormats(t *testing.T) {
 	dated := "token_sha256 " + hashOf(nil)
 	t.Setenv("LOCK_TEST_DATED", "LOCK_ACCESS_TOKEN=x\n"+dated+" until 2027-03-31\n")
 	t.Setenv("LOCK_TEST_LINES", "LOCK_ACCESS_TOKEN=x\n"+dated+"\n")
@@ -112,10 +107,10 @@ func TestAnAccessTokenEndsWhenItsDaysAreOver(t *testing.T) {
 		{dated + " until 2027-04-01T02:00:00+02:00", midnight}, {dated + " until 2027-04-01t00:00z", midnight},
 		{"token_sha256 {env.LOCK_TEST_DATED}", midnight}, {"token_sha256 {env.LOCK_TEST_LINES} until 2027-03-31", midnight},
 	} {
-		rules, err := adapted(t, "access {\nclient a {\n"+c.line+"\nallow acquire *\n}\n}").Access.rules(caddy.NewReplacer())
+		rules, err := adaptApp(t, "access {\nclient a {\n"+c.line+"\nallow acquire *\n}\n}").Access.rules(caddy.NewReplacer())
 		if c.want.IsZero() {
 			if err == nil {
-				t.Errorf("%s is taken", c.line)
+				t.Errorf("%s: got no error", c.line)
 			}
 			continue
 		}
@@ -124,14 +119,14 @@ func TestAnAccessTokenEndsWhenItsDaysAreOver(t *testing.T) {
 			continue
 		}
 		if ends := rules.TokenEnds(c.want, c.want.Add(1)); len(ends) != 1 || ends[0].Identity != "a" {
-			t.Errorf("%s: not the end: %v", c.line, rules.TokenEnds(time.Time{}, c.want.AddDate(9, 0, 0)))
+			t.Errorf("%s: got expiries %v, want %v", c.line, rules.TokenEnds(time.Time{}, c.want.AddDate(9, 0, 0)), c.want)
 		}
 	}
 }
 
-func TestQuotasAreReadForTheirClients(t *testing.T) {
+func TestQuotaPatternsSelectClients(t *testing.T) {
 	t.Parallel()
-	rules := rulesOf(t, office("quota team-* {\nmax_keys 5\nmax_lease 1m\n}\nquota team-b {\nmax_keys 6\n}\nquota anonymous {\nmax_connections 7\n}"))
+	rules := rulesOf(t, twoTeams("quota team-* {\nmax_keys 5\nmax_lease 1m\n}\nquota team-b {\nmax_keys 6\n}\nquota anonymous {\nmax_connections 7\n}"))
 	for identity, want := range map[string]access.Quota{
 		"team-a": {MaxKeys: 5, MaxLease: time.Minute}, "team-b": {MaxKeys: 6, MaxLease: time.Minute}, "": {MaxConnections: 7},
 	} {

@@ -10,29 +10,22 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// withAdmin is plain with an admin endpoint.
-func withAdmin(addr, admin, lockOptions string) string {
-	return strings.Replace(plain(addr, lockOptions), "admin off", "admin "+admin, 1)
-}
-
-// events reads the stream of events of an admin endpoint. The channel has the lines and
-// is closed with the stream.
-func events(t *testing.T, admin string) <-chan string {
+// streamEvents returns the lines of an admin endpoint's event stream. The channel is closed when
+// the stream ends.
+func streamEvents(t *testing.T, admin string) <-chan string {
 	t.Helper()
 	var answer *http.Response
 	eventually(t, func() error {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+admin+"/lock/events", http.NoBody)
-		if err != nil {
-			t.Fatal(err)
-		}
-		// A client of its own has no connection left from a server that has gone.
+		must(t, err)
+		// A new client cannot reuse a connection to the previous endpoint.
 		answer, err = (&http.Client{Transport: new(http.Transport)}).Do(r)
 		if err == nil && answer.StatusCode != http.StatusOK {
 			_ = answer.Body.Close()
-			err = fmt.Errorf("events are answered with %s", answer.Status)
+			err = fmt.Errorf("event stream: got %s, want 200", answer.Status)
 		}
 		return err
 	})
@@ -51,55 +44,55 @@ func events(t *testing.T, admin string) <-chan string {
 	return lines
 }
 
-// wantTold waits for a line; "" is the end of the stream.
-func wantTold(t *testing.T, lines <-chan string, part string) {
+// wantEvent waits for a line that contains part, or for the end of the stream if part is empty.
+func wantEvent(t *testing.T, lines <-chan string, part string) {
 	t.Helper()
-	for late := time.After(patience); ; {
+	for late := time.After(testTimeout); ; {
 		select {
 		case line, ok := <-lines:
 			switch {
 			case !ok && part != "":
-				t.Fatalf("the stream has ended, and %q was not told", part)
+				t.Fatalf("the stream ended before %q", part)
 			case !ok, part != "" && strings.Contains(line, part):
 				return
 			}
 		case <-late:
-			t.Fatalf("%q is not told", part)
+			t.Fatalf("timed out waiting for %q", part)
 		}
 	}
 }
 
-// An old admin endpoint waits for its requests.
-func TestEventsEndWithTheAdminEndpointThatTellsThem(t *testing.T) {
-	addr, admin := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
+// The old admin endpoint cannot shut down while a stream is open.
+func TestEventStreamEndsWithAdminEndpoint(t *testing.T) {
+	addr, admin := ports.Free(t), ports.Free(t)
 	run(t, withAdmin(addr, admin, ""))
-	s, old := speak(t, addr), events(t, admin)
+	s, old := connect(t, addr), streamEvents(t, admin)
 	s.acquire("first", "60")
-	wantTold(t, old, `"first"`)
+	wantEvent(t, old, `"first"`)
 	mustLoad(t, withAdmin(addr, admin, "max_lease 1h"))
-	wantTold(t, old, "")
-	later := events(t, admin)
+	wantEvent(t, old, "")
+	later := streamEvents(t, admin)
 	s.acquire("second", "60")
-	wantTold(t, later, `"second"`)
+	wantEvent(t, later, `"second"`)
 	stop(t)
-	wantTold(t, later, "")
+	wantEvent(t, later, "")
 }
 
 // Caddy keeps the admin endpoint of a configuration that failed.
-func TestEventsAreToldAfterAConfigurationThatFailed(t *testing.T) {
+func TestEventStreamWorksAfterFailedReload(t *testing.T) {
 	for _, in := range []string{"provision", "start"} {
 		t.Run(in, func(t *testing.T) {
-			addr, admin := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
+			addr, admin := ports.Free(t), ports.Free(t)
 			run(t, withAdmin(addr, admin, ""))
-			old := events(t, admin)
+			old := streamEvents(t, admin)
 			config := fmt.Sprintf(`{"admin": {"listen": %q}, "apps": {"lock": {}, %s}}`, admin, failing(in))
 			if err := caddy.Load([]byte(config), true); err == nil {
-				t.Fatal("the configuration does not fail")
+				t.Fatal("the configuration loaded, want an error")
 			}
-			wantTold(t, old, "")
-			later := events(t, admin)
-			speak(t, addr).acquire("k", "60")
-			wantTold(t, later, `"k"`)
+			wantEvent(t, old, "")
+			later := streamEvents(t, admin)
+			connect(t, addr).acquire("k", "60")
+			wantEvent(t, later, `"k"`)
 		})
 	}
 }

@@ -15,27 +15,27 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// fakeNode hands off, or fails to, and notes what it was asked for.
+// fakeNode records a handoff request and returns err.
 type fakeNode struct {
-	err   error
-	asked replication.Handover
+	err error
+	got replication.Handover
 }
 
 func (f *fakeNode) Options() replication.Options { return replication.DefaultOptions() }
 
 func (f *fakeNode) Handoff(_ context.Context, h replication.Handover) (string, error) {
-	f.asked = h
+	f.got = h
 	if f.err != nil {
 		return "", f.err
 	}
 	return "lock-b:7301", nil
 }
 
-// post asks an admin module for a handoff of a node, and returns the answer.
-func post(t *testing.T, node *fakeNode, query, body string) (status int, answer map[string]string) {
+// postHandoff sends a handoff request to an Admin for node, and returns the response.
+func postHandoff(t *testing.T, node *fakeNode, query, body string) (status int, answer map[string]string) {
 	t.Helper()
 	a := newAdmin()
 	a.node = func() (handoffNode, error) { return node, nil }
@@ -54,7 +54,7 @@ func post(t *testing.T, node *fakeNode, query, body string) (status int, answer 
 	return w.Code, answer
 }
 
-func TestAHandoffIsAskedForInTheQueryOrInTheBody(t *testing.T) {
+func TestHandoffParametersFromQueryOrBody(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		query, body string
@@ -69,15 +69,15 @@ func TestAHandoffIsAskedForInTheQueryOrInTheBody(t *testing.T) {
 		{"?for=0", "", replication.Handover{}},
 	} {
 		node := new(fakeNode)
-		status, answer := post(t, node, c.query, c.body)
-		c.want.By.Addr = "192.0.2.1:1234" // that of httptest
-		if status != http.StatusOK || answer["active"] != "lock-b:7301" || node.asked != c.want {
-			t.Errorf("%s %s: status %d, answer %v, the node is asked for %+v, want %+v", c.query, c.body, status, answer, node.asked, c.want)
+		status, answer := postHandoff(t, node, c.query, c.body)
+		c.want.By.Addr = "192.0.2.1:1234" // httptest's default
+		if status != http.StatusOK || answer["active"] != "lock-b:7301" || node.got != c.want {
+			t.Errorf("%s %s: status %d, answer %v, the node got %+v, want %+v", c.query, c.body, status, answer, node.got, c.want)
 		}
 	}
 }
 
-func TestAWrongWishForAHandoffIsRefused(t *testing.T) {
+func TestInvalidHandoffRequestIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ query, body, want string }{
 		{"?too=lock-b:7301", "", "unknown parameter 'too'; use 'to' or 'for'"},
@@ -94,14 +94,14 @@ func TestAWrongWishForAHandoffIsRefused(t *testing.T) {
 		{"", `{"to": "` + strings.Repeat("x", maxHandoffBody) + `"}`, "reading the body: "},
 	} {
 		node := new(fakeNode)
-		status, answer := post(t, node, c.query, c.body)
+		status, answer := postHandoff(t, node, c.query, c.body)
 		if status != http.StatusBadRequest || !strings.Contains(answer["error"], c.want) {
 			t.Errorf("%s %s: status %d, %q, want %q", c.query, c.body, status, answer["error"], c.want)
 		}
 	}
 }
 
-func TestAHandoffThatFailsSaysWhy(t *testing.T) {
+func TestFailedHandoffReportsCause(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		err    error
@@ -111,29 +111,27 @@ func TestAHandoffThatFailsSaysWhy(t *testing.T) {
 		{fmt.Errorf("asking: %w", replication.ErrNoSuccessor), http.StatusConflict},
 		{context.DeadlineExceeded, http.StatusInternalServerError},
 	} {
-		status, answer := post(t, &fakeNode{err: c.err}, "", "")
+		status, answer := postHandoff(t, &fakeNode{err: c.err}, "", "")
 		if status != c.status || !strings.Contains(answer["error"], c.err.Error()) {
 			t.Errorf("%v: status %d, %q, want %d", c.err, status, answer["error"], c.status)
 		}
 	}
 }
 
-// request asks Caddy's admin endpoint.
+// request sends a request with the default client.
 func request(t *testing.T, method, url string) (status int, body string) {
 	t.Helper()
-	return requestBy(t, http.DefaultClient, method, url)
+	return requestWith(t, http.DefaultClient, method, url)
 }
 
-// requestBy asks until there is an answer: each configuration has an admin endpoint of its
-// own, the one before it may take a connection as it ends, and the certificate for remote
-// administration is made in the background.
-func requestBy(t *testing.T, client *http.Client, method, url string) (status int, body string) {
+// requestWith retries until it gets a response. The previous configuration's admin endpoint may
+// accept a connection while it closes, and Caddy issues the certificate for remote administration
+// in the background.
+func requestWith(t *testing.T, client *http.Client, method, url string) (status int, body string) {
 	t.Helper()
 	eventually(t, func() error {
 		r, err := http.NewRequestWithContext(t.Context(), method, url, http.NoBody)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		answer, err := client.Do(r)
 		if err != nil {
 			return err
@@ -146,43 +144,42 @@ func requestBy(t *testing.T, client *http.Client, method, url string) (status in
 	return status, body
 }
 
-func TestTheAdminEndpointCopesWithNoLockServer(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
+func TestAdminEndpointWithoutLockServer(t *testing.T) {
+	addr := ports.Free(t)
 	config := "{\nadmin " + addr + "\n}"
 	run(t, config)
 	url := "http://" + addr + "/lock/handoff"
 	wantNone := func() {
 		t.Helper()
 		if status, body := request(t, http.MethodPost, url); status != http.StatusServiceUnavailable || !strings.Contains(body, "no lock server runs in this process") {
-			t.Errorf("without a lock server: %d %s", status, body)
+			t.Errorf("without a lock server: got %d %s, want 503", status, body)
 		}
 	}
 	wantNone()
-	mustLoad(t, strings.Replace(plain(clustertest.FreeAddr(t), ""), "admin off", "admin "+addr, 1))
+	mustLoad(t, withAdmin(ports.Free(t), addr, ""))
 	if status, body := request(t, http.MethodPost, url); status != http.StatusConflict || !strings.Contains(body, "this one has no peers") {
-		t.Errorf("a lone lock server hands off: %d %s", status, body)
+		t.Errorf("handoff without peers: got %d %s, want 409", status, body)
 	}
 	if status, body := request(t, http.MethodGet, url); status != http.StatusMethodNotAllowed || !strings.Contains(body, "the method is GET; use POST") {
-		t.Errorf("GET is answered by %d %s", status, body)
+		t.Errorf("GET: got %d %s, want 405", status, body)
 	}
 	mustLoad(t, config)
 	wantNone()
 }
 
-// A host that is referred to is not one that runs.
-func TestAHostThatWasNotStartedHandsNothingOff(t *testing.T) {
+func TestUnstartedHostHasNoRunningNode(t *testing.T) {
 	acquireHost()
 	defer releaseHost()
 	if _, err := runningNode(); !errors.Is(err, errNoNode) {
-		t.Errorf("the node of a host that was not started: %v", err)
+		t.Errorf("got %v, want errNoNode", err)
 	}
 }
 
-// A start can wait for the storage, and an end for clients.
-func TestWhoLooksDoesNotWaitForAStartOrAnEnd(t *testing.T) {
-	run(t, plain(clustertest.FreeAddr(t), ""))
+// The host's mutex stays locked while a start waits for storage or a shutdown waits for clients.
+func TestRunningNodeDoesNotWaitForHost(t *testing.T) {
+	run(t, plainConfig(ports.Free(t), ""))
 	h := currentHost()
-	h.mu.Lock() // as it is over both
+	h.mu.Lock()
 	defer h.mu.Unlock()
 	found := make(chan error, 1)
 	go func() {
@@ -194,7 +191,7 @@ func TestWhoLooksDoesNotWaitForAStartOrAnEnd(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(patience):
-		t.Error("nobody can look while the host is busy")
+	case <-time.After(testTimeout):
+		t.Error("runningNode blocks while the host's mutex is held")
 	}
 }

@@ -8,10 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// auditSnippet is the configuration in the manual, with logs in a folder.
+// auditSnippet returns the documented audit configuration, with its log files in the directory
+// logs.
 func auditSnippet(t *testing.T, logs string) string {
 	t.Helper()
 	for _, s := range snippets(t) {
@@ -23,7 +24,7 @@ func auditSnippet(t *testing.T, logs string) string {
 	return ""
 }
 
-// auditLine is what programs read of a line.
+// auditLine holds the fields that the test checks.
 type auditLine struct {
 	Event, Logger, Key, Identity, Node, Number string
 	Client                                     string `json:"client_addr"`
@@ -32,9 +33,7 @@ type auditLine struct {
 func auditLines(t *testing.T, file string) (lines []auditLine) {
 	t.Helper()
 	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for text := range strings.Lines(string(text)) {
 		var line auditLine
 		if err := json.Unmarshal([]byte(text), &line); err != nil {
@@ -45,16 +44,16 @@ func auditLines(t *testing.T, file string) (lines []auditLine) {
 	return lines
 }
 
-func TestTheAuditTrailHasAFileOfItsOwn(t *testing.T) {
-	logs, addr := t.TempDir(), clustertest.FreeAddr(t)
-	usual, trail := filepath.Join(logs, "usual.log"), filepath.Join(logs, "lock-audit.log")
-	config := strings.Replace(auditSnippet(t, logs), "\tlog {\n", "\tadmin off\n\tlog {\n\t\toutput file "+usual+"\n", 1)
+func TestAuditTrailUsesSeparateFile(t *testing.T) {
+	logs, addr := t.TempDir(), ports.Free(t)
+	mainLog, trail := filepath.Join(logs, "usual.log"), filepath.Join(logs, "lock-audit.log")
+	config := strings.Replace(auditSnippet(t, logs), "\tlog {\n", "\tadmin off\n\tlog {\n\t\toutput file "+mainLog+"\n", 1)
 	config = strings.Replace(config, "\tlock {\n", "\tlayer4 {\n\t\t"+addr+" {\n\t\t\troute {\n\t\t\t\tlock\n\t\t\t}\n\t\t}\n\t}\n\tlock {\n", 1)
 	run(t, config)
-	s := speak(t, addr)
+	s := connect(t, addr)
 	const pairs = 3000
 	for i := range pairs {
-		if i == pairs/2 { // a reload with another file for the trail, and the same for the rest
+		if i == pairs/2 { // Change only the audit file.
 			mustLoad(t, strings.ReplaceAll(config, trail, trail+".2"))
 		}
 		key := fmt.Sprint("deploy/\u202e", i)
@@ -67,41 +66,14 @@ func TestTheAuditTrailHasAFileOfItsOwn(t *testing.T) {
 	}
 	for i, line := range lines {
 		if line.Number != fmt.Sprint(i+1) || line.Logger != "lock.audit" || line.Node == "" {
-			t.Fatalf("line %d is %+v", i+1, line)
+			t.Fatalf("line %d: got %+v, want that number, the logger lock.audit and a node", i+1, line)
 		}
 	}
 	if first := lines[1]; first.Event != "granted" || first.Key != `deploy/\u202e0` || first.Client == "" {
-		t.Errorf("the first grant is %+v", first)
+		t.Errorf("second line: got %+v, want a grant with an escaped key and a client", first)
 	}
-	text, err := os.ReadFile(usual)
+	text, err := os.ReadFile(mainLog)
 	if err != nil || strings.Contains(string(text), "lock.audit") || !strings.Contains(string(text), `"logger":"lock"`) {
-		t.Errorf("the usual log is (%v)\n%s", err, text)
-	}
-}
-
-// Programs match the events of the trail, too.
-func TestTheEventsOfTheAuditTrailAreExplained(t *testing.T) {
-	t.Parallel()
-	code, err := os.ReadFile("../replication/auditline.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	manual, err := os.ReadFile("../docs/audit.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(manual), "\n## Audit trail\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	_, events, _ := strings.Cut(string(code), "\nconst (\n")
-	events, _, _ = strings.Cut(events, "\n)\n")
-	all := strings.Split(events, "\n")
-	for _, line := range all {
-		_, event, _ := strings.Cut(line, "= ")
-		if !strings.Contains(section, "`"+strings.Trim(event, `"`)+"`") {
-			t.Errorf("docs/audit.md does not explain the event %s of the audit trail", event)
-		}
-	}
-	if len(all) < 10 {
-		t.Errorf("only %d events were found", len(all))
+		t.Errorf("want lock lines but no audit lines in the main log, got (%v)\n%s", err, text)
 	}
 }

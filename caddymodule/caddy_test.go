@@ -1,14 +1,18 @@
 package caddymodule
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig"
+	"github.com/caddyserver/certmagic"
 
 	// The adapter, and its global options.
 	_ "github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
@@ -31,15 +35,15 @@ func load(config string) error {
 	return caddy.Load(json, true)
 }
 
-// run starts Caddy in this process, with folders of its own, until the test
-// ends. Caddy is one per process, so such tests cannot be parallel.
+// run runs Caddy in this process, with fresh directories, until the test ends. A process has only
+// one Caddy, so the test must not be parallel.
 func run(t *testing.T, config string) {
 	t.Helper()
-	freshFolders(t)
+	freshDirs(t)
 	mustLoad(t, config)
 	t.Cleanup(func() {
 		// Stop alone leaves the admin endpoint open.
-		clustertest.StopIdle(t, func() error { return errors.Join(load(nothing), caddy.Stop()) })
+		clustertest.StopIdle(t, func() error { return errors.Join(load(emptyConfig), caddy.Stop()) })
 	})
 }
 
@@ -57,9 +61,8 @@ func stop(t *testing.T) {
 	}
 }
 
-// plain is a configuration that serves locks at an address, with options of the
-// lock app and more global options.
-func plain(addr string, lockOptions string, more ...string) string {
+// plainConfig returns a Caddyfile that serves locks at addr without TLS. more adds global options.
+func plainConfig(addr string, lockOptions string, more ...string) string {
 	return fmt.Sprintf(`{
 	admin off
 	lock {
@@ -77,15 +80,12 @@ func plain(addr string, lockOptions string, more ...string) string {
 `, lockOptions, addr, strings.Join(more, "\n"))
 }
 
-// configFile returns a file of testdata, or another, with old strings replaced by
-// new ones. Every old one has to be in it, so that a file cannot drift from its
-// test.
+// configFile reads a file and applies replacements. Every old string must occur, so that the file
+// cannot drift from its test.
 func configFile(t *testing.T, path string, oldnew ...string) string {
 	t.Helper()
 	file, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	config := string(file)
 	for i := 0; i < len(oldnew); i += 2 {
 		if !strings.Contains(config, oldnew[i]) {
@@ -94,4 +94,92 @@ func configFile(t *testing.T, path string, oldnew ...string) string {
 		config = strings.ReplaceAll(config, oldnew[i], oldnew[i+1])
 	}
 	return config
+}
+
+// validate does what "caddy validate" does.
+func validate(config []byte) error {
+	var c *caddy.Config
+	if err := json.Unmarshal(config, &c); err != nil {
+		return err
+	}
+	return caddy.Validate(c)
+}
+
+// adaptApp returns the App that these Caddyfile options produce.
+func adaptApp(t *testing.T, options string) *App {
+	t.Helper()
+	config, err := adapt(appConfig(options))
+	must(t, err)
+	var parsed struct{ Apps struct{ Lock *App } }
+	must(t, json.Unmarshal(config, &parsed))
+	return parsed.Apps.Lock
+}
+
+// validateWithLog validates a Caddyfile and returns its log output.
+func validateWithLog(t *testing.T, config string) (log string, err error) {
+	t.Helper()
+	warnedListeners.Clear() // A process warns of each address once.
+	dir, err := os.MkdirTemp(scratch, "")
+	must(t, err)
+	path := filepath.Join(dir, "log")
+	config = strings.Replace(config, "{\n", "{\nlog {\noutput file "+path+"\n}\n", 1)
+	adapted, err := adapt(config)
+	if err != nil {
+		t.Fatalf("%v in\n%s", err, config)
+	}
+	err = validate(adapted)
+	text, _ := os.ReadFile(path)
+	return string(text), err
+}
+
+// withAdmin is plainConfig with an admin endpoint.
+func withAdmin(addr, admin, lockOptions string) string {
+	return strings.Replace(plainConfig(addr, lockOptions), "admin off", "admin "+admin, 1)
+}
+
+const emptyConfig = "{\n\tadmin off\n}"
+
+// validateCaddyfile adapts and validates a Caddyfile.
+func validateCaddyfile(config string) error {
+	adapted, err := adapt(config)
+	if err != nil {
+		return err
+	}
+	return validate(adapted)
+}
+
+// freshDirs gives the test its own data and configuration directories and returns their parent.
+// Every test that runs a node in this process calls it, so it also installs the leak check.
+func freshDirs(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	useDirs(dir, func(name, value string) error { t.Setenv(name, value); return nil })
+	clustertest.WantNoLeaks(t)
+	return dir
+}
+
+// useDirs moves Caddy's directories into dir, including the paths that Caddy computed at
+// initialization.
+func useDirs(dir string, setenv func(name, value string) error) {
+	for _, name := range []string{"HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME"} {
+		if err := setenv(name, dir); err != nil {
+			panic(err)
+		}
+	}
+	caddy.DefaultStorage = &certmagic.FileStorage{Path: caddy.AppDataDir()}
+	caddy.ConfigAutosavePath = filepath.Join(caddy.AppConfigDir(), "autosave.json")
+}
+
+// filesIn lists the files under dir, recursively.
+func filesIn(t *testing.T, dir string) []string {
+	t.Helper()
+	var files []string
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			files = append(files, path)
+		}
+		return err
+	})
+	must(t, err)
+	return files
 }

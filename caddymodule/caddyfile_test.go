@@ -13,10 +13,10 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 )
 
-var update = flag.Bool("update", false, "write what Caddyfiles of testdata/adapt are adapted to into them")
+var update = flag.Bool("update", false, "rewrite the expected JSON in testdata/adapt")
 
-// The files are a Caddyfile and the JSON it means.
-func TestCaddyfilesMeanTheirJSON(t *testing.T) {
+// Each file holds a Caddyfile and the expected JSON.
+func TestCaddyfileAdaptsToJSON(t *testing.T) {
 	const divider = "----------\n"
 	files, err := filepath.Glob("testdata/adapt/*.caddyfiletest")
 	if err != nil || len(files) == 0 {
@@ -25,11 +25,9 @@ func TestCaddyfilesMeanTheirJSON(t *testing.T) {
 	for _, path := range files {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			file, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			config, want, _ := strings.Cut(string(file), divider)
-			got := indented(t, config)
+			got := adaptIndented(t, config)
 			if *update {
 				if err := os.WriteFile(path, []byte(config+divider+got), 0o600); err != nil {
 					t.Fatal(err)
@@ -43,13 +41,11 @@ func TestCaddyfilesMeanTheirJSON(t *testing.T) {
 	}
 }
 
-// indented adapts a Caddyfile for people to read.
-func indented(t *testing.T, config string) string {
+// adaptIndented adapts a Caddyfile to indented JSON.
+func adaptIndented(t *testing.T, config string) string {
 	t.Helper()
 	adapted, err := adapt(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var out bytes.Buffer
 	if err := json.Indent(&out, adapted, "", "\t"); err != nil {
 		t.Fatal(err)
@@ -57,72 +53,70 @@ func indented(t *testing.T, config string) string {
 	return out.String() + "\n"
 }
 
-// Editors, web pages and Windows put into a file what people do not see.
-func TestACaddyfileMeansTheSameHoweverItWasSaved(t *testing.T) {
+// Editors, web pages and Windows add invisible and look-alike characters.
+func TestCaddyfileToleratesEditorArtifacts(t *testing.T) {
 	t.Parallel()
 	const config = "{\n\tlock {\n\t\tmax_lease 1d\n\t\tmax_keys 1000\n\t\tadvertise a.test:7301\n\t\tpeers a.test:7301 b.test:7301\n\t\tsecret {env.S}\n" +
 		"\t\treplication sync\n\t\taccess {\n\t\t\tallow acquire backup/* \"a,b\"\n\t\t}\n\t}\n}\n"
-	want := indented(t, config)
+	want := adaptIndented(t, config)
 	for what, replace := range map[string][]string{
 		"Windows line ends": {"\n", "\r\n"}, "spaces at the ends of lines": {"\n", "  \n"}, "non-breaking spaces": {"\t", "\u00a0\u00a0", " ", "\u00a0"},
 		"a zero-width space before options": {"max_", "\u200bmax_", "allow", "allow\u200b"}, "full-width digits": {"1000", "１０００", "1d", "１d"}, "typographic quotation marks": {"sync", "“sync”", "1d", "“1d”", "1000", "‘1000’"},
 	} {
-		if got := indented(t, strings.NewReplacer(replace...).Replace(config)); got != want {
+		if got := adaptIndented(t, strings.NewReplacer(replace...).Replace(config)); got != want {
 			t.Errorf("with %s it is adapted to\n%s\nwant\n%s", what, got, want)
 		}
 	}
-	if got := indented(t, "\ufeff"+strings.TrimSpace(config)); got != want {
+	if got := adaptIndented(t, "\ufeff"+strings.TrimSpace(config)); got != want {
 		t.Errorf("with a byte-order mark it is adapted to\n%s", got)
 	}
 }
 
-func TestCaddyfilesToCopyAreFormatted(t *testing.T) {
+func TestExampleCaddyfilesAreFormatted(t *testing.T) {
 	t.Parallel()
 	files, _ := filepath.Glob("testdata/*.caddyfile")
 	for _, path := range append(files, "../caddyfile.example") {
 		file, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if formatted := caddyfile.Format(file); !bytes.Equal(formatted, file) {
 			t.Errorf("caddy fmt changes %s to\n%s", path, formatted)
 		}
 	}
 }
 
-func TestCaddyfilesAreRefusedWithWhatToWriteInstead(t *testing.T) {
+func TestCaddyfileErrors(t *testing.T) {
 	t.Parallel()
 	const (
 		options      = "write one of max_lease, max_keys, max_waiters_per_key, max_waiters, max_connections, max_key_bytes, max_outbox, reconnect_grace, client_timeout, max_connection_age, access, crl_file, audit, shutdown_timeout, advertise, peers, secret, peer_tls, insecure_peers, replication, heartbeat, failure_timeout, failback_delay"
 		guardOptions = "write one of handshake_timeout, max_connections"
 	)
 	for _, c := range []struct{ config, want string }{
-		{app("max_lese 1h"), "lock has no option 'max_lese'; " + options},
-		{app("max_keys 5\nmax_keys 6"), "lock has the option max_keys twice; write it once"},
-		{app("max_lease"), "lock option max_lease has no value; write a duration above 0, such as 'max_lease 24h'"},
-		{app("max_keys"), "lock option max_keys has no value; write a whole number above 0, such as 'max_keys 10000000'"},
-		{app("max_lease soon"), "lock option max_lease cannot be 'soon': expected a duration, such as 10s or 1m30s"},
-		{app("max_lease 5"), "lock option max_lease cannot be '5': it needs a unit: write 5s for seconds"},
-		{app("reconnect_grace 0s"), "lock option reconnect_grace cannot be '0s'; write a duration above 0, such as 'reconnect_grace 5s', or leave it out"},
-		{app("client_timeout -1s"), "lock option client_timeout cannot be '-1s'; write a duration above 0, such as 'client_timeout 15s', or leave it out"},
-		{app("max_keys many"), "lock option max_keys cannot be 'many'; write a whole number above 0, such as 'max_keys 10000000', or leave it out"},
-		{app("max_keys 1.5"), "lock option max_keys cannot be '1.5'; write a whole number above 0, such as 'max_keys 10000000', or leave it out"},
-		{app("max_keys 0"), "lock option max_keys cannot be '0'; write a whole number above 0, such as 'max_keys 10000000', or leave it out"},
-		{app("max_keys 99999999999999999999"), "lock option max_keys cannot be '99999999999999999999'; write a whole number above 0, such as 'max_keys 10000000', or leave it out"},
-		{app("max_lease 1h 2h"), "lock option max_lease takes one value, but also has '2h'; write one value without spaces"},
-		{app("max_lease 24 h"), "lock option max_lease takes one value, but also has 'h'; write one value without spaces"},
-		{app("max_lease 1h {\nx\n}"), "lock option max_lease takes no block; write 'max_lease 1h'"},
+		{appConfig("max_lese 1h"), "lock has no option 'max_lese'; " + options},
+		{appConfig("max_keys 5\nmax_keys 6"), "lock has the option max_keys twice; write it once"},
+		{appConfig("max_lease"), "lock option max_lease has no value; write a duration above 0, such as 'max_lease 24h'"},
+		{appConfig("max_keys"), "lock option max_keys has no value; write a whole number above 0, such as 'max_keys 10000000'"},
+		{appConfig("max_lease soon"), "lock option max_lease cannot be 'soon': expected a duration, such as 10s or 1m30s"},
+		{appConfig("max_lease 5"), "lock option max_lease cannot be '5': it needs a unit: write 5s for seconds"},
+		{appConfig("reconnect_grace 0s"), "lock option reconnect_grace cannot be '0s'; write a duration above 0, such as 'reconnect_grace 5s', or leave it out"},
+		{appConfig("client_timeout -1s"), "lock option client_timeout cannot be '-1s'; write a duration above 0, such as 'client_timeout 15s', or leave it out"},
+		{appConfig("max_keys many"), "lock option max_keys cannot be 'many'; write a whole number above 0, such as 'max_keys 10000000', or leave it out"},
+		{appConfig("max_keys 1.5"), "lock option max_keys cannot be '1.5'; write a whole number above 0, such as 'max_keys 10000000', or leave it out"},
+		{appConfig("max_keys 0"), "lock option max_keys cannot be '0'; write a whole number above 0, such as 'max_keys 10000000', or leave it out"},
+		{appConfig("max_keys 99999999999999999999"), "lock option max_keys cannot be '99999999999999999999'; write a whole number above 0, such as 'max_keys 10000000', or leave it out"},
+		{appConfig("max_lease 1h 2h"), "lock option max_lease takes one value, but also has '2h'; write one value without spaces"},
+		{appConfig("max_lease 24 h"), "lock option max_lease takes one value, but also has 'h'; write one value without spaces"},
+		{appConfig("max_lease 1h {\nx\n}"), "lock option max_lease takes no block; write 'max_lease 1h'"},
 		{"{\nlock max_lease 1h\n}", "lock takes no arguments, but has 'max_lease'; put its options inside a block, { … }"},
 		{"{\nlock {\nmax_keys 5\n}\nlock {\nmax_lease 1h\n}\n}", "the global option lock appears twice; merge the two blocks"},
-		{route("lock now"), "lock takes no arguments, but has 'now'; write nothing after it"},
-		{route("lock {\nmax_lease 1h\n}"), "lock has no option 'max_lease'; write it without a block, and move max_lease to the global lock block"},
-		{route("lock {\nmax_lese 1h\n}"), "lock has no option 'max_lese'; write it without a block, at"},
-		{route("lock_guard 10s\nlock"), "lock_guard takes no arguments, but has '10s'; put its options inside a block, { … }"},
-		{route("lock_guard {\ntimeout 10s\n}\nlock"), "lock_guard has no option 'timeout'; " + guardOptions},
-		{route("lock_guard {\nhandshake_timeout\n}\nlock"), "lock_guard option handshake_timeout has no value; write a duration above 0, such as 'handshake_timeout 10s'"},
-		{route("lock_guard {\nmax_connections few\n}\nlock"), "lock_guard option max_connections cannot be 'few'; write a whole number above 0, such as 'max_connections 5000', or leave it out"},
-		{matched("lock now"), "lock takes no arguments, but has 'now'; write nothing after it"},
-		{matched("lock {\nnow\n}"), "lock has no option 'now'; write it without a block"},
+		{routeWith("lock now"), "lock takes no arguments, but has 'now'; write nothing after it"},
+		{routeWith("lock {\nmax_lease 1h\n}"), "lock has no option 'max_lease'; write it without a block, and move max_lease to the global lock block"},
+		{routeWith("lock {\nmax_lese 1h\n}"), "lock has no option 'max_lese'; write it without a block, at"},
+		{routeWith("lock_guard 10s\nlock"), "lock_guard takes no arguments, but has '10s'; put its options inside a block, { … }"},
+		{routeWith("lock_guard {\ntimeout 10s\n}\nlock"), "lock_guard has no option 'timeout'; " + guardOptions},
+		{routeWith("lock_guard {\nhandshake_timeout\n}\nlock"), "lock_guard option handshake_timeout has no value; write a duration above 0, such as 'handshake_timeout 10s'"},
+		{routeWith("lock_guard {\nmax_connections few\n}\nlock"), "lock_guard option max_connections cannot be 'few'; write a whole number above 0, such as 'max_connections 5000', or leave it out"},
+		{matcherConfig("lock now"), "lock takes no arguments, but has 'now'; write nothing after it"},
+		{matcherConfig("lock {\nnow\n}"), "lock has no option 'now'; write it without a block"},
 	} {
 		_, err := adapt(c.config)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -131,15 +125,15 @@ func TestCaddyfilesAreRefusedWithWhatToWriteInstead(t *testing.T) {
 	}
 }
 
-// app is a configuration with options of the lock app.
-func app(options string) string { return fmt.Sprintf("{\nlock {\n%s\n}\n}", options) }
+// appConfig returns a Caddyfile with these options in the global lock block.
+func appConfig(options string) string { return fmt.Sprintf("{\nlock {\n%s\n}\n}", options) }
 
-// route is a configuration with a route of these handlers.
-func route(handlers string) string {
+// routeWith returns a Caddyfile with a route of these handlers.
+func routeWith(handlers string) string {
 	return fmt.Sprintf("{\nlayer4 {\n:7301 {\nroute {\n%s\n}\n}\n}\n}", handlers)
 }
 
-// matched is a configuration with a route that has this matcher.
-func matched(matcher string) string {
+// matcherConfig returns a Caddyfile with a route that has this matcher.
+func matcherConfig(matcher string) string {
 	return fmt.Sprintf("{\nlayer4 {\n:7301 {\n@m {\n%s\n}\nroute @m {\nlock\n}\n}\n}\n}", matcher)
 }

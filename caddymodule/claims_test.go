@@ -13,100 +13,95 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/caddymodule/claim"
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// serveAt is a configuration that serves locks at a listener's address.
-func (h *home) serveAt(listen string) string {
+// configAt returns a Caddyfile that serves locks at listen.
+func (h *home) configAt(listen string) string {
 	return strings.Replace(h.config(""), "\t\t"+h.addr+" {", "\t\t"+listen+" {", 1)
 }
 
-// wantRefused waits for a process that may not serve locks at an address, and checks what
-// it says.
-func (p *process) wantRefused(listen string, beside *process, there string) {
+// wantAddressTaken waits for p to exit with an error that names the owner of the address.
+func (p *process) wantAddressTaken(listen string, owner *process, ownerAddr string) {
 	p.t.Helper()
-	if status := p.wantEnd(); status == 0 {
-		p.t.Error("the second process ended as if nothing was wrong")
+	if status := p.wantExit(); status == 0 {
+		p.t.Error("the second process exited with status 0, want a failure")
 	}
 	want := fmt.Sprintf("cannot serve locks at %s: another process (pid %d) serves them at %s; stop that process first, or give this one another address",
-		listen, beside.cmd.Process.Pid, there)
+		listen, owner.cmd.Process.Pid, ownerAddr)
 	if !strings.Contains(p.output(), want) {
-		p.t.Errorf("the second process said\n%s\nwant: %s", p.output(), want)
+		p.t.Errorf("the second process logged\n%s\nwant: %s", p.output(), want)
 	}
 }
 
-func TestProcessIsRefusedAtAnAddressOfAnother(t *testing.T) {
+func TestProcessCannotUseClaimedAddress(t *testing.T) {
 	t.Parallel()
 	one, two := newHome(t), newHome(t)
 	_, port, _ := net.SplitHostPort(one.addr)
 	first := one.serve(one.config(""))
-	token := speak(t, one.addr).acquire("k", "3600")
+	token := connect(t, one.addr).acquire("k", "3600")
 
-	two.start(two.serveAt(":"+port)).wantRefused(":"+port, first, one.addr)
-	config := two.write(two.serveAt(one.addr))
+	two.start(two.configAt(":"+port)).wantAddressTaken(":"+port, first, one.addr)
+	config := two.write(two.configAt(one.addr))
 	if out, err := two.caddy("validate", "--config", config, "--adapter", "caddyfile").CombinedOutput(); err != nil {
 		t.Errorf("validating beside the other process: %v\n%s", err, out)
 	}
 
-	// The next one may start while the first still stops.
+	// The next process may start while the first is still stopping.
 	first.signal(syscall.SIGTERM)
 	two.addr = one.addr
 	next := two.serve(two.config(""))
 	first.wantStopped()
-	speak(t, one.addr).wantHeld("k", 0) // it has a data directory of its own
+	connect(t, one.addr).wantHeld("k", 0) // It has its own data directory.
 
 	// A reload gives up the old address, and claims the new one.
-	moved := two.serveAt("127.0.0.2:" + port)
+	moved := two.configAt("127.0.0.2:" + port)
 	if out, err := two.caddy("reload", "--config", two.write(moved), "--adapter", "caddyfile", "--address", two.admin()).CombinedOutput(); err != nil {
 		t.Fatalf("caddy reload: %v\n%s", err, out)
 	}
 	one.serve(one.config(""))
-	speak(t, one.addr).wantHeld("k", token)
+	connect(t, one.addr).wantHeld("k", token)
 	third := newHome(t)
-	third.start(third.serveAt("127.0.0.2:"+port)).wantRefused("127.0.0.2:"+port, next, "127.0.0.2:"+port)
+	third.start(third.configAt("127.0.0.2:"+port)).wantAddressTaken("127.0.0.2:"+port, next, "127.0.0.2:"+port)
 }
 
-func TestProcessLeavesTheSocketsOfAnother(t *testing.T) {
+func TestProcessKeepsRunningProcessSockets(t *testing.T) {
 	t.Parallel()
 	one, two := newHome(t), newHome(t)
 	socket := one.dir + "/lock.sock"
 	// The first also serves at a port, where the test can see that it is ready.
-	config := one.serveAt(one.addr + " unix/" + socket)
+	config := one.configAt(one.addr + " unix/" + socket)
 	first := one.serve(config)
-	second := two.start(strings.Replace(two.serveAt("unix/"+socket), two.admin(), one.admin(), 1))
-	if status := second.wantEnd(); status == 0 || !strings.Contains(second.output(), "cannot serve locks at "+socket) {
-		t.Errorf("the second process ended with status %d and said\n%s", status, second.output())
+	second := two.start(strings.Replace(two.configAt("unix/"+socket), two.admin(), one.admin(), 1))
+	if status := second.wantExit(); status == 0 || !strings.Contains(second.output(), "cannot serve locks at "+socket) {
+		t.Errorf("the second process exited with status %d, want an address error; log:\n%s", status, second.output())
 	}
 	conn, err := net.Dial("unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	wantLocks(speakOver(t, conn))
+	must(t, err)
+	wantLocks(newRawClient(t, conn))
 	if out, err := one.caddy("stop", "--address", one.admin()).CombinedOutput(); err != nil {
 		t.Errorf("caddy stop: %v\n%s", err, out)
 	}
 	first.wantStopped()
 }
 
-// A process that stops removes its Unix sockets last. By then they must not be those of the
-// next one.
-func TestProcessLeavesTheSocketsOfTheNextOne(t *testing.T) {
+// A stopping process removes its Unix sockets last. The next process must not create its own before
+// then.
+func TestProcessKeepsSuccessorSockets(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	socket := h.dir + "/lock.sock"
-	config := h.serveAt(h.addr + " unix/" + socket)
+	config := h.configAt(h.addr + " unix/" + socket)
 	before := h.serve(config)
 	for range 3 {
-		token := speak(t, h.addr).acquire("k", "3600")
+		token := connect(t, h.addr).acquire("k", "3600")
 		before.signal(syscall.SIGTERM)
 		next := h.start(config)
 		before.wantStopped()
-		next.wantAnswers()
+		next.wantReady()
 		conn, err := net.Dial("unix", socket)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := speakOver(t, conn)
+		must(t, err)
+		s := newRawClient(t, conn)
 		s.wantHeld("k", token)
 		s.release("k", token)
 		if out, err := h.caddy("reload", "--force", "--config", h.write(config), "--adapter", "caddyfile", "--address", h.admin()).CombinedOutput(); err != nil {
@@ -117,56 +112,50 @@ func TestProcessLeavesTheSocketsOfTheNextOne(t *testing.T) {
 }
 
 // The other program can be a release that makes no claims, or another Caddy.
-func TestAnAddressWhereAnotherProgramListensIsRefused(t *testing.T) {
+func TestAddressOfOtherProgramIsRejected(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	addr := h.addr
 	parsed, err := caddy.ParseNetworkAddress(addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	listener, err := parsed.Listen(t.Context(), 0, net.ListenConfig{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer func() { _ = listener.(net.Listener).Close() }()
 	want := "cannot serve locks at " + addr + ": another process listens there"
-	p := h.start(plain(addr, ""))
-	if status := p.wantEnd(); status == 0 || !strings.Contains(p.output(), want) {
-		t.Errorf("caddy ended with status %d, want the error: %s", status, want)
+	p := h.start(plainConfig(addr, ""))
+	if status := p.wantExit(); status == 0 || !strings.Contains(p.output(), want) {
+		t.Errorf("caddy exited with status %d, want the error: %s", status, want)
 	}
 }
 
-// Where Provision does not claim the addresses, Start does, before the node can grant a lock.
-func TestNoNodeStartsAtAnAddressOfAnotherProcess(t *testing.T) {
+// If Provision did not claim the addresses, Start must claim them before the node runs.
+func TestStartFailsOnClaimedAddress(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("the test makes a claim of another process as it is on Linux")
+		t.Skip("the test fakes a Linux claim")
 	}
-	freshFolders(t)
-	addr := clustertest.FreeAddr(t)
+	freshDirs(t)
+	addr := ports.Free(t)
 	_, port, _ := net.SplitHostPort(addr)
 	other, err := net.Listen("unix", "@caddylock/tcp/"+port+"/127.0.0.1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer func() { _ = other.Close() }()
 	h := newHost()
 	app := newApp(t, h)
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // it need not wait
+	cancel() // Do not wait for the address.
 	app.ctx, app.addrs = caddy.Context{Context: ctx}, []claim.Address{{Network: "tcp", Address: ":" + port}}
 	if err := app.Start(); err == nil || !strings.Contains(err.Error(), "cannot serve locks at :"+port) {
-		t.Errorf("starting the app: %v", err)
+		t.Errorf("Start: got %v, want an address error", err)
 	}
 	if h.fileLock != nil {
-		t.Error("the node runs")
+		t.Error("the node started without its address")
 	}
 }
 
 // Every handler claims all addresses again, and a configuration can fail after that.
-func TestAConfigurationGivesUpAllItsClaims(t *testing.T) {
+func TestCleanupReleasesAllClaims(t *testing.T) {
 	dir := newHome(t).dir
-	run(t, nothing)
+	run(t, emptyConfig)
 	servers := func(names ...string) string {
 		for i, name := range names {
 			names[i] = fmt.Sprintf(`%q: {"listen": ["unix/%s/%[1]s"], "routes": [{"handle": [{"handler": "lock"}]}]}`, name, dir)
@@ -183,7 +172,7 @@ func TestAConfigurationGivesUpAllItsClaims(t *testing.T) {
 	} {
 		loadErr := caddy.Load([]byte(step.config), true)
 		files, err := filepath.Glob(dir + "/*.lock")
-		mustDo(t, err)
+		must(t, err)
 		claimed := ""
 		for _, file := range files {
 			claimed += strings.TrimSuffix(filepath.Base(file), ".lock")
@@ -194,7 +183,7 @@ func TestAConfigurationGivesUpAllItsClaims(t *testing.T) {
 	}
 }
 
-// startSpy is a handler that notes whether its configuration is going to be started.
+// startSpy is a handler that records the result of isStarting.
 type startSpy struct{ serverSpy }
 
 var spiedStart bool
@@ -210,21 +199,21 @@ func (startSpy) Provision(caddy.Context) error {
 	return nil
 }
 
-func TestOnlyWhatIsStartedClaimsAddresses(t *testing.T) {
-	freshFolders(t)
+func TestIsStartingDistinguishesValidation(t *testing.T) {
+	freshDirs(t)
 	config := fmt.Appendf(nil, `{"admin": {"disabled": true}, "apps": {"layer4": {"servers": {"s": {"listen": [%q], "routes": [
-		{"handle": [{"handler": "subroute", "routes": [{"handle": [{"handler": "test_start_spy"}]}]}]}]}}}}}`, clustertest.FreeAddr(t))
+		{"handle": [{"handler": "subroute", "routes": [{"handle": [{"handler": "test_start_spy"}]}]}]}]}}}}}`, ports.Free(t))
 	if err := caddy.Load(config, true); err != nil {
 		t.Fatal(err)
 	}
 	defer stop(t)
 	if !spiedStart {
-		t.Error("a configuration that is started is not known for one")
+		t.Error("isStarting during a load: got false, want true")
 	}
 	if err := validate(config); err != nil {
 		t.Fatal(err)
 	}
 	if spiedStart {
-		t.Error("a configuration that is validated counts as one that is started")
+		t.Error("isStarting during validation: got true, want false")
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-func TestClusterCaddyfilesAreRefusedWithWhatToWriteInstead(t *testing.T) {
+func TestClusterCaddyfileErrors(t *testing.T) {
 	t.Parallel()
 	const peerTLSOptions = "write one of trust_pool, server_name, client_auth"
 	for _, c := range []struct{ options, want string }{
@@ -48,7 +48,7 @@ func TestClusterCaddyfilesAreRefusedWithWhatToWriteInstead(t *testing.T) {
 		{"peer_tls {\nclient_auth\n}", "lock option peer_tls option client_auth has 0 values; name a certificate file and its key file, such as 'client_auth /etc/caddy/lock-a.pem /etc/caddy/lock-a-key.pem', or the name of a certificate that Caddy manages"},
 		{"peer_tls {\nclient_auth a b c\n}", "lock option peer_tls option client_auth has 3 values; "},
 	} {
-		_, err := adapt(app(c.options))
+		_, err := adapt(appConfig(c.options))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("adapting\n%s\nerror: %v\nwant:  %s", c.options, err, c.want)
 		}
@@ -58,8 +58,8 @@ func TestClusterCaddyfilesAreRefusedWithWhatToWriteInstead(t *testing.T) {
 	}
 }
 
-func TestOptionsOfAClusterWithoutPeersAreWarnedOf(t *testing.T) {
-	freshFolders(t)
+func TestClusterOptionsWithoutPeersLogWarning(t *testing.T) {
+	freshDirs(t)
 	const secret = "secret " + secretText
 	for options, warned := range map[string]bool{
 		"advertise 127.0.0.1:7301\n" + secret:                       true,
@@ -71,27 +71,26 @@ func TestOptionsOfAClusterWithoutPeersAreWarnedOf(t *testing.T) {
 		"replication async": false,
 		"max_lease 1h":      false,
 	} {
-		log, err := validating(t, "{\nlock {\n"+options+"\n}\n"+serving("127.0.0.1:7301")+"}\n")
+		log, err := validateWithLog(t, "{\nlock {\n"+options+"\n}\n"+layer4Block("127.0.0.1:7301")+"}\n")
 		if err != nil || strings.Contains(log, `"event":"no-peers"`) != warned {
 			t.Errorf("%s: %v, want a warning: %t, with the log\n%s", options, err, warned, log)
 		}
 	}
 }
 
-// secretText is a secret as it should be, and shortSecret one that is too short.
 const (
 	secretText  = "a-secret-of-24-bytes-or-"
 	shortSecret = "hush!"
 )
 
-// clusterOptions is the JSON of options of a cluster.
+// clusterOptions returns the app's JSON for a cluster.
 func clusterOptions(advertise string, peers []string, more string) string {
 	list, _ := json.Marshal(peers)
 	return fmt.Sprintf(`{"advertise": %q, "peers": %s, "secret": [%q]%s}`, advertise, list, secretText, more)
 }
 
-func TestClustersAreRefusedWithWhatToWriteInstead(t *testing.T) {
-	freshFolders(t)
+func TestClusterValidationErrors(t *testing.T) {
+	freshDirs(t)
 	t.Setenv("LOCK_TEST_EMPTY", "")
 	t.Setenv("LOCK_TEST_SHORT", shortSecret)
 	t.Setenv("LOCK_TEST_TWO", "127.0.0.1:1 127.0.0.1:2")
@@ -155,21 +154,18 @@ func TestClustersAreRefusedWithWhatToWriteInstead(t *testing.T) {
 		}
 	}
 	if n, exists := hosts.References(nodeName); exists {
-		t.Errorf("refused configurations left %d references to the host", n)
+		t.Errorf("rejected configurations left %d references to the host", n)
 	}
 }
 
-// resolved is the cluster that an app means.
-func resolved(t *testing.T, a *App) replication.Cluster {
+func mustResolveCluster(t *testing.T, a *App) replication.Cluster {
 	t.Helper()
 	c, err := a.resolveCluster(caddy.NewReplacer())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return c
 }
 
-func TestPlaceholdersAreReplaced(t *testing.T) {
+func TestClusterPlaceholdersAreExpanded(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(file, []byte("the-secret-of-a-file\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -177,13 +173,13 @@ func TestPlaceholdersAreReplaced(t *testing.T) {
 	t.Setenv("LOCK_TEST_HOST", "127.0.0.1")
 	t.Setenv("LOCK_TEST_PEERS", "localhost:1 [::1]:2")
 	t.Setenv("LOCK_TEST_SECRET", secretText)
-	c := resolved(t, &App{
+	c := mustResolveCluster(t, &App{
 		Advertise: "{env.LOCK_TEST_HOST}:7301",
 		Peers:     []string{"{env.LOCK_TEST_PEERS}", "127.0.0.1:7301"},
 		Secret:    []string{"{env.LOCK_TEST_SECRET}", "{file." + file + "}", `with-a-\{brace\}-in-it`},
 	})
 	if c.Advertise != "127.0.0.1:7301" {
-		t.Errorf("advertise is %q", c.Advertise)
+		t.Errorf("advertise is %q, want 127.0.0.1:7301", c.Advertise)
 	}
 	if want := []string{"localhost:1", "[::1]:2", "127.0.0.1:7301"}; !slices.Equal(c.Peers, want) {
 		t.Errorf("peers are %q, want %q", c.Peers, want)
@@ -193,10 +189,8 @@ func TestPlaceholdersAreReplaced(t *testing.T) {
 	}
 }
 
-// TestNodesAgreeHoweverTheirOptionsAreTyped: what differs from node to node in spelling only
-// is the same cluster.
-func TestNodesAgreeHoweverTheirOptionsAreTyped(t *testing.T) {
-	want := resolved(t, adapted(t, "advertise a.test:7301\npeers a.test:7301 b.test:7301\nsecret "+secretText+"\ninsecure_peers"))
+func TestClusterOptionsAreNormalized(t *testing.T) {
+	want := mustResolveCluster(t, adaptApp(t, "advertise a.test:7301\npeers a.test:7301 b.test:7301\nsecret "+secretText+"\ninsecure_peers"))
 	t.Setenv("LOCK_TEST_SECRET", secretText+"\r\n")
 	t.Setenv("LOCK_TEST_LINE", "export LOCK_SECRET='"+secretText+"'")
 	t.Setenv("LOCK_TEST_PEERS", "a.test, b.test")
@@ -207,23 +201,23 @@ func TestNodesAgreeHoweverTheirOptionsAreTyped(t *testing.T) {
 		"advertise a.test:7301\r\npeers \"a.test:7301; b.test:7301\"\r\nsecret " + secretText + ", another-" + secretText + "\r\n",
 		"advertise\u00a0a.test:７301\n\u200bpeers a.test:7301 b.test:7301\nsecret \"" + secretText + " \"",
 	} {
-		got := resolved(t, adapted(t, options+"\ninsecure_peers"))
+		got := mustResolveCluster(t, adaptApp(t, options+"\ninsecure_peers"))
 		if got.Advertise != want.Advertise || !slices.Equal(got.Peers, want.Peers) || got.Secrets[0] != want.Secrets[0] {
-			t.Errorf("%s\nmeans %q among %q, and the first of %d secrets is the same: %t", options, got.Advertise, got.Peers, len(got.Secrets), got.Secrets[0] == want.Secrets[0])
+			t.Errorf("%s\ngot advertise %q, peers %q and %d secrets (first matches: %t), want the canonical cluster", options, got.Advertise, got.Peers, len(got.Secrets), got.Secrets[0] == want.Secrets[0])
 		}
 	}
 }
 
-// A release that takes white space for a part of the secret knows no other one.
-func TestASecretIsAcceptedAsEarlierReleasesReadIt(t *testing.T) {
+// Earlier releases treat surrounding white space as part of the secret.
+func TestUntrimmedSecretIsAccepted(t *testing.T) {
 	t.Setenv("LOCK_TEST_SECRET", secretText+"\n")
-	c := resolved(t, &App{Secret: []string{"{env.LOCK_TEST_SECRET}"}})
+	c := mustResolveCluster(t, &App{Secret: []string{"{env.LOCK_TEST_SECRET}"}})
 	if want := []string{secretText, secretText + "\n"}; !slices.Equal(c.Secrets, want) {
 		t.Errorf("secrets are %q, want %q", c.Secrets, want)
 	}
 }
 
-func TestClustersThatNeedNoMore(t *testing.T) {
+func TestMinimalClustersAreValid(t *testing.T) {
 	t.Parallel()
 	secret := []string{secretText}
 	far := []string{"lock-a.example.com:7301", "10.0.0.2:7301"}
@@ -240,13 +234,13 @@ func TestClustersThatNeedNoMore(t *testing.T) {
 		"a lone node that may get peers":    {&App{PeerTLS: &PeerTLS{}, Secret: secret}, nil},
 		"names with dashes and underscores": {&App{Advertise: "lock_a-1.internal.:7301"}, []string{"lock_a-1.internal.:7301"}},
 	} {
-		if got := resolved(t, c.app); !slices.Equal(got.Peers, c.peers) {
+		if got := mustResolveCluster(t, c.app); !slices.Equal(got.Peers, c.peers) {
 			t.Errorf("%s: peers are %q, want %q", what, got.Peers, c.peers)
 		}
 	}
 }
 
-// nodeEnv is what the node of this process was given last.
+// nodeEnv returns the current settings of this process's node.
 func nodeEnv(t *testing.T) replication.Env {
 	t.Helper()
 	h := currentHost()
@@ -258,11 +252,11 @@ func nodeEnv(t *testing.T) replication.Env {
 	return h.env(h.apps)
 }
 
-func TestAReloadChangesEveryOptionOfTheCluster(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
+func TestReloadAppliesClusterOptions(t *testing.T) {
+	addr := ports.Free(t)
 	t.Setenv("LOCK_TEST_SECRET", secretText)
-	run(t, plain(addr, ""))
-	s := speak(t, addr)
+	run(t, plainConfig(addr, ""))
+	s := connect(t, addr)
 	token := s.acquire("k", "3600")
 	for _, c := range []struct {
 		options string
@@ -281,22 +275,21 @@ func TestAReloadChangesEveryOptionOfTheCluster(t *testing.T) {
 		}},
 		{"", func(e replication.Env) bool { return e.Cluster.Advertise == "" && len(e.Cluster.Peers) == 0 }},
 	} {
-		mustLoad(t, plain(addr, c.options))
+		mustLoad(t, plainConfig(addr, c.options))
 		if !c.is(nodeEnv(t)) {
-			t.Errorf("after a reload with '%s' the node does not have it", c.options)
+			t.Errorf("the reload did not apply '%s'", c.options)
 		}
 		s.wantHeld("k", token)
 	}
 }
 
-// A node that is to join one that serves alone has to wait until that one knows of
-// it, or there would be two that grant the same keys.
-func TestALoneNodeTellsPeersThatItDoesNotKnowThem(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	run(t, plain(addr, ""))
+// A joining node must wait until the lone node lists it, or both would grant the same keys.
+func TestLoneNodeRejectsUnknownPeer(t *testing.T) {
+	addr := ports.Free(t)
+	run(t, plainConfig(addr, ""))
 	random := strings.Repeat("0f", 16)
-	s := speak(t, addr)
+	s := connect(t, addr)
 	s.expect(fmt.Sprintf("PEER 1-1 127.0.0.1:1 %s %s %s", addr, random, random), "PEER refused unknown-node")
 	s.wantClosed()
-	wantLocks(speak(t, addr))
+	wantLocks(connect(t, addr))
 }

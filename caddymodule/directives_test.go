@@ -1,4 +1,4 @@
 package caddymodule_test
 
-// The sites of the documentation have its directive lock_status.
+// Documentation snippets use the lock_status directive.
 import _ "github.com/caddylock/caddylock/caddymodule/statuspage"

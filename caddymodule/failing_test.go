@@ -12,8 +12,7 @@ func init() {
 	caddy.RegisterModule(failingLoader{})
 }
 
-// failingApp is an app that fails when it is told to, so that a configuration
-// does.
+// failingApp makes a configuration fail in a chosen phase.
 type failingApp struct {
 	In string `json:"in"`
 }
@@ -21,7 +20,7 @@ type failingApp struct {
 // failing is the JSON of an app that fails in "provision" or "start".
 func failing(in string) string { return fmt.Sprintf(`"failing": {"in": %q}`, in) }
 
-var errFailing = errors.New("told to fail")
+var errFailing = errors.New("injected failure")
 
 func (*failingApp) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "failing", New: func() caddy.Module { return new(failingApp) }}

@@ -9,18 +9,17 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// flood opens connections that say nothing, as fast as it can, and returns them.
-// It gives up when they are not accepted any more.
-func flood(addr string, most int) []net.Conn {
+// flood opens up to limit silent connections as fast as possible. It stops when dials fail.
+func flood(addr string, limit int) []net.Conn {
 	const parallel = 64
-	opened := make(chan net.Conn, most)
+	opened := make(chan net.Conn, limit)
 	var opening sync.WaitGroup
 	for range parallel {
 		opening.Go(func() {
-			for range most / parallel {
+			for range limit / parallel {
 				conn, err := net.DialTimeout("tcp", addr, time.Second)
 				if err != nil {
 					return
@@ -38,8 +37,9 @@ func flood(addr string, most int) []net.Conn {
 	return conns
 }
 
-// fewDescriptors are enough for the gate to see a burst before they are used up.
-const fewDescriptors = limits.RecommendedFiles
+// floodFileLimit is the lowest limit at which the gate sees a burst before it exhausts the
+// descriptors.
+const floodFileLimit = limits.RecommendedFiles
 
 func skipInShort(t *testing.T) {
 	t.Helper()
@@ -48,18 +48,12 @@ func skipInShort(t *testing.T) {
 	}
 }
 
-func closeAll(conns []net.Conn) {
-	for _, conn := range conns {
-		_ = conn.Close()
-	}
-}
-
-func TestProcessAnswersAfterAFloodBeyondItsDescriptors(t *testing.T) {
+func TestProcessSurvivesFloodBeyondFileLimit(t *testing.T) {
 	skipInShort(t)
 	for name, route := range map[string]string{"guarded": "lock_guard\nlock", "lock alone": "lock"} {
 		t.Run(name, func(t *testing.T) {
 			h := newHome(t)
-			h.descriptors = fewDescriptors
+			h.descriptors = floodFileLimit
 			p := h.serve(`{
 	admin off
 	layer4 {
@@ -70,28 +64,28 @@ func TestProcessAnswersAfterAFloodBeyondItsDescriptors(t *testing.T) {
 		}
 	}
 }`)
-			holder := speak(t, h.addr)
+			holder := connect(t, h.addr)
 			token := holder.acquire("k", "3600")
-			closeAll(flood(h.addr, fewDescriptors*9/8))
-			p.wantAnswers()
+			closeAll(flood(h.addr, floodFileLimit*9/8))
+			p.wantReady()
 			holder.wantHeld("k", token)
 		})
 	}
 }
 
-func TestProcessLetsClientsInAmongAFloodOfSilentOnes(t *testing.T) {
+func TestProcessAdmitsClientsDuringSilentFlood(t *testing.T) {
 	skipInShort(t)
 	h := newHome(t)
-	h.descriptors = fewDescriptors
-	config := configFile(t, "testdata/tls-internal.caddyfile", ":7301", h.addr, ":7443", portOf(clustertest.FreeAddr(t)))
+	h.descriptors = floodFileLimit
+	config := configFile(t, "testdata/tls-internal.caddyfile", ":7301", h.addr, ":7443", portOf(ports.Free(t)))
 	h.start(strings.Replace(config, "{\n", "{\n\tadmin off\n", 1))
 	trusted := &tls.Config{RootCAs: internalCA(t, h.dir), ServerName: serverName}
-	holder := speakTLS(t, h.addr, trusted)
+	holder := connectTLS(t, h.addr, trusted)
 	token := holder.acquire("k", "3600")
 
 	conns := flood(h.addr, 10_000)
 	defer closeAll(conns)
-	another := speakTLS(t, h.addr, trusted)
+	another := connectTLS(t, h.addr, trusted)
 	another.wantHeld("k", token)
 	holder.release("k", token)
 }

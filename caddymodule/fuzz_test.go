@@ -13,20 +13,19 @@ import (
 	"github.com/caddyserver/caddy/v2"
 )
 
-// places are where an operator can write something about locks.
-var places = []func(string) string{
-	app,
-	func(text string) string { return route("lock_guard {\n" + text + "\n}\nlock") },
-	func(text string) string { return route("lock " + text) },
-	func(text string) string { return matched("lock " + text) },
+// templates embed text at each position in a Caddyfile that this package parses.
+var templates = []func(string) string{
+	appConfig,
+	func(text string) string { return routeWith("lock_guard {\n" + text + "\n}\nlock") },
+	func(text string) string { return routeWith("lock " + text) },
+	func(text string) string { return matcherConfig("lock " + text) },
 }
 
-// atLine is how an error says where in the Caddyfile it is.
+// atLine matches the position at the end of a Caddyfile error.
 var atLine = regexp.MustCompile(`, at Caddyfile:\d+$`)
 
-// FuzzCaddyfile writes a text into one of the places. It means a configuration, or there is
-// an error that names the line. What it means can be loaded, or there is an error that is
-// about the configuration and not about how it is encoded; nothing of it stays behind.
+// FuzzCaddyfile checks that parse errors name a line, that adapted configurations never fail with a
+// JSON error, and that validation leaves no reference to the host.
 func FuzzCaddyfile(f *testing.F) {
 	for _, options := range []string{
 		"max_lease 1d\nmax_keys 1000\nreconnect_grace 1500ms", "max_keys -1", "max_lease 99999999999999h", "max_lease {", "max_keys {env.X}\n}\nlock {",
@@ -37,16 +36,16 @@ func FuzzCaddyfile(f *testing.F) {
 	} {
 		f.Add(uint8(0), options)
 	}
-	for place := range places {
+	for template := range templates {
 		for _, text := range []string{"", "handshake_timeout 10s\nmax_connections 5", "handshake_timeout 1ns", "{\nx\n}", "x {", "\"", "<<A\nA"} {
-			f.Add(uint8(place), text)
+			f.Add(uint8(template), text)
 		}
 	}
-	f.Fuzz(func(t *testing.T, place uint8, text string) {
-		config, err := adapt(places[int(place)%len(places)](text))
+	f.Fuzz(func(t *testing.T, template uint8, text string) {
+		config, err := adapt(templates[int(template)%len(templates)](text))
 		if err != nil {
 			if strings.HasPrefix(err.Error(), "parsing caddyfile tokens for ") && !atLine.MatchString(err.Error()) {
-				t.Fatalf("no line is named: %v", err)
+				t.Fatalf("the error has no line number: %v", err)
 			}
 			return
 		}
@@ -59,8 +58,8 @@ func FuzzCaddyfile(f *testing.F) {
 	})
 }
 
-// lockPart returns what of a configuration is about locks. A text can end the block that it
-// was written into, and go on with whatever Caddy has.
+// lockPart extracts the lock app and handlers. Fuzzed text can close its block and configure any
+// other part of Caddy.
 func lockPart(t *testing.T, config []byte) []byte {
 	t.Helper()
 	type object = map[string]any
@@ -90,20 +89,18 @@ func lockPart(t *testing.T, config []byte) []byte {
 	apps := object{"layer4": object{"servers": object{"s": object{
 		"listen": []string{":7301"}, "routes": []object{{"handle": handlers}},
 	}}}}
-	if lock := whole.Apps.Lock; lock != nil && !bytes.Contains(lock, []byte(`"provider":"http"`)) { // which would be asked
+	if lock := whole.Apps.Lock; lock != nil && !bytes.Contains(lock, []byte(`"provider":"http"`)) { // That provider would make a request.
 		apps["lock"] = lock
 	}
 	part, err := json.Marshal(object{
 		"admin": object{"disabled": true}, "apps": apps,
 		"logging": object{"logs": object{"default": object{"writer": object{"output": "discard"}}}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return part
 }
 
-// FuzzHandoff asks for a handoff. A node is asked for one that it could do, or nothing.
+// FuzzHandoff checks that only valid handoff parameters reach the node.
 func FuzzHandoff(f *testing.F) {
 	f.Add("to=lock-b:7301&for=30m", "")
 	f.Add("for=-1", `{"to": "[::1]:7301", "for": "1d"}`)
@@ -115,12 +112,12 @@ func FuzzHandoff(f *testing.F) {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/lock/handoff", strings.NewReader(body))
 		r.URL.RawQuery = query
 		err := a.handoff(httptest.NewRecorder(), r)
-		if failure, is := errors.AsType[caddy.APIError](err); err != nil && (!is || failure.HTTPStatus != http.StatusBadRequest) {
+		if failure, ok := errors.AsType[caddy.APIError](err); err != nil && (!ok || failure.HTTPStatus != http.StatusBadRequest) {
 			t.Fatal(err)
 		}
-		asked := node.asked
-		if to, err := parseNodeAddress(asked.To); asked.To != "" && (err != nil || to != asked.To) || asked.Keep < 0 || asked.Keep > maxFailbackPause {
-			t.Fatalf("the node is asked for %+v", asked)
+		got := node.got
+		if to, err := parseNodeAddress(got.To); got.To != "" && (err != nil || to != got.To) || got.Keep < 0 || got.Keep > maxFailbackPause {
+			t.Fatalf("the node got the invalid handoff %+v", got)
 		}
 	})
 }

@@ -22,15 +22,13 @@ import (
 func newApp(t *testing.T, h *host) *App {
 	t.Helper()
 	s, err := new(App).resolve(1000, zap.NewNop())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	s.storage, s.log = &memoryStorage{entries: make(map[string][]byte)}, zap.NewNop()
 	return &App{host: h, settings: s}
 }
 
-// memoryStorage is a storage that is gone with the test. A node that ends does not
-// wait for a storage that is slow, so files could outlive their folder.
+// memoryStorage avoids files. Shutdown does not wait for slow storage, so a write could race with
+// the removal of the test's directory.
 type memoryStorage struct {
 	mu      sync.Mutex
 	entries map[string][]byte
@@ -67,43 +65,36 @@ func (s *memoryStorage) Delete(_ context.Context, key string) error {
 	return nil
 }
 
-func mustDo(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // dialHost connects to the host's node without a listener.
-func dialHost(t *testing.T, h *host) *speaker {
+func dialHost(t *testing.T, h *host) *rawClient {
 	t.Helper()
 	near, far := net.Pipe()
 	go func() {
 		_ = h.serve(far)
 		_ = far.Close()
 	}()
-	return speakOver(t, near)
+	return newRawClient(t, near)
 }
 
 // Caddy starts apps in random order, so a listener can be there first.
-func TestAConnectionThatCameBeforeTheStartIsServedAfterIt(t *testing.T) {
-	freshFolders(t)
+func TestEarlyConnectionIsServedAfterStart(t *testing.T) {
+	freshDirs(t)
 	bubble(t, func(t *testing.T) {
 		h := newHost()
 		s := dialHost(t, h)
 		s.expect("A 30 0 k", "E A not-ready k")
 		app := newApp(t, h)
-		mustDo(t, h.add(app))
+		must(t, h.add(app))
 		wantLocks(s)
-		mustDo(t, h.remove(app))
+		must(t, h.remove(app))
 		s.wantClosed()
 	})
 }
 
-// A configuration that fails to start leaves a host that nobody refers to. Its
-// clients must come back to the next one, not hear not-ready for ever.
-func TestAHostThatWasNeverStartedClosesItsConnections(t *testing.T) {
-	freshFolders(t)
+// A configuration that fails to start leaves an unreferenced host. Its clients must reconnect, or
+// they would get not-ready forever.
+func TestUnstartedHostClosesConnections(t *testing.T) {
+	freshDirs(t)
 	bubble(t, func(t *testing.T) {
 		h := acquireHost()
 		s := dialHost(t, h)
@@ -113,13 +104,13 @@ func TestAHostThatWasNeverStartedClosesItsConnections(t *testing.T) {
 	})
 }
 
-func TestTheNewestStartedAppCounts(t *testing.T) {
-	freshFolders(t)
+func TestNewestAppOptionsApply(t *testing.T) {
+	freshDirs(t)
 	h := newHost()
 	var apps []*App
-	for _, most := range []int{1, 2, 3} {
+	for _, limit := range []int{1, 2, 3} {
 		app := newApp(t, h)
-		app.settings.options.MaxKeyBytes = most
+		app.settings.options.MaxKeyBytes = limit
 		apps = append(apps, app)
 	}
 	s := dialHost(t, h)
@@ -130,48 +121,48 @@ func TestTheNewestStartedAppCounts(t *testing.T) {
 		s.expect("A 30 try "+"keys"[:want+1], "E A bad-key "+"keys"[:want+1])
 	}
 	for i, app := range apps {
-		mustDo(t, h.add(app))
+		must(t, h.add(app))
 		wantLongest(i + 1)
 	}
-	mustDo(t, h.remove(apps[1])) // an old one
+	must(t, h.remove(apps[1])) // an old one
 	wantLongest(3)
-	mustDo(t, h.remove(apps[2])) // the newest
+	must(t, h.remove(apps[2])) // the newest
 	wantLongest(1)
-	mustDo(t, h.remove(apps[2])) // again, as Cleanup does
+	must(t, h.remove(apps[2])) // again, as Cleanup does
 	wantLongest(1)
-	mustDo(t, h.remove(apps[0]))
+	must(t, h.remove(apps[0]))
 	s.wantClosed()
 }
 
-func TestEndingIsForOnce(t *testing.T) {
-	freshFolders(t)
+func TestShutdownIsIdempotent(t *testing.T) {
+	freshDirs(t)
 	h := newHost()
 	old, app := newApp(t, h), newApp(t, h)
-	mustDo(t, h.add(old))
-	mustDo(t, h.add(app))
+	must(t, h.add(old))
+	must(t, h.add(app))
 	done := make(chan error)
 	for range 4 {
 		go func() { done <- h.shutdown() }()
 	}
 	for range 4 {
-		mustDo(t, <-done)
+		must(t, <-done)
 	}
-	mustDo(t, h.remove(app))
-	mustDo(t, h.remove(old))
+	must(t, h.remove(app))
+	must(t, h.remove(old))
 	file, err := lockNodeFile()
-	mustDo(t, err)
-	mustDo(t, file.Unlock())
+	must(t, err)
+	must(t, file.Unlock())
 }
 
-func TestTheNextConfigurationStartsAfterAStopThatCouldNotStoreItsState(t *testing.T) {
-	freshFolders(t)
+func TestHostRestartsAfterFailedSave(t *testing.T) {
+	freshDirs(t)
 	reused := newHost()
 	for _, h := range []*host{newHost(), reused, reused, newHost()} {
 		app := newApp(t, h)
-		mustDo(t, h.add(app))
+		must(t, h.add(app))
 		s := dialHost(t, h)
 		s.acquire("k", "3600")
-		mustDo(t, s.conn.Close())
+		must(t, s.conn.Close())
 		app.settings.storage.(*memoryStorage).full.Store(true)
 		// The garbage collector would close a forgotten file, and so unlock it.
 		defer runtime.KeepAlive(h.fileLock)
@@ -181,8 +172,8 @@ func TestTheNextConfigurationStartsAfterAStopThatCouldNotStoreItsState(t *testin
 	}
 }
 
-func TestAHostStartsAfterEveryKindOfFailedStart(t *testing.T) {
-	freshFolders(t)
+func TestHostRecoversFromFailedStarts(t *testing.T) {
+	freshDirs(t)
 	h := newHost()
 	wantRejected := func(app *App, reason string) {
 		t.Helper()
@@ -192,37 +183,37 @@ func TestAHostStartsAfterEveryKindOfFailedStart(t *testing.T) {
 	}
 	for range 2 { // The second time, the host has run a node before.
 		file, err := lockNodeFile()
-		mustDo(t, err)
+		must(t, err)
 		wantRejected(newApp(t, h), "a locked file")
-		mustDo(t, file.Unlock())
+		must(t, file.Unlock())
 
-		mustDo(t, os.WriteFile(nodeFile(".id"), []byte("x"), 0o600))
-		wantRejected(newApp(t, h), "a damaged identity")
-		mustDo(t, os.Remove(nodeFile(".id")))
+		must(t, os.WriteFile(nodeFile(".id"), []byte("x"), 0o600))
+		wantRejected(newApp(t, h), "a corrupt node ID")
+		must(t, os.Remove(nodeFile(".id")))
 
 		wantRejected(&App{host: h, settings: settings{log: zap.NewNop()}}, "no options")
 
 		app := newApp(t, h)
-		mustDo(t, h.add(app))
+		must(t, h.add(app))
 		s := dialHost(t, h)
 		wantLocks(s)
-		mustDo(t, h.remove(app))
+		must(t, h.remove(app))
 		s.wantClosed()
 	}
 }
 
-func TestTheIdentityIsMadeOnce(t *testing.T) {
-	freshFolders(t)
+func TestNodeIDIsStable(t *testing.T) {
+	freshDirs(t)
 	file, err := lockNodeFile()
-	mustDo(t, err)
+	must(t, err)
 	first, err := loadNodeID()
-	mustDo(t, err)
+	must(t, err)
 	second, err := loadNodeID()
-	mustDo(t, err)
+	must(t, err)
 	if first != second || !validNodeID.MatchString(first) {
-		t.Errorf("the identity is %q, and then %q", first, second)
+		t.Errorf("got node IDs %q and %q, want the same valid ID", first, second)
 	}
-	mustDo(t, file.Unlock())
+	must(t, file.Unlock())
 }
 
 // blockedLog returns a logger whose writes block until unblock is called.
@@ -233,7 +224,7 @@ func blockedLog() (log *zap.Logger, unblock func()) {
 	return zap.New(core, zap.Hooks(wait)), func() { close(unblocked) }
 }
 
-func TestAfterAReloadTheNodeWritesToTheNewLogWhateverHoldsUpTheOldOne(t *testing.T) {
+func TestBlockedOldLogDoesNotDelayNewLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		old, unblock := blockedLog()

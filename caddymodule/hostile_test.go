@@ -14,20 +14,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// attack is what strangers do to a server.
+// attack is one kind of hostile client behaviour.
 type attack struct {
 	name string
-	// secured: they do it to the listener with TLS.
-	secured bool
-	// strangers is how many there are, and cut how many of them are to lose their connection.
-	strangers, cut int
-	// misuse does it on one connection until that fails.
+	// useTLS selects the TLS listener.
+	useTLS bool
+	// clients is the number of hostile connections. The server must close at least disconnected of
+	// them.
+	clients, disconnected int
+	// misuse runs on one connection until the connection fails.
 	misuse func(conn net.Conn) error
-	// says is the line that the log has about it.
-	says string
+	// event is the log event to expect.
+	event string
 }
 
 // The limits of the server that is attacked.
@@ -38,29 +39,30 @@ const (
 
 var attacks = []attack{
 	{
-		"lines without an end", false, 100, 100, func(conn net.Conn) error {
-			// More than the server reads after its last word, and the system takes.
+		"endless lines", false, 100, 100, func(conn net.Conn) error {
+			// This exceeds the socket buffers plus the input that the server discards before
+			// closing.
 			return sendAll(conn, bytes.Repeat([]byte("A 30 0 "), 10_000), 500)
-		}, "a connection is closed that does not speak the lock protocol",
+		}, "protocol-error",
 	}, {
-		"replies that nobody reads", false, 20, 20, func(conn net.Conn) error {
+		"unread replies", false, 20, 20, func(conn net.Conn) error {
 			return sendAll(conn, bytes.Repeat([]byte("Q "+strings.Repeat("k", 1000)+"\n"), 100), 1000)
-		}, "a connection is cut whose client does not read its replies",
+		}, "slow-reader",
 	}, {
-		"a byte now and then", false, 300, 300 - clientsAttacked, dribble,
-		"a connection without a request makes room for another one",
+		"slow bytes", false, 300, 300 - clientsAttacked, dribble,
+		"idle-connection-replaced",
 	}, {
 		"handshakes that never end", true, 50, 50, dribble,
-		"handshake timed out",
+		"guard-timeout",
 	}, {
 		"silence", true, 500, 500 - slotsAttacked, func(conn net.Conn) error {
 			_, err := conn.Read(make([]byte, 1))
 			return err
-		}, "too many pending connections: evicted one during its handshake",
+		}, "guard-made-room",
 	},
 }
 
-// sendAll sends a text again and again, which has to fail.
+// sendAll writes text repeatedly and returns the first error.
 func sendAll(conn net.Conn, text []byte, times int) error {
 	for range times {
 		if _, err := conn.Write(text); err != nil {
@@ -70,8 +72,8 @@ func sendAll(conn net.Conn, text []byte, times int) error {
 	return nil
 }
 
-// dribble sends the beginning of a TLS handshake, which is no request either, so slowly that
-// it never ends.
+// dribble sends the start of a TLS handshake, too slowly to finish. The bytes never form a request
+// line either.
 func dribble(conn net.Conn) error {
 	for _, b := range append([]byte{22, 3, 1, 8, 0, 1}, make([]byte, 2000)...) {
 		if _, err := conn.Write([]byte{b}); err != nil {
@@ -82,12 +84,12 @@ func dribble(conn net.Conn) error {
 	return nil
 }
 
-// Whatever strangers do, a server cuts them off, says so once, keeps no more of what they
-// send than it may, and serves others meanwhile, also those that come.
-func TestProcessWithstandsStrangers(t *testing.T) {
+// The server must disconnect hostile clients, limit its log lines and memory, and keep serving both
+// existing and new clients.
+func TestProcessSurvivesHostileClients(t *testing.T) {
 	h := newHome(t)
-	secured := clustertest.FreeAddr(t)
-	config := guarded(t, secured, fmt.Sprintf("handshake_timeout 1s\nmax_connections %d", slotsAttacked))
+	tlsAddr := ports.Free(t)
+	config := guardedConfig(t, tlsAddr, fmt.Sprintf("handshake_timeout 1s\nmax_connections %d", slotsAttacked))
 	p := h.serve(strings.Replace(config, "layer4 {", fmt.Sprintf(`lock {
 		max_connections %d
 		client_timeout 1s
@@ -101,58 +103,58 @@ func TestProcessWithstandsStrangers(t *testing.T) {
 	trusted := &tls.Config{RootCAs: internalCA(t, h.dir), ServerName: serverName}
 	for _, a := range attacks {
 		t.Run(a.name, func(t *testing.T) {
-			come := func() *speaker { return speak(t, h.addr) }
+			dial := func() *rawClient { return connect(t, h.addr) }
 			addr := h.addr
-			if a.secured {
-				come = func() *speaker { return speakTLS(t, secured, trusted) }
-				addr = secured
+			if a.useTLS {
+				dial = func() *rawClient { return connectTLS(t, tlsAddr, trusted) }
+				addr = tlsAddr
 			}
-			p.withstands(t, a, addr, come)
+			p.withstands(t, a, addr, dial)
 		})
 	}
 }
 
-// withstands attacks the process at an address where clients come.
-func (p *process) withstands(t *testing.T, a attack, addr string, come func() *speaker) {
-	client := come()
+// withstands runs an attack on addr while clients from dial use locks.
+func (p *process) withstands(t *testing.T, a attack, addr string, dial func() *rawClient) {
+	client := dial()
 	wantLocks(client)
 	before := p.memory()
 	attackers := startAttack(t, a, addr)
-	defer attackers.end()
-	most := before
+	defer attackers.stop()
+	peak := before
 	eventually(t, func() error {
 		wantLocks(client)
-		newcomer := come()
+		newcomer := dial()
 		wantLocks(newcomer)
 		_ = newcomer.conn.Close()
-		most = max(most, p.memory())
-		if cut := attackers.cut.Load(); cut < int64(a.cut) {
-			return fmt.Errorf("of %d strangers %d are cut off, want %d", a.strangers, cut, a.cut)
+		peak = max(peak, p.memory())
+		if got := attackers.disconnected.Load(); got < int64(a.disconnected) {
+			return fmt.Errorf("%d hostile clients: got %d disconnects, want %d", a.clients, got, a.disconnected)
 		}
 		return nil
 	})
-	// Each of them has sent, or asked for, much more than its part of that.
-	if grown := most - before; grown > 100<<20 && !raceDetector {
-		t.Errorf("the process has grown by %d MB", grown>>20)
+	// The attackers have sent or requested far more than this.
+	if grown := peak - before; grown > 100<<20 && !raceDetector {
+		t.Errorf("the process grew by %d MB, want at most 100", grown>>20)
 	}
-	if lines := strings.Count(p.output(), a.says); lines < 1 || lines > 12 { // ten of a client at once, and one more each minute
-		t.Errorf("the log says %d times: %s", lines, a.says)
+	if lines := strings.Count(p.output(), `"event":"`+a.event+`"`); lines < 1 || lines > 12 { // The budget is 10, plus 1 per minute.
+		t.Errorf("got %d log lines with event %s, want 1 to 12", lines, a.event)
 	}
 }
 
-// attackers are the strangers of an attack that goes on.
+// attackers are the connections of a running attack.
 type attackers struct {
 	conns   []net.Conn
 	running sync.WaitGroup
-	// cut counts those whose connection was ended by the server.
-	cut atomic.Int64
+	// disconnected counts the connections that the server closed.
+	disconnected atomic.Int64
 }
 
 func startAttack(t *testing.T, a attack, addr string) *attackers {
 	t.Helper()
 	all := new(attackers)
-	for range a.strangers {
-		conn, err := net.DialTimeout("tcp", addr, attempt)
+	for range a.clients {
+		conn, err := net.DialTimeout("tcp", addr, dialTimeout)
 		if err != nil {
 			t.Error(err)
 			break
@@ -160,19 +162,19 @@ func startAttack(t *testing.T, a attack, addr string) *attackers {
 		all.conns = append(all.conns, conn)
 		all.running.Go(func() {
 			if err := a.misuse(conn); err != nil && !errors.Is(err, net.ErrClosed) {
-				all.cut.Add(1)
+				all.disconnected.Add(1)
 			}
 		})
 	}
 	return all
 }
 
-func (all *attackers) end() {
+func (all *attackers) stop() {
 	closeAll(all.conns)
 	all.running.Wait()
 }
 
-// memory is what the process has in memory, in bytes; 0 where that cannot be seen.
+// memory returns the process's resident size in bytes, or 0 if it is unavailable.
 func (p *process) memory() int {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	if err != nil {

@@ -7,14 +7,14 @@ import (
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 
-	// What a custom Caddy is built from.
+	// The modules of a custom Caddy build.
 	_ "github.com/caddyserver/caddy/v2/modules/standard"
 	_ "github.com/mholt/caddy-l4"
 
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// asCaddy makes this test binary a caddy: process tests run it again as one.
+// asCaddy is the environment variable that makes this test binary run as caddy.
 const asCaddy = "CADDYLOCK_TEST_AS_CADDY"
 
 func TestMain(m *testing.M) {
@@ -26,12 +26,11 @@ func TestMain(m *testing.M) {
 	os.Exit(runTests(m))
 }
 
-// scratch is a folder that is there until all tests have ended. Caddy may write to the log of a
-// configuration for a moment after its test, which a folder of the test's own would not survive.
+// scratch is a directory that outlives all tests. Caddy may write to a log shortly after a test
+// ends, which would break the cleanup of t.TempDir.
 var scratch string
 
-// runTests keeps every test, and every process of one, out of the user's own
-// Caddy folders.
+// runTests keeps the tests and their child processes out of the user's Caddy directories.
 func runTests(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "caddymodule-test-")
 	if err != nil {
@@ -39,7 +38,7 @@ func runTests(m *testing.M) int {
 		return 1
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	useFolders(dir, os.Setenv)
+	useDirs(dir, os.Setenv)
 	scratch = dir
 	clustertest.OverlapWaits()
 	return m.Run()

@@ -8,10 +8,10 @@ import (
 	"github.com/mholt/caddy-l4/layer4"
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-func TestTheMatcherKnowsTheProtocolByItsFirstBytes(t *testing.T) {
+func TestMatcherRecognizesFirstBytes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		bytes string
@@ -44,8 +44,8 @@ func TestTheMatcherKnowsTheProtocolByItsFirstBytes(t *testing.T) {
 	}
 }
 
-func TestAMatchedConnectionIsReadFromItsFirstByte(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
+func TestMatchedBytesReachHandler(t *testing.T) {
+	addr := ports.Free(t)
 	run(t, `{
 	admin off
 	layer4 {
@@ -60,12 +60,12 @@ func TestAMatchedConnectionIsReadFromItsFirstByte(t *testing.T) {
 		}
 	}
 }`)
-	s := speak(t, addr)
+	s := connect(t, addr)
 	for _, piece := range []string{"A#", "7 30 0 or"} {
 		if _, err := s.conn.Write([]byte(piece)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	s.granted(s.ask("ders/42"), "orders/42")
-	speak(t, addr).expect("hello", "hello")
+	connect(t, addr).expect("hello", "hello")
 }

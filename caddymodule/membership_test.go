@@ -10,14 +10,15 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// appIn is an app outside of Caddy in a cluster; its first node is this one.
-func appIn(t *testing.T, h *host, most int, peers ...string) *App {
+// appIn returns an app that advertises the first of peers. It stores id in MaxKeyBytes to identify
+// its options.
+func appIn(t *testing.T, h *host, id int, peers ...string) *App {
 	t.Helper()
 	app := newApp(t, h)
-	app.settings.options.MaxKeyBytes = most
+	app.settings.options.MaxKeyBytes = id
 	app.settings.cluster = replication.Cluster{Peers: peers, Secrets: []string{secretText}}
 	app.settings.cluster.Dial = func(context.Context, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }
 	if len(peers) > 0 {
@@ -26,38 +27,37 @@ func appIn(t *testing.T, h *host, most int, peers ...string) *App {
 	return app
 }
 
-// counts is what a host runs its node with: a number that tells the options of
-// apps apart, and the peers.
-type counts struct {
-	most  int
+// applied identifies the options and the peers that a host gives its node.
+type applied struct {
+	id    int
 	peers string
 }
 
-func whatCounts(h *host) counts {
+func appliedBy(h *host) applied {
 	env := h.env(h.apps)
-	return counts{env.Options.MaxKeyBytes, strings.Join(env.Cluster.Peers, " ")}
+	return applied{env.Options.MaxKeyBytes, strings.Join(env.Cluster.Peers, " ")}
 }
 
-// step adds or removes an app, and says what counts then.
+// step adds or removes an app and names the settings that must then apply.
 type step struct {
 	do   func(*App) error
 	app  *App
-	want counts
+	want applied
 }
 
 func takeSteps(t *testing.T, h *host, steps []step) {
 	t.Helper()
 	for i, s := range steps {
-		mustDo(t, s.do(s.app))
-		if got := whatCounts(h); got != s.want {
-			t.Fatalf("after step %d %+v counts, want %+v", i+1, got, s.want)
+		must(t, s.do(s.app))
+		if got := appliedBy(h); got != s.want {
+			t.Fatalf("step %d: got %+v, want %+v", i+1, got, s.want)
 		}
 	}
 }
 
 const nodeA, nodeB, nodeC = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
 
-func TestAnotherMembershipWaitsForTheOldConfigurationToStop(t *testing.T) {
+func TestMembershipChangeWaitsForOldApp(t *testing.T) {
 	ab := nodeA + " " + nodeB
 	for what, c := range map[string]struct{ before, after []string }{
 		"another name":          {[]string{nodeA, nodeB}, []string{nodeC, nodeA, nodeB}},
@@ -70,68 +70,68 @@ func TestAnotherMembershipWaitsForTheOldConfigurationToStop(t *testing.T) {
 		"leaving with the name": {[]string{nodeA, nodeB}, []string{nodeA}},
 	} {
 		t.Run(what, func(t *testing.T) {
-			freshFolders(t)
+			freshDirs(t)
 			bubble(t, func(t *testing.T) { // A node that has joined waits for a successor when it stops.
 				h := newHost()
 				old, other := appIn(t, h, 1, c.before...), appIn(t, h, 2, c.after...)
 				before, after := strings.Join(c.before, " "), strings.Join(c.after, " ")
 				takeSteps(t, h, []step{
-					{h.add, old, counts{1, before}},
-					{h.add, other, counts{2, before}}, // a reload that fails
-					{h.remove, other, counts{1, before}},
-					{h.add, other, counts{2, before}}, // a reload that does not
-					{h.remove, old, counts{2, after}},
-					{h.remove, old, counts{2, after}}, // again, as Cleanup does
+					{h.add, old, applied{1, before}},
+					{h.add, other, applied{2, before}}, // a reload that fails
+					{h.remove, other, applied{1, before}},
+					{h.add, other, applied{2, before}}, // a reload that succeeds
+					{h.remove, old, applied{2, after}},
+					{h.remove, old, applied{2, after}}, // again, as Cleanup does
 				})
-				mustDo(t, h.remove(other))
+				must(t, h.remove(other))
 			})
 		})
 	}
 	t.Run("other peers do not wait", func(t *testing.T) {
-		freshFolders(t)
+		freshDirs(t)
 		h := newHost()
 		old, other := appIn(t, h, 1, nodeA, nodeB), appIn(t, h, 2, nodeA, nodeC, nodeB)
 		takeSteps(t, h, []step{
-			{h.add, old, counts{1, ab}},
-			{h.add, other, counts{2, nodeA + " " + nodeC + " " + nodeB}},
-			{h.remove, other, counts{1, ab}},
+			{h.add, old, applied{1, ab}},
+			{h.add, other, applied{2, nodeA + " " + nodeC + " " + nodeB}},
+			{h.remove, other, applied{1, ab}},
 		})
-		mustDo(t, h.remove(old))
+		must(t, h.remove(old))
 	})
 }
 
-func TestTheOldestStartedAppSaysWhoTheNodeIs(t *testing.T) {
-	freshFolders(t)
+func TestOldestAppDeterminesMembership(t *testing.T) {
+	freshDirs(t)
 	h := newHost()
 	a, b := appIn(t, h, 1, nodeA, nodeB), appIn(t, h, 2, nodeB, nodeA)
 	again := appIn(t, h, 3, nodeA, nodeC)
 	takeSteps(t, h, []step{
-		{h.add, a, counts{1, nodeA + " " + nodeB}},
-		{h.add, b, counts{2, nodeA + " " + nodeB}},
-		{h.add, again, counts{3, nodeA + " " + nodeC}},
-		{h.remove, a, counts{3, nodeB + " " + nodeA}},
-		{h.remove, b, counts{3, nodeA + " " + nodeC}},
+		{h.add, a, applied{1, nodeA + " " + nodeB}},
+		{h.add, b, applied{2, nodeA + " " + nodeB}},
+		{h.add, again, applied{3, nodeA + " " + nodeC}},
+		{h.remove, a, applied{3, nodeB + " " + nodeA}},
+		{h.remove, b, applied{3, nodeA + " " + nodeC}},
 	})
-	mustDo(t, h.remove(again))
+	must(t, h.remove(again))
 }
 
-func TestAFailedReloadLeavesTheMembershipAlone(t *testing.T) {
+func TestFailedReloadKeepsMembership(t *testing.T) {
 	for _, in := range []string{"provision", "start"} {
 		t.Run(in, func(t *testing.T) {
-			addr, other := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
-			run(t, plain(addr, "advertise "+addr))
-			s := speak(t, addr)
+			addr, other := ports.Free(t), ports.Free(t)
+			run(t, plainConfig(addr, "advertise "+addr))
+			s := connect(t, addr)
 			token := s.acquire("k", "3600")
 			for range randomOrders {
 				if err := caddy.Load([]byte(lockApp(`"advertise": "`+other+`"`, failing(in))), true); err == nil {
-					t.Fatal("the configuration does not fail")
+					t.Fatal("the configuration loaded, want an error")
 				}
 				if got := nodeEnv(t).Cluster.Advertise; got != addr {
 					t.Fatalf("after a failed reload the node is %s, want %s", got, addr)
 				}
 				s.wantHeld("k", token)
 			}
-			mustLoad(t, plain(addr, "advertise "+other))
+			mustLoad(t, plainConfig(addr, "advertise "+other))
 			if got := nodeEnv(t).Cluster.Advertise; got != other {
 				t.Errorf("after a reload the node is %s, want %s", got, other)
 			}

@@ -10,11 +10,10 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// scrape returns the metrics about locks that Prometheus finds at an address, by what is
-// before their values.
+// scrape returns the lock metrics at addr, keyed by name and labels.
 func scrape(t *testing.T, addr string) map[string]string {
 	t.Helper()
 	status, body := request(t, http.MethodGet, "http://"+addr+"/metrics")
@@ -28,14 +27,14 @@ func scrape(t *testing.T, addr string) map[string]string {
 	return found
 }
 
-// A configuration has a registry of its own, and the admin endpoint that of the last one
-// that was tried.
-func TestMetricsGoOnOverReloads(t *testing.T) {
-	locks, admin, site := clustertest.FreeAddr(t), clustertest.FreeAddr(t), clustertest.FreeAddr(t)
-	config := strings.Replace(plain(locks, ""), "admin off", "admin "+admin, 1) +
+// Each configuration has its own registry. The admin endpoint serves the newest one, even if that
+// configuration failed.
+func TestMetricsSurviveReloads(t *testing.T) {
+	locks, admin, site := ports.Free(t), ports.Free(t), ports.Free(t)
+	config := withAdmin(locks, admin, "") +
 		"http://" + site + " {\n\tmetrics /metrics\n}\n"
 	run(t, config)
-	s := speak(t, locks)
+	s := connect(t, locks)
 	s.release("k", s.acquire("k", "30"))
 	s.acquire("k", "30")
 	want := func(when string) {
@@ -65,33 +64,31 @@ func TestMetricsGoOnOverReloads(t *testing.T) {
 	}
 	failed := strings.Replace(lockApp(`"max_lease": "-1s"`), `"disabled": true`, `"listen": "`+admin+`"`, 1)
 	if err := caddy.Load([]byte(failed), true); err == nil {
-		t.Fatal("the configuration does not fail")
+		t.Fatal("the configuration loaded, want an error")
 	}
 	want("after a reload that failed")
 }
 
-// The process may linger: an HTTP server waits for its connections.
-func TestMetricsOfANodeThatHasEndedStay(t *testing.T) {
-	locks, admin := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
-	run(t, strings.Replace(plain(locks, ""), "admin off", "admin "+admin, 1))
-	speak(t, locks).acquire("k", "30")
+// The process can outlive its node while an HTTP server waits for connections.
+func TestMetricsRemainAfterShutdown(t *testing.T) {
+	locks, admin := ports.Free(t), ports.Free(t)
+	run(t, withAdmin(locks, admin, ""))
+	connect(t, locks).acquire("k", "30")
 	if err := currentHost().shutdown(); err != nil {
 		t.Fatal(err)
 	}
 	got := scrape(t, admin)
 	if got["caddy_lock_grants_total"] != "1" || got[`caddy_lock_role{role="active"}`] != "0" || got["caddy_lock_connections"] != "0" {
-		t.Errorf("a node that has ended has %v", got)
+		t.Errorf("after shutdown: got %v, want 1 grant, no active role and no connections", got)
 	}
 }
 
-func TestMetricsAreNamedAsPrometheusWants(t *testing.T) {
-	admin := clustertest.FreeAddr(t)
-	run(t, strings.Replace(plain(clustertest.FreeAddr(t), ""), "admin off", "admin "+admin, 1))
+func TestMetricsPassLint(t *testing.T) {
+	admin := ports.Free(t)
+	run(t, withAdmin(ports.Free(t), admin, ""))
 	_, body := request(t, http.MethodGet, "http://"+admin+"/metrics")
 	problems, err := promlint.New(strings.NewReader(body)).Lint()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, p := range problems {
 		if strings.HasPrefix(p.Metric, "caddy_lock_") {
 			t.Errorf("%s: %s", p.Metric, p.Text)
@@ -99,26 +96,26 @@ func TestMetricsAreNamedAsPrometheusWants(t *testing.T) {
 	}
 }
 
-func TestWithoutLocksThereAreNoMetricsOfThem(t *testing.T) {
-	admin, locks := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
+func TestNoMetricsWithoutLockServer(t *testing.T) {
+	admin, locks := ports.Free(t), ports.Free(t)
 	nothing := "{\nadmin " + admin + "\n}"
 	run(t, nothing)
 	for range 2 {
 		if got := scrape(t, admin); len(got) > 0 {
-			t.Errorf("a caddy without locks has %v", got)
+			t.Errorf("without a lock server: got metrics %v, want none", got)
 		}
-		mustLoad(t, strings.Replace(plain(locks, ""), "admin off", "admin "+admin, 1))
+		mustLoad(t, withAdmin(locks, admin, ""))
 		if len(scrape(t, admin)) == 0 {
-			t.Error("a caddy with locks has no metrics of them")
+			t.Error("with a lock server: got no metrics")
 		}
 		mustLoad(t, nothing)
 	}
 }
 
-func TestMetricsAndStatusSayWhoIsNearALimit(t *testing.T) {
-	locks, admin := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
+func TestMetricsAndStatusShowIdentityNearLimit(t *testing.T) {
+	locks, admin := ports.Free(t), ports.Free(t)
 	run(t, withAdmin(locks, admin, "access {\nallow acquire *\nquota anonymous {\nmax_keys 2\n}\n}"))
-	s := speak(t, locks)
+	s := connect(t, locks)
 	s.acquire("1", "60")
 	s.acquire("2", "60")
 	s.expect("A 60 try 3", "E A too-many-keys 3")
@@ -138,24 +135,24 @@ func TestMetricsAndStatusSayWhoIsNearALimit(t *testing.T) {
 	}
 }
 
-// Metrics are open to all who reach them, and the status to every operator.
-func TestNoMetricAndNoStatusNamesAKeyOrItsClients(t *testing.T) {
-	locks, admin := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
+// Metrics need no authentication, and every operator can read the status.
+func TestMetricsAndStatusHideKeysAndClients(t *testing.T) {
+	locks, admin := ports.Free(t), ports.Free(t)
 	run(t, withAdmin(locks, admin, "access {\nallow acquire concealed/*\n}"))
-	holder, waiter := speak(t, locks), speak(t, locks)
+	holder, waiter := connect(t, locks), connect(t, locks)
 	holder.ask("H concealed-client 1")
 	holder.acquire("concealed/held", "60")
 	holder.expect("A 60 try denied/concealed", "E A denied denied/concealed")
-	waiter.say("A 60 60 concealed/held")
+	waiter.send("A 60 60 concealed/held")
 	eventually(t, func() error {
 		if _, body := request(t, http.MethodGet, "http://"+admin+"/lock/contended"); !strings.Contains(body, "concealed/held") {
-			return fmt.Errorf("nobody waits: %s", body)
+			return fmt.Errorf("got %s, want a contended key", body)
 		}
 		return nil
 	})
 	for _, path := range []string{"/metrics", "/lock/status"} {
 		if _, body := request(t, http.MethodGet, "http://"+admin+path); !strings.Contains(body, "held") || strings.Contains(body, "concealed") {
-			t.Errorf("%s answers %s", path, body)
+			t.Errorf("%s: got %s, want counts without keys or client IDs", path, body)
 		}
 	}
 }

@@ -15,10 +15,10 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/revocation"
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-func TestOperatorsAreRefusedWithWhatToWriteInstead(t *testing.T) {
+func TestOperatorBlockErrors(t *testing.T) {
 	t.Setenv("LOCK_TEST_EMPTY", "")
 	anna := func(options string) string { return "operator anna {\n" + options + "\n}" }
 	for _, c := range []struct{ options, want string }{
@@ -42,41 +42,38 @@ func TestOperatorsAreRefusedWithWhatToWriteInstead(t *testing.T) {
 		{anna("user a\nallow look *") + "\n" + anna("user b\nallow look *"), "access has the operator 'anna' twice; merge the two blocks"},
 		{anna("user a\nallow look *") + "\noperator ben {\nuser a\nallow look *\n}", "access has the user 'a' in the operators 'anna' and 'ben'; list it in only one"},
 	} {
-		adapted, err := adapt(app("access {\nallow acquire *\n" + c.options + "\n}"))
-		if err == nil {
-			err = validate(adapted)
-		}
+		err := validateCaddyfile(appConfig("access {\nallow acquire *\n" + c.options + "\n}"))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s\nerror: %v\nwant:  %s", c.options, err, c.want)
 		}
 	}
 }
 
-// operators have a certificate each.
-const operators = `"access": {"allow": {"acquire": ["*"]}, "operators": [
+// operatorsJSON configures two operators that are identified by certificates.
+const operatorsJSON = `"access": {"allow": {"acquire": ["*"]}, "operators": [
 	{"name": "chief", "certificates": [{"field": "subject.common_name", "value": "chief"}], "allow": {"force_release": ["*"], "handoff": true}},
 	{"name": "anna", "certificates": [{"field": "san.dns_names", "value": "anna"}], "allow": {"look": ["mine/*"], "force_release": ["mine/*"]}}
 ]}`
 
-func TestOperatorsOfRemoteAdministrationDoWhatTheyMay(t *testing.T) {
-	addr, local, remote := clustertest.FreeAddr(t), clustertest.FreeAddr(t), clustertest.FreeAddr(t)
+func TestRemoteAdminEnforcesOperatorRights(t *testing.T) {
+	addr, local, remote := ports.Free(t), ports.Free(t), ports.Free(t)
 	ca := newAuthority(t)
 	chief, anna, ben := ca.issue("chief"), ca.issue("anna"), ca.issue("ben")
-	run(t, plain(addr, ""))
-	config := strings.Replace(remoteAdmin(addr, local, remote, chief, anna), `"lock": {}`, `"lock": {`+operators+`}`, 1)
+	run(t, plainConfig(addr, ""))
+	config := strings.Replace(remoteAdmin(addr, local, remote, chief, anna), `"lock": {}`, `"lock": {`+operatorsJSON+`}`, 1)
 	// Caddy lets both of them do everything, and leaves the rest to the access rules.
-	config = config[:strings.Index(config, `, "permissions"`)] + `}, {"public_keys": ["` + encoded(ben) + `"]}]}` + config[strings.Index(config, "\n\t},\n\t\"apps\""):]
+	config = config[:strings.Index(config, `, "permissions"`)] + `}, {"public_keys": ["` + base64DER(ben) + `"]}]}` + config[strings.Index(config, "\n\t},\n\t\"apps\""):]
 	if err := caddy.Load([]byte(config), true); err != nil {
 		t.Fatal(err)
 	}
-	s := speak(t, addr)
+	s := connect(t, addr)
 	own, others := s.acquire("mine/x", "60"), s.acquire("others/x", "60")
 	byAnna, byBen, byChief := remoteCaller(t, remote, anna), remoteCaller(t, remote, ben), remoteCaller(t, remote, chief)
 	for _, c := range []struct {
 		by           func(method, path string) (int, string)
 		method, path string
 		status       int
-		says         string
+		want         string
 	}{
 		{byAnna, "GET", "/lock/keys/mine%2Fx", 200, `"key":"mine/x"`},
 		{byAnna, "GET", "/lock/keys/others%2Fx", 403, "operator 'anna' may not look at the key"},
@@ -89,55 +86,54 @@ func TestOperatorsOfRemoteAdministrationDoWhatTheyMay(t *testing.T) {
 		{byAnna, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%d", own), 200, "mine/x"},
 		{byChief, "DELETE", fmt.Sprintf("/lock/keys/?key=others/x&token=%d", others), 200, "others/x"},
 	} {
-		if status, body := c.by(c.method, c.path); status != c.status || !strings.Contains(body, c.says) {
-			t.Errorf("%s %s is answered %d %s, want %d %s", c.method, c.path, status, body, c.status, c.says)
+		if status, body := c.by(c.method, c.path); status != c.status || !strings.Contains(body, c.want) {
+			t.Errorf("%s %s: got %d %s, want %d %s", c.method, c.path, status, body, c.status, c.want)
 		}
 	}
 	s.acquire("others/y", "60")
 	if status, body := request(t, http.MethodGet, "http://"+local+"/lock/keys"); status != http.StatusOK || !strings.Contains(body, "others/y") {
-		t.Errorf("the machine's administrator is answered %d %s", status, body)
+		t.Errorf("local request: got %d %s, want 200 with all keys", status, body)
 	}
 }
 
-// TestOnlyTheMachineItselfNeedsNoCertificate where there are operators.
-func TestOnlyTheMachineItselfNeedsNoCertificate(t *testing.T) {
+func TestIsLocalRequest(t *testing.T) {
 	t.Parallel()
 	at := &net.TCPAddr{IP: net.ParseIP("192.0.2.1"), Port: 2019}
 	for _, c := range []struct {
 		to   net.Addr
 		from string
-		is   bool
+		ok   bool
 	}{
 		{&net.UnixAddr{Net: "unix", Name: "/run/admin.sock"}, "@", true}, {at, "127.0.0.1:5000", true}, {at, "[::1]:5000", true}, {at, "[::ffff:127.0.0.1]:5000", true},
 		{at, "192.0.2.1:5000", true}, {at, "192.0.2.2:5000", false}, {at, "@", false}, {at, "", false}, {nil, "127.0.0.1:5000", false},
 	} {
 		r := httptest.NewRequestWithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, c.to), http.MethodGet, "/lock/status", http.NoBody)
 		r.RemoteAddr = c.from
-		if is := isLocalRequest(r); is != c.is {
-			t.Errorf("from %q to %v: %t", c.from, c.to, is)
+		if ok := isLocalRequest(r); ok != c.ok {
+			t.Errorf("from %q to %v: got %t, want %t", c.from, c.to, ok, c.ok)
 		}
 	}
 }
 
-func TestNobodyLooksWithARevokedCertificate(t *testing.T) {
+func TestRevokedOperatorCertificateIsRejected(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)
 	revoked, good := ca.issue("revoked"), ca.issue("good")
 	file, err := revocation.Parse("crl.pem", ca.revoke(revoked))
-	mustDo(t, err)
+	must(t, err)
 	options := replication.DefaultOptions()
 	options.Revoked, err = revocation.New([]*revocation.File{file}, []*x509.CertPool{ca.pool()})
-	mustDo(t, err)
+	must(t, err)
 	for _, c := range []struct {
 		cert tls.Certificate
-		is   bool
+		ok   bool
 	}{{revoked, false}, {good, true}} {
 		leaf, err := x509.ParseCertificate(c.cert.Certificate[0])
-		mustDo(t, err)
+		must(t, err)
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/lock/status", http.NoBody)
 		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}, VerifiedChains: [][]*x509.Certificate{{leaf, ca.cert}}}
-		if who, err := newAdmin().api.OperatorOf(options, r); (err == nil) != c.is {
-			t.Errorf("%s is %+v (%v)", leaf.Subject, who, err)
+		if operator, err := newAdmin().api.OperatorOf(options, r); (err == nil) != c.ok {
+			t.Errorf("%s: got %+v (%v), want accepted = %t", leaf.Subject, operator, err, c.ok)
 		}
 	}
 }

@@ -15,26 +15,25 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// process is a caddy in a process of its own: this test binary, or the one that
-// CADDYLOCK_BINARY names.
+// process is a caddy child process. It runs this test binary, or CADDYLOCK_BINARY if that is set.
 type process struct {
 	t    *testing.T
 	home *home
 	cmd  *exec.Cmd
 	// log is the file that its output goes to.
 	log string
-	// ended is closed when it has ended; err then says how.
-	ended chan struct{}
-	err   error
+	// exited is closed when the process has exited. err is valid from then on.
+	exited chan struct{}
+	err    error
 }
 
-// home is what outlives processes: their folders, and where they listen.
+// home holds the directory and the address that successive processes of one node share.
 type home struct {
 	t *testing.T
-	// dir is the data and configuration folder. It has a short name, because
-	// that of a Unix socket is limited.
+	// dir holds the data and the configuration. It is short, because Unix socket paths are limited.
 	dir  string
 	addr string
 	// descriptors is the processes' limit of open files; 0 leaves it as it is.
@@ -47,11 +46,9 @@ type home struct {
 func newHome(t *testing.T) *home {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "lock")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	h := &home{t: t, dir: dir, addr: clustertest.FreeAddr(t), probe: clustertest.NewLeakProbe(t)}
+	h := &home{t: t, dir: dir, addr: ports.Free(t), probe: clustertest.NewLeakProbe(t)}
 	t.Cleanup(h.clean)
 	return h
 }
@@ -63,21 +60,21 @@ func (h *home) clean() {
 		defer p.clean()
 	}
 	for _, p := range h.processes {
-		if !isClosed(p.ended) {
+		if !isClosed(p.exited) {
 			clustertest.AwaitNoLeaks(h.t, func() error { return h.probe.Check(p.cmd) })
 		}
 	}
 }
 
-// config is a configuration that serves locks in the clear.
+// config returns a Caddyfile that serves locks without TLS and has an admin endpoint.
 func (h *home) config(lockOptions string, more ...string) string {
-	return strings.Replace(plain(h.addr, lockOptions, more...), "admin off", "admin "+h.admin(), 1)
+	return strings.Replace(plainConfig(h.addr, lockOptions, more...), "admin off", "admin "+h.admin(), 1)
 }
 
 // admin is the address of the admin endpoint.
 func (h *home) admin() string { return "unix/" + h.dir + "/admin.sock" }
 
-// caddy is a command of caddy's.
+// caddy returns a command that runs caddy in this home.
 func (h *home) caddy(args ...string) *exec.Cmd {
 	h.t.Helper()
 	binary := os.Getenv("CADDYLOCK_BINARY")
@@ -110,12 +107,10 @@ func (h *home) write(config string) string {
 // start runs caddy with a configuration. It is killed when the test ends.
 func (h *home) start(config string) *process {
 	h.t.Helper()
-	p := &process{t: h.t, home: h, ended: make(chan struct{})}
+	p := &process{t: h.t, home: h, exited: make(chan struct{})}
 	p.cmd = h.caddy("run", "--config", h.write(config), "--adapter", "caddyfile")
 	log, err := os.CreateTemp(h.dir, "log")
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	must(h.t, err)
 	defer func() { _ = log.Close() }()
 	p.log = log.Name()
 	p.cmd.Stdout, p.cmd.Stderr = log, log
@@ -125,7 +120,7 @@ func (h *home) start(config string) *process {
 	}
 	go func() {
 		p.err = p.cmd.Wait()
-		close(p.ended)
+		close(p.exited)
 	}()
 	h.processes = append(h.processes, p)
 	return p
@@ -135,14 +130,14 @@ func (h *home) start(config string) *process {
 func (h *home) serve(config string) *process {
 	h.t.Helper()
 	p := h.start(config)
-	p.wantAnswers()
+	p.wantReady()
 	return p
 }
 
-// clean kills the process, and shows what it said if the test failed.
+// clean kills the process and prints its log if the test failed.
 func (p *process) clean() {
 	_ = p.cmd.Process.Kill()
-	<-p.ended
+	<-p.exited
 	if p.t.Failed() {
 		p.t.Logf("the log of caddy:\n%s", p.output())
 	}
@@ -156,34 +151,34 @@ func (p *process) output() string {
 	return string(out)
 }
 
-// wantAnswers waits until the lock server answers. It listens before it is
-// ready, since Caddy starts apps in random order.
-func (p *process) wantAnswers() {
+// wantReady waits until the lock server is ready. It may listen earlier, because Caddy starts apps
+// in random order.
+func (p *process) wantReady() {
 	p.t.Helper()
 	eventually(p.t, func() error {
 		select {
-		case <-p.ended:
-			p.t.Fatalf("caddy ended: %v", p.err)
+		case <-p.exited:
+			p.t.Fatalf("caddy exited: %v", p.err)
 		default:
 		}
-		return answers(p.home.addr)
+		return checkReady(p.home.addr)
 	})
 }
 
-// answers asks whether a lock server that is ready is at an address.
-func answers(addr string) error {
+// checkReady returns an error unless the server at addr answers a query.
+func checkReady(addr string) error {
 	conn, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(time.Second))
-	if _, err := io.WriteString(conn, "Q nobody's\n"); err != nil {
+	if _, err := io.WriteString(conn, "Q unused\n"); err != nil {
 		return err
 	}
 	answer, err := bufio.NewReader(conn).ReadString('\n')
 	if err == nil && !strings.HasPrefix(answer, "Q 0 ") {
-		err = fmt.Errorf("the server answers %q", answer)
+		err = fmt.Errorf("got %q, want a free key", answer)
 	}
 	return err
 }
@@ -195,13 +190,13 @@ func (p *process) signal(sig syscall.Signal) {
 	}
 }
 
-// wantEnd waits for the process to end, and returns its exit status.
-func (p *process) wantEnd() int {
+// wantExit waits for the process to exit and returns its status.
+func (p *process) wantExit() int {
 	p.t.Helper()
 	select {
-	case <-p.ended:
-	case <-time.After(patience):
-		p.t.Fatal("caddy does not end")
+	case <-p.exited:
+	case <-time.After(testTimeout):
+		p.t.Fatal("timed out waiting for caddy to exit")
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](p.err); ok {
 		return exit.ExitCode()
@@ -209,17 +204,17 @@ func (p *process) wantEnd() int {
 	return 0
 }
 
-// wantStopped waits for the process to end in good order.
+// wantStopped waits for the process to exit with status 0.
 func (p *process) wantStopped() {
 	p.t.Helper()
-	if status := p.wantEnd(); status != 0 {
-		p.t.Fatalf("caddy ended with status %d", status)
+	if status := p.wantExit(); status != 0 {
+		p.t.Fatalf("caddy exited with status %d", status)
 	}
 }
 
-// kill ends the process in no order at all.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
 	p.t.Helper()
 	p.signal(syscall.SIGKILL)
-	p.wantEnd()
+	p.wantExit()
 }

@@ -3,6 +3,7 @@ package caddymodule
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,11 +12,11 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-func TestLayer4AloneIsACompleteConfiguration(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
+func TestLayer4AloneServesLocks(t *testing.T) {
+	addr := ports.Free(t)
 	run(t, `{
 	admin off
 	layer4 {
@@ -26,11 +27,11 @@ func TestLayer4AloneIsACompleteConfiguration(t *testing.T) {
 		}
 	}
 }`)
-	wantLocks(speak(t, addr))
+	wantLocks(connect(t, addr))
 }
 
 func TestAllListenersServeTheSameLocks(t *testing.T) {
-	first, second := clustertest.FreeAddr(t), clustertest.FreeAddr(t)
+	first, second := ports.Free(t), ports.Free(t)
 	run(t, `{
 	admin off
 	layer4 {
@@ -46,21 +47,21 @@ func TestAllListenersServeTheSameLocks(t *testing.T) {
 		}
 	}
 }`)
-	a, b := speak(t, first), speak(t, second)
+	a, b := connect(t, first), connect(t, second)
 	token := a.acquire("k", "60")
 	b.wantHeld("k", token)
 	b.release("k", token)
 	a.wantHeld("k", 0)
 }
 
-func TestReloadedOptionsCountForOpenConnections(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	run(t, plain(addr, "max_lease 1h"))
-	s := speak(t, addr)
+func TestReloadAppliesOptionsToOpenConnections(t *testing.T) {
+	addr := ports.Free(t)
+	run(t, plainConfig(addr, "max_lease 1h"))
+	s := connect(t, addr)
 	s.acquire("before", "3600")
-	mustLoad(t, plain(addr, "max_lease 1m"))
+	mustLoad(t, plainConfig(addr, "max_lease 1m"))
 	s.expect("A 3600 0 after", "E A bad-lease after")
-	mustLoad(t, plain(addr, "max_lease 1h\nmax_key_bytes 3"))
+	mustLoad(t, plainConfig(addr, "max_lease 1h\nmax_key_bytes 3"))
 	s.expect("A 3600 0 long", "E A bad-key long")
 	s.acquire("key", "3600")
 }
@@ -71,18 +72,18 @@ func lockApp(options string, more ...string) string {
 	return fmt.Sprintf(`{"admin": {"disabled": true}, "apps": {%s}}`, strings.Join(apps, ","))
 }
 
-// Caddy starts apps in random order, so that the lock app was started before the
-// other one fails, or was not. This many times it is once this and once that.
+// randomOrders is the number of repetitions that very likely covers both start orders of two apps.
+// Caddy picks the order at random.
 const randomOrders = 12
 
-func TestAConfigurationThatFailsChangesNothing(t *testing.T) {
+func TestFailedReloadChangesNothing(t *testing.T) {
 	for _, in := range []string{"provision", "start"} {
 		t.Run(in, func(t *testing.T) {
-			addr := clustertest.FreeAddr(t)
-			run(t, plain(addr, "max_lease 1h"))
-			s, waiter := speak(t, addr), speak(t, addr)
+			addr := ports.Free(t)
+			run(t, plainConfig(addr, "max_lease 1h"))
+			s, waiter := connect(t, addr), connect(t, addr)
 			token := s.acquire("k", "3600")
-			waiter.say("A 3600 0 k")
+			waiter.send("A 3600 0 k")
 			waiter.expect("P", "P") // now it is in the queue
 			for range randomOrders {
 				err := caddy.Load([]byte(lockApp(`"max_lease": "1m"`, failing(in))), true)
@@ -93,7 +94,7 @@ func TestAConfigurationThatFailsChangesNothing(t *testing.T) {
 				s.release("free", free)
 			}
 			s.release("k", token)
-			waiter.granted(waiter.hear(), "k")
+			waiter.granted(waiter.receive(), "k")
 			if n, _ := hosts.References(nodeName); n != 1 {
 				t.Errorf("there are %d references to the host, want one", n)
 			}
@@ -101,14 +102,14 @@ func TestAConfigurationThatFailsChangesNothing(t *testing.T) {
 	}
 }
 
-// Caddy then cleans up apps that it started and did not stop.
-func TestAConfigurationThatFailsAfterAllItsAppsStartedChangesNothing(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	run(t, plain(addr, "max_lease 1h"))
-	s := speak(t, addr)
+// In this case Caddy cleans up started apps without stopping them.
+func TestLateReloadFailureChangesNothing(t *testing.T) {
+	addr := ports.Free(t)
+	run(t, plainConfig(addr, "max_lease 1h"))
+	s := connect(t, addr)
 	config := strings.Replace(lockApp(`"max_lease": "1m"`), `"disabled": true`, failingLoad, 1)
 	if err := caddy.Load([]byte(config), true); err == nil {
-		t.Fatal("the configuration does not fail")
+		t.Fatal("the configuration loaded, want an error")
 	}
 	s.acquire("k", "3600")
 	if n, _ := hosts.References(nodeName); n != 1 {
@@ -116,8 +117,8 @@ func TestAConfigurationThatFailsAfterAllItsAppsStartedChangesNothing(t *testing.
 	}
 }
 
-func TestAnAppThatFailsToStartLeavesNothing(t *testing.T) {
-	freshFolders(t)
+func TestFailedStartReleasesFileLock(t *testing.T) {
+	freshDirs(t)
 	h := newHost()
 	app := &App{host: h, settings: settings{log: zap.NewNop()}} // no options: the node refuses to start
 	if err := h.add(app); err == nil {
@@ -135,78 +136,126 @@ func TestAnAppThatFailsToStartLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestADamagedIdentityIsNamed(t *testing.T) {
-	freshFolders(t)
+func TestCorruptNodeIDErrorNamesFile(t *testing.T) {
+	freshDirs(t)
 	path := nodeFile(".id")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("x"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	err := load(plain(clustertest.FreeAddr(t), ""))
+	err := load(plainConfig(ports.Free(t), ""))
 	t.Cleanup(func() { stop(t) })
 	if err == nil || !strings.Contains(err.Error(), path) {
-		t.Errorf("loading with a damaged identity: %v, want an error that names %s", err, path)
+		t.Errorf("loading with a corrupt node ID: %v, want an error that names %s", err, path)
 	}
 }
 
-const nothing = "{\n\tadmin off\n}"
-
-func TestLocksSurviveTheRemovalOfTheApp(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	config := plain(addr, "")
+func TestLocksSurviveAppRemoval(t *testing.T) {
+	addr := ports.Free(t)
+	config := plainConfig(addr, "")
 	run(t, config)
-	s := speak(t, addr)
+	s := connect(t, addr)
 	token := s.acquire("k", "3600")
 	for range 4 {
-		mustLoad(t, nothing)
+		mustLoad(t, emptyConfig)
 		s.wantClosed()
 		if n, exists := hosts.References(nodeName); exists {
 			t.Fatalf("without the app there are %d references to the host", n)
 		}
 		mustLoad(t, config)
-		s = speak(t, addr)
+		s = connect(t, addr)
 		s.wantHeld("k", token)
 	}
 	s.release("k", token)
 }
 
 // A configuration that is being validated refers to the host without starting it.
-func TestTheNodeStartsAgainInAHostThatWasReferredToMeanwhile(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	config := plain(addr, "")
+func TestNodeRestartsInReferencedHost(t *testing.T) {
+	addr := ports.Free(t)
+	config := plainConfig(addr, "")
 	run(t, config)
-	token := speak(t, addr).acquire("k", "3600")
+	token := connect(t, addr).acquire("k", "3600")
 	acquireHost()
 	defer releaseHost()
 	for range 3 {
-		mustLoad(t, nothing)
+		mustLoad(t, emptyConfig)
 		mustLoad(t, config)
-		speak(t, addr).wantHeld("k", token)
+		connect(t, addr).wantHeld("k", token)
 	}
 }
 
-func TestLocksSurviveAStopAfterTheStorageWasChanged(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	run(t, plain(addr, "", "storage file_system "+t.TempDir()))
-	s := speak(t, addr)
+func TestLocksSurviveStorageChange(t *testing.T) {
+	addr := ports.Free(t)
+	run(t, plainConfig(addr, "", "storage file_system "+t.TempDir()))
+	s := connect(t, addr)
 	token := s.acquire("k", "3600")
-	other := plain(addr, "", "storage file_system "+t.TempDir())
+	other := plainConfig(addr, "", "storage file_system "+t.TempDir())
 	mustLoad(t, other)
 	s.wantHeld("k", token)
 	stop(t)
 	mustLoad(t, other)
-	s = speak(t, addr)
+	s = connect(t, addr)
 	s.wantHeld("k", token)
 }
 
-func TestConnectionsBeyondTheMostAreToldSo(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	run(t, plain(addr, "max_connections 1"))
-	first := speak(t, addr)
+func TestConnectionOverLimitGetsError(t *testing.T) {
+	addr := ports.Free(t)
+	run(t, plainConfig(addr, "max_connections 1"))
+	first := connect(t, addr)
 	first.expect("P", "P")
-	second := speak(t, addr)
+	second := connect(t, addr)
 	second.expect("A 30 try k", "E A not-ready k")
 	second.wantClosed()
-	mustLoad(t, plain(addr, "max_connections 2"))
-	speak(t, addr).expect("P", "P")
+	mustLoad(t, plainConfig(addr, "max_connections 2"))
+	connect(t, addr).expect("P", "P")
 	first.expect("P", "P")
+}
+
+func TestFailedListenerClosesOtherListeners(t *testing.T) {
+	addr, refused := ports.Free(t), ports.Free(t)
+	run(t, plainConfig(addr, ""))
+	impossible := filepath.Join(t.TempDir(), "no folder", "lock")
+	config := fmt.Sprintf(`{
+	admin off
+	layer4 {
+		%s {
+			route {
+				lock
+			}
+		}
+		"unix/%s" {
+			route {
+				lock
+			}
+		}
+	}
+}`, refused, impossible)
+	for range randomOrders {
+		if err := load(config); err == nil || !strings.Contains(err.Error(), "layer4 app module: start: ") {
+			t.Fatalf("loading a configuration with an impossible listener: got %v, want a layer4 start error", err)
+		}
+		wantNoListener(t, refused)
+	}
+	wantLocks(connect(t, addr))
+}
+
+// In this case Caddy has started all apps and stops none.
+func TestLateStartFailureClosesListeners(t *testing.T) {
+	addr, refused := ports.Free(t), ports.Free(t)
+	run(t, plainConfig(addr, ""))
+	config, err := adapt(plainConfig(refused, ""))
+	must(t, err)
+	refusal := caddy.Load([]byte(strings.Replace(string(config), `"disabled":true`, failingLoad, 1)), true)
+	if refusal == nil || !strings.Contains(refusal.Error(), "loading dynamic config") {
+		t.Fatalf("loading a configuration with a failing loader: got %v, want the loader's error", refusal)
+	}
+	wantNoListener(t, refused)
+	wantLocks(connect(t, addr))
+}
+
+func wantNoListener(t *testing.T, addr string) {
+	t.Helper()
+	if conn, err := net.Dial("tcp", addr); err == nil {
+		_ = conn.Close()
+		t.Fatal("the rejected configuration is still listening")
+	}
 }

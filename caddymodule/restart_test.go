@@ -9,24 +9,16 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// Names of clients, as the protocol wants them.
+// Client IDs that are valid in a hello.
 const (
 	holderID = "holder-7Qe2mVtKx0Yp4LrWc9"
 	waiterID = "waiter-7Qe2mVtKx0Yp4LrWc9"
 )
 
-// greet names the client of a connection.
-func (s *speaker) greet(id string, n int) {
-	s.t.Helper()
-	if got := s.ask("H %s %d", id, n); !strings.HasPrefix(got, "H lock/1 active - ") {
-		s.t.Fatalf("H was answered by %q", got)
-	}
-}
-
-// stops are the ways to stop a process in good order.
+// stops are the ways to stop a process gracefully.
 var stops = map[string]func(*process){
 	"SIGTERM": func(p *process) { p.signal(syscall.SIGTERM) },
 	"SIGINT":  func(p *process) { p.signal(syscall.SIGINT) },
@@ -37,7 +29,7 @@ var stops = map[string]func(*process){
 	},
 }
 
-func TestProcessKeepsLocksAndPlacesOverAPlannedRestart(t *testing.T) {
+func TestProcessRestartKeepsLocksAndQueues(t *testing.T) {
 	t.Parallel()
 	for name, stop := range stops {
 		t.Run(name, func(t *testing.T) {
@@ -46,11 +38,11 @@ func TestProcessKeepsLocksAndPlacesOverAPlannedRestart(t *testing.T) {
 			config := h.config("reconnect_grace 1m")
 			p := h.serve(config)
 
-			holder, waiter := speak(t, h.addr), speak(t, h.addr)
+			holder, waiter := connect(t, h.addr), connect(t, h.addr)
 			holder.greet(holderID, 1)
 			token := holder.granted(holder.ask("A#1 3600 0 k"), "k")
 			waiter.greet(waiterID, 1)
-			waiter.say("A#5 60 0 k")
+			waiter.send("A#5 60 0 k")
 			waiter.expect("P", "P") // now it is in the queue
 			stop(p)
 			holder.wantClosed()
@@ -58,114 +50,112 @@ func TestProcessKeepsLocksAndPlacesOverAPlannedRestart(t *testing.T) {
 			p.wantStopped()
 
 			h.serve(config)
-			newcomer := speak(t, h.addr)
+			newcomer := connect(t, h.addr)
 			newcomer.wantHeld("k", token)
-			newcomer.say("A 60 0 k")
+			newcomer.send("A 60 0 k")
 			newcomer.expect("P", "P") // now it is in the queue
-			waiter = speak(t, h.addr)
+			waiter = connect(t, h.addr)
 			waiter.greet(waiterID, 2)
 			waiter.expect("X 1", "X 1")
-			waiter.say("A#5 60 0 k")
+			waiter.send("A#5 60 0 k")
 			waiter.expect("P", "P")
-			speak(t, h.addr).release("k", token)
-			next := waiter.granted(waiter.hear(), "k")
+			connect(t, h.addr).release("k", token)
+			next := waiter.granted(waiter.receive(), "k")
 			if next <= token {
-				t.Errorf("the token after %d is %d", token, next)
+				t.Errorf("after token %d: got %d, want a greater one", token, next)
 			}
 			waiter.release("k", next)
-			newcomer.granted(newcomer.hear(), "k")
+			newcomer.granted(newcomer.receive(), "k")
 		})
 	}
 }
 
-func TestProcessThatWasKilledLosesLocksButNotTheOrderOfTokens(t *testing.T) {
+func TestProcessCrashKeepsTokenOrder(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	config := h.config("")
 	var last uint64
 	for range 4 {
 		p := h.serve(config)
-		token := speak(t, h.addr).acquire("k", "3600")
+		token := connect(t, h.addr).acquire("k", "3600")
 		if token <= last {
-			t.Fatalf("the token after %d is %d", last, token)
+			t.Fatalf("after token %d: got %d, want a greater one", last, token)
 		}
 		last = token
 		p.kill()
 	}
 }
 
-func TestProcessThatWasKilledDoesNotBringReleasedLocksBack(t *testing.T) {
+func TestProcessCrashDoesNotRestoreReleasedLocks(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	config := h.config("")
 	p := h.serve(config)
-	token := speak(t, h.addr).acquire("k", "3600")
+	token := connect(t, h.addr).acquire("k", "3600")
 	p.signal(syscall.SIGTERM)
 	p.wantStopped()
 
 	p = h.serve(config)
-	speak(t, h.addr).release("k", token)
+	connect(t, h.addr).release("k", token)
 	p.kill()
 
 	h.serve(config)
-	speak(t, h.addr).wantHeld("k", 0)
+	connect(t, h.addr).wantHeld("k", 0)
 }
 
-func TestProcessIsRefusedBesideAnother(t *testing.T) {
+func TestProcessCannotShareDataDirectory(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	first := h.serve(h.config(""))
-	token := speak(t, h.addr).acquire("k", "3600")
+	token := connect(t, h.addr).acquire("k", "3600")
 
-	second := h.start(plain(clustertest.FreeAddr(t), ""))
-	if status := second.wantEnd(); status == 0 {
-		t.Error("the second process ended as if nothing was wrong")
+	second := h.start(plainConfig(ports.Free(t), ""))
+	if status := second.wantExit(); status == 0 {
+		t.Error("the second process exited with status 0, want a failure")
 	}
 	want := "another caddy process already serves this lock node: it holds " + filepath.Join(h.dir, "caddy/lock/node.lock")
 	if !strings.Contains(second.output(), want) {
-		t.Errorf("the second process said\n%s\nwant: %s", second.output(), want)
+		t.Errorf("the second process logged\n%s\nwant: %s", second.output(), want)
 	}
-	speak(t, h.addr).wantHeld("k", token)
+	connect(t, h.addr).wantHeld("k", token)
 
 	first.signal(syscall.SIGTERM)
 	first.wantStopped()
 	h.serve(h.config(""))
-	speak(t, h.addr).wantHeld("k", token)
+	connect(t, h.addr).wantHeld("k", token)
 }
 
-func TestProcessSetsADamagedStateAside(t *testing.T) {
+func TestProcessSetsCorruptStateAside(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	p := h.serve(h.config(""))
-	token := speak(t, h.addr).acquire("k", "3600")
+	token := connect(t, h.addr).acquire("k", "3600")
 	p.signal(syscall.SIGTERM)
 	p.wantStopped()
 
 	path := h.stateFile()
 	file, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	file[len(file)/2] ^= 1
 	if err := os.WriteFile(path, file, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
 	p = h.serve(h.config(""))
-	s := speak(t, h.addr)
+	s := connect(t, h.addr)
 	s.wantHeld("k", 0)
 	if next := s.acquire("k", "60"); next <= token {
-		t.Errorf("the token after %d is %d", token, next)
+		t.Errorf("after token %d: got %d, want a greater one", token, next)
 	}
-	if !strings.Contains(p.output(), "an unreadable state file is set aside") {
-		t.Error("nothing is said about the damaged file")
+	if !strings.Contains(p.output(), `"event":"state-unreadable"`) {
+		t.Error("the corrupt file was not logged")
 	}
 	if aside, err := os.ReadFile(path + ".unreadable"); err != nil || string(aside) != string(file) {
 		t.Errorf("the damaged file is not kept: %v", err)
 	}
 }
 
-// stateFile finds what a stopped process left. It waits for that.
+// stateFile waits for the state file to appear and returns its path.
 func (h *home) stateFile() string {
 	h.t.Helper()
 	var paths []string
@@ -179,23 +169,20 @@ func (h *home) stateFile() string {
 	return paths[0]
 }
 
-// An HTTP request that never ends keeps Caddy from stopping its http app, and so
-// from ever ending.
-func TestProcessStoresItsLocksAlthoughHTTPHangs(t *testing.T) {
+// A hanging HTTP request keeps Caddy from stopping its http app, so the process never exits.
+func TestProcessSavesLocksWhileHTTPHangs(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer func() { _ = silent.Close() }()
 	h := newHome(t)
-	site := clustertest.FreeAddr(t)
+	site := ports.Free(t)
 	config := h.config("") + fmt.Sprintf("http://%s {\n\treverse_proxy %s\n}\n", site, silent.Addr())
 	p := h.serve(config)
-	s := speak(t, h.addr)
+	s := connect(t, h.addr)
 	token := s.acquire("k", "3600")
-	hanging := speak(t, site)
-	hanging.say("GET / HTTP/1.1\r\nHost: %s\r\n\r", site)
+	hanging := connect(t, site)
+	hanging.send("GET / HTTP/1.1\r\nHost: %s\r\n\r", site)
 	if _, err := silent.Accept(); err != nil {
 		t.Fatal(err)
 	}
@@ -204,21 +191,21 @@ func TestProcessStoresItsLocksAlthoughHTTPHangs(t *testing.T) {
 	s.wantClosed()
 	h.stateFile()
 	select {
-	case <-p.ended:
-		t.Error("caddy ended: the test does not show what it is to show")
+	case <-p.exited:
+		t.Error("caddy exited, so the HTTP request did not block it")
 	default:
 	}
 	p.kill()
 	h.serve(config)
-	speak(t, h.addr).wantHeld("k", token)
+	connect(t, h.addr).wantHeld("k", token)
 }
 
-func TestProcessEndsAlthoughClientsDoNot(t *testing.T) {
+func TestProcessExitsWithOpenConnections(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	p := h.serve(h.config("shutdown_timeout 200ms"))
 	for range 50 {
-		speak(t, h.addr).say("A 60 0 k")
+		connect(t, h.addr).send("A 60 0 k")
 	}
 	p.signal(syscall.SIGTERM)
 	p.wantStopped()
@@ -228,7 +215,7 @@ func TestProcessReloadsWithoutLosingLocks(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	h.serve(h.config("max_lease 1h"))
-	s := speak(t, h.addr)
+	s := connect(t, h.addr)
 	token := s.acquire("k", "3600")
 
 	reload := func(config string) (string, error) {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,10 +21,10 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/replication/revocation"
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// revoke returns a list, in PEM, of the certificates that the authority has revoked.
+// revoke returns a PEM revocation list of certs.
 func (a *authority) revoke(certs ...tls.Certificate) []byte {
 	return a.revokeUntil(time.Now().Add(time.Hour), certs...)
 }
@@ -33,22 +34,18 @@ func (a *authority) revokeUntil(next time.Time, certs ...tls.Certificate) []byte
 	template := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().Add(-time.Hour), NextUpdate: next}
 	for _, cert := range certs {
 		leaf, err := x509.ParseCertificate(cert.Certificate[0])
-		if err != nil {
-			a.t.Fatal(err)
-		}
+		must(a.t, err)
 		template.RevokedCertificateEntries = append(template.RevokedCertificateEntries, x509.RevocationListEntry{
 			SerialNumber: leaf.SerialNumber, RevocationTime: time.Now(),
 		})
 	}
 	der, err := x509.CreateRevocationList(rand.Reader, template, a.cert, a.key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	must(a.t, err)
 	return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
 }
 
-// replace puts something else in the place of a file, as mv does.
-func replace(t *testing.T, path string, data []byte) {
+// replaceFile replaces a file atomically.
+func replaceFile(t *testing.T, path string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(path+".new", data, 0o600); err != nil {
 		t.Fatal(err)
@@ -58,8 +55,8 @@ func replace(t *testing.T, path string, data []byte) {
 	}
 }
 
-// withLists is a configuration file whose lock has the option crl_file.
-func (m *mutualTLS) withLists(path, lists string) string {
+// withCRL returns the Caddyfile at path with a crl_file option added.
+func (m *mutualTLS) withCRL(path, lists string) string {
 	option, config := "crl_file "+lists+"\n", configFile(m.t, path, m.replacements...)
 	if before, after, found := strings.Cut(config, "\tlock {\n"); found {
 		config = before + "\tlock {\n" + option + after
@@ -69,87 +66,85 @@ func (m *mutualTLS) withLists(path, lists string) string {
 	return strings.Replace(config, "{\n", "{\nadmin off\n", 1)
 }
 
-// A client with a certificate that was revoked can do nothing, with access rules and without them: also
-// on a connection that is open, and without a reload.
-func TestARevokedCertificateIsOfNoUse(t *testing.T) {
+// Revocation applies with and without access rules, affects open connections, and needs no reload.
+func TestRevokedCertificateIsDenied(t *testing.T) {
 	t.Setenv("DEPLOY_TOKEN_SHA256", hashOf([]byte(accessToken)))
 	for _, path := range []string{"testdata/mtls.caddyfile", "testdata/access.caddyfile"} {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			m := newMutualTLS(t)
 			thief, good, early := m.clients.issue("backup.example.com"), m.clients.issue("backup.example.com"), m.clients.issue("backup.example.com")
 			lists := filepath.Join(t.TempDir(), "crl.pem")
-			replace(t, lists, m.clients.revoke(early))
-			run(t, m.withLists(path, lists))
-			m.speak(early).expect("A 30 try backup/db", "E A cert-revoked backup/db")
-			open := m.speak(thief)
+			replaceFile(t, lists, m.clients.revoke(early))
+			run(t, m.withCRL(path, lists))
+			m.connect(early).expect("A 30 try backup/db", "E A cert-revoked backup/db")
+			open := m.connect(thief)
 			token := open.acquire("backup/db", "3600")
 
-			replace(t, lists, m.clients.revoke(early, thief))
+			replaceFile(t, lists, m.clients.revoke(early, thief))
 			eventually(t, func() error {
 				if got := open.ask("A 0.001 try backup/files"); got != "E A cert-revoked backup/files" {
-					return fmt.Errorf("a client whose certificate was revoked is answered by %q", got)
+					return fmt.Errorf("acquire: got %q, want cert-revoked", got)
 				}
 				return nil
 			})
 			open.expect(fmt.Sprintf("R %d backup/db", token), "E R cert-revoked backup/db")
 			if _, got := m.hello("H a-client-of-this-test 1 "+accessToken, thief); got != "E H cert-revoked -" {
-				t.Errorf("a hello with the certificate is answered by %q", got)
+				t.Errorf("hello: got %q, want cert-revoked", got)
 			}
-			m.speak(good).expect("A 30 try backup/db", "T backup/db") // What is held is held until the lease ends.
-			m.speak(good).acquire("backup/files", "30")
+			m.connect(good).expect("A 30 try backup/db", "T backup/db") // The revoked client's lock lasts until its lease expires.
+			m.connect(good).acquire("backup/files", "30")
 		})
 	}
 }
 
-// Anybody can write any name and number into a certificate that nobody verifies.
-func TestACertificateThatNobodyVerifiedIsNotRevoked(t *testing.T) {
+// An unverified certificate can claim any issuer and serial number.
+func TestUnverifiedCertificateIgnoresCRL(t *testing.T) {
 	m := newMutualTLS(t)
 	cert := m.clients.issue("backup.example.com")
 	lists := filepath.Join(t.TempDir(), "crl.pem")
-	replace(t, lists, m.clients.revoke(cert))
-	other := clustertest.FreeAddr(t)
+	replaceFile(t, lists, m.clients.revoke(cert))
+	other := ports.Free(t)
 	unverified := "layer4 {\n" + other + " {\nroute {\ntls {\nconnection_policy {\ndefault_sni " + serverName + "\nclient_auth {\nmode require\n}\n}\n}\nlock\n}\n}\n"
-	run(t, strings.Replace(m.withLists("testdata/mtls.caddyfile", lists), "layer4 {\n", unverified, 1))
-	m.speak(cert).expect("A 30 try k", "E A cert-revoked k")
+	run(t, strings.Replace(m.withCRL("testdata/mtls.caddyfile", lists), "layer4 {\n", unverified, 1))
+	m.connect(cert).expect("A 30 try k", "E A cert-revoked k")
 	m.addr = other
-	m.speak(cert).acquire("k", "30")
+	m.connect(cert).acquire("k", "30")
 }
 
-func TestListsThatCannotCountAreRefusedWithWhatToWrite(t *testing.T) {
+func TestCRLFileErrors(t *testing.T) {
 	m := newMutualTLS(t)
-	folder := t.TempDir()
+	dir := t.TempDir()
 	write := func(name string, data []byte) string {
-		path := filepath.Join(folder, name)
-		replace(t, path, data)
+		path := filepath.Join(dir, name)
+		replaceFile(t, path, data)
 		return path
 	}
 	good := write("good.pem", m.clients.revoke())
 	for _, c := range []struct{ path, want string }{
-		{filepath.Join(folder, "missing.pem"), "missing.pem: no such file or directory; name a file that caddy can read"},
-		{folder, "which is not a regular file; name the file that holds the list"},
-		{good + " " + write("empty.pem", nil), "empty.pem, which has no certificate revocation list; write one in PEM or DER, as 'openssl ca -gencrl' makes it"},
+		{filepath.Join(dir, "missing.pem"), "missing.pem: no such file or directory; name a file that caddy can read"},
+		{dir, "which is not a regular file; name the file that holds the list"},
+		{good + " " + write("empty.pem", nil), "empty.pem, which has no certificate revocation list; provide one in PEM or DER, for example from 'openssl ca -gencrl'"},
 		{m.clients.certFile(), "which has no certificate revocation list"},
-		{write("strange.pem", newAuthority(t).revoke()), "strange.pem with a list of the authority 'CN=Test CA', and no authority in a trust_pool of a listener with the handler lock has signed it"},
+		{write("strange.pem", newAuthority(t).revoke()), "strange.pem, whose list from 'CN=Test CA' is not signed by an authority in a lock listener's trust_pool"},
 		{"{env.NO_SUCH_FILE}", "crl_file has {env.NO_SUCH_FILE}, which is empty"},
 	} {
-		err := load(m.withLists("testdata/mtls.caddyfile", c.path))
+		err := load(m.withCRL("testdata/mtls.caddyfile", c.path))
 		if err == nil || !strings.Contains(err.Error(), "crl_file") || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("crl_file %s is refused with\n%v, want\n%s", c.path, err, c.want)
+			t.Errorf("crl_file %s: got\n%v, want\n%s", c.path, err, c.want)
 		}
 	}
-	err := load(plain(clustertest.FreeAddr(t), "crl_file "+good))
-	if err == nil || !strings.Contains(err.Error(), "no listener with the handler lock verifies certificates of clients; write client_auth with a trust_pool") {
-		t.Errorf("without client certificates crl_file is refused with %v", err)
+	err := load(plainConfig(ports.Free(t), "crl_file "+good))
+	if err == nil || !strings.Contains(err.Error(), "no lock listener verifies client certificates; add client_auth with a trust_pool") {
+		t.Errorf("crl_file without client_auth: got %v, want advice to add it", err)
 	}
 }
 
-// observed returns the lists of a file as they are before the first change, and their log.
-func observed(t *testing.T, ca *authority, paths ...string) (r *crlWatcher, logged func() []string) {
+// observedWatcher returns a watcher, and a function that returns the events logged since its last
+// call.
+func observedWatcher(t *testing.T, ca *authority, paths ...string) (r *crlWatcher, logged func() []string) {
 	t.Helper()
 	r, err := newCRLWatcher(caddy.NewReplacer(), paths)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	core, logs := observer.New(zap.InfoLevel)
 	r.log, r.trusted = zap.New(core), []*x509.CertPool{ca.pool()}
 	return r, func() (events []string) {
@@ -160,35 +155,35 @@ func observed(t *testing.T, ca *authority, paths ...string) (r *crlWatcher, logg
 	}
 }
 
-// A list that is about to be copied, or that was mistaken, must let nobody in who was out.
-func TestWhileAFileIsDamagedItsLastListCounts(t *testing.T) {
+// A partly written or wrong file must not readmit a revoked client.
+func TestCorruptCRLKeepsPreviousList(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)
 	path := filepath.Join(t.TempDir(), "crl.pem")
 	revoked := ca.issue("x.example.com")
 	one, two := ca.revoke(revoked), ca.revoke(revoked, ca.issue("y.example.com"))
-	replace(t, path, one)
-	r, logged := observed(t, ca, path)
-	expect := func(what string, renewed *revocation.Lists, want bool, events ...string) {
+	replaceFile(t, path, one)
+	r, logged := observedWatcher(t, ca, path)
+	expect := func(what string, reloaded *revocation.Lists, want bool, events ...string) {
 		t.Helper()
-		if got := logged(); (renewed != nil) != want || fmt.Sprint(got) != fmt.Sprint(events) {
-			t.Errorf("%s: renewed: %t, and the log has %q, want %t and %q", what, renewed != nil, got, want, events)
+		if got := logged(); (reloaded != nil) != want || fmt.Sprint(got) != fmt.Sprint(events) {
+			t.Errorf("%s: got reloaded = %t and events %q, want %t and %q", what, reloaded != nil, got, want, events)
 		}
 	}
 	expect("nothing has changed", r.reload(), false)
 	for what, damage := range map[string]func(){
-		"half a list":               func() { replace(t, path, two[:len(two)/2]) },
-		"no file":                   func() { _ = os.Remove(path) },
-		"that of another authority": func() { replace(t, path, newAuthority(t).revoke()) },
+		"half a list":       func() { replaceFile(t, path, two[:len(two)/2]) },
+		"no file":           func() { _ = os.Remove(path) },
+		"another CA's list": func() { replaceFile(t, path, newAuthority(t).revoke()) },
 	} {
 		damage()
 		expect(what+", which is perhaps being written", r.reload(), false)
 		expect(what, r.reload(), false, "crl-not-read")
 		expect(what+" still", r.reload(), false)
 		if lists, err := r.lists(); err != nil || !strings.HasPrefix(lists.Digest(), "1 revoked") {
-			t.Errorf("%s: what counts is %s (%v)", what, lists.Digest(), err)
+			t.Errorf("%s: got %s (%v), want 1 revoked", what, lists.Digest(), err)
 		}
-		replace(t, path, one)
+		replaceFile(t, path, one)
 		expect("the list again", r.reload(), true, "crl-read")
 	}
 	if err := os.WriteFile(path, two, 0o600); err != nil { // as cp does
@@ -196,39 +191,39 @@ func TestWhileAFileIsDamagedItsLastListCounts(t *testing.T) {
 	}
 	expect("a new list", r.reload(), true, "crl-read")
 	if lists, _ := r.lists(); !strings.HasPrefix(lists.Digest(), "2 revoked") {
-		t.Errorf("what counts is %s", lists.Digest())
+		t.Errorf("got %s, want 2 revoked", lists.Digest())
 	}
 }
 
-func TestEveryChangedFileCountsBesideADamagedOne(t *testing.T) {
+func TestCorruptCRLDoesNotBlockOtherFiles(t *testing.T) {
 	t.Parallel()
 	ca, dir := newAuthority(t), t.TempDir()
 	paths := []string{dir + "/a.pem", dir + "/b.pem", dir + "/c.pem"}
 	for _, path := range paths {
-		replace(t, path, ca.revoke())
+		replaceFile(t, path, ca.revoke())
 	}
-	r, _ := observed(t, ca, paths...)
-	replace(t, paths[0], ca.revoke(ca.issue("x.example.com")))
-	replace(t, paths[1], []byte("damaged"))
-	replace(t, paths[2], ca.revoke(ca.issue("y.example.com")))
+	r, _ := observedWatcher(t, ca, paths...)
+	replaceFile(t, paths[0], ca.revoke(ca.issue("x.example.com")))
+	replaceFile(t, paths[1], []byte("damaged"))
+	replaceFile(t, paths[2], ca.revoke(ca.issue("y.example.com")))
 	if got := r.reload().Digest(); !strings.HasPrefix(got, "2 revoked") {
 		t.Errorf("the lists have %s, want 2 revoked", got)
 	}
 }
 
-func TestEveryChangeOfAListIsApplied(t *testing.T) {
+func TestEveryCRLChangeIsApplied(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ca, path := newAuthority(t), filepath.Join(t.TempDir(), "crl.pem")
-		replace(t, path, ca.revoke())
-		r, _ := observed(t, ca, path)
+		replaceFile(t, path, ca.revoke())
+		r, _ := observedWatcher(t, ca, path)
 		lists, err := r.lists()
-		mustDo(t, err)
+		must(t, err)
 		applied := make(chan string, 1)
 		go r.watch(t.Context(), lists, func(l *revocation.Lists) { applied <- l.Digest() })
 		var revoked []tls.Certificate
 		for range 3 {
 			revoked = append(revoked, ca.issue("x.example.com"))
-			replace(t, path, ca.revoke(revoked...))
+			replaceFile(t, path, ca.revoke(revoked...))
 			select {
 			case got := <-applied:
 				if !strings.HasPrefix(got, fmt.Sprint(len(revoked), " revoked")) {
@@ -243,82 +238,80 @@ func TestEveryChangeOfAListIsApplied(t *testing.T) {
 
 // An operator replaces a list and reloads. The old configuration may be reading the list while
 // Caddy cleans it up.
-func TestAListReadDuringTheCleanupOfItsAppIsIgnored(t *testing.T) {
-	freshFolders(t)
+func TestCRLReadDuringCleanupIsIgnored(t *testing.T) {
+	freshDirs(t)
 	ca, path := newAuthority(t), filepath.Join(t.TempDir(), "crl.pem")
-	replace(t, path, ca.revoke())
+	replaceFile(t, path, ca.revoke())
 	changed := ca.revoke(ca.issue("x.example.com"))
 	h := acquireHost()
 	old := newApp(t, h)
-	old.crls, _ = observed(t, ca, path)
+	old.crls, _ = observedWatcher(t, ca, path)
 	current := newApp(t, acquireHost())
 	defer releaseHost()
-	mustDo(t, h.add(current))
+	must(t, h.add(current))
 	bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		log, unblock := blockedLog()
 		old.ctx, old.settings.log = caddy.Context{Context: ctx}, log
 		watch, err := old.prepareCRLs()
-		mustDo(t, err)
+		must(t, err)
 		watch()
-		replace(t, path, changed)
+		replaceFile(t, path, changed)
 		time.Sleep(2 * crlInterval) // The watcher has read the list, and waits for the log.
 		cancel()
-		mustDo(t, old.Cleanup())
+		must(t, old.Cleanup())
 		unblock()
 	})
 	if lists := h.node.Load().Options().Revoked; lists != nil {
 		t.Errorf("the node uses the old configuration's lists: %s", lists.Digest())
 	}
-	mustDo(t, h.remove(current))
+	must(t, h.remove(current))
 }
 
-func TestTheOperatorIsToldOnceOfAListThatIsOutOfDate(t *testing.T) {
+func TestOverdueCRLIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)
 	path := filepath.Join(t.TempDir(), "crl.pem")
-	replace(t, path, ca.revokeUntil(time.Now().Add(-time.Minute), ca.issue("x.example.com")))
-	r, logged := observed(t, ca, path)
+	replaceFile(t, path, ca.revokeUntil(time.Now().Add(-time.Minute), ca.issue("x.example.com")))
+	r, logged := observedWatcher(t, ca, path)
 	lists, err := r.lists()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	r.warnOfOverdue(lists)
 	r.warnOfOverdue(lists)
 	if got := logged(); len(got) != 1 || got[0] != "crl-overdue" {
-		t.Errorf("the log has %q", got)
+		t.Errorf("got events %q, want one crl-overdue", got)
 	}
 }
 
-// What the documentation says of openssl is tried out.
-func TestTheListThatOpensslMakesCounts(t *testing.T) {
+func TestDocumentedOpenSSLCommandsRevoke(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed")
 	}
-	manual, err := os.ReadFile("../docs/access.md")
-	mustDo(t, err)
-	_, section, _ := strings.Cut(string(manual), "## Revoked certificates")
-	blocks := strings.Split(section, "\n```\n")
-	config, commands := blocks[3], blocks[5]
+	blocks := captures("(?s)```\\w*\n(.*?)```", readFile(t, "../docs/access.md"))
+	i := slices.IndexFunc(blocks, func(block string) bool { return strings.Contains(block, "-gencrl") })
+	if i < 1 {
+		t.Fatal("docs/access.md lacks a block with crl.cnf followed by one with the openssl commands")
+	}
+	config, commands := blocks[i-1], blocks[i]
 
 	m := newMutualTLS(t)
-	folder := t.TempDir()
+	dir := t.TempDir()
 	stolen := m.clients.issue("backup.example.com")
 	for name, cert := range map[string]tls.Certificate{
 		"clients-ca": {Certificate: [][]byte{m.clients.cert.Raw}, PrivateKey: m.clients.key}, "stolen": stolen,
 	} {
 		certFile, keyFile := m.clients.files(cert)
-		mustDo(t, os.Rename(certFile, filepath.Join(folder, name+".pem")))
-		mustDo(t, os.Rename(keyFile, filepath.Join(folder, name+"-key.pem")))
+		must(t, os.Rename(certFile, filepath.Join(dir, name+".pem")))
+		must(t, os.Rename(keyFile, filepath.Join(dir, name+"-key.pem")))
 	}
-	mustDo(t, os.WriteFile(filepath.Join(folder, "crl.cnf"), []byte(config+"\n"), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "crl.cnf"), []byte(config+"\n"), 0o600))
 	shell := exec.Command("sh", "-ec", commands)
-	shell.Dir = folder
+	shell.Dir = dir
 	if out, err := shell.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s\n%s", err, out, commands)
 	}
-	run(t, m.withLists("testdata/mtls.caddyfile", filepath.Join(folder, "clients-crl.pem")))
-	m.speak(stolen).expect("A 30 try k", "E A cert-revoked k")
-	m.speak(m.clients.issue("backup.example.com")).acquire("k", "30")
+	run(t, m.withCRL("testdata/mtls.caddyfile", filepath.Join(dir, "clients-crl.pem")))
+	m.connect(stolen).expect("A 30 try k", "E A cert-revoked k")
+	m.connect(m.clients.issue("backup.example.com")).acquire("k", "30")
 }

@@ -13,16 +13,15 @@ import (
 	"time"
 )
 
-// strangersID is a user who has nothing to do with the service.
-const strangersID = 65533
+// otherUID is a user unrelated to the service.
+const otherUID = 65533
 
-// TestProcessOnlyTheServiceAndRootReachItsAdminEndpoint: in a folder that all may enter, as
-// systemd makes /run/caddylock.
-func TestProcessOnlyTheServiceAndRootReachItsAdminEndpoint(t *testing.T) {
+// The socket's directory is world-readable, like the /run/caddylock that systemd creates.
+func TestProcessAdminSocketRejectsOtherUsers(t *testing.T) {
 	h := newHome(t)
 	config, err := os.ReadFile("../packaging/service.caddyfile")
-	mustDo(t, err)
-	mustDo(t, os.Chmod(h.dir, 0o755))
+	must(t, err)
+	must(t, os.Chmod(h.dir, 0o755))
 	text := strings.NewReplacer("/run/caddylock/", h.dir+"/", "127.0.0.1:7301", h.addr).Replace(string(config))
 	h.start(text)
 	socket := filepath.Join(h.dir, "admin.sock")
@@ -33,34 +32,34 @@ func TestProcessOnlyTheServiceAndRootReachItsAdminEndpoint(t *testing.T) {
 		}
 		return err
 	}
-	for deadline := time.Now().Add(patience); dial() != nil; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); dial() != nil; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the admin endpoint does not answer: %v", dial())
 		}
 	}
 	info, err := os.Stat(socket)
-	mustDo(t, err)
+	must(t, err)
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		t.Errorf("the socket has mode %#o", mode)
+		t.Errorf("the socket has mode %#o, want access for the owner only", mode)
 	}
 	if os.Getuid() != 0 {
 		t.Skip("only root can try it as another user")
 	}
-	if err := asStranger(dial); !errors.Is(err, fs.ErrPermission) {
-		t.Errorf("another user connects to the admin endpoint: %v", err)
+	if err := asOtherUser(dial); !errors.Is(err, fs.ErrPermission) {
+		t.Errorf("connecting as another user: got %v, want a permission error", err)
 	}
-	if err := asStranger(func() error { return os.Remove(socket) }); !errors.Is(err, fs.ErrPermission) {
-		t.Errorf("another user removes the socket: %v", err)
+	if err := asOtherUser(func() error { return os.Remove(socket) }); !errors.Is(err, fs.ErrPermission) {
+		t.Errorf("removing the socket as another user: got %v, want a permission error", err)
 	}
 }
 
-// asStranger calls try with the file rights of another user. Its thread ends with it.
-func asStranger(try func() error) error {
+// asOtherUser calls try with another user's file permissions, on a thread that exits afterwards.
+func asOtherUser(try func() error) error {
 	result := make(chan error)
 	go func() {
 		runtime.LockOSThread()
-		// Of this thread only, with which root's rights for files go as well.
-		if _, _, errno := syscall.RawSyscall(syscall.SYS_SETFSUID, strangersID, 0, 0); errno != 0 {
+		// setfsuid affects only this thread, and also drops root's file capabilities.
+		if _, _, errno := syscall.RawSyscall(syscall.SYS_SETFSUID, otherUID, 0, 0); errno != 0 {
 			result <- errno
 			return
 		}

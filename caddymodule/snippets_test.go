@@ -19,55 +19,53 @@ import (
 
 // snippet is a piece of a Caddyfile that the documentation shows.
 type snippet struct {
-	// place is the file and the line of it.
-	place string
-	text  string
+	// position is the snippet's file and line.
+	position string
+	text     string
 }
 
-// TestEverySnippetOfTheDocumentationIsValid loads what users copy. It finds the snippets
-// itself: a new one needs no entry in a list.
-func TestEverySnippetOfTheDocumentationIsValid(t *testing.T) {
-	freshFolders(t)
-	files := newDocumentedFiles(t)
+// Users copy snippets, so each must load. The test finds new ones automatically.
+func TestSnippetsAreValid(t *testing.T) {
+	freshDirs(t)
+	files := newSnippetFixtures(t)
 	found := make(map[string]int)
 	for _, s := range snippets(t) {
-		found[filepath.Base(strings.Split(s.place, ":")[0])]++
+		found[filepath.Base(strings.Split(s.position, ":")[0])]++
 		if err := files.load(s.text); err != nil {
-			t.Errorf("%s: %v in\n%s", s.place, err, s.text)
+			t.Errorf("%s: %v in\n%s", s.position, err, s.text)
 		}
 	}
-	for _, name := range []string{"README.md", "operating.md", "guard.go"} {
+	for _, name := range []string{"configuration.md", "access.md", "audit.md", "guard.go"} {
 		if found[name] == 0 {
 			t.Errorf("no snippet was found in %s", name)
 		}
 	}
 }
 
-func TestEverySnippetOfTheDocumentationIsFormatted(t *testing.T) {
+func TestSnippetsAreFormatted(t *testing.T) {
 	t.Parallel()
 	for _, s := range snippets(t) {
 		if formatted := string(caddyfile.Format([]byte(s.text))); formatted != s.text {
-			t.Errorf("%s: caddy fmt changes it to\n%s", s.place, formatted)
+			t.Errorf("%s: caddy fmt changes it to\n%s", s.position, formatted)
 		}
 	}
 }
 
-// Caddy wants the end of a block on a line of its own, so what stands between backticks
-// cannot have one.
-func TestNoBlockOfTheDocumentationIsOnOneLine(t *testing.T) {
+// Caddy requires a closing brace on its own line, so inline code cannot show a block.
+func TestDocsHaveNoOneLineBlocks(t *testing.T) {
 	t.Parallel()
 	oneLine := regexp.MustCompile("`[^`{]*\\S \\{ [^`…\"]*\\}`")
-	eachDocument(t, ".md", func(path, text string) {
+	eachFile(t, ".md", func(path, text string) {
 		for i, line := range strings.Split(text, "\n") {
 			for _, block := range oneLine.FindAllString(line, -1) {
-				t.Errorf("%s:%d: Caddy refuses %s; write it on several lines", path, i+1, block)
+				t.Errorf("%s:%d: Caddy rejects %s; write it on several lines", path, i+1, block)
 			}
 		}
 	})
 }
 
-// surroundings are what a fragment can stand in, from the outside in.
-var surroundings = []string{
+// contexts are the blocks in which a snippet may belong, outermost first.
+var contexts = []string{
 	"%s",
 	"{\nlock {\n%s\n}\n}",
 	"{\nlayer4 {\n127.0.0.1:7301 {\n%s\n}\n}\n}",
@@ -75,36 +73,36 @@ var surroundings = []string{
 	"http://127.0.0.1:8080 {\n%s\n}",
 }
 
-// load validates a snippet in the first surroundings in which Caddy can read it.
-func (f *documentedFiles) load(text string) error {
+// load validates a snippet in the first context in which it parses.
+func (f *snippetFixtures) load(text string) error {
 	text = f.provide(text)
-	var unread []error
-	for _, around := range surroundings {
+	var errs []error
+	for _, around := range contexts {
 		adapted, err := adapt(fmt.Sprintf(around, text))
 		if err == nil {
 			return validate(adapted)
 		}
-		unread = append(unread, err)
+		errs = append(errs, err)
 	}
-	return fmt.Errorf("no surroundings make it a Caddyfile: %w", errors.Join(unread...))
+	return fmt.Errorf("the snippet does not parse in any context: %w", errors.Join(errs...))
 }
 
-// documentedFiles stand for the files and variables that snippets name.
-type documentedFiles struct {
+// snippetFixtures provides the files and environment variables that snippets refer to.
+type snippetFixtures struct {
 	t                      *testing.T
 	cert, key, crl, secret string
-	// logs is a folder.
+	// logs is a directory.
 	logs string
 }
 
-func newDocumentedFiles(t *testing.T) *documentedFiles {
+func newSnippetFixtures(t *testing.T) *snippetFixtures {
 	t.Helper()
 	ca := newAuthority(t)
-	f := &documentedFiles{t: t, secret: filepath.Join(t.TempDir(), "secret"), logs: t.TempDir()}
+	f := &snippetFixtures{t: t, secret: filepath.Join(t.TempDir(), "secret"), logs: t.TempDir()}
 	f.cert, f.key = ca.files(ca.issue(serverName))
 	f.crl = filepath.Join(t.TempDir(), "crl.pem")
-	mustDo(t, os.WriteFile(f.crl, ca.revoke(), 0o600))
-	mustDo(t, os.WriteFile(f.secret, []byte(secretText), 0o600))
+	must(t, os.WriteFile(f.crl, ca.revoke(), 0o600))
+	must(t, os.WriteFile(f.secret, []byte(secretText), 0o600))
 	return f
 }
 
@@ -114,9 +112,9 @@ var (
 )
 
 // provide sets the variables that a snippet names, and replaces its files.
-func (f *documentedFiles) provide(text string) string {
+func (f *snippetFixtures) provide(text string) string {
 	for _, variable := range variableName.FindAllStringSubmatch(text, -1) {
-		f.t.Setenv(variable[1], valueOf(variable[1]))
+		f.t.Setenv(variable[1], sampleValue(variable[1]))
 	}
 	text = strings.ReplaceAll(text, "/var/log/caddy", f.logs)
 	return fileName.ReplaceAllStringFunc(text, func(name string) string {
@@ -133,8 +131,8 @@ func (f *documentedFiles) provide(text string) string {
 	})
 }
 
-// valueOf returns a value of the kind that the name of a variable tells.
-func valueOf(variable string) string {
+// sampleValue returns a value that suits the variable's name.
+func sampleValue(variable string) string {
 	switch {
 	case strings.HasSuffix(variable, "_TOKEN_SHA256"):
 		return hashOf(nil)
@@ -145,22 +143,22 @@ func valueOf(variable string) string {
 	}
 }
 
-// snippets returns the Caddyfiles and pieces of them in all documents, and in the doc
-// comments of this package and those below it.
+// snippets returns the Caddyfile snippets in all Markdown files, including every page under docs/,
+// and in the comments under caddymodule/.
 func snippets(t *testing.T) []snippet {
 	t.Helper()
 	var found []snippet
-	eachDocument(t, ".md", func(path, text string) { found = append(found, fenced(path, text)...) })
-	eachDocument(t, ".go", func(path, text string) {
+	eachFile(t, ".md", func(path, text string) { found = append(found, markdownSnippets(path, text)...) })
+	eachFile(t, ".go", func(path, text string) {
 		if strings.HasPrefix(path, "../caddymodule/") && !strings.HasSuffix(path, "_test.go") {
-			found = append(found, commented(t, path, text)...)
+			found = append(found, commentSnippets(t, path, text)...)
 		}
 	})
 	return found
 }
 
-// eachDocument calls do with each file of the repository whose name ends so.
-func eachDocument(t *testing.T, ext string, do func(path, text string)) {
+// eachFile calls do for each file in the repository with the given extension.
+func eachFile(t *testing.T, ext string, do func(path, text string)) {
 	t.Helper()
 	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {
 		switch {
@@ -175,16 +173,16 @@ func eachDocument(t *testing.T, ext string, do func(path, text string)) {
 		do(filepath.ToSlash(path), string(text))
 		return err
 	})
-	mustDo(t, err)
+	must(t, err)
 }
 
-// opening is the first line of a block in a Caddyfile. Lines of Go and of a shell that end
-// so have parentheses or an assignment, and diagrams have none.
-var opening = regexp.MustCompile(`(?m)^\s*([^()=\n]+ )?\{$`)
+// blockStart matches the first line of a Caddyfile block. It excludes Go and shell lines, which
+// have parentheses or an assignment.
+var blockStart = regexp.MustCompile(`(?m)^\s*([^()=\n]+ )?\{$`)
 
-// fenced returns the snippets between the fences of a Markdown file. A fence that names
-// another language has none.
-func fenced(path, text string) []snippet {
+// markdownSnippets returns the fenced blocks that are marked caddyfile, or are unmarked and open a
+// block.
+func markdownSnippets(path, text string) []snippet {
 	var found []snippet
 	lines := strings.Split(text, "\n")
 	for i := 0; i < len(lines); i++ {
@@ -197,25 +195,25 @@ func fenced(path, text string) []snippet {
 			lines[i] = strings.TrimPrefix(lines[i], indent)
 		}
 		block := strings.Join(lines[begin:i], "\n") + "\n"
-		if language == "caddyfile" || language == "" && opening.MatchString(block) {
+		if language == "caddyfile" || language == "" && blockStart.MatchString(block) {
 			found = append(found, snippet{fmt.Sprintf("%s:%d", path, begin+1), block})
 		}
 	}
 	return found
 }
 
-// commented returns the snippets in the doc comments of a Go file. What has values such as
-// <duration> is a grammar.
-func commented(t *testing.T, path, text string) []snippet {
+// commentSnippets returns the snippets in a Go file's comments. It skips syntax descriptions, which
+// contain values such as <duration>.
+func commentSnippets(t *testing.T, path, text string) []snippet {
 	t.Helper()
-	places := token.NewFileSet()
-	file, err := parser.ParseFile(places, path, text, parser.ParseComments)
-	mustDo(t, err)
+	fset := token.NewFileSet()
+	file, err := parser.ParseFile(fset, path, text, parser.ParseComments)
+	must(t, err)
 	var found []snippet
 	for _, comment := range file.Comments {
 		for block := range codeBlocks(comment) {
-			if opening.MatchString(block) && !strings.Contains(block, "<") {
-				found = append(found, snippet{places.Position(comment.Pos()).String(), block})
+			if blockStart.MatchString(block) && !strings.Contains(block, "<") {
+				found = append(found, snippet{fset.Position(comment.Pos()).String(), block})
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// authority is a CA that a test makes for itself.
+// authority is a test CA.
 type authority struct {
 	t    *testing.T
 	cert *x509.Certificate
@@ -25,7 +25,7 @@ type authority struct {
 func newAuthority(t *testing.T) *authority {
 	t.Helper()
 	a := &authority{t: t, key: newKey(t)}
-	template := certificate("Test CA")
+	template := certificateTemplate("Test CA")
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 	a.cert = a.sign(template, template, a.key)
@@ -35,13 +35,11 @@ func newAuthority(t *testing.T) *authority {
 func newKey(t *testing.T) *ecdsa.PrivateKey {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return key
 }
 
-func certificate(name string) *x509.Certificate {
+func certificateTemplate(name string) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, big.NewInt(1<<62))
 	return &x509.Certificate{
 		SerialNumber: serial,
@@ -57,13 +55,9 @@ func certificate(name string) *x509.Certificate {
 func (a *authority) sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey) *x509.Certificate {
 	a.t.Helper()
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), a.key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	must(a.t, err)
 	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	must(a.t, err)
 	return cert
 }
 
@@ -71,11 +65,11 @@ func (a *authority) sign(template, parent *x509.Certificate, key *ecdsa.PrivateK
 func (a *authority) issue(name string) tls.Certificate {
 	a.t.Helper()
 	key := newKey(a.t)
-	cert := a.sign(certificate(name), a.cert, key)
+	cert := a.sign(certificateTemplate(name), a.cert, key)
 	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key}
 }
 
-// pool trusts the authority.
+// pool returns a pool with the CA's certificate.
 func (a *authority) pool() *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.cert)
@@ -91,9 +85,7 @@ func (a *authority) certFile() string {
 func (a *authority) files(cert tls.Certificate) (certFile, keyFile string) {
 	a.t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	must(a.t, err)
 	return writePEM(a.t, "CERTIFICATE", cert.Certificate[0]), writePEM(a.t, "PRIVATE KEY", der)
 }
 

@@ -3,9 +3,9 @@
 #
 #   caddymodule/three-nodes.sh [folder]
 #
-# The nodes are at 127.0.0.1:7301 to 7303. What they keep, and their logs, is in
-# the folder: a new one that is deleted at the end, unless one is named. Ctrl-C
-# stops all nodes. CADDY names another caddy than the one of ./xcaddy.sh.
+# The nodes are at 127.0.0.1:7301 to 7303. Their data and logs go into the
+# given folder, or into a temporary one that is deleted on exit. Ctrl-C
+# stops all nodes. Set CADDY to use a binary other than the one ./xcaddy.sh builds.
 set -euo pipefail
 
 readonly nodes=(1 2 3)
@@ -21,13 +21,13 @@ fail() {
 	exit 1
 }
 
-# build makes ./caddy if it is missing or older than what it is made of.
+# build builds ./caddy if it is missing or older than its sources.
 build() {
 	if [[ -z ${CADDY:-} ]]; then
 		# "run" builds when needed, and "--help" runs nothing.
 		"$root/xcaddy.sh" run --help >/dev/null
 	fi
-	[[ -x $caddy ]] || fail "there is no $caddy"
+	[[ -x $caddy ]] || fail "$caddy is missing or not executable"
 }
 
 make_folder() {
@@ -42,7 +42,7 @@ make_folder() {
 
 admin_of() { echo "127.0.0.1:231$1"; }
 
-# make_secret makes what the nodes share, once for every folder.
+# make_secret creates the cluster's secret, unless the folder already has one.
 make_secret() {
 	if [[ ! -s $folder/secret ]]; then
 		(umask 077 && head -c 24 /dev/urandom | base64 >"$folder/secret")
@@ -80,7 +80,7 @@ configure() {
 
 start() {
 	local node=$1
-	# env becomes caddy, so that the number of the process is caddy's.
+	# env execs caddy, so $! is caddy's PID.
 	env XDG_DATA_HOME="$folder/$node/data" XDG_CONFIG_HOME="$folder/$node/config" \
 		"$caddy" run --config "$folder/$node/Caddyfile" --adapter caddyfile >>"$folder/$node/log" 2>&1 &
 	pids[$node]=$!
@@ -97,16 +97,16 @@ wait_for() {
 		sleep 0.05
 	done
 	tail -n 5 "$folder/$node/log" >&2
-	fail "node $node does not start; the end of its log is above"
+	fail "node $node failed to start; the end of its log is above"
 }
 
-# check_ports fails if anybody has the ports: caddy would listen beside them.
+# check_ports fails if a port is in use, because caddy might silently share it.
 check_ports() {
 	local node port
 	for node in "${nodes[@]}"; do
 		for port in "730$node" "731$node" "231$node"; do
 			if (: <>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then
-				fail "something else listens at 127.0.0.1:$port; stop that first"
+				fail "127.0.0.1:$port is in use; stop the program that listens there"
 			fi
 		done
 	done
@@ -127,36 +127,36 @@ stop_all() {
 explain() {
 	local addrs=127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303
 	cat <<-END
-		Three lock servers run; the first is active. Their logs: $folder/{1,2,3}/log
-		Look at them in a browser: http://127.0.0.1:7311 (and 7312, 7313)
+		Three lock servers are running, and the first is active. Logs: $folder/{1,2,3}/log
+		Status pages: http://127.0.0.1:7311 (and 7312, 7313)
 
 		In other terminals:
 
 		  export LOCK_ADDR=$addrs
 
-		  # A job under a lock; a second one waits for the first.
+		  # Run a job under a lock. A second job waits for the first.
 		  $caddy lock run jobs/demo -- sh -c 'echo "token \$LOCK_TOKEN"; sleep 30'
 
-		  # Who holds it, and how is the cluster? Then take it away.
+		  # Show the cluster's status, then force-release the lock.
 		  $caddy lock status --address $(admin_of 1)
 		  $caddy lock force-release jobs/demo --address $(admin_of 1)
 
-		  # Crash the active node while the job runs: the second one goes on.
+		  # Crash the active node while the job runs. The second node takes over.
 		  kill -KILL ${pids[1]}
 
-		  # Or have the second one go on in good order, and keep it for ten minutes.
+		  # Or hand off to the second node, and keep it active for ten minutes.
 		  $caddy lock handoff --address $(admin_of 1) --to 127.0.0.1:7302 --for 10m
 
-		  # Start the first one again.
+		  # Restart the first node.
 		  XDG_DATA_HOME=$folder/1/data XDG_CONFIG_HOME=$folder/1/config \\
 		    $caddy run --config $folder/1/Caddyfile --adapter caddyfile
 
-		Ctrl-C here stops all that were started here.
+		Ctrl-C stops the nodes that this script started.
 	END
 }
 
 main() {
-	(($# <= 1)) || fail "one folder at most; use 'three-nodes.sh [folder]'"
+	(($# <= 1)) || fail "too many arguments; usage: 'three-nodes.sh [folder]'"
 	check_ports
 	build
 	make_folder "${1:-}"
@@ -173,7 +173,7 @@ main() {
 		wait_for "$node"
 	done
 	explain
-	# A node that is killed does not end the others.
+	# Keep the other nodes running if one is killed.
 	wait || true
 }
 

@@ -12,28 +12,17 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// validate does what "caddy validate" does.
-func validate(config []byte) error {
-	var c *caddy.Config
-	if err := json.Unmarshal(config, &c); err != nil {
-		return err
-	}
-	return caddy.Validate(c)
-}
-
 func TestValidatingHasNoSideEffects(t *testing.T) {
-	folder := freshFolders(t)
-	config, err := adapt(plain(clustertest.FreeAddr(t), "max_lease 1h"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := freshDirs(t)
+	config, err := adapt(plainConfig(ports.Free(t), "max_lease 1h"))
+	must(t, err)
 	if err := validate(config); err != nil {
 		t.Fatal(err)
 	}
-	if files := filesIn(t, folder); len(files) != 0 {
+	if files := filesIn(t, dir); len(files) != 0 {
 		t.Errorf("validating wrote %q", files)
 	}
 	if n, exists := hosts.References(nodeName); exists {
@@ -41,16 +30,14 @@ func TestValidatingHasNoSideEffects(t *testing.T) {
 	}
 }
 
-func TestValidatingBesideAServerChangesNothing(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	run(t, plain(addr, "max_lease 1h"))
-	s := speak(t, addr)
+func TestValidatingDoesNotAffectRunningServer(t *testing.T) {
+	addr := ports.Free(t)
+	run(t, plainConfig(addr, "max_lease 1h"))
+	s := connect(t, addr)
 	token := s.acquire("k", "60")
 	for range 3 {
-		config, err := adapt(plain(addr, "max_lease 1m"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		config, err := adapt(plainConfig(addr, "max_lease 1m"))
+		must(t, err)
 		if err := validate(config); err != nil {
 			t.Fatal(err)
 		}
@@ -58,12 +45,12 @@ func TestValidatingBesideAServerChangesNothing(t *testing.T) {
 	s.wantHeld("k", token)
 	s.acquire("another", "3600")
 	if n, _ := hosts.References(nodeName); n != 1 {
-		t.Errorf("there are %d references to the host, want that of the server", n)
+		t.Errorf("there are %d references to the host, want 1", n)
 	}
 }
 
-func TestConfigurationsAreRefusedWithWhatToWriteInstead(t *testing.T) {
-	freshFolders(t)
+func TestOptionValidationErrors(t *testing.T) {
+	freshDirs(t)
 	for _, c := range []struct{ app, guard, want string }{
 		{`{"max_keys": -1}`, "", "max_keys is -1; write a number from 1 to "},
 		{`{"max_waiters_per_key": -1}`, "", "max_waiters_per_key is -1; write a number from 1 to "},
@@ -91,63 +78,49 @@ func TestConfigurationsAreRefusedWithWhatToWriteInstead(t *testing.T) {
 		}
 	}
 	if n, exists := hosts.References(nodeName); exists {
-		t.Errorf("refused configurations left %d references to the host", n)
+		t.Errorf("rejected configurations left %d references to the host", n)
 	}
 }
 
-// TestDurationsAreTheSameInJSONAndInACaddyfile: the command line and the admin endpoint
-// read them by the same function.
-func TestDurationsAreTheSameInJSONAndInACaddyfile(t *testing.T) {
+func TestJSONAndCaddyfileDurationsAgree(t *testing.T) {
 	t.Parallel()
 	const day = caddy.Duration(24 * time.Hour)
 	for text, want := range map[string]caddy.Duration{"1d": day, "1d12h": day + day/2, "24h": day, "5min": caddy.Duration(5 * time.Minute), "“30s”": caddy.Duration(30 * time.Second)} {
 		var fromJSON App
-		mustDo(t, json.Unmarshal(fmt.Appendf(nil, `{"max_lease": %q, "reconnect_grace": %d.0}`, text, want), &fromJSON))
+		must(t, json.Unmarshal(fmt.Appendf(nil, `{"max_lease": %q, "reconnect_grace": %d.0}`, text, want), &fromJSON))
 		if fromJSON.MaxLease != want || fromJSON.ReconnectGrace != want {
-			t.Errorf("in JSON %s is %s, and its number %s", text, time.Duration(fromJSON.MaxLease), time.Duration(fromJSON.ReconnectGrace))
+			t.Errorf("JSON %s: got %s, and %s as a number, want %s", text, time.Duration(fromJSON.MaxLease), time.Duration(fromJSON.ReconnectGrace), time.Duration(want))
 		}
-		if got := adapted(t, "max_lease "+text); got.MaxLease != want {
-			t.Errorf("in a Caddyfile %s is %s", text, time.Duration(got.MaxLease))
+		if got := adaptApp(t, "max_lease "+text); got.MaxLease != want {
+			t.Errorf("Caddyfile %s: got %s, want %s", text, time.Duration(got.MaxLease), time.Duration(want))
 		}
 	}
 }
 
-// adapted is the app that options in a Caddyfile mean.
-func adapted(t *testing.T, options string) *App {
-	t.Helper()
-	config, err := adapt(app(options))
-	mustDo(t, err)
-	var parsed struct{ Apps struct{ Lock *App } }
-	mustDo(t, json.Unmarshal(config, &parsed))
-	return parsed.Apps.Lock
-}
-
-func TestMaxConnectionsStayBelowTheLimitOfOpenFiles(t *testing.T) {
+func TestMaxConnectionsFitsFileLimit(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zap.WarnLevel)
 	log := zap.New(core)
-	const room = 90
+	const fit = 90
 	for _, c := range []struct{ configured, want, warnings int }{
-		{0, room, 0},
+		{0, fit, 0},
 		{50, 50, 0},
-		{room, room, 0},
-		{1000, room, 1},
+		{fit, fit, 0},
+		{1000, fit, 1},
 	} {
-		s, err := (&App{MaxConnections: c.configured}).resolve(room, log)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s, err := (&App{MaxConnections: c.configured}).resolve(fit, log)
+		must(t, err)
 		if got := s.options.MaxConnections; got != c.want {
-			t.Errorf("max_connections %d with room for %d means %d, want %d", c.configured, room, got, c.want)
+			t.Errorf("max_connections %d where %d fit: got %d, want %d", c.configured, fit, got, c.want)
 		}
 		if got := len(logs.TakeAll()); got != c.warnings {
-			t.Errorf("max_connections %d with room for %d gives %d warnings, want %d", c.configured, room, got, c.warnings)
+			t.Errorf("max_connections %d where %d fit: got %d warnings, want %d", c.configured, fit, got, c.warnings)
 		}
 	}
 }
 
-// Who writes a number gets it, and hears if it may be too great.
-func TestAConfiguredNumberOfKeysCountsAlone(t *testing.T) {
+// An explicit max_keys always applies, with a warning if it may not fit.
+func TestMaxKeysOverridesMemoryBudget(t *testing.T) {
 	t.Parallel()
 	memory := limits.Memory{Bytes: 1 << 30, Source: "cgroup"}
 	for _, c := range []struct {
@@ -155,17 +128,15 @@ func TestAConfiguredNumberOfKeysCountsAlone(t *testing.T) {
 		event      string
 	}{{0, "memory-limit"}, {1000, "memory-limit"}, {50_000_000, "max-keys-high"}} {
 		s, err := (&App{MaxKeys: c.configured}).resolve(1000, zap.NewNop())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if s.options.FixedMaxKeys != (c.configured != 0) {
-			t.Errorf("max_keys %d: memory counts, too: %t", c.configured, !s.options.FixedMaxKeys)
+			t.Errorf("max_keys %d: FixedMaxKeys = %t, want %t", c.configured, s.options.FixedMaxKeys, c.configured != 0)
 		}
 		s.options.Memory = memory.ForClients()
 		core, logs := observer.New(zap.InfoLevel)
 		memory.Log(&s.options, zap.New(core))
 		if lines := logs.All(); len(lines) != 1 || lines[0].ContextMap()["event"] != c.event {
-			t.Errorf("max_keys %d is worth %v, want %s", c.configured, lines, c.event)
+			t.Errorf("max_keys %d: got log %v, want %s", c.configured, lines, c.event)
 		}
 	}
 }

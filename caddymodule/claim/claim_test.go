@@ -19,21 +19,21 @@ import (
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
-// asClaimer makes this test binary a process that claims the addresses it is given as
-// arguments, network and address by turns, until its standard input ends.
+// asClaimer is the environment variable that makes this test binary claim its arguments (pairs of
+// network and address) until its standard input closes.
 const asClaimer = "CADDYLOCK_TEST_AS_CLAIMER"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asClaimer) == "" {
 		leaks.Main(m)
 	}
-	_, err := Take(atOnce(), pairs(os.Args[1:]), true)
+	_, err := Take(noWait(), pairs(os.Args[1:]), true)
 	fmt.Println(err)
 	_, _ = io.Copy(io.Discard, os.Stdin)
 }
 
-// atOnce is a context that leaves no time to wait.
-func atOnce() context.Context {
+// noWait returns a cancelled context, so that Take tries only once.
+func noWait() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx
@@ -46,14 +46,14 @@ func pairs(words []string) (addrs []Address) {
 	return addrs
 }
 
-// other is another process that claims addresses.
-type other struct {
+// claimer is a child process that claims addresses.
+type claimer struct {
 	cmd    *exec.Cmd
 	stdin  io.Closer
 	stdout *bufio.Reader
 }
 
-func begin(t *testing.T, words ...string) *other {
+func startClaimer(t *testing.T, words ...string) *claimer {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], words...)
 	cmd.Env = append(os.Environ(), asClaimer+"=1")
@@ -73,11 +73,11 @@ func begin(t *testing.T, words ...string) *other {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	return &other{cmd, stdin, bufio.NewReader(stdout)}
+	return &claimer{cmd, stdin, bufio.NewReader(stdout)}
 }
 
-// says returns what came of its claim: "<nil>", or the error.
-func (o *other) says(t *testing.T) string {
+// result returns "<nil>" or the error of the child's claim.
+func (o *claimer) result(t *testing.T) string {
 	t.Helper()
 	line, err := o.stdout.ReadString('\n')
 	if err != nil {
@@ -86,15 +86,15 @@ func (o *other) says(t *testing.T) string {
 	return strings.TrimSpace(line)
 }
 
-// lastPort is the last one that a test was given. Nothing is opened at these ports, so they
-// need not be free.
+// lastPort is the last port handed out. The tests never listen on these ports, so they need not be
+// free.
 var lastPort atomic.Int32
 
 func init() { lastPort.Store(int32(20000 + os.Getpid()%20000)) }
 
 func newPort() string { return fmt.Sprint(lastPort.Add(1)) }
 
-func TestAnAddressBelongsToOneProcess(t *testing.T) {
+func TestAddressBelongsToOneProcess(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		theirs, ours, names string
@@ -126,14 +126,14 @@ func TestAnAddressBelongsToOneProcess(t *testing.T) {
 		if strings.Contains(fill(c.ours), "localhost") && !resolves(t, "localhost", "127.0.0.1") {
 			continue
 		}
-		o := begin(t, strings.Fields(fill(c.theirs))...)
-		if said := o.says(t); said != "<nil>" {
-			t.Fatalf("claiming %s: %s", c.theirs, said)
+		o := startClaimer(t, strings.Fields(fill(c.theirs))...)
+		if got := o.result(t); got != "<nil>" {
+			t.Fatalf("claiming %s: %s", c.theirs, got)
 		}
-		release, err := Take(atOnce(), pairs(strings.Fields(fill(c.ours))), true)
+		release, err := Take(noWait(), pairs(strings.Fields(fill(c.ours))), true)
 		taken, refused := errors.AsType[*TakenError](err)
 		if refused != c.refused || refused && (taken.Other != fill(c.names) || taken.PID != 0 && taken.PID != o.cmd.Process.Pid) {
-			t.Errorf("%s beside %s: %v", c.ours, c.theirs, err)
+			t.Errorf("%s beside %s: got %v, want a conflict with %q", c.ours, c.theirs, err, c.names)
 		}
 		if err == nil {
 			release()
@@ -141,30 +141,30 @@ func TestAnAddressBelongsToOneProcess(t *testing.T) {
 	}
 }
 
-// resolves reports whether a name stands for an address on this machine.
+// resolves reports whether name resolves to want on this machine.
 func resolves(t *testing.T, name, want string) bool {
 	t.Helper()
 	addr, err := net.ResolveTCPAddr("tcp", name+":1")
 	return err == nil && addr.IP.String() == want
 }
 
-func TestOfProcessesThatStartTogetherOneHasTheAddress(t *testing.T) {
+func TestConcurrentClaimsHaveOneWinner(t *testing.T) {
 	t.Parallel()
 	port, next, dir := newPort(), newPort(), t.TempDir()
-	var others []*other
+	var others []*claimer
 	for i := range 12 {
 		words := []string{"tcp", "127.0.0.1:" + port, "tcp", ":" + next, "unix", dir + "/lock.sock"}
 		if i%2 == 0 {
 			words = []string{"unix", dir + "/lock.sock", "tcp", "[::1]:" + next, "tcp", ":" + port}
 		}
-		others = append(others, begin(t, words...))
+		others = append(others, startClaimer(t, words...))
 	}
 	have := 0
 	for _, o := range others {
-		if said := o.says(t); said == "<nil>" {
+		if got := o.result(t); got == "<nil>" {
 			have++
-		} else if !strings.HasPrefix(said, "cannot serve locks at ") {
-			t.Error(said)
+		} else if !strings.HasPrefix(got, "cannot serve locks at ") {
+			t.Error(got)
 		}
 	}
 	if have != 1 {
@@ -172,13 +172,13 @@ func TestOfProcessesThatStartTogetherOneHasTheAddress(t *testing.T) {
 	}
 }
 
-func TestAClaimEndsWithItsProcess(t *testing.T) {
+func TestClaimEndsWithProcess(t *testing.T) {
 	t.Parallel()
 	port, dir := newPort(), t.TempDir()
 	words := []string{"tcp", ":" + port, "unix", dir + "/lock.sock"}
-	o := begin(t, words...)
-	if said := o.says(t); said != "<nil>" {
-		t.Fatal(said)
+	o := startClaimer(t, words...)
+	if got := o.result(t); got != "<nil>" {
+		t.Fatal(got)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -193,33 +193,33 @@ func TestAClaimEndsWithItsProcess(t *testing.T) {
 	}
 }
 
-func TestAClaimEndsWithItsLastUse(t *testing.T) {
+func TestClaimEndsWithLastRelease(t *testing.T) {
 	t.Parallel()
 	port := newPort()
 	words := []string{"tcp", ":" + port}
-	first, err := Take(atOnce(), pairs(words), true)
+	first, err := Take(noWait(), pairs(words), true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	second, err := Take(atOnce(), pairs([]string{"tcp", "127.0.0.1:" + port, "tcp", ":" + port, "tcp", "0.0.0.0:" + port}), true)
+	second, err := Take(noWait(), pairs([]string{"tcp", "127.0.0.1:" + port, "tcp", ":" + port, "tcp", "0.0.0.0:" + port}), true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	first()
 	first()
-	if said := begin(t, words...).says(t); !strings.Contains(said, fmt.Sprintf("(pid %d)", os.Getpid())) && runtime.GOOS == "linux" {
-		t.Errorf("while one use is left another process is told %q", said)
+	if got := startClaimer(t, words...).result(t); !strings.Contains(got, fmt.Sprintf("(pid %d)", os.Getpid())) && runtime.GOOS == "linux" {
+		t.Errorf("with one reference left, another process got %q, want an error with this PID", got)
 	}
 	second()
-	if said := begin(t, words...).says(t); said != "<nil>" {
-		t.Errorf("after the last use another process is told %q", said)
+	if got := startClaimer(t, words...).result(t); got != "<nil>" {
+		t.Errorf("after the last release, another process got %q, want success", got)
 	}
 }
 
-func TestAFailedClaimGivesUpAllItsNewAddressesAndNoOthers(t *testing.T) {
+func TestFailedTakeReleasesOnlyNewClaims(t *testing.T) {
 	t.Parallel()
 	for name, block := range map[string]func(t *testing.T, path string){
-		"claimed by another process": func(t *testing.T, path string) { begin(t, "unix", path).says(t) },
+		"claimed by another process": func(t *testing.T, path string) { startClaimer(t, "unix", path).result(t) },
 		"used without a claim": func(t *testing.T, path string) {
 			listener, err := net.Listen("unix", path)
 			if err != nil {
@@ -235,13 +235,13 @@ func TestAFailedClaimGivesUpAllItsNewAddressesAndNoOthers(t *testing.T) {
 			}
 			return words
 		}
-		isFree := func(names string) bool { return begin(t, sockets(names)...).says(t) == "<nil>" }
-		release, err := Take(atOnce(), pairs(sockets("b")), true)
+		isFree := func(names string) bool { return startClaimer(t, sockets(names)...).result(t) == "<nil>" }
+		release, err := Take(noWait(), pairs(sockets("b")), true)
 		if err != nil {
 			t.Fatal(err)
 		}
 		block(t, dir+"/d")
-		if _, err := Take(atOnce(), pairs(sockets("abcde")), false); err == nil {
+		if _, err := Take(noWait(), pairs(sockets("abcde")), false); err == nil {
 			t.Fatalf("%s: the claim succeeded", name)
 		}
 		if !isFree("ace") {
@@ -256,15 +256,15 @@ func TestAFailedClaimGivesUpAllItsNewAddressesAndNoOthers(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoAddressIsNamed(t *testing.T) {
+func TestErrorNamesInvalidAddress(t *testing.T) {
 	t.Parallel()
-	if _, err := Take(atOnce(), pairs([]string{"tcp", "localhost:none"}), true); err == nil || !strings.Contains(err.Error(), "localhost:none") {
+	if _, err := Take(noWait(), pairs([]string{"tcp", "localhost:none"}), true); err == nil || !strings.Contains(err.Error(), "localhost:none") {
 		t.Error(err)
 	}
 }
 
 // Other programs, and releases of this one that make no claims, can share an address.
-func TestAListenerWithoutAClaimIsNoticed(t *testing.T) {
+func TestListenerWithoutClaimIsDetected(t *testing.T) {
 	t.Parallel()
 	for network, listen := range map[string]string{"tcp": "127.0.0.1:0", "unix": t.TempDir() + "/lock.sock"} {
 		listener, err := net.Listen(network, listen)
@@ -273,16 +273,16 @@ func TestAListenerWithoutAClaimIsNoticed(t *testing.T) {
 		}
 		addr := Address{network, listener.Addr().String()}
 		want := "cannot serve locks at " + addr.Address + ": another process listens there; stop that process first, or give this one another address"
-		if _, err := Take(atOnce(), []Address{addr}, false); fmt.Sprint(err) != want {
+		if _, err := Take(noWait(), []Address{addr}, false); fmt.Sprint(err) != want {
 			t.Errorf("%v, want %s", err, want)
 		}
-		release, err := Take(atOnce(), []Address{addr}, true)
+		release, err := Take(noWait(), []Address{addr}, true)
 		if err != nil {
-			t.Fatalf("a process is in its own way: %v", err)
+			t.Fatalf("the process conflicts with its own listener: %v", err)
 		}
 		release()
 		_ = listener.Close()
-		if release, err = Take(atOnce(), []Address{addr}, false); err != nil {
+		if release, err = Take(noWait(), []Address{addr}, false); err != nil {
 			t.Fatal(err)
 		}
 		release()

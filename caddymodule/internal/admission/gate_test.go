@@ -12,8 +12,8 @@ import (
 type closeCounter struct {
 	net.Conn
 	closed int
-	// proved: it was while it was open.
-	proved bool
+	// authorized reports whether the slot was authorized before any eviction.
+	authorized bool
 }
 
 func (c *closeCounter) Close() error {
@@ -21,7 +21,7 @@ func (c *closeCounter) Close() error {
 	return nil
 }
 
-func TestTheGateKeepsItsLimits(t *testing.T) {
+func TestGateKeepsInvariants(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
 		if err := gateHistory(rand.New(rand.NewPCG(seed, 0))); err != nil {
@@ -30,46 +30,46 @@ func TestTheGateKeepsItsLimits(t *testing.T) {
 	}
 }
 
-// passenger is a connection in the gate.
-type passenger struct {
+// admitted is a connection with its slot.
+type admitted struct {
 	*Slot
 	conn *closeCounter
 }
 
-// gateHistory lets connections come, be proved, be strangers, and go at random.
+// gateHistory applies random operations to a gate and checks the invariants after each.
 func gateHistory(r *rand.Rand) error {
 	limit := 1 + r.IntN(9)
 	g := new(Gate)
-	var in []passenger
+	var in []admitted
 	for range 200 {
 		i, conn := r.IntN(max(1, len(in))), &closeCounter{}
 		identity := string(rune('a' + r.IntN(3)))
-		switch what := r.IntN(5); {
-		case what == 0:
+		switch op := r.IntN(5); {
+		case op == 0:
 			if s := g.Admit(conn, limit); s != nil {
 				s.Enter(identity, false)
-				conn.proved = true
-				in = append(in, passenger{s, conn})
+				conn.authorized = true
+				in = append(in, admitted{s, conn})
 			}
-		case what == 1:
+		case op == 1:
 			if s := g.AdmitPending(conn, identity, limit); s != nil {
-				in = append(in, passenger{s, conn})
+				in = append(in, admitted{s, conn})
 				if conn.closed != 0 {
-					return errors.New("a connection is turned out as it comes")
+					return errors.New("a connection was evicted on arrival")
 				}
 			}
 		case len(in) == 0:
-		case what == 2:
+		case op == 2:
 			if in[i].conn.closed == 0 {
-				in[i].conn.proved = in[i].Enter(identity, r.IntN(2) == 0) || in[i].conn.proved
+				in[i].conn.authorized = in[i].Enter(identity, r.IntN(2) == 0) || in[i].conn.authorized
 			}
-		case what == 3:
+		case op == 3:
 			if in[i].conn.closed == 0 {
-				in[i].conn.proved = false
-				visitor := in[i].conn
-				in[i].Visit(identity, r.IntN(2) == 0, func() { visitor.closed++ })
+				in[i].conn.authorized = false
+				conn := in[i].conn
+				in[i].Visit(identity, r.IntN(2) == 0, func() { conn.closed++ })
 			}
-		case what == 4:
+		case op == 4:
 			in[i].Release()
 			in = append(in[:i:i], in[i+1:]...)
 		}
@@ -80,20 +80,20 @@ func gateHistory(r *rand.Rand) error {
 	return nil
 }
 
-func checkGate(g *Gate, in []passenger, limit int) error {
-	pending, proved := 0, 0
+func checkGate(g *Gate, in []admitted, limit int) error {
+	pending, authorized := 0, 0
 	for _, s := range in {
 		if s.place != nil {
 			pending++
 		}
 		if s.authorized {
-			proved++
+			authorized++
 		}
 		if s.conn.closed > 1 || s.conn.closed == 1 && s.place != nil {
-			return fmt.Errorf("a connection was turned out %d times", s.conn.closed)
+			return fmt.Errorf("a connection was evicted %d times, want once at most and then dequeued", s.conn.closed)
 		}
-		if s.conn.closed > 0 && s.conn.proved {
-			return errors.New("a connection was turned out that had proved itself")
+		if s.conn.closed > 0 && s.conn.authorized {
+			return errors.New("an authorized connection was evicted")
 		}
 	}
 	counted := 0
@@ -101,17 +101,17 @@ func checkGate(g *Gate, in []passenger, limit int) error {
 		counted += count
 	}
 	switch waiting := g.pending.Len() + g.unauthorized.Len(); {
-	case g.open != len(in) || waiting != pending || counted != proved || g.authorized != proved:
-		return fmt.Errorf("the gate counts %d, %d pending and %d proved, there are %d, %d and %d", g.open, waiting, counted, len(in), pending, proved)
+	case g.open != len(in) || waiting != pending || counted != authorized || g.authorized != authorized:
+		return fmt.Errorf("got %d open, %d pending and %d authorized, want %d, %d and %d", g.open, waiting, counted, len(in), pending, authorized)
 	case g.open > limit:
-		return fmt.Errorf("%d are in, the limit is %d", g.open, limit)
+		return fmt.Errorf("got %d open slots, want at most %d", g.open, limit)
 	case pending > max(1, limit/2):
-		return fmt.Errorf("%d are pending, the limit is %d", pending, limit)
+		return fmt.Errorf("got %d pending slots, want at most half of %d", pending, limit)
 	}
 	return nil
 }
 
-func TestTheOldestPendingConnectionMakesRoom(t *testing.T) {
+func TestOldestPendingConnectionIsEvicted(t *testing.T) {
 	t.Parallel()
 	g := new(Gate)
 	var conns []*closeCounter
@@ -126,24 +126,23 @@ func TestTheOldestPendingConnectionMakesRoom(t *testing.T) {
 	}
 }
 
-// TestAStrangerMakesRoomBeforeAHandshake: who has shown that it has no right has nothing to lose,
-// and another one may be about to show one.
-func TestAStrangerMakesRoomBeforeAHandshake(t *testing.T) {
+// An unauthorized client has nothing to lose, while a pending one may be about to authenticate.
+func TestUnauthorizedIsEvictedBeforePending(t *testing.T) {
 	t.Parallel()
 	g := new(Gate)
-	shakes, stranger := &closeCounter{}, &closeCounter{}
-	g.AdmitPending(shakes, "", 4)
-	g.AdmitPending(stranger, "", 4).Visit("", true, func() { stranger.closed++ })
+	pending, unauthorized := &closeCounter{}, &closeCounter{}
+	g.AdmitPending(pending, "", 4)
+	g.AdmitPending(unauthorized, "", 4).Visit("", true, func() { unauthorized.closed++ })
 	g.AdmitPending(&closeCounter{}, "", 4)
-	if shakes.closed != 0 || stranger.closed != 1 {
-		t.Errorf("the one in its handshake was closed %d times, the stranger %d times", shakes.closed, stranger.closed)
+	if pending.closed != 0 || unauthorized.closed != 1 {
+		t.Errorf("got %d pending and %d unauthorized evictions, want 0 and 1", pending.closed, unauthorized.closed)
 	}
 }
 
-func TestAnIdentityLeavesPlacesInTheGateToOthers(t *testing.T) {
+func TestIdentityIsLimitedToFairShare(t *testing.T) {
 	t.Parallel()
 	g := new(Gate)
-	let := func(identity string, fair bool) (in int) {
+	admit := func(identity string, fair bool) (in int) {
 		for range 64 {
 			if s := g.AdmitPending(&closeCounter{}, "", 64); s != nil && s.Enter(identity, fair) {
 				in++
@@ -153,10 +152,10 @@ func TestAnIdentityLeavesPlacesInTheGateToOthers(t *testing.T) {
 		}
 		return in
 	}
-	if a, b := let("a", true), let("b", true); a != 56 || b != 7 {
-		t.Errorf("of 64 places the first takes %d and the next %d, want 56 and 7", a, b)
+	if a, b := admit("a", true), admit("b", true); a != 56 || b != 7 {
+		t.Errorf("the two identities got %d and %d of 64 slots, want 56 and 7", a, b)
 	}
-	if rest := let("a", false); rest != 1 {
-		t.Errorf("without access rules %d more are let in, want the last one", rest)
+	if rest := admit("a", false); rest != 1 {
+		t.Errorf("without fair shares: got %d more slots, want 1", rest)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestCertificateValuesAreReadAsOpensslPrintsThem(t *testing.T) {
+func TestParseFieldAcceptsOpenSSLFormats(t *testing.T) {
 	t.Parallel()
 	hash := hexSum(nil)
 	colons := strings.ToUpper(hash[:2] + ":" + hash[2:4] + ":" + hash[4:])

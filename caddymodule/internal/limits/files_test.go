@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-func TestRoomLeavesAReserve(t *testing.T) {
+func TestSlotsLeaveFileReserve(t *testing.T) {
 	t.Parallel()
 	for limit, want := range map[int]int{
 		1:         1,
@@ -15,20 +15,20 @@ func TestRoomLeavesAReserve(t *testing.T) {
 		1_048_576: 917_504,
 	} {
 		if got := slotsFor(limit); got != want {
-			t.Errorf("of %d descriptors connections may take %d, want %d", limit, got, want)
+			t.Errorf("slotsFor(%d) = %d, want %d", limit, got, want)
 		}
 	}
 }
 
-func TestClientsAtTheLimitLeaveSlotsForPeers(t *testing.T) {
+func TestClientsLeaveSlotsForPeers(t *testing.T) {
 	t.Parallel()
 	for slots, want := range map[int]int{1: 1, 32: 1, 64: 32, 128: 96, 512: 384, 100_000: 75_000} {
 		got := clientsFor(slots)
 		if got != want {
-			t.Errorf("of %d slots clients may have %d, want %d", slots, got, want)
+			t.Errorf("clientsFor(%d) = %d, want %d", slots, got, want)
 		}
 		if slots > peerReserve && slots-got < peerReserve {
-			t.Errorf("of %d slots clients leave %d for peers, want %d", slots, slots-got, peerReserve)
+			t.Errorf("%d slots: got %d for peers, want %d", slots, slots-got, peerReserve)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/mholt/caddy-l4/layer4"
 )
 
-// Where a connection comes from is what a PROXY header says, if one is believed.
-func TestMatchersSayWhereConnectionsComeFrom(t *testing.T) {
+// A trusted PROXY header can claim any source address, which defeats remote_ip.
+func TestRemoteIPMatcherRestrictsClients(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		before, ranges string
@@ -27,7 +27,7 @@ func TestMatchersSayWhereConnectionsComeFrom(t *testing.T) {
 			t.Fatal(err)
 		}
 		if open := (Server{Routes: routes}).AdmitsAnyone(); open != c.open {
-			t.Errorf("%s%s: open: %t", c.before, c.ranges, open)
+			t.Errorf("%s%s: AdmitsAnyone = %t, want %t", c.before, c.ranges, open, c.open)
 		}
 	}
 }

@@ -11,32 +11,32 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// heldLog keeps waiting who writes to it until it is freed.
-type heldLog struct {
-	freed chan struct{}
-	lines []string
+// blockedLog blocks writes until unblock is closed.
+type blockedLog struct {
+	unblock chan struct{}
+	lines   []string
 }
 
-func newHeldLog() (*heldLog, *zap.Logger) {
-	l := &heldLog{freed: make(chan struct{})}
+func newBlockedLog() (*blockedLog, *zap.Logger) {
+	l := &blockedLog{unblock: make(chan struct{})}
 	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{
 		MessageKey: "msg", LevelKey: "level", EncodeLevel: zapcore.LowercaseLevelEncoder,
 	})
 	return l, zap.New(zapcore.NewCore(encoder, l, zap.InfoLevel))
 }
 
-func (l *heldLog) Write(line []byte) (int, error) {
-	<-l.freed
+func (l *blockedLog) Write(line []byte) (int, error) {
+	<-l.unblock
 	l.lines = append(l.lines, strings.TrimSpace(string(line)))
 	return len(line), nil
 }
 
-func (*heldLog) Sync() error { return nil }
+func (*blockedLog) Sync() error { return nil }
 
-func TestALogThatKeepsWaitingIsWrittenLater(t *testing.T) {
+func TestBlockedLogIsWrittenLater(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		held, log := newHeldLog()
+		output, log := newBlockedLog()
 		var queue Queue
 		log = queue.Logger(log).With(zap.String("node", "a"))
 		log.Info("first")
@@ -45,40 +45,40 @@ func TestALogThatKeepsWaitingIsWrittenLater(t *testing.T) {
 			log.Debug("not wanted")
 			log.Warn("later", zap.Int("i", i))
 		}
-		queue.Flush() // is not for ever
-		close(held.freed)
+		queue.Flush() // This times out.
+		close(output.unblock)
 		queue.Flush()
 		want := []string{`info	first	{"node": "a"}`}
 		for i := range maxEntries {
 			want = append(want, fmt.Sprintf(`warn	later	{"node": "a", "i": %d}`, i))
 		}
 		want = append(want, `warn	log output was blocked: dropped some lines	{"node": "a", "missing": 5}`)
-		if got := strings.Join(held.lines, "\n"); got != strings.Join(want, "\n") {
-			t.Errorf("%d lines, want %d; the last are\n%s", len(held.lines), len(want), got[max(0, len(got)-500):])
+		if got := strings.Join(output.lines, "\n"); got != strings.Join(want, "\n") {
+			t.Errorf("%d lines, want %d; the last are\n%s", len(output.lines), len(want), got[max(0, len(got)-500):])
 		}
 	})
 }
 
-func TestEveryStallOfTheLogReportsItsOwnMissingEntries(t *testing.T) {
+func TestEachStallReportsItsDroppedEntries(t *testing.T) {
 	// The race detector crashes when two cores run timers of one bubble: https://go.dev/issue/78156
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
-		held, log := newHeldLog()
+		output, log := newBlockedLog()
 		var queue Queue
 		log = queue.Logger(log)
 		for _, missing := range []int{5, 1} {
-			held.freed, held.lines = make(chan struct{}), nil
+			output.unblock, output.lines = make(chan struct{}), nil
 			log.Info("first")
 			synctest.Wait()
 			for range maxEntries + missing {
 				log.Info("later")
 			}
-			close(held.freed)
+			close(output.unblock)
 			queue.Flush()
-			if len(held.lines) != maxEntries+2 {
-				t.Fatalf("the log has %d lines, want %d", len(held.lines), maxEntries+2)
+			if len(output.lines) != maxEntries+2 {
+				t.Fatalf("the log has %d lines, want %d", len(output.lines), maxEntries+2)
 			}
-			if last := held.lines[maxEntries+1]; !strings.HasSuffix(last, fmt.Sprintf(`{"missing": %d}`, missing)) {
+			if last := output.lines[maxEntries+1]; !strings.HasSuffix(last, fmt.Sprintf(`{"missing": %d}`, missing)) {
 				t.Errorf("the last line is %q, want %d missing", last, missing)
 			}
 		}

@@ -13,73 +13,60 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 const serverName = "lock.example.com"
 
-// runFile runs a configuration of testdata that is to be copied, with other
-// addresses and files and without an admin endpoint.
+// runFile runs an example Caddyfile with replacements and without an admin endpoint.
 func runFile(t *testing.T, path string, oldnew ...string) {
 	t.Helper()
 	config := configFile(t, path, oldnew...)
 	run(t, strings.Replace(config, "{\n", "{\n\tadmin off\n", 1))
 }
 
-// wantLocks acquires and releases.
-func wantLocks(s *speaker) {
-	s.t.Helper()
-	token := s.acquire("orders/42", "30")
-	s.wantHeld("orders/42", token)
-	s.release("orders/42", token)
-}
-
-func TestTheExampleServesLocks(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
+func TestExampleServesLocks(t *testing.T) {
+	addr := ports.Free(t)
 	runFile(t, "../caddyfile.example", "127.0.0.1:7301", addr)
-	wantLocks(speak(t, addr))
-	wantLocksInParts(t, addr, nil)
+	wantLocks(connect(t, addr))
+	wantLocksSplit(t, addr, nil)
 }
 
-func TestLocksInTheClear(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
+func TestLocksOverPlainTCP(t *testing.T) {
+	addr := ports.Free(t)
 	runFile(t, "testdata/plain.caddyfile", "127.0.0.1:7301", addr)
-	wantLocks(speak(t, addr))
-	wantLocksInParts(t, addr, nil)
+	wantLocks(connect(t, addr))
+	wantLocksSplit(t, addr, nil)
 }
 
-func TestLocksOnAUnixSocket(t *testing.T) {
+func TestLocksOverUnixSocket(t *testing.T) {
 	dir, err := os.MkdirTemp("", "lock") // a name short enough for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	path := filepath.Join(dir, "lock.sock")
 	runFile(t, "testdata/unix.caddyfile", "/run/caddy/lock.sock", path)
-	wantLocks(speak(t, path))
+	wantLocks(connect(t, path))
 
 	info, err := os.Stat(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if got := info.Mode().Perm(); got != 0o200 {
 		t.Errorf("the socket has the permissions %o, want 200", got)
 	}
 }
 
-func TestLocksWithTLSOfTheInternalCA(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	runFile(t, "testdata/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(clustertest.FreeAddr(t)))
+func TestTLSWithInternalCA(t *testing.T) {
+	addr := ports.Free(t)
+	runFile(t, "testdata/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)))
 	config := &tls.Config{RootCAs: internalCA(t, os.Getenv("XDG_DATA_HOME")), ServerName: serverName}
-	wantLocks(speakTLS(t, addr, config))
-	wantLocksInParts(t, addr, config)
+	wantLocks(connectTLS(t, addr, config))
+	wantLocksSplit(t, addr, config)
 }
 
-func TestLocksWithTLSForAClientThatNamesNoServer(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	runFile(t, "testdata/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(clustertest.FreeAddr(t)))
+func TestTLSWithoutSNI(t *testing.T) {
+	addr := ports.Free(t)
+	runFile(t, "testdata/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)))
 	roots := internalCA(t, os.Getenv("XDG_DATA_HOME"))
-	wantLocks(speakTLS(t, addr, &tls.Config{
+	wantLocks(connectTLS(t, addr, &tls.Config{
 		InsecureSkipVerify: true, //nolint:gosec // verified below, against a name that is not sent
 		VerifyConnection: func(state tls.ConnectionState) error {
 			_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{
@@ -90,70 +77,70 @@ func TestLocksWithTLSForAClientThatNamesNoServer(t *testing.T) {
 	}))
 }
 
-func TestLocksWithTLSOfOwnFiles(t *testing.T) {
+func TestTLSWithCertificateFiles(t *testing.T) {
 	ca := newAuthority(t)
 	cert, key := ca.files(ca.issue(serverName))
-	addr := clustertest.FreeAddr(t)
-	runFile(t, "testdata/tls-files.caddyfile", ":7301", addr, ":7443", portOf(clustertest.FreeAddr(t)),
+	addr := ports.Free(t)
+	runFile(t, "testdata/tls-files.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
 		"/etc/caddy/lock.pem", cert, "/etc/caddy/lock-key.pem", key)
 	config := &tls.Config{RootCAs: ca.pool(), ServerName: serverName}
-	wantLocks(speakTLS(t, addr, config))
-	wantLocksInParts(t, addr, config)
+	wantLocks(connectTLS(t, addr, config))
+	wantLocksSplit(t, addr, config)
 }
 
-// The other node is not there: this one serves alone.
-func TestANodeOfAClusterWithTLS(t *testing.T) {
+// The peer is down, so this node serves alone.
+func TestClusterNodeWithTLS(t *testing.T) {
 	ca := newAuthority(t)
 	cert, key := ca.files(ca.issue("localhost"))
-	addr := clustertest.FreeAddr(t)
+	addr := ports.Free(t)
 	t.Setenv("LOCK_SECRET", secretText)
 	runFile(t, "testdata/cluster-tls.caddyfile", ":7301 {", addr+" {", "lock-a.example.com:7301", "localhost"+portOf(addr),
-		"lock-b.example.com:7301", "localhost"+portOf(clustertest.FreeAddr(t)), "lock-a.example.com", "localhost", ":7443", portOf(clustertest.FreeAddr(t)),
+		"lock-b.example.com:7301", "localhost"+portOf(ports.Free(t)), "lock-a.example.com", "localhost", ":7443", portOf(ports.Free(t)),
 		"/etc/caddy/ca.pem", ca.certFile(), "/etc/caddy/lock-a.pem", cert, "/etc/caddy/lock-a-key.pem", key)
 	config := &tls.Config{RootCAs: ca.pool(), ServerName: "localhost"}
-	dial := func() *speaker { return speakTLS(t, addr, config) }
+	dial := func() *rawClient { return connectTLS(t, addr, config) }
 	eventually(t, func() error {
 		if reply := dial().ask("Q k"); !strings.HasPrefix(reply, "Q ") {
-			return fmt.Errorf("Q is answered by %q", reply)
+			return fmt.Errorf("got %q, want a query reply", reply)
 		}
 		return nil
 	})
 	wantLocks(dial())
-	wantLocksInParts(t, addr, config)
+	wantLocksSplit(t, addr, config)
 }
 
-func TestOnlyClientsWithACertificateAreLetIn(t *testing.T) {
+func TestMutualTLSRequiresTrustedCertificate(t *testing.T) {
 	ca, clients, others := newAuthority(t), newAuthority(t), newAuthority(t)
 	cert, key := ca.files(ca.issue(serverName))
-	addr := clustertest.FreeAddr(t)
-	runFile(t, "testdata/mtls.caddyfile", ":7301", addr, ":7443", portOf(clustertest.FreeAddr(t)),
+	addr := ports.Free(t)
+	runFile(t, "testdata/mtls.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
 		"/etc/caddy/lock.pem", cert, "/etc/caddy/lock-key.pem", key, "/etc/caddy/clients-ca.pem", clients.certFile())
 	with := func(certs ...tls.Certificate) *tls.Config {
 		return &tls.Config{RootCAs: ca.pool(), ServerName: serverName, Certificates: certs}
 	}
-	wantLocks(speakTLS(t, addr, with(clients.issue("client"))))
-	wantLocksInParts(t, addr, with(clients.issue("client")))
-	for who, certs := range map[string][]tls.Certificate{
+	wantLocks(connectTLS(t, addr, with(clients.issue("client"))))
+	wantLocksSplit(t, addr, with(clients.issue("client")))
+	for name, certs := range map[string][]tls.Certificate{
 		"no certificate":              nil,
-		"a certificate of another":    {others.issue("client")},
+		"another CA's certificate":    {others.issue("client")},
 		"a certificate of the server": {ca.issue(serverName)},
 	} {
 		if conn, err := dialTLS(addr, with(certs...)); err == nil {
 			_ = conn.Close()
-			t.Errorf("a client with %s was served", who)
+			t.Errorf("a client with %s was served", name)
 		}
 	}
 }
 
 func TestLocksBesideHTTPS(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
+	addr := ports.Free(t)
 	runFile(t, "testdata/beside-https.caddyfile", ":443", portOf(addr))
 	roots := internalCA(t, os.Getenv("XDG_DATA_HOME"))
 	config := &tls.Config{RootCAs: roots, ServerName: serverName}
-	wantLocks(speakTLS(t, addr, config))
-	wantLocks(speak(t, addr))
-	wantLocksInParts(t, addr, config)
-	wantLocksInParts(t, addr, nil)
+	wantLocks(connectTLS(t, addr, config))
+	wantLocks(connect(t, addr))
+	wantLocksSplit(t, addr, config)
+	wantLocksSplit(t, addr, nil)
 	if raceDetector {
 		return // caddy-l4 0.1.2 reads its statistics of a connection while HTTP uses it
 	}
@@ -162,14 +149,14 @@ func TestLocksBesideHTTPS(t *testing.T) {
 	}
 }
 
-// wantPage waits until the web server at an address answers a browser with want. The first
-// bytes of the browser arrive alone, if first is not 0.
+// wantPage waits until the web server responds with want. A non-zero first splits the client's
+// first write there.
 func wantPage(t *testing.T, addr string, first int, config *tls.Config, want string) {
 	t.Helper()
-	dial := func(context.Context, string, string) (net.Conn, error) { return dialHalting(addr, first) }
+	dial := func(context.Context, string, string) (net.Conn, error) { return dialSplit(addr, first) }
 	transport := &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true, DialContext: dial}
 	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport, Timeout: patience}
+	client := &http.Client{Transport: transport, Timeout: testTimeout}
 	eventually(t, func() error {
 		got, err := get(client, addr, config.ServerName)
 		if err == nil && got != want {
@@ -194,12 +181,12 @@ func get(client *http.Client, addr, host string) (string, error) {
 	return response.Proto + " " + string(body), err
 }
 
-// internalCA trusts the CA of the Caddy whose data folder is in this one.
-func internalCA(t *testing.T, folder string) *x509.CertPool {
+// internalCA returns the root of Caddy's internal CA under the data directory dir.
+func internalCA(t *testing.T, dir string) *x509.CertPool {
 	t.Helper()
 	pool := x509.NewCertPool()
 	eventually(t, func() error {
-		root, err := os.ReadFile(filepath.Join(folder, "caddy/pki/authorities/local/root.crt"))
+		root, err := os.ReadFile(filepath.Join(dir, "caddy/pki/authorities/local/root.crt"))
 		pool.AppendCertsFromPEM(root)
 		return err
 	})
@@ -212,10 +199,4 @@ func intermediates(state tls.ConnectionState) *x509.CertPool {
 		pool.AddCert(cert)
 	}
 	return pool
-}
-
-// portOf returns the port of an address, with its colon.
-func portOf(addr string) string {
-	_, port, _ := net.SplitHostPort(addr)
-	return ":" + port
 }

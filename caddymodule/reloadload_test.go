@@ -13,16 +13,15 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
-// contend acquires and releases a key that others want too, over one connection,
-// until the test says so. The tokens it gets must grow.
+// contend acquires and releases a contended key in a loop. It checks that the tokens increase.
 func contend(conn net.Conn, key string, until <-chan struct{}) error {
 	defer func() { _ = conn.Close() }()
 	in := bufio.NewReader(conn)
 	ask := func(format string, args ...any) (string, error) {
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(testTimeout))
 		if _, err := fmt.Fprintf(conn, format+"\n", args...); err != nil {
 			return "", err
 		}
@@ -42,21 +41,12 @@ func contend(conn net.Conn, key string, until <-chan struct{}) error {
 	return nil
 }
 
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
-// comeAndStay opens connections, which stay once they were answered. While a
-// listener closes, a connection may be lost before that.
-func comeAndStay(addr string, until <-chan struct{}) []net.Conn {
-	const most = 200
-	var stayed []net.Conn
-	for len(stayed) < most && !isClosed(until) {
+// openAnswered opens connections and keeps the ones that got a reply. A closing listener may drop a
+// connection before its first reply.
+func openAnswered(addr string, until <-chan struct{}) []net.Conn {
+	const limit = 200
+	var kept []net.Conn
+	for len(kept) < limit && !isClosed(until) {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			continue
@@ -65,22 +55,21 @@ func comeAndStay(addr string, until <-chan struct{}) []net.Conn {
 			_ = conn.Close()
 			continue
 		}
-		stayed = append(stayed, conn)
+		kept = append(kept, conn)
 	}
-	return stayed
+	return kept
 }
 
-// reloadUnderLoad reloads many times while clients work, and wants nothing to be
-// lost.
+// reloadUnderLoad checks that reloads lose no lock, waiter or established connection.
 func reloadUnderLoad(t *testing.T, addr string, times int) {
-	holder, waiter := speak(t, addr), speak(t, addr)
+	holder, waiter := connect(t, addr), connect(t, addr)
 	token := holder.acquire("held", "3600")
-	waiter.say("A 3600 0 held")
+	waiter.send("A 3600 0 held")
 
 	done := make(chan struct{})
 	var working sync.WaitGroup
 	for range 3 {
-		worker := speak(t, addr)
+		worker := connect(t, addr)
 		worker.expect("P", "P")
 		working.Go(func() {
 			if err := contend(worker.conn, "busy", done); err != nil {
@@ -88,29 +77,29 @@ func reloadUnderLoad(t *testing.T, addr string, times int) {
 			}
 		})
 	}
-	var stayed []net.Conn
-	working.Go(func() { stayed = comeAndStay(addr, done) })
+	var kept []net.Conn
+	working.Go(func() { kept = openAnswered(addr, done) })
 	for i := range times {
-		mustLoad(t, plain(addr, fmt.Sprintf("max_keys %d", 1000+i)))
+		mustLoad(t, plainConfig(addr, fmt.Sprintf("max_keys %d", 1000+i)))
 	}
 	close(done)
 	working.Wait()
 
-	for _, conn := range stayed {
+	for _, conn := range kept {
 		if err := ping(conn); err != nil {
-			t.Errorf("a connection that was answered is lost: %v", err)
+			t.Errorf("lost an established connection: %v", err)
 		}
 	}
 	holder.wantHeld("held", token)
 	holder.release("held", token)
-	waiter.granted(waiter.hear(), "held")
-	t.Logf("%d connections came and stayed", len(stayed))
-	closeAll(append(stayed, holder.conn, waiter.conn))
+	waiter.granted(waiter.receive(), "held")
+	t.Logf("%d connections opened during the reloads", len(kept))
+	closeAll(append(kept, holder.conn, waiter.conn))
 }
 
 func TestReloadsUnderLoadLoseNothing(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	run(t, plain(addr, ""))
+	addr := ports.Free(t)
+	run(t, plainConfig(addr, ""))
 	times := 100
 	if testing.Short() {
 		times = 20
@@ -118,32 +107,30 @@ func TestReloadsUnderLoadLoseNothing(t *testing.T) {
 	reloadUnderLoad(t, addr, times)
 }
 
-func TestReloadsUnderLoadLoseNothingOnAUnixSocket(t *testing.T) {
+func TestUnixSocketSurvivesReloads(t *testing.T) {
 	dir, err := os.MkdirTemp("", "lock") // a name short enough for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	addr := dir + "/lock.sock"
-	run(t, plain("unix/"+addr, ""))
-	speak(t, addr).expect("P", "P")
+	run(t, plainConfig("unix/"+addr, ""))
+	connect(t, addr).expect("P", "P")
 	for range 20 {
-		mustLoad(t, plain("unix/"+addr, ""))
-		speak(t, addr).expect("P", "P")
+		mustLoad(t, plainConfig("unix/"+addr, ""))
+		connect(t, addr).expect("P", "P")
 	}
 }
 
-func TestReloadsLeaveNothingBehind(t *testing.T) {
-	addr := clustertest.FreeAddr(t)
-	freshFolders(t)
+func TestReloadsLeakNothing(t *testing.T) {
+	addr := ports.Free(t)
+	freshDirs(t)
 	// Caddy and the event loops start some things once for the whole process.
-	mustLoad(t, plain(addr, ""))
-	speak(t, addr).expect("P", "P")
+	mustLoad(t, plainConfig(addr, ""))
+	connect(t, addr).expect("P", "P")
 	stop(t)
 	before := goleak.IgnoreCurrent()
 	descriptors := openDescriptors()
 
-	mustLoad(t, plain(addr, ""))
+	mustLoad(t, plainConfig(addr, ""))
 	reloadUnderLoad(t, addr, 100)
 	stop(t)
 
@@ -155,10 +142,10 @@ func TestReloadsLeaveNothingBehind(t *testing.T) {
 	}
 	eventually(t, func() error {
 		if open := gateOpen(); open != 0 {
-			return fmt.Errorf("%d slots of the gate are taken by nobody", open)
+			return fmt.Errorf("got %d slots in use, want 0", open)
 		}
 		if now := openDescriptors(); now > descriptors {
-			return fmt.Errorf("%d files are open, there were %d", now, descriptors)
+			return fmt.Errorf("got %d open files, want at most %d", now, descriptors)
 		}
 		return nil
 	})
@@ -166,8 +153,7 @@ func TestReloadsLeaveNothingBehind(t *testing.T) {
 
 func gateOpen() int { return readInUse().Slots }
 
-// openDescriptors is how many files this process has open; 0 where that cannot
-// be known.
+// openDescriptors returns the number of open files, or 0 if it is unavailable.
 func openDescriptors() int {
 	files, err := os.ReadDir("/proc/self/fd")
 	if err != nil {

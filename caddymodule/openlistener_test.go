@@ -7,9 +7,7 @@ import (
 	"testing"
 )
 
-// TestProcessTheOperatorIsToldWhatIsOpenToOthers: what anybody may do who can connect from
-// another machine, and what they can read.
-func TestProcessTheOperatorIsToldWhatIsOpenToOthers(t *testing.T) {
+func TestProcessWarnsOfOpenListeners(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	certified := func(mode string) string {
@@ -17,7 +15,7 @@ func TestProcessTheOperatorIsToldWhatIsOpenToOthers(t *testing.T) {
 	}
 	access := func(rules string) string { return "access {\n" + rules + "\n}" }
 	team := "client team {\ntoken_sha256 " + strings.Repeat("a1", 32) + "\nallow acquire team/*\n}"
-	open, byRules, clear := `"open-listener"`, `"open-access"`, `"clear-access-tokens"`
+	open, byRules, unencrypted := `"open-listener"`, `"open-access"`, `"clear-access-tokens"`
 	for _, c := range []struct {
 		what, listen, options, before string
 		warned                        []string
@@ -26,8 +24,8 @@ func TestProcessTheOperatorIsToldWhatIsOpenToOthers(t *testing.T) {
 		{"by two routes", ":7301", "", "lock\n}\nroute {\n", []string{open}},
 		{"on an address", "192.0.2.1:7301", "", "lock_guard\n", []string{open}},
 		{"with TLS", ":7301", "", "tls\n", []string{open}},
-		{"with a certificate that is not necessary", ":7301", "", certified("request"), []string{open}},
-		{"with a certificate that anybody can make", ":7301", "", certified("require"), []string{open}},
+		{"with an optional certificate", ":7301", "", certified("request"), []string{open}},
+		{"with an unverified certificate", ":7301", "", certified("require"), []string{open}},
 		{"with a certificate", ":7301", "", certified("require_and_verify"), nil},
 		{"with a certificate of a trusted authority", ":7301", "", "tls {\nconnection_policy {\nclient_auth {\ntrust_pool file " + newAuthority(t).certFile() + "\n}\n}\n}\n", nil},
 		{"with a certificate for one name only", ":7301", "", "tls {\nconnection_policy {\nmatch {\nsni a.test\n}\nclient_auth {\nmode require_and_verify\n}\n}\nconnection_policy\n}\n", []string{open}},
@@ -40,35 +38,34 @@ func TestProcessTheOperatorIsToldWhatIsOpenToOthers(t *testing.T) {
 		{"on a Unix socket", "unix/" + h.dir + "/lock.sock", "", "", nil},
 
 		{"with a rule for all keys", ":7301", access("allow acquire *"), "", []string{byRules}},
-		{"with a rule to end all locks", ":7301", access("allow release *"), "tls\n", []string{byRules}},
+		{"with a rule to release all locks", ":7301", access("allow release *"), "tls\n", []string{byRules}},
 		{"with a rule for all keys but some", ":7301", access("allow acquire *\ndeny acquire prod/*"), "", []string{byRules}},
 		{"with a rule for all keys behind a certificate", ":7301", access("allow acquire *"), certified("require_and_verify"), nil},
 		{"with a rule for all keys on this machine", "127.0.0.1:7301", access("allow acquire *\n" + team), "", nil},
 		{"with a rule for some keys", ":7301", access("allow acquire public/*\nallow query *"), "", nil},
-		{"with access tokens in the clear", ":7301", access(team), "lock_guard\n", []string{clear}},
-		{"with access tokens in the clear behind a load balancer", ":7301", access(team), "proxy_protocol {\nallow 10.0.0.0/8\n}\n", []string{clear}},
+		{"with access tokens in the clear", ":7301", access(team), "lock_guard\n", []string{unencrypted}},
+		{"with access tokens in the clear behind a load balancer", ":7301", access(team), "proxy_protocol {\nallow 10.0.0.0/8\n}\n", []string{unencrypted}},
 		{"with access tokens and TLS behind a load balancer", ":7301", access(team), "proxy_protocol {\nallow 10.0.0.0/8\n}\ntls\n", nil},
 		{"with access tokens and TLS", ":7301", access(team), "tls\n", nil},
-		{"with access tokens and TLS by one of two routes", ":7301", access(team), "subroute {\n@tls tls\nroute @tls {\ntls\n}\n}\n", []string{clear}},
+		{"with access tokens and TLS by one of two routes", ":7301", access(team), "subroute {\n@tls tls\nroute @tls {\ntls\n}\n}\n", []string{unencrypted}},
 		{"with access tokens on a Unix socket", "unix/" + h.dir + "/lock.sock", access(team), "", nil},
-		{"with all of it", ":7301", access("allow acquire *\n" + team), "", []string{byRules, clear}},
+		{"with all of it", ":7301", access("allow acquire *\n" + team), "", []string{byRules, unencrypted}},
 	} {
 		config := fmt.Sprintf("{\nlock {\n%s\n}\nlayer4 {\n%s {\nroute {\n%slock\n}\n}\n}\n}\n", c.options, c.listen, c.before)
 		out, err := h.caddy("validate", "--config", h.write(config), "--adapter", "caddyfile").CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", c.what, err, out)
 		}
-		for _, line := range []string{open, byRules, clear} {
-			if times := strings.Count(string(out), line); times > 1 || (times == 1) != slices.Contains(c.warned, line) {
-				t.Errorf("%s the operator is told %d times that %s\n%s", c.what, times, line, out)
+		for _, event := range []string{open, byRules, unencrypted} {
+			if times := strings.Count(string(out), event); times > 1 || (times == 1) != slices.Contains(c.warned, event) {
+				t.Errorf("%s: got %s %d times, want each of %v once\n%s", c.what, event, times, c.warned, out)
 			}
 		}
 	}
 }
 
-// A web server can have the route of the lock server in front of it.
-func TestOpenLocksBesideHTTPSAreWarnedOf(t *testing.T) {
-	freshFolders(t)
+func TestOpenListenerWrapperLogsWarning(t *testing.T) {
+	freshDirs(t)
 	for port, c := range map[string]struct {
 		matcher string
 		warned  bool
@@ -77,19 +74,19 @@ func TestOpenLocksBesideHTTPSAreWarnedOf(t *testing.T) {
 		":8442": {"{\nlock\nremote_ip 127.0.0.0/8 ::1\n}", false},
 		":8443": {"{\nlock\nremote_ip 10.0.0.0/8 ::1\n}", true},
 	} {
-		log, err := validating(t, "{\nservers {\nlistener_wrappers {\nlayer4 {\n@lock "+c.matcher+"\nroute @lock {\nlock\n}\n}\ntls\n}\n}\n}\n"+port+" {\n}\n")
+		log, err := validateWithLog(t, "{\nservers {\nlistener_wrappers {\nlayer4 {\n@lock "+c.matcher+"\nroute @lock {\nlock\n}\n}\ntls\n}\n}\n}\n"+port+" {\n}\n")
 		if err != nil || strings.Contains(log, "anyone who can reach this port") != c.warned {
 			t.Errorf("locks for %s: %v, want a warning: %t, with the log\n%s", c.matcher, err, c.warned, log)
 		}
 	}
 }
 
-// The wrapper layer4 has what the web server's TLS has decrypted, unless it stands before tls.
-func TestAccessTokensBehindHTTPSAreNotInTheClear(t *testing.T) {
-	freshFolders(t)
+// The layer4 wrapper runs after the web server's TLS, unless it is listed before the tls wrapper.
+func TestTokenWarningFollowsWrapperOrder(t *testing.T) {
+	freshDirs(t)
 	for behind, warned := range map[string]bool{"": false, "tls\n": true} {
 		port := 8444 + len(behind)
-		log, err := validating(t, fmt.Sprintf("{\nlock {\naccess {\nclient team {\ntoken_sha256 %s\nallow acquire team/*\n}\n}\n}\n"+
+		log, err := validateWithLog(t, fmt.Sprintf("{\nlock {\naccess {\nclient team {\ntoken_sha256 %s\nallow acquire team/*\n}\n}\n}\n"+
 			"servers {\nlistener_wrappers {\nlayer4 {\nroute {\nlock\n}\n}\n%s}\n}\n}\nhttps://localhost:%d {\ntls internal\n}\n", strings.Repeat("a1", 32), behind, port))
 		if err != nil || strings.Contains(log, `"clear-access-tokens"`) != warned {
 			t.Errorf("before %q: %v, want a warning: %t, with the log\n%s", behind, err, warned, log)

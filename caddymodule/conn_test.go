@@ -10,7 +10,7 @@ import (
 )
 
 // An event loop can only serve a connection with TLS if it finds its socket.
-func TestTheSocketBelowTLSIsFound(t *testing.T) {
+func TestLayersFindsSocketBeneathTLS(t *testing.T) {
 	t.Parallel()
 	here, there := net.Pipe()
 	defer here.Close()
@@ -18,7 +18,7 @@ func TestTheSocketBelowTLSIsFound(t *testing.T) {
 	config := new(tls.Config)
 	plain := layer4.WrapConnection(here, nil, zap.NewNop())
 	if above, _ := (nodeConn{plain}).Layers(); above != nil {
-		t.Error("there is TLS where there is none")
+		t.Error("plain connection: got a TLS layer, want nil")
 	}
 	once := tls.Server(plain, config)
 	secured := plain.Wrap(once)
@@ -29,6 +29,6 @@ func TestTheSocketBelowTLSIsFound(t *testing.T) {
 	}
 	twice := nodeConn{secured.Wrap(tls.Server(secured, config))}
 	if above, _ := twice.Layers(); above != nil {
-		t.Error("TLS in TLS is not understood, and taken nevertheless")
+		t.Error("nested TLS: got a TLS layer, want nil")
 	}
 }

@@ -2,13 +2,14 @@ package caddymodule
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// uncomment makes commented options of the example count: each from its name on,
-// to the next line without a comment.
+// uncomment enables commented-out options, each from the line with its name to the end of that
+// comment.
 func uncomment(t *testing.T, config string, names ...string) string {
 	t.Helper()
 	lines := strings.Split(config, "\n")
@@ -27,12 +28,12 @@ func uncomment(t *testing.T, config string, names ...string) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestTheClusterOfTheExampleIsValid(t *testing.T) {
-	freshFolders(t)
+func TestUncommentedExampleIsValid(t *testing.T) {
+	freshDirs(t)
 	t.Setenv("LOCK_SECRET", secretText)
-	t.Setenv("OPS_PASSWORD_HASH", valueOf("OPS_PASSWORD_HASH"))
+	t.Setenv("OPS_PASSWORD_HASH", sampleValue("OPS_PASSWORD_HASH"))
 	file, err := os.ReadFile("../caddyfile.example")
-	mustDo(t, err)
+	must(t, err)
 	ca := newAuthority(t)
 	cert, key := ca.files(ca.issue("lock-a.example.com"))
 	config := uncomment(t, string(file),
@@ -55,10 +56,36 @@ func TestTheClusterOfTheExampleIsValid(t *testing.T) {
 	}
 	for _, part := range []string{`"advertise":"lock-a.example.com:7302"`, `"secret":["{env.LOCK_SECRET}"]`, `"peer_tls":{"trust_pool":{`, `"client_certificate_file"`, `"failback_delay"`, `":7302"`, `"token_sha256"`} {
 		if !strings.Contains(string(adapted), part) {
-			t.Errorf("the cluster of the example means\n%s\nwithout %s", adapted, part)
+			t.Errorf("the example adapts to\n%s\nwant it to contain %s", adapted, part)
 		}
 	}
 	if err := validate(adapted); err != nil {
-		t.Errorf("the cluster of the example is refused: %v", err)
+		t.Errorf("validating the example: %v", err)
+	}
+}
+
+// The module packaging/check tests the other files in that directory.
+func TestPackagedConfigurationsAreValid(t *testing.T) {
+	freshDirs(t)
+	t.Setenv("LOCK_SECRET", secretText)
+	t.Setenv("NAMESPACE", "default")
+	image, err := os.ReadFile("../packaging/Caddyfile")
+	must(t, err)
+	service, err := os.ReadFile("../packaging/service.caddyfile")
+	must(t, err)
+	objects, err := os.ReadFile("../packaging/kubernetes.yaml")
+	must(t, err)
+	mapped := regexp.MustCompile(`(?s)\n  Caddyfile: \|\n(.*?)\n---\n`).FindSubmatch(objects)
+	if mapped == nil {
+		t.Fatal("kubernetes.yaml has no Caddyfile")
+	}
+	for _, node := range []string{"caddylock-0", "caddylock-2"} {
+		t.Setenv("NODE", node)
+		for _, config := range []string{string(image), string(service), strings.ReplaceAll("\n"+string(mapped[1]), "\n    ", "\n")} {
+			err := validateCaddyfile(config)
+			if err != nil {
+				t.Errorf("%v in\n%s", err, config)
+			}
+		}
 	}
 }

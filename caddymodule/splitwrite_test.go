@@ -1,0 +1,165 @@
+package caddymodule
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// segment is the TCP payload of one Ethernet frame. Go's ClientHello is longer.
+const segment = 1448
+
+// splitConn splits its first write in two. It sends the second part only after the server has read
+// the first.
+type splitConn struct {
+	net.Conn
+	// first is the length of the first part; 0 once it was sent.
+	first int
+}
+
+func (c *splitConn) Write(p []byte) (int, error) {
+	first := c.first
+	c.first = 0
+	if first == 0 {
+		return c.Conn.Write(p)
+	}
+	if len(p) <= first {
+		return 0, fmt.Errorf("cannot split a write of %d bytes at %d", len(p), first)
+	}
+	if n, err := c.Conn.Write(p[:first]); err != nil {
+		return n, err
+	}
+	if err := awaitRead(c.Conn); err != nil {
+		return first, err
+	}
+	n, err := c.Conn.Write(p[first:])
+	return first + n, err
+}
+
+// awaitRead waits until the server has read all that was sent.
+func awaitRead(conn net.Conn) error {
+	local, remote := conn.LocalAddr().(*net.TCPAddr).Port, conn.RemoteAddr().(*net.TCPAddr).Port
+	var err error
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		var sent, received int
+		if sent, received, err = queues(local, remote); err == nil && sent+received == 0 {
+			return nil
+		}
+	}
+	return fmt.Errorf("the server does not read the first bytes: %w", cmp.Or(err, errors.New("timed out")))
+}
+
+// queues returns the unacknowledged and the unread bytes of a local connection.
+func queues(from, to int) (sent, received int, err error) {
+	ends := 0
+	for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+		table, err := os.ReadFile(name)
+		if err != nil {
+			return 0, 0, err
+		}
+		for line := range strings.Lines(string(table)) {
+			fields := strings.Fields(line)
+			var out, in int
+			if _, err := fmt.Sscanf(fields[4], "%x:%x", &out, &in); err != nil {
+				continue // the heading
+			}
+			switch {
+			case isBetween(fields, from, to):
+				sent, ends = out, ends+1
+			case isBetween(fields, to, from):
+				received, ends = in, ends+1
+			}
+		}
+	}
+	if ends != 2 {
+		err = errors.New("did not find both ends of the connection")
+	}
+	return sent, received, err
+}
+
+// isBetween reports whether a row of /proc/net/tcp has these ports.
+func isBetween(fields []string, local, remote int) bool {
+	return strings.HasSuffix(fields[1], fmt.Sprintf(":%04X", local)) && strings.HasSuffix(fields[2], fmt.Sprintf(":%04X", remote))
+}
+
+// dialSplit returns a splitConn to addr.
+func dialSplit(addr string, first int) (net.Conn, error) {
+	conn, err := net.DialTimeout("tcp", addr, dialTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return &splitConn{conn, first}, nil
+}
+
+// wantLocksSplit runs wantLocks on connections whose first bytes arrive in two parts. config is nil
+// for plain TCP.
+func wantLocksSplit(t *testing.T, addr string, config *tls.Config) {
+	t.Helper()
+	withSplitConns(t, addr, config, wantLocks)
+	if config == nil {
+		// A ping is the shortest first line. Nodes send it to check their own address.
+		connect(t, addr).expect("P", "P")
+	}
+}
+
+// withSplitConns calls use with a connection for each split point.
+func withSplitConns(t *testing.T, addr string, config *tls.Config, use func(*rawClient)) {
+	t.Helper()
+	if _, err := os.Stat("/proc/net/tcp6"); err != nil {
+		t.Log("skipping split writes: this system has no /proc/net/tcp6")
+		return
+	}
+	parts := []int{1}
+	if config != nil {
+		parts = append(parts, segment)
+	}
+	for _, first := range parts {
+		conn, err := dialSplit(addr, first)
+		must(t, err)
+		if config != nil {
+			secured := tls.Client(conn, config)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+			err := secured.HandshakeContext(ctx)
+			cancel()
+			if err != nil {
+				t.Fatalf("ClientHello split at %d bytes: %v", first, err)
+			}
+			conn = secured
+		}
+		use(newRawClient(t, conn))
+	}
+}
+
+func TestSharedPortSnippetsServeLocks(t *testing.T) {
+	ca := newAuthority(t)
+	cert, key := ca.files(ca.issue(serverName))
+	tried := 0
+	for _, s := range snippets(t) {
+		if !strings.HasPrefix(s.text, "@lock lock\n") {
+			continue
+		}
+		tried++
+		t.Run(s.position, func(t *testing.T) {
+			addr := ports.Free(t)
+			run(t, fmt.Sprintf("{\nadmin off\nauto_https disable_redirects\nlayer4 {\n%s {\n%s\n}\n}\n}\nhttps://%s%s {\nbind 127.0.0.1\ntls %s %s\n}\n",
+				addr, s.text, serverName, portOf(ports.Free(t)), cert, key))
+			wantLocks(connect(t, addr))
+			wantLocksSplit(t, addr, nil)
+			if strings.Contains(s.text, "\ttls\n") {
+				wantLocksSplit(t, addr, &tls.Config{RootCAs: ca.pool(), ServerName: serverName})
+			}
+		})
+	}
+	if tried < 3 {
+		t.Errorf("got %d snippets that start with '@lock lock', want at least 3", tried)
+	}
+}
