@@ -125,7 +125,7 @@ type App struct {
 	// not delay the next configuration's log.
 	logQueue logqueue.Queue
 	// crls is nil without crl_file.
-	crls *crlWatcher
+	crls *revocations
 	// servers are the configuration's servers that serve locks.
 	servers []listeners.Server
 	// host is set while this app holds a reference to it.
@@ -165,7 +165,7 @@ func (a *App) Provision(ctx caddy.Context) error {
 	if err := registerMetrics(ctx); err != nil {
 		return err
 	}
-	if a.crls, err = newCRLWatcher(caddy.NewReplacer(), a.CRLFile); err != nil {
+	if a.crls, err = readRevocations(caddy.NewReplacer(), a.CRLFile); err != nil {
 		return err
 	}
 	s.storage, s.log = ctx.Storage(), log

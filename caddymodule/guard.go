@@ -111,7 +111,8 @@ func (g *Guard) logRejection(cx *layer4.Connection) {
 	if node := currentNode(); node != nil {
 		log = log.With(node.Crowd().Fields()...)
 	}
-	log.Warn("connection limit reached: rejected a connection", zap.String("event", "connection-limit"), zap.Int("most", g.limit), clientAddr(cx))
+	log.Warn("connection limit reached: rejected a connection",
+		zap.String("event", "connection-limit"), zap.Int("most", g.limit), clientAddr(cx))
 }
 
 // evictionNetwork returns the client's network if there are access rules. Without rules it returns
@@ -128,11 +129,14 @@ func evictionNetwork(cx *layer4.Connection) string {
 func (g *Guard) logFailure(cx *layer4.Connection, s *admission.Slot, err error) {
 	switch {
 	case s.Evicted():
-		g.log.Warn("too many pending connections: evicted one during its handshake", zap.String("event", "guard-made-room"), zap.Int("most", g.limit), clientAddr(cx))
+		g.log.Warn("too many pending connections: evicted one during its handshake",
+			zap.String("event", "guard-made-room"), zap.Int("most", g.limit), clientAddr(cx))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		g.log.Warn("handshake timed out", zap.String("event", "guard-timeout"), zap.Duration("handshake_timeout", g.timeout), clientAddr(cx))
+		g.log.Warn("handshake timed out",
+			zap.String("event", "guard-timeout"), zap.Duration("handshake_timeout", g.timeout), clientAddr(cx))
 	case isDisconnect(err):
-		g.log.Debug("client disconnected during the handshake", zap.String("event", "guard-client-gone"), zap.Error(err), clientAddr(cx))
+		g.log.Debug("client disconnected during the handshake",
+			zap.String("event", "guard-client-gone"), zap.Error(err), clientAddr(cx))
 	default:
 		g.log.Warn("TLS handshake failed", zap.String("event", "guard-failed"), zap.Error(err), clientAddr(cx))
 	}

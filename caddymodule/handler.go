@@ -24,6 +24,13 @@ func init() {
 	caddy.RegisterModule(&Handler{})
 }
 
+// gate counts the connections of all handlers and guards. It is global because connections outlive
+// configurations.
+var gate admission.Gate
+
+// slotVar is the connection variable in which Guard passes the slot to Handler.
+const slotVar = "lock_slot"
+
 // Handler serves the lock protocol on a TCP or Unix connection, either unencrypted or after the
 // `tls` handler. Put it last in its route. All handlers in a process serve the same locks, and the
 // `lock` app configures their limits.
@@ -60,23 +67,27 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 // Handle serves the connection until it closes, which may be many reloads later.
 func (h *Handler) Handle(cx *layer4.Connection, _ layer4.Handler) error {
 	if _, packets := cx.LocalAddr().(*net.UDPAddr); packets {
-		h.log.Warn("locks are not served over UDP; listen on tcp or unix", zap.String("event", "udp-not-served"), clientAddr(cx))
+		h.log.Warn("locks are not served over UDP; listen on tcp or unix",
+			zap.String("event", "udp-not-served"), clientAddr(cx))
 		return nil
 	}
 	s, guarded := cx.GetVar(slotVar).(*admission.Slot)
 	if !guarded {
 		if s = gate.Admit(cx.Conn, h.limit); s == nil {
-			h.log.Warn("open file limit reached: rejected a connection", zap.String("event", "file-limit"), zap.Int("most", h.limit), clientAddr(cx))
+			h.log.Warn("open file limit reached: rejected a connection",
+				zap.String("event", "file-limit"), zap.Int("most", h.limit), clientAddr(cx))
 			return nil
 		}
 		defer s.Release()
 	}
 	// The node logs its own shutdown.
 	if err := h.host.serve(gatedConn{nodeConn{cx}, s}); err != nil && !errors.Is(err, replication.ErrStopped) {
-		h.log.Warn("could not serve a connection", zap.String("event", "connection-failed"), zap.Error(err), clientAddr(cx))
+		h.log.Warn("could not serve a connection",
+			zap.String("event", "connection-failed"), zap.Error(err), clientAddr(cx))
 	}
 	if s.Evicted() {
-		h.log.Warn("too many pending connections: evicted an unauthorized one", zap.String("event", "guard-made-room"), zap.Int("most", s.Limit()), clientAddr(cx))
+		h.log.Warn("too many pending connections: evicted an unauthorized one",
+			zap.String("event", "guard-made-room"), zap.Int("most", s.Limit()), clientAddr(cx))
 	}
 	return nil
 }
@@ -100,13 +111,6 @@ func (h *Handler) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	}
 	return d.WrapErr(fmt.Errorf("lock %w", err))
 }
-
-// gate counts the connections of all handlers and guards. It is global because connections outlive
-// configurations.
-var gate admission.Gate
-
-// slotVar is the connection variable in which Guard passes the slot to Handler.
-const slotVar = "lock_slot"
 
 // Interface guards
 var (

@@ -14,11 +14,12 @@ import (
 
 // These tests compare the log calls under caddymodule/ and replication/ with docs/logs.md.
 
-// eachServerFile calls do for each source file that may write to the server's log.
+// eachServerFile calls do for each source file that may write to the server's log. Package command
+// is excluded because it writes to the terminal.
 func eachServerFile(t *testing.T, do func(path, code string)) {
 	t.Helper()
 	include := regexp.MustCompile(`^\.\./(caddymodule|replication)/`)
-	exclude := regexp.MustCompile(`/(sim|mutants|testdata)/|_test\.go$`)
+	exclude := regexp.MustCompile(`/(sim|mutants|testdata|command)/|_test\.go$`)
 	eachFile(t, ".go", func(path, code string) {
 		if include.MatchString(path) && !exclude.MatchString(path) {
 			do(path, code)

@@ -23,9 +23,9 @@ const (
 	crlSettleTime = 2 * time.Second
 )
 
-// crlWatcher loads the files in crl_file and reloads them when they change. After App.Start, only
+// revocations loads the files in crl_file and reloads them when they change. After App.Start, only
 // the watch goroutine uses it.
-type crlWatcher struct {
+type revocations struct {
 	files []*crlFile
 	// trusted are the CAs against which the listeners verify client certificates.
 	trusted []*x509.CertPool
@@ -45,12 +45,12 @@ type crlFile struct {
 	failures int
 }
 
-// newCRLWatcher reads the files. It returns nil if paths is empty.
-func newCRLWatcher(repl *caddy.Replacer, paths []string) (*crlWatcher, error) {
+// readRevocations reads the files. It returns nil if paths is empty.
+func readRevocations(repl *caddy.Replacer, paths []string) (*revocations, error) {
 	if len(paths) == 0 {
 		return nil, nil
 	}
-	w := &crlWatcher{overdue: make(map[revocation.Overdue]bool)}
+	r := &revocations{overdue: make(map[revocation.Overdue]bool)}
 	for _, path := range paths {
 		path, err := expand(repl, "crl_file", path)
 		if err != nil {
@@ -60,21 +60,21 @@ func newCRLWatcher(repl *caddy.Replacer, paths []string) (*crlWatcher, error) {
 		if _, err := f.read(time.Now()); err != nil {
 			return nil, err
 		}
-		w.files = append(w.files, f)
+		r.files = append(r.files, f)
 	}
-	return w, nil
+	return r, nil
 }
 
-// trust adds the CAs of a lock server to the accepted signers of lists. w may be nil.
-func (w *crlWatcher) trust(ctx caddy.Context, server listeners.Server) error {
-	if w == nil {
+// trust adds the CAs of a lock server to the accepted signers of lists. r may be nil.
+func (r *revocations) trust(ctx caddy.Context, server listeners.Server) error {
+	if r == nil {
 		return nil
 	}
 	pools, err := server.TrustPools(ctx)
 	if err != nil {
 		return fmt.Errorf("reading the trust_pool of a listener for crl_file: %w", err)
 	}
-	w.trusted = append(w.trusted, pools...)
+	r.trusted = append(r.trusted, pools...)
 	return nil
 }
 
@@ -109,12 +109,12 @@ func (f *crlFile) read(now time.Time) (changed bool, err error) {
 }
 
 // lists combines the lists in all files. It fails unless a trusted CA signed each of them.
-func (w *crlWatcher) lists() (*revocation.Lists, error) {
-	files := make([]*revocation.File, len(w.files))
-	for i, f := range w.files {
+func (r *revocations) lists() (*revocation.Lists, error) {
+	files := make([]*revocation.File, len(r.files))
+	for i, f := range r.files {
 		files[i] = f.parsed
 	}
-	lists, err := revocation.New(files, w.trusted)
+	lists, err := revocation.New(files, r.trusted)
 	if err != nil {
 		return nil, fmt.Errorf("crl_file %w", err)
 	}
@@ -122,17 +122,17 @@ func (w *crlWatcher) lists() (*revocation.Lists, error) {
 }
 
 // watch calls apply whenever the lists change, until ctx is done.
-func (w *crlWatcher) watch(ctx context.Context, lists *revocation.Lists, apply func(*revocation.Lists)) {
+func (r *revocations) watch(ctx context.Context, lists *revocation.Lists, apply func(*revocation.Lists)) {
 	ticker := time.NewTicker(crlInterval)
 	defer ticker.Stop()
 	for {
-		w.warnOfOverdue(lists)
+		r.warnOfOverdue(lists)
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		if changed := w.reload(); changed != nil {
+		if changed := r.reload(); changed != nil {
 			lists = changed
 			apply(lists)
 		}
@@ -140,15 +140,16 @@ func (w *crlWatcher) watch(ctx context.Context, lists *revocation.Lists, apply f
 }
 
 // reload returns the new lists, or nil if no file has a valid change.
-func (w *crlWatcher) reload() (reloaded *revocation.Lists) {
-	for _, f := range w.files {
+func (r *revocations) reload() (reloaded *revocation.Lists) {
+	for _, f := range r.files {
 		before := *f
 		changed, err := f.read(time.Now())
 		if err == nil && (changed || f.failures > 1) {
 			var lists *revocation.Lists
-			if lists, err = w.lists(); err == nil {
+			if lists, err = r.lists(); err == nil {
 				reloaded = lists
-				w.log.Info("reloaded the certificate revocation lists", zap.String("event", "crl-read"), zap.String("file", f.path), zap.String("lists", lists.Digest()))
+				r.log.Info("reloaded the certificate revocation lists",
+					zap.String("event", "crl-read"), zap.String("file", f.path), zap.String("lists", lists.Digest()))
 			}
 		}
 		if err == nil {
@@ -159,7 +160,7 @@ func (w *crlWatcher) reload() (reloaded *revocation.Lists) {
 		f.info = nil
 		// Ignore the first failure, because the file may be partly written.
 		if f.failures++; f.failures == 2 {
-			w.log.Warn("cannot load a changed crl_file: its previous contents stay in effect",
+			r.log.Warn("cannot load a changed crl_file: its previous contents stay in effect",
 				zap.String("event", "crl-not-read"), zap.String("file", f.path), zap.Error(err))
 		}
 	}
@@ -167,13 +168,13 @@ func (w *crlWatcher) reload() (reloaded *revocation.Lists) {
 }
 
 // warnOfOverdue warns once about each list that is past its next update.
-func (w *crlWatcher) warnOfOverdue(lists *revocation.Lists) {
+func (r *revocations) warnOfOverdue(lists *revocation.Lists) {
 	for _, late := range lists.Overdue(time.Now()) {
-		if w.overdue[late] {
+		if r.overdue[late] {
 			continue
 		}
-		w.overdue[late] = true
-		w.log.Warn("a certificate revocation list is out of date but stays in effect; put the CA's latest list into crl_file",
+		r.overdue[late] = true
+		r.log.Warn("a certificate revocation list is out of date but stays in effect; put the CA's latest list into crl_file",
 			zap.String("event", "crl-overdue"), zap.String("authority", late.Authority), zap.Time("next_update", late.Since))
 	}
 }
@@ -181,18 +182,18 @@ func (w *crlWatcher) warnOfOverdue(lists *revocation.Lists) {
 // prepareCRLs verifies the lists and adds them to the app's options. The returned function starts
 // watching the files.
 func (a *App) prepareCRLs() (watch func(), err error) {
-	w := a.crls
-	if w == nil {
+	r := a.crls
+	if r == nil {
 		return func() {}, nil
 	}
-	lists, err := w.lists()
+	lists, err := r.lists()
 	if err != nil {
 		return nil, err
 	}
-	w.log = a.settings.log
+	r.log = a.settings.log
 	a.settings.options.Revoked = lists
 	h := a.host // Cleanup clears the field, perhaps while a list is being read.
 	return func() {
-		go w.watch(a.ctx, lists, func(lists *revocation.Lists) { h.setRevoked(a, lists) })
+		go r.watch(a.ctx, lists, func(lists *revocation.Lists) { h.setRevoked(a, lists) })
 	}, nil
 }

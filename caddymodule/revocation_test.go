@@ -139,11 +139,10 @@ func TestCRLFileErrors(t *testing.T) {
 	}
 }
 
-// observedWatcher returns a watcher, and a function that returns the events logged since its last
-// call.
-func observedWatcher(t *testing.T, ca *authority, paths ...string) (r *crlWatcher, logged func() []string) {
+// loadCRLs reads the files. logged returns the events logged since its last call.
+func loadCRLs(t *testing.T, ca *authority, paths ...string) (r *revocations, logged func() []string) {
 	t.Helper()
-	r, err := newCRLWatcher(caddy.NewReplacer(), paths)
+	r, err := readRevocations(caddy.NewReplacer(), paths)
 	must(t, err)
 	core, logs := observer.New(zap.InfoLevel)
 	r.log, r.trusted = zap.New(core), []*x509.CertPool{ca.pool()}
@@ -163,7 +162,7 @@ func TestCorruptCRLKeepsPreviousList(t *testing.T) {
 	revoked := ca.issue("x.example.com")
 	one, two := ca.revoke(revoked), ca.revoke(revoked, ca.issue("y.example.com"))
 	replaceFile(t, path, one)
-	r, logged := observedWatcher(t, ca, path)
+	r, logged := loadCRLs(t, ca, path)
 	expect := func(what string, reloaded *revocation.Lists, want bool, events ...string) {
 		t.Helper()
 		if got := logged(); (reloaded != nil) != want || fmt.Sprint(got) != fmt.Sprint(events) {
@@ -202,7 +201,7 @@ func TestCorruptCRLDoesNotBlockOtherFiles(t *testing.T) {
 	for _, path := range paths {
 		replaceFile(t, path, ca.revoke())
 	}
-	r, _ := observedWatcher(t, ca, paths...)
+	r, _ := loadCRLs(t, ca, paths...)
 	replaceFile(t, paths[0], ca.revoke(ca.issue("x.example.com")))
 	replaceFile(t, paths[1], []byte("damaged"))
 	replaceFile(t, paths[2], ca.revoke(ca.issue("y.example.com")))
@@ -215,7 +214,7 @@ func TestEveryCRLChangeIsApplied(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ca, path := newAuthority(t), filepath.Join(t.TempDir(), "crl.pem")
 		replaceFile(t, path, ca.revoke())
-		r, _ := observedWatcher(t, ca, path)
+		r, _ := loadCRLs(t, ca, path)
 		lists, err := r.lists()
 		must(t, err)
 		applied := make(chan string, 1)
@@ -245,7 +244,7 @@ func TestCRLReadDuringCleanupIsIgnored(t *testing.T) {
 	changed := ca.revoke(ca.issue("x.example.com"))
 	h := acquireHost()
 	old := newApp(t, h)
-	old.crls, _ = observedWatcher(t, ca, path)
+	old.crls, _ = loadCRLs(t, ca, path)
 	current := newApp(t, acquireHost())
 	defer releaseHost()
 	must(t, h.add(current))
@@ -274,7 +273,7 @@ func TestOverdueCRLIsLoggedOnce(t *testing.T) {
 	ca := newAuthority(t)
 	path := filepath.Join(t.TempDir(), "crl.pem")
 	replaceFile(t, path, ca.revokeUntil(time.Now().Add(-time.Minute), ca.issue("x.example.com")))
-	r, logged := observedWatcher(t, ca, path)
+	r, logged := loadCRLs(t, ca, path)
 	lists, err := r.lists()
 	must(t, err)
 	r.warnOfOverdue(lists)

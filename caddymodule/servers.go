@@ -76,7 +76,8 @@ func (h startedHandler) Handle(context.Context, caddy.Event) error {
 	}
 	if len(listen) > 0 {
 		slices.Sort(listen)
-		h.app.settings.log.Info("listening for lock clients", zap.String("event", "listening"), zap.Strings("listen", slices.Compact(listen)))
+		h.app.settings.log.Info("listening for lock clients",
+			zap.String("event", "listening"), zap.Strings("listen", slices.Compact(listen)))
 	}
 	return nil
 }

@@ -131,11 +131,11 @@ func TestNonOperatorIsDeniedWithAdvice(t *testing.T) {
 	locks, address := siteWith(t, operatorRules, strings.Replace(logins, "basic_auth", "basic_auth /locks/*", 1)+"handle_path /locks/* {\nlock_status\n}\nlock_status")
 	hold(t, locks, "concealed")
 	for _, path := range []string{"/", "/status", "/keys", "/keys/concealed", "/events", "/contended"} {
-		if status, body := (session{t, address, "ben"}).request(http.MethodGet, "/locks"+path); status != http.StatusForbidden || !strings.Contains(body, "write 'user' and this name into the block of an operator") {
+		if status, body := (session{t, address, "ben"}).request(http.MethodGet, "/locks"+path); status != http.StatusForbidden || !strings.Contains(body, "add it as a 'user' to an operator block") {
 			t.Errorf("%s as ben: got %d %s, want 403 with advice", path, status, body)
 		}
 		// Credentials are ignored on a route that does not verify them.
-		if status, body := (session{t, address, "ops"}).request(http.MethodGet, path); status != http.StatusForbidden || !strings.Contains(body, "write basic_auth before lock_status") {
+		if status, body := (session{t, address, "ops"}).request(http.MethodGet, path); status != http.StatusForbidden || !strings.Contains(body, "put basic_auth before lock_status") {
 			t.Errorf("%s without a login: got %d %s, want 403 with advice", path, status, body)
 		}
 	}

@@ -60,7 +60,8 @@ func (m Memory) Log(o *replication.Options, log *zap.Logger) {
 			zap.String("event", "max-keys-high"), zap.Int("max_keys", o.MaxKeys), zap.Int64("fit", keys), zap.String("limit", m.Source), zap.Int64("limit_mb", m.Bytes/megabyte))
 		return
 	}
-	log.Info("memory budget for locks and clients", zap.String("event", "memory-limit"), zap.Int64("mb", o.Memory/megabyte),
+	log.Info("memory budget for locks and clients",
+		zap.String("event", "memory-limit"), zap.Int64("mb", o.Memory/megabyte),
 		zap.Int64("short_keys", min(keys, int64(o.MaxKeys))), zap.Int64("longest_keys", min(o.Memory/int64(lockcore.LockBytes(o.MaxKeyBytes)), int64(o.MaxKeys))),
 		zap.String("limit", m.Source), zap.Int64("limit_mb", m.Bytes/megabyte))
 }

@@ -32,7 +32,8 @@ func CheckPort(ctx caddy.Context, server Server, log *zap.Logger) error {
 				return fmt.Errorf("the layer4 address '%s' has no port (or a variable for it is empty); write '%s', where clients look for locks", text, withPort(network, host))
 			}
 			if strings.HasPrefix(network, "udp") {
-				log.Warn("locks are not served over UDP; listen on tcp or unix", zap.String("event", "udp-not-served"), zap.String("listen", text))
+				log.Warn("locks are not served over UDP; listen on tcp or unix",
+					zap.String("event", "udp-not-served"), zap.String("listen", text))
 			}
 			if port == "0" {
 				log.Warn("serving locks on a random port that clients cannot know; set a port such as 7301",
