@@ -10,161 +10,163 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// client is a program that uses locks, on a machine of its own, and speaks the
-// protocol as a careful client does. It keeps to one node at a time.
+// client is a randomized program that uses locks. It runs on its own machine, follows the protocol
+// and talks to one node at a time.
 type client struct {
 	machine
-	// id is what it calls itself; empty if it does not.
+	// id is the client ID, or empty for an unnamed client.
 	id string
-	// tagged: it tags its requests. Who names itself always does.
-	tagged bool
-	number uint64
-	tag    uint64
+	// tagged reports whether the client tags its requests. A named client always does.
+	tagged         bool
+	lastConnNumber uint64
+	lastTag        uint64
 
-	// sock is the connection in use, or being made; extra is a further one on which
-	// an acquire was repeated.
+	// sock is the current connection, which may still be dialing. extra is a second connection on
+	// which the client has resent its acquires.
 	sock, extra *socket
-	// target is the host to try next; resting: it waits before it does.
-	target  int
-	resting bool
-	// gone are the numbers of connections given up.
-	gone []uint64
-	// generation is the greatest seen of an active node, generationAt when there
-	// was last a sign of it.
+	// target is the index of the host to dial next.
+	target     int
+	backingOff bool
+	// givenUp holds the numbers of recently abandoned connections.
+	givenUp []uint64
+	// generation is the greatest generation that an active node has announced, and generationAt is
+	// when the client last saw it.
 	generation   uint64
 	generationAt time.Duration
 
 	calls []*call
 	locks []*lock
-	// given are tokens given back.
-	given []uint64
-	// unheard are the tags of acquires that were repeated on an extra connection and not
-	// answered there before it was closed.
-	unheard []uint64
-	// ended: the process is no more. jobs is how many things it is at.
-	ended bool
-	jobs  int
+	// leftToExpire holds the tokens of locks that the client deliberately did not release.
+	leftToExpire []uint64
+	// unanswered holds the tags of acquires that were resent on an extra connection, which then
+	// closed before the reply.
+	unanswered []uint64
+
+	exited bool
+	// jobs is the number of jobs in progress.
+	jobs int
 }
 
-// forgetGeneration is how long after the last sign of the greatest generation an
-// older one counts again.
-const forgetGeneration = 15 * time.Second
+// generationMemory is how long a client ignores older generations after seeing a newer one.
+const generationMemory = 15 * time.Second
 
 func (w *world) newClient(index int) *client {
-	w.born++
+	w.clientsStarted++
 	c := &client{machine: machine{w: w, index: len(w.hosts) + index, rate: 1}}
-	c.name = fmt.Sprintf("client%d.%d", index, w.born)
-	if w.plan.clientRates {
+	c.name = fmt.Sprintf("client%d.%d", index, w.clientsStarted)
+	if w.plan.clientDrift {
 		c.rate = 0.9 + 0.2*w.rand.Float64()
 	}
 	switch roll := w.rand.Float64(); {
 	case roll < 0.75:
-		c.id, c.tagged = fmt.Sprintf("client-%02d-%06d", index, w.born), true
+		c.id, c.tagged = fmt.Sprintf("client-%02d-%06d", index, w.clientsStarted), true
 	case roll < 0.9:
 		c.tagged = true
 	}
 	c.target = w.rand.IntN(len(w.hosts))
-	c.watch()
-	c.think()
+	c.keepAlive()
+	c.scheduleJob()
 	return c
 }
 
 func (c *client) named() bool { return c.id != "" }
 
-// connect sees to it that there is a connection, or will be.
+// connect dials a node, unless the client has a connection or is backing off.
 func (c *client) connect() {
-	if c.ended || c.sock != nil || c.resting {
+	if c.exited || c.sock != nil || c.backingOff {
 		return
 	}
 	h := c.w.hosts[c.target%len(c.w.hosts)]
 	c.sock = c.w.dialNode(c, h)
 	if c.named() {
-		c.number++
-		c.sock.number = c.number
+		c.lastConnNumber++
+		c.sock.number = c.lastConnNumber
 	}
 }
 
-// rest waits a moment before the next connection.
-func (c *client) rest(most time.Duration) {
-	if c.resting || c.ended {
+// backOff delays the next dial by a random time up to limit.
+func (c *client) backOff(limit time.Duration) {
+	if c.backingOff || c.exited {
 		return
 	}
-	c.resting = true
-	c.newTimer(c.w.between(5*time.Millisecond, most), func() {
-		c.resting = false
+	c.backingOff = true
+	c.newTimer(c.w.between(5*time.Millisecond, limit), func() {
+		c.backingOff = false
 		if len(c.calls) > 0 {
 			c.connect()
 		}
 	})
 }
 
+// dialFailed implements endpoint.
 func (c *client) dialFailed(s *socket) {
 	if s != c.sock {
 		return
 	}
-	s.left = true
+	s.clientClosed = true
 	c.sock = nil
 	c.target++
-	c.rest(60 * time.Millisecond)
+	c.backOff(60 * time.Millisecond)
 }
 
-// connected introduces the client. One without a name starts at once.
+// connected implements endpoint. A named client sends its hello, an unnamed one its calls.
 func (c *client) connected(s *socket) {
-	s.heard, s.pinged = c.mono(), c.mono()
-	if s != c.sock && s != c.extra || c.ended {
-		s.leave(false)
+	s.lastReceived, s.lastPing = c.mono(), c.mono()
+	if s != c.sock && s != c.extra || c.exited {
+		s.closeClientEnd(false)
 		return
 	}
 	if !c.named() {
-		s.welcomed, s.active = true, true
+		s.helloDone, s.usable = true, true
 		c.sendAll()
 		return
 	}
 	var out []byte
 	out = wire.AppendRequest(out, &wire.Request{Op: wire.OpHello, Client: []byte(c.id), N: s.number})
-	for _, n := range c.gone {
+	for _, n := range c.givenUp {
 		out = wire.AppendRequest(out, &wire.Request{Op: wire.OpGiveUp, N: n})
 	}
 	if s == c.extra {
-		out = c.appendRepeats(out, s)
+		out = c.appendResends(out, s)
 	}
 	s.send(out)
 }
 
-// appendRepeats repeats on s the acquires that wait on the connection in use. The next
-// answer may still be to the first copy, so they count as sent when that was.
-func (c *client) appendRepeats(out []byte, s *socket) []byte {
+// appendResends appends the pending acquires, to be sent again on s. It leaves their sentAt
+// unchanged, because the next reply may still answer the first copy.
+func (c *client) appendResends(out []byte, s *socket) []byte {
 	for _, k := range c.calls {
 		if k.op == wire.OpAcquire && k.sock != nil {
 			out = k.append(out)
-			s.repeated = append(s.repeated, k.tag)
+			s.resent = append(s.resent, k.tag)
 		}
 	}
 	return out
 }
 
-// maxGone is how many connections given up a client names on a new one.
-const maxGone = 16
+// maxGivenUp is how many abandoned connections a client announces on a new one.
+const maxGivenUp = 16
 
-// giveUp ends the use of the connection: what was sent on it is sent anew.
-func (c *client) giveUp(vanish bool) {
+// giveUp abandons the current connection. Its pending calls are resent on the next one.
+func (c *client) giveUp(silently bool) {
 	s := c.sock
 	if s == nil {
 		return
 	}
 	c.sock = nil
-	s.leave(vanish)
-	c.dropped(s)
+	s.closeClientEnd(silently)
+	c.detachCalls(s)
 	if len(c.calls) > 0 {
-		c.rest(20 * time.Millisecond)
+		c.backOff(20 * time.Millisecond)
 	}
 }
 
-func (c *client) dropped(s *socket) {
+// detachCalls marks the calls of a lost connection as unsent.
+func (c *client) detachCalls(s *socket) {
 	if s.number != 0 {
-		c.gone = append(c.gone, s.number)
-		if len(c.gone) > maxGone {
-			c.gone = c.gone[1:]
+		c.givenUp = append(c.givenUp, s.number)
+		if len(c.givenUp) > maxGivenUp {
+			c.givenUp = c.givenUp[1:]
 		}
 	}
 	for _, k := range slices.Clone(c.calls) {
@@ -173,19 +175,19 @@ func (c *client) dropped(s *socket) {
 		}
 		k.sock = nil
 		if !c.named() && k.op == wire.OpAcquire {
-			// It cannot be repeated: what it holds, if anything, ends by itself.
-			k.finish(outcomeLost, nil)
+			// The acquire is not resendable. If it was granted, the lease expires.
+			k.finish(outcomeUnknown, nil)
 		}
 	}
 }
 
-// disconnected: the connection was closed at the other side, or broke.
+// disconnected implements endpoint.
 func (c *client) disconnected(s *socket) {
-	if s.left || c.ended {
+	if s.clientClosed || c.exited {
 		return
 	}
-	s.left = true
-	s.up.kill()
+	s.clientClosed = true
+	s.toNode.kill()
 	if s == c.extra {
 		c.dropExtra()
 		return
@@ -194,22 +196,22 @@ func (c *client) disconnected(s *socket) {
 		return
 	}
 	c.sock = nil
-	c.dropped(s)
+	c.detachCalls(s)
 	c.target++
 	if len(c.calls) > 0 {
-		c.rest(30 * time.Millisecond)
+		c.backOff(30 * time.Millisecond)
 	}
 }
 
-// dropExtra is for when the extra connection is closed, by either side.
+// dropExtra forgets the extra connection after either side has closed it.
 func (c *client) dropExtra() {
-	c.gone = append(c.gone, c.extra.number)
-	c.unheard = append(c.unheard, c.extra.repeated...)
+	c.givenUp = append(c.givenUp, c.extra.number)
+	c.unanswered = append(c.unanswered, c.extra.resent...)
 	c.extra = nil
 }
 
-// goTo turns to the node at an address.
-func (c *client) goTo(addr string) {
+// switchTo moves the client to the node at addr, or to the next node if addr is unknown.
+func (c *client) switchTo(addr string) {
 	for i, h := range c.w.hosts {
 		if h.addr == addr {
 			c.target = i
@@ -217,66 +219,63 @@ func (c *client) goTo(addr string) {
 			return
 		}
 	}
+	c.tryNextNode()
+}
+
+func (c *client) tryNextNode() {
 	c.target++
 	c.giveUp(false)
 }
 
-// elsewhere turns to the next node.
-func (c *client) elsewhere() {
-	c.target++
-	c.giveUp(false)
-}
-
-// watch pings while something is unanswered, and gives a connection up on which
-// nothing comes.
-func (c *client) watch() {
+// keepAlive pings the node while calls are pending, and abandons a silent connection.
+func (c *client) keepAlive() {
 	interval := c.w.plan.options.ClientTimeout / 3
 	c.newTimer(interval/4, func() {
-		if c.ended {
+		if c.exited {
 			return
 		}
-		if s := c.sock; s != nil && s.welcomed && len(c.calls) > 0 {
+		if s := c.sock; s != nil && s.helloDone && len(c.calls) > 0 {
 			now := c.mono()
 			switch {
-			case now-s.heard > interval+dialTimeout, c.overdue(s):
+			case now-s.lastReceived > interval+dialTimeout, c.overdue(s):
 				c.w.tracef("%s gives up its connection with %s", c.name, s.host.name)
-				c.elsewhere()
-			case now-s.pinged >= interval:
-				s.pinged = now
+				c.tryNextNode()
+			case now-s.lastPing >= interval:
+				s.lastPing = now
 				s.send(wire.AppendRequest(nil, &wire.Request{Op: wire.OpPing}))
 			}
-		} else if s != nil && !s.welcomed && s.heard != 0 && c.mono()-s.heard > interval {
-			c.elsewhere()
+		} else if s != nil && !s.helloDone && s.lastReceived != 0 && c.mono()-s.lastReceived > interval {
+			c.tryNextNode()
 		}
-		c.watch()
+		c.keepAlive()
 	})
 }
 
-// overdue reports whether a request that waits for nobody is not answered.
+// overdue reports whether a request that cannot be queued has gone unanswered for too long.
 func (c *client) overdue(s *socket) bool {
 	limit := 3*c.w.plan.options.FailureTimeout + dialTimeout
 	for _, k := range c.calls {
-		if k.sock == s && c.mono()-k.sentAt > limit && (k.op != wire.OpAcquire || k.left() <= 0) {
+		if k.sock == s && c.mono()-k.sentAt > limit && (k.op != wire.OpAcquire || k.remainingWait() <= 0) {
 			return true
 		}
 	}
 	return false
 }
 
-// receive takes in what came over a connection.
+// receive implements endpoint.
 func (c *client) receive(s *socket, data []byte) {
-	if c.ended || s.left {
+	if c.exited || s.clientClosed {
 		return
 	}
-	s.heard = c.mono()
-	s.rest = append(s.rest, data...)
-	for !s.left {
-		end := bytes.IndexByte(s.rest, '\n')
+	s.lastReceived = c.mono()
+	s.partial = append(s.partial, data...)
+	for !s.clientClosed {
+		end := bytes.IndexByte(s.partial, '\n')
 		if end < 0 {
 			return
 		}
-		line := s.rest[:end]
-		s.rest = s.rest[end+1:]
+		line := s.partial[:end]
+		s.partial = s.partial[end+1:]
 		var r wire.Reply
 		if err := wire.ParseReply(line, &r); err != nil {
 			c.w.fail("protocol", "%s got %q from %s: %v", c.name, line, s.host.name, err)
@@ -286,107 +285,108 @@ func (c *client) receive(s *socket, data []byte) {
 			c.w.tracef("%s < %s: %s", c.name, s.host.name, line)
 		}
 		c.w.mix(uint64(r.Kind), r.Token)
-		c.reply(s, &r)
+		c.handleReply(s, &r)
 	}
 }
 
-func (c *client) reply(s *socket, r *wire.Reply) {
+func (c *client) handleReply(s *socket, r *wire.Reply) {
 	switch {
 	case r.Kind == wire.KindHello:
-		c.welcome(s, r)
+		c.handleHello(s, r)
 	case r.Kind == wire.KindGaveUp || r.Kind == wire.KindPong:
 	case r.Kind == wire.KindMoved && r.Op == 0:
-		c.notice(s, r)
+		c.handleNotice(s, r)
 	case r.Kind == wire.KindError && r.Op == 0:
 		c.w.tracef("%s: %s", c.name, r.Text)
 	case r.Kind == wire.KindError && r.Op == wire.OpHello:
 		c.giveUp(false)
 	default:
-		c.answer(s, r)
+		c.handleAnswer(s, r)
 	}
 }
 
-// believable reports whether a node that calls itself active counts.
-func (c *client) believable(generation uint64) bool {
-	if generation < c.generation && c.mono()-c.generationAt < forgetGeneration {
+// acceptGeneration reports whether to trust an active node of this generation. If so, it records
+// the generation.
+func (c *client) acceptGeneration(generation uint64) bool {
+	if generation < c.generation && c.mono()-c.generationAt < generationMemory {
 		return false
 	}
 	c.generation, c.generationAt = generation, c.mono()
 	return true
 }
 
-// welcome is the answer to H.
-func (c *client) welcome(s *socket, r *wire.Reply) {
-	s.welcomed = true
+func (c *client) handleHello(s *socket, r *wire.Reply) {
+	s.helloDone = true
 	if s != c.sock {
 		return
 	}
 	active := string(r.Active)
 	switch {
 	case r.Role == wire.RoleActive:
-		if !c.believable(r.Generation) {
+		if !c.acceptGeneration(r.Generation) {
 			c.w.count(sometimesOldActiveIgnored)
-			c.elsewhere()
+			c.tryNextNode()
 			return
 		}
-		s.active = true
+		s.usable = true
 	case active == "?":
-		// It may park what it is asked.
+		// No node is active. This one will buffer requests, so staying is an option.
 		if c.w.chance(0.5) {
-			c.elsewhere()
+			c.tryNextNode()
 			return
 		}
-		s.active = true
+		s.usable = true
 	default:
-		c.goTo(active)
+		c.switchTo(active)
 		return
 	}
 	c.sendAll()
 }
 
-// notice is an M that answers nothing.
-func (c *client) notice(s *socket, r *wire.Reply) {
+// handleNotice handles an unsolicited M, which announces the active node.
+func (c *client) handleNotice(s *socket, r *wire.Reply) {
 	if s != c.sock {
 		return
 	}
-	if !c.believable(r.Generation) {
+	if !c.acceptGeneration(r.Generation) {
 		if string(r.Addr) != s.host.addr {
-			c.elsewhere()
+			c.tryNextNode()
 		}
 		return
 	}
 	if addr := string(r.Addr); addr != s.host.addr || c.w.chance(0.7) {
-		c.goTo(addr)
+		c.switchTo(addr)
 		return
 	}
-	// It stays, which is as good as a new connection if it asks again.
-	s.active = true
+	// Staying is as good as reconnecting, provided that the client resends its acquires.
+	s.usable = true
 	if c.named() {
-		s.send(c.appendRepeats(nil, s))
+		s.send(c.appendResends(nil, s))
 	}
 	c.sendAll()
 }
 
-// forgot reports whether the client left the lock to its lease. It also does if it closed
-// a connection on which it had repeated the acquire: if that had timed out before, the
-// repeat was a new one, and nobody has heard what came of it.
-func (c *client) forgot(h *lockcore.Held) bool {
-	return slices.Contains(c.given, h.Token) || slices.Contains(c.unheard, h.Tag)
+// abandoned reports whether the client has left a lock to expire. That includes a resent acquire
+// whose connection closed before the reply: if the original had timed out, the resend was a new
+// acquire, and the client never learned its outcome.
+func (c *client) abandoned(h *lockcore.Held) bool {
+	return slices.Contains(c.leftToExpire, h.Token) || slices.Contains(c.unanswered, h.Tag)
 }
 
-// vanish ends the process. The node is told, or not.
-func (c *client) vanish(silently bool) {
-	if c.ended {
+// exit ends the client's process and schedules a replacement. After a silent exit, the node's side
+// of the connections stays open.
+func (c *client) exit(silently bool) {
+	if c.exited {
 		return
 	}
-	c.w.tracef("%s ends (silently: %t)", c.name, silently)
-	c.ended = true
+	c.w.tracef("%s exits (silently: %t)", c.name, silently)
+	c.exited = true
 	for _, s := range []*socket{c.sock, c.extra} {
 		if s != nil {
-			s.leave(silently)
+			s.closeClientEnd(silently)
 		}
 	}
-	c.forget()
+	c.discardWork()
 	for _, l := range c.locks {
 		l.lost = true
 	}

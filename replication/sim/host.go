@@ -13,66 +13,65 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// host is a machine that a node runs on, or may run on.
+// host is a machine that can run a node.
 type host struct {
 	machine
 	addr    string
 	disk    *storage
 	proc    *process
 	options replication.Options
-	// peers is the list in its configuration.
+	// peers is the peers list in the host's configuration.
 	peers []string
-	// lives counts its processes; crashes those that ended without a stop.
-	lives, crashes int
-	// conflicts are those that its nodes have reported.
+	// boots counts the processes started, and crashes those that ended without a planned stop.
+	boots, crashes int
+	// conflicts are the conflicts that the host's nodes have logged.
 	conflicts []conflict
-	// notTakenUp are the keys that its nodes have named last, as locks that are lost.
-	notTakenUp []string
-	// member: it belongs to the cluster. Others are spare.
+	// notRestored holds the keys of the latest stored-locks-lost event.
+	notRestored []string
+	// member reports whether the host belongs to the cluster. Other hosts are spares.
 	member bool
 	// standalone reports whether the node is configured without a cluster.
 	standalone bool
 }
 
-// process is one life of a node.
+// process is one run of a node, from its start to its stop or crash.
 type process struct {
 	host      *host
-	life      int
 	node      *replication.Node
 	events    replication.LinkEvents
 	transport *transport
 	log       *zap.Logger
 	dead      bool
-	// stopping: a planned stop is under way.
+	// stopping is set once a planned stop has begun.
 	stopping bool
-	// changed: the node has said that its role changed, in this step.
-	changed bool
+	// logged is set if the node has logged in this step, so its role may have changed.
+	logged  bool
 	serving bool
-	// fed is the client connection whose bytes the node deals with just now.
-	fed *socket
-	// sweeping: the node does its housekeeping just now.
-	sweeping bool
-	// aware: it has been active, or known who is.
-	aware bool
-	// unaware: it was paused for long, and has not noticed yet.
-	unaware bool
-	reign   *reign
-	role    role.Role
-	// generation is the one it had or followed when its role changed last.
+	// reading is the client connection whose input the node is processing, or nil.
+	reading *socket
+	// inHousekeeping is set while the node runs its periodic housekeeping.
+	inHousekeeping bool
+	// knewActive is set once the node has been active or has known an active node.
+	knewActive bool
+	// pauseUnnoticed is set from the end of a long pause until the node detects the pause.
+	pauseUnnoticed bool
+	term           *term
+	role           role.Role
+	// generation is the node's generation when its status was last read.
 	generation uint64
-	// handing is the handoff that the node gives last; frozen: it has just begun.
-	handing *handing
-	frozen  bool
-	sockets []*socket
+	// handoff is the last handoff that the node began. handoffBegan is set during that step.
+	handoff      *handoff
+	handoffBegan bool
+	sockets      []*socket
 	// goroutines counts the goroutines that the node has started and that have not ended.
 	goroutines int
 	// nextDelay is how late its next goroutine starts. Only stories set it.
 	nextDelay time.Duration
-	// closing gets a value for each connection that the node cuts while it ends.
+	// closing receives a value for each connection that the node interrupts during shutdown.
 	closing chan struct{}
 }
 
-// call lets the node do something, and looks at what came of it.
+// call runs f, which calls into the node, as one step. It then checks the node's new state.
 func (p *process) call(f func()) {
 	if p.dead {
 		return
@@ -82,9 +81,10 @@ func (p *process) call(f func()) {
 	p.host.w.afterStep(p)
 }
 
-// task is something that the process does when its machine runs.
+// task returns a task that runs f as a step of the node.
 func (p *process) task(f func()) task { return task{run: func() { p.call(f) }} }
 
+// world returns the hooks that run the node in the simulator.
 func (p *process) world() replication.World {
 	h := p.host
 	return replication.World{
@@ -129,18 +129,18 @@ func (h *host) env(log *zap.Logger) replication.Env {
 	return env
 }
 
-// boot starts the node on a host that is on and has none.
+// boot starts a node, unless the host is powered off or already runs one.
 func (h *host) boot() {
-	if h.proc != nil || h.vanished {
+	if h.proc != nil || h.poweredOff {
 		return
 	}
 	if !h.standalone && !slices.Contains(h.peers, h.addr) {
 		h.peers = h.w.peers
 	}
-	h.lives++
-	p := &process{host: h, life: h.lives}
+	h.boots++
+	p := &process{host: h}
 	h.proc = p
-	h.w.tracef("%s starts (life %d)", h.name, p.life)
+	h.w.tracef("%s starts (boot %d)", h.name, h.boots)
 	p.log = h.w.logger(p)
 	p.node = replication.NewNodeIn(p.world())
 	p.call(func() {
@@ -151,89 +151,92 @@ func (h *host) boot() {
 	p.housekeep()
 }
 
-// housekeep lets the node do once a second what is done in the background.
+// housekeep runs the node's housekeeping once a second.
 func (p *process) housekeep() {
 	p.host.newTimer(time.Second, func() {
 		if p.dead {
 			return
 		}
-		p.sweeping = true
+		p.inHousekeeping = true
 		p.call(p.node.Housekeep)
-		p.sweeping = false
+		p.inHousekeeping = false
 		p.housekeep()
 	})
 }
 
-// resume lets the host's process go on.
+// resume ends a pause of the host's process.
 func (h *host) resume() {
 	if h.proc != nil && h.paused && h.mono()-h.pausedAt > h.options.FailureTimeout {
-		h.proc.unaware = true
+		h.proc.pauseUnnoticed = true
 	}
 	h.machine.resume()
 }
 
-// reconfigure is a reload.
+// reconfigure reloads the node with the host's current configuration.
 func (h *host) reconfigure() {
 	if p := h.proc; p != nil && !p.stopping {
 		h.do(p.task(func() { p.node.Reconfigure(h.env(p.log)) }))
 	}
 }
 
-// end drops the process. Its machine does nothing more for it.
+// end marks the process as dead and discards its timers and pending tasks.
 func (p *process) end() {
 	if p.dead {
 		return
 	}
 	p.dead, p.serving = true, false
-	p.host.w.endReign(p)
+	p.term = nil
 	p.host.proc = nil
-	p.host.w.remembers()
-	p.host.forget()
+	p.host.w.updateGenerationLost()
+	p.host.discardWork()
 	p.host.paused = false
 	if p.host.suspended {
 		p.host.suspended, p.host.since = false, p.host.w.now
 	}
 }
 
-// crash ends the process without a word. If the machine is gone with it, nobody is
-// told.
-func (h *host) crash(vanish bool) {
+// dropConnections ends the links and client connections of a dead process.
+func (p *process) dropConnections(powerLoss bool) {
+	if p.transport != nil {
+		p.transport.abandon(powerLoss)
+	}
+	for _, s := range p.sockets {
+		s.nodeDied(powerLoss)
+	}
+}
+
+// crash kills the process. After a power loss, peers and clients get no connection reset.
+func (h *host) crash(powerLoss bool) {
 	p := h.proc
-	h.w.tracef("%s crashes (vanishes: %t)", h.name, vanish)
+	h.w.tracef("%s crashes (power loss: %t)", h.name, powerLoss)
 	if p != nil {
 		h.crashes++
-		if r := p.reign; r != nil && h.w.now-r.since < storingTime {
-			h.w.troubled = true
+		if p.term != nil && h.w.now-p.term.since < storingTime {
+			h.w.diskFailed = true
 		}
 		p.end()
-		if p.transport != nil {
-			p.transport.abandon(vanish)
-		}
-		for _, s := range p.sockets {
-			s.serverGone(vanish)
-		}
+		p.dropConnections(powerLoss)
 	}
-	h.vanished = h.vanished || vanish
-	if vanish {
-		h.forget()
+	h.poweredOff = h.poweredOff || powerLoss
+	if powerLoss {
+		h.discardWork()
 	}
 }
 
-// storingTime is within what time after a node became active its generation may not
-// be in its storage yet.
+// storingTime is how long a newly active node may take to store its generation.
 const storingTime = 20 * time.Millisecond
 
-// powerOn lets a machine that had vanished be there again. Who still has a
-// connection to it finds out.
+// powerOn restores power to the host, which then resets its stale connections.
 func (h *host) powerOn() {
-	if !h.vanished {
+	if !h.poweredOff {
 		return
 	}
-	h.vanished = false
-	h.w.resetLost(h)
+	h.poweredOff = false
+	h.w.resetStale(h)
 }
 
-// stop is a planned one: the node hands off if it can, and says goodbye.
+// stop begins a planned stop, with a handoff if possible. It calls then, if not nil, once the
+// process has ended.
 func (h *host) stop(then func()) {
 	p := h.proc
 	if p == nil || p.stopping {
@@ -243,41 +246,37 @@ func (h *host) stop(then func()) {
 	h.w.tracef("%s is stopped", h.name)
 	h.do(p.task(func() {
 		p.node.BeginShutdown()
-		h.await(p, h.mono()+shutdownTimeout, then)
+		h.awaitStop(p, h.mono()+shutdownTimeout, then)
 	}))
 }
 
-// shutdownTimeout is what the configuration has for it.
+// shutdownTimeout limits how long a planned stop waits for its handoff.
 const shutdownTimeout = 5 * time.Second
 
-// await finishes a stop once the node has nothing to wait for.
-func (h *host) await(p *process, until time.Duration, then func()) {
-	if p.node.Leaving() && h.mono() < until {
-		h.newTimer(10*time.Millisecond, func() { p.call(func() { h.await(p, until, then) }) })
+// awaitStop completes a stop once the node is ready or the deadline has passed.
+func (h *host) awaitStop(p *process, deadline time.Duration, then func()) {
+	if p.node.Leaving() && h.mono() < deadline {
+		h.newTimer(10*time.Millisecond, func() { p.call(func() { h.awaitStop(p, deadline, then) }) })
 		return
 	}
 	p.finishShutdown()
 	p.checkStopped()
 	h.w.tracef("%s has stopped", h.name)
 	p.end()
-	if p.transport != nil {
-		p.transport.abandon(false)
-	}
-	for _, s := range p.sockets {
-		s.serverGone(false)
-	}
+	p.dropConnections(false)
 	if then != nil {
 		then()
 	}
 }
 
-// finishShutdown has the node close its connections, which it waits for: they are
-// ended here meanwhile. Nobody else does anything while either side does.
+// finishShutdown runs the last phase of a stop. The node blocks until its connections end, so it
+// runs in a real goroutine while this one ends them. The two take turns, which keeps the run
+// deterministic.
 func (p *process) finishShutdown() {
 	open := p.openSockets()
 	if known := p.node.Stats().Connections; known > len(open) {
-		// The stop would wait for the leaked connections for ever.
-		p.host.w.fail("conservation", "%s counts %d connections, and %d are open", p.host.name, known, len(open))
+		// The stop would wait for the leaked connections forever.
+		p.host.w.fail("conservation", "%s counts %d connections, but %d are open", p.host.name, known, len(open))
 		return
 	}
 	p.closing = make(chan struct{}, 4*len(open)+1)
@@ -300,11 +299,11 @@ func (p *process) finishShutdown() {
 	<-done
 	close(closing)
 	for _, s := range open {
-		s.shut()
+		s.closeNodeEnd()
 	}
 }
 
-// openSockets are the connections that the node has.
+// openSockets returns the node's open client connections.
 func (p *process) openSockets() (open []*socket) {
 	for _, s := range p.sockets {
 		if s.conn != nil && !s.closed {
@@ -314,8 +313,8 @@ func (p *process) openSockets() (open []*socket) {
 	return open
 }
 
-// handoff is an operator's wish.
-func (h *host) handoff(to string, keep time.Duration) {
+// requestHandoff asks the node for a handoff, as an operator would.
+func (h *host) requestHandoff(to string, keep time.Duration) {
 	p := h.proc
 	if p == nil || p.stopping {
 		return

@@ -8,18 +8,18 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 )
 
-// state is how far an end of a link has got.
-type state uint8
+// linkState is the state of one end of a link.
+type linkState uint8
 
 const (
-	pending state = iota
-	up
-	down
+	linkPending linkState = iota
+	linkUp
+	linkDown
 )
 
-// widest is how many bytes may be under way on a link at most. A quarter of that is
-// taken from the node at a time.
-const widest = 32 << 10
+// maxWindow is the largest number of bytes in flight on a link. A link pulls a quarter of its
+// window from the node at a time.
+const maxWindow = 32 << 10
 
 // linkEnd is one node's end of a link. It implements replication.Link.
 type linkEnd struct {
@@ -27,56 +27,54 @@ type linkEnd struct {
 	slot  *slot
 	other *linkEnd
 	out   *pipe
-	dial  *dial
-	// mine: this side has dialled. life is the peer's.
-	mine  bool
-	life  int
-	state state
-	// waking: a pull is planned. flying is how many bytes are under way, more
-	// whether the node has more than may be.
-	waking  bool
-	flying  int
-	more    bool
-	closing bool
-	heard   time.Duration
-	since   time.Duration
-	// copies is what the trace has seen of snapshots on the link.
-	copies copying
+	// outbound reports whether this side dialed. peerBoot identifies the peer's process.
+	outbound bool
+	peerBoot int
+	state    linkState
+
+	pumpScheduled bool
+	inFlight      int // bytes
+	windowFull    bool
+	closing       bool
+	lastReceived  time.Duration
+	upSince       time.Duration
+	// progress records the replication frames seen on the link.
+	progress copyProgress
 }
 
-// newLink makes both ends of a link that nobody knows of yet.
-func (w *world) newLink(dialler, acceptor *slot) (mine, theirs *linkEnd) {
-	a, b := dialler.t.p.host, acceptor.t.p.host
-	mine = &linkEnd{w: w, slot: dialler, mine: true, life: b.lives}
-	theirs = &linkEnd{w: w, slot: acceptor, life: a.lives}
+// newLink returns both ends of a pending link.
+func (w *world) newLink(dialer, acceptor *slot) (mine, theirs *linkEnd) {
+	a, b := dialer.t.p.host, acceptor.t.p.host
+	mine = &linkEnd{w: w, slot: dialer, outbound: true, peerBoot: b.boots}
+	theirs = &linkEnd{w: w, slot: acceptor, peerBoot: a.boots}
 	mine.other, theirs.other = theirs, mine
 	mine.out = w.newPipe(&a.machine, &b.machine, true)
 	theirs.out = w.newPipe(&b.machine, &a.machine, true)
 	return mine, theirs
 }
 
-// established is for the dialler's end, when the peer has accepted.
+// established completes a dial at the dialing end, after the peer has accepted it.
 func (e *linkEnd) established(d *dial) {
 	s := e.slot
-	if s.dialling == d {
-		s.dialling = nil
+	if s.dialing == d {
+		s.dialing = nil
 	}
-	late := d.over
-	d.over = true
-	if e.state != pending || s.t.p.dead {
+	late := d.finished
+	d.finished = true
+	if e.state != linkPending || s.t.p.dead {
 		return
 	}
-	if late || !s.listed || s.t.closed || !s.claim(e) {
-		e.state = down
+	if late || !s.listed || s.t.closed || !s.register(e) {
+		e.state = linkDown
 		e.out.put(0, func() { e.other.end(errEOF, false) })
-		s.later()
+		s.redialLater()
 	}
 }
 
-// begin tells the node that the link is up.
+// begin reports the link to the node as up.
 func (e *linkEnd) begin() {
-	e.state = up
-	e.heard, e.since = e.w.now, e.w.now
+	e.state = linkUp
+	e.lastReceived, e.upSince = e.w.now, e.w.now
 	p := e.slot.t.p
 	e.w.tracef("%s: link up with %s", p.host.name, e.slot.addr)
 	p.call(func() { p.events.Up(e) })
@@ -87,8 +85,8 @@ func (e *linkEnd) Addr() string { return e.slot.addr }
 
 // Wake implements replication.Link.
 func (e *linkEnd) Wake() {
-	if !e.waking && e.state != down {
-		e.waking = true
+	if !e.pumpScheduled && e.state != linkDown {
+		e.pumpScheduled = true
 		e.slot.t.p.host.soon(e.pump)
 	}
 }
@@ -111,12 +109,12 @@ func (e *linkEnd) Close(why error) {
 	e.slot.t.p.host.soon(func() { e.end(why, true) })
 }
 
-// pump sends what the node has, as long as there is room.
+// pump sends the node's pending frames until the window is full.
 func (e *linkEnd) pump() {
-	e.waking = false
+	e.pumpScheduled = false
 	p := e.slot.t.p
-	for !p.dead && e.state == up && !e.closing {
-		if e.more = e.flying >= e.w.plan.window; e.more {
+	for !p.dead && e.state == linkUp && !e.closing {
+		if e.windowFull = e.inFlight >= e.w.plan.window; e.windowFull {
 			return
 		}
 		var frames []byte
@@ -124,7 +122,7 @@ func (e *linkEnd) pump() {
 		if len(frames) == 0 {
 			return
 		}
-		for len(frames) > 0 && e.state == up {
+		for len(frames) > 0 && e.state == linkUp {
 			size := int(binary.BigEndian.Uint32(frames)) + 4
 			e.send(frames[4:size])
 			frames = frames[size:]
@@ -137,22 +135,22 @@ func (e *linkEnd) send(frame []byte) {
 		return
 	}
 	size := len(frame) + 4
-	e.flying += size
+	e.inFlight += size
 	if e.w.tracing {
 		e.w.tracef("%s sends %s: %s", e.slot.t.p.host.name, e.slot.addr, frameText(frame))
 	}
-	e.w.sending(e, frame)
+	e.w.observeSend(e, frame)
 	e.out.put(size, func() {
-		e.flying -= size
-		if e.more {
-			e.more = false
+		e.inFlight -= size
+		if e.windowFull {
+			e.windowFull = false
 			e.Wake()
 		}
 		e.other.receive(frame)
 	})
 }
 
-// frameText is a frame for people to read.
+// frameText formats a frame for the trace.
 func frameText(frame []byte) string {
 	if oplog.Kind(frame[0]) == oplog.Control {
 		return string(frame[:min(len(frame), 1000)])
@@ -163,33 +161,33 @@ func frameText(frame []byte) string {
 // receive hands a frame to the node.
 func (e *linkEnd) receive(frame []byte) {
 	p := e.slot.t.p
-	if e.state != up || p.dead || e.closing {
+	if e.state != linkUp || p.dead || e.closing {
 		return
 	}
-	e.heard = e.w.now
+	e.lastReceived = e.w.now
 	e.w.mix(uint64(len(frame)), uint64(frame[0]))
-	e.w.arrived(e, frame)
+	e.w.observeArrival(e, frame)
 	var err error
 	p.call(func() { err = p.events.Frame(e, frame) })
 	if err != nil {
-		e.w.fail("protocol", "%s does not take a frame of %s: %v", p.host.name, e.slot.addr, err)
+		e.w.fail("protocol", "%s rejects a frame from %s: %v", p.host.name, e.slot.addr, err)
 	}
 }
 
-// end is the end of the link at this side. The other one is told, if it is not the
-// one that tells.
-func (e *linkEnd) end(why error, tell bool) {
-	if e.state == down {
+// end takes this end of the link down and schedules a redial. If notify is set, the other end
+// receives an EOF.
+func (e *linkEnd) end(why error, notify bool) {
+	if e.state == linkDown {
 		return
 	}
 	was := e.state
-	e.state = down
-	if tell {
+	e.state = linkDown
+	if notify {
 		e.out.put(0, func() { e.other.end(errEOF, false) })
 	}
 	s := e.slot
 	p := s.t.p
-	if was != up || p.dead {
+	if was != linkUp || p.dead {
 		return
 	}
 	current := s.end == e
@@ -197,42 +195,42 @@ func (e *linkEnd) end(why error, tell bool) {
 		s.end = nil
 	}
 	e.w.tracef("%s: link down with %s: %v", p.host.name, e.slot.addr, why)
-	e.w.linkEnded(e, why)
+	e.w.observeLinkDown(e, why)
 	p.call(func() { p.events.Down(e, why) })
 	if !current {
 		return
 	}
-	s.hasty++
-	if e.w.now-e.since >= s.t.cfg.Redial {
-		s.hasty = 0
+	s.shortLinks++
+	if e.w.now-e.upSince >= s.t.cfg.Redial {
+		s.shortLinks = 0
 	}
-	if s.hasty > 3 {
-		s.hasty = 3
-		s.later()
+	if s.shortLinks > 3 {
+		s.shortLinks = 3
+		s.redialLater()
 	} else if s.listed && s.end == nil {
 		p.host.soon(s.dial)
 	}
 }
 
-// orphaned is for an end whose process is no more. A machine that is off says
-// nothing.
-func (e *linkEnd) orphaned(vanished bool) {
+// peerDied resets the link after the peer's process has ended. After a power loss, the link only
+// goes silent.
+func (e *linkEnd) peerDied(powerLoss bool) {
 	pipe := e.other.out
-	if vanished {
-		pipe.lose()
+	if powerLoss {
+		pipe.dropInFlight()
 		return
 	}
 	if e.w.chance(0.5) {
-		pipe.lose()
+		pipe.dropInFlight()
 	}
 	pipe.put(0, func() { e.end(errReset, false) })
 }
 
-// sever breaks a link: what is under way in each direction arrives or does not.
-func (e *linkEnd) sever() {
+// reset breaks the link. In each direction, the frames in flight may be lost.
+func (e *linkEnd) reset() {
 	for _, side := range []*linkEnd{e, e.other} {
 		if e.w.chance(0.5) {
-			side.out.lose()
+			side.out.dropInFlight()
 		}
 		other := side.other
 		side.out.put(0, func() { other.end(errReset, true) })

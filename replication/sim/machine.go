@@ -5,25 +5,24 @@ import (
 	"time"
 )
 
-// machine is a computer with one process on it: its clocks, and what waits for the
-// process while it is stopped.
+// machine is a simulated computer that runs one process. It has its own clocks and timers.
 type machine struct {
 	w    *world
 	name string
-	// index is its row and column in the network.
+	// index is the machine's row and column in the network's matrices.
 	index int
 
-	// rate is how fast the monotonic clock goes; base is what it showed at since.
+	// rate is the speed of the monotonic clock, which read base at the virtual time since.
 	rate  float64
 	base  time.Duration
 	since time.Duration
-	// wallOffset is by how much the wall clock is wrong.
+	// wallOffset is the error of the wall clock.
 	wallOffset time.Duration
 
-	// paused: the process gets nothing. suspended: its monotonic clock stands
-	// still, too. vanished: the machine is off.
-	paused, suspended, vanished bool
-	// pausedAt is when it was paused last, by its own clock.
+	// While a machine is paused, its tasks collect in backlog. If it is also suspended, its
+	// monotonic clock stands still. While it is powered off, its tasks are dropped.
+	paused, suspended, poweredOff bool
+	// pausedAt is when the last pause began, by the machine's clock.
 	pausedAt time.Duration
 	backlog  []task
 	timers   []*timer
@@ -31,25 +30,24 @@ type machine struct {
 
 func (m *machine) computer() *machine { return m }
 
-// task is something a process is to deal with: the next of a lane, or run.
+// task is a unit of work for a process: the next delivery in inbox or, if inbox is nil, run.
 type task struct {
-	lane *lane
-	run  func()
+	inbox *inbox
+	run   func()
 }
 
 func (t task) do() {
-	if t.lane != nil {
-		t.lane.next()
+	if t.inbox != nil {
+		t.inbox.next()
 	} else {
 		t.run()
 	}
 }
 
-// lane keeps in order what comes over one connection, however the process gets to
-// it after a pause.
-type lane struct{ queue []func() }
+// inbox keeps one connection's deliveries in order, even when tasks are shuffled after a pause.
+type inbox struct{ queue []func() }
 
-func (l *lane) next() {
+func (l *inbox) next() {
 	if len(l.queue) == 0 {
 		return
 	}
@@ -58,7 +56,7 @@ func (l *lane) next() {
 	run()
 }
 
-// mono is the machine's monotonic clock.
+// mono reads the machine's monotonic clock.
 func (m *machine) mono() time.Duration {
 	if m.suspended {
 		return m.base
@@ -71,10 +69,10 @@ var epoch = time.Unix(1_800_000_000, 0)
 
 func (m *machine) wall() time.Time { return epoch.Add(m.w.now + m.wallOffset) }
 
-// do has the process deal with a task, once it runs.
+// do runs a task now, or after the current pause.
 func (m *machine) do(t task) {
 	switch {
-	case m.vanished:
+	case m.poweredOff:
 	case m.paused:
 		m.backlog = append(m.backlog, t)
 	default:
@@ -82,13 +80,12 @@ func (m *machine) do(t task) {
 	}
 }
 
-// soon runs f in the process after a moment, as the scheduler of a busy process
-// does.
+// soon runs f in the process after a short scheduling delay.
 func (m *machine) soon(f func()) {
 	m.w.after(m.w.between(time.Microsecond, 40*time.Microsecond), func() { m.do(task{run: f}) })
 }
 
-// pause stops the process, or the whole machine.
+// pause freezes the process. If suspend is set, it also stops the monotonic clock.
 func (m *machine) pause(suspend bool) {
 	if !m.paused {
 		m.paused, m.pausedAt = true, m.mono()
@@ -99,8 +96,7 @@ func (m *machine) pause(suspend bool) {
 	}
 }
 
-// resume lets the process go on. It finds all that came meanwhile at once, and gets
-// to it in any order.
+// resume ends a pause and runs the backlog in random order.
 func (m *machine) resume() {
 	if !m.paused {
 		return
@@ -109,7 +105,7 @@ func (m *machine) resume() {
 	if m.suspended {
 		m.suspended, m.since = false, m.w.now
 		for _, t := range m.timers {
-			t.plan()
+			t.schedule()
 		}
 	}
 	tasks := m.backlog
@@ -124,18 +120,18 @@ func (m *machine) resume() {
 	}
 }
 
-// off is a power failure, or the end of a process: nothing of it happens any more.
-func (m *machine) forget() {
+// discardWork drops all pending tasks and timers, as the end of a process does.
+func (m *machine) discardWork() {
 	m.backlog = nil
 	for _, t := range m.timers {
 		t.event.cancel()
-		t.place = unplanned
+		t.index = notRunning
 	}
 	m.timers = nil
 }
 
-// unplanned is the place of a timer that is not running.
-const unplanned = -1
+// notRunning is the index of a timer that has fired or was stopped.
+const notRunning = -1
 
 // timer implements replication.Timer on a machine's monotonic clock.
 type timer struct {
@@ -143,15 +139,15 @@ type timer struct {
 	f     func()
 	at    time.Duration
 	event *event
-	place int
-	// round tells a firing that is under way from a later one.
+	index int // in m.timers
+	// round is incremented by Stop, which invalidates a firing that is already queued.
 	round int
 	// ofNode reports whether the node set the timer, and not the simulator.
 	ofNode bool
 }
 
 func (m *machine) newTimer(d time.Duration, f func()) *timer {
-	t := &timer{m: m, f: f, place: unplanned}
+	t := &timer{m: m, f: f, index: notRunning}
 	t.start(d)
 	return t
 }
@@ -162,13 +158,13 @@ func (t *timer) start(d time.Duration) {
 	if t.at < now {
 		t.at = math.MaxInt64
 	}
-	t.place = len(t.m.timers)
+	t.index = len(t.m.timers)
 	t.m.timers = append(t.m.timers, t)
-	t.plan()
+	t.schedule()
 }
 
-// plan works out when the machine's clock will show the timer's instant.
-func (t *timer) plan() {
+// schedule puts the timer on the timeline, converting from the machine's clock to virtual time.
+func (t *timer) schedule() {
 	t.event.cancel()
 	if t.m.suspended {
 		return
@@ -190,16 +186,16 @@ func (t *timer) fire(round int) {
 	}
 }
 
-func (t *timer) remove() (was bool) {
-	if t.place == unplanned {
+func (t *timer) remove() (wasRunning bool) {
+	if t.index == notRunning {
 		return false
 	}
 	last := len(t.m.timers) - 1
 	moved := t.m.timers[last]
-	t.m.timers[t.place] = moved
-	moved.place = t.place
+	t.m.timers[t.index] = moved
+	moved.index = t.index
 	t.m.timers = t.m.timers[:last]
-	t.place = unplanned
+	t.index = notRunning
 	return true
 }
 

@@ -2,58 +2,56 @@ package sim
 
 import "time"
 
-// network says who can reach whom, and how fast.
+// network holds the reachability and the delays between machines.
 type network struct {
-	// cut counts, for each ordered pair of machines, the reasons why nothing gets
-	// from the one to the other; slow is what a packet takes longer, stalled
-	// whether it waits.
-	cut  [][]int
-	slow [][]time.Duration
-	// latency is what a packet takes at least.
+	// blocks[a][b] counts the faults that block packets from a to b. extraDelay[a][b] is added to
+	// their latency.
+	blocks     [][]int
+	extraDelay [][]time.Duration
+	// latency is the minimum delay of a packet.
 	latency time.Duration
-	// stalled counts, for each machine, the reasons why its node's acknowledgements
-	// do not get out.
+	// stalled counts, for each machine, the faults that drop its node's acknowledgements.
 	stalled []int
-	// bandwidth of links between nodes, in bytes a second.
+	// bandwidth limits the links between nodes, in bytes per second.
 	bandwidth float64
 	pipes     []*pipe
 }
 
 func newNetwork(machines int) network {
-	n := network{cut: make([][]int, machines), slow: make([][]time.Duration, machines), stalled: make([]int, machines)}
+	n := network{blocks: make([][]int, machines), extraDelay: make([][]time.Duration, machines), stalled: make([]int, machines)}
 	for i := range machines {
-		n.cut[i] = make([]int, machines)
-		n.slow[i] = make([]time.Duration, machines)
+		n.blocks[i] = make([]int, machines)
+		n.extraDelay[i] = make([]time.Duration, machines)
 	}
 	return n
 }
 
 // blocked reports whether packets from a do not reach b.
 func (w *world) blocked(a, b *machine) bool {
-	return w.net.cut[a.index][b.index] > 0 || a.vanished || b.vanished
+	return w.net.blocks[a.index][b.index] > 0 || a.poweredOff || b.poweredOff
 }
 
-// severed reports whether a and b cannot make a connection.
-func (w *world) severed(a, b *machine) bool { return w.blocked(a, b) || w.blocked(b, a) }
+// partitioned reports whether either direction between a and b is blocked.
+func (w *world) partitioned(a, b *machine) bool { return w.blocked(a, b) || w.blocked(b, a) }
 
-// delay is how long a packet takes.
+// delay returns a random travel time for a packet from a to b.
 func (w *world) delay(a, b *machine) time.Duration {
-	d := w.net.latency + w.net.slow[a.index][b.index]
+	d := w.net.latency + w.net.extraDelay[a.index][b.index]
 	return d + w.between(0, d)
 }
 
-// setCut cuts the way from a to b, or takes one such cut back.
-func (w *world) setCut(a, b *machine, cut bool) {
-	if cut {
-		w.net.cut[a.index][b.index]++
+// setBlocked adds or removes one block on the path from a to b.
+func (w *world) setBlocked(a, b *machine, blocked bool) {
+	if blocked {
+		w.net.blocks[a.index][b.index]++
 		return
 	}
-	if w.net.cut[a.index][b.index]--; w.net.cut[a.index][b.index] == 0 {
+	if w.net.blocks[a.index][b.index]--; w.net.blocks[a.index][b.index] == 0 {
 		w.flushPipes()
 	}
 }
 
-// flushPipes lets what was held up arrive.
+// flushPipes delivers the packets that a partition has delayed, and forgets dead pipes.
 func (w *world) flushPipes() {
 	live := w.net.pipes[:0]
 	for _, p := range w.net.pipes {
@@ -71,18 +69,17 @@ func (w *world) flushPipes() {
 type pipe struct {
 	w        *world
 	from, to *machine
-	lane     lane
-	items    []item
-	// free is when the line is free for the next item, last when the last one
-	// arrives.
-	free, last time.Duration
-	// dead: nothing arrives any more.
-	dead bool
-	// limited: the bandwidth counts.
+	inbox    inbox
+	packets  []packet
+	// freeAt is when the pipe can transmit the next packet.
+	freeAt      time.Duration
+	lastArrival time.Duration
+	dead        bool
+	// limited reports whether the network's bandwidth applies.
 	limited bool
 }
 
-type item struct {
+type packet struct {
 	at  time.Duration
 	run func()
 }
@@ -93,37 +90,36 @@ func (w *world) newPipe(from, to *machine, limited bool) *pipe {
 	return p
 }
 
-// put sends something of a size; run is called in the receiver's process when it
-// arrives.
+// put sends a packet of size bytes. When it arrives, run is called in the receiver's process.
 func (p *pipe) put(size int, run func()) {
 	if p.dead {
 		return
 	}
 	sent := p.w.now
 	if p.limited {
-		p.free = max(p.free, p.w.now) + time.Duration(float64(size)/p.w.net.bandwidth*float64(time.Second))
-		sent = p.free
+		p.freeAt = max(p.freeAt, p.w.now) + time.Duration(float64(size)/p.w.net.bandwidth*float64(time.Second))
+		sent = p.freeAt
 	}
-	at := max(p.last, sent+p.w.delay(p.from, p.to))
-	p.last = at
-	p.items = append(p.items, item{at, run})
+	at := max(p.lastArrival, sent+p.w.delay(p.from, p.to))
+	p.lastArrival = at
+	p.packets = append(p.packets, packet{at, run})
 	p.w.after(at-p.w.now, p.flush)
 }
 
-// flush hands over what has arrived.
+// flush delivers the packets that are due.
 func (p *pipe) flush() {
-	for !p.dead && len(p.items) > 0 && p.items[0].at <= p.w.now && !p.w.blocked(p.from, p.to) {
-		p.lane.queue = append(p.lane.queue, p.items[0].run)
-		p.items = p.items[1:]
-		p.to.do(task{lane: &p.lane})
+	for !p.dead && len(p.packets) > 0 && p.packets[0].at <= p.w.now && !p.w.blocked(p.from, p.to) {
+		p.inbox.queue = append(p.inbox.queue, p.packets[0].run)
+		p.packets = p.packets[1:]
+		p.to.do(task{inbox: &p.inbox})
 	}
 }
 
-// lose drops what is under way.
-func (p *pipe) lose() { p.items = nil }
+// dropInFlight discards the packets that have not arrived yet.
+func (p *pipe) dropInFlight() { p.packets = nil }
 
-// kill ends the pipe: nothing arrives any more, what has arrived included.
+// kill closes the pipe and discards all packets, including those that arrived but were not read.
 func (p *pipe) kill() {
 	p.dead = true
-	p.items, p.lane.queue = nil, nil
+	p.packets, p.inbox.queue = nil, nil
 }

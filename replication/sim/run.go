@@ -10,21 +10,21 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Options are how a run is made.
+// Options configures a run.
 type Options struct {
-	// Trace keeps everything that happens. A run that fails is repeated with it.
+	// Trace records every event. Without it, a failed run is repeated with tracing on.
 	Trace bool
 }
 
-// maxSteps is more than any schedule takes.
+// maxSteps ends a run that is stuck in a loop. No correct run takes this many steps.
 const maxSteps = 3_000_000
 
-// Failure is an invariant that did not hold.
+// Failure describes a violated invariant.
 type Failure struct {
 	Seed  uint64
 	Class string
 	Err   error
-	// Trace is the end of what happened.
+	// Trace lists the events that led to the failure.
 	Trace []string
 }
 
@@ -34,7 +34,7 @@ func (f *Failure) Error() string {
 
 func (f *Failure) Unwrap() error { return f.Err }
 
-// Run runs the schedule of a seed. The error is a [*Failure].
+// Run simulates the plan derived from seed. A non-nil error is a [*Failure].
 func Run(seed uint64, o Options) (Result, error) {
 	result, err := runOnce(seed, o.Trace)
 	if err == nil || o.Trace {
@@ -42,7 +42,7 @@ func Run(seed uint64, o Options) (Result, error) {
 	}
 	again, failed := runOnce(seed, true)
 	if failed == nil || failed.Error() != err.Error() {
-		return result, &Failure{Seed: seed, Err: fmt.Errorf("not the same again (%v): %w", failed, err), Trace: again.Trace}
+		return result, &Failure{Seed: seed, Err: fmt.Errorf("not reproducible (the second run returned %v): %w", failed, err), Trace: again.Trace}
 	}
 	return again, failed
 }
@@ -61,44 +61,43 @@ func runOnce(seed uint64, trace bool) (result Result, err error) {
 			err = &Failure{Seed: seed, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}
 		}
 	}()
-	w.describe()
+	w.tracePlan()
 	w.run()
 	return result, nil
 }
 
-// describe begins the trace with the plan.
-func (w *world) describe() {
+func (w *world) tracePlan() {
 	p := &w.plan
 	w.tracef("seed %d: %s, %d nodes, %d spare, %d clients, %d keys, sync %t", p.seed, p.class, p.nodes, p.spares, p.clients,
 		p.keys, p.options.Sync)
 	w.tracef("failure timeout %s, heartbeat %s, failback %s, grace %s, client timeout %s, leases %s to %s, waits to %s",
 		p.options.FailureTimeout, p.options.Heartbeat, p.options.FailbackDelay, p.options.ReconnectGrace,
 		p.options.ClientTimeout, p.shortLease, p.longLease, p.longWait)
-	w.tracef("latency %s, bandwidth %.0f, node rates %t, client rates %t", p.latency, p.bandwidth, p.nodeRates, p.clientRates)
+	w.tracef("latency %s, bandwidth %.0f, node drift %t, client drift %t", p.latency, p.bandwidth, p.nodeDrift, p.clientDrift)
 	w.tracef("peers %v", w.peers)
 	for i := range p.faults {
 		w.tracef("planned: %s", &p.faults[i])
 	}
 }
 
-// run is a schedule from its start to its end.
+// run starts the cluster, injects the faults, repairs them, and checks that the cluster recovers.
 func (w *world) run() {
 	w.boot()
 	if w.plan.class != wild {
 		w.settle("start")
 	}
-	w.runFor(w.settling() + w.plan.length - w.now)
+	w.runFor(w.startupTime() + w.plan.length - w.now)
 	if w.failure != nil {
 		return
 	}
 	w.heal()
-	// Who was stopped finds what was asked of it meanwhile, such as a handoff.
+	// Let resumed nodes process their backlog, which may include a handoff request.
 	w.runFor(10 * time.Millisecond)
 	w.settle("after the faults")
-	w.keptStored()
+	w.checkRestored()
 	w.runFor(2 * w.plan.options.FailureTimeout)
-	if why := w.misruled(); why != "" && w.failure == nil {
-		w.fail("one-active", "it was settled, and is no more: %s", why)
+	if why := w.wrongRoles(); why != "" && w.failure == nil {
+		w.fail("one-active", "the cluster did not stay settled: %s", why)
 	}
 	w.windDown()
 	w.probe()
@@ -106,22 +105,22 @@ func (w *world) run() {
 	w.checkConservation()
 }
 
-// runFor lets virtual time go by.
+// runFor advances virtual time by d, or until the run fails.
 func (w *world) runFor(d time.Duration) {
 	limit := w.now + d
 	for w.failure == nil && w.step(limit) {
 		if w.steps > maxSteps {
-			w.fail("no-stall", "%d steps and no end", w.steps)
+			w.fail("no-stall", "still running after %d steps", w.steps)
 		}
 	}
 }
 
-// until lets time go by until there is nothing to complain of, or too much time is
-// gone.
-func (w *world) until(invariant string, limit time.Duration, complaint func() string) {
+// until advances time until problem returns "". If that takes longer than limit, the run fails with
+// a violation of the named invariant.
+func (w *world) until(invariant string, limit time.Duration, problem func() string) {
 	end := w.now + limit
 	for w.failure == nil {
-		why := complaint()
+		why := problem()
 		if why == "" {
 			return
 		}
@@ -134,7 +133,7 @@ func (w *world) until(invariant string, limit time.Duration, complaint func() st
 	}
 }
 
-// traceNodes adds to the trace what every node is.
+// traceNodes adds every node's status to the trace.
 func (w *world) traceNodes() {
 	for _, h := range w.hosts {
 		if w.tracing && h.proc != nil {
@@ -143,15 +142,15 @@ func (w *world) traceNodes() {
 	}
 }
 
-// settle waits until the right node is active, alone, and all others are in sync
-// with it. That takes, at most: what is left of an operator's wish; until the dead
-// are found dead and dials are given up; and for each node that may be active on the
-// way its failback delay, doubled by its crashes, and its snapshot.
+// settle waits until only the first peer is active and all others are in sync. The time limit
+// allows for the rest of an operator's handoff, for failure detection and dial timeouts, and for
+// one failback per node. A failback takes a snapshot and the failback delay, which each crash
+// doubles.
 func (w *world) settle(when string) {
 	o := &w.plan.options
 	hop, crashed := 4*o.FailureTimeout+time.Second, 0
 	for _, h := range w.hosts {
-		crashed = max(crashed, w.lost[h.addr])
+		crashed = max(crashed, w.activeLost[h.addr])
 	}
 	longest := o.FailbackDelay
 	for _, h := range w.hosts {
@@ -160,7 +159,7 @@ func (w *world) settle(when string) {
 	for range min(crashed, 12) {
 		longest = min(2*longest, 5*time.Minute)
 	}
-	limit := max(0, w.keptUntil-w.now) + 12*o.FailureTimeout + shutdownTimeout + time.Duration(len(w.hosts))*(hop+longest)
+	limit := max(0, w.noFailbackUntil-w.now) + 12*o.FailureTimeout + shutdownTimeout + time.Duration(len(w.hosts))*(hop+longest)
 	w.until("one-active", limit, func() string {
 		if why := w.unsettled(); why != "" {
 			return when + ": " + why
@@ -169,38 +168,38 @@ func (w *world) settle(when string) {
 	})
 }
 
-// windDown has the clients end what they are at. Every call has an outcome then.
+// windDown lets the clients finish their jobs and checks that every call has an outcome.
 func (w *world) windDown() {
 	p := &w.plan
-	w.winding = true
+	w.windingDown = true
 	w.tracef("clients wind down")
 	limit := 6*p.longLease + p.longWait + 2*p.options.ReconnectGrace + 3*p.options.ClientTimeout +
-		10*p.options.FailureTimeout + w.mistrust()
+		10*p.options.FailureTimeout + w.ignoreTime()
 	w.until("no-leak", limit, func() string {
 		for _, c := range w.clients {
-			if !c.ended && (len(c.calls) > 0 || c.jobs > 0) {
-				return c.complaint()
+			if !c.exited && (len(c.calls) > 0 || c.jobs > 0) {
+				return c.describePending()
 			}
 		}
 		return ""
 	})
 	if w.failure == nil && w.plan.lossless() {
-		w.orphans()
+		w.checkNoOrphans()
 	}
 }
 
-// mistrust is for how long clients may pass over the active node: one that reigned
-// before it, and that no other node has heard, may have had a greater generation.
-func (w *world) mistrust() time.Duration {
+// ignoreTime returns how long clients may ignore the active node. They may have seen a greater
+// generation from an earlier active node that its peers never learned of.
+func (w *world) ignoreTime() time.Duration {
 	if w.plan.lossless() {
 		return 0
 	}
-	return forgetGeneration
+	return generationMemory
 }
 
-func (c *client) complaint() string {
+func (c *client) describePending() string {
 	if len(c.calls) == 0 {
-		return fmt.Sprintf("%s is at %d things", c.name, c.jobs)
+		return fmt.Sprintf("%s has %d unfinished jobs", c.name, c.jobs)
 	}
 	k := c.calls[0]
 	where := "no connection"
@@ -210,32 +209,32 @@ func (c *client) complaint() string {
 	return fmt.Sprintf("%s: no outcome of %c#%d %s for %s (%s)", c.name, k.op, k.tag, keyNames[k.key], c.mono()-k.began, where)
 }
 
-// orphans looks for locks that nobody knows of.
-func (w *world) orphans() {
+// checkNoOrphans checks that every running, named client knows of the locks held in its name.
+func (w *world) checkNoOrphans() {
 	a := w.active()
 	if a == nil {
 		return
 	}
 	a.proc.node.Walk(func(h *lockcore.Held) {
 		for _, c := range w.clients {
-			if c.id == "" || c.id != h.Owner.Client || c.ended {
+			if c.id == "" || c.id != h.Owner.Client || c.exited {
 				continue
 			}
 			known := slices.ContainsFunc(c.locks, func(l *lock) bool { return l.token == h.Token })
-			if !known && !c.forgot(h) {
-				w.fail("no-leak", "%s holds %s with token %d for %s, which knows nothing of it", a.name, h.Key, h.Token, c.name)
+			if !known && !c.abandoned(h) {
+				w.fail("no-leak", "%s holds %s with token %d for %s, which is unaware of the lock", a.name, h.Key, h.Token, c.name)
 			}
 		}
 	}, func(*lockcore.Waiting) {})
 }
 
-// probe has every client acquire a key of its own.
+// probe checks that every client can acquire an unused key.
 func (w *world) probe() {
 	for i, c := range w.clients {
-		if c.ended || i >= maxProbes {
+		if c.exited || i >= maxProbes {
 			continue
 		}
-		key := probeKeys + i
+		key := workloadKeys + i
 		c.start(&call{op: wire.OpAcquire, key: key, lease: 10 * time.Second, forever: true}).onDone(
 			func(k *call, o outcome, r *wire.Reply) {
 				if o == outcomeDone {
@@ -243,22 +242,22 @@ func (w *world) probe() {
 				}
 			})
 	}
-	w.until("no-stall", 5*time.Second+8*w.plan.options.FailureTimeout+w.mistrust(), func() string {
+	w.until("no-stall", 5*time.Second+8*w.plan.options.FailureTimeout+w.ignoreTime(), func() string {
 		for _, c := range w.clients {
-			if !c.ended && len(c.calls) > 0 {
-				return c.complaint()
+			if !c.exited && len(c.calls) > 0 {
+				return c.describePending()
 			}
 		}
 		return ""
 	})
 }
 
-// drain waits until all leases and graces are over. Nothing is held or queued then,
-// anywhere.
+// drain waits for all leases and reconnect graces to expire, and checks that no node has a lock or
+// a waiter left.
 func (w *world) drain() {
 	o := &w.plan.options
 	for _, c := range w.clients {
-		c.ended = true
+		c.exited = true
 	}
 	limit := w.plan.longLease + 10*time.Second + 4*o.FailureTimeout + o.ReconnectGrace + o.ClientTimeout + 5*time.Second
 	w.until("no-leak", limit, func() string {
@@ -272,13 +271,13 @@ func (w *world) drain() {
 					return fmt.Sprintf("%s still holds %s: %+v", h.name, key, held)
 				}
 				if len(inv.queue[key]) > 0 {
-					return fmt.Sprintf("%s still has %v wait for %s", h.name, inv.queue[key], key)
+					return fmt.Sprintf("%s still has the waiters %v for %s", h.name, inv.queue[key], key)
 				}
 			}
 		}
 		return ""
 	})
-	if why := w.misruled(); why != "" && w.failure == nil {
-		w.fail("one-active", "in the end: %s", why)
+	if why := w.wrongRoles(); why != "" && w.failure == nil {
+		w.fail("one-active", "at the end: %s", why)
 	}
 }

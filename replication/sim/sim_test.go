@@ -14,17 +14,17 @@ import (
 )
 
 var (
-	flagSeeds    = flag.Uint64("sim.seeds", 0, "how many fresh seeds to run, instead of as many as fit the time")
-	flagFor      = flag.Duration("sim.for", 0, "for how long to run fresh seeds")
-	flagSeed     = flag.Uint64("sim.seed", 0, "run this seed alone, and print all that happens")
-	flagFrom     = flag.Uint64("sim.from", 0, "the first fresh seed, instead of one made of the time")
-	flagClass    = flag.String("sim.class", "", "run fresh seeds of this class alone, such as restarts")
-	flagFailures = flag.Int("sim.failures", 1, "after how many failures to give up")
-	flagLines    = flag.Int("sim.lines", 200, "how much of a failed run's trace to print; 0 for all")
+	flagSeeds    = flag.Uint64("sim.seeds", 0, "number of fresh seeds to run (default: as many as time allows)")
+	flagFor      = flag.Duration("sim.for", 0, "how long to run fresh seeds")
+	flagSeed     = flag.Uint64("sim.seed", 0, "run only this seed and print its trace")
+	flagFrom     = flag.Uint64("sim.from", 0, "first fresh seed (default: derived from the clock)")
+	flagClass    = flag.String("sim.class", "", "run only fresh seeds of this class, such as restarts")
+	flagFailures = flag.Int("sim.failures", 1, "stop after this many failures")
+	flagLines    = flag.Int("sim.lines", 200, "number of trace lines to print for a failure, or 0 for all")
 )
 
-// batch runs seeds on all cores until the next one is refused or one fails.
-func batch(t *testing.T, next func() (seed uint64, ok bool)) {
+// runSeeds runs seeds on all cores until next returns false or too many have failed.
+func runSeeds(t *testing.T, next func() (seed uint64, ok bool)) {
 	t.Helper()
 	var (
 		mu     sync.Mutex
@@ -71,11 +71,11 @@ func tail(trace []string) string {
 	return strings.Join(trace, "\n")
 }
 
-// TestCorpus runs seeds that have shown something once, and some that have not.
+// TestCorpus runs a fixed set of seeds, including those that have found bugs.
 func TestCorpus(t *testing.T) {
 	t.Parallel()
 	seeds := corpus
-	batch(t, func() (uint64, bool) {
+	runSeeds(t, func() (uint64, bool) {
 		if len(seeds) == 0 {
 			return 0, false
 		}
@@ -85,7 +85,7 @@ func TestCorpus(t *testing.T) {
 	})
 }
 
-// TestFreshSeeds runs seeds that nobody has run before, if the flags say for how long.
+// TestFreshSeeds runs consecutive seeds. With -sim.for or -sim.seeds, the clock picks the first.
 func TestFreshSeeds(t *testing.T) {
 	if *flagSeed != 0 {
 		replay(t, *flagSeed)
@@ -100,8 +100,7 @@ func TestFreshSeeds(t *testing.T) {
 	case testing.Short():
 		limit = 2 * time.Second
 	}
-	// Without flags they are the same each time: a test that fails is to blame on a
-	// change.
+	// Without flags the seeds are fixed, so a failure points to a code change.
 	from := uint64(5_000_000_000)
 	switch {
 	case *flagFrom != 0:
@@ -111,12 +110,12 @@ func TestFreshSeeds(t *testing.T) {
 	}
 	t.Logf("the first seed is %d", from)
 	deadline := time.Now().Add(limit)
-	given := uint64(0)
-	batch(t, func() (uint64, bool) {
-		if time.Now().After(deadline) || *flagSeeds != 0 && given >= *flagSeeds {
+	started := uint64(0)
+	runSeeds(t, func() (uint64, bool) {
+		if time.Now().After(deadline) || *flagSeeds != 0 && started >= *flagSeeds {
 			return 0, false
 		}
-		given++
+		started++
 		for *flagClass != "" && string(newPlan(from).class) != *flagClass {
 			from++
 		}
@@ -125,7 +124,7 @@ func TestFreshSeeds(t *testing.T) {
 	})
 }
 
-// replay prints all of one seed.
+// replay runs one seed and prints its whole trace.
 func replay(t *testing.T, seed uint64) {
 	result, err := Run(seed, Options{Trace: true})
 	for _, line := range result.Trace {
@@ -136,7 +135,7 @@ func replay(t *testing.T, seed uint64) {
 	}
 }
 
-// TestSameSeedSameTrace: a seed that fails must fail again.
+// TestSameSeedSameTrace checks determinism, without which a failure could not be replayed.
 func TestSameSeedSameTrace(t *testing.T) {
 	t.Parallel()
 	count := uint64(40)
@@ -152,50 +151,50 @@ func TestSameSeedSameTrace(t *testing.T) {
 	}
 }
 
-// corpus are the seeds of TestCorpus.
+// corpus holds the seeds of TestCorpus.
 var corpus = func() (seeds []uint64) {
 	for seed := range uint64(60) {
 		seeds = append(seeds, seed+1)
 	}
 	return append(seeds,
-		// Two nodes with different lists had one place, one generation and one millisecond,
+		// Two nodes with different peers lists shared a place, a generation and a millisecond.
 		5885476998100, 6000016581,
-		// and the last node that knew of a reign died when another one had just been started.
+		// The last node that knew of a generation died just after another node had started.
 		7000014836,
-		// All were stopped just when everything was put right.
+		// All nodes were stopped just as the faults were repaired.
 		8000089208,
-		// A node that had just been started took another generation before it could decide.
+		// A newly started node changed its generation before its first decision.
 		9000018869,
-		// A node was listed again while it stopped because it had been taken off the list.
+		// A node rejoined the peers list while it was stopping after its removal.
 		10000129094,
-		// A node that was stopped was asked to hand off, and did when everything was put right.
+		// A paused node was asked to hand off, and did so after the faults were repaired.
 		11000051571,
-		// A node that had just been started lost the active one that it had only heard of, and
-		// did not wait for its first word.
+		// A newly started node lost an active node that it knew only through a peer, and did not
+		// wait for that node's first heartbeat.
 		13000062883,
-		// Two active nodes, each the first on its own list, outbid each other a thousand times
-		// a second. So did two of which only one listed the other.
+		// Two active nodes, each first on its own list, outbid each other a thousand times a
+		// second. The same happened when only one listed the other.
 		20000044075, 20200001684, 20200005628,
 		// Two standbys made each other follow an active node that had crashed.
 		21000004024,
-		// A node that had just been started was paused while it stored its generation, and
-		// decided before it noticed.
+		// A newly started node was paused while storing its generation, and decided before it
+		// detected the pause.
 		22000061862,
-		// A storage broke while no node ran that knew the last generation.
+		// A disk failed while no running node knew the last generation.
 		23000075756,
-		// A node that had stepped down lost its link while it took over the other's locks. It
-		// then told them as its own, and one that had been released was held again.
+		// A node that had stepped down lost its link while copying the winner's locks. It then sent
+		// them back as its own grants, which revived a released lock.
 		24000009345,
-		// A node was restarted so fast that the active one took it for the process before, which
-		// was stopping, and stopped itself without waiting for it.
+		// A node restarted so fast that the active node mistook it for the old, stopping process,
+		// and stopped without waiting for it.
 		30000087175,
-		// A handoff whose receiver never heard that it was to take over counted when that took
-		// the role from another node. The simulator was wrong.
+		// A successor missed the take-over message and later replaced another node. The simulator
+		// wrongly checked that as a handoff.
 		32000001844,
-		// A node that could not write its storage forgot what it had left there, though it had
-		// the fuller copy of a peer by then; and that one took both for the same.
+		// A node that could not write its disk discarded its saved locks after a peer's newer copy
+		// had replaced them. The peer then considered both copies equal.
 		32000002756,
-		// A client closed a connection on which it had repeated an acquire that had just timed
-		// out, and which got the key therefore. The simulator was wrong.
+		// A client resent an acquire that had just timed out, and closed the connection before the
+		// grant arrived. The simulator wrongly reported a leak.
 		18122100229424)
 }()

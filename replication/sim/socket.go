@@ -8,74 +8,71 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// socket is a client's connection to a node, from the dial to its end at both
-// sides. To the node it is a net.Conn.
+// socket models both ends of a client's connection to a node. The node uses it as a net.Conn.
 type socket struct {
 	net.Conn
-	w    *world
-	user user
-	host *host
-	proc *process
-	conn *replication.Conn
-	// number is what the client calls it; 0 for a client without a name.
-	number uint64
-	up     *pipe
-	down   *pipe
+	w      *world
+	client endpoint
+	host   *host
+	proc   *process
+	conn   *replication.Conn
+	// number is the connection number in the hello, or 0 for an unnamed client.
+	number   uint64
+	toNode   *pipe
+	toClient *pipe
 
-	// opened, closed: the node has it, and not any more. gone: it acts on nothing
-	// from it any more.
-	opened, closed, gone bool
-	// ended is when the node has taken it out; 0 if it has not.
-	ended time.Duration
-	// left: the client does not use it any more.
-	left bool
+	// closing is set once the node ignores further input, and closed once its end is closed.
+	closing, closed bool
+	// endedAt is when the node finished cleaning up the connection, or 0.
+	endedAt time.Duration
+	// clientClosed is set once the client has stopped using the connection.
+	clientClosed bool
 
-	// The client's side of it.
-	welcomed bool
-	active   bool
-	rest     []byte
-	// sent is the last request sent, without the end of its line.
-	sent   []byte
-	heard  time.Duration
-	pinged time.Duration
-	// repeated are the tags of acquires that were sent here once more, and not answered since.
-	repeated []uint64
+	// The remaining fields belong to the client.
+	helloDone bool
+	usable    bool
+	partial   []byte
+	// lastRequest is the last line sent, without its newline.
+	lastRequest  []byte
+	lastReceived time.Duration
+	lastPing     time.Duration
+	// resent holds the tags of unanswered acquires that were resent on this connection.
+	resent []uint64
 }
 
-// user is who has the client's end of a socket.
-type user interface {
-	// computer is the machine that it runs on.
+// endpoint is the client end of a socket: a random client or a story's caller.
+type endpoint interface {
+	// computer returns the machine that the client runs on.
 	computer() *machine
-	// One of connected and dialFailed answers a dial.
+	// Each dial ends with a call of either connected or dialFailed.
 	connected(s *socket)
 	dialFailed(s *socket)
 	receive(s *socket, data []byte)
-	// disconnected: the connection was closed at the other side, or broke.
+	// disconnected is called when the node closes the connection or it breaks.
 	disconnected(s *socket)
-	// park notes that the node did not decide when it got what was sent.
-	park(s *socket, p *process)
+	// noteBuffered is called when input reaches a node that is not deciding.
+	noteBuffered(s *socket)
 }
 
-// dialNode connects a client to a host. The client is told when the socket is up,
-// or that it will not be.
-func (w *world) dialNode(by user, h *host) *socket {
+// dialNode starts to connect a client to a host. It reports the result to the endpoint later.
+func (w *world) dialNode(by endpoint, h *host) *socket {
 	c := by.computer()
-	s := &socket{w: w, user: by, host: h}
-	s.up, s.down = w.newPipe(c, &h.machine, false), w.newPipe(&h.machine, c, false)
+	s := &socket{w: w, client: by, host: h}
+	s.toNode, s.toClient = w.newPipe(c, &h.machine, false), w.newPipe(&h.machine, c, false)
 	deadline := c.newTimer(dialTimeout, func() { by.dialFailed(s) })
-	if w.severed(c, &h.machine) {
+	if w.partitioned(c, &h.machine) {
 		return s
 	}
 	w.after(w.delay(c, &h.machine), func() {
-		if w.severed(c, &h.machine) {
+		if w.partitioned(c, &h.machine) {
 			return
 		}
 		answer := by.dialFailed
 		if p := h.proc; p != nil && !p.stopping {
 			s.proc = p
 			p.sockets = append(p.sockets, s)
-			s.up.lane.queue = append(s.up.lane.queue, s.open)
-			h.do(task{lane: &s.up.lane})
+			s.toNode.inbox.queue = append(s.toNode.inbox.queue, s.open)
+			h.do(task{inbox: &s.toNode.inbox})
 			answer = by.connected
 		}
 		w.after(w.delay(&h.machine, c), func() {
@@ -101,18 +98,18 @@ func (s *socket) open() {
 	p.call(func() {
 		conn, err := p.node.Open(s)
 		if err != nil {
-			s.w.tracef("%s does not open a connection of %s: %v", p.host.name, s.user.computer().name, err)
-			s.shut()
+			s.w.tracef("%s rejects a connection from %s: %v", p.host.name, s.client.computer().name, err)
+			s.closeNodeEnd()
 			return
 		}
-		s.conn, s.opened = conn, true
+		s.conn = conn
 	})
 }
 
-// send sends bytes of the client, in one piece or in several.
+// send sends the client's bytes, sometimes split into several packets.
 func (s *socket) send(data []byte) {
 	if lines := bytes.Split(data, []byte("\n")); len(lines) > 1 {
-		s.sent = lines[len(lines)-2]
+		s.lastRequest = lines[len(lines)-2]
 	}
 	for len(data) > 0 {
 		n := len(data)
@@ -121,30 +118,30 @@ func (s *socket) send(data []byte) {
 		}
 		part := bytes.Clone(data[:n])
 		data = data[n:]
-		s.up.put(len(part), func() { s.feed(part) })
+		s.toNode.put(len(part), func() { s.feed(part) })
 	}
 }
 
-// feed hands bytes of the client to the node.
+// feed delivers the client's bytes to the node.
 func (s *socket) feed(data []byte) {
 	p := s.proc
 	if p == nil || p.dead || s.closed || s.conn == nil {
 		return
 	}
-	s.w.mix(uint64(len(data)), uint64(s.user.computer().index))
+	s.w.mix(uint64(len(data)), uint64(s.client.computer().index))
 	if !p.serving {
-		s.user.park(s, p)
+		s.client.noteBuffered(s)
 	}
-	p.fed = s
+	p.reading = s
 	open := true
 	p.call(func() { open = s.conn.Feed(data) })
-	p.fed = nil
+	p.reading = nil
 	if !open {
 		s.finish()
 	}
 }
 
-// finish ends the connection at the node's side.
+// finish lets the node clean up the connection, and closes the node's end.
 func (s *socket) finish() {
 	p := s.proc
 	if s.closed || p == nil || p.dead {
@@ -153,106 +150,106 @@ func (s *socket) finish() {
 	s.closed = true
 	if s.conn != nil {
 		p.call(s.conn.End)
-		s.ended = s.w.now
+		s.endedAt = s.w.now
 	}
-	s.gone = true
-	s.shut()
+	s.closing = true
+	s.closeNodeEnd()
 }
 
-// shut sends the end of the connection to the client.
-func (s *socket) shut() {
-	s.closed, s.gone = true, true
-	s.down.put(0, func() { s.user.disconnected(s) })
+// closeNodeEnd closes the node's end and sends the client an EOF.
+func (s *socket) closeNodeEnd() {
+	s.closed, s.closing = true, true
+	s.toClient.put(0, func() { s.client.disconnected(s) })
 }
 
-// leave closes the connection at the client's side. If it vanishes the node is not
-// told.
-func (s *socket) leave(vanish bool) {
-	if s.left {
+// closeClientEnd closes the client's end. Unless silently is set, the node receives an EOF.
+func (s *socket) closeClientEnd(silently bool) {
+	if s.clientClosed {
 		return
 	}
-	s.left = true
-	s.down.kill()
-	if vanish {
-		s.up.kill()
+	s.clientClosed = true
+	s.toClient.kill()
+	if silently {
+		s.toNode.kill()
 		return
 	}
-	if c, is := s.user.(*client); is && c.tagged && len(s.sent) > 0 && s.w.chance(0.3) {
-		// It was about to send something like this once more, and only a part has left.
-		part := s.sent[:1+s.w.rand.IntN(len(s.sent))]
-		s.up.put(len(part), func() { s.feed(part) })
+	if c, ok := s.client.(*client); ok && c.tagged && len(s.lastRequest) > 0 && s.w.chance(0.3) {
+		// Simulate a close in the middle of a write: the node gets a truncated request.
+		part := s.lastRequest[:1+s.w.rand.IntN(len(s.lastRequest))]
+		s.toNode.put(len(part), func() { s.feed(part) })
 	}
-	s.up.put(0, s.hungUp)
+	s.toNode.put(0, s.feedEOF)
 }
 
-// hungUp tells the node that the client has ended its side.
-func (s *socket) hungUp() {
+// feedEOF delivers the client's EOF to the node.
+func (s *socket) feedEOF() {
 	if p := s.proc; p != nil && !p.dead && !s.closed && s.conn != nil {
 		p.call(s.conn.FeedEnd)
 	}
 	s.finish()
 }
 
-// sever breaks the connection: what is under way arrives or does not.
-func (s *socket) sever() {
-	if s.left || s.closed {
+// reset breaks the connection. In each direction, the bytes in flight may be lost.
+func (s *socket) reset() {
+	if s.clientClosed || s.closed {
 		return
 	}
 	if s.w.chance(0.5) {
-		s.up.lose()
+		s.toNode.dropInFlight()
 	}
 	if s.w.chance(0.5) {
-		s.down.lose()
+		s.toClient.dropInFlight()
 	}
-	s.up.put(0, s.finish)
-	s.down.put(0, func() { s.user.disconnected(s) })
+	s.toNode.put(0, s.finish)
+	s.toClient.put(0, func() { s.client.disconnected(s) })
 }
 
-// serverGone is for a connection whose node's process has ended.
-func (s *socket) serverGone(vanished bool) {
+// nodeDied resets the connection after the node's process has ended. After a power loss, the
+// connection only goes silent.
+func (s *socket) nodeDied(powerLoss bool) {
 	if s.closed {
 		return
 	}
-	s.closed, s.gone = true, true
-	s.up.kill()
-	if vanished {
-		s.down.lose()
+	s.closed, s.closing = true, true
+	s.toNode.kill()
+	if powerLoss {
+		s.toClient.dropInFlight()
 		return
 	}
 	if s.w.chance(0.5) {
-		s.down.lose()
+		s.toClient.dropInFlight()
 	}
-	s.down.put(0, func() { s.user.disconnected(s) })
+	s.toClient.put(0, func() { s.client.disconnected(s) })
 }
 
-// Write implements net.Conn: the node's replies.
+// Write implements net.Conn. It sends the node's replies to the client.
 func (s *socket) Write(b []byte) (int, error) {
 	if s.closed && s.conn == nil {
 		return 0, net.ErrClosed
 	}
 	data := bytes.Clone(b)
-	s.down.put(len(data), func() { s.user.receive(s, data) })
+	s.toClient.put(len(data), func() { s.client.receive(s, data) })
 	return len(b), nil
 }
 
-// Close implements net.Conn: the node has had enough.
+// Close implements net.Conn.
 func (s *socket) Close() error {
-	s.cut()
+	s.interrupt()
 	return nil
 }
 
-// cut ends the connection soon, as a read that fails does.
-func (s *socket) cut() {
-	if s.gone {
+// interrupt ends the connection shortly, as a failed read would.
+func (s *socket) interrupt() {
+	if s.closing {
 		return
 	}
-	s.gone = true
+	s.closing = true
 	s.host.soon(s.finish)
 }
 
-// SetDeadline implements net.Conn: one that has passed makes the next read fail.
+// SetDeadline implements net.Conn. A deadline in the past makes the next read fail.
 func (s *socket) SetDeadline(t time.Time) error {
-	if p := s.proc; p.closing != nil && past(t) {
+	if p := s.proc; p.closing != nil && longPast(t) {
 		p.closing <- struct{}{}
 		return nil
 	}
@@ -261,20 +258,20 @@ func (s *socket) SetDeadline(t time.Time) error {
 
 // SetReadDeadline implements net.Conn.
 func (s *socket) SetReadDeadline(t time.Time) error {
-	if past(t) && s.proc.closing == nil {
-		s.cut()
+	if longPast(t) && s.proc.closing == nil {
+		s.interrupt()
 	}
 	return nil
 }
 
-// past reports whether a deadline has passed whatever the clock says.
-func past(t time.Time) bool { return !t.IsZero() && t.Before(time.Unix(1000, 0)) }
+// longPast reports whether t is a deadline that has passed on any clock, real or virtual.
+func longPast(t time.Time) bool { return !t.IsZero() && t.Before(time.Unix(1000, 0)) }
 
 // SetWriteDeadline implements net.Conn.
 func (s *socket) SetWriteDeadline(time.Time) error { return nil }
 
 // RemoteAddr implements net.Conn.
-func (s *socket) RemoteAddr() net.Addr { return address(s.user.computer().name) }
+func (s *socket) RemoteAddr() net.Addr { return address(s.client.computer().name) }
 
 // LocalAddr implements net.Conn.
 func (s *socket) LocalAddr() net.Addr { return address(s.host.addr) }

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// sometimes is something that a simulator must get to see now and then: one that
-// never does has not tested it.
+// sometimes is a rare situation that runs should reach now and then. A count of zero over many
+// seeds shows that the simulator does not test it.
 type sometimes int
 
 const (
@@ -19,10 +19,10 @@ const (
 	sometimesQueuedAfterFailover
 	sometimesHandedOff
 	sometimesHandoffRefused
-	sometimesHandoffBroken1
-	sometimesHandoffBroken2
-	sometimesHandoffBroken3
-	sometimesHandoffBroken4
+	sometimesHandoffBrokenBeforeReady
+	sometimesHandoffBrokenAfterReady
+	sometimesHandoffBrokenAtTakeOver
+	sometimesHandoffBrokenAfterTakeOver
 	sometimesFetched
 	sometimesFetchFailed
 	sometimesSnapshotRestarted
@@ -30,70 +30,102 @@ const (
 	sometimesMergedIntoHigher
 	sometimesMergeRefused
 	sometimesFloorApplied
-	sometimesAwayPassedOver
+	sometimesWaiterSkipped
 	sometimesGraceEnded
-	sometimesParkedGranted
-	sometimesParkedTimedOut
-	sometimesParkedNotReady
-	sometimesParkedRedirected
+	sometimesBufferedProcessed
+	sometimesBufferedTimedOut
+	sometimesBufferedNotReady
+	sometimesBufferedRedirected
 	sometimesStillActive
 	sometimesSteppedDownAfterPause
 	sometimesSteppedDown
 	sometimesFirstReturns
 	sometimesFailbackDelayed
 	sometimesRaised
-	sometimesCutForLag
-	sometimesCutForStalling
+	sometimesStandbyLagged
+	sometimesStandbyStalled
 	sometimesRestartedWithState
-	sometimesRefusedDeath
-	sometimesSilentDeath
+	sometimesDialRefused
+	sometimesDialUnanswered
 	sometimesRejectedPeer
 	sometimesListsDiffer
 	sometimesTwoHolders
-	sometimesStaleWriteRefused
+	sometimesStaleWriteRejected
 	sometimesOldActiveIgnored
 	sometimesCopiesCompared
-	sometimesKeepTaken
+	sometimesRenewTaken
 	sometimesStoredMerged
 	sometimesStoredNotMerged
-	allSometimes
+	numSometimes
 )
 
-var sometimesNames = [allSometimes]string{
-	"two active nodes at once", "two active nodes grant one key", "expiry and release in one instant",
-	"failover with waiters", "failover with a client mid-acquire", "repeated acquire regranted by another reign",
-	"repeated acquire queued by another reign", "handed off", "operator's handoff under way already",
-	"handoff broken before the successor is ready", "handoff broken after the successor is ready",
-	"handoff broken at take over", "handoff broken after take over", "fuller copy fetched", "fetch failed",
-	"snapshot interrupted and restarted", "stream resumed without a snapshot", "merge: the other side's grant stays",
-	"merge: the own grant stays", "lease floor applied", "waiter away passed over", "waiter's grace ended",
-	"parked request carried out", "parked request timed out", "parked request not ready", "parked request redirected",
-	"paused and still active", "paused and stepped down", "stepped down for a rival", "highest priority returns beside an active node",
-	"failback delayed by crashes", "generation raised", "standby cut for lag", "standby cut for acknowledging nothing", "restart with the state file",
-	"death by refusal", "death by silence", "peer rejected", "peers lists differ", "two clients believe in one lock",
-	"stale write refused", "older active node ignored by a client", "copies compared",
-	"a holder learns that its lock is taken", "stored locks merged into a cluster that had started",
-	"stored locks not merged",
+var sometimesNames = [numSometimes]string{
+	sometimesTwoActives:                 "two active nodes at once",
+	sometimesTwoActivesOneKey:           "two active nodes grant one key",
+	sometimesExpiryMeetsRelease:         "expiry and release in one instant",
+	sometimesFailoverWithWaiters:        "failover with waiters",
+	sometimesFailoverMidAcquire:         "failover with a client mid-acquire",
+	sometimesRegrantedAfterFailover:     "resent acquire regranted after a failover",
+	sometimesQueuedAfterFailover:        "resent acquire queued after a failover",
+	sometimesHandedOff:                  "handed off",
+	sometimesHandoffRefused:             "operator's handoff already in progress",
+	sometimesHandoffBrokenBeforeReady:   "handoff broken before the successor is ready",
+	sometimesHandoffBrokenAfterReady:    "handoff broken after the successor is ready",
+	sometimesHandoffBrokenAtTakeOver:    "handoff broken at take over",
+	sometimesHandoffBrokenAfterTakeOver: "handoff broken after take over",
+	sometimesFetched:                    "more recent copy fetched",
+	sometimesFetchFailed:                "fetch failed",
+	sometimesSnapshotRestarted:          "snapshot interrupted and restarted",
+	sometimesResumed:                    "stream resumed without a snapshot",
+	sometimesMergedIntoHigher:           "merge: the other side's grant stays",
+	sometimesMergeRefused:               "merge: the local grant stays",
+	sometimesFloorApplied:               "lease floor applied",
+	sometimesWaiterSkipped:              "disconnected waiter skipped",
+	sometimesGraceEnded:                 "waiter's grace ended",
+	sometimesBufferedProcessed:          "buffered request processed",
+	sometimesBufferedTimedOut:           "buffered request timed out",
+	sometimesBufferedNotReady:           "buffered request not ready",
+	sometimesBufferedRedirected:         "buffered request redirected",
+	sometimesStillActive:                "paused and still active",
+	sometimesSteppedDownAfterPause:      "paused and stepped down",
+	sometimesSteppedDown:                "stepped down for a rival",
+	sometimesFirstReturns:               "highest priority returns beside an active node",
+	sometimesFailbackDelayed:            "failback delayed by crashes",
+	sometimesRaised:                     "generation raised",
+	sometimesStandbyLagged:              "standby disconnected for lag",
+	sometimesStandbyStalled:             "standby disconnected for acknowledging nothing",
+	sometimesRestartedWithState:         "restart with the state file",
+	sometimesDialRefused:                "dial to a crashed peer refused",
+	sometimesDialUnanswered:             "dial to a peer unanswered",
+	sometimesRejectedPeer:               "peer rejected",
+	sometimesListsDiffer:                "peers lists differ",
+	sometimesTwoHolders:                 "two clients believe they hold one key",
+	sometimesStaleWriteRejected:         "stale write rejected",
+	sometimesOldActiveIgnored:           "older active node ignored by a client",
+	sometimesCopiesCompared:             "copies compared",
+	sometimesRenewTaken:                 "a holder learns that its lock is taken",
+	sometimesStoredMerged:               "saved locks merged into a cluster that had started",
+	sometimesStoredNotMerged:            "saved locks not merged",
 }
 
-// count notes that something was seen.
+// count records that a rare situation has occurred.
 func (w *world) count(s sometimes) { w.counts[s]++ }
 
-// Result is what a run has seen.
+// Result holds the statistics of a run.
 type Result struct {
-	// Steps is how often a node was given something to do, Hash what came of it all.
+	// Steps counts the calls into nodes. Hash is a digest of the run's events.
 	Steps     int
 	Hash      uint64
-	Faults    [kinds]int
-	Sometimes [allSometimes]int
-	// Grants is how many there were; Virtual how long it took in virtual seconds.
+	Faults    [numFaultKinds]int
+	Sometimes [numSometimes]int
+	// Grants counts the tokens issued. Virtual is the run's length in virtual seconds.
 	Grants  int
 	Virtual float64
-	// Trace is what happened, if Options.Trace is set or the run failed.
+	// Trace lists the run's events if Options.Trace is set or the run failed.
 	Trace []string
 }
 
-// Add sums up the results of many runs.
+// Add adds the counts of o to r.
 func (r *Result) Add(o *Result) {
 	r.Steps += o.Steps
 	r.Grants += o.Grants
@@ -106,7 +138,7 @@ func (r *Result) Add(o *Result) {
 	}
 }
 
-// Table tells what was seen.
+// Table formats the counts as text.
 func (r *Result) Table() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d steps, %d grants, %.0f virtual seconds\nfaults:\n", r.Steps, r.Grants, r.Virtual)

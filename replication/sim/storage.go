@@ -7,12 +7,11 @@ import (
 	"maps"
 )
 
-// storage is what a node keeps on its disk. It survives the process.
+// storage is a host's disk. It outlives the host's processes.
 type storage struct {
 	values map[string][]byte
-	// older is what there was at some time before.
-	older map[string][]byte
-	// broken: every access fails.
+	backup map[string][]byte
+	// broken makes every access fail.
 	broken bool
 }
 
@@ -50,14 +49,13 @@ func (s *storage) Delete(_ context.Context, key string) error {
 	return nil
 }
 
-// remember keeps the present content for revert.
-func (s *storage) remember() { s.older = maps.Clone(s.values) }
+func (s *storage) takeBackup() { s.backup = maps.Clone(s.values) }
 
-// revert brings older content back, as a backup does.
-func (s *storage) revert() {
-	if s.older != nil {
-		s.values = maps.Clone(s.older)
+// restoreBackup reverts to the last backup, if there is one.
+func (s *storage) restoreBackup() {
+	if s.backup != nil {
+		s.values = maps.Clone(s.backup)
 	}
 }
 
-func (s *storage) lose() { s.values = map[string][]byte{} }
+func (s *storage) wipe() { s.values = map[string][]byte{} }

@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// TestStories plays the stories in testdata/stories. Each is named as the sentence
-// that it proves.
+// TestStories plays the stories in testdata/stories, each as a subtest named after its title.
 func TestStories(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/stories/*.txt")
@@ -43,24 +42,24 @@ func playFile(t *testing.T, file string) {
 		seeds = 1
 	}
 	title, lines := "", []storyLine(nil)
-	tell := func() {
-		told := lines
-		if len(told) == 0 {
+	runStory := func() {
+		script := lines
+		if len(script) == 0 {
 			return
 		}
 		t.Run(title, func(t *testing.T) {
 			for seed := range seeds {
-				play(t, told, seed+1)
+				play(t, script, seed+1)
 			}
 		})
 	}
 	for i, line := range strings.Split(string(text), "\n") {
-		if next, is := strings.CutPrefix(line, "== "); is {
-			tell()
+		if next, ok := strings.CutPrefix(line, "== "); ok {
+			runStory()
 			title, lines = next, nil
 		} else if line != "" && line[0] != '#' {
 			lines = append(lines, storyLine{at: fmt.Sprintf("%s:%d", file, i+1), text: line})
 		}
 	}
-	tell()
+	runStory()
 }

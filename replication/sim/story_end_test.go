@@ -13,35 +13,35 @@ func (s *story) end() {
 	o := &s.options
 	s.w.until("conservation", o.ReconnectGrace+4*o.FailureTimeout+shutdownTimeout, s.releaseAll)
 	s.w.checkConservation()
-	s.pass(time.Millisecond)
+	s.advance(time.Millisecond)
 }
 
 // repair ends the faults that the story has left in place. Dead nodes stay dead.
 func (s *story) repair() {
 	s.w.tracef("--- the story has ended")
-	s.everybodyHears(nil)
+	s.networkHeals(nil)
 	clear(s.w.net.stalled)
 	s.w.net.bandwidth = s.w.plan.bandwidth
 	for _, h := range s.w.hosts {
 		h.resume()
 	}
-	s.pass(moment)
+	s.advance(stepTime)
 }
 
-// releaseAll has an operator release the locks that the story has left, because their leases may
-// last for hours. It returns "" once no node has a lock or a waiter, or is stopping.
-func (s *story) releaseAll() (complaint string) {
+// releaseAll force-releases the locks that the story has left, because their leases may last for
+// hours. It returns "" once no node has a lock or a waiter, or is stopping.
+func (s *story) releaseAll() (problem string) {
 	for _, p := range s.w.processes() {
 		inv := takeInventory(p)
 		if len(inv.keys) > 0 || p.stopping {
-			complaint = fmt.Sprintf("%s has %d keys in use (stopping: %t)", p.host.name, len(inv.keys), p.stopping)
+			problem = fmt.Sprintf("%s has %d keys in use (stopping: %t)", p.host.name, len(inv.keys), p.stopping)
 		}
 		for _, key := range inv.keys {
-			if held, is := inv.held[key]; is && p.serving {
+			if held, ok := inv.held[key]; ok && p.serving {
 				// A release that fails is tried again in the next round.
 				p.call(func() { _, _ = p.node.ForceRelease(key, held.token) })
 			}
 		}
 	}
-	return complaint
+	return problem
 }

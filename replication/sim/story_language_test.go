@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// steps is the language: what a line looks like, and what it does.
+// steps defines the story language. Each entry maps the pattern of a line to its action.
 var steps = []struct {
 	form *regexp.Regexp
 	do   func(s *story, args []string)
@@ -21,9 +21,9 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) dials (\w+)$`), (*story).callerDials},
 	{regexp.MustCompile(`^(\w+) hangs up$`), (*story).callerHangsUp},
 	{regexp.MustCompile(`^(\w+)> (.*)$`), (*story).callerSends},
-	{regexp.MustCompile(`^(\w+)< (.*)$`), (*story).callerReads},
-	{regexp.MustCompile(`^(\w+) is cut off$`), (*story).callerIsCut},
-	{regexp.MustCompile(`^(\w+) reads (\S+) with (\$\w+)$`), (*story).callerLooks},
+	{regexp.MustCompile(`^(\w+)< (.*)$`), (*story).callerReceives},
+	{regexp.MustCompile(`^(\w+) is disconnected$`), (*story).callerIsDisconnected},
+	{regexp.MustCompile(`^(\w+) reads (\S+) with (\$\w+)$`), (*story).callerReads},
 	{regexp.MustCompile(`^(\w+) writes (\S+) with (\$\w+)$`), (*story).callerWrites},
 	{regexp.MustCompile(`^(\w+) may not write (\S+) with (\$\w+)$`), (*story).callerMayNotWrite},
 
@@ -39,7 +39,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) holds (\S+)(?: at (\w+))?$`), (*story).holds},
 	{regexp.MustCompile(`^(.+) waits? for (\S+)(?: at (\w+))?$`), (*story).waitFor},
 
-	{regexp.MustCompile(`^(\w+) does not take up (.+)$`), (*story).doesNotTakeUp},
+	{regexp.MustCompile(`^(\w+) does not restore (.+)$`), (*story).doesNotRestore},
 	{regexp.MustCompile(`^(\w+) reports no more conflicts$`), (*story).reportsNoMore},
 	{regexp.MustCompile(`^(\w+) reports a conflict: (\S+) is held with (\$\w+), (\$\w+) is void$`), (*story).reportsConflict},
 
@@ -51,21 +51,21 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) is reloaded with (.+)$`), (*story).nodeIsReloaded},
 	{regexp.MustCompile(`^(\w+) starts$`), (*story).nodeStarts},
 	{regexp.MustCompile(`^(\w+) is paused$`), (*story).nodeIsPaused},
-	{regexp.MustCompile(`^(\w+) goes on$`), (*story).nodeGoesOn},
-	{regexp.MustCompile(`^(\w+) goes on, and reads its links first$`), (*story).nodeReadsFirst},
+	{regexp.MustCompile(`^(\w+) resumes$`), (*story).nodeResumes},
+	{regexp.MustCompile(`^(\w+) resumes and reads its links first$`), (*story).nodeReadsFirst},
 	{regexp.MustCompile(`^the next goroutine of (\w+) is (\S+) late$`), (*story).goroutineIsLate},
 	{regexp.MustCompile(`^an operator finds (\S+) free when releasing (\$\w+)$`), (*story).operatorFindsFree},
-	{regexp.MustCompile(`^the wall clock of (\w+) is set by (\S+)$`), (*story).clockIsSet},
+	{regexp.MustCompile(`^the wall clock of (\w+) jumps by (\S+)$`), (*story).clockJumps},
 	{regexp.MustCompile(`^the disk of (\w+) is lost$`), (*story).diskIsLost},
 	{regexp.MustCompile(`^the disk of (\w+) (fails|works again)$`), (*story).diskFails},
 	{regexp.MustCompile(`^(\w+) hands off(?: to (\w+))?(?: for (\S+))?$`), (*story).nodeHandsOff},
 	{regexp.MustCompile(`^(\w+) cannot hand off(?: to (\w+))?: (.+)$`), (*story).cannotHandOff},
 	{regexp.MustCompile(`^(\w+) has the peers (.+)$`), (*story).nodeHasPeers},
 	{regexp.MustCompile(`^(\w+) has no peers$`), (*story).nodeHasNoPeers},
-	{regexp.MustCompile(`^(\w+) cannot hear (\w+)$`), (*story).cannotHear},
-	{regexp.MustCompile(`^(.+) and (.+) cannot hear each other$`), (*story).cannotHearEachOther},
-	{regexp.MustCompile(`^everybody hears everybody$`), (*story).everybodyHears},
-	{regexp.MustCompile(`^(\w+) hears (\w+) again$`), (*story).hearsAgain},
+	{regexp.MustCompile(`^(\w+) cannot reach (\w+)$`), (*story).cannotReach},
+	{regexp.MustCompile(`^(.+) and (.+) cannot reach each other$`), (*story).cannotReachEachOther},
+	{regexp.MustCompile(`^the network heals$`), (*story).networkHeals},
+	{regexp.MustCompile(`^(\w+) reaches (\w+) again$`), (*story).reachesAgain},
 	{regexp.MustCompile(`^(.+) and (.+) meet$`), (*story).nodesMeet},
 	{regexp.MustCompile(`^the link between (\w+) and (\w+) breaks$`), (*story).linkBreaks},
 	{regexp.MustCompile(`^the acknowledgements of (\w+) (are lost|arrive again)$`), (*story).acksAreLost},
@@ -112,7 +112,7 @@ func (s *story) lookUp(text string) (do func(*story, []string), args []string) {
 			return step.do, args[1:]
 		}
 	}
-	s.fail("no step looks like %q", text)
+	s.fail("unknown step %q", text)
 	return nil, nil
 }
 

@@ -1,10 +1,8 @@
 package sim
 
-import "strconv"
+// This file has the story steps that change the network.
 
-// The steps of a story that are about the network.
-
-// machine returns that of a node or of a caller.
+// machine returns the machine of the named node or caller.
 func (s *story) machine(name string) *machine {
 	if h := s.w.hostAt(addr(name)); h != nil {
 		return &h.machine
@@ -12,53 +10,47 @@ func (s *story) machine(name string) *machine {
 	return &s.caller(name).machine
 }
 
-// cannotHear holds up what the second one sends.
-func (s *story) cannotHear(args []string) {
+// cannotReach delays all packets from the first machine to the second.
+func (s *story) cannotReach(args []string) {
 	s.w.plan.class = wild
-	s.w.setCut(s.machine(args[1]), s.machine(args[0]), true)
+	s.w.setBlocked(s.machine(args[0]), s.machine(args[1]), true)
 }
 
-func (s *story) cannotHearEachOther(args []string) {
+func (s *story) cannotReachEachOther(args []string) {
 	for _, a := range names(args[0]) {
 		for _, b := range names(args[1]) {
-			s.cannotHear([]string{a, b})
-			s.cannotHear([]string{b, a})
+			s.cannotReach([]string{a, b})
+			s.cannotReach([]string{b, a})
 		}
 	}
 }
 
-func (s *story) everybodyHears([]string) {
-	for i := range s.w.net.cut {
-		clear(s.w.net.cut[i])
+func (s *story) networkHeals([]string) {
+	for i := range s.w.net.blocks {
+		clear(s.w.net.blocks[i])
 	}
 	s.w.flushPipes()
 }
 
-func (s *story) linksCarry(args []string) {
-	bandwidth, err := strconv.ParseFloat(args[0], 64)
-	if err != nil {
-		s.fail("%v", err)
-	}
-	s.w.net.bandwidth = bandwidth
-}
+func (s *story) linksCarry(args []string) { s.w.net.bandwidth = float64(s.number(args[0])) }
 
-func (s *story) hearsAgain(args []string) {
-	s.w.net.cut[s.machine(args[1]).index][s.machine(args[0]).index] = 0
+func (s *story) reachesAgain(args []string) {
+	s.w.net.blocks[s.machine(args[0]).index][s.machine(args[1]).index] = 0
 	s.w.flushPipes()
 }
 
-// nodesMeet ends a partition and has its nodes dial at once. Otherwise each would first wait for
-// its last dial to time out, and they would meet at different times.
+// nodesMeet ends a partition and makes its nodes dial at once. Otherwise each would first wait for
+// its last dial to time out, and they would link at different times.
 func (s *story) nodesMeet(args []string) {
 	for _, a := range names(args[0]) {
 		for _, b := range names(args[1]) {
-			s.hearsAgain([]string{a, b})
-			s.hearsAgain([]string{b, a})
+			s.reachesAgain([]string{b, a})
+			s.reachesAgain([]string{a, b})
 			there, back := s.running(a).transport.slot(addr(b)), s.running(b).transport.slot(addr(a))
 			if there == nil || back == nil {
 				s.fail("%s and %s do not list each other", a, b)
 			}
-			there.dialling, back.dialling = nil, nil
+			there.dialing, back.dialing = nil, nil
 			there.dial()
 		}
 	}
@@ -70,9 +62,9 @@ func (s *story) linkBreaks(args []string) {
 	if e == nil {
 		s.fail("%s has no link with %s", args[0], args[1])
 	}
-	e.out.lose()
-	e.other.out.lose()
-	e.sever()
+	e.out.dropInFlight()
+	e.other.out.dropInFlight()
+	e.reset()
 }
 
 func (s *story) acksAreLost(args []string) {

@@ -1,8 +1,11 @@
 package sim
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
-// The steps of a story that compare a node's status, counters and log.
+// This file has the story steps that check a node's role, locks, counters and log.
 
 func (s *story) areInSync(args []string) {
 	var want []string
@@ -22,13 +25,13 @@ func (s *story) hasRole(args []string) {
 
 func (s *story) hasStopped(args []string) {
 	if s.node(args[0]).proc != nil {
-		s.fail("%s still runs", args[0])
+		s.fail("%s is still running", args[0])
 	}
 }
 
 func (s *story) reportsStorage(args []string) {
 	if got := s.running(args[0]).node.Status().StorageError; (got != "") != (args[1] == "a") {
-		s.fail("%s reports the storage failure %q", args[0], got)
+		s.fail("storage error of %s: got %q, want %s failure", args[0], got, args[1])
 	}
 }
 
@@ -69,7 +72,7 @@ type logEvent struct {
 func (s *story) logs(args []string) {
 	event := logEvent{s.node(args[0]), args[1]}
 	if got := s.logged[event]; args[2] == "" && got == 0 || args[2] != "" && got != s.number(args[2]) {
-		s.fail("%s has logged %s %d times", args[0], args[1], got)
+		s.fail("%s has logged %s %d times, want %s", args[0], args[1], got, cmp.Or(args[2], "at least 1"))
 	}
 	delete(s.logged, event)
 }
@@ -77,3 +80,84 @@ func (s *story) logs(args []string) {
 func (s *story) doesNotLog(args []string) { s.logs([]string{args[0], args[1], "0"}) }
 
 func (s *story) logsOnce(args []string) { s.logs([]string{args[0], args[1], "1"}) }
+
+// areActive checks that exactly the named nodes are deciding.
+func (s *story) areActive(args []string) {
+	var active []string
+	for _, h := range s.w.hosts {
+		if h.proc != nil && h.proc.node.Serving() {
+			active = append(active, h.name)
+		}
+	}
+	want := names(args[0])
+	if args[0] == "nobody" {
+		want = nil
+	}
+	if !slices.Equal(active, want) {
+		s.fail("active nodes: got %v, want %v", active, want)
+	}
+}
+
+func (s *story) follows(args []string) {
+	if st := s.running(args[0]).node.Status(); st.Active != addr(args[1]) || st.Position.Partial != 0 {
+		s.fail("status of %s: got %+v, want a complete copy from %s", args[0], st, args[1])
+	}
+}
+
+// inventory returns the locks of the named node, or of the active node if name is empty.
+func (s *story) inventory(name string) *inventory {
+	if name == "" {
+		name = s.active().name
+	}
+	p := s.running(name)
+	if inv := s.inventories[p]; inv == nil || inv.at != s.w.now {
+		s.inventories[p] = takeInventory(p)
+	}
+	return s.inventories[p]
+}
+
+func (s *story) holds(args []string) {
+	held, ok := s.inventory(args[2]).held[args[1]]
+	if args[0] == "nobody" && ok || args[0] != "nobody" && held.client != s.caller(args[0]).id() {
+		s.fail("holder of %s: got %q, want %s", args[1], held.client, args[0])
+	}
+}
+
+// waitFor checks a key's waiters and their order.
+func (s *story) waitFor(args []string) {
+	var waiting, want []string
+	for _, a := range s.inventory(args[2]).queue[args[1]] {
+		waiting = append(waiting, a.client)
+	}
+	if args[0] != "nobody" {
+		for _, name := range names(args[0]) {
+			want = append(want, s.caller(name).id())
+		}
+	}
+	if !slices.Equal(waiting, want) {
+		s.fail("waiters for %s: got %v, want %v", args[1], waiting, want)
+	}
+}
+
+// reportsConflict checks that a node has logged a conflict, and consumes that report.
+func (s *story) reportsConflict(args []string) {
+	h := s.node(args[0])
+	want := conflict{args[1], s.expand(args[2]), s.expand(args[3])}
+	i := slices.Index(h.conflicts, want)
+	if i < 0 {
+		s.fail("%s has reported %+v, want %+v", h.name, h.conflicts, want)
+	}
+	h.conflicts = slices.Delete(h.conflicts, i, i+1)
+}
+
+func (s *story) doesNotRestore(args []string) {
+	if h := s.node(args[0]); !slices.Equal(h.notRestored, names(args[1])) {
+		s.fail("locks that %s did not restore: got %v, want %s", h.name, h.notRestored, args[1])
+	}
+}
+
+func (s *story) reportsNoMore(args []string) {
+	if h := s.node(args[0]); len(h.conflicts) > 0 {
+		s.fail("%s has also reported %+v", h.name, h.conflicts)
+	}
+}

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// trigger is a step that a story postpones until a frame arrives or a node logs an event. It lets
-// a story strike within an exchange that takes less than a millisecond.
+// trigger is a step that a story postpones until a frame arrives or a node logs an event. It lets a
+// story inject a fault into an exchange that takes less than a millisecond.
 type trigger struct {
-	// at is the place of the step in its file.
+	// at is the file and line of the step.
 	at string
 	do func()
 	// from, to and frame describe the frame; skip is how many such frames pass first.
@@ -46,9 +46,9 @@ func (s *story) whenLogged(args []string) {
 // frameSent puts the triggers that wait for a frame into the pipe just ahead of it.
 func (s *story) frameSent(e *linkEnd, frame []byte) {
 	for _, t := range s.triggers {
-		if t.from == e.slot.t.p.host && t.to == e.other.slot.t.p.host && t.frame.is(frame) {
+		if t.from == e.slot.t.p.host && t.to == e.other.slot.t.p.host && t.frame.matches(frame) {
 			e.out.put(0, func() {
-				if e.other.state == up {
+				if e.other.state == linkUp {
 					s.fire(t)
 				}
 			})
@@ -78,10 +78,10 @@ func (s *story) fire(t *trigger) {
 
 // awaitTriggers lets time pass until every postponed step has run, for a minute at most.
 func (s *story) awaitTriggers([]string) {
-	s.settled()
+	s.checkNoUnreadReplies()
 	waits := func(t *trigger) bool { return !t.done }
 	for end := s.w.now + time.Minute; s.w.now < end && slices.ContainsFunc(s.triggers, waits); {
-		s.pass(time.Millisecond)
+		s.advance(time.Millisecond)
 	}
 	s.allTriggered()
 }

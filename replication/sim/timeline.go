@@ -2,24 +2,23 @@ package sim
 
 import "time"
 
-// timeline is virtual time: what is to happen, in order. Things due at the same
-// moment happen in the order in which they were planned, so a run depends on its
-// seed and on nothing else.
+// timeline is the virtual clock and its queue of events. Simultaneous events run in the order in
+// which they were scheduled, so a run depends only on its seed.
 type timeline struct {
 	now  time.Duration
 	seq  uint64
-	heap []due
+	heap []heapEntry
 }
 
-// due is an event's place in the heap.
-type due struct {
+// heapEntry is an event with its sort key. The heap does not use container/heap, which would
+// allocate forevery entry.
+type heapEntry struct {
 	at    time.Duration
 	seq   uint64
 	event *event
 }
 
-// event is something planned. One that is cancelled stays in the heap and does
-// nothing.
+// event is a scheduled function. A cancelled event stays in the heap and is skipped.
 type event struct{ run func() }
 
 func (e *event) cancel() {
@@ -28,18 +27,18 @@ func (e *event) cancel() {
 	}
 }
 
-func (d *due) before(o *due) bool { return d.at < o.at || d.at == o.at && d.seq < o.seq }
+func (d *heapEntry) before(o *heapEntry) bool { return d.at < o.at || d.at == o.at && d.seq < o.seq }
 
-// after plans run in d from now; a negative d is now.
+// after schedules run at d from now. A negative d is treated as 0.
 func (t *timeline) after(d time.Duration, run func()) *event {
 	e := &event{run: run}
 	t.seq++
-	t.push(due{at: t.now + max(0, d), seq: t.seq, event: e})
+	t.push(heapEntry{at: t.now + max(0, d), seq: t.seq, event: e})
 	return e
 }
 
-// step lets the next thing happen; false if nothing is planned up to the limit,
-// which is the present moment then.
+// step runs the next event that is due by limit. If there is none, it advances the clock to limit
+// and returns false.
 func (t *timeline) step(limit time.Duration) bool {
 	for len(t.heap) > 0 && t.heap[0].at <= limit {
 		next := t.pop()
@@ -56,7 +55,7 @@ func (t *timeline) step(limit time.Duration) bool {
 	return false
 }
 
-func (t *timeline) push(d due) {
+func (t *timeline) push(d heapEntry) {
 	t.heap = append(t.heap, d)
 	i := len(t.heap) - 1
 	for i > 0 {
@@ -70,20 +69,20 @@ func (t *timeline) push(d due) {
 	t.heap[i] = d
 }
 
-func (t *timeline) pop() due {
+func (t *timeline) pop() heapEntry {
 	first := t.heap[0]
 	last := len(t.heap) - 1
 	moved := t.heap[last]
-	t.heap[last] = due{}
+	t.heap[last] = heapEntry{}
 	t.heap = t.heap[:last]
 	if last > 0 {
-		t.sift(moved)
+		t.siftDown(moved)
 	}
 	return first
 }
 
-// sift puts d where the hole at the top leads to.
-func (t *timeline) sift(d due) {
+// siftDown fills the vacant root with d and restores the heap order.
+func (t *timeline) siftDown(d heapEntry) {
 	i := 0
 	for {
 		child := 2*i + 1

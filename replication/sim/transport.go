@@ -10,37 +10,37 @@ import (
 	"github.com/caddylock/caddylock/replication/peer"
 )
 
-// transport keeps up a node's links in the simulated network, by the rules of
-// package peer.
+// transport maintains a node's links in the simulated network. It follows the rules of package
+// peer.
 type transport struct {
 	p          *process
 	cfg        peer.Config
 	configured bool
 	closed     bool
-	// slots are in the order in which the peers were listed first.
+	// slots are ordered by when each peer was first listed.
 	slots []*slot
 }
 
-// slot is the place for the link to one peer.
+// slot holds the link to one peer.
 type slot struct {
 	t      *transport
 	addr   string
 	listed bool
 	end    *linkEnd
-	// dialling is the dial under way.
-	dialling *dial
-	claims   int
-	hasty    int
-	// redial is when to try again.
-	redial *timer
+	// dialing is the dial in progress, or nil.
+	dialing *dial
+	// registered counts the links that the slot has had.
+	registered int
+	// shortLinks counts consecutive links that ended within the redial interval.
+	shortLinks int
 }
 
-// Errors of links.
+// These errors end a link or a dial.
 var (
 	errReset    = errors.New("connection reset by peer")
 	errEOF      = errors.New("EOF")
 	errTimedOut = errors.New("dial timed out")
-	errRejected = errors.New("the peer refuses this node")
+	errRejected = errors.New("the peer rejected this node")
 	errReplaced = errors.New("replaced by a newer link")
 	errUnlisted = errors.New("no longer a peer")
 )
@@ -67,13 +67,13 @@ func (t *transport) Configure(cfg peer.Config) {
 			t.slots = append(t.slots, s)
 		}
 		if !s.listed {
-			s.listed, s.hasty = true, 0
+			s.listed, s.shortLinks = true, 0
 			t.p.host.soon(s.dial)
 		}
 	}
 }
 
-// Accept implements replication.Transport. Links do not come this way here.
+// Accept implements replication.Transport. Simulated links never arrive as client connections.
 func (t *transport) Accept(net.Conn, []byte) error { return errRejected }
 
 // Close implements replication.Transport.
@@ -95,67 +95,67 @@ func (t *transport) slot(addr string) *slot {
 
 func (s *slot) unlist(why error) {
 	s.listed = false
-	s.dialling = nil
+	s.dialing = nil
 	if s.end != nil {
 		s.end.Close(why)
 	}
 }
 
-// abandon is for the transport of a process that has ended.
-func (t *transport) abandon(vanished bool) {
+// abandon drops the links of a process that has ended.
+func (t *transport) abandon(powerLoss bool) {
 	t.closed = true
 	for _, s := range t.slots {
-		s.listed, s.dialling = false, nil
+		s.listed, s.dialing = false, nil
 		if e := s.end; e != nil {
-			e.state = down
+			e.state = linkDown
 			s.end = nil
-			e.other.orphaned(vanished)
+			e.other.peerDied(powerLoss)
 		}
 	}
 }
 
 // dial is one attempt to make a link.
-type dial struct{ over bool }
+type dial struct{ finished bool }
 
 func (s *slot) dial() {
 	t := s.t
-	if t.p.dead || t.closed || !s.listed || s.end != nil || s.dialling != nil {
+	if t.p.dead || t.closed || !s.listed || s.end != nil || s.dialing != nil {
 		return
 	}
 	w, me := t.p.host.w, &t.p.host.machine
 	d := &dial{}
-	s.dialling = d
-	claims := s.claims
-	t.p.host.newTimer(t.cfg.Timeout, func() { s.failed(d, claims, peer.Silent, errTimedOut) })
+	s.dialing = d
+	registered := s.registered
+	t.p.host.newTimer(t.cfg.Timeout, func() { s.failed(d, registered, peer.Silent, errTimedOut) })
 	target := w.hostAt(s.addr)
-	if target == nil || w.severed(me, &target.machine) {
+	if target == nil || w.partitioned(me, &target.machine) {
 		return
 	}
 	w.after(w.delay(me, &target.machine), func() {
-		if w.severed(me, &target.machine) {
+		if w.partitioned(me, &target.machine) {
 			return
 		}
 		if target.proc == nil {
 			w.after(w.delay(&target.machine, me), func() {
-				t.p.host.do(task{run: func() { s.failed(d, claims, peer.Refused, syscall.ECONNREFUSED) }})
+				t.p.host.do(task{run: func() { s.failed(d, registered, peer.Refused, syscall.ECONNREFUSED) }})
 			})
 			return
 		}
-		target.do(task{run: func() { s.knock(d, claims, target) }})
+		target.do(task{run: func() { s.handshake(d, registered, target) }})
 	})
 }
 
-// knock is the dialler's hello, as the peer takes it in.
-func (s *slot) knock(d *dial, claims int, target *host) {
+// handshake runs on the target when the dialer's hello arrives. It accepts or rejects the link.
+func (s *slot) handshake(d *dial, registered int, target *host) {
 	t := s.t
 	w := t.p.host.w
 	q := target.proc
-	if d.over || t.p.dead || q == nil || q.dead {
+	if d.finished || t.p.dead || q == nil || q.dead {
 		return
 	}
 	reject := func(why peer.Failure, err error) {
 		w.after(w.delay(&target.machine, &t.p.host.machine), func() {
-			t.p.host.do(task{run: func() { s.failed(d, claims, why, err) }})
+			t.p.host.do(task{run: func() { s.failed(d, registered, why, err) }})
 		})
 	}
 	if q.transport == nil || !q.transport.configured || q.transport.closed {
@@ -168,45 +168,44 @@ func (s *slot) knock(d *dial, claims int, target *host) {
 		return
 	}
 	mine, other := w.newLink(s, theirs)
-	if !theirs.claim(other) {
-		// A duplicate: the dialler has a link, or will have one soon.
-		mine.state, other.state = down, down
+	if !theirs.register(other) {
+		// The link is a duplicate: the dialer already has one, or soon will.
+		mine.state, other.state = linkDown, linkDown
 		reject(0, errReplaced)
 		return
 	}
-	mine.dial = d
 	other.out.put(0, func() { mine.established(d) })
 }
 
-// failed reports a failed dial, unless there is, or was since it began, a link.
-func (s *slot) failed(d *dial, claims int, why peer.Failure, err error) {
+// failed ends a dial and schedules the next. It reports the failure to the node, unless a link has
+// existed since the dial began.
+func (s *slot) failed(d *dial, registered int, why peer.Failure, err error) {
 	t := s.t
-	if d.over || s.dialling != d || t.p.dead {
-		d.over = true
+	if d.finished || s.dialing != d || t.p.dead {
+		d.finished = true
 		return
 	}
-	d.over = true
-	s.dialling = nil
-	if why != 0 && s.end == nil && s.claims == claims && s.listed {
-		t.p.host.w.dialFailed(t.p, s.addr, why)
+	d.finished = true
+	s.dialing = nil
+	if why != 0 && s.end == nil && s.registered == registered && s.listed {
+		t.p.host.w.countDialFailure(s.addr, why)
 		t.p.call(func() { t.p.events.DialFailed(s.addr, why, err) })
 	}
-	s.later()
+	s.redialLater()
 }
 
-// later dials again after the pause.
-func (s *slot) later() {
+// redialLater schedules a dial after the redial interval, with jitter.
+func (s *slot) redialLater() {
 	if s.t.p.dead || !s.listed || s.t.closed {
 		return
 	}
 	w := s.t.p.host.w
 	pause := time.Duration(float64(s.t.cfg.Redial) * (0.8 + 0.4*w.rand.Float64()))
-	s.redial = s.t.p.host.newTimer(pause, s.dial)
+	s.t.p.host.newTimer(pause, s.dial)
 }
 
-// claim makes e the link of the slot, unless the one that is there stays. The rule
-// is that of package peer.
-func (s *slot) claim(e *linkEnd) bool {
+// register makes e the slot's link and returns true, unless the existing link takes precedence.
+func (s *slot) register(e *linkEnd) bool {
 	if old := s.end; old != nil {
 		if !e.supersedes(old) {
 			return false
@@ -214,7 +213,7 @@ func (s *slot) claim(e *linkEnd) bool {
 		old.end(errReplaced, true)
 	}
 	s.end = e
-	s.claims++
+	s.registered++
 	e.begin()
 	return true
 }
@@ -222,10 +221,10 @@ func (s *slot) claim(e *linkEnd) bool {
 func (e *linkEnd) supersedes(old *linkEnd) bool {
 	w := e.slot.t.p.host.w
 	switch {
-	case old.state != up, e.mine == old.mine, e.life != old.life:
+	case old.state != linkUp, e.outbound == old.outbound, e.peerBoot != old.peerBoot:
 		return true
-	case w.now-old.heard > 2*e.slot.t.cfg.Redial:
+	case w.now-old.lastReceived > 2*e.slot.t.cfg.Redial:
 		return true
 	}
-	return e.mine == (e.slot.t.p.host.addr < e.slot.addr)
+	return e.outbound == (e.slot.t.p.host.addr < e.slot.addr)
 }

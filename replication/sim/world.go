@@ -3,57 +3,55 @@ package sim
 import (
 	"fmt"
 	"time"
-
-	"github.com/caddylock/caddylock/replication/role"
 )
 
-// world is one cluster with all that is around it.
+// world is one simulation: a cluster, its clients, the network, and the checkers' state.
 type world struct {
 	timeline
-	rand dice
+	rand rng
 	plan plan
 	net  network
 
 	hosts   []*host
 	clients []*client
-	// peers is the list that counts in the end.
+	// peers is the latest peers list. Every member has it after heal.
 	peers []string
 
 	resources []resource
 	// holders are the locks that clients know of, by key.
-	holders [][]*lock
-	history history
-	returns returns
-	snipes  []snipe
-	// onSend and onLog let a story observe frames and log events. They are nil in a schedule.
+	holders      [][]*lock
+	history      history
+	restartModel restartModel
+	traps        []trap
+	// onSend and onLog let a story observe frames and log events. They are nil in a seeded run.
 	onSend func(e *linkEnd, frame []byte)
 	onLog  func(h *host, event string)
 
-	// healed: there are no faults any more. winding: clients begin nothing new.
-	healed, winding bool
-	heals           int
-	born            int
-	// keptUntil is until when an operator's wish may count.
-	keptUntil time.Duration
-	// lost counts how often a node was noticed to have lost the role by a crash.
-	lost map[string]int
-	// interrupted are the links that broke while a snapshot was under way.
+	// healed is set once all faults are repaired. windingDown keeps clients from starting jobs.
+	healed, windingDown bool
+	clientsStarted      int
+	// noFailbackUntil is the latest time until which an operator's handoff may delay a failback.
+	noFailbackUntil time.Duration
+	// activeLost counts the active-lost events, by the address of the lost node.
+	activeLost map[string]int
+	// interrupted holds the links that broke during a snapshot.
 	interrupted map[[2]string]bool
-	// amnesia: with every process dead that knew of the last reign, and a storage lost or
-	// on a machine that is not the first to start, nobody knows which tokens were issued
-	// but the clock.
-	// troubled: a storage was lost, or could not be written.
-	amnesia, troubled bool
-	// keeper is who has stored the state last.
-	keeper *host
-	// handed is the last handoff that got as far as "take over".
-	handed *handing
+	// generationLost is set if only the clock still orders tokens. That happens when every process
+	// that knew the last generation is dead, and the disk that has it failed or may not belong to
+	// the first node to start.
+	generationLost bool
+	// diskFailed is set once a disk has lost data or missed a write.
+	diskFailed bool
+	// lastSaver is the host that saved its locks last.
+	lastSaver *host
+	// lastHandoff is the last handoff whose take-over message was sent.
+	lastHandoff *handoff
 
 	failure     error
 	steps       int
 	hash        uint64
-	counts      [allSometimes]int
-	faultCounts [kinds]int
+	counts      [numSometimes]int
+	faultCounts [numFaultKinds]int
 
 	tracing bool
 	trace   []string
@@ -61,9 +59,9 @@ type world struct {
 
 func newWorld(p plan, trace bool) *world {
 	w := &world{
-		rand: newDice(p.seed), plan: p, tracing: trace, hash: p.seed,
-		resources: make([]resource, len(keyNames)), holders: make([][]*lock, len(keyNames)), history: newHistory(), returns: newReturns(),
-		lost: map[string]int{}, interrupted: map[[2]string]bool{},
+		rand: newRNG(p.seed), plan: p, tracing: trace, hash: p.seed,
+		resources: make([]resource, len(keyNames)), holders: make([][]*lock, len(keyNames)), history: newHistory(), restartModel: newRestartModel(),
+		activeLost: map[string]int{}, interrupted: map[[2]string]bool{},
 	}
 	hosts := p.nodes + p.spares
 	w.net = newNetwork(hosts + p.clients)
@@ -72,7 +70,7 @@ func newWorld(p plan, trace bool) *world {
 	for i := range hosts {
 		h := &host{addr: fmt.Sprintf("node-%c:7301", 'a'+rune(order[i])), disk: newStorage(), options: p.options}
 		h.machine = machine{w: w, name: fmt.Sprintf("node%d", i), index: i, rate: 1}
-		if p.nodeRates {
+		if p.nodeDrift {
 			h.rate = 0.9 + 0.2*w.rand.Float64()
 		}
 		h.base = w.between(0, time.Hour)
@@ -83,9 +81,9 @@ func newWorld(p plan, trace bool) *world {
 		}
 	}
 	for i := range p.clients {
-		w.clients = append(w.clients, nil)
 		w.after(w.between(0, p.options.FailureTimeout), func() { w.clients[i] = w.newClient(i) })
-		w.clients[i] = &client{machine: machine{w: w, index: hosts + i, rate: 1}, ended: true}
+		// A placeholder stands in until the client starts.
+		w.clients = append(w.clients, &client{machine: machine{w: w, index: hosts + i, rate: 1}, exited: true})
 	}
 	return w
 }
@@ -100,7 +98,7 @@ func (w *world) between(from, to time.Duration) time.Duration {
 
 func (w *world) chance(p float64) bool { return w.rand.chance(p) }
 
-// hostAt returns the host of an address; nil if there is none.
+// hostAt returns the host with this address, or nil.
 func (w *world) hostAt(addr string) *host {
 	for _, h := range w.hosts {
 		if h.addr == addr {
@@ -110,21 +108,21 @@ func (w *world) hostAt(addr string) *host {
 	return nil
 }
 
-// mix folds what happened into the run's hash.
+// mix folds an event into the run's hash.
 func (w *world) mix(a, b uint64) {
 	h := w.hash ^ uint64(w.now) ^ a<<56 ^ b
 	h *= 0xff51afd7ed558ccd
 	w.hash = h ^ h>>29
 }
 
-// tracef adds a line to the trace, if there is one.
+// tracef adds a line to the trace if tracing is on.
 func (w *world) tracef(format string, args ...any) {
 	if w.tracing {
 		w.trace = append(w.trace, fmt.Sprintf("%9.4fs %s", w.now.Seconds(), fmt.Sprintf(format, args...)))
 	}
 }
 
-// boot starts all members, in any order, close together or not.
+// boot schedules the start of all members in random order, the faults and the periodic checks.
 func (w *world) boot() {
 	spread := w.rand.between(0, w.plan.options.FailureTimeout)
 	for _, h := range w.hosts {
@@ -135,39 +133,38 @@ func (w *world) boot() {
 	}
 	for i := range w.plan.faults {
 		f := &w.plan.faults[i]
-		w.after(f.at+w.settling(), func() { w.strike(f) })
+		w.after(f.at+w.startupTime(), func() { w.inject(f) })
 	}
-	w.sample()
+	w.checkPeriodically()
 }
 
-// remembers notes when nobody is left who does.
-func (w *world) remembers() {
+// updateGenerationLost updates generationLost after a process has ended or a disk has failed.
+func (w *world) updateGenerationLost() {
 	for _, h := range w.hosts {
-		if h.proc != nil && h.proc.aware {
+		if h.proc != nil && h.proc.knewActive {
 			return
 		}
 	}
-	w.amnesia = w.amnesia || w.troubled || len(w.hosts) > 1 && w.plan.class != planned
+	w.generationLost = w.generationLost || w.diskFailed || len(w.hosts) > 1 && w.plan.class != planned
 }
 
-// settling is how long a cluster gets to start before anything goes wrong. Where
-// one node at a time must be active, that takes until all have found each other.
-func (w *world) settling() time.Duration {
+// startupTime returns the delay before the first fault. Plans that allow only one active node need
+// time for all nodes to link.
+func (w *world) startupTime() time.Duration {
 	if w.plan.class == wild {
 		return 0
 	}
 	return 8*w.plan.options.FailureTimeout + 2*w.plan.options.FailbackDelay
 }
 
-// heal puts everything right.
+// heal repairs all faults and restarts the members that are down.
 func (w *world) heal() {
 	w.healed = true
-	w.heals++
-	w.snipes = nil
-	w.tracef("everything is put right")
-	for i := range w.net.cut {
-		clear(w.net.cut[i])
-		clear(w.net.slow[i])
+	w.traps = nil
+	w.tracef("all faults are repaired")
+	for i := range w.net.blocks {
+		clear(w.net.blocks[i])
+		clear(w.net.extraDelay[i])
 	}
 	clear(w.net.stalled)
 	w.flushPipes()
@@ -190,44 +187,27 @@ func (w *world) heal() {
 	}
 }
 
-// unsettled says why not exactly the right node is active, and all others in sync with
-// it; empty if they are.
-func (w *world) unsettled() string {
-	if why := w.misruled(); why != "" {
-		return why
+// active returns the active host with the greatest generation, or nil.
+func (w *world) active() (active *host) {
+	for _, h := range w.hosts {
+		if h.proc == nil || !h.proc.serving || h.proc.term == nil {
+			continue
+		}
+		if active == nil || h.proc.term.generation > active.proc.term.generation {
+			active = h
+		}
 	}
-	if st := w.hostAt(w.peers[0]).proc.node.Status(); len(st.Synced) != len(w.peers)-1 {
-		return fmt.Sprintf("only %v are in sync", st.Synced)
-	}
-	return ""
+	return active
 }
 
-// misruled says why not exactly the right node is active; empty if it is.
-func (w *world) misruled() string {
-	var right *host
-	for _, addr := range w.peers {
-		if h := w.hostAt(addr); h.proc != nil && !h.proc.stopping {
-			right = h
-			break
-		}
+// fail ends the run with a violation of the named invariant.
+func (w *world) fail(invariant, format string, args ...any) {
+	w.failErr(fmt.Errorf("%s: %s", invariant, fmt.Sprintf(format, args...)))
+}
+
+func (w *world) failErr(err error) {
+	w.tracef("FAILED %v", err)
+	if w.failure == nil {
+		w.failure = err
 	}
-	for _, h := range w.hosts {
-		p := h.proc
-		switch {
-		case !h.member && p != nil:
-			return h.name + " is still there"
-		case !h.member:
-			continue
-		case p == nil || p.stopping || right == nil:
-			return h.name + " does not run"
-		}
-		st := p.node.Status()
-		if h == right && (st.Role != role.Active || !p.serving) {
-			return fmt.Sprintf("%s is %s and not active", h.name, st.Role)
-		}
-		if h != right && (st.Role != role.Standby || p.serving || st.Active != right.addr) {
-			return fmt.Sprintf("%s is %s and follows %q", h.name, st.Role, st.Active)
-		}
-	}
-	return ""
 }

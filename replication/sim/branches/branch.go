@@ -50,7 +50,7 @@ func findBranches(repository fs.FS, files []string, counted profile) ([]branch, 
 		}
 		f.source = source
 		for _, decl := range tree.Decls {
-			if fn, is := decl.(*ast.FuncDecl); is && fn.Body != nil {
+			if fn, ok := decl.(*ast.FuncDecl); ok && fn.Body != nil {
 				f.walkFunction(fn)
 			}
 		}

@@ -76,7 +76,7 @@ func TestBranchesAreCountedFromGoCoverage(t *testing.T) {
 	}
 }
 
-func TestAPatternWithoutFilesIsAnError(t *testing.T) {
+func TestPatternWithoutFilesIsAnError(t *testing.T) {
 	t.Parallel()
 	if _, err := sourceFiles(fstest.MapFS{"here.go": {}}, []string{"here.go", "moved.go"}); err == nil {
 		t.Error("got no error for moved.go")
@@ -104,7 +104,7 @@ func TestMissingAndStaleEntriesAreReported(t *testing.T) {
 	}
 }
 
-func TestAnEntryNeedsAReasonAndMustBeUnique(t *testing.T) {
+func TestEntryNeedsReasonAndMustBeUnique(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"f: called\n", "== A reason.\n\nf: called\n", "== A reason.\nf: called\nf: called\n"} {
 		if _, err := parseList(text); err == nil {

@@ -13,7 +13,7 @@ import (
 	"sync"
 )
 
-// The two workloads, which are counted apart.
+// The two workloads, which are counted separately.
 const (
 	stories = iota
 	seeds

@@ -44,8 +44,8 @@ func table(title string, branches []branch) string {
 func summary(branches []branch) string {
 	var out strings.Builder
 	row := func(name string, of []branch) {
-		told, lucky := len(filter(of, inStories)), len(filter(of, onlyInSeeds))
-		fmt.Fprintf(&out, "%9d %11d %14d %6d  %s\n", len(of), told, lucky, len(of)-told-lucky, name)
+		byStory, bySeed := len(filter(of, inStories)), len(filter(of, onlyInSeeds))
+		fmt.Fprintf(&out, "%9d %11d %14d %6d  %s\n", len(of), byStory, bySeed, len(of)-byStory-bySeed, name)
 	}
 	out.WriteString(" branches  in stories  only in seeds  never\n")
 	var packages []string

@@ -31,20 +31,20 @@ func (w *world) checkConservation() {
 	for _, active := range []bool{false, true} {
 		for _, p := range running {
 			if p.serving == active {
-				p.host.member = false // A restart that is still planned must not start it again.
+				p.host.member = false // A restart that is still scheduled must not start it again.
 				p.host.stop(nil)
 			}
 		}
 	}
 	w.until("conservation", 2*shutdownTimeout, func() string {
 		if left := w.processes(); len(left) > 0 {
-			return left[0].host.name + " does not stop"
+			return left[0].host.name + " has not stopped"
 		}
 		return ""
 	})
 }
 
-// processes returns the nodes that run.
+// processes returns the running nodes.
 func (w *world) processes() (running []*process) {
 	for _, h := range w.hosts {
 		if h.proc != nil {
@@ -55,7 +55,7 @@ func (w *world) processes() (running []*process) {
 }
 
 // closeSockets ends every client connection at its node. That includes the connections of clients
-// that vanished silently, which TCP keepalive would end.
+// that exited silently, which TCP keepalive would end.
 func (w *world) closeSockets() {
 	for _, p := range w.processes() {
 		for _, s := range p.sockets {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestConservationNoticesALeakOnAStandby(t *testing.T) {
+func TestConservationDetectsLeakOnStandby(t *testing.T) {
 	t.Parallel()
 	// Each key is a part of the failure that its leak must cause.
 	for want, leak := range map[string]func(s *story, standby *process){
@@ -17,7 +17,7 @@ func TestConservationNoticesALeakOnAStandby(t *testing.T) {
 		"1 locks": func(s *story, _ *process) {
 			s.do("anna dials a")
 			s.do("anna> A#1 60 0 orders/1")
-			s.do("b cannot hear a")
+			s.do("a cannot reach b")
 			s.releaseAll()
 		},
 		"timer": func(_ *story, standby *process) { standby.world().AfterFunc(time.Hour, func() {}) },

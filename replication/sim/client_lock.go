@@ -7,42 +7,41 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// lock is a grant that a client has heard of.
+// lock is a client's view of a grant.
 type lock struct {
 	c     *client
 	key   int
 	token uint64
-	// tag is that of the acquire.
+	// tag is the acquire's tag.
 	tag   uint64
 	lease time.Duration
-	// until is when the client stops to believe in it, by its own clock.
+	// until is when the client stops relying on the lock, by its own clock.
 	until time.Duration
-	// ended: it was given back, or is being given back. lost: the client knows, or
-	// there is no client any more.
-	ended, lost bool
-	// keeps is how often it is still to be renewed.
-	keeps int
+	// released is set once the client begins to release the lock. lost is set once the client knows
+	// that the lock is gone, or has exited.
+	released, lost bool
+	renewalsLeft   int
 }
 
-// believed reports whether the client may act on the lock.
-func (l *lock) believed() bool {
-	return !l.ended && !l.lost && !l.c.ended && l.c.mono() < l.until
+// believedHeld reports whether the client may act on the lock.
+func (l *lock) believedHeld() bool {
+	return !l.released && !l.lost && !l.c.exited && l.c.mono() < l.until
 }
 
-// granted is told the answer to an acquire. The lease began after the acquire was
-// sent: only that much is sure.
+// granted records a grant. It counts the lease from when the acquire was sent, because the client
+// only knows that the lease began after that.
 func (c *client) granted(k *call, r *wire.Reply) *lock {
 	l := &lock{c: c, key: k.key, token: r.Token, tag: k.tag, lease: k.lease, until: k.sentAt + k.lease}
 	c.locks = append(c.locks, l)
 	c.w.holders[k.key] = append(c.w.holders[k.key], l)
-	c.w.heldByClient(l)
+	c.w.checkIssued(l)
 	return l
 }
 
-// keep renews the lock once.
-func (l *lock) keep(then func(kept bool)) {
+// renew renews the lock once.
+func (l *lock) renew(then func(kept bool)) {
 	c := l.c
-	c.start(&call{op: wire.OpKeep, key: l.key, token: l.token, lease: l.lease, done: nil}).onDone(
+	c.start(&call{op: wire.OpKeep, key: l.key, token: l.token, lease: l.lease}).onDone(
 		func(k *call, o outcome, _ *wire.Reply) {
 			if o == outcomeDone {
 				l.until = max(l.until, k.sentAt+l.lease)
@@ -53,13 +52,7 @@ func (l *lock) keep(then func(kept bool)) {
 		})
 }
 
-// onDone sets what is to happen when the call is over, with the call at hand.
-func (k *call) onDone(f func(k *call, o outcome, r *wire.Reply)) *call {
-	k.done = func(o outcome, r *wire.Reply) { f(k, o, r) }
-	return k
-}
-
-// lose drops a lock that the client knows it does not have.
+// lose forgets a lock that the client knows to be gone.
 func (l *lock) lose() {
 	l.lost = true
 	l.c.dropLock(l)
@@ -71,13 +64,13 @@ func (c *client) dropLock(l *lock) {
 	c.w.holders[l.key] = slices.DeleteFunc(c.w.holders[l.key], same)
 }
 
-// release gives the lock back. It is over for the client when it asks.
+// release releases the lock. The client stops relying on it before sending the request.
 func (l *lock) release(then func()) {
-	if l.ended || l.lost {
+	if l.released || l.lost {
 		then()
 		return
 	}
-	l.ended = true
+	l.released = true
 	c := l.c
 	k := &call{op: wire.OpRelease, key: l.key, token: l.token}
 	if c.named() && c.w.chance(0.1) {
@@ -90,26 +83,25 @@ func (l *lock) release(then func()) {
 	c.start(k)
 }
 
-// releaseAtTheLast sends the release so that it arrives when the lease ends, as near
-// as the network lets it.
-func (l *lock) releaseAtTheLast(then func()) {
+// releaseAtExpiry times the release to arrive as close as possible to the lease's expiry.
+func (l *lock) releaseAtExpiry(then func()) {
 	c := l.c
 	left := time.Duration(float64(c.w.history.issued[l.token].at+l.lease-c.w.now) * c.rate)
 	c.newTimer(max(0, left-c.w.net.latency*3/2+30*time.Microsecond), func() { l.release(then) })
 }
 
-// expire leaves the lock to its lease.
+// expire lets the lease expire instead of releasing the lock.
 func (l *lock) expire(then func()) {
 	c := l.c
-	c.given = append(c.given, l.token)
+	c.leftToExpire = append(c.leftToExpire, l.token)
 	c.newTimer(max(0, l.until-c.mono())+c.w.between(0, 300*time.Millisecond), func() {
 		l.lose()
 		then()
 	})
 }
 
-// resource is what a lock protects. It refuses tokens smaller than the greatest it
-// has seen, also of those who only read.
+// resource is the data that a lock protects. It rejects any token below the greatest that it has
+// seen in a read or a write.
 type resource struct {
 	greatest uint64
 	version  uint64
@@ -123,8 +115,8 @@ func (r *resource) admit(token uint64) bool {
 	return true
 }
 
-// write stores what was made out of a version that was read. ok is false if the
-// token is refused; lost if somebody else's write was overwritten.
+// write stores an update based on the version read. ok reports whether the token was accepted, and
+// lost whether the update overwrote another client's write.
 func (r *resource) write(token, read uint64) (ok, lost bool) {
 	if !r.admit(token) {
 		return false, false
@@ -134,14 +126,13 @@ func (r *resource) write(token, read uint64) (ok, lost bool) {
 	return true, lost
 }
 
-// update reads the resource, thinks, and writes. The client looks at its lock
-// before, and not after.
+// update reads the resource, waits, and writes it. The client checks its lock only before the read.
 func (l *lock) update(then func()) {
 	c := l.c
 	r := &c.w.resources[l.key]
-	if !l.believed() || !r.admit(l.token) {
-		if l.believed() {
-			c.w.refusedHolder(l)
+	if !l.believedHeld() || !r.admit(l.token) {
+		if l.believedHeld() {
+			c.w.holderFenced(l)
 		}
 		then()
 		return
@@ -151,10 +142,10 @@ func (l *lock) update(then func()) {
 		ok, lost := r.write(l.token, read)
 		switch {
 		case lost:
-			c.w.fail("fenced-resource", "%s overwrites with token %d what another one wrote to %s after it had read",
+			c.w.fail("fenced-resource", "%s, with token %d, overwrites a write to %s that it has not read",
 				c.name, l.token, keyNames[l.key])
 		case !ok:
-			c.w.count(sometimesStaleWriteRefused)
+			c.w.count(sometimesStaleWriteRejected)
 		}
 		then()
 	})

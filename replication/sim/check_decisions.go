@@ -1,0 +1,165 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// decided checks and records a decision of an active node.
+func (w *world) decided(p *process, e *lockcore.Effect) {
+	if isBulk(e.Key) {
+		return
+	}
+	w.restartModel.noteCancel(e)
+	if e.Echo || e.Kind == lockcore.Queried || e.Kind == lockcore.Cancelled {
+		return
+	}
+	w.mix(uint64(e.Kind), e.Token)
+	if e.Kind == lockcore.Refused && !slices.Contains(keyNames, string(e.Key)) {
+		return // The client closed its connection in the middle of the key.
+	}
+	if p.pauseUnnoticed {
+		w.fail("one-active", "%s decides after a pause without verifying that it is still active", p.host.name)
+	}
+	key := w.keyIndex(e.Key)
+	if w.tracing {
+		client := ""
+		if e.Owner != nil {
+			client = e.Owner.Client
+		}
+		w.tracef("%s decides: %s %s token %d, %s#%d, lease %s wait %s", p.host.name, effectNames[e.Kind], e.Key, e.Token,
+			client, e.Acquire, e.Lease, e.Wait)
+	}
+	w.restartModel.noteEnd(e)
+	merged := false
+	if e.Kind == lockcore.Granted {
+		if merged = !w.checkGrant(p, key, e); merged {
+			w.checkNotRevived(p, string(e.Key), e.Token, acquire{e.Owner.Client, e.Acquire})
+		}
+		w.checkGranteeConnected(p, e)
+	}
+	if e.Kind == lockcore.Kept || e.Kind == lockcore.Regranted || e.Kind == lockcore.Granted && !merged {
+		w.history.setLeaseEnd(e.Token, w.now+e.Lease)
+	}
+	if t := p.term; t != nil {
+		w.countDecision(t, key, e)
+		if err := t.apply(key, e, p.reading, merged, w.now); err != nil {
+			w.failErr(err)
+		}
+	}
+	w.checkLockLoss(p, key, e)
+}
+
+var effectNames = map[lockcore.Kind]string{
+	lockcore.Granted: "granted", lockcore.Regranted: "regranted", lockcore.Queued: "queued", lockcore.TimedOut: "timed out",
+	lockcore.Withdrawn: "withdrawn", lockcore.Abandoned: "abandoned", lockcore.Released: "released",
+	lockcore.Expired: "expired", lockcore.Kept: "renewed", lockcore.Refused: "rejected", lockcore.Redirected: "redirected",
+}
+
+// checkGrant records a grant and checks that no other client believes it holds the key. first is
+// false for a grant that was merged from another node.
+func (w *world) checkGrant(p *process, key int, e *lockcore.Effect) (first bool) {
+	first, err := w.history.issue(e.Token, grant{p, p.term, key, e.Owner.Client, e.Acquire, w.now, 0}, w.plan.singleActive() && !w.generationLost)
+	if err != nil {
+		w.failErr(err)
+	}
+	if !first {
+		w.count(sometimesMergedIntoHigher)
+		return false
+	}
+	for _, h := range w.hosts {
+		if q := h.proc; q != nil && q != p && q.serving && q.term != nil && q.term.keys[key].grantedAt >= 0 {
+			w.count(sometimesTwoActivesOneKey)
+		}
+	}
+	for _, l := range w.holders[key] {
+		if l.token == e.Token || !l.believedHeld() {
+			continue
+		}
+		w.count(sometimesTwoHolders)
+		if w.plan.lossless() {
+			w.fail("one-holder", "%s grants %s with token %d while %s relies on token %d for another %s", p.host.name,
+				e.Key, e.Token, l.c.name, l.token, l.until-l.c.mono())
+		}
+	}
+	return true
+}
+
+// checkGranteeConnected checks that a grant does not go to a closed connection. Such a lock would
+// block its key until the lease expires.
+func (w *world) checkGranteeConnected(p *process, e *lockcore.Effect) {
+	for _, s := range p.sockets {
+		if s.endedAt != 0 && s.endedAt < w.now && e.Conn == lockcore.Conn(s.conn) {
+			w.fail("no-leak", "%s grants %s with token %d to a connection that ended %s ago", p.host.name, e.Key, e.Token, w.now-s.endedAt)
+		}
+	}
+}
+
+// countDecision counts rare decisions. It must run before the effect is applied to the term.
+func (w *world) countDecision(t *term, key int, e *lockcore.Effect) {
+	k := &t.keys[key]
+	switch e.Kind {
+	case lockcore.Regranted:
+		if g, ok := w.history.issued[e.Token]; ok && g.p != t.p {
+			w.count(sometimesRegrantedAfterFailover)
+		}
+	case lockcore.Queued:
+		if i := k.find(e.Owner, e.Acquire); i >= 0 && k.queue[i].disconnected {
+			w.count(sometimesQueuedAfterFailover)
+		}
+	case lockcore.Abandoned:
+		w.count(sometimesGraceEnded)
+	case lockcore.Refused:
+		if e.Op == lockcore.OpRelease && k.expired == e.Token && k.expiredAt == w.now {
+			w.count(sometimesExpiryMeetsRelease)
+		}
+	}
+}
+
+// checkLockLoss checks that, in a lossless plan, no client loses a lock that it believes it holds.
+func (w *world) checkLockLoss(p *process, key int, e *lockcore.Effect) {
+	refused := e.Kind == lockcore.Refused && e.Op == lockcore.OpKeep
+	if e.Kind != lockcore.Expired && !refused {
+		return
+	}
+	for _, l := range w.holders[key] {
+		if l.token != e.Token || !l.believedHeld() {
+			continue
+		}
+		if refused && e.Refusal == lockcore.Taken {
+			w.count(sometimesRenewTaken)
+		}
+		if w.plan.lossless() {
+			w.fail(w.lossInvariant(), "%s: token %d of %s is %s, while %s relies on it for another %s", p.host.name, e.Token,
+				e.Key, effectNames[e.Kind], l.c.name, l.until-l.c.mono())
+		}
+	}
+}
+
+// lossInvariant returns the name of the invariant that a lost lock violates.
+func (w *world) lossInvariant() string {
+	switch w.plan.class {
+	case oneCrash:
+		return "sync-lossless"
+	case planned:
+		return "handoff-lossless"
+	}
+	return "one-holder"
+}
+
+// holderFenced records that a resource rejected a client that believes it holds the lock.
+func (w *world) holderFenced(l *lock) {
+	if w.plan.lossless() {
+		w.fail("token-monotonic", "%s holds %s with token %d, but the resource has seen a greater one", l.c.name,
+			keyNames[l.key], l.token)
+	}
+	w.count(sometimesStaleWriteRejected)
+}
+
+// checkIssued checks that a node issued the token that a client has received.
+func (w *world) checkIssued(l *lock) {
+	if g, ok := w.history.issued[l.token]; !ok || g.key != l.key {
+		w.fail("token-monotonic", "%s got token %d for %s, which no node has issued", l.c.name, l.token, keyNames[l.key])
+	}
+}

@@ -1,0 +1,88 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// restartModel tracks which locks must and must not survive a restart of the whole cluster.
+type restartModel struct {
+	// ended holds the tokens that were released, expired or rejected. cancelled holds the acquires
+	// that clients have withdrawn.
+	ended     map[uint64]bool
+	cancelled map[keyedAcquire]bool
+	// saved holds the locks that the last node to stop has saved.
+	saved *inventory
+}
+
+type keyedAcquire struct {
+	key string
+	acquire
+}
+
+func newRestartModel() restartModel {
+	return restartModel{ended: map[uint64]bool{}, cancelled: map[keyedAcquire]bool{}}
+}
+
+// noteCancel records a withdrawn acquire, whether or not it held the key.
+func (r *restartModel) noteCancel(e *lockcore.Effect) {
+	if e.Kind == lockcore.Cancelled {
+		r.cancelled[keyedAcquire{string(e.Key), acquire{e.Owner.Client, e.Acquire}}] = true
+	}
+}
+
+// noteEnd records the token of an effect that ends a lock.
+func (r *restartModel) noteEnd(e *lockcore.Effect) {
+	switch {
+	case e.Kind == lockcore.Released, e.Kind == lockcore.Expired, e.Kind == lockcore.Refused && e.Op != lockcore.OpAcquire:
+		r.ended[e.Token] = true
+	}
+}
+
+// checkNotRevived checks that a lock that p holds had not already ended.
+func (w *world) checkNotRevived(p *process, key string, token uint64, by acquire) {
+	if w.plan.class != restarts {
+		return
+	}
+	if w.restartModel.ended[token] || w.restartModel.cancelled[keyedAcquire{key, by}] {
+		w.fail("no-return", "%s holds %s with token %d for %s again after the lock had ended", p.host.name, key, token, by.client)
+	}
+}
+
+// checkNoneRevived runs checkNotRevived on every lock of a node that has just become active.
+func (w *world) checkNoneRevived(p *process) {
+	for key, held := range takeInventory(p).held {
+		w.checkNotRevived(p, key, held.token, acquire{held.client, held.tag})
+	}
+}
+
+// checkRestored checks that every lock saved at the cluster's last stop is held again, unless it
+// has ended or its key was granted since.
+func (w *world) checkRestored() {
+	r := &w.restartModel
+	if r.saved == nil || w.failure != nil || w.plan.class != restarts {
+		return
+	}
+	now := takeInventory(w.active().proc)
+	for _, key := range keyNames {
+		held, was := r.saved.held[key]
+		if !was || r.ended[held.token] || now.held[key].token == held.token {
+			continue
+		}
+		if r.cancelled[keyedAcquire{key, acquire{held.client, held.tag}}] || w.history.grantedSince(key, r.saved.at) {
+			continue
+		}
+		w.fail("no-loss", "%s was held by %s with token %d when the cluster was stopped, but was not restored", key,
+			held.client, held.token)
+	}
+}
+
+func (h *history) grantedSince(key string, at time.Duration) bool {
+	for _, g := range h.issued {
+		if keyNames[g.key] == key && g.at > at {
+			return true
+		}
+	}
+	return false
+}
