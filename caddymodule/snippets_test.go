@@ -35,7 +35,7 @@ func TestSnippetsAreValid(t *testing.T) {
 			t.Errorf("%s: %v in\n%s", s.position, err, s.text)
 		}
 	}
-	for _, name := range []string{"access.md", "audit.md", "guard.go"} {
+	for _, name := range []string{"access.md", "audit.md", "cluster.md", "configuration.md", "guard.go"} {
 		if found[name] == 0 {
 			t.Errorf("no snippet was found in %s", name)
 		}

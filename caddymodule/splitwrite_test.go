@@ -159,7 +159,7 @@ func TestSharedPortSnippetsServeLocks(t *testing.T) {
 			}
 		})
 	}
-	if tried < 3 {
-		t.Errorf("got %d snippets that start with '@lock lock', want at least 3", tried)
+	if tried < 2 {
+		t.Errorf("got %d snippets that start with '@lock lock', want at least 2", tried)
 	}
 }

@@ -64,11 +64,11 @@ func (c *Cluster) tlsConfig(n *Node, peerOptions, extraRoutes string) string {
 // documentedRoutes returns the routes that the manual gives for accepting both TLS and plaintext.
 func documentedRoutes(tb testing.TB) string {
 	tb.Helper()
-	manual, err := os.ReadFile("../../docs/operating.md")
+	manual, err := os.ReadFile("../../docs/tls.md")
 	if err != nil {
 		tb.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(manual), "**From the clear to TLS**")
+	_, section, _ := strings.Cut(string(manual), "## Adding TLS to a running cluster")
 	parts := strings.SplitN(section, "```", 3)
 	if len(parts) != 3 {
 		tb.Fatal("the manual shows no listener for both TLS and plaintext")
