@@ -15,7 +15,7 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// pair are two nodes of one cluster, linked in memory, for a bubble.
+// pair is a cluster of two nodes that are linked in memory. It needs a bubble.
 type pair [2]*host
 
 func startPair(t *testing.T, change func(i int, env *Env)) *pair {
@@ -39,11 +39,11 @@ func (n *Node) startForTest(env Env) {
 	}
 }
 
-// configure starts a node, or gives it another configuration.
+// configure passes the configuration of node i to apply, which starts or reconfigures it.
 func (p *pair) configure(t *testing.T, i int, how func(*Node, Env), change func(i int, env *Env)) {
 	t.Helper()
 	env := p[i].env()
-	env.Cluster = clusterOf(here, there)
+	env.Cluster = clusterOf(selfAddr, peerAddr)
 	env.Cluster.Advertise = env.Cluster.Peers[i]
 	env.Cluster.Dial = p.dial
 	if change != nil {
@@ -53,7 +53,7 @@ func (p *pair) configure(t *testing.T, i int, how func(*Node, Env), change func(
 }
 
 func (p *pair) dial(_ context.Context, addr string) (net.Conn, error) {
-	to := p[slices.Index([]string{here, there}, addr)]
+	to := p[slices.Index([]string{selfAddr, peerAddr}, addr)]
 	if to.node.Status().Role == "" {
 		return nil, syscall.ECONNREFUSED
 	}
@@ -71,10 +71,11 @@ func (p *pair) stop(t *testing.T) {
 	}
 }
 
-// trouble is what a node says of the other one.
+// trouble returns the problem that the status of node i reports for its peer.
 func (p *pair) trouble(i int) string { return p[i].node.Status().Peers[1-i].Trouble }
 
-// differences are what a node has logged of the settings of the other one; "" stands for none again.
+// differences returns the differences in settings that node i has logged. An empty string means
+// that the settings agree again.
 func (p *pair) differences(i int) (logged []string) {
 	isOne := func(e observer.LoggedEntry) bool {
 		event, _ := e.ContextMap()["event"].(string)
@@ -87,8 +88,8 @@ func (p *pair) differences(i int) (logged []string) {
 	return logged
 }
 
-// Without its access rules a node serves strangers as soon as it is active.
-func TestNodesNoticeThatTheOtherOneHasNoAccessRules(t *testing.T) {
+// A node without access rules serves any client as soon as it becomes active.
+func TestPeerWithoutAccessRulesIsReported(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		with := func(i int, env *Env) {
@@ -102,7 +103,7 @@ func TestNodesNoticeThatTheOtherOneHasNoAccessRules(t *testing.T) {
 		want := []string{"access rules, and here there are none", "no access rules, so that it would let everybody do everything"}
 		for i := range p {
 			if got := p.trouble(i); !strings.Contains(got, want[1-i]) || !p[i].node.Status().Peers[1-i].Differs {
-				t.Errorf("node %d says of the other one %q", i, got)
+				t.Errorf("node %d: got trouble %q, want the difference in access rules", i, got)
 			}
 		}
 		p.configure(t, 1, (*Node).Reconfigure, func(_ int, env *Env) { env.Options.Access = officeRules() })
@@ -110,18 +111,18 @@ func TestNodesNoticeThatTheOtherOneHasNoAccessRules(t *testing.T) {
 		synctest.Wait()
 		for i := range p {
 			if got := p.trouble(i); got != "" || p[i].node.Status().Peers[1-i].Differs {
-				t.Errorf("with the same rules again, node %d says of the other one %q", i, got)
+				t.Errorf("node %d with equal rules: got trouble %q, want none", i, got)
 			}
 			if got := p.differences(i); !slices.Equal(got, []string{want[1-i], ""}) {
-				t.Errorf("node %d has logged %q", i, got)
+				t.Errorf("node %d logged %q, want the difference and its end", i, got)
 			}
 		}
 	})
 }
 
-// In an orderly reload of all nodes they differ for a moment, and that is no news. Nor are limits that
-// follow from the memory of each machine.
-func TestNodesThatAreReloadedOneAfterTheOtherDoNotDiffer(t *testing.T) {
+// Settings differ briefly during a rolling reload. Limits derived from each machine's memory may
+// differ permanently.
+func TestRollingReloadReportsNoDifference(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		p := startPair(t, func(i int, env *Env) { env.Options.Memory = int64(i+1) << 30 })
@@ -136,14 +137,14 @@ func TestNodesThatAreReloadedOneAfterTheOtherDoNotDiffer(t *testing.T) {
 		}
 		for i := range p {
 			if got := p.differences(i); got != nil || p.trouble(i) != "" {
-				t.Errorf("node %d has logged %q, and says %q", i, got, p.trouble(i))
+				t.Errorf("node %d: got log lines %q and trouble %q, want none", i, got, p.trouble(i))
 			}
 		}
 	})
 }
 
-// A change of the secret takes three rounds, in which both nodes know each other's.
-func TestAccessRulesAreComparedAlsoWhileTheSecretChanges(t *testing.T) {
+// A secret is rotated in three rounds, during which each node also knows its peer's secret.
+func TestAccessRulesAreComparedDuringSecretRotation(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		secrets := []string{"a secret of this test", "another secret than that"}
@@ -159,7 +160,7 @@ func TestAccessRulesAreComparedAlsoWhileTheSecretChanges(t *testing.T) {
 		time.Sleep(2 * settingsPatience)
 		for i := range p {
 			if got := p.trouble(i); got != "" {
-				t.Errorf("node %d says of the other one %q", i, got)
+				t.Errorf("node %d: got trouble %q, want none", i, got)
 			}
 		}
 		p.configure(t, 0, (*Node).Reconfigure, func(_ int, env *Env) {
@@ -169,14 +170,14 @@ func TestAccessRulesAreComparedAlsoWhileTheSecretChanges(t *testing.T) {
 		time.Sleep(2 * settingsPatience)
 		for i := range p {
 			if got := p.trouble(i); !strings.Contains(got, "it has other access rules") {
-				t.Errorf("node %d says of the other one %q", i, got)
+				t.Errorf("node %d: got trouble %q, want the difference in access rules", i, got)
 			}
 		}
 	})
 }
 
-// Each setting that clients would notice is named as an operator knows it.
-func TestEachSettingThatDiffersIsNamed(t *testing.T) {
+// Each setting that affects clients is reported under its name in the configuration.
+func TestEveryDifferingSettingIsNamed(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		p := startPair(t, func(i int, env *Env) {
@@ -184,7 +185,7 @@ func TestEachSettingThatDiffersIsNamed(t *testing.T) {
 				o.MaxLease, o.ReconnectGrace, o.ClientTimeout, o.MaxConnectionAge = time.Hour, time.Second, time.Minute, time.Hour
 				o.MaxKeys, o.FixedMaxKeys, o.MaxConnections, o.FixedMaxConnections = 7, true, 8, true
 				o.MaxWaitersPerKey, o.MaxWaiters, o.MaxKeyBytes, o.MaxOutbox, o.Sync = 9, 11, 10, LeastMaxOutbox, true
-				o.Revoked = newPaperAuthority(t).revoke()
+				o.Revoked = newTestCA(t).revoke()
 			}
 		})
 		defer p.stop(t)
@@ -192,25 +193,25 @@ func TestEachSettingThatDiffersIsNamed(t *testing.T) {
 		got := p.trouble(0)
 		for _, c := range compared {
 			if c.name != accessSetting && c.patience == 0 && !strings.Contains(got, "another "+c.name+" (") {
-				t.Errorf("%s is not named in %q", c.name, got)
+				t.Errorf("%s is missing from %q", c.name, got)
 			}
 		}
 		if !strings.Contains(got, "another max_lease (1h0m0s, and here 24h0m0s)") || !strings.Contains(got, "another max_keys (7, and here not set)") {
-			t.Errorf("the values are not named: %q", got)
+			t.Errorf("got %q, want both nodes' values", got)
 		}
 	})
 }
 
-// Nobody who reads what nodes tell each other can try out names and keys.
-func TestWhatNodesTellOfAccessRulesTakesTheSecret(t *testing.T) {
+// An eavesdropper must not be able to test guessed names and keys against the mark.
+func TestAccessMarkDependsOnSecretAndPeer(t *testing.T) {
 	t.Parallel()
 	marks := make(map[string]bool)
 	for _, secret := range []string{"a secret of this test", "another secret than that"} {
-		for _, to := range []string{here, there} {
-			marks[accessMark(secret, here, to, "digest")] = true
+		for _, to := range []string{selfAddr, peerAddr} {
+			marks[accessMark(secret, selfAddr, to, "digest")] = true
 		}
 	}
 	if len(marks) != 4 {
-		t.Errorf("%d of 4 marks of the same rules are different", len(marks))
+		t.Errorf("got %d distinct marks, want 4", len(marks))
 	}
 }

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// regular is a client that repeats itself, without a socket: what is allocated, the
-// server allocates.
-type regular struct {
+// allocFreeClient has no socket and reuses its buffers, so every allocation is the server's.
+type allocFreeClient struct {
 	recordingConn
 	t     *testing.T
 	conn  *Conn
@@ -18,27 +17,27 @@ type regular struct {
 	token []byte
 }
 
-func newRegular(t *testing.T, n *Node, id string) *regular {
-	r := &regular{t: t, wrote: make(chan struct{}, 1)}
+func newAllocFreeClient(t *testing.T, n *Node, id string) *allocFreeClient {
+	r := &allocFreeClient{t: t, wrote: make(chan struct{}, 1)}
 	conn, err := n.Open(r)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(conn.End)
 	r.conn = conn
-	r.says("H " + id + " 1")
-	r.hears("H ")
+	r.send("H " + id + " 1")
+	r.expect("H ")
 	return r
 }
 
-func (r *regular) Write(b []byte) (int, error) {
+func (r *allocFreeClient) Write(b []byte) (int, error) {
 	r.written = append(r.written[:0], b...)
 	r.wrote <- struct{}{}
 	return len(b), nil
 }
 
-// says sends a request, in which $ stands for the token heard last.
-func (r *regular) says(request string) {
+// send sends a request in which $ stands for the last token received.
+func (r *allocFreeClient) send(request string) {
 	before, after, has := strings.Cut(request, "$")
 	r.line = append(r.line[:0], before...)
 	if has {
@@ -46,15 +45,15 @@ func (r *regular) says(request string) {
 	}
 	r.line = append(r.line, '\n')
 	if !r.conn.Feed(r.line) {
-		r.t.Fatalf("after %q the connection is closed", r.line)
+		r.t.Fatalf("the connection closed after %q", r.line)
 	}
 }
 
-// hears waits for what the server writes at once.
-func (r *regular) hears(reply string) {
+// expect waits for the server's next write and checks its prefix.
+func (r *allocFreeClient) expect(reply string) {
 	<-r.wrote
 	if !bytes.HasPrefix(r.written, []byte(reply)) {
-		r.t.Fatalf("the reply is %q, not %q", r.written, reply)
+		r.t.Fatalf("got %q, want prefix %q", r.written, reply)
 	}
 	if at := bytes.LastIndex(r.written, []byte("A#")); at >= 0 {
 		_, token, _ := bytes.Cut(r.written[at:], []byte(" "))
@@ -63,26 +62,25 @@ func (r *regular) hears(reply string) {
 	}
 }
 
-// TestRequestsDoNotAllocate measures all that a node does for a request but moving bytes
-// in and out of the kernel. It must not run in parallel with anything. The key has more than
-// one byte, for Go does not allocate strings of one.
+// This covers all work for a request except the system calls. It must not run in parallel with
+// other tests. The key is longer than one byte because Go does not allocate one-byte strings.
 func TestRequestsDoNotAllocate(t *testing.T) {
 	t.Run("alone", func(t *testing.T) { requestsDoNotAllocate(t, startedHost(t).node) })
 	t.Run("with a standby", func(t *testing.T) {
 		h := patientHost(t)
-		withPeer(t, h).follows(t, h.node)
+		withPeer(t, h).catchUp(t, h.node)
 		quiet := h.env() // heartbeats allocate
-		quiet.Options.Heartbeat, quiet.Cluster = time.Minute, clusterOf(here, there)
+		quiet.Options.Heartbeat, quiet.Cluster = time.Minute, clusterOf(selfAddr, peerAddr)
 		h.node.Reconfigure(quiet)
 		if !h.node.records.Load() {
-			t.Fatal("nothing is recorded for the standby")
+			t.Fatal("the node does not record entries for the standby")
 		}
 		requestsDoNotAllocate(t, h.node)
 	})
 }
 
 func requestsDoNotAllocate(t *testing.T, n *Node) {
-	a, b := newRegular(t, n, "anna............"), newRegular(t, n, "berta...........")
+	a, b := newAllocFreeClient(t, n, "anna............"), newAllocFreeClient(t, n, "berta...........")
 	for what, dialogue := range map[string][][2]string{
 		"a free key": {
 			{"A#1 30 0 key", "A#1 "}, {"K#2 $ 30 key", "K#2 "}, {"Q#3 key", "Q#3 "}, {"R#4 $ key", "R#4 "},
@@ -101,29 +99,29 @@ func requestsDoNotAllocate(t *testing.T, n *Node) {
 	} {
 		allocates(t, what, 0, func() {
 			for _, line := range dialogue {
-				a.says(line[0])
+				a.send(line[0])
 				if line[1] != "" {
-					a.hears(line[1])
+					a.expect(line[1])
 				}
 			}
 		})
 	}
 	remembered := 0.0
 	if n.records.Load() {
-		remembered = 1 // the key, in earlyReleases
+		remembered = 1 // the key of the tombstone
 	}
 	allocates(t, "a release that is refused", remembered, func() {
-		a.says("R#1 1 key")
-		a.hears("E#1 R not-held ")
+		a.send("R#1 1 key")
+		a.expect("E#1 R not-held ")
 	})
-	a.says("A#1 30 0 key")
-	a.hears("A#1 ")
-	// Another goroutine writes to the other client: that is the one.
+	a.send("A#1 30 0 key")
+	a.expect("A#1 ")
+	// The one allocation is the goroutine that writes to the other client.
 	allocates(t, "a handover", 1, func() {
-		b.says("A#1 30 0 key")
-		a.says("R#2 $ key")
-		a.hears("R#2 ")
-		b.hears("A#1 ")
+		b.send("A#1 30 0 key")
+		a.send("R#2 $ key")
+		a.expect("R#2 ")
+		b.expect("A#1 ")
 		a, b = b, a
 	})
 }
@@ -131,6 +129,6 @@ func requestsDoNotAllocate(t *testing.T, n *Node) {
 func allocates(t *testing.T, what string, want float64, f func()) {
 	t.Helper()
 	if got := testing.AllocsPerRun(1000, f); got != want {
-		t.Errorf("%s: %v allocations each time, not %v", what, got, want)
+		t.Errorf("%s: got %v allocations per run, want %v", what, got, want)
 	}
 }

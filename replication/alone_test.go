@@ -9,9 +9,9 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// A node whose peers were taken out of its configuration serves alone, and says so to
-// those that still list it.
-func TestANodeThatLeavesItsClusterSaysSo(t *testing.T) {
+// A node whose peers were removed from its configuration serves alone. Nodes that still list it
+// learn the reason.
+func TestNodeThatLeftClusterRejectsFormerPeers(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 2, nil)
 	a, b := nodes[0], nodes[1]
@@ -21,18 +21,18 @@ func TestANodeThatLeavesItsClusterSaysSo(t *testing.T) {
 		n.log, logs[i] = zap.New(core), observed
 		n.start()
 	}
-	settled(t, a, b)
+	awaitSettled(t, a, b)
 	env := a.env()
 	env.Cluster = replication.Cluster{}
 	a.node.Reconfigure(env)
-	eventually(t, "both serve", func() bool { return a.node.Serving() && b.node.Serving() })
-	eventually(t, "the other one knows why", func() bool {
-		return logs[1].FilterMessage("peer refuses this node: it does not list it among its peers").Len() == 1
+	eventually(t, "both nodes serve", func() bool { return a.node.Serving() && b.node.Serving() })
+	eventually(t, "the former peer logs the rejection", func() bool {
+		return logs[1].FilterMessage("a peer rejected this node: this node is not in its peers list").Len() == 1
 	})
-	eventually(t, "it is dead to the other one", func() bool {
-		return logs[1].FilterMessageSnippet("this node is alone").Len() == 1
+	eventually(t, "the former peer logs that it is alone", func() bool {
+		return logs[1].FilterMessageSnippet("no peer is reachable").Len() == 1
 	})
 	if n := logs[0].FilterMessageSnippet("at its own address").Len(); n != 0 {
-		t.Errorf("a node without an address says %d times that it does not answer there", n)
+		t.Errorf("got %d self-check warnings from a node without an address, want 0", n)
 	}
 }

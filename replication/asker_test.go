@@ -13,19 +13,19 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// asker is a client with one connection at a time, which asks for much at once.
-type asker struct {
+// batchClient pipelines tagged requests over one connection at a time.
+type batchClient struct {
 	t *testing.T
-	// token and certificate are names by which it is known; empty for none.
+	// token and certificate name the identity of each credential. They may be empty.
 	token, certificate string
 	id                 string
 	number             int
-	// refused: the node has not accepted its introduction.
-	refused bool
-	sock    net.Conn
-	answers *bufio.Reader
-	heard   map[int]said
-	tags    int
+	// rejected reports whether the node denied the hello.
+	rejected bool
+	sock     net.Conn
+	answers  *bufio.Reader
+	received map[int]outcome
+	tags     int
 }
 
 // certified is a connection over which a certificate with this common name was shown.
@@ -49,7 +49,7 @@ func (n commonName) Has(f access.Field) bool {
 
 func (commonName) Expires() time.Time { return time.Time{} }
 
-// knownClient is known by its access token or by its certificate.
+// knownClient returns a client that authenticates with an access token or a certificate.
 func knownClient(name string) access.Client {
 	return access.Client{
 		Name: name, Tokens: []access.TokenHash{sha256.Sum256([]byte(accessToken(name)))},
@@ -57,8 +57,8 @@ func knownClient(name string) access.Client {
 	}
 }
 
-// connect makes a new connection to the node and introduces the client.
-func (a *asker) connect(n *clusterNode) {
+// connect opens a new connection to n and sends the hello.
+func (a *batchClient) connect(n *clusterNode) {
 	a.t.Helper()
 	near, far := net.Pipe()
 	a.sock, a.answers = near, bufio.NewReader(near)
@@ -71,19 +71,19 @@ func (a *asker) connect(n *clusterNode) {
 		hello += " " + accessToken(a.token)
 	}
 	a.send(hello)
-	answer := a.hear()
-	if a.refused = answer == "E H denied -"; !a.refused && !strings.HasPrefix(answer, "H lock/1 ") {
-		a.t.Fatalf("%q is answered by %q", hello, answer)
+	answer := a.receive()
+	if a.rejected = answer == "E H denied -"; !a.rejected && !strings.HasPrefix(answer, "H lock/1 ") {
+		a.t.Fatalf("%q: got %q, want a hello reply", hello, answer)
 	}
 }
 
-// send does not wait until the lines are read.
-func (a *asker) send(lines ...string) {
+// send sends lines without waiting for the node to read them.
+func (a *batchClient) send(lines ...string) {
 	sock := a.sock
 	go func() { _, _ = sock.Write([]byte(strings.Join(lines, "\n") + "\n")) }()
 }
 
-func (a *asker) hear() string {
+func (a *batchClient) receive() string {
 	a.t.Helper()
 	line, err := a.answers.ReadString('\n')
 	if err != nil {
@@ -92,64 +92,64 @@ func (a *asker) hear() string {
 	return strings.TrimSuffix(line, "\n")
 }
 
-// said is an answer in a word, and the token if it is a grant.
-type said struct{ what, token string }
+// outcome summarizes a reply. token is set for a grant.
+type outcome struct{ result, token string }
 
-// nextTag returns the first one of so many that were not used yet.
-func (a *asker) nextTag(count int) int {
+// nextTag reserves count tags and returns the first.
+func (a *batchClient) nextTag(count int) int {
 	first := a.tags + 1
 	a.tags += count
 	return first
 }
 
-// hearAll returns the answers to so many requests, from this tag on. Some may have come before.
-func (a *asker) hearAll(first, count int) []said {
+// receiveAll returns the outcomes of count requests whose tags start at first.
+func (a *batchClient) receiveAll(first, count int) []outcome {
 	a.t.Helper()
-	for len(a.heard) < count {
-		a.hearOne()
+	for len(a.received) < count {
+		a.receiveOne()
 	}
-	all := make([]said, count)
+	all := make([]outcome, count)
 	for i := range all {
-		all[i] = a.heard[first+i]
+		all[i] = a.received[first+i]
 	}
-	clear(a.heard)
+	clear(a.received)
 	return all
 }
 
-// catchUp hears all that is decided by now.
-func (a *asker) catchUp() {
+// catchUp receives all replies that the node has produced so far.
+func (a *batchClient) catchUp() {
 	a.t.Helper()
 	last := a.nextTag(1)
 	a.send(fmt.Sprintf("P#%d", last))
-	for a.heard[last].what == "" {
-		a.hearOne()
+	for a.received[last].result == "" {
+		a.receiveOne()
 	}
-	delete(a.heard, last)
+	delete(a.received, last)
 }
 
-func (a *asker) hearOne() {
+func (a *batchClient) receiveOne() {
 	a.t.Helper()
-	fields := strings.Fields(a.hear())
+	fields := strings.Fields(a.receive())
 	kind, digits, _ := strings.Cut(fields[0], "#")
 	tag, err := strconv.Atoi(digits)
 	if err != nil {
-		return // It answers nothing: the node tells of another active one.
+		return // an untagged notice about the active node
 	}
-	if a.heard == nil {
-		a.heard = make(map[int]said)
+	if a.received == nil {
+		a.received = make(map[int]outcome)
 	}
 	switch kind {
 	case "A":
-		a.heard[tag] = said{"granted", fields[1]}
+		a.received[tag] = outcome{"granted", fields[1]}
 	case "T":
-		a.heard[tag] = said{what: "timeout"}
+		a.received[tag] = outcome{result: "timeout"}
 	case "E":
-		a.heard[tag] = said{what: fields[2]}
+		a.received[tag] = outcome{result: fields[2]}
 	case "M":
-		a.heard[tag] = said{what: "moved to " + fields[1]}
+		a.received[tag] = outcome{result: "moved to " + fields[1]}
 	case "Q":
-		a.heard[tag] = said{what: "held by " + fields[1]}
+		a.received[tag] = outcome{result: "held by " + fields[1]}
 	default:
-		a.heard[tag] = said{what: "done"}
+		a.received[tag] = outcome{result: "done"}
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// auditedHost returns a machine whose node has an audit trail.
+// auditedHost starts a node that writes its audit trail to core.
 func auditedHost(tb testing.TB, core zapcore.Core) *host {
 	h := newHost(tb)
 	h.options.Access = officeRules()
@@ -27,12 +27,13 @@ func auditedHost(tb testing.TB, core zapcore.Core) *host {
 	return h
 }
 
-// disk is a log that can be full, or hang.
+// disk is a log destination that can run out of space.
 type disk struct {
 	mu    sync.Mutex
 	text  bytes.Buffer
 	fails bool
-	// room is how many bytes the disk takes before fails counts; failures counts the failed writes.
+	// Writes succeed until the disk holds room bytes, even if fails is set. failures counts the
+	// failed writes.
 	room, failures int
 }
 
@@ -43,7 +44,7 @@ func newDisk() (*disk, zapcore.Core) {
 
 var errDiskFull = errors.New("no space left on device")
 
-// Write takes a part of a line when it fails, as a disk does.
+// Write stores part of the line when it fails, as a real disk does.
 func (d *disk) Write(line []byte) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -69,7 +70,7 @@ func (d *disk) hasFailed() bool {
 	return d.failures > 0
 }
 
-// count returns how many whole lines have an event.
+// count returns the number of complete lines for event.
 func (d *disk) count(event string) (lines int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -81,18 +82,18 @@ func (d *disk) count(event string) (lines int) {
 	return lines
 }
 
-func TestTheAuditTrailHasEverythingThatBecomesOfLocks(t *testing.T) {
+func TestAuditTrailRecordsEveryLockEvent(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		core, trail := observer.New(zap.InfoLevel)
 		h := auditedHost(t, core)
-		backup, janitor := h.phone(), h.phone()
-		backup.ask("H anna............ 1 " + backupToken)
-		janitor.ask("H bert............ 1 " + janitorToken)
-		backup.ask("R " + backup.acquire("30", "backup/a") + " backup/a")
-		janitor.ask("R " + backup.acquire("30", "backup/b") + " backup/b")
-		backup.ask("A#5 30 0 backup/c")
-		backup.ask("C 5 backup/c")
+		backup, janitor := h.connect(), h.connect()
+		backup.call("H anna............ 1 " + backupToken)
+		janitor.call("H bert............ 1 " + janitorToken)
+		backup.call("R " + backup.acquire("30", "backup/a") + " backup/a")
+		janitor.call("R " + backup.acquire("30", "backup/b") + " backup/b")
+		backup.call("A#5 30 0 backup/c")
+		backup.call("C 5 backup/c")
 		backup.acquire("1", "backup/d")
 		time.Sleep(2 * time.Second)
 		token, err := strconv.ParseUint(backup.acquire("30", "backup/e"), 10, 64)
@@ -102,7 +103,7 @@ func TestTheAuditTrailHasEverythingThatBecomesOfLocks(t *testing.T) {
 		if _, err := h.node.ForceReleaseFor("backup/e", token, Requester{User: "olga", Addr: "192.0.2.9:1"}); err != nil {
 			t.Fatal(err)
 		}
-		backup.ask("A 30 0 payroll")
+		backup.call("A 30 0 payroll")
 		h.options.Access = nil
 		h.node.Reconfigure(h.env())
 		_, _ = h.node.Handoff(t.Context(), Handover{By: Requester{User: "olga"}})
@@ -113,7 +114,7 @@ func TestTheAuditTrailHasEverythingThatBecomesOfLocks(t *testing.T) {
 		for i, line := range trail.All() {
 			fields := line.ContextMap()
 			if fields["event"] != line.Message || fields["number"] != fmt.Sprint(i+1) {
-				t.Errorf("line %d is %s %v", i+1, line.Message, fields)
+				t.Errorf("line %d: got %s %v, want a matching event and number", i+1, line.Message, fields)
 			}
 			said := line.Message
 			for _, name := range []string{"key", "identity", "client", "by_identity", "by_user", "reason"} {
@@ -130,12 +131,12 @@ func TestTheAuditTrailHasEverythingThatBecomesOfLocks(t *testing.T) {
 			"granted backup/e" + anna, "forced backup/e" + anna + " olga", "denied payroll" + anna + " no-right", "rules", "handoff olga", "ended",
 		}
 		if !slices.Equal(told, want) {
-			t.Errorf("the trail is\n%s\nwant\n%s", strings.Join(told, "\n"), strings.Join(want, "\n"))
+			t.Errorf("got trail\n%s\nwant\n%s", strings.Join(told, "\n"), strings.Join(want, "\n"))
 		}
 	})
 }
 
-// burst has clients take and give back keys of their own, each as often as it is said.
+// burst starts clients that each acquire and cancel their own key the given number of times.
 func burst(t *testing.T, addr string, clients, times int) (ended <-chan struct{}) {
 	var all sync.WaitGroup
 	for i := range clients {
@@ -145,15 +146,15 @@ func burst(t *testing.T, addr string, clients, times int) (ended <-chan struct{}
 				t.Error(err)
 				return
 			}
-			p := newPhone(t, sock)
-			p.ask(fmt.Sprintf("H anna.........%03d 1 %s", i, backupToken))
+			p := newCaller(t, sock)
+			p.call(fmt.Sprintf("H anna.........%03d 1 %s", i, backupToken))
 			var lines strings.Builder
 			for n := range times {
 				fmt.Fprintf(&lines, "A#%d 3600 try backup/%d\nC %d backup/%d\n", n+1, i, n+1, i)
 			}
 			go func() { _, _ = sock.Write([]byte(lines.String())) }()
 			for range 2 * times {
-				p.hear()
+				p.receive()
 			}
 		})
 	}
@@ -165,11 +166,11 @@ func burst(t *testing.T, addr string, clients, times int) (ended <-chan struct{}
 	return done
 }
 
-func TestABurstIsWholeInTheAuditTrailOverReloadsAndAFullDisk(t *testing.T) {
+func TestAuditTrailSurvivesFullDiskAndReload(t *testing.T) {
 	t.Parallel()
 	const clients, times = 8, 5000
 	one, core := newDisk()
-	one.fails, one.room = true, 50_000 // some hundred lines
+	one.fails, one.room = true, 50_000 // a few hundred lines
 	other, otherCore := newDisk()
 	h := auditedHost(t, core)
 	addr := h.listen()
@@ -183,34 +184,34 @@ func TestABurstIsWholeInTheAuditTrailOverReloadsAndAFullDisk(t *testing.T) {
 	if sock, err := net.Dial("tcp", addr); err != nil {
 		t.Error(err)
 	} else {
-		newPhone(t, sock).expect("P", "P")
+		newCaller(t, sock).expect("P", "P")
 	}
 	if got := waiting(); got > maxAuditLines+4*clients {
-		t.Errorf("%d lines wait for the disk", got)
+		t.Errorf("got %d queued lines, want about the limit", got)
 	}
 	one.setFails(false)
-	eventually(t, "it goes on", func() bool { return one.count(auditGranted) > 2000 })
+	eventually(t, "writing resumes", func() bool { return one.count(auditGranted) > 2000 })
 	h.audit = zap.New(otherCore)
 	h.node.Reconfigure(h.env())
 	select {
 	case <-done:
-	case <-time.After(patience):
-		t.Fatal("the burst does not end")
+	case <-time.After(testTimeout):
+		t.Fatal("the burst timed out")
 	}
 	if err := h.stop(); err != nil {
 		t.Error(err)
 	}
 	for _, event := range []string{auditGranted, auditCancelled} {
 		if got := one.count(event) + other.count(event); got != clients*times {
-			t.Errorf("%d lines have the event %s, want %d", got, event, clients*times)
+			t.Errorf("got %d lines for event %s, want %d", got, event, clients*times)
 		}
 	}
 	if one.count(auditInterrupted) == 0 && !strings.Contains(one.text.String(), auditInterrupted) {
-		t.Error("nothing in the trail says that the disk was full")
+		t.Error("the trail does not record the interruption")
 	}
 }
 
-func TestTheOperatorIsToldOfAnAuditTrailThatIsStuck(t *testing.T) {
+func TestStuckAuditTrailIsLogged(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		full, core := newDisk()
@@ -218,41 +219,41 @@ func TestTheOperatorIsToldOfAnAuditTrailThatIsStuck(t *testing.T) {
 		h := auditedHost(t, core)
 		time.Sleep(2 * sweepInterval)
 		if !h.warned("the audit trail cannot be written: once too much waits, no lock is granted or released until it can") {
-			t.Error("nothing is logged about it")
+			t.Error("no warning about the stuck trail")
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := h.node.AwaitAudit(ctx); err == nil {
-			t.Error("the trail is said to be written")
+			t.Error("AwaitAudit returned nil, want an error")
 		}
 		if err := h.stop(); err != nil {
 			t.Error(err)
 		}
 		if !h.warned("the end of the audit trail is lost: its log does not take it") {
-			t.Error("nothing is logged about its end")
+			t.Error("no warning about the lost lines")
 		}
 		time.Sleep(time.Second)
 	})
 }
 
-// hanging is a log that never answers until it is let go.
-type hanging struct{ letGo chan struct{} }
+// blockedLog blocks every write until unblock is closed.
+type blockedLog struct{ unblock chan struct{} }
 
-func (h hanging) Write(line []byte) (int, error) {
-	<-h.letGo
+func (h blockedLog) Write(line []byte) (int, error) {
+	<-h.unblock
 	return len(line), nil
 }
 
-func (hanging) Sync() error { return nil }
+func (blockedLog) Sync() error { return nil }
 
-func TestAReloadHelpsIfTheLogOfTheAuditTrailHangs(t *testing.T) {
+func TestReloadReplacesBlockedAuditLog(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		hung := hanging{make(chan struct{})}
-		defer close(hung.letGo)
+		hung := blockedLog{make(chan struct{})}
+		defer close(hung.unblock)
 		h := auditedHost(t, zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), hung, zap.InfoLevel))
-		backup := h.phone()
-		backup.ask("H anna............ 1 " + backupToken)
+		backup := h.connect()
+		backup.call("H anna............ 1 " + backupToken)
 		backup.acquire("3600", "backup/a")
 		time.Sleep(time.Minute)
 		good, core := newDisk()
@@ -260,15 +261,15 @@ func TestAReloadHelpsIfTheLogOfTheAuditTrailHangs(t *testing.T) {
 		h.node.Reconfigure(h.env())
 		time.Sleep(2 * sweepInterval)
 		if good.count(auditBegan) != 1 || good.count(auditGranted) != 1 {
-			t.Errorf("the new log has\n%s", &good.text)
+			t.Errorf("want one began and one granted line in the new log, got\n%s", &good.text)
 		}
 		if err := h.stop(); err != nil || good.count(auditEnded) != 1 {
-			t.Errorf("at the end (%v) it has\n%s", err, &good.text)
+			t.Errorf("stop returned %v; want nil and one ended line, got\n%s", err, &good.text)
 		}
 	})
 }
 
-// BenchmarkAudit tells what a pair of acquire and release costs more with an audit trail.
+// BenchmarkAudit measures the cost of the audit trail per acquire and release.
 func BenchmarkAudit(b *testing.B) {
 	for _, audited := range []bool{false, true} {
 		b.Run(fmt.Sprint("audit=", audited), func(b *testing.B) {
@@ -283,8 +284,8 @@ func BenchmarkAudit(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			p := newPhone(b, sock)
-			p.ask("H anna............ 1")
+			p := newCaller(b, sock)
+			p.call("H anna............ 1")
 			const batch = 100
 			var lines strings.Builder
 			for i := range batch {
@@ -294,7 +295,7 @@ func BenchmarkAudit(b *testing.B) {
 			for b.Loop() {
 				_, _ = sock.Write([]byte(lines.String()))
 				for range 2 * batch {
-					p.hear()
+					p.receive()
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*batch), "ns/pair")
@@ -306,21 +307,21 @@ type nowhere struct{}
 
 func (nowhere) Write(p []byte) (int, error) { return len(p), nil }
 
-func TestAClientThatIsDeniedInALoopFillsNoDisk(t *testing.T) {
+func TestRepeatedDenialsAreSummarized(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		core, trail := observer.New(zap.InfoLevel)
 		h := auditedHost(t, core)
-		other := h.phone()
+		other := h.connect()
 		tries := 0
 		for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-			backup := h.phone() // It is a program that is started again and again.
-			backup.ask(fmt.Sprintf("H anna.......%05d 1 %s", tries, backupToken))
-			backup.ask("A 1 0 payroll")
+			backup := h.connect() // a program in a restart loop
+			backup.call(fmt.Sprintf("H anna.......%05d 1 %s", tries, backupToken))
+			backup.call("A 1 0 payroll")
 			backup.hangUp()
 			tries++
 		}
-		other.ask("A 1 0 payroll")
+		other.call("A 1 0 payroll")
 		if err := h.stop(); err != nil {
 			t.Fatal(err)
 		}
@@ -336,24 +337,24 @@ func TestAClientThatIsDeniedInALoopFillsNoDisk(t *testing.T) {
 			}
 		}
 		if counted != tries || lines > 10 {
-			t.Errorf("the audit trail tells of %d denials in %d lines, want %d in 10 lines at most", counted, lines, tries)
+			t.Errorf("got %d denials in %d lines, want %d in at most 10 lines", counted, lines, tries)
 		}
 		if n := trail.FilterMessage(auditDenied).FilterField(zap.String("identity", "")).Len(); n != 1 {
-			t.Errorf("the audit trail has %d denials of the other client, want 1", n)
+			t.Errorf("got %d denials for the other client, want 1", n)
 		}
 	})
 }
 
-func TestTheAuditTrailNamesEachKeyThatAClientWasDenied(t *testing.T) {
+func TestAuditTrailNamesEveryDeniedKey(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		core, trail := observer.New(zap.InfoLevel)
 		h := auditedHost(t, core)
-		backup := h.phone()
-		backup.ask("H anna............ 1 " + backupToken)
+		backup := h.connect()
+		backup.call("H anna............ 1 " + backupToken)
 		for i := range 3 * maxDeniedKinds {
-			backup.ask(fmt.Sprintf("A 1 0 payroll/%d", i))
-			backup.ask(fmt.Sprintf("A 1 0 payroll/%d", i))
+			backup.call(fmt.Sprintf("A 1 0 payroll/%d", i))
+			backup.call(fmt.Sprintf("A 1 0 payroll/%d", i))
 		}
 		if err := h.stop(); err != nil {
 			t.Fatal(err)
@@ -364,7 +365,7 @@ func TestTheAuditTrailNamesEachKeyThatAClientWasDenied(t *testing.T) {
 		}
 		for i := range 3 * maxDeniedKinds {
 			if n := lines[fmt.Sprintf("payroll/%d", i)]; n != 2 {
-				t.Fatalf("the audit trail has %d lines for payroll/%d, want 2", n, i)
+				t.Fatalf("got %d lines for payroll/%d, want 2", n, i)
 			}
 		}
 	})

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// heldUpHost returns a machine whose audit trail takes nothing, and a client that waits for that.
-func heldUpHost(t *testing.T) (*host, *phone) {
+// blockedOnAudit returns a host whose audit trail is full and a caller whose acquire waits for it.
+func blockedOnAudit(t *testing.T) (*host, *caller) {
 	t.Helper()
 	full, core := newDisk()
 	full.setFails(true)
@@ -19,59 +19,57 @@ func heldUpHost(t *testing.T) (*host, *phone) {
 	h.options.Access = nil
 	h.node.Reconfigure(h.env())
 	h.node.trail.full.Store(true)
-	p := h.phone()
-	p.say("A 30 try k")
+	p := h.connect()
+	p.send("A 30 try k")
 	eventually(t, "the client waits for the audit trail", func() bool { return h.node.trail.countHeldUp() == 1 })
 	return h, p
 }
 
-// TestWhoWaitsForTheAuditTrailIsToldThatTheNodeEnds, so that it asks another one.
-func TestWhoWaitsForTheAuditTrailIsToldThatTheNodeEnds(t *testing.T) {
+// The reply lets the client try another node.
+func TestShutdownRejectsRequestBlockedOnAudit(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		h, p := heldUpHost(t)
+		h, p := blockedOnAudit(t)
 		heard := make(chan string)
-		go func() { heard <- p.hear() }()
+		go func() { heard <- p.receive() }()
 		if err := h.stop(); err != nil {
 			t.Error(err)
 		}
 		if got := <-heard; got != "E A not-ready k" {
-			t.Errorf("the client hears %q", got)
+			t.Errorf("got %q, want not-ready", got)
 		}
-		time.Sleep(2 * auditRetry) // The writer of the trail gives up after its pause.
+		time.Sleep(2 * auditRetry) // The trail's writer exits after its retry delay.
 	})
 }
 
-// TestAConnectionEndsThatWaitsForTheAuditTrail: what it has asked for is not carried out.
-func TestAConnectionEndsThatWaitsForTheAuditTrail(t *testing.T) {
+func TestClosingConnectionDropsRequestBlockedOnAudit(t *testing.T) {
 	t.Parallel()
-	h, p := heldUpHost(t)
+	h, p := blockedOnAudit(t)
 	for range 3 {
 		for _, c := range h.node.conns.list() {
-			c.makeRoom() // Somebody else woke it.
+			c.makeRoom() // a spurious wake-up
 		}
 	}
 	h.node.conns.list()[0].finish()
 	if rest, err := io.ReadAll(bufio.NewReader(p.sock)); len(rest) > 0 || err != nil {
-		t.Errorf("the client hears %q (%v)", rest, err)
+		t.Errorf("got %q, %v; want a clean close without a reply", rest, err)
 	}
 	if n := h.node.trail.countHeldUp(); n != 0 {
-		t.Errorf("%d connections are remembered that have ended", n)
+		t.Errorf("got %d connections waiting for the trail, want 0", n)
 	}
 }
 
-// TestWithoutAnAuditTrailNothingWaitsForIt: an operator may give up a log that takes nothing.
-func TestWithoutAnAuditTrailNothingWaitsForIt(t *testing.T) {
+func TestRemovingAuditTrailUnblocksRequests(t *testing.T) {
 	t.Parallel()
-	h, p := heldUpHost(t)
+	h, p := blockedOnAudit(t)
 	h.audit = nil
 	h.node.Reconfigure(h.env())
-	tokenOf(t, p.hear())
-	h.phone().acquire("30", "another")
+	tokenOf(t, p.receive())
+	h.connect().acquire("30", "another")
 }
 
-// TestStrangersAddNothingToAnAuditTrailThatIsFull: they can connect again and again.
-func TestStrangersAddNothingToAnAuditTrailThatIsFull(t *testing.T) {
+// Unknown clients can reconnect without limit, so their denials must not be queued.
+func TestUnknownClientsAddNothingToFullAuditTrail(t *testing.T) {
 	t.Parallel()
 	full, core := newDisk()
 	full.setFails(true)
@@ -79,13 +77,13 @@ func TestStrangersAddNothingToAnAuditTrailThatIsFull(t *testing.T) {
 	h := newHost(t)
 	h.options.Access, h.audit = officeRules(), zap.New(core)
 	h.start()
-	h.phone().expect("H stranger-stranger 1 not-an-access-token-of-any", "E H denied -")
+	h.connect().expect("H stranger-stranger 1 not-an-access-token-of-any", "E H denied -")
 	h.node.trail.full.Store(true)
 	before := h.node.trail.number
-	h.phone().expect("H stranger-stranger 2 not-an-access-token-of-any", "E H not-ready -")
+	h.connect().expect("H stranger-stranger 2 not-an-access-token-of-any", "E H not-ready -")
 	h.node.trail.mu.Lock()
 	defer h.node.trail.mu.Unlock()
 	if got := h.node.trail.number - before; got != 0 {
-		t.Errorf("there are %d more lines", got)
+		t.Errorf("got %d new lines, want 0", got)
 	}
 }

@@ -8,20 +8,20 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// TestStrangersFillNoDisk: they can connect anew for each try, under another name, and ask for
-// another key each time. A full disk would stop all clients.
-func TestStrangersFillNoDisk(t *testing.T) {
+// An unknown client can change its connection, its ID and the key for every attempt. It must not
+// fill the disk, because that would block all clients.
+func TestDenialsOfUnknownClientsAreSummarized(t *testing.T) {
 	t.Parallel()
 	const tries = 10 * maxStrangerKinds
 	for name, try := range map[string]func(h *host, i int){
 		"connect anew": func(h *host, i int) {
-			stranger := h.dialFrom(fmt.Sprintf("192.0.2.1:%d", 1+i))
-			stranger.said(fmt.Sprintf("H stranger-%08d 1 not-an-access-token-of-any\n", i))
+			stranger := h.connectFrom(fmt.Sprintf("192.0.2.1:%d", 1+i))
+			stranger.exchange(fmt.Sprintf("H stranger-%08d 1 not-an-access-token-of-any\n", i))
 			stranger.hangUp()
 		},
 		"ask for other keys": func(h *host, i int) {
-			stranger := h.dialFrom(fmt.Sprintf("192.0.2.1:%d", 1+i))
-			stranger.said(fmt.Sprintf("A 1 0 payroll/%d\n", i))
+			stranger := h.connectFrom(fmt.Sprintf("192.0.2.1:%d", 1+i))
+			stranger.exchange(fmt.Sprintf("A 1 0 payroll/%d\n", i))
 			stranger.hangUp()
 		},
 	} {
@@ -46,7 +46,7 @@ func TestStrangersFillNoDisk(t *testing.T) {
 					counted += int(count)
 				}
 				if counted != tries || len(lines) > maxStrangerKinds+1 {
-					t.Errorf("the audit trail tells of %d denials in %d lines, want %d", counted, len(lines), tries)
+					t.Errorf("got %d denials in %d lines, want %d in a bounded number of lines", counted, len(lines), tries)
 				}
 			})
 		})

@@ -18,11 +18,10 @@ import (
 // batch is how many requests a benchmark sends at once.
 const batch = 64
 
-// BenchmarkPipelinedPairs measures what the server does for an acquire and a
-// release besides moving bytes in and out of the kernel. A pair of the
-// end-to-end benchmark with 64 in flight costs this, and the system calls. recorded
-// is what it costs in a cluster, without what the standbys are sent, and watched what it
-// costs while somebody watches other keys, ruled what it costs with access rules.
+// BenchmarkPipelinedPairs measures the server's work per acquire and release, without system calls.
+// It corresponds to the end-to-end benchmark with 64 requests in flight. "recorded" adds the
+// replication log but sends nothing, "watched" adds a watcher of other keys, and "ruled" adds
+// access rules.
 func BenchmarkPipelinedPairs(b *testing.B) {
 	b.Run("alone", func(b *testing.B) { benchmarkPipelinedPairs(b, false, nil, nil) })
 	b.Run("recorded", func(b *testing.B) { benchmarkPipelinedPairs(b, true, nil, nil) })
@@ -66,7 +65,7 @@ func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*Event) bool
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*batch), "ns/pair")
 }
 
-// handleBatch carries out requests as Conn.read does.
+// handleBatch processes lines as if they had arrived in one read.
 func handleBatch(b *testing.B, c *Conn, lines []byte) {
 	c.sock.(*recordingConn).written = c.sock.(*recordingConn).written[:0]
 	if _, open := c.handleLines(c.node.now(), lines); !open {
@@ -77,8 +76,7 @@ func handleBatch(b *testing.B, c *Conn, lines []byte) {
 	}
 }
 
-// releasesOf turns grants into the releases of what was granted, in place: both
-// are spelled the same but for their letter.
+// releasesOf turns grants into the matching releases, which differ only in their first letter.
 func releasesOf(grants []byte) []byte {
 	for line := range bytes.Lines(grants) {
 		line[0] = 'R'
@@ -86,7 +84,7 @@ func releasesOf(grants []byte) []byte {
 	return bytes.Clone(grants)
 }
 
-// recordingConn is a connection that keeps what was written last.
+// recordingConn records the bytes written to it.
 type recordingConn struct {
 	net.Conn
 	written []byte

@@ -6,11 +6,12 @@ import (
 	"testing/synctest"
 )
 
-// raceDetector says that the tests are built with it.
+// raceDetector reports whether the tests were built with the race detector.
 var raceDetector bool
 
-// bubble runs a test in virtual time. The race detector crashes when two cores run timers of
-// one bubble at once. Other tests need two, for event loops, so the package is tested twice then.
+// bubble runs a test in virtual time. The race detector crashes when two cores run the timers of
+// one bubble, while event loops need two cores. With the race detector the package is therefore
+// tested twice, once with -cpu 1.
 func bubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	if raceDetector && runtime.GOMAXPROCS(0) > 1 {

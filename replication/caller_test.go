@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// caller is a client of a test, at the other end of a connection in memory. It
-// never blocks the test: one goroutine sends, one collects what comes.
-type caller struct {
+// asyncCaller is a lock client that never blocks the test. One goroutine writes and another
+// collects replies, so a test in a bubble can assert that a reply has not arrived.
+type asyncCaller struct {
 	sock    halfCloser
 	running sync.WaitGroup
-	// outgoing belongs to the test; it is nil after the caller has hung up.
+	// outgoing is used only by the test's goroutine. It is nil after hangUp.
 	outgoing chan<- string
 
 	mu sync.Mutex
@@ -29,20 +29,19 @@ type caller struct {
 	ended   bool
 }
 
-// maxUnsent is how much a caller may have sent that the server has not read.
+// maxUnsent is the number of writes that an asyncCaller can queue.
 const maxUnsent = 1 << 10
 
-// dial connects a caller to the node.
-func (h *host) dial() *caller {
+// connectAsync connects an asyncCaller to the node in memory.
+func (h *host) connectAsync() *asyncCaller {
 	client, server := newPipe()
 	h.serve(server)
-	return h.call(client)
+	return h.newAsyncCaller(client)
 }
 
-// call makes a caller out of a connection.
-func (h *host) call(sock halfCloser) *caller {
+func (h *host) newAsyncCaller(sock halfCloser) *asyncCaller {
 	outgoing := make(chan string, maxUnsent)
-	c := &caller{sock: sock, outgoing: outgoing}
+	c := &asyncCaller{sock: sock, outgoing: outgoing}
 	c.resumed = sync.NewCond(&c.mu)
 	c.running.Go(func() { c.sender(outgoing) })
 	c.running.Go(c.collector)
@@ -50,7 +49,7 @@ func (h *host) call(sock halfCloser) *caller {
 	return c
 }
 
-func (c *caller) sender(outgoing <-chan string) {
+func (c *asyncCaller) sender(outgoing <-chan string) {
 	for text := range outgoing {
 		if text == "" {
 			_ = c.sock.CloseWrite()
@@ -63,7 +62,7 @@ func (c *caller) sender(outgoing <-chan string) {
 	}
 }
 
-func (c *caller) collector() {
+func (c *asyncCaller) collector() {
 	buf := make([]byte, 1<<12)
 	for {
 		n, err := c.sock.Read(buf)
@@ -77,7 +76,7 @@ func (c *caller) collector() {
 	}
 }
 
-func (c *caller) collect(got []byte) {
+func (c *asyncCaller) collect(got []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rest = append(c.rest, got...)
@@ -91,15 +90,15 @@ func (c *caller) collect(got []byte) {
 	}
 }
 
-// end answers the end of the connection with the same.
-func (c *caller) end() {
+// end closes the caller's side after the server has closed the connection.
+func (c *asyncCaller) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ended = true
 	_ = c.sock.Close()
 }
 
-func (c *caller) waitResumed() {
+func (c *asyncCaller) waitResumed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.paused {
@@ -107,25 +106,25 @@ func (c *caller) waitResumed() {
 	}
 }
 
-// send sends text in one piece, some time soon.
-func (c *caller) send(text string) {
+// write queues text for a single write.
+func (c *asyncCaller) write(text string) {
 	if c.outgoing != nil {
 		c.outgoing <- text
 	}
 }
 
-// closeWrite says that nothing more will be sent.
-func (c *caller) closeWrite() { c.send("") }
+// closeWrite half-closes the connection after the queued writes.
+func (c *asyncCaller) closeWrite() { c.write("") }
 
-// stopReading leaves everything unread that comes from now on.
-func (c *caller) stopReading() {
+// stopReading leaves replies unread until resumeReading.
+func (c *asyncCaller) stopReading() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.paused = true
 	_ = c.sock.SetReadDeadline(time.Unix(1, 0))
 }
 
-func (c *caller) readOn() {
+func (c *asyncCaller) resumeReading() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.paused = false
@@ -133,10 +132,10 @@ func (c *caller) readOn() {
 	c.resumed.Broadcast()
 }
 
-// hangUp closes the connection; more than once does nothing.
-func (c *caller) hangUp() {
+// hangUp closes the connection. It may be called more than once.
+func (c *asyncCaller) hangUp() {
 	_ = c.sock.Close()
-	c.readOn()
+	c.resumeReading()
 	if c.outgoing != nil {
 		close(c.outgoing)
 		c.outgoing = nil
@@ -144,8 +143,8 @@ func (c *caller) hangUp() {
 	c.running.Wait()
 }
 
-// next takes the oldest line that came and was not taken yet.
-func (c *caller) next() (line string, ok bool) {
+// next removes and returns the oldest received line.
+func (c *asyncCaller) next() (line string, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.lines) == 0 {
@@ -156,8 +155,8 @@ func (c *caller) next() (line string, ok bool) {
 	return line, true
 }
 
-// take takes all lines that came and were not taken yet.
-func (c *caller) take() []string {
+// take removes and returns all received lines.
+func (c *asyncCaller) take() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	lines := c.lines
@@ -165,16 +164,16 @@ func (c *caller) take() []string {
 	return lines
 }
 
-// isCut reports whether the server has closed the connection.
-func (c *caller) isCut() bool {
+// isDisconnected reports whether the server has closed the connection.
+func (c *asyncCaller) isDisconnected() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ended
 }
 
-// tell sends whole lines and lets the node react. It needs a bubble.
-func (c *caller) tell(lines ...string) *caller {
-	c.send(strings.Join(lines, "\n") + "\n")
+// send sends lines and lets the node react. It needs a bubble.
+func (c *asyncCaller) send(lines ...string) *asyncCaller {
+	c.write(strings.Join(lines, "\n") + "\n")
 	synctest.Wait()
 	return c
 }
@@ -182,7 +181,7 @@ func (c *caller) tell(lines ...string) *caller {
 // expect takes the new replies and fails the test unless each begins with its prefix. It ignores
 // notices of a new generation. It needs a bubble and lets no time pass, so a reply that waits for
 // a timer is missing.
-func (c *caller) expect(t *testing.T, prefixes ...string) (replies []string) {
+func (c *asyncCaller) expect(t *testing.T, prefixes ...string) (replies []string) {
 	t.Helper()
 	synctest.Wait()
 	replies = slices.DeleteFunc(c.take(), func(line string) bool { return strings.HasPrefix(line, "M ") })
@@ -193,8 +192,8 @@ func (c *caller) expect(t *testing.T, prefixes ...string) (replies []string) {
 	return replies
 }
 
-// acquire takes a free key and returns the request that releases it. It needs a bubble.
-func (c *caller) acquire(t *testing.T, lease, key string) (release string) {
+// acquire acquires a free key and returns the request that releases it. It needs a bubble.
+func (c *asyncCaller) acquire(t *testing.T, lease, key string) (release string) {
 	t.Helper()
-	return "R " + tokenOf(t, c.tell("A "+lease+" try "+key).expect(t, "A ")[0]) + " " + key
+	return "R " + tokenOf(t, c.send("A "+lease+" try "+key).expect(t, "A ")[0]) + " " + key
 }

@@ -13,9 +13,8 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// churn is a cluster that changes all the time while clients are at work. What the
-// simulator cannot see, since it does one thing after the other, the race detector does
-// here.
+// churn is a cluster that changes constantly under load. It lets the race detector find bugs that
+// the single-threaded simulator cannot.
 type churn struct {
 	t       *testing.T
 	nodes   []*clusterNode
@@ -24,7 +23,7 @@ type churn struct {
 	over    atomic.Bool
 }
 
-// churnStep is a change that costs no client a lock.
+// churnStep is a change to the cluster that must not lose a lock.
 type churnStep struct {
 	name string
 	do   func(*churn)
@@ -40,10 +39,10 @@ var churnSteps = []churnStep{
 	{"replication sync", (*churn).toggleSync},
 }
 
-func TestNoLockIsLostWhileAClusterChangesUnderLoad(t *testing.T) {
+func TestClusterChangesUnderLoadLoseNoLock(t *testing.T) {
 	t.Parallel()
 	w := &churn{t: t, nodes: newCluster(t, 3, func(o *replication.Options) {
-		// No node is taken for dead that is only slow.
+		// A slow node must not be declared dead.
 		o.Sync, o.FailureTimeout = true, 5*time.Second
 	})}
 	for _, n := range w.nodes {
@@ -64,14 +63,14 @@ func TestNoLockIsLostWhileAClusterChangesUnderLoad(t *testing.T) {
 		for _, step := range churnSteps {
 			step.do(w)
 			before := w.grants.Load()
-			eventually(t, "clients go on after "+step.name, func() bool { return w.grants.Load() > before+100 })
+			eventually(t, "grants resume after "+step.name, func() bool { return w.grants.Load() > before+100 })
 		}
 	}
 	w.over.Store(true)
 	working.Wait()
 }
 
-// work uses one key after the other.
+// work locks the keys in turn until the test is over.
 func (w *churn) work(c *client.Client, i int) {
 	for ; !w.over.Load() && !w.t.Failed(); i++ {
 		if err := w.use(c, i%len(w.holders)); err != nil {
@@ -88,7 +87,7 @@ func (w *churn) use(c *client.Client, key int) error {
 		return err
 	}
 	if n := w.holders[key].Add(1); n != 1 {
-		w.t.Errorf("%s has %d holders", lock.Key(), n)
+		w.t.Errorf("%s has %d holders, want 1", lock.Key(), n)
 	}
 	w.grants.Add(1)
 	w.holders[key].Add(-1)

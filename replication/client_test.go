@@ -27,7 +27,7 @@ func connect(t *testing.T, addr string) *client.Client {
 	return c
 }
 
-func TestTheClientAndANodeAgree(t *testing.T) {
+func TestGoClientWorksWithNode(t *testing.T) {
 	t.Parallel()
 	c := connect(t, serve(t, "127.0.0.1:0", new(memory)).addr())
 	l, err := c.Acquire(t.Context(), "a key")
@@ -35,10 +35,10 @@ func TestTheClientAndANodeAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := c.Query(t.Context(), "a key"); err != nil || s.Token != l.Token() {
-		t.Fatalf("queried %+v, %v; want token %d", s, err, l.Token())
+		t.Fatalf("Query = %+v, %v; want token %d", s, err, l.Token())
 	}
 	if _, err := c.TryAcquire(t.Context(), "a key"); !errors.Is(err, client.ErrTimeout) {
-		t.Fatalf("a second acquire: %v", err)
+		t.Fatalf("second acquire: got %v, want ErrTimeout", err)
 	}
 	if err := l.Keep(t.Context(), time.Minute); err != nil {
 		t.Fatal(err)
@@ -47,10 +47,10 @@ func TestTheClientAndANodeAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.Release(t.Context(), "a key", l.Token()); !errors.Is(err, client.ErrNotHeld) || errors.Is(err, client.ErrTaken) {
-		t.Fatalf("a second release: %v", err)
+		t.Fatalf("second release: got %v, want ErrNotHeld", err)
 	}
 	if s, err := c.Query(t.Context(), "a key"); err != nil || s.Token != 0 {
-		t.Fatalf("queried %+v, %v; want a free key", s, err)
+		t.Fatalf("Query = %+v, %v; want a free key", s, err)
 	}
 }
 
@@ -70,7 +70,7 @@ func TestOneHolderAtATimeWhileConnectionsDrop(t *testing.T) {
 					defer inside.Add(-1)
 					token := int64(client.TokenFrom(ctx))
 					if n, before := inside.Add(1), last.Swap(token); n != 1 || before >= token {
-						return fmt.Errorf("%d inside, token %d after %d", n, token, before)
+						return fmt.Errorf("got %d holders and token %d, want 1 holder and a token above %d", n, token, before)
 					}
 					return nil
 				})
@@ -83,7 +83,7 @@ func TestOneHolderAtATimeWhileConnectionsDrop(t *testing.T) {
 	work.Wait()
 }
 
-func TestALockOutlivesAPlannedRestart(t *testing.T) {
+func TestLockSurvivesPlannedRestart(t *testing.T) {
 	t.Parallel()
 	storage := new(memory)
 	s := serve(t, ports.Free(t), storage)

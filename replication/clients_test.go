@@ -9,7 +9,7 @@ import (
 
 func newClients() *clients { return &clients{byName: make(map[string]*client)} }
 
-func TestANumberIsOpenedOnceAndInGrowingOrder(t *testing.T) {
+func TestConnectionNumbersMustIncrease(t *testing.T) {
 	t.Parallel()
 	cs, id := newClients(), []byte("anna............")
 	for _, c := range []struct {
@@ -17,25 +17,25 @@ func TestANumberIsOpenedOnceAndInGrowingOrder(t *testing.T) {
 		opens  bool
 	}{{2, true}, {2, false}, {1, false}, {3, true}, {10, true}, {9, false}} {
 		if opened := cs.open(id, c.number, &Conn{}) != nil; opened != c.opens {
-			t.Errorf("connection %d opens: %t, want %t", c.number, opened, c.opens)
+			t.Errorf("connection %d: opened = %t, want %t", c.number, opened, c.opens)
 		}
 	}
 }
 
-func TestANumberGivenUpIsNeverOpened(t *testing.T) {
+func TestGivenUpNumberCannotBeOpened(t *testing.T) {
 	t.Parallel()
 	cs, id := newClients(), []byte("anna............")
 	first := &Conn{}
 	anna := cs.open(id, 1, first)
 	if cs.giveUp(anna, 1) != first || cs.giveUp(anna, 5) != nil {
-		t.Error("giving up returns the wrong connection")
+		t.Error("giving up returned the wrong connection")
 	}
 	if cs.open(id, 5, &Conn{}) != nil || cs.open(id, 6, &Conn{}) == nil {
-		t.Error("5 was given up, 6 was not")
+		t.Error("want connection 5 rejected and connection 6 accepted")
 	}
 }
 
-func TestAClientIsRememberedForAMinuteAfterItsLastConnection(t *testing.T) {
+func TestAbsentClientIsRememberedForAMinute(t *testing.T) {
 	t.Parallel()
 	cs := newClients()
 	minute := lockcore.Instant(0).Add(clientMemory)
@@ -45,19 +45,19 @@ func TestAClientIsRememberedForAMinuteAfterItsLastConnection(t *testing.T) {
 	cs.close(gone, 1, 0)
 	cs.close(back, 1, 0)
 	if cs.open([]byte("back............"), 2, &Conn{}) != back {
-		t.Error("a client that came back is another one")
+		t.Error("a returning client got a new record")
 	}
 	cs.sweep(minute - 1)
 	if len(cs.byName) != 3 {
-		t.Errorf("%d clients are remembered within the minute, want 3", len(cs.byName))
+		t.Errorf("got %d clients within the minute, want 3", len(cs.byName))
 	}
 	cs.sweep(minute)
 	if len(cs.byName) != 2 || cs.byName["gone............"] != nil {
-		t.Errorf("%d clients are remembered after the minute, want those with a connection", len(cs.byName))
+		t.Errorf("got %d clients after the minute, want the 2 connected ones", len(cs.byName))
 	}
 }
 
-func TestNoMoreThanSoManyAbsentClientsAreRemembered(t *testing.T) {
+func TestAbsentClientsAreLimited(t *testing.T) {
 	t.Parallel()
 	cs := newClients()
 	for i := range maxAbsentClients + 1000 {
@@ -65,9 +65,9 @@ func TestNoMoreThanSoManyAbsentClientsAreRemembered(t *testing.T) {
 		cs.close(c, 1, lockcore.Instant(i))
 	}
 	if len(cs.byName) != maxAbsentClients || cs.absent.Len() != maxAbsentClients {
-		t.Errorf("%d clients are remembered, %d of them absent", len(cs.byName), cs.absent.Len())
+		t.Errorf("got %d clients, %d of them absent; want the limit for both", len(cs.byName), cs.absent.Len())
 	}
 	if cs.byName["client-000000999"] != nil || cs.byName["client-000001000"] == nil {
-		t.Error("not the longest absent were forgotten")
+		t.Error("want exactly the 1000 longest-absent clients forgotten")
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/caddylock/caddylock/test/ports"
 )
 
-// clusterNode is one node of a cluster on the loopback.
+// clusterNode is a node that listens on a loopback port and has real links to its peers.
 type clusterNode struct {
 	t        *testing.T
 	addr     string
@@ -31,7 +31,7 @@ type clusterNode struct {
 	node     *replication.Node
 	listener net.Listener
 	serving  sync.WaitGroup
-	// dial makes connections to peers; nil is TCP.
+	// dial connects to peers. If it is nil, the node uses TCP.
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	mu    sync.Mutex
@@ -108,7 +108,7 @@ func (n *clusterNode) serve(sock net.Conn) {
 	})
 }
 
-// stop ends the node as a planned restart does.
+// stop shuts the node down gracefully.
 func (n *clusterNode) stop() {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -119,7 +119,7 @@ func (n *clusterNode) stop() {
 	n.close()
 }
 
-// kill ends the node without a word, as far as one process can.
+// kill simulates a crash of the node.
 func (n *clusterNode) kill() {
 	if n.node == nil {
 		return
@@ -152,8 +152,8 @@ func eventually(t *testing.T, what string, so func() bool) {
 	}
 }
 
-// settled waits until the node is active and the others are in sync.
-func settled(t *testing.T, active *clusterNode, standbys ...*clusterNode) {
+// awaitSettled waits until active serves and all standbys are in sync.
+func awaitSettled(t *testing.T, active *clusterNode, standbys ...*clusterNode) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("%s is active with %d in sync", active.addr, len(standbys)), func() bool {
 		s := active.node.Status()
@@ -176,22 +176,22 @@ func newLockClient(t *testing.T, nodes []*clusterNode, options ...client.Option)
 	return c
 }
 
-func TestTheHighestPriorityBecomesActiveAndTheOthersFollow(t *testing.T) {
+func TestHighestPriorityBecomesActive(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	for _, n := range nodes {
 		n.start()
 	}
-	settled(t, nodes[0], nodes[1], nodes[2])
+	awaitSettled(t, nodes[0], nodes[1], nodes[2])
 }
 
-func TestALockSurvivesTheDeathOfTheActiveNode(t *testing.T) {
+func TestLockSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	for _, n := range nodes {
 		n.start()
 	}
-	settled(t, nodes[0], nodes[1], nodes[2])
+	awaitSettled(t, nodes[0], nodes[1], nodes[2])
 	c := newLockClient(t, nodes)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -201,7 +201,7 @@ func TestALockSurvivesTheDeathOfTheActiveNode(t *testing.T) {
 	}
 	eventually(t, "the standby has the lock", func() bool { return nodes[1].node.Status().Position.Number > 0 })
 	nodes[0].kill()
-	settled(t, nodes[1], nodes[2])
+	awaitSettled(t, nodes[1], nodes[2])
 	if _, err := c.TryAcquire(ctx, "k"); err == nil {
 		t.Error("a held key was granted after a failover")
 	}
@@ -210,17 +210,17 @@ func TestALockSurvivesTheDeathOfTheActiveNode(t *testing.T) {
 	}
 	next, err := c.Acquire(ctx, "k")
 	if err != nil || next.Token() <= lock.Token() {
-		t.Errorf("the next grant: %v, %v", next, err)
+		t.Errorf("next acquire: got %v, %v; want a greater token", next, err)
 	}
 }
 
-func TestAPlannedStopHandsOff(t *testing.T) {
+func TestPlannedStopHandsOff(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 2, nil)
 	for _, n := range nodes {
 		n.start()
 	}
-	settled(t, nodes[0], nodes[1])
+	awaitSettled(t, nodes[0], nodes[1])
 	c := newLockClient(t, nodes)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -229,18 +229,18 @@ func TestAPlannedStopHandsOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes[0].stop()
-	settled(t, nodes[1])
+	awaitSettled(t, nodes[1])
 	if err := lock.Release(ctx); err != nil {
 		t.Errorf("releasing after a handoff: %v", err)
 	}
 	nodes[0].start()
-	settled(t, nodes[0], nodes[1])
+	awaitSettled(t, nodes[0], nodes[1])
 	if _, err := c.Acquire(ctx, "k"); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestAPlannedStopIsNoDeath(t *testing.T) {
+func TestPlannedStopIsNotLoggedAsFailure(t *testing.T) {
 	t.Parallel()
 	// A busy machine must not make a node seem dead before it stops.
 	nodes := newCluster(t, 2, func(o *replication.Options) { o.FailureTimeout = time.Minute })
@@ -250,25 +250,25 @@ func TestAPlannedStopIsNoDeath(t *testing.T) {
 		n.start()
 	}
 	for range 5 {
-		settled(t, nodes[0], nodes[1])
+		awaitSettled(t, nodes[0], nodes[1])
 		logs.TakeAll()
 		nodes[1].stop()
-		eventually(t, "it is noticed", func() bool { return logs.FilterMessageSnippet("a peer ").Len() > 0 })
+		eventually(t, "the active node notices the stop", func() bool { return logs.FilterMessageSnippet("a peer ").Len() > 0 })
 		if logs.FilterMessage("a peer has stopped").Len() != 1 {
-			t.Errorf("the other node says %v", logs.All())
+			t.Errorf("got log %v, want one line about a stopped peer", logs.All())
 		}
 		nodes[1].start()
 	}
 }
 
-func TestPeersAreLetInThoughClientsHaveAllConnections(t *testing.T) {
+func TestPeersConnectDespiteConnectionLimit(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 2, func(o *replication.Options) { o.MaxConnections = 1 })
 	nodes[0].start()
-	settled(t, nodes[0])
-	a := &asker{t: t, id: "a-client-of-this-test"}
+	awaitSettled(t, nodes[0])
+	a := &batchClient{t: t, id: "a-client-of-this-test"}
 	a.connect(nodes[0])
 	nodes[1].start()
-	settled(t, nodes[0], nodes[1])
+	awaitSettled(t, nodes[0], nodes[1])
 	a.catchUp()
 }

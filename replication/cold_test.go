@@ -13,32 +13,31 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// lateWorld is a world whose goroutines start when the test wants.
-type lateWorld struct {
+// deferredRuntime defers the node's goroutines until the test runs them.
+type deferredRuntime struct {
 	World
-	mu   sync.Mutex
-	late []func()
+	mu       sync.Mutex
+	deferred []func()
 }
 
-func (w *lateWorld) hold(f func()) {
+func (w *deferredRuntime) deferGo(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.late = append(w.late, f)
+	w.deferred = append(w.deferred, f)
 }
 
-// letGo starts those that are held.
-func (w *lateWorld) letGo() {
+// runDeferred runs the deferred goroutines one after the other.
+func (w *deferredRuntime) runDeferred() {
 	w.mu.Lock()
-	late := w.late
-	w.late = nil
+	late := w.deferred
+	w.deferred = nil
 	w.mu.Unlock()
 	for _, f := range late {
 		f()
 	}
 }
 
-// startCold starts a node of a cluster whose other node is down, and waits until it is to
-// be active.
+// startCold starts a node whose only peer is down and waits until its role is active.
 func startCold(t *testing.T, h *host, world World) {
 	t.Helper()
 	var events LinkEvents
@@ -49,33 +48,33 @@ func startCold(t *testing.T, h *host, world World) {
 	h.replaceNode(world)
 	env := h.env()
 	env.Options.Heartbeat = ShortestHeartbeat
-	env.Cluster = clusterOf(here, there)
+	env.Cluster = clusterOf(selfAddr, peerAddr)
 	if err := h.node.Start(context.Background(), env); err != nil {
 		t.Fatal(err)
 	}
-	events.DialFailed(there, peer.Refused, syscall.ECONNREFUSED)
+	events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
 	eventually(t, "the node is active", func() bool { return h.node.Status().Role == role.Active })
 }
 
-func TestANodeThatIsStoppedBeforeItServesNeverDoes(t *testing.T) {
+func TestNodeStoppedDuringStartNeverServes(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	w := &lateWorld{World: realWorld()}
-	w.Go = w.hold
+	w := &deferredRuntime{World: realWorld()}
+	w.Go = w.deferGo
 	startCold(t, h, w.World)
 	if err := h.stop(); err != nil {
 		t.Fatal(err)
 	}
-	w.letGo()
+	w.runDeferred()
 	if h.node.Serving() {
-		t.Error("the node decides after its end")
+		t.Error("the node serves after its shutdown")
 	}
 }
 
-func TestANodeThatIsStoppedBeforeItServesKeepsItsLocks(t *testing.T) {
+func TestNodeStoppedDuringStartKeepsSavedLocks(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	h.phone().acquire("30", "k")
+	h.connect().acquire("30", "k")
 	if err := h.stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -92,13 +91,13 @@ func TestANodeThatIsStoppedBeforeItServesKeepsItsLocks(t *testing.T) {
 	}
 }
 
-// While a node that was just started stores its generation it may be paused, and others
-// become active meanwhile.
-func TestANodeThatIsPausedBeforeItServesNoticesFirst(t *testing.T) {
+// A starting node may be paused while it stores its generation, and a peer may become active in
+// that time.
+func TestPauseDuringStartIsNoticedBeforeServing(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	w := &lateWorld{World: realWorld()}
-	w.Go = w.hold
+	w := &deferredRuntime{World: realWorld()}
+	w.Go = w.deferGo
 	var paused atomic.Int64
 	clock := w.Clock
 	w.Clock = func() (time.Duration, time.Time) {
@@ -107,14 +106,14 @@ func TestANodeThatIsPausedBeforeItServesNoticesFirst(t *testing.T) {
 	}
 	startCold(t, h, w.World)
 	paused.Store(int64(time.Hour))
-	w.letGo()
+	w.runDeferred()
 	eventually(t, "the node serves", h.node.Serving)
 	for _, line := range h.logs.All() {
 		switch {
 		case strings.HasPrefix(line.Message, "this node was paused"):
 			return
 		case line.Message == "this node is ready to grant locks":
-			t.Fatal("locks are served before the node notices that it was paused")
+			t.Fatal("the node served before it noticed the pause")
 		}
 	}
 }

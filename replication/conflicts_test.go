@@ -10,42 +10,42 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 )
 
-// sendsGrants has the peer tell what it granted, and follow the node.
-func (p *puppet) sendsGrants(t *testing.T, h *host, grants ...lockcore.Held) {
+// sendGrants sends the locks that the peer granted while it was active, then joins as a standby.
+func (p *fakePeer) sendGrants(t *testing.T, h *host, grants ...lockcore.Held) {
 	t.Helper()
 	frame := []byte{byte(oplog.Grants)}
 	for i := range grants {
 		frame = oplog.AppendHeld(frame, &grants[i])
 	}
-	p.says(t, frame)
-	p.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
+	p.send(t, frame)
+	p.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
 }
 
-func TestAKeyWithTwoHoldersIsCountedAndTold(t *testing.T) {
+func TestConflictIsCountedAndReported(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
-	lost := number(t, h.phone().acquire("60", "k"))
+	lost := parseToken(t, h.connect().acquire("60", "k"))
 	theirs := grantedElsewhere(h)
 	theirs.Owner = &lockcore.Owner{Addr: "10.0.0.9:1"}
-	other.reigns(t, h)
-	other.sendsGrants(t, h, theirs)
+	other.claimActive(t, h)
+	other.sendGrants(t, h, theirs)
 	watcher := h.node.Watch(Watch{Notable: true, Wants: func(e *Event) bool { return e.Kind == EventConflict }})
 	defer watcher.Close()
 	e := <-watcher.C
 	if e.Key != "k" || e.Token != theirs.Token || e.Owner != *theirs.Owner || e.LostToken != lost || e.LostOwner.Addr == "" {
-		t.Errorf("the event is %+v, want token %d to stay and %d to be lost", e, theirs.Token, lost)
+		t.Errorf("got event %+v, want token %d kept and %d lost", e, theirs.Token, lost)
 	}
 	if count := h.node.Stats().Conflicts; count != 1 {
-		t.Errorf("%d keys are counted", count)
+		t.Errorf("got %d conflicts, want 1", count)
 	}
 }
 
-func TestManyKeysWithTwoHoldersAreCountedAndSomeAreTold(t *testing.T) {
+func TestConflictEventsAreLimited(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
-	holder := h.phone()
+	holder := h.connect()
 	const keys = 3 * maxConflicts
 	grants := make([]lockcore.Held, keys)
 	for i := range grants {
@@ -54,20 +54,20 @@ func TestManyKeysWithTwoHoldersAreCountedAndSomeAreTold(t *testing.T) {
 		grants[i] = lockcore.Held{Key: []byte(key), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
 		grants[i].Token = lockcore.Token(h.node.Status().Generation+2, 1, uint64(i)+1)
 	}
-	other.reigns(t, h)
-	other.sendsGrants(t, h, grants...)
+	other.claimActive(t, h)
+	other.sendGrants(t, h, grants...)
 	if count := h.node.Stats().Conflicts; count != keys {
-		t.Errorf("%d of %d keys are counted", count, keys)
+		t.Errorf("got %d conflicts, want %d", count, keys)
 	}
 	watcher := h.node.Watch(Watch{Notable: true, Wants: func(e *Event) bool { return e.Kind == EventConflict }})
 	defer watcher.Close()
 	if told := len(watcher.C); told != maxConflicts {
-		t.Errorf("%d events are told, want %d", told, maxConflicts)
+		t.Errorf("got %d events, want %d", told, maxConflicts)
 	}
 }
 
-// The peer's lock has replaced the other one by then, so the next link finds no conflict.
-func TestAConflictIsReportedOnceIfTheLinkEndsAfterTheGrants(t *testing.T) {
+// The peer's lock has already replaced the local one, so the next link would find no conflict.
+func TestConflictIsReportedOnceIfLinkEndsAfterGrants(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*host){
 		"the link breaks":    func(*host) {},
@@ -84,25 +84,25 @@ func TestAConflictIsReportedOnceIfTheLinkEndsAfterTheGrants(t *testing.T) {
 	} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := newHost(t)
-			other := withStandbys(t, h, there)[0]
-			h.dial().acquire(t, "60", "k")
+			other := withStandbys(t, h, peerAddr)[0]
+			h.connectAsync().acquire(t, "60", "k")
 			theirs := grantedElsewhere(h)
-			other.reigns(t, h)
-			other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &theirs))
+			other.claimActive(t, h)
+			other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &theirs))
 			end(h)
-			other.disconnects()
+			other.disconnect()
 			if got := h.node.Stats().Conflicts; got != 1 {
-				t.Errorf("%d conflicts are counted, want 1", got)
+				t.Errorf("got %d conflicts, want 1", got)
 			}
 		})
 	}
 }
 
-func TestTheLimitOfLoggedConflictsStartsAgainEveryMinute(t *testing.T) {
+func TestConflictLogLimitResetsEveryMinute(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
-		other, c := withStandbys(t, h, there)[0], h.dial()
+		other, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
 		for minute := 1; minute <= 3; minute++ {
 			var grants []lockcore.Held
 			for i := range uint64(maxConflicts + 5) {
@@ -111,11 +111,11 @@ func TestTheLimitOfLoggedConflictsStartsAgainEveryMinute(t *testing.T) {
 				c.acquire(t, "60", string(theirs.Key))
 				grants = append(grants, theirs)
 			}
-			other.reigns(t, h)
-			other.sendsGrants(t, h, grants...)
-			other.standsBy(t, h)
+			other.claimActive(t, h)
+			other.sendGrants(t, h, grants...)
+			other.claimStandby(t, h)
 			if named, cut := h.logged("conflict"), h.logged("conflicts-left-out"); named != minute*maxConflicts || cut != minute {
-				t.Fatalf("in %d minutes the log names %d conflicts and reports the limit %d times", minute, named, cut)
+				t.Fatalf("after %d minutes: got %d conflict lines and %d limit lines, want the limit reached once a minute", minute, named, cut)
 			}
 			time.Sleep(time.Minute)
 		}

@@ -6,9 +6,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// A node that was paused, or that may hand off, is the active one until another is: who
-// connects in that moment must not look for another one.
-func TestANodeThatHasStoppedForAMomentIsStillActive(t *testing.T) {
+// A node that was paused or is handing off stays active until another node takes over. A client
+// that connects meanwhile must not look for another node.
+func TestFrozenNodeReportsActiveRole(t *testing.T) {
 	t.Parallel()
 	n := startedHost(t).node
 	n.control.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-func TestTheLogSaysWhenSyncReplicationProtectsNothing(t *testing.T) {
+func TestLossOfSyncReplicationIsLogged(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 2, func(o *replication.Options) { o.Sync = true })
 	core, logs := observer.New(zap.InfoLevel)
@@ -18,12 +18,12 @@ func TestTheLogSaysWhenSyncReplicationProtectsNothing(t *testing.T) {
 	for _, n := range nodes {
 		n.start()
 	}
-	settled(t, nodes[0], nodes[1])
+	awaitSettled(t, nodes[0], nodes[1])
 	if n := said("no standby is up to date"); n != 0 {
-		t.Errorf("with a standby in sync it is said %d times that there is none", n)
+		t.Errorf("got %d warnings with a standby in sync, want 0", n)
 	}
 	nodes[1].kill()
-	eventually(t, "it is said", func() bool { return said("no standby is up to date") == 1 })
+	eventually(t, "the loss is logged", func() bool { return said("no standby is up to date") == 1 })
 	nodes[1].start()
-	eventually(t, "it is said that it is over", func() bool { return said("wait for a standby again") == 1 })
+	eventually(t, "the recovery is logged", func() bool { return said("wait for a standby again") == 1 })
 }

@@ -9,19 +9,19 @@ import (
 	"sync/atomic"
 )
 
-// fakeStorage is a Storage in memory that fails or hangs where it is told to.
+// fakeStorage is an in-memory Storage with fault injection.
 type fakeStorage struct {
 	mu     sync.Mutex
 	files  map[string][]byte
 	faults map[operation]fault
-	// hanging counts the accesses that were made to hang.
+	// hanging counts the operations that were made to hang.
 	hanging atomic.Int32
 }
 
-// operation is one thing done to one file.
+// operation identifies a store, load or delete of one file.
 type operation struct{ op, key string }
 
-// fault is how an operation goes wrong.
+// fault is the way in which an operation fails.
 type fault string
 
 const (
@@ -57,14 +57,14 @@ func (s *fakeStorage) repair() {
 	clear(s.faults)
 }
 
-// put writes a file behind the node's back.
+// put writes a file, ignoring faults.
 func (s *fakeStorage) put(key, value string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.files[key] = []byte(value)
 }
 
-// get reads a file behind the node's back; "" if there is none.
+// get reads a file, ignoring faults. It returns "" if the file does not exist.
 func (s *fakeStorage) get(key string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 )
 
-// stubLink is a link to a peer that there is not.
+// stubLink is a link that sends nothing.
 type stubLink struct{ closed error }
 
 func (l *stubLink) Addr() string    { return "b:7301" }
@@ -17,9 +17,9 @@ func (l *stubLink) Send()           {}
 func (l *stubLink) Answer()         {}
 func (l *stubLink) Close(why error) { l.closed = why }
 
-// A node that was about to get a newer copy when the active one died has the fullest
-// there is, though its log does not go with it.
-func TestACopyThatIsNotCompleteCanBeFetched(t *testing.T) {
+// A standby that was catching up when the active node died may have the most recent copy, although
+// its log does not match that copy.
+func TestIncompleteCopyCanBeFetched(t *testing.T) {
 	for name, position := range map[string]oplog.Position{
 		"on the way to another": {Generation: 5, Index: 100, SyncingGeneration: 7, SyncedShards: 10},
 		"from a state file":     {Generation: 5},
@@ -34,7 +34,7 @@ func TestACopyThatIsNotCompleteCanBeFetched(t *testing.T) {
 		for buf := n.feedFrame(l, nil, 1000); len(buf) > 0; buf = n.feedFrame(l, nil, 1000) {
 			frame := buf[4:]
 			if int(binary.BigEndian.Uint32(buf)) != len(frame) {
-				t.Fatalf("%s: not one frame: %x", name, buf)
+				t.Fatalf("%s: got %x, want exactly one frame", name, buf)
 			}
 			switch oplog.Kind(frame[0]) {
 			case oplog.Snapshot:
@@ -48,7 +48,7 @@ func TestACopyThatIsNotCompleteCanBeFetched(t *testing.T) {
 			}
 		}
 		if shards != numShards || end != position || wire.closed != nil {
-			t.Errorf("%s: %d shards, then %+v; closed: %v", name, shards, end, wire.closed)
+			t.Errorf("%s: got %d shards, end %+v, close reason %v; want the whole copy", name, shards, end, wire.closed)
 		}
 	}
 }

@@ -7,10 +7,8 @@ import (
 	"time"
 )
 
-// FuzzSession reads bytes as what two clients of one node do: each step begins
-// with a byte that says who does what. Whatever they send, the node neither
-// panics nor hangs, what must be true of its tables is, and once all are gone
-// and all times over, nothing is left.
+// FuzzSession interprets its input as the actions of two clients. The node must not panic, hang or
+// break an invariant, and it must be empty once the clients are gone and all leases have expired.
 func FuzzSession(f *testing.F) {
 	f.Add([]byte{}, uint8(0))
 	for _, seed := range sessionSeeds {
@@ -20,13 +18,12 @@ func FuzzSession(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, script []byte, size uint8) {
 		bubble(t, func(t *testing.T) {
-			newSession(t).run(script, 1+int(size))
+			newSessionFuzzer(t).run(script, 1+int(size))
 		})
 	})
 }
 
-// sessionSeeds are conversations; in them { and } take turns, ~ hangs up, and !
-// lets time pass.
+// In sessionSeeds, { and } select the client, ~ reconnects it, and ! lets time pass.
 var sessionSeeds = []string{
 	conversation,
 	"A 30 0 k\nQ k\n}A 30 0.5 k\n!{R 1 k\n",
@@ -36,35 +33,34 @@ var sessionSeeds = []string{
 	"{H anna............ 1\nX 1\nX 1\n}H anna............ 1\nA 3 3 k\nP\nP#5\n",
 }
 
-// session is two clients that take turns at one node.
-type session struct {
+// sessionFuzzer plays two clients that take turns.
+type sessionFuzzer struct {
 	host    *host
-	callers [2]*caller
+	callers [2]*asyncCaller
 	turn    int
 }
 
-func newSession(t *testing.T) *session {
+func newSessionFuzzer(t *testing.T) *sessionFuzzer {
 	h := newHost(t)
 	h.options.MaxKeys, h.options.MaxWaitersPerKey = 4, 4
 	h.options.MaxLease = time.Minute
 	h.start()
-	return &session{host: h, callers: [2]*caller{h.dial(), h.dial()}}
+	return &sessionFuzzer{host: h, callers: [2]*asyncCaller{h.connectAsync(), h.connectAsync()}}
 }
 
-// run plays a script: text is sent in pieces of a size, a control byte does
-// something else.
-func (s *session) run(script []byte, size int) {
+// run plays a script. It sends the text between control bytes in pieces of the given size.
+func (s *sessionFuzzer) run(script []byte, size int) {
 	for len(script) > 0 {
-		if control(script[0]) {
+		if isControl(script[0]) {
 			s.control(script[0])
 			script = script[1:]
 			continue
 		}
 		piece := 0
-		for piece < min(size, len(script)) && !control(script[piece]) {
+		for piece < min(size, len(script)) && !isControl(script[piece]) {
 			piece++
 		}
-		s.callers[s.turn].send(string(script[:piece]))
+		s.callers[s.turn].write(string(script[:piece]))
 		script = script[piece:]
 		synctest.Wait()
 	}
@@ -72,23 +68,23 @@ func (s *session) run(script []byte, size int) {
 	s.finish()
 }
 
-func control(b byte) bool { return strings.IndexByte("{}~!", b) >= 0 }
+func isControl(b byte) bool { return strings.IndexByte("{}~!", b) >= 0 }
 
-func (s *session) control(b byte) {
+func (s *sessionFuzzer) control(b byte) {
 	switch b {
 	case '{', '}':
 		s.turn = int(b-'{') / 2
 	case '~':
 		s.callers[s.turn].hangUp()
-		s.callers[s.turn] = s.host.dial()
+		s.callers[s.turn] = s.host.connectAsync()
 	case '!':
 		time.Sleep(100 * time.Millisecond)
 	}
 	synctest.Wait()
 }
 
-// finish lets everybody go and every time end.
-func (s *session) finish() {
+// finish disconnects the clients and lets all leases and grace periods expire.
+func (s *sessionFuzzer) finish() {
 	for _, c := range s.callers {
 		c.hangUp()
 	}
@@ -96,6 +92,6 @@ func (s *session) finish() {
 	synctest.Wait()
 	s.host.check()
 	if !s.host.isEmpty() {
-		s.host.tb.Error("something is left when everybody has gone and every lease is over")
+		s.host.tb.Error("the node is not empty after all clients left and all leases expired")
 	}
 }

@@ -8,9 +8,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// FuzzState reads bytes as a state file, and as the content of one whose
-// checksum is right. What can be read can be written and read again, and a node
-// takes up all of it or nothing.
+// FuzzState decodes its input as a state file, both as it is and with a valid checksum added. A
+// file that decodes must survive a round trip, and it must be restored completely or not at all.
 func FuzzState(f *testing.F) {
 	whole := encode(sample())
 	f.Add([]byte{})
@@ -22,13 +21,13 @@ func FuzzState(f *testing.F) {
 			mustReencode(t, data)
 		}
 		if file := seal(data); mustReencode(t, file) {
-			mustFill(t, file)
+			mustRestore(t, file)
 		}
 	})
 }
 
-// mustReencode reports whether the file could be read; if so, it must be the
-// same after it was written again, but for waiters that no node writes.
+// mustReencode reports whether file decodes. If so, it checks that a round trip changes nothing
+// except for dropping waiters that no node would save.
 func mustReencode(t *testing.T, file []byte) bool {
 	t.Helper()
 	s, err := decodeState(file)
@@ -37,20 +36,20 @@ func mustReencode(t *testing.T, file []byte) bool {
 	}
 	again, err := decodeState(encode(s))
 	if err != nil {
-		t.Fatalf("written again, it cannot be read: %v", err)
+		t.Fatalf("decoding the re-encoded file: %v", err)
 	}
 	s.waiting = slices.DeleteFunc(s.waiting, func(w lockcore.Waiting) bool { return !w.Survives() })
 	if len(s.waiting) == 0 {
 		s.waiting = nil
 	}
 	if !reflect.DeepEqual(s, again) {
-		t.Fatalf("read %+v, and after writing it again %+v", s, again)
+		t.Fatalf("the round trip changed %+v to %+v", s, again)
 	}
 	return true
 }
 
-// mustFill has a node take the state up.
-func mustFill(t *testing.T, file []byte) {
+// mustRestore checks that file is restored completely or not at all.
+func mustRestore(t *testing.T, file []byte) {
 	t.Helper()
 	s, err := decodeState(file)
 	if err != nil {
@@ -61,7 +60,7 @@ func mustFill(t *testing.T, file []byte) {
 	h.node.restore(s, s.written)
 	gotHeld, gotWaiting := h.count()
 	if (gotHeld != 0 || gotWaiting != 0) && (gotHeld != held || gotWaiting != waiting) {
-		t.Errorf("of %d held and %d waiting, %d and %d were taken up", held, waiting, gotHeld, gotWaiting)
+		t.Errorf("of %d locks and %d waiters, %d and %d were restored; want all or none", held, waiting, gotHeld, gotWaiting)
 	}
 	h.check()
 }

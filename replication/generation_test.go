@@ -10,7 +10,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-func TestTheNextGenerationIsGreaterThanTheLastAndTheClock(t *testing.T) {
+func TestNextGenerationExceedsLastAndClock(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		last uint64
@@ -29,42 +29,41 @@ func TestTheNextGenerationIsGreaterThanTheLastAndTheClock(t *testing.T) {
 		"a clock at the end of time":         {0, 1<<63 - 1, 1},
 	} {
 		if got := nextGeneration(c.last, time.Unix(c.now, 999)); got != c.want {
-			t.Errorf("%s: %d, want %d", name, got, c.want)
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
 		}
 	}
 }
 
-func TestAGenerationThatIsNoneIsReportedAndCountsAsNone(t *testing.T) {
+func TestInvalidStoredGenerationIsAnError(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"", "x", "-1", " 1", "1\n", "1.5", "18446744073709551616", "8589934591"} {
 		storage := newFakeStorage()
 		storage.put("generation", text)
 		g := generations{storage: storage, key: "generation"}
 		if last, err := g.last(context.Background()); err == nil || last != 0 {
-			t.Errorf("%q is read as %d, error %v", text, last, err)
+			t.Errorf("%q: got %d, %v; want 0 and an error", text, last, err)
 		}
 	}
 }
 
-func TestAGenerationIsReadAsItWasStored(t *testing.T) {
+func TestGenerationRoundTrip(t *testing.T) {
 	t.Parallel()
 	g := generations{storage: newFakeStorage(), key: "generation"}
 	if last, err := g.last(context.Background()); err != nil || last != 0 {
-		t.Errorf("an empty storage has the generation %d, error %v", last, err)
+		t.Errorf("empty storage: got %d, %v; want 0, nil", last, err)
 	}
 	for _, bound := range []uint64{1, 1796097600, believable} {
 		if err := g.store(context.Background(), bound); err != nil {
 			t.Fatal(err)
 		}
 		if last, err := g.last(context.Background()); err != nil || last != bound {
-			t.Errorf("%d is read as %d, error %v", bound, last, err)
+			t.Errorf("stored %d, loaded %d, %v", bound, last, err)
 		}
 	}
 }
 
-// TestTokensGrowOverEveryStart: whatever the clock says and the storage does,
-// as long as one of both remembers.
-func TestTokensGrowOverEveryStart(t *testing.T) {
+// Either the clock or the storage is enough to keep tokens growing.
+func TestTokensGrowAcrossStarts(t *testing.T) {
 	t.Parallel()
 	for _, remembered := range []string{"", "5", "946684800", "1796097600", strconv.FormatUint(believable-10, 10)} {
 		bubble(t, func(t *testing.T) {
@@ -88,25 +87,23 @@ func TestTokensGrowOverEveryStart(t *testing.T) {
 	}
 }
 
-// greaterToken fails unless the node's next token is greater than the newest so
-// far, and returns it.
+// greaterToken returns the node's next token and fails the test unless it exceeds newest.
 func greaterToken(t *testing.T, h *host, newest uint64) uint64 {
 	t.Helper()
-	c := h.dial()
-	c.send("A 0.001 try a key of its own\n")
+	c := h.connectAsync()
+	c.write("A 0.001 try a key of its own\n")
 	synctest.Wait()
 	line, _ := c.next()
 	token, err := strconv.ParseUint(tokenOf(t, line), 10, 63)
 	if err != nil || token <= newest {
-		t.Fatalf("the token %d follows %d (%v)", token, newest, err)
+		t.Fatalf("got token %d, want more than %d (%v)", token, newest, err)
 	}
 	time.Sleep(time.Millisecond)
 	return token
 }
 
-// TestAGenerationBeyondTheClockIsBelievedAtTheNextStart: a clock may be at the very
-// end of what is believed, and tokens must go on growing when it was corrected.
-func TestAGenerationBeyondTheClockIsBelievedAtTheNextStart(t *testing.T) {
+// A wrong clock may show the last plausible second. Tokens must keep growing after it is corrected.
+func TestGenerationBeyondPlausibleClockIsAccepted(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)

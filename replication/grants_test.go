@@ -12,16 +12,16 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 )
 
-// alarm is a link that notes when it is woken first.
-type alarm struct {
+// wakeHook is a link that calls a function on its first Wake.
+type wakeHook struct {
 	stubLink
-	once sync.Once
-	ring func()
+	once   sync.Once
+	onWake func()
 }
 
-func (a *alarm) Wake() { a.once.Do(a.ring) }
+func (a *wakeHook) Wake() { a.once.Do(a.onWake) }
 
-// framesOf yields the frames that are queued.
+// framesOf yields the length-prefixed frames in queued.
 func framesOf(queued []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for rest := queued; len(rest) > 0; {
@@ -34,13 +34,13 @@ func framesOf(queued []byte) iter.Seq[[]byte] {
 	}
 }
 
-// countGrants reads what is queued.
+// countGrants returns the number of locks in frames.
 func countGrants(t *testing.T, frames []byte) (held int) {
 	t.Helper()
 	var owners oplog.Owners
 	for frame := range framesOf(frames) {
 		if oplog.Kind(frame[0]) != oplog.Grants {
-			t.Fatalf("a frame of kind %q among the grants", frame[0])
+			t.Fatalf("got a frame of kind %q, want only grants", frame[0])
 		}
 		err := oplog.ReadRecords(frame[1:], &owners, func(*lockcore.Held) error { held++; return nil }, nil)
 		if err != nil {
@@ -50,8 +50,8 @@ func countGrants(t *testing.T, frames []byte) (held int) {
 	return held
 }
 
-// A peer that hears nothing until a million locks are collected takes the node for dead.
-func TestGrantsLeaveWhileMoreAreCollected(t *testing.T) {
+// If nothing were sent until a million locks are collected, the peer would declare the node dead.
+func TestGrantsAreSentWhileMoreAreCollected(t *testing.T) {
 	t.Parallel()
 	n := NewNode()
 	hold := func(key []byte) {
@@ -65,15 +65,15 @@ func TestGrantsLeaveWhileMoreAreCollected(t *testing.T) {
 	for i := range locks {
 		key := fmt.Appendf(nil, "a/key/of/some/length/%d", i)
 		if last == nil && shardIndex(key) == numShards-1 {
-			last = key // for later
+			last = key // granted below
 			continue
 		}
 		hold(key)
 	}
-	// Who is woken before the last shard was looked at finds time to add to it.
-	l := &link{wire: &alarm{ring: func() { hold(last) }}}
+	// This lock is included only if the first frame is sent before the last shard is read.
+	l := &link{wire: &wakeHook{onWake: func() { hold(last) }}}
 	n.sendGrants(l)
 	if held := countGrants(t, l.queued); held != locks {
-		t.Errorf("%d locks are sent, want %d, the last of them granted since the first left", held, locks)
+		t.Errorf("got %d locks, want %d", held, locks)
 	}
 }

@@ -16,19 +16,19 @@ const manyAcquires = 1100
 
 func times(count int, line string) []string { return slices.Repeat([]string{line}, count) }
 
-func TestAClientThatLeavesWithParkedAcquiresIsDisconnectedAtOnce(t *testing.T) {
+func TestHalfCloseRejectsBufferedAcquiresAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, acquires := range []int{1, manyAcquires} {
 		bubble(t, func(t *testing.T) {
 			h := patientHost(t)
-			standby := withStandbys(t, h, there)[0]
+			standby := withStandbys(t, h, peerAddr)[0]
 			h.beginHandoff()
-			c := h.dial().tell(times(acquires, "A 30 0 k")...)
+			c := h.connectAsync().send(times(acquires, "A 30 0 k")...)
 			h.check()
 			c.closeWrite()
 			c.expect(t, times(acquires, "E A not-ready k")...)
 			h.checkIdle()
-			standby.disconnects()
+			standby.disconnect()
 			if !h.isEmpty() {
 				t.Error("the client that left was granted the key")
 			}
@@ -36,38 +36,38 @@ func TestAClientThatLeavesWithParkedAcquiresIsDisconnectedAtOnce(t *testing.T) {
 	}
 }
 
-func TestEveryFailedHandoffAnswersAllParkedRequestsAtOnce(t *testing.T) {
+func TestFailedHandoffProcessesBufferedRequestsAtOnce(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
-		standby := withStandbys(t, h, there)[0]
-		callers := []*caller{h.dial(), h.dial(), h.dial()}
+		standby := withStandbys(t, h, peerAddr)[0]
+		callers := []*asyncCaller{h.connectAsync(), h.connectAsync(), h.connectAsync()}
 		for range 3 {
 			h.beginHandoff()
 			for _, c := range callers {
-				c.tell("Q#1 a", "Q#2 b").expect(t)
+				c.send("Q#1 a", "Q#2 b").expect(t)
 			}
-			standby.disconnects()
+			standby.disconnect()
 			for _, c := range callers {
 				c.expect(t, "Q#1 ", "Q#2 ")
 			}
-			standby.connects(t, h)
+			standby.connect(t, h)
 		}
 		if got := h.node.Status().Moves.FailedHandoffs; got != 3 {
-			t.Errorf("%d failed handoffs are counted, want 3", got)
+			t.Errorf("got %d failed handoffs, want 3", got)
 		}
 	})
 }
 
-func TestEachParkedAcquireTimesOutAtItsOwnDeadline(t *testing.T) {
+func TestBufferedAcquiresTimeOutIndividually(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
-		withStandbys(t, h, there)
+		withStandbys(t, h, peerAddr)
 		h.beginHandoff()
-		c := h.dial()
+		c := h.connectAsync()
 		for range 2 {
-			c.tell("A 30 3 third", "A 30 1 first", "A 30 2 second", "A 30 4 fourth")
+			c.send("A 30 3 third", "A 30 1 first", "A 30 2 second", "A 30 4 fourth")
 			for _, key := range []string{"first", "second", "third", "fourth"} {
 				time.Sleep(time.Second - time.Millisecond)
 				c.expect(t)
@@ -79,74 +79,74 @@ func TestEachParkedAcquireTimesOutAtItsOwnDeadline(t *testing.T) {
 	})
 }
 
-func TestAConnectionAtTheLimitOfParkedBytesIsReadAgainAfterEveryFailedHandoff(t *testing.T) {
+func TestFullRequestBufferResumesAfterFailedHandoff(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		const queries = 2 * maxParked / wire.MaxKey
 		h := patientHost(t)
 		h.options.MaxOutbox = 8 * maxParked
-		standby, c := withStandbys(t, h, there)[0], h.dial()
+		standby, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
 		for range 2 {
 			h.beginHandoff()
-			c.tell(times(queries, "Q "+strings.Repeat("k", wire.MaxKey))...)
+			c.send(times(queries, "Q "+strings.Repeat("k", wire.MaxKey))...)
 			if got := h.node.Memory().Requests; got < maxParked || got > maxParked+2*largeInbox {
-				t.Errorf("%d bytes are parked, want about %d", got, maxParked)
+				t.Errorf("got %d buffered bytes, want about %d", got, maxParked)
 			}
-			standby.disconnects()
+			standby.disconnect()
 			c.expect(t, times(queries, "Q 0 ")...)
 			if got := h.node.Memory().Requests; got != 0 {
-				t.Errorf("answered requests take %d bytes", got)
+				t.Errorf("got %d buffered bytes after the replies, want 0", got)
 			}
-			standby.connects(t, h)
+			standby.connect(t, h)
 		}
 	})
 }
 
-func TestWaitersThatLeaveDuringAFailedHandoffAreGrantedNothing(t *testing.T) {
+func TestWaitersThatLeaveDuringFailedHandoffGetNoGrant(t *testing.T) {
 	t.Parallel()
-	// A parked request keeps the connection open after the client has left.
+	// A buffered request keeps the connection open after the client has left.
 	for name, last := range map[string]string{"nothing is parked": "P", "a release is parked": "R 1 k"} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := patientHost(t)
-			standby := withStandbys(t, h, there)[0]
-			h.dial().acquire(t, "1", "k")
-			leaving := []*caller{h.dial().tell("A 30 0 k"), h.dial().tell(times(manyAcquires, "A 30 0 k")...), h.dial().tell("A 30 0 k")}
-			staying := h.dial().tell("A 30 0 k")
+			standby := withStandbys(t, h, peerAddr)[0]
+			h.connectAsync().acquire(t, "1", "k")
+			leaving := []*asyncCaller{h.connectAsync().send("A 30 0 k"), h.connectAsync().send(times(manyAcquires, "A 30 0 k")...), h.connectAsync().send("A 30 0 k")}
+			staying := h.connectAsync().send("A 30 0 k")
 			h.beginHandoff()
 			for _, c := range leaving {
-				c.tell(last).hangUp()
+				c.send(last).hangUp()
 			}
 			time.Sleep(2 * time.Second)
-			standby.disconnects()
+			standby.disconnect()
 			staying.expect(t, "A ")
 		})
 	}
 }
 
-func TestAHandoffRedirectsEveryAcquireThatCannotBeRepeated(t *testing.T) {
+func TestHandoffRedirectsNonResendableAcquires(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
-		standby := withStandbys(t, h, there)[0]
-		var waiters []*caller
+		standby := withStandbys(t, h, peerAddr)[0]
+		var waiters []*asyncCaller
 		for _, key := range []string{"a", "b", "c"} {
-			h.dial().acquire(t, "30", key)
-			waiters = append(waiters, h.dial().tell("A#1 30 0 "+key, "A#2 30 0 "+key))
+			h.connectAsync().acquire(t, "30", key)
+			waiters = append(waiters, h.connectAsync().send("A#1 30 0 "+key, "A#2 30 0 "+key))
 		}
 		h.beginHandoff()
-		standby.takesOver(t, h)
+		standby.takeOver(t, h)
 		for _, c := range waiters {
-			c.expect(t, "M#1 "+there, "M#2 "+there)
+			c.expect(t, "M#1 "+peerAddr, "M#2 "+peerAddr)
 		}
 	})
 }
 
 // Both calls also poll once a second, which would hide a lost wake-up.
-func TestHandoffAndShutdownReturnAsSoonAsTheHandoffEnds(t *testing.T) {
+func TestHandoffAndShutdownReturnWhenHandoffEnds(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
-		standby := withStandbys(t, h, there)[0]
+		standby := withStandbys(t, h, peerAddr)[0]
 		began, result := time.Now(), make(chan error)
 		for range 2 {
 			go func() {
@@ -154,11 +154,11 @@ func TestHandoffAndShutdownReturnAsSoonAsTheHandoffEnds(t *testing.T) {
 				result <- err
 			}()
 			synctest.Wait()
-			standby.disconnects()
+			standby.disconnect()
 			if err := <-result; !errors.Is(err, ErrHandoffFailed) {
 				t.Errorf("Handoff returned %v, want ErrHandoffFailed", err)
 			}
-			standby.connects(t, h)
+			standby.connect(t, h)
 		}
 		if late := time.Since(began); late != 0 {
 			t.Errorf("Handoff returned %s late", late)
@@ -166,11 +166,11 @@ func TestHandoffAndShutdownReturnAsSoonAsTheHandoffEnds(t *testing.T) {
 	})
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
-		standby := withStandbys(t, h, there)[0]
+		standby := withStandbys(t, h, peerAddr)[0]
 		began, result := time.Now(), make(chan error)
 		go func() { result <- h.stop() }()
 		synctest.Wait()
-		standby.takesOver(t, h)
+		standby.takeOver(t, h)
 		if err := <-result; err != nil || time.Since(began) != 0 {
 			t.Errorf("Shutdown returned %v, %s late", err, time.Since(began))
 		}

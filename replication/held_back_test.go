@@ -10,33 +10,33 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 )
 
-// followed starts a node that is active, and whose replies wait for a peer in sync.
-func followed(t *testing.T, h *host) *puppet {
+// withSyncStandby starts an active node whose replies wait for the returned standby.
+func withSyncStandby(t *testing.T, h *host) *fakePeer {
 	t.Helper()
 	h.options.Sync, h.options.FailureTimeout = true, time.Hour
 	other := withPeer(t, h)
-	other.follows(t, h.node)
+	other.catchUp(t, h.node)
 	return other
 }
 
-// follows has the peer be in sync, and know nothing that is decided from now on.
-func (p *puppet) follows(t *testing.T, n *Node) {
+// catchUp makes the peer a standby in sync. It does not acknowledge later entries.
+func (p *fakePeer) catchUp(t *testing.T, n *Node) {
 	t.Helper()
-	p.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: n.Status().Generation}))
-	p.acknowledges(t, n)
+	p.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: n.Status().Generation}))
+	p.acknowledge(t, n)
 }
 
-// acknowledges says that the peer has all that was decided.
-func (p *puppet) acknowledges(t *testing.T, n *Node) {
+// acknowledge acknowledges the node's whole log.
+func (p *fakePeer) acknowledge(t *testing.T, n *Node) {
 	t.Helper()
 	generation, last := n.log.End()
-	p.says(t, oplog.AppendAck(nil, oplog.AckFrame{Generation: generation, Index: last, Complete: true}))
+	p.send(t, oplog.AppendAck(nil, oplog.AckFrame{Generation: generation, Index: last, Complete: true}))
 }
 
-// heldBack waits until a connection waits for the peer, and returns it.
-func heldBack(t *testing.T, n *Node) (c *Conn) {
+// awaitDelayedReply waits until a reply waits for an acknowledgement.
+func awaitDelayedReply(t *testing.T, n *Node) (c *Conn) {
 	t.Helper()
-	eventually(t, "a reply is held back", func() bool {
+	eventually(t, "a reply is delayed", func() bool {
 		n.hold.mu.Lock()
 		defer n.hold.mu.Unlock()
 		if len(n.hold.waiting) > 0 {
@@ -47,54 +47,52 @@ func heldBack(t *testing.T, n *Node) (c *Conn) {
 	return c
 }
 
-// The numbers of the log begin anew with each reign. A reply that could not leave while
-// one reign ended, because its client did not read, must not wait until the next log has
-// got as far as the last one.
-func TestAReplyHeldBackInOneReignDoesNotWaitForTheLogOfTheNext(t *testing.T) {
+// Indexes restart with each log. A reply that was still unsent when its log ended must not wait
+// until the next log reaches the same index.
+func TestDelayedReplyDoesNotWaitForNextLog(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	other := followed(t, h)
-	p := h.phone()
-	p.say("A 30 0 k")
-	conn := heldBack(t, h.node)
+	other := withSyncStandby(t, h)
+	p := h.connect()
+	p.send("A 30 0 k")
+	conn := awaitDelayedReply(t, h.node)
 	conn.out.writing <- struct{}{}
 
 	env := h.env()
-	env.Cluster = clusterOf(there, here)
+	env.Cluster = clusterOf(peerAddr, selfAddr)
 	before := h.node.Status().Generation
 	h.node.Reconfigure(env)
 	if h.node.Status().Generation == before {
-		t.Fatal("a new place does not begin a new generation")
+		t.Fatal("the generation did not change with the node's place in the peers list")
 	}
-	other.follows(t, h.node)
+	other.catchUp(t, h.node)
 	<-conn.out.writing
-	tokenOf(t, p.hear())
+	tokenOf(t, p.receive())
 }
 
-// A client may say all that it has to say, and end its side, as `printf … | nc` does.
-func TestRepliesHeldBackReachAClientThatHasFinished(t *testing.T) {
+// A client may send its requests and half-close at once, as `printf … | nc` does.
+func TestDelayedRepliesSurviveHalfClose(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	other := followed(t, h)
+	other := withSyncStandby(t, h)
 	client, server := newPipe()
 	h.serve(server)
-	p := newPhone(t, client)
-	p.say("A 30 0 k")
-	conn := heldBack(t, h.node)
+	p := newCaller(t, client)
+	p.send("A 30 0 k")
+	conn := awaitDelayedReply(t, h.node)
 	if err := client.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the handler noticed the end", conn.gone.Load)
-	other.acknowledges(t, h.node)
-	tokenOf(t, p.hear())
+	other.acknowledge(t, h.node)
+	tokenOf(t, p.receive())
 }
 
-// It is not the client's fault that its replies are not read.
-func TestAClientIsNotCutOffForRepliesHeldBack(t *testing.T) {
+func TestDelayedRepliesDoNotDisconnectClient(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.options.MaxOutbox = LeastMaxOutbox
-	followed(t, h)
+	withSyncStandby(t, h)
 	_, server := newPipe()
 	conn, err := h.node.Open(server)
 	if err != nil {
@@ -107,63 +105,62 @@ func TestAClientIsNotCutOffForRepliesHeldBack(t *testing.T) {
 	for !conn.lacksRoom() && conn.Feed(most) {
 	}
 	if conn.aborted.Load() {
-		t.Error("a client that waits for a standby is cut off")
+		t.Error("the client was disconnected while its replies waited for a standby")
 	}
 }
 
-// A node that ends closes its links. That must not pass for the loss of its standbys.
-func TestNoReplyHeldBackLeavesOnceTheNodeHasEnded(t *testing.T) {
+// A stopping node closes its links. It must not mistake that for the loss of its standbys.
+func TestDelayedRepliesAreNotSentAfterKill(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	other := followed(t, h)
-	h.phone().say("A 30 0 k")
-	heldBack(t, h.node)
+	other := withSyncStandby(t, h)
+	h.connect().send("A 30 0 k")
+	awaitDelayedReply(t, h.node)
 	h.kill()
 	other.events.Down(other, nil)
 	if !h.node.hold.holds() {
-		t.Error("a grant is answered that only this node knows")
+		t.Error("a grant that no standby has was cleared for sending")
 	}
 }
 
-// The links are made anew then. A handoff over the old ones would fail.
-func TestNoStandbyIsInSyncAfterAReloadChangedTheReplication(t *testing.T) {
+// The reload replaces the links, so a handoff over the old ones would fail.
+func TestChangingReplicationModeResetsStandbys(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	followed(t, h)
+	withSyncStandby(t, h)
 	h.options.Sync = false
 	env := h.env()
-	env.Cluster = clusterOf(here, there)
+	env.Cluster = clusterOf(selfAddr, peerAddr)
 	h.node.Reconfigure(env)
 	if synced := h.node.Status().Synced; len(synced) != 0 {
-		t.Errorf("%v are still in sync", synced)
+		t.Errorf("got %v in sync, want none", synced)
 	}
 }
 
-// A client that asks for much while replies wait for a standby is not read for a while, but not
-// cut: it is not to blame.
-func TestRepliesHeldBackSlowTheirClientDown(t *testing.T) {
+// The node stops reading from a client with too many delayed replies, but does not disconnect it.
+func TestDelayedRepliesApplyBackpressure(t *testing.T) {
 	t.Parallel()
 	const queries = 1 << 14
 	h := newHost(t)
 	h.options.MaxOutbox = LeastMaxOutbox
-	other := followed(t, h)
+	other := withSyncStandby(t, h)
 	sock := dialTCP(t, h.listen())
-	p := newPhone(t, sock)
-	p.say("A 300 0 k")
-	conn := heldBack(t, h.node)
+	p := newCaller(t, sock)
+	p.send("A 300 0 k")
+	conn := awaitDelayedReply(t, h.node)
 	go func() { _, _ = io.WriteString(sock, strings.Repeat("Q k\n", queries)) }()
-	eventually(t, "much is held back", func() bool { return conn.lacksRoom() })
-	// While another client is served, what the first one sent could be read, too.
-	neighbour := newPhone(t, dialTCP(t, h.listen()))
+	eventually(t, "the outbox is full of delayed replies", func() bool { return conn.lacksRoom() })
+	// Serving another client gives the event loop a chance to read from the first one.
+	neighbour := newCaller(t, dialTCP(t, h.listen()))
 	for range 100 {
-		neighbour.say("P")
-		neighbour.hear()
+		neighbour.send("P")
+		neighbour.receive()
 	}
-	other.acknowledges(t, h.node)
-	tokenOf(t, p.hear())
+	other.acknowledge(t, h.node)
+	tokenOf(t, p.receive())
 	for i := range queries {
-		if got := p.hear(); !strings.HasPrefix(got, "Q ") {
-			t.Fatalf("answer %d is %q", i+1, got)
+		if got := p.receive(); !strings.HasPrefix(got, "Q ") {
+			t.Fatalf("reply %d: got %q, want Q", i+1, got)
 		}
 	}
 }

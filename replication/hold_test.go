@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// The replies of a batch wait for its last entry, whatever comes in between.
-func TestRepliesOfABatchAreHeldBackTogether(t *testing.T) {
+// The replies of a batch wait for its last entry, even if other replies are interleaved.
+func TestBatchRepliesAreDelayedTogether(t *testing.T) {
 	n := NewNode()
 	n.hold.release(5)
 	c := &Conn{node: n}
@@ -20,25 +20,25 @@ func TestRepliesOfABatchAreHeldBackTogether(t *testing.T) {
 	reply(true, 8)
 	n.hold.release(6)
 	if c.out.take() != nil || c.out.next() != 0 {
-		t.Error("a reply goes before its batch is over, or somebody waits for that")
+		t.Error("a reply is ready or waits for an index before the end of its batch")
 	}
 	c.endBatch()
 	for _, acked := range []uint64{6, 7} {
 		n.hold.release(acked)
 		if c.out.take() != nil || c.out.next() != 8 {
-			t.Errorf("at entry %d of 8 a reply goes, or waits for entry %d", acked, c.out.next())
+			t.Errorf("with index %d acknowledged: a reply is ready or waits for %d, want it to wait for 8", acked, c.out.next())
 		}
 	}
 	reply(true, 9)
 	c.endBatch()
 	n.hold.release(8)
 	if out := c.out.take(); len(out) != 30 || c.out.next() != 9 {
-		t.Errorf("%d bytes go, want 30; the rest waits for entry %d", len(out), c.out.next())
+		t.Errorf("got %d bytes with the rest waiting for index %d, want 30 and 9", len(out), c.out.next())
 	}
 }
 
-// The only standby may be lost, and another one be in sync, before a batch is over.
-func TestABatchStaysHeldBackWhileStandbysChange(t *testing.T) {
+// The only standby may be replaced by another one during a batch.
+func TestBatchStaysDelayedWhileStandbysChange(t *testing.T) {
 	n := NewNode()
 	n.hold.release(5)
 	c := &Conn{node: n}
@@ -48,12 +48,12 @@ func TestABatchStaysHeldBackWhileStandbysChange(t *testing.T) {
 		c.out.add(timeout(10), 100)
 		n.hold.release(math.MaxUint64)
 		if c.out.take() != nil {
-			t.Error("a reply goes before its batch is over")
+			t.Error("a reply is ready before the end of its batch")
 		}
 		n.hold.release(6)
 	}
 	c.endBatch()
 	if c.out.take() != nil || c.out.next() != 7 {
-		t.Errorf("a reply goes, or waits for entry %d of 7", c.out.next())
+		t.Errorf("a reply is ready or waits for index %d, want it to wait for 7", c.out.next())
 	}
 }

@@ -19,7 +19,7 @@ import (
 // stopTime is how long a test gives a node to shut down.
 const stopTime = 5 * time.Second
 
-// host is a machine: it runs one node after the other, over one storage.
+// host simulates a machine. It runs one node at a time and keeps its storage across restarts.
 type host struct {
 	tb      testing.TB
 	node    *Node
@@ -30,23 +30,23 @@ type host struct {
 	log     *zap.Logger
 	audit   *zap.Logger
 	served  sync.WaitGroup
-	// checks look for leaks in each node that the machine has had.
+	// checks holds a leak check for each node that the host has run.
 	checks []func()
 }
 
-// newHost returns a machine whose node is not started yet. What runs on it at
-// the end of the test is killed, and checked for leaks.
+// newHost returns a host whose node is not started yet. At the end of the test the node is killed
+// and checked for leaks.
 func newHost(tb testing.TB) *host {
 	core, logs := observer.New(zapcore.InfoLevel)
 	h := &host{
 		tb: tb, options: DefaultOptions(), storage: newFakeStorage(), logs: logs, log: zap.New(core),
 	}
 	h.replaceNode(realWorld())
-	tb.Cleanup(h.end)
+	tb.Cleanup(h.cleanup)
 	return h
 }
 
-// startedHost returns a machine whose node serves.
+// startedHost returns a host whose node serves.
 func startedHost(tb testing.TB) *host {
 	h := newHost(tb)
 	h.start()
@@ -57,7 +57,7 @@ func (h *host) env() Env {
 	return Env{Options: h.options, Cluster: h.cluster, Storage: h.storage, Log: h.log, Audit: h.audit}
 }
 
-// start starts the node, a new one if the last one has ended.
+// start starts the node, replacing it first if it has stopped.
 func (h *host) start() {
 	h.tb.Helper()
 	if h.node.phase == ended {
@@ -68,7 +68,7 @@ func (h *host) start() {
 	}
 }
 
-// stop shuts the node down as an operator does.
+// stop shuts the node down gracefully.
 func (h *host) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
@@ -77,7 +77,7 @@ func (h *host) stop() error {
 	return err
 }
 
-// kill ends the node as kill -9 does: nothing is stored, no goodbye is said.
+// kill simulates kill -9. The node saves nothing and notifies no client or peer.
 func (h *host) kill() {
 	h.node.Kill()
 	over, cancel := context.WithCancel(context.Background())
@@ -86,9 +86,9 @@ func (h *host) kill() {
 	h.served.Wait()
 }
 
-// end is the last step of a test. The clients have hung up by then, so the node must close their
-// connections by itself: the kill would hide a connection that hangs.
-func (h *host) end() {
+// cleanup runs after the clients have hung up. It first waits for the node to close their
+// connections, because the kill would hide a connection that hangs.
+func (h *host) cleanup() {
 	AwaitIdle(h.tb, h.node)
 	h.kill()
 	for _, check := range h.checks {
@@ -96,18 +96,18 @@ func (h *host) end() {
 	}
 }
 
-// replaceNode gives the machine a new node that is not started yet.
+// replaceNode installs a new node that is not started yet.
 func (h *host) replaceNode(world World) {
 	var check func()
 	h.node, check = newCheckedNode(h.tb, world)
 	h.checks = append(h.checks, check)
 }
 
-// serve has the node serve one connection, and closes it then, as Caddy does.
+// serve passes sock to the node and closes it when Serve returns, as Caddy does.
 func (h *host) serve(sock halfCloser) {
 	node := h.node
 	h.served.Go(func() {
-		lent := &lentConn{halfCloser: sock, tb: h.tb}
+		lent := &guardedConn{halfCloser: sock, tb: h.tb}
 		err := node.Serve(lent)
 		lent.returned.Store(true)
 		_ = sock.Close()
@@ -117,7 +117,7 @@ func (h *host) serve(sock halfCloser) {
 	})
 }
 
-// listen serves TCP on a port of the loopback until the test ends.
+// listen serves a loopback TCP port until the test ends.
 func (h *host) listen() (addr string) {
 	h.tb.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -167,13 +167,13 @@ func (h *host) count() (held, waiting int) {
 	return held, waiting
 }
 
-// isEmpty reports whether nothing is held, waited for or counted.
+// isEmpty reports whether the node has no locks, no waiters and no keys counted against its limit.
 func (h *host) isEmpty() bool {
 	held, waiting := h.count()
 	return held == 0 && waiting == 0 && h.node.quota.used.Load() == 0
 }
 
-// warned reports whether the message was logged, as a warning or worse.
+// warned reports whether event was logged as a warning or an error.
 func (h *host) warned(message string) bool {
 	for _, entry := range h.logs.FilterMessage(message).All() {
 		if entry.Level >= zapcore.WarnLevel {
@@ -183,7 +183,7 @@ func (h *host) warned(message string) bool {
 	return false
 }
 
-// warnings are all messages logged as warnings or worse.
+// warnings returns all messages logged as warnings or errors.
 func (h *host) warnings() []string {
 	var messages []string
 	for _, entry := range h.logs.All() {

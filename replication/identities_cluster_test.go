@@ -11,9 +11,7 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// TestQuotasCountOverAFailover lets a client take as many keys as it may. The next active node has
-// to know that it has them.
-func TestQuotasCountOverAFailover(t *testing.T) {
+func TestQuotaUsageSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	const accessToken = "the-access-token-of-team-a"
 	rules := (&access.Policy{
@@ -24,7 +22,7 @@ func TestQuotasCountOverAFailover(t *testing.T) {
 	active, standby := nodes[0], nodes[1]
 	active.start()
 	standby.start()
-	settled(t, active, standby)
+	awaitSettled(t, active, standby)
 	c := newLockClient(t, nodes, client.WithAccessToken(accessToken))
 	locks := make([]*client.Lock, 3)
 	for i := range locks {
@@ -45,13 +43,13 @@ func TestQuotasCountOverAFailover(t *testing.T) {
 	active.kill()
 	eventually(t, "the standby serves", standby.node.Serving)
 	if _, err := c.TryAcquire(t.Context(), "one more"); err == nil {
-		t.Error("after the failover the client gets more keys than it may have")
+		t.Error("the client exceeded its quota after the failover")
 	}
 	if err := locks[0].Release(t.Context()); err != nil {
 		t.Error(err)
 	}
 	if _, err := c.TryAcquire(t.Context(), "one more"); err != nil {
-		t.Errorf("a key was given back, and the next one is refused: %v", err)
+		t.Errorf("acquire after a release: %v", err)
 	}
 	if err := standby.node.Check(); err != nil {
 		t.Error(err)

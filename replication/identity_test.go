@@ -43,9 +43,9 @@ func introduced(t *testing.T, n *clusterNode, id string, number int, name string
 
 func accessToken(name string) string { return "the-access-token-of-" + name }
 
-// TestAfterAFailoverAnIDStillBelongsToItsIdentity: the new active node knows clients only
-// from the locks, and one who has learnt an id and a tag may come first.
-func TestAfterAFailoverAnIDStillBelongsToItsIdentity(t *testing.T) {
+// The new active node knows clients only from their locks. Another identity that has learned a
+// client ID and a tag may connect first.
+func TestClientIDStaysBoundToIdentityAfterFailover(t *testing.T) {
 	t.Parallel()
 	var clients []access.Client
 	for _, name := range []string{"backup", "thief"} {
@@ -57,12 +57,12 @@ func TestAfterAFailoverAnIDStillBelongsToItsIdentity(t *testing.T) {
 	for _, n := range nodes {
 		n.start()
 	}
-	settled(t, nodes[0], nodes[1])
+	awaitSettled(t, nodes[0], nodes[1])
 	const id = "anna............"
 	token := strings.Fields(introduced(t, nodes[0], id, 1, "backup")("A#1 60 try k"))[1]
 	eventually(t, "the standby has the lock", func() bool { return nodes[1].node.Status().Position.Number > 0 })
 	nodes[0].kill()
-	settled(t, nodes[1])
+	awaitSettled(t, nodes[1])
 
 	thief := introduced(t, nodes[1], id, 5, "thief")
 	if got := thief("A#1 60 try k"); got != "T#1 k" {

@@ -8,7 +8,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestAnInboxIsLargeWhileMuchComes(t *testing.T) {
+func TestInboxGrowsAndShrinksWithLoad(t *testing.T) {
 	t.Parallel()
 	in := newInbox()
 	defer in.close()
@@ -18,55 +18,54 @@ func TestAnInboxIsLargeWhileMuchComes(t *testing.T) {
 		sent.Write(part)
 		in.filled += copy(in.buf[in.filled:], part)
 		much := in.filled >= wire.MaxLine
-		used := in.filled - in.filled/10 // something of a line is left
+		used := in.filled - in.filled/10 // leave a partial line
 		got.Write(in.buf[:used])
 		if in.drop(used, DefaultOptions().MaxOutbox); (len(in.buf) > wire.MaxLine) != much {
-			t.Errorf("step %d: after %d bytes there is room for %d", i, len(part), len(in.buf))
+			t.Errorf("step %d: after %d bytes, got an unexpected buffer size %d", i, len(part), len(in.buf))
 		}
 	}
 	got.Write(in.buf[:in.filled])
 	if !bytes.Equal(got.Bytes(), sent.Bytes()) {
-		t.Error("what came was changed")
+		t.Error("the inbox changed the bytes")
 	}
 }
 
-// However much is read at a time, a line has its limit.
-func TestALineIsNotLongerForBeingReadAtOnce(t *testing.T) {
+func TestLineLimitAppliesToLargeReads(t *testing.T) {
 	t.Parallel()
 	for length, want := range map[int]string{
 		wire.MaxLine:     "E malformed key too long",
 		wire.MaxLine + 1: "E malformed " + string(wire.ErrLineTooLong),
 	} {
-		p := startedHost(t).phone()
-		// Much has come before it, so that it is read at once.
+		p := startedHost(t).connect()
+		// The pings grow the inbox, so that the line arrives in one read.
 		pings := strings.Repeat("P\n", 2*wire.MaxLine)
 		line := "Q " + strings.Repeat("k", length-len("Q \n"))
-		// What follows the malformed line is perhaps not read any more.
+		// The node may stop reading at the malformed line.
 		go func() { _, _ = p.sock.Write([]byte(pings + line + "\n")) }()
 		for range 2 * wire.MaxLine {
-			if got := p.hear(); got != "P" {
+			if got := p.receive(); got != "P" {
 				t.Fatalf("got %q, want P", got)
 			}
 		}
-		if got := p.hear(); got != want {
-			t.Errorf("a line of %d bytes is answered by %.50q, want %q", length, got, want)
+		if got := p.receive(); got != want {
+			t.Errorf("line of %d bytes: got %.50q, want %q", length, got, want)
 		}
 	}
 }
 
-// The answers to all that is read at once gather in the outbox.
-func TestAClientThatReadsIsNotCutWhateverTheOutboxTakes(t *testing.T) {
+// The outbox must hold the replies to all requests of one read.
+func TestReadingClientNeverOverflowsOutbox(t *testing.T) {
 	t.Parallel()
 	for _, most := range []int{LeastMaxOutbox, longestAnswers * largeInbox} {
 		h := newHost(t)
 		h.options.MaxOutbox = most
 		h.start()
-		p := newPhone(t, dialTCP(t, h.listen()))
+		p := newCaller(t, dialTCP(t, h.listen()))
 		const requests = 1 << 15
-		go p.say(strings.Repeat("Q k\n", requests-1) + "Q k")
+		go p.send(strings.Repeat("Q k\n", requests-1) + "Q k")
 		for i := range requests {
-			if got := p.hear(); !strings.HasPrefix(got, "Q ") {
-				t.Fatalf("with %d bytes of outbox, answer %d is %q", most, i, got)
+			if got := p.receive(); !strings.HasPrefix(got, "Q ") {
+				t.Fatalf("max_outbox %d, reply %d: got %q, want Q", most, i, got)
 			}
 		}
 	}

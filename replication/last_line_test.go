@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// eachWayToRead runs a test for a socket that an event loop reads, and for one that the
-// connection's own goroutine does; each in the clear and with TLS. raw is the client's socket.
-func eachWayToRead(t *testing.T, test func(t *testing.T, h *host, client halfCloser, raw *net.TCPConn)) {
+// forEachReader runs test with a socket read by an event loop and one read by a goroutine, each
+// with and without TLS. raw is the client's TCP socket.
+func forEachReader(t *testing.T, test func(t *testing.T, h *host, client halfCloser, raw *net.TCPConn)) {
 	secure := newTLS()
 	for name, hidden := range map[string]bool{"an event loop": false, "a goroutine": true} {
 		t.Run(name, func(t *testing.T) {
@@ -37,18 +37,18 @@ func eachWayToRead(t *testing.T, test func(t *testing.T, h *host, client halfClo
 	}
 }
 
-func TestAReleaseNeedsNoEndOfItsLineOnceTheClientHasEndedItsSide(t *testing.T) {
+func TestHalfCloseTerminatesLastLine(t *testing.T) {
 	t.Parallel()
-	eachWayToRead(t, func(t *testing.T, h *host, client halfCloser, _ *net.TCPConn) {
-		p := newPhone(t, client)
+	forEachReader(t, func(t *testing.T, h *host, client halfCloser, _ *net.TCPConn) {
+		p := newCaller(t, client)
 		release := "R " + p.acquire("30", "k") + " k"
-		p.expect("P", "P") // From the second request on an event loop has it.
+		p.expect("P", "P") // An event loop takes over after the first request.
 		if _, err := io.WriteString(client, release); err != nil {
 			t.Fatal(err)
 		}
 		_ = client.CloseWrite()
 		if got, err := io.ReadAll(p.lines); string(got) != release+"\n" || err != nil {
-			t.Errorf("the client reads %q, error %v", got, err)
+			t.Errorf("got %q, %v; want the release confirmed", got, err)
 		}
 		if !h.isEmpty() {
 			t.Error("the lock is still held")
@@ -56,11 +56,11 @@ func TestAReleaseNeedsNoEndOfItsLineOnceTheClientHasEndedItsSide(t *testing.T) {
 	})
 }
 
-// What is whole may be a part of something longer if the connection broke.
-func TestALineWithoutEndDoesNothingIfTheConnectionBroke(t *testing.T) {
+// A line that looks complete may have been truncated.
+func TestBrokenConnectionDropsUnterminatedLine(t *testing.T) {
 	t.Parallel()
-	eachWayToRead(t, func(t *testing.T, h *host, client halfCloser, raw *net.TCPConn) {
-		p := newPhone(t, client)
+	forEachReader(t, func(t *testing.T, h *host, client halfCloser, raw *net.TCPConn) {
+		p := newCaller(t, client)
 		token := p.acquire("30", "k")
 		p.expect("P", "P")
 		if _, err := io.WriteString(client, "R "+token+" k"); err != nil {
@@ -70,11 +70,11 @@ func TestALineWithoutEndDoesNothingIfTheConnectionBroke(t *testing.T) {
 			_ = raw.SetLinger(0)
 			_ = raw.Close() // a reset
 		} else {
-			_ = raw.CloseWrite() // without the goodbye of TLS
+			_ = raw.CloseWrite() // without a TLS close_notify
 		}
 		h.served.Wait()
 		if held, _ := h.count(); held != 1 {
-			t.Errorf("%d locks are held, want the one whose release was cut off", held)
+			t.Errorf("got %d locks, want 1", held)
 		}
 	})
 }

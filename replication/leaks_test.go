@@ -10,11 +10,10 @@ import (
 	"time"
 )
 
-// AwaitIdle fails the test unless the node soon passes CheckIdle. It is exported for the tests
-// outside the package.
+// awaitIdle fails the test unless the node soon passes CheckIdle.
 func AwaitIdle(tb testing.TB, n *Node) {
 	tb.Helper()
-	for end := time.Now().Add(patience); !tb.Failed(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !tb.Failed(); time.Sleep(time.Millisecond) {
 		err := n.CheckIdle()
 		if err == nil {
 			return
@@ -25,9 +24,9 @@ func AwaitIdle(tb testing.TB, n *Node) {
 	}
 }
 
-// newCheckedNode returns a node, and a check to call after its end. The check goes further than
-// CheckIdle can: it finds the timers of closed connections, and it clears the tables to see that
-// they give all quota and memory back.
+// newCheckedNode returns a node and a check to call after it has stopped. In addition to CheckIdle,
+// the check finds timers of closed connections and verifies that clearing the tables frees all
+// quota and memory.
 func newCheckedNode(tb testing.TB, world World) (n *Node, check func()) {
 	var timers sync.Map // The values are the callbacks.
 	afterFunc := world.AfterFunc
@@ -41,9 +40,9 @@ func newCheckedNode(tb testing.TB, world World) (n *Node, check func()) {
 		AwaitIdle(tb, n)
 		for timer, f := range timers.Range {
 			callback := runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name()
-			// The log budget has no end. Its timer runs until it has forgotten all clients.
+			// The log budget is never closed. Its timer runs until it has forgotten all clients.
 			if timer.(Timer).Stop() && !strings.Contains(callback, "/logline.") {
-				tb.Errorf("no-leak: the timer for %s runs after the end of the node", callback)
+				tb.Errorf("no-leak: the timer for %s is still running after the node stopped", callback)
 			}
 		}
 		n.clearTables()

@@ -13,49 +13,49 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestANodeIsStartedOnce(t *testing.T) {
+func TestNodeStartsOnlyOnce(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	if err := h.node.Start(context.Background(), h.env()); !errors.Is(err, ErrStarted) {
-		t.Errorf("the second start: %v, want ErrStarted", err)
+		t.Errorf("second Start returned %v, want ErrStarted", err)
 	}
-	p := h.phone()
+	p := h.connect()
 	p.expect("P", "P")
 	if err := h.stop(); err != nil {
 		t.Fatal(err)
 	}
 	if err := h.node.Start(context.Background(), h.env()); err == nil {
-		t.Error("a node that was shut down can be started")
+		t.Error("Start after Shutdown returned nil, want an error")
 	}
 }
 
-func TestANodeDoesNotStartWithBadOptions(t *testing.T) {
+func TestStartRejectsInvalidOptions(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	env := h.env()
 	env.Options.MaxKeys = 0
 	if err := h.node.Start(context.Background(), env); err == nil || !strings.Contains(err.Error(), "max_keys") {
-		t.Errorf("the start: %v, want one that names max_keys", err)
+		t.Errorf("Start returned %v, want an error about max_keys", err)
 	}
 	h.start()
 }
 
-// A listener can be there before the node is started. The race detector watches.
-func TestWhoComesBeforeTheStartIsServedAfterIt(t *testing.T) {
+// A listener can accept connections before the node starts. This also tests for data races.
+func TestEarlyConnectionIsServedAfterStart(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
-		early := h.phone()
+		early := h.connect()
 		early.expect("A 30 0 k", "E A not-ready k")
 		h.start()
 		early.acquire("30", "k")
 	})
 }
 
-func TestShuttingDownTwiceIsTheSameAsOnce(t *testing.T) {
+func TestShutdownIsIdempotent(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	h.phone().acquire("30", "k")
+	h.connect().acquire("30", "k")
 	for range 2 {
 		if err := h.stop(); err != nil {
 			t.Fatal(err)
@@ -67,27 +67,27 @@ func TestShuttingDownTwiceIsTheSameAsOnce(t *testing.T) {
 	}
 }
 
-func TestShuttingDownWithoutAStartStoresNothing(t *testing.T) {
+func TestShutdownWithoutStartSavesNothing(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
-		p := h.phone()
-		p.say("A 30 0 k")
+		p := h.connect()
+		p.send("A 30 0 k")
 		stopped := make(chan error)
 		go func() { stopped <- h.stop() }()
-		if got := p.hear(); got != "E A not-ready k" {
-			t.Errorf("the client reads %q", got)
+		if got := p.receive(); got != "E A not-ready k" {
+			t.Errorf("got %q, want not-ready", got)
 		}
 		if err := <-stopped; err != nil {
 			t.Fatal(err)
 		}
 		if h.storage.has("state") || h.storage.has("generation") {
-			t.Error("a node that never served stored something")
+			t.Error("a node that never started wrote to the storage")
 		}
 	})
 }
 
-func TestServeAfterTheShutdownTurnsTheClientAway(t *testing.T) {
+func TestServeAfterShutdownRejectsClient(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	if err := h.stop(); err != nil {
@@ -96,7 +96,7 @@ func TestServeAfterTheShutdownTurnsTheClientAway(t *testing.T) {
 	client, server := newPipe()
 	served := make(chan error)
 	go func() { served <- h.node.Serve(server) }()
-	p := newPhone(t, client)
+	p := newCaller(t, client)
 	p.expect("A 30 0 k", "E A not-ready k")
 	p.hangUp()
 	if err := <-served; !errors.Is(err, ErrStopped) {
@@ -104,20 +104,20 @@ func TestServeAfterTheShutdownTurnsTheClientAway(t *testing.T) {
 	}
 }
 
-func TestWhoIsOneTooManyIsToldToTryAgain(t *testing.T) {
+func TestClientOverConnectionLimitGetsNotReady(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.options.MaxConnections = 1
 	h.start()
-	h.phone().expect("P", "P")
+	h.connect().expect("P", "P")
 	client, server := newPipe()
 	served := make(chan error)
 	go func() { served <- h.node.Serve(server) }()
-	p := newPhone(t, client)
-	p.say("H anna............ 1", "A#7 30 0 k")
+	p := newCaller(t, client)
+	p.send("H anna............ 1", "A#7 30 0 k")
 	for _, want := range []string{"H lock/1 standby ? ", "E#7 A not-ready k"} {
-		if got := p.hear(); !strings.HasPrefix(got, want) {
-			t.Errorf("the client reads %q, want %q", got, want)
+		if got := p.receive(); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want prefix %q", got, want)
 		}
 	}
 	p.hangUp()
@@ -126,21 +126,20 @@ func TestWhoIsOneTooManyIsToldToTryAgain(t *testing.T) {
 	}
 }
 
-// TestAShutdownAmidRequestsKeepsEveryLock lets many clients acquire while the
-// node stops: what was granted by a reply is held after the next start, and
-// nothing else is.
-func TestAShutdownAmidRequestsKeepsEveryLock(t *testing.T) {
+// Every grant that a client received must be held after the restart. At most one unanswered acquire
+// per client may be held as well.
+func TestShutdownUnderLoadKeepsEveryLock(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	const clients = 16
 	var working sync.WaitGroup
 	granted := make([]map[string]string, clients)
 	for i := range clients {
-		c := h.phone()
+		c := h.connect()
 		granted[i] = make(map[string]string)
-		working.Go(func() { acquireUntilCut(c, string(rune('a'+i)), granted[i]) })
+		working.Go(func() { acquireUntilStopped(c, string(rune('a'+i)), granted[i]) })
 	}
-	eventually(t, "clients are at work", func() bool { held, _ := h.count(); return held > 10*clients })
+	eventually(t, "the clients hold locks", func() bool { held, _ := h.count(); return held > 10*clients })
 	var stopping sync.WaitGroup
 	for range 3 {
 		stopping.Go(func() { _ = h.node.Shutdown(context.Background()) })
@@ -151,8 +150,8 @@ func TestAShutdownAmidRequestsKeepsEveryLock(t *testing.T) {
 	compareHeld(t, h, granted)
 }
 
-// acquireUntilCut acquires keys of its own until the node refuses or is gone.
-func acquireUntilCut(c *phone, name string, granted map[string]string) {
+// acquireUntilStopped acquires new keys until the node rejects one or closes the connection.
+func acquireUntilStopped(c *caller, name string, granted map[string]string) {
 	for key := name; ; key += name {
 		if len(key) > 1000 {
 			name, key = key[:1]+name, key[:1]+name
@@ -169,29 +168,28 @@ func acquireUntilCut(c *phone, name string, granted map[string]string) {
 }
 
 func compareHeld(t *testing.T, h *host, granted []map[string]string) {
-	p, want := h.phone(), 0
+	p, want := h.connect(), 0
 	for _, of := range granted {
 		want += len(of)
 		for key, token := range of {
-			if got := strings.Fields(p.ask("Q " + key))[1]; got != token {
-				t.Errorf("%s was granted under %s, and is held under %s", key, token, got)
+			if got := strings.Fields(p.call("Q " + key))[1]; got != token {
+				t.Errorf("%s was granted with token %s but restored with %s", key, token, got)
 			}
 		}
 	}
 	if held, _ := h.count(); held < want || held > want+len(granted) {
-		t.Errorf("%d locks are held, %d were granted by a reply", held, want)
+		t.Errorf("got %d locks, want %d plus at most one per client", held, want)
 	}
 }
 
-// TestAShutdownEndsWithItsContext has clients of the worst kind: one that never
-// reads, and one that never closes.
-func TestAShutdownEndsWithItsContext(t *testing.T) {
+// One client never reads, and another never closes.
+func TestShutdownHonorsDeadline(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		stuck := h.dial()
+		stuck := h.connectAsync()
 		stuck.stopReading()
-		stuck.send("P\n")
+		stuck.write("P\n")
 		stays, server := newPipe()
 		h.serve(server)
 		synctest.Wait()
@@ -203,13 +201,13 @@ func TestAShutdownEndsWithItsContext(t *testing.T) {
 			t.Error(err)
 		}
 		if took := time.Since(start); took > 2*time.Second {
-			t.Errorf("the shutdown took %s, its context 2s", took)
+			t.Errorf("Shutdown took %s, want at most 2s", took)
 		}
 		_ = stays.Close()
 	})
 }
 
-func TestAShutdownWhoseContextIsOverCutsAtOnce(t *testing.T) {
+func TestShutdownWithCanceledContextReturnsAtOnce(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
@@ -221,15 +219,13 @@ func TestAShutdownWhoseContextIsOverCutsAtOnce(t *testing.T) {
 		start := time.Now()
 		_ = h.node.Shutdown(ctx)
 		if took := time.Since(start); took > 0 {
-			t.Errorf("the shutdown took %s, its context was over", took)
+			t.Errorf("Shutdown took %s, want 0s", took)
 		}
 		_ = client.Close()
 	})
 }
 
-// TestAConnectionThatIsNeverClosedIsGivenBackInTime: the last words to a client
-// must not hold a connection for long.
-func TestAConnectionThatIsNeverClosedIsGivenBackInTime(t *testing.T) {
+func TestDrainIsBoundedIfClientNeverCloses(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
@@ -248,29 +244,29 @@ func TestAConnectionThatIsNeverClosedIsGivenBackInTime(t *testing.T) {
 		start := time.Now()
 		h.served.Wait()
 		if took := time.Since(start); took > drainTime {
-			t.Errorf("the connection was held for %s after its last word", took)
+			t.Errorf("Serve returned %s after the final reply, want at most the drain time", took)
 		}
 		_ = client.Close()
 	})
 }
 
-func TestAConnectionThatCannotBeHalfClosedEndsWithItsLastWord(t *testing.T) {
+func TestConnectionWithoutHalfCloseEndsAfterFinalReply(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	client, server := net.Pipe()
 	served := make(chan error)
 	go func() { served <- h.node.Serve(server) }()
-	p := newPhone(t, client)
-	if got := p.ask("nonsense"); !strings.HasPrefix(got, "E malformed ") {
-		t.Errorf("the client reads %q", got)
+	p := newCaller(t, client)
+	if got := p.call("nonsense"); !strings.HasPrefix(got, "E malformed ") {
+		t.Errorf("got %q, want E malformed", got)
 	}
 	if err := <-served; err != nil {
 		t.Error(err)
 	}
 }
 
-// A peer may come as early. The race detector watches here, too.
-func TestAPeerMayComeDuringTheStart(t *testing.T) {
+// This is a test for the race detector.
+func TestPeerCanConnectDuringStart(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		for range rounds() / 10 {
@@ -278,9 +274,9 @@ func TestAPeerMayComeDuringTheStart(t *testing.T) {
 			world := realWorld()
 			world.Links = func(LinkEvents) Transport { return noLinks{} }
 			h.replaceNode(world)
-			h.phone().say(wire.PeerPrefix)
+			h.connect().send(wire.PeerPrefix)
 			env := h.env()
-			env.Cluster = clusterOf(here, there)
+			env.Cluster = clusterOf(selfAddr, peerAddr)
 			if err := h.node.Start(context.Background(), env); err != nil {
 				t.Fatal(err)
 			}
@@ -289,27 +285,27 @@ func TestAPeerMayComeDuringTheStart(t *testing.T) {
 	})
 }
 
-// orderedLinks is a transport that looks who is still connected when it is closed.
-type orderedLinks struct {
+// closeObserver is a transport that records how many clients are connected when it is closed.
+type closeObserver struct {
 	noLinks
 	node      func() *Node
 	connected int
 }
 
-func (l *orderedLinks) Close() { l.connected = len(l.node().conns.list()) }
+func (l *closeObserver) Close() { l.connected = len(l.node().conns.list()) }
 
-// The active node may wait for what a standby acknowledges, and a standby that is stopped waits
-// for its clients.
-func TestAStandbyThatIsStoppedLeavesItsPeersBeforeItsClients(t *testing.T) {
+// A stopping standby waits for its clients. The active node must not wait for its acknowledgements
+// during that time.
+func TestStoppingStandbyClosesLinksBeforeClients(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
-	links := &orderedLinks{node: func() *Node { return h.node }}
-	standbyOf(t, h, links)
-	h.phone().expect("P", "P")
+	links := &closeObserver{node: func() *Node { return h.node }}
+	startStandby(t, h, links)
+	h.connect().expect("P", "P")
 	if err := h.stop(); err != nil {
 		t.Fatal(err)
 	}
 	if links.connected != 1 {
-		t.Errorf("there are %d clients when the links are closed, want one", links.connected)
+		t.Errorf("got %d clients when the links closed, want 1", links.connected)
 	}
 }

@@ -16,26 +16,26 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-func TestALeaseThatExpiresIsLoggedIfSomebodyWaited(t *testing.T) {
+func TestExpiryIsLoggedOnlyWithWaiters(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		holder, waiter := h.dial(), h.dial()
-		holder.send("H anna............ 1\nA#1 1 0 waited for\nA#2 1 0 lonely\n")
+		holder, waiter := h.connectAsync(), h.connectAsync()
+		holder.write("H anna............ 1\nA#1 1 0 waited for\nA#2 1 0 lonely\n")
 		synctest.Wait()
-		waiter.send("A 1 0 waited for\n")
+		waiter.write("A 1 0 waited for\n")
 		time.Sleep(time.Second)
 		synctest.Wait()
 		entries := h.logs.FilterMessage("lease expired while others waited").All()
 		if len(entries) != 1 {
-			t.Fatalf("%d leases are logged, want 1", len(entries))
+			t.Fatalf("got %d expiry lines, want 1", len(entries))
 		}
 		fields := entries[0].ContextMap()
 		if fields["key"] != "waited for" || fields["client"] != "anna............" || fields["waiters"] != int64(1) {
-			t.Errorf("the log says %v", fields)
+			t.Errorf("got fields %v, want the key, the holder and 1 waiter", fields)
 		}
 		if _, isText := fields["token"].(string); !isText {
-			t.Errorf("the log has the token %v as a number", fields["token"])
+			t.Errorf("got token %v as a number, want a string", fields["token"])
 		}
 	})
 }
@@ -45,18 +45,17 @@ func TestRequestsAreNotLogged(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
 		before := h.logs.Len()
-		c := h.dial()
+		c := h.connectAsync()
 		requests, _, _ := strings.Cut(conversation, "nonsense")
-		c.send(requests)
+		c.write(requests)
 		synctest.Wait()
 		for _, entry := range h.logs.All()[before:] {
-			t.Errorf("logged: %s", entry.Message)
+			t.Errorf("unexpected log line: %s", entry.Message)
 		}
 	})
 }
 
-// One client does all the time what is logged.
-func TestADayOfANoisyClientIsWorthALineAMinuteOfEachEvent(t *testing.T) {
+func TestNoisyClientLogsOneLinePerEventAndMinute(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		const minutes = 24 * 60
@@ -66,25 +65,25 @@ func TestADayOfANoisyClientIsWorthALineAMinuteOfEachEvent(t *testing.T) {
 		before := h.logs.Len()
 		for range minutes {
 			for range 3 {
-				stranger := h.dial()
-				stranger.send("A 1 try payroll\nGET / HTTP/1.1\r\n\r\n")
+				stranger := h.connectAsync()
+				stranger.write("A 1 try payroll\nGET / HTTP/1.1\r\n\r\n")
 				synctest.Wait()
 				stranger.hangUp()
 			}
 			time.Sleep(time.Minute)
 		}
-		synctest.Wait() // for the lines of the last minute, which ends now
+		synctest.Wait() // The last minute ends right now.
 		count := func(event string) int { return h.logs.FilterField(zap.String("event", event)).Len() }
 		denied, malformed, left := count("access-denied"), count("protocol-error"), count("client-lines-left-out")
 		if denied < minutes || denied > minutes+10 || malformed != denied || left < minutes-10 || left > minutes ||
 			h.logs.Len()-before != denied+malformed+left {
-			t.Errorf("a day is worth %d denials, %d errors, %d lines about what was left out, and %d of all", denied, malformed, left, h.logs.Len()-before)
+			t.Errorf("got %d denials, %d errors and %d summaries in %d lines; want one of each a minute", denied, malformed, left, h.logs.Len()-before)
 		}
 		t.Logf("%d lines a day", h.logs.Len()-before)
 	})
 }
 
-func TestALoggerChangedByAReloadIsUsed(t *testing.T) {
+func TestReloadReplacesLogger(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	env := h.env()
@@ -95,12 +94,12 @@ func TestALoggerChangedByAReloadIsUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if h.logs.Len() != before {
-		t.Error("the end was logged to the logger before the reload")
+		t.Error("the shutdown was logged to the old logger")
 	}
 }
 
-// A client can let leases expire as fast as it can ask for them.
-func TestOneClientsExpiriesDoNotHideThoseOfAnother(t *testing.T) {
+// A client can cause expiries as fast as it can acquire.
+func TestExpiryLogIsLimitedPerClient(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zapcore.InfoLevel)
 	n := NewNode()
@@ -110,25 +109,25 @@ func TestOneClientsExpiriesDoNotHideThoseOfAnother(t *testing.T) {
 	}
 	n.logExpiry(expiry{key: "other", holder: lockcore.Owner{Addr: "192.0.2.2:1"}})
 	if got, other := logs.Len(), logs.FilterField(zap.String("key", "other")).Len(); got != 11 || other != 1 {
-		t.Errorf("500 expiries of one client and one of another are worth %d lines, %d of them of the other", got, other)
+		t.Errorf("got %d lines, %d of them for the second client; want 11 and 1", got, other)
 	}
 }
 
-// Each of these lists is worth a line.
-func TestAPeerThatSaysNowThisAndNowThatDoesNotFillTheLog(t *testing.T) {
+// Without a limit, each new peers list would be logged.
+func TestFlappingPeerDoesNotFloodLog(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
 	before := h.logs.Len()
 	for i := range 5000 {
-		other.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
-			Role: role.Standby, Peers: []string{here, there, fmt.Sprintf("elsewhere:%d", i)},
+		other.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+			Role: role.Standby, Peers: []string{selfAddr, peerAddr, fmt.Sprintf("elsewhere:%d", i)},
 		}}))
 	}
 	if lines := h.logs.Len() - before; lines < 10 || lines > 2*maxNotes {
-		t.Errorf("5000 changes of mind are worth %d lines", lines)
+		t.Errorf("got %d lines for 5000 changes, want at least 10 and at most twice the limit", lines)
 	}
 	if !h.warned("more happens than is logged one by one") {
-		t.Error("nothing says that lines are left out")
+		t.Error("no warning about suppressed lines")
 	}
 }

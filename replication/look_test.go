@@ -15,8 +15,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// pages reads all pages of a listing.
-func pages(t *testing.T, n *Node, l Listing) (keys []string) {
+// listAll returns the sorted keys of all pages of a listing.
+func listAll(t *testing.T, n *Node, l Listing) (keys []string) {
 	t.Helper()
 	for more := true; more; {
 		var locks []Lock
@@ -25,7 +25,7 @@ func pages(t *testing.T, n *Node, l Listing) (keys []string) {
 			t.Fatal(err)
 		}
 		if len(locks) > l.Limit || more && len(locks) < l.Limit {
-			t.Fatalf("a page of at most %d has %d, more: %t", l.Limit, len(locks), more)
+			t.Fatalf("limit %d: got %d locks with more = %t", l.Limit, len(locks), more)
 		}
 		for _, lock := range locks {
 			keys = append(keys, lock.Key)
@@ -36,21 +36,21 @@ func pages(t *testing.T, n *Node, l Listing) (keys []string) {
 	return keys
 }
 
-func TestASearchEndsWhenNobodyWaitsForIt(t *testing.T) {
+func TestListingHonorsContext(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	h.phone().acquire("60", "order/1")
+	h.connect().acquire("60", "order/1")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if locks, _, err := h.node.Locks(ctx, Listing{Limit: 1}); !errors.Is(err, context.Canceled) {
-		t.Errorf("%d keys and the error %v, want none and that it was cancelled", len(locks), err)
+		t.Errorf("got %d keys, %v; want context.Canceled", len(locks), err)
 	}
 }
 
-func TestPagesHaveEveryKeyOnce(t *testing.T) {
+func TestPagesListEveryKeyOnce(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	holder, waiter := h.phone(), h.phone()
+	holder, waiter := h.connect(), h.connect()
 	var all, orders, waited []string
 	for i := range 1000 {
 		key := fmt.Sprintf("order/%d", i)
@@ -63,10 +63,10 @@ func TestPagesHaveEveryKeyOnce(t *testing.T) {
 		holder.acquire("60", key)
 		if i%100 == 0 {
 			waited = append(waited, key)
-			waiter.say("A 60 0 " + key)
+			waiter.send("A 60 0 " + key)
 		}
 	}
-	eventually(t, "all wait", func() bool { return h.node.Stats().Waiting == len(waited) })
+	eventually(t, "all acquires wait", func() bool { return h.node.Stats().Waiting == len(waited) })
 	yes, no := true, false
 	for _, limit := range []int{1, 7, 999, 1000, 5000} {
 		for _, c := range []struct {
@@ -82,80 +82,80 @@ func TestPagesHaveEveryKeyOnce(t *testing.T) {
 			{"nothing", Listing{Prefix: "x"}, nil},
 		} {
 			c.l.Limit = limit
-			got := pages(t, h.node, c.l)
+			got := listAll(t, h.node, c.l)
 			slices.Sort(c.want)
 			if !slices.Equal(got, c.want) {
-				t.Errorf("%s, %d a page: %d keys, want %d", c.name, limit, len(got), len(c.want))
+				t.Errorf("%s, limit %d: got %d keys, want %d", c.name, limit, len(got), len(c.want))
 			}
 		}
 	}
 }
 
-func TestANodeTellsWhoHoldsAndWhoWaits(t *testing.T) {
+func TestInspectionShowsHoldersAndWaiters(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		ann, bob, cem := h.dial(), h.dial(), h.dial()
-		ann.send("H ann-ann-ann-ann-ann 1\nA#1 30 0 deploy\n")
+		ann, bob, cem := h.connectAsync(), h.connectAsync(), h.connectAsync()
+		ann.write("H ann-ann-ann-ann-ann 1\nA#1 30 0 deploy\n")
 		synctest.Wait()
 		time.Sleep(5 * time.Second)
-		bob.send("A 20 10 deploy\nA 20 0 deploy\nA 20 0 other\nA 20 0 other\n")
+		bob.write("A 20 10 deploy\nA 20 0 deploy\nA 20 0 other\nA 20 0 other\n")
 		synctest.Wait()
 		time.Sleep(time.Second)
-		cem.send("A 20 0 other\nA 20 0 other\n")
+		cem.write("A 20 0 other\nA 20 0 other\n")
 		synctest.Wait()
 
 		lock, queue, ok := h.node.Lock("deploy")
 		if !ok || lock.Holder.Client != "ann-ann-ann-ann-ann" || lock.Lease != 30*time.Second || lock.Left != 24*time.Second ||
 			lock.Age != 6*time.Second || lock.Waiters != 2 || lock.Waited != time.Second {
-			t.Errorf("the lock is %+v, %t", lock, ok)
+			t.Errorf("got lock %+v, %t; want ann's, 6s old, with 2 waiters", lock, ok)
 		}
 		if len(queue) != 2 || queue[0].Left != 9*time.Second || queue[1].Left != lockcore.Forever || queue[0].Lease != 20*time.Second {
-			t.Errorf("the queue is %+v", queue)
+			t.Errorf("got queue %+v, want bob's two acquires", queue)
 		}
 		if _, _, ok := h.node.Lock("nobody's"); ok {
-			t.Error("a lock that nobody has ever wanted is there")
+			t.Error("Lock found a key that was never used")
 		}
 		longest, crowded := h.node.Contended(1)
 		if len(crowded) != 1 || crowded[0].Key != "other" || crowded[0].Waiters != 3 || len(longest) != 1 || longest[0].Waited != time.Second {
-			t.Errorf("the most wanted are %+v, waited for longest %+v", crowded, longest)
+			t.Errorf("got most waiters %+v and longest wait %+v, want 3 for other and 1s", crowded, longest)
 		}
 		if longest, crowded := h.node.Contended(0); len(longest)+len(crowded) > 0 {
-			t.Error("there are some of none")
+			t.Error("Contended(0) returned locks")
 		}
 		stats := h.node.Stats()
 		if stats.Held != 2 || stats.Waiting != 5 || stats.Contended != 2 || stats.LongestWait != time.Second || stats.Connections != 3 {
-			t.Errorf("the stats are %+v", stats)
+			t.Errorf("got stats %+v, want 2 contended locks, 5 waiters and 3 connections", stats)
 		}
 	})
 }
 
-func TestOfALongQueueTheFirstAreTold(t *testing.T) {
+func TestInspectionTruncatesLongQueue(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	holder, waiter := h.phone(), h.phone()
+	holder, waiter := h.connect(), h.connect()
 	holder.acquire("60", "k")
 	for range maxQueue + 5 {
-		waiter.say("A 60 0 k")
+		waiter.send("A 60 0 k")
 	}
 	waiter.expect("P", "P")
 	if lock, queue, _ := h.node.Lock("k"); lock.Waiters != maxQueue+5 || len(queue) != maxQueue {
-		t.Errorf("%d of %d waiters are told of", len(queue), lock.Waiters)
+		t.Errorf("got %d of %d waiters, want all but 5", len(queue), lock.Waiters)
 	}
 }
 
-func TestStatsCountWhatWasDecided(t *testing.T) {
+func TestStatsCountDecisions(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		ann, bob := h.dial(), h.dial()
-		ann.send("A 10 0 k\nA 10 try k\nA 10 0 short\nR 1 k\nR 1 free\nA 0 0 k\n")
+		ann, bob := h.connectAsync(), h.connectAsync()
+		ann.write("A 10 0 k\nA 10 try k\nA 10 0 short\nR 1 k\nR 1 free\nA 0 0 k\n")
 		synctest.Wait()
 		granted, _ := ann.next()
-		bob.send("A 10 0 k\nA 10 0 short\nnonsense\n")
+		bob.write("A 10 0 k\nA 10 0 short\nnonsense\n")
 		synctest.Wait()
 		time.Sleep(2 * time.Second)
-		ann.send("R " + tokenOf(t, granted) + " k\n")
+		ann.write("R " + tokenOf(t, granted) + " k\n")
 		synctest.Wait()
 		time.Sleep(9 * time.Second)
 		synctest.Wait()
@@ -163,66 +163,65 @@ func TestStatsCountWhatWasDecided(t *testing.T) {
 		s := h.node.Stats()
 		want := map[wire.Code]uint64{wire.CodeTaken: 1, wire.CodeNotHeld: 1, wire.CodeBadLease: 1, malformed: 1}
 		if !maps.Equal(s.Refused, want) {
-			t.Errorf("refused: %v, want %v", s.Refused, want)
+			t.Errorf("got rejections %v, want %v", s.Refused, want)
 		}
 		if s.Granted != 2 || s.TimedOut != 1 || s.Released != 1 || s.Expired != 1 || s.BytesIn == 0 || s.BytesOut == 0 {
-			t.Errorf("the stats are %+v", s)
+			t.Errorf("got stats %+v, want 2 grants, 1 timeout, 1 release, 1 expiry and traffic", s)
 		}
 		if s.Holds.Sum != 12 || s.Waits.Counts[0] != 2 {
-			t.Errorf("waits %+v, holds %+v", s.Waits, s.Holds)
+			t.Errorf("got waits %+v and holds %+v, want 2 immediate grants held for 12s in total", s.Waits, s.Holds)
 		}
 	})
 }
 
-// Too little to fill the outbox is left unread, but for too long.
-func TestStatsCountWhoDoesNotRead(t *testing.T) {
+// The unread reply does not fill the outbox, but it stays unread for too long.
+func TestStatsCountClientsThatDoNotRead(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
 		time.Sleep(time.Second)
-		c := h.dial()
+		c := h.connectAsync()
 		c.stopReading()
-		c.send("P\n")
+		c.write("P\n")
 		time.Sleep(h.options.ClientTimeout + 2*sweepInterval)
 		synctest.Wait()
 		if s := h.node.Stats(); s.Overflows != 1 || s.Connections != 0 {
-			t.Errorf("%d clients that do not read are counted, %d are connected", s.Overflows, s.Connections)
+			t.Errorf("got %d overflows and %d connections, want 1 and 0", s.Overflows, s.Connections)
 		}
 	})
 }
 
-// What is answered while nothing is decided counts, too.
-func TestStatsCountWhoWaitedForTheNodeInVain(t *testing.T) {
+func TestStatsCountBufferedTimeouts(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
 		h.freeze()
-		c := h.dial()
-		c.send("A 60 1 k\n")
+		c := h.connectAsync()
+		c.write("A 60 1 k\n")
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if got, s := c.take(), h.node.Stats(); !slices.Equal(got, []string{"T k"}) || s.TimedOut != 1 {
-			t.Errorf("%q is answered, %d timeouts are counted", got, s.TimedOut)
+			t.Errorf("got replies %q and %d timeouts, want one of each", got, s.TimedOut)
 		}
 	})
 }
 
-func TestAHistogramPutsADurationBelowItsBound(t *testing.T) {
+func TestHistogramBoundsAreInclusive(t *testing.T) {
 	t.Parallel()
 	var h Histogram
 	for _, d := range []time.Duration{0, time.Millisecond, time.Millisecond + 1, time.Hour, time.Hour + 1} {
 		h.observe(d)
 	}
 	if h.Counts[0] != 2 || h.Counts[1] != 1 || h.Counts[len(Bounds)-1] != 1 || h.Counts[len(Bounds)] != 1 {
-		t.Errorf("the counts are %v", h.Counts)
+		t.Errorf("got counts %v, want 2, 1, ..., 1, 1", h.Counts)
 	}
 	if !slices.IsSorted(Bounds[:]) {
-		t.Error("the bounds are not in order")
+		t.Error("the bounds are not sorted")
 	}
 }
 
-// told returns what has come until nothing more does.
-func told(w *Watcher) (all []string) {
+// pendingEvents drains w without blocking. It appends "end" if w is closed.
+func pendingEvents(w *Watcher) (all []string) {
 	for {
 		select {
 		case e, ok := <-w.C:
@@ -236,15 +235,15 @@ func told(w *Watcher) (all []string) {
 	}
 }
 
-func TestAWatcherIsToldWhatHappens(t *testing.T) {
+func TestWatcherReceivesEvents(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
 		early := h.node.Watch(Watch{Buffer: 100})
-		ann, bob := h.dial(), h.dial()
-		ann.send("A 10 0 k\n")
+		ann, bob := h.connectAsync(), h.connectAsync()
+		ann.write("A 10 0 k\n")
 		synctest.Wait()
-		bob.send("A 10 0 k\n")
+		bob.write("A 10 0 k\n")
 		synctest.Wait()
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
@@ -253,16 +252,16 @@ func TestAWatcherIsToldWhatHappens(t *testing.T) {
 			t.Error(err)
 		}
 		all := []string{"role  active", "granted k", "expired k", "granted k", "forced k"}
-		if got := told(early); !slices.Equal(got, all) {
-			t.Errorf("told %q, want %q", got, all)
+		if got := pendingEvents(early); !slices.Equal(got, all) {
+			t.Errorf("got %q, want %q", got, all)
 		}
 		late := h.node.Watch(Watch{Buffer: 100})
 		choosy := h.node.Watch(Watch{Wants: func(e *Event) bool { return e.Kind == EventForced }})
-		if got := told(choosy); !slices.Equal(got, []string{"forced k"}) {
-			t.Errorf("who wants only what was taken away is told %q", got)
+		if got := pendingEvents(choosy); !slices.Equal(got, []string{"forced k"}) {
+			t.Errorf("filtered watcher: got %q, want only the forced release", got)
 		}
-		if got := told(late); !slices.Equal(got, []string{"role  active", "expired k", "forced k"}) {
-			t.Errorf("who comes late is told %q", got)
+		if got := pendingEvents(late); !slices.Equal(got, []string{"role  active", "expired k", "forced k"}) {
+			t.Errorf("late watcher: got %q, want the notable events", got)
 		}
 		late.Close()
 		late.Close()
@@ -270,68 +269,68 @@ func TestAWatcherIsToldWhatHappens(t *testing.T) {
 			t.Error(err)
 		}
 		for _, w := range []*Watcher{early, late, h.node.Watch(Watch{Buffer: 1})} {
-			if got := told(w); len(got) == 0 || got[len(got)-1] != "end" || w.Slow() {
-				t.Errorf("after the end a watcher is told %q", got)
+			if got := pendingEvents(w); len(got) == 0 || got[len(got)-1] != "end" || w.Slow() {
+				t.Errorf("after the shutdown: got %q, want a regular end", got)
 			}
 		}
 	})
 }
 
-// A client can let leases run out as fast as it can ask.
-func TestExpiriesDoNotPushOutWhatAnOperatorLooksFor(t *testing.T) {
+// A client can cause expiries as fast as it can acquire.
+func TestExpiriesDoNotEvictOtherRecentEvents(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	for range 10 * maxRecent {
 		h.node.hub.tell(Event{Kind: EventExpired, Key: "k", Waiters: 1})
 	}
 	h.node.hub.tell(Event{Kind: EventForced, Key: "k"})
-	got := told(h.node.Watch(Watch{}))
+	got := pendingEvents(h.node.Watch(Watch{}))
 	if got[0] != "role  active" || got[1] != "expired k" || got[len(got)-1] != "forced k" || len(got) > maxRecent {
-		t.Errorf("who comes late is told %d events: %q", len(got), got)
+		t.Errorf("got %d events %q, want the role, some expiries and the forced release", len(got), got)
 	}
 }
 
-func TestAWatcherThatDoesNotReadIsDropped(t *testing.T) {
+func TestSlowWatcherIsDropped(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	slow, quick := h.node.Watch(Watch{Buffer: 1}), h.node.Watch(Watch{Buffer: 10 * maxRecent})
-	client := h.phone()
+	client := h.connect()
 	for i := range 2 * maxRecent {
 		client.acquire("60", fmt.Sprint(i))
 	}
-	if got := told(slow); got[len(got)-1] != "end" || !slow.Slow() {
-		t.Error("a watcher that does not read is kept")
+	if got := pendingEvents(slow); got[len(got)-1] != "end" || !slow.Slow() {
+		t.Error("the slow watcher was not dropped")
 	}
-	if got := told(quick); len(got) != 2*maxRecent+1 {
-		t.Errorf("another one was told of %d events", len(got))
+	if got := pendingEvents(quick); len(got) != 2*maxRecent+1 {
+		t.Errorf("the other watcher got %d events, want all", len(got))
 	}
 }
 
-func TestALockCanBeTakenAway(t *testing.T) {
+func TestForceRelease(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	holder, next := h.phone(), h.phone()
+	holder, next := h.connect(), h.connect()
 	holder.acquire("60", "k")
-	next.say("A 60 0 k")
-	eventually(t, "somebody waits", func() bool { return h.node.Stats().Waiting == 1 })
+	next.send("A 60 0 k")
+	eventually(t, "the acquire waits", func() bool { return h.node.Stats().Waiting == 1 })
 	lock, _, _ := h.node.Lock("k")
 	if _, err := h.node.ForceRelease("k", lock.Token+1); !errors.Is(err, ErrTaken) {
-		t.Errorf("with another token: %v", err)
+		t.Errorf("wrong token: got %v, want ErrTaken", err)
 	}
 	if _, err := h.node.ForceRelease("free", 1); !errors.Is(err, ErrNotHeld) {
-		t.Errorf("of a free key: %v", err)
+		t.Errorf("free key: got %v, want ErrNotHeld", err)
 	}
 	was, err := h.node.ForceRelease("k", lock.Token)
 	if err != nil || was.Token != lock.Token || was.Holder != lock.Holder {
-		t.Errorf("took %+v away: %v", was, err)
+		t.Errorf("ForceRelease = %+v, %v; want the held lock", was, err)
 	}
-	token := tokenOf(t, next.hear())
+	token := tokenOf(t, next.receive())
 	holder.expect(fmt.Sprintf("K %d 60 k", lock.Token), "E K taken k")
 	next.expect("R "+token+" k", "R "+token+" k")
 	if s := h.node.Stats(); s.Forced != 1 || s.Released != 2 {
-		t.Errorf("%d forced of %d released", s.Forced, s.Released)
+		t.Errorf("got %d forced of %d releases, want 1 of 2", s.Forced, s.Released)
 	}
 	if _, err := NewNode().ForceRelease("k", 1); !errors.Is(err, ErrNotActive) {
-		t.Errorf("by a node that is not started: %v", err)
+		t.Errorf("unstarted node: got %v, want ErrNotActive", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 )
 
-func TestAnActiveNodeRejectsMalformedFrames(t *testing.T) {
+func TestActiveNodeRejectsMalformedFrames(t *testing.T) {
 	t.Parallel()
 	waiter := lockcore.Waiting{Key: []byte("k"), Owner: &lockcore.Owner{Client: "anna............"}, Tag: 1, Lease: time.Hour, Left: time.Hour}
 	for name, frame := range map[string][]byte{
@@ -21,33 +21,33 @@ func TestAnActiveNodeRejectsMalformedFrames(t *testing.T) {
 	} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := patientHost(t)
-			other := withStandbys(t, h, there)[0]
+			other := withStandbys(t, h, peerAddr)[0]
 			if err := other.events.Frame(other, frame); !errors.Is(err, oplog.ErrMalformed) {
 				t.Errorf("Frame returned %v, want ErrMalformed", err)
 			}
-			h.dial().acquire(t, "30", "k")
+			h.connectAsync().acquire(t, "30", "k")
 		})
 	}
 }
 
-func TestAStandbyRejectsMalformedFramesAndKeepsItsCopy(t *testing.T) {
+func TestStandbyRejectsMalformedFramesAndKeepsCopy(t *testing.T) {
 	t.Parallel()
-	release := oplog.AppendEntry(nil, &oplog.Entry{Kind: oplog.Released, Key: []byte("k0"), Token: lockcore.Token(ofAnother, 0, 1)})
+	release := oplog.AppendEntry(nil, &oplog.Entry{Kind: oplog.Released, Key: []byte("k0"), Token: lockcore.Token(activeGeneration, 0, 1)})
 	for name, frame := range map[string][]byte{
 		"an empty begin":        {byte(oplog.Begin)},
-		"an entry after a gap":  append(oplog.AppendEntriesHead(nil, ofAnother, 4), release...),
-		"an entry number again": append(oplog.AppendEntriesHead(nil, ofAnother, 2), release...),
-		"a truncated entry":     append(oplog.AppendEntriesHead(nil, ofAnother, 3), release[:len(release)-1]...),
+		"an entry after a gap":  append(oplog.AppendEntriesHead(nil, activeGeneration, 4), release...),
+		"an entry number again": append(oplog.AppendEntriesHead(nil, activeGeneration, 2), release...),
+		"a truncated entry":     append(oplog.AppendEntriesHead(nil, activeGeneration, 3), release[:len(release)-1]...),
 	} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := newHost(t)
-			other := behindAnother(t, h)
-			other.decides(t, 2)
+			other := startSyncedStandby(t, h)
+			other.sendEntries(t, 2)
 			if other.events.Frame(other, frame) == nil {
 				t.Error("the frame was accepted")
 			}
 			if held, at := h.node.Stats().Held, h.node.Status().Position.Number; held != 2 || at != 2 {
-				t.Errorf("the copy has %d locks at entry %d, want 2 at entry 2", held, at)
+				t.Errorf("got %d locks at index %d, want 2 at index 2", held, at)
 			}
 		})
 	}

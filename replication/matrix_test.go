@@ -11,70 +11,71 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// matrix has each client ask for everything that the protocol has, with all rights, and whoever
-// holds the key. The tests differ in what happens between the locks and the requests.
+// matrix sends every request for every combination of client, rights and holder, and compares the
+// replies with a model. The tests differ in the event between the acquires and the requests.
 type matrix struct {
 	t *testing.T
-	// askers are clients without a name, with one, and with one that the strict rules do not
-	// have, which is known by its access token or by its certificate.
-	askers []*asker
-	// holders take the locks. One that is nil leaves its keys free.
-	holders []*asker
-	// cells have a key each for every asker, and lines are keys for which it waits.
-	cells, lines map[*asker][]*cell
-	// strict: the node that is asked has the strict rules.
+	// clients are anonymous, known to the strict rules, or unknown to them. The last two kinds each
+	// appear with an access token and with a certificate.
+	clients []*batchClient
+	// holders acquire the locks. The nil holder leaves its keys free.
+	holders []*batchClient
+	// cells are the keys that each client sends requests for. queues are the keys that it waits
+	// for.
+	cells, queues map[*batchClient][]*cell
+	// strict reports whether the node under test has the strict rules.
 	strict bool
-	// active is the address of the active node if a standby is asked.
+	// active is the address of the active node if the node under test is a standby.
 	active string
 }
 
-// cell is a key of its own.
+// cell is one combination, which has its own key.
 type cell struct {
-	ruling
-	lock
+	keyRule
+	modelLock
 	key string
-	// tag is that of the last acquire.
+	// tag is the tag of the last acquire.
 	tag int
 }
 
 func newMatrix(t *testing.T) *matrix {
 	t.Helper()
 	t.Parallel()
-	m := &matrix{t: t, cells: make(map[*asker][]*cell), lines: make(map[*asker][]*cell)}
-	m.askers = []*asker{{}, {token: teamA}, {certificate: teamA}, {token: former}, {certificate: former}}
-	m.holders = []*asker{{}, {token: teamA}, {token: teamB}, {token: former}, nil}
-	for i, a := range append(m.askers, m.holders[:4]...) {
+	m := &matrix{t: t, cells: make(map[*batchClient][]*cell), queues: make(map[*batchClient][]*cell)}
+	m.clients = []*batchClient{{}, {token: teamA}, {certificate: teamA}, {token: former}, {certificate: former}}
+	m.holders = []*batchClient{{}, {token: teamA}, {token: teamB}, {token: former}, nil}
+	for i, a := range append(m.clients, m.holders[:4]...) {
 		a.t, a.id = t, fmt.Sprintf("client%010d", i)
-		a.nextTag(len(rulings())) // for the acquires that wait
+		a.nextTag(len(keyRules())) // for the acquires that wait
 	}
-	for i, a := range m.askers {
-		for _, r := range rulings() {
+	for i, a := range m.clients {
+		for _, r := range keyRules() {
 			for j := range m.holders {
-				m.cells[a] = append(m.cells[a], &cell{ruling: r, lock: lock{token: "1"}, tag: 1, key: fmt.Sprint(r.prefix(), i, "/", j)})
+				m.cells[a] = append(m.cells[a], &cell{keyRule: r, modelLock: modelLock{token: "1"}, tag: 1, key: fmt.Sprint(r.prefix(), i, "/", j)})
 			}
-			m.lines[a] = append(m.lines[a], &cell{ruling: r, key: fmt.Sprint(r.prefix(), i, "/line")})
+			m.queues[a] = append(m.queues[a], &cell{keyRule: r, key: fmt.Sprint(r.prefix(), i, "/line")})
 		}
 	}
 	return m
 }
 
-// person is who a client is by the rules that count.
-func (m *matrix) person(a *asker) person {
+// principal returns the identity of a under the current rules.
+func (m *matrix) principal(a *batchClient) principal {
 	if m.strict && a.token+a.certificate == former {
-		return person{anonymous, a.token == former}
+		return principal{anonymous, a.token == former}
 	}
-	return person{a.token + a.certificate, false}
+	return principal{a.token + a.certificate, false}
 }
 
-func (m *matrix) rights(a *asker, c *cell) rights {
+func (m *matrix) rights(a *batchClient, c *cell) rights {
 	if m.strict {
-		return c.ruling.rights(m.person(a))
+		return c.keyRule.rights(m.principal(a))
 	}
 	return "arq"
 }
 
-// ask sends a request for each of the keys, and compares the answers with the model's.
-func (m *matrix) ask(a *asker, request string, cells []*cell) {
+// ask sends request for each cell and compares the replies with the model.
+func (m *matrix) ask(a *batchClient, request string, cells []*cell) {
 	m.t.Helper()
 	lines, first := make([]string, len(cells)), a.nextTag(len(cells))
 	for i, c := range cells {
@@ -84,10 +85,10 @@ func (m *matrix) ask(a *asker, request string, cells []*cell) {
 		}
 	}
 	a.send(lines...)
-	m.compare(a, request, cells, a.hearAll(first, len(cells)))
+	m.compare(a, request, cells, a.receiveAll(first, len(cells)))
 }
 
-// fill writes what the words in capitals stand for.
+// fill replaces the upper-case placeholders in request.
 func (c *cell) fill(request string, tag int) string {
 	for _, word := range [][2]string{{"TAG", strconv.Itoa(tag)}, {"GRANT", strconv.Itoa(c.tag)}, {"TOKEN", c.token}, {"KEY", c.key}} {
 		request = strings.Replace(request, word[0], word[1], 1)
@@ -95,44 +96,44 @@ func (c *cell) fill(request string, tag int) string {
 	return request
 }
 
-func (m *matrix) compare(a *asker, request string, cells []*cell, answers []said) {
+func (m *matrix) compare(a *batchClient, request string, cells []*cell, answers []outcome) {
 	m.t.Helper()
-	who, wrong := m.person(a), 0
+	who, wrong := m.principal(a), 0
 	for i, c := range cells {
 		got, want := answers[i], c.answer(request[0], strings.Contains(request, "TOKEN"), who, m.rights(a, c))
 		switch {
-		case a.refused:
+		case a.rejected:
 			want = "need-hello"
 		case m.active != "":
 			want = "moved to " + m.active
 		}
-		if got.what != want {
+		if got.result != want {
 			if wrong++; wrong < 5 {
-				m.t.Errorf("%+v asks %q for %s, which is %+v: the answer is %q, want %q", who, request, c.key, c.lock, got.what, want)
+				m.t.Errorf("%+v sent %q for %s in state %+v: got %q, want %q", who, request, c.key, c.modelLock, got.result, want)
 			}
 		}
 		switch {
 		case got.token != "":
-			c.lock = lock{true, who.identity, got.token}
-		case request[0] == 'R' && got.what == "done":
+			c.modelLock = modelLock{true, who.identity, got.token}
+		case request[0] == 'R' && got.result == "done":
 			c.held = false
 		}
 	}
 }
 
-// take has the holders take the locks, as far as they may, and the askers queue where team-b
-// was first.
-func (m *matrix) take(n *clusterNode) {
+// acquireLocks lets the holders acquire their cells where permitted. team-b also acquires the keys
+// in queues.
+func (m *matrix) acquireLocks(n *clusterNode) {
 	m.t.Helper()
 	for j, h := range m.holders[:4] {
 		h.connect(n)
 		var cells []*cell
-		for _, a := range m.askers {
+		for _, a := range m.clients {
 			for i := j; i < len(m.cells[a]); i += len(m.holders) {
 				cells = append(cells, m.cells[a][i])
 			}
 			if h.token == teamB {
-				cells = append(cells, m.lines[a]...)
+				cells = append(cells, m.queues[a]...)
 			}
 		}
 		m.ask(h, "A#TAG 3600 try KEY", cells)
@@ -140,20 +141,20 @@ func (m *matrix) take(n *clusterNode) {
 }
 
 // wait sends the acquires that wait.
-func (m *matrix) wait(a *asker) {
-	lines := make([]string, len(m.lines[a]))
-	for i, c := range m.lines[a] {
+func (m *matrix) wait(a *batchClient) {
+	lines := make([]string, len(m.queues[a]))
+	for i, c := range m.queues[a] {
 		lines[i] = fmt.Sprintf("A#%d 3600 600 %s", i+1, c.key)
 	}
 	a.send(lines...)
 	a.catchUp()
 }
 
-// free takes the locks of team-b away, and looks who of those that wait gets them.
+// free force-releases the keys in queues and checks which waiters get them.
 func (m *matrix) free(n *clusterNode) {
 	m.t.Helper()
-	for _, a := range m.askers {
-		for _, c := range m.lines[a] {
+	for _, a := range m.clients {
+		for _, c := range m.queues[a] {
 			var token uint64
 			_, _ = fmt.Sscan(c.token, &token)
 			if _, err := n.node.ForceRelease(c.key, token); err != nil {
@@ -161,15 +162,14 @@ func (m *matrix) free(n *clusterNode) {
 			}
 			c.held = false
 		}
-		m.compare(a, "A", m.lines[a], a.hearAll(1, len(m.lines[a])))
+		m.compare(a, "A", m.queues[a], a.receiveAll(1, len(m.queues[a])))
 	}
 }
 
-// askAll goes through the requests. The tokens that they have are the last one of the key, and one
-// that never held it.
+// askAll sends every kind of request, with the key's last token and with a wrong one.
 func (m *matrix) askAll() {
 	m.t.Helper()
-	for _, a := range m.askers {
+	for _, a := range m.clients {
 		for _, request := range []string{
 			"C#TAG GRANT KEY", "Q#TAG KEY", "A#TAG 3600 try KEY", "A#TAG 3600 0.001 KEY",
 			"K#TAG 1 3600 KEY", "R#TAG 1 KEY", "K#TAG TOKEN 3600 KEY", "R#TAG TOKEN KEY", "R#TAG TOKEN KEY",
@@ -181,135 +181,135 @@ func (m *matrix) askAll() {
 	}
 }
 
-// leave has the client give up its connection, which needs no right. It is pinged before.
-func (m *matrix) leave(a *asker) {
+// leave pings and then gives up the client's connection. Neither needs a right.
+func (m *matrix) leave(a *batchClient) {
 	m.t.Helper()
 	a.catchUp()
 	tag, want := a.nextTag(1), "done"
-	if a.refused {
+	if a.rejected {
 		want = "need-hello"
 	}
 	a.send(fmt.Sprintf("X#%d %d", tag, a.number))
-	if got := a.hearAll(tag, 1); got[0].what != want {
-		m.t.Errorf("%+v gives its connection up, and is told %q, want %q", m.person(a), got[0].what, want)
+	if got := a.receiveAll(tag, 1); got[0].result != want {
+		m.t.Errorf("%+v gave up its connection: got %q, want %q", m.principal(a), got[0].result, want)
 	}
 }
 
-// reload has a node serve by other rules from now on.
+// reload replaces the access rules of n.
 func reload(n *clusterNode, rules *access.Rules) {
 	n.options.Access = rules
 	n.node.Reconfigure(n.env())
 }
 
-// connect has the askers come anew, and looks whose introduction is accepted.
+// connect reconnects the clients and checks which hellos are accepted.
 func (m *matrix) connect(n *clusterNode) {
 	m.t.Helper()
-	for _, a := range m.askers {
+	for _, a := range m.clients {
 		a.connect(n)
-		if a.refused != m.person(a).unknown {
-			m.t.Errorf("%+v is refused: %t", m.person(a), a.refused)
+		if a.rejected != m.principal(a).unknown {
+			m.t.Errorf("%+v: rejected = %t, want the opposite", m.principal(a), a.rejected)
 		}
 	}
 }
 
-// comeBack has the askers wait behind the locks of team-b. At another node, or after a restart, they
-// ask for the same once more.
-func (m *matrix) comeBack(n *clusterNode) {
+// enqueue connects the clients and queues them behind team-b. After a restart or on another node,
+// this resends the same acquires.
+func (m *matrix) enqueue(n *clusterNode) {
 	m.t.Helper()
 	m.connect(n)
-	for _, a := range m.askers {
+	for _, a := range m.clients {
 		m.wait(a)
 	}
 }
 
-func TestTheMatrixOfRightsOnALoneNode(t *testing.T) {
+func TestRightsMatrixOnSingleNode(t *testing.T) {
 	m := newMatrix(t)
 	m.strict = true
 	n := newCluster(t, 1, func(o *replication.Options) { o.Access = strictRules() })[0]
 	n.start()
-	settled(t, n)
+	awaitSettled(t, n)
 	m.connect(n)
-	m.take(n)
+	m.acquireLocks(n)
 	m.askAll()
 }
 
-func TestTheMatrixOfRightsAfterAReload(t *testing.T) {
+func TestRightsMatrixAfterReload(t *testing.T) {
 	m := newMatrix(t)
 	n := newCluster(t, 1, func(o *replication.Options) { o.Access = openRules() })[0]
 	n.start()
-	settled(t, n)
-	m.take(n)
-	m.comeBack(n)
+	awaitSettled(t, n)
+	m.acquireLocks(n)
+	m.enqueue(n)
 	reload(n, strictRules())
 	m.strict = true
 	m.free(n)
 	m.askAll()
 	for _, h := range m.holders[:4] {
-		h.catchUp() // Nobody has given up its connection.
+		h.catchUp() // The holders must still be connected.
 	}
 }
 
-func TestTheMatrixOfRightsAfterARestart(t *testing.T) {
+func TestRightsMatrixAfterRestart(t *testing.T) {
 	m := newMatrix(t)
 	n := newCluster(t, 1, func(o *replication.Options) { o.Access = openRules() })[0]
 	n.start()
-	settled(t, n)
-	m.take(n)
-	m.comeBack(n)
+	awaitSettled(t, n)
+	m.acquireLocks(n)
+	m.enqueue(n)
 	n.stop()
 	n.options.Access, m.strict = strictRules(), true
 	n.start()
-	settled(t, n)
-	m.comeBack(n)
+	awaitSettled(t, n)
+	m.enqueue(n)
 	m.free(n)
 	m.askAll()
 }
 
-// twoNodes serve by different rules: the second one has the strict ones.
+// twoNodes starts an active node with the open rules and a standby with the strict ones.
 func (m *matrix) twoNodes() (active, standby *clusterNode) {
 	m.t.Helper()
 	nodes := newCluster(m.t, 2, func(o *replication.Options) {
-		// However slow the machine is, the standby takes over only when it is to.
+		// A slow machine must not cause a failover.
 		o.Access, o.FailureTimeout = openRules(), 20*time.Second
 	})
 	nodes[1].options.Access = strictRules()
 	nodes[0].start()
 	nodes[1].start()
-	settled(m.t, nodes[0], nodes[1])
-	m.take(nodes[0])
-	m.comeBack(nodes[0])
+	awaitSettled(m.t, nodes[0], nodes[1])
+	m.acquireLocks(nodes[0])
+	m.enqueue(nodes[0])
 	eventually(m.t, "the standby has all locks", func() bool {
 		return nodes[0].node.Status().Position == nodes[1].node.Status().Position
 	})
 	return nodes[0], nodes[1]
 }
 
-func TestTheMatrixOfRightsAfterAFailover(t *testing.T) {
+func TestRightsMatrixAfterFailover(t *testing.T) {
 	m := newMatrix(t)
 	active, standby := m.twoNodes()
 	active.kill()
-	settled(t, standby)
+	awaitSettled(t, standby)
 	m.strict = true
-	m.comeBack(standby)
+	m.enqueue(standby)
 	m.free(standby)
 	m.askAll()
 }
 
-func TestTheMatrixOfRightsAfterAHandoff(t *testing.T) {
+func TestRightsMatrixAfterHandoff(t *testing.T) {
 	m := newMatrix(t)
 	active, standby := m.twoNodes()
 	if _, err := active.node.Handoff(t.Context(), replication.Handover{Keep: time.Hour}); err != nil {
 		t.Fatal(err)
 	}
-	settled(t, standby)
+	awaitSettled(t, standby)
 	m.strict = true
-	m.comeBack(standby)
+	m.enqueue(standby)
 	m.free(standby)
 	m.askAll()
 }
 
-// A standby says where the active node is, whatever its own rules are. That one goes by its own.
-func TestTheMatrixOfRightsOnAStandby(t *testing.T) {
+// A standby redirects regardless of its rules. The active node applies its own.
+func TestRightsMatrixOnStandby(t *testing.T) {
 	m := newMatrix(t)
 	active, standby := m.twoNodes()
 	m.active, m.strict = active.addr, true

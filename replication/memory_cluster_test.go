@@ -10,29 +10,28 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// A copy that is too large must not take a standby's memory: it then has none, says so, and
-// serves on when the active node has died.
-func TestAStandbyWithTooLittleMemoryLivesOn(t *testing.T) {
+// The standby reports that it has no copy, and still takes over when the active node dies.
+func TestStandbyDropsCopyThatExceedsMemory(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 2, nil)
 	active, standby := nodes[0], nodes[1]
-	active.options.FixedMaxKeys = true // As an operator may have it, or an earlier release.
+	active.options.FixedMaxKeys = true // Ignore the standby's memory, as earlier releases do.
 	standby.options.Memory = 1 << 20
 	active.start()
 	standby.start()
-	settled(t, active, standby)
+	awaitSettled(t, active, standby)
 	c := newLockClient(t, nodes)
 	for i := range 3000 {
 		if _, err := c.Acquire(t.Context(), fmt.Sprint(i, strings.Repeat("k", 1000)), client.WithLease(time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the standby gives its copy up", func() bool {
+	eventually(t, "the standby drops its copy", func() bool {
 		return standby.node.Memory().Locks == 0 && len(active.node.Status().Synced) == 0
 	})
 	for _, p := range standby.node.Status().Peers {
 		if p.This && (p.Synced || !strings.Contains(p.Trouble, "not enough memory")) {
-			t.Errorf("the standby says %+v of itself", p)
+			t.Errorf("got standby status %+v, want out of sync for lack of memory", p)
 		}
 	}
 	active.kill()
@@ -42,8 +41,8 @@ func TestAStandbyWithTooLittleMemoryLivesOn(t *testing.T) {
 	}
 }
 
-// Else its file, however old by then, would count at the next start of the cluster.
-func TestWhatANodeStoredIsVoidThoughTheCopyThatItGetsIsTooLarge(t *testing.T) {
+// Otherwise the stale file would be restored at the next start of the cluster.
+func TestStateFileIsDeletedEvenIfCopyIsTooLarge(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 2, nil)
 	active, returns := nodes[0], nodes[1]
@@ -51,7 +50,7 @@ func TestWhatANodeStoredIsVoidThoughTheCopyThatItGetsIsTooLarge(t *testing.T) {
 	returns.options.Memory = 1 << 20
 	active.start()
 	returns.start()
-	settled(t, active, returns)
+	awaitSettled(t, active, returns)
 	c := newLockClient(t, nodes)
 	acquire := func(key string) {
 		t.Helper()
@@ -67,26 +66,26 @@ func TestWhatANodeStoredIsVoidThoughTheCopyThatItGetsIsTooLarge(t *testing.T) {
 		acquire(fmt.Sprint(i, strings.Repeat("k", 1000)))
 	}
 	returns.start()
-	eventually(t, "the stored state is void", func() bool {
+	eventually(t, "the state file is deleted", func() bool {
 		_, there := returns.storage.values.Load("state")
 		return !there
 	})
 }
 
-func TestAStandbyThatIsGivenMoreMemoryMakesRoomAtOnce(t *testing.T) {
+func TestStandbyAnnouncesNewMemoryLimit(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 2, nil)
 	active, standby := nodes[0], nodes[1]
 	standby.options.Memory = 1 << 20
 	active.start()
 	standby.start()
-	settled(t, active, standby)
+	awaitSettled(t, active, standby)
 	for _, more := range []int64{2 << 20, 0} {
 		if got := active.node.Memory().Standbys; got != standby.options.Memory {
-			t.Errorf("the active node leaves room for %d bytes, want %d", got, standby.options.Memory)
+			t.Errorf("got a standby limit of %d bytes, want %d", got, standby.options.Memory)
 		}
 		standby.options.Memory = more
 		standby.node.Reconfigure(standby.env())
-		eventually(t, "the active node knows", func() bool { return active.node.Memory().Standbys == more })
+		eventually(t, "the active node has the new limit", func() bool { return active.node.Memory().Standbys == more })
 	}
 }

@@ -11,9 +11,8 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// controlMessages are the control messages as nodes of every release send and read them. A
-// new field belongs into the message that has all of them. No other text here may change: a
-// node of an earlier release would not understand this one.
+// controlMessages pins the encoding of the control messages. Add a new field to the case that sets
+// all fields. Change nothing else, because nodes of earlier releases depend on these bytes.
 var controlMessages = []struct {
 	message any
 	text    string
@@ -52,7 +51,7 @@ var controlMessages = []struct {
 	{memoryMessage{new(int64(1 << 30))}, `{"Memory":1073741824}`},
 }
 
-func TestControlMessagesStayTheSameBytes(t *testing.T) {
+func TestControlMessageEncodingIsStable(t *testing.T) {
 	t.Parallel()
 	for _, c := range controlMessages {
 		if got := string(oplog.AppendControl(nil, c.message)); got != "C"+c.text {
@@ -65,18 +64,17 @@ func TestControlMessagesStayTheSameBytes(t *testing.T) {
 	}
 }
 
-// Each role is sent by its name.
-func TestRolesKeepTheirNames(t *testing.T) {
+// Heartbeats carry roles by name.
+func TestRoleNamesAreStable(t *testing.T) {
 	t.Parallel()
 	text, err := json.Marshal(role.Roles())
 	if want := `["starting","standby","candidate","active","handing","fenced","checking"]`; string(text) != want {
-		t.Errorf("the roles are %s (%v), want %s", text, err, want)
+		t.Errorf("got roles %s (%v), want %s", text, err, want)
 	}
 }
 
-// A field without a name of its own would lose its meaning for other releases as soon as it
-// is renamed in Go.
-func TestEveryFieldOfAControlMessageHasAJSONNameAndATest(t *testing.T) {
+// Without an explicit JSON name, renaming a Go field would change the peer protocol.
+func TestEveryControlFieldHasJSONNameAndTest(t *testing.T) {
 	t.Parallel()
 	var tested strings.Builder
 	for _, c := range controlMessages {
@@ -85,14 +83,14 @@ func TestEveryFieldOfAControlMessageHasAJSONNameAndATest(t *testing.T) {
 	eachField(reflect.TypeFor[controlMessage](), func(owner reflect.Type, f reflect.StructField) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if name == "" || name == "-" {
-			t.Errorf("%s.%s has no JSON name of its own", owner, f.Name)
+			t.Errorf("%s.%s has no explicit JSON name", owner, f.Name)
 		} else if !strings.Contains(tested.String(), `"`+name+`":`) {
 			t.Errorf("%s.%s: controlMessages has no message with %q", owner, f.Name, name)
 		}
 	})
 }
 
-// eachField calls do for every field of a type and of the types in it.
+// eachField calls do for every field of a type, recursively.
 func eachField(of reflect.Type, do func(owner reflect.Type, f reflect.StructField)) {
 	switch of.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Map:

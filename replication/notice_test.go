@@ -5,16 +5,16 @@ import (
 	"testing/synctest"
 )
 
-// A node that has just been started can take another generation before it decides.
-func TestClientsArePointedToNobodyWhileNobodyDecides(t *testing.T) {
+// A starting node can change its generation before it serves.
+func TestNoRedirectNoticeWithoutActiveNode(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		client := h.dial()
-		client.send("P\n")
+		client := h.connectAsync()
+		client.write("P\n")
 		synctest.Wait()
 		if got, _ := client.next(); got != "P" {
-			t.Fatalf("got %q", got)
+			t.Fatalf("got %q, want P", got)
 		}
 		h.node.control.mu.Lock()
 		h.node.control.cluster = Cluster{Advertise: "a:7301", Peers: []string{"a:7301", "b:7301"}}
@@ -28,7 +28,7 @@ func TestClientsArePointedToNobodyWhileNobodyDecides(t *testing.T) {
 		h.node.control.mu.Unlock()
 		synctest.Wait()
 		if got, _ := client.next(); got != "M b:7301 7" {
-			t.Errorf("the first notice is %q", got)
+			t.Errorf("got first notice %q, want the redirect to b", got)
 		}
 	})
 }

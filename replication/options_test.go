@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-func TestTheDefaultOptionsAreValid(t *testing.T) {
+func TestDefaultOptionsAreValid(t *testing.T) {
 	t.Parallel()
 	if err := DefaultOptions().Validate(); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestAnOptionOutOfItsRangeIsRefusedWithWhatToWrite(t *testing.T) {
+func TestOutOfRangeOptionErrorNamesRange(t *testing.T) {
 	t.Parallel()
 	for option, wants := range map[string]string{
 		"max_keys 0":             "max_keys is 0; write a number from 1 to",
@@ -37,15 +37,15 @@ func TestAnOptionOutOfItsRangeIsRefusedWithWhatToWrite(t *testing.T) {
 		o := DefaultOptions()
 		name, value, _ := strings.Cut(option, " ")
 		if !setOption(&o, name, value) {
-			t.Errorf("%s cannot be set", option)
+			t.Errorf("cannot set %s", option)
 		}
 		if err := o.Validate(); err == nil || !strings.Contains(err.Error(), wants) {
-			t.Errorf("%s: %v, want %q in it", option, err, wants)
+			t.Errorf("%s: got %v, want an error with %q", option, err, wants)
 		}
 	}
 }
 
-func TestTheEndsOfTheRangesAreValid(t *testing.T) {
+func TestRangeLimitsAreValid(t *testing.T) {
 	t.Parallel()
 	for _, option := range []string{
 		"max_keys 1", "max_waiters_per_key 1", "max_waiters 1", "max_connections 1", "max_key_bytes 1", "max_key_bytes 1024",
@@ -56,7 +56,7 @@ func TestTheEndsOfTheRangesAreValid(t *testing.T) {
 		for one := range strings.SplitSeq(option, ", ") {
 			name, value, _ := strings.Cut(one, " ")
 			if !setOption(&o, name, value) {
-				t.Errorf("%s cannot be set", one)
+				t.Errorf("cannot set %s", one)
 			}
 		}
 		if err := o.Validate(); err != nil {
@@ -65,14 +65,14 @@ func TestTheEndsOfTheRangesAreValid(t *testing.T) {
 	}
 }
 
-func TestTheFloorOfALeaseIsNeverMoreThanTheLease(t *testing.T) {
+func TestLeaseFloorNeverExceedsLease(t *testing.T) {
 	t.Parallel()
 	o := Options{FailureTimeout: 2 * time.Second}
 	for lease, want := range map[time.Duration]time.Duration{
 		time.Millisecond: time.Millisecond, 4 * time.Second: 4 * time.Second, time.Hour: 4 * time.Second,
 	} {
 		if got := o.leaseFloor(lease); got != want {
-			t.Errorf("the floor of %s is %s, want %s", lease, got, want)
+			t.Errorf("floor of %s: got %s, want %s", lease, got, want)
 		}
 	}
 }

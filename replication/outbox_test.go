@@ -10,34 +10,34 @@ import (
 
 func newOutbox() *outbox { return &outbox{writing: make(chan struct{}, 1)} }
 
-// timeout is a reply of a known length.
+// timeout returns a reply of the given length.
 func timeout(length int) *wire.Reply {
 	return &wire.Reply{Kind: wire.KindTimeout, Key: []byte(strings.Repeat("k", length-len("T \n")))}
 }
 
-func TestWhoFillsAnEmptyOutboxSeesToItsFlush(t *testing.T) {
+func TestOnlyFirstReplyRequestsFlush(t *testing.T) {
 	t.Parallel()
 	o := newOutbox()
 	for i, want := range []bool{true, false, false} {
 		if flush, _ := o.add(timeout(10), 100); flush != want {
-			t.Errorf("reply %d: flush is %t, want %t", i, flush, want)
+			t.Errorf("reply %d: flush = %t, want %t", i, flush, want)
 		}
 	}
 	if out := o.take(); len(out) != 30 {
-		t.Errorf("%d bytes are written, want 30", len(out))
+		t.Errorf("got %d bytes, want 30", len(out))
 	}
 	if flush, _ := o.add(timeout(10), 100); flush {
-		t.Error("a flush is asked for while one is under way")
+		t.Error("a flush was requested during a flush")
 	}
 	if o.take() == nil || o.take() != nil {
-		t.Error("the outbox does not end empty")
+		t.Error("want one more write, then an empty outbox")
 	}
 	if flush, _ := o.add(timeout(10), 100); !flush {
-		t.Error("no flush is asked for after the last one ended")
+		t.Error("no flush was requested after the last one ended")
 	}
 }
 
-func TestAnOutboxIsFullPastItsLimitAndNotBefore(t *testing.T) {
+func TestOutboxOverflowsOnlyAboveLimit(t *testing.T) {
 	t.Parallel()
 	o := newOutbox()
 	for i := range 10 {
@@ -50,7 +50,7 @@ func TestAnOutboxIsFullPastItsLimitAndNotBefore(t *testing.T) {
 	}
 }
 
-func TestAClosedOutboxTakesAndGivesNothing(t *testing.T) {
+func TestClosedOutboxStaysEmpty(t *testing.T) {
 	t.Parallel()
 	o := newOutbox()
 	o.add(timeout(10), 100)
@@ -60,7 +60,7 @@ func TestAClosedOutboxTakesAndGivesNothing(t *testing.T) {
 	}
 }
 
-func TestWhatIsBeingWrittenIsNotChangedByWhatComes(t *testing.T) {
+func TestNewRepliesDoNotOverwritePendingWrite(t *testing.T) {
 	t.Parallel()
 	o := newOutbox()
 	for i := range byte(5) {
@@ -68,14 +68,14 @@ func TestWhatIsBeingWrittenIsNotChangedByWhatComes(t *testing.T) {
 		out := o.take()
 		o.add(timeout(10), 100)
 		if want := []byte{'T', ' ', 'a' + i, '\n'}; !bytes.Equal(out, want) {
-			t.Errorf("%q is written, want %q", out, want)
+			t.Errorf("got %q, want %q", out, want)
 		}
 		o.take()
 		o.take()
 	}
 }
 
-func TestAnOutboxGivesItsMemoryBackWhenItRests(t *testing.T) {
+func TestIdleOutboxFreesBuffers(t *testing.T) {
 	t.Parallel()
 	for _, held := range []bool{false, true} {
 		for replies, keeps := range map[int]bool{100: true, 1000: false} {
@@ -93,14 +93,14 @@ func TestAnOutboxGivesItsMemoryBackWhenItRests(t *testing.T) {
 				continue
 			}
 			if o.rest(); (cap(o.buf)+cap(o.spare) > 0) != keeps {
-				t.Errorf("just used for %d KB, it keeps its buffers: %t; held back: %t", replies, !keeps, held)
+				t.Errorf("after %d KB: kept buffers = %t, want the opposite (delayed: %t)", replies, !keeps, held)
 			}
 			if o.rest(); cap(o.buf)+cap(o.spare) != 0 {
-				t.Errorf("an outbox that rests keeps its buffers; held back: %t", held)
+				t.Errorf("the idle outbox kept its buffers (delayed: %t)", held)
 			}
 			o.add(timeout(10), 1<<20)
 			if o.rest(); len(o.take()) != 10 {
-				t.Errorf("a reply is lost; held back: %t", held)
+				t.Errorf("a reply was lost (delayed: %t)", held)
 			}
 		}
 	}

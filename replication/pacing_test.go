@@ -32,8 +32,8 @@ func (f *follower) acknowledge(n *Node) {
 	n.endRound()
 }
 
-// What is decided while a round is under way waits for the slowest standby.
-func TestEntriesGoToStandbysInRounds(t *testing.T) {
+// Entries appended during a round wait for the slowest standby.
+func TestEntriesAreSentInRounds(t *testing.T) {
 	n := NewNode()
 	both := addFollowers(n, 2)
 	decide := func() { n.log.Append(&oplog.Entry{Kind: oplog.Released, Key: []byte("k"), Token: 1}) }
@@ -41,22 +41,21 @@ func TestEntriesGoToStandbysInRounds(t *testing.T) {
 		decide()
 		for i, f := range both {
 			if !f.isSent(n) {
-				t.Fatalf("round %d: standby %d is not sent what was decided", round, i)
+				t.Fatalf("round %d: standby %d got no entries", round, i)
 			}
 		}
 		decide()
 		both[0].acknowledge(n)
 		for i, f := range both {
 			if f.isSent(n) {
-				t.Fatalf("round %d: standby %d is sent more before the other one has acknowledged", round, i)
+				t.Fatalf("round %d: standby %d got more entries before all had acknowledged", round, i)
 			}
 		}
 		both[1].acknowledge(n)
 	}
 }
 
-// A standby that is lost in the middle of a round does not hold up the others.
-func TestARoundEndsWithoutAStandbyThatIsLost(t *testing.T) {
+func TestRoundEndsWithoutLostStandby(t *testing.T) {
 	n := NewNode()
 	both := addFollowers(n, 2)
 	n.log.Append(&oplog.Entry{Kind: oplog.Released, Key: []byte("k"), Token: 1})
@@ -67,18 +66,18 @@ func TestARoundEndsWithoutAStandbyThatIsLost(t *testing.T) {
 	n.endRound()
 	n.log.Append(&oplog.Entry{Kind: oplog.Released, Key: []byte("k"), Token: 2})
 	if !both[0].isSent(n) {
-		t.Error("the standby that is left gets nothing more")
+		t.Error("the remaining standby got no more entries")
 	}
 }
 
-func TestARoundWaitsForMostOfACrowdOnly(t *testing.T) {
+func TestRoundWaitsForMostOfExpectedBatch(t *testing.T) {
 	var p pacing
 	if !p.full(1) {
-		t.Error("the first request of all waits for others")
+		t.Error("the very first request waits for others")
 	}
 	p.end(400, 1000)
 	if p.full(401) || !p.full(1200) {
-		t.Error("of a thousand, one does not wait, or 800 do")
+		t.Error("with 1000 entries expected, want 1 to wait and 800 to be sent")
 	}
 	p.end(1200, 1201)
 	p.end(1201, 1202)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// freeze stops the node from deciding until it is let go.
+// freeze stops the node from deciding until thaw is called.
 func (h *host) freeze() (thaw func()) {
 	n, c := h.node, &h.node.control
 	c.mu.Lock()
@@ -21,23 +21,22 @@ func (h *host) freeze() (thaw func()) {
 	}
 }
 
-// takenUp is a connection whose parked acquires are being carried out, one for the key
-// first and then one for the key second, which is held: whoever does it stands before
-// the shard of the first.
-type takenUp struct {
+// stalledRetry is a connection that is processing two buffered acquires and is blocked on the shard
+// of the first key. The first key is free and the second is held.
+type stalledRetry struct {
 	host          *host
 	conn          *Conn
-	client        *phone
+	client        *caller
 	first, second string
-	// goOn lets the shard go.
-	goOn func()
+	// resume unlocks the shard.
+	resume func()
 }
 
-func newTakenUp(t *testing.T) *takenUp {
+func newStalledRetry(t *testing.T) *stalledRetry {
 	h := startedHost(t)
-	u := &takenUp{host: h, client: h.phone()}
+	u := &stalledRetry{host: h, client: h.connect()}
 	for i := 0; u.first == "" || u.second == ""; i++ {
-		// Whoever takes a connection out of all shards comes to the second key first.
+		// Removing a connection from all shards reaches the second key first.
 		key := fmt.Sprintf("key-%d", i)
 		switch shardIndex([]byte(key)) {
 		case numShards - 1:
@@ -46,13 +45,13 @@ func newTakenUp(t *testing.T) *takenUp {
 			u.second = key
 		}
 	}
-	h.phone().acquire("30", u.second)
-	u.client.ask("H anna............ 1")
+	h.connect().acquire("30", u.second)
+	u.client.call("H anna............ 1")
 	u.conn = h.node.clients.byName["anna............"].conns[1]
 
 	thaw := h.freeze()
-	u.client.say("A 30 0 "+u.first, "A 30 0 "+u.second)
-	eventually(t, "both are parked", func() bool {
+	u.client.send("A 30 0 "+u.first, "A 30 0 "+u.second)
+	eventually(t, "both acquires are buffered", func() bool {
 		u.conn.busy.Lock()
 		defer u.conn.busy.Unlock()
 		return len(u.conn.parked.requests) == 2
@@ -62,9 +61,9 @@ func newTakenUp(t *testing.T) *takenUp {
 	thaw()
 	s := h.node.shardOf([]byte(u.first))
 	s.mu.Lock()
-	u.goOn = s.mu.Unlock
+	u.resume = s.mu.Unlock
 	u.conn.busy.Unlock()
-	eventually(t, "they are being carried out", func() bool {
+	eventually(t, "the retry has begun", func() bool {
 		free := u.conn.busy.TryLock()
 		if free {
 			u.conn.busy.Unlock()
@@ -75,68 +74,67 @@ func newTakenUp(t *testing.T) *takenUp {
 }
 
 // leavesNothing fails the test if either key has a waiter, or the first one a holder.
-func (u *takenUp) leavesNothing(t *testing.T) {
+func (u *stalledRetry) leavesNothing(t *testing.T) {
 	t.Helper()
-	other := u.host.phone()
+	other := u.host.connect()
 	other.expect("Q "+u.first, "Q 0 0 0 "+u.first)
-	if got := other.ask("Q " + u.second); !strings.HasSuffix(got, " 0 "+u.second) {
-		t.Errorf("a connection that is gone waits: %q", got)
+	if got := other.call("Q " + u.second); !strings.HasSuffix(got, " 0 "+u.second) {
+		t.Errorf("got %q, want no waiter", got)
 	}
 	u.host.check()
 }
 
-func TestWhatWasParkedOnAConnectionGivenUpIsNotDoneAfter(t *testing.T) {
+func TestGiveUpStopsBufferedRequests(t *testing.T) {
 	t.Parallel()
-	u := newTakenUp(t)
-	other := u.host.phone()
-	other.ask("H anna............ 2")
-	other.say("X 1")
+	u := newStalledRetry(t)
+	other := u.host.connect()
+	other.call("H anna............ 2")
+	other.send("X 1")
 	eventually(t, "the connection is given up", u.conn.gone.Load)
-	u.goOn()
-	if got := other.hear(); got != "X 1" {
-		t.Errorf("X is answered by %q", got)
+	u.resume()
+	if got := other.receive(); got != "X 1" {
+		t.Errorf("got %q, want X 1", got)
 	}
 	eventually(t, "the handler has ended", func() bool { return len(u.host.node.conns.list()) == 2 })
 	u.leavesNothing(t)
 }
 
-func TestWhatWasParkedOnAConnectionThatEndedIsNotDoneAfter(t *testing.T) {
+func TestHangUpStopsBufferedAcquires(t *testing.T) {
 	t.Parallel()
-	u := newTakenUp(t)
+	u := newStalledRetry(t)
 	u.client.hangUp()
 	eventually(t, "the handler noticed the end", u.conn.ends.Load)
-	u.goOn()
+	u.resume()
 	eventually(t, "the handler has ended", func() bool { return len(u.host.node.conns.list()) == 1 })
 	u.leavesNothing(t)
 }
 
-// A handler may be quicker than whoever takes up what was parked.
-func TestWhatComesDoesNotOvertakeWhatWasParked(t *testing.T) {
+// The handler may run before the goroutine that retries buffered requests.
+func TestNewRequestDoesNotOvertakeBufferedOne(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	p := h.phone()
+	p := h.connect()
 	token := p.acquire("30", "k")
 	conn, thaw := h.node.conns.list()[0], h.freeze()
-	p.say("R " + token + " k")
-	eventually(t, "the release is parked", h.isParked)
+	p.send("R " + token + " k")
+	eventually(t, "the release is buffered", h.hasBuffered)
 
 	conn.busy.Lock()
 	thaw()
 	conn.handle(h.node.now(), []byte("A 30 try k"))
 	conn.endBatch()
 	conn.busy.Unlock()
-	if got := p.hear(); got != "R "+token+" k" {
-		t.Errorf("the release is answered by %q", got)
+	if got := p.receive(); got != "R "+token+" k" {
+		t.Errorf("got %q, want the release confirmed first", got)
 	}
-	tokenOf(t, p.hear())
+	tokenOf(t, p.receive())
 }
 
-// A handler may look at its clock, and then wait while somebody else answers what waited
-// until a moment after.
-func TestARequestThatIsParkedWithAnOldLookAtTheClockIsAnswered(t *testing.T) {
+// A handler may read the clock and then block while the timer expires requests up to a later time.
+func TestRequestBufferedWithStaleTimeExpires(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	p := h.phone()
+	p := h.connect()
 	p.expect("P", "P")
 	h.freeze()
 	conn := h.node.conns.list()[0]
@@ -146,14 +144,14 @@ func TestARequestThatIsParkedWithAnOldLookAtTheClockIsAnswered(t *testing.T) {
 		conn.park(now, []byte("A 30 0.01 k"))
 		now = conn.parked.armed - 1
 		conn.busy.Unlock()
-		if got := p.hear(); got != "T k" {
+		if got := p.receive(); got != "T k" {
 			t.Errorf("got %q, want T", got)
 		}
 	}
 }
 
-// What has waited is answered at once, and that may be more than a client may leave unread.
-func TestAClientThatReadsIsNotCutOffForWhatWasParked(t *testing.T) {
+// The replies to all buffered requests together may exceed max_outbox.
+func TestBufferedRequestsDoNotOverflowOutbox(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{"carried out": "A#%d ", "refused": "E#%d A not-ready "} {
 		t.Run(name, func(t *testing.T) {
@@ -162,7 +160,7 @@ func TestAClientThatReadsIsNotCutOffForWhatWasParked(t *testing.T) {
 			h.options.MaxOutbox, h.options.FailureTimeout = 1<<16, time.Second
 			h.start()
 			sock := dialTCP(t, h.listen())
-			p := newPhone(t, sock)
+			p := newCaller(t, sock)
 			p.expect("P", "P")
 			thaw := h.freeze()
 			const acquires = 10_000
@@ -170,9 +168,9 @@ func TestAClientThatReadsIsNotCutOffForWhatWasParked(t *testing.T) {
 			for i := range acquires {
 				fmt.Fprintf(&all, "A#%d 30 60 orders/%d\n", i+1, i+1)
 			}
-			p.say(strings.TrimSpace(all.String()))
+			p.send(strings.TrimSpace(all.String()))
 			conn := h.node.conns.list()[0]
-			eventually(t, "all wait", func() bool {
+			eventually(t, "all acquires are buffered", func() bool {
 				conn.busy.Lock()
 				defer conn.busy.Unlock()
 				return len(conn.parked.requests) == acquires
@@ -181,33 +179,33 @@ func TestAClientThatReadsIsNotCutOffForWhatWasParked(t *testing.T) {
 				thaw()
 			}
 			for i := range acquires {
-				if got := p.hear(); !strings.HasPrefix(got, fmt.Sprintf(want, i+1)) {
-					t.Fatalf("acquire %d is answered by %q", i+1, got)
+				if got := p.receive(); !strings.HasPrefix(got, fmt.Sprintf(want, i+1)) {
+					t.Fatalf("acquire %d: unexpected reply %q", i+1, got)
 				}
 			}
 		})
 	}
 }
 
-// As printf 'R … k\n' | nc does.
-func TestAReleaseThatIsParkedIsDoneThoughItsClientHasFinished(t *testing.T) {
+// A client such as `printf 'R … k\n' | nc` does not wait for the reply.
+func TestBufferedReleaseOutlivesClient(t *testing.T) {
 	t.Parallel()
-	for name, ends := range map[string]func(p *phone, client halfCloser){
-		"it ends its side":         func(_ *phone, client halfCloser) { _ = client.CloseWrite() },
-		"it is gone":               func(_ *phone, client halfCloser) { _ = client.Close() },
-		"its next line is no line": func(p *phone, _ halfCloser) { p.ask("please") },
+	for name, ends := range map[string]func(p *caller, client halfCloser){
+		"it ends its side":         func(_ *caller, client halfCloser) { _ = client.CloseWrite() },
+		"it is gone":               func(_ *caller, client halfCloser) { _ = client.Close() },
+		"its next line is no line": func(p *caller, _ halfCloser) { p.call("please") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := startedHost(t)
-			token := h.phone().acquire("30", "k")
+			token := h.connect().acquire("30", "k")
 			client, server := newPipe()
 			h.serve(server)
-			p := newPhone(t, client)
+			p := newCaller(t, client)
 			p.expect("P", "P")
 			thaw := h.freeze()
-			p.say("R " + token + " k")
-			eventually(t, "it waits", h.isParked)
+			p.send("R " + token + " k")
+			eventually(t, "the release is buffered", h.hasBuffered)
 			conns := h.node.conns.list()
 			conn := conns[slices.IndexFunc(conns, func(c *Conn) bool { return c.parkedBytes() > 0 })]
 			ends(p, client)

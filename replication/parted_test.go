@@ -15,18 +15,17 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// wires are the connections between the nodes of a cluster. A test can cut them; clients
-// still reach every node.
-type wires struct {
-	mu   sync.Mutex
-	cut  bool
-	open []net.Conn
+// peerNetwork carries the links between nodes and can partition them. Clients are not affected.
+type peerNetwork struct {
+	mu          sync.Mutex
+	partitioned bool
+	open        []net.Conn
 }
 
-var errCut = errors.New("no route to host")
+var errPartitioned = errors.New("no route to host")
 
-// dialFrom returns how a node dials others. Itself it always reaches.
-func (w *wires) dialFrom(self string) func(context.Context, string) (net.Conn, error) {
+// dialFrom returns the dial function of a node. A node can always reach itself.
+func (w *peerNetwork) dialFrom(self string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 		if err != nil || addr == self {
@@ -34,32 +33,32 @@ func (w *wires) dialFrom(self string) func(context.Context, string) (net.Conn, e
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.cut {
+		if w.partitioned {
 			_ = conn.Close()
-			return nil, errCut
+			return nil, errPartitioned
 		}
 		w.open = append(w.open, conn)
-		return struct{ net.Conn }{conn}, nil // A bare socket would be moved, and could not be cut here.
+		return struct{ net.Conn }{conn}, nil // An event loop would take over a bare socket.
 	}
 }
 
-func (w *wires) sever() {
+func (w *peerNetwork) partition() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.cut = true
+	w.partitioned = true
 	for _, conn := range w.open {
 		_ = conn.Close()
 	}
 	w.open = nil
 }
 
-func (w *wires) mend() {
+func (w *peerNetwork) heal() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.cut = false
+	w.partitioned = false
 }
 
-// fenced is a resource that refuses tokens smaller than the greatest it has seen.
+// fenced is a resource that rejects tokens below the greatest it has seen.
 type fenced struct {
 	mu            sync.Mutex
 	greatest      uint64
@@ -77,7 +76,7 @@ func (f *fenced) enter(token uint64, do func()) (ok bool) {
 	return true
 }
 
-// increment reads the value and writes it back, and leaves time between for others.
+// increment reads and writes the value in two steps, so that holders can interleave.
 func (f *fenced) increment(token uint64) {
 	var read int
 	if f.enter(token, func() { read = f.value }) {
@@ -85,15 +84,15 @@ func (f *fenced) increment(token uint64) {
 	}
 }
 
-func TestNoUpdateIsLostAndClientsGoOnWhenNodesPartAndMeet(t *testing.T) {
+func TestFencingLosesNoUpdateAcrossPartitions(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 3, nil)
-	var between wires
+	var between peerNetwork
 	for _, n := range nodes {
 		n.dial = between.dialFrom(n.addr)
 		n.start()
 	}
-	settled(t, nodes[0], nodes[1], nodes[2])
+	awaitSettled(t, nodes[0], nodes[1], nodes[2])
 	var resource fenced
 	var grants atomic.Int64
 	var over atomic.Bool
@@ -102,7 +101,7 @@ func TestNoUpdateIsLostAndClientsGoOnWhenNodesPartAndMeet(t *testing.T) {
 		c := newLockClient(t, nodes)
 		working.Go(func() {
 			for !over.Load() {
-				// A grant that nobody heard of ends with its lease.
+				// A grant whose reply was lost expires with its lease.
 				_ = c.Do(context.Background(), "k", func(ctx context.Context) error {
 					resource.increment(client.TokenFrom(ctx))
 					grants.Add(1)
@@ -112,14 +111,14 @@ func TestNoUpdateIsLostAndClientsGoOnWhenNodesPartAndMeet(t *testing.T) {
 		})
 	}
 	for range 3 {
-		between.sever()
-		eventually(t, "all are active", func() bool {
+		between.partition()
+		eventually(t, "all nodes are active", func() bool {
 			return nodes[0].node.Serving() && nodes[1].node.Serving() && nodes[2].node.Serving()
 		})
-		between.mend()
-		settled(t, nodes[0], nodes[1], nodes[2])
+		between.heal()
+		awaitSettled(t, nodes[0], nodes[1], nodes[2])
 		before := grants.Load()
-		eventually(t, "clients go on", func() bool { return grants.Load() > before+100 })
+		eventually(t, "grants resume", func() bool { return grants.Load() > before+100 })
 	}
 	over.Store(true)
 	working.Wait()
@@ -128,19 +127,19 @@ func TestNoUpdateIsLostAndClientsGoOnWhenNodesPartAndMeet(t *testing.T) {
 	}
 }
 
-// The operator sees that the nodes are together again, and goes on with the restarts.
-func TestAStopRightAfterNodesMeetLosesNoLock(t *testing.T) {
+// An operator may continue a rolling restart as soon as the nodes agree on the active one.
+func TestStopRightAfterPartitionHealsLosesNoLock(t *testing.T) {
 	t.Parallel()
 	const many = 30_000
 	nodes := newCluster(t, 2, nil)
-	var between wires
+	var between peerNetwork
 	for _, n := range nodes {
 		n.dial = between.dialFrom(n.addr)
 		n.start()
 	}
-	settled(t, nodes[0], nodes[1])
-	between.sever()
-	eventually(t, "both are active", func() bool { return nodes[0].node.Serving() && nodes[1].node.Serving() })
+	awaitSettled(t, nodes[0], nodes[1])
+	between.partition()
+	eventually(t, "both nodes are active", func() bool { return nodes[0].node.Serving() && nodes[1].node.Serving() })
 	sock, err := net.Dial("tcp", nodes[1].addr)
 	if err != nil {
 		t.Fatal(err)
@@ -156,11 +155,11 @@ func TestAStopRightAfterNodesMeetLosesNoLock(t *testing.T) {
 		}
 	}
 	sock.Close()
-	between.mend()
-	for nodes[1].node.Status().Active != nodes[0].addr { // Later what it granted has been told.
+	between.heal()
+	for nodes[1].node.Status().Active != nodes[0].addr { // Spin, to stop it while it sends its grants.
 		runtime.Gosched()
 	}
-	nodes[1].options.FailureTimeout = time.Minute // so that a busy machine has time for it
+	nodes[1].options.FailureTimeout = time.Minute // leaves a busy machine time to send them
 	nodes[1].node.Reconfigure(nodes[1].env())
 	nodes[1].stop()
 	lost := 0

@@ -8,45 +8,44 @@ import (
 	"time"
 )
 
-// phone is a client of a test that does one thing after the other, in real
-// time. Nothing it waits for may last longer than patience.
-type phone struct {
+// caller is a blocking lock client. Each read and write times out after testTimeout.
+type caller struct {
 	tb    testing.TB
 	sock  net.Conn
 	lines *bufio.Reader
 }
 
-// patience is how long a test waits for what must happen soon.
-const patience = 20 * time.Second
+// testTimeout bounds every wait for an event that should happen soon.
+const testTimeout = 20 * time.Second
 
-// phone connects to the node in memory.
-func (h *host) phone() *phone {
+// connect connects a caller to the node in memory.
+func (h *host) connect() *caller {
 	client, server := newPipe()
 	h.serve(server)
-	return newPhone(h.tb, client)
+	return newCaller(h.tb, client)
 }
 
-func newPhone(tb testing.TB, sock net.Conn) *phone {
-	p := &phone{tb: tb, sock: sock, lines: bufio.NewReader(sock)}
+func newCaller(tb testing.TB, sock net.Conn) *caller {
+	p := &caller{tb: tb, sock: sock, lines: bufio.NewReader(sock)}
 	tb.Cleanup(p.hangUp)
 	return p
 }
 
-func (p *phone) hangUp() { _ = p.sock.Close() }
+func (p *caller) hangUp() { _ = p.sock.Close() }
 
-// say sends whole lines.
-func (p *phone) say(lines ...string) {
+// send sends lines in a single write.
+func (p *caller) send(lines ...string) {
 	p.tb.Helper()
-	_ = p.sock.SetWriteDeadline(time.Now().Add(patience))
+	_ = p.sock.SetWriteDeadline(time.Now().Add(testTimeout))
 	if _, err := p.sock.Write([]byte(strings.Join(lines, "\n") + "\n")); err != nil {
-		p.tb.Errorf("saying %q: %v", lines, err)
+		p.tb.Errorf("sending %q: %v", lines, err)
 	}
 }
 
-// hear reads one line.
-func (p *phone) hear() string {
+// receive reads one line.
+func (p *caller) receive() string {
 	p.tb.Helper()
-	_ = p.sock.SetReadDeadline(time.Now().Add(patience))
+	_ = p.sock.SetReadDeadline(time.Now().Add(testTimeout))
 	line, err := p.lines.ReadString('\n')
 	if err != nil {
 		p.tb.Errorf("waiting for a line: %v", err)
@@ -54,25 +53,25 @@ func (p *phone) hear() string {
 	return strings.TrimSuffix(line, "\n")
 }
 
-// ask sends one line and returns its reply.
-func (p *phone) ask(line string) string {
+// call sends a request and returns the next line.
+func (p *caller) call(line string) string {
 	p.tb.Helper()
-	p.say(line)
-	return p.hear()
+	p.send(line)
+	return p.receive()
 }
 
-// expect asks and fails unless the reply is the one wanted.
-func (p *phone) expect(line, want string) {
+// expect sends a request and fails the test unless the reply is want.
+func (p *caller) expect(line, want string) {
 	p.tb.Helper()
-	if got := p.ask(line); got != want {
-		p.tb.Errorf("%q is answered by %q, want %q", line, got, want)
+	if got := p.call(line); got != want {
+		p.tb.Errorf("%q: got %q, want %q", line, got, want)
 	}
 }
 
-// acquire asks for a free key and returns the token.
-func (p *phone) acquire(lease, key string) (token string) {
+// acquire acquires a free key and returns the token.
+func (p *caller) acquire(lease, key string) (token string) {
 	p.tb.Helper()
-	return tokenOf(p.tb, p.ask("A "+lease+" try "+key))
+	return tokenOf(p.tb, p.call("A "+lease+" try "+key))
 }
 
 // tokenOf returns the token of a grant.
@@ -86,12 +85,12 @@ func tokenOf(tb testing.TB, line string) string {
 	return token
 }
 
-// eventually waits until something is so.
+// eventually polls until the condition holds.
 func eventually(tb testing.TB, what string, is func() bool) {
 	tb.Helper()
-	for end := time.Now().Add(patience); !is(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !is(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			tb.Fatalf("after %s it is still not so: %s", patience, what)
+			tb.Fatalf("timed out after %s waiting until %s", testTimeout, what)
 		}
 	}
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
-// pipeEnd is one end of a connection in memory. Unlike those of net.Pipe, its
-// directions can be closed one by one, as TCP's can.
+// pipeEnd is one end of an in-memory connection. Unlike net.Pipe, it supports half-close.
 type pipeEnd struct{ in, out net.Conn }
 
 func newPipe() (client, server *pipeEnd) {
@@ -44,9 +43,9 @@ func (p *pipeEnd) SetDeadline(t time.Time) error {
 	return p.in.SetReadDeadline(t)
 }
 
-// lentConn fails the test if the server uses the connection after it has given
-// it back: its owner may have other plans with it.
-type lentConn struct {
+// guardedConn fails the test if the node uses the connection after Serve has returned it to its
+// owner.
+type guardedConn struct {
 	halfCloser
 	tb       testing.TB
 	returned atomic.Bool
@@ -57,68 +56,68 @@ type halfCloser interface {
 	CloseWrite() error
 }
 
-func (l *lentConn) SyscallConn() (syscall.RawConn, error) {
+func (l *guardedConn) SyscallConn() (syscall.RawConn, error) {
 	c, is := l.halfCloser.(syscall.Conn)
 	if !is {
 		return nil, errors.ErrUnsupported
 	}
 	raw, err := c.SyscallConn()
-	return lentRawConn{raw, l}, err
+	return guardedRawConn{raw, l}, err
 }
 
-type lentRawConn struct {
+type guardedRawConn struct {
 	syscall.RawConn
-	lent *lentConn
+	guard *guardedConn
 }
 
-func (r lentRawConn) Write(f func(fd uintptr) bool) error {
-	r.lent.check("Write to the socket")
+func (r guardedRawConn) Write(f func(fd uintptr) bool) error {
+	r.guard.check("Write to the socket")
 	return r.RawConn.Write(f)
 }
 
-func (l *lentConn) ClientCertificate() access.Certificate {
+func (l *guardedConn) ClientCertificate() access.Certificate {
 	if c, is := l.halfCloser.(Certified); is {
 		return c.ClientCertificate()
 	}
 	return nil
 }
 
-func (l *lentConn) Layers() (above *tls.Conn, below *net.Conn) {
+func (l *guardedConn) Layers() (above *tls.Conn, below *net.Conn) {
 	if c, is := l.halfCloser.(eventloop.Layered); is {
 		return c.Layers()
 	}
 	return nil, nil
 }
 
-func (l *lentConn) Buffered() int {
+func (l *guardedConn) Buffered() int {
 	if c, is := l.halfCloser.(readAhead); is {
 		return c.Buffered()
 	}
 	return 0
 }
 
-func (l *lentConn) check(call string) {
+func (l *guardedConn) check(call string) {
 	if l.returned.Load() {
 		l.tb.Errorf("%s on a connection after Serve has returned", call)
 	}
 }
 
-func (l *lentConn) Read(b []byte) (int, error) {
+func (l *guardedConn) Read(b []byte) (int, error) {
 	l.check("Read")
 	return l.halfCloser.Read(b)
 }
 
-func (l *lentConn) Write(b []byte) (int, error) {
+func (l *guardedConn) Write(b []byte) (int, error) {
 	l.check("Write")
 	return l.halfCloser.Write(b)
 }
 
-func (l *lentConn) SetReadDeadline(t time.Time) error {
+func (l *guardedConn) SetReadDeadline(t time.Time) error {
 	l.check("SetReadDeadline")
 	return l.halfCloser.SetReadDeadline(t)
 }
 
-func (l *lentConn) SetDeadline(t time.Time) error {
+func (l *guardedConn) SetDeadline(t time.Time) error {
 	l.check("SetDeadline")
 	return l.halfCloser.SetDeadline(t)
 }

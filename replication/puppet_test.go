@@ -17,26 +17,25 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-const here, there = "here:7301", "there:7301"
+const selfAddr, peerAddr = "here:7301", "there:7301"
 
-// puppet is a peer that a test speaks for, and the link with it. What it is sent is
-// passed over.
-type puppet struct {
+// fakePeer is a peer that the test controls. It also acts as the node's link to that peer.
+type fakePeer struct {
 	events LinkEvents
-	// addr is the peer's address; empty for there.
+	// addr is the peer's address. It defaults to peerAddr.
 	addr string
-	// sends counts how often the node wanted entries sent without delay.
+	// sends counts the node's requests to send entries without delay.
 	sends atomic.Int32
 }
 
-func (p *puppet) Addr() string { return cmp.Or(p.addr, there) }
-func (*puppet) Wake()          {}
-func (*puppet) WakeSoon()      {}
-func (p *puppet) Send()        { p.sends.Add(1) }
-func (*puppet) Answer()        {}
-func (*puppet) Close(error)    {}
+func (p *fakePeer) Addr() string { return cmp.Or(p.addr, peerAddr) }
+func (*fakePeer) Wake()          {}
+func (*fakePeer) WakeSoon()      {}
+func (p *fakePeer) Send()        { p.sends.Add(1) }
+func (*fakePeer) Answer()        {}
+func (*fakePeer) Close(error)    {}
 
-func (p *puppet) says(t *testing.T, frame []byte) {
+func (p *fakePeer) send(t *testing.T, frame []byte) {
 	t.Helper()
 	if err := p.events.Frame(p, frame); err != nil {
 		t.Fatal(err)
@@ -50,10 +49,10 @@ func (noLinks) Configure(peer.Config)         {}
 func (noLinks) Accept(net.Conn, []byte) error { return nil }
 func (noLinks) Close()                        {}
 
-// startBeside starts a node whose peer the test plays, over the links of a transport.
-func startBeside(t *testing.T, h *host, links Transport, env Env) *puppet {
+// startWithFakePeer starts a node on the given transport. The returned peer is not connected yet.
+func startWithFakePeer(t *testing.T, h *host, links Transport, env Env) *fakePeer {
 	t.Helper()
-	other := &puppet{}
+	other := &fakePeer{}
 	world := realWorld()
 	world.Links = func(events LinkEvents) Transport {
 		other.events = events
@@ -66,15 +65,15 @@ func startBeside(t *testing.T, h *host, links Transport, env Env) *puppet {
 	return other
 }
 
-// withPeer starts a node that is active and has a link with a peer.
-func withPeer(t *testing.T, h *host) *puppet {
+// withPeer starts an active node and connects a peer to it.
+func withPeer(t *testing.T, h *host) *fakePeer {
 	t.Helper()
 	env := h.env()
 	env.Options.Heartbeat = ShortestHeartbeat
-	env.Cluster = clusterOf(here, there)
-	other := startBeside(t, h, noLinks{}, env)
-	other.events.DialFailed(there, peer.Refused, syscall.ECONNREFUSED)
-	for end := time.Now().Add(patience); !h.node.Serving(); time.Sleep(time.Millisecond) {
+	env.Cluster = clusterOf(selfAddr, peerAddr)
+	other := startWithFakePeer(t, h, noLinks{}, env)
+	other.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
+	for end := time.Now().Add(testTimeout); !h.node.Serving(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the node is never active")
 		}
@@ -83,117 +82,116 @@ func withPeer(t *testing.T, h *host) *puppet {
 	return other
 }
 
-// standbyOf starts a node that follows a peer, over the links of a transport.
-func standbyOf(t *testing.T, h *host, links Transport) *puppet {
+// startStandby starts a node that follows the returned peer.
+func startStandby(t *testing.T, h *host, links Transport) *fakePeer {
 	t.Helper()
 	env := h.env()
-	env.Cluster = clusterOf(there, here)
-	other := startBeside(t, h, links, env)
-	other.leads(t, h)
+	env.Cluster = clusterOf(peerAddr, selfAddr)
+	other := startWithFakePeer(t, h, links, env)
+	other.lead(t, h)
 	return other
 }
 
-// leads has the node follow the peer, which has the higher priority.
-func (p *puppet) leads(t *testing.T, h *host) {
+// lead connects the peer as the active node with the higher priority.
+func (p *fakePeer) lead(t *testing.T, h *host) {
 	t.Helper()
 	p.events.Up(p)
-	p.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
-		Role: role.Active, Generation: reignThere, Active: there, Peers: []string{there, here},
+	p.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+		Role: role.Active, Generation: leaderGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr},
 	}}))
-	if active := h.node.Status().Active; active != there {
-		t.Fatalf("the node follows %q", active)
+	if active := h.node.Status().Active; active != peerAddr {
+		t.Fatalf("got active node %q, want the peer", active)
 	}
 }
 
-// reignThere is the generation of a peer that leads.
-const reignThere = 1 << 31
+// leaderGeneration is the generation that lead announces.
+const leaderGeneration = 1 << 31
 
-// clusterOf is one of the node here and others, in the order of their priority.
+// clusterOf returns the cluster configuration of selfAddr. The peers are in order of priority.
 func clusterOf(peers ...string) Cluster {
 	return Cluster{
-		Advertise: here, Peers: peers, Secrets: []string{"a secret of this test"},
+		Advertise: selfAddr, Peers: peers, Secrets: []string{"a secret of this test"},
 		// The node pings its own address, which must not reach a name server.
 		Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported },
 	}
 }
 
-// patientHost is a machine whose node does not take a busy one for a pause, after which it
-// would ask the other node who is active.
+// patientHost returns a host with a failure timeout so long that its node never mistakes a busy
+// machine for a pause.
 func patientHost(t *testing.T) *host {
 	h := newHost(t)
 	h.options.FailureTimeout = time.Hour
 	return h
 }
 
-// besideAnother starts a node that is active, and has it hear of another one that is,
-// too, in a greater generation.
-func besideAnother(t *testing.T, h *host) *puppet {
+// withRival starts an active node with a peer that is also active, in a greater generation.
+func withRival(t *testing.T, h *host) *fakePeer {
 	t.Helper()
 	other := withPeer(t, h)
-	other.reigns(t, h)
+	other.claimActive(t, h)
 	return other
 }
 
-// reigns has the peer say that it is active, in a greater generation.
-func (p *puppet) reigns(t *testing.T, h *host) {
+// claimActive sends the heartbeat of an active node with a greater generation.
+func (p *fakePeer) claimActive(t *testing.T, h *host) {
 	t.Helper()
-	p.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
-		Role: role.Active, Generation: h.node.Status().Generation + 2, Active: there, Peers: []string{here, there},
+	p.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+		Role: role.Active, Generation: h.node.Status().Generation + 2, Active: peerAddr, Peers: []string{selfAddr, peerAddr},
 	}}))
 }
 
 // withStandbys starts an active node with a standby in sync at each address. It needs a bubble.
-func withStandbys(t *testing.T, h *host, addrs ...string) (standbys []*puppet) {
+func withStandbys(t *testing.T, h *host, addrs ...string) (standbys []*fakePeer) {
 	t.Helper()
-	h.cluster = clusterOf(append([]string{here}, addrs...)...)
-	events := startBeside(t, h, noLinks{}, h.env()).events
+	h.cluster = clusterOf(append([]string{selfAddr}, addrs...)...)
+	events := startWithFakePeer(t, h, noLinks{}, h.env()).events
 	for _, addr := range addrs {
 		events.DialFailed(addr, peer.Refused, syscall.ECONNREFUSED)
-		standbys = append(standbys, &puppet{events: events, addr: addr})
+		standbys = append(standbys, &fakePeer{events: events, addr: addr})
 	}
 	eventually(t, "the node is active", h.node.Serving)
 	for _, p := range standbys {
-		p.connects(t, h)
+		p.connect(t, h)
 	}
 	synctest.Wait()
 	return standbys
 }
 
-// connects makes the peer a standby in sync, over a new link.
-func (p *puppet) connects(t *testing.T, h *host) {
+// connect opens a new link and makes the peer a standby in sync.
+func (p *fakePeer) connect(t *testing.T, h *host) {
 	t.Helper()
 	p.events.Up(p)
-	p.standsBy(t, h)
-	p.follows(t, h.node)
+	p.claimStandby(t, h)
+	p.catchUp(t, h.node)
 }
 
-// standsBy sends the heartbeat of a standby that follows the node.
-func (p *puppet) standsBy(t *testing.T, h *host) {
+// claimStandby sends the heartbeat of a standby that follows the node.
+func (p *fakePeer) claimStandby(t *testing.T, h *host) {
 	t.Helper()
-	p.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
-		Role: role.Standby, Generation: h.node.Status().Generation, Active: here, Peers: h.cluster.Peers, Candidate: true,
+	p.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+		Role: role.Standby, Generation: h.node.Status().Generation, Active: selfAddr, Peers: h.cluster.Peers, Candidate: true,
 	}}))
 }
 
-// disconnects breaks the link and lets the node react. A handoff to the peer fails then.
-func (p *puppet) disconnects() {
+// disconnect breaks the link and lets the node react. A pending handoff to the peer fails.
+func (p *fakePeer) disconnect() {
 	p.events.Down(p, io.EOF)
 	synctest.Wait()
 }
 
-// receives returns the frames that the node has for the peer.
-func (p *puppet) receives() []byte { return p.events.Pull(p, nil, peer.MaxFrame) }
+// receive returns the frames that the node has for the peer.
+func (p *fakePeer) receive() []byte { return p.events.Pull(p, nil, peer.MaxFrame) }
 
-// takesOver accepts the node's offer of a handoff and becomes active.
-func (p *puppet) takesOver(t *testing.T, h *host) {
+// takeOver accepts the node's handoff offer and becomes active.
+func (p *fakePeer) takeOver(t *testing.T, h *host) {
 	t.Helper()
-	for frame := range framesOf(p.receives()) {
+	for frame := range framesOf(p.receive()) {
 		var msg role.Message
 		if oplog.Kind(frame[0]) == oplog.Control && oplog.ReadControl(frame[1:], &msg) == nil && msg.Offer != nil {
-			p.says(t, oplog.AppendControl(nil, role.Message{Ready: msg.Offer.ID}))
+			p.send(t, oplog.AppendControl(nil, role.Message{Ready: msg.Offer.ID}))
 		}
 	}
-	p.reigns(t, h)
+	p.claimActive(t, h)
 	synctest.Wait()
 }
 

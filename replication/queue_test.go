@@ -9,48 +9,46 @@ import (
 	"time"
 )
 
-// queueUp has n acquires of one key sent over a number of connections, one
-// after the other, and returns who sent which.
-func queueUp(h *host, n, connections int, key string) []*caller {
-	callers := make([]*caller, connections)
+// queueUp queues n acquires of key, spread over several connections. It returns the caller of each.
+func queueUp(h *host, n, connections int, key string) []*asyncCaller {
+	callers := make([]*asyncCaller, connections)
 	for i := range callers {
-		callers[i] = h.dial()
+		callers[i] = h.connectAsync()
 	}
-	inLine := make([]*caller, n)
+	inLine := make([]*asyncCaller, n)
 	for i := range inLine {
 		inLine[i] = callers[i%connections]
-		inLine[i].send(fmt.Sprintf("A#%d 30 0 %s\n", i+1, key))
+		inLine[i].write(fmt.Sprintf("A#%d 30 0 %s\n", i+1, key))
 		synctest.Wait()
 	}
 	return inLine
 }
 
-func TestTenThousandWaitersOfOneKeyAreServedInOrder(t *testing.T) {
+func TestTenThousandWaitersAreServedInOrder(t *testing.T) {
 	t.Parallel()
 	const waiters, connections = 10_000, 100
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		holder := h.dial()
-		holder.send("A 30 0 k\n")
+		holder := h.connectAsync()
+		holder.write("A 30 0 k\n")
 		synctest.Wait()
 		granted, _ := holder.next()
 		for i, c := range queueUp(h, waiters, connections, "k") {
-			holder.send("R " + tokenOf(t, granted) + " k\n")
+			holder.write("R " + tokenOf(t, granted) + " k\n")
 			synctest.Wait()
 			var ok bool
 			if granted, ok = c.next(); !ok || !strings.HasPrefix(granted, fmt.Sprintf("A#%d ", i+1)) {
-				t.Fatalf("the waiter at place %d got %q", i+1, granted)
+				t.Fatalf("waiter %d: got %q, want its grant", i+1, granted)
 			}
 		}
 	})
 }
 
-// Nor is anybody woken but the one whose turn it is.
-func TestTenThousandWaitersAreNoWorkBeforeTheirTurn(t *testing.T) {
+func TestWaitersCauseNoWorkBeforeTheirTurn(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
-		h.options.ClientTimeout = time.Hour // nobody pings
+		h.options.ClientTimeout = time.Hour // The callers do not ping.
 		work := h.countWork()
 		h.start()
 		inAMinute := func() int64 {
@@ -60,26 +58,25 @@ func TestTenThousandWaitersAreNoWorkBeforeTheirTurn(t *testing.T) {
 			return work.Load() - before
 		}
 		idle := inAMinute()
-		holder := h.dial()
-		holder.send("A 3600 0 k\n")
+		holder := h.connectAsync()
+		holder.write("A 3600 0 k\n")
 		synctest.Wait()
 		granted, _ := holder.next()
 		queueUp(h, 10_000, 100, "k")
-		// What is due at the very end of a minute may count for either.
+		// A timer on the boundary may fall into either minute.
 		if busy := inAMinute(); busy > idle+1 {
-			t.Errorf("with waiters the node does something %d times in a minute, without any %d times", busy, idle)
+			t.Errorf("got %d wake-ups a minute with waiters, want %d as without", busy, idle)
 		}
 		before := work.Load()
-		holder.send("R " + tokenOf(t, granted) + " k\n")
+		holder.write("R " + tokenOf(t, granted) + " k\n")
 		synctest.Wait()
 		if woken := work.Load() - before; woken != 1 {
-			t.Errorf("a release wakes %d, want the next one", woken)
+			t.Errorf("got %d wake-ups for a release, want 1", woken)
 		}
 	})
 }
 
-// countWork counts what a node that is not started yet will do of its own accord: timers
-// that fire, and writers that are woken.
+// countWork counts the timers that fire and the goroutines that start. Call it before start.
 func (h *host) countWork() *atomic.Int64 {
 	done, world := new(atomic.Int64), &h.node.world
 	counted := func(f func()) func() {
@@ -94,16 +91,16 @@ func (h *host) countWork() *atomic.Int64 {
 	return done
 }
 
-func TestLeasesThatAllEndAtOnceAreHandedOverAtOnce(t *testing.T) {
+func TestSimultaneousExpiriesGrantAllWaiters(t *testing.T) {
 	t.Parallel()
 	const keys = 5_000
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		holder, waiter := h.dial(), h.dial()
+		holder, waiter := h.connectAsync(), h.connectAsync()
 		for i := range keys {
-			holder.send(fmt.Sprintf("A 10 0 key/%d\n", i))
+			holder.write(fmt.Sprintf("A 10 0 key/%d\n", i))
 			synctest.Wait()
-			waiter.send(fmt.Sprintf("A 10 0 key/%d\n", i))
+			waiter.write(fmt.Sprintf("A 10 0 key/%d\n", i))
 			synctest.Wait()
 		}
 		if got := len(holder.take()); got != keys {
@@ -117,27 +114,27 @@ func TestLeasesThatAllEndAtOnceAreHandedOverAtOnce(t *testing.T) {
 	})
 }
 
-func TestAWaitWithoutLimitLastsAYear(t *testing.T) {
+func TestUnlimitedWaitLastsAYear(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
 		h.options.MaxLease = LongestMaxLease
 		h.start()
-		h.node.stop() // Nobody looks for silence: a year has many seconds.
-		holder, waiter := h.dial(), h.dial()
-		holder.send("A 63072000 0 k\n")
+		h.node.stop() // A year of housekeeping would take too long.
+		holder, waiter := h.connectAsync(), h.connectAsync()
+		holder.write("A 63072000 0 k\n")
 		synctest.Wait()
 		granted, _ := holder.next()
-		waiter.send("A 30 0 k\n")
+		waiter.write("A 30 0 k\n")
 		time.Sleep(365 * 24 * time.Hour)
 		if line, ok := waiter.next(); ok {
-			t.Fatalf("within a year the waiter got %q", line)
+			t.Fatalf("got %q within the year, want no reply", line)
 		}
-		h.node.trust() // Nobody has looked at the clock either.
-		holder.send("R " + tokenOf(t, granted) + " k\n")
+		h.node.trust() // No tick has extended the clock lease.
+		holder.write("R " + tokenOf(t, granted) + " k\n")
 		synctest.Wait()
 		if line, _ := waiter.next(); !strings.HasPrefix(line, "A ") {
-			t.Errorf("after a year the waiter got %q", line)
+			t.Errorf("got %q after a year, want a grant", line)
 		}
 	})
 }

@@ -9,10 +9,9 @@ import (
 	"time"
 )
 
-// Each time that a node does not answer at its own address, it takes longer until that
-// counts: nodes that are overloaded would hand the active role round and round. After a
-// calm while it is as before.
-func TestANodeThatOftenCannotBeReachedGetsPatient(t *testing.T) {
+// After each failed self-check, an outage must last longer to be reported. Otherwise overloaded
+// nodes would keep handing off to each other. The threshold resets after a quiet period.
+func TestSelfCheckBacksOffAfterOutages(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
@@ -50,26 +49,26 @@ func TestANodeThatOftenCannotBeReachedGetsPatient(t *testing.T) {
 			time.Sleep(2 * timeout)
 			return noticed() > before
 		}
-		// Nothing happens at the very instant of a ping: there is one every timeout/2.
+		// Avoid the instants of the pings, which come every timeout/2.
 		time.Sleep(2*timeout + timeout/8)
 		short, long := 3*timeout/2, 3*timeout
 		for i, want := range []bool{true, false} {
 			if outage(short) != want {
-				t.Errorf("outage %d of %s: counts %t, want %t", i+1, short, !want, want)
+				t.Errorf("outage %d of %s: reported = %t, want %t", i+1, short, !want, want)
 			}
 		}
 		if !outage(long) {
-			t.Errorf("an outage of %s does not count", long)
+			t.Errorf("an outage of %s was not reported", long)
 		}
 		time.Sleep(outageMemory)
 		if !outage(short) {
-			t.Errorf("long after the others, an outage of %s does not count", short)
+			t.Errorf("an outage of %s was not reported after a quiet period", short)
 		}
 	})
 }
 
-// TestAFullNodeCanBeReached: its process turns its own look away, like any other connection.
-func TestAFullNodeCanBeReached(t *testing.T) {
+// At its connection limit, the process rejects the self-check like any other connection.
+func TestFullNodePassesSelfCheck(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
@@ -110,12 +109,12 @@ func TestAFullNodeCanBeReached(t *testing.T) {
 		full.Store(true)
 		time.Sleep(20 * timeout)
 		if noticed() != 0 {
-			t.Error("a full node counts as one that cannot be reached")
+			t.Error("a full node failed its self-check")
 		}
 		deaf.Store(true)
 		time.Sleep(3 * timeout)
 		if noticed() != 1 {
-			t.Error("a node without a listener counts as one that can be reached")
+			t.Error("a node without a listener passed its self-check")
 		}
 	})
 }

@@ -8,15 +8,14 @@ import (
 	"time"
 )
 
-// TestReconfiguringUnderLoadRefusesAndLosesNothing changes every option, again
-// and again, while clients are at work within all of them.
-func TestReconfiguringUnderLoadRefusesAndLosesNothing(t *testing.T) {
+// The limits change repeatedly, but the clients always stay within them.
+func TestReconfigureUnderLoadRejectsNothing(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	var working sync.WaitGroup
 	done := make(chan struct{})
 	for i := range 8 {
-		c := h.phone()
+		c := h.connect()
 		working.Go(func() { workUntil(c, done, fmt.Sprintf("key/%d", i%4)) })
 	}
 	for i := range 300 {
@@ -32,23 +31,23 @@ func TestReconfiguringUnderLoadRefusesAndLosesNothing(t *testing.T) {
 	close(done)
 	working.Wait()
 	if !h.isEmpty() {
-		t.Error("something is left when all work is done")
+		t.Error("the node is not empty after all releases")
 	}
 	h.check()
 }
 
-// workUntil acquires and releases one key that others want too.
-func workUntil(c *phone, done <-chan struct{}, key string) {
+// workUntil acquires and releases a contended key until done is closed.
+func workUntil(c *caller, done <-chan struct{}, key string) {
 	for {
 		select {
 		case <-done:
 			return
 		default:
 		}
-		granted := c.ask("A 30 0 " + key)
-		released := c.ask("R " + tokenOf(c.tb, granted) + " " + key)
+		granted := c.call("A 30 0 " + key)
+		released := c.call("R " + tokenOf(c.tb, granted) + " " + key)
 		if c.tb.Failed() || !strings.HasPrefix(released, "R ") {
-			c.tb.Errorf("acquired with %q, released with %q", granted, released)
+			c.tb.Errorf("got %q and %q, want a grant and a release", granted, released)
 			return
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// asked counts the notices that ask for another connection among those that came.
-func (c *caller) asked() (times int) {
+// reconnectNotices takes the received lines and counts the requests to reconnect.
+func (c *asyncCaller) reconnectNotices() (times int) {
 	for _, line := range c.take() {
 		if strings.HasPrefix(line, "M - ") {
 			times++
@@ -17,23 +17,22 @@ func (c *caller) asked() (times int) {
 	return times
 }
 
-// TestOldConnectionsAreReplaced: none before its time, and not all at once.
-func TestOldConnectionsAreReplaced(t *testing.T) {
+func TestOldConnectionsAreReplacedGradually(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
 		h.options.MaxConnectionAge = time.Hour
 		h.start()
-		all := make([]*caller, 50)
+		all := make([]*asyncCaller, 50)
 		for i := range all {
-			all[i] = h.dial()
-			all[i].send("P\n")
+			all[i] = h.connectAsync()
+			all[i].write("P\n")
 		}
 		replaced := make(map[time.Duration]int)
 		first, total := time.Hour, 0
 		for began := time.Now(); time.Since(began) < time.Hour+4*sweepInterval; time.Sleep(sweepInterval) {
 			for _, c := range all {
-				if c.asked() > 0 {
+				if c.reconnectNotices() > 0 {
 					minute := time.Since(began).Truncate(time.Minute)
 					replaced[minute]++
 					first, total = min(first, minute), total+1
@@ -41,74 +40,70 @@ func TestOldConnectionsAreReplaced(t *testing.T) {
 			}
 		}
 		if first < 48*time.Minute || total != len(all) || len(replaced) < 3 {
-			t.Errorf("connections are replaced %v after they began", replaced)
+			t.Errorf("got replacements by age %v, want all, spread over the last 12 minutes", replaced)
 		}
 		for i, c := range all {
-			if !c.isCut() {
+			if !c.isDisconnected() {
 				t.Errorf("connection %d is still open", i)
 			}
 		}
 	})
 }
 
-// TestAnAgeThatIsSetLaterCountsFromThen: with most connections older than that, all would
-// be replaced in one second.
-func TestAnAgeThatIsSetLaterCountsFromThen(t *testing.T) {
+// Otherwise all connections older than the new limit would be replaced in the same second.
+func TestMaxConnectionAgeCountsFromReload(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		c := h.dial()
-		c.send("P\n")
+		c := h.connectAsync()
+		c.write("P\n")
 		time.Sleep(61 * time.Minute)
 		h.options.MaxConnectionAge = time.Hour
 		h.node.Reconfigure(h.env())
 		time.Sleep(40 * time.Minute)
 		h.node.Reconfigure(h.env())
-		if c.asked() > 0 {
-			t.Error("the connection is replaced before an hour is nearly over")
+		if c.reconnectNotices() > 0 {
+			t.Error("the connection was replaced 40 minutes after the reload")
 		}
 		time.Sleep(20*time.Minute + 4*sweepInterval)
-		if c.asked() != 1 || !c.isCut() {
-			t.Error("it is not replaced after an hour")
+		if c.reconnectNotices() != 1 || !c.isDisconnected() {
+			t.Error("the connection was not replaced an hour after the reload")
 		}
 	})
 }
 
-// TestWhoWaitsOnAConnectionThatIsReplacedKeepsItsPlace: it can ask again on another one.
-func TestWhoWaitsOnAConnectionThatIsReplacedKeepsItsPlace(t *testing.T) {
+func TestWaiterKeepsPlaceWhenConnectionIsReplaced(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
 		h.options.MaxConnectionAge = time.Minute
 		h.start()
-		holder, waiter := h.dial(), h.dial()
-		holder.send("A 86400 try k\n")
+		holder, waiter := h.connectAsync(), h.connectAsync()
+		holder.write("A 86400 try k\n")
 		synctest.Wait()
-		waiter.send("H anna............ 1\nA#1 30 0 k\n")
+		waiter.write("H anna............ 1\nA#1 30 0 k\n")
 		notices := 0
-		for !waiter.isCut() {
-			waiter.send("P\n")
+		for !waiter.isDisconnected() {
+			waiter.write("P\n")
 			time.Sleep(time.Second)
-			notices += waiter.asked()
+			notices += waiter.reconnectNotices()
 		}
 		if _, waiting := h.count(); notices != 1 || waiting != 1 {
-			t.Errorf("after %d notices %d wait, want one of each", notices, waiting)
+			t.Errorf("got %d notices and %d waiters, want one of each", notices, waiting)
 		}
 	})
 }
 
-// TestAConnectionThatIsReplacedEndsOnceItIsQuiet: as long as its client speaks, it is
-// answered.
-func TestAConnectionThatIsReplacedEndsOnceItIsQuiet(t *testing.T) {
+func TestReplacedConnectionClosesOnceIdle(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
 		h.options.MaxConnectionAge = time.Minute
 		h.start()
-		c := h.dial()
+		c := h.connectAsync()
 		answers := 0
 		speak := func() (notices int) {
-			c.send("P\n")
+			c.write("P\n")
 			time.Sleep(sweepInterval / 2)
 			for _, line := range c.take() {
 				if line == "P" {
@@ -127,30 +122,30 @@ func TestAConnectionThatIsReplacedEndsOnceItIsQuiet(t *testing.T) {
 			speak()
 			sent++
 		}
-		if answers != sent || c.isCut() {
-			t.Errorf("%d of %d requests are answered, cut: %t", answers, sent, c.isCut())
+		if answers != sent || c.isDisconnected() {
+			t.Errorf("got %d replies to %d requests, disconnected = %t; want all answered", answers, sent, c.isDisconnected())
 		}
 		time.Sleep(3 * sweepInterval)
-		if !c.isCut() {
-			t.Error("it stays open in silence")
+		if !c.isDisconnected() {
+			t.Error("the idle connection is still open")
 		}
 	})
 }
 
-// TestAConnectionEndsWithItsCertificate: the client is asked for another one first.
-func TestAConnectionEndsWithItsCertificate(t *testing.T) {
+// The node first asks the client to reconnect.
+func TestConnectionClosesWhenCertificateExpires(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := hostWithRules(t, officeRules())
-		c := h.dialWith(certificate{"backup", time.Now().Add(time.Hour)})
-		c.send("A 86400 try backup/db\n")
+		c := h.connectWithCertificate(certificate{"backup", time.Now().Add(time.Hour)})
+		c.write("A 86400 try backup/db\n")
 		time.Sleep(time.Hour - 2*sweepInterval)
-		if got := c.take(); len(got) != 1 || !strings.HasPrefix(got[0], "A ") || c.isCut() {
-			t.Fatalf("before it expires: %q, cut: %t", got, c.isCut())
+		if got := c.take(); len(got) != 1 || !strings.HasPrefix(got[0], "A ") || c.isDisconnected() {
+			t.Fatalf("before the expiry: got %q, disconnected = %t; want only a grant", got, c.isDisconnected())
 		}
 		time.Sleep(5 * sweepInterval)
-		if c.asked() != 1 || !c.isCut() {
-			t.Error("the connection goes on without a valid certificate")
+		if c.reconnectNotices() != 1 || !c.isDisconnected() {
+			t.Error("want one notice and a disconnect after the expiry")
 		}
 		if held, _ := h.count(); held != 1 {
 			t.Error("the lock ended with the connection")

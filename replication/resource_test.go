@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// resource is what a lock protects. It knows when two holders are there at
-// once: a holder believes in its lock from its grant until its lease may have
-// ended, counted from the moment it asked, or until it leaves.
+// resource is protected by a lock and detects two simultaneous holders. A holder is inside from its
+// grant until it leaves or its lease, measured from the request, may have expired.
 type resource struct {
 	key string
 
@@ -20,7 +19,7 @@ type resource struct {
 	errs     []error
 }
 
-// enter lets the holder of a token in, if its lease surely lasts still.
+// enter admits the holder of token and reports whether its lease is certainly still valid.
 func (r *resource) enter(token uint64, until time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -29,7 +28,7 @@ func (r *resource) enter(token uint64, until time.Time) bool {
 		return false
 	}
 	if token < r.greatest {
-		r.fail("token-monotonic: %s holds %d, and %d was there before", r.key, token, r.greatest)
+		r.fail("token-monotonic: %s has token %d after %d", r.key, token, r.greatest)
 	}
 	if r.inside != 0 && r.inside != token && now.Before(r.until) {
 		r.fail("one-holder: %s is held under %d and %d", r.key, r.inside, token)
@@ -39,7 +38,7 @@ func (r *resource) enter(token uint64, until time.Time) bool {
 	return true
 }
 
-// leave is called before a lock is given back.
+// leave must be called before the release.
 func (r *resource) leave(token uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -52,11 +51,11 @@ func (r *resource) fail(format string, args ...any) {
 	r.errs = append(r.errs, fmt.Errorf(format, args...))
 }
 
-// grants remembers whose every token is.
-type grants struct{ byToken sync.Map }
+// grantLog maps each token to its acquire.
+type grantLog struct{ byToken sync.Map }
 
-// note fails if the token was granted to another acquire.
-func (g *grants) note(token uint64, acquire string) error {
+// note returns an error if token was already granted to another acquire.
+func (g *grantLog) note(token uint64, acquire string) error {
 	if other, known := g.byToken.LoadOrStore(token, acquire); known && other != acquire {
 		return fmt.Errorf("token-monotonic: %d was issued for %s and for %s", token, other, acquire)
 	}

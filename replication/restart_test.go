@@ -14,15 +14,14 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// left returns the storage of a node that was stopped while a lock was held and
-// an acquire waited for it.
-func left(t *testing.T) *fakeStorage {
+// savedStorage returns the storage of a node that stopped with one lock and one waiter.
+func savedStorage(t *testing.T) *fakeStorage {
 	t.Helper()
 	h := startedHost(t)
-	holder, waiter := h.phone(), h.phone()
+	holder, waiter := h.connect(), h.connect()
 	holder.acquire("600", "k")
-	waiter.ask("H anna............ 1")
-	waiter.say("A#1 30 0 k")
+	waiter.call("H anna............ 1")
+	waiter.send("A#1 30 0 k")
 	eventually(t, "the acquire waits", func() bool { _, waiting := h.count(); return waiting == 1 })
 	if err := h.stop(); err != nil {
 		t.Fatal(err)
@@ -30,9 +29,9 @@ func left(t *testing.T) *fakeStorage {
 	return h.storage
 }
 
-func TestADamagedStateIsSetAsideAndTheNodeServesWithoutIt(t *testing.T) {
+func TestDamagedStateFileIsSetAside(t *testing.T) {
 	t.Parallel()
-	storage := left(t)
+	storage := savedStorage(t)
 	whole := []byte(storage.get("state"))
 	damaged := [][]byte{{}, []byte("{}"), []byte("caddylock state 2\n"), bytes.Repeat([]byte{0xff}, 100)}
 	for length := range whole {
@@ -46,7 +45,7 @@ func TestADamagedStateIsSetAsideAndTheNodeServesWithoutIt(t *testing.T) {
 	}
 }
 
-// startsEmpty starts a node on a damaged file.
+// startsEmpty checks that a node sets a damaged state file aside and serves without it.
 func startsEmpty(t *testing.T, storage *fakeStorage, file []byte) {
 	t.Helper()
 	h := newHost(t)
@@ -56,23 +55,23 @@ func startsEmpty(t *testing.T, storage *fakeStorage, file []byte) {
 	defer h.kill()
 	switch {
 	case !h.node.Serving() || !h.isEmpty():
-		t.Errorf("after %q the node is not empty or does not serve", file)
+		t.Errorf("file %q: want an empty node that serves", file)
 	case !h.warned("an unreadable state file is set aside; the locks held before are not taken up"):
-		t.Errorf("after %q the log warns %q", file, h.warnings())
+		t.Errorf("file %q: got warnings %q, want one about the file", file, h.warnings())
 	case h.storage.has("state") || h.storage.get("state.unreadable") != string(file):
-		t.Errorf("after %q the file is not set aside", file)
+		t.Errorf("file %q was not set aside", file)
 	}
 }
 
-func TestAStateOfALaterReleaseIsSetAsideAndTheLogSaysSo(t *testing.T) {
+func TestStateFileOfLaterReleaseIsSetAside(t *testing.T) {
 	t.Parallel()
 	startsEmpty(t, newFakeStorage(), []byte("caddylock state 2\nof another form"))
 	if _, err := decodeState([]byte("caddylock state 12\n")); !errors.Is(err, errLaterState) {
-		t.Errorf("the reason is %v", err)
+		t.Errorf("got %v, want the error for a later format", err)
 	}
 }
 
-func TestADamagedStateThatCannotBeSetAsideDoesNotPreventTheStart(t *testing.T) {
+func TestNodeStartsIfDamagedStateCannotBeSetAside(t *testing.T) {
 	t.Parallel()
 	for _, at := range []operation{{"store", "state.unreadable"}, {"delete", "state"}} {
 		h := newHost(t)
@@ -80,15 +79,14 @@ func TestADamagedStateThatCannotBeSetAsideDoesNotPreventTheStart(t *testing.T) {
 		h.storage.breakAt(at.op, at.key, fails)
 		h.start()
 		if got := h.storage.get("state"); got != "damaged" {
-			t.Errorf("%v failed, the file is %q", at, got)
+			t.Errorf("after a failed %v: got file %q, want it unchanged", at, got)
 		}
-		h.phone().acquire("30", "k")
+		h.connect().acquire("30", "k")
 	}
 }
 
-// TestAStateWithOneImpossibleRecordIsNotTakenUpAtAll: half a table is worse
-// than none.
-func TestAStateWithOneImpossibleRecordIsNotTakenUpAtAll(t *testing.T) {
+// A partly restored table is worse than an empty one.
+func TestStateWithInvalidRecordIsNotRestored(t *testing.T) {
 	t.Parallel()
 	for name, spoil := range map[string]func(*state){
 		"a key is held twice":  func(s *state) { s.held = append(s.held, s.held[0]) },
@@ -105,16 +103,16 @@ func TestAStateWithOneImpossibleRecordIsNotTakenUpAtAll(t *testing.T) {
 		h.storage.put("state", string(encodeAsIs(s)))
 		h.start()
 		if !h.node.Serving() || !h.isEmpty() {
-			t.Errorf("%s: the node is not empty or does not serve", name)
+			t.Errorf("%s: want an empty node that serves", name)
 		}
 		if !h.warned("the locks held before are not taken up") {
-			t.Errorf("%s: the log warns %q", name, h.warnings())
+			t.Errorf("%s: got warnings %q, want one about the saved locks", name, h.warnings())
 		}
 		h.check()
 	}
 }
 
-// encodeAsIs encodes also what no node would write.
+// encodeAsIs is like encode, but keeps waiters that no node would save.
 func encodeAsIs(s *state) []byte {
 	w := newStateWriter(s.generation, s.written)
 	for i := range s.held {
@@ -131,9 +129,9 @@ func encodeAsIs(s *state) []byte {
 	return w.finish()
 }
 
-func TestAStateOfAnOlderGenerationIsNotTakenUp(t *testing.T) {
+func TestStateOfOtherGenerationIsNotRestored(t *testing.T) {
 	t.Parallel()
-	storage := left(t)
+	storage := savedStorage(t)
 	written, err := strconv.ParseUint(storage.get("generation"), 10, 64)
 	if err != nil {
 		t.Fatal(err)
@@ -144,18 +142,17 @@ func TestAStateOfAnOlderGenerationIsNotTakenUp(t *testing.T) {
 		h.storage.put("generation", last)
 		h.start()
 		if !h.isEmpty() {
-			t.Errorf("with %q as the last generation, the state was taken up", last)
+			t.Errorf("stored generation %q: the state was restored", last)
 		}
 	}
 }
 
-// TestAReloadToAnotherStorageJustBeforeTheEndLosesNothing: the new generation
-// must get into the new storage before the state does.
-func TestAReloadToAnotherStorageJustBeforeTheEndLosesNothing(t *testing.T) {
+// The generation must reach the new storage before the state file does.
+func TestStorageChangeRightBeforeStopLosesNothing(t *testing.T) {
 	t.Parallel()
 	for range 50 {
 		h := startedHost(t)
-		p := h.phone()
+		p := h.connect()
 		p.acquire("30", "k")
 		p.hangUp()
 		h.storage = newFakeStorage()
@@ -170,7 +167,7 @@ func TestAReloadToAnotherStorageJustBeforeTheEndLosesNothing(t *testing.T) {
 	}
 }
 
-func TestAFileOfOneNodeIsNothingToAnother(t *testing.T) {
+func TestPrefixSeparatesNodesInStorage(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	env := h.env()
@@ -178,7 +175,7 @@ func TestAFileOfOneNodeIsNothingToAnother(t *testing.T) {
 	if err := h.node.Start(context.Background(), env); err != nil {
 		t.Fatal(err)
 	}
-	h.phone().acquire("30", "k")
+	h.connect().acquire("30", "k")
 	if err := h.stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -187,21 +184,21 @@ func TestAFileOfOneNodeIsNothingToAnother(t *testing.T) {
 	}
 	h.start()
 	if !h.isEmpty() {
-		t.Error("the state of another node was taken up")
+		t.Error("the state of another node was restored")
 	}
 }
 
-func TestAHundredThousandLocksSurviveARestart(t *testing.T) {
+func TestHundredThousandLocksSurviveRestart(t *testing.T) {
 	t.Parallel()
 	const locks = 100_000
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		c := h.dial()
+		c := h.connectAsync()
 		var lines strings.Builder
 		for i := range locks {
 			fmt.Fprintf(&lines, "A 600 0 key/%d\n", i)
 		}
-		c.send(lines.String())
+		c.write(lines.String())
 		synctest.Wait()
 		if err := h.stop(); err != nil {
 			t.Fatal(err)
@@ -215,9 +212,9 @@ func TestAHundredThousandLocksSurviveARestart(t *testing.T) {
 	})
 }
 
-// A reload has the generation stored: the storage may be another one. Before the node decides or
-// follows, what is stored counts.
-func TestAReloadDoesNotTakeTheStoredGenerationBack(t *testing.T) {
+// A reload stores the generation again, because the storage may have changed. A node that is
+// neither active nor a standby yet must keep the value that it loaded.
+func TestReloadNeverLowersStoredGeneration(t *testing.T) {
 	t.Parallel()
 	stored := func(h *host) uint64 {
 		generation, err := strconv.ParseUint(h.storage.get("generation"), 10, 64)
@@ -227,37 +224,37 @@ func TestAReloadDoesNotTakeTheStoredGenerationBack(t *testing.T) {
 		return generation
 	}
 	follows := patientHost(t)
-	standbyOf(t, follows, noLinks{})
+	startStandby(t, follows, noLinks{})
 	eventually(t, "the generation is stored", func() bool { return follows.storage.has("generation") })
 	follows.node.storeNextBound()
-	if got := stored(follows); got != reignThere {
-		t.Errorf("a node that follows generation %d has stored %d", uint64(reignThere), got)
+	if got := stored(follows); got != leaderGeneration {
+		t.Errorf("a standby of generation %d stored %d", uint64(leaderGeneration), got)
 	}
 
 	listens := patientHost(t)
-	listens.storage = left(t)
+	listens.storage = savedStorage(t)
 	before := stored(listens)
 	world := realWorld()
 	world.Links = func(LinkEvents) Transport { return noLinks{} }
 	listens.replaceNode(world)
 	env := listens.env()
-	env.Cluster = clusterOf(there, here)
+	env.Cluster = clusterOf(peerAddr, selfAddr)
 	if err := listens.node.Start(context.Background(), env); err != nil {
 		t.Fatal(err)
 	}
 	listens.node.storeNextBound()
 	if got := stored(listens); got != before {
-		t.Errorf("before it decides a node has stored generation %d, and %d before that", got, before)
+		t.Errorf("a starting node stored generation %d, want %d", got, before)
 	}
 }
 
-func TestAStopThatCannotStoreTheGenerationSaysSo(t *testing.T) {
+func TestShutdownReportsFailureToStoreGeneration(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	h.phone().acquire("600", "k")
+	h.connect().acquire("600", "k")
 	h.storage.breakAt("store", "generation", fails)
 	h.node.storeNextBound()
 	if h.stop() == nil {
-		t.Error("the lock is lost to the next start, and the stop says nothing")
+		t.Error("Shutdown returned nil, although the lock cannot be restored")
 	}
 }

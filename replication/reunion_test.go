@@ -14,7 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 )
 
-// grantedElsewhere is a lock that a node granted in a greater generation.
+// grantedElsewhere returns a lock that another node granted in a greater generation.
 func grantedElsewhere(h *host) lockcore.Held {
 	return lockcore.Held{
 		Key: []byte("k"), Token: lockcore.Token(h.node.Status().Generation+2, 1, 1),
@@ -22,17 +22,16 @@ func grantedElsewhere(h *host) lockcore.Held {
 	}
 }
 
-// answer is hear without what the node says of itself.
-func (p *phone) answer() string {
-	line := p.hear()
+// receiveReply is like receive, but skips notices.
+func (p *caller) receiveReply() string {
+	line := p.receive()
 	for strings.HasPrefix(line, "M ") {
-		line = p.hear()
+		line = p.receive()
 	}
 	return line
 }
 
-// number reads a token.
-func number(t testing.TB, token string) uint64 {
+func parseToken(t testing.TB, token string) uint64 {
 	t.Helper()
 	n, err := strconv.ParseUint(token, 10, 64)
 	if err != nil {
@@ -41,161 +40,158 @@ func number(t testing.TB, token string) uint64 {
 	return n
 }
 
-// A holder of the other node's is no stranger, and nobody is granted its key.
-func TestClientsWaitForWhatAnotherActiveNodeGranted(t *testing.T) {
+// A holder from the other active node must be able to renew, and its key must not be granted again.
+func TestClientsWaitForRivalGrants(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
-	other := besideAnother(t, h)
+	other := withRival(t, h)
 	generation := h.node.Status().Generation
 	held := lockcore.Held{
 		Key: []byte("k"), Token: lockcore.Token(generation-2, 1, 1), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour,
 	}
 
 	addr := h.listen()
-	call := func() *phone {
+	call := func() *caller {
 		sock, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return newPhone(t, sock)
+		return newCaller(t, sock)
 	}
 	holder, newcomer := call(), call()
-	holder.say(fmt.Sprintf("K %d 60 k", held.Token))
-	newcomer.say("A 60 try k")
-	for _, p := range []*phone{holder, newcomer} {
-		p.expect("P", "P") // what came before has been looked at
+	holder.send(fmt.Sprintf("K %d 60 k", held.Token))
+	newcomer.send("A 60 try k")
+	for _, p := range []*caller{holder, newcomer} {
+		p.expect("P", "P") // The earlier request has been read.
 	}
-	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
-	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: generation}))
-	if got, want := holder.hear(), fmt.Sprintf("K %d k", held.Token); got != want {
-		t.Errorf("the holder is answered by %q, want %q", got, want)
+	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: generation}))
+	if got, want := holder.receive(), fmt.Sprintf("K %d k", held.Token); got != want {
+		t.Errorf("holder: got %q, want %q", got, want)
 	}
-	if got := newcomer.hear(); got != "T k" {
-		t.Errorf("a newcomer is answered by %q, want T", got)
+	if got := newcomer.receive(); got != "T k" {
+		t.Errorf("newcomer: got %q, want T", got)
 	}
 }
 
-// The other one may be gone again.
-func TestClientsDoNotWaitForEverForAnotherActiveNode(t *testing.T) {
+// The other active node may be gone again.
+func TestWaitForRivalGrantsTimesOut(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
-	besideAnother(t, h)
-	p := h.phone()
+	withRival(t, h)
+	p := h.connect()
 	p.acquire("60", "k")
 }
 
-// A holder may hear sooner than the node that the other one, which granted its lock, is
-// not active any more.
-func TestALockReleasedBeforeItIsHeardOfIsNotTakenUp(t *testing.T) {
+// A holder may switch to this node before the other node's grants arrive.
+func TestLockReleasedBeforeMergeIsNotMerged(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
 	held := grantedElsewhere(h)
-	h.phone().expect(fmt.Sprintf("R %d k", held.Token), "E R not-held k")
-	other.reigns(t, h)
-	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
-	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
-	h.phone().acquire("60", "k")
+	h.connect().expect(fmt.Sprintf("R %d k", held.Token), "E R not-held k")
+	other.claimActive(t, h)
+	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
+	h.connect().acquire("60", "k")
 }
 
-// Whoever knows the token of another key's lock must not end that by a release of a key
-// that it may release.
-func TestAReleaseOfAnotherKeyDoesNotCount(t *testing.T) {
+// A client that knows a lock's token must not end the lock by releasing another key that it has
+// rights to.
+func TestTombstoneAppliesOnlyToItsKey(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	h.options.Access = access.NewRules([]access.Grant{{Right: access.Acquire, Key: "mine"}}, nil)
 	other := withPeer(t, h)
 	held := grantedElsewhere(h)
-	p := h.phone()
+	p := h.connect()
 	p.expect(fmt.Sprintf("R %d k", held.Token), "E R denied k")
 	p.expect(fmt.Sprintf("R %d mine", held.Token), "E R not-held mine")
-	other.reigns(t, h)
-	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	other.claimActive(t, h)
+	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
 	if lock, _, _ := h.node.Lock("k"); lock.Token != held.Token {
-		t.Errorf("the lock is %+v, want that of the other node", lock)
+		t.Errorf("got lock %+v, want the other node's", lock)
 	}
 }
 
-// A node that was cut off has the locks of before, also those that were released at the other.
-func TestALockReleasedAtAnotherActiveNodeIsReleased(t *testing.T) {
+// After a partition a node still has locks that were released on the other side.
+func TestRivalTombstoneReleasesLock(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
-	holder, next := h.phone(), h.phone()
-	token := number(t, holder.acquire("60", "k"))
-	next.say("A 60 60 k")
+	holder, next := h.connect(), h.connect()
+	token := parseToken(t, holder.acquire("60", "k"))
+	next.send("A 60 60 k")
 	next.expect("P", "P")
-	other.reigns(t, h)
-	other.says(t, oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}, {token, []byte("unknown")}}}))
-	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
-	if got := number(t, tokenOf(t, next.answer())); got <= token {
-		t.Errorf("the next holder has the token %d, the one before had %d", got, token)
+	other.claimActive(t, h)
+	other.send(t, oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}, {token, []byte("unknown")}}}))
+	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
+	if got := parseToken(t, tokenOf(t, next.receiveReply())); got <= token {
+		t.Errorf("got token %d, want more than %d", got, token)
 	}
 }
 
-// The other node grants a key after its release there, perhaps. That holder stays.
-func TestAKeyReleasedAndGrantedAtAnotherActiveNodeIsNotPassedOn(t *testing.T) {
+func TestKeyRegrantedByRivalKeepsNewHolder(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
-	token := number(t, h.phone().acquire("60", "k"))
-	next := h.phone()
-	next.say("A 60 1 k")
+	token := parseToken(t, h.connect().acquire("60", "k"))
+	next := h.connect()
+	next.send("A 60 1 k")
 	next.expect("P", "P")
 	granted := grantedElsewhere(h)
-	other.reigns(t, h)
-	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted))
-	other.says(t, oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}}}))
-	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
-	if got := next.answer(); got != "T k" {
-		t.Errorf("who waited is answered by %q, want T", got)
+	other.claimActive(t, h)
+	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted))
+	other.send(t, oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}}}))
+	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
+	if got := next.receiveReply(); got != "T k" {
+		t.Errorf("waiter: got %q, want T", got)
 	}
 }
 
-// While this node cannot decide, both wait, and in their order.
-func TestWhatAnotherActiveNodeReleasedComesAfterItsGrants(t *testing.T) {
+// While the node cannot decide, it postpones grants and tombstones and keeps their order.
+func TestPostponedTombstonesApplyAfterGrants(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
-	token := number(t, h.phone().acquire("60", "k"))
+	token := parseToken(t, h.connect().acquire("60", "k"))
 	granted := grantedElsewhere(h)
-	other.reigns(t, h)
-	l := h.node.control.links[there]
+	other.claimActive(t, h)
+	l := h.node.control.links[peerAddr]
 	h.node.control.mu.Lock()
 	l.postponed = [][]byte{oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted)}
 	h.node.control.mu.Unlock()
-	other.says(t, oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}}}))
+	other.send(t, oplog.AppendControl(nil, releasesMessage{Released: []releasedLock{{token, []byte("k")}}}))
 	if lock, _, _ := h.node.Lock("k"); lock.Token != token {
-		t.Errorf("the lock is %+v, want that of before until the grants are taken up", lock)
+		t.Errorf("got lock %+v, want the old one until the merge", lock)
 	}
 	h.node.control.mu.Lock()
 	h.node.takePostponed()
 	h.node.control.mu.Unlock()
 	if lock, _, _ := h.node.Lock("k"); lock.Token != granted.Token {
-		t.Errorf("the lock is %+v, want that of the other node", lock)
+		t.Errorf("got lock %+v, want the other node's", lock)
 	}
 }
 
-// What was released here while another node was cut off, that one takes for held, and says so.
-func TestALockReleasedWhileAnotherNodeWasCutOffIsNotTakenUpFromIt(t *testing.T) {
+// The other node missed the release and sends the lock as held.
+func TestLockReleasedDuringPartitionIsNotMerged(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
-	p := h.phone()
-	token := number(t, p.acquire("60", "k"))
-	other.follows(t, h.node)
+	p := h.connect()
+	token := parseToken(t, p.acquire("60", "k"))
+	other.catchUp(t, h.node)
 	other.events.Down(other, nil)
 	p.expect(fmt.Sprintf("R %d k", token), fmt.Sprintf("R %d k", token))
 	other.events.Up(other)
-	other.reigns(t, h)
+	other.claimActive(t, h)
 	held := lockcore.Held{Key: []byte("k"), Token: token, Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
-	other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
-	other.says(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
-	h.phone().acquire("60", "k")
+	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
+	h.connect().acquire("60", "k")
 }
 
-// A node that steps down tells what it has released, in messages that are not too long.
-func TestANodeThatStepsDownTellsItsReleases(t *testing.T) {
+func TestAllTombstonesAreSentWithinMessageLimit(t *testing.T) {
 	t.Parallel()
 	n := NewNode()
 	want := make(map[release]bool)
@@ -216,13 +212,13 @@ func TestANodeThatStepsDownTellsItsReleases(t *testing.T) {
 		}
 	}
 	if len(want) > 0 {
-		t.Errorf("%d releases are not told", len(want))
+		t.Errorf("%d tombstones were not sent", len(want))
 	}
 }
 
-// A client repeats tens of thousands of releases at a node that has become active. Those that
-// it knew of must not displace the few that another node does not know of.
-func TestRepeatedReleasesDisplaceNone(t *testing.T) {
+// Clients resend tens of thousands of releases after a failover. Releases of known tokens must not
+// evict the few tombstones that another node needs.
+func TestResentReleasesEvictNoTombstone(t *testing.T) {
 	t.Parallel()
 	n := NewNode()
 	n.records.Store(true)
@@ -234,93 +230,93 @@ func TestRepeatedReleasesDisplaceNone(t *testing.T) {
 		c.refused(lockcore.Token(5, 1, i), []byte("known"))
 	}
 	if !n.releases.has(lockcore.Token(5, 1, last+1), []byte("unknown"), entitled) {
-		t.Error("the release of a lock that another node granted last is forgotten")
+		t.Error("the tombstone of the unknown token was evicted")
 	}
 }
 
-// Otherwise a stop right after two active nodes have met loses what this one granted.
-func TestANodeThatStepsDownDoesNotStopBeforeTheOtherHasItsGrants(t *testing.T) {
+// Otherwise a stop right after a partition heals would lose this node's grants.
+func TestShutdownWaitsUntilGrantsAreMerged(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
 	other.events.Down(other, nil)
 	env := h.env()
-	env.Cluster = clusterOf(there, here)
+	env.Cluster = clusterOf(peerAddr, selfAddr)
 	h.node.Reconfigure(env)
-	other.leads(t, h)
+	other.lead(t, h)
 	h.node.BeginShutdown()
 	if !h.node.Leaving() {
-		t.Error("it stops at once")
+		t.Error("the shutdown does not wait for the merge")
 	}
-	other.says(t, oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: reignThere, Resume: true}))
+	other.send(t, oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: leaderGeneration, Resume: true}))
 	if h.node.Leaving() {
-		t.Error("it does not stop though the other node has its grants")
+		t.Error("the shutdown still waits after the merge")
 	}
 }
 
-// The operator takes the other node off the list as soon as the two are together again.
-func TestWhatAPeerGrantedIsTakenUpThoughItIsNotInTheListAnyMore(t *testing.T) {
+// An operator may remove the peer as soon as the partition heals.
+func TestGrantsOfRemovedPeerAreMerged(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
 	granted := grantedElsewhere(h)
-	other.reigns(t, h)
+	other.claimActive(t, h)
 	h.node.control.mu.Lock()
-	h.node.control.links[there].postponed = [][]byte{oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted)}
+	h.node.control.links[peerAddr].postponed = [][]byte{oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted)}
 	h.node.control.mu.Unlock()
 	env := h.env()
-	env.Cluster = clusterOf(here, "another:7301")
+	env.Cluster = clusterOf(selfAddr, "another:7301")
 	h.node.Reconfigure(env)
 	h.node.tick()
 	if lock, _, _ := h.node.Lock("k"); lock.Token != granted.Token {
-		t.Errorf("the lock is %+v, want that of the other node", lock)
+		t.Errorf("got lock %+v, want the other node's", lock)
 	}
 }
 
-func TestEveryReunionDelaysClientsUntilItEndsAndNoLonger(t *testing.T) {
+func TestHealingDelaysClientsOnlyWhileItLasts(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(*testing.T, *host, *puppet){
-		"the grants arrive": func(t *testing.T, h *host, p *puppet) { p.sendsGrants(t, h) },
-		"the link breaks":   func(_ *testing.T, _ *host, p *puppet) { p.disconnects() },
-		"it times out":      func(*testing.T, *host, *puppet) { time.Sleep(longestReunion) },
+	for name, end := range map[string]func(*testing.T, *host, *fakePeer){
+		"the grants arrive": func(t *testing.T, h *host, p *fakePeer) { p.sendGrants(t, h) },
+		"the link breaks":   func(_ *testing.T, _ *host, p *fakePeer) { p.disconnect() },
+		"it times out":      func(*testing.T, *host, *fakePeer) { time.Sleep(longestReunion) },
 	} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := patientHost(t)
-			other, c := withStandbys(t, h, there)[0], h.dial()
+			other, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
 			for range 3 {
-				other.reigns(t, h)
-				c.tell("Q k").expect(t)
+				other.claimActive(t, h)
+				c.send("Q k").expect(t)
 				end(t, h, other)
 				c.expect(t, "Q 0 ")
-				other.disconnects()
-				other.connects(t, h)
+				other.disconnect()
+				other.connect(t, h)
 				time.Sleep(2 * longestReunion)
 			}
 		})
 	}
 }
 
-func TestAStopDuringAReunionLeavesNothingBehind(t *testing.T) {
+func TestKillDuringHealingLeaksNothing(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
-		withStandbys(t, h, there)[0].reigns(t, h)
-		h.dial().tell("A 30 0 k", "Q k").expect(t)
+		withStandbys(t, h, peerAddr)[0].claimActive(t, h)
+		h.connectAsync().send("A 30 0 k", "Q k").expect(t)
 		h.kill()
 		h.checkIdle()
 	})
 }
 
-func TestAReleasedLockOfAnotherNodeInTheSameGenerationIsNotTakenUp(t *testing.T) {
+func TestTombstoneAppliesToRivalOfSameGeneration(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
-		other, c := withStandbys(t, h, there)[0], h.dial()
+		other, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
 		theirs := grantedElsewhere(h)
 		theirs.Token = lockcore.Token(h.node.Status().Generation, 1, 1)
-		c.tell(fmt.Sprintf("R %d k", theirs.Token)).expect(t, "E R not-held k")
-		other.reigns(t, h)
-		other.sendsGrants(t, h, theirs)
+		c.send(fmt.Sprintf("R %d k", theirs.Token)).expect(t, "E R not-held k")
+		other.claimActive(t, h)
+		other.sendGrants(t, h, theirs)
 		c.acquire(t, "60", "k")
 	})
 }

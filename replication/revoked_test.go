@@ -17,27 +17,27 @@ import (
 	"github.com/caddylock/caddylock/replication/revocation"
 )
 
-// paperAuthority signs certificates and lists of those that it has revoked.
-type paperAuthority struct {
+// testCA signs certificates and revocation lists.
+type testCA struct {
 	tb   testing.TB
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-func newPaperAuthority(tb testing.TB) *paperAuthority {
+func newTestCA(tb testing.TB) *testCA {
 	tb.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	a := &paperAuthority{tb, &x509.Certificate{
+	a := &testCA{tb, &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Test CA"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}, key}
 	a.cert = a.sign(a.cert, 1)
 	return a
 }
 
-func (a *paperAuthority) sign(template *x509.Certificate, serial int64) *x509.Certificate {
+func (a *testCA) sign(template *x509.Certificate, serial int64) *x509.Certificate {
 	a.tb.Helper()
 	template.SerialNumber = big.NewInt(serial)
 	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
@@ -52,8 +52,8 @@ func (a *paperAuthority) sign(template *x509.Certificate, serial int64) *x509.Ce
 	return cert
 }
 
-// revoke returns the lists of an authority that has revoked these certificates.
-func (a *paperAuthority) revoke(serials ...int64) *revocation.Lists {
+// revoke returns revocation lists that contain the given serial numbers.
+func (a *testCA) revoke(serials ...int64) *revocation.Lists {
 	a.tb.Helper()
 	template := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(time.Hour)}
 	for _, serial := range serials {
@@ -86,11 +86,11 @@ type chained struct {
 
 func (c chained) Chains() [][]*x509.Certificate { return [][]*x509.Certificate{c.chain} }
 
-// dialAs connects with a certificate of the authority.
-func (h *host) dialAs(a *paperAuthority, serial int64) *caller {
+// connectWithSerial connects with a certificate signed by a.
+func (h *host) connectWithSerial(a *testCA, serial int64) *asyncCaller {
 	client, server := newPipe()
 	h.serve(shown{server, chained{certificate{name: "backup"}, []*x509.Certificate{a.sign(&x509.Certificate{}, serial), a.cert}}})
-	return h.call(client)
+	return h.newAsyncCaller(client)
 }
 
 // shown is a connection whose client has shown any certificate.
@@ -101,57 +101,57 @@ type shown struct {
 
 func (s shown) ClientCertificate() access.Certificate { return s.certificate }
 
-// A certificate that was revoked is of no use from the next request on, with access rules and without
-// them. What waits ends, and what is held is held until its lease ends.
-func TestWithARevokedCertificateNothingCanBeDone(t *testing.T) {
+// A revocation applies from the next request, with or without access rules. It removes the client's
+// waiters, but its locks last until their leases expire.
+func TestRevokedCertificateIsDeniedEverything(t *testing.T) {
 	t.Parallel()
 	for name, rules := range map[string]*access.Rules{"without rules": nil, "with rules": officeRules()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			bubble(t, func(t *testing.T) {
-				ca := newPaperAuthority(t)
+				ca := newTestCA(t)
 				h := newHost(t)
 				h.options.Access = rules
 				h.start()
-				thief, good := h.dialAs(ca, 7), h.dialAs(ca, 8)
-				thief.send("A 10 0 backup/held\nA 10 0 backup/held\n")
+				thief, good := h.connectWithSerial(ca, 7), h.connectWithSerial(ca, 8)
+				thief.write("A 10 0 backup/held\nA 10 0 backup/held\n")
 				synctest.Wait()
 				token := tokenOf(t, thief.take()[0])
 				h.node.SetRevoked(ca.revoke(7))
 				synctest.Wait()
 				if got := thief.take(); !slices.Equal(got, []string{"E A cert-revoked backup/held"}) {
-					t.Errorf("who waits is told %q", got)
+					t.Errorf("waiter: got %q, want cert-revoked", got)
 				}
-				thief.send("A 60 0 backup/other\nR " + token + " backup/held\nK " + token + " 60 backup/held\nQ backup/held\nP\nC 1 x\n")
+				thief.write("A 60 0 backup/other\nR " + token + " backup/held\nK " + token + " 60 backup/held\nQ backup/held\nP\nC 1 x\n")
 				synctest.Wait()
 				want := []string{
 					"E A cert-revoked backup/other", "E R cert-revoked backup/held", "E K cert-revoked backup/held",
 					"E Q cert-revoked backup/held", "P", "E C need-hello 1 x",
 				}
 				if got := thief.take(); !slices.Equal(got, want) {
-					t.Errorf("the client is told %q", got)
+					t.Errorf("got %q, want every request but P rejected", got)
 				}
-				again := h.dialAs(ca, 7)
-				again.send("H anna............ 1\nA 60 0 backup/other\n")
-				good.send("A 60 0 backup/held\n")
+				again := h.connectWithSerial(ca, 7)
+				again.write("H anna............ 1\nA 60 0 backup/other\n")
+				good.write("A 60 0 backup/held\n")
 				synctest.Wait()
 				if got := again.take(); !slices.Equal(got, []string{"E H cert-revoked -", "E A need-hello backup/other"}) {
-					t.Errorf("who comes again is told %q", got)
+					t.Errorf("new connection: got %q, want cert-revoked and need-hello", got)
 				}
 				if got := good.take(); got != nil {
-					t.Errorf("while the lease lasts, another client is told %q", got)
+					t.Errorf("other client during the lease: got %q, want no reply", got)
 				}
 				time.Sleep(10 * time.Second)
 				synctest.Wait()
 				if got := good.take(); len(got) != 1 || !strings.HasPrefix(got[0], "A ") {
-					t.Errorf("after the lease another client is told %q", got)
+					t.Errorf("other client after the lease: got %q, want a grant", got)
 				}
 				denials := h.node.Denials()
 				if len(denials) == 0 || slices.ContainsFunc(denials, func(d Denial) bool { return d.Reason != DeniedCertificate }) {
-					t.Errorf("the denials are %+v", denials)
+					t.Errorf("got denials %+v, want only revoked certificates", denials)
 				}
 				if fields := h.logs.FilterMessage("access denied").All()[0].ContextMap(); fields["certificate"] != "serial=07 of CN=Test CA" {
-					t.Errorf("the log says %v", fields)
+					t.Errorf("got fields %v, want the serial number and the issuer", fields)
 				}
 				h.check()
 			})
@@ -159,37 +159,37 @@ func TestWithARevokedCertificateNothingCanBeDone(t *testing.T) {
 	}
 }
 
-// An authority can take back that it has put a certificate on hold.
-func TestACertificateThatIsNotRevokedAnyMoreCounts(t *testing.T) {
+// A CA can lift a certificate hold.
+func TestReinstatedCertificateIsAccepted(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		ca := newPaperAuthority(t)
+		ca := newTestCA(t)
 		h := newHost(t)
 		h.options.Revoked = ca.revoke(7)
 		h.start()
-		c := h.dialAs(ca, 7)
-		c.send("A 60 try k\n")
+		c := h.connectWithSerial(ca, 7)
+		c.write("A 60 try k\n")
 		synctest.Wait()
 		h.node.SetRevoked(ca.revoke())
-		c.send("A 60 try k\n")
+		c.write("A 60 try k\n")
 		synctest.Wait()
 		if got := c.take(); len(got) != 2 || got[0] != "E A cert-revoked k" || tokenOf(t, got[1]) == "" {
-			t.Errorf("the client is told %q", got)
+			t.Errorf("got %q, want cert-revoked, then a grant", got)
 		}
 	})
 }
 
-func TestACertificateRevokedDuringAFailedHandoffIsGrantedNothing(t *testing.T) {
+func TestCertificateRevokedDuringFailedHandoffGetsNoGrant(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		ca, h := newPaperAuthority(t), patientHost(t)
-		standby, holder := withStandbys(t, h, there)[0], h.dial()
+		ca, h := newTestCA(t), patientHost(t)
+		standby, holder := withStandbys(t, h, peerAddr)[0], h.connectAsync()
 		release := holder.acquire(t, "30", "k")
-		thief, good := h.dialAs(ca, 7).tell("A 30 0 k"), h.dialAs(ca, 8).tell("A 30 0 k")
+		thief, good := h.connectWithSerial(ca, 7).send("A 30 0 k"), h.connectWithSerial(ca, 8).send("A 30 0 k")
 		h.beginHandoff()
 		h.node.SetRevoked(ca.revoke(7))
-		holder.tell(release)
-		standby.disconnects()
+		holder.send(release)
+		standby.disconnect()
 		thief.expect(t, "E A cert-revoked k")
 		good.expect(t, "A ")
 	})

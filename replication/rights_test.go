@@ -18,18 +18,18 @@ import (
 // tokenOfTeam is the access token of an identity of these tests.
 func tokenOfTeam(name string) string { return "the-access-token-of-" + name + "...." }
 
-// team is a client that is known by its access token.
+// team returns a client that authenticates with its access token.
 func team(name string, grants ...access.Grant) access.Client {
 	return access.Client{Name: name, Tokens: []access.TokenHash{hashOf(tokenOfTeam(name))}, Grants: grants}
 }
 
-// shared is a right with the keys that several teams use.
+// shared grants right for the keys under shared/.
 func shared(right access.Right) access.Grant {
 	return access.Grant{Right: right, Key: "shared/", Prefix: true}
 }
 
-// twoTeams may both acquire what is shared. The janitor may end the locks of others there, and
-// an onlooker may see them.
+// twoTeams returns rules for the shared keys. Both teams may acquire them, janitor may release
+// them, and onlooker may query them.
 func twoTeams(everybody ...access.Grant) *access.Rules {
 	return access.NewRules(everybody, []access.Client{
 		team("team-a", shared(access.Acquire)), team("team-b", shared(access.Acquire)),
@@ -37,37 +37,35 @@ func twoTeams(everybody ...access.Grant) *access.Rules {
 	})
 }
 
-// phones numbers the clients of these tests.
-var phones atomic.Uint64
+// lastClientID makes the client IDs of connectAs unique.
+var lastClientID atomic.Uint64
 
-// phoneOf connects a client of this identity; "" is the anonymous one.
-func (h *host) phoneOf(identity string) *phone {
+// connectAs connects a new client of the given identity. The empty identity is anonymous.
+func (h *host) connectAs(identity string) *caller {
 	h.tb.Helper()
-	p := h.phone()
-	hello := fmt.Sprintf("H client%016d 1", phones.Add(1))
+	p := h.connect()
+	hello := fmt.Sprintf("H client%016d 1", lastClientID.Add(1))
 	if identity != "" {
 		hello += " " + tokenOfTeam(identity)
 	}
-	if got := p.ask(hello); !strings.HasPrefix(got, "H lock/1 ") {
-		h.tb.Fatalf("%q is answered by %q", hello, got)
+	if got := p.call(hello); !strings.HasPrefix(got, "H lock/1 ") {
+		h.tb.Fatalf("%q: got %q, want a hello reply", hello, got)
 	}
 	return p
 }
 
-// TestATeamThatCountsThroughTokensEndsNoLockOfAnother: it comes upon the right one, and that
-// is of no use.
-func TestATeamThatCountsThroughTokensEndsNoLockOfAnother(t *testing.T) {
+func TestGuessedTokenDoesNotReleaseForeignLock(t *testing.T) {
 	t.Parallel()
 	h := hostWithRules(t, twoTeams())
-	holder, other := h.phoneOf("team-a"), h.phoneOf("team-b")
+	holder, other := h.connectAs("team-a"), h.connectAs("team-b")
 	token := holder.acquire("60", "shared/db")
 	for i := range 20 {
 		other.acquire("60", fmt.Sprintf("shared/%d", i))
 	}
-	own := number(t, other.acquire("60", "shared/own"))
-	for guess := own; guess >= number(t, token); guess-- {
+	own := parseToken(t, other.acquire("60", "shared/own"))
+	for guess := own; guess >= parseToken(t, token); guess-- {
 		want := "E R taken shared/db"
-		if guess == number(t, token) {
+		if guess == parseToken(t, token) {
 			want = "E R denied shared/db"
 		}
 		other.expect(fmt.Sprintf("R %d shared/db", guess), want)
@@ -83,9 +81,8 @@ func TestATeamThatCountsThroughTokensEndsNoLockOfAnother(t *testing.T) {
 	holder.expect("R "+token+" shared/db", "R "+token+" shared/db")
 }
 
-// TestWhoMayEndTheLocksOfWhom is the matrix of holders and of clients that know the token. All
-// may acquire the key.
-func TestWhoMayEndTheLocksOfWhom(t *testing.T) {
+// Every identity knows the token and may acquire the key.
+func TestReleaseAndRenewRightsByIdentity(t *testing.T) {
 	t.Parallel()
 	all := []string{"team-a", "team-b", "janitor", "onlooker", ""}
 	enders := map[string][]string{"team-a": {"team-a", "janitor"}, "janitor": {"janitor"}, "": all}
@@ -94,29 +91,29 @@ func TestWhoMayEndTheLocksOfWhom(t *testing.T) {
 		for _, identity := range all {
 			for _, request := range []string{"K %s 0.5 %s", "R %s %s"} {
 				key := fmt.Sprintf("shared/%s, %s, %c", holder, identity, request[0])
-				token := h.phoneOf(holder).acquire("60", key)
+				token := h.connectAs(holder).acquire("60", key)
 				want := fmt.Sprintf("E %c denied %s", request[0], key)
 				if slices.Contains(may, identity) {
 					want = fmt.Sprintf("%c %s %s", request[0], token, key)
 				}
-				h.phoneOf(identity).expect(fmt.Sprintf(request, token, key), want)
+				h.connectAs(identity).expect(fmt.Sprintf(request, token, key), want)
 			}
 		}
 	}
 }
 
-// TestWhoMayOnlyLookEndsNoLock although the answers to Q and the pages show its token.
-func TestWhoMayOnlyLookEndsNoLock(t *testing.T) {
+// Queries and the status page reveal the token.
+func TestQueryRightDoesNotAllowRelease(t *testing.T) {
 	t.Parallel()
 	h := hostWithRules(t, twoTeams(shared(access.Query)))
-	holder := h.phoneOf("team-a")
+	holder := h.connectAs("team-a")
 	token := holder.acquire("60", "shared/db")
 	seen, _, _ := h.node.Lock("shared/db")
 	for _, identity := range []string{"onlooker", ""} {
-		onlooker := h.phoneOf(identity)
-		fields := strings.Fields(onlooker.ask("Q shared/db"))
+		onlooker := h.connectAs(identity)
+		fields := strings.Fields(onlooker.call("Q shared/db"))
 		if fields[1] != token || fmt.Sprint(seen.Token) != token {
-			t.Fatalf("%q reads the token %s and %d, want %s", identity, fields[1], seen.Token, token)
+			t.Fatalf("%q: got tokens %s and %d, want %s", identity, fields[1], seen.Token, token)
 		}
 		onlooker.expect("R "+token+" shared/db", "E R denied shared/db")
 		onlooker.expect("K "+token+" 0.001 shared/db", "E K denied shared/db")
@@ -124,27 +121,25 @@ func TestWhoMayOnlyLookEndsNoLock(t *testing.T) {
 	holder.expect("R "+token+" shared/db", "R "+token+" shared/db")
 }
 
-// TestLocksOfAnIdentityThatTheRulesForgotAreEndedByTheTokenAgain: else they would last until
-// their leases end.
-func TestLocksOfAnIdentityThatTheRulesForgotAreEndedByTheTokenAgain(t *testing.T) {
+// Otherwise such a lock could only expire.
+func TestLockOfRemovedIdentityIsReleasedByToken(t *testing.T) {
 	t.Parallel()
 	h := hostWithRules(t, twoTeams())
-	token := h.phoneOf("team-a").acquire("60", "shared/db")
-	other := h.phoneOf("team-b")
+	token := h.connectAs("team-a").acquire("60", "shared/db")
+	other := h.connectAs("team-b")
 	other.expect("R "+token+" shared/db", "E R denied shared/db")
 	h.options.Access = access.NewRules(nil, []access.Client{team("team-b", shared(access.Acquire))})
 	h.node.Reconfigure(h.env())
 	other.expect("R "+token+" shared/db", "R "+token+" shared/db")
 }
 
-// TestAReloadGivesOpenConnectionsTheirIdentity: what they take from then on is theirs alone,
-// and what they had or waited for before they can still end.
-func TestAReloadGivesOpenConnectionsTheirIdentity(t *testing.T) {
+// New locks belong to the identity. The client can still end its earlier locks and waiters.
+func TestReloadAssignsIdentityToOpenConnections(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	a, b := h.phoneOf("team-a"), h.phoneOf("team-b")
+	a, b := h.connectAs("team-a"), h.connectAs("team-b")
 	before, next := a.acquire("60", "shared/before"), b.acquire("60", "shared/next")
-	a.say("A#7 60 60 shared/next")
+	a.send("A#7 60 60 shared/next")
 	a.expect("P", "P")
 	h.options.Access = twoTeams()
 	h.node.Reconfigure(h.env())
@@ -159,29 +154,28 @@ func TestAReloadGivesOpenConnectionsTheirIdentity(t *testing.T) {
 	}
 }
 
-// TestAConnectionThatWasReviewedHasItsNewIdentity: the sweep looks at the new rules before the
-// client asks for anything.
-func TestAConnectionThatWasReviewedHasItsNewIdentity(t *testing.T) {
+// Housekeeping applies the new rules before the client's next request does.
+func TestHousekeepingAssignsNewIdentity(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		a, b := h.phoneOf("team-a"), h.phoneOf("team-b")
+		a, b := h.connectAs("team-a"), h.connectAs("team-b")
 		h.options.Access = twoTeams()
 		h.node.Reconfigure(h.env())
 		time.Sleep(2 * sweepInterval)
 		token := a.acquire("60", "shared/db")
 		b.expect("R "+token+" shared/db", "E R denied shared/db")
 		if got := h.usage("team-a").Keys.Used; got != 1 {
-			t.Errorf("team-a is counted %d keys, want 1", got)
+			t.Errorf("got %d keys for team-a, want 1", got)
 		}
 	})
 }
 
-// TestWhoIsCalledOtherwiseKeepsWhatItsConnectionTook also if the rules still have the old name.
-func TestWhoIsCalledOtherwiseKeepsWhatItsConnectionTook(t *testing.T) {
+// This holds even if the rules still contain the old name.
+func TestRenamedIdentityKeepsLocksOfItsConnection(t *testing.T) {
 	t.Parallel()
 	h := hostWithRules(t, twoTeams())
-	a, b := h.phoneOf("team-a"), h.phoneOf("team-b")
+	a, b := h.connectAs("team-a"), h.connectAs("team-b")
 	token := a.acquire("60", "shared/db")
 	renamed := team("team-a", shared(access.Acquire))
 	renamed.Name = "team-a-eu"
@@ -195,17 +189,17 @@ func TestWhoIsCalledOtherwiseKeepsWhatItsConnectionTook(t *testing.T) {
 	h.check()
 }
 
-// TestWhoIsCalledOtherwiseStandsAnewIfItsConnectionBreaks: by its new name it is another client.
-func TestWhoIsCalledOtherwiseStandsAnewIfItsConnectionBreaks(t *testing.T) {
+// Under its new name it is a different client.
+func TestRenamedIdentityLosesPlaceOnReconnect(t *testing.T) {
 	t.Parallel()
 	for _, renamed := range []bool{false, true} {
 		h := hostWithRules(t, twoTeams())
-		first, hello := h.phone(), "H a-client-of-team-a %d "+tokenOfTeam("team-a")
-		first.ask(fmt.Sprintf(hello, 1))
-		holder, second := h.phoneOf("team-b"), h.phoneOf("team-b")
+		first, hello := h.connect(), "H a-client-of-team-a %d "+tokenOfTeam("team-a")
+		first.call(fmt.Sprintf(hello, 1))
+		holder, second := h.connectAs("team-b"), h.connectAs("team-b")
 		token := holder.acquire("60", "shared/db")
-		for _, p := range []*phone{first, second} {
-			p.say("A#1 60 60 shared/db")
+		for _, p := range []*caller{first, second} {
+			p.send("A#1 60 60 shared/db")
 			p.expect("P", "P")
 		}
 		if renamed {
@@ -215,41 +209,40 @@ func TestWhoIsCalledOtherwiseStandsAnewIfItsConnectionBreaks(t *testing.T) {
 			h.node.Reconfigure(h.env())
 		}
 		first.hangUp()
-		eventually(t, "it is noticed", func() bool {
+		eventually(t, "the waiter is disconnected", func() bool {
 			_, queue, _ := h.node.Lock("shared/db")
 			return queue[0].Away
 		})
-		again := h.phone()
-		again.ask(fmt.Sprintf(hello, 2))
-		again.say("X 1", "A#1 60 60 shared/db")
-		again.hear()
+		again := h.connect()
+		again.call(fmt.Sprintf(hello, 2))
+		again.send("X 1", "A#1 60 60 shared/db")
+		again.receive()
 		again.expect("P", "P")
 		holder.expect("R "+token+" shared/db", "R "+token+" shared/db")
 		next := again
 		if renamed {
 			next = second
 		}
-		tokenOf(t, next.hear())
+		tokenOf(t, next.receive())
 	}
 }
 
-// TestALockBelongsToItsIdentityAfterARestart: the state file has it.
-func TestALockBelongsToItsIdentityAfterARestart(t *testing.T) {
+func TestLockKeepsIdentityAcrossRestart(t *testing.T) {
 	t.Parallel()
 	h := hostWithRules(t, twoTeams())
-	token := h.phoneOf("team-a").acquire("60", "shared/db")
+	token := h.connectAs("team-a").acquire("60", "shared/db")
 	if err := h.stop(); err != nil {
 		t.Fatal(err)
 	}
 	h.start()
-	h.phoneOf("team-b").expect("R "+token+" shared/db", "E R denied shared/db")
-	h.phoneOf("").expect("K "+token+" 1 shared/db", "E K denied shared/db")
-	h.phoneOf("team-a").expect("R "+token+" shared/db", "R "+token+" shared/db")
+	h.connectAs("team-b").expect("R "+token+" shared/db", "E R denied shared/db")
+	h.connectAs("").expect("K "+token+" 1 shared/db", "E K denied shared/db")
+	h.connectAs("team-a").expect("R "+token+" shared/db", "R "+token+" shared/db")
 }
 
-// TestALockOfAnotherNodeIsNotEndedBeforeItIsKnown: a release of a lock that this node does not
-// know counts once it hears of it, but only if it is the holder's, or one with the right.
-func TestALockOfAnotherNodeIsNotEndedBeforeItIsKnown(t *testing.T) {
+// The release of an unknown lock applies once the lock is merged, but only if it came from the
+// holder's identity or from one with the release right.
+func TestEarlyReleaseOfRivalLockNeedsRight(t *testing.T) {
 	t.Parallel()
 	for identity, ends := range map[string]bool{"team-a": true, "janitor": true, "team-b": false} {
 		t.Run(identity, func(t *testing.T) {
@@ -259,78 +252,77 @@ func TestALockOfAnotherNodeIsNotEndedBeforeItIsKnown(t *testing.T) {
 			other := withPeer(t, h)
 			held := grantedElsewhere(h)
 			held.Key, held.Owner = []byte("shared/db"), &lockcore.Owner{Identity: "team-a"}
-			h.phoneOf(identity).expect(fmt.Sprintf("R %d shared/db", held.Token), "E R not-held shared/db")
-			other.reigns(t, h)
-			other.says(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+			h.connectAs(identity).expect(fmt.Sprintf("R %d shared/db", held.Token), "E R not-held shared/db")
+			other.claimActive(t, h)
+			other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
 			if _, _, is := h.node.Lock("shared/db"); is == ends {
-				t.Errorf("the lock of the other node is held: %t", is)
+				t.Errorf("held = %t, want the opposite", is)
 			}
 		})
 	}
 }
 
-// TestAClaimFromAnotherNodeEndsOnlyTheLocksOfItsIdentity: that one did not know the holder.
-func TestAClaimFromAnotherNodeEndsOnlyTheLocksOfItsIdentity(t *testing.T) {
+// The other node did not know the holder, so it could not check the right itself.
+func TestRivalTombstoneReleasesOnlyLocksOfItsIdentity(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	h.options.Access = twoTeams(shared(access.Acquire))
 	other := withPeer(t, h)
 	locks := map[string]uint64{}
 	for _, identity := range []string{"team-a", "team-b", ""} {
-		locks[identity] = number(t, h.phoneOf(identity).acquire("60", "shared/"+identity))
+		locks[identity] = parseToken(t, h.connectAs(identity).acquire("60", "shared/"+identity))
 	}
-	other.reigns(t, h)
+	other.claimActive(t, h)
 	var msg releasesMessage
 	for identity, token := range locks {
 		msg.Claimed = append(msg.Claimed, claimedLock{releasedLock{token, []byte("shared/" + identity)}, "team-b"})
 	}
-	other.says(t, oplog.AppendControl(nil, msg))
+	other.send(t, oplog.AppendControl(nil, msg))
 	for identity := range locks {
 		if _, _, held := h.node.Lock("shared/" + identity); held != (identity == "team-a") {
-			t.Errorf("the lock of %q is held: %t", identity, held)
+			t.Errorf("lock of %q: held = %t, want the opposite", identity, held)
 		}
 	}
 }
 
-// TestAStrangerDoesNotKeepAStoredLockFromComingBack by a release of it while its node is away.
-func TestAStrangerDoesNotKeepAStoredLockFromComingBack(t *testing.T) {
+// The release arrives while the node that saved the lock is still down.
+func TestEarlyReleaseOfSavedLockNeedsRight(t *testing.T) {
 	t.Parallel()
 	for identity, over := range map[string]bool{"team-a": true, "janitor": true, "team-b": false} {
 		h := hostWithRules(t, twoTeams())
 		h.node.beginRemembering(1, 1)
-		h.phoneOf(identity).expect("R 77 shared/db", "E R not-held shared/db")
+		h.connectAs(identity).expect("R 77 shared/db", "E R not-held shared/db")
 		s := h.node.shardOf([]byte("shared/db"))
 		s.mu.Lock()
 		got := s.givenUp(&lockcore.Held{Key: []byte("shared/db"), Token: 77, Owner: &lockcore.Owner{Identity: "team-a"}})
 		s.mu.Unlock()
 		if got != over {
-			t.Errorf("after a release by %q the lock is over: %t", identity, got)
+			t.Errorf("release by %q: lock dropped = %t, want the opposite", identity, got)
 		}
 	}
 }
 
-// TestAClientCanGiveUpAConnectionFromBeforeItHadAName: what is under way on it must not be granted
-// to a client that hears of nothing there.
-func TestAClientCanGiveUpAConnectionFromBeforeItHadAName(t *testing.T) {
+// Otherwise an acquire in flight could be granted on a connection that the client no longer reads.
+func TestGiveUpReachesConnectionFromBeforeRules(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		before, after := h.phone(), h.phone()
-		before.ask("H client-of-team-a 1 " + tokenOfTeam("team-a"))
+		before, after := h.connect(), h.connect()
+		before.call("H client-of-team-a 1 " + tokenOfTeam("team-a"))
 		h.options.Access = twoTeams()
 		h.node.Reconfigure(h.env())
 		time.Sleep(2 * sweepInterval)
-		after.ask("H client-of-team-a 2 " + tokenOfTeam("team-a"))
+		after.call("H client-of-team-a 2 " + tokenOfTeam("team-a"))
 		after.expect("X 1", "X 1")
 		if line, err := before.lines.ReadString('\n'); err != io.EOF {
-			t.Errorf("the connection that was given up hears %q (%v)", line, err)
+			t.Errorf("old connection: got %q, %v; want EOF", line, err)
 		}
 		after.hangUp()
 		time.Sleep(2 * clientMemory)
 		h.node.clients.mu.Lock()
 		defer h.node.clients.mu.Unlock()
 		if n := len(h.node.clients.byName); n != 0 {
-			t.Errorf("%d clients are remembered", n)
+			t.Errorf("got %d remembered clients, want 0", n)
 		}
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// The clients of the matrix. By the strict rules former has no name any more; while the open ones
-// count, everybody may do everything.
+// The identities of the matrix. The open rules allow everything. The strict rules do not know
+// former.
 const (
 	anonymous = ""
 	teamA     = "team-a"
@@ -16,10 +16,10 @@ const (
 	former    = "former"
 )
 
-// rights are letters: a to acquire, r to release, q to query.
+// rights is a set of letters: a for acquire, r for release, q for query.
 type rights string
 
-// allRights are what can be allowed, and someRights what is denied of them: one, all or nothing.
+// The matrix allows each set in allRights and denies each set in someRights.
 var (
 	allRights  = []rights{"", "a", "r", "q", "ar", "aq", "rq", "arq"}
 	someRights = []rights{"", "a", "r", "q", "arq"}
@@ -35,8 +35,8 @@ func (r rights) grant(prefix string) access.Grant {
 	return g
 }
 
-// has reports whether there is one of these rights.
-func (r rights) has(any string) bool { return strings.ContainsAny(string(r), any) }
+// has reports whether r contains any of the letters.
+func (r rights) has(letters string) bool { return strings.ContainsAny(string(r), letters) }
 
 func (r rights) without(denied rights) (left rights) {
 	for _, letter := range r {
@@ -47,25 +47,25 @@ func (r rights) without(denied rights) (left rights) {
 	return left
 }
 
-// ruling is what the strict rules say of the keys that begin with it. Either the allows are for
-// everybody and the denials in the blocks of clients, or the other way round.
-type ruling struct {
+// keyRule is the strict rule for one key prefix. If inBlocks is set, the client blocks allow and
+// the global rules deny. Otherwise it is the other way round.
+type keyRule struct {
 	inBlocks        bool
 	allowed, denied rights
 }
 
-func rulings() (all []ruling) {
+func keyRules() (all []keyRule) {
 	for _, inBlocks := range []bool{false, true} {
 		for _, allowed := range allRights {
 			for _, denied := range someRights {
-				all = append(all, ruling{inBlocks, allowed, denied})
+				all = append(all, keyRule{inBlocks, allowed, denied})
 			}
 		}
 	}
 	return all
 }
 
-func (r ruling) prefix() string {
+func (r keyRule) prefix() string {
 	where := "everybody"
 	if r.inBlocks {
 		where = "in-blocks"
@@ -75,7 +75,7 @@ func (r ruling) prefix() string {
 
 func strictRules() *access.Rules {
 	var everybody, block access.Client
-	for _, r := range rulings() {
+	for _, r := range keyRules() {
 		allowing, denying := &everybody, &block
 		if r.inBlocks {
 			allowing, denying = denying, allowing
@@ -97,16 +97,15 @@ func openRules() *access.Rules {
 		[]access.Client{knownClient(teamA), knownClient(teamB), knownClient(former)})
 }
 
-// person is how a client is known: by its name, or not at all if the rules do not know its
-// access token.
-type person struct {
+// principal is the identity of a client. unknown is set if the rules do not know its access token.
+type principal struct {
 	identity string
 	unknown  bool
 }
 
-// rights are what the rules of this page leave a client, in the words of OPERATING.md: what is not
-// allowed is denied, a deny wins over every allow, and a block counts for its client alone.
-func (r ruling) rights(p person) rights {
+// rights models docs/access.md. Requests are denied by default, a deny overrides every allow, and a
+// block applies only to its client.
+func (r keyRule) rights(p principal) rights {
 	hasBlock := p.identity != anonymous
 	switch {
 	case p.unknown, r.inBlocks && !hasBlock:
@@ -117,15 +116,15 @@ func (r ruling) rights(p person) rights {
 	return r.allowed.without(r.denied)
 }
 
-// lock is what the model knows of a key.
-type lock struct {
+// modelLock is the model's state of a key.
+type modelLock struct {
 	held   bool
 	holder string
 	token  string
 }
 
-// answer is what PROTOCOL.md has a client told that asks for something and has these rights.
-func (l *lock) answer(op byte, hasToken bool, p person, may rights) string {
+// answer returns the outcome that docs/protocol.md specifies for a request.
+func (l *modelLock) answer(op byte, hasToken bool, p principal, may rights) string {
 	othersLock := l.holder != p.identity && (l.holder == teamA || l.holder == teamB)
 	switch {
 	case op == 'C':

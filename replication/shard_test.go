@@ -7,7 +7,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-func TestTheTimeOfAShardNeverGoesBack(t *testing.T) {
+func TestShardTimeIsMonotonic(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	h.node.trustedUntil.Store(math.MaxInt64)
@@ -16,12 +16,12 @@ func TestTheTimeOfAShardNeverGoesBack(t *testing.T) {
 		at, ok := s.lock(told.now)
 		s.mu.Unlock()
 		if at != told.want || !ok {
-			t.Errorf("told %d, the shard is at %d (serving: %t), want %d", told.now, at, ok, told.want)
+			t.Errorf("locked at %d: got time %d (deciding: %t), want %d", told.now, at, ok, told.want)
 		}
 	}
 }
 
-func TestAKeyIsAlwaysInTheSameShard(t *testing.T) {
+func TestKeysMapToStableShards(t *testing.T) {
 	t.Parallel()
 	first, second := NewNode(), NewNode()
 	used := make(map[int]bool)
@@ -29,12 +29,12 @@ func TestAKeyIsAlwaysInTheSameShard(t *testing.T) {
 		key := []byte{byte(i), byte(i >> 8)}
 		at := indexOf(first, key)
 		if indexOf(second, key) != at {
-			t.Fatalf("%q is in another shard of another node", key)
+			t.Fatalf("%q maps to different shards on two nodes", key)
 		}
 		used[at] = true
 	}
 	if len(used) != numShards {
-		t.Errorf("ten thousand keys are in %d shards of %d", len(used), numShards)
+		t.Errorf("10000 keys use %d shards, want %d", len(used), numShards)
 	}
 }
 
@@ -47,7 +47,7 @@ func indexOf(n *Node, key []byte) int {
 	return -1
 }
 
-func TestTheShardWakesForWhoLeftWhileItDidNotDecide(t *testing.T) {
+func TestShardArmsTimerForConnectionsClosedWhileFrozen(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	s, gone := h.node.shardOf([]byte("k")), new(Conn)
@@ -60,9 +60,9 @@ func TestTheShardWakesForWhoLeftWhileItDidNotDecide(t *testing.T) {
 	s.departed = append(s.departed, gone)
 	s.mu.Unlock()
 
-	s.lock(now) // For a request that is not carried out.
+	s.lock(now) // as for a request that is then dropped
 	defer s.mu.Unlock()
 	if due := s.table.Due(); due == lockcore.Never || s.armed > due {
-		t.Errorf("the next grace ends at %d, and the shard wakes at %d", due, s.armed)
+		t.Errorf("the grace period ends at %d, but the timer is set for %d", due, s.armed)
 	}
 }

@@ -6,15 +6,14 @@ import (
 	"time"
 )
 
-// TestAConnectionThatEndsWhileItsSilenceIsLookedAtLeavesNoWaiter stops the look
-// at a connection's waiters half way, and lets the connection end meanwhile.
-func TestAConnectionThatEndsWhileItsSilenceIsLookedAtLeavesNoWaiter(t *testing.T) {
+// The test blocks the check for waiters halfway and closes the connection meanwhile.
+func TestHangUpDuringSilenceCheckLeavesNoWaiter(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	holder, waiter := h.phone(), h.phone()
+	holder, waiter := h.connect(), h.connect()
 	token := holder.acquire("30", "k")
-	waiter.say("A 30 0 k")
-	eventually(t, "the acquire waits", func() bool { return strings.HasSuffix(holder.ask("Q k"), " 1 k") })
+	waiter.send("A 30 0 k")
+	eventually(t, "the acquire waits", func() bool { return strings.HasSuffix(holder.call("Q k"), " 1 k") })
 
 	conn := connWithWaiters(t, h.node)
 	blocked := h.node.shardOf([]byte("k"))
@@ -24,21 +23,21 @@ func TestAConnectionThatEndsWhileItsSilenceIsLookedAtLeavesNoWaiter(t *testing.T
 		defer close(looked)
 		conn.waits()
 	}()
-	eventually(t, "the look has begun", func() bool { return !conn.mayWait.Load() })
+	eventually(t, "the check has begun", func() bool { return !conn.mayWait.Load() })
 	waiter.hangUp()
 	eventually(t, "the handler noticed the end", conn.gone.Load)
 	blocked.mu.Unlock()
 	<-looked
 
-	eventually(t, "the waiter has ended", func() bool { return strings.HasSuffix(holder.ask("Q k"), " 0 k") })
-	holder.ask("R " + token + " k")
-	if got := holder.ask("Q k"); got != "Q 0 0 0 k" {
-		t.Errorf("the lock went to a connection that had ended: %q", got)
+	eventually(t, "the waiter is removed", func() bool { return strings.HasSuffix(holder.call("Q k"), " 0 k") })
+	holder.call("R " + token + " k")
+	if got := holder.call("Q k"); got != "Q 0 0 0 k" {
+		t.Errorf("got %q, want a free key", got)
 	}
 	h.check()
 }
 
-// connWithWaiters finds the one connection of a node that waits for a lock.
+// connWithWaiters returns the only connection that waits for a lock.
 func connWithWaiters(t *testing.T, n *Node) *Conn {
 	for _, c := range n.conns.list() {
 		if c.mayWait.Load() {
@@ -49,23 +48,22 @@ func connWithWaiters(t *testing.T, n *Node) *Conn {
 	return nil
 }
 
-// slowToEnd is a connection whose handler does not notice that it is to end.
+// slowToEnd ignores read deadlines, so its handler does not notice that it should stop.
 type slowToEnd struct{ halfCloser }
 
 func (slowToEnd) SetReadDeadline(time.Time) error { return nil }
 
-// TestAfterItsLastWordASilentConnectionIsGrantedNothing: the client may not read
-// on, and nobody would hold the lock then.
-func TestAfterItsLastWordASilentConnectionIsGrantedNothing(t *testing.T) {
+// The client may stop reading after the final reply and would never learn of the grant.
+func TestTimedOutConnectionGetsNoGrant(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	holder := h.phone()
+	holder := h.connect()
 	client, server := newPipe()
 	h.serve(slowToEnd{server})
-	waiter := newPhone(t, client)
+	waiter := newCaller(t, client)
 	token := holder.acquire("30", "k")
-	waiter.say("A 30 0 k")
-	eventually(t, "the acquire waits", func() bool { return strings.HasSuffix(holder.ask("Q k"), " 1 k") })
+	waiter.send("A 30 0 k")
+	eventually(t, "the acquire waits", func() bool { return strings.HasSuffix(holder.call("Q k"), " 1 k") })
 
 	conn := connWithWaiters(t, h.node)
 	conn.heard.Store(int64(-time.Hour))

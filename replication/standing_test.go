@@ -15,8 +15,7 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// teamRules let each team take its keys, and tell it by its access token or its certificate. For
-// other clients there is no right at all.
+// teamRules lets each team acquire its own keys. Other clients have no rights.
 func teamRules(quotas ...access.PatternQuota) *access.Rules {
 	policy := access.Policy{Quotas: quotas}
 	for _, team := range []string{"anna", "bert", "carl"} {
@@ -31,48 +30,46 @@ func teamRules(quotas ...access.PatternQuota) *access.Rules {
 
 func teamToken(team string) string { return "the-access-token-of-team-" + team }
 
-// hello introduces a process of a team.
+// hello returns the H request of one process of a team.
 func hello(team string, process, connection int) string {
 	return fmt.Sprintf("H %s-process-%04d.. %d %s\n", team, process, connection, teamToken(team))
 }
 
-// serviceOf returns a machine whose node serves so many connections by rules.
-func serviceOf(tb testing.TB, connections int, rules *access.Rules) *host {
+// limitedHost starts a node with a connection limit and access rules.
+func limitedHost(tb testing.TB, connections int, rules *access.Rules) *host {
 	h := newHost(tb)
 	h.options.MaxConnections, h.options.Access = connections, rules
 	h.start()
 	return h
 }
 
-// located is a connection from an address.
-type located struct {
+// remoteConn overrides the remote address of a connection.
+type remoteConn struct {
 	halfCloser
 	addr string
 }
 
-func (l located) RemoteAddr() net.Addr { return address(l.addr) }
+func (l remoteConn) RemoteAddr() net.Addr { return address(l.addr) }
 
 type address string
 
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-func (h *host) dialFrom(addr string) *caller {
+func (h *host) connectFrom(addr string) *asyncCaller {
 	client, server := newPipe()
-	h.serve(located{server, addr})
-	return h.call(client)
+	h.serve(remoteConn{server, addr})
+	return h.newAsyncCaller(client)
 }
 
-// said sends text, and returns what is answered at once.
-func (c *caller) said(text string) []string {
-	c.send(text)
+// exchange writes text and returns the immediate replies. It needs a bubble.
+func (c *asyncCaller) exchange(text string) []string {
+	c.write(text)
 	synctest.Wait()
 	return c.take()
 }
 
-// TestClientsWithoutAnyRightKeepNoneOutThatHasOne: whatever they have said, and however many
-// they are.
-func TestClientsWithoutAnyRightKeepNoneOutThatHasOne(t *testing.T) {
+func TestClientsWithoutRightsCannotExhaustConnections(t *testing.T) {
 	t.Parallel()
 	for name, words := range map[string]string{
 		"a ping": "P\n", "nothing": "", "an acquire": "A 30 0 anna/k\n", "an unknown access token": "H stranger-stranger 1 nobody-has-this-access-token\n",
@@ -80,36 +77,36 @@ func TestClientsWithoutAnyRightKeepNoneOutThatHasOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			bubble(t, func(t *testing.T) {
-				h := serviceOf(t, 10, teamRules())
-				var strangers []*caller
+				h := limitedHost(t, 10, teamRules())
+				var strangers []*asyncCaller
 				for range 2 * visitorRoom {
-					strangers = append(strangers, h.dial())
+					strangers = append(strangers, h.connectAsync())
 					if words != "" {
-						strangers[len(strangers)-1].send(words)
+						strangers[len(strangers)-1].write(words)
 					}
 					synctest.Wait()
 				}
-				anna := h.dial()
-				if got := anna.said(hello("anna", 1, 1) + "A#1 30 0 anna/k\n"); len(got) != 2 || !strings.HasPrefix(got[1], "A#1 ") {
-					t.Errorf("a client that may acquire is answered %q", got)
+				anna := h.connectAsync()
+				if got := anna.exchange(hello("anna", 1, 1) + "A#1 30 0 anna/k\n"); len(got) != 2 || !strings.HasPrefix(got[1], "A#1 ") {
+					t.Errorf("authorized client: got %q, want a grant", got)
 				}
 				cut := 0
 				for _, s := range strangers {
-					if s.isCut() {
+					if s.isDisconnected() {
 						cut++
 					}
 				}
 				if open := h.node.conns.count(); open > visitorRoom+1 || cut < visitorRoom-1 {
-					t.Errorf("%d are open, and %d of %d strangers had to go", open, cut, len(strangers))
+					t.Errorf("got %d open connections with %d of %d evicted, want about half evicted", open, cut, len(strangers))
 				}
 			})
 		})
 	}
 }
 
-// TestAClientHasTimeToIntroduceItselfHoweverManyConnect: from another place at any rate, from
-// the same one as long as those that have shown to be strangers can make room.
-func TestAClientHasTimeToIntroduceItselfHoweverManyConnect(t *testing.T) {
+// A flood from another network never evicts the client. A flood from its own network does not
+// either, as long as connections known to have no rights can be evicted instead.
+func TestSlowHelloSurvivesConnectionFlood(t *testing.T) {
 	t.Parallel()
 	for name, flood := range map[string]struct{ from, words string }{
 		"from another place":           {"192.0.2.1:%d", ""},
@@ -120,61 +117,60 @@ func TestAClientHasTimeToIntroduceItselfHoweverManyConnect(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			bubble(t, func(t *testing.T) {
-				h := serviceOf(t, 10, teamRules())
+				h := limitedHost(t, 10, teamRules())
 				connect := func(i int) {
-					s := h.dialFrom(fmt.Sprintf(flood.from, 1+i))
+					s := h.connectFrom(fmt.Sprintf(flood.from, 1+i))
 					if flood.words != "" {
-						s.send(flood.words)
+						s.write(flood.words)
 					}
 					synctest.Wait()
 				}
 				for i := range visitorRoom {
 					connect(i)
 				}
-				slow := h.dialFrom("198.51.100.7:4711")
+				slow := h.connectFrom("198.51.100.7:4711")
 				for i := range 3 * visitorRoom {
 					connect(i)
 				}
-				if got := slow.said(hello("anna", 1, 1)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
-					t.Errorf("a client that takes its time is answered %q", got)
+				if got := slow.exchange(hello("anna", 1, 1)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
+					t.Errorf("slow client: got %q, want a hello reply", got)
 				}
 			})
 		})
 	}
 }
 
-// TestACertificateTellsWhoAClientIsBeforeItSpeaks: so it need not hurry.
-func TestACertificateTellsWhoAClientIsBeforeItSpeaks(t *testing.T) {
+func TestCertificateProtectsSilentConnection(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		h := serviceOf(t, 10, teamRules())
-		anna := h.dialWith(certificate{name: "anna"})
-		stranger := h.dialWith(certificate{name: "eve"})
+		h := limitedHost(t, 10, teamRules())
+		anna := h.connectWithCertificate(certificate{name: "anna"})
+		stranger := h.connectWithCertificate(certificate{name: "eve"})
 		synctest.Wait()
 		for range 2 * visitorRoom {
-			h.dial()
+			h.connectAsync()
 			synctest.Wait()
 		}
-		if got := anna.said("A 30 0 anna/k\n"); len(got) != 1 || tokenOf(t, got[0]) == "" {
-			t.Errorf("who has a certificate is answered %q", got)
+		if got := anna.exchange("A 30 0 anna/k\n"); len(got) != 1 || tokenOf(t, got[0]) == "" {
+			t.Errorf("client with a certificate: got %q, want a grant", got)
 		}
-		if !stranger.isCut() {
-			t.Error("a certificate without any right keeps its connection")
+		if !stranger.isDisconnected() {
+			t.Error("a certificate without rights protected its connection")
 		}
 	})
 }
 
-func TestAnIdentityLeavesConnectionsToOthers(t *testing.T) {
+func TestFairShareLeavesConnectionsForOthers(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		h := serviceOf(t, 64, teamRules())
+		h := limitedHost(t, 64, teamRules())
 		in := func(team string) (count int) {
 			for i := range 64 {
-				switch got := h.dial().said(hello(team, i, 1)); {
+				switch got := h.connectAsync().exchange(hello(team, i, 1)); {
 				case len(got) == 1 && strings.HasPrefix(got[0], "H lock/1 active"):
 					count++
 				case len(got) != 1 || got[0] != "E H too-many-conns -":
-					t.Fatalf("%s is answered %q", team, got)
+					t.Fatalf("%s: got %q, want a hello reply or too-many-conns", team, got)
 				}
 			}
 			return count
@@ -182,16 +178,16 @@ func TestAnIdentityLeavesConnectionsToOthers(t *testing.T) {
 		if anna, bert := in("anna"), in("bert"); anna != 56 || bert != 7 {
 			t.Errorf("of 64 connections the first team gets %d and the next %d, want 56 and 7", anna, bert)
 		}
-		late := h.dialWith(certificate{name: "anna"})
-		if got := late.said("P\nA 30 0 anna/k\nP\n"); !slices.Equal(got, []string{"P", "E A too-many-conns anna/k"}) {
-			t.Errorf("a certificate of the first team is answered %q", got)
+		late := h.connectWithCertificate(certificate{name: "anna"})
+		if got := late.exchange("P\nA 30 0 anna/k\nP\n"); !slices.Equal(got, []string{"P", "E A too-many-conns anna/k"}) {
+			t.Errorf("certificate of the first team: got %q, want P and too-many-conns", got)
 		}
 		if got := h.node.conns.crowd(); got.Identity != "anna" || got.OfIdentity != 56 || h.node.Stats().Refused[wire.CodeTooManyConns] == 0 {
-			t.Errorf("the node says %+v", got)
+			t.Errorf("got %+v, want 56 connections for anna and counted rejections", got)
 		}
 		usages := h.node.Usages()
 		if want := (Allowance{Used: 56, Limit: 50, Bound: BoundShare, Refused: 9}); len(usages) != 2 || usages[0].Identity != "anna" || usages[0].Connections != want {
-			t.Errorf("the usages are %+v, want %+v for the first team", usages, want)
+			t.Errorf("got usages %+v, want %+v for the first team", usages, want)
 		}
 		for _, team := range []string{"anna", "bert"} {
 			if h.logs.FilterMessage("a connection is refused: its identity has as many as it may").FilterField(zap.String("identity", team)).Len() == 0 {
@@ -201,66 +197,64 @@ func TestAnIdentityLeavesConnectionsToOthers(t *testing.T) {
 	})
 }
 
-// TestAQuotaOfConnectionsLetsAClientComeBack although the server has not noticed that its last
-// connection is dead.
-func TestAQuotaOfConnectionsLetsAClientComeBack(t *testing.T) {
+// The node may not have noticed that the client's previous connection is dead.
+func TestConnectionQuotaAllowsReconnect(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		h := serviceOf(t, 64, teamRules(access.PatternQuota{Pattern: access.Pattern{Prefix: true}, Quota: access.Quota{MaxConnections: 2}}))
-		alive, dead := h.dial(), h.dial()
-		alive.said(hello("anna", 1, 1))
-		dead.said(hello("anna", 2, 1))
-		if got := h.dial().said(hello("anna", 2, 2)); !slices.Equal(got, []string{"E H too-many-conns -"}) {
-			t.Errorf("one more than the quota is answered %q", got)
+		h := limitedHost(t, 64, teamRules(access.PatternQuota{Pattern: access.Pattern{Prefix: true}, Quota: access.Quota{MaxConnections: 2}}))
+		alive, dead := h.connectAsync(), h.connectAsync()
+		alive.exchange(hello("anna", 1, 1))
+		dead.exchange(hello("anna", 2, 1))
+		if got := h.connectAsync().exchange(hello("anna", 2, 2)); !slices.Equal(got, []string{"E H too-many-conns -"}) {
+			t.Errorf("over the quota: got %q, want too-many-conns", got)
 		}
 		for range 2 {
 			time.Sleep(5 * time.Second)
-			alive.said("P\n")
+			alive.exchange("P\n")
 		}
-		if got := h.dial().said(hello("anna", 2, 3)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
-			t.Errorf("who comes back is answered %q", got)
+		if got := h.connectAsync().exchange(hello("anna", 2, 3)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
+			t.Errorf("reconnect: got %q, want a hello reply", got)
 		}
-		if alive.isCut() || !dead.isCut() {
-			t.Errorf("the connection that speaks is cut: %t, the silent one: %t", alive.isCut(), dead.isCut())
+		if alive.isDisconnected() || !dead.isDisconnected() {
+			t.Errorf("disconnected: live connection %t, silent one %t; want false, true", alive.isDisconnected(), dead.isDisconnected())
 		}
-		if got := h.dial().said(hello("bert", 1, 1)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
-			t.Errorf("another team is answered %q", got)
+		if got := h.connectAsync().exchange(hello("bert", 1, 1)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
+			t.Errorf("other team: got %q, want a hello reply", got)
 		}
 		alive.hangUp()
-		if got := h.dial().said(hello("anna", 1, 2)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
-			t.Errorf("who hangs up and comes at once is answered %q", got)
+		if got := h.connectAsync().exchange(hello("anna", 1, 2)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
+			t.Errorf("reconnect right after a hang-up: got %q, want a hello reply", got)
 		}
 	})
 }
 
-// TestAClientThatIsAskedForAnotherConnectionIsNotOneTooMany: for a moment it has both.
-func TestAClientThatIsAskedForAnotherConnectionIsNotOneTooMany(t *testing.T) {
+// A client that was asked to reconnect briefly has two connections.
+func TestConnectionQuotaAllowsReplacement(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
 		h.options.MaxConnectionAge = time.Minute
 		h.options.Access = teamRules(access.PatternQuota{Pattern: access.Pattern{Name: "anna"}, Quota: access.Quota{MaxConnections: 1}})
 		h.start()
-		c := h.dial()
-		c.said(hello("anna", 1, 1))
+		c := h.connectAsync()
+		c.exchange(hello("anna", 1, 1))
 		for asked := false; !asked; {
 			time.Sleep(sweepInterval / 2)
-			asked = slices.ContainsFunc(c.said("P\n"), func(line string) bool { return strings.HasPrefix(line, "M - ") })
+			asked = slices.ContainsFunc(c.exchange("P\n"), func(line string) bool { return strings.HasPrefix(line, "M - ") })
 		}
-		if got := h.dial().said(hello("anna", 1, 2)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
-			t.Errorf("the other connection is answered %q", got)
+		if got := h.connectAsync().exchange(hello("anna", 1, 2)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
+			t.Errorf("new connection: got %q, want a hello reply", got)
 		}
 	})
 }
 
-// TestOtherRulesSayAnewWhoMakesRoom: also for connections that are open.
-func TestOtherRulesSayAnewWhoMakesRoom(t *testing.T) {
+func TestNewRulesReclassifyOpenConnections(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		h := serviceOf(t, 10, nil)
-		anna, stranger := h.dial(), h.dial()
-		anna.said(hello("anna", 1, 1))
-		stranger.said("P\n")
+		h := limitedHost(t, 10, nil)
+		anna, stranger := h.connectAsync(), h.connectAsync()
+		anna.exchange(hello("anna", 1, 1))
+		stranger.exchange("P\n")
 		change := func(rules *access.Rules) {
 			h.options.Access = rules
 			h.node.Reconfigure(h.env())
@@ -268,33 +262,32 @@ func TestOtherRulesSayAnewWhoMakesRoom(t *testing.T) {
 		}
 		crowd := func() Crowd { return h.node.conns.crowd() }
 		if got := crowd(); got.Visitors != 0 || got.OfIdentity != 2 {
-			t.Errorf("without rules %+v", got)
+			t.Errorf("without rules: got %+v, want 2 clients", got)
 		}
 		change(teamRules())
 		if got := crowd(); got.Visitors != 1 || got.Identity != "anna" || got.OfIdentity != 1 {
-			t.Errorf("with rules %+v", got)
+			t.Errorf("with rules: got %+v, want anna and 1 visitor", got)
 		}
 		for range visitorRoom {
-			h.dial()
+			h.connectAsync()
 			synctest.Wait()
 		}
-		if anna.isCut() || !stranger.isCut() {
-			t.Errorf("who has a right is cut: %t, who has none: %t", anna.isCut(), stranger.isCut())
+		if anna.isDisconnected() || !stranger.isDisconnected() {
+			t.Errorf("disconnected: with rights %t, without %t; want false, true", anna.isDisconnected(), stranger.isDisconnected())
 		}
 		change(access.NewRules(nil, nil))
 		if got := crowd(); got.OfIdentity != 0 {
-			t.Errorf("with rules that allow nothing %+v", got)
+			t.Errorf("with rules that allow nothing: got %+v, want no clients", got)
 		}
 		change(nil)
 		if got := crowd(); got.Identity != "" || got.OfIdentity != 1 {
-			t.Errorf("without rules again %+v", got)
+			t.Errorf("without rules again: got %+v, want 1 anonymous client", got)
 		}
 	})
 }
 
-// TestAConnectionThatHasGoneIsCountedNoMore: the sweep has a list of connections, and may come to
-// one after its end.
-func TestAConnectionThatHasGoneIsCountedNoMore(t *testing.T) {
+// Housekeeping works on a copy of the list and may reach a connection after it has closed.
+func TestClosedConnectionIsNotCountedAgain(t *testing.T) {
 	t.Parallel()
 	for _, entered := range []bool{false, true} {
 		h := startedHost(t)

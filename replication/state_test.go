@@ -13,7 +13,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// sample is a state with every kind of record.
+// sample returns a state with every kind of record.
 func sample() *state {
 	anna := &lockcore.Owner{Client: "anna............", Addr: "192.0.2.1:1"}
 	nobody := &lockcore.Owner{Addr: "192.0.2.2:2"}
@@ -42,14 +42,14 @@ func encode(s *state) []byte {
 	return w.finish()
 }
 
-// seal makes a file with a valid checksum out of any content.
+// seal wraps content in the header and checksum of a state file.
 func seal(content []byte) []byte {
 	file := append([]byte(stateMagic), content...)
 	sum := sha256.Sum256(file)
 	return append(file, sum[:]...)
 }
 
-func TestAStateIsReadAsItWasWritten(t *testing.T) {
+func TestStateRoundTrip(t *testing.T) {
 	t.Parallel()
 	proved := sample()
 	proved.held[0].Owner = &lockcore.Owner{Client: "anna............", Addr: "192.0.2.1:1", Identity: "backup"}
@@ -59,14 +59,13 @@ func TestAStateIsReadAsItWasWritten(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !reflect.DeepEqual(got, want) {
-			t.Errorf("read %+v, written %+v", got, want)
+			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
 }
 
-// A release that writes another form adds a file of its own here, and goes on to read
-// the ones before it.
-func TestStatesOfEarlierReleasesStayReadable(t *testing.T) {
+// A release that changes the format must add a file here and keep reading the earlier ones.
+func TestStateFilesOfEarlierReleasesStayReadable(t *testing.T) {
 	t.Parallel()
 	file, err := os.ReadFile("testdata/state-1")
 	if err != nil {
@@ -77,24 +76,24 @@ func TestStatesOfEarlierReleasesStayReadable(t *testing.T) {
 		t.Fatal(err)
 	}
 	if want := sample(); !reflect.DeepEqual(got, want) {
-		t.Errorf("read %+v, want %+v", got, want)
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
-// A file knows whole milliseconds, and no lease may end too early for that.
-func TestAStateIsNotOlderThanWhenItWasWritten(t *testing.T) {
+// The file stores whole milliseconds. Rounding down would end leases early.
+func TestStateTimestampIsRoundedUp(t *testing.T) {
 	t.Parallel()
 	for _, part := range []time.Duration{0, 1, 999_999} {
 		s := sample()
 		s.written = s.written.Add(part)
 		got, err := decodeState(encode(s))
 		if err != nil || got.written.Before(s.written) || got.written.Sub(s.written) >= time.Millisecond {
-			t.Errorf("written at %v, read %v (%v)", s.written, got.written, err)
+			t.Errorf("wrote %v, got %v (%v); want it rounded up to a millisecond", s.written, got.written, err)
 		}
 	}
 }
 
-func TestAStateLeavesOutWhatEndsWithItsConnection(t *testing.T) {
+func TestStateOmitsNonResendableWaiters(t *testing.T) {
 	t.Parallel()
 	s := sample()
 	s.waiting = append(s.waiting,
@@ -102,11 +101,11 @@ func TestAStateLeavesOutWhatEndsWithItsConnection(t *testing.T) {
 		lockcore.Waiting{Key: []byte("x"), Owner: &lockcore.Owner{}, Tag: 1, Lease: 1})
 	got, err := decodeState(encode(s))
 	if err != nil || len(got.waiting) != 2 {
-		t.Errorf("%d waiters were read back, want 2 (%v)", len(got.waiting), err)
+		t.Errorf("got %d waiters (%v), want 2", len(got.waiting), err)
 	}
 }
 
-func TestAStateThatIsCutOffAnywhereIsNotRead(t *testing.T) {
+func TestTruncatedStateIsRejected(t *testing.T) {
 	t.Parallel()
 	file := encode(sample())
 	for length := range file {
@@ -114,7 +113,7 @@ func TestAStateThatIsCutOffAnywhereIsNotRead(t *testing.T) {
 	}
 }
 
-func TestAStateWithAnyBitFlippedIsNotRead(t *testing.T) {
+func TestStateWithFlippedBitIsRejected(t *testing.T) {
 	t.Parallel()
 	file := encode(sample())
 	for bit := range 8 * len(file) {
@@ -122,7 +121,7 @@ func TestAStateWithAnyBitFlippedIsNotRead(t *testing.T) {
 	}
 }
 
-func TestAStateWithBytesAfterItsEndIsNotRead(t *testing.T) {
+func TestStateWithTrailingBytesIsRejected(t *testing.T) {
 	t.Parallel()
 	file := encode(sample())
 	mustNotRead(t, append(bytes.Clone(file), 0))
@@ -130,7 +129,7 @@ func TestAStateWithBytesAfterItsEndIsNotRead(t *testing.T) {
 	mustNotRead(t, seal(append(bytes.Clone(content), 0)))
 }
 
-func TestAStateThatIsWholeButMeaninglessIsNotRead(t *testing.T) {
+func TestMalformedStateWithValidChecksumIsRejected(t *testing.T) {
 	t.Parallel()
 	header := []byte{1, 1}
 	for name, content := range map[string][]byte{
@@ -142,7 +141,7 @@ func TestAStateThatIsWholeButMeaninglessIsNotRead(t *testing.T) {
 		"a number that overflows":  {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1},
 	} {
 		if s, err := decodeState(seal(content)); err == nil {
-			t.Errorf("%s: read as %+v", name, s)
+			t.Errorf("%s: got %+v, want an error", name, s)
 		}
 	}
 }
@@ -150,7 +149,7 @@ func TestAStateThatIsWholeButMeaninglessIsNotRead(t *testing.T) {
 func mustNotRead(t *testing.T, file []byte) {
 	t.Helper()
 	if s, err := decodeState(file); !errors.Is(err, errBadState) {
-		t.Errorf("%q is read as %+v, error %v", file, s, err)
+		t.Errorf("%q: got %+v, %v; want the error for a damaged file", file, s, err)
 	}
 }
 
@@ -160,7 +159,7 @@ func flipped(file []byte, bit int) []byte {
 	return damaged
 }
 
-func TestTheTimeANodeWasStoppedPassesForWhatItLeft(t *testing.T) {
+func TestDowntimeShortensLeases(t *testing.T) {
 	t.Parallel()
 	o := DefaultOptions()
 	for name, c := range map[string]struct{ lease, left, gone, want time.Duration }{
@@ -183,7 +182,7 @@ func TestTheTimeANodeWasStoppedPassesForWhatItLeft(t *testing.T) {
 	}
 }
 
-func TestAWaitOfAStoppedNodeGoesOnUnlessItIsForEver(t *testing.T) {
+func TestDowntimeShortensLimitedWaits(t *testing.T) {
 	t.Parallel()
 	o := DefaultOptions()
 	written := time.Unix(1, 0)

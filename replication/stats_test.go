@@ -8,7 +8,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func TestEveryRefusalOfATableIsCounted(t *testing.T) {
+func TestEveryTableRefusalIsCounted(t *testing.T) {
 	t.Parallel()
 	n := NewNode()
 	for why := range refusals {
@@ -20,6 +20,6 @@ func TestEveryRefusalOfATableIsCounted(t *testing.T) {
 		want[code]++
 	}
 	if !maps.Equal(stats.Refused, want) {
-		t.Errorf("%v are counted, want %v", stats.Refused, want)
+		t.Errorf("got %v, want %v", stats.Refused, want)
 	}
 }

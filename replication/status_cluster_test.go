@@ -7,14 +7,13 @@ import (
 	"testing"
 )
 
-// What a status says of other nodes, they have to tell.
-func TestNodesTellEachOtherWhoWaitsAndWhichSecretTheyProve(t *testing.T) {
+func TestPeersExchangeWaiterCountAndSecretMark(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 2, nil)
 	for _, n := range nodes {
 		n.start()
 	}
-	settled(t, nodes[0], nodes[1])
+	awaitSettled(t, nodes[0], nodes[1])
 	sock, err := net.Dial("tcp", nodes[0].addr)
 	if err != nil {
 		t.Fatal(err)

@@ -14,115 +14,114 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// behindAnother starts a node that follows an active one, which is not heard again for
-// as long as the test wants.
-func behindAnother(t *testing.T, h *host) *puppet {
+// startSyncedStandby starts a standby in sync with the returned peer, which need not send further
+// heartbeats.
+func startSyncedStandby(t *testing.T, h *host) *fakePeer {
 	t.Helper()
 	env := h.env()
 	env.Options.Heartbeat, env.Options.FailureTimeout = time.Minute, time.Hour
-	env.Cluster = clusterOf(there, here)
-	other := startBeside(t, h, noLinks{}, env)
+	env.Cluster = clusterOf(peerAddr, selfAddr)
+	other := startWithFakePeer(t, h, noLinks{}, env)
 	other.events.Up(other)
-	other.announces(t, oplog.Position{})
-	other.says(t, oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: ofAnother, LogID: 7, Resume: true}))
+	other.announce(t, oplog.Position{})
+	other.send(t, oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: activeGeneration, LogID: 7, Resume: true}))
 	return other
 }
 
-// ofAnother is the generation of the other node's reign.
-const ofAnother = 5
+// activeGeneration is the peer's generation in startSyncedStandby.
+const activeGeneration = 5
 
-// announces has the peer say that it is active, and how far its log has got.
-func (p *puppet) announces(t *testing.T, at oplog.Position) {
+// announce sends the heartbeat of an active node whose log ends at the given position.
+func (p *fakePeer) announce(t *testing.T, at oplog.Position) {
 	t.Helper()
-	p.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
-		Role: role.Active, Generation: ofAnother, Active: there, Peers: []string{there, here}, Candidate: true, Position: at,
+	p.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+		Role: role.Active, Generation: activeGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr}, Candidate: true, Position: at,
 	}}))
 }
 
-// decides has the peer send that many grants, the first of its log.
-func (p *puppet) decides(t *testing.T, grants int) {
+// sendEntries sends grants as the first entries of the peer's log.
+func (p *fakePeer) sendEntries(t *testing.T, grants int) {
 	t.Helper()
-	frame := oplog.AppendEntriesHead(nil, ofAnother, 1)
+	frame := oplog.AppendEntriesHead(nil, activeGeneration, 1)
 	for i := range grants {
 		frame = oplog.AppendEntry(frame, &oplog.Entry{
-			Kind: oplog.Granted, Key: fmt.Appendf(nil, "k%d", i), Token: lockcore.Token(ofAnother, 0, uint64(i+1)),
+			Kind: oplog.Granted, Key: fmt.Appendf(nil, "k%d", i), Token: lockcore.Token(activeGeneration, 0, uint64(i+1)),
 			Owner: &lockcore.Owner{}, Lease: time.Hour, Remaining: time.Hour,
 		})
 	}
-	p.says(t, frame)
+	p.send(t, frame)
 }
 
-func TestAStandbyKnowsWhatItLacksAndWhatIsLostWithTheActiveNode(t *testing.T) {
+func TestStandbyReportsMissingAndLostEntries(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	other := behindAnother(t, h)
-	other.decides(t, 5)
-	other.announces(t, oplog.Position{Generation: ofAnother, Index: 7, LogID: 7})
+	other := startSyncedStandby(t, h)
+	other.sendEntries(t, 5)
+	other.announce(t, oplog.Position{Generation: activeGeneration, Index: 7, LogID: 7})
 
 	s := h.node.Status()
 	active, this := s.Peers[0], s.Peers[1]
-	if active.Address != there || active.This || active.Role != role.Active || !active.Linked || !active.Synced || active.Measured {
-		t.Errorf("the active node is %+v", active)
+	if active.Address != peerAddr || active.This || active.Role != role.Active || !active.Linked || !active.Synced || active.Measured {
+		t.Errorf("got peer %+v, want it active, linked and in sync", active)
 	}
 	if !this.This || this.Role != role.Standby || !this.Synced || !this.Measured || this.Missing != 2 || this.Behind <= 0 {
-		t.Errorf("this node is %+v, and lacks 2 entries", this)
+		t.Errorf("got %+v, want a standby in sync that lacks 2 entries", this)
 	}
 
 	other.events.Down(other, errors.New("reset"))
-	other.events.DialFailed(there, peer.Refused, syscall.ECONNREFUSED)
+	other.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
 	eventually(t, "the node is active", h.node.Serving)
 	s = h.node.Status()
 	if m := s.Moves; m.Failovers.Count != 1 || m.Failovers.Total <= 0 || m.Unreceived != 2 || m.Takeovers.Count != 0 {
-		t.Errorf("the failover is noted as %+v, with 2 entries lost", m)
+		t.Errorf("got %+v, want one failover with 2 lost entries", m)
 	}
 	if lost := s.Peers[0]; lost.Role != "" || lost.Linked || lost.Synced || lost.Trouble != syscall.ECONNREFUSED.Error() {
-		t.Errorf("the node that was lost is %+v", lost)
+		t.Errorf("got peer %+v, want it unreachable", lost)
 	}
 }
 
-// A node that is taken out of the cluster is forgotten once it has ended.
-func TestAFailoverFromANodeThatIsNoPeerAnyMore(t *testing.T) {
+// A peer that was removed from the list is forgotten as soon as it stops.
+func TestFailoverFromRemovedPeerIsCounted(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	other := behindAnother(t, h)
-	other.decides(t, 5)
-	other.announces(t, oplog.Position{Generation: ofAnother, Index: 7, LogID: 7})
+	other := startSyncedStandby(t, h)
+	other.sendEntries(t, 5)
+	other.announce(t, oplog.Position{Generation: activeGeneration, Index: 7, LogID: 7})
 	env := h.env()
 	env.Options.Heartbeat, env.Options.FailureTimeout = 10*time.Millisecond, time.Hour
-	env.Cluster = clusterOf(here, "elsewhere:7301")
+	env.Cluster = clusterOf(selfAddr, "elsewhere:7301")
 	h.node.Reconfigure(env)
 	other.events.Down(other, errors.New("reset"))
 	other.events.DialFailed("elsewhere:7301", peer.Refused, syscall.ECONNREFUSED)
-	other.events.DialFailed(there, peer.Refused, syscall.ECONNREFUSED)
+	other.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
 	eventually(t, "the node is active", h.node.Serving)
 	if m := h.node.Status().Moves; m.Failovers.Count != 1 || m.Unreceived != 2 {
-		t.Errorf("the failover is noted as %+v, with 2 entries lost", m)
+		t.Errorf("got %+v, want one failover with 2 lost entries", m)
 	}
 }
 
-func TestTheActiveNodeKnowsWhatAStandbyLacks(t *testing.T) {
+func TestActiveNodeReportsStandbyLag(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.options.FailureTimeout = time.Hour
 	other := withPeer(t, h)
-	other.follows(t, h.node)
+	other.catchUp(t, h.node)
 	standby := func() Peer { return h.node.Status().Peers[1] }
 	if p := standby(); !p.Linked || !p.Synced || !p.Measured || p.Missing != 0 || p.Behind != 0 {
-		t.Errorf("a standby that has everything is %+v", p)
+		t.Errorf("got %+v, want a standby in sync without lag", p)
 	}
-	h.phone().acquire("30", "k")
+	h.connect().acquire("30", "k")
 	if p := standby(); p.Missing != 1 || p.Behind <= 0 {
-		t.Errorf("a standby that lacks a grant is %+v", p)
+		t.Errorf("got %+v, want a lag of 1 entry", p)
 	}
-	other.acknowledges(t, h.node)
+	other.acknowledge(t, h.node)
 	if p := standby(); p.Missing != 0 || p.Behind != 0 {
-		t.Errorf("a standby that has caught up is %+v", p)
+		t.Errorf("got %+v after the acknowledgement, want no lag", p)
 	}
 }
 
-// Under load there is always something under way. A copy that keeps up must not seem to
-// fall behind more and more.
-func TestTheLagOfACopyThatKeepsUpStaysSmall(t *testing.T) {
+// Under load some entries are always in flight. That must not look like a growing lag.
+func TestLagStaysSmallWhileCopyKeepsUp(t *testing.T) {
 	t.Parallel()
 	var g lag
 	const second = lockcore.Instant(time.Second)
@@ -130,73 +129,73 @@ func TestTheLagOfACopyThatKeepsUpStaysSmall(t *testing.T) {
 		g.measure(lockcore.Instant(i)*second, 10*i, 10*i+10) // always 10 entries behind the end
 	}
 	if behind := (99 * second).Since(g.whole); behind > 2*time.Second {
-		t.Errorf("a copy that lacks the last second is %s behind", behind)
+		t.Errorf("got lag %s, want at most 2s", behind)
 	}
 	for i := range uint64(100) {
 		g.measure(lockcore.Instant(100+i)*second, 990, 1000+10*i)
 	}
 	if behind := (199 * second).Since(g.whole); behind < 100*time.Second {
-		t.Errorf("a copy that has stood still for 100 seconds is %s behind", behind)
+		t.Errorf("got lag %s for a stalled copy, want at least 100s", behind)
 	}
 }
 
-func TestANodeAloneHasNoPeers(t *testing.T) {
+func TestSingleNodeStatusHasNoPeers(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	s := h.node.Status()
 	if s.Role != role.Active || s.Since.IsZero() || s.Peers != nil || s.Moves != (Moves{}) {
-		t.Errorf("a node alone is %+v", s)
+		t.Errorf("got %+v, want an active node without peers", s)
 	}
 	if err := h.stop(); err != nil {
 		t.Fatal(err)
 	}
 	if s := h.node.Status(); s.Role != "" {
-		t.Errorf("a node that has ended is %+v", s)
+		t.Errorf("got %+v after the shutdown, want no role", s)
 	}
 }
 
-// A link that is up lives on with another secret, and is made anew only after a restart: too late
-// to find out.
-func TestAStatusTellsThatSecretsDiffer(t *testing.T) {
+// An established link survives a change of the secret, so the mistake would otherwise show only
+// after a restart.
+func TestStatusReportsDifferentSecrets(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	other := behindAnother(t, h)
+	other := startSyncedStandby(t, h)
 	trouble := func(secret string) string {
-		beat := role.Heartbeat{Role: role.Active, Generation: ofAnother, Active: there, Peers: []string{there, here}}
+		beat := role.Heartbeat{Role: role.Active, Generation: activeGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr}}
 		if secret != "" {
-			beat.SecretMark = secretMark(secret, there, here)
+			beat.SecretMark = secretMark(secret, peerAddr, selfAddr)
 		}
-		other.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &beat}))
+		other.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &beat}))
 		return h.node.Status().Peers[0].Trouble
 	}
-	for _, secret := range []string{"", "another secret than that", clusterOf(there, here).Secrets[0]} {
+	for _, secret := range []string{"", "another secret than that", clusterOf(peerAddr, selfAddr).Secrets[0]} {
 		if got, differs := trouble(secret), secret == "another secret than that"; (got == secretDiffers) != differs {
-			t.Errorf("with %q the trouble is %q", secret, got)
+			t.Errorf("secret %q: unexpected trouble %q", secret, got)
 		}
 	}
 	if !h.warned("a peer proves a secret that this node does not know: after a restart they may not link again") {
-		t.Errorf("the log only warns: %q", h.warnings())
+		t.Errorf("got warnings %q, want one about the secret", h.warnings())
 	}
 }
 
-func TestAStandbyTellsWhatTheActiveNodeSaysOfWaitersAndOfNodesHeldOff(t *testing.T) {
+func TestStandbyReportsWaitersAndHoldOffsOfActiveNode(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	other := behindAnother(t, h)
-	other.says(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
-		Role: role.Active, Generation: ofAnother, Active: there, Peers: []string{there, here},
-		HeldOff: map[string]time.Duration{here: time.Hour}, Waiting: new(3),
+	other := startSyncedStandby(t, h)
+	other.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+		Role: role.Active, Generation: activeGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr},
+		HeldOff: map[string]time.Duration{selfAddr: time.Hour}, Waiting: new(3),
 	}}))
 	s := h.node.Status()
 	if left := s.Peers[1].HeldOff; left <= 59*time.Minute || left > time.Hour || s.Peers[0].HeldOff != 0 {
-		t.Errorf("the nodes are %+v, and this one is held off for an hour", s.Peers)
+		t.Errorf("got peers %+v, want only this node held off, for an hour", s.Peers)
 	}
 	if !s.IsCopy || s.Waiting == nil || *s.Waiting != 3 {
-		t.Errorf("three acquires wait at the active node, and the standby tells of %v", s.Waiting)
+		t.Errorf("got %v waiters, want 3", s.Waiting)
 	}
 }
 
-func TestAStatusTellsThatTheStorageCannotBeWritten(t *testing.T) {
+func TestStatusReportsStorageError(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
@@ -206,15 +205,15 @@ func TestAStatusTellsThatTheStorageCannotBeWritten(t *testing.T) {
 			return h.node.Status().StorageError
 		}
 		if got := failure(); got != "" {
-			t.Errorf("a storage that works fails with %q", got)
+			t.Errorf("got storage error %q, want none", got)
 		}
 		h.storage.breakAt("store", "generation", "fails")
 		if got := failure(); got == "" {
-			t.Error("a storage that fails is not noticed")
+			t.Error("the status does not report the failing storage")
 		}
 		h.storage.repair()
 		if got := failure(); got != "" {
-			t.Errorf("a storage that works again fails with %q", got)
+			t.Errorf("got storage error %q after the repair, want none", got)
 		}
 	})
 }

@@ -11,43 +11,43 @@ import (
 	"github.com/caddylock/caddylock/replication/peer"
 )
 
-// deafStorage hangs until it is released, whatever its context says.
-type deafStorage struct{ released chan struct{} }
+// stuckStorage ignores its context and blocks until released is closed.
+type stuckStorage struct{ released chan struct{} }
 
-func (s deafStorage) Store(context.Context, string, []byte) error { return s.wait() }
-func (s deafStorage) Delete(context.Context, string) error        { return s.wait() }
+func (s stuckStorage) Store(context.Context, string, []byte) error { return s.wait() }
+func (s stuckStorage) Delete(context.Context, string) error        { return s.wait() }
 
-func (s deafStorage) Load(context.Context, string) ([]byte, error) { return nil, s.wait() }
+func (s stuckStorage) Load(context.Context, string) ([]byte, error) { return nil, s.wait() }
 
-func (s deafStorage) wait() error {
+func (s stuckStorage) wait() error {
 	<-s.released
 	return nil
 }
 
-func TestAStorageThatIgnoresItsContextDelaysAStartAndAStopByTheirBoundsOnly(t *testing.T) {
+func TestStuckStorageCannotBlockStartOrShutdown(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
-		storage := deafStorage{make(chan struct{})}
+		storage := stuckStorage{make(chan struct{})}
 		defer close(storage.released)
 		begun := time.Now()
 		if err := h.node.Start(t.Context(), Env{Options: DefaultOptions(), Storage: storage, Log: h.log}); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(begun); took > storageTimeout || !h.node.Serving() {
-			t.Errorf("after %s the node serves: %t", took, h.node.Serving())
+			t.Errorf("after %s: serving = %t, want true within the storage timeout", took, h.node.Serving())
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		begun = time.Now()
 		err := h.node.Shutdown(ctx)
 		if took := time.Since(begun); took > 3*time.Second || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("stopping took %s and ended with %v", took, err)
+			t.Errorf("Shutdown took %s and returned %v, want DeadlineExceeded within 3s", took, err)
 		}
 	})
 }
 
-func TestEveryStorageFailureIsRetriedUntilTheStorageWorks(t *testing.T) {
+func TestEveryStorageFailureIsRetried(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
@@ -70,17 +70,19 @@ func TestEveryStorageFailureIsRetriedUntilTheStorageWorks(t *testing.T) {
 	})
 }
 
-// These writes do not come from the goroutine that retries, so nothing but its timer wakes it.
-func TestAStorageFailureAtALateChangeOfRoleIsRetried(t *testing.T) {
+// The retry goroutine does not make these writes, so only its timer can wake it.
+func TestStorageFailureAtRoleChangeIsRetried(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(*testing.T, *host, *puppet){
-		"standby": func(t *testing.T, h *host, p *puppet) { p.leads(t, h) },
-		"active":  func(_ *testing.T, _ *host, p *puppet) { p.events.DialFailed(there, peer.Refused, syscall.ECONNREFUSED) },
+	for name, change := range map[string]func(*testing.T, *host, *fakePeer){
+		"standby": func(t *testing.T, h *host, p *fakePeer) { p.lead(t, h) },
+		"active": func(_ *testing.T, _ *host, p *fakePeer) {
+			p.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
+		},
 	} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := patientHost(t)
-			h.cluster = clusterOf(there, here)
-			other := startBeside(t, h, noLinks{}, h.env())
+			h.cluster = clusterOf(peerAddr, selfAddr)
+			other := startWithFakePeer(t, h, noLinks{}, h.env())
 			time.Sleep(5 * boundRetry / 2)
 			h.storage.breakAt("store", "generation", fails)
 			change(t, h, other)
@@ -94,21 +96,21 @@ func TestAStorageFailureAtALateChangeOfRoleIsRetried(t *testing.T) {
 	}
 }
 
-func TestAStopThatCannotStoreTheStateStillClosesEverything(t *testing.T) {
+func TestFailedSaveStillClosesEverything(t *testing.T) {
 	t.Parallel()
 	for _, how := range []fault{fails, hangs} {
 		bubble(t, func(t *testing.T) {
 			h := newHost(t)
-			h.cluster = clusterOf(here, there)
-			h.start() // The bubble fails if the goroutine that dials the peer stays.
+			h.cluster = clusterOf(selfAddr, peerAddr)
+			h.start() // The bubble fails if the dialing goroutine leaks.
 			eventually(t, "the node is active", h.node.Serving)
 			for _, key := range []string{"a", "b"} {
-				h.dial().acquire(t, "600", key)
+				h.connectAsync().acquire(t, "600", key)
 				h.node.Watch(Watch{Buffer: 10})
 			}
 			h.storage.breakAt("store", "state", how)
 			if h.stop() == nil {
-				t.Errorf("the storage %s, and the stop reports no error", how)
+				t.Errorf("the storage %s, but Shutdown returned nil", how)
 			}
 			h.checkIdle()
 		})

@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// TestStories plays the stories in testdata/stories. Each is named as the
-// sentence that it proves.
+// TestStories plays the stories in testdata/stories, each as a subtest named after its title.
 func TestStories(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/stories/*.txt")

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// The steps of a story that are about the node and its storage.
+// This file has the story steps for the node and its storage.
 
-func (s *story) nodeIsMade([]string) {
-	s.settled()
+func (s *story) nodeIsNotStarted([]string) {
+	s.expectNoReplies()
 	if s.host.node.phase == ended {
 		s.host.replaceNode(realWorld())
 	}
@@ -19,39 +19,39 @@ func (s *story) nodeIsMade([]string) {
 }
 
 func (s *story) nodeStarts([]string) {
-	s.settled()
+	s.expectNoReplies()
 	delete(s.tokens, "not started")
 	s.host.start()
 }
 
 func (s *story) nodeIsReconfigured([]string) {
-	s.settled()
+	s.expectNoReplies()
 	s.host.node.Reconfigure(s.host.env())
 }
 
 func (s *story) nodeStops([]string) {
-	s.settled()
+	s.expectNoReplies()
 	_ = s.host.stop()
 	s.hangUpAll()
 }
 
-// nodeBeginsToStop lets the story go on while the node shuts down.
+// nodeBeginsToStop shuts the node down in the background.
 func (s *story) nodeBeginsToStop([]string) {
 	go func() { _ = s.host.stop() }()
 }
 
 func (s *story) nodeIsKilled([]string) {
-	s.settled()
+	s.expectNoReplies()
 	s.host.kill()
 	s.hangUpAll()
 }
 
-// hangUpAll forgets the callers of a node that is gone.
+// hangUpAll checks that a stopped node has disconnected all callers, and forgets them.
 func (s *story) hangUpAll() {
 	synctest.Wait()
-	s.settled()
+	s.expectNoReplies()
 	for name, c := range s.callers {
-		if !c.isCut() {
+		if !c.isDisconnected() {
 			s.fail("%s's connection is still open", name)
 		}
 		c.hangUp()
@@ -62,7 +62,7 @@ func (s *story) hangUpAll() {
 func (s *story) nodeHoldsNothing([]string) {
 	held, waiting := s.host.count()
 	if used := s.host.node.quota.used.Load(); held != 0 || waiting != 0 || used != 0 {
-		s.fail("the node has %d locks held, %d acquires waiting and counts %d keys", held, waiting, used)
+		s.fail("got %d locks, %d waiters and %d counted keys, want none", held, waiting, used)
 	}
 }
 
@@ -76,13 +76,13 @@ func (s *story) storageIsLost([]string) { s.host.storage = newFakeStorage() }
 
 func (s *story) storageHas(args []string) {
 	if want := args[0] == ""; s.host.storage.has(args[1]) != want {
-		s.fail("the storage has %s: %t", args[1], !want)
+		s.fail("%s exists = %t, want the opposite", args[1], !want)
 	}
 }
 
 func (s *story) logWarns(args []string) {
 	if !s.host.warned(args[0]) {
-		s.fail("the log only warns: %q", s.host.warnings())
+		s.fail("the warning is missing, got %q", s.host.warnings())
 	}
 }
 
@@ -91,7 +91,7 @@ func (s *story) optionsAre(args []string) {
 	for _, option := range strings.Split(args[0], ", ") {
 		name, value, _ := strings.Cut(option, " ")
 		if !setOption(&s.host.options, name, value) {
-			s.fail("there is no option %q", option)
+			s.fail("invalid option %q", option)
 		}
 	}
 	if err := s.host.options.Validate(); err != nil {
@@ -122,5 +122,5 @@ func setOption(o *Options, name, value string) bool {
 	return err == nil
 }
 
-// isStep reports whether a line of a story's file is one of its steps.
+// isStep reports whether a line of a story file is a step.
 func isStep(text string) bool { return text != "" && !slices.Contains([]byte("#="), text[0]) }

@@ -11,25 +11,24 @@ import (
 	"time"
 )
 
-// A story is a conversation with a node, in virtual time: one step a line, as
-// testdata/stories/README.md says.
+// story plays a scripted conversation with a node in virtual time. See testdata/stories/README.md.
 type story struct {
 	t       *testing.T
 	host    *host
-	callers map[string]*caller
-	// tokens are the values of $names; newest is the greatest of them.
+	callers map[string]*asyncCaller
+	// tokens holds the values of $names. newest is the greatest of them.
 	tokens map[string]string
 	newest uint64
-	// at is the place of the step, for failures.
+	// at is the file and line of the current step.
 	at string
 }
 
-// line is one line of a story's file.
+// storyLine is a step and its location.
 type storyLine struct {
 	at, text string
 }
 
-// steps is the language: what a line looks like, and what it does.
+// steps defines the story language.
 var steps = []struct {
 	form *regexp.Regexp
 	do   func(s *story, args []string)
@@ -38,15 +37,15 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+)< (.*)$`), (*story).callerReads},
 	{regexp.MustCompile(`^(\w+) sends (?:(\d+) times )?(".*")$`), (*story).callerSendsText},
 	{regexp.MustCompile(`^(\w+) reads (?:(\d+) times )?(".*")$`), (*story).callerReadsText},
-	{regexp.MustCompile(`^(\w+) is cut$`), (*story).callerIsCut},
-	{regexp.MustCompile(`^(\w+) dials$`), (*story).callerDials},
+	{regexp.MustCompile(`^(\w+) is disconnected$`), (*story).callerIsDisconnected},
+	{regexp.MustCompile(`^(\w+) connects$`), (*story).callerConnects},
 	{regexp.MustCompile(`^(\w+) hangs up$`), (*story).callerHangsUp},
-	{regexp.MustCompile(`^(\w+) closes its sending side$`), (*story).callerClosesWrite},
+	{regexp.MustCompile(`^(\w+) half-closes$`), (*story).callerClosesWrite},
 	{regexp.MustCompile(`^(\w+) stops reading$`), (*story).callerStopsReading},
-	{regexp.MustCompile(`^(\w+) reads on$`), (*story).callerReadsOn},
+	{regexp.MustCompile(`^(\w+) resumes reading$`), (*story).callerResumesReading},
 	{regexp.MustCompile(`^\+ (\S+)$`), (*story).timePasses},
 	{regexp.MustCompile(`^options (.+)$`), (*story).optionsAre},
-	{regexp.MustCompile(`^the node is not started yet$`), (*story).nodeIsMade},
+	{regexp.MustCompile(`^the node is not started yet$`), (*story).nodeIsNotStarted},
 	{regexp.MustCompile(`^the node starts$`), (*story).nodeStarts},
 	{regexp.MustCompile(`^the node is reconfigured$`), (*story).nodeIsReconfigured},
 	{regexp.MustCompile(`^the node stops$`), (*story).nodeStops},
@@ -60,17 +59,16 @@ var steps = []struct {
 	{regexp.MustCompile(`^the log warns: (.+)$`), (*story).logWarns},
 }
 
-// play tells a story.
 func play(t *testing.T, lines []storyLine) {
 	bubble(t, func(t *testing.T) {
-		s := &story{t: t, host: newHost(t), callers: make(map[string]*caller), tokens: make(map[string]string)}
-		// An instant of 0 means never in places; no real node is that young.
+		s := &story{t: t, host: newHost(t), callers: make(map[string]*asyncCaller), tokens: make(map[string]string)}
+		// Instant 0 means "never" in some places, and a real node never sees it.
 		time.Sleep(time.Millisecond)
 		for _, line := range lines {
 			s.at = line.at
 			s.step(line.text)
 		}
-		s.settled()
+		s.expectNoReplies()
 		s.host.check()
 	})
 }
@@ -83,7 +81,7 @@ func (s *story) step(text string) {
 			return
 		}
 	}
-	s.fail("no step looks like %q", text)
+	s.fail("unknown step %q", text)
 }
 
 func (s *story) fail(format string, args ...any) {
@@ -91,24 +89,23 @@ func (s *story) fail(format string, args ...any) {
 	s.t.Fatalf("%s: %s", s.at, fmt.Sprintf(format, args...))
 }
 
-// settled fails the story if a caller got a line that the story does not tell.
-func (s *story) settled() {
+// expectNoReplies fails the story if a caller has received a line that no step has read.
+func (s *story) expectNoReplies() {
 	s.t.Helper()
 	for name, c := range s.callers {
 		if lines := c.take(); len(lines) > 0 {
-			s.fail("before this, %s also got:\n%s", name, strings.Join(lines, "\n"))
+			s.fail("before this step, %s got unexpected lines:\n%s", name, strings.Join(lines, "\n"))
 		}
 	}
 }
 
-// caller returns the caller of this name, who dials when first mentioned; the
-// node starts by then at the latest.
-func (s *story) caller(name string) *caller {
+// caller returns the named caller. On first use it connects, starting the node if necessary.
+func (s *story) caller(name string) *asyncCaller {
 	if s.callers[name] == nil {
 		if s.host.node.phase == unstarted && !s.waitsForStart() {
 			s.host.start()
 		}
-		s.callers[name] = s.host.dial()
+		s.callers[name] = s.host.connectAsync()
 	}
 	return s.callers[name]
 }
@@ -118,11 +115,11 @@ func (s *story) caller(name string) *caller {
 func (s *story) waitsForStart() bool { return s.tokens["not started"] != "" }
 
 func (s *story) callerSends(args []string) {
-	s.caller(args[0]).send(s.filled(args[1]) + "\n")
+	s.caller(args[0]).write(s.expand(args[1]) + "\n")
 }
 
 func (s *story) callerSendsText(args []string) {
-	s.caller(args[0]).send(strings.Repeat(s.filled(s.unquoted(args[2])), s.times(args[1])))
+	s.caller(args[0]).write(strings.Repeat(s.expand(s.unquoted(args[2])), s.times(args[1])))
 }
 
 func (s *story) callerReads(args []string) { s.reads(args[0], args[1]) }
@@ -136,18 +133,18 @@ func (s *story) callerReadsText(args []string) {
 	}
 }
 
-// reads takes the next line that a caller got, which must be the one wanted.
+// reads checks the caller's next line against want.
 func (s *story) reads(name, want string) {
 	line, ok := s.caller(name).next()
 	switch {
 	case !ok:
-		s.fail("%s got nothing, want %q", name, s.filled(want))
+		s.fail("%s got nothing, want %q", name, s.expand(want))
 	case !s.matches(line, want):
-		s.fail("%s got %q, want %q", name, line, s.filled(want))
+		s.fail("%s got %q, want %q", name, line, s.expand(want))
 	}
 }
 
-// times reads how often something is done: once if nothing else is said.
+// times parses a repeat count, which defaults to 1.
 func (s *story) times(text string) int {
 	if text == "" {
 		return 1
@@ -167,27 +164,27 @@ func (s *story) unquoted(quoted string) string {
 	return text
 }
 
-func (s *story) callerIsCut(args []string) {
-	s.settled()
-	if !s.caller(args[0]).isCut() {
+func (s *story) callerIsDisconnected(args []string) {
+	s.expectNoReplies()
+	if !s.caller(args[0]).isDisconnected() {
 		s.fail("%s's connection is still open", args[0])
 	}
 }
 
-func (s *story) callerDials(args []string) { s.caller(args[0]) }
+func (s *story) callerConnects(args []string) { s.caller(args[0]) }
 
 func (s *story) callerHangsUp(args []string) {
-	s.settled()
+	s.expectNoReplies()
 	s.caller(args[0]).hangUp()
 	delete(s.callers, args[0])
 }
 
-func (s *story) callerClosesWrite(args []string)  { s.caller(args[0]).closeWrite() }
-func (s *story) callerStopsReading(args []string) { s.caller(args[0]).stopReading() }
-func (s *story) callerReadsOn(args []string)      { s.caller(args[0]).readOn() }
+func (s *story) callerClosesWrite(args []string)    { s.caller(args[0]).closeWrite() }
+func (s *story) callerStopsReading(args []string)   { s.caller(args[0]).stopReading() }
+func (s *story) callerResumesReading(args []string) { s.caller(args[0]).resumeReading() }
 
 func (s *story) timePasses(args []string) {
-	s.settled()
+	s.expectNoReplies()
 	d, err := time.ParseDuration(args[0])
 	if err != nil {
 		s.fail("%v", err)
@@ -195,8 +192,8 @@ func (s *story) timePasses(args []string) {
 	time.Sleep(d)
 }
 
-// filled puts the values of $names into a line, and spells out {k*3}.
-func (s *story) filled(text string) string {
+// expand substitutes $names and repetitions such as {k*3}.
+func (s *story) expand(text string) string {
 	text = repetition.ReplaceAllStringFunc(text, func(short string) string {
 		parts := repetition.FindStringSubmatch(short)
 		return strings.Repeat(parts[1], s.times(parts[2]))
@@ -214,11 +211,10 @@ var (
 	repetition = regexp.MustCompile(`\{(.)\*(\d+)\}`)
 )
 
-// matches compares a line with one of the story, field by field. A $name that
-// is new stands for a token greater than all before, * for anything, and as the
-// last field for any rest.
+// matches reports whether line matches want, field by field. A new $name matches a token greater
+// than all earlier ones. * matches any field, or the rest of the line if it comes last.
 func (s *story) matches(line, want string) bool {
-	wanted := strings.Split(s.filled(want), " ")
+	wanted := strings.Split(s.expand(want), " ")
 	fields := strings.Split(line, " ")
 	if wanted[len(wanted)-1] == "*" {
 		fields = strings.SplitN(line, " ", len(wanted))

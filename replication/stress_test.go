@@ -18,11 +18,9 @@ const (
 	stressLease = 150 * time.Millisecond
 )
 
-// TestClientsThatComeAndGoNeverHoldALockTogether has many clients acquire,
-// keep, release, cancel, drop and come back over TCP, with leases so short that
-// some run out, and looks whether two ever hold a key at once, and whether
-// anything is left at the end.
-func TestClientsThatComeAndGoNeverHoldALockTogether(t *testing.T) {
+// Many clients acquire, renew, release, cancel and reconnect over TCP, with leases so short that
+// some expire. No key may ever have two holders, and the node must end up empty.
+func TestMutualExclusionUnderStress(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.options.ReconnectGrace = 100 * time.Millisecond
@@ -37,7 +35,7 @@ func TestClientsThatComeAndGoNeverHoldALockTogether(t *testing.T) {
 	}
 	running.Wait()
 	s.report()
-	eventually(t, "nothing is held, waited for, or counted", h.isEmpty)
+	eventually(t, "the node is empty", h.isEmpty)
 	h.check()
 }
 
@@ -48,13 +46,13 @@ func stressTime() time.Duration {
 	return 4 * time.Second
 }
 
-// stress is what its clients share.
+// stress is the state that the stress clients share.
 type stress struct {
 	tb        testing.TB
 	addr      string
 	end       time.Time
 	resources [stressKeys]resource
-	grants    grants
+	grants    grantLog
 }
 
 func (s *stress) report() {
@@ -68,7 +66,7 @@ func (s *stress) report() {
 	}
 	s.tb.Logf("%d locks were held", entered)
 	if entered < 100 {
-		s.tb.Errorf("only %d locks were held", entered)
+		s.tb.Errorf("got %d grants, want at least 100", entered)
 	}
 }
 
@@ -79,7 +77,7 @@ type stressClient struct {
 	rng    *rand.Rand
 	number int
 	tag    int
-	phone  *phone
+	conn   *caller
 }
 
 func newStressClient(s *stress, i int) *stressClient {
@@ -91,10 +89,10 @@ func (c *stressClient) run() {
 	for time.Now().Before(c.end) && !c.tb.Failed() {
 		c.round()
 	}
-	c.phone.hangUp()
+	c.conn.hangUp()
 }
 
-// connect dials, says who it is, and gives up the connection before.
+// connect dials, sends the hello and gives up the previous connection.
 func (c *stressClient) connect() {
 	sock, err := net.Dial("tcp", c.addr)
 	if err != nil {
@@ -102,28 +100,28 @@ func (c *stressClient) connect() {
 		return
 	}
 	c.number++
-	c.phone = newPhone(c.tb, sock)
-	if hello := c.phone.ask(fmt.Sprintf("H %s %d", c.id, c.number)); !strings.HasPrefix(hello, "H lock/1 active ") {
-		c.tb.Errorf("H is answered by %q", hello)
+	c.conn = newCaller(c.tb, sock)
+	if hello := c.conn.call(fmt.Sprintf("H %s %d", c.id, c.number)); !strings.HasPrefix(hello, "H lock/1 active ") {
+		c.tb.Errorf("got %q, want a hello reply", hello)
 	}
 	if last := fmt.Sprintf("X %d", c.number-1); c.number > 1 {
-		c.phone.expect(last, last)
+		c.conn.expect(last, last)
 	}
 }
 
-// drop loses the connection, with or without a word, and makes a new one.
+// drop closes or resets the connection and reconnects.
 func (c *stressClient) drop() {
-	if tcp := c.phone.sock.(*net.TCPConn); c.oneIn(2) {
+	if tcp := c.conn.sock.(*net.TCPConn); c.oneIn(2) {
 		_ = tcp.SetLinger(0)
 	}
-	c.phone.hangUp()
+	c.conn.hangUp()
 	c.connect()
 }
 
 func (c *stressClient) oneIn(n int) bool { return c.rng.IntN(n) == 0 }
 
-// claim is one acquire of a client, from its request to its end.
-type claim struct {
+// attempt tracks one acquire from its request to its end.
+type attempt struct {
 	resource *resource
 	tag      int
 	lease    time.Duration
@@ -132,9 +130,9 @@ type claim struct {
 	token    uint64
 }
 
-// round is one acquire, and whatever becomes of it.
+// round plays one acquire with a random outcome.
 func (c *stressClient) round() {
-	a := c.newClaim()
+	a := c.newAttempt()
 	c.ask(a)
 	if c.oneIn(6) {
 		c.drop()
@@ -149,9 +147,9 @@ func (c *stressClient) round() {
 	}
 }
 
-func (c *stressClient) newClaim() *claim {
+func (c *stressClient) newAttempt() *attempt {
 	c.tag++
-	return &claim{
+	return &attempt{
 		resource: &c.resources[c.rng.IntN(stressKeys)],
 		tag:      c.tag,
 		lease:    time.Duration(5+c.rng.IntN(int(stressLease/time.Millisecond)-5)) * time.Millisecond,
@@ -159,13 +157,13 @@ func (c *stressClient) newClaim() *claim {
 	}
 }
 
-func (c *stressClient) ask(a *claim) {
+func (c *stressClient) ask(a *attempt) {
 	a.asked = time.Now()
-	c.phone.say(fmt.Sprintf("A#%d %.3f %s %s", a.tag, a.lease.Seconds(), a.wait, a.resource.key))
+	c.conn.send(fmt.Sprintf("A#%d %.3f %s %s", a.tag, a.lease.Seconds(), a.wait, a.resource.key))
 }
 
-// granted waits for the answer to the acquire.
-func (c *stressClient) granted(a *claim) bool {
+// granted waits for the reply to the acquire and reports whether it is a grant.
+func (c *stressClient) granted(a *attempt) bool {
 	head, rest, _ := strings.Cut(c.answer(a.tag), " ")
 	if !strings.HasPrefix(head, "A#") {
 		return false
@@ -181,10 +179,10 @@ func (c *stressClient) granted(a *claim) bool {
 	return true
 }
 
-// answer reads until the reply of this tag; a failure is an answer too.
+// answer reads until the reply with tag arrives. It returns "" once the test has failed.
 func (c *stressClient) answer(tag int) string {
 	for !c.tb.Failed() {
-		line := c.phone.hear()
+		line := c.conn.receive()
 		head, _, _ := strings.Cut(line, " ")
 		if strings.HasSuffix(head, "#"+strconv.Itoa(tag)) {
 			return line
@@ -193,27 +191,27 @@ func (c *stressClient) answer(tag int) string {
 	return ""
 }
 
-func (c *stressClient) cancel(a *claim) {
+func (c *stressClient) cancel(a *attempt) {
 	c.tag++
-	c.phone.say(fmt.Sprintf("C#%d %d %s", c.tag, a.tag, a.resource.key))
+	c.conn.send(fmt.Sprintf("C#%d %d %s", c.tag, a.tag, a.resource.key))
 	if got := c.answer(c.tag); !strings.HasPrefix(got, "C#") && !c.tb.Failed() {
-		c.tb.Errorf("C is answered by %q", got)
+		c.tb.Errorf("got %q, want the cancel confirmed", got)
 	}
 }
 
-// use works under the lock, and then does one of the things that holders do.
-func (c *stressClient) use(a *claim) {
-	if !a.resource.enter(a.token, a.asked.Add(a.lease)) && !c.keep(a) {
+// use works under the lock and then picks a random action of a holder.
+func (c *stressClient) use(a *attempt) {
+	if !a.resource.enter(a.token, a.asked.Add(a.lease)) && !c.renew(a) {
 		return
 	}
 	time.Sleep(time.Duration(c.rng.IntN(1000)) * time.Microsecond)
 	switch c.rng.IntN(12) {
 	case 0:
-		return // The lease will end.
+		return // Let the lease expire.
 	case 1, 2:
 		c.drop()
 	case 3, 4:
-		c.keep(a)
+		c.renew(a)
 	case 5:
 		c.ask(a)
 		if !c.granted(a) || !a.resource.enter(a.token, a.asked.Add(a.lease)) {
@@ -222,16 +220,16 @@ func (c *stressClient) use(a *claim) {
 	}
 	a.resource.leave(a.token)
 	c.tag++
-	c.phone.say(fmt.Sprintf("R#%d %d %s", c.tag, a.token, a.resource.key))
+	c.conn.send(fmt.Sprintf("R#%d %d %s", c.tag, a.token, a.resource.key))
 	c.answer(c.tag)
 }
 
-// keep reports whether the lock is still held; who waited long for it cannot
-// tell without asking when its lease began.
-func (c *stressClient) keep(a *claim) bool {
+// renew renews the lease and reports whether the lock is still held. After a long wait, a client
+// has no other way to know when its lease ends.
+func (c *stressClient) renew(a *attempt) bool {
 	c.tag++
 	until := time.Now().Add(a.lease)
-	c.phone.say(fmt.Sprintf("K#%d %d %.3f %s", c.tag, a.token, a.lease.Seconds(), a.resource.key))
+	c.conn.send(fmt.Sprintf("K#%d %d %.3f %s", c.tag, a.token, a.lease.Seconds(), a.resource.key))
 	if !strings.HasPrefix(c.answer(c.tag), "K#") {
 		a.resource.leave(a.token)
 		return false

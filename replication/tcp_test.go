@@ -24,12 +24,12 @@ func dialTCP(t *testing.T, addr string) *net.TCPConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = sock.SetDeadline(time.Now().Add(patience))
+	_ = sock.SetDeadline(time.Now().Add(testTimeout))
 	t.Cleanup(func() { _ = sock.Close() })
 	return sock.(*net.TCPConn)
 }
 
-func TestASessionWhoseClientHalfClosesOverTCPIsAnsweredToItsEnd(t *testing.T) {
+func TestHalfClosedConnectionGetsAllReplies(t *testing.T) {
 	t.Parallel()
 	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
 		sock := connect(startedHost(t))
@@ -39,12 +39,12 @@ func TestASessionWhoseClientHalfClosesOverTCPIsAnsweredToItsEnd(t *testing.T) {
 		_ = sock.CloseWrite()
 		got, err := io.ReadAll(sock)
 		if lines := strings.Split(string(got), "\n"); err != nil || len(lines) != 4 || lines[1] != "T k" || lines[2] != "P" {
-			t.Errorf("got %q, error %v", got, err)
+			t.Errorf("got %q, %v; want A, T and P", got, err)
 		}
 	})
 }
 
-func TestWhoSaysAllItWantsAndReadsLaterGetsAllAnswers(t *testing.T) {
+func TestLateReaderGetsAllReplies(t *testing.T) {
 	t.Parallel()
 	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
 		h := startedHost(t)
@@ -56,34 +56,33 @@ func TestWhoSaysAllItWantsAndReadsLaterGetsAllAnswers(t *testing.T) {
 			_ = sock.CloseWrite()
 			got, err := io.ReadAll(sock)
 			if answers := bytes.Count(got, []byte("\n")); answers != requests || err != nil {
-				t.Errorf("%d requests have %d answers, error %v", requests, answers, err)
+				t.Errorf("sent %d requests, got %d replies, error %v", requests, answers, err)
 			}
 		}
 	})
 }
 
-// TLS has many more requests in a record than the outbox has room for answers.
-func TestAClientThatReadsIsNotCutForTheAnswersToOneRead(t *testing.T) {
+// One TLS record can hold more requests than the outbox can hold replies.
+func TestOneLargeReadDoesNotOverflowOutbox(t *testing.T) {
 	t.Parallel()
 	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
 		h := newHost(t)
 		h.options.MaxOutbox = LeastMaxOutbox
 		h.start()
-		newPhone(t, connect(h)).acquire("300", "k") // makes the answers long
-		p := newPhone(t, connect(h))
+		newCaller(t, connect(h)).acquire("300", "k") // makes the replies long
+		p := newCaller(t, connect(h))
 		const requests = 1 << 15
-		go p.say(strings.Repeat("Q k\n", requests-1) + "Q k")
+		go p.send(strings.Repeat("Q k\n", requests-1) + "Q k")
 		for i := range requests {
-			if got := p.hear(); !strings.HasPrefix(got, "Q ") {
-				t.Fatalf("answer %d is %q", i, got)
+			if got := p.receive(); !strings.HasPrefix(got, "Q ") {
+				t.Fatalf("reply %d: got %q, want Q", i, got)
 			}
 		}
 	})
 }
 
-// TestTheLastWordReachesAClientThatIsStillSending: a socket closed with unread
-// bytes is reset, and a reset takes away what the client has not read yet.
-func TestTheLastWordReachesAClientThatIsStillSending(t *testing.T) {
+// Closing a socket with unread bytes resets it, and a reset discards the client's unread replies.
+func TestFinalReplyReachesClientThatStillSends(t *testing.T) {
 	t.Parallel()
 	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
 		h := startedHost(t)
@@ -94,22 +93,22 @@ func TestTheLastWordReachesAClientThatIsStillSending(t *testing.T) {
 			}
 			got, err := io.ReadAll(sock)
 			if !bytes.HasPrefix(got, []byte("P\nE malformed ")) || err != nil {
-				t.Fatalf("got %q, error %v", got, err)
+				t.Fatalf("got %q, %v; want P and E malformed", got, err)
 			}
 		}
 		if !h.isEmpty() {
-			t.Error("something after the malformed line was done")
+			t.Error("a request after the malformed line was processed")
 		}
 	})
 }
 
-func TestAClientOverTCPThatNeverReadsIsCutAndSlowsNobody(t *testing.T) {
+func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.options.ClientTimeout = time.Second
 	h.start()
 	addr := h.listen()
-	flooding, other := dialTCP(t, addr), newPhone(t, dialTCP(t, addr))
+	flooding, other := dialTCP(t, addr), newCaller(t, dialTCP(t, addr))
 	_ = flooding.SetReadBuffer(1 << 12)
 	cut := make(chan error)
 	go func() { cut <- flood(flooding) }()
@@ -117,7 +116,7 @@ func TestAClientOverTCPThatNeverReadsIsCutAndSlowsNobody(t *testing.T) {
 		select {
 		case err := <-cut:
 			if !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
-				t.Errorf("the flood ended with %v", err)
+				t.Errorf("the flood ended with %v, want a reset", err)
 			}
 			return
 		default:
@@ -125,14 +124,14 @@ func TestAClientOverTCPThatNeverReadsIsCutAndSlowsNobody(t *testing.T) {
 		asked := time.Now()
 		other.expect("P", "P")
 		if took := time.Since(asked); took > time.Second {
-			t.Errorf("a ping took %s beside a client that does not read", took)
+			t.Errorf("a ping took %s, want at most 1s", took)
 		}
 	}
 }
 
-// A grant is written by the handler of the connection whose release has caused it. One that
-// does not read must not hold that up, and gets its grants all the same, in their order.
-func TestGrantsForAClientOverTCPThatReadsLaterWaitForIt(t *testing.T) {
+// The handler of the releasing connection writes the resulting grant. A waiter that does not read
+// must not block that handler, and must still get its grants in order.
+func TestGrantsQueueForSlowReader(t *testing.T) {
 	t.Parallel()
 	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
 		const keys = 1000
@@ -140,26 +139,26 @@ func TestGrantsForAClientOverTCPThatReadsLaterWaitForIt(t *testing.T) {
 		h := newHost(t)
 		h.options.MaxOutbox = 2 * keys * wire.MaxLine
 		h.start()
-		waiter, holder := newPhone(t, connect(h)), newPhone(t, connect(h))
+		waiter, holder := newCaller(t, connect(h)), newCaller(t, connect(h))
 		tokens := make([]string, keys)
 		for i := range keys {
 			tokens[i] = holder.acquire("300", key(i))
-			waiter.say("A 300 300 " + key(i))
+			waiter.send("A 300 300 " + key(i))
 		}
-		eventually(t, "all wait", func() bool { _, waiting := h.count(); return waiting == keys })
+		eventually(t, "all acquires wait", func() bool { _, waiting := h.count(); return waiting == keys })
 		for i := range keys {
 			release := "R " + tokens[i] + " " + key(i)
 			holder.expect(release, release)
 		}
 		for i := range keys {
-			if got := waiter.hear(); !strings.HasPrefix(got, "A ") || !strings.HasSuffix(got, " "+key(i)) {
-				t.Fatalf("reply %d is %.60q", i, got)
+			if got := waiter.receive(); !strings.HasPrefix(got, "A ") || !strings.HasSuffix(got, " "+key(i)) {
+				t.Fatalf("reply %d: got %.60q, want the grant of that key", i, got)
 			}
 		}
 	})
 }
 
-// flood sends requests until that fails.
+// flood sends requests until a write fails.
 func flood(sock net.Conn) error {
 	requests := bytes.Repeat([]byte("Q "+strings.Repeat("k", 1000)+"\n"), 64)
 	for {
@@ -169,11 +168,11 @@ func flood(sock net.Conn) error {
 	}
 }
 
-func TestAConnectionThatIsResetLeavesNoWaiter(t *testing.T) {
+func TestResetConnectionLeavesNoWaiter(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	addr := h.listen()
-	holder, waiter := newPhone(t, dialTCP(t, addr)), dialTCP(t, addr)
+	holder, waiter := newCaller(t, dialTCP(t, addr)), dialTCP(t, addr)
 	holder.acquire("30", "k")
 	if _, err := io.WriteString(waiter, "A 30 0 k\n"); err != nil {
 		t.Fatal(err)
@@ -181,19 +180,19 @@ func TestAConnectionThatIsResetLeavesNoWaiter(t *testing.T) {
 	eventually(t, "the acquire waits", func() bool { _, waiting := h.count(); return waiting == 1 })
 	_ = waiter.SetLinger(0)
 	_ = waiter.Close()
-	eventually(t, "the waiter has ended", func() bool { _, waiting := h.count(); return waiting == 0 })
+	eventually(t, "the waiter is removed", func() bool { _, waiting := h.count(); return waiting == 0 })
 	h.check()
 }
 
-// ahead is a connection of which a part was read before, as a matcher of layer4 does.
-type ahead struct {
+// prefetchedConn is a connection whose first bytes were already read, as by a layer4 matcher.
+type prefetchedConn struct {
 	*net.TCPConn
 	read []byte
 }
 
-func (a *ahead) Buffered() int { return len(a.read) }
+func (a *prefetchedConn) Buffered() int { return len(a.read) }
 
-func (a *ahead) Read(p []byte) (int, error) {
+func (a *prefetchedConn) Read(p []byte) (int, error) {
 	if len(a.read) == 0 {
 		return a.TCPConn.Read(p)
 	}
@@ -202,7 +201,7 @@ func (a *ahead) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func TestWhatWasReadAheadComesBeforeTheRest(t *testing.T) {
+func TestPrefetchedBytesAreProcessedFirst(t *testing.T) {
 	t.Parallel()
 	const before, after = 5000, 100
 	h := startedHost(t)
@@ -224,14 +223,14 @@ func TestWhatWasReadAheadComesBeforeTheRest(t *testing.T) {
 	if _, err := io.WriteString(client, strings.Join(requests[before:], "")); err != nil {
 		t.Fatal(err)
 	}
-	h.serve(&ahead{server.(*net.TCPConn), []byte(strings.Join(requests[:before], ""))})
+	h.serve(&prefetchedConn{server.(*net.TCPConn), []byte(strings.Join(requests[:before], ""))})
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(client, got); err != nil || string(got) != want {
-		t.Errorf("the answers are not in order: %.100q, %v", got, err)
+		t.Errorf("got %.100q, %v; want the replies in order", got, err)
 	}
 }
 
-// unreadLog is a log that nobody reads until it is freed, as a terminal with Ctrl+S.
+// unreadLog blocks writes until freed is closed, like a terminal after Ctrl+S.
 type unreadLog struct{ reached, freed chan struct{} }
 
 func (l *unreadLog) Write(p []byte) (int, error) {
@@ -245,23 +244,23 @@ func (l *unreadLog) Write(p []byte) (int, error) {
 
 func (*unreadLog) Sync() error { return nil }
 
-func TestALogThatNobodyReadsHoldsUpNobodyElse(t *testing.T) {
+func TestBlockedLogDoesNotBlockOtherClients(t *testing.T) {
 	t.Parallel()
 	log := &unreadLog{make(chan struct{}, 1), make(chan struct{})}
 	h := newHost(t)
 	h.log = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), log, zap.WarnLevel))
 	h.start()
 	addr := h.listen()
-	other, bad := newPhone(t, dialTCP(t, addr)), newPhone(t, dialTCP(t, addr))
-	for range 2 { // From the second request on the event loop has them.
+	other, bad := newCaller(t, dialTCP(t, addr)), newCaller(t, dialTCP(t, addr))
+	for range 2 { // The event loop takes over after the first request.
 		other.expect("P", "P")
 		bad.expect("P", "P")
 	}
-	bad.say("nonsense")
+	bad.send("nonsense")
 	<-log.reached
 	other.expect("P", "P")
 	close(log.freed)
-	if got := bad.hear(); !strings.HasPrefix(got, "E malformed ") {
-		t.Errorf("nonsense is answered by %q", got)
+	if got := bad.receive(); !strings.HasPrefix(got, "E malformed ") {
+		t.Errorf("got %q, want E malformed", got)
 	}
 }

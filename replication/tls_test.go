@@ -10,8 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
-// withAndWithoutTLS runs a test twice. It may connect as often as it likes; the buffers in
-// between are soon full.
+// withAndWithoutTLS runs test over plain TCP and over TLS. Its connections have small buffers.
 func withAndWithoutTLS(t *testing.T, test func(t *testing.T, connect func(h *host) halfCloser)) {
 	secure := newTLS()
 	t.Run("in the clear", func(t *testing.T) {
@@ -33,7 +32,7 @@ func withAndWithoutTLS(t *testing.T, test func(t *testing.T, connect func(h *hos
 	})
 }
 
-// newTLS returns what puts TLS above both ends of a connection.
+// newTLS returns a function that wraps both ends of a connection in TLS.
 func newTLS() func(t *testing.T, client, server net.Conn) (*tls.Conn, *eventloop.TLS) {
 	identity := httptest.NewTLSServer(nil)
 	identity.Close()
@@ -46,7 +45,7 @@ func newTLS() func(t *testing.T, client, server net.Conn) (*tls.Conn, *eventloop
 		shaken := make(chan error)
 		go func() { shaken <- above.Handshake() }()
 		secured := tls.Client(client, trusting)
-		_ = secured.Handshake() // The other side fails as well.
+		_ = secured.Handshake() // The server reports any failure.
 		if err := <-shaken; err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +53,7 @@ func newTLS() func(t *testing.T, client, server net.Conn) (*tls.Conn, *eventloop
 	}
 }
 
-// narrowPair returns both ends of a connection whose server soon has to wait for the client.
+// narrowPair returns both ends of a TCP connection. The server's write buffer is small.
 func narrowPair(t *testing.T) (client, server *net.TCPConn) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

@@ -12,8 +12,8 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// endingRules let backup do everything for this long.
-func endingRules(rest time.Duration) *access.Rules {
+// expiringRules lets backup acquire every key with an access token that expires after rest.
+func expiringRules(rest time.Duration) *access.Rules {
 	token := hashOf(backupToken)
 	return access.NewRules(nil, []access.Client{{
 		Name: "backup", Tokens: [][sha256.Size]byte{token}, Ends: map[access.TokenHash]time.Time{token: time.Now().Add(rest)},
@@ -21,56 +21,54 @@ func endingRules(rest time.Duration) *access.Rules {
 	}})
 }
 
-func TestAnAccessTokenEndsOnConnectionsThatAreOpen(t *testing.T) {
+func TestAccessTokenExpiresOnOpenConnections(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		const rest = 10 * time.Second
 		h := newHost(t)
-		h.options.Access = endingRules(rest)
+		h.options.Access = expiringRules(rest)
 		h.start()
-		c := h.dial()
-		c.send("H anna............ 1 " + backupToken + "\nA#1 60 try k\nA#2 60 0 k\n")
+		c := h.connectAsync()
+		c.write("H anna............ 1 " + backupToken + "\nA#1 60 try k\nA#2 60 0 k\n")
 		synctest.Wait()
 		if got := c.take(); len(got) != 2 || tokenOf(t, got[1]) == "" {
-			t.Fatalf("before the end the client reads %q", got)
+			t.Fatalf("before the expiry: got %q, want a hello reply and a grant", got)
 		}
 		time.Sleep(rest + 2*sweepInterval)
-		c.send("A 60 try other\n")
+		c.write("A 60 try other\n")
 		synctest.Wait()
 		if got := c.take(); !slices.Equal(got, []string{"E#2 A denied k", "E A denied other"}) {
-			t.Errorf("after the end the client reads %q", got)
+			t.Errorf("after the expiry: got %q, want two denials", got)
 		}
-		again := h.dial()
-		again.send("H anna............ 2 " + backupToken + "\n")
+		again := h.connectAsync()
+		again.write("H anna............ 2 " + backupToken + "\n")
 		synctest.Wait()
 		if got := again.take(); !slices.Equal(got, []string{"E H denied -"}) {
-			t.Errorf("a client that comes after the end reads %q", got)
+			t.Errorf("new connection: got %q, want the hello denied", got)
 		}
 		for _, d := range h.node.Denials() {
 			if d.Reason != DeniedEndedToken || d.Identity != "backup" {
-				t.Errorf("the denial of %c is %+v", d.Op, d)
+				t.Errorf("denial of %c: got %+v, want backup's expired token", d.Op, d)
 			}
 		}
 		h.check()
 	})
 }
 
-// TestATokenThatEndedBeforeTheStartIsNeverTaken: not for a moment.
-func TestATokenThatEndedBeforeTheStartIsNeverTaken(t *testing.T) {
+func TestAccessTokenExpiredBeforeStartIsDenied(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, endingRules(0))
-	h.phone().expect("H anna............ 1 "+backupToken, "E H denied -")
+	h := hostWithRules(t, expiringRules(0))
+	h.connect().expect("H anna............ 1 "+backupToken, "E H denied -")
 	if got := h.node.Stats().Refused[wire.CodeDenied]; got != 1 {
-		t.Errorf("%d are denied", got)
+		t.Errorf("got %d denials, want 1", got)
 	}
 }
 
-// TestOperatorsAreToldOfTokensThatEnd looks as often as the sweep would in four weeks, but for
-// most of its rounds.
-func TestOperatorsAreToldOfTokensThatEnd(t *testing.T) {
+// The test simulates four weeks of housekeeping at one check per hour.
+func TestExpiringAccessTokenIsLoggedDaily(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.options.Access = endingRules(TokenNotice + time.Hour)
+	h.options.Access = expiringRules(TokenNotice + time.Hour)
 	h.node.Reconfigure(h.env())
 	told := make(map[string]int)
 	begin := time.Now()
@@ -81,10 +79,10 @@ func TestOperatorsAreToldOfTokensThatEnd(t *testing.T) {
 			told[entry.ContextMap()["event"].(string)]++
 		}
 		if since == 0 && len(told) > 0 {
-			t.Error("operators are told more than two weeks before")
+			t.Error("got a warning more than two weeks before the expiry")
 		}
 	}
 	if ends, ended := told["access-token-ends"], told["access-token-ended"]; ends != 14 || ended < 13 || ended > 14 {
-		t.Errorf("the log has %v, want a line a day", told)
+		t.Errorf("got lines %v, want one a day", told)
 	}
 }

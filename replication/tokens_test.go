@@ -14,7 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication/peer"
 )
 
-// newTokens returns a counter, and how often it said that it is nearly full.
+// newTokens returns a counter and the number of times that it reported being nearly full.
 func newTokens(generation uint64, now time.Time) (c *tokenCounter, announced *int) {
 	announced = new(int)
 	c = &tokenCounter{onNearlyFull: func() { *announced++ }}
@@ -22,23 +22,23 @@ func newTokens(generation uint64, now time.Time) (c *tokenCounter, announced *in
 	return c, announced
 }
 
-func TestTokensGrowAndBelongToTheirGeneration(t *testing.T) {
+func TestTokensGrowWithinGeneration(t *testing.T) {
 	t.Parallel()
 	c, announced := newTokens(1796097600, time.Unix(0, 0))
 	before := uint64(0)
 	for range 1000 {
 		token := c.Next()
 		if token <= before || lockcore.TokenGeneration(token) != 1796097600 {
-			t.Fatalf("the token %d follows %d", token, before)
+			t.Fatalf("got token %d, want more than %d in the same generation", token, before)
 		}
 		before = token
 	}
 	if *announced > 0 {
-		t.Error("a fresh counter says that it is nearly full")
+		t.Error("a new counter reported being nearly full")
 	}
 }
 
-func TestAFullCounterGoesOnInTheNextGeneration(t *testing.T) {
+func TestFullCounterCarriesIntoNextGeneration(t *testing.T) {
 	t.Parallel()
 	c, announced := newTokens(5, time.Unix(0, 0))
 	c.packed.Store(5<<lockcore.CounterBits | nearlyFull - 1)
@@ -46,14 +46,14 @@ func TestAFullCounterGoesOnInTheNextGeneration(t *testing.T) {
 	c.packed.Store(5<<lockcore.CounterBits | counterMask - 1)
 	last, first := c.Next(), c.Next()
 	if last != lockcore.Token(5, 0, counterMask) || first != lockcore.Token(6, 0, 0) {
-		t.Errorf("the tokens around the end are %d and %d", last, first)
+		t.Errorf("got %d and %d, want the last token of generation 5 and the first of 6", last, first)
 	}
 	if *announced != 1 || c.generation() != 6 {
-		t.Errorf("announced %d times, now at %d", *announced, c.generation())
+		t.Errorf("got %d announcements and generation %d, want 1 and 6", *announced, c.generation())
 	}
 }
 
-func TestTheGreatestTokenFitsASignedColumn(t *testing.T) {
+func TestGreatestTokenFitsInt64(t *testing.T) {
 	t.Parallel()
 	c, _ := newTokens(lockcore.MaxGeneration, time.Unix(0, 0))
 	c.place.Store(lockcore.MaxPlaces - 1)
@@ -63,18 +63,17 @@ func TestTheGreatestTokenFitsASignedColumn(t *testing.T) {
 	}
 }
 
-func TestANodesPlaceIsInItsTokens(t *testing.T) {
+func TestTokenContainsNodePlace(t *testing.T) {
 	t.Parallel()
 	c, _ := newTokens(7, time.Unix(0, 0))
 	c.place.Store(3)
 	if token := c.Next(); token != lockcore.Token(7, 3, 1) {
-		t.Errorf("got %d", token)
+		t.Errorf("got token %d, want generation 7, place 3, counter 1", token)
 	}
 }
 
-// TestAStartInTheSameSecondBeginsAboveTheTokensBefore: with its storage lost, a
-// node knows nothing but the time.
-func TestAStartInTheSameSecondBeginsAboveTheTokensBefore(t *testing.T) {
+// A node that has lost its storage can rely only on the clock.
+func TestRestartWithinSecondIssuesGreaterTokens(t *testing.T) {
 	t.Parallel()
 	before := uint64(0)
 	for millis := range int64(1000) {
@@ -82,14 +81,14 @@ func TestAStartInTheSameSecondBeginsAboveTheTokensBefore(t *testing.T) {
 		for range 100 {
 			token := c.Next()
 			if token <= before || lockcore.TokenGeneration(token) != 7 {
-				t.Fatalf("at %d ms the token %d follows %d", millis, token, before)
+				t.Fatalf("at %d ms: got token %d, want more than %d", millis, token, before)
 			}
 			before = token
 		}
 	}
 }
 
-func TestTokensAreIssuedOnceHoweverManyAsk(t *testing.T) {
+func TestConcurrentTokensAreUnique(t *testing.T) {
 	t.Parallel()
 	const askers, each = 8, 20_000
 	c := &tokenCounter{onNearlyFull: func() {}}
@@ -106,7 +105,7 @@ func TestTokensAreIssuedOnceHoweverManyAsk(t *testing.T) {
 	asking.Wait()
 	for _, tokens := range issued {
 		if !slices.IsSorted(tokens) {
-			t.Error("one asker's tokens do not grow")
+			t.Error("the tokens of one goroutine do not increase")
 		}
 	}
 	all := slices.Concat(issued...)
@@ -116,16 +115,16 @@ func TestTokensAreIssuedOnceHoweverManyAsk(t *testing.T) {
 	}
 }
 
-// No counter starts beyond the point where it announces the next generation.
-func TestACounterStartsBeforeItIsNearlyFull(t *testing.T) {
+// Otherwise it would never announce the next generation.
+func TestCounterStartsBelowNearlyFull(t *testing.T) {
 	t.Parallel()
 	c, _ := newTokens(1, time.Unix(0, int64(time.Second)-1))
 	if start := c.packed.Load() & counterMask; start >= nearlyFull {
-		t.Errorf("a counter starts at %d, and is nearly full at %d", start, uint64(nearlyFull))
+		t.Errorf("the counter starts at %d, want less than %d", start, uint64(nearlyFull))
 	}
 }
 
-func TestTheNextGenerationIsStoredBeforeItIsUsed(t *testing.T) {
+func TestNextGenerationIsStoredBeforeUse(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
@@ -144,7 +143,7 @@ func TestTheNextGenerationIsStoredBeforeItIsUsed(t *testing.T) {
 	})
 }
 
-func TestABoundThatCannotBeStoredIsTriedAgain(t *testing.T) {
+func TestStoringNextGenerationIsRetried(t *testing.T) {
 	t.Parallel()
 	for _, f := range []fault{fails, hangs} {
 		bubble(t, func(t *testing.T) {
@@ -163,11 +162,11 @@ func TestABoundThatCannotBeStoredIsTriedAgain(t *testing.T) {
 	}
 }
 
-func TestAStopAfterACarryLosesNoLock(t *testing.T) {
+func TestStopAfterCarryLosesNoLock(t *testing.T) {
 	t.Parallel()
 	for range 50 {
 		h := startedHost(t)
-		p := h.phone()
+		p := h.connect()
 		h.node.tokens.packed.Store(h.node.tokens.generation()<<lockcore.CounterBits | nearlyFull - 1)
 		p.acquire("30", "x")
 		h.node.tokens.packed.Store(h.node.tokens.generation()<<lockcore.CounterBits | counterMask)
@@ -184,15 +183,14 @@ func TestAStopAfterACarryLosesNoLock(t *testing.T) {
 	}
 }
 
-// nearlyFillCounter has the counter announce the next generation, and returns the
-// token that did it.
+// nearlyFillCounter issues and returns the token that announces the next generation.
 func nearlyFillCounter(t *testing.T, h *host) uint64 {
 	t.Helper()
 	h.node.tokens.packed.Store(h.node.tokens.generation()<<lockcore.CounterBits | nearlyFull - 1)
 	return greaterToken(t, h, 0)
 }
 
-// carry uses the generation up and returns the first token of the next.
+// carry exhausts the generation and returns the first token of the next one.
 func carry(t *testing.T, h *host, newest uint64) uint64 {
 	t.Helper()
 	h.node.tokens.packed.Store(h.node.tokens.generation()<<lockcore.CounterBits | counterMask)
@@ -202,11 +200,11 @@ func carry(t *testing.T, h *host, newest uint64) uint64 {
 func mustBeStored(t *testing.T, h *host, bound uint64) {
 	t.Helper()
 	if got := h.storage.get("generation"); got != strconv.FormatUint(bound, 10) {
-		t.Errorf("the generation stored is %s, want %d", got, bound)
+		t.Errorf("got stored generation %s, want %d", got, bound)
 	}
 }
 
-func TestAQuotaIsNeverExceededHoweverManyTake(t *testing.T) {
+func TestLimitHoldsUnderConcurrency(t *testing.T) {
 	t.Parallel()
 	var q nodeQuota
 	q.max.Store(10)
@@ -216,7 +214,7 @@ func TestAQuotaIsNeverExceededHoweverManyTake(t *testing.T) {
 			for range 1000 {
 				if q.Take() {
 					if q.used.Load() < 1 {
-						t.Error("taken, and nothing is counted")
+						t.Error("a successful Take was not counted")
 					}
 					q.Return()
 				}
@@ -226,16 +224,16 @@ func TestAQuotaIsNeverExceededHoweverManyTake(t *testing.T) {
 	taking.Wait()
 	for range 10 {
 		if !q.Take() {
-			t.Fatal("a quota that is not used up is refused")
+			t.Fatal("Take failed below the limit")
 		}
 	}
 	if q.Take() {
-		t.Error("a quota that is used up is given")
+		t.Error("Take succeeded at the limit")
 	}
 }
 
-// While peers lists differ, two nodes can have one place, and lose sight of each other.
-func TestNodesOfOnePlaceAndMomentHaveTokensOfTheirOwn(t *testing.T) {
+// While their peers lists differ, two partitioned nodes can have the same place.
+func TestNodesWithSamePlaceIssueDistinctTokens(t *testing.T) {
 	t.Parallel()
 	issued := make(map[uint64]string)
 	for _, name := range []string{"10.0.0.1:7301", "10.0.0.2:7301", "lock-c.example.com:7301"} {
@@ -252,21 +250,21 @@ func TestNodesOfOnePlaceAndMomentHaveTokensOfTheirOwn(t *testing.T) {
 	}
 }
 
-// The node is given another place in its cluster after its counter was full, while the clock is
-// behind the generations.
-func TestTokensGrowOverAFullCounterAndANewGeneration(t *testing.T) {
+// The node's place in the peers list changes after a carry, while the clock is behind the
+// generation.
+func TestTokensGrowAcrossCarryAndNewPlace(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
 		h.storage.put("generation", strconv.FormatInt(time.Now().Add(time.Hour).Unix(), 10))
 		other := withPeer(t, h)
 		other.events.Down(other, nil)
-		other.events.DialFailed(there, peer.Refused, syscall.ECONNREFUSED)
+		other.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
 		env := h.env()
-		env.Cluster = clusterOf(there, here)
+		env.Cluster = clusterOf(peerAddr, selfAddr)
 		h.node.Reconfigure(env)
 		newest := carry(t, h, nearlyFillCounter(t, h))
-		env.Cluster = clusterOf(here, there)
+		env.Cluster = clusterOf(selfAddr, peerAddr)
 		h.node.Reconfigure(env)
 		greaterToken(t, h, newest)
 	})
