@@ -109,7 +109,7 @@ func (g *Guard) Handle(cx *layer4.Connection, next layer4.Handler) error {
 func (g *Guard) logRejection(cx *layer4.Connection) {
 	log := g.log
 	if node := currentNode(); node != nil {
-		log = log.With(node.Crowd().Fields()...)
+		log = log.With(node.ConnSummary().Fields()...)
 	}
 	log.Warn("connection limit reached: rejected a connection",
 		zap.String("event", "connection-limit"), zap.Int("most", g.limit), clientAddr(cx))

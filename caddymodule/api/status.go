@@ -220,12 +220,12 @@ type ConnectionSummary struct {
 
 // connectionSummary returns nil unless the operator may see all keys.
 func (v *view) connectionSummary() *ConnectionSummary {
-	node, is := v.node.(interface{ Crowd() replication.Crowd })
+	node, is := v.node.(interface{ ConnSummary() replication.ConnSummary })
 	if !is || !v.operator.MayWithAll(access.Look) {
 		return nil
 	}
-	c := node.Crowd()
-	return &ConnectionSummary{c.Visitors, c.Network, c.FromNetwork, c.Identity, c.OfIdentity}
+	c := node.ConnSummary()
+	return &ConnectionSummary{c.Evictable, c.Network, c.FromNetwork, c.Identity, c.OfIdentity}
 }
 
 // TokenExpiry describes an access token that has expired or expires soon.

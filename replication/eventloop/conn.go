@@ -16,10 +16,10 @@ type Conn interface {
 	// passes. ready should call TryRead. It must not block, because the loop's other sockets wait
 	// for it.
 	Serve(ready func() (more bool))
-	// Later calls f after the other ready sockets have had their turn. Only ready may call Later,
+	// Defer calls f after the other ready sockets have had their turn. Only ready may call Defer,
 	// and f must not block. Use it to write replies back to back, which wakes a client process once
 	// for all of them.
-	Later(f func())
+	Defer(f func())
 	// Prioritize makes the loop serve this socket soon, however many others are ready.
 	Prioritize()
 	// TryRead reads without blocking. It returns 0 and no error if there is no input.

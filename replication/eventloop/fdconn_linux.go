@@ -156,7 +156,7 @@ func (s *fdConn) readable() {
 
 func (s *fdConn) Prioritize() { s.loop.prioritize(s) }
 
-func (s *fdConn) Later(f func()) { s.loop.addDeferred(f) }
+func (s *fdConn) Defer(f func()) { s.loop.addDeferred(f) }
 
 func (s *fdConn) Serve(ready func() (more bool)) {
 	s.in.mu.Lock()

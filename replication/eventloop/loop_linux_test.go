@@ -229,7 +229,7 @@ func TestDeferredRunsAfterBatch(t *testing.T) {
 			got, err := here.TryRead(make([]byte, 1))
 			if got > 0 {
 				happened <- "turn"
-				here.Later(func() { happened <- "later" })
+				here.Defer(func() { happened <- "later" })
 			}
 			return err == nil
 		})
@@ -261,7 +261,7 @@ func TestDeferredDoesNotWaitForSlowCallback(t *testing.T) {
 	conns, trigger := sameBatch(t, 2)
 	done := make(chan struct{})
 	go conns[0].Serve(func() (more bool) {
-		conns[0].Later(func() { close(done) })
+		conns[0].Defer(func() { close(done) })
 		return false
 	})
 	go conns[1].Serve(func() (more bool) {
@@ -284,7 +284,7 @@ func TestDeferredBySlowCallbackRuns(t *testing.T) {
 		for !loopOf(here).idle.Load() {
 			runtime.Gosched()
 		}
-		here.Later(func() { close(called) })
+		here.Defer(func() { close(called) })
 		return false
 	})
 	await(t, called)

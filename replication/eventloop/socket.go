@@ -96,7 +96,7 @@ func (s *Socket) Serve(read func() (more bool), flush func()) {
 	s.polled.Serve(func() bool {
 		more := read()
 		if more && flush != nil {
-			s.polled.Later(flush)
+			s.polled.Defer(flush)
 		}
 		return more
 	})

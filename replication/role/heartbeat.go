@@ -71,16 +71,17 @@ func (m *Machine) receiveHeartbeat(p *peer, h *Heartbeat) {
 
 // compareLists logs how a peer's list differs from this node's, once per change.
 func (m *Machine) compareLists(p *peer, theirs []string) {
-	var difference string
+	var difference, detail string
 	if !slices.Equal(theirs, m.cfg.Peers) {
-		difference = fmt.Sprintf("the peers lists differ: this node has %v, the peer has %v", m.cfg.Peers, theirs)
+		detail = fmt.Sprintf("this node has %v, the peer has %v", m.cfg.Peers, theirs)
+		difference = "the peers lists differ: " + detail
 	}
 	switch difference {
 	case p.listDiff:
 	case "":
 		m.note(false, "peers-lists-agree", "the peers lists agree again", p.addr)
 	default:
-		m.note(true, "peers-lists-differ", difference, p.addr)
+		m.note(true, "peers-lists-differ", "the peers lists differ", p.addr, detail)
 	}
 	p.listDiff = difference
 }

@@ -1,5 +1,7 @@
 package role
 
+import "strings"
+
 // OutputKind says which action an [Output] asks for.
 type OutputKind uint8
 
@@ -44,8 +46,9 @@ type Output struct {
 	Message    Message
 	// Planned, Paused and Rival qualify Promote, Thaw and Demote.
 	Planned, Paused, Rival bool
-	// Event and Text are the stable name and the message of a log line.
-	Event, Text string
+	// Event and Text are the stable name and the message of a log line. Detail holds the values
+	// that vary, so that Text is constant.
+	Event, Text, Detail string
 	// Warn reports whether the log line is a warning.
 	Warn bool
 }
@@ -58,6 +61,6 @@ func (m *Machine) send(to string, msg Message) {
 
 // note emits a log line. Programs match the event, so the text may change. Pass literals where
 // possible: a test in caddymodule finds these calls and checks them against docs/logs.md.
-func (m *Machine) note(warn bool, event, text, peer string) {
-	m.emit(Output{Kind: Log, Event: event, Text: text, Peer: peer, Warn: warn, Generation: m.generation})
+func (m *Machine) note(warn bool, event, text, peer string, detail ...string) {
+	m.emit(Output{Kind: Log, Event: event, Text: text, Detail: strings.Join(detail, " "), Peer: peer, Warn: warn, Generation: m.generation})
 }

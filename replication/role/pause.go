@@ -13,14 +13,15 @@ func (m *Machine) paused() bool {
 	return m.at.Now.Since(m.lastTick) > limit || wall > limit || wall < -limit
 }
 
-// describePause returns the log line for a stopped process or for a jump of the wall clock.
-func (m *Machine) describePause() (event, text string) {
+// logPause logs a stopped process or a jump of the wall clock.
+func (m *Machine) logPause() {
 	stopped, wall := m.at.Now.Since(m.lastTick), m.at.Wall.Round(0).Sub(m.lastWall.Round(0))
 	if stopped > m.cfg.FailureTimeout/2 {
-		return "paused", fmt.Sprintf("this node was paused for %s", stopped.Round(time.Millisecond))
+		m.note(true, "paused", "this node was paused", m.cfg.Self, fmt.Sprintf("for %s", stopped.Round(time.Millisecond)))
+		return
 	}
-	return "clock-jumped", fmt.Sprintf("this machine was suspended, or its clock was set: the clock moved by %s in %s",
-		wall.Round(time.Millisecond), stopped.Round(time.Millisecond))
+	m.note(true, "clock-jumped", "this machine was suspended, or its clock was set", m.cfg.Self,
+		fmt.Sprintf("the clock moved by %s in %s", wall.Round(time.Millisecond), stopped.Round(time.Millisecond)))
 }
 
 // resumeAfterPause discards state that may be stale. Linked peers get a new failure timeout, and an
@@ -31,8 +32,7 @@ func (m *Machine) resumeAfterPause() {
 			p.silentSince = m.at.Now
 		}
 	}
-	event, text := m.describePause()
-	m.note(true, event, text, m.cfg.Self)
+	m.logPause()
 	if m.role == Candidate {
 		m.becomeStandby()
 	}

@@ -10,7 +10,10 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/shards"
 )
 
 // host is a machine that can run a node.
@@ -38,7 +41,7 @@ type host struct {
 type process struct {
 	host      *host
 	node      *replication.Node
-	events    replication.LinkEvents
+	events    cluster.LinkEvents
 	transport *transport
 	log       *zap.Logger
 	dead      bool
@@ -87,21 +90,32 @@ func (p *process) task(f func()) task { return task{run: func() { p.call(f) }} }
 // world returns the hooks that run the node in the simulator.
 func (p *process) world() replication.World {
 	h := p.host
-	return replication.World{
+	runtime := env.Runtime{
 		Clock: func() (time.Duration, time.Time) { return h.mono(), h.wall() },
-		AfterFunc: func(d time.Duration, f func()) replication.Timer {
+		AfterFunc: func(d time.Duration, f func()) env.Timer {
 			t := h.newTimer(d, func() { p.call(f) })
 			t.ofNode = true
 			return t
 		},
-		Go: p.spawn,
-		Links: func(events replication.LinkEvents) replication.Transport {
+		Go:        p.spawn,
+		Simulated: true,
+	}
+	return replication.World{
+		Runtime: runtime,
+		NewTransport: func(events cluster.LinkEvents) cluster.Transport {
 			p.events = events
 			p.transport = &transport{p: p}
 			return p.transport
 		},
-		Decided: func(e *lockcore.Effect) { h.w.decided(p, e) },
-		LogTail: h.w.plan.logTail,
+		Observers: []shards.Observer{p},
+		LogTail:   h.w.plan.logTail,
+	}
+}
+
+// Observe implements shards.Observer.
+func (p *process) Observe(_ int, effects []lockcore.Effect, _ shards.Cause) {
+	for i := range effects {
+		p.host.w.decided(p, &effects[i])
 	}
 }
 
@@ -294,7 +308,7 @@ func (p *process) finishShutdown() {
 	closing := p.closing
 	p.closing = nil
 	for _, s := range open {
-		s.conn.End()
+		s.conn.Close()
 	}
 	<-done
 	close(closing)

@@ -21,7 +21,7 @@ const (
 // window from the node at a time.
 const maxWindow = 32 << 10
 
-// linkEnd is one node's end of a link. It implements replication.Link.
+// linkEnd is one node's end of a link. It implements logship.Conn.
 type linkEnd struct {
 	w     *world
 	slot  *slot
@@ -80,10 +80,10 @@ func (e *linkEnd) begin() {
 	p.call(func() { p.events.Up(e) })
 }
 
-// Addr implements replication.Link.
+// Addr implements logship.Conn.
 func (e *linkEnd) Addr() string { return e.slot.addr }
 
-// Wake implements replication.Link.
+// Wake implements logship.Conn.
 func (e *linkEnd) Wake() {
 	if !e.pumpScheduled && e.state != linkDown {
 		e.pumpScheduled = true
@@ -91,16 +91,16 @@ func (e *linkEnd) Wake() {
 	}
 }
 
-// WakeSoon implements replication.Link.
+// WakeSoon implements logship.Conn.
 func (e *linkEnd) WakeSoon() { e.Wake() }
 
-// Send implements replication.Link.
+// Send implements logship.Conn.
 func (e *linkEnd) Send() { e.Wake() }
 
-// Answer implements replication.Link.
+// Answer implements logship.Conn.
 func (e *linkEnd) Answer() { e.Wake() }
 
-// Close implements replication.Link.
+// Close implements logship.Conn.
 func (e *linkEnd) Close(why error) {
 	if e.closing {
 		return

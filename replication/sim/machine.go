@@ -133,7 +133,7 @@ func (m *machine) discardWork() {
 // notRunning is the index of a timer that has fired or was stopped.
 const notRunning = -1
 
-// timer implements replication.Timer on a machine's monotonic clock.
+// timer implements env.Timer on a machine's monotonic clock.
 type timer struct {
 	m     *machine
 	f     func()
@@ -199,14 +199,14 @@ func (t *timer) remove() (wasRunning bool) {
 	return true
 }
 
-// Stop implements replication.Timer.
+// Stop implements env.Timer.
 func (t *timer) Stop() bool {
 	t.round++
 	t.event.cancel()
 	return t.remove()
 }
 
-// Reset implements replication.Timer.
+// Reset implements env.Timer.
 func (t *timer) Reset(d time.Duration) bool {
 	was := t.Stop()
 	t.start(d)

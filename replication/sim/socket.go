@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/session"
 )
 
 // socket models both ends of a client's connection to a node. The node uses it as a net.Conn.
@@ -15,7 +15,9 @@ type socket struct {
 	client endpoint
 	host   *host
 	proc   *process
-	conn   *replication.Conn
+	conn   *session.Conn
+	// input holds the bytes that the node is reading.
+	input bytes.Reader
 	// number is the connection number in the hello, or 0 for an unnamed client.
 	number   uint64
 	toNode   *pipe
@@ -134,7 +136,11 @@ func (s *socket) feed(data []byte) {
 	}
 	p.reading = s
 	open := true
-	p.call(func() { open = s.conn.Feed(data) })
+	p.call(func() {
+		for s.input.Reset(data); open && s.input.Len() > 0; {
+			open = s.conn.Step()
+		}
+	})
 	p.reading = nil
 	if !open {
 		s.finish()
@@ -149,7 +155,7 @@ func (s *socket) finish() {
 	}
 	s.closed = true
 	if s.conn != nil {
-		p.call(s.conn.End)
+		p.call(s.conn.Close)
 		s.endedAt = s.w.now
 	}
 	s.closing = true
@@ -184,7 +190,7 @@ func (s *socket) closeClientEnd(silently bool) {
 // feedEOF delivers the client's EOF to the node.
 func (s *socket) feedEOF() {
 	if p := s.proc; p != nil && !p.dead && !s.closed && s.conn != nil {
-		p.call(s.conn.FeedEnd)
+		p.call(func() { s.conn.Step() })
 	}
 	s.finish()
 }
@@ -221,6 +227,9 @@ func (s *socket) nodeDied(powerLoss bool) {
 	}
 	s.toClient.put(0, func() { s.client.disconnected(s) })
 }
+
+// Read implements net.Conn. The node reads without input only when the client has closed.
+func (s *socket) Read(b []byte) (int, error) { return s.input.Read(b) }
 
 // Write implements net.Conn. It sends the node's replies to the client.
 func (s *socket) Write(b []byte) (int, error) {

@@ -57,7 +57,7 @@ func (g *Gate) AdmitPending(conn net.Conn, network string, limit int) *Slot {
 }
 
 // Admit is like AdmitPending for a connection that goes straight to the node. The slot cannot be
-// evicted until the node calls Visit.
+// evicted until the node calls MarkEvictable.
 func (g *Gate) Admit(conn net.Conn, limit int) *Slot {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -100,9 +100,9 @@ func (g *Gate) evictOldest() {
 	s.evict()
 }
 
-// Visit marks the slot as pending or unauthorized. To evict the connection, the gate calls evict,
-// which must not block. Visit implements replication.Gated.
-func (s *Slot) Visit(network string, unauthorized bool, evict func()) {
+// MarkEvictable marks the slot as pending or unauthorized. To evict the connection, the gate calls evict,
+// which must not block. MarkEvictable implements replication.Gated.
+func (s *Slot) MarkEvictable(network string, unauthorized bool, evict func()) {
 	s.gate.mu.Lock()
 	defer s.gate.mu.Unlock()
 	s.detach()
@@ -126,10 +126,10 @@ func (s *Slot) enqueue(queue *arrivals.Queue[*Slot]) {
 	s.queue, s.place = queue, queue.Add(s.network, s)
 }
 
-// Enter marks the slot as authorized for identity, which protects it from eviction. If fair is set
-// and the identity has used up its fair share, Enter changes nothing and returns false. It
+// Admit marks the slot as authorized for identity, which protects it from eviction. If fair is set
+// and the identity has used up its fair share, Admit changes nothing and returns false. It
 // implements replication.Gated.
-func (s *Slot) Enter(identity string, fair bool) (ok bool) {
+func (s *Slot) Admit(identity string, fair bool) (ok bool) {
 	g := s.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -47,7 +47,7 @@ func gateHistory(r *rand.Rand) error {
 		switch op := r.IntN(5); {
 		case op == 0:
 			if s := g.Admit(conn, limit); s != nil {
-				s.Enter(identity, false)
+				s.Admit(identity, false)
 				conn.authorized = true
 				in = append(in, admitted{s, conn})
 			}
@@ -61,13 +61,13 @@ func gateHistory(r *rand.Rand) error {
 		case len(in) == 0:
 		case op == 2:
 			if in[i].conn.closed == 0 {
-				in[i].conn.authorized = in[i].Enter(identity, r.IntN(2) == 0) || in[i].conn.authorized
+				in[i].conn.authorized = in[i].Admit(identity, r.IntN(2) == 0) || in[i].conn.authorized
 			}
 		case op == 3:
 			if in[i].conn.closed == 0 {
 				in[i].conn.authorized = false
 				conn := in[i].conn
-				in[i].Visit(identity, r.IntN(2) == 0, func() { conn.closed++ })
+				in[i].MarkEvictable(identity, r.IntN(2) == 0, func() { conn.closed++ })
 			}
 		case op == 4:
 			in[i].Release()
@@ -132,7 +132,7 @@ func TestUnauthorizedIsEvictedBeforePending(t *testing.T) {
 	g := new(Gate)
 	pending, unauthorized := &closeCounter{}, &closeCounter{}
 	g.AdmitPending(pending, "", 4)
-	g.AdmitPending(unauthorized, "", 4).Visit("", true, func() { unauthorized.closed++ })
+	g.AdmitPending(unauthorized, "", 4).MarkEvictable("", true, func() { unauthorized.closed++ })
 	g.AdmitPending(&closeCounter{}, "", 4)
 	if pending.closed != 0 || unauthorized.closed != 1 {
 		t.Errorf("got %d pending and %d unauthorized evictions, want 0 and 1", pending.closed, unauthorized.closed)
@@ -144,7 +144,7 @@ func TestIdentityIsLimitedToFairShare(t *testing.T) {
 	g := new(Gate)
 	admit := func(identity string, fair bool) (in int) {
 		for range 64 {
-			if s := g.AdmitPending(&closeCounter{}, "", 64); s != nil && s.Enter(identity, fair) {
+			if s := g.AdmitPending(&closeCounter{}, "", 64); s != nil && s.Admit(identity, fair) {
 				in++
 			} else if s != nil {
 				s.Release()

@@ -1,0 +1,61 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/caddylock/caddylock/replication/shards"
+)
+
+// HandoffRequest asks the active node to pass its role on.
+type HandoffRequest struct {
+	// To is the address of the successor. If it is empty, the best standby takes over.
+	To string
+	// Keep is how long this node does not take the role back, whatever its priority.
+	Keep time.Duration
+	// By is recorded in the audit trail.
+	By Requester
+}
+
+// Handoff makes another node active and returns its address. It waits for at most twice the failure
+// timeout. Besides the errors of RequestHandoff it returns [ErrHandoffFailed], [ErrHandoffUnsure]
+// and [ErrStopped].
+func (n *Node) Handoff(ctx context.Context, h HandoffRequest) (to string, err error) {
+	if err = n.RequestHandoff(h); err == nil {
+		to, err = n.cluster.AwaitHandoff(ctx)
+	}
+	n.trail.RecordHandoff(h.By, h.To, to, h.Keep, err)
+	return to, err
+}
+
+// RequestHandoff begins a handoff without waiting for it. Its errors match [ErrNotActive],
+// [ErrNoSuccessor] or [ErrUnderWay].
+func (n *Node) RequestHandoff(h HandoffRequest) error { return n.cluster.RequestHandoff(h.To, h.Keep) }
+
+// ForceRelease releases the lock with the given token and returns it. The first waiter gets the key
+// at once. Its errors match [ErrNotActive], [ErrNotHeld] or [ErrTaken].
+//
+// The former holder finds out only when it renews or releases, so its resource should check fencing
+// tokens. In a cluster, a crash right afterwards can bring the lock back.
+func (n *Node) ForceRelease(key string, token uint64) (Lock, error) {
+	return n.ForceReleaseFor(key, token, Requester{})
+}
+
+// ForceReleaseFor is like ForceRelease, and names the operator in the audit trail.
+func (n *Node) ForceReleaseFor(key string, token uint64, by Requester) (Lock, error) {
+	lock, err := n.shards.ForceRelease(key, token, by)
+	if errors.Is(err, shards.ErrNotDeciding) {
+		err = n.cluster.NotActiveError()
+	}
+	return lock, err
+}
+
+// AuditRefusal records in the audit trail that an operator's request was rejected.
+func (n *Node) AuditRefusal(by Requester, request string, reason error) {
+	n.trail.RecordRefusal(by, request, reason)
+}
+
+// AwaitAudit waits until the audit log has every decision made so far. Call it before closing a log
+// that a reload has replaced.
+func (n *Node) AwaitAudit(ctx context.Context) error { return n.trail.Flush(ctx) }

@@ -1,0 +1,81 @@
+package auth
+
+import (
+	"hash/fnv"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+const (
+	// MaxGuesses is the number of guesses at which a client is disconnected.
+	MaxGuesses = 100
+	// One guess is forgiven every forgiveInterval, so that rare mistakes do not add up.
+	forgiveInterval = time.Minute
+	// maxGuessedKeys bounds the keys remembered per connection.
+	maxGuessedKeys = 64
+)
+
+// Guesses detects a connection that tries one fencing token after another. The zero value is ready.
+//
+// A client that lost its locks also sends wrong tokens, perhaps a hundred thousand at once. But it
+// has only one token per key until the key is granted again, while a guesser tries many.
+type Guesses struct {
+	attempts []attempt
+	count    int
+	// since is the start of the current forgiveInterval.
+	since lockcore.Instant
+}
+
+// attempt is the last wrong token for a key.
+type attempt struct {
+	keyHash, token uint64
+	// lastIssued is the node's last token at that time.
+	lastIssued uint64
+}
+
+// Add notes a wrong token and reports whether it is a guess. The first token for a key is none, nor
+// is a repetition, nor a token issued since the previous attempt.
+func (g *Guesses) Add(now lockcore.Instant, key []byte, token, lastIssued uint64) bool {
+	hash := fnv.New64a()
+	_, _ = hash.Write(key)
+	next := attempt{hash.Sum64(), token, lastIssued}
+	i := slices.IndexFunc(g.attempts, func(a attempt) bool { return a.keyHash == next.keyHash })
+	if i < 0 {
+		g.remember(next)
+		return false
+	}
+	previous := g.attempts[i]
+	g.attempts[i] = next
+	if token == previous.token || token > previous.lastIssued && token <= lastIssued {
+		return false
+	}
+	g.forgive(now)
+	g.count++
+	return true
+}
+
+// TooMany reports whether the client has to be disconnected.
+func (g *Guesses) TooMany() bool { return g.count >= MaxGuesses }
+
+// remember adds a key. A full list is replaced slowly and at random, so that a guesser cannot hide
+// by cycling through many keys.
+func (g *Guesses) remember(a attempt) {
+	if len(g.attempts) < maxGuessedKeys {
+		g.attempts = append(g.attempts, a)
+	} else if i := rand.IntN(maxGuessedKeys * maxGuessedKeys); i < maxGuessedKeys {
+		g.attempts[i] = a
+	}
+}
+
+func (g *Guesses) forgive(now lockcore.Instant) {
+	forgiven := int(now.Since(g.since) / forgiveInterval)
+	if forgiven >= g.count {
+		g.count, g.since = 0, now
+		return
+	}
+	g.count -= forgiven
+	g.since = g.since.Add(time.Duration(forgiven) * forgiveInterval)
+}

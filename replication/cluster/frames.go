@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/caddylock/caddylock/replication/logship"
+	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/reconcile"
+	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/shards"
+)
+
+// ControlMessage has the fields of all JSON messages between nodes.
+type ControlMessage struct {
+	role.Message
+	MergeMessage
+	logship.MemoryMessage
+	// Settings goes with the first heartbeat on a link, and the first after each change.
+	Settings map[string]string `json:"Settings,omitempty"`
+}
+
+// MergeMessage lets ControlMessage embed two types named Message.
+type MergeMessage = reconcile.Message
+
+// send sends a message of the role machine, with the facts that the machine does not know.
+func (c *Controller) send(addr string, message role.Message) {
+	l := c.links[addr]
+	if l == nil {
+		return
+	}
+	msg := ControlMessage{Message: message}
+	if msg.Offer != nil {
+		msg.Offer = new(*msg.Offer)
+		msg.Offer.Index = c.Sender.Position().Index
+		c.Reconciler.SendHistory(&l.merge)
+	}
+	if msg.Heartbeat != nil {
+		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
+		msg.StartGeneration, msg.MergesSaved = c.startup.storedGeneration, c.Reconciler.HasHistory()
+		msg.Settings = c.unsentSettings(l)
+	}
+	l.QueueControl(msg)
+}
+
+func (c *Controller) completeHeartbeat(h role.Heartbeat, to string) *role.Heartbeat {
+	h.SecretMark = c.sign("heartbeat", to, "")
+	if c.isActive() {
+		h.Waiting = new(c.Ledger.Waiters.Used())
+	}
+	return &h
+}
+
+// handleInOrder postpones grants and tombstones while this node may not decide. The peer's join
+// waits behind them, because its copy must include them.
+func (c *Controller) handleInOrder(l *link, frame []byte) error {
+	err := c.handleFrame(l, oplog.Kind(frame[0]), frame[1:])
+	if errors.Is(err, shards.ErrNotDeciding) {
+		l.postponed = append(l.postponed, slices.Clone(frame))
+		return nil
+	}
+	return err
+}
+
+func (c *Controller) retryPostponed() {
+	for _, l := range c.sortedLinks() {
+		if c.links[l.Addr()] != l {
+			continue // Another peer's frames have caused its removal.
+		}
+		frames := l.postponed
+		l.postponed = nil
+		for _, frame := range frames {
+			if err := c.handleInOrder(l, frame); err != nil {
+				l.Close(err)
+				break
+			}
+		}
+	}
+}
+
+func (c *Controller) handleFrame(l *link, kind oplog.Kind, body []byte) error {
+	switch kind {
+	case oplog.Control:
+		return c.handleControl(l, body)
+	case oplog.Join:
+		return c.handleJoin(l, body)
+	case oplog.Ack:
+		ack, err := oplog.ReadAck(body)
+		if err == nil {
+			c.Sender.HandleAck(l.Link, ack)
+		}
+		return err
+	case oplog.Grants:
+		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeGrants(&l.merge, body) })
+	case oplog.Begin, oplog.Entries, oplog.Snapshot, oplog.End:
+		return c.Receiver.HandleFrame(l.Link, kind, body)
+	}
+	return fmt.Errorf("%w: kind %q", oplog.ErrMalformed, byte(kind))
+}
+
+func (c *Controller) mergeIfActive(l *link, merge func() error) error {
+	switch {
+	case len(l.postponed) > 0:
+		return shards.ErrNotDeciding
+	case !c.isActive():
+		return nil // The peer will find the active node and send it there.
+	}
+	return merge()
+}
+
+func (c *Controller) handleControl(l *link, body []byte) error {
+	var msg ControlMessage
+	if err := oplog.ReadControl(body, &msg); err != nil {
+		return err
+	}
+	switch {
+	case msg.Memory != nil:
+		c.Sender.SetCopyLimit(l.Link, *msg.Memory)
+	case len(msg.Released)+len(msg.Claimed) > 0:
+		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeTombstones(&msg.MergeMessage) })
+	case msg.SavedGeneration != 0:
+		l.merge.BeginSaved(&msg.MergeMessage)
+	case msg.History != nil:
+		l.merge.AddHistory(msg.History)
+	default:
+		c.handleRoleMessage(l, &msg)
+	}
+	return nil
+}
+
+func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
+	if msg.Heartbeat != nil {
+		l.gotHeartbeat, l.mergesSaved = true, msg.MergesSaved
+		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
+		c.compareSecrets(l, msg.Heartbeat.SecretMark)
+		c.compareSettings(l, msg.Settings)
+	}
+	if msg.Offer != nil {
+		c.transitions.offeredAt = c.Env.Now()
+		c.Reconciler.HandoffOffered(&l.merge)
+	}
+	c.step(role.Received{Peer: l.Addr(), Message: msg.Message})
+	c.joinAfterHeartbeat(l)
+}
+
+// handleJoin starts sending a copy. A peer that asked the wrong node learns so from a heartbeat.
+func (c *Controller) handleJoin(l *link, body []byte) error {
+	if len(l.postponed) > 0 {
+		return shards.ErrNotDeciding
+	}
+	join, err := oplog.ReadJoin(body)
+	if err != nil {
+		return err
+	}
+	c.Reconciler.EndSaved(&l.merge)
+	switch {
+	case join.Fetch && !c.isActive():
+		c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
+	case !join.Fetch && c.isActive() && join.Generation == c.machine.Generation():
+		c.grantsArrived(l) // A rival sends them before its join.
+		c.Sender.StartSync(l.Link, join)
+	default:
+		c.step(role.CopyAdvanced{})
+	}
+	return nil
+}

@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/config"
+)
+
+const (
+	// SettingsTolerance is how long settings may differ without a warning. A rolling reload fits in.
+	SettingsTolerance = 10 * time.Second
+	// RevocationTolerance applies to the content of crl_file, which each machine fetches by itself.
+	RevocationTolerance = time.Hour
+
+	// accessSetting is sent as a mark. A plain digest would let an eavesdropper guess the rules.
+	accessSetting     = "access"
+	revocationSetting = "content of crl_file"
+	notSet            = "not set"
+)
+
+type setting struct{ name, value string }
+
+// comparedSettings returns the options whose difference clients would notice after a handoff. Limits
+// derived from the machine are left out. Names and values are part of the peer protocol.
+func comparedSettings(o *config.Options) []setting {
+	ifFixed := func(fixed bool, limit int) string {
+		if !fixed {
+			return notSet
+		}
+		return strconv.Itoa(limit)
+	}
+	mode := "async"
+	if o.Sync {
+		mode = "sync"
+	}
+	return []setting{
+		{accessSetting, o.Access.Digest()},
+		{"max_lease", o.MaxLease.String()},
+		{"max_keys", ifFixed(o.FixedMaxKeys, o.MaxKeys)},
+		{"max_waiters_per_key", strconv.Itoa(o.MaxWaitersPerKey)},
+		{"max_waiters", strconv.Itoa(o.MaxWaiters)},
+		{"max_connections", ifFixed(o.FixedMaxConnections, o.MaxConnections)},
+		{"max_key_bytes", strconv.Itoa(o.MaxKeyBytes)},
+		{"max_outbox", strconv.Itoa(o.MaxOutbox)},
+		{"reconnect_grace", o.ReconnectGrace.String()},
+		{"client_timeout", o.ClientTimeout.String()},
+		{"max_connection_age", o.MaxConnectionAge.String()},
+		{"replication", mode},
+		{"crl_file", cmp.Or(o.Revoked.Authorities(), notSet)},
+		{revocationSetting, o.Revoked.Digest()},
+	}
+}
+
+// settingsVersion changes with every reload, expired access token and new revocation list.
+type settingsVersion struct {
+	config  int
+	options *config.Options
+}
+
+// unsentSettings returns this node's settings, or nil if the peer has them.
+func (c *Controller) unsentSettings(l *link) map[string]string {
+	version := settingsVersion{c.configVersion, c.Env.Options()}
+	if l.sentSettings == version {
+		return nil
+	}
+	l.sentSettings = version
+	settings := make(map[string]string)
+	for _, s := range comparedSettings(version.options) {
+		settings[s.name] = s.value
+	}
+	settings[accessSetting] = c.sign(accessSetting, l.Addr(), settings[accessSetting])
+	return settings
+}
+
+// mismatch tracks how a peer's settings differ. It outlives the link, because a peer is usually
+// corrected by a restart.
+type mismatch struct {
+	// since has the first sighting of each current difference.
+	since map[string]lockcore.Instant
+	// reported describes the lasting differences.
+	reported string
+}
+
+// compareSettings logs whenever the lasting differences to a peer change. received may be nil.
+func (c *Controller) compareSettings(l *link, received map[string]string) {
+	if received != nil {
+		l.settings = received
+	}
+	if l.settings == nil {
+		return // Older nodes send none.
+	}
+	m := c.mismatches[l.Addr()]
+	if m == nil {
+		m = &mismatch{since: make(map[string]lockcore.Instant)}
+		c.mismatches[l.Addr()] = m
+	}
+	differences := c.lastingDifferences(l, m)
+	if differences == m.reported {
+		return
+	}
+	if m.reported = differences; differences == "" {
+		c.Env.Log().Info("a peer has the same settings again", zap.String("event", "settings-agree"), zap.String("peer", l.Addr()))
+		return
+	}
+	c.Env.Log().Warn("a peer has different settings, which apply when it becomes active: configure all nodes alike",
+		zap.String("event", "settings-differ"), zap.String("peer", l.Addr()), zap.String("differences", differences))
+}
+
+func (c *Controller) lastingDifferences(l *link, m *mismatch) string {
+	var lasting []string
+	now := c.Env.Now()
+	for _, own := range comparedSettings(c.Env.Options()) {
+		tolerance := SettingsTolerance
+		if own.name == revocationSetting {
+			tolerance = RevocationTolerance
+		}
+		since, seen := m.since[own.name]
+		switch difference := c.difference(l, own); {
+		case difference == "":
+			delete(m.since, own.name)
+		case !seen:
+			m.since[own.name] = now
+		case now.Since(since) >= tolerance:
+			lasting = append(lasting, difference)
+		}
+	}
+	return strings.Join(lasting, ", ")
+}
+
+// difference describes the peer's value of a setting. It returns "" if that is equal or unknown.
+func (c *Controller) difference(l *link, own setting) string {
+	theirs, noRules := l.settings[own.name], (*access.Rules)(nil).Digest
+	switch {
+	case theirs == own.value, theirs == "", own.value == "":
+		return ""
+	case own.name != accessSetting:
+		return fmt.Sprintf("a different %s (%.200s there, %s here)", own.name, theirs, own.value)
+	case l.secretDiffers, c.verify(theirs, accessSetting, l.Addr(), own.value):
+		return "" // Marks made with an unknown secret cannot be compared.
+	case c.verify(theirs, accessSetting, l.Addr(), noRules()):
+		return "no access rules (it would allow everything)"
+	case own.value == noRules():
+		return "access rules (this node has none)"
+	}
+	return "different access rules"
+}

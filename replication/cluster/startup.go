@@ -1,0 +1,142 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/reconcile"
+	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/store"
+)
+
+// startup tracks a node from its start until it first decides or follows. Until then its state file
+// stays valid, so a crash loses nothing.
+type startup struct {
+	// neverJoined reports whether that is still to come.
+	neverJoined bool
+	// sawActive reports whether another node has been active since the start.
+	sawActive bool
+	// storedGeneration is the generation bound found in the storage.
+	storedGeneration uint64
+
+	// restored reports whether the tables were filled from the state file, written at savedAt. A
+	// single node leaves that to the store.
+	restored bool
+	savedAt  time.Time
+	// restoredFromPeer reports whether a peer's more complete copy has replaced the tables.
+	restoredFromPeer bool
+	// sentSaved reports whether the active node was sent the saved locks.
+	sentSaved bool
+
+	// ctx bounds the storing of the first generation, and activated is closed after it.
+	ctx       context.Context
+	activated chan struct{}
+}
+
+// owesSaved reports whether the tables hold saved locks that no active node has taken over.
+func (s *startup) owesSaved() bool { return s.neverJoined && s.restored }
+
+// Start loads the saved state and joins the cluster. A single node decides when Start returns.
+func (c *Controller) Start(ctx context.Context, cfg config.Cluster) {
+	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
+	defer cancel()
+	stored, saved := c.Store.Load(ctx)
+
+	c.mu.Lock()
+	c.config = cfg
+	c.Sender.Configure(cfg.Peers)
+	c.startup.neverJoined, c.startup.storedGeneration, c.startup.ctx = true, stored, ctx
+	single := !c.hasPeers()
+	if !single {
+		c.startup.ctx = c.Env.Context // The node may become active much later.
+		c.restoreAsCopy(saved)
+		if stored > 0 {
+			stored++ // This node's decisions must rank above what peers saved in the same generation.
+		}
+	}
+	c.startMachine(stored)
+	c.mu.Unlock()
+
+	if single && !c.Env.Simulated {
+		<-c.startup.activated
+	}
+}
+
+// restoreAsCopy makes the saved locks this node's copy, which competes with the copies of its peers.
+func (c *Controller) restoreAsCopy(saved *store.State) {
+	if saved == nil {
+		return
+	}
+	c.Store.Restore(saved)
+	c.startup.restored, c.startup.savedAt = true, saved.Written
+	// SyncingGeneration prevents resuming a log that happens to have the same generation.
+	c.Receiver.Reset(oplog.Position{Generation: saved.Generation, SyncingGeneration: saved.Generation})
+}
+
+// activateAfterStart stores the first generation in the background, and then opens the tables.
+func (c *Controller) activateAfterStart(generation uint64) {
+	s := &c.startup
+	if c.hasPeers() && !s.sawActive {
+		c.Reconciler.StartHistory(generation, max(1, s.storedGeneration, c.Sender.Base().Generation))
+	}
+	s.neverJoined = false
+	c.Env.Go(func() { c.finishActivation(generation, c.Store.Activate(s.ctx, generation, !s.restored)) })
+}
+
+func (c *Controller) finishActivation(generation uint64, savedUsable bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := &c.startup
+	defer close(s.activated)
+	if c.machine == nil || c.tables != activating {
+		return // The storage was slow, and the node has stopped or changed its role.
+	}
+	if !savedUsable && s.restored && !s.restoredFromPeer && c.Receiver.Replaced() == [shards.Count]bool{} {
+		c.discardLocks()
+	}
+	c.step(role.Tick{}) // The node may have been paused since its promotion.
+	if !c.isActive() {
+		return
+	}
+	if c.tables == activating && c.machine.Role() == role.Active {
+		c.openTables(true)
+	}
+	c.Env.Log().Info("this node is ready to grant locks", zap.String("event", "serving"),
+		zap.Uint64("generation", generation), zap.Int("keys", c.Ledger.Keys.Used()))
+}
+
+// sendSavedLocks sends the saved locks to an active node that can merge them.
+func (c *Controller) sendSavedLocks(l *link) {
+	if c.startup.sentSaved = l.mergesSaved; !l.mergesSaved {
+		return
+	}
+	l.QueueControl(reconcile.Message{SavedGeneration: c.Receiver.Position().Generation, Downtime: max(0, c.Env.Wall().Sub(c.startup.savedAt))})
+	c.sendGrants(l)
+}
+
+// joinAfterHeartbeat repeats a join that had to wait for the active node's heartbeat.
+func (c *Controller) joinAfterHeartbeat(l *link) {
+	if c.startup.owesSaved() && c.machine.Following() == l.Addr() && c.Receiver.Idle() {
+		c.join(l.Addr(), c.machine.Generation())
+	}
+}
+
+// retireSavedLocks invalidates the state file once the active node has had its chance to merge it.
+func (c *Controller) retireSavedLocks() {
+	if !c.startup.owesSaved() {
+		return
+	}
+	c.startup.neverJoined = false
+	generation, sent, self := c.machine.Generation(), c.startup.sentSaved, c.config.Advertise
+	c.Env.Go(func() {
+		if saved := c.Store.Saved(); !sent && saved != nil {
+			c.Reconciler.LogLostLocks(self, saved.Held, c.Env.Wall().Sub(saved.Written))
+		}
+		c.Store.Follow(generation)
+	})
+}

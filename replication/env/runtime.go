@@ -1,0 +1,83 @@
+// Package env holds the surroundings that all parts of a node share: clocks, timers and goroutines
+// (real or simulated), the current options, and the loggers.
+package env
+
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// Runtime provides time and concurrency. The simulator replaces it to run nodes deterministically.
+type Runtime struct {
+	// Clock returns the monotonic time since some origin, and the wall time.
+	Clock func() (mono time.Duration, wall time.Time)
+	// AfterFunc calls f after d, never before it returns.
+	AfterFunc func(d time.Duration, f func()) Timer
+	// Go calls f soon, never on the caller's stack.
+	Go func(f func())
+	// Simulated reports whether one goroutine drives the node. The node must not block then, and
+	// starts no background loops.
+	Simulated bool
+}
+
+// Timer is the part of [time.Timer] that a node uses.
+type Timer interface {
+	Stop() bool
+	Reset(d time.Duration) bool
+}
+
+// Real returns the runtime of the process.
+func Real() Runtime {
+	origin := time.Now()
+	return Runtime{
+		Clock: func() (time.Duration, time.Time) {
+			now := time.Now()
+			return now.Sub(origin), now
+		},
+		AfterFunc: func(d time.Duration, f func()) Timer { return time.AfterFunc(d, f) },
+		Go:        func(f func()) { go f() },
+	}
+}
+
+// Now returns the monotonic time.
+func (r *Runtime) Now() lockcore.Instant {
+	mono, _ := r.Clock()
+	return lockcore.Instant(mono)
+}
+
+// Wall returns the wall time.
+func (r *Runtime) Wall() time.Time {
+	_, wall := r.Clock()
+	return wall
+}
+
+// Alarm is a timer that is created when it is first set. It is not safe for concurrent use.
+type Alarm struct {
+	// Func is called when the alarm fires.
+	Func func()
+
+	timer Timer
+}
+
+// SetAlarm makes the alarm fire after d, instead of at any earlier setting.
+func (r *Runtime) SetAlarm(a *Alarm, d time.Duration) {
+	if a.timer == nil {
+		a.timer = r.AfterFunc(d, a.Func)
+	} else {
+		a.timer.Reset(d)
+	}
+}
+
+// Stop cancels the alarm and reports whether it was set.
+func (a *Alarm) Stop() bool { return a.timer != nil && a.timer.Stop() }
+
+// IsClosed reports whether a channel that only signals by closing is closed.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

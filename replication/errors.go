@@ -1,0 +1,36 @@
+package replication
+
+import (
+	"errors"
+
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/registry"
+	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/shards"
+)
+
+var (
+	// ErrStarted means that Start was called twice, or after Shutdown.
+	ErrStarted = errors.New("the lock node was started before")
+	// ErrStopped means that the node has been shut down.
+	ErrStopped = env.ErrStopped
+	// ErrTooManyConnections means that the connection limit is reached.
+	ErrTooManyConnections = registry.ErrTooManyConnections
+
+	// ErrNotActive means that only the active node can do what was asked.
+	ErrNotActive = role.ErrNotActive
+	// ErrNoSuccessor means that no suitable standby is in sync.
+	ErrNoSuccessor = role.ErrNoSuccessor
+	// ErrUnderWay means that the node is handing off already.
+	ErrUnderWay = role.ErrUnderWay
+	// ErrHandoffFailed means that this node stays active.
+	ErrHandoffFailed = cluster.ErrHandoffFailed
+	// ErrHandoffUnsure means that the successor did not confirm the handoff in time.
+	ErrHandoffUnsure = cluster.ErrHandoffUnsure
+
+	// ErrNotHeld means that the key has no holder.
+	ErrNotHeld = shards.ErrNotHeld
+	// ErrTaken means that the key is held with another token.
+	ErrTaken = shards.ErrTaken
+)

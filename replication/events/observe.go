@@ -1,0 +1,66 @@
+package events
+
+import (
+	"slices"
+	"strings"
+	"unsafe"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/shards"
+)
+
+// Observe implements [shards.Observer]. It publishes the decisions that are notable or that a
+// watcher wants.
+func (h *Hub) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
+	filters, forced := *h.filters.Load(), cause.ForcedBy != nil
+	for i := range effects {
+		e := &effects[i]
+		expiredWithWaiters := e.Kind == lockcore.Expired && e.Waiters > 0
+		notable := forced || expiredWithWaiters
+		if !notable && len(filters) == 0 || e.Echo {
+			continue
+		}
+		event := &h.scratch[shard]
+		if !event.fill(e, forced) || !notable && !slices.ContainsFunc(filters, func(w Watch) bool { return w.matches(event) }) {
+			continue
+		}
+		event.Key = strings.Clone(event.Key)
+		h.Publish(*event)
+		if expiredWithWaiters {
+			h.logExpiry(event)
+		}
+	}
+}
+
+// fill converts an effect, and reports whether there is an event for it. The key is not copied.
+func (e *Event) fill(effect *lockcore.Effect, forced bool) bool {
+	*e = Event{Key: unsafe.String(unsafe.SliceData(effect.Key), len(effect.Key)), Token: effect.Token, For: effect.Age}
+	switch effect.Kind {
+	case lockcore.Granted:
+		e.Kind = Granted
+	case lockcore.Released:
+		e.Kind = Released
+		if forced {
+			e.Kind = Forced
+		}
+	case lockcore.Expired:
+		e.Kind, e.Waiters = Expired, effect.Waiters
+	default:
+		return false
+	}
+	e.Owner = effect.Owner.Named()
+	return true
+}
+
+func (h *Hub) logExpiry(e *Event) {
+	identity := zap.Skip()
+	if e.Owner.Identity != "" {
+		identity = zap.String("identity", e.Owner.Identity)
+	}
+	h.env.ClientLog().Info("lease expired while others waited", zap.String("event", "lease-expired"),
+		zap.String("key", e.Key), zap.String("token", wire.FormatToken(e.Token)), zap.Int("waiters", e.Waiters),
+		identity, zap.String("client", e.Owner.Client), zap.String("client_addr", e.Owner.Addr))
+}

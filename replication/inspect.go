@@ -1,0 +1,72 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/caddylock/caddylock/replication/service"
+)
+
+// Options returns the current options.
+func (n *Node) Options() Options { return *n.env.Options() }
+
+// Serving reports whether the node is active and not frozen.
+func (n *Node) Serving() bool { return n.state.Mode() == service.Deciding }
+
+// Status returns the node's view of its cluster.
+func (n *Node) Status() Status { return n.cluster.Status() }
+
+// Lock returns a key's lock and its first 1000 waiters. It reports whether the key is held or waited
+// for.
+func (n *Node) Lock(key string) (lock Lock, queue []Waiter, ok bool) { return n.shards.Inspect(key) }
+
+// Locks returns a page of the keys that are held or waited for, and reports whether more follow. It
+// fails only if ctx ends. Searching a million keys takes about a second.
+//
+// The order is stable until the node restarts or loads a new copy. So paging finds every key that
+// exists throughout exactly once. A page is not a consistent snapshot.
+func (n *Node) Locks(ctx context.Context, l Listing) (locks []Lock, more bool, err error) {
+	return n.shards.List(ctx, l)
+}
+
+// Contended returns up to limit keys with the longest waits, and as many with the longest queues.
+func (n *Node) Contended(limit int) (byWait, byQueue []Lock) { return n.shards.Contended(limit, nil) }
+
+// ContendedAmong is like Contended for the selected keys. See [KeyFilter] for the filter's rules.
+func (n *Node) ContendedAmong(limit int, filter func(key []byte) bool) (byWait, byQueue []Lock) {
+	return n.shards.Contended(limit, filter)
+}
+
+// Watch returns a watcher that receives the recent notable events, and then new events.
+func (n *Node) Watch(w Watch) *Watcher { return n.hub.Watch(w) }
+
+// Denials returns the recently denied requests, newest first. The node keeps ten per identity or
+// anonymous address, and 1000 in all.
+func (n *Node) Denials() []Denial { return n.denials.List() }
+
+// Memory estimates the memory that the node uses for its clients.
+func (n *Node) Memory() MemoryUse { return n.ledger.MemoryUse() }
+
+// ConnSummary names the heaviest users of connections. It may be a second old.
+func (n *Node) ConnSummary() ConnSummary { return n.sessions.Conns.Summary() }
+
+// Usages returns the usage of every identity that uses anything or has hit a limit, sorted by name.
+// It returns nil without access rules.
+func (n *Node) Usages() []Usage {
+	o := n.env.Options()
+	if o.Access == nil {
+		return nil
+	}
+	for _, identity := range n.sessions.Conns.Identities() {
+		n.ledger.Of(identity) // An identity whose connections were all rejected has no account yet.
+	}
+	return n.ledger.Usages(o.MaxLease, n.sessions.Conns.Allowance)
+}
+
+// Fullest returns up to limit of the selected usages, those closest to a limit first.
+func Fullest(usages []Usage, limit int, selected func(*Usage) bool) []Usage {
+	fullest := slices.DeleteFunc(slices.Clone(usages), func(u Usage) bool { return !selected(&u) })
+	slices.SortStableFunc(fullest, func(a, b Usage) int { return cmp.Compare(b.Part(), a.Part()) })
+	return fullest[:min(len(fullest), limit)]
+}

@@ -1,0 +1,78 @@
+package logship
+
+import (
+	"math"
+	"sync/atomic"
+)
+
+// batching is group commit for synchronous replication. In a round, each standby receives one
+// frame and acknowledges it, while new entries collect for the next round. Wake-ups cost more than
+// entries, so one acknowledgement should release many replies.
+type batching struct {
+	roundInFlight atomic.Bool
+	// committed is the last entry of the last finished round. expectedBatch is how many entries
+	// were waiting then, which estimates the number of concurrent requests.
+	committed, expectedBatch atomic.Int64
+}
+
+// smallBatch is the number of concurrent requests up to which a round starts without delay.
+const smallBatch = 128
+
+// batchFull reports whether most of the expected entries have arrived. A smaller batch leaves
+// after the short delay of Conn.WakeSoon.
+func (b *batching) batchFull(last uint64) bool {
+	expected := b.expectedBatch.Load()
+	return expected <= smallBatch || int64(last)-b.committed.Load() >= expected/4*3
+}
+
+// Flush sends the entries of a batch of requests. Sessions call it concurrently, outside of any
+// shard.
+func (s *Sender) Flush() { s.notify(Conn.Send) }
+
+// notify signals new entries to the followers. It uses sendNow if a round should start.
+func (s *Sender) notify(sendNow func(Conn)) {
+	signal := Conn.WakeSoon
+	if s.Gate.Active() && !s.batching.roundInFlight.Load() && s.batching.batchFull(s.log.Last()) {
+		signal = sendNow
+	}
+	for _, l := range *s.listed.Load() {
+		signal(l.Conn)
+	}
+}
+
+// finishRound allows the next round once every standby in sync has acknowledged its frame.
+func (s *Sender) finishRound() {
+	b, listed := &s.batching, *s.listed.Load()
+	committed := uint64(math.MaxUint64)
+	for _, l := range listed {
+		l.mu.Lock()
+		inFlight := l.follower.inFlight
+		l.mu.Unlock()
+		if l.InSync() && inFlight > l.follower.acked {
+			return
+		}
+		if inFlight != 0 {
+			committed = min(committed, inFlight)
+		}
+	}
+	if committed == math.MaxUint64 {
+		b.roundInFlight.Store(false)
+		return
+	}
+	b.expectedBatch.Store(int64(s.log.Last()) - b.committed.Load())
+	b.committed.Store(int64(committed))
+	b.roundInFlight.Store(false)
+	for _, l := range listed {
+		l.mu.Lock()
+		l.follower.inFlight = 0
+		sent := l.follower.reader.Index
+		l.mu.Unlock()
+		switch last := s.log.Last(); {
+		case sent >= last:
+		case b.batchFull(last):
+			l.Send()
+		default:
+			l.WakeSoon()
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package outbox
+
+import "math"
+
+// IndexUnknown stands for the last entry of a batch of requests that is still being processed.
+const IndexUnknown uint64 = math.MaxUint64
+
+// barrier delays the bytes from offset on until the standbys have acknowledged index.
+type barrier struct {
+	offset int
+	index  uint64
+}
+
+// WaitFrom delays the replies added from now on until the index is acknowledged.
+func (o *Outbox) WaitFrom(index uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if last := len(o.barriers) - 1; o.state != closed && (last < 0 || o.barriers[last].index != index) {
+		o.barriers = append(o.barriers, barrier{len(o.buf), index})
+	}
+}
+
+// AssignIndex replaces IndexUnknown at the end of a batch. The caller must flush afterwards.
+func (o *Outbox) AssignIndex(index uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for i := range o.barriers {
+		if o.barriers[i].index == IndexUnknown {
+			o.barriers[i].index = index
+		}
+	}
+}
+
+// DelayedBytes returns the number of queued bytes if any of them wait for standbys, and 0 otherwise.
+func (o *Outbox) DelayedBytes() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.barriers) == 0 {
+		return 0
+	}
+	return len(o.buf)
+}
+
+// awaitedIndex returns the index of the first barrier, or 0 if there is none or it is unknown.
+func (o *Outbox) awaitedIndex() uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.barriers) == 0 || o.barriers[0].index == IndexUnknown {
+		return 0
+	}
+	return o.barriers[0].index
+}
+
+// takeAcknowledged removes the bytes before the first closed barrier. The caller holds both locks.
+func (o *Outbox) takeAcknowledged() []byte {
+	acked := min(o.shared.Gate.Acked(), IndexUnknown-1)
+	for len(o.barriers) > 0 && o.barriers[0].index <= acked {
+		o.barriers = o.barriers[1:]
+	}
+	end := len(o.buf)
+	if len(o.barriers) > 0 {
+		end = o.barriers[0].offset
+	}
+	if end == 0 {
+		return nil
+	}
+	o.spare = append(o.spare[:0], o.buf[:end]...)
+	o.buf = o.buf[:copy(o.buf, o.buf[end:])]
+	for i := range o.barriers {
+		o.barriers[i].offset -= end
+	}
+	return o.spare
+}

@@ -1,9 +1,0 @@
-package prompt
-
-import (
-	"testing"
-
-	"github.com/caddylock/caddylock/test/leaks"
-)
-
-func TestMain(m *testing.M) { leaks.Main(m) }

@@ -1,0 +1,83 @@
+package quota
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+)
+
+const unlimited = math.MaxInt64
+
+// Account counts the keys and waiters of one identity. It implements [lockcore.Account].
+type Account struct {
+	ledger   *Ledger
+	identity string
+
+	keys, waiters atomic.Int64
+	// extraBytes is the memory of keys too long to fit into their locks.
+	extraBytes atomic.Int64
+	// The quotas. maxLease is in nanoseconds.
+	maxKeys, maxWaiters, maxLease atomic.Int64
+	// The requests rejected for a quota or a fair share.
+	rejectedKeys, rejectedWaiters atomic.Uint64
+}
+
+// MaxLease returns the longest lease that the identity's quota allows.
+func (a *Account) MaxLease() time.Duration { return time.Duration(a.maxLease.Load()) }
+
+// TakeKey implements [lockcore.Account].
+func (a *Account) TakeKey(extra int, alreadyCounted bool) bool {
+	for {
+		keys := a.keys.Load()
+		own := keys
+		if alreadyCounted {
+			own++ // The node's counter includes the key, and it is free for this identity.
+		}
+		if keys >= a.maxKeys.Load() || keys >= a.ledger.Keys.fairShare(own) || a.freeLockBytes() <= 0 {
+			a.rejectedKeys.Add(1)
+			return false
+		}
+		if a.keys.CompareAndSwap(keys, keys+1) {
+			a.addExtra(extra)
+			return true
+		}
+	}
+}
+
+// ForceKey implements [lockcore.Account].
+func (a *Account) ForceKey(extra int) {
+	a.keys.Add(1)
+	a.addExtra(extra)
+}
+
+// ReturnKey implements [lockcore.Account].
+func (a *Account) ReturnKey(extra int) {
+	a.keys.Add(-1)
+	a.addExtra(-extra)
+}
+
+func (a *Account) addExtra(size int) {
+	if size != 0 { // Most keys are short, so this saves an atomic write.
+		a.extraBytes.Add(int64(size))
+	}
+}
+
+// TakeWaiter implements [lockcore.Account].
+func (a *Account) TakeWaiter() bool {
+	for {
+		waiters := a.waiters.Load()
+		if waiters >= a.maxWaiters.Load() || waiters >= a.ledger.Waiters.fairShare(waiters) || a.freeWaiterBytes() <= 0 {
+			a.rejectedWaiters.Add(1)
+			return false
+		}
+		if a.waiters.CompareAndSwap(waiters, waiters+1) {
+			return true
+		}
+	}
+}
+
+// ForceWaiter implements [lockcore.Account].
+func (a *Account) ForceWaiter() { a.waiters.Add(1) }
+
+// ReturnWaiter implements [lockcore.Account].
+func (a *Account) ReturnWaiter() { a.waiters.Add(-1) }

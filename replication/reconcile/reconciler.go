@@ -1,0 +1,144 @@
+package reconcile
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/audit"
+	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/events"
+	"github.com/caddylock/caddylock/replication/logline"
+	"github.com/caddylock/caddylock/replication/logship"
+	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/shards"
+)
+
+// Reconciler remembers the decisions that a later merge needs, and does the merging.
+type Reconciler struct {
+	env    *env.Env
+	shards *shards.Set
+	trail  *audit.Trail
+	hub    *events.Hub
+
+	tombstones    tombstones
+	history       history
+	conflicts     atomic.Uint64
+	conflictLines logline.Limiter
+}
+
+// New returns a reconciler that remembers nothing yet.
+func New(e *env.Env, set *shards.Set, trail *audit.Trail, hub *events.Hub) *Reconciler {
+	return &Reconciler{env: e, shards: set, trail: trail, hub: hub}
+}
+
+// Peer is the state of the merge with one peer. It lasts as long as the link.
+type Peer struct {
+	Link *logship.Link
+
+	// conflicts wait for the peer's tombstones, which may show that they are none.
+	conflicts []events.Event
+	// saved is nil unless the peer is sending its saved locks.
+	saved *savedLocks
+	// history collects the parts that the peer sends before it offers a handoff.
+	history []HistoryPart
+}
+
+// Message has the fields of a control message that belong to this package. The JSON names are part
+// of the peer protocol. Older nodes ignore them.
+type Message struct {
+	// Released and Claimed are tombstones. They are separate because a node that only knows
+	// Released would skip the check of the claimant.
+	Released []Tombstone `json:"Released,omitempty"`
+	Claimed  []Tombstone `json:"Claimed,omitempty"`
+
+	// StartGeneration goes with a heartbeat. It is the generation that the sender had stored before
+	// it started.
+	StartGeneration uint64 `json:"Knew,omitempty"`
+	// MergesSaved goes with a heartbeat. It says that the sender is active and has a history.
+	MergesSaved bool `json:"TakesUp,omitempty"`
+	// SavedGeneration announces that the following grants are saved locks, Downtime old.
+	SavedGeneration uint64        `json:"Stored,omitempty"`
+	Downtime        time.Duration `json:"Stopped,omitempty"`
+	// History precedes a handoff.
+	History *HistoryPart `json:"Decisions,omitempty"`
+}
+
+// Observe implements [shards.Observer].
+func (r *Reconciler) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
+	if r.history.complete.Load() {
+		r.history.record(shard, effects, cause.MergedToken)
+	} else if r.history.decisions[shard] != nil {
+		r.history.decisions[shard] = nil
+	}
+	for i := range effects {
+		switch e := &effects[i]; {
+		case e.Kind == lockcore.Released && e.Token <= r.tombstones.mayBeMissed.Load():
+			r.tombstones.add(e.Token, e.Key, privileged)
+		case e.Refuses(lockcore.OpRelease) && e.Conn != nil && e.Refusal != lockcore.Denied:
+			r.noteUnknownRelease(e)
+		}
+	}
+}
+
+// SendGrants sends this node's locks to the active node, except for the skipped shards. It sends
+// shard by shard, so that the peer keeps hearing from this node.
+func (r *Reconciler) SendGrants(p *Peer, skip [shards.Count]bool) {
+	var full logship.Chunks
+	chunk := append(full.Buffer(), byte(oplog.Grants))
+	add := func(h *lockcore.Held) {
+		if chunk = oplog.AppendHeld(chunk, h); len(chunk) >= logship.ChunkSize {
+			full.Push(chunk)
+			chunk = append(full.Buffer(), byte(oplog.Grants))
+		}
+	}
+	for i := range shards.Count {
+		if skip[i] {
+			continue
+		}
+		r.shards.At(i).With(r.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
+			t.Snapshot(at, add, func(*lockcore.Waiting) {})
+		})
+		for !full.Empty() {
+			p.Link.Queue(full.Pop())
+		}
+	}
+	if len(chunk) > 1 {
+		p.Link.Queue(chunk)
+	}
+}
+
+// MergeGrants merges one frame of a peer's locks. After [shards.ErrNotDeciding], pass the same
+// frame again later.
+func (r *Reconciler) MergeGrants(p *Peer, records []byte) error {
+	var owners oplog.Owners
+	err := oplog.ReadRecords(records, &owners,
+		func(h *lockcore.Held) error { return r.mergeLock(p, h) },
+		func(*lockcore.Waiting) error { return oplog.ErrMalformed })
+	if err != nil {
+		return fmt.Errorf("merging the grants of %s: %w", p.Link.Addr(), err)
+	}
+	return nil
+}
+
+func (r *Reconciler) mergeLock(p *Peer, h *lockcore.Held) (err error) {
+	r.shards.Tokens.Observe(h.Token)
+	s := r.shards.Of(h.Key)
+	at, ok := s.Lock(r.env.Now())
+	var effects []lockcore.Effect
+	switch {
+	case !ok:
+		s.Unlock()
+		return shards.ErrNotDeciding
+	case r.wasReleased(h.Token, h.Key, h.Owner):
+	case p.saved != nil:
+		effects, err = r.mergeSaved(p.saved, s, at, h)
+	default:
+		r.DropHistory()
+		effects, err = s.Table.Merge(at, h)
+	}
+	r.noteConflicts(p, effects)
+	s.Commit(effects, shards.Cause{MergedToken: h.Token})
+	return err
+}

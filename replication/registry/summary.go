@@ -1,0 +1,53 @@
+package registry
+
+import (
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// Summary names the heaviest users of a node's connections.
+type Summary struct {
+	// Evictable counts the connections that have sent no request or have no right.
+	Evictable int
+	// Network has the most connections, FromNetwork of them. It is an IP address, an IPv6 /64, or
+	// empty for Unix sockets.
+	Network     string
+	FromNetwork int
+	// Identity has the most connections, OfIdentity of them. It is empty for anonymous clients.
+	Identity   string
+	OfIdentity int
+}
+
+// Fields returns the summary as log fields.
+func (s Summary) Fields() []zap.Field {
+	return []zap.Field{
+		zap.Int("without_right", s.Evictable),
+		zap.String("busiest_network", s.Network), zap.Int("from_network", s.FromNetwork),
+		zap.String("busiest_identity", s.Identity), zap.Int("of_identity", s.OfIdentity),
+	}
+}
+
+// Summary returns a summary that is at most a second old. It is cached, because it visits every
+// network, and a flood asks for it with every connection.
+func (cs *Conns[C]) Summary() Summary {
+	now := cs.env.Now()
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if now < cs.summaryUntil {
+		return cs.summary
+	}
+	s := Summary{Evictable: cs.evictable()}
+	for network, count := range cs.byNetwork {
+		if count > s.FromNetwork || count == s.FromNetwork && network < s.Network {
+			s.Network, s.FromNetwork = network, count
+		}
+	}
+	for identity, g := range cs.byIdentity {
+		if count := g.conns.Len(); count > s.OfIdentity || count == s.OfIdentity && identity < s.Identity {
+			s.Identity, s.OfIdentity = identity, count
+		}
+	}
+	cs.summary, cs.summaryUntil = s, now.Add(time.Second)
+	return s
+}

@@ -1,0 +1,123 @@
+// Package service answers one question: may this node decide about locks now, and if not, what
+// happens to a request? Package cluster writes the [State]. Packages shards and session read it.
+//
+//	                  promote               handoff, or pause
+//	start ─► Buffering ──────► Deciding ◄───────────────────► Frozen
+//	          ▲   ▲               ▲                             │
+//	          │   ▼               │ promote                     │ demote
+//	          │ Redirecting ──────┘                             │
+//	          └───┴─────────────────────────────────────────────┘
+//
+// A stop leads to Refusing, except that a node that redirects keeps doing so.
+//
+// # The clock lease
+//
+// A process can be paused without noticing, and another node can take over meanwhile. So Deciding
+// is valid only until an instant, which each tick of the role machine extends. After that instant
+// the node decides nothing until the role machine has checked the clocks.
+//
+// # Invariants
+//
+//  1. A shard calls [State.MayDecide] under its mutex before every decision.
+//  2. After leaving Deciding, the writer locks each shard once. Then no decision is under way.
+package service
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// Mode says what the node does with requests for locks.
+type Mode uint8
+
+const (
+	// Buffering means that no active node is known. Requests wait, except those that ask for an
+	// immediate answer.
+	Buffering Mode = iota
+	// Deciding means that this node is active.
+	Deciding
+	// Frozen means that this node is handing off, or verifying its role. All requests wait.
+	Frozen
+	// Redirecting means that another node is active.
+	Redirecting
+	// Refusing means that this node has stopped.
+	Refusing
+)
+
+// Status is a mode with its details.
+type Status struct {
+	Mode Mode
+	// Active and Generation identify the active node while the mode is Redirecting.
+	Active     string
+	Generation uint64
+}
+
+// State is the service state of a node. It has one writer at a time, and readers never block.
+type State struct {
+	// RecheckClock is called when the clock lease turns out to have ended. It must not block.
+	RecheckClock func()
+
+	status  atomic.Pointer[Status]
+	healing atomic.Bool
+	// The clock lease holds until the monotonic instant leaseUntil, while the wall clock stays
+	// within leaseLength of leaseWall. All are nanoseconds.
+	leaseUntil, leaseWall, leaseLength atomic.Int64
+}
+
+// NewState returns the state of a node that has not started.
+func NewState() *State {
+	s := &State{RecheckClock: func() {}}
+	s.Set(Status{Mode: Buffering})
+	return s
+}
+
+// MayDecide reports whether the tables may grant, release and expire locks at this instant.
+func (s *State) MayDecide(now lockcore.Instant) bool {
+	if s.Mode() != Deciding {
+		return false
+	}
+	if !s.HasClockLease(now) {
+		s.RecheckClock()
+		return false
+	}
+	return true
+}
+
+// Mode returns the current mode.
+func (s *State) Mode() Mode { return s.status.Load().Mode }
+
+// Status returns the current mode with its details.
+func (s *State) Status() Status { return *s.status.Load() }
+
+// Set changes the mode.
+func (s *State) Set(status Status) { s.status.Store(&status) }
+
+// Healing reports whether clients must wait for the grants of another node that was active during
+// a partition. The tables still decide, because they have to merge those grants.
+func (s *State) Healing() bool { return s.healing.Load() }
+
+// SetHealing changes the result of Healing.
+func (s *State) SetHealing(healing bool) { s.healing.Store(healing) }
+
+// ExtendClockLease starts a new clock lease at the given readings of both clocks.
+func (s *State) ExtendClockLease(now lockcore.Instant, wall time.Time, length time.Duration) {
+	s.leaseLength.Store(int64(length))
+	s.leaseUntil.Store(int64(now.Add(length)))
+	s.leaseWall.Store(wall.UnixNano())
+}
+
+// HasClockLease reports whether the clock lease covers the instant.
+func (s *State) HasClockLease(now lockcore.Instant) bool { return int64(now) <= s.leaseUntil.Load() }
+
+// CheckWallClock revokes the clock lease if the wall clock has jumped. That is the only sign of a
+// suspended machine, whose monotonic clock stands still.
+func (s *State) CheckWallClock(wall time.Time) {
+	drift, limit := wall.UnixNano()-s.leaseWall.Load(), s.leaseLength.Load()
+	if drift > limit || drift < -limit {
+		s.leaseUntil.Store(math.MinInt64)
+		s.RecheckClock()
+	}
+}

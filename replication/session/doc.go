@@ -1,0 +1,23 @@
+// Package session serves client connections: it reads requests, checks them, passes them to the
+// shards, and queues the replies.
+//
+//	socket ─► read.go ─► dispatch.go ─► lockrequest.go ─► shard ─► deliver.go ─► outbox ─► socket
+//	           lines      H, P, X         A, R, K, C, Q
+//	                                        ▼   ▲
+//	                                      buffer.go   while the node may not decide
+//
+// # Vocabulary
+//
+//   - handler: the goroutine in [Server.Serve]. An event loop usually reads in its place, and hands
+//     back whenever something has to be waited for.
+//   - batch: the requests of one read. Their replies and log entries are sent together.
+//   - buffered request: one that waits until this node or another one may decide.
+//
+// # Invariants
+//
+//  1. The lock requests of one connection reach the tables in the order sent.
+//  2. A connection only moves forward: open, draining, closing, closed.
+//  3. No request of a closed connection is applied. The state is checked under the shard's mutex,
+//     and closing then visits every shard to undo the acquires that were quicker.
+//  4. No goroutine waits for the socket of another connection.
+package session

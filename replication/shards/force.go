@@ -1,0 +1,45 @@
+package shards
+
+import (
+	"errors"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// Operator identifies the sender of an administrative request, for the audit trail.
+type Operator struct {
+	// User is the login name, and Operator the name in the access rules. Both may be empty.
+	User, Operator string
+	// Addr is where the request came from.
+	Addr string
+}
+
+// Errors of ForceRelease.
+var (
+	ErrNotDeciding = errors.New("this node is not deciding about locks now")
+	ErrNotHeld     = errors.New("the key is not held")
+	ErrTaken       = errors.New("the key is held with another token")
+)
+
+// ForceRelease releases a lock on behalf of an operator, and returns it as it was.
+func (set *Set) ForceRelease(key string, token uint64, by Operator) (Lock, error) {
+	s := set.Of([]byte(key))
+	at, ok := s.Lock(set.env.Now())
+	if !ok {
+		s.Unlock()
+		return Lock{}, ErrNotDeciding
+	}
+	seen, _, _ := s.Table.Look(at, []byte(key), 0)
+	released := lockOf(&seen)
+	effects := s.Table.Release(at, &lockcore.Release{Token: token, Key: []byte(key)})
+	if last := &effects[len(effects)-1]; last.Refuses(lockcore.OpRelease) {
+		err := ErrTaken
+		if last.Refusal == lockcore.NotHeld {
+			err = ErrNotHeld
+		}
+		s.Commit(effects, Cause{})
+		return Lock{}, err
+	}
+	s.Commit(effects, Cause{ForcedBy: &by})
+	return released, nil
+}

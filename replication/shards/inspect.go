@@ -1,0 +1,159 @@
+package shards
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// Lock describes a key that is held or waited for.
+type Lock struct {
+	Key string
+	// Token is 0 if the key has no holder, because all its waiters are disconnected. Holder, Lease,
+	// Left and Age are zero then.
+	Token  uint64
+	Holder lockcore.Owner
+	// Lease is the full length of the lease, and Left the remainder. Age is how long the key has
+	// been held, or how long a standby has known of the lock.
+	Lease, Left, Age time.Duration
+	// Waiters is the length of the queue, and Waited how long its first acquire has waited.
+	Waiters int
+	Waited  time.Duration
+}
+
+func lockOf(s *lockcore.Seen) Lock {
+	l := Lock{
+		Key: string(s.Key), Token: s.Token, Lease: s.Lease, Left: s.Left, Age: s.Age, Waiters: s.Waiters, Waited: s.Waited,
+	}
+	if s.Owner != nil {
+		l.Holder = s.Owner.Named()
+	}
+	return l
+}
+
+// Waiter describes a queued acquire.
+type Waiter struct {
+	Owner lockcore.Owner
+	// Lease is the requested lease. Left is the remaining wait, or [lockcore.Forever]. Age is how
+	// long the acquire has waited, or how long a standby has known of it.
+	Lease, Left, Age time.Duration
+	// Away reports whether the waiter is disconnected. It is skipped until its client returns.
+	Away bool
+}
+
+// maxListedWaiters bounds the time for which Inspect blocks a shard.
+const maxListedWaiters = 1000
+
+// Inspect returns a key's lock and the head of its queue. It reports whether the key is in use.
+func (set *Set) Inspect(key string) (lock Lock, queue []Waiter, ok bool) {
+	s := set.Of([]byte(key))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen, waiting, ok := s.Table.Look(s.now(), []byte(key), maxListedWaiters)
+	for _, w := range waiting {
+		queue = append(queue, Waiter{Owner: w.Owner.Named(), Lease: w.Lease, Left: w.Left, Age: w.Age, Away: w.Away})
+	}
+	return lockOf(&seen), queue, ok
+}
+
+// Listing selects a page of keys.
+type Listing struct {
+	// Prefix selects the keys that begin with it.
+	Prefix string
+	// After is the last key of the previous page. It is empty for the first page.
+	After string
+	// Limit is the size of the page, at least 1.
+	Limit int
+	// Held and Waiting select keys with or without a holder, and with or without waiters. nil
+	// selects both.
+	Held, Waiting *bool
+	// May narrows the selection further, unless it is nil.
+	May KeyFilter
+}
+
+// KeyFilter selects keys.
+type KeyFilter interface {
+	// Includes reports whether the key is selected. It runs under a shard's mutex, so it must not
+	// block, call the node, or keep the key.
+	Includes(key []byte) bool
+}
+
+func (l *Listing) matches(key []byte, held, waited bool) bool {
+	return len(key) >= len(l.Prefix) && string(key[:len(l.Prefix)]) == l.Prefix &&
+		(l.Held == nil || *l.Held == held) && (l.Waiting == nil || *l.Waiting == waited) &&
+		(l.May == nil || l.May.Includes(key))
+}
+
+// List returns a page of keys and reports whether more follow. It holds each mutex only briefly,
+// and fails only if ctx ends.
+func (set *Set) List(ctx context.Context, l Listing) (locks []Lock, more bool, err error) {
+	first, cursor, afterPlace := 0, lockcore.Place(0), lockcore.Place(lockcore.End)
+	if l.After != "" {
+		s := set.Of([]byte(l.After))
+		s.mu.Lock()
+		afterPlace = s.Table.PlaceOf([]byte(l.After))
+		s.mu.Unlock()
+		first, cursor = s.index, afterPlace
+	}
+	for i := first; i < Count; i, cursor = i+1, 0 {
+		s := &set.shards[i]
+		collect := func(seen *lockcore.Seen) {
+			switch {
+			case i == first && string(seen.Key) <= l.After && s.Table.PlaceOf(seen.Key) == afterPlace:
+			// The key shares its place with After, and was on an earlier page.
+			case len(locks) == l.Limit:
+				more = true
+			default:
+				locks = append(locks, lockOf(seen))
+			}
+		}
+		for cursor < lockcore.End {
+			s.With(set.env.Now(), func(t *lockcore.Table, at lockcore.Instant) { cursor = t.Scan(at, cursor, l.matches, collect) })
+			if err := ctx.Err(); err != nil {
+				return nil, false, err
+			}
+			if more {
+				return locks, true, nil
+			}
+		}
+	}
+	return locks, false, nil
+}
+
+// Contended returns the top keys by longest wait and by longest queue. A nil filter selects all.
+func (set *Set) Contended(limit int, filter func(key []byte) bool) (byWait, byQueue []Lock) {
+	set.visitContended(func(s *lockcore.Seen) {
+		if filter == nil || filter(s.Key) {
+			byWait = rank(byWait, s, limit, func(l Lock) bool { return s.Waited > l.Waited })
+			byQueue = rank(byQueue, s, limit, func(l Lock) bool { return s.Waiters > l.Waiters })
+		}
+	})
+	return byWait, byQueue
+}
+
+// rank inserts a key into a sorted top list, before the first lock that it beats.
+func rank(top []Lock, s *lockcore.Seen, limit int, beats func(Lock) bool) []Lock {
+	i := len(top)
+	for i > 0 && beats(top[i-1]) {
+		i--
+	}
+	if i >= limit || slices.ContainsFunc(top, func(l Lock) bool { return l.Key == string(s.Key) }) {
+		return top
+	}
+	top = slices.Insert(top, i, lockOf(s))
+	return top[:min(len(top), limit)]
+}
+
+// visitContended visits every key with waiters, some of them twice.
+func (set *Set) visitContended(visit func(*lockcore.Seen)) {
+	for i := range set.shards {
+		s := &set.shards[i]
+		for cursor, more := -1, true; more; more = cursor >= 0 {
+			s.mu.Lock()
+			cursor = s.Table.Contended(s.now(), cursor, visit)
+			s.mu.Unlock()
+		}
+	}
+}

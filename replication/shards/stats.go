@@ -1,0 +1,123 @@
+package shards
+
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// Tally counts decisions.
+type Tally struct {
+	// Granted includes the locks merged from another node after a partition.
+	Granted uint64
+	// TimedOut counts the acquires whose wait ended without a grant.
+	TimedOut uint64
+	// Released includes Forced, the releases by operators.
+	Released, Forced uint64
+	// Expired includes ExpiredWaited, the expired leases whose keys had waiters.
+	Expired, ExpiredWaited uint64
+	// Waits measures how long granted acquires waited, and Holds how long keys were held.
+	Waits, Holds Histogram
+
+	refused refusals
+}
+
+type refusals = [lockcore.OwnWaiters + 1]uint64
+
+// Bounds are the upper bounds of a histogram's buckets. The last bucket has none.
+var Bounds = [...]time.Duration{
+	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
+	10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
+	100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond,
+	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second, 30 * time.Second,
+	time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour,
+}
+
+// Histogram counts durations in the buckets of [Bounds].
+type Histogram struct {
+	Counts [len(Bounds) + 1]uint64
+	// Sum is the total of all durations, in seconds.
+	Sum float64
+}
+
+func (h *Histogram) observe(d time.Duration) {
+	i := 0
+	for i < len(Bounds) && d > Bounds[i] {
+		i++
+	}
+	h.Counts[i]++
+	h.Sum += d.Seconds()
+}
+
+func (h *Histogram) add(o *Histogram) {
+	for i, count := range o.Counts {
+		h.Counts[i] += count
+	}
+	h.Sum += o.Sum
+}
+
+func (t *Tally) count(e *lockcore.Effect, forced bool) {
+	if e.Echo {
+		return
+	}
+	switch e.Kind {
+	case lockcore.Granted:
+		t.Granted++
+		t.Waits.observe(e.Age)
+	case lockcore.TimedOut:
+		t.TimedOut++
+	case lockcore.Released:
+		t.Released++
+		if forced {
+			t.Forced++
+		}
+		t.Holds.observe(e.Age)
+	case lockcore.Expired:
+		t.Expired++
+		if e.Waiters > 0 {
+			t.ExpiredWaited++
+		}
+		t.Holds.observe(e.Age)
+	case lockcore.Refused:
+		t.refused[e.Refusal]++
+	}
+}
+
+func (t *Tally) add(o *Tally) {
+	t.Granted += o.Granted
+	t.TimedOut += o.TimedOut
+	t.Released += o.Released
+	t.Forced += o.Forced
+	t.Expired += o.Expired
+	t.ExpiredWaited += o.ExpiredWaited
+	t.Waits.add(&o.Waits)
+	t.Holds.add(&o.Holds)
+	for reason, count := range o.refused {
+		t.refused[reason] += count
+	}
+}
+
+// Stats are the counters and the current load of all shards.
+type Stats struct {
+	Tally Tally
+	// Refused is indexed by [lockcore.Refusal].
+	Refused refusals
+
+	Held, Waiting, Contended int
+	LongestWait              time.Duration
+}
+
+// Stats sums up the shards. It visits every key with waiters.
+func (set *Set) Stats() (stats Stats) {
+	set.each(func(s *Shard) {
+		stats.Tally.add(&s.tally)
+		stats.Held += s.Table.Held()
+		stats.Waiting += s.Table.Waiting()
+	})
+	stats.Refused = stats.Tally.refused
+	set.visitContended(func(seen *lockcore.Seen) {
+		stats.Contended++
+		stats.LongestWait = max(stats.LongestWait, seen.Waited)
+	})
+	return stats
+}

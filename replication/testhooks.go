@@ -1,0 +1,76 @@
+package replication
+
+import (
+	"errors"
+	"net"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/replication/shards"
+)
+
+// This file has the hooks for the simulator and for tests. They may change in any release.
+
+// World replaces the surroundings of a node.
+type World struct {
+	Runtime      env.Runtime
+	NewTransport func(cluster.LinkEvents) cluster.Transport
+	// Observers see every decision, after the node's own.
+	Observers []shards.Observer
+	// LogTail is how many bytes of the replication log are kept; 0 means the default.
+	LogTail int
+}
+
+// Open replaces Serve in a simulation. See [session.Server.Open].
+func (n *Node) Open(conn net.Conn) (*session.Conn, error) { return n.sessions.Open(conn) }
+
+// Housekeep replaces the background loops in a simulation. Call it once a second.
+func (n *Node) Housekeep() {
+	n.housekeep()
+	n.store.Step()
+}
+
+// FinishShutdown completes a simulated stop after BeginShutdown.
+func (n *Node) FinishShutdown() {
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
+	_ = n.finishShutdown(n.env.Context)
+}
+
+// Kill stops a running node as a crash would: it hands nothing off and saves nothing.
+func (n *Node) Kill() {
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
+	if n.phase == running {
+		n.cluster.Stop()
+		n.stopBackground()
+		n.cluster.CloseLinks()
+		n.sessions.Close(n.env.Context)
+	}
+}
+
+// Walk visits all locks and waiters.
+func (n *Node) Walk(held func(*lockcore.Held), waiting func(*lockcore.Waiting)) {
+	n.shards.Walk(held, waiting)
+}
+
+// Check verifies the invariants of the tables, and that every counter matches what it counts.
+// Clients may be active, but they wait while it visits every lock.
+func (n *Node) Check() error {
+	return errors.Join(n.shards.Check(), n.sessions.Check(), n.sender.Gate.Check())
+}
+
+// CheckIdle is Check for a node whose clients have all disconnected. They may have left only locks
+// and resendable acquires. A stopped node must have no watcher, link or timer either. Poll it
+// unless every client's Serve has returned.
+func (n *Node) CheckIdle() error {
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
+	err := errors.Join(n.Check(), n.sessions.CheckIdle(), n.shards.CheckIdle(), n.sender.Gate.CheckIdle())
+	if n.phase == stopped {
+		err = errors.Join(err, n.hub.CheckStopped(), n.cluster.CheckStopped(), n.shards.CheckStopped())
+	}
+	return err
+}

@@ -1,0 +1,119 @@
+package replication
+
+import (
+	"github.com/caddylock/caddylock/replication/audit"
+	"github.com/caddylock/caddylock/replication/auth"
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/events"
+	"github.com/caddylock/caddylock/replication/quota"
+	"github.com/caddylock/caddylock/replication/registry"
+	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/store"
+)
+
+// The types for configuring a node and passing connections to it.
+type (
+	Options   = config.Options
+	Cluster   = config.Cluster
+	Storage   = store.Storage
+	Certified = auth.Certified
+	Chained   = auth.Chained
+	Gated     = registry.Gated
+)
+
+// DefaultOptions returns the default of every option.
+func DefaultOptions() Options { return config.DefaultOptions() }
+
+// The ranges of options.
+const (
+	LongestMaxLease   = config.LongestMaxLease
+	LeastMaxOutbox    = config.LeastMaxOutbox
+	ShortestHeartbeat = config.ShortestHeartbeat
+)
+
+// TokenNotice is how long before an access token expires the warnings begin.
+const TokenNotice = auth.ExpiryNotice
+
+// The types that describe the cluster.
+type (
+	Status          = cluster.Status
+	Peer            = cluster.Peer
+	RoleTransitions = cluster.RoleTransitions
+	Durations       = cluster.Durations
+)
+
+// The types that describe locks.
+type (
+	Lock      = shards.Lock
+	Waiter    = shards.Waiter
+	Listing   = shards.Listing
+	KeyFilter = shards.KeyFilter
+	Tally     = shards.Tally
+	Histogram = shards.Histogram
+)
+
+// Bounds are the upper bounds of a histogram's buckets. The last bucket has none.
+var Bounds = shards.Bounds
+
+// The types for watching a node.
+type (
+	Watch     = events.Watch
+	Watcher   = events.Watcher
+	Event     = events.Event
+	EventKind = events.Kind
+)
+
+// The kinds of events.
+const (
+	EventGranted  = events.Granted
+	EventReleased = events.Released
+	EventExpired  = events.Expired
+	EventForced   = events.Forced
+	EventConflict = events.Conflict
+	EventRole     = events.RoleChanged
+)
+
+// The types that describe clients, operators and their use of the node.
+type (
+	Requester    = shards.Operator
+	Denial       = audit.Denial
+	DenialReason = audit.DenialReason
+	Guesser      = session.Guesser
+	ConnSummary  = registry.Summary
+	MemoryUse    = quota.MemoryUse
+	KeysBound    = quota.KeysBound
+	Usage        = quota.Usage
+	Allowance    = quota.Allowance
+	Bound        = quota.Bound
+)
+
+// The reasons for a denial.
+const (
+	DeniedRight       = audit.DeniedRight
+	DeniedToken       = audit.DeniedToken
+	DeniedEndedToken  = audit.DeniedEndedToken
+	DeniedLock        = audit.DeniedLock
+	DeniedCertificate = audit.DeniedCertificate
+	DeniedGuess       = audit.DeniedGuess
+	DeniedQuota       = audit.DeniedQuota
+)
+
+// The limits on the number of keys, and on an identity.
+const (
+	BoundMaxKeys       = quota.BoundMaxKeys
+	BoundMemory        = quota.BoundMemory
+	BoundStandbyMemory = quota.BoundStandbyMemory
+	BoundQuota         = quota.BoundQuota
+	BoundShare         = quota.BoundShare
+)
+
+type (
+	// Deprecated: Use [Settings].
+	Env = Settings
+	// Deprecated: Use [HandoffRequest].
+	Handover = HandoffRequest
+	// Deprecated: Use [RoleTransitions].
+	Moves = RoleTransitions
+)
