@@ -3,6 +3,7 @@ package role
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,7 +59,7 @@ func (n *node) step(e Event) {
 		o := &outputs[i]
 		switch {
 		case o.Kind == Log:
-			n.messages = append(n.messages, o.Text)
+			n.messages = append(n.messages, strings.TrimSuffix(o.Text+": "+o.Detail, ": "))
 			n.events = append(n.events, textIf(o.Warn, "warn ")+o.Event+" "+o.Peer)
 			continue
 		case o.Kind == Send && o.Message.Heartbeat != nil:

@@ -71,7 +71,7 @@ func TestLogDistinguishesPauseFromClockJump(t *testing.T) {
 	a.messages = nil
 	a.pause(time.Minute)
 	a.tick()
-	a.expectMessages("this node was paused for 1m0s")
+	a.expectMessages("this node was paused: for 1m0s")
 	a.at.Wall = a.at.Wall.Add(-time.Hour)
 	a.pause(heartbeat)
 	a.tick()

@@ -20,7 +20,7 @@ func TestConservationDetectsLeakOnStandby(t *testing.T) {
 			s.do("a cannot reach b")
 			s.releaseAll()
 		},
-		"timer": func(_ *story, standby *process) { standby.world().AfterFunc(time.Hour, func() {}) },
+		"timer": func(_ *story, standby *process) { standby.world().Runtime.AfterFunc(time.Hour, func() {}) },
 		"goroutines": func(_ *story, standby *process) {
 			standby.nextDelay = time.Hour
 			standby.spawn(func() {})
