@@ -1,79 +1,150 @@
 package caddylock
 
 import (
+	"bytes"
+	"encoding/json"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
 const module = "github.com/caddylock/caddylock"
 
-// allowed says what each package may depend on outside the standard library,
-// directly or not. "" stands for everything.
-var allowed = map[string][]string{
-	"/lockcore/wire":          nil,
-	"/lockcore/wire/input":    nil,
-	"/lockcore":               nil,
-	"/replication/oplog":     {module + "/lockcore"},
-	"/replication/role":       {module + "/lockcore", module + "/replication/oplog"},
-	"/replication/access":     nil,
-	"/replication/arrivals":   nil,
-	"/replication/revocation": nil,
-	"/replication/prompt":     nil,
-	"/replication/eventloop":  {"golang.org/x/sys"},
-	"/replication/peer": {
-		module + "/replication/prompt", module + "/replication/eventloop", module + "/replication/logline",
-		module + "/lockcore/wire", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
+// server has everything that a node may depend on. Caddy is not part of it.
+var server = []string{"lockcore", "replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys"}
+
+// dependencies lists the trees that a package may depend on, even indirectly, besides the standard
+// library. It keeps the state machines pure and the client small.
+var dependencies = map[string][]string{
+	"lockcore":               nil,
+	"lockcore/wire":          nil,
+	"lockcore/wire/input":    nil,
+	"client":                 {"lockcore/wire"},
+	"client/fence":           nil,
+	"replication":            server,
+	"replication/sim":        server,
+	"replication/access":     nil,
+	"replication/arrivals":   nil,
+	"replication/revocation": nil,
+	"replication/service":    {"lockcore"},
+	"replication/oplog":      {"lockcore"},
+	"replication/role":       {"lockcore", "replication/oplog"},
+	"replication/eventloop":  {"golang.org/x/sys"},
+	"replication/peer": {
+		"lockcore/wire", "replication/arrivals", "replication/eventloop", "replication/logline",
+		"go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
 	},
-	"/replication": {
-		module + "/lockcore", module + "/replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
-	},
-	"/replication/sim": {
-		module + "/lockcore", module + "/replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
-	},
-	"/client":           {module + "/lockcore/wire"},
-	"/client/fence":     nil,
-	"/caddymodule/load": {module + "/lockcore/wire", module + "/replication/eventloop", "golang.org/x/sys"},
-	"/caddymodule/api": {
-		module + "/lockcore", module + "/replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
-	},
-	"/caddymodule/claim":      {"github.com/gofrs/flock", "golang.org/x/sys"},
-	"/caddymodule":            {""},
-	"/caddymodule/command":    {""},
-	"/caddymodule/statuspage": {""},
+	"caddymodule/api":   server,
+	"caddymodule/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
+	"caddymodule/load":  {"lockcore/wire", "replication/eventloop", "golang.org/x/sys"},
 }
 
-// The layers are what keeps the lock table testable in virtual time and the
-// client free of Caddy, so they are checked and not only described.
-func TestPackagesImportOnlyWhatTheirLayerMay(t *testing.T) {
+// layers orders the parts of a node. A part may import only parts from the rows above its own.
+var layers = [][]string{
+	{"access", "arrivals", "eventloop", "oplog", "revocation", "service"},
+	{"config", "logline", "role", "stream"},
+	{"env", "peer", "quota"},
+	{"registry", "shards"},
+	{"events", "logship", "store"},
+	{"audit", "outbox"},
+	{"auth", "reconcile"},
+	{"cluster", "session"},
+	{"replication"},
+}
+
+// maxPartLines bounds the source of one part, without its tests.
+const maxPartLines = 2000
+
+func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
 	t.Parallel()
-	for pkg, may := range allowed {
-		for _, dep := range dependencies(t, module+pkg) {
-			if !mayImport(dep, module+pkg, may) {
-				t.Errorf("%s depends on %s; it may depend on %q and the standard library", module+pkg, dep, may)
+	for name, allowed := range dependencies {
+		for _, dep := range listPackages(t, "-deps", "./"+name) {
+			if dep.name() != name && !slices.ContainsFunc(allowed, dep.isUnder) {
+				t.Errorf("%s depends on %s, want only %q and the standard library", name, dep.name(), allowed)
 			}
 		}
 	}
 }
 
-func mayImport(dep, pkg string, may []string) bool {
-	if dep == pkg {
-		return true
-	}
-	for _, prefix := range may {
-		if prefix == "" || dep == prefix || strings.HasPrefix(dep, prefix+"/") {
-			return true
+func TestPluginContainsNoTestTools(t *testing.T) {
+	t.Parallel()
+	for _, dep := range listPackages(t, "-deps", ".") {
+		if slices.ContainsFunc([]string{"test", "replication/sim", "replication/mutants"}, dep.isUnder) {
+			t.Errorf("the plugin depends on %s", dep.name())
 		}
 	}
-	return false
 }
 
-// dependencies lists what a package is built from, but for the standard library.
-func dependencies(t *testing.T, pkg string) []string {
-	t.Helper()
-	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", pkg).CombinedOutput()
-	if err != nil {
-		t.Fatalf("go list -deps %s: %v\n%s", pkg, err, out)
+func TestPartsImportOnlyLowerLayers(t *testing.T) {
+	t.Parallel()
+	layerOf := func(path string) int {
+		return slices.IndexFunc(layers, func(row []string) bool { return slices.Contains(row, filepath.Base(path)) })
 	}
-	return strings.Fields(string(out))
+	for _, part := range nodeParts(t) {
+		own := layerOf(part.ImportPath)
+		if own < 0 {
+			t.Errorf("%s is missing from layers", part.name())
+		}
+		for _, imported := range part.Imports {
+			if strings.HasPrefix(imported, module+"/replication") && layerOf(imported) >= own {
+				t.Errorf("%s imports %s, which is not in a lower layer", part.name(), imported)
+			}
+		}
+	}
+}
+
+func TestPartsStaySmall(t *testing.T) {
+	t.Parallel()
+	for _, part := range nodeParts(t) {
+		lines := 0
+		for _, file := range part.GoFiles {
+			source, err := os.ReadFile(filepath.Join(part.Dir, file))
+			if err != nil {
+				t.Fatal(err)
+			}
+			lines += bytes.Count(source, []byte("\n"))
+		}
+		if lines >= maxPartLines {
+			t.Errorf("%s has %d lines, want fewer than %d: split it", part.name(), lines, maxPartLines)
+		}
+	}
+}
+
+// goPackage is an entry in the output of go list.
+type goPackage struct {
+	ImportPath, Dir  string
+	Standard         bool
+	Imports, GoFiles []string
+}
+
+func (p goPackage) name() string             { return strings.TrimPrefix(p.ImportPath, module+"/") }
+func (p goPackage) isUnder(tree string) bool { return strings.HasPrefix(p.name()+"/", tree+"/") }
+
+func nodeParts(t *testing.T) []goPackage {
+	t.Helper()
+	return slices.DeleteFunc(listPackages(t, "-deps", "./replication"), func(p goPackage) bool { return !p.isUnder("replication") })
+}
+
+// listPackages runs go list and leaves out the standard library.
+func listPackages(t *testing.T, args ...string) (packages []goPackage) {
+	t.Helper()
+	list := exec.Command("go", append([]string{"list", "-json=ImportPath,Dir,Standard,Imports,GoFiles"}, args...)...)
+	list.Stderr = t.Output()
+	out, err := list.Output()
+	if err != nil {
+		t.Fatalf("go list %q: %v", args, err)
+	}
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var p goPackage
+		if err := decoder.Decode(&p); err != nil {
+			t.Fatal(err)
+		}
+		if !p.Standard {
+			packages = append(packages, p)
+		}
+	}
+	return packages
 }
