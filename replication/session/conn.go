@@ -38,6 +38,7 @@ type Conn struct {
 	// These belong to the handler.
 	in    inbox
 	input inputState
+	step  step
 
 	// age belongs to housekeeping, and reviewed is guarded by Server.reviewMu.
 	age      age
@@ -70,6 +71,7 @@ func newConn(s *Server, socket net.Conn) *Conn {
 	c.out = outbox.New(&s.outboxes, c.socket, c)
 	c.entry = registry.NewEntry(c, socket)
 	c.buffer.alarm.Func = c.retryBuffered
+	c.step.read, c.step.flush = c.stepRead, c.stepFlush
 	c.lastRead.Store(int64(now))
 	identity, _ := c.principal.Identity(o.Access)
 	c.setOwner("", identity)

@@ -77,21 +77,37 @@ func (c *Conn) serve() {
 // Step reads, processes and answers requests, and reports whether the connection stays open. In an
 // event loop it continues until the handler has to wait for something. Otherwise it reads once.
 func (c *Conn) Step() (more bool) {
-	var writeBlocked atomic.Bool
-	flush := func() { writeBlocked.Store(!c.out.TryFlush()) }
-	c.socket.Serve(func() bool {
-		if more && c.out.Size() > 0 {
-			flush() // TLS can yield more requests in one turn than the outbox can answer.
-		}
-		if more && (writeBlocked.Load() || c.backlogged()) {
-			return false
-		}
-		before := c.in.filled
-		more = c.receive() && (c.in.filled == before || c.processInbox())
-		return more && c.input == reading
-	}, flush)
-	return c.flushAfter(more)
+	c.step.more = false
+	c.step.writeBlocked.Store(false)
+	c.socket.Serve(c.step.read, c.step.flush)
+	return c.flushAfter(c.step.more)
 }
+
+// step is the state of one call of Step. It is part of the Conn, so that a read does not allocate.
+type step struct {
+	// more reports whether there was a read, and the connection stays open after it.
+	more         bool
+	writeBlocked atomic.Bool
+	// read and flush are stepRead and stepFlush.
+	read  func() bool
+	flush func()
+}
+
+// stepRead reads and processes once, and reports whether an event loop may continue.
+func (c *Conn) stepRead() bool {
+	s := &c.step
+	if s.more && c.out.Size() > 0 {
+		c.stepFlush() // TLS can yield more requests in one turn than the outbox can answer.
+	}
+	if s.more && (s.writeBlocked.Load() || c.backlogged()) {
+		return false
+	}
+	before := c.in.filled
+	s.more = c.receive() && (c.in.filled == before || c.processInbox())
+	return s.more && c.input == reading
+}
+
+func (c *Conn) stepFlush() { c.step.writeBlocked.Store(!c.out.TryFlush()) }
 
 func (c *Conn) flushAfter(more bool) bool { return c.out.Flush() == nil && more }
 
