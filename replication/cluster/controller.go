@@ -181,7 +181,7 @@ func (c *Controller) apply(o *role.Output) {
 func (c *Controller) tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.machine == nil {
+	if c.machine == nil || c.Env.Stopped() {
 		return
 	}
 	before := c.observe() // The lease must not cover a pause that the machine has not seen.
