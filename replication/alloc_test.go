@@ -5,13 +5,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // allocFreeClient has no socket and reuses its buffers, so every allocation is the server's.
 type allocFreeClient struct {
-	recordingConn
+	nodetest.ScriptedConn
 	t     *testing.T
-	conn  *Conn
+	conn  *session.Conn
 	wrote chan struct{}
 	line  []byte
 	token []byte
@@ -23,7 +26,7 @@ func newAllocFreeClient(t *testing.T, n *Node, id string) *allocFreeClient {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(conn.End)
+	t.Cleanup(conn.Close)
 	r.conn = conn
 	r.send("H " + id + " 1")
 	r.expect("H ")
@@ -31,7 +34,7 @@ func newAllocFreeClient(t *testing.T, n *Node, id string) *allocFreeClient {
 }
 
 func (r *allocFreeClient) Write(b []byte) (int, error) {
-	r.written = append(r.written[:0], b...)
+	r.Output = append(r.Output[:0], b...)
 	r.wrote <- struct{}{}
 	return len(b), nil
 }
@@ -44,7 +47,7 @@ func (r *allocFreeClient) send(request string) {
 		r.line = append(append(r.line, r.token...), after...)
 	}
 	r.line = append(r.line, '\n')
-	if !r.conn.Feed(r.line) {
+	if r.Input = r.line; !r.conn.Step() {
 		r.t.Fatalf("the connection closed after %q", r.line)
 	}
 }
@@ -52,11 +55,11 @@ func (r *allocFreeClient) send(request string) {
 // expect waits for the server's next write and checks its prefix.
 func (r *allocFreeClient) expect(reply string) {
 	<-r.wrote
-	if !bytes.HasPrefix(r.written, []byte(reply)) {
-		r.t.Fatalf("got %q, want prefix %q", r.written, reply)
+	if !bytes.HasPrefix(r.Output, []byte(reply)) {
+		r.t.Fatalf("got %q, want prefix %q", r.Output, reply)
 	}
-	if at := bytes.LastIndex(r.written, []byte("A#")); at >= 0 {
-		_, token, _ := bytes.Cut(r.written[at:], []byte(" "))
+	if at := bytes.LastIndex(r.Output, []byte("A#")); at >= 0 {
+		_, token, _ := bytes.Cut(r.Output[at:], []byte(" "))
 		token, _, _ = bytes.Cut(token, []byte(" "))
 		r.token = append(r.token[:0], token...)
 	}
@@ -65,21 +68,23 @@ func (r *allocFreeClient) expect(reply string) {
 // This covers all work for a request except the system calls. It must not run in parallel with
 // other tests. The key is longer than one byte because Go does not allocate one-byte strings.
 func TestRequestsDoNotAllocate(t *testing.T) {
-	t.Run("alone", func(t *testing.T) { requestsDoNotAllocate(t, startedHost(t).node) })
+	t.Run("alone", func(t *testing.T) { requestsDoNotAllocate(t, startedHost(t).node, 0) })
 	t.Run("with a standby", func(t *testing.T) {
 		h := patientHost(t)
 		withPeer(t, h).catchUp(t, h.node)
-		quiet := h.env() // heartbeats allocate
+		quiet := h.settings() // heartbeats allocate
 		quiet.Options.Heartbeat, quiet.Cluster = time.Minute, clusterOf(selfAddr, peerAddr)
 		h.node.Reconfigure(quiet)
-		if !h.node.records.Load() {
+		requestsDoNotAllocate(t, h.node, 1)
+		if h.node.Status().Position.Number == 0 {
 			t.Fatal("the node does not record entries for the standby")
 		}
-		requestsDoNotAllocate(t, h.node)
 	})
 }
 
-func requestsDoNotAllocate(t *testing.T, n *Node) {
+// requestsDoNotAllocate checks each kind of request. tombstones is 1 if a rejected release leaves a
+// tombstone, which allocates its key.
+func requestsDoNotAllocate(t *testing.T, n *Node, tombstones float64) {
 	a, b := newAllocFreeClient(t, n, "anna............"), newAllocFreeClient(t, n, "berta...........")
 	for what, dialogue := range map[string][][2]string{
 		"a free key": {
@@ -106,18 +111,14 @@ func requestsDoNotAllocate(t *testing.T, n *Node) {
 			}
 		})
 	}
-	remembered := 0.0
-	if n.records.Load() {
-		remembered = 1 // the key of the tombstone
-	}
-	allocates(t, "a release that is refused", remembered, func() {
+	allocates(t, "a rejected release", tombstones, func() {
 		a.send("R#1 1 key")
 		a.expect("E#1 R not-held ")
 	})
 	a.send("A#1 30 0 key")
 	a.expect("A#1 ")
 	// The one allocation is the goroutine that writes to the other client.
-	allocates(t, "a handover", 1, func() {
+	allocates(t, "a grant to a waiter", 1, func() {
 		b.send("A#1 30 0 key")
 		a.send("R#2 $ key")
 		a.expect("R#2 ")

@@ -4,15 +4,18 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
-	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // batch is how many requests a benchmark sends at once.
@@ -38,41 +41,38 @@ func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*Event) bool
 	n := NewNode()
 	options := DefaultOptions()
 	options.Access = rules
-	err := n.Start(context.Background(), Env{Options: options, Storage: newFakeStorage(), Log: zap.NewNop()})
+	err := n.Start(context.Background(), Settings{Options: options, Storage: newFakeStorage(), Log: zap.NewNop()})
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = n.Shutdown(context.Background()) })
-	n.log.Keep(records)
-	n.records.Store(records)
+	n.sender.StartLog(n.Status().Generation, 1, oplog.Position{}, records)
 	if wants != nil {
 		b.Cleanup(n.Watch(Watch{Buffer: 1, Wants: wants}).Close)
 	}
-	sock := new(recordingConn)
-	c := &Conn{node: n, sock: sock}
-	c.setOwner(new(lockcore.Owner))
-	c.entered = true
-	c.out.writing = make(chan struct{}, 1)
+	sock := new(nodetest.ScriptedConn)
+	c, err := n.Open(sock)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(c.Close)
 	var acquires []byte
 	for i := range batch {
 		acquires = fmt.Appendf(acquires, "A#%d 30 0 bench/key-%06d\n", i+1, i)
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		handleBatch(b, c, acquires)
-		handleBatch(b, c, releasesOf(sock.written))
+		handleBatch(b, c, sock, acquires)
+		handleBatch(b, c, sock, releasesOf(sock.Output))
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*batch), "ns/pair")
 }
 
 // handleBatch processes lines as if they had arrived in one read.
-func handleBatch(b *testing.B, c *Conn, lines []byte) {
-	c.sock.(*recordingConn).written = c.sock.(*recordingConn).written[:0]
-	if _, open := c.handleLines(c.node.now(), lines); !open {
-		b.Fatal("a request was malformed")
-	}
-	if err := c.flush(); err != nil {
-		b.Fatal(err)
+func handleBatch(b *testing.B, c *session.Conn, sock *nodetest.ScriptedConn, lines []byte) {
+	sock.Input, sock.Output = lines, sock.Output[:0]
+	if !c.Step() || len(sock.Input) > 0 {
+		b.Fatal("the batch was malformed or did not fit into one read")
 	}
 }
 
@@ -84,16 +84,36 @@ func releasesOf(grants []byte) []byte {
 	return bytes.Clone(grants)
 }
 
-// recordingConn records the bytes written to it.
-type recordingConn struct {
-	net.Conn
-	written []byte
+// BenchmarkAudit measures the cost of the audit trail per acquire and release.
+func BenchmarkAudit(b *testing.B) {
+	for _, audited := range []bool{false, true} {
+		b.Run(fmt.Sprint("audit=", audited), func(b *testing.B) {
+			h := newHost(b)
+			if audited {
+				encoder := zapcore.NewJSONEncoder(zap.NewProductionEncoderConfig())
+				h.audit = zap.New(zapcore.NewCore(encoder, zapcore.AddSync(io.Discard), zap.InfoLevel))
+			}
+			h.start()
+			s := h.listen()
+			sock, err := net.Dial("tcp", s)
+			if err != nil {
+				b.Fatal(err)
+			}
+			c := nodetest.NewCaller(b, sock)
+			c.Call("H anna............ 1")
+			const batch = 100
+			var lines strings.Builder
+			for i := range batch {
+				fmt.Fprintf(&lines, "A#%d 30 try k%d\nC %d k%d\n", i+1, i, i+1, i)
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				_, _ = sock.Write([]byte(lines.String()))
+				for range 2 * batch {
+					c.Receive()
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*batch), "ns/pair")
+		})
+	}
 }
-
-func (c *recordingConn) Write(b []byte) (int, error) {
-	c.written = append(c.written, b...)
-	return len(b), nil
-}
-
-func (*recordingConn) RemoteAddr() net.Addr        { return &net.UnixAddr{Name: "memory"} }
-func (*recordingConn) SetDeadline(time.Time) error { return nil }

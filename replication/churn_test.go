@@ -1,4 +1,4 @@
-package replication_test
+package replication
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // churn is a cluster that changes constantly under load. It lets the race detector find bugs that
@@ -41,7 +41,7 @@ var churnSteps = []churnStep{
 
 func TestClusterChangesUnderLoadLoseNoLock(t *testing.T) {
 	t.Parallel()
-	w := &churn{t: t, nodes: newCluster(t, 3, func(o *replication.Options) {
+	w := &churn{t: t, nodes: newCluster(t, 3, func(o *Options) {
 		// A slow node must not be declared dead.
 		o.Sync, o.FailureTimeout = true, 5*time.Second
 	})}
@@ -63,7 +63,7 @@ func TestClusterChangesUnderLoadLoseNoLock(t *testing.T) {
 		for _, step := range churnSteps {
 			step.do(w)
 			before := w.grants.Load()
-			eventually(t, "grants resume after "+step.name, func() bool { return w.grants.Load() > before+100 })
+			nodetest.Eventually(t, "grants resume after "+step.name, func() bool { return w.grants.Load() > before+100 })
 		}
 	}
 	w.over.Store(true)
@@ -97,7 +97,7 @@ func (w *churn) use(c *client.Client, key int) error {
 // active returns the active node once all others are in sync.
 func (w *churn) active() (active *clusterNode) {
 	w.t.Helper()
-	eventually(w.t, "a node is active, and the others are in sync", func() bool {
+	nodetest.Eventually(w.t, "a node is active, and the others are in sync", func() bool {
 		i := slices.IndexFunc(w.nodes, func(n *clusterNode) bool {
 			return n.node.Serving() && len(n.node.Status().Synced) == len(w.nodes)-1
 		})
@@ -110,7 +110,7 @@ func (w *churn) active() (active *clusterNode) {
 }
 
 func (w *churn) handOff() {
-	if _, err := w.active().node.Handoff(context.Background(), replication.Handover{}); err != nil {
+	if _, err := w.active().node.Handoff(context.Background(), HandoffRequest{}); err != nil {
 		w.t.Error(err)
 	}
 }
@@ -138,6 +138,6 @@ func (w *churn) toggleSync() {
 func (w *churn) reconfigure(change func(*clusterNode)) {
 	for _, n := range w.nodes {
 		change(n)
-		n.node.Reconfigure(n.env())
+		n.node.Reconfigure(n.settings())
 	}
 }

@@ -1,4 +1,4 @@
-package replication_test
+package replication
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -25,10 +25,10 @@ type clusterNode struct {
 	t        *testing.T
 	addr     string
 	peers    []string
-	options  replication.Options
-	storage  *memory
+	options  Options
+	storage  *fakeStorage
 	log      *zap.Logger
-	node     *replication.Node
+	node     *Node
 	listener net.Listener
 	serving  sync.WaitGroup
 	// dial connects to peers. If it is nil, the node uses TCP.
@@ -39,8 +39,8 @@ type clusterNode struct {
 }
 
 // newCluster returns nodes that are not started.
-func newCluster(t *testing.T, size int, change func(*replication.Options)) []*clusterNode {
-	options := replication.DefaultOptions()
+func newCluster(t *testing.T, size int, change func(*Options)) []*clusterNode {
+	options := DefaultOptions()
 	options.Heartbeat, options.FailureTimeout = 50*time.Millisecond, 500*time.Millisecond
 	options.FailbackDelay = 200 * time.Millisecond
 	if change != nil {
@@ -52,7 +52,7 @@ func newCluster(t *testing.T, size int, change func(*replication.Options)) []*cl
 		peers = append(peers, ports.Free(t))
 	}
 	for i := range nodes {
-		nodes[i] = &clusterNode{t: t, addr: peers[i], peers: peers, options: options, storage: &memory{}, log: zap.NewNop()}
+		nodes[i] = &clusterNode{t: t, addr: peers[i], peers: peers, options: options, storage: newFakeStorage(), log: zap.NewNop()}
 	}
 	t.Cleanup(func() {
 		for _, n := range nodes {
@@ -62,24 +62,34 @@ func newCluster(t *testing.T, size int, change func(*replication.Options)) []*cl
 	return nodes
 }
 
-func (n *clusterNode) env() replication.Env {
+// startCluster starts all nodes and waits until the first is active and the others are in sync.
+func startCluster(t *testing.T, size int, change func(*Options)) []*clusterNode {
+	t.Helper()
+	nodes := newCluster(t, size, change)
+	for _, n := range nodes {
+		n.start()
+	}
+	awaitSettled(t, nodes[0], nodes[1:]...)
+	return nodes
+}
+
+func (n *clusterNode) settings() Settings {
 	log := n.log
 	if os.Getenv("CLUSTER_LOG") != "" {
 		log = zaptest.NewLogger(n.t, zaptest.Level(zapcore.DebugLevel)).Named(n.addr)
 	}
-	return replication.Env{
-		Options: n.options, Storage: n.storage, Log: log,
-		Cluster: replication.Cluster{
-			Advertise: n.addr, Peers: n.peers, Secrets: []string{"a secret of this test"}, Dial: n.dial,
-		},
+	settings := Settings{Options: n.options, Storage: n.storage, Log: log}
+	if n.peers != nil {
+		settings.Cluster = Cluster{Advertise: n.addr, Peers: n.peers, Secrets: []string{"a secret of this test"}, Dial: n.dial}
 	}
+	return settings
 }
 
 func (n *clusterNode) start() {
 	n.t.Helper()
-	n.node = replication.NewNode()
+	n.node = NewNode()
 	n.socks = make(map[net.Conn]struct{})
-	if err := n.node.Start(context.Background(), n.env()); err != nil {
+	if err := n.node.Start(context.Background(), n.settings()); err != nil {
 		n.t.Fatal(err)
 	}
 	var err error
@@ -132,30 +142,25 @@ func (n *clusterNode) close() {
 	if n.listener != nil { // nil after a failed start
 		n.listener.Close()
 	}
-	n.mu.Lock()
-	for sock := range n.socks {
-		sock.Close()
-	}
-	n.mu.Unlock()
+	n.dropConns()
 	n.serving.Wait()
-	replication.AwaitIdle(n.t, n.node)
+	awaitIdle(n.t, n.node)
 	n.node = nil
 }
 
-// eventually polls until what is to be so is so.
-func eventually(t *testing.T, what string, so func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !so(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("after 20 s not yet: %s", what)
-		}
+// dropConns closes all connections that the node has accepted.
+func (n *clusterNode) dropConns() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for sock := range n.socks {
+		sock.Close()
 	}
 }
 
 // awaitSettled waits until active serves and all standbys are in sync.
 func awaitSettled(t *testing.T, active *clusterNode, standbys ...*clusterNode) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s is active with %d in sync", active.addr, len(standbys)), func() bool {
+	nodetest.Eventually(t, fmt.Sprintf("%s is active with %d in sync", active.addr, len(standbys)), func() bool {
 		s := active.node.Status()
 		for _, n := range standbys {
 			if !slices.Contains(s.Synced, n.addr) {
@@ -178,20 +183,12 @@ func newLockClient(t *testing.T, nodes []*clusterNode, options ...client.Option)
 
 func TestHighestPriorityBecomesActive(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	for _, n := range nodes {
-		n.start()
-	}
-	awaitSettled(t, nodes[0], nodes[1], nodes[2])
+	startCluster(t, 3, nil)
 }
 
 func TestLockSurvivesFailover(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 3, nil)
-	for _, n := range nodes {
-		n.start()
-	}
-	awaitSettled(t, nodes[0], nodes[1], nodes[2])
+	nodes := startCluster(t, 3, nil)
 	c := newLockClient(t, nodes)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -199,7 +196,7 @@ func TestLockSurvivesFailover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the standby has the lock", func() bool { return nodes[1].node.Status().Position.Number > 0 })
+	nodetest.Eventually(t, "the standby has the lock", func() bool { return nodes[1].node.Status().Position.Number > 0 })
 	nodes[0].kill()
 	awaitSettled(t, nodes[1], nodes[2])
 	if _, err := c.TryAcquire(ctx, "k"); err == nil {
@@ -216,11 +213,7 @@ func TestLockSurvivesFailover(t *testing.T) {
 
 func TestPlannedStopHandsOff(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 2, nil)
-	for _, n := range nodes {
-		n.start()
-	}
-	awaitSettled(t, nodes[0], nodes[1])
+	nodes := startCluster(t, 2, nil)
 	c := newLockClient(t, nodes)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -243,7 +236,7 @@ func TestPlannedStopHandsOff(t *testing.T) {
 func TestPlannedStopIsNotLoggedAsFailure(t *testing.T) {
 	t.Parallel()
 	// A busy machine must not make a node seem dead before it stops.
-	nodes := newCluster(t, 2, func(o *replication.Options) { o.FailureTimeout = time.Minute })
+	nodes := newCluster(t, 2, func(o *Options) { o.FailureTimeout = time.Minute })
 	core, logs := observer.New(zapcore.InfoLevel)
 	nodes[0].log = zap.New(core)
 	for _, n := range nodes {
@@ -253,7 +246,7 @@ func TestPlannedStopIsNotLoggedAsFailure(t *testing.T) {
 		awaitSettled(t, nodes[0], nodes[1])
 		logs.TakeAll()
 		nodes[1].stop()
-		eventually(t, "the active node notices the stop", func() bool { return logs.FilterMessageSnippet("a peer ").Len() > 0 })
+		nodetest.Eventually(t, "the active node notices the stop", func() bool { return logs.FilterMessageSnippet("a peer ").Len() > 0 })
 		if logs.FilterMessage("a peer has stopped").Len() != 1 {
 			t.Errorf("got log %v, want one line about a stopped peer", logs.All())
 		}
@@ -263,7 +256,7 @@ func TestPlannedStopIsNotLoggedAsFailure(t *testing.T) {
 
 func TestPeersConnectDespiteConnectionLimit(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 2, func(o *replication.Options) { o.MaxConnections = 1 })
+	nodes := newCluster(t, 2, func(o *Options) { o.MaxConnections = 1 })
 	nodes[0].start()
 	awaitSettled(t, nodes[0])
 	a := &batchClient{t: t, id: "a-client-of-this-test"}
@@ -271,4 +264,32 @@ func TestPeersConnectDespiteConnectionLimit(t *testing.T) {
 	nodes[1].start()
 	awaitSettled(t, nodes[0], nodes[1])
 	a.catchUp()
+}
+
+// A node whose peers were removed from its configuration serves alone. Nodes that still list it
+// learn the reason.
+func TestNodeThatLeftClusterRejectsFormerPeers(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 2, nil)
+	a, b := nodes[0], nodes[1]
+	var logs [2]*observer.ObservedLogs
+	for i, n := range nodes {
+		var core, observed = observer.New(zap.InfoLevel)
+		n.log, logs[i] = zap.New(core), observed
+		n.start()
+	}
+	awaitSettled(t, a, b)
+	settings := a.settings()
+	settings.Cluster = Cluster{}
+	a.node.Reconfigure(settings)
+	nodetest.Eventually(t, "both nodes serve", func() bool { return a.node.Serving() && b.node.Serving() })
+	nodetest.Eventually(t, "the former peer logs the rejection", func() bool {
+		return logs[1].FilterMessage("a peer rejected this node: this node is not in its peers list").Len() == 1
+	})
+	nodetest.Eventually(t, "the former peer logs that it is alone", func() bool {
+		return logs[1].FilterMessageSnippet("no peer is reachable").Len() == 1
+	})
+	if n := logs[0].FilterMessageSnippet("at its own address").Len(); n != 0 {
+		t.Errorf("got %d self-check warnings from a node without an address, want 0", n)
+	}
 }

@@ -8,24 +8,14 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/reconcile"
 )
-
-// sendGrants sends the locks that the peer granted while it was active, then joins as a standby.
-func (p *fakePeer) sendGrants(t *testing.T, h *host, grants ...lockcore.Held) {
-	t.Helper()
-	frame := []byte{byte(oplog.Grants)}
-	for i := range grants {
-		frame = oplog.AppendHeld(frame, &grants[i])
-	}
-	p.send(t, frame)
-	p.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: h.node.Status().Generation}))
-}
 
 func TestConflictIsCountedAndReported(t *testing.T) {
 	t.Parallel()
 	h := patientHost(t)
 	other := withPeer(t, h)
-	lost := parseToken(t, h.connect().acquire("60", "k"))
+	lost := parseToken(t, h.connect().Acquire("60", "k"))
 	theirs := grantedElsewhere(h)
 	theirs.Owner = &lockcore.Owner{Addr: "10.0.0.9:1"}
 	other.claimActive(t, h)
@@ -46,11 +36,11 @@ func TestConflictEventsAreLimited(t *testing.T) {
 	h := patientHost(t)
 	other := withPeer(t, h)
 	holder := h.connect()
-	const keys = 3 * maxConflicts
+	const keys = 3 * reconcile.MaxConflictLines
 	grants := make([]lockcore.Held, keys)
 	for i := range grants {
 		key := fmt.Sprint("k", i)
-		holder.acquire("60", key)
+		holder.Acquire("60", key)
 		grants[i] = lockcore.Held{Key: []byte(key), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
 		grants[i].Token = lockcore.Token(h.node.Status().Generation+2, 1, uint64(i)+1)
 	}
@@ -61,8 +51,8 @@ func TestConflictEventsAreLimited(t *testing.T) {
 	}
 	watcher := h.node.Watch(Watch{Notable: true, Wants: func(e *Event) bool { return e.Kind == EventConflict }})
 	defer watcher.Close()
-	if told := len(watcher.C); told != maxConflicts {
-		t.Errorf("got %d events, want %d", told, maxConflicts)
+	if got := len(watcher.C); got != reconcile.MaxConflictLines {
+		t.Errorf("got %d events, want %d", got, reconcile.MaxConflictLines)
 	}
 }
 
@@ -74,7 +64,7 @@ func TestConflictIsReportedOnceIfLinkEndsAfterGrants(t *testing.T) {
 		"the peer is silent": func(h *host) { time.Sleep(2 * h.options.FailureTimeout) },
 		"the node leaves the cluster": func(h *host) {
 			h.cluster = Cluster{}
-			h.node.Reconfigure(h.env())
+			h.reload()
 		},
 		"the node stops": func(h *host) {
 			over, cancel := context.WithCancel(context.Background())
@@ -105,7 +95,7 @@ func TestConflictLogLimitResetsEveryMinute(t *testing.T) {
 		other, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
 		for minute := 1; minute <= 3; minute++ {
 			var grants []lockcore.Held
-			for i := range uint64(maxConflicts + 5) {
+			for i := range uint64(reconcile.MaxConflictLines + 5) {
 				theirs := grantedElsewhere(h)
 				theirs.Key, theirs.Token = fmt.Appendf(nil, "%d/%d", minute, i), theirs.Token+i
 				c.acquire(t, "60", string(theirs.Key))
@@ -114,8 +104,8 @@ func TestConflictLogLimitResetsEveryMinute(t *testing.T) {
 			other.claimActive(t, h)
 			other.sendGrants(t, h, grants...)
 			other.claimStandby(t, h)
-			if named, cut := h.logged("conflict"), h.logged("conflicts-left-out"); named != minute*maxConflicts || cut != minute {
-				t.Fatalf("after %d minutes: got %d conflict lines and %d limit lines, want the limit reached once a minute", minute, named, cut)
+			if named, limited := h.logged("conflict"), h.logged("conflicts-left-out"); named != minute*reconcile.MaxConflictLines || limited != minute {
+				t.Fatalf("after %d minutes: got %d conflict lines and %d limit lines, want the limit reached once a minute", minute, named, limited)
 			}
 			time.Sleep(time.Minute)
 		}

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"testing"
@@ -10,6 +9,8 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 func TestDenialsRecordClientRequestAndCount(t *testing.T) {
@@ -17,12 +18,12 @@ func TestDenialsRecordClientRequestAndCount(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := hostWithRules(t, officeRules())
 		backup, stranger := h.connect(), h.connect()
-		backup.call("H anna............ 1 " + backupToken)
+		backup.Call("H anna............ 1 " + backupToken)
 		first := time.Now()
-		backup.call("A 1 0 payroll")
+		backup.Call("A 1 0 payroll")
 		time.Sleep(time.Hour)
-		backup.call("A 1 0 payroll")
-		stranger.call("H eve............. 1 the-access-token-of-nobody")
+		backup.Call("A 1 0 payroll")
+		stranger.Call("H eve............. 1 the-access-token-of-nobody")
 		synctest.Wait()
 		all := h.node.Denials()
 		if len(all) != 2 {
@@ -51,15 +52,15 @@ func TestWaiterDeniedByNewRulesIsRecorded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := hostWithRules(t, officeRules())
 		holder, waiter := h.connect(), h.connect()
-		for i, phone := range []*caller{holder, waiter} {
-			phone.call(fmt.Sprintf("H anna.........%d.. 1 %s", i, backupToken))
+		for i, c := range []*nodetest.Caller{holder, waiter} {
+			c.Call(fmt.Sprintf("H anna.........%d.. 1 %s", i, backupToken))
 		}
-		holder.acquire("30", "backup/db")
-		waiter.send("A 30 0 backup/db")
+		holder.Acquire("30", "backup/db")
+		waiter.Send("A 30 0 backup/db")
 		synctest.Wait()
-		h.options.Access = access.NewRules(nil, []access.Client{{Name: "backup", Tokens: [][sha256.Size]byte{hashOf(backupToken)}}})
-		h.node.Reconfigure(h.env())
-		time.Sleep(2 * sweepInterval)
+		h.options.Access = access.NewRules(nil, []access.Client{{Name: "backup", Tokens: []access.TokenHash{hashOf(backupToken)}}})
+		h.reload()
+		time.Sleep(2 * session.HousekeepingInterval)
 		synctest.Wait()
 		if all := h.node.Denials(); len(all) != 1 || all[0].Key != "backup/db" || all[0].Identity != "backup" {
 			t.Errorf("got denials %+v, want one of backup/db for backup", all)
@@ -67,53 +68,17 @@ func TestWaiterDeniedByNewRulesIsRecorded(t *testing.T) {
 	})
 }
 
-// denyMany records denials of many different keys for one client.
-func denyMany(d *denials, identity, addr string, many int) {
-	for i := range many {
-		d.note(Denial{Reason: DeniedRight, Op: wire.OpAcquire, Identity: identity, Addr: addr, Last: time.Unix(int64(i), 0)}, fmt.Append(nil, i))
-	}
-}
-
-func TestDenialFloodEvictsNoOtherClient(t *testing.T) {
-	t.Parallel()
-	var d denials
-	has := func(identity, addr string) bool {
-		for _, one := range d.list() {
-			if one.Identity == identity && one.Addr == addr {
-				return true
-			}
-		}
-		return false
-	}
-	denyMany(&d, "team-a", "192.0.2.1:1", 1)
-	denyMany(&d, "", "192.0.2.1:2", 1)
-	denyMany(&d, "team-b", "192.0.2.1:3", 10_000)
-	denyMany(&d, "", "192.0.2.2:4", 10_000)
-	for i := range 10_000 { // one network
-		denyMany(&d, "", fmt.Sprintf("[2001:db8::%x]:1", i), 1)
-	}
-	if len(d.list()) != 1+1+2*maxDenialsEach+1 || !has("team-a", "192.0.2.1:1") || !has("", "192.0.2.1:2") {
-		t.Errorf("got %d denials after three floods, want all five clients represented", len(d.list()))
-	}
-	for i := range 10_000 { // anonymous clients from many addresses
-		denyMany(&d, "", fmt.Sprintf("10.0.%d.%d:1", i/250, i%250), 1)
-	}
-	if len(d.list()) != maxDenials || d.total != maxDenials || !has("team-a", "192.0.2.1:1") {
-		t.Errorf("got %d denials after a flood from many addresses, want %d including team-a's", len(d.list()), maxDenials)
-	}
-}
-
 func TestQuotaDenialNamesItsOption(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.options.Access = teams(quotaFor("team-a", access.Quota{MaxKeys: 1, MaxWaiters: 1, MaxLease: time.Minute}))
 	h.start()
-	a := h.member("team-a", "anna")
-	tokenOf(t, a.call("A 30 try x"))
-	a.expect("A 30 try y", "E A too-many-keys y")
-	a.expect("A 61 try z", "E A bad-lease z")
-	a.send("A 30 0 x")
-	a.expect("A 30 0 x", "E A too-many-waiters x")
+	a := h.connectAs("team-a")
+	nodetest.TokenOf(t, a.Call("A 30 try x"))
+	a.Expect("A 30 try y", "E A too-many-keys y")
+	a.Expect("A 61 try z", "E A bad-lease z")
+	a.Send("A 30 0 x")
+	a.Expect("A 30 0 x", "E A too-many-waiters x")
 	for key, want := range map[string]string{"x": "max_waiters", "y": "max_keys", "z": "max_lease"} {
 		if !slices.ContainsFunc(h.node.Denials(), func(d Denial) bool { return d.Reason == DeniedQuota && d.Key == key && d.Limit == want }) {
 			t.Errorf("no denial of %s by %s in %+v", key, want, h.node.Denials())

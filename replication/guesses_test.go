@@ -2,7 +2,6 @@ package replication
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -10,33 +9,21 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/auth"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
+const guessingReply = "E malformed too many R and K with tokens that never held the key"
+
 // holdTargets acquires the keys whose tokens a test guesses. It returns a much later token.
-func holdTargets(p *caller, keys int) (token uint64) {
+func holdTargets(t *testing.T, c *nodetest.Caller, keys int) (token uint64) {
 	for i := range keys {
-		p.acquire("3600", fmt.Sprintf("shared/%d", i))
+		c.Acquire("3600", fmt.Sprintf("shared/%d", i))
 	}
 	for i := range 1000 {
-		token = parseToken(p.tb, p.acquire("3600", fmt.Sprintf("other/%d", i)))
+		token = parseToken(t, c.Acquire("3600", fmt.Sprintf("other/%d", i)))
 	}
 	return token
-}
-
-// readToEnd returns all lines until the node closes the connection.
-func (p *caller) readToEnd() (lines []string) {
-	p.tb.Helper()
-	_ = p.sock.SetReadDeadline(time.Now().Add(testTimeout))
-	for {
-		line, err := p.lines.ReadString('\n')
-		if err != nil {
-			if timeout, is := err.(net.Error); is && timeout.Timeout() {
-				p.tb.Errorf("the connection is still open after %d lines", len(lines))
-			}
-			return lines
-		}
-		lines = append(lines, strings.TrimSuffix(line, "\n"))
-	}
 }
 
 // The client is disconnected long before it finds a token, in whatever order and for however many
@@ -58,14 +45,11 @@ func TestTokenGuesserIsDisconnected(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			h := startedHost(t)
-			token := holdTargets(h.connect(), test.keys)
+			token := holdTargets(t, h.connect(), test.keys)
 			if test.up {
 				token -= 990
 			}
-			sock, err := net.Dial("tcp", h.listen())
-			if err != nil {
-				t.Fatal(err)
-			}
+			sock := nodetest.DialTCP(t, h.listen())
 			var tries strings.Builder
 			for i := range 900 {
 				_, _ = fmt.Fprintf(&tries, test.request+"\n", token, i%test.keys)
@@ -76,56 +60,23 @@ func TestTokenGuesserIsDisconnected(t *testing.T) {
 					token += 2
 				}
 			}
-			p := newCaller(t, sock)
-			p.send(strings.TrimSuffix(tries.String(), "\n"))
-			got := p.readToEnd()
-			if want := maxGuesses + test.keys + 1; len(got) != want || got[want-1] != "E malformed "+string(tooManyGuesses) {
+			c := nodetest.NewCaller(t, sock)
+			c.Send(strings.TrimSuffix(tries.String(), "\n"))
+			got := c.ReadToEnd()
+			if want := auth.MaxGuesses + test.keys + 1; len(got) != want || got[want-1] != guessingReply {
 				t.Errorf("got %d lines ending in %q, want %d ending in the reason", len(got), got[max(0, len(got)-1):], want)
 			}
-			if held, _ := h.count(); held != 1000+test.keys {
-				t.Errorf("%d keys are held, want %d", held, 1000+test.keys)
-			}
-			if s := h.node.Stats(); s.WrongTokens != maxGuesses || s.WrongTokenCuts != 1 {
+			h.expectHeld(1000 + test.keys)
+			if s := h.node.Stats(); s.WrongTokens != auth.MaxGuesses || s.WrongTokenCuts != 1 {
 				t.Errorf("got %d wrong tokens and %d disconnects, want the limit and 1", s.WrongTokens, s.WrongTokenCuts)
 			}
-			if !h.warned("a connection is cut that tries one token after another") {
+			if !h.warned("token-guessing") {
 				t.Error("no warning about the disconnect")
 			}
 			if all := h.node.Denials(); len(all) == 0 || all[0].Reason != DeniedGuess || all[0].Addr == "" {
 				t.Errorf("got denials %+v, want a guess with an address", all)
 			}
 		})
-	}
-}
-
-func TestGuessesAcrossManyKeysAreDetected(t *testing.T) {
-	t.Parallel()
-	const keys = 2000
-	var g guesses
-	tries := 0
-	for ; g.count < maxGuesses && tries < 100*keys; tries++ {
-		g.add(0, guess{key: fingerprint(tries % keys), token: uint64(1<<20 - tries/keys), issued: 1 << 20})
-	}
-	if g.count < maxGuesses {
-		t.Errorf("counted %d of %d guesses, want the limit reached", g.count, tries)
-	}
-}
-
-// Guesses are forgotten one by one, so that occasional mistakes do not add up.
-func TestGuessesAreForgotten(t *testing.T) {
-	t.Parallel()
-	var g guesses
-	for i := range uint64(10 * maxGuesses) {
-		now := lockcore.Instant(i) * lockcore.Instant(guessForgottenAfter)
-		if g.add(now, guess{key: 1, token: 1<<20 - i, issued: 1 << 20}); g.count > 1 {
-			t.Fatalf("after %d guesses at one a minute: count = %d, want at most 1", i, g.count)
-		}
-	}
-	for i := range uint64(50) {
-		g.add(1<<60, guess{key: 1, token: i, issued: 1 << 20})
-	}
-	if g.forget(lockcore.Instant(1 << 60).Add(10 * guessForgottenAfter)); g.count != 40 {
-		t.Errorf("got %d of 50 guesses after ten minutes, want 40", g.count)
 	}
 }
 
@@ -141,7 +92,7 @@ func TestManyLostLocksAreNotGuesses(t *testing.T) {
 		for range 2 {
 			taken := acquireAll(t, other, keys)
 			for i, line := range taken {
-				other.write(fmt.Sprintf("R %s k%d\n", tokenOf(t, line), i))
+				other.write(fmt.Sprintf("R %s k%d\n", nodetest.TokenOf(t, line), i))
 				if i%maxUnsent == 0 {
 					synctest.Wait()
 				}
@@ -151,7 +102,7 @@ func TestManyLostLocksAreNotGuesses(t *testing.T) {
 		}
 		acquireAll(t, other, keys)
 		for i, line := range lines {
-			token := tokenOf(t, line)
+			token := nodetest.TokenOf(t, line)
 			paused.write(fmt.Sprintf("K %s 60 k%d\nR %s k%d\n", token, i, token, i))
 			if i%maxUnsent == 0 {
 				synctest.Wait()
@@ -180,8 +131,7 @@ func acquireAll(t *testing.T, c *asyncCaller, keys int) (lines []string) {
 
 func expectNoGuesses(t *testing.T, h *host, c *asyncCaller) {
 	t.Helper()
-	c.write("P\n")
-	synctest.Wait()
+	c.send("P")
 	if got := c.take(); len(got) != 1 || got[0] != "P" {
 		t.Errorf("got %q, want P", got)
 	}
@@ -204,7 +154,7 @@ func TestRepeatedlyLostLockIsNotAGuess(t *testing.T) {
 		time.Sleep(2 * workers * 5 * time.Millisecond)
 		synctest.Wait()
 		for _, line := range c.take() {
-			c.write(fmt.Sprintf("K %s 1 hot\nR %s hot\n", tokenOf(t, line), tokenOf(t, line)))
+			c.write(fmt.Sprintf("K %s 1 hot\nR %s hot\n", nodetest.TokenOf(t, line), nodetest.TokenOf(t, line)))
 		}
 		synctest.Wait()
 		if got := len(c.take()); got != 2*workers {
@@ -219,23 +169,21 @@ func TestRepeatedlyLostLockIsNotAGuess(t *testing.T) {
 func TestResentReleasesAreNotGuesses(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	p := h.connect()
+	c := h.connect()
 	var releases []string
 	for range 2000 {
-		line := fmt.Sprintf("R %s hot", p.acquire("60", "hot"))
-		p.expect(line, line)
+		line := fmt.Sprintf("R %s hot", c.Acquire("60", "hot"))
+		c.Expect(line, line)
 		releases = append([]string{line}, releases...)
 	}
-	if err := h.stop(); err != nil {
-		t.Fatal(err)
-	}
+	h.mustStop()
 	h.start()
-	p = h.connect()
-	p.acquire("60", "hot")
+	c = h.connect()
+	c.Acquire("60", "hot")
 	for _, line := range releases {
-		p.expect(line, "E R taken hot")
+		c.Expect(line, "E R taken hot")
 	}
-	p.expect("P", "P")
+	c.Expect("P", "P")
 }
 
 func TestBufferedGuessesAreCounted(t *testing.T) {
@@ -247,12 +195,12 @@ func TestBufferedGuessesAreCounted(t *testing.T) {
 			c.write(fmt.Sprintf("R %d k\n", lockcore.Token(lockcore.MaxGeneration, 0, 1000-i)))
 		}
 		c.write("A 60 60 k\n")
-		time.Sleep(startPatience)
+		time.Sleep(startTimeout)
 		synctest.Wait()
 		h.start()
 		synctest.Wait()
 		got := slices.DeleteFunc(c.take(), func(line string) bool { return strings.HasPrefix(line, "M ") })
-		if len(got) != maxGuesses+2 || got[len(got)-1] != "E malformed "+string(tooManyGuesses) {
+		if len(got) != auth.MaxGuesses+2 || got[len(got)-1] != guessingReply {
 			t.Errorf("got %d lines ending in %q, want a disconnect at the limit", len(got), got[max(0, len(got)-3):])
 		}
 		if !c.isDisconnected() || !h.isEmpty() {
@@ -265,16 +213,13 @@ func TestBufferedGuessesAreCounted(t *testing.T) {
 func TestUnpipelinedGuesserGetsReason(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	token := holdTargets(h.connect(), 1)
-	sock, err := net.Dial("tcp", h.listen())
-	if err != nil {
-		t.Fatal(err)
+	token := holdTargets(t, h.connect(), 1)
+	sock := nodetest.DialTCP(t, h.listen())
+	c := nodetest.NewCaller(t, sock)
+	for i := range uint64(auth.MaxGuesses + 1) {
+		c.Expect(fmt.Sprintf("K %d 1 shared/0", token-i), "E K taken shared/0")
 	}
-	p := newCaller(t, sock)
-	for i := range uint64(maxGuesses + 1) {
-		p.expect(fmt.Sprintf("K %d 1 shared/0", token-i), "E K taken shared/0")
-	}
-	if got := p.readToEnd(); len(got) != 1 || got[0] != "E malformed "+string(tooManyGuesses) {
+	if got := c.ReadToEnd(); len(got) != 1 || got[0] != guessingReply {
 		t.Errorf("got %q, want the reason for the disconnect", got)
 	}
 }

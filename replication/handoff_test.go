@@ -82,15 +82,15 @@ func TestBufferedAcquiresTimeOutIndividually(t *testing.T) {
 func TestFullRequestBufferResumesAfterFailedHandoff(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		const queries = 2 * maxParked / wire.MaxKey
+		const queries = 2 * maxBufferedBytes / wire.MaxKey
 		h := patientHost(t)
-		h.options.MaxOutbox = 8 * maxParked
+		h.options.MaxOutbox = 8 * maxBufferedBytes
 		standby, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
 		for range 2 {
 			h.beginHandoff()
 			c.send(times(queries, "Q "+strings.Repeat("k", wire.MaxKey))...)
-			if got := h.node.Memory().Requests; got < maxParked || got > maxParked+2*largeInbox {
-				t.Errorf("got %d buffered bytes, want about %d", got, maxParked)
+			if got := h.node.Memory().Requests; got < maxBufferedBytes || got > maxBufferedBytes+2*largeInbox {
+				t.Errorf("got %d buffered bytes, want about %d", got, maxBufferedBytes)
 			}
 			standby.disconnect()
 			c.expect(t, times(queries, "Q 0 ")...)
@@ -105,7 +105,7 @@ func TestFullRequestBufferResumesAfterFailedHandoff(t *testing.T) {
 func TestWaitersThatLeaveDuringFailedHandoffGetNoGrant(t *testing.T) {
 	t.Parallel()
 	// A buffered request keeps the connection open after the client has left.
-	for name, last := range map[string]string{"nothing is parked": "P", "a release is parked": "R 1 k"} {
+	for name, last := range map[string]string{"nothing is buffered": "P", "a release is buffered": "R 1 k"} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := patientHost(t)
 			standby := withStandbys(t, h, peerAddr)[0]
@@ -150,7 +150,7 @@ func TestHandoffAndShutdownReturnWhenHandoffEnds(t *testing.T) {
 		began, result := time.Now(), make(chan error)
 		for range 2 {
 			go func() {
-				_, err := h.node.Handoff(t.Context(), Handover{})
+				_, err := h.node.Handoff(t.Context(), HandoffRequest{})
 				result <- err
 			}()
 			synctest.Wait()

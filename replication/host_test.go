@@ -3,7 +3,9 @@ package replication
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -14,6 +16,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // stopTime is how long a test gives a node to shut down.
@@ -53,17 +58,17 @@ func startedHost(tb testing.TB) *host {
 	return h
 }
 
-func (h *host) env() Env {
-	return Env{Options: h.options, Cluster: h.cluster, Storage: h.storage, Log: h.log, Audit: h.audit}
+func (h *host) settings() Settings {
+	return Settings{Options: h.options, Cluster: h.cluster, Storage: h.storage, Log: h.log, Audit: h.audit}
 }
 
 // start starts the node, replacing it first if it has stopped.
 func (h *host) start() {
 	h.tb.Helper()
-	if h.node.phase == ended {
+	if h.node.phase == stopped {
 		h.replaceNode(realWorld())
 	}
-	if err := h.node.Start(context.Background(), h.env()); err != nil {
+	if err := h.node.Start(context.Background(), h.settings()); err != nil {
 		h.tb.Fatalf("starting the node: %v", err)
 	}
 }
@@ -77,6 +82,17 @@ func (h *host) stop() error {
 	return err
 }
 
+// mustStop is like stop, but fails the test on an error.
+func (h *host) mustStop() {
+	h.tb.Helper()
+	if err := h.stop(); err != nil {
+		h.tb.Fatalf("stopping the node: %v", err)
+	}
+}
+
+// reload applies the host's current settings to its node.
+func (h *host) reload() { h.node.Reconfigure(h.settings()) }
+
 // kill simulates kill -9. The node saves nothing and notifies no client or peer.
 func (h *host) kill() {
 	h.node.Kill()
@@ -89,7 +105,7 @@ func (h *host) kill() {
 // cleanup runs after the clients have hung up. It first waits for the node to close their
 // connections, because the kill would hide a connection that hangs.
 func (h *host) cleanup() {
-	AwaitIdle(h.tb, h.node)
+	awaitIdle(h.tb, h.node)
 	h.kill()
 	for _, check := range h.checks {
 		check()
@@ -107,9 +123,9 @@ func (h *host) replaceNode(world World) {
 func (h *host) serve(sock halfCloser) {
 	node := h.node
 	h.served.Go(func() {
-		lent := &guardedConn{halfCloser: sock, tb: h.tb}
-		err := node.Serve(lent)
-		lent.returned.Store(true)
+		guarded := &guardedConn{halfCloser: sock, tb: h.tb}
+		err := node.Serve(guarded)
+		guarded.returned.Store(true)
 		_ = sock.Close()
 		if err != nil && !errors.Is(err, ErrTooManyConnections) && !errors.Is(err, ErrStopped) {
 			h.tb.Errorf("serving a connection: %v", err)
@@ -158,24 +174,34 @@ func (h *host) checkIdle() {
 
 // count returns how many locks are held and how many acquires wait.
 func (h *host) count() (held, waiting int) {
-	for i := range h.node.shards {
-		s := &h.node.shards[i]
-		s.mu.Lock()
-		s.table.Snapshot(s.latest, func(*lockcore.Held) { held++ }, func(*lockcore.Waiting) { waiting++ })
-		s.mu.Unlock()
-	}
+	h.node.Walk(func(*lockcore.Held) { held++ }, func(*lockcore.Waiting) { waiting++ })
 	return held, waiting
+}
+
+func (h *host) expectHeld(want int) {
+	h.tb.Helper()
+	if held, _ := h.count(); held != want {
+		h.tb.Errorf("got %d held locks, want %d", held, want)
+	}
+}
+
+func (h *host) awaitWaiters(want int) {
+	h.tb.Helper()
+	nodetest.Eventually(h.tb, fmt.Sprintf("the node has %d waiters", want), func() bool {
+		_, waiting := h.count()
+		return waiting == want
+	})
 }
 
 // isEmpty reports whether the node has no locks, no waiters and no keys counted against its limit.
 func (h *host) isEmpty() bool {
 	held, waiting := h.count()
-	return held == 0 && waiting == 0 && h.node.quota.used.Load() == 0
+	return held == 0 && waiting == 0 && h.node.ledger.Keys.Used() == 0
 }
 
 // warned reports whether event was logged as a warning or an error.
-func (h *host) warned(message string) bool {
-	for _, entry := range h.logs.FilterMessage(message).All() {
+func (h *host) warned(event string) bool {
+	for _, entry := range h.logs.FilterField(zap.String("event", event)).All() {
 		if entry.Level >= zapcore.WarnLevel {
 			return true
 		}
@@ -196,3 +222,21 @@ func (h *host) warnings() []string {
 
 // logged counts the log lines of an event.
 func (h *host) logged(event string) int { return h.logs.FilterField(zap.String("event", event)).Len() }
+
+// connect connects a caller to the node in memory.
+func (h *host) connect() *nodetest.Caller {
+	client, server := nodetest.Pipe()
+	h.serve(server)
+	return nodetest.NewCaller(h.tb, client)
+}
+
+func realWorld() World { return World{Runtime: env.Real(), NewTransport: cluster.NetworkTransport} }
+
+func parseToken(t testing.TB, token string) uint64 {
+	t.Helper()
+	n, err := strconv.ParseUint(token, 10, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}

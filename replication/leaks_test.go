@@ -8,12 +8,19 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/logship"
+	"github.com/caddylock/caddylock/replication/quota"
+	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // awaitIdle fails the test unless the node soon passes CheckIdle.
-func AwaitIdle(tb testing.TB, n *Node) {
+func awaitIdle(tb testing.TB, n *Node) {
 	tb.Helper()
-	for end := time.Now().Add(testTimeout); !tb.Failed(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(nodetest.Timeout); !tb.Failed(); time.Sleep(time.Millisecond) {
 		err := n.CheckIdle()
 		if err == nil {
 			return
@@ -29,25 +36,61 @@ func AwaitIdle(tb testing.TB, n *Node) {
 // quota and memory.
 func newCheckedNode(tb testing.TB, world World) (n *Node, check func()) {
 	var timers sync.Map // The values are the callbacks.
-	afterFunc := world.AfterFunc
-	world.AfterFunc = func(d time.Duration, f func()) Timer {
+	afterFunc := world.Runtime.AfterFunc
+	world.Runtime.AfterFunc = func(d time.Duration, f func()) env.Timer {
 		timer := afterFunc(d, f)
 		timers.Store(timer, f)
 		return timer
 	}
 	n = NewNodeIn(world)
 	return n, func() {
-		AwaitIdle(tb, n)
+		awaitIdle(tb, n)
 		for timer, f := range timers.Range {
 			callback := runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name()
 			// The log budget is never closed. Its timer runs until it has forgotten all clients.
-			if timer.(Timer).Stop() && !strings.Contains(callback, "/logline.") {
+			if timer.(env.Timer).Stop() && !strings.Contains(callback, "/logline.") {
 				tb.Errorf("no-leak: the timer for %s is still running after the node stopped", callback)
 			}
 		}
-		n.clearTables()
-		if err := errors.Join(n.Check(), leaked("bytes of memory", int(n.Memory().Taken))); err != nil {
+		n.shards.Clear()
+		if err := errors.Join(n.Check(), env.CheckNone("bytes of memory", int(n.Memory().Taken))); err != nil {
 			tb.Errorf("with empty tables: %v", err)
 		}
+	}
+}
+
+// leakedConn stands for a closed connection that left a waiter or a delayed reply behind.
+type leakedConn struct{ logship.DelayedReplies }
+
+func (*leakedConn) DelayedBytes() int { return 1 }
+
+// The tests of each part cover the leaks that only its own code can cause.
+func TestCheckIdleNamesEachKindOfLeak(t *testing.T) {
+	t.Parallel()
+	acquire := func(n *Node) {
+		s := n.shards.At(shards.Count - 1)
+		at, _ := s.Lock(1)
+		s.Table.Acquire(at, &lockcore.Acquire{Conn: &leakedConn{}, Owner: &lockcore.Owner{}, Lease: time.Hour, Wait: time.Hour, Key: []byte("k")})
+		s.Commit(nil, shards.Cause{})
+	}
+	for want, leak := range map[string]func(n *Node){
+		"keys":                          func(n *Node) { n.ledger.Keys.Force() },
+		"waiters":                       func(n *Node) { n.ledger.Waiters.Force() },
+		"Keys:1":                        func(n *Node) { n.ledger.Of("").ForceKey(0) },
+		"connections: 1 left":           func(n *Node) { _, _ = n.Open(new(nodetest.ScriptedConn)) },
+		"bytes of connections":          func(n *Node) { n.ledger.Memory.Add(quota.ForConns, 1) },
+		"bytes of buffered requests":    func(n *Node) { n.ledger.Memory.Add(quota.ForRequests, 1) },
+		"bytes of replies":              func(n *Node) { n.ledger.Memory.Add(quota.ForReplies, -1) },
+		"watchers":                      func(n *Node) { n.Watch(Watch{}) },
+		"timers":                        acquire,
+		"waiters of closed connections": func(n *Node) { acquire(n); acquire(n) },
+		"bytes of delayed replies": func(n *Node) {
+			n.sender.Gate.Advance(0)
+			n.sender.Gate.AddWaiter(&logship.AckWaiter{Replies: &leakedConn{}}, 1)
+		},
+	} {
+		n := NewNode()
+		n.phase = stopped
+		nodetest.ExpectLeakFound(t, n.CheckIdle, func() { leak(n) }, want)
 	}
 }

@@ -11,20 +11,20 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 func TestNodeStartsOnlyOnce(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	if err := h.node.Start(context.Background(), h.env()); !errors.Is(err, ErrStarted) {
+	if err := h.node.Start(context.Background(), h.settings()); !errors.Is(err, ErrStarted) {
 		t.Errorf("second Start returned %v, want ErrStarted", err)
 	}
-	p := h.connect()
-	p.expect("P", "P")
-	if err := h.stop(); err != nil {
-		t.Fatal(err)
-	}
-	if err := h.node.Start(context.Background(), h.env()); err == nil {
+	c := h.connect()
+	c.Expect("P", "P")
+	h.mustStop()
+	if err := h.node.Start(context.Background(), h.settings()); err == nil {
 		t.Error("Start after Shutdown returned nil, want an error")
 	}
 }
@@ -32,9 +32,9 @@ func TestNodeStartsOnlyOnce(t *testing.T) {
 func TestStartRejectsInvalidOptions(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	env := h.env()
-	env.Options.MaxKeys = 0
-	if err := h.node.Start(context.Background(), env); err == nil || !strings.Contains(err.Error(), "max_keys") {
+	settings := h.settings()
+	settings.Options.MaxKeys = 0
+	if err := h.node.Start(context.Background(), settings); err == nil || !strings.Contains(err.Error(), "max_keys") {
 		t.Errorf("Start returned %v, want an error about max_keys", err)
 	}
 	h.start()
@@ -46,36 +46,32 @@ func TestEarlyConnectionIsServedAfterStart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
 		early := h.connect()
-		early.expect("A 30 0 k", "E A not-ready k")
+		early.Expect("A 30 0 k", "E A not-ready k")
 		h.start()
-		early.acquire("30", "k")
+		early.Acquire("30", "k")
 	})
 }
 
 func TestShutdownIsIdempotent(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	h.connect().acquire("30", "k")
+	h.connect().Acquire("30", "k")
 	for range 2 {
-		if err := h.stop(); err != nil {
-			t.Fatal(err)
-		}
+		h.mustStop()
 	}
 	h.start()
-	if held, _ := h.count(); held != 1 {
-		t.Errorf("%d locks are held after the restart, want 1", held)
-	}
+	h.expectHeld(1)
 }
 
 func TestShutdownWithoutStartSavesNothing(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newHost(t)
-		p := h.connect()
-		p.send("A 30 0 k")
+		c := h.connect()
+		c.Send("A 30 0 k")
 		stopped := make(chan error)
 		go func() { stopped <- h.stop() }()
-		if got := p.receive(); got != "E A not-ready k" {
+		if got := c.Receive(); got != "E A not-ready k" {
 			t.Errorf("got %q, want not-ready", got)
 		}
 		if err := <-stopped; err != nil {
@@ -90,15 +86,13 @@ func TestShutdownWithoutStartSavesNothing(t *testing.T) {
 func TestServeAfterShutdownRejectsClient(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	if err := h.stop(); err != nil {
-		t.Fatal(err)
-	}
-	client, server := newPipe()
+	h.mustStop()
+	client, server := nodetest.Pipe()
 	served := make(chan error)
 	go func() { served <- h.node.Serve(server) }()
-	p := newCaller(t, client)
-	p.expect("A 30 0 k", "E A not-ready k")
-	p.hangUp()
+	c := nodetest.NewCaller(t, client)
+	c.Expect("A 30 0 k", "E A not-ready k")
+	c.HangUp()
 	if err := <-served; !errors.Is(err, ErrStopped) {
 		t.Errorf("Serve returned %v, want ErrStopped", err)
 	}
@@ -109,18 +103,18 @@ func TestClientOverConnectionLimitGetsNotReady(t *testing.T) {
 	h := newHost(t)
 	h.options.MaxConnections = 1
 	h.start()
-	h.connect().expect("P", "P")
-	client, server := newPipe()
+	h.connect().Expect("P", "P")
+	client, server := nodetest.Pipe()
 	served := make(chan error)
 	go func() { served <- h.node.Serve(server) }()
-	p := newCaller(t, client)
-	p.send("H anna............ 1", "A#7 30 0 k")
+	c := nodetest.NewCaller(t, client)
+	c.Send("H anna............ 1", "A#7 30 0 k")
 	for _, want := range []string{"H lock/1 standby ? ", "E#7 A not-ready k"} {
-		if got := p.receive(); !strings.HasPrefix(got, want) {
+		if got := c.Receive(); !strings.HasPrefix(got, want) {
 			t.Errorf("got %q, want prefix %q", got, want)
 		}
 	}
-	p.hangUp()
+	c.HangUp()
 	if err := <-served; !errors.Is(err, ErrTooManyConnections) {
 		t.Errorf("Serve returned %v, want ErrTooManyConnections", err)
 	}
@@ -139,7 +133,7 @@ func TestShutdownUnderLoadKeepsEveryLock(t *testing.T) {
 		granted[i] = make(map[string]string)
 		working.Go(func() { acquireUntilStopped(c, string(rune('a'+i)), granted[i]) })
 	}
-	eventually(t, "the clients hold locks", func() bool { held, _ := h.count(); return held > 10*clients })
+	nodetest.Eventually(t, "the clients hold locks", func() bool { held, _ := h.count(); return held > 10*clients })
 	var stopping sync.WaitGroup
 	for range 3 {
 		stopping.Go(func() { _ = h.node.Shutdown(context.Background()) })
@@ -151,15 +145,15 @@ func TestShutdownUnderLoadKeepsEveryLock(t *testing.T) {
 }
 
 // acquireUntilStopped acquires new keys until the node rejects one or closes the connection.
-func acquireUntilStopped(c *caller, name string, granted map[string]string) {
+func acquireUntilStopped(c *nodetest.Caller, name string, granted map[string]string) {
 	for key := name; ; key += name {
 		if len(key) > 1000 {
 			name, key = key[:1]+name, key[:1]+name
 		}
-		if _, err := c.sock.Write([]byte("A 600 try " + key + "\n")); err != nil {
+		if _, err := c.Conn.Write([]byte("A 600 try " + key + "\n")); err != nil {
 			return
 		}
-		line, err := c.lines.ReadString('\n')
+		line, err := c.Reader.ReadString('\n')
 		if err != nil || !strings.HasPrefix(line, "A ") {
 			return
 		}
@@ -168,11 +162,11 @@ func acquireUntilStopped(c *caller, name string, granted map[string]string) {
 }
 
 func compareHeld(t *testing.T, h *host, granted []map[string]string) {
-	p, want := h.connect(), 0
+	c, want := h.connect(), 0
 	for _, of := range granted {
 		want += len(of)
 		for key, token := range of {
-			if got := strings.Fields(p.call("Q " + key))[1]; got != token {
+			if got := strings.Fields(c.Call("Q " + key))[1]; got != token {
 				t.Errorf("%s was granted with token %s but restored with %s", key, token, got)
 			}
 		}
@@ -190,7 +184,7 @@ func TestShutdownHonorsDeadline(t *testing.T) {
 		stuck := h.connectAsync()
 		stuck.stopReading()
 		stuck.write("P\n")
-		stays, server := newPipe()
+		stays, server := nodetest.Pipe()
 		h.serve(server)
 		synctest.Wait()
 
@@ -211,7 +205,7 @@ func TestShutdownWithCanceledContextReturnsAtOnce(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		client, server := newPipe()
+		client, server := nodetest.Pipe()
 		h.serve(server)
 		synctest.Wait()
 		ctx, cancel := context.WithCancel(context.Background())
@@ -229,7 +223,7 @@ func TestDrainIsBoundedIfClientNeverCloses(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
-		client, server := newPipe()
+		client, server := nodetest.Pipe()
 		h.serve(server)
 		sent := make(chan struct{})
 		go func() {
@@ -243,7 +237,7 @@ func TestDrainIsBoundedIfClientNeverCloses(t *testing.T) {
 		<-sent
 		start := time.Now()
 		h.served.Wait()
-		if took := time.Since(start); took > drainTime {
+		if took := time.Since(start); took > lingerTime {
 			t.Errorf("Serve returned %s after the final reply, want at most the drain time", took)
 		}
 		_ = client.Close()
@@ -256,8 +250,8 @@ func TestConnectionWithoutHalfCloseEndsAfterFinalReply(t *testing.T) {
 	client, server := net.Pipe()
 	served := make(chan error)
 	go func() { served <- h.node.Serve(server) }()
-	p := newCaller(t, client)
-	if got := p.call("nonsense"); !strings.HasPrefix(got, "E malformed ") {
+	c := nodetest.NewCaller(t, client)
+	if got := c.Call("nonsense"); !strings.HasPrefix(got, "E malformed ") {
 		t.Errorf("got %q, want E malformed", got)
 	}
 	if err := <-served; err != nil {
@@ -272,12 +266,12 @@ func TestPeerCanConnectDuringStart(t *testing.T) {
 		for range rounds() / 10 {
 			h := newHost(t)
 			world := realWorld()
-			world.Links = func(LinkEvents) Transport { return noLinks{} }
+			world.NewTransport = func(cluster.LinkEvents) cluster.Transport { return noLinks{} }
 			h.replaceNode(world)
-			h.connect().send(wire.PeerPrefix)
-			env := h.env()
-			env.Cluster = clusterOf(selfAddr, peerAddr)
-			if err := h.node.Start(context.Background(), env); err != nil {
+			h.connect().Send(wire.PeerPrefix)
+			settings := h.settings()
+			settings.Cluster = clusterOf(selfAddr, peerAddr)
+			if err := h.node.Start(context.Background(), settings); err != nil {
 				t.Fatal(err)
 			}
 			h.kill()
@@ -292,7 +286,7 @@ type closeObserver struct {
 	connected int
 }
 
-func (l *closeObserver) Close() { l.connected = len(l.node().conns.list()) }
+func (l *closeObserver) Close() { l.connected = l.node().Stats().Connections }
 
 // A stopping standby waits for its clients. The active node must not wait for its acknowledgements
 // during that time.
@@ -301,10 +295,8 @@ func TestStoppingStandbyClosesLinksBeforeClients(t *testing.T) {
 	h := patientHost(t)
 	links := &closeObserver{node: func() *Node { return h.node }}
 	startStandby(t, h, links)
-	h.connect().expect("P", "P")
-	if err := h.stop(); err != nil {
-		t.Fatal(err)
-	}
+	h.connect().Expect("P", "P")
+	h.mustStop()
 	if links.connected != 1 {
 		t.Errorf("got %d clients when the links closed, want 1", links.connected)
 	}

@@ -8,11 +8,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
-	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -21,8 +18,7 @@ func TestExpiryIsLoggedOnlyWithWaiters(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
 		holder, waiter := h.connectAsync(), h.connectAsync()
-		holder.write("H anna............ 1\nA#1 1 0 waited for\nA#2 1 0 lonely\n")
-		synctest.Wait()
+		holder.send("H anna............ 1", "A#1 1 0 waited for", "A#2 1 0 lonely")
 		waiter.write("A 1 0 waited for\n")
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -66,15 +62,13 @@ func TestNoisyClientLogsOneLinePerEventAndMinute(t *testing.T) {
 		for range minutes {
 			for range 3 {
 				stranger := h.connectAsync()
-				stranger.write("A 1 try payroll\nGET / HTTP/1.1\r\n\r\n")
-				synctest.Wait()
+				stranger.send("A 1 try payroll\nGET / HTTP/1.1\r\n\r")
 				stranger.hangUp()
 			}
 			time.Sleep(time.Minute)
 		}
 		synctest.Wait() // The last minute ends right now.
-		count := func(event string) int { return h.logs.FilterField(zap.String("event", event)).Len() }
-		denied, malformed, left := count("access-denied"), count("protocol-error"), count("client-lines-left-out")
+		denied, malformed, left := h.logged("access-denied"), h.logged("protocol-error"), h.logged("client-lines-left-out")
 		if denied < minutes || denied > minutes+10 || malformed != denied || left < minutes-10 || left > minutes ||
 			h.logs.Len()-before != denied+malformed+left {
 			t.Errorf("got %d denials, %d errors and %d summaries in %d lines; want one of each a minute", denied, malformed, left, h.logs.Len()-before)
@@ -86,30 +80,13 @@ func TestNoisyClientLogsOneLinePerEventAndMinute(t *testing.T) {
 func TestReloadReplacesLogger(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
-	env := h.env()
-	env.Log = zap.NewNop()
-	h.node.Reconfigure(env)
+	settings := h.settings()
+	settings.Log = zap.NewNop()
+	h.node.Reconfigure(settings)
 	before := h.logs.Len()
-	if err := h.stop(); err != nil {
-		t.Fatal(err)
-	}
+	h.mustStop()
 	if h.logs.Len() != before {
 		t.Error("the shutdown was logged to the old logger")
-	}
-}
-
-// A client can cause expiries as fast as it can acquire.
-func TestExpiryLogIsLimitedPerClient(t *testing.T) {
-	t.Parallel()
-	core, logs := observer.New(zapcore.InfoLevel)
-	n := NewNode()
-	n.setLog(zap.New(core))
-	for range 500 {
-		n.logExpiry(expiry{key: "k", holder: lockcore.Owner{Addr: "192.0.2.1:1"}})
-	}
-	n.logExpiry(expiry{key: "other", holder: lockcore.Owner{Addr: "192.0.2.2:1"}})
-	if got, other := logs.Len(), logs.FilterField(zap.String("key", "other")).Len(); got != 11 || other != 1 {
-		t.Errorf("got %d lines, %d of them for the second client; want 11 and 1", got, other)
 	}
 }
 
@@ -120,14 +97,14 @@ func TestFlappingPeerDoesNotFloodLog(t *testing.T) {
 	other := withPeer(t, h)
 	before := h.logs.Len()
 	for i := range 5000 {
-		other.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+		other.sendControl(t, role.Message{Heartbeat: &role.Heartbeat{
 			Role: role.Standby, Peers: []string{selfAddr, peerAddr, fmt.Sprintf("elsewhere:%d", i)},
-		}}))
+		}})
 	}
-	if lines := h.logs.Len() - before; lines < 10 || lines > 2*maxNotes {
+	if lines := h.logs.Len() - before; lines < 10 || lines > 2*cluster.MaxRoleLines {
 		t.Errorf("got %d lines for 5000 changes, want at least 10 and at most twice the limit", lines)
 	}
-	if !h.warned("more happens than is logged one by one") {
+	if !h.warned("lines-left-out") {
 		t.Error("no warning about suppressed lines")
 	}
 }

@@ -1,21 +1,26 @@
 package replication
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/replication/logship"
 	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/quota"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // smallMemory fits a few thousand locks.
 const smallMemory = 4 << 20
 
 // fill acquires up to most new keys. It returns the number of grants and the first rejection.
-func (p *caller) fill(format string, most int) (granted int, refusal string) {
-	p.tb.Helper()
+func fill(c *nodetest.Caller, format string, most int) (granted int, refusal string) {
 	for ; granted < most; granted++ {
-		answer := p.call("A 30 0 " + fmt.Sprintf(format, granted))
+		answer := c.Call("A 30 0 " + fmt.Sprintf(format, granted))
 		if strings.HasPrefix(answer, "E ") {
 			return granted, answer
 		}
@@ -33,7 +38,7 @@ func TestMemoryLimitsKeys(t *testing.T) {
 		format      string
 		least, most int
 	}{{"%01024d", 2000, 3500}, {"%d", 1, 10_000}} {
-		granted, refusal := p.fill(c.format, 100_000)
+		granted, refusal := fill(p, c.format, 100_000)
 		if !strings.HasPrefix(refusal, "E A too-many-keys ") || granted < c.least || granted > c.most {
 			t.Errorf("got %d keys like %.10s, then %.40q; want too-many-keys at the memory limit", granted, c.format, refusal)
 		}
@@ -42,16 +47,13 @@ func TestMemoryLimitsKeys(t *testing.T) {
 		t.Errorf("got memory %+v, want keys bound by memory", use)
 	}
 	// Some memory is reserved for waiters and connections.
-	p.send("A 30 0 1")
+	p.Send("A 30 0 1")
 	other := h.connect()
-	other.expect("P", "P")
-	eventually(t, "an acquire waits", func() bool {
-		_, waiting := h.count()
-		return waiting == 1
-	})
+	other.Expect("P", "P")
+	h.awaitWaiters(1)
 	h.options.FixedMaxKeys = true
-	h.node.Reconfigure(h.env())
-	if granted, refusal := other.fill("more/%d", 1000); granted < 1000 {
+	h.reload()
+	if granted, refusal := fill(other, "more/%d", 1000); granted < 1000 {
 		t.Errorf("with explicit max_keys: got %d keys, then %q; want 1000", granted, refusal)
 	}
 	h.check()
@@ -62,7 +64,7 @@ func TestMemoryLimitsWaitersAndConnections(t *testing.T) {
 	h := newHost(t)
 	h.options.Memory = smallMemory
 	h.start()
-	h.connect().acquire("30", "k")
+	h.connect().Acquire("30", "k")
 	c := h.connectAsync()
 	var burst strings.Builder
 	for i := range 10_500 {
@@ -70,7 +72,7 @@ func TestMemoryLimitsWaitersAndConnections(t *testing.T) {
 	}
 	c.write(burst.String())
 	var refusal string
-	eventually(t, "an acquire is rejected", func() (refused bool) {
+	nodetest.Eventually(t, "an acquire is rejected", func() (refused bool) {
 		refusal, refused = c.next()
 		return refused
 	})
@@ -85,7 +87,7 @@ func TestMemoryLimitsWaitersAndConnections(t *testing.T) {
 		other := h.connectAsync()
 		other.write("Q k\n")
 		var answer string
-		eventually(t, "a connection is answered", func() (answered bool) {
+		nodetest.Eventually(t, "a connection is answered", func() (answered bool) {
 			answer, answered = other.next()
 			return answered
 		})
@@ -93,37 +95,8 @@ func TestMemoryLimitsWaitersAndConnections(t *testing.T) {
 			break
 		}
 	}
-	if least := smallMemory / leastPart / connBytes; served < least-2 || served > least {
+	if least := smallMemory / reserveDivisor / quota.ConnBytes; served < least-2 || served > least {
 		t.Errorf("got %d more connections, want %d", served, least)
-	}
-}
-
-// One client may leave max_outbox bytes unread, but a thousand clients may not.
-func TestUnreadRepliesShareMemoryLimit(t *testing.T) {
-	t.Parallel()
-	m := &memory{}
-	m.configure(&Options{Memory: smallMemory})
-	cut := 0
-	var all []*outbox
-	for range 20 {
-		o := newOutbox()
-		o.memory = m
-		all = append(all, o)
-		for range 1000 {
-			if _, full := o.add(timeout(1000), 1<<20); full {
-				cut++
-				break
-			}
-		}
-	}
-	if taken := m.taken[memoryOfReplies].Load(); cut == 0 || cut == len(all) || taken > 3*smallMemory/2 {
-		t.Errorf("%d of %d outboxes overflowed with %d bytes queued, want some at the memory limit", cut, len(all), taken)
-	}
-	for _, o := range all {
-		o.close()
-	}
-	if taken := m.total.Load(); taken != 0 {
-		t.Errorf("got %d bytes after closing, want 0", taken)
 	}
 }
 
@@ -132,9 +105,9 @@ func TestStandbyMemoryLimitsKeys(t *testing.T) {
 	h := patientHost(t)
 	h.options.Memory = 100 * smallMemory
 	other := withPeer(t, h)
-	other.send(t, oplog.AppendControl(nil, memoryMessage{Memory: new(int64(smallMemory))}))
+	other.sendControl(t, logship.MemoryMessage{Memory: new(int64(smallMemory))})
 	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.node.Status().Generation}))
-	granted, refusal := h.connect().fill("%01024d", 10_000)
+	granted, refusal := fill(h.connect(), "%01024d", 10_000)
 	if !strings.HasPrefix(refusal, "E A too-many-keys ") || granted < 2000 || granted > 4000 {
 		t.Errorf("got %d keys, then %.40q; want 2000 to 4000, then too-many-keys", granted, refusal)
 	}
@@ -148,15 +121,15 @@ func TestRejectedConnectionFreesMemory(t *testing.T) {
 	h := newHost(t)
 	h.options.MaxConnections = 1
 	h.start()
-	h.connect().expect("P", "P")
-	away := h.connectAsync()
-	away.write(strings.Repeat("Q k\n", 1000))
-	eventually(t, "the client is answered", func() bool {
-		_, answered := away.next()
+	h.connect().Expect("P", "P")
+	rejected := h.connectAsync()
+	rejected.write(strings.Repeat("Q k\n", 1000))
+	nodetest.Eventually(t, "the client is answered", func() bool {
+		_, answered := rejected.next()
 		return answered
 	})
-	away.hangUp()
-	eventually(t, "the reply memory is freed", func() bool { return h.node.Memory().Replies == 0 })
+	rejected.hangUp()
+	nodetest.Eventually(t, "the reply memory is freed", func() bool { return h.node.Memory().Replies == 0 })
 }
 
 // Such a standby is about to drop its copy. It would block new keys on every attempt to catch up.
@@ -165,13 +138,13 @@ func TestFarTooSmallStandbyDoesNotLimitKeys(t *testing.T) {
 	h := patientHost(t)
 	h.options.Memory = 100 * smallMemory
 	other := withPeer(t, h)
-	p := h.connect()
-	if granted, refusal := p.fill("%01024d", 7000); refusal != "" {
+	c := h.connect()
+	if granted, refusal := fill(c, "%01024d", 7000); refusal != "" {
 		t.Fatalf("got %d keys, then %.40q; want 7000", granted, refusal)
 	}
-	other.send(t, oplog.AppendControl(nil, memoryMessage{Memory: new(int64(smallMemory))}))
+	other.sendControl(t, logship.MemoryMessage{Memory: new(int64(smallMemory))})
 	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.node.Status().Generation}))
-	if granted, refusal := p.fill("more/%01000d", 1000); refusal != "" {
+	if granted, refusal := fill(c, "more/%01000d", 1000); refusal != "" {
 		t.Errorf("got %d more keys, then %.40q; want 1000", granted, refusal)
 	}
 }
@@ -183,7 +156,7 @@ func TestSmallestConnectedStandbyLimitsMemory(t *testing.T) {
 		standbys := withStandbys(t, h, "medium:1", "small:1", "large:1")
 		rooms := []int64{2 << 30, 1 << 30, 3 << 30}
 		for i, p := range standbys {
-			p.send(t, oplog.AppendControl(nil, memoryMessage{Memory: &rooms[i]}))
+			p.sendControl(t, logship.MemoryMessage{Memory: &rooms[i]})
 		}
 		for _, smallest := range []int{1, 0, 2} {
 			if got := h.node.Memory().Standbys; got != rooms[smallest] {
@@ -195,4 +168,81 @@ func TestSmallestConnectedStandbyLimitsMemory(t *testing.T) {
 			t.Errorf("without standbys the limit is %d bytes, want none", got)
 		}
 	})
+}
+
+// The standby reports that it has no copy, and still takes over when the active node dies.
+func TestStandbyDropsCopyThatExceedsMemory(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 2, nil)
+	active, standby := nodes[0], nodes[1]
+	active.options.FixedMaxKeys = true // Ignore the standby's memory, as earlier releases do.
+	standby.options.Memory = 1 << 20
+	active.start()
+	standby.start()
+	awaitSettled(t, active, standby)
+	c := newLockClient(t, nodes)
+	for i := range 3000 {
+		if _, err := c.Acquire(t.Context(), fmt.Sprint(i, strings.Repeat("k", 1000)), client.WithLease(time.Hour)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	nodetest.Eventually(t, "the standby drops its copy", func() bool {
+		return standby.node.Memory().Locks == 0 && len(active.node.Status().Synced) == 0
+	})
+	for _, p := range standby.node.Status().Peers {
+		if p.This && (p.Synced || !strings.Contains(p.Trouble, "not enough memory")) {
+			t.Errorf("got standby status %+v, want out of sync for lack of memory", p)
+		}
+	}
+	active.kill()
+	nodetest.Eventually(t, "the standby serves", standby.node.Serving)
+	if _, err := c.Acquire(context.Background(), "another key"); err != nil {
+		t.Error(err)
+	}
+}
+
+// Otherwise the stale file would be restored at the next start of the cluster.
+func TestStateFileIsDeletedEvenIfCopyIsTooLarge(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 2, nil)
+	active, standby := nodes[0], nodes[1]
+	active.options.FixedMaxKeys = true
+	standby.options.Memory = 1 << 20
+	active.start()
+	standby.start()
+	awaitSettled(t, active, standby)
+	c := newLockClient(t, nodes)
+	acquire := func(key string) {
+		t.Helper()
+		if _, err := c.Acquire(t.Context(), key, client.WithLease(time.Hour)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	acquire("stored")
+	active.stop()
+	standby.stop()
+	active.start()
+	for i := range 3000 {
+		acquire(fmt.Sprint(i, strings.Repeat("k", 1000)))
+	}
+	standby.start()
+	nodetest.Eventually(t, "the state file is deleted", func() bool { return !standby.storage.has("state") })
+}
+
+func TestStandbyAnnouncesNewMemoryLimit(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 2, nil)
+	active, standby := nodes[0], nodes[1]
+	standby.options.Memory = 1 << 20
+	active.start()
+	standby.start()
+	awaitSettled(t, active, standby)
+	for _, more := range []int64{2 << 20, 0} {
+		if got := active.node.Memory().Standbys; got != standby.options.Memory {
+			t.Errorf("got a standby limit of %d bytes, want %d", got, standby.options.Memory)
+		}
+		standby.options.Memory = more
+		standby.node.Reconfigure(standby.settings())
+		nodetest.Eventually(t, "the active node has the new limit", func() bool { return active.node.Memory().Standbys == more })
+	}
 }

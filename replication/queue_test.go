@@ -7,6 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // queueUp queues n acquires of key, spread over several connections. It returns the caller of each.
@@ -30,12 +33,10 @@ func TestTenThousandWaitersAreServedInOrder(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
 		holder := h.connectAsync()
-		holder.write("A 30 0 k\n")
-		synctest.Wait()
+		holder.send("A 30 0 k")
 		granted, _ := holder.next()
 		for i, c := range queueUp(h, waiters, connections, "k") {
-			holder.write("R " + tokenOf(t, granted) + " k\n")
-			synctest.Wait()
+			holder.send("R " + nodetest.TokenOf(t, granted) + " k")
 			var ok bool
 			if granted, ok = c.next(); !ok || !strings.HasPrefix(granted, fmt.Sprintf("A#%d ", i+1)) {
 				t.Fatalf("waiter %d: got %q, want its grant", i+1, granted)
@@ -59,8 +60,7 @@ func TestWaitersCauseNoWorkBeforeTheirTurn(t *testing.T) {
 		}
 		idle := inAMinute()
 		holder := h.connectAsync()
-		holder.write("A 3600 0 k\n")
-		synctest.Wait()
+		holder.send("A 3600 0 k")
 		granted, _ := holder.next()
 		queueUp(h, 10_000, 100, "k")
 		// A timer on the boundary may fall into either minute.
@@ -68,8 +68,7 @@ func TestWaitersCauseNoWorkBeforeTheirTurn(t *testing.T) {
 			t.Errorf("got %d wake-ups a minute with waiters, want %d as without", busy, idle)
 		}
 		before := work.Load()
-		holder.write("R " + tokenOf(t, granted) + " k\n")
-		synctest.Wait()
+		holder.send("R " + nodetest.TokenOf(t, granted) + " k")
 		if woken := work.Load() - before; woken != 1 {
 			t.Errorf("got %d wake-ups for a release, want 1", woken)
 		}
@@ -78,16 +77,16 @@ func TestWaitersCauseNoWorkBeforeTheirTurn(t *testing.T) {
 
 // countWork counts the timers that fire and the goroutines that start. Call it before start.
 func (h *host) countWork() *atomic.Int64 {
-	done, world := new(atomic.Int64), &h.node.world
+	done, runtime := new(atomic.Int64), &h.node.env.Runtime
 	counted := func(f func()) func() {
 		return func() {
 			done.Add(1)
 			f()
 		}
 	}
-	after, soon := world.AfterFunc, world.Go
-	world.AfterFunc = func(d time.Duration, f func()) Timer { return after(d, counted(f)) }
-	world.Go = func(f func()) { soon(counted(f)) }
+	after, soon := runtime.AfterFunc, runtime.Go
+	runtime.AfterFunc = func(d time.Duration, f func()) env.Timer { return after(d, counted(f)) }
+	runtime.Go = func(f func()) { soon(counted(f)) }
 	return done
 }
 
@@ -120,19 +119,17 @@ func TestUnlimitedWaitLastsAYear(t *testing.T) {
 		h := newHost(t)
 		h.options.MaxLease = LongestMaxLease
 		h.start()
-		h.node.stop() // A year of housekeeping would take too long.
+		h.node.env.Stop() // A year of ticks and housekeeping would take too long.
 		holder, waiter := h.connectAsync(), h.connectAsync()
-		holder.write("A 63072000 0 k\n")
-		synctest.Wait()
+		holder.send("A 63072000 0 k")
 		granted, _ := holder.next()
 		waiter.write("A 30 0 k\n")
 		time.Sleep(365 * 24 * time.Hour)
 		if line, ok := waiter.next(); ok {
 			t.Fatalf("got %q within the year, want no reply", line)
 		}
-		h.node.trust() // No tick has extended the clock lease.
-		holder.write("R " + tokenOf(t, granted) + " k\n")
-		synctest.Wait()
+		h.node.state.ExtendClockLease(h.node.env.Now(), time.Now(), time.Second) // as a tick would
+		holder.send("R " + nodetest.TokenOf(t, granted) + " k")
 		if line, _ := waiter.next(); !strings.HasPrefix(line, "A ") {
 			t.Errorf("got %q after a year, want a grant", line)
 		}

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // The limits change repeatedly, but the clients always stay within them.
@@ -16,7 +18,7 @@ func TestReconfigureUnderLoadRejectsNothing(t *testing.T) {
 	done := make(chan struct{})
 	for i := range 8 {
 		c := h.connect()
-		working.Go(func() { workUntil(c, done, fmt.Sprintf("key/%d", i%4)) })
+		working.Go(func() { workUntil(t, c, done, fmt.Sprintf("key/%d", i%4)) })
 	}
 	for i := range 300 {
 		h.options.MaxLease = time.Duration(31+i%2) * time.Second
@@ -26,7 +28,7 @@ func TestReconfigureUnderLoadRejectsNothing(t *testing.T) {
 		h.options.MaxKeyBytes = 10 + i%2
 		h.options.MaxOutbox = LeastMaxOutbox + i%2
 		h.options.ReconnectGrace = time.Duration(i%2) * time.Second
-		h.node.Reconfigure(h.env())
+		h.reload()
 	}
 	close(done)
 	working.Wait()
@@ -37,17 +39,17 @@ func TestReconfigureUnderLoadRejectsNothing(t *testing.T) {
 }
 
 // workUntil acquires and releases a contended key until done is closed.
-func workUntil(c *caller, done <-chan struct{}, key string) {
+func workUntil(t *testing.T, c *nodetest.Caller, done <-chan struct{}, key string) {
 	for {
 		select {
 		case <-done:
 			return
 		default:
 		}
-		granted := c.call("A 30 0 " + key)
-		released := c.call("R " + tokenOf(c.tb, granted) + " " + key)
-		if c.tb.Failed() || !strings.HasPrefix(released, "R ") {
-			c.tb.Errorf("got %q and %q, want a grant and a release", granted, released)
+		granted := c.Call("A 30 0 " + key)
+		released := c.Call("R " + nodetest.TokenOf(t, granted) + " " + key)
+		if t.Failed() || !strings.HasPrefix(released, "R ") {
+			t.Errorf("got %q and %q, want a grant and a release", granted, released)
 			return
 		}
 	}

@@ -3,6 +3,8 @@ package replication
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"strconv"
@@ -12,6 +14,10 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/store"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // savedStorage returns the storage of a node that stopped with one lock and one waiter.
@@ -19,13 +25,11 @@ func savedStorage(t *testing.T) *fakeStorage {
 	t.Helper()
 	h := startedHost(t)
 	holder, waiter := h.connect(), h.connect()
-	holder.acquire("600", "k")
-	waiter.call("H anna............ 1")
-	waiter.send("A#1 30 0 k")
-	eventually(t, "the acquire waits", func() bool { _, waiting := h.count(); return waiting == 1 })
-	if err := h.stop(); err != nil {
-		t.Fatal(err)
-	}
+	holder.Acquire("600", "k")
+	waiter.Call("H anna............ 1")
+	waiter.Send("A#1 30 0 k")
+	h.awaitWaiters(1)
+	h.mustStop()
 	return h.storage
 }
 
@@ -38,7 +42,9 @@ func TestDamagedStateFileIsSetAside(t *testing.T) {
 		damaged = append(damaged, whole[:length])
 	}
 	for i := range whole { // The decoder's own test flips every bit.
-		damaged = append(damaged, flipped(whole, 8*i+i%8))
+		flipped := bytes.Clone(whole)
+		flipped[i] ^= 1 << (i % 8)
+		damaged = append(damaged, flipped)
 	}
 	for _, file := range damaged {
 		startsEmpty(t, storage, file)
@@ -56,7 +62,7 @@ func startsEmpty(t *testing.T, storage *fakeStorage, file []byte) {
 	switch {
 	case !h.node.Serving() || !h.isEmpty():
 		t.Errorf("file %q: want an empty node that serves", file)
-	case !h.warned("an unreadable state file is set aside; the locks held before are not taken up"):
+	case !h.warned("state-unreadable"):
 		t.Errorf("file %q: got warnings %q, want one about the file", file, h.warnings())
 	case h.storage.has("state") || h.storage.get("state.unreadable") != string(file):
 		t.Errorf("file %q was not set aside", file)
@@ -66,7 +72,7 @@ func startsEmpty(t *testing.T, storage *fakeStorage, file []byte) {
 func TestStateFileOfLaterReleaseIsSetAside(t *testing.T) {
 	t.Parallel()
 	startsEmpty(t, newFakeStorage(), []byte("caddylock state 2\nof another form"))
-	if _, err := decodeState([]byte("caddylock state 12\n")); !errors.Is(err, errLaterState) {
+	if _, err := store.Decode([]byte("caddylock state 12\n")); !errors.Is(err, store.ErrLaterState) {
 		t.Errorf("got %v, want the error for a later format", err)
 	}
 }
@@ -81,22 +87,27 @@ func TestNodeStartsIfDamagedStateCannotBeSetAside(t *testing.T) {
 		if got := h.storage.get("state"); got != "damaged" {
 			t.Errorf("after a failed %v: got file %q, want it unchanged", at, got)
 		}
-		h.connect().acquire("30", "k")
+		h.connect().Acquire("30", "k")
 	}
 }
 
 // A partly restored table is worse than an empty one.
 func TestStateWithInvalidRecordIsNotRestored(t *testing.T) {
 	t.Parallel()
-	for name, spoil := range map[string]func(*state){
-		"a key is held twice":  func(s *state) { s.held = append(s.held, s.held[0]) },
-		"an acquire is twice":  func(s *state) { s.waiting = append(s.waiting, s.waiting[0]) },
-		"a token is zero":      func(s *state) { s.held[1].Token = 0 },
-		"a lease is zero":      func(s *state) { s.held[1].Lease = 0 },
-		"a waiter has no name": func(s *state) { s.waiting[1].Owner = &lockcore.Owner{}; s.waiting[1].Tag = 0 },
-		"a waiter has no time": func(s *state) { s.waiting[1].Lease = 0 },
+	for name, spoil := range map[string]func(*store.State){
+		"a key is held twice":      func(s *store.State) { s.Held = append(s.Held, s.Held[0]) },
+		"a waiter is queued twice": func(s *store.State) { s.Waiting = append(s.Waiting, s.Waiting[0]) },
+		"a token is zero":          func(s *store.State) { s.Held[1].Token = 0 },
+		"a lease is zero":          func(s *store.State) { s.Held[1].Lease = 0 },
+		"a waiter has no name":     func(s *store.State) { s.Waiting[1].Owner = &lockcore.Owner{}; s.Waiting[1].Tag = 0 },
+		"a waiter has no lease":    func(s *store.State) { s.Waiting[1].Lease = 0 },
 	} {
-		s := sample()
+		anna := &lockcore.Owner{Client: "anna............"}
+		s := &store.State{Generation: 946684801, Written: time.Now()}
+		for i, key := range []string{"x", "y"} {
+			s.Held = append(s.Held, lockcore.Held{Key: []byte(key), Owner: anna, Token: uint64(i + 1), Lease: time.Minute, Left: time.Minute})
+			s.Waiting = append(s.Waiting, lockcore.Waiting{Key: []byte(key), Owner: anna, Tag: 1, Lease: time.Minute, Left: time.Minute})
+		}
 		spoil(s)
 		h := newHost(t)
 		h.storage.put("generation", "946684801")
@@ -105,28 +116,26 @@ func TestStateWithInvalidRecordIsNotRestored(t *testing.T) {
 		if !h.node.Serving() || !h.isEmpty() {
 			t.Errorf("%s: want an empty node that serves", name)
 		}
-		if !h.warned("the locks held before are not taken up") {
+		if !h.warned("state-not-restored") {
 			t.Errorf("%s: got warnings %q, want one about the saved locks", name, h.warnings())
 		}
 		h.check()
 	}
 }
 
-// encodeAsIs is like encode, but keeps waiters that no node would save.
-func encodeAsIs(s *state) []byte {
-	w := newStateWriter(s.generation, s.written)
-	for i := range s.held {
-		w.heldLock(&s.held[i])
+// encodeAsIs writes a state file that includes waiters which store.Encoder would omit.
+func encodeAsIs(s *store.State) []byte {
+	file := binary.AppendUvarint([]byte("caddylock state 1\n"), s.Generation)
+	file = binary.AppendUvarint(file, uint64(s.Written.UnixMilli()))
+	for i := range s.Held {
+		file = oplog.AppendHeld(file, &s.Held[i])
 	}
-	for i := range s.waiting {
-		a := &s.waiting[i]
-		w.buf = append(w.buf, recordWaiting)
-		w.acquire(a.Key, a.Owner, a.Tag)
-		w.duration(a.Lease)
-		w.duration(a.Left)
-		w.duration(a.Age)
+	for i := range s.Waiting {
+		file = oplog.AppendWaiting(file, &s.Waiting[i])
 	}
-	return w.finish()
+	file = append(file, 0)
+	sum := sha256.Sum256(file)
+	return append(file, sum[:]...)
 }
 
 func TestStateOfOtherGenerationIsNotRestored(t *testing.T) {
@@ -152,33 +161,27 @@ func TestStorageChangeRightBeforeStopLosesNothing(t *testing.T) {
 	t.Parallel()
 	for range 50 {
 		h := startedHost(t)
-		p := h.connect()
-		p.acquire("30", "k")
-		p.hangUp()
+		c := h.connect()
+		c.Acquire("30", "k")
+		c.HangUp()
 		h.storage = newFakeStorage()
-		h.node.Reconfigure(h.env())
-		if err := h.stop(); err != nil {
-			t.Fatal(err)
-		}
+		h.reload()
+		h.mustStop()
 		h.start()
-		if held, _ := h.count(); held != 1 {
-			t.Fatalf("%d locks are held after the restart, want 1", held)
-		}
+		h.expectHeld(1)
 	}
 }
 
 func TestPrefixSeparatesNodesInStorage(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	env := h.env()
-	env.Prefix = "a/"
-	if err := h.node.Start(context.Background(), env); err != nil {
+	settings := h.settings()
+	settings.Prefix = "a/"
+	if err := h.node.Start(context.Background(), settings); err != nil {
 		t.Fatal(err)
 	}
-	h.connect().acquire("30", "k")
-	if err := h.stop(); err != nil {
-		t.Fatal(err)
-	}
+	h.connect().Acquire("30", "k")
+	h.mustStop()
 	if !h.storage.has("a/state") || !h.storage.has("a/generation") {
 		t.Error("the files are not under the node's prefix")
 	}
@@ -200,13 +203,11 @@ func TestHundredThousandLocksSurviveRestart(t *testing.T) {
 		}
 		c.write(lines.String())
 		synctest.Wait()
-		if err := h.stop(); err != nil {
-			t.Fatal(err)
-		}
+		h.mustStop()
 		time.Sleep(time.Minute)
 		h.start()
-		if held, _ := h.count(); held != locks || h.node.quota.used.Load() != locks {
-			t.Errorf("%d locks are held, %d counted, want %d", held, h.node.quota.used.Load(), locks)
+		if held, _ := h.count(); held != locks || h.node.ledger.Keys.Used() != locks {
+			t.Errorf("%d locks are held, %d counted, want %d", held, h.node.ledger.Keys.Used(), locks)
 		}
 		h.check()
 	})
@@ -216,45 +217,52 @@ func TestHundredThousandLocksSurviveRestart(t *testing.T) {
 // neither active nor a standby yet must keep the value that it loaded.
 func TestReloadNeverLowersStoredGeneration(t *testing.T) {
 	t.Parallel()
-	stored := func(h *host) uint64 {
-		generation, err := strconv.ParseUint(h.storage.get("generation"), 10, 64)
-		if err != nil {
-			t.Error(err)
+	bubble(t, func(t *testing.T) {
+		stored := func(h *host) uint64 {
+			generation, err := strconv.ParseUint(h.storage.get("generation"), 10, 64)
+			if err != nil {
+				t.Error(err)
+			}
+			return generation
 		}
-		return generation
-	}
-	follows := patientHost(t)
-	startStandby(t, follows, noLinks{})
-	eventually(t, "the generation is stored", func() bool { return follows.storage.has("generation") })
-	follows.node.storeNextBound()
-	if got := stored(follows); got != leaderGeneration {
-		t.Errorf("a standby of generation %d stored %d", uint64(leaderGeneration), got)
-	}
+		standby := patientHost(t)
+		startStandby(t, standby, noLinks{})
+		nodetest.Eventually(t, "the generation is stored", func() bool { return standby.storage.has("generation") })
+		standby.node.store.RequestBound()
+		synctest.Wait()
+		if got := stored(standby); got != leaderGeneration {
+			t.Errorf("a standby of generation %d stored %d", uint64(leaderGeneration), got)
+		}
 
-	listens := patientHost(t)
-	listens.storage = savedStorage(t)
-	before := stored(listens)
-	world := realWorld()
-	world.Links = func(LinkEvents) Transport { return noLinks{} }
-	listens.replaceNode(world)
-	env := listens.env()
-	env.Cluster = clusterOf(peerAddr, selfAddr)
-	if err := listens.node.Start(context.Background(), env); err != nil {
-		t.Fatal(err)
-	}
-	listens.node.storeNextBound()
-	if got := stored(listens); got != before {
-		t.Errorf("a starting node stored generation %d, want %d", got, before)
-	}
+		starting := patientHost(t)
+		starting.storage = savedStorage(t)
+		before := stored(starting)
+		world := realWorld()
+		world.NewTransport = func(cluster.LinkEvents) cluster.Transport { return noLinks{} }
+		starting.replaceNode(world)
+		settings := starting.settings()
+		settings.Cluster = clusterOf(peerAddr, selfAddr)
+		if err := starting.node.Start(context.Background(), settings); err != nil {
+			t.Fatal(err)
+		}
+		starting.node.store.RequestBound()
+		synctest.Wait()
+		if got := stored(starting); got != before {
+			t.Errorf("a starting node stored generation %d, want %d", got, before)
+		}
+	})
 }
 
 func TestShutdownReportsFailureToStoreGeneration(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	h.connect().acquire("600", "k")
-	h.storage.breakAt("store", "generation", fails)
-	h.node.storeNextBound()
-	if h.stop() == nil {
-		t.Error("Shutdown returned nil, although the lock cannot be restored")
-	}
+	bubble(t, func(t *testing.T) {
+		h := startedHost(t)
+		h.connect().Acquire("600", "k")
+		h.storage.breakAt("store", "generation", fails)
+		h.node.store.RequestBound()
+		synctest.Wait()
+		if h.stop() == nil {
+			t.Error("Shutdown returned nil, although the lock cannot be restored")
+		}
+	})
 }

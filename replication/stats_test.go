@@ -2,24 +2,91 @@ package replication
 
 import (
 	"maps"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/outbox"
+	"github.com/caddylock/caddylock/replication/service"
+	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 func TestEveryTableRefusalIsCounted(t *testing.T) {
 	t.Parallel()
 	n := NewNode()
-	for why := range refusals {
-		n.shards[0].tally.count(&lockcore.Effect{Kind: lockcore.Refused, Refusal: why}, false)
+	want := make(map[wire.Code]uint64)
+	for why := lockcore.Refusal(1); why <= lockcore.OwnWaiters; why++ {
+		s := n.shards.At(0)
+		s.Lock(0)
+		s.Commit([]lockcore.Effect{{Kind: lockcore.Refused, Refusal: why}}, shards.Cause{})
+		want[outbox.CodeOf(why)]++
 	}
 	stats := n.Stats()
-	want := make(map[wire.Code]uint64)
-	for _, code := range refusals {
-		want[code]++
-	}
 	if !maps.Equal(stats.Refused, want) {
 		t.Errorf("got %v, want %v", stats.Refused, want)
 	}
+}
+
+func TestStatsCountDecisions(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := startedHost(t)
+		ann, bob := h.connectAsync(), h.connectAsync()
+		ann.send("A 10 0 k", "A 10 try k", "A 10 0 short", "R 1 k", "R 1 free", "A 0 0 k")
+		granted, _ := ann.next()
+		bob.send("A 10 0 k", "A 10 0 short", "nonsense")
+		time.Sleep(2 * time.Second)
+		ann.send("R " + nodetest.TokenOf(t, granted) + " k")
+		time.Sleep(9 * time.Second)
+		synctest.Wait()
+
+		s := h.node.Stats()
+		want := map[wire.Code]uint64{wire.CodeTaken: 1, wire.CodeNotHeld: 1, wire.CodeBadLease: 1, "malformed": 1}
+		if !maps.Equal(s.Refused, want) {
+			t.Errorf("got rejections %v, want %v", s.Refused, want)
+		}
+		if s.Granted != 2 || s.TimedOut != 1 || s.Released != 1 || s.Expired != 1 || s.BytesIn == 0 || s.BytesOut == 0 {
+			t.Errorf("got stats %+v, want 2 grants, 1 timeout, 1 release, 1 expiry and traffic", s)
+		}
+		if s.Holds.Sum != 12 || s.Waits.Counts[0] != 2 {
+			t.Errorf("got waits %+v and holds %+v, want 2 immediate grants held for 12s in total", s.Waits, s.Holds)
+		}
+	})
+}
+
+// The unread reply does not fill the outbox, but it stays unread for too long.
+func TestStatsCountClientsThatDoNotRead(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := startedHost(t)
+		time.Sleep(time.Second)
+		c := h.connectAsync()
+		c.stopReading()
+		c.write("P\n")
+		time.Sleep(h.options.ClientTimeout + 2*session.HousekeepingInterval)
+		synctest.Wait()
+		if s := h.node.Stats(); s.Overflows != 1 || s.Connections != 0 {
+			t.Errorf("got %d overflows and %d connections, want 1 and 0", s.Overflows, s.Connections)
+		}
+	})
+}
+
+func TestStatsCountBufferedTimeouts(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := startedHost(t)
+		h.node.state.Set(service.Status{Mode: service.Frozen})
+		c := h.connectAsync()
+		c.write("A 60 1 k\n")
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		if got, s := c.take(), h.node.Stats(); !slices.Equal(got, []string{"T k"}) || s.TimedOut != 1 {
+			t.Errorf("got replies %q and %d timeouts, want one of each", got, s.TimedOut)
+		}
+	})
 }

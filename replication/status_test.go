@@ -1,56 +1,24 @@
 package replication
 
 import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/store"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
-
-// startSyncedStandby starts a standby in sync with the returned peer, which need not send further
-// heartbeats.
-func startSyncedStandby(t *testing.T, h *host) *fakePeer {
-	t.Helper()
-	env := h.env()
-	env.Options.Heartbeat, env.Options.FailureTimeout = time.Minute, time.Hour
-	env.Cluster = clusterOf(peerAddr, selfAddr)
-	other := startWithFakePeer(t, h, noLinks{}, env)
-	other.events.Up(other)
-	other.announce(t, oplog.Position{})
-	other.send(t, oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: activeGeneration, LogID: 7, Resume: true}))
-	return other
-}
-
-// activeGeneration is the peer's generation in startSyncedStandby.
-const activeGeneration = 5
-
-// announce sends the heartbeat of an active node whose log ends at the given position.
-func (p *fakePeer) announce(t *testing.T, at oplog.Position) {
-	t.Helper()
-	p.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
-		Role: role.Active, Generation: activeGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr}, Candidate: true, Position: at,
-	}}))
-}
-
-// sendEntries sends grants as the first entries of the peer's log.
-func (p *fakePeer) sendEntries(t *testing.T, grants int) {
-	t.Helper()
-	frame := oplog.AppendEntriesHead(nil, activeGeneration, 1)
-	for i := range grants {
-		frame = oplog.AppendEntry(frame, &oplog.Entry{
-			Kind: oplog.Granted, Key: fmt.Appendf(nil, "k%d", i), Token: lockcore.Token(activeGeneration, 0, uint64(i+1)),
-			Owner: &lockcore.Owner{}, Lease: time.Hour, Remaining: time.Hour,
-		})
-	}
-	p.send(t, frame)
-}
 
 func TestStandbyReportsMissingAndLostEntries(t *testing.T) {
 	t.Parallel()
@@ -70,7 +38,7 @@ func TestStandbyReportsMissingAndLostEntries(t *testing.T) {
 
 	other.events.Down(other, errors.New("reset"))
 	other.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
-	eventually(t, "the node is active", h.node.Serving)
+	nodetest.Eventually(t, "the node is active", h.node.Serving)
 	s = h.node.Status()
 	if m := s.Moves; m.Failovers.Count != 1 || m.Failovers.Total <= 0 || m.Unreceived != 2 || m.Takeovers.Count != 0 {
 		t.Errorf("got %+v, want one failover with 2 lost entries", m)
@@ -87,14 +55,14 @@ func TestFailoverFromRemovedPeerIsCounted(t *testing.T) {
 	other := startSyncedStandby(t, h)
 	other.sendEntries(t, 5)
 	other.announce(t, oplog.Position{Generation: activeGeneration, Index: 7, LogID: 7})
-	env := h.env()
-	env.Options.Heartbeat, env.Options.FailureTimeout = 10*time.Millisecond, time.Hour
-	env.Cluster = clusterOf(selfAddr, "elsewhere:7301")
-	h.node.Reconfigure(env)
+	settings := h.settings()
+	settings.Options.Heartbeat, settings.Options.FailureTimeout = 10*time.Millisecond, time.Hour
+	settings.Cluster = clusterOf(selfAddr, "elsewhere:7301")
+	h.node.Reconfigure(settings)
 	other.events.Down(other, errors.New("reset"))
 	other.events.DialFailed("elsewhere:7301", peer.Refused, syscall.ECONNREFUSED)
 	other.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
-	eventually(t, "the node is active", h.node.Serving)
+	nodetest.Eventually(t, "the node is active", h.node.Serving)
 	if m := h.node.Status().Moves; m.Failovers.Count != 1 || m.Unreceived != 2 {
 		t.Errorf("got %+v, want one failover with 2 lost entries", m)
 	}
@@ -110,7 +78,7 @@ func TestActiveNodeReportsStandbyLag(t *testing.T) {
 	if p := standby(); !p.Linked || !p.Synced || !p.Measured || p.Missing != 0 || p.Behind != 0 {
 		t.Errorf("got %+v, want a standby in sync without lag", p)
 	}
-	h.connect().acquire("30", "k")
+	h.connect().Acquire("30", "k")
 	if p := standby(); p.Missing != 1 || p.Behind <= 0 {
 		t.Errorf("got %+v, want a lag of 1 entry", p)
 	}
@@ -120,35 +88,14 @@ func TestActiveNodeReportsStandbyLag(t *testing.T) {
 	}
 }
 
-// Under load some entries are always in flight. That must not look like a growing lag.
-func TestLagStaysSmallWhileCopyKeepsUp(t *testing.T) {
-	t.Parallel()
-	var g lag
-	const second = lockcore.Instant(time.Second)
-	for i := range uint64(100) {
-		g.measure(lockcore.Instant(i)*second, 10*i, 10*i+10) // always 10 entries behind the end
-	}
-	if behind := (99 * second).Since(g.whole); behind > 2*time.Second {
-		t.Errorf("got lag %s, want at most 2s", behind)
-	}
-	for i := range uint64(100) {
-		g.measure(lockcore.Instant(100+i)*second, 990, 1000+10*i)
-	}
-	if behind := (199 * second).Since(g.whole); behind < 100*time.Second {
-		t.Errorf("got lag %s for a stalled copy, want at least 100s", behind)
-	}
-}
-
 func TestSingleNodeStatusHasNoPeers(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	s := h.node.Status()
-	if s.Role != role.Active || s.Since.IsZero() || s.Peers != nil || s.Moves != (Moves{}) {
+	if s.Role != role.Active || s.Since.IsZero() || s.Peers != nil || s.Moves != (RoleTransitions{}) {
 		t.Errorf("got %+v, want an active node without peers", s)
 	}
-	if err := h.stop(); err != nil {
-		t.Fatal(err)
-	}
+	h.mustStop()
 	if s := h.node.Status(); s.Role != "" {
 		t.Errorf("got %+v after the shutdown, want no role", s)
 	}
@@ -163,17 +110,19 @@ func TestStatusReportsDifferentSecrets(t *testing.T) {
 	trouble := func(secret string) string {
 		beat := role.Heartbeat{Role: role.Active, Generation: activeGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr}}
 		if secret != "" {
-			beat.SecretMark = secretMark(secret, peerAddr, selfAddr)
+			mac := hmac.New(sha256.New, []byte(secret))
+			_, _ = fmt.Fprintf(mac, "heartbeat\n%s\n%s\n", peerAddr, selfAddr)
+			beat.SecretMark = hex.EncodeToString(mac.Sum(nil)[:16])
 		}
-		other.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &beat}))
+		other.sendControl(t, role.Message{Heartbeat: &beat})
 		return h.node.Status().Peers[0].Trouble
 	}
-	for _, secret := range []string{"", "another secret than that", clusterOf(peerAddr, selfAddr).Secrets[0]} {
-		if got, differs := trouble(secret), secret == "another secret than that"; (got == secretDiffers) != differs {
+	for _, secret := range []string{"", "a different secret of this test", clusterOf(peerAddr, selfAddr).Secrets[0]} {
+		if got, differs := trouble(secret), secret == "a different secret of this test"; strings.Contains(got, "a secret that this node does not know") != differs {
 			t.Errorf("secret %q: unexpected trouble %q", secret, got)
 		}
 	}
-	if !h.warned("a peer proves a secret that this node does not know: after a restart they may not link again") {
+	if !h.warned("secrets-differ") {
 		t.Errorf("got warnings %q, want one about the secret", h.warnings())
 	}
 }
@@ -182,10 +131,10 @@ func TestStandbyReportsWaitersAndHoldOffsOfActiveNode(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	other := startSyncedStandby(t, h)
-	other.send(t, oplog.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{
+	other.sendControl(t, role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Active, Generation: activeGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr},
 		HeldOff: map[string]time.Duration{selfAddr: time.Hour}, Waiting: new(3),
-	}}))
+	}})
 	s := h.node.Status()
 	if left := s.Peers[1].HeldOff; left <= 59*time.Minute || left > time.Hour || s.Peers[0].HeldOff != 0 {
 		t.Errorf("got peers %+v, want only this node held off, for an hour", s.Peers)
@@ -200,7 +149,7 @@ func TestStatusReportsStorageError(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
 		failure := func() string {
-			time.Sleep(storageCheck)
+			time.Sleep(store.ProbeInterval)
 			synctest.Wait()
 			return h.node.Status().StorageError
 		}
@@ -216,4 +165,63 @@ func TestStatusReportsStorageError(t *testing.T) {
 			t.Errorf("got storage error %q after the repair, want none", got)
 		}
 	})
+}
+
+func TestPeersExchangeWaiterCountAndSecretMark(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 2, nil)
+	sock := nodetest.DialTCP(t, nodes[0].addr)
+	defer sock.Close()
+	if _, err := fmt.Fprint(sock, "A 60 0 k\nA 60 0 k\nA 60 0 k\n"); err != nil {
+		t.Fatal(err)
+	}
+	nodetest.Eventually(t, "the standby knows that two acquires wait", func() bool {
+		waiting := nodes[1].node.Status().Waiting
+		return waiting != nil && *waiting == 2
+	})
+
+	settings := nodes[1].settings()
+	settings.Cluster.Secrets = []string{"a different secret of this test"}
+	nodes[1].node.Reconfigure(settings)
+	for i, n := range nodes {
+		nodetest.Eventually(t, n.addr+" knows that the secrets differ", func() bool {
+			return strings.Contains(n.node.Status().Peers[1-i].Trouble, "a secret that this node does not know")
+		})
+	}
+	settings.Cluster.Secrets = []string{"a secret of this test", "a different secret of this test"}
+	nodes[1].node.Reconfigure(settings)
+	for i, n := range nodes {
+		nodetest.Eventually(t, n.addr+" knows that the secrets agree", func() bool { return n.node.Status().Peers[1-i].Trouble == "" })
+	}
+}
+
+func TestRoleTransitionsAreCountedOnBothNodes(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 2, func(o *Options) {
+		o.FailureTimeout, o.FailbackDelay = 20*time.Second, time.Hour
+	})
+	for _, n := range nodes {
+		n.start()
+	}
+	first, second := nodes[0], nodes[1]
+	awaitSettled(t, first, second)
+	began := first.node.Status().Since
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if _, err := first.node.Handoff(ctx, HandoffRequest{Keep: time.Hour}); err != nil {
+		t.Fatal(err)
+	}
+	awaitSettled(t, second, first)
+	given := first.node.Status()
+	if m := given.Moves; m.Handoffs.Count != 1 || m.Handoffs.Total <= 0 || m.FailedHandoffs != 0 || !given.Since.After(began) {
+		t.Errorf("old active node: got %+v, want one handoff", given)
+	}
+	if m := second.node.Status().Moves; m.Takeovers.Count != 1 || m.Takeovers.Total <= 0 || m.Failovers.Count != 0 {
+		t.Errorf("new active node: got %+v, want one takeover", m)
+	}
+	second.kill()
+	awaitSettled(t, first)
+	if m := first.node.Status().Moves; m.Failovers.Count != 1 || m.Failovers.Total <= 0 || m.Handoffs.Count != 1 {
+		t.Errorf("got %+v, want one failover and one handoff", m)
+	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/peer"
+	"github.com/caddylock/caddylock/replication/store"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // stuckStorage ignores its context and blocks until released is closed.
@@ -31,10 +33,10 @@ func TestStuckStorageCannotBlockStartOrShutdown(t *testing.T) {
 		storage := stuckStorage{make(chan struct{})}
 		defer close(storage.released)
 		begun := time.Now()
-		if err := h.node.Start(t.Context(), Env{Options: DefaultOptions(), Storage: storage, Log: h.log}); err != nil {
+		if err := h.node.Start(t.Context(), Settings{Options: DefaultOptions(), Storage: storage, Log: h.log}); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(begun); took > storageTimeout || !h.node.Serving() {
+		if took := time.Since(begun); took > store.Timeout || !h.node.Serving() {
 			t.Errorf("after %s: serving = %t, want true within the storage timeout", took, h.node.Serving())
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -52,16 +54,16 @@ func TestEveryStorageFailureIsRetried(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
 		for failure := 1; failure <= 3; failure++ {
-			time.Sleep(5 * boundRetry / 2) // The retry timer fires with nothing to do.
+			time.Sleep(5 * store.RetryInterval / 2) // The retry timer fires with nothing to do.
 			h.storage = newFakeStorage()
 			h.storage.breakAt("store", "generation", fails)
-			h.node.Reconfigure(h.env())
-			time.Sleep(5 * boundRetry / 2)
+			h.reload()
+			time.Sleep(5 * store.RetryInterval / 2)
 			if h.node.Status().StorageError == "" {
 				t.Fatalf("failure %d is not in the status", failure)
 			}
 			h.storage.repair()
-			time.Sleep(boundRetry)
+			time.Sleep(store.RetryInterval)
 			synctest.Wait()
 			if got := h.node.Status().StorageError; got != "" || !h.storage.has("generation") {
 				t.Fatalf("failure %d was not retried: the status says %q", failure, got)
@@ -82,13 +84,13 @@ func TestStorageFailureAtRoleChangeIsRetried(t *testing.T) {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := patientHost(t)
 			h.cluster = clusterOf(peerAddr, selfAddr)
-			other := startWithFakePeer(t, h, noLinks{}, h.env())
-			time.Sleep(5 * boundRetry / 2)
+			other := startWithFakePeer(t, h, noLinks{}, h.settings())
+			time.Sleep(5 * store.RetryInterval / 2)
 			h.storage.breakAt("store", "generation", fails)
 			change(t, h, other)
-			eventually(t, "the write fails", func() bool { return h.node.Status().StorageError != "" })
+			nodetest.Eventually(t, "the write fails", func() bool { return h.node.Status().StorageError != "" })
 			h.storage.repair()
-			time.Sleep(boundRetry)
+			time.Sleep(store.RetryInterval)
 			if !h.storage.has("generation") {
 				t.Error("the write was not retried")
 			}
@@ -103,7 +105,7 @@ func TestFailedSaveStillClosesEverything(t *testing.T) {
 			h := newHost(t)
 			h.cluster = clusterOf(selfAddr, peerAddr)
 			h.start() // The bubble fails if the dialing goroutine leaks.
-			eventually(t, "the node is active", h.node.Serving)
+			nodetest.Eventually(t, "the node is active", h.node.Serving)
 			for _, key := range []string{"a", "b"} {
 				h.connectAsync().acquire(t, "600", key)
 				h.node.Watch(Watch{Buffer: 10})

@@ -12,21 +12,21 @@ import (
 
 func (s *story) nodeIsNotStarted([]string) {
 	s.expectNoReplies()
-	if s.host.node.phase == ended {
+	if s.host.node.phase == stopped {
 		s.host.replaceNode(realWorld())
 	}
-	s.tokens["not started"] = "yes"
+	s.holdStart = true
 }
 
 func (s *story) nodeStarts([]string) {
 	s.expectNoReplies()
-	delete(s.tokens, "not started")
+	s.holdStart = false
 	s.host.start()
 }
 
 func (s *story) nodeIsReconfigured([]string) {
 	s.expectNoReplies()
-	s.host.node.Reconfigure(s.host.env())
+	s.host.node.Reconfigure(s.host.settings())
 }
 
 func (s *story) nodeStops([]string) {
@@ -61,7 +61,7 @@ func (s *story) hangUpAll() {
 
 func (s *story) nodeHoldsNothing([]string) {
 	held, waiting := s.host.count()
-	if used := s.host.node.quota.used.Load(); held != 0 || waiting != 0 || used != 0 {
+	if used := s.host.node.ledger.Keys.Used(); held != 0 || waiting != 0 || used != 0 {
 		s.fail("got %d locks, %d waiters and %d counted keys, want none", held, waiting, used)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 const (
@@ -35,7 +37,7 @@ func TestMutualExclusionUnderStress(t *testing.T) {
 	}
 	running.Wait()
 	s.report()
-	eventually(t, "the node is empty", h.isEmpty)
+	nodetest.Eventually(t, "the node is empty", h.isEmpty)
 	h.check()
 }
 
@@ -77,7 +79,7 @@ type stressClient struct {
 	rng    *rand.Rand
 	number int
 	tag    int
-	conn   *caller
+	conn   *nodetest.Caller
 }
 
 func newStressClient(s *stress, i int) *stressClient {
@@ -89,7 +91,7 @@ func (c *stressClient) run() {
 	for time.Now().Before(c.end) && !c.tb.Failed() {
 		c.round()
 	}
-	c.conn.hangUp()
+	c.conn.HangUp()
 }
 
 // connect dials, sends the hello and gives up the previous connection.
@@ -100,21 +102,21 @@ func (c *stressClient) connect() {
 		return
 	}
 	c.number++
-	c.conn = newCaller(c.tb, sock)
-	if hello := c.conn.call(fmt.Sprintf("H %s %d", c.id, c.number)); !strings.HasPrefix(hello, "H lock/1 active ") {
+	c.conn = nodetest.NewCaller(c.tb, sock)
+	if hello := c.conn.Call(fmt.Sprintf("H %s %d", c.id, c.number)); !strings.HasPrefix(hello, "H lock/1 active ") {
 		c.tb.Errorf("got %q, want a hello reply", hello)
 	}
 	if last := fmt.Sprintf("X %d", c.number-1); c.number > 1 {
-		c.conn.expect(last, last)
+		c.conn.Expect(last, last)
 	}
 }
 
 // drop closes or resets the connection and reconnects.
 func (c *stressClient) drop() {
-	if tcp := c.conn.sock.(*net.TCPConn); c.oneIn(2) {
+	if tcp := c.conn.Conn.(*net.TCPConn); c.oneIn(2) {
 		_ = tcp.SetLinger(0)
 	}
-	c.conn.hangUp()
+	c.conn.HangUp()
 	c.connect()
 }
 
@@ -159,7 +161,7 @@ func (c *stressClient) newAttempt() *attempt {
 
 func (c *stressClient) ask(a *attempt) {
 	a.asked = time.Now()
-	c.conn.send(fmt.Sprintf("A#%d %.3f %s %s", a.tag, a.lease.Seconds(), a.wait, a.resource.key))
+	c.conn.Send(fmt.Sprintf("A#%d %.3f %s %s", a.tag, a.lease.Seconds(), a.wait, a.resource.key))
 }
 
 // granted waits for the reply to the acquire and reports whether it is a grant.
@@ -182,7 +184,7 @@ func (c *stressClient) granted(a *attempt) bool {
 // answer reads until the reply with tag arrives. It returns "" once the test has failed.
 func (c *stressClient) answer(tag int) string {
 	for !c.tb.Failed() {
-		line := c.conn.receive()
+		line := c.conn.Receive()
 		head, _, _ := strings.Cut(line, " ")
 		if strings.HasSuffix(head, "#"+strconv.Itoa(tag)) {
 			return line
@@ -193,7 +195,7 @@ func (c *stressClient) answer(tag int) string {
 
 func (c *stressClient) cancel(a *attempt) {
 	c.tag++
-	c.conn.send(fmt.Sprintf("C#%d %d %s", c.tag, a.tag, a.resource.key))
+	c.conn.Send(fmt.Sprintf("C#%d %d %s", c.tag, a.tag, a.resource.key))
 	if got := c.answer(c.tag); !strings.HasPrefix(got, "C#") && !c.tb.Failed() {
 		c.tb.Errorf("got %q, want the cancel confirmed", got)
 	}
@@ -220,7 +222,7 @@ func (c *stressClient) use(a *attempt) {
 	}
 	a.resource.leave(a.token)
 	c.tag++
-	c.conn.send(fmt.Sprintf("R#%d %d %s", c.tag, a.token, a.resource.key))
+	c.conn.Send(fmt.Sprintf("R#%d %d %s", c.tag, a.token, a.resource.key))
 	c.answer(c.tag)
 }
 
@@ -229,10 +231,66 @@ func (c *stressClient) use(a *attempt) {
 func (c *stressClient) renew(a *attempt) bool {
 	c.tag++
 	until := time.Now().Add(a.lease)
-	c.conn.send(fmt.Sprintf("K#%d %d %.3f %s", c.tag, a.token, a.lease.Seconds(), a.resource.key))
+	c.conn.Send(fmt.Sprintf("K#%d %d %.3f %s", c.tag, a.token, a.lease.Seconds(), a.resource.key))
 	if !strings.HasPrefix(c.answer(c.tag), "K#") {
 		a.resource.leave(a.token)
 		return false
 	}
 	return a.resource.enter(a.token, until)
+}
+
+// resource is protected by a lock and detects two simultaneous holders. A holder is inside from its
+// grant until it leaves or its lease, measured from the request, may have expired.
+type resource struct {
+	key string
+
+	mu       sync.Mutex
+	greatest uint64
+	inside   uint64
+	until    time.Time
+	entered  int
+	errs     []error
+}
+
+// enter admits the holder of token and reports whether its lease is certainly still valid.
+func (r *resource) enter(token uint64, until time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	if !now.Before(until) {
+		return false
+	}
+	if token < r.greatest {
+		r.fail("token-monotonic: %s has token %d after %d", r.key, token, r.greatest)
+	}
+	if r.inside != 0 && r.inside != token && now.Before(r.until) {
+		r.fail("one-holder: %s is held under %d and %d", r.key, r.inside, token)
+	}
+	r.greatest, r.inside, r.until = max(r.greatest, token), token, until
+	r.entered++
+	return true
+}
+
+// leave must be called before the release.
+func (r *resource) leave(token uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.inside == token {
+		r.inside = 0
+	}
+}
+
+func (r *resource) fail(format string, args ...any) {
+	r.errs = append(r.errs, fmt.Errorf(format, args...))
+}
+
+// grantLog maps each token to its acquire.
+type grantLog struct{ byToken sync.Map }
+
+// note returns an error if token was already granted to another acquire.
+func (g *grantLog) note(token uint64, acquire string) error {
+	if other, known := g.byToken.LoadOrStore(token, acquire); known && other != acquire {
+		return fmt.Errorf("token-monotonic: %d was issued for %s and for %s", token, other, acquire)
+	}
+	return nil
 }

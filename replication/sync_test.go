@@ -5,7 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
 	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // syncHost starts a node whose replies wait for a standby at each address. It needs a bubble.
@@ -13,26 +17,6 @@ func syncHost(t *testing.T, addrs ...string) (*host, []*fakePeer) {
 	h := newHost(t)
 	h.options.Sync = true
 	return h, withStandbys(t, h, addrs...)
-}
-
-// A flush finds the reply delayed and then registers for the acknowledgement. The test delivers the
-// acknowledgement between these two steps.
-func TestAckDuringFlushSendsReply(t *testing.T) {
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h, standbys := syncHost(t, peerAddr)
-		c := h.connectAsync()
-		c.send("P").expect(t, "P")
-		conn := h.node.conns.list()[0]
-		conn.take([]byte("A 30 0 k\n"))
-		conn.out.writing <- struct{}{}
-		if early := conn.out.take(); early != nil {
-			t.Errorf("%q was ready before the acknowledgement", early)
-		}
-		standbys[0].acknowledge(t, h.node)
-		conn.written()
-		c.expect(t, "A ")
-	})
 }
 
 func TestEachReplyWaitsForItsOwnEntry(t *testing.T) {
@@ -52,7 +36,7 @@ func TestOneAckSendsRepliesOfAllConnections(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h, standbys := syncHost(t, peerAddr)
-		callers := make([]*asyncCaller, pushedAtOnce+3)
+		callers := make([]*asyncCaller, 100) // more than the gate flushes inline
 		for i := range callers {
 			callers[i] = h.connectAsync().send(fmt.Sprint("A 30 0 k", i))
 			callers[i].expect(t)
@@ -96,11 +80,11 @@ func TestRepliesAreSentWhenStandbysAreDropped(t *testing.T) {
 		},
 		"a reload ends sync": func(_ *testing.T, h *host, _ []*fakePeer) {
 			h.options.Sync = false
-			h.node.Reconfigure(h.env())
+			h.reload()
 		},
 		"a reload replaces them": func(_ *testing.T, h *host, _ []*fakePeer) {
 			h.cluster = clusterOf(selfAddr, "another:1")
-			h.node.Reconfigure(h.env())
+			h.reload()
 		},
 	} {
 		bubbleRun(t, name, func(t *testing.T) {
@@ -118,14 +102,11 @@ func TestEveryRoundIsSentWithoutDelay(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h, standbys := syncHost(t, peerAddr, secondPeerAddr)
-		for _, p := range standbys {
-			p.receive()
-		}
 		// round checks that a round has begun and returns a function that ends it.
 		round := func(cause string) (end func()) {
 			at := h.node.Status().Position
 			for _, p := range standbys {
-				if p.sends.Swap(0) == 0 || len(p.receive()) == 0 {
+				if p.Sends.Swap(0) == 0 || len(p.receive()) == 0 {
 					t.Fatalf("%s does not send entry %d to %s at once", cause, at.Number, p.Addr())
 				}
 			}
@@ -160,4 +141,104 @@ func TestEveryLossOfLastStandbyIsLogged(t *testing.T) {
 			}
 		}
 	})
+}
+
+// withSyncStandby starts an active node whose replies wait for the returned standby.
+func withSyncStandby(t *testing.T, h *host) *fakePeer {
+	t.Helper()
+	h.options.Sync, h.options.FailureTimeout = true, time.Hour
+	other := withPeer(t, h)
+	other.catchUp(t, h.node)
+	return other
+}
+
+// awaitDelayedReply waits until a reply waits for an acknowledgement.
+func awaitDelayedReply(t *testing.T, n *Node) {
+	t.Helper()
+	nodetest.Eventually(t, "a reply is delayed", func() bool { return n.sender.Gate.CheckIdle() != nil })
+}
+
+// Indexes restart with each log. A reply that was still unsent when its log ended must not wait
+// until the next log reaches the same index.
+func TestDelayedReplyDoesNotWaitForNextLog(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	other := withSyncStandby(t, h)
+	c := h.connect()
+	// The half-read reply to the ping keeps the writer busy.
+	c.Send("P", "A 30 0 k")
+	if _, err := c.Conn.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+
+	settings := h.settings()
+	settings.Cluster = clusterOf(peerAddr, selfAddr)
+	before := h.node.Status().Generation
+	h.node.Reconfigure(settings)
+	if h.node.Status().Generation == before {
+		t.Fatal("the generation did not change with the node's place in the peers list")
+	}
+	other.catchUp(t, h.node)
+	c.Receive()
+	nodetest.TokenOf(t, c.Receive())
+}
+
+// A client may send its requests and half-close at once, as `printf … | nc` does.
+func TestDelayedRepliesSurviveHalfClose(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h, standbys := syncHost(t, peerAddr)
+		c := h.connectAsync().send("A 30 0 k")
+		c.closeWrite()
+		c.expect(t)
+		standbys[0].acknowledge(t, h.node)
+		c.expect(t, "A ")
+	})
+}
+
+// A stopping node closes its links. It must not mistake that for the loss of its standbys.
+func TestDelayedRepliesAreNotSentAfterKill(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	other := withSyncStandby(t, h)
+	h.connect().Send("A 30 0 k")
+	awaitDelayedReply(t, h.node)
+	h.kill()
+	other.events.Down(other, nil)
+	if !h.node.sender.Gate.Active() {
+		t.Error("a grant that no standby has was cleared for sending")
+	}
+}
+
+// The reload replaces the links, so a handoff over the old ones would fail.
+func TestChangingReplicationModeResetsStandbys(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	withSyncStandby(t, h)
+	h.options.Sync = false
+	settings := h.settings()
+	settings.Cluster = clusterOf(selfAddr, peerAddr)
+	h.node.Reconfigure(settings)
+	if synced := h.node.Status().Synced; len(synced) != 0 {
+		t.Errorf("got %v in sync, want none", synced)
+	}
+}
+
+func TestLossOfSyncReplicationIsLogged(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, 2, func(o *Options) { o.Sync = true })
+	core, logs := observer.New(zap.InfoLevel)
+	nodes[0].log = zap.New(core)
+	logged := func(sentence string) int { return logs.FilterMessageSnippet(sentence).Len() }
+	for _, n := range nodes {
+		n.start()
+	}
+	awaitSettled(t, nodes[0], nodes[1])
+	if n := logged("no standby is in sync"); n != 0 {
+		t.Errorf("got %d warnings with a standby in sync, want 0", n)
+	}
+	nodes[1].kill()
+	nodetest.Eventually(t, "the loss is logged", func() bool { return logged("no standby is in sync") == 1 })
+	nodes[1].start()
+	nodetest.Eventually(t, "the recovery is logged", func() bool { return logged("synchronous replication restored") == 1 })
 }

@@ -15,19 +15,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
-
-// dialTCP connects to a node that listens on the loopback.
-func dialTCP(t *testing.T, addr string) *net.TCPConn {
-	t.Helper()
-	sock, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = sock.SetDeadline(time.Now().Add(testTimeout))
-	t.Cleanup(func() { _ = sock.Close() })
-	return sock.(*net.TCPConn)
-}
 
 func TestHalfClosedConnectionGetsAllReplies(t *testing.T) {
 	t.Parallel()
@@ -69,12 +58,12 @@ func TestOneLargeReadDoesNotOverflowOutbox(t *testing.T) {
 		h := newHost(t)
 		h.options.MaxOutbox = LeastMaxOutbox
 		h.start()
-		newCaller(t, connect(h)).acquire("300", "k") // makes the replies long
-		p := newCaller(t, connect(h))
+		nodetest.NewCaller(t, connect(h)).Acquire("300", "k") // makes the replies long
+		c := nodetest.NewCaller(t, connect(h))
 		const requests = 1 << 15
-		go p.send(strings.Repeat("Q k\n", requests-1) + "Q k")
+		go c.Send(strings.Repeat("Q k\n", requests-1) + "Q k")
 		for i := range requests {
-			if got := p.receive(); !strings.HasPrefix(got, "Q ") {
+			if got := c.Receive(); !strings.HasPrefix(got, "Q ") {
 				t.Fatalf("reply %d: got %q, want Q", i, got)
 			}
 		}
@@ -108,13 +97,13 @@ func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 	h.options.ClientTimeout = time.Second
 	h.start()
 	addr := h.listen()
-	flooding, other := dialTCP(t, addr), newCaller(t, dialTCP(t, addr))
+	flooding, other := nodetest.DialTCP(t, addr), nodetest.NewCaller(t, nodetest.DialTCP(t, addr))
 	_ = flooding.SetReadBuffer(1 << 12)
-	cut := make(chan error)
-	go func() { cut <- flood(flooding) }()
+	floodErr := make(chan error)
+	go func() { floodErr <- flood(flooding) }()
 	for {
 		select {
-		case err := <-cut:
+		case err := <-floodErr:
 			if !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
 				t.Errorf("the flood ended with %v, want a reset", err)
 			}
@@ -122,7 +111,7 @@ func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 		default:
 		}
 		asked := time.Now()
-		other.expect("P", "P")
+		other.Expect("P", "P")
 		if took := time.Since(asked); took > time.Second {
 			t.Errorf("a ping took %s, want at most 1s", took)
 		}
@@ -139,19 +128,19 @@ func TestGrantsQueueForSlowReader(t *testing.T) {
 		h := newHost(t)
 		h.options.MaxOutbox = 2 * keys * wire.MaxLine
 		h.start()
-		waiter, holder := newCaller(t, connect(h)), newCaller(t, connect(h))
+		waiter, holder := nodetest.NewCaller(t, connect(h)), nodetest.NewCaller(t, connect(h))
 		tokens := make([]string, keys)
 		for i := range keys {
-			tokens[i] = holder.acquire("300", key(i))
-			waiter.send("A 300 300 " + key(i))
+			tokens[i] = holder.Acquire("300", key(i))
+			waiter.Send("A 300 300 " + key(i))
 		}
-		eventually(t, "all acquires wait", func() bool { _, waiting := h.count(); return waiting == keys })
+		h.awaitWaiters(keys)
 		for i := range keys {
 			release := "R " + tokens[i] + " " + key(i)
-			holder.expect(release, release)
+			holder.Expect(release, release)
 		}
 		for i := range keys {
-			if got := waiter.receive(); !strings.HasPrefix(got, "A ") || !strings.HasSuffix(got, " "+key(i)) {
+			if got := waiter.Receive(); !strings.HasPrefix(got, "A ") || !strings.HasSuffix(got, " "+key(i)) {
 				t.Fatalf("reply %d: got %.60q, want the grant of that key", i, got)
 			}
 		}
@@ -172,15 +161,15 @@ func TestResetConnectionLeavesNoWaiter(t *testing.T) {
 	t.Parallel()
 	h := startedHost(t)
 	addr := h.listen()
-	holder, waiter := newCaller(t, dialTCP(t, addr)), dialTCP(t, addr)
-	holder.acquire("30", "k")
+	holder, waiter := nodetest.NewCaller(t, nodetest.DialTCP(t, addr)), nodetest.DialTCP(t, addr)
+	holder.Acquire("30", "k")
 	if _, err := io.WriteString(waiter, "A 30 0 k\n"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the acquire waits", func() bool { _, waiting := h.count(); return waiting == 1 })
+	h.awaitWaiters(1)
 	_ = waiter.SetLinger(0)
 	_ = waiter.Close()
-	eventually(t, "the waiter is removed", func() bool { _, waiting := h.count(); return waiting == 0 })
+	h.awaitWaiters(0)
 	h.check()
 }
 
@@ -205,16 +194,7 @@ func TestPrefetchedBytesAreProcessedFirst(t *testing.T) {
 	t.Parallel()
 	const before, after = 5000, 100
 	h := startedHost(t)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	client := dialTCP(t, listener.Addr().String())
-	server, err := listener.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	client, server := nodetest.TCPPair(t)
 	var requests [before + after]string
 	for i := range requests {
 		requests[i] = fmt.Sprintf("P#%d\n", i+1)
@@ -223,7 +203,7 @@ func TestPrefetchedBytesAreProcessedFirst(t *testing.T) {
 	if _, err := io.WriteString(client, strings.Join(requests[before:], "")); err != nil {
 		t.Fatal(err)
 	}
-	h.serve(&prefetchedConn{server.(*net.TCPConn), []byte(strings.Join(requests[:before], ""))})
+	h.serve(&prefetchedConn{server, []byte(strings.Join(requests[:before], ""))})
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(client, got); err != nil || string(got) != want {
 		t.Errorf("got %.100q, %v; want the replies in order", got, err)
@@ -251,16 +231,16 @@ func TestBlockedLogDoesNotBlockOtherClients(t *testing.T) {
 	h.log = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), log, zap.WarnLevel))
 	h.start()
 	addr := h.listen()
-	other, bad := newCaller(t, dialTCP(t, addr)), newCaller(t, dialTCP(t, addr))
+	other, bad := nodetest.NewCaller(t, nodetest.DialTCP(t, addr)), nodetest.NewCaller(t, nodetest.DialTCP(t, addr))
 	for range 2 { // The event loop takes over after the first request.
-		other.expect("P", "P")
-		bad.expect("P", "P")
+		other.Expect("P", "P")
+		bad.Expect("P", "P")
 	}
-	bad.send("nonsense")
+	bad.Send("nonsense")
 	<-log.reached
-	other.expect("P", "P")
+	other.Expect("P", "P")
 	close(log.freed)
-	if got := bad.receive(); !strings.HasPrefix(got, "E malformed ") {
+	if got := bad.Receive(); !strings.HasPrefix(got, "E malformed ") {
 		t.Errorf("got %q, want E malformed", got)
 	}
 }

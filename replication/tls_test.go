@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/replication/eventloop"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // withAndWithoutTLS runs test over plain TCP and over TLS. Its connections have small buffers.
 func withAndWithoutTLS(t *testing.T, test func(t *testing.T, connect func(h *host) halfCloser)) {
 	secure := newTLS()
-	t.Run("in the clear", func(t *testing.T) {
+	t.Run("without TLS", func(t *testing.T) {
 		t.Parallel()
 		test(t, func(h *host) halfCloser {
 			client, sock := narrowPair(t)
@@ -42,11 +43,11 @@ func newTLS() func(t *testing.T, client, server net.Conn) (*tls.Conn, *eventloop
 	return func(t *testing.T, client, server net.Conn) (*tls.Conn, *eventloop.TLS) {
 		t.Helper()
 		above := eventloop.WithTLS(server, func(below net.Conn) *tls.Conn { return tls.Server(below, config) })
-		shaken := make(chan error)
-		go func() { shaken <- above.Handshake() }()
+		handshake := make(chan error)
+		go func() { handshake <- above.Handshake() }()
 		secured := tls.Client(client, trusting)
 		_ = secured.Handshake() // The server reports any failure.
-		if err := <-shaken; err != nil {
+		if err := <-handshake; err != nil {
 			t.Fatal(err)
 		}
 		return secured, above
@@ -56,17 +57,7 @@ func newTLS() func(t *testing.T, client, server net.Conn) (*tls.Conn, *eventloop
 // narrowPair returns both ends of a TCP connection. The server's write buffer is small.
 func narrowPair(t *testing.T) (client, server *net.TCPConn) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	client = dialTCP(t, listener.Addr().String())
-	accepted, err := listener.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	server = accepted.(*net.TCPConn)
+	client, server = nodetest.TCPPair(t)
 	_ = server.SetWriteBuffer(1 << 12)
 	return client, server
 }

@@ -1,0 +1,78 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// pendingEvents drains w without blocking. It appends "end" if w is closed.
+func pendingEvents(w *Watcher) (all []string) {
+	for {
+		select {
+		case e, ok := <-w.C:
+			if !ok {
+				return append(all, "end")
+			}
+			all = append(all, strings.TrimSpace(fmt.Sprintf("%s %s %s", e.Kind, e.Key, e.Role)))
+		default:
+			return all
+		}
+	}
+}
+
+func TestWatcherReceivesEvents(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := startedHost(t)
+		early := h.node.Watch(Watch{Buffer: 100})
+		ann, bob := h.connectAsync(), h.connectAsync()
+		ann.send("A 10 0 k")
+		bob.send("A 10 0 k")
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		lock, _, _ := h.node.Lock("k")
+		if _, err := h.node.ForceRelease("k", lock.Token); err != nil {
+			t.Error(err)
+		}
+		all := []string{"role  active", "granted k", "expired k", "granted k", "forced k"}
+		if got := pendingEvents(early); !slices.Equal(got, all) {
+			t.Errorf("got %q, want %q", got, all)
+		}
+		late := h.node.Watch(Watch{Buffer: 100})
+		filtered := h.node.Watch(Watch{Wants: func(e *Event) bool { return e.Kind == EventForced }})
+		if got := pendingEvents(filtered); !slices.Equal(got, []string{"forced k"}) {
+			t.Errorf("filtered watcher: got %q, want only the forced release", got)
+		}
+		if got := pendingEvents(late); !slices.Equal(got, []string{"role  active", "expired k", "forced k"}) {
+			t.Errorf("late watcher: got %q, want the notable events", got)
+		}
+		late.Close()
+		late.Close()
+		h.mustStop()
+		for _, w := range []*Watcher{early, late, h.node.Watch(Watch{Buffer: 1})} {
+			if got := pendingEvents(w); len(got) == 0 || got[len(got)-1] != "end" || w.Slow() {
+				t.Errorf("after the shutdown: got %q, want a regular end", got)
+			}
+		}
+	})
+}
+
+func TestSlowWatcherIsDropped(t *testing.T) {
+	t.Parallel()
+	h := startedHost(t)
+	slow, quick := h.node.Watch(Watch{Buffer: 1}), h.node.Watch(Watch{Buffer: 10 * maxRecent})
+	client := h.connect()
+	for i := range 2 * maxRecent {
+		client.Acquire("60", fmt.Sprint(i))
+	}
+	if got := pendingEvents(slow); got[len(got)-1] != "end" || !slow.Slow() {
+		t.Error("the slow watcher was not dropped")
+	}
+	if got := pendingEvents(quick); len(got) != 2*maxRecent+1 {
+		t.Errorf("the other watcher got %d events, want all", len(got))
+	}
+}

@@ -1,0 +1,139 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/test/nodetest"
+)
+
+// listAll returns the sorted keys of all pages of a listing.
+func listAll(t *testing.T, n *Node, l Listing) (keys []string) {
+	t.Helper()
+	for more := true; more; {
+		var locks []Lock
+		var err error
+		if locks, more, err = n.Locks(t.Context(), l); err != nil {
+			t.Fatal(err)
+		}
+		if len(locks) > l.Limit || more && len(locks) < l.Limit {
+			t.Fatalf("limit %d: got %d locks with more = %t", l.Limit, len(locks), more)
+		}
+		for _, lock := range locks {
+			keys = append(keys, lock.Key)
+			l.After = lock.Key
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+func TestListingHonorsContext(t *testing.T) {
+	t.Parallel()
+	h := startedHost(t)
+	h.connect().Acquire("60", "order/1")
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if locks, _, err := h.node.Locks(ctx, Listing{Limit: 1}); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %d keys, %v; want context.Canceled", len(locks), err)
+	}
+}
+
+func TestPagesListEveryKeyOnce(t *testing.T) {
+	t.Parallel()
+	h := startedHost(t)
+	holder, waiter := h.connect(), h.connect()
+	var all, orders, waited []string
+	for i := range 1000 {
+		key := fmt.Sprintf("order/%d", i)
+		if i%10 == 0 {
+			key = fmt.Sprintf("report/%d", i)
+		} else {
+			orders = append(orders, key)
+		}
+		all = append(all, key)
+		holder.Acquire("60", key)
+		if i%100 == 0 {
+			waited = append(waited, key)
+			waiter.Send("A 60 0 " + key)
+		}
+	}
+	nodetest.Eventually(t, "all acquires wait", func() bool { return h.node.Stats().Waiting == len(waited) })
+	yes, no := true, false
+	for _, limit := range []int{1, 7, 999, 1000, 5000} {
+		for _, c := range []struct {
+			name string
+			l    Listing
+			want []string
+		}{
+			{"all", Listing{}, all},
+			{"orders", Listing{Prefix: "order/"}, orders},
+			{"held", Listing{Held: &yes}, all},
+			{"not held", Listing{Held: &no}, nil},
+			{"waited for", Listing{Waiting: &yes}, waited},
+			{"nothing", Listing{Prefix: "x"}, nil},
+		} {
+			c.l.Limit = limit
+			got := listAll(t, h.node, c.l)
+			slices.Sort(c.want)
+			if !slices.Equal(got, c.want) {
+				t.Errorf("%s, limit %d: got %d keys, want %d", c.name, limit, len(got), len(c.want))
+			}
+		}
+	}
+}
+
+func TestInspectionShowsHoldersAndWaiters(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := startedHost(t)
+		ann, bob, cem := h.connectAsync(), h.connectAsync(), h.connectAsync()
+		ann.send("H ann-ann-ann-ann-ann 1", "A#1 30 0 deploy")
+		time.Sleep(5 * time.Second)
+		bob.send("A 20 10 deploy", "A 20 0 deploy", "A 20 0 other", "A 20 0 other")
+		time.Sleep(time.Second)
+		cem.send("A 20 0 other", "A 20 0 other")
+
+		lock, queue, ok := h.node.Lock("deploy")
+		if !ok || lock.Holder.Client != "ann-ann-ann-ann-ann" || lock.Lease != 30*time.Second || lock.Left != 24*time.Second ||
+			lock.Age != 6*time.Second || lock.Waiters != 2 || lock.Waited != time.Second {
+			t.Errorf("got lock %+v, %t; want ann's, 6s old, with 2 waiters", lock, ok)
+		}
+		if len(queue) != 2 || queue[0].Left != 9*time.Second || queue[1].Left != lockcore.Forever || queue[0].Lease != 20*time.Second {
+			t.Errorf("got queue %+v, want bob's two acquires", queue)
+		}
+		if _, _, ok := h.node.Lock("unused"); ok {
+			t.Error("Lock found a key that was never used")
+		}
+		longest, crowded := h.node.Contended(1)
+		if len(crowded) != 1 || crowded[0].Key != "other" || crowded[0].Waiters != 3 || len(longest) != 1 || longest[0].Waited != time.Second {
+			t.Errorf("got most waiters %+v and longest wait %+v, want 3 for other and 1s", crowded, longest)
+		}
+		if longest, crowded := h.node.Contended(0); len(longest)+len(crowded) > 0 {
+			t.Error("Contended(0) returned locks")
+		}
+		stats := h.node.Stats()
+		if stats.Held != 2 || stats.Waiting != 5 || stats.Contended != 2 || stats.LongestWait != time.Second || stats.Connections != 3 {
+			t.Errorf("got stats %+v, want 2 contended locks, 5 waiters and 3 connections", stats)
+		}
+	})
+}
+
+func TestInspectionTruncatesLongQueue(t *testing.T) {
+	t.Parallel()
+	h := startedHost(t)
+	holder, waiter := h.connect(), h.connect()
+	holder.Acquire("60", "k")
+	for range maxListedWaiters + 5 {
+		waiter.Send("A 60 0 k")
+	}
+	waiter.Expect("P", "P")
+	if lock, queue, _ := h.node.Lock("k"); lock.Waiters != maxListedWaiters+5 || len(queue) != maxListedWaiters {
+		t.Errorf("got %d of %d waiters, want all but 5", len(queue), lock.Waiters)
+	}
+}

@@ -1,0 +1,60 @@
+package replication
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// A node that was paused or is handing off stays active until another node takes over. A client
+// that connects meanwhile must not look for another node.
+func TestFrozenNodeReportsActiveRole(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := patientHost(t)
+		standby := withStandbys(t, h, peerAddr)[0]
+		for i, change := range []func(){func() {}, h.beginHandoff, standby.disconnect} {
+			change()
+			c := h.connect()
+			c.Expect(fmt.Sprint("H anna............ ", i+1), fmt.Sprint("H lock/1 active - ", h.node.Status().Generation))
+			c.HangUp()
+		}
+	})
+}
+
+func TestFirstNoticeNamesActiveNode(t *testing.T) {
+	t.Parallel()
+	h := patientHost(t)
+	h.cluster = clusterOf(peerAddr, selfAddr)
+	other := startWithFakePeer(t, h, noLinks{}, h.settings())
+	c := h.connect()
+	c.Expect("P", "P")
+	other.lead(t, h)
+	if got, want := c.Receive(), fmt.Sprintf("M %s %d", peerAddr, uint64(leaderGeneration)); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// If the node suspects a pause and finds none, it must resume at once, however long the failure
+// timeout is.
+func TestRequestsResumeAfterClockRecheck(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := patientHost(t)
+		h.start()
+		h.connectAsync().acquire(t, "0.05", "held")
+		waiter := h.connectAsync().send("A 30 0 held")
+
+		recheck := h.node.state.RecheckClock
+		h.node.state.RecheckClock = func() {}
+		h.node.state.CheckWallClock(time.Now().Add(24 * time.Hour))
+		newcomer := h.connectAsync().send("A 30 0 free")
+		time.Sleep(h.options.Heartbeat / 2) // The lease is over, but the next tick is not due.
+		waiter.expect(t)
+		newcomer.expect(t)
+
+		recheck()
+		waiter.expect(t, "A ")
+		newcomer.expect(t, "A ")
+	})
+}

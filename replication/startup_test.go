@@ -1,0 +1,115 @@
+package replication
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/peer"
+	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/test/nodetest"
+)
+
+// deferredRuntime defers the node's goroutines until the test runs them.
+type deferredRuntime struct {
+	env.Runtime
+	mu       sync.Mutex
+	deferred []func()
+}
+
+func (w *deferredRuntime) deferGo(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.deferred = append(w.deferred, f)
+}
+
+// runDeferred runs the deferred goroutines one after the other.
+func (w *deferredRuntime) runDeferred() {
+	w.mu.Lock()
+	late := w.deferred
+	w.deferred = nil
+	w.mu.Unlock()
+	for _, f := range late {
+		f()
+	}
+}
+
+// startCold starts a node whose only peer is down and waits until its role is active.
+func startCold(t *testing.T, h *host, runtime env.Runtime) {
+	t.Helper()
+	world := World{Runtime: runtime}
+	var events cluster.LinkEvents
+	world.NewTransport = func(e cluster.LinkEvents) cluster.Transport {
+		events = e
+		return noLinks{}
+	}
+	h.replaceNode(world)
+	settings := h.settings()
+	settings.Options.Heartbeat = ShortestHeartbeat
+	settings.Cluster = clusterOf(selfAddr, peerAddr)
+	if err := h.node.Start(context.Background(), settings); err != nil {
+		t.Fatal(err)
+	}
+	events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
+	nodetest.Eventually(t, "the node is active", func() bool { return h.node.Status().Role == role.Active })
+}
+
+func TestNodeStoppedDuringStartNeverServes(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	w := &deferredRuntime{Runtime: env.Real()}
+	w.Go = w.deferGo
+	startCold(t, h, w.Runtime)
+	h.mustStop()
+	w.runDeferred()
+	if h.node.Serving() {
+		t.Error("the node serves after its shutdown")
+	}
+}
+
+func TestNodeStoppedDuringStartKeepsSavedLocks(t *testing.T) {
+	t.Parallel()
+	h := startedHost(t)
+	h.connect().Acquire("30", "k")
+	h.mustStop()
+	h.storage.breakAt("store", "generation", hangs)
+	startCold(t, h, env.Real())
+	nodetest.Eventually(t, "the storage hangs", func() bool { return h.storage.hanging.Load() > 0 })
+	h.storage.repair()
+	h.mustStop()
+	h.start()
+	h.expectHeld(1)
+}
+
+// A starting node may be paused while it stores its generation, and a peer may become active in
+// that time.
+func TestPauseDuringStartIsNoticedBeforeServing(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	w := &deferredRuntime{Runtime: env.Real()}
+	w.Go = w.deferGo
+	var paused atomic.Int64
+	clock := w.Clock
+	w.Clock = func() (time.Duration, time.Time) {
+		mono, wall := clock()
+		return mono + time.Duration(paused.Load()), wall.Add(time.Duration(paused.Load()))
+	}
+	startCold(t, h, w.Runtime)
+	paused.Store(int64(time.Hour))
+	w.runDeferred()
+	nodetest.Eventually(t, "the node serves", h.node.Serving)
+	for _, line := range h.logs.All() {
+		switch {
+		case strings.HasPrefix(line.Message, "this node was paused"):
+			return
+		case line.Message == "this node is ready to grant locks":
+			t.Fatal("the node served before it noticed the pause")
+		}
+	}
+}

@@ -1,0 +1,34 @@
+package nodetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// Timeout bounds every wait for an event that should happen soon.
+const Timeout = 20 * time.Second
+
+// Eventually polls until the condition holds.
+func Eventually(tb testing.TB, what string, is func() bool) {
+	tb.Helper()
+	for end := time.Now().Add(Timeout); !is(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			tb.Fatalf("timed out after %s waiting until %s", Timeout, what)
+		}
+	}
+}
+
+// ExpectLeakFound verifies that check passes at first, and reports want after leak has run.
+func ExpectLeakFound(tb testing.TB, check func() error, leak func(), want string) {
+	tb.Helper()
+	if err := check(); err != nil {
+		tb.Fatal(err)
+	}
+	leak()
+	for range 2 { // Tests poll, so a check must not remove the leak.
+		if err := check(); err == nil || !strings.Contains(err.Error(), want) {
+			tb.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
