@@ -199,9 +199,9 @@ func TestServerDependsOnCaddy(t *testing.T) {
 // The database driver of package sqltest is only for tests.
 func TestServerHasNoDatabaseDriver(t *testing.T) {
 	t.Parallel()
-	for _, dep := range dependencies(t, module) {
-		if strings.HasPrefix(dep, "modernc.org/") {
-			t.Errorf("the server depends on %s", dep)
+	for _, dep := range listPackages(t, "-deps", ".") {
+		if dep.isUnder("modernc.org") {
+			t.Errorf("the server depends on %s", dep.name())
 		}
 	}
 }

@@ -104,8 +104,8 @@ func TestClusterValidationErrors(t *testing.T) {
 	}
 	emptyPool := writePEM(t, "PRIVATE KEY", nil)
 	for _, c := range []struct{ options, want string }{
-		{clusterOptions("127.0.0.1:9", pair, ""), "advertise is 127.0.0.1:9, which is not among peers; write the one of the peers that is this node"},
-		{clusterOptions("", pair, ""), "advertise is missing; write the one of the peers that is this node"},
+		{clusterOptions("127.0.0.1:9", pair, ""), "advertise is 127.0.0.1:9, which is not among peers; write this node's address exactly as peers lists it"},
+		{clusterOptions("", pair, ""), "advertise is missing; write this node's address from the list of peers"},
 		{clusterOptions("{env.LOCK_TEST_TWO}", pair, ""), "advertise has 2 addresses; write only this node's address"},
 		{`{"advertise": "` + a + `", "peers": ["` + a + `", "` + b + `"]}`, "secret is missing; write one that all peers share, such as 'secret {env.LOCK_SECRET}'"},
 		{clusterOptions(a, []string{a, b, a}, ""), "peers lists 127.0.0.1:7301 twice; write it once"},

@@ -76,7 +76,7 @@ func TestProcessMisconfiguredPeerIsLoggedOnce(t *testing.T) {
 			rejection("link-refused", "unknown-node"), rejection("refused-by-peer", "unknown-node"), "E A not-ready k",
 		}, {
 			"another order", c, clusterNode(c, c.addr, secretText, c.addr, b.addr, a.addr), c.addr,
-			fmt.Sprintf("the peers lists differ: this node has %v, the peer has [%s %s %s]", peers, c.addr, b.addr, a.addr),
+			fmt.Sprintf("this node has %v, the peer has [%s %s %s]", peers, c.addr, b.addr, a.addr),
 			`"event":"peers-lists-differ"`, "M " + a.addr + " A k",
 		},
 	} {
