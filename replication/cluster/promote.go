@@ -77,6 +77,7 @@ func hashName(addr string) uint64 {
 
 // openTables lets the copied tables decide for the first time.
 func (c *Controller) openTables(afterOutage bool) {
+	c.State.Set(service.Status{Mode: service.Frozen}) // Requests wait while large tables are prepared.
 	c.tables = promoted
 	c.Shards.Promote()
 	c.resume(afterOutage)

@@ -27,7 +27,7 @@ const (
 // copy of the lock, or it granted the lock and the holder came here first.
 type tombstones struct {
 	// mayBeMissed is the greatest token that a disconnected node may have a copy of. It is 0 for a
-	// node without peers.
+	// node that never had peers.
 	mayBeMissed atomic.Uint64
 
 	mu sync.Mutex

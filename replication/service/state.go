@@ -39,7 +39,7 @@ const (
 	Buffering Mode = iota
 	// Deciding means that this node is active.
 	Deciding
-	// Frozen means that this node is handing off, or verifying its role. All requests wait.
+	// Frozen means that this node is taking over, handing off or verifying its role. Requests wait.
 	Frozen
 	// Redirecting means that another node is active.
 	Redirecting
