@@ -121,7 +121,7 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 	if allowed == 0 {
 		return nil, errors.New("allows nothing to any client; add a rule such as 'allow acquire *', or remove the access block")
 	}
-	if reach, ok := p.FindReach(); ok {
+	if reach, ok := p.FindOverlap(); ok {
 		return nil, fmt.Errorf("lets the client '%s' use all keys that start with '%s' through a rule with %s, including the keys of the client '%s'; rename one of them, so that their key prefixes do not overlap",
 			reach.Identity, reach.Key, access.Identity, reach.Other)
 	}

@@ -118,8 +118,8 @@ func TestAccessTokenExpiryFormats(t *testing.T) {
 			t.Errorf("%s: %v", c.line, err)
 			continue
 		}
-		if ends := rules.TokenEnds(c.want, c.want.Add(1)); len(ends) != 1 || ends[0].Identity != "a" {
-			t.Errorf("%s: got expiries %v, want %v", c.line, rules.TokenEnds(time.Time{}, c.want.AddDate(9, 0, 0)), c.want)
+		if ends := rules.TokenExpiries(c.want, c.want.Add(1)); len(ends) != 1 || ends[0].Identity != "a" {
+			t.Errorf("%s: got expiries %v, want %v", c.line, rules.TokenExpiries(time.Time{}, c.want.AddDate(9, 0, 0)), c.want)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func warnOfIneffectiveRules(rules *access.Rules, now time.Time, log *zap.Logger)
 	if rules == nil {
 		return
 	}
-	useless := rules.Useless()
+	useless := rules.ShadowedGrants()
 	var lines []string
 	for _, d := range useless {
 		if len(lines) < maxLoggedRules {
@@ -36,7 +36,7 @@ func warnOfIneffectiveRules(rules *access.Rules, now time.Time, log *zap.Logger)
 		log.Warn("some allow rules have no effect: deny rules cover all their keys, and deny always wins",
 			zap.String("event", "access-rules-denied"), zap.Int("count", len(useless)), zap.Strings("rules", lines))
 	}
-	for _, double := range rules.Doubles() {
+	for _, double := range rules.SharedCredentials() {
 		what := "certificate"
 		if double.Token {
 			what = "token_sha256"
@@ -44,7 +44,7 @@ func warnOfIneffectiveRules(rules *access.Rules, now time.Time, log *zap.Logger)
 		log.Warn("two clients in the access rules share a credential, so only the first can authenticate with it; give each its own",
 			zap.String("event", "access-credential-twice"), zap.String("identity", double.First), zap.String("other", double.Second), zap.String("credential", what))
 	}
-	for _, end := range rules.TokenEnds(time.Time{}, now) {
+	for _, end := range rules.TokenExpiries(time.Time{}, now) {
 		log.Warn("a configured access token has expired; set a later date after until, or remove it",
 			zap.String("event", "access-token-over"), zap.String("identity", end.Identity), zap.String("until", end.End.Format(time.RFC3339)))
 	}

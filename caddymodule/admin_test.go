@@ -21,12 +21,12 @@ import (
 // fakeNode records a handoff request and returns err.
 type fakeNode struct {
 	err error
-	got replication.Handover
+	got replication.HandoffRequest
 }
 
 func (f *fakeNode) Options() replication.Options { return replication.DefaultOptions() }
 
-func (f *fakeNode) Handoff(_ context.Context, h replication.Handover) (string, error) {
+func (f *fakeNode) Handoff(_ context.Context, h replication.HandoffRequest) (string, error) {
 	f.got = h
 	if f.err != nil {
 		return "", f.err
@@ -58,15 +58,15 @@ func TestHandoffParametersFromQueryOrBody(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		query, body string
-		want        replication.Handover
+		want        replication.HandoffRequest
 	}{
-		{"", "", replication.Handover{}},
-		{"", "{}", replication.Handover{}},
-		{"?to=lock-b:7301&for=30m", "", replication.Handover{To: "lock-b:7301", Keep: 30 * time.Minute}},
-		{"", `{"to": "lock-b:7301", "for": "1d"}`, replication.Handover{To: "lock-b:7301", Keep: 24 * time.Hour}},
-		{"?for=30m", `{"to": "[::1]:7301"}`, replication.Handover{To: "[::1]:7301", Keep: 30 * time.Minute}},
-		{"?for=30m", `{"for": "1h"}`, replication.Handover{Keep: time.Hour}},
-		{"?for=0", "", replication.Handover{}},
+		{"", "", replication.HandoffRequest{}},
+		{"", "{}", replication.HandoffRequest{}},
+		{"?to=lock-b:7301&for=30m", "", replication.HandoffRequest{To: "lock-b:7301", Keep: 30 * time.Minute}},
+		{"", `{"to": "lock-b:7301", "for": "1d"}`, replication.HandoffRequest{To: "lock-b:7301", Keep: 24 * time.Hour}},
+		{"?for=30m", `{"to": "[::1]:7301"}`, replication.HandoffRequest{To: "[::1]:7301", Keep: 30 * time.Minute}},
+		{"?for=30m", `{"for": "1h"}`, replication.HandoffRequest{Keep: time.Hour}},
+		{"?for=0", "", replication.HandoffRequest{}},
 	} {
 		node := new(fakeNode)
 		status, answer := postHandoff(t, node, c.query, c.body)

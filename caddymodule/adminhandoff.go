@@ -18,7 +18,7 @@ import (
 // handoffNode is the part of a node that the handoff route uses.
 type handoffNode interface {
 	Options() replication.Options
-	Handoff(ctx context.Context, h replication.Handover) (to string, err error)
+	Handoff(ctx context.Context, h replication.HandoffRequest) (to string, err error)
 }
 
 const (
@@ -73,36 +73,36 @@ func (a *Admin) authorizeHandoff(node handoffNode, r *http.Request) (*access.Ope
 }
 
 // parseHandoff reads the parameters of a handoff. The body overrides the query.
-func parseHandoff(r *http.Request) (replication.Handover, error) {
+func parseHandoff(r *http.Request) (replication.HandoffRequest, error) {
 	var params struct {
 		To  string `json:"to"`
 		For string `json:"for"`
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return replication.Handover{}, fmt.Errorf("reading the query: %w; write to=ADDRESS&for=DURATION, percent-encoded", err)
+		return replication.HandoffRequest{}, fmt.Errorf("reading the query: %w; write to=ADDRESS&for=DURATION, percent-encoded", err)
 	}
 	for name, values := range query {
 		if name != "to" && name != "for" {
-			return replication.Handover{}, fmt.Errorf("unknown parameter '%s'; use 'to' or 'for'", name)
+			return replication.HandoffRequest{}, fmt.Errorf("unknown parameter '%s'; use 'to' or 'for'", name)
 		}
 		if len(values) > 1 {
-			return replication.Handover{}, fmt.Errorf("the parameter %s appears twice; write it once", name)
+			return replication.HandoffRequest{}, fmt.Errorf("the parameter %s appears twice; write it once", name)
 		}
 	}
 	params.To, params.For = query.Get("to"), query.Get("for")
 	body := json.NewDecoder(io.LimitReader(r.Body, maxHandoffBody))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&params); err != nil && !errors.Is(err, io.EOF) {
-		return replication.Handover{}, fmt.Errorf(`reading the body: %w; write a JSON object such as {"to": "lock-b.example.com:7301", "for": "30m"}, or send no body`, err)
+		return replication.HandoffRequest{}, fmt.Errorf(`reading the body: %w; write a JSON object such as {"to": "lock-b.example.com:7301", "for": "30m"}, or send no body`, err)
 	}
 	if params.To != "" {
 		if params.To, err = parseNodeAddress(params.To); err != nil {
-			return replication.Handover{}, fmt.Errorf("to: address %w", err)
+			return replication.HandoffRequest{}, fmt.Errorf("to: address %w", err)
 		}
 	}
 	keep, err := parseFailbackPause(params.For)
-	return replication.Handover{To: params.To, Keep: keep}, err
+	return replication.HandoffRequest{To: params.To, Keep: keep}, err
 }
 
 func parseFailbackPause(text string) (time.Duration, error) {

@@ -241,7 +241,7 @@ func TestMinimalClustersAreValid(t *testing.T) {
 }
 
 // nodeEnv returns the current settings of this process's node.
-func nodeEnv(t *testing.T) replication.Env {
+func nodeEnv(t *testing.T) replication.Settings {
 	t.Helper()
 	h := currentHost()
 	if h == nil {
@@ -260,20 +260,20 @@ func TestReloadAppliesClusterOptions(t *testing.T) {
 	token := s.acquire("k", "3600")
 	for _, c := range []struct {
 		options string
-		is      func(replication.Env) bool
+		is      func(replication.Settings) bool
 	}{
-		{"replication sync", func(e replication.Env) bool { return e.Options.Sync }},
-		{"replication async", func(e replication.Env) bool { return !e.Options.Sync }},
-		{"heartbeat 50ms", func(e replication.Env) bool { return e.Options.Heartbeat == 50*time.Millisecond }},
-		{"failure_timeout 3s", func(e replication.Env) bool {
+		{"replication sync", func(e replication.Settings) bool { return e.Options.Sync }},
+		{"replication async", func(e replication.Settings) bool { return !e.Options.Sync }},
+		{"heartbeat 50ms", func(e replication.Settings) bool { return e.Options.Heartbeat == 50*time.Millisecond }},
+		{"failure_timeout 3s", func(e replication.Settings) bool {
 			return e.Options.FailureTimeout == 3*time.Second && e.Options.Heartbeat == 250*time.Millisecond
 		}},
-		{"failback_delay 1m", func(e replication.Env) bool { return e.Options.FailbackDelay == time.Minute }},
-		{"secret {env.LOCK_TEST_SECRET}", func(e replication.Env) bool { return slices.Equal(e.Cluster.Secrets, []string{secretText}) }},
-		{"advertise " + addr, func(e replication.Env) bool {
+		{"failback_delay 1m", func(e replication.Settings) bool { return e.Options.FailbackDelay == time.Minute }},
+		{"secret {env.LOCK_TEST_SECRET}", func(e replication.Settings) bool { return slices.Equal(e.Cluster.Secrets, []string{secretText}) }},
+		{"advertise " + addr, func(e replication.Settings) bool {
 			return e.Cluster.Advertise == addr && slices.Equal(e.Cluster.Peers, []string{addr})
 		}},
-		{"", func(e replication.Env) bool { return e.Cluster.Advertise == "" && len(e.Cluster.Peers) == 0 }},
+		{"", func(e replication.Settings) bool { return e.Cluster.Advertise == "" && len(e.Cluster.Peers) == 0 }},
 	} {
 		mustLoad(t, plainConfig(addr, c.options))
 		if !c.is(nodeEnv(t)) {

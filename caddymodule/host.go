@@ -176,9 +176,9 @@ func sameMembership(a, b *replication.Cluster) bool {
 }
 
 // env returns the node's settings for the given running apps.
-func (h *host) env(apps []*App) replication.Env {
+func (h *host) env(apps []*App) replication.Settings {
 	s := &newest(apps).settings
-	return replication.Env{
+	return replication.Settings{
 		Options: s.options,
 		Cluster: clusterApp(apps).settings.cluster,
 		Storage: s.storage,

@@ -12,7 +12,7 @@ func readInUse() (s inuse.State) {
 		s.Node, s.Addresses = h.node.Load(), h.countAddresses()
 	}
 	s.References, _ = hosts.References(nodeName)
-	s.Slots, s.Pending, s.Proved = gate.Counts()
+	s.Slots, s.Pending, s.Authorized = gate.Counts()
 	return s
 }
 

@@ -40,6 +40,6 @@ func runTests(m *testing.M) int {
 	defer func() { _ = os.RemoveAll(dir) }()
 	useDirs(dir, os.Setenv)
 	scratch = dir
-	clustertest.OverlapWaits()
+	clustertest.RaiseParallelism()
 	return m.Run()
 }

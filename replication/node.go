@@ -39,7 +39,7 @@ type Node struct {
 	// turnedAwayEarly is Settings.TurnedAway.
 	turnedAwayEarly atomic.Pointer[func() uint64]
 	// tokenExpiry belongs to housekeeping.
-	tokenExpiry auth.TokenExpiry
+	tokenExpiry auth.ExpiryWatch
 
 	// lifecycleMu is held during a start, a reload and a stop.
 	lifecycleMu sync.Mutex

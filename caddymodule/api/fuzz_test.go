@@ -77,7 +77,7 @@ func checkResponse(t *testing.T, h *Handler, r *http.Request) (after string) {
 // startNode returns a node that holds all hardKeys.
 func startNode(f *testing.F) *replication.Node {
 	node := replication.NewNode()
-	env := replication.Env{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.NewNop()}
+	env := replication.Settings{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.NewNop()}
 	if err := node.Start(f.Context(), env); err != nil {
 		f.Fatal(err)
 	}

@@ -8,6 +8,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	clustertest.OverlapWaits()
+	clustertest.RaiseParallelism()
 	leaks.Main(m)
 }

@@ -135,7 +135,7 @@ func (m *AccessDecision) decide(rules *access.Rules, holder string) {
 	case "query":
 		rights = access.Query
 	case "keep", "release":
-		rights = rules.RightsToEnd(m.Identity, holder)
+		rights = rules.RightsToRelease(m.Identity, holder)
 	}
 	decision := rules.Decide(m.Identity, rights, []byte(m.Raw()))
 	m.Allowed, m.RuleOf = decision.Allowed, decision.Owner

@@ -28,7 +28,7 @@ func TestMayReportsDecidingRule(t *testing.T) {
 	s := newServer(t)
 	options := replication.DefaultOptions()
 	options.Access = teamRules()
-	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
+	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
 	for _, c := range []struct {
 		query   string // identity op key holder
 		allowed bool
@@ -91,7 +91,7 @@ func TestStatusListsExpiringAccessTokens(t *testing.T) {
 	token := access.TokenHash{1}
 	options := replication.DefaultOptions()
 	options.Access = access.NewRules(nil, []access.Client{{Name: "team-a", Tokens: []access.TokenHash{token}, Ends: map[access.TokenHash]time.Time{token: time.Now().Add(time.Hour)}}})
-	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
+	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
 	var got Status
 	if s.request(http.MethodGet, "/lock/status", &got); len(got.TokenEnds) != 1 || got.TokenEnds[0].Identity != "team-a" || got.TokenEnds[0].Ended {
 		t.Errorf("got %+v, want one unexpired token of team-a", got.TokenEnds)

@@ -32,7 +32,7 @@ func (v *view) describeOperator() *Operator {
 	if o == access.Administrator {
 		return nil
 	}
-	all := &Operator{Name: o.Name, SeesAll: o.MayWithAll(access.Look)}
+	all := &Operator{Name: o.Name, SeesAll: o.MayOnAllKeys(access.Look)}
 	all.Allow.ForceRelease, all.Allow.Look = split(o.Grants, access.ForceRelease)
 	all.Allow.Handoff = o.Handoff
 	if v.readOnly {
@@ -61,7 +61,7 @@ func split(grants []access.Grant, right access.Right) (with, without []string) {
 
 // requireAllKeys denies action unless the operator may see all keys.
 func (v *view) requireAllKeys(action string) error {
-	if v.operator.MayWithAll(access.Look) {
+	if v.operator.MayOnAllKeys(access.Look) {
 		return nil
 	}
 	return errorf(http.StatusForbidden, "operator '%s' may not %s: this requires 'allow look *'", v.operator.Name, action)

@@ -62,7 +62,7 @@ func TestOperatorRightsMatrix(t *testing.T) {
 		policy.Operators = append(policy.Operators, d.operator())
 	}
 	options.Access = policy.Rules()
-	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
+	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
 	var asking atomic.Int64
 	s.handler.config.Operator = func(operators access.Operators, _ *http.Request) (*access.Operator, error) {
 		return &operators[asking.Load()], nil

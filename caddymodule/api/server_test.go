@@ -40,7 +40,7 @@ func newServer(t *testing.T) *server {
 	t.Parallel()
 	core, log := observer.New(zapcore.InfoLevel)
 	s := &server{t: t, node: replication.NewNode(), log: log}
-	env := replication.Env{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.NewNop()}
+	env := replication.Settings{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.NewNop()}
 	if err := s.node.Start(t.Context(), env); err != nil {
 		t.Fatal(err)
 	}

@@ -149,7 +149,7 @@ const guesserShownFor = time.Hour
 
 func (v *view) guesser(s *replication.Stats) *Guesser {
 	last := s.LastGuesser
-	if last == nil || time.Since(last.Time) > guesserShownFor || !v.operator.MayWithAll(access.Look) {
+	if last == nil || time.Since(last.Time) > guesserShownFor || !v.operator.MayOnAllKeys(access.Look) {
 		return nil
 	}
 	return &Guesser{Owner: ownerOf(last.Owner), Time: last.Time.UTC().Truncate(time.Millisecond)}
@@ -220,8 +220,10 @@ type ConnectionSummary struct {
 
 // connectionSummary returns nil unless the operator may see all keys.
 func (v *view) connectionSummary() *ConnectionSummary {
-	node, is := v.node.(interface{ ConnSummary() replication.ConnSummary })
-	if !is || !v.operator.MayWithAll(access.Look) {
+	node, is := v.node.(interface {
+		ConnSummary() replication.ConnSummary
+	})
+	if !is || !v.operator.MayOnAllKeys(access.Look) {
 		return nil
 	}
 	c := node.ConnSummary()
@@ -241,10 +243,10 @@ type TokenExpiry struct {
 // The list is empty unless the operator may see all keys.
 func (v *view) tokenExpiries(now time.Time) []TokenExpiry {
 	list := []TokenExpiry{}
-	if !v.operator.MayWithAll(access.Look) {
+	if !v.operator.MayOnAllKeys(access.Look) {
 		return list
 	}
-	for _, end := range v.node.Options().Access.TokenEnds(time.Time{}, now.Add(replication.TokenNotice)) {
+	for _, end := range v.node.Options().Access.TokenExpiries(time.Time{}, now.Add(replication.TokenNotice)) {
 		list = append(list, TokenExpiry{end.Identity, end.End.UTC(), !now.Before(end.End)})
 	}
 	return list

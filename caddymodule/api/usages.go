@@ -46,7 +46,7 @@ func allowanceOf(a replication.Allowance) Allowance {
 // all keys.
 func (v *view) usages() []replication.Usage {
 	node, is := v.node.(interface{ Usages() []replication.Usage })
-	if !is || !v.operator.MayWithAll(access.Look) {
+	if !is || !v.operator.MayOnAllKeys(access.Look) {
 		return nil
 	}
 	return node.Usages()

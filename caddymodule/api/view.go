@@ -75,7 +75,7 @@ func (v *view) sees(key []byte) bool { return v.operator.May(access.Look, key) }
 
 // keyFilter returns a predicate for the visible keys, or nil if all keys are visible.
 func (v *view) keyFilter() func(key []byte) bool {
-	if v.operator.MayWithAll(access.Look) {
+	if v.operator.MayOnAllKeys(access.Look) {
 		return nil
 	}
 	return v.sees

@@ -28,7 +28,7 @@ func (s *server) reload() {
 		Grants:    []access.Grant{{Right: access.Acquire, Prefix: true}},
 		Operators: []access.Operator{{Client: access.Client{Name: "anna", Grants: []access.Grant{{Right: access.Look, Key: "own/", Prefix: true}}}}},
 	}).Rules()
-	s.node.Reconfigure(replication.Env{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
+	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
 }
 
 func TestOperatorGetsOnlyEventsOfVisibleKeys(t *testing.T) {

@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	restoreSignalsForChildren()
-	clustertest.OverlapWaits()
+	clustertest.RaiseParallelism()
 	leaks.Main(m)
 }
 

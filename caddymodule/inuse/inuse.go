@@ -16,8 +16,8 @@ type State struct {
 	Slots int
 	// Pending counts the slots that can be evicted.
 	Pending int
-	// Proved counts the slots of authorized clients and peers.
-	Proved int
+	// Authorized counts the slots of authorized clients and peers.
+	Authorized int
 }
 
 // Read returns the current state. Package caddymodule sets it during initialization.

@@ -15,8 +15,8 @@ import (
 // there may be thousands of them.
 const maxConnBuffer = 64 << 10
 
-// LaneConfig configures a [Conn].
-type LaneConfig struct {
+// ConnConfig configures a [Conn].
+type ConnConfig struct {
 	// Number is part of every key, and ranges from 0 to MaxConns-1. Connections with the same
 	// number contend for the same keys.
 	Number int
@@ -32,9 +32,9 @@ type LaneConfig struct {
 	ReadGrant func(text []byte) (token []byte, ok bool)
 }
 
-// Lane is one load connection with its slots. Only one goroutine may run it at a time. Its request
+// Conn is one load connection with its slots. Only one goroutine may run it at a time. Its request
 // loop does not allocate.
-type Lane struct {
+type Conn struct {
 	conn      net.Conn
 	readGrant func(text []byte) (token []byte, ok bool)
 	slots     []Slot
@@ -56,16 +56,16 @@ var epoch = time.Now()
 
 func sinceEpoch() time.Duration { return time.Since(epoch) }
 
-// NewLane wraps an unused connection. The caller remains responsible for closing it.
-func NewLane(conn net.Conn, c LaneConfig) (*Lane, error) {
-	if c.Number < 0 || c.Number >= MaxLanes {
-		return nil, fmt.Errorf("connection number %d is not in the range 0 to %d", c.Number, MaxLanes-1)
+// NewConn wraps an unused connection. The caller remains responsible for closing it.
+func NewConn(conn net.Conn, c ConnConfig) (*Conn, error) {
+	if c.Number < 0 || c.Number >= MaxConns {
+		return nil, fmt.Errorf("connection number %d is not in the range 0 to %d", c.Number, MaxConns-1)
 	}
 	if c.Slots < 1 || c.Slots > MaxSlots {
 		return nil, fmt.Errorf("connection %d: slots must be 1 to %d, got %d", c.Number, MaxSlots, c.Slots)
 	}
 	buffer := min(c.Slots*wire.MaxLine, maxConnBuffer)
-	l := &Lane{
+	l := &Conn{
 		conn:        conn,
 		readGrant:   c.ReadGrant,
 		slots:       make([]Slot, c.Slots),
@@ -85,24 +85,24 @@ func acquireHead(lease time.Duration) []byte {
 }
 
 // Conn returns the underlying connection, so that the caller can set deadlines.
-func (l *Lane) Conn() net.Conn { return l.conn }
+func (l *Conn) Conn() net.Conn { return l.conn }
 
 // Slots returns the number of slots.
-func (l *Lane) Slots() int { return len(l.slots) }
+func (l *Conn) Slots() int { return len(l.slots) }
 
 // Count records one completed unit of the script's work.
-func (l *Lane) Count() { l.units.Add(1) }
+func (l *Conn) Count() { l.units.Add(1) }
 
 // Units returns the count since Run began. It is safe for concurrent use.
-func (l *Lane) Units() int64 { return l.units.Load() }
+func (l *Conn) Units() int64 { return l.units.Load() }
 
 // Latency returns the request latencies of the last Run. Read it only after Run has returned.
-func (l *Lane) Latency() *Histogram { return &l.latency }
+func (l *Conn) Latency() *Histogram { return &l.latency }
 
 // Run executes a script until all slots are done. It fails immediately on a wrong reply or a broken
 // connection. On a [RefusedError] or [MovedError] it first releases its locks. The connection must
 // not be reused after a failure.
-func (l *Lane) Run(p Plan) error {
+func (l *Conn) Run(p Script) error {
 	l.units.Store(0)
 	l.latency = Histogram{}
 	err := l.run(p)
@@ -112,7 +112,7 @@ func (l *Lane) Run(p Plan) error {
 	return err
 }
 
-func (l *Lane) run(p Plan) error {
+func (l *Conn) run(p Script) error {
 	l.now = sinceEpoch()
 	for i := range l.slots {
 		l.slots[i].answered = noOp
@@ -143,7 +143,7 @@ type loopConn interface {
 }
 
 // step handles the replies from one read and sends the resulting requests.
-func (l *Lane) step(p Plan, read func([]byte) (int, error)) error {
+func (l *Conn) step(p Script, read func([]byte) (int, error)) error {
 	if err := l.receive(p, read); err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (l *Lane) step(p Plan, read func([]byte) (int, error)) error {
 }
 
 // Acquire sends an acquire for the slot's key. It does nothing after a rejected request.
-func (l *Lane) Acquire(s *Slot) {
+func (l *Conn) Acquire(s *Slot) {
 	if l.refused != nil {
 		return
 	}
@@ -160,7 +160,7 @@ func (l *Lane) Acquire(s *Slot) {
 }
 
 // Release sends a release with the slot's key and token.
-func (l *Lane) Release(s *Slot) {
+func (l *Conn) Release(s *Slot) {
 	l.out = append(l.out, "R "...)
 	l.out = append(l.out, s.Token()...)
 	l.out = append(l.out, ' ')
@@ -168,14 +168,14 @@ func (l *Lane) Release(s *Slot) {
 }
 
 // request ends a line with the slot's key.
-func (l *Lane) request(s *Slot, op wire.Op) {
+func (l *Conn) request(s *Slot, op wire.Op) {
 	l.out = append(l.out, s.key...)
 	l.out = append(l.out, '\n')
 	s.sent, s.awaits = l.now, op
 	l.waiting++
 }
 
-func (l *Lane) flush() error {
+func (l *Conn) flush() error {
 	if len(l.out) == 0 {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (l *Lane) flush() error {
 	return nil
 }
 
-func (l *Lane) receive(p Plan, read func([]byte) (int, error)) error {
+func (l *Conn) receive(p Script, read func([]byte) (int, error)) error {
 	n, err := read(l.in[l.unread:])
 	if err != nil {
 		return fmt.Errorf("reading replies, with %d outstanding: %w", l.waiting, err)

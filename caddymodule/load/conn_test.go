@@ -70,13 +70,13 @@ func TestConnEndsWithEmptyScript(t *testing.T) {
 
 type idle struct{}
 
-func (idle) Next(*Lane, *Slot) error { return nil }
+func (idle) Next(*Conn, *Slot) error { return nil }
 
 func TestConnEndsAtDeadline(t *testing.T) {
 	t.Parallel()
 	for way, connect := range transports {
 		ours, _ := connect(t)
-		l, err := NewLane(ours, LaneConfig{Slots: 1, Lease: time.Hour})
+		l, err := NewConn(ours, ConnConfig{Slots: 1, Lease: time.Hour})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,10 +112,10 @@ func TestContestDetectsShrinkingToken(t *testing.T) {
 
 func TestNewConnRejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
-	for _, c := range []LaneConfig{
-		{Number: -1, Slots: 1}, {Number: MaxLanes, Slots: 1}, {Slots: 0}, {Slots: MaxSlots + 1},
+	for _, c := range []ConnConfig{
+		{Number: -1, Slots: 1}, {Number: MaxConns, Slots: 1}, {Slots: 0}, {Slots: MaxSlots + 1},
 	} {
-		if _, err := NewLane(nil, c); err == nil {
+		if _, err := NewConn(nil, c); err == nil {
 			t.Errorf("%+v was accepted, want an error", c)
 		}
 	}
@@ -137,7 +137,7 @@ type untilPairs struct {
 	want int64
 }
 
-func (p *untilPairs) Next(l *Lane, s *Slot) error {
+func (p *untilPairs) Next(l *Conn, s *Slot) error {
 	if s.Answered() == wire.OpRelease && l.Units()+1 == p.want {
 		p.Stop()
 	}
@@ -198,7 +198,7 @@ func connectTo(t *testing.T, serving, trusting *tls.Config) (ours, theirs net.Co
 
 // runAgainst runs a script with one slot against a server that sends the given replies, one per
 // request, and then hangs up.
-func runAgainst(t *testing.T, connect func(*testing.T) (ours, theirs net.Conn), replies []string, p Plan) error {
+func runAgainst(t *testing.T, connect func(*testing.T) (ours, theirs net.Conn), replies []string, p Script) error {
 	t.Helper()
 	ours, theirs := connect(t)
 	go func() {
@@ -212,7 +212,7 @@ func runAgainst(t *testing.T, connect func(*testing.T) (ours, theirs net.Conn), 
 		}
 		_, _ = requests.ReadString('\n')
 	}()
-	l, err := NewLane(ours, LaneConfig{Slots: 1, Lease: time.Hour})
+	l, err := NewConn(ours, ConnConfig{Slots: 1, Lease: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}

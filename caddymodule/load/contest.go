@@ -35,7 +35,7 @@ func (c *Contest) NewContender() *Contender { return &Contender{contest: c} }
 func (p *Contender) Gaps() *Histogram { return &p.gaps }
 
 // Next implements [Script].
-func (p *Contender) Next(l *Lane, s *Slot) error {
+func (p *Contender) Next(l *Conn, s *Slot) error {
 	switch s.Answered() {
 	case wire.OpAcquire:
 		return p.granted(l, s)
@@ -48,7 +48,7 @@ func (p *Contender) Next(l *Lane, s *Slot) error {
 	return nil
 }
 
-func (p *Contender) granted(l *Lane, s *Slot) error {
+func (p *Contender) granted(l *Conn, s *Slot) error {
 	c := p.contest
 	if c.held.Swap(true) {
 		return fmt.Errorf("the key %q was granted with token %s while another client held it", s.key, s.Token())

@@ -8,8 +8,8 @@ const (
 	// KeyLength is the length of a key without its prefix.
 	KeyLength = connDigits + 1 + roundDigits + 1 + slotDigits
 
-	// MaxLanes is the number of connections that can have distinct keys.
-	MaxLanes = 10_000
+	// MaxConns is the number of connections that can have distinct keys.
+	MaxConns = 10_000
 	// MaxSlots is the maximum number of slots on a connection.
 	MaxSlots = 1000
 )

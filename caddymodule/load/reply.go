@@ -10,7 +10,7 @@ import (
 
 // handleReply matches a reply to its request. Expected replies are recognized by their op and key,
 // without parsing. Any other reply is parsed in full.
-func (l *Lane) handleReply(line []byte, p Plan) error {
+func (l *Conn) handleReply(line []byte, p Script) error {
 	s, middle := l.slotOf(line)
 	if s == nil {
 		return l.handleRefusal(line)
@@ -24,13 +24,13 @@ func (l *Lane) handleReply(line []byte, p Plan) error {
 	return p.Next(l, s)
 }
 
-func (l *Lane) markAnswered(s *Slot) {
+func (l *Conn) markAnswered(s *Slot) {
 	s.awaits, s.answered = noOp, s.awaits
 	l.waiting--
 }
 
 // slotOf returns the slot that awaits this reply, or nil, and the text between op and key.
-func (l *Lane) slotOf(line []byte) (s *Slot, middle []byte) {
+func (l *Conn) slotOf(line []byte) (s *Slot, middle []byte) {
 	end := len(line) - len(l.slots[0].key) - 1
 	if end <= len("A ") || line[1] != ' ' || line[end] != ' ' {
 		return nil, nil
@@ -40,7 +40,7 @@ func (l *Lane) slotOf(line []byte) (s *Slot, middle []byte) {
 }
 
 // slotAwaiting returns the slot that has op in flight for key, or nil.
-func (l *Lane) slotAwaiting(op wire.Op, key []byte) *Slot {
+func (l *Conn) slotAwaiting(op wire.Op, key []byte) *Slot {
 	if op == noOp || len(key) != len(l.slots[0].key) {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (l *Lane) slotAwaiting(op wire.Op, key []byte) *Slot {
 // have a greater token than all earlier grants on this connection. That holds because tokens grow
 // across keys, and only the connection's own requests make the server decide for two of its slots
 // at once.
-func (l *Lane) accept(s *Slot, middle []byte) bool {
+func (l *Conn) accept(s *Slot, middle []byte) bool {
 	if s.awaits == wire.OpRelease {
 		return bytes.Equal(middle, s.Token())
 	}
@@ -78,7 +78,7 @@ func (l *Lane) accept(s *Slot, middle []byte) bool {
 
 // handleRefusal handles errors and redirects. It returns an error if the connection is no longer
 // usable.
-func (l *Lane) handleRefusal(line []byte) error {
+func (l *Conn) handleRefusal(line []byte) error {
 	var r wire.Reply
 	if err := wire.ParseReply(line, &r); err != nil {
 		return fmt.Errorf("reading the reply %q: %w", line, err)
@@ -104,7 +104,7 @@ func (l *Lane) handleRefusal(line []byte) error {
 	return nil
 }
 
-func (l *Lane) refuse(err error) {
+func (l *Conn) refuse(err error) {
 	if l.refused == nil {
 		l.refused = err
 	}

@@ -33,7 +33,7 @@ func Run(ctx context.Context, c Config) (Result, error) {
 		return Result{}, fmt.Errorf("starting the load: %w", err)
 	}
 	c = c.withDefaults()
-	r := &run{config: c, conns: make([]*Lane, 0, c.Workload.totalConns())}
+	r := &run{config: c, conns: make([]*Conn, 0, c.Workload.totalConns())}
 	defer r.close()
 	if err := r.open(ctx); err != nil {
 		return Result{}, err
@@ -44,7 +44,7 @@ func Run(ctx context.Context, c Config) (Result, error) {
 // run is one call of Run.
 type run struct {
 	config       Config
-	conns        []*Lane
+	conns        []*Conn
 	scripts      scripts
 	begin        time.Time
 	ended        chan outcome
@@ -76,7 +76,7 @@ func (r *run) openConn(ctx context.Context, i int, prefix string) error {
 	if err != nil {
 		return err
 	}
-	c, err := NewLane(conn, LaneConfig{
+	c, err := NewConn(conn, ConnConfig{
 		Number:    r.config.Workload.keyNumber(i),
 		Slots:     r.config.Workload.InFlight,
 		Prefix:    prefix,
@@ -202,12 +202,12 @@ func (r *run) latency() *Histogram {
 
 // scripts holds the script of each connection.
 type scripts struct {
-	byConn []Plan
+	byConn []Script
 	stop   func()
 }
 
 func newScripts(w Workload) scripts {
-	p := scripts{byConn: make([]Plan, w.totalConns())}
+	p := scripts{byConn: make([]Script, w.totalConns())}
 	pairs, contests := &Pairs{}, make([]Contest, max(w.Keys, 1))
 	for i := range p.byConn {
 		p.byConn[i] = pairs

@@ -6,13 +6,13 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Plan chooses the requests of a connection's slots. Connections may share one only if its
+// Script chooses the requests of a connection's slots. Connections may share one only if its
 // documentation allows that.
-type Plan interface {
+type Script interface {
 	// Next is called for each slot at the start and after each successful reply. It calls Acquire
 	// or Release, or neither if the slot is done. On a connection from [Dial], it blocks the other
 	// connections of the event loop.
-	Next(*Lane, *Slot) error
+	Next(*Conn, *Slot) error
 }
 
 // Pairs is a script that acquires and releases each slot's key until it is stopped, and at least
@@ -23,7 +23,7 @@ type Pairs struct{ stopped atomic.Bool }
 func (p *Pairs) Stop() { p.stopped.Store(true) }
 
 // Next implements [Script].
-func (p *Pairs) Next(l *Lane, s *Slot) error {
+func (p *Pairs) Next(l *Conn, s *Slot) error {
 	if s.Answered() == wire.OpAcquire {
 		l.Release(s)
 		return nil

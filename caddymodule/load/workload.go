@@ -90,8 +90,8 @@ func parseCount(digits string) (int, error) {
 }
 
 func (w Workload) check() error {
-	if w.Connections < 1 || w.Connections > MaxLanes {
-		return fmt.Errorf("connections must be 1 to %d, got %d", MaxLanes, w.Connections)
+	if w.Connections < 1 || w.Connections > MaxConns {
+		return fmt.Errorf("connections must be 1 to %d, got %d", MaxConns, w.Connections)
 	}
 	if w.InFlight < 1 || w.InFlight > MaxSlots {
 		return fmt.Errorf("requests in flight must be 1 to %d, got %d", MaxSlots, w.InFlight)
@@ -99,11 +99,11 @@ func (w Workload) check() error {
 	if w.Contended && w.InFlight != 1 {
 		return fmt.Errorf("a contended workload has one request in flight on each connection, not %d", w.InFlight)
 	}
-	if w.Keys < 0 || w.Keys > MaxLanes || w.Keys > 0 && !w.Contended {
-		return fmt.Errorf("contended keys must be 1 to %d, got %d", MaxLanes, w.Keys)
+	if w.Keys < 0 || w.Keys > MaxConns || w.Keys > 0 && !w.Contended {
+		return fmt.Errorf("contended keys must be 1 to %d, got %d", MaxConns, w.Keys)
 	}
-	if w.totalConns() > MaxLanes {
-		return fmt.Errorf("total connections must be at most %d, got %d", MaxLanes, w.totalConns())
+	if w.totalConns() > MaxConns {
+		return fmt.Errorf("total connections must be at most %d, got %d", MaxConns, w.totalConns())
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func TestOpenPageDoesNotDelayReloadOrStop(t *testing.T) {
 	after := openStream(t, addr)
 	node.Run("stop")
 	after.wantEnd()
-	node.WantEnd()
+	node.AwaitExit()
 }
 
 // events is an open stream.
@@ -87,7 +87,7 @@ func (e events) wantEnd() {
 	e.t.Helper()
 	select {
 	case <-e.ended:
-	case <-time.After(clustertest.Patience):
+	case <-time.After(clustertest.Timeout):
 		e.t.Fatal("timed out waiting for the event stream to end")
 	}
 }

@@ -103,8 +103,8 @@ func (c *Client) May(rights Right, key []byte) bool {
 	return false
 }
 
-// MayAnything reports whether the client has any right on any key. A nil client has none.
-func (c *Client) MayAnything() bool {
+// HasAnyRight reports whether the client has any right on any key. A nil client has none.
+func (c *Client) HasAnyRight() bool {
 	return c != nil && slices.ContainsFunc(c.Grants, func(g Grant) bool { return c.remaining(&g) != 0 })
 }
 

@@ -47,10 +47,10 @@ func decidedBy(i int, own, shared []Grant, name string, allowed bool) Decision {
 	return Decision{Allowed: allowed, Rule: shared[i-len(own)]}
 }
 
-// RightsToEnd returns the rights of which identity needs one to release or renew a lock of holder.
+// RightsToRelease returns the rights of which identity needs one to release or renew a lock of holder.
 // Acquire is enough for its own locks, and for locks whose holder is anonymous or no longer in the
 // rules.
-func (r *Rules) RightsToEnd(identity, holder string) Right {
+func (r *Rules) RightsToRelease(identity, holder string) Right {
 	if identity == holder || !r.Knows(holder) {
 		return Acquire | Release
 	}

@@ -47,10 +47,10 @@ func TestDenialWinsOverEveryGrant(t *testing.T) {
 func TestFullyDeniedClientHasNoRights(t *testing.T) {
 	t.Parallel()
 	c := &Client{Grants: []Grant{{Right: Acquire | Query, Key: "a/", Prefix: true}}, Denials: []Grant{{Right: Acquire, Prefix: true}, {Right: Query, Key: "a/b", Prefix: true}}}
-	if !c.MayAnything() {
+	if !c.HasAnyRight() {
 		t.Error("MayAnything() = false, although a/ may be queried")
 	}
-	if c.Denials[1].Key = "a"; c.MayAnything() {
+	if c.Denials[1].Key = "a"; c.HasAnyRight() {
 		t.Error("MayAnything() = true, although all grants are denied")
 	}
 }
@@ -120,7 +120,7 @@ func TestFullyDeniedGrantsAreReported(t *testing.T) {
 		},
 	}).Rules()
 	var got []string
-	for _, d := range rules.Useless() {
+	for _, d := range rules.ShadowedGrants() {
 		got = append(got, d.Owner+" "+d.Rule.Text())
 	}
 	if want := []string{"x acquire a/b", "y acquire b"}; !slices.Equal(got, want) {

@@ -42,14 +42,14 @@ func (r *Rules) firstExpiry() (first time.Time) {
 	return first
 }
 
-// TokenEnd is the expiry time of a client's access token.
-type TokenEnd struct {
+// TokenExpiry is the expiry time of a client's access token.
+type TokenExpiry struct {
 	Identity string
 	End      time.Time
 }
 
-// TokenEnds returns the tokens that expire in the interval [from, to), earliest first.
-func (r *Rules) TokenEnds(from, to time.Time) (ends []TokenEnd) {
+// TokenExpiries returns the tokens that expire in the interval [from, to), earliest first.
+func (r *Rules) TokenExpiries(from, to time.Time) (ends []TokenExpiry) {
 	if r == nil {
 		return nil
 	}
@@ -57,27 +57,27 @@ func (r *Rules) TokenEnds(from, to time.Time) (ends []TokenEnd) {
 		c := &r.policy.Clients[i]
 		for _, t := range c.Tokens {
 			if end, limited := c.Ends[t]; limited && !end.Before(from) && end.Before(to) {
-				ends = append(ends, TokenEnd{c.Name, end})
+				ends = append(ends, TokenExpiry{c.Name, end})
 			}
 		}
 	}
-	slices.SortFunc(ends, func(a, b TokenEnd) int {
+	slices.SortFunc(ends, func(a, b TokenExpiry) int {
 		return cmp.Or(a.End.Compare(b.End), cmp.Compare(a.Identity, b.Identity))
 	})
 	return slices.Compact(ends)
 }
 
-// Ended returns the owner and the expiry time of an expired access token. It returns false for a
+// Expired returns the owner and the expiry time of an expired access token. It returns false for a
 // valid or unknown token.
-func (r *Rules) Ended(token *TokenHash, now time.Time) (TokenEnd, bool) {
+func (r *Rules) Expired(token *TokenHash, now time.Time) (TokenExpiry, bool) {
 	if r == nil || token == nil || r.At(now).byToken(token) != nil {
-		return TokenEnd{}, false
+		return TokenExpiry{}, false
 	}
 	for i := range r.policy.Clients {
 		c := &r.policy.Clients[i]
 		if end, limited := c.Ends[*token]; limited && !now.Before(end) && slices.Contains(c.Tokens, *token) {
-			return TokenEnd{c.Name, end}, true
+			return TokenExpiry{c.Name, end}, true
 		}
 	}
-	return TokenEnd{}, false
+	return TokenExpiry{}, false
 }

@@ -33,12 +33,12 @@ func TestExpiredTokenIsRejected(t *testing.T) {
 			if client := rules.Identify(&Credentials{Token: &token}); (client != nil) != valid {
 				t.Errorf("%s after the first expiry: Identify = %+v, want valid = %t", at.after, client, valid)
 			}
-			if _, ended := rules.Ended(&token, now); ended == valid {
+			if _, ended := rules.Expired(&token, now); ended == valid {
 				t.Errorf("%s after the first expiry: expired = %t, want %t", at.after, ended, !valid)
 			}
 		}
 	}
-	if got := rules.TokenEnds(day, day.Add(time.Hour)); !slices.Equal(got, []TokenEnd{{"a", day}}) {
+	if got := rules.TokenExpiries(day, day.Add(time.Hour)); !slices.Equal(got, []TokenExpiry{{"a", day}}) {
 		t.Errorf("got the expiries %v, want only a's", got)
 	}
 	if (*Rules)(nil).At(day) != nil {

@@ -8,16 +8,16 @@ import (
 
 // This file finds likely mistakes in a policy.
 
-// Double is a credential that two clients share. It identifies only the first.
-type Double struct {
+// SharedCredential is a credential that two clients share. It identifies only the first.
+type SharedCredential struct {
 	// First and Second are the names of the clients.
 	First, Second string
 	// Token reports whether it is an access token, and not a certificate.
 	Token bool
 }
 
-// Doubles returns the credentials that several clients share.
-func (r *Rules) Doubles() (doubles []Double) {
+// SharedCredentials returns the credentials that several clients share.
+func (r *Rules) SharedCredentials() (doubles []SharedCredential) {
 	owners := make(map[string]string)
 	find := func(client, credential string, token bool) {
 		first, taken := owners[credential]
@@ -25,7 +25,7 @@ func (r *Rules) Doubles() (doubles []Double) {
 		case !taken:
 			owners[credential] = client
 		case first != client:
-			doubles = append(doubles, Double{First: first, Second: client, Token: token})
+			doubles = append(doubles, SharedCredential{First: first, Second: client, Token: token})
 		}
 	}
 	for i := range r.clients {
@@ -43,17 +43,17 @@ func (r *Rules) Doubles() (doubles []Double) {
 	return doubles
 }
 
-// Reach describes two clients whose per-identity keys overlap: a grant of Identity covers keys that
+// Overlap describes two clients whose per-identity keys overlap: a grant of Identity covers keys that
 // are meant for Other.
-type Reach struct {
+type Overlap struct {
 	Identity, Other string
 	// Key is the key or prefix of that grant.
 	Key string
 }
 
-// FindReach looks for an overlap between per-identity grants. For example, {identity}/* gives
+// FindOverlap looks for an overlap between per-identity grants. For example, {identity}/* gives
 // client a the prefix a/, which covers all keys of client a/b.
-func (p *Policy) FindReach() (found Reach, ok bool) {
+func (p *Policy) FindOverlap() (found Overlap, ok bool) {
 	type space struct {
 		Grant
 		identity string
@@ -77,16 +77,16 @@ func (p *Policy) FindReach() (found Reach, ok bool) {
 			enclosing = enclosing[:len(enclosing)-1]
 		}
 		if n := len(enclosing); n > 0 && enclosing[n-1].identity != s.identity {
-			return Reach{enclosing[n-1].identity, s.identity, enclosing[n-1].Key}, true
+			return Overlap{enclosing[n-1].identity, s.identity, enclosing[n-1].Key}, true
 		}
 		enclosing = append(enclosing, s)
 	}
-	return Reach{}, false
+	return Overlap{}, false
 }
 
-// Useless returns the grants that denials cancel completely. Each Decision holds one grant and its
+// ShadowedGrants returns the grants that denials cancel completely. Each Decision holds one grant and its
 // owner.
-func (r *Rules) Useless() (useless []Decision) {
+func (r *Rules) ShadowedGrants() (useless []Decision) {
 	find := func(c *Client, from int, written []Grant, owner string) {
 		for i := range written {
 			if g := &c.Grants[from+i]; g.Right != 0 && c.remaining(g) == 0 {

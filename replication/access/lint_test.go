@@ -24,7 +24,7 @@ func TestIdentityPlaceholderGivesEachClientItsKeys(t *testing.T) {
 			t.Errorf("%q on %q: allowed = %t, want %t", q.identity, q.key, got, q.may)
 		}
 	}
-	if rules.anonymous.MayAnything() {
+	if rules.anonymous.HasAnyRight() {
 		t.Error("a per-identity grant gives the anonymous client a right")
 	}
 }
@@ -34,18 +34,18 @@ func TestOverlappingIdentitiesAreReported(t *testing.T) {
 	for _, c := range []struct {
 		grants []Grant
 		names  []string
-		want   Reach
+		want   Overlap
 	}{
-		{[]Grant{perIdentity(Identity + "/")}, []string{"a/b", "ab", "a"}, Reach{"a", "a/b", "a/"}},
-		{[]Grant{perIdentity(Identity + "-")}, []string{"team-1", "team"}, Reach{"team", "team-1", "team-"}},
-		{[]Grant{perIdentity(Identity + "/"), perIdentity("x/" + Identity + "/")}, []string{"a", "x"}, Reach{"x", "a", "x/"}},
-		{[]Grant{perIdentity(Identity + "/"), perIdentity("x/" + Identity + "/")}, []string{"a", "b", "a-b"}, Reach{}},
+		{[]Grant{perIdentity(Identity + "/")}, []string{"a/b", "ab", "a"}, Overlap{"a", "a/b", "a/"}},
+		{[]Grant{perIdentity(Identity + "-")}, []string{"team-1", "team"}, Overlap{"team", "team-1", "team-"}},
+		{[]Grant{perIdentity(Identity + "/"), perIdentity("x/" + Identity + "/")}, []string{"a", "x"}, Overlap{"x", "a", "x/"}},
+		{[]Grant{perIdentity(Identity + "/"), perIdentity("x/" + Identity + "/")}, []string{"a", "b", "a-b"}, Overlap{}},
 	} {
 		p := &Policy{Grants: c.grants}
 		for _, name := range c.names {
 			p.Clients = append(p.Clients, Client{Name: name})
 		}
-		if got, ok := p.FindReach(); got != c.want || ok != (c.want != Reach{}) {
+		if got, ok := p.FindOverlap(); got != c.want || ok != (c.want != Overlap{}) {
 			t.Errorf("%q: got %+v, want %+v", c.names, got, c.want)
 		}
 	}
@@ -64,7 +64,7 @@ func TestOverlapSearchMatchesBruteForce(t *testing.T) {
 		for _, at := range r.Perm(len(names))[:2+r.IntN(2)] {
 			p.Clients = append(p.Clients, Client{Name: names[at]})
 		}
-		if _, ok := p.FindReach(); ok != reaches(p) {
+		if _, ok := p.FindOverlap(); ok != reaches(p) {
 			t.Fatalf("seed %d: %+v: found = %t, but a search of all pairs disagrees", seed, p, ok)
 		}
 	}
@@ -96,8 +96,8 @@ func TestSharedCredentialsAreReported(t *testing.T) {
 		{Name: "c", Certificates: []Field{name}},
 		{Name: "d", Combinations: [][]Field{{name, authority}}},
 	}}
-	want := []Double{{"a", "b", true}, {"a", "c", false}, {"a", "d", false}}
-	if got := policy.Rules().Doubles(); !slices.Equal(got, want) {
+	want := []SharedCredential{{"a", "b", true}, {"a", "c", false}, {"a", "d", false}}
+	if got := policy.Rules().SharedCredentials(); !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -29,8 +29,8 @@ type Operator struct {
 // operators are configured.
 var Administrator = &Operator{Client: Client{Grants: []Grant{{Right: Look | ForceRelease, Prefix: true}}}, Handoff: true}
 
-// MayWithAll reports whether the operator has right on every key.
-func (o *Operator) MayWithAll(right Right) bool {
+// MayOnAllKeys reports whether the operator has right on every key.
+func (o *Operator) MayOnAllKeys(right Right) bool {
 	match := func(g Grant) bool { return g.Right&right != 0 }
 	return !slices.ContainsFunc(o.Denials, match) &&
 		slices.ContainsFunc(o.Grants, func(g Grant) bool { return match(g) && g.Prefix && g.Key == "" })

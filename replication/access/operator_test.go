@@ -38,7 +38,7 @@ func TestOperatorRightsOnAllKeys(t *testing.T) {
 		{operator(Client{Grants: []Grant{all(ForceRelease)}, Denials: []Grant{{Right: ForceRelease, Key: "k"}}}), [2]bool{true, false}},
 		{operator(Client{Grants: []Grant{all(ForceRelease)}, Denials: []Grant{{Right: Look, Key: "k"}}}), [2]bool{}},
 	} {
-		if got := [2]bool{c.who.MayWithAll(Look), c.who.MayWithAll(ForceRelease)}; got != c.want {
+		if got := [2]bool{c.who.MayOnAllKeys(Look), c.who.MayOnAllKeys(ForceRelease)}; got != c.want {
 			t.Errorf("%+v: got %v, want %v", c.who, got, c.want)
 		}
 	}

@@ -22,7 +22,7 @@ func TestOneGrantIsEnoughForAnyRight(t *testing.T) {
 	}{
 		{nil, false}, {&Client{}, false}, {&Client{Grants: []Grant{{Key: "k"}}}, false}, {&Client{Grants: []Grant{{Right: Query, Key: "k"}}}, true},
 	} {
-		if got := c.client.MayAnything(); got != c.may {
+		if got := c.client.HasAnyRight(); got != c.may {
 			t.Errorf("%+v: MayAnything() = %t, want %t", c.client, got, c.may)
 		}
 	}
@@ -92,7 +92,7 @@ func TestForeignLockNeedsReleaseRight(t *testing.T) {
 		{"a", "a", Acquire | Release}, {"a", "b", Release}, {"", "b", Release},
 		{"a", "", Acquire | Release}, {"", "", Acquire | Release}, {"a", "former", Acquire | Release},
 	} {
-		if got := rules.RightsToEnd(c.identity, c.holder); got != c.want {
+		if got := rules.RightsToRelease(c.identity, c.holder); got != c.want {
 			t.Errorf("client %q, holder %q: got the rights %b, want %b", c.identity, c.holder, got, c.want)
 		}
 	}

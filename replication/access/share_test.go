@@ -11,7 +11,7 @@ func TestFairShareLeavesRoomForOthers(t *testing.T) {
 		for took := true; took; {
 			took = false
 			for i := range had {
-				if had[i] < Share(had[i]+free) {
+				if had[i] < FairShare(had[i]+free) {
 					if 7*free <= had[i] {
 						t.Errorf("an identity that has %d may take more with only %d free", had[i], free)
 					}
@@ -27,7 +27,7 @@ func TestFairShareLeavesRoomForOthers(t *testing.T) {
 			}
 		}
 	}
-	if got := Share(-5); got != 0 {
+	if got := FairShare(-5); got != 0 {
 		t.Errorf("Share(-5) = %d, want 0", got)
 	}
 }

@@ -18,15 +18,15 @@ const (
 	reminderInterval = 24 * time.Hour
 )
 
-// TokenExpiry retires expired access tokens and warns about them. The zero value is ready.
-type TokenExpiry struct {
+// ExpiryWatch retires expired access tokens and warns about them. The zero value is ready.
+type ExpiryWatch struct {
 	warnedRules *access.Rules
 	warnedAt    lockcore.Instant
 }
 
 // Housekeep removes the expired tokens from the current rules. Open connections see that like a
 // reload.
-func (t *TokenExpiry) Housekeep(e *env.Env) {
+func (t *ExpiryWatch) Housekeep(e *env.Env) {
 	now, wall := e.Now(), e.Wall()
 	e.UpdateOptions(func(o *config.Options) { o.Access = o.Access.At(wall) })
 	rules := e.Options().Access
@@ -34,7 +34,7 @@ func (t *TokenExpiry) Housekeep(e *env.Env) {
 		return
 	}
 	t.warnedRules, t.warnedAt = rules, now
-	for _, token := range rules.TokenEnds(time.Time{}, wall.Add(ExpiryNotice)) {
+	for _, token := range rules.TokenExpiries(time.Time{}, wall.Add(ExpiryNotice)) {
 		log := e.Log().With(zap.String("identity", token.Identity), zap.String("until", token.End.Format(time.RFC3339)))
 		if wall.Before(token.End) {
 			log.Warn("an access token expires soon: give its client a new one", zap.String("event", "access-token-ends"))

@@ -25,7 +25,7 @@ func TestExpiringAccessTokenIsLoggedDaily(t *testing.T) {
 		Name: "backup", Tokens: []access.TokenHash{token},
 		Ends: map[access.TokenHash]time.Time{token: begin.Add(ExpiryNotice + time.Hour - time.Second)},
 	}})})
-	var expiry TokenExpiry
+	var expiry ExpiryWatch
 	lines := make(map[string]int)
 	for ; since < 2*ExpiryNotice; since += time.Hour {
 		expiry.Housekeep(e)

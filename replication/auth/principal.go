@@ -105,9 +105,9 @@ func (p *Principal) May(o *config.Options, op wire.Op, key []byte) bool {
 	return p.Client(o.Access).May(access.Query, key)
 }
 
-// MayAnything reports whether the client has any right, and returns its identity if so.
-func (p *Principal) MayAnything(o *config.Options) (identity string, ok bool) {
-	if p.Revoked(o.Revoked) || o.Access != nil && !p.Client(o.Access).MayAnything() {
+// HasAnyRight reports whether the client has any right, and returns its identity if so.
+func (p *Principal) HasAnyRight(o *config.Options) (identity string, ok bool) {
+	if p.Revoked(o.Revoked) || o.Access != nil && !p.Client(o.Access).HasAnyRight() {
 		return "", false
 	}
 	return p.Identity(o.Access)
@@ -126,7 +126,7 @@ func (p *Principal) CertificateExpired(wall time.Time) bool {
 // Explain corrects a denial whose real cause is an expired access token or a revoked certificate.
 // It also returns the name of that certificate.
 func (p *Principal) Explain(d audit.Denial, rules *access.Rules, wall time.Time) (explained audit.Denial, certificate string) {
-	if end, expired := rules.Ended(p.credentials.Token, wall); expired {
+	if end, expired := rules.Expired(p.credentials.Token, wall); expired {
 		d.Reason, d.Identity = audit.DeniedEndedToken, end.Identity
 	}
 	if p.revoked != nil {

@@ -35,13 +35,13 @@ func appendDuration(buf []byte, d time.Duration) []byte { return appendUint(buf,
 func appendToken(buf []byte, token uint64) []byte { return binary.BigEndian.AppendUint64(buf, token) }
 
 func appendOwner(buf []byte, o *lockcore.Owner) []byte {
-	return AppendOrigin(appendString(buf, o.Client), o)
+	return appendOrigin(appendString(buf, o.Client), o)
 }
 
-// AppendOrigin appends the client's address as a length-prefixed string. For an authenticated
+// appendOrigin appends the client's address as a length-prefixed string. For an authenticated
 // client the string continues with a NUL and the identity. Releases without identities read both as
 // the address and pass them on unchanged.
-func AppendOrigin(buf []byte, o *lockcore.Owner) []byte {
+func appendOrigin(buf []byte, o *lockcore.Owner) []byte {
 	if o.Identity == "" {
 		return appendString(buf, o.Addr)
 	}
@@ -49,8 +49,8 @@ func AppendOrigin(buf []byte, o *lockcore.Owner) []byte {
 	return append(append(buf, 0), o.Identity...)
 }
 
-// CutOrigin splits an origin into address and identity.
-func CutOrigin(origin []byte) (addr, identity []byte) {
+// cutOrigin splits an origin into address and identity.
+func cutOrigin(origin []byte) (addr, identity []byte) {
 	addr, identity, _ = bytes.Cut(origin, []byte{0})
 	return addr, identity
 }
@@ -131,7 +131,7 @@ type Owners struct {
 }
 
 func (o *Owners) intern(client, origin []byte) *lockcore.Owner {
-	addr, identity := CutOrigin(origin)
+	addr, identity := cutOrigin(origin)
 	if l := o.last; l != nil && l.Client == string(client) && l.Addr == string(addr) && l.Identity == string(identity) {
 		return l
 	}

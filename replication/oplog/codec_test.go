@@ -30,8 +30,8 @@ func TestIdentityIsEncodedInAddress(t *testing.T) {
 		{lockcore.Owner{Addr: "10.0.0.1:999"}, "\x0c10.0.0.1:999"},
 		{lockcore.Owner{Addr: "10.0.0.1:999", Identity: "backup"}, "\x1310.0.0.1:999\x00backup"},
 	} {
-		text := string(AppendOrigin(nil, &c.owner))
-		addr, identity := CutOrigin([]byte(text[1:]))
+		text := string(appendOrigin(nil, &c.owner))
+		addr, identity := cutOrigin([]byte(text[1:]))
 		if text != c.text || string(addr) != c.owner.Addr || string(identity) != c.owner.Identity {
 			t.Errorf("%+v is written %q and read %q, %q; want %q", c.owner, text, addr, identity, c.text)
 		}

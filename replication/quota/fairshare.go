@@ -6,7 +6,7 @@ import (
 )
 
 // fairShare returns how much of a limit an identity may use, given the total use and its own.
-func fairShare(limit, used, own int64) int64 { return access.Share(limit - used + own) }
+func fairShare(limit, used, own int64) int64 { return access.FairShare(limit - used + own) }
 
 func (c *Counter) fairShare(own int64) int64 { return fairShare(c.limit.Load(), c.used.Load(), own) }
 

@@ -85,7 +85,7 @@ func (cs *Conns[C]) Allowance(identity string) quota.Allowance {
 
 func (cs *Conns[C]) allowance(identity string, g *group, o *config.Options) quota.Allowance {
 	own, free := int64(g.conns.Len()), min(int64(o.MaxConnections-cs.admitted), cs.memory.FreeConns())
-	return quota.NewAllowance(own, access.Share(own+free), int64(o.Access.QuotaOf(identity).MaxConnections), g.rejected)
+	return quota.NewAllowance(own, access.FairShare(own+free), int64(o.Access.QuotaOf(identity).MaxConnections), g.rejected)
 }
 
 // Identities returns the identities that have had a connection.

@@ -10,7 +10,7 @@ import (
 // admit classifies the connection by its credentials. It returns false if the client's identity has
 // reached its connection limit.
 func (c *Conn) admit(now lockcore.Instant) bool {
-	identity, authorized := c.principal.MayAnything(c.options())
+	identity, authorized := c.principal.HasAnyRight(c.options())
 	if !authorized {
 		c.server.Conns.MarkUnauthorized(&c.entry)
 		c.identified = true
@@ -30,7 +30,7 @@ func (c *Conn) admit(now lockcore.Instant) bool {
 func (c *Conn) admitByCertificate() {
 	c.requestMu.Lock() // Housekeeping can already see the connection.
 	defer c.requestMu.Unlock()
-	if identity, _ := c.principal.MayAnything(c.options()); identity != "" {
+	if identity, _ := c.principal.HasAnyRight(c.options()); identity != "" {
 		c.admit(c.LastRead())
 	}
 }

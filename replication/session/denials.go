@@ -23,7 +23,7 @@ func (r *foreignRights) MayEnd(holder *lockcore.Owner, key []byte) bool {
 	c := (*Conn)(r)
 	rules := c.options().Access
 	return rules == nil || slices.Contains(c.formerOwners, holder) ||
-		c.principal.Client(rules).May(rules.RightsToEnd(c.Owner().Identity, holder.Identity), key)
+		c.principal.Client(rules).May(rules.RightsToRelease(c.Owner().Identity, holder.Identity), key)
 }
 
 // MayReleaseAny implements [shards.Receiver].

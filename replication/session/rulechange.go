@@ -37,7 +37,7 @@ func (c *Conn) review() {
 	if o.Access != nil {
 		c.updateIdentity(o.Access) // The new quotas must apply to the next request.
 	}
-	identity, authorized := c.principal.MayAnything(o)
+	identity, authorized := c.principal.HasAnyRight(o)
 	c.identified = c.identified || identity != "" && c.greeting != helloRejected
 	c.server.Conns.Reclassify(&c.entry, identity, c.identified, authorized)
 	done := true

@@ -134,8 +134,8 @@ func (p *process) spawn(f func()) {
 	p.nextDelay = 0
 }
 
-func (h *host) env(log *zap.Logger) replication.Env {
-	env := replication.Env{Options: h.options, Storage: h.disk, Prefix: "node-", Log: log}
+func (h *host) env(log *zap.Logger) replication.Settings {
+	env := replication.Settings{Options: h.options, Storage: h.disk, Prefix: "node-", Log: log}
 	if h.standalone {
 		return env
 	}
@@ -334,7 +334,7 @@ func (h *host) requestHandoff(to string, keep time.Duration) {
 		return
 	}
 	h.do(p.task(func() {
-		err := p.node.RequestHandoff(replication.Handover{To: to, Keep: keep})
+		err := p.node.RequestHandoff(replication.HandoffRequest{To: to, Keep: keep})
 		h.w.tracef("%s is asked to hand off to %q: %v", h.name, to, err)
 		if err != nil && !errors.Is(err, replication.ErrNotActive) && !errors.Is(err, replication.ErrNoSuccessor) {
 			h.w.count(sometimesHandoffRefused)

@@ -190,7 +190,7 @@ func (s *story) diskFails(args []string) {
 }
 
 func (s *story) cannotHandOff(args []string) {
-	request := replication.Handover{}
+	request := replication.HandoffRequest{}
 	if args[1] != "" {
 		request.To = addr(args[1])
 	}
@@ -205,7 +205,7 @@ func (s *story) cannotHandOff(args []string) {
 }
 
 func (s *story) nodeHandsOff(args []string) {
-	request := replication.Handover{}
+	request := replication.HandoffRequest{}
 	if args[1] != "" {
 		request.To = addr(args[1])
 	}

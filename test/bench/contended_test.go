@@ -10,8 +10,8 @@ import (
 // openContended opens connections that all use the same key, with one request in flight each.
 func openContended(b *testing.B, server *process, clients int) *generator {
 	b.Helper()
-	return open(b, server, clients, func(int) load.LaneConfig {
-		return load.LaneConfig{Slots: 1, Lease: lease}
+	return open(b, server, clients, func(int) load.ConnConfig {
+		return load.ConnConfig{Slots: 1, Lease: lease}
 	})
 }
 
@@ -24,7 +24,7 @@ func (g *generator) runHandovers(d time.Duration) (*sample, error) {
 	}
 	timer := time.AfterFunc(d, contest.Stop)
 	defer timer.Stop()
-	s, err := g.run(d+drainTimeout, func(i int) load.Plan { return contenders[i] })
+	s, err := g.run(d+drainTimeout, func(i int) load.Script { return contenders[i] })
 	if err != nil {
 		return nil, err
 	}

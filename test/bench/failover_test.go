@@ -101,7 +101,7 @@ func measureGaps(b *testing.B, network *clustertest.Network,
 			time.Sleep(settleTime / 2)
 			quiet = append(quiet, meter.TakeGap())
 			restore := disrupt(active)
-			if err := meter.Await(b.Context(), enoughGrants, clustertest.Patience); err != nil {
+			if err := meter.Await(b.Context(), enoughGrants, clustertest.Timeout); err != nil {
 				b.Fatal(err)
 			}
 			gaps = append(gaps, meter.TakeGap())

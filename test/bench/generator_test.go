@@ -22,7 +22,7 @@ const (
 // generator is a set of connections that put load on one server.
 type generator struct {
 	target *process
-	conns  []*load.Lane
+	conns  []*load.Conn
 }
 
 // sample is the result of one run of a generator.
@@ -44,12 +44,12 @@ func (s *sample) cpuEach() float64 { return s.cpu.Seconds() * 1e6 / float64(s.un
 // The connections are closed at the end of the benchmark at the latest.
 func openGenerator(b *testing.B, target *process, connections, inFlight int) *generator {
 	b.Helper()
-	return open(b, target, connections, func(i int) load.LaneConfig {
-		return load.LaneConfig{Number: i, Slots: inFlight, Lease: lease}
+	return open(b, target, connections, func(i int) load.ConnConfig {
+		return load.ConnConfig{Number: i, Slots: inFlight, Lease: lease}
 	})
 }
 
-func open(b *testing.B, target *process, connections int, configOf func(i int) load.LaneConfig) *generator {
+func open(b *testing.B, target *process, connections int, configOf func(i int) load.ConnConfig) *generator {
 	b.Helper()
 	g := &generator{target: target}
 	b.Cleanup(g.close)
@@ -63,7 +63,7 @@ func open(b *testing.B, target *process, connections int, configOf func(i int) l
 	return g
 }
 
-func dialLoad(target *process, config load.LaneConfig) (*load.Lane, error) {
+func dialLoad(target *process, config load.ConnConfig) (*load.Conn, error) {
 	if target.role == roleEcho {
 		config.ReadGrant = echo.ReadGrant(lease)
 	}
@@ -71,7 +71,7 @@ func dialLoad(target *process, config load.LaneConfig) (*load.Lane, error) {
 	if err != nil {
 		return nil, err
 	}
-	return load.NewLane(conn, config)
+	return load.NewConn(conn, config)
 }
 
 func (g *generator) close() {
@@ -82,7 +82,7 @@ func (g *generator) close() {
 
 // run runs a script on every connection until all have finished. The scripts must finish, or be
 // stopped by the caller, within limit.
-func (g *generator) run(limit time.Duration, scriptOf func(i int) load.Plan) (*sample, error) {
+func (g *generator) run(limit time.Duration, scriptOf func(i int) load.Script) (*sample, error) {
 	before, err := g.target.usage()
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func (g *generator) run(limit time.Duration, scriptOf func(i int) load.Plan) (*s
 	return s, nil
 }
 
-func (g *generator) runAll(deadline time.Time, scriptOf func(i int) load.Plan) error {
+func (g *generator) runAll(deadline time.Time, scriptOf func(i int) load.Script) error {
 	errs := make([]error, len(g.conns))
 	var running sync.WaitGroup
 	for i, conn := range g.conns {
@@ -125,5 +125,5 @@ func (g *generator) runPairs(d time.Duration) (*sample, error) {
 	var p load.Pairs
 	timer := time.AfterFunc(d, p.Stop)
 	defer timer.Stop()
-	return g.run(d+drainTimeout, func(int) load.Plan { return &p })
+	return g.run(d+drainTimeout, func(int) load.Script { return &p })
 }

@@ -14,8 +14,8 @@ func BenchmarkJoin(b *testing.B) {
 	addrs := freeAddresses(b, 2)
 	active := startMember(b, addrs, 0, "async")
 	locks := holdKeys(b, active)
-	clients := open(b, active, 8, func(i int) load.LaneConfig {
-		return load.LaneConfig{Number: memoryConns + i, Slots: 8, Lease: lease} // keys that are not held
+	clients := open(b, active, 8, func(i int) load.ConnConfig {
+		return load.ConnConfig{Number: memoryConns + i, Slots: 8, Lease: lease} // keys that are not held
 	})
 	f := figures{}
 	for b.Loop() {
@@ -37,7 +37,7 @@ func holdKeys(b *testing.B, server *process) int64 {
 	b.Helper()
 	g := openGenerator(b, server, memoryConns, memorySlots)
 	defer g.close()
-	return runMemory(b, g, func(i int) load.Plan { return newHold(g.conns[i], perSlot(*heldKeys)) }).units
+	return runMemory(b, g, func(i int) load.Script { return newHold(g.conns[i], perSlot(*heldKeys)) }).units
 }
 
 // addJoin starts a standby, measures latency until it is in sync, and stops it.
@@ -52,7 +52,7 @@ func (f figures) addJoin(b *testing.B, addrs []string, active *process, clients 
 	var pairs load.Pairs
 	result := make(chan *sample, 1)
 	go func() {
-		s, err := clients.run(startTimeout+drainTimeout, func(int) load.Plan { return &pairs })
+		s, err := clients.run(startTimeout+drainTimeout, func(int) load.Script { return &pairs })
 		if err != nil {
 			b.Error(err)
 		}

@@ -33,9 +33,9 @@ func benchmarkHeld(b *testing.B) {
 		for i, conn := range g.conns {
 			holds[i] = newHold(conn, perSlot(*heldKeys))
 		}
-		acquired := runMemory(b, g, func(i int) load.Plan { return holds[i] })
+		acquired := runMemory(b, g, func(i int) load.Script { return holds[i] })
 		full := server.collect(b)
-		runMemory(b, g, func(i int) load.Plan { return releaseAll{holds[i]} })
+		runMemory(b, g, func(i int) load.Script { return releaseAll{holds[i]} })
 		g.close()
 		left := server.collect(b)
 
@@ -58,7 +58,7 @@ func benchmarkKeys(b *testing.B) {
 		server := startWarm(b)
 		before := server.collect(b)
 		g := openGenerator(b, server, memoryConns, memorySlots)
-		used := runMemory(b, g, func(i int) load.Plan { return newChurn(g.conns[i], perSlot(*manyKeys)) })
+		used := runMemory(b, g, func(i int) load.Script { return newChurn(g.conns[i], perSlot(*manyKeys)) })
 		g.close()
 		after := server.collect(b)
 
@@ -102,7 +102,7 @@ func startWarm(b *testing.B) *process {
 	return server
 }
 
-func runMemory(b *testing.B, g *generator, scriptOf func(i int) load.Plan) *sample {
+func runMemory(b *testing.B, g *generator, scriptOf func(i int) load.Script) *sample {
 	b.Helper()
 	s, err := g.run(memoryTimeout, scriptOf)
 	if err != nil {

@@ -18,11 +18,11 @@ type churn struct {
 	used []int // by slot
 }
 
-func newChurn(conn *load.Lane, keys int) *churn {
+func newChurn(conn *load.Conn, keys int) *churn {
 	return &churn{keys: keys, used: make([]int, conn.Slots())}
 }
 
-func (script *churn) Next(conn *load.Lane, s *load.Slot) error {
+func (script *churn) Next(conn *load.Conn, s *load.Slot) error {
 	if s.Answered() == wire.OpAcquire {
 		conn.Release(s)
 		return nil
@@ -47,7 +47,7 @@ type hold struct {
 	digits []byte     // buffer for formatting a token
 }
 
-func newHold(conn *load.Lane, keys int) *hold {
+func newHold(conn *load.Conn, keys int) *hold {
 	h := &hold{keys: keys, tokens: make([][]uint64, conn.Slots()), digits: make([]byte, 0, maxTokenDigits)}
 	for i := range h.tokens {
 		h.tokens[i] = make([]uint64, 0, keys)
@@ -55,7 +55,7 @@ func newHold(conn *load.Lane, keys int) *hold {
 	return h
 }
 
-func (script *hold) Next(conn *load.Lane, s *load.Slot) error {
+func (script *hold) Next(conn *load.Conn, s *load.Slot) error {
 	tokens := &script.tokens[s.Index()]
 	if s.Answered() == wire.OpAcquire {
 		token, err := strconv.ParseUint(string(s.Token()), 10, 64)
@@ -75,7 +75,7 @@ func (script *hold) Next(conn *load.Lane, s *load.Slot) error {
 // releaseAll is a script that releases the keys of a hold in reverse order.
 type releaseAll struct{ *hold }
 
-func (script releaseAll) Next(conn *load.Lane, s *load.Slot) error {
+func (script releaseAll) Next(conn *load.Conn, s *load.Slot) error {
 	tokens := &script.tokens[s.Index()]
 	if s.Answered() == wire.OpRelease {
 		conn.Count()

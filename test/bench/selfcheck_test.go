@@ -20,7 +20,7 @@ func TestLoadGeneratorDoesNotAllocate(t *testing.T) {
 	}
 	defer listener.Close()
 	go func() { _ = echo.Serve(listener) }()
-	l, err := dialLoad(&process{role: roleEcho, addr: listener.Addr().String()}, load.LaneConfig{Slots: 1, Lease: lease})
+	l, err := dialLoad(&process{role: roleEcho, addr: listener.Addr().String()}, load.ConnConfig{Slots: 1, Lease: lease})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ type limitedPairs struct {
 	want int64
 }
 
-func (p *limitedPairs) Next(l *load.Lane, s *load.Slot) error {
+func (p *limitedPairs) Next(l *load.Conn, s *load.Slot) error {
 	if s.Answered() == wire.OpRelease && l.Units()+1 == p.want {
 		p.Stop()
 	}

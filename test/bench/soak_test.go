@@ -64,13 +64,13 @@ func useKeys(b *testing.B, server *process, turn int) int64 {
 	g := &generator{target: server}
 	defer g.close()
 	for i := range soakConns {
-		conn, err := dialLoad(server, load.LaneConfig{Number: i, Slots: soakSlots, Prefix: fmt.Sprintf("soak/%06d/", turn), Lease: lease})
+		conn, err := dialLoad(server, load.ConnConfig{Number: i, Slots: soakSlots, Prefix: fmt.Sprintf("soak/%06d/", turn), Lease: lease})
 		if err != nil {
 			b.Fatal(err)
 		}
 		g.conns = append(g.conns, conn)
 	}
-	s, err := g.run(memoryTimeout, func(i int) load.Plan { return newChurn(g.conns[i], soakRounds) })
+	s, err := g.run(memoryTimeout, func(i int) load.Script { return newChurn(g.conns[i], soakRounds) })
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -28,7 +28,7 @@ const (
 	// locks that are renewed, and shortLease for locks that are left to expire.
 	defaultLease, longLease, shortLease = 10 * time.Second, 8 * time.Second, 400 * time.Millisecond
 	// callTimeout bounds a call. Only a hung call reaches it.
-	callTimeout = 2 * clustertest.Patience
+	callTimeout = 2 * clustertest.Timeout
 )
 
 // callers is the set of clients that use the cluster for one round and record a history.

@@ -34,7 +34,7 @@ func measure(n *clustertest.Node) (u usage, err error) {
 
 // profileValue returns the number that follows label in a response of the admin endpoint.
 func profileValue(n *clustertest.Node, uri, label string) (value int, err error) {
-	answer, err := n.AdminRequest(clustertest.Patience, http.MethodGet, uri, "")
+	answer, err := n.AdminRequest(clustertest.Timeout, http.MethodGet, uri, "")
 	if err != nil {
 		return 0, err
 	}

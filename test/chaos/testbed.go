@@ -155,7 +155,7 @@ func (bed *testbed) setReplication(sync bool) {
 	bed.sync = sync
 	for _, n := range bed.cluster.Nodes {
 		n.Write(bed.cluster.Config(n, bed.cluster.Addrs()...))
-		if err := bed.reload(clustertest.Patience, n); err != nil {
+		if err := bed.reload(clustertest.Timeout, n); err != nil {
 			bed.tb.Fatal(err)
 		}
 	}

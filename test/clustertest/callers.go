@@ -88,10 +88,10 @@ func Call(tb testing.TB, addrs ...string) *Callers {
 }
 
 // NewClient returns a client that is closed when the test ends. It keeps trying the servers for
-// [Patience], so that a slow machine does not fail its calls.
+// [Timeout], so that a slow machine does not fail its calls.
 func NewClient(tb testing.TB, addrs ...string) *client.Client {
 	tb.Helper()
-	locks, err := client.New(addrs, client.WithUnavailableAfter(Patience))
+	locks, err := client.New(addrs, client.WithUnavailableAfter(Timeout))
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func (c *Callers) recordError(err error) {
 
 // acquire returns nil if the callers are stopped or the call failed.
 func (c caller) acquire(ctx context.Context, key string) *client.Lock {
-	within, cancel := context.WithTimeout(ctx, Patience)
+	within, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	l, err := c.locks.Acquire(within, key, client.WithLease(lease))
 	if err != nil {
@@ -208,7 +208,7 @@ func (c caller) keep(ctx context.Context, key string) {
 }
 
 func (c *Callers) release(l *client.Lock) {
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()
 	c.recordError(l.Release(ctx))
 }

@@ -116,11 +116,11 @@ func (c *Cluster) config(n *Node, options string) string {
 	return c.configure(n, fmt.Sprintf("{\n\tadmin %s\n\tpersist_config off\n%s\n}\n", n.Admin(), options))
 }
 
-// Eventually polls check until it returns nil, and fails the test after [Patience].
+// Eventually polls check until it returns nil, and fails the test after [Timeout].
 func Eventually(tb testing.TB, check func() error) {
 	tb.Helper()
 	var err error
-	for end := time.Now().Add(Patience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(Timeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		if err = check(); err == nil {
 			return
 		}

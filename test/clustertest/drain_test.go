@@ -13,7 +13,7 @@ func TestProcessDrainWaitsForAStandby(t *testing.T) {
 		node.Stop()
 	}
 	callers := Call(t, active.Addr)
-	drain := active.Command("lock", "drain", "--address", active.Admin(), "--wait", Patience.String())
+	drain := active.Command("lock", "drain", "--address", active.Admin(), "--wait", Timeout.String())
 	var output bytes.Buffer
 	drain.Stdout, drain.Stderr = &output, &output
 	if err := drain.Start(); err != nil {

@@ -60,7 +60,7 @@ func StopIdle(tb testing.TB, stop func() error) {
 func AwaitNoLeaks(tb testing.TB, check func() error) {
 	tb.Helper()
 	const maxPause = 250 * time.Millisecond // A check stops the world.
-	deadline := time.Now().Add(Patience)
+	deadline := time.Now().Add(Timeout)
 	for pause := time.Millisecond; !tb.Failed(); pause = min(2*pause, maxPause) {
 		err := check()
 		if err == nil {
@@ -157,9 +157,9 @@ func (u usage) check() error {
 	if len(extra) > 0 {
 		errs = append(errs, fmt.Errorf("%d goroutines are not in lastingGoroutines, the first:\n%s", len(extra), extra[0]))
 	}
-	if u.Slots != found[acceptedLink] || u.Pending+u.Proved > u.Slots {
+	if u.Slots != found[acceptedLink] || u.Pending+u.Authorized > u.Slots {
 		errs = append(errs, fmt.Errorf("%d slots are taken (%d pending, %d authenticated), want %d for peers",
-			u.Slots, u.Pending, u.Proved, found[acceptedLink]))
+			u.Slots, u.Pending, u.Authorized, found[acceptedLink]))
 	}
 	return errors.Join(errs...)
 }

@@ -32,7 +32,7 @@ func TestLeakProbeReportsAnOpenConnection(t *testing.T) {
 }
 
 func TestNonzeroCountersAreLeaks(t *testing.T) {
-	for _, state := range []inuse.State{{}, {Slots: 1}, {Slots: -1}, {Pending: 1}, {Proved: 1}, {References: 2}} {
+	for _, state := range []inuse.State{{}, {Slots: 1}, {Slots: -1}, {Pending: 1}, {Authorized: 1}, {References: 2}} {
 		if err := (usage{State: state}).check(); (err == nil) != (state == inuse.State{}) {
 			t.Errorf("checking %+v: %v", state, err)
 		}

@@ -52,7 +52,7 @@ func (p *LeakProbe) Check(cmd *exec.Cmd) error {
 		return fmt.Errorf("asking for leaks (does TestMain call AnswerLeakProbe?): %w", err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(Patience))
+	_ = conn.SetDeadline(time.Now().Add(Timeout))
 	answer, err := io.ReadAll(conn)
 	if err != nil {
 		return fmt.Errorf("asking for leaks: %w", err)

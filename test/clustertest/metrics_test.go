@@ -12,7 +12,7 @@ import (
 // metrics returns the node's lock metrics in Prometheus's text format.
 func (n *Node) metrics() string {
 	n.tb.Helper()
-	body, err := n.AdminRequest(Patience, http.MethodGet, "/metrics", "")
+	body, err := n.AdminRequest(Timeout, http.MethodGet, "/metrics", "")
 	if err != nil {
 		n.tb.Fatal(err)
 	}

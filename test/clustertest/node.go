@@ -24,8 +24,8 @@ const asCaddyVariable = "CADDYLOCK_CLUSTERTEST_AS_CADDY"
 // instead of the tests.
 func IsCaddy() bool { return os.Getenv(asCaddyVariable) != "" }
 
-// Patience bounds every wait for something that must happen. Only a hung test reaches it.
-const Patience = 60 * time.Second
+// Timeout bounds every wait for something that must happen. Only a hung test reaches it.
+const Timeout = 60 * time.Second
 
 // Node is one member of a cluster. Its address and data outlive restarts of its process.
 type Node struct {
@@ -198,12 +198,12 @@ func (n *Node) Signal(sig syscall.Signal) {
 	}
 }
 
-// WantEnd waits for the process to exit, and checks that its exit code is 0.
-func (n *Node) WantEnd() {
+// AwaitExit waits for the process to exit, and checks that its exit code is 0.
+func (n *Node) AwaitExit() {
 	n.tb.Helper()
 	select {
 	case <-n.exited:
-	case <-time.After(Patience):
+	case <-time.After(Timeout):
 		n.tb.Fatalf("%s did not exit", n.Addr)
 	}
 	if state := n.cmd.ProcessState; !state.Success() {
@@ -215,7 +215,7 @@ func (n *Node) WantEnd() {
 func (n *Node) Stop() {
 	n.tb.Helper()
 	n.Signal(syscall.SIGTERM)
-	n.WantEnd()
+	n.AwaitExit()
 }
 
 // Kill sends SIGKILL and waits for the process to exit.
@@ -242,7 +242,7 @@ func (n *Node) Reload() {
 // HandOff asks the node, which must be active, to hand off to a standby.
 func (n *Node) HandOff() {
 	n.tb.Helper()
-	if _, err := n.AdminRequest(Patience, http.MethodPost, "/lock/handoff", ""); err != nil {
+	if _, err := n.AdminRequest(Timeout, http.MethodPost, "/lock/handoff", ""); err != nil {
 		n.tb.Fatal(err)
 	}
 }

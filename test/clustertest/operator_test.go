@@ -59,9 +59,9 @@ func TestProcessOperatorInspectsAndForceReleases(t *testing.T) {
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	callers.AwaitGrants()
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
-	holder, err := NewClient(t, cluster.Addrs()...).Acquire(ctx, "deploy", client.WithLease(Patience))
+	holder, err := NewClient(t, cluster.Addrs()...).Acquire(ctx, "deploy", client.WithLease(Timeout))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,8 @@ import (
 // minParallel is small enough for two cores with the race detector.
 const minParallel = 4
 
-// OverlapWaits raises the default of -parallel on machines with few cores. TestMain calls it in
+// RaiseParallelism raises the default of -parallel on machines with few cores. TestMain calls it in
 // packages whose tests mostly wait for timeouts.
-func OverlapWaits() {
+func RaiseParallelism() {
 	_ = flag.Set("test.parallel", strconv.Itoa(max(minParallel, runtime.GOMAXPROCS(0))))
 }

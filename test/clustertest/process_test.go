@@ -79,7 +79,7 @@ func TestProcessIsStoppedByCaddyStop(t *testing.T) {
 	callers := Call(t, cluster.Addrs()...)
 	active := cluster.Active()
 	active.Run("stop")
-	active.WantEnd()
+	active.AwaitExit()
 	callers.AwaitGrants()
 	callers.Stop().wantFlawless(t)
 }

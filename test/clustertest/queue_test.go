@@ -73,7 +73,7 @@ func (q *queue) wantOrder(ctx context.Context) {
 func TestProcessHandoffKeepsQueueOrder(t *testing.T) {
 	t.Parallel()
 	cluster := Start(t, Config{})
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	lock, err := NewClient(t, cluster.Addrs()...).Acquire(ctx, "k")
 	if err != nil {
@@ -95,7 +95,7 @@ func TestFullRestartKeepsLocksAndQueues(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := Start(t, Config{Options: "reconnect_grace 1m"})
-			ctx, cancel := context.WithTimeout(t.Context(), Patience)
+			ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 			defer cancel()
 			lock, err := NewClient(t, cluster.Addrs()...).Acquire(ctx, "k", client.WithLease(time.Hour))
 			if err != nil {

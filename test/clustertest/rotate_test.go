@@ -93,7 +93,7 @@ func (c *Cluster) wantReachable() {
 		if err != nil {
 			c.tb.Fatal(err)
 		}
-		_ = conn.SetDeadline(time.Now().Add(Patience))
+		_ = conn.SetDeadline(time.Now().Add(Timeout))
 		answer := make([]byte, 2)
 		_, err = io.WriteString(conn, "P\n")
 		if err == nil {

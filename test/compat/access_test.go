@@ -49,12 +49,12 @@ var number = regexp.MustCompile(`\b[0-9]{2,}(\.[0-9]+)?\b`)
 // With an empty token the client is anonymous.
 func transcript(t *testing.T, addr, token string) (all []string) {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, clustertest.Patience)
+	conn, err := net.DialTimeout("tcp", addr, clustertest.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	_ = conn.SetDeadline(time.Now().Add(clustertest.Patience))
+	_ = conn.SetDeadline(time.Now().Add(clustertest.Timeout))
 	replies := bufio.NewReader(conn)
 	ask := func(format string, args ...any) string {
 		line := fmt.Sprintf(format, args...)

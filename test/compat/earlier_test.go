@@ -95,7 +95,7 @@ type earlierCallers struct {
 // startEarlierCallers starts the process and waits until its clients are served.
 func startEarlierCallers(t *testing.T, addrs []string) *earlierCallers {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*clustertest.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*clustertest.Timeout)
 	t.Cleanup(cancel)
 	c := &earlierCallers{t: t, stderr: new(bytes.Buffer)}
 	c.cmd = exec.CommandContext(ctx, earlierProgram(t), "-test.run=^TestCompatCallers$", "-test.timeout=10m")

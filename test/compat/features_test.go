@@ -140,7 +140,7 @@ func TestProcessKeepsRecordedFeatures(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
-		for end := time.Now().Add(clustertest.Patience / 4); len(p.found.missing(want)) > 0 && time.Now().Before(end); {
+		for end := time.Now().Add(clustertest.Timeout / 4); len(p.found.missing(want)) > 0 && time.Now().Before(end); {
 			p.readOnlyRoutes()
 			p.events()
 		}

@@ -100,7 +100,7 @@ func dial(t *testing.T, n *clustertest.Node) *lineConn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(clustertest.Patience))
+	_ = conn.SetDeadline(time.Now().Add(clustertest.Timeout))
 	return &lineConn{t, conn, bufio.NewReader(conn)}
 }
 
@@ -255,7 +255,7 @@ func (p *prober) readOnlyRoutes() {
 		} {
 			p.request(n, http.MethodGet, route, "")
 		}
-		metrics, err := n.AdminRequest(clustertest.Patience, http.MethodGet, "/metrics", "")
+		metrics, err := n.AdminRequest(clustertest.Timeout, http.MethodGet, "/metrics", "")
 		if err != nil {
 			p.t.Fatal(err)
 		}
@@ -284,7 +284,7 @@ func (p *prober) page() {
 // request records the fields of the response to route+value. It leaves value out of the record,
 // because value differs between runs.
 func (p *prober) request(n *clustertest.Node, method, route, value string) {
-	answer, err := n.AdminRequest(clustertest.Patience, method, route+value, "")
+	answer, err := n.AdminRequest(clustertest.Timeout, method, route+value, "")
 	if err != nil {
 		p.t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ func locksOf(t *testing.T, n *clustertest.Node) string {
 
 func getJSON(t *testing.T, n *clustertest.Node, route string, into any) {
 	t.Helper()
-	answer, err := n.AdminRequest(clustertest.Patience, http.MethodGet, route, "")
+	answer, err := n.AdminRequest(clustertest.Timeout, http.MethodGet, route, "")
 	if err == nil {
 		err = json.Unmarshal([]byte(answer), into)
 	}

@@ -136,7 +136,7 @@ func (s *Slot) Admit(identity string, fair bool) (ok bool) {
 	if s.authorized && s.identity == identity {
 		return true
 	}
-	if own := int64(g.byIdentity[identity]); fair && own >= access.Share(own+int64(s.limit-g.authorized)) {
+	if own := int64(g.byIdentity[identity]); fair && own >= access.FairShare(own+int64(s.limit-g.authorized)) {
 		return false
 	}
 	s.detach()

@@ -149,7 +149,7 @@ func (s sink) cluster(status *replication.Status) {
 	}
 }
 
-func (s sink) transitions(m *replication.Moves) {
+func (s sink) transitions(m *replication.RoleTransitions) {
 	s.durations(metricHandoffs, m.Handoffs)
 	s.count(metricFailedHandoffs, m.FailedHandoffs)
 	s.durations(metricPromotions, m.Takeovers, "handoff")

@@ -126,7 +126,7 @@ func TestStatusPage(t *testing.T) {
 		p := open(t, browser, cluster.urls[standby], phone)
 		p.await("#live", "live, ")
 		standby.Run("stop") // The open page must not delay this.
-		standby.WantEnd()
+		standby.AwaitExit()
 		p.await("#verdict", "✕", "No connection since", "The data below is out of date.")
 		p.await("#events", "Event stream disconnected since")
 		p.screenshot("lost")

@@ -25,7 +25,7 @@ func startBrowser(t *testing.T) context.Context {
 	t.Helper()
 	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
 		chromedp.ExecPath(findChromium(t)), chromedp.DisableGPU,
-		chromedp.WSURLReadTimeout(clustertest.Patience), chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true))
+		chromedp.WSURLReadTimeout(clustertest.Timeout), chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true))
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // Chromium's sandbox does not run as root.
 	}
@@ -99,7 +99,7 @@ func open(t *testing.T, browser context.Context, url string, s screen) *tab {
 // do runs steps, each of which waits for the elements that it needs.
 func (p *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, clustertest.Patience)
+	ctx, cancel := context.WithTimeout(p.ctx, clustertest.Timeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
 		p.t.Fatalf("%v; the page says:\n%s", err, p.text("body"))

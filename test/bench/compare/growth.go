@@ -136,8 +136,8 @@ func (c *comparer) growTo(ctx context.Context, g growth, size int) (rows []*row,
 }
 
 func (s *service) measureUnder(ctx context.Context, cond conditions, w load.Workload, d time.Duration) (*sample, error) {
-	opened, err := s.openConns(ctx, w, func(i int) load.LaneConfig {
-		config := load.LaneConfig{Number: i, Prefix: strings.Repeat("k", cond.keyPadding)}
+	opened, err := s.openConns(ctx, w, func(i int) load.ConnConfig {
+		config := load.ConnConfig{Number: i, Prefix: strings.Repeat("k", cond.keyPadding)}
 		if w.Contended {
 			config.Number = 0
 		}
@@ -149,10 +149,10 @@ func (s *service) measureUnder(ctx context.Context, cond conditions, w load.Work
 	}
 	if w.Contended {
 		var contest load.Contest
-		return s.drive(ctx, opened, d, contest.Stop, func(int) load.Plan { return contest.NewContender() })
+		return s.drive(ctx, opened, d, contest.Stop, func(int) load.Script { return contest.NewContender() })
 	}
 	script := &keyCycle{keys: max(cond.held/(w.Connections*w.InFlight), 1)}
-	return s.drive(ctx, opened, d, script.Stop, func(int) load.Plan { return script })
+	return s.drive(ctx, opened, d, script.Stop, func(int) load.Script { return script })
 }
 
 func (c *comparer) printGrowth(g growth, steps [][]*row) {

@@ -53,7 +53,7 @@ func parseFlags() (o options, err error) {
 	flag.IntVar(&o.rounds, "rounds", 5, "number of slices per service")
 	flag.DurationVar(&o.slice, "slice", time.Second, "length of a slice")
 	flag.IntVar(&o.locks, "locks", 1_000_000, "number of held locks in held, tail and grow/locks")
-	flag.IntVar(&o.clients, "clients", load.MaxLanes, "greatest number of connections in grow/")
+	flag.IntVar(&o.clients, "clients", load.MaxConns, "greatest number of connections in grow/")
 	flag.StringVar(&o.serverCores, "server-cores", "", "taskset `list` of the servers' cores (default all)")
 	flag.IntVar(&o.moves, "moves", 5, "number of repetitions of crash and handoff")
 	flag.StringVar(&o.plot, "plot", "comparison.svg", "`file` for the plot of the single-node measurements")
@@ -63,8 +63,8 @@ func parseFlags() (o options, err error) {
 	if min(o.rounds, o.locks, o.clients, o.moves) < 1 || o.slice <= 0 {
 		return o, errors.New("-rounds, -slice, -locks, -clients and -moves must be above 0")
 	}
-	if o.clients > load.MaxLanes {
-		return o, fmt.Errorf("-clients must be at most %d", load.MaxLanes)
+	if o.clients > load.MaxConns {
+		return o, fmt.Errorf("-clients must be at most %d", load.MaxConns)
 	}
 	if o.run, err = regexp.Compile(*name); err != nil {
 		return o, fmt.Errorf("-run: %w", err)

@@ -75,8 +75,8 @@ func (c *comparer) heldBy(ctx context.Context, k kind) (cells []string, err erro
 // hold acquires up to the given number of locks within holdTimeout, and returns how many it got. It
 // uses the keys of the highest connection numbers, which no other load uses.
 func (s *service) hold(ctx context.Context, locks int) (held int64, err error) {
-	opened, err := s.openConns(ctx, load.Workload{Connections: holders, InFlight: holderSlots}, func(i int) load.LaneConfig {
-		return load.LaneConfig{Number: load.MaxLanes - 1 - i}
+	opened, err := s.openConns(ctx, load.Workload{Connections: holders, InFlight: holderSlots}, func(i int) load.ConnConfig {
+		return load.ConnConfig{Number: load.MaxConns - 1 - i}
 	})
 	defer opened.close()
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *service) hold(ctx context.Context, locks int) (held int64, err error) {
 	var left atomic.Int64
 	left.Store(int64(locks))
 	stop := func() { left.Store(0) }
-	done, err := s.drive(ctx, opened, holdTimeout, stop, func(int) load.Plan { return &hold{left: &left} })
+	done, err := s.drive(ctx, opened, holdTimeout, stop, func(int) load.Script { return &hold{left: &left} })
 	if err == nil && done.Pairs == 0 {
 		err = errors.New("nothing is held")
 	}
@@ -111,7 +111,7 @@ type hold struct {
 }
 
 // Next acquires another key while any are left.
-func (h *hold) Next(conn *load.Lane, s *load.Slot) error {
+func (h *hold) Next(conn *load.Conn, s *load.Slot) error {
 	if s.Answered() == wire.OpAcquire {
 		conn.Count()
 	}

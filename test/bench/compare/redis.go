@@ -73,7 +73,7 @@ func (s *service) runRedis(i int, addr, first string, options []string) error {
 		return err
 	}
 	// The default equals the largest load, which leaves no room for connections that are closing.
-	maxClients := strconv.Itoa(2 * load.MaxLanes)
+	maxClients := strconv.Itoa(2 * load.MaxConns)
 	args := append([]string{"--bind", host, "--dir", dir, "--maxclients", maxClients}, options...)
 	if s.certificate == nil {
 		args = append(args, "--port", port)

@@ -145,7 +145,7 @@ func pairWith(t *testing.T, queue bool, standbys int, replies []string) (command
 		t.Fatal(err)
 	}
 	first := c.token + 1
-	conn, err := load.NewLane(c, load.LaneConfig{Slots: 1, Lease: lease})
+	conn, err := load.NewConn(c, load.ConnConfig{Slots: 1, Lease: lease})
 	if err != nil {
 		t.Fatal(err)
 	}

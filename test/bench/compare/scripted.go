@@ -15,10 +15,10 @@ import (
 const drainTimeout = 30 * time.Second
 
 // loadConns is a set of connections for custom scripts, which load.Run does not support.
-type loadConns []*load.Lane
+type loadConns []*load.Conn
 
 // openConns opens the connections of a workload. The caller must close them even after an error.
-func (s *service) openConns(ctx context.Context, w load.Workload, configOf func(i int) load.LaneConfig) (loadConns, error) {
+func (s *service) openConns(ctx context.Context, w load.Workload, configOf func(i int) load.ConnConfig) (loadConns, error) {
 	var opened loadConns
 	for i := range w.Connections {
 		socket, err := s.dial(ctx, w)
@@ -27,7 +27,7 @@ func (s *service) openConns(ctx context.Context, w load.Workload, configOf func(
 		}
 		config := configOf(i)
 		config.Slots, config.Lease, config.ReadGrant = w.InFlight, lease, s.readGrant
-		conn, err := load.NewLane(socket, config)
+		conn, err := load.NewConn(socket, config)
 		if err != nil {
 			socket.Close()
 			return opened, err
@@ -45,7 +45,7 @@ func (l loadConns) close() {
 
 // drive runs a script on each connection and measures the result. After d, or when ctx ends, it
 // calls stop, which must make the scripts finish.
-func (s *service) drive(ctx context.Context, l loadConns, d time.Duration, stop func(), scriptOf func(i int) load.Plan) (*sample, error) {
+func (s *service) drive(ctx context.Context, l loadConns, d time.Duration, stop func(), scriptOf func(i int) load.Script) (*sample, error) {
 	before, err := s.cpu()
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (s *service) drive(ctx context.Context, l loadConns, d time.Duration, stop 
 	return done, err
 }
 
-func (l loadConns) run(deadline time.Time, scriptOf func(i int) load.Plan) error {
+func (l loadConns) run(deadline time.Time, scriptOf func(i int) load.Script) error {
 	errs := make([]error, len(l))
 	var running sync.WaitGroup
 	for i, conn := range l {
@@ -84,7 +84,7 @@ type keyCycle struct {
 }
 
 // Next selects the slot's next key before each acquire.
-func (k *keyCycle) Next(l *load.Lane, s *load.Slot) error {
+func (k *keyCycle) Next(l *load.Conn, s *load.Slot) error {
 	if s.Answered() != wire.OpAcquire {
 		s.SetRound(int(l.Units()) % k.keys)
 	}

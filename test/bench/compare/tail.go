@@ -149,7 +149,7 @@ func (s *service) pace(ctx context.Context, interval, d time.Duration) (*sample,
 	var p pacer
 	paced := *s
 	paced.dial = p.wrap(s.dial)
-	opened, err := paced.openConns(ctx, tailWorkload, func(i int) load.LaneConfig { return load.LaneConfig{Number: i} })
+	opened, err := paced.openConns(ctx, tailWorkload, func(i int) load.ConnConfig { return load.ConnConfig{Number: i} })
 	defer opened.close()
 	if err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (s *service) pace(ctx context.Context, interval, d time.Duration) (*sample,
 	}
 	defer p.stop()
 	// The scripts need no stop, because each makes a fixed number of pairs.
-	done, err := s.drive(ctx, opened, d, func() {}, func(i int) load.Plan { return &scripts[i] })
+	done, err := s.drive(ctx, opened, d, func() {}, func(i int) load.Script { return &scripts[i] })
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +185,7 @@ type pacedPairs struct {
 }
 
 // Next records the latency of a grant, and sends the next request.
-func (p *pacedPairs) Next(l *load.Lane, s *load.Slot) error {
+func (p *pacedPairs) Next(l *load.Conn, s *load.Slot) error {
 	switch s.Answered() {
 	case wire.OpAcquire:
 		p.sinceDue.Add(time.Since(p.due))
