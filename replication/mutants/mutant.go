@@ -1,12 +1,7 @@
-// Package mutants changes lines of this module's source for tests, without touching
-// the files. It proves that the tests would notice a fault: it makes those of
-// mutants.txt, one after the other, and expects a test to fail. Other tests build
-// releases to come with it.
 package mutants
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,16 +10,16 @@ import (
 
 // Mutant is the module with some lines changed.
 type Mutant struct {
-	// Sentence says what is different.
+	// Sentence describes the change.
 	Sentence string
 
 	changes []*change
 }
 
-// change is one of a file: lines that are there once, and what they become.
+// change replaces whole lines that occur exactly once in a file.
 type change struct{ file, from, to string }
 
-// Load reads a list of mutants. Its form is described in mutants.txt.
+// Load reads a list of mutants. The head of mutants.txt describes the format.
 func Load(tb testing.TB, list string) (all []*Mutant) {
 	tb.Helper()
 	text, err := os.ReadFile(list)
@@ -32,17 +27,17 @@ func Load(tb testing.TB, list string) (all []*Mutant) {
 		tb.Fatal(err)
 	}
 	for i, line := range strings.Split(string(text), "\n") {
-		if sentence, is := strings.CutPrefix(line, "== "); is {
+		if sentence, ok := strings.CutPrefix(line, "== "); ok {
 			all = append(all, &Mutant{Sentence: sentence})
-		} else if line != "" && line[0] != '#' && (len(all) == 0 || !all[len(all)-1].add(line)) {
-			tb.Fatalf("%s:%d: a line that belongs to nothing", list, i+1)
+		} else if line != "" && line[0] != '#' && (len(all) == 0 || !all[len(all)-1].parseLine(line)) {
+			tb.Fatalf("%s:%d: expected a sentence and a file path before this line", list, i+1)
 		}
 	}
 	return all
 }
 
-// add takes in a line of a mutant. It returns false for one of no file.
-func (m *Mutant) add(line string) bool {
+// parseLine adds a file path or a patch line. It returns false for a patch line before any path.
+func (m *Mutant) parseLine(line string) bool {
 	kind, text := line[0], line[1:]+"\n"
 	if !strings.ContainsRune(" -+", rune(kind)) {
 		m.changes = append(m.changes, &change{file: line})
@@ -61,15 +56,8 @@ func (m *Mutant) add(line string) bool {
 	return true
 }
 
-// folder is the top one of what the mutant changes.
-func (m *Mutant) folder() string {
-	folder, _, _ := strings.Cut(m.changes[0].file, "/")
-	return folder
-}
-
-// files returns what the mutant's files contain, by their paths. root is the module's
-// directory.
-func (m *Mutant) files(tb testing.TB, root string) map[string]string {
+// apply returns the changed files' contents by path. root is the module's directory.
+func (m *Mutant) apply(tb testing.TB, root string) map[string]string {
 	tb.Helper()
 	files := map[string]string{}
 	for _, c := range m.changes {
@@ -82,37 +70,42 @@ func (m *Mutant) files(tb testing.TB, root string) map[string]string {
 			}
 			text = string(original)
 		}
-		if n := strings.Count("\n"+text, "\n"+c.from); n != 1 || c.from == c.to {
-			tb.Fatalf("%s: %s has these lines %d times; change the list so that they are there once:\n%s", m.Sentence, c.file, n, c.from)
+		if c.from == c.to {
+			tb.Fatalf("%s: the patch changes nothing in %s", m.Sentence, c.file)
 		}
-		files[path] = strings.Replace(text, c.from, c.to, 1)
+		// The leading newline keeps the patch from matching the end of a longer line.
+		text, from := "\n"+text, "\n"+c.from
+		if n := strings.Count(text, from); n != 1 {
+			tb.Fatalf("%s: %s has these lines %d times, want once; update the patch:\n%s", m.Sentence, c.file, n, c.from)
+		}
+		files[path] = strings.Replace(text, from, "\n"+c.to, 1)[1:]
 	}
 	return files
 }
 
-// Overlay writes the mutant's files into dir, and returns what the flag -overlay of
-// the go command takes. root is the module's directory.
-func (m *Mutant) Overlay(tb testing.TB, root, dir string) (list string) {
+// Overlay writes the changed files into dir and returns the value for the go command's -overlay
+// flag. root is the module's directory.
+func (m *Mutant) Overlay(tb testing.TB, root, dir string) string {
 	tb.Helper()
 	replace := map[string]string{}
-	for path, text := range m.files(tb, root) {
+	for path, text := range m.apply(tb, root) {
 		original, err := filepath.Abs(path)
 		if err != nil {
 			tb.Fatal(err)
 		}
 		replace[original] = filepath.Join(dir, strings.ReplaceAll(path, string(filepath.Separator), "_"))
-		write(tb, replace[original], []byte(text))
+		writeFile(tb, replace[original], []byte(text))
 	}
 	text, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
-		tb.Fatal(fmt.Errorf("writing the overlay: %w", err))
+		tb.Fatalf("encoding the overlay: %v", err)
 	}
-	list = filepath.Join(dir, "overlay.json")
-	write(tb, list, text)
-	return list
+	overlay := filepath.Join(dir, "overlay.json")
+	writeFile(tb, overlay, text)
+	return overlay
 }
 
-func write(tb testing.TB, path string, data []byte) {
+func writeFile(tb testing.TB, path string, data []byte) {
 	tb.Helper()
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		tb.Fatal(err)

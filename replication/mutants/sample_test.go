@@ -12,8 +12,8 @@ import (
 
 var (
 	flagSample = flag.Int("mutants.sample", 0, "build only this many mutants")
-	flagSeed   = flag.Uint64("mutants.seed", 0, "the same seed gives the same sample")
-	flagSince  = flag.String("mutants.since", "", "the sample prefers mutants in files that changed since this commit")
+	flagSeed   = flag.Uint64("mutants.seed", 0, "seed for drawing the sample")
+	flagSince  = flag.String("mutants.since", "", "prefer mutants in files that changed since this commit")
 )
 
 // selected returns the mutants that the flags ask for.
@@ -45,7 +45,7 @@ func sample(all []*Mutant, n int, seed uint64, changed []string) []*Mutant {
 	return append(first, rest...)[:min(n, len(all))]
 }
 
-func TestASampleBeginsWithChangedFilesAndFollowsItsSeed(t *testing.T) {
+func TestSampleIsSeededAndPrefersChangedFiles(t *testing.T) {
 	t.Parallel()
 	var all []*Mutant
 	for i := range 100 {
@@ -56,6 +56,6 @@ func TestASampleBeginsWithChangedFilesAndFollowsItsSeed(t *testing.T) {
 		t.Errorf("drew %d mutants, the first in file %s; want 10 and 42", len(got), got[0].changes[0].file)
 	}
 	if first := draw(1); !slices.Equal(first, draw(1)) || slices.Equal(first, draw(2)) {
-		t.Error("the sample does not follow its seed")
+		t.Error("want equal samples for equal seeds, and different samples for different seeds")
 	}
 }
