@@ -110,10 +110,16 @@ const (
 )
 
 type (
+	// Env is another name for Settings.
+	//
 	// Deprecated: Use [Settings].
 	Env = Settings
+	// Handover is another name for HandoffRequest.
+	//
 	// Deprecated: Use [HandoffRequest].
 	Handover = HandoffRequest
+	// Moves is another name for RoleTransitions.
+	//
 	// Deprecated: Use [RoleTransitions].
 	Moves = RoleTransitions
 )
