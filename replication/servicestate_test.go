@@ -2,8 +2,19 @@ package replication
 
 import (
 	"fmt"
+	"io"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/peer"
+	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/service"
+	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // A node that was paused or is handing off stays active until another node takes over. A client
@@ -57,4 +68,39 @@ func TestRequestsResumeAfterClockRecheck(t *testing.T) {
 		waiter.expect(t, "A ")
 		newcomer.expect(t, "A ")
 	})
+}
+
+// Promoting many locks takes a while. A try that arrives meanwhile must wait, because a rejection
+// or a redirect would send its client away from the new active node.
+func TestTryWaitsWhileTablesArePromoted(t *testing.T) {
+	t.Parallel()
+	for name, promote := range map[string]func(*fakePeer){
+		"failover": func(p *fakePeer) {
+			p.events.Down(p, io.EOF)
+			p.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
+		},
+		"handoff": func(p *fakePeer) {
+			for _, m := range []role.Message{{Offer: &role.Offer{ID: 1, Generation: activeGeneration}}, {TakeOver: 1}} {
+				_ = p.events.Frame(p, oplog.AppendControl(nil, m))
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newHost(t)
+			active, c := startSyncedStandby(t, h), h.connect()
+			var promoting sync.WaitGroup
+			defer promoting.Wait()
+
+			// The promotion blocks at this shard, while the shard of the key stays available.
+			blocked := h.node.shards.At((h.node.shards.Of([]byte("k")).Index() + 1) % shards.Count)
+			blocked.With(0, func(*lockcore.Table, lockcore.Instant) {
+				promoting.Go(func() { promote(active) })
+				nodetest.Eventually(t, "the node is frozen", func() bool { return h.node.state.Mode() == service.Frozen })
+				c.Send("A 30 try k")
+				c.Expect("P", "P")
+			})
+			nodetest.TokenOf(t, c.ReceiveReply())
+		})
+	}
 }
