@@ -22,8 +22,8 @@ func TestRequestsWithoutRightAreDenied(t *testing.T) {
 	janitor.Call("H bert............ 1 " + janitorToken)
 	token := backup.Acquire("30", "backup/db")
 	denied := []struct {
-		who   *nodetest.Caller
-		lines []string
+		sender *nodetest.Caller
+		lines  []string
 	}{
 		{backup, []string{"A 30 0 backup", "A 30 try public/x", "A 30 try deploy", "Q backup/db"}},
 		{janitor, []string{"A 30 try backup/db", "A 30 0 x"}},
@@ -33,7 +33,7 @@ func TestRequestsWithoutRightAreDenied(t *testing.T) {
 	for _, d := range denied {
 		for _, line := range d.lines {
 			key := line[strings.LastIndexByte(line, ' ')+1:]
-			d.who.Expect(line, "E "+line[:1]+" denied "+key)
+			d.sender.Expect(line, "E "+line[:1]+" denied "+key)
 			count++
 		}
 	}

@@ -21,47 +21,47 @@ type allocFreeClient struct {
 }
 
 func newAllocFreeClient(t *testing.T, n *Node, id string) *allocFreeClient {
-	r := &allocFreeClient{t: t, wrote: make(chan struct{}, 1)}
-	conn, err := n.Open(r)
+	c := &allocFreeClient{t: t, wrote: make(chan struct{}, 1)}
+	conn, err := n.Open(c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(conn.Close)
-	r.conn = conn
-	r.send("H " + id + " 1")
-	r.expect("H ")
-	return r
+	c.conn = conn
+	c.send("H " + id + " 1")
+	c.expect("H ")
+	return c
 }
 
-func (r *allocFreeClient) Write(b []byte) (int, error) {
-	r.Output = append(r.Output[:0], b...)
-	r.wrote <- struct{}{}
+func (c *allocFreeClient) Write(b []byte) (int, error) {
+	c.Output = append(c.Output[:0], b...)
+	c.wrote <- struct{}{}
 	return len(b), nil
 }
 
 // send sends a request in which $ stands for the last token received.
-func (r *allocFreeClient) send(request string) {
+func (c *allocFreeClient) send(request string) {
 	before, after, has := strings.Cut(request, "$")
-	r.line = append(r.line[:0], before...)
+	c.line = append(c.line[:0], before...)
 	if has {
-		r.line = append(append(r.line, r.token...), after...)
+		c.line = append(append(c.line, c.token...), after...)
 	}
-	r.line = append(r.line, '\n')
-	if r.Input = r.line; !r.conn.Step() {
-		r.t.Fatalf("the connection closed after %q", r.line)
+	c.line = append(c.line, '\n')
+	if c.Input = c.line; !c.conn.Step() {
+		c.t.Fatalf("the connection closed after %q", c.line)
 	}
 }
 
 // expect waits for the server's next write and checks its prefix.
-func (r *allocFreeClient) expect(reply string) {
-	<-r.wrote
-	if !bytes.HasPrefix(r.Output, []byte(reply)) {
-		r.t.Fatalf("got %q, want prefix %q", r.Output, reply)
+func (c *allocFreeClient) expect(reply string) {
+	<-c.wrote
+	if !bytes.HasPrefix(c.Output, []byte(reply)) {
+		c.t.Fatalf("got %q, want prefix %q", c.Output, reply)
 	}
-	if at := bytes.LastIndex(r.Output, []byte("A#")); at >= 0 {
-		_, token, _ := bytes.Cut(r.Output[at:], []byte(" "))
+	if at := bytes.LastIndex(c.Output, []byte("A#")); at >= 0 {
+		_, token, _ := bytes.Cut(c.Output[at:], []byte(" "))
 		token, _, _ = bytes.Cut(token, []byte(" "))
-		r.token = append(r.token[:0], token...)
+		c.token = append(c.token[:0], token...)
 	}
 }
 

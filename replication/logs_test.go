@@ -62,7 +62,7 @@ func TestNoisyClientLogsOneLinePerEventAndMinute(t *testing.T) {
 		for range minutes {
 			for range 3 {
 				stranger := h.connectAsync()
-				stranger.send("A 1 try payroll\nGET / HTTP/1.1\r\n\r")
+				stranger.exchange("A 1 try payroll\nGET / HTTP/1.1\r\n\r\n")
 				stranger.hangUp()
 			}
 			time.Sleep(time.Minute)

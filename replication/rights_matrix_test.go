@@ -98,9 +98,9 @@ func (c *cell) fill(request string, tag int) string {
 
 func (m *matrix) compare(a *batchClient, request string, cells []*cell, answers []outcome) {
 	m.t.Helper()
-	who, wrong := m.principal(a), 0
+	sender, wrong := m.principal(a), 0
 	for i, c := range cells {
-		got, want := answers[i], c.answer(request[0], strings.Contains(request, "TOKEN"), who, m.rights(a, c))
+		got, want := answers[i], c.answer(request[0], strings.Contains(request, "TOKEN"), sender, m.rights(a, c))
 		switch {
 		case a.rejected:
 			want = "need-hello"
@@ -109,12 +109,12 @@ func (m *matrix) compare(a *batchClient, request string, cells []*cell, answers 
 		}
 		if got.result != want {
 			if wrong++; wrong < 5 {
-				m.t.Errorf("%+v sent %q for %s in state %+v: got %q, want %q", who, request, c.key, c.modelLock, got.result, want)
+				m.t.Errorf("%+v sent %q for %s in state %+v: got %q, want %q", sender, request, c.key, c.modelLock, got.result, want)
 			}
 		}
 		switch {
 		case got.token != "":
-			c.modelLock = modelLock{true, who.identity, got.token}
+			c.modelLock = modelLock{true, sender.identity, got.token}
 		case request[0] == 'R' && got.result == "done":
 			c.held = false
 		}

@@ -66,7 +66,7 @@ func keyRules() (all []keyRule) {
 }
 
 func (r keyRule) prefix() string {
-	where := "everybody"
+	where := "global"
 	if r.inBlocks {
 		where = "in-blocks"
 	}
@@ -74,16 +74,16 @@ func (r keyRule) prefix() string {
 }
 
 func strictRules() *access.Rules {
-	var everybody, block access.Client
+	var global, block access.Client
 	for _, r := range keyRules() {
-		allowing, denying := &everybody, &block
+		allowing, denying := &global, &block
 		if r.inBlocks {
 			allowing, denying = denying, allowing
 		}
 		allowing.Grants = append(allowing.Grants, r.allowed.grant(r.prefix()))
 		denying.Denials = append(denying.Denials, r.denied.grant(r.prefix()))
 	}
-	policy := access.Policy{Grants: everybody.Grants, Denials: everybody.Denials}
+	policy := access.Policy{Grants: global.Grants, Denials: global.Denials}
 	for _, name := range []string{teamA, teamB} {
 		c := team(name)
 		c.Grants, c.Denials = block.Grants, block.Denials

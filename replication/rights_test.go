@@ -25,8 +25,8 @@ func shared(right access.Right) access.Grant {
 
 // twoTeams returns rules for the shared keys. Both teams may acquire them, janitor may release
 // them, and onlooker may query them.
-func twoTeams(everybody ...access.Grant) *access.Rules {
-	return access.NewRules(everybody, []access.Client{
+func twoTeams(global ...access.Grant) *access.Rules {
+	return access.NewRules(global, []access.Client{
 		team("team-a", shared(access.Acquire)), team("team-b", shared(access.Acquire)),
 		team("janitor", shared(access.Release)), team("onlooker", shared(access.Query)),
 	})

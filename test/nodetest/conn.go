@@ -68,7 +68,7 @@ func TCPPair(t *testing.T) (client, server *net.TCPConn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer listener.Close()
+	defer func() { _ = listener.Close() }()
 	client = DialTCP(t, listener.Addr().String())
 	accepted, err := listener.Accept()
 	if err != nil {

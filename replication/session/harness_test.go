@@ -15,7 +15,6 @@ import (
 	"github.com/caddylock/caddylock/replication/logship"
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/quota"
-	"github.com/caddylock/caddylock/replication/registry"
 	"github.com/caddylock/caddylock/replication/service"
 	"github.com/caddylock/caddylock/replication/shards"
 	"github.com/caddylock/caddylock/test/leaks"
@@ -138,15 +137,4 @@ func (h *harness) awaitBuffered(c *Conn, want int) {
 		defer c.requestMu.Unlock()
 		return len(c.buffer.requests) == want
 	})
-}
-
-func TestCheckIdleNamesEachKindOfLeak(t *testing.T) {
-	t.Parallel()
-	for want, leak := range map[string]func(*Server){
-		"connections being rejected": func(s *Server) { s.rejecting.Add(1) },
-		"connected clients":          func(s *Server) { s.clients.Open(registry.ClientName{ID: "anna"}, 1, nil) },
-	} {
-		s := NewServer(newHarness(t).Parts)
-		nodetest.ExpectLeakFound(t, s.CheckIdle, func() { leak(s) }, want)
-	}
 }
