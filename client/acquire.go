@@ -63,14 +63,16 @@ func (c *Client) acquireConfirmed(ctx context.Context, key string, wait time.Dur
 			return nil, err
 		}
 		began := c.now()
-		l, err := c.acquireOnce(ctx, key, o, began)
-		if err != nil || !l.deadlineGuessed || l.confirm(ctx) {
+		if l, err := c.acquireOnce(ctx, key, o, began); err != errUnconfirmed {
 			return l, err
 		}
 		o.wait = o.waitAfter(time.Duration(c.now() - began))
 	}
 }
 
+var errUnconfirmed = errors.New("the grant was not confirmed")
+
+// acquireOnce runs one acquire and the confirmation of its grant as one operation.
 func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, began int64) (*Lock, error) {
 	if err := c.beginOp(); err != nil {
 		return nil, err
@@ -81,7 +83,11 @@ func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, beg
 	a.call = c.newCall(wire.OpAcquire, c.newTag(), key)
 	defer c.freeCall(a.call)
 	a.setCancelAt(ctx)
-	return a.run(ctx)
+	l, err := a.run(ctx)
+	if err == nil && l.deadlineGuessed && !l.confirm(ctx) {
+		return nil, errUnconfirmed
+	}
+	return l, err
 }
 
 // acquisition is the state of one acquire. Every attempt has the same tag, so the server treats a

@@ -339,3 +339,28 @@ func TestCloseDoesNotWaitForTimedOutRelease(t *testing.T) {
 		}
 	})
 }
+
+// slowContext delays its callers, as the scheduler may at any point.
+type slowContext struct{ context.Context }
+
+func (c slowContext) Deadline() (time.Time, bool) {
+	time.Sleep(100 * time.Millisecond)
+	return c.Context.Deadline()
+}
+
+// A failed confirmation starts a background release, which must not outlive Close.
+func TestCloseWaitsForConfirmationOfGrant(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA})
+		fx.hold("k", 3*time.Second)
+		got := fx.acquireAsync(slowContext{t.Context()}, c, "k", client.WithLease(5*time.Second))
+		time.Sleep(3050 * time.Millisecond)
+		checkEqual(t, "locks before the confirmation", c.Stats().Held, 1)
+		checkIs(t, c.Close(t.Context()), nil)
+		closed := time.Now()
+		r := await(t, got)
+		checkIs(t, r.err, client.ErrClosed)
+		checkEqual(t, "time from the end of Close to the end of the acquire", r.at.Sub(closed), 0)
+	})
+}

@@ -94,7 +94,7 @@ func (l *Lock) startLease(earliest, latest int64, waited bool) {
 // confirm renews a lock with a guessed deadline and reports whether it is still held. Without this
 // check, a process that was paused while it waited could work alongside the next holder. If no
 // server replies, the guessed deadline applies. If the lock is lost or ctx ends, confirm releases
-// it.
+// it. The caller must have called beginOp.
 func (l *Lock) confirm(ctx context.Context) (held bool) {
 	renewCtx, cancel := context.WithDeadline(ctx, l.Deadline())
 	defer cancel()
