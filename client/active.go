@@ -42,17 +42,14 @@ func (r *router) redirected(cn *conn, addr string) {
 // hasActive reports whether a link is connected to an active node of the newest generation. r.mu
 // must be held.
 func (r *router) hasActive() bool {
-	for _, l := range r.links() {
-		if l.conn != nil && l.conn.active && l.conn.generation >= r.generation {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.links(), func(l *link) bool {
+		return l.conn != nil && l.conn.active && l.conn.generation >= r.generation
+	})
 }
 
 // replaceNow drains cn without waiting for its replacement. r.mu must be held.
 func (r *router) replaceNow(cn *conn) {
-	cn.requestReplacement()
+	notify(cn.replace)
 	cn.draining.Store(true)
 	if cn.link.conn == cn {
 		cn.link.conn = nil
@@ -112,16 +109,16 @@ func (r *router) expireGeneration() {
 	if r.hasActive() || time.Since(r.generationAt) < generationTimeout {
 		return
 	}
-	var greatest uint64
+	var newest uint64
 	for _, l := range r.links() {
 		if l.conn != nil && l.conn.active {
-			greatest = max(greatest, l.conn.generation)
+			newest = max(newest, l.conn.generation)
 		}
 	}
-	if greatest != 0 {
+	if newest != 0 {
 		r.logLater(slog.LevelWarn, "falling back to an older active lock server: the newer one is unreachable",
-			"generation", greatest, "newer", r.generation)
-		r.generation, r.seenGeneration, r.reportedActive = greatest, greatest, ""
+			"generation", newest, "newer", r.generation)
+		r.generation, r.seenGeneration, r.reportedActive = newest, newest, ""
 		r.refresh()
 	}
 }
@@ -141,31 +138,29 @@ func (r *router) handleNotice(cn *conn, msg notice) {
 	}
 	if msg.addr == "-" {
 		// The connection stays in use until its replacement is up.
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		cn.requestReplacement()
+		notify(cn.replace)
 		return
 	}
 	r.mu.Lock()
-	own := msg.addr == cn.link.addr
+	namesItself := msg.addr == cn.link.addr
 	outdated := msg.generation < r.generation
 	var stale []*conn
 	if !outdated {
 		stale = r.noteGeneration(msg.addr, msg.generation)
 	}
-	if !own {
+	if !namesItself {
 		// A server that names another node is not active, even if its generation is outdated.
 		cn.markInactive()
 	}
 	switch {
 	case outdated:
-	case own:
+	case namesItself:
 		r.replaceNow(cn)
 	default:
 		r.hint(msg.addr)
 	}
 	r.refresh()
-	moved := !own || msg.generation != cn.generation
+	moved := !namesItself || msg.generation != cn.generation
 	r.unlockAndLog()
 	// Keep cn open, because its remaining replies follow the notice. Queued acquires get no reply,
 	// even if the server was only briefly inactive, so they must be resent.
@@ -194,15 +189,6 @@ func (cn *conn) markInactive() {
 	cn.mu.Lock()
 	cn.seenActive, cn.inactiveSeq = false, cn.lastSeq
 	cn.mu.Unlock()
-}
-
-// requestReplacement asks the link to open a new connection. It is idempotent. router.mu must be
-// held.
-func (cn *conn) requestReplacement() {
-	if !cn.replaceClosed {
-		cn.replaceClosed = true
-		close(cn.replace)
-	}
 }
 
 // keepSmallestAddr keeps only the connections to the smallest address. In a partition, two nodes

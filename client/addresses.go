@@ -39,7 +39,7 @@ func isPathWithComma(addr string) bool {
 
 // isListOrInvalid reports whether addr cannot be a single address, even for a custom dialer.
 func isListOrInvalid(addr string) bool {
-	return checkAddr(addr) != nil || strings.ContainsAny(addr, ",; \t\r\n")
+	return !isAddr(addr) || strings.ContainsAny(addr, ",; \t\r\n")
 }
 
 // distinct drops duplicate addresses. It warns about each, because a duplicate adds no redundancy
@@ -68,20 +68,15 @@ func splitNetwork(addr string) (network, target string) {
 	return "tcp", addr
 }
 
-// checkAddr checks the form of an address that came from a server or is meant for a custom dialer.
-func checkAddr(addr string) error {
+// isAddr reports whether addr has the form host:port or unix/path. It is the only check of an
+// address that came from a server or is meant for a custom dialer.
+func isAddr(addr string) bool {
 	network, target := splitNetwork(addr)
 	if network == "unix" {
-		if target == "" {
-			return fmt.Errorf("address %q: expected unix/ and a path, such as unix//run/lock.sock", addr)
-		}
-		return nil
+		return target != ""
 	}
 	host, port, err := net.SplitHostPort(target)
-	if err != nil || host == "" || port == "" {
-		return fmt.Errorf("address %q: expected host:port, such as lock1.example.com:7301, or unix/ and a path", addr)
-	}
-	return nil
+	return err == nil && host != "" && port != ""
 }
 
 // warnOfCleartextToken logs a warning if the access token will leave this machine unencrypted. A

@@ -67,24 +67,8 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
 	c.locks.init()
-	c.router.client = c
-	c.router.open = make(map[*conn]struct{})
-	c.router.changed, c.router.activeFound = make(chan struct{}), make(chan struct{})
-	c.startLinks(addrs)
+	c.router.start(c, addrs)
 	return c, nil
-}
-
-// startLinks starts a link to each address. A single address gets two, so that one broken
-// connection does not stall all operations.
-func (c *Client) startLinks(addrs []string) {
-	if len(addrs) == 1 {
-		addrs = append(addrs, addrs[0])
-	}
-	c.router.mu.Lock()
-	defer c.router.mu.Unlock()
-	for _, addr := range addrs {
-		c.router.configured = append(c.router.configured, c.startLink(addr, false, c.created))
-	}
 }
 
 // newID returns a client ID of 128 random bits.
@@ -124,7 +108,7 @@ func (c *Client) endOp() {
 	}
 }
 
-// background runs task in a goroutine that Close waits for. The caller must be in flight itself.
+// background runs task in a goroutine that Close waits for. Only Close and operations may call it.
 func (c *Client) background(task func()) {
 	c.inflight.Add(1)
 	go func() {

@@ -68,6 +68,7 @@ type conn struct {
 
 	wakeWriter  chan struct{}
 	wakeMonitor chan struct{} // signalled when nextScan moves earlier
+	replace     chan struct{} // signalled when the link should open a connection in place of this one
 	closed      chan struct{}
 	lastRead    atomic.Int64 // when bytes last arrived
 
@@ -78,9 +79,6 @@ type conn struct {
 	generation uint64
 	// replayedFor is the value of router.activeChanges for which a replay last started here.
 	replayedFor uint64
-	// replace is closed when the server asks for a new connection in place of this one.
-	replace       chan struct{}
-	replaceClosed bool
 
 	// draining reports whether the connection gets no new requests and closes after its last reply.
 	draining atomic.Bool
@@ -95,7 +93,7 @@ func newConn(l *link, raw, sock net.Conn) *conn {
 		wakeWriter:  make(chan struct{}, 1),
 		wakeMonitor: make(chan struct{}, 1),
 		closed:      make(chan struct{}),
-		replace:     make(chan struct{}),
+		replace:     make(chan struct{}, 1),
 	}
 }
 

@@ -92,13 +92,13 @@ func TestGiveUpIsSentOnceAndItsMemoryIsBounded(t *testing.T) {
 		if got := string(cn.swapBuffers()); got != "X 1\nX 3\nX 4\n" {
 			t.Errorf("got %q, want X for 1, 3 and 4", got)
 		}
-		most := 0
+		peak := 0
 		for number := range uint64(3 * maxGivenUp) {
 			cn.giveUp([]uint64{number})
-			most = max(most, len(cn.givenUp))
+			peak = max(peak, len(cn.givenUp))
 		}
-		if most != maxGivenUp {
-			t.Errorf("remembered up to %d connections, want %d", most, maxGivenUp)
+		if peak != maxGivenUp {
+			t.Errorf("remembered up to %d connections, want %d", peak, maxGivenUp)
 		}
 	})
 }

@@ -104,8 +104,8 @@ func (p *pipe) read(b []byte) (int, error) {
 
 // take moves bytes from the first chunk to b.
 func (p *pipe) take(b []byte) int {
-	if most := p.faults.maxRead; most > 0 && len(b) > most {
-		b = b[:most]
+	if limit := p.faults.maxRead; limit > 0 && len(b) > limit {
+		b = b[:limit]
 	}
 	first := &p.chunks[0]
 	n := copy(b, first.bytes)

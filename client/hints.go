@@ -36,7 +36,7 @@ func (r *router) hint(addr string) {
 // addExtraLink replaces the extra link with one to addr and reports whether it did. r.mu must be
 // held.
 func (r *router) addExtraLink(addr string) bool {
-	if checkAddr(addr) != nil || r.client.lifetime.Err() != nil {
+	if !isAddr(addr) || r.client.lifetime.Err() != nil {
 		return false
 	}
 	if r.extra != nil {

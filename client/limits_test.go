@@ -62,8 +62,8 @@ func TestJitterSpans20Percent(t *testing.T) {
 	for range 1000 {
 		got = append(got, jitter(10))
 	}
-	if least, most := slices.Min(got), slices.Max(got); least != 8 || most != 12 {
-		t.Errorf("jitter(10ns) spans %s to %s, want 8ns to 12ns", least, most)
+	if lo, hi := slices.Min(got), slices.Max(got); lo != 8 || hi != 12 {
+		t.Errorf("jitter(10ns) spans %s to %s, want 8ns to 12ns", lo, hi)
 	}
 }
 

@@ -105,16 +105,12 @@ func (l *link) awaitEnd(cn *conn) (wasReplaced bool) {
 // backOff waits until about interval after began. A dial request shortens the interval to
 // minRedialInterval.
 func (l *link) backOff(began time.Time, interval time.Duration) {
-	timer := time.NewTimer(time.Until(began.Add(jitter(interval))))
-	defer timer.Stop()
 	select {
-	case <-timer.C:
-		return
+	case <-time.After(time.Until(began.Add(jitter(interval)))):
 	case <-l.ctx.Done():
-		return
 	case <-l.dialRequest:
+		l.sleep(time.Until(began.Add(jitter(minRedialInterval))))
 	}
-	l.sleep(time.Until(began.Add(jitter(minRedialInterval))))
 }
 
 // sleep waits for d, or until the link is stopped.
@@ -122,10 +118,8 @@ func (l *link) sleep(d time.Duration) {
 	if d <= 0 {
 		return
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 	case <-l.ctx.Done():
 	}
 }

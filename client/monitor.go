@@ -46,6 +46,7 @@ func (cn *conn) monitor() {
 // drained reports whether a draining connection has no pending calls left.
 func (cn *conn) drained() bool { return cn.draining.Load() && !cn.hasPending() }
 
+// never is an instant that has not occurred.
 const never = -1
 
 // pinger schedules the pings of a connection.

@@ -39,9 +39,8 @@ type options struct {
 }
 
 func defaultOptions() options {
-	dialer := &net.Dialer{KeepAlive: 15 * time.Second}
 	return options{
-		dial:             dialer.DialContext,
+		dial:             new(net.Dialer).DialContext,
 		log:              slog.New(slog.DiscardHandler),
 		pingInterval:     DefaultPingInterval,
 		pingTimeout:      DefaultPingTimeout,
@@ -239,8 +238,5 @@ func wireDuration(name string, d time.Duration) (time.Duration, error) {
 	if d <= 0 {
 		return 0, fmt.Errorf("%s of %s: must be positive", name, d)
 	}
-	if d > wire.MaxWait {
-		return wire.MaxWait, nil
-	}
-	return (d + time.Millisecond - 1).Truncate(time.Millisecond), nil
+	return (min(d, wire.MaxWait) + time.Millisecond - 1).Truncate(time.Millisecond), nil
 }

@@ -127,8 +127,6 @@ func (p *serverPicker) pollInterval() time.Duration {
 
 // sleep waits for d, or until changed is closed. It returns an error if the search must stop.
 func (p *serverPicker) sleep(ctx context.Context, c *Client, changed <-chan struct{}, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	stopping := c.stopping
 	if p.duringClose {
 		stopping = nil
@@ -138,7 +136,7 @@ func (p *serverPicker) sleep(ctx context.Context, c *Client, changed <-chan stru
 		p.lateResults <- other // put it back for takeLateResult; the buffer has space
 		return errLateResult
 	case <-changed:
-	case <-timer.C:
+	case <-time.After(d):
 	case <-ctx.Done():
 	case <-stopping:
 	case <-c.lifetime.Done():

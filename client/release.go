@@ -113,7 +113,7 @@ func (ic *idempotentCall) finishRelease(res *result) error {
 // [ErrReleased] if it was already released or detached. It matches [ErrUnavailable] or the
 // context's error if no reply has arrived yet.
 func (l *Lock) Release(ctx context.Context) error {
-	// Register before ending the lock, so that Close either finds the lock or waits for us.
+	// Register before ending the lock, so that Close either finds the lock or waits for this call.
 	l.client.inflight.Add(1)
 	defer l.client.endOp()
 	_ = l.Err() // ends an expired lock whose timer has not fired yet

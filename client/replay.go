@@ -70,10 +70,8 @@ func (c *Client) replayReleases(cn *conn) bool {
 
 // pause waits for d and reports whether the connection is still in use.
 func (cn *conn) pause(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return !cn.draining.Load()
 	case <-cn.closed:
 		return false

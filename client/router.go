@@ -48,6 +48,21 @@ type router struct {
 	queuedLogs []func() // see logLater
 }
 
+// start starts a link to each address. A single address gets two, so that one broken connection
+// does not stall all operations.
+func (r *router) start(c *Client, addrs []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.client, r.open = c, make(map[*conn]struct{})
+	r.changed, r.activeFound = make(chan struct{}), make(chan struct{})
+	if len(addrs) == 1 {
+		addrs = append(addrs, addrs[0])
+	}
+	for _, addr := range addrs {
+		r.configured = append(r.configured, c.startLink(addr, false, c.created))
+	}
+}
+
 // pick returns a usable connection, round-robin by turn, or nil. It returns avoid only if there is
 // no other.
 func (r *router) pick(turn uint64, avoid *conn) *conn {
@@ -219,9 +234,9 @@ func (r *router) unavailable() *UnavailableError {
 		if err == nil {
 			err = errLate
 		}
-		if same := len(e.Addrs) - 1; same >= 0 && e.Addrs[same].Addr == l.addr {
-			if e.Addrs[same].Err == errNotConnected {
-				e.Addrs[same].Err = err
+		if last := len(e.Addrs) - 1; last >= 0 && e.Addrs[last].Addr == l.addr {
+			if e.Addrs[last].Err == errNotConnected {
+				e.Addrs[last].Err = err
 			}
 			continue // the second connection to a single address
 		}

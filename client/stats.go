@@ -37,8 +37,9 @@ type counters struct {
 // Stats returns the current statistics, for example to export them as metrics.
 func (c *Client) Stats() Stats {
 	n := &c.count
+	connections, active := c.router.count()
 	return Stats{
-		Connections: c.router.countConnections(), Held: c.locks.size(), Active: c.router.countActive(),
+		Connections: connections, Held: c.locks.size(), Active: active,
 		Acquired: n.acquired.Load(), TimedOut: n.timedOut.Load(),
 		Released: n.released.Load(), Lost: n.lost.Load(),
 		Renewed: n.renewed.Load(), RenewalFailures: n.renewalFailures.Load(),
@@ -48,27 +49,19 @@ func (c *Client) Stats() Stats {
 	}
 }
 
-func (r *router) countConnections() (open int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, l := range r.links() {
-		if l.conn != nil {
-			open++
-		}
-	}
-	return open
-}
-
-// countActive counts the active servers by generation, because two addresses can lead to one
-// server.
-func (r *router) countActive() int {
+// count returns the numbers of connected links and of active servers. It distinguishes servers by
+// generation, because two addresses can lead to one server.
+func (r *router) count() (connections, active int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	generations := make(map[uint64]bool)
 	for _, l := range r.links() {
-		if l.conn != nil && l.conn.active {
-			generations[l.conn.generation] = true
+		if l.conn != nil {
+			connections++
+			if l.conn.active {
+				generations[l.conn.generation] = true
+			}
 		}
 	}
-	return len(generations)
+	return connections, len(generations)
 }

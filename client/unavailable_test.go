@@ -37,7 +37,7 @@ func TestUnavailableListsErrorOfEachAddress(t *testing.T) {
 
 func TestUnavailableIsReturnedAfterConfiguredTime(t *testing.T) {
 	t.Parallel()
-	for after, most := range map[time.Duration]time.Duration{
+	for after, limit := range map[time.Duration]time.Duration{
 		client.DefaultUnavailableAfter: 6 * time.Second,
 		20 * time.Second:               21 * time.Second,
 		time.Millisecond:               5 * time.Second,
@@ -54,8 +54,8 @@ func TestUnavailableIsReturnedAfterConfiguredTime(t *testing.T) {
 					err := call(t.Context(), c)
 					waited := time.Since(start)
 					checkIs(t, err, client.ErrUnavailable, syscall.ECONNREFUSED)
-					if waited < after || waited > most {
-						t.Errorf("took %s, want %s to %s", waited, after, most)
+					if waited < after || waited > limit {
+						t.Errorf("took %s, want %s to %s", waited, after, limit)
 					}
 					if n := len(fx.allDials()) - before; n < 2 {
 						t.Errorf("got %d dials, want at least one per address", n)

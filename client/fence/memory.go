@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -105,9 +106,9 @@ func (m *Memory) lockEntry(resource string) (*entry, error) {
 	m.mu.Lock()
 	e := m.entries[resource]
 	if e == nil {
-		if len(m.entries) >= m.limit() {
+		if limit := cmp.Or(m.MaxResources, DefaultMaxResources); len(m.entries) >= limit {
 			m.mu.Unlock()
-			return nil, fmt.Errorf("%w: %d", ErrFull, m.limit())
+			return nil, fmt.Errorf("%w: %d", ErrFull, limit)
 		}
 		if m.entries == nil {
 			m.entries = make(map[string]*entry)
@@ -129,11 +130,4 @@ func (m *Memory) unlockEntry(resource string, e *entry) {
 	if e.users == 0 && e.greatest == 0 {
 		delete(m.entries, resource)
 	}
-}
-
-func (m *Memory) limit() int {
-	if m.MaxResources == 0 {
-		return DefaultMaxResources
-	}
-	return m.MaxResources
 }

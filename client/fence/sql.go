@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -63,9 +64,7 @@ var tableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,62}(\.[A-Za-z_][A-Z
 
 // NewSQL returns a guard. It does not access the database. Create the table with [SQL.Schema].
 func NewSQL(config SQLConfig) (*SQL, error) {
-	if config.Table == "" {
-		config.Table = DefaultTable
-	}
+	config.Table = cmp.Or(config.Table, DefaultTable)
 	if !tableName.MatchString(config.Table) {
 		return nil, fmt.Errorf("create sql fence: invalid table name %q", config.Table)
 	}
