@@ -4,15 +4,21 @@ package lockcore
 // methods add one if the limit allows it, and report whether they did. The Force methods add one
 // regardless. The table undoes each addition with one call of a Return method.
 //
-// A key is charged while it is held. extra is its [ExtraBytes]. passed is true if the node's
+// A key is charged while it is held. extra is its [ExtraBytes]. inUse is true if the node's
 // [Quota] already includes the key, because it was held or had waiters until now.
 type Account interface {
-	TakeKey(extra int, passed bool) bool
+	TakeKey(extra int, inUse bool) bool
 	ForceKey(extra int)
 	ReturnKey(extra int)
 	TakeWaiter() bool
 	ForceWaiter()
 	ReturnWaiter()
+}
+
+// Accounts finds the account of each identity.
+type Accounts interface {
+	// Of returns the identity's account.
+	Of(identity string) Account
 }
 
 // noAccount is the Account of an owner that has none.
@@ -24,9 +30,6 @@ func (noAccount) ReturnKey(int)          {}
 func (noAccount) TakeWaiter() bool       { return true }
 func (noAccount) ForceWaiter()           {}
 func (noAccount) ReturnWaiter()          {}
-
-// Named returns a copy of the owner without its account.
-func (o *Owner) Named() Owner { return Owner{Client: o.Client, Identity: o.Identity, Addr: o.Addr} }
 
 func (o *Owner) account() Account {
 	if o.Account == nil {
@@ -158,10 +161,4 @@ func (t *Table) setCounted(counted bool) {
 			waiter(w.owner.account())
 		}
 	}
-}
-
-// Accounts finds the account of each identity.
-type Accounts interface {
-	// Of returns the identity's account.
-	Of(identity string) Account
 }

@@ -21,6 +21,9 @@ type Owner struct {
 	Account Account
 }
 
+// Named returns a copy of the owner without its account.
+func (o *Owner) Named() Owner { return Owner{Client: o.Client, Identity: o.Identity, Addr: o.Addr} }
+
 // Acquire asks for a key.
 type Acquire struct {
 	// Conn must not be nil.

@@ -6,6 +6,9 @@ import "hash/maphash"
 // bytes more per lock, because it stores each key and grows by doubling, and it would never free
 // memory after a peak.
 //
+// An index is at most 7/8 full and resizes by a factor of 1.5, so its slots cost 9 to 14 bytes per
+// lock.
+//
 // The hash is seeded, so that clients cannot choose colliding keys. No decision depends on it.
 type index struct {
 	seed maphash.Seed
@@ -22,8 +25,6 @@ type slot struct {
 	id uint32
 }
 
-// An index is at most 7/8 full and resizes by a factor of 1.5, so its slots cost 9 to 14 bytes per
-// lock.
 const minIndexSlots = 64
 
 func newIndex() *index {

@@ -64,11 +64,11 @@ func (t *Table) PlaceOf(key []byte) Place { return Place(t.locks.hash(key)) }
 // scanBudget is roughly how many index slots, or disconnected waiters, one call visits.
 const scanBudget = 512
 
-// Scan calls see for a batch of keys that wants accepts, starting at from, and returns the place of
+// Scan calls visit for a batch of keys that wants accepts, starting at from, and returns the place of
 // the next batch. A scan that continues to [End] visits exactly once each key that stayed in the
-// table throughout. Keys are ordered by place, then by their bytes. The values passed to see are
+// table throughout. Keys are ordered by place, then by their bytes. The values passed to visit are
 // valid until the table changes.
-func (t *Table) Scan(now Instant, from Place, wants func(key []byte, held, waited bool) bool, see func(*Seen)) (next Place) {
+func (t *Table) Scan(now Instant, from Place, wants func(key []byte, held, waited bool) bool, visit func(*Seen)) (next Place) {
 	found, next := t.locks.scan(from, func(l *lock) bool {
 		held, waited := l.held(), l.hasWaiters()
 		return (held || waited) && wants(t.key(l), held, waited)
@@ -82,7 +82,7 @@ func (t *Table) Scan(now Instant, from Place, wants func(key []byte, held, waite
 		}
 		left -= t.describeCost(l)
 		s := t.describe(now, l)
-		see(&s)
+		visit(&s)
 	}
 	return next
 }
@@ -127,9 +127,9 @@ func (x *index) scan(first Place, wants func(l *lock) bool) (found []*lock, next
 	return found, next
 }
 
-// Contended calls see for a batch of keys that have waiters. Start with from = -1 and continue with
+// Contended calls visit for a batch of keys that have waiters. Start with from = -1 and continue with
 // next until it is -1 again. That visits at least once each key that had waiters throughout.
-func (t *Table) Contended(now Instant, from int, see func(*Seen)) (next int) {
+func (t *Table) Contended(now Instant, from int, visit func(*Seen)) (next int) {
 	// Walk backwards. Removing a queue moves the last one into its place, and that one has already
 	// been visited.
 	last := len(t.queues) - 1
@@ -140,7 +140,7 @@ func (t *Table) Contended(now Instant, from int, see func(*Seen)) (next int) {
 		l := t.queues[last].lock
 		left -= t.describeCost(l)
 		s := t.describe(now, l)
-		see(&s)
+		visit(&s)
 	}
 	return last
 }

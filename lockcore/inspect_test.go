@@ -148,14 +148,14 @@ func TestLookReturnsOldestWaiters(t *testing.T) {
 			table.Acquire(0, bob.acquire("k", 1, time.Hour, Forever))
 		}
 	}
-	for most := range 25 {
-		seen, queue, _ := table.Look(0, []byte("k"), most)
+	for limit := range 25 {
+		seen, queue, _ := table.Look(0, []byte("k"), limit)
 		var got []*Owner
 		for _, w := range queue {
 			got = append(got, w.Owner)
 		}
-		if !slices.Equal(got, want[:min(most, len(want))]) || seen.Waiters != len(want) {
-			t.Errorf("the first %d of %d waiters are %+v", most, seen.Waiters, queue)
+		if !slices.Equal(got, want[:min(limit, len(want))]) || seen.Waiters != len(want) {
+			t.Errorf("the first %d of %d waiters are %+v", limit, seen.Waiters, queue)
 		}
 	}
 }
@@ -237,7 +237,7 @@ func TestLongQueuesMakeBatchesSmaller(t *testing.T) {
 				t.Errorf("%s visited %s %d times, want 1", name, key, times)
 			}
 		}
-		if most := scanBudget + waiters; calls < keys*waiters/most {
+		if limit := scanBudget + waiters; calls < keys*waiters/limit {
 			t.Errorf("%s took only %d calls, want smaller batches", name, calls)
 		}
 	}

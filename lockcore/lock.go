@@ -42,11 +42,11 @@ func (l *lock) hasWaiters() bool { return l.queue != unplaced }
 // may be nil. The token is checked first, so only a client that knows it learns that it lacks the
 // right.
 func (t *Table) authorize(l *lock, token uint64, identity string, rights Rights) Refusal {
-	why := l.checkToken(token)
-	if why == 0 && rights != nil && t.isDenied(l, identity, rights) {
+	reason := l.checkToken(token)
+	if reason == 0 && rights != nil && t.isDenied(l, identity, rights) {
 		return Denied
 	}
-	return why
+	return reason
 }
 
 func (t *Table) isDenied(l *lock, identity string, rights Rights) bool {
@@ -93,8 +93,8 @@ func (t *Table) acquireNew(now Instant, a *Acquire) {
 		t.emit(refuse(a, TooManyKeys))
 		return
 	}
-	if why := t.takeKey(a.Owner, a.Key); why != 0 {
-		t.emit(refuse(a, why))
+	if reason := t.takeKey(a.Owner, a.Key); reason != 0 {
+		t.emit(refuse(a, reason))
 		return
 	}
 	t.grantTo(now, t.addLock(a.Key), a)
@@ -102,14 +102,14 @@ func (t *Table) acquireNew(now Instant, a *Acquire) {
 
 // acquireFree grants a key that is idle or has only disconnected waiters.
 func (t *Table) acquireFree(now Instant, l *lock, a *Acquire) {
-	var why Refusal
+	var reason Refusal
 	if l.hasWaiters() {
-		why = t.takeKeyInUse(a.Owner, l)
-	} else if why = t.takeKey(a.Owner, a.Key); why == 0 {
+		reason = t.takeKeyInUse(a.Owner, l)
+	} else if reason = t.takeKey(a.Owner, a.Key); reason == 0 {
 		t.idle.remove(l)
 	}
-	if why != 0 {
-		t.emit(refuse(a, why))
+	if reason != 0 {
+		t.emit(refuse(a, reason))
 		return
 	}
 	t.grantTo(now, l, a)
@@ -123,8 +123,8 @@ func (t *Table) acquireHeld(now Instant, l *lock, a *Acquire) {
 	case t.waitersFor(l) >= t.limits.MaxWaiters || !t.waiterFits():
 		t.emit(refuse(a, TooManyWaiters))
 	default:
-		if why := t.takeWaiter(a.Owner); why != 0 {
-			t.emit(refuse(a, why))
+		if reason := t.takeWaiter(a.Owner); reason != 0 {
+			t.emit(refuse(a, reason))
 			return
 		}
 		t.enqueue(now, l, a)
@@ -146,8 +146,8 @@ func (t *Table) regrant(now Instant, l *lock, a *Acquire) {
 	})
 }
 
-func refuse(a *Acquire, why Refusal) Effect {
-	return Effect{Kind: Refused, Op: OpAcquire, Refusal: why, Conn: a.Conn, Tag: a.Tag, Acquire: a.Tag, Key: a.Key}
+func refuse(a *Acquire, reason Refusal) Effect {
+	return Effect{Kind: Refused, Op: OpAcquire, Refusal: reason, Conn: a.Conn, Tag: a.Tag, Acquire: a.Tag, Key: a.Key}
 }
 
 func (t *Table) grantTo(now Instant, l *lock, a *Acquire) {

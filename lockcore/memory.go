@@ -23,16 +23,15 @@ const (
 	// ownerBytes covers an owner and its strings. Each page pays for every slot of its owner list,
 	// including vacant ones.
 	ownerBytes = 160
-	// waiterBytes covers a waiter, its entries in heaps and maps, and its owner. queueBytes covers
-	// the queue of one key.
-	waiterBytes = 416
-	queueBytes  = 128
+	// queueBytes covers the queue of one key.
+	queueBytes = 128
 	// memoryStep is the unit in which a table reserves memory.
 	memoryStep = 16 << 10
 )
 
-// WaiterBytes is the estimated memory of one waiter.
-const WaiterBytes = waiterBytes
+// WaiterBytes is the estimated memory of one waiter, with its owner and its entries in heaps and
+// maps.
+const WaiterBytes = 416
 
 // LockBytes estimates the memory of a lock whose key has the given length.
 func LockBytes(key int) int {
@@ -118,7 +117,7 @@ func (t *Table) lockFitsNow(key []byte) bool {
 // waiterFits reports whether there is memory for one more waiter.
 func (t *Table) waiterFits() bool {
 	return t.limits.Memory == nil ||
-		t.waiterBytes()+waiterBytes+queueBytes <= int(t.waiterMemory) || t.limits.Memory.WaiterFits()
+		t.waiterBytes()+WaiterBytes+queueBytes <= int(t.waiterMemory) || t.limits.Memory.WaiterFits()
 }
 
-func (t *Table) waiterBytes() int { return t.waiters*waiterBytes + len(t.queues)*queueBytes }
+func (t *Table) waiterBytes() int { return t.waiters*WaiterBytes + len(t.queues)*queueBytes }

@@ -198,11 +198,11 @@ func TestTableUsesItsReservationAtMemoryLimit(t *testing.T) {
 		want  Kind
 	}{
 		{short, 0, Granted}, {long, 900, Granted}, {long, 899, Refused},
-		{"key", waiterBytes + queueBytes, Queued}, {"key", waiterBytes + queueBytes - 1, Refused},
+		{"key", WaiterBytes + queueBytes, Queued}, {"key", WaiterBytes + queueBytes - 1, Refused},
 	} {
 		table, _, bob, _ := withHolder(t)
 		expect(t, table.Acquire(0, bob.acquire("key", 0, 10, Forever)), Queued)
-		full := fakeMemory{locks: table.locks.bytes + c.spare, waiters: waiterBytes + queueBytes + c.spare}
+		full := fakeMemory{locks: table.locks.bytes + c.spare, waiters: WaiterBytes + queueBytes + c.spare}
 		table.counters.memory, table.lockMemory, table.waiterMemory = full, reservation(full.locks), reservation(full.waiters)
 		expect(t, table.Acquire(0, bob.acquire(c.key, 0, 10, Forever)), c.want)
 	}

@@ -228,10 +228,10 @@ func (m *model) grantWaiting(now Instant, a *modelAcquire) (granted bool) {
 	return false
 }
 
-func (m *model) refuse(a *modelAcquire, why Refusal) {
+func (m *model) refuse(a *modelAcquire, reason Refusal) {
 	m.emit(Effect{Kind: Withdrawn, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)})
 	m.reply(a, Effect{
-		Kind: Refused, Op: OpAcquire, Refusal: why, Tag: a.tag, Acquire: a.tag, Key: []byte(a.key),
+		Kind: Refused, Op: OpAcquire, Refusal: reason, Tag: a.tag, Acquire: a.tag, Key: []byte(a.key),
 	})
 	m.drop(a)
 }

@@ -71,8 +71,8 @@ func replayAll(t *testing.T, histories uint64, run func(*history) error) {
 // runRecovered turns a panic into an error, so that its seed is reported.
 func runRecovered(h *history, run func(*history) error) (err error) {
 	defer func() {
-		if why := recover(); why != nil {
-			err = fmt.Errorf("panic: %v\n%s", why, debug.Stack())
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}
 	}()
 	return run(h)

@@ -89,7 +89,7 @@ func (s *slab) alloc(key []byte) *lock {
 	l := &p.locks[at]
 	l.id = p.number*perPage + uint32(at) //nolint:gosec // below perPage
 	if len(key) <= maxInlineKey {
-		l.size = uint8(copy(l.inline[:], key)) //nolint:gosec // at most shortKey
+		l.size = uint8(copy(l.inline[:], key)) //nolint:gosec // at most maxInlineKey
 		return l
 	}
 	l.size = maxInlineKey + 1

@@ -97,8 +97,7 @@ func (t *Table) snapshotQueue(now Instant, l *lock, waiting func(*Waiting)) {
 		return
 	}
 	for _, w := range t.queue(l).inOrder() {
-		a := t.describeWaiter(now, w)
-		waiting(&a)
+		waiting(new(t.describeWaiter(now, w)))
 	}
 }
 

@@ -221,6 +221,9 @@ func (t *Table) Disconnect(now Instant, conn Conn) []Effect {
 	return t.effects
 }
 
+// Waits reports whether any waiter expects its reply on the connection.
+func (t *Table) Waits(conn Conn) bool { return t.targets.m[conn] != nil }
+
 // Departed is like Disconnect for a connection that closed while the table was frozen. It fires no
 // deadlines, so that an overdue lock is not granted to the closed connection.
 func (t *Table) Departed(now Instant, conn Conn) []Effect {
@@ -319,6 +322,3 @@ func (t *Table) nextDeadlineSeq() uint64 {
 	t.deadlineSeq++
 	return t.deadlineSeq
 }
-
-// Waits reports whether any waiter expects its reply on the connection.
-func (t *Table) Waits(conn Conn) bool { return t.targets.m[conn] != nil }

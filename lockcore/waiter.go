@@ -110,8 +110,8 @@ func (t *Table) resumeWaiter(now Instant, w *waiter, a *Acquire) {
 // the waiter leaves the queue.
 func (t *Table) grantWaiter(now Instant, w *waiter) (granted bool) {
 	l := w.lock
-	if why := t.takeKeyInUse(w.owner, l); why != 0 {
-		t.refuseWaiter(w, why)
+	if reason := t.takeKeyInUse(w.owner, l); reason != 0 {
+		t.refuseWaiter(w, reason)
 		return false
 	}
 	t.hold(now, l, w.owner, w.tag, w.lease)
@@ -122,10 +122,10 @@ func (t *Table) grantWaiter(now Instant, w *waiter) (granted bool) {
 	return true
 }
 
-func (t *Table) refuseWaiter(w *waiter, why Refusal) {
+func (t *Table) refuseWaiter(w *waiter, reason Refusal) {
 	key := t.key(w.lock)
 	t.emit(Effect{Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: key})
-	t.reply(w, Effect{Kind: Refused, Op: OpAcquire, Refusal: why, Tag: w.tag, Acquire: w.tag, Key: key})
+	t.reply(w, Effect{Kind: Refused, Op: OpAcquire, Refusal: reason, Tag: w.tag, Acquire: w.tag, Key: key})
 	t.dequeue(w)
 }
 

@@ -60,15 +60,12 @@ func escape(text string, backslashes bool) string {
 
 // hasEscape reports whether text contains a Go escape sequence.
 func hasEscape(text string) bool {
-	for i := strings.IndexByte(text, '\\'); i >= 0; {
-		if _, _, _, err := strconv.UnquoteChar(text[i:], 0); err == nil {
-			return true
+	for i := range len(text) {
+		if text[i] == '\\' {
+			if _, _, _, err := strconv.UnquoteChar(text[i:], 0); err == nil {
+				return true
+			}
 		}
-		next := strings.IndexByte(text[i+1:], '\\')
-		if next < 0 {
-			return false
-		}
-		i += 1 + next
 	}
 	return false
 }

@@ -23,12 +23,12 @@ func newRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
 
 func anyOf[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
-// anyUint returns a number of random length that is not below least.
-func anyUint(r *rand.Rand, least uint64) uint64 { return max(least, r.Uint64()>>r.IntN(64)) }
+// anyUint returns a number of random length that is not below lo.
+func anyUint(r *rand.Rand, lo uint64) uint64 { return max(lo, r.Uint64()>>r.IntN(64)) }
 
-// anyTime returns whole milliseconds of random magnitude, up to most.
-func anyTime(r *rand.Rand, most time.Duration) time.Duration {
-	d := time.Duration(r.Int64N(int64(most))) >> r.IntN(63)
+// anyTime returns whole milliseconds of random magnitude, up to limit.
+func anyTime(r *rand.Rand, limit time.Duration) time.Duration {
+	d := time.Duration(r.Int64N(int64(limit))) >> r.IntN(63)
 	return max(d.Truncate(time.Millisecond), time.Millisecond)
 }
 

@@ -98,8 +98,8 @@ func refRefuse(r Request, lease, wait string) (Request, error) {
 		return r, CodeBadKey
 	}
 	var ok bool
-	least, most := big.NewRat(1, 1000), big.NewRat(math.MaxInt64, 1e9)
-	if r.Lease, ok = refSeconds(lease, least, most); !ok {
+	lo, hi := big.NewRat(1, 1000), big.NewRat(math.MaxInt64, 1e9)
+	if r.Lease, ok = refSeconds(lease, lo, hi); !ok {
 		return r, CodeBadLease
 	}
 	if r.Wait, ok = refWait(wait); !ok {
@@ -124,12 +124,12 @@ func refWait(s string) (time.Duration, bool) {
 	return refSeconds(s, big.NewRat(1, 1000), big.NewRat(1<<31, 1))
 }
 
-func refSeconds(s string, least, most *big.Rat) (time.Duration, bool) {
+func refSeconds(s string, lo, hi *big.Rat) (time.Duration, bool) {
 	if !refTime.MatchString(s) {
 		return 0, false
 	}
 	v, _ := new(big.Rat).SetString(s)
-	if v.Cmp(least) < 0 || v.Cmp(most) > 0 {
+	if v.Cmp(lo) < 0 || v.Cmp(hi) > 0 {
 		return 0, false
 	}
 	nanos := v.Mul(v, big.NewRat(1e9, 1))

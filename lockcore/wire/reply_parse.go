@@ -11,21 +11,21 @@ type badReply string
 func (b badReply) Error() string { return "not a reply of the lock protocol: " + string(b) }
 
 const (
-	wantKind      badReply = "expected one of H X A T R K C Q P M E, then # and a tag, or a space"
-	speaksHTTP    badReply = "the server speaks HTTP, and this may not be the port of a lock server"
-	speaksTLS     badReply = "the server speaks TLS, and the client does not"
-	wantReplyTag  badReply = "expected a tag from 1 to 2^64-1 after #, without leading zeros"
-	wantWelcome   badReply = "expected H lock/1 active|standby <active> <generation>"
-	wantGaveUp    badReply = "expected X <n>"
-	wantGranted   badReply = "expected A <token> <key>"
-	wantTimeout   badReply = "expected T <key>"
-	wantReleased  badReply = "expected R <token> <key>"
-	wantKept      badReply = "expected K <token> <key>"
-	wantCancelled badReply = "expected C <tag> <key>"
-	wantQueried   badReply = "expected Q <token> <lease-left> <waiters> <key>"
-	wantPong      badReply = "expected P and nothing more"
-	wantMoved     badReply = "expected M <addr> <op> <key> or M <addr> <generation>"
-	wantError     badReply = "expected E <op> <code> <key> or E malformed <text>"
+	wantKind       badReply = "expected one of H X A T R K C Q P M E, then # and a tag, or a space"
+	speaksHTTP     badReply = "the server speaks HTTP, and this may not be the port of a lock server"
+	speaksTLS      badReply = "the server speaks TLS, and the client does not"
+	wantReplyTag   badReply = "expected a tag from 1 to 2^64-1 after #, without leading zeros"
+	wantHelloReply badReply = "expected H lock/1 active|standby <active> <generation>"
+	wantGaveUp     badReply = "expected X <n>"
+	wantGranted    badReply = "expected A <token> <key>"
+	wantTimeout    badReply = "expected T <key>"
+	wantReleased   badReply = "expected R <token> <key>"
+	wantKept       badReply = "expected K <token> <key>"
+	wantCancelled  badReply = "expected C <tag> <key>"
+	wantQueried    badReply = "expected Q <token> <lease-left> <waiters> <key>"
+	wantPong       badReply = "expected P and nothing more"
+	wantMoved      badReply = "expected M <addr> <op> <key> or M <addr> <generation>"
+	wantError      badReply = "expected E <op> <code> <key> or E malformed <text>"
 )
 
 // ParseReply parses one line without its LF, and drops one trailing CR. The slices in r alias the
@@ -40,8 +40,8 @@ func ParseReply(line []byte, r *Reply) error {
 		return wantKind
 	}
 	r.Kind = Kind(s.rest[0])
-	tag, wrong := s.head()
-	switch wrong {
+	tag, malformed := s.head()
+	switch malformed {
 	case "":
 		r.Tag = tag
 		return s.replyFields(r)
@@ -67,7 +67,7 @@ func otherProtocol(line []byte) badReply {
 func (s *scanner) replyFields(r *Reply) error {
 	switch r.Kind {
 	case KindHello:
-		return s.welcome(r)
+		return s.helloReply(r)
 	case KindGaveUp:
 		return s.gaveUp(r)
 	case KindQueried:
@@ -78,14 +78,6 @@ func (s *scanner) replyFields(r *Reply) error {
 		return s.moved(r)
 	case KindError:
 		return s.errorReply(r)
-	default:
-		return s.simpleReply(r)
-	}
-}
-
-// simpleReply parses the replies that have at most one number before the key.
-func (s *scanner) simpleReply(r *Reply) error {
-	switch r.Kind {
 	case KindGranted:
 		return s.numberAndKey(r, &r.Token, wantGranted)
 	case KindReleased:
@@ -117,14 +109,14 @@ func (s *scanner) replyKey(r *Reply, want badReply) error {
 	return nil
 }
 
-func (s *scanner) welcome(r *Reply) error {
+func (s *scanner) helloReply(r *Reply) error {
 	protocol, ok1 := s.field()
 	role, ok2 := s.field()
 	active, ok3 := s.field()
 	generation, ok4 := s.lastNumber()
 	r.Role, r.Active, r.Generation = roleOf(role), active, generation
 	if !ok1 || !ok2 || !ok3 || !ok4 || r.Role == 0 || string(protocol) != version {
-		return wantWelcome
+		return wantHelloReply
 	}
 	return nil
 }

@@ -148,7 +148,7 @@ func TestInvalidReplies(t *testing.T) {
 		speaksHTTP:   {"HTTP/1.1 400 Bad Request", "HTTP/1.0 200 OK\r"},
 		speaksTLS:    {"\x15\x03\x01\x00\x02\x02\x16", "\x15\x03\x03\x00\x02\x02"},
 		wantReplyTag: {"A# 1 k", "A#0 1 k", "A#01 1 k", "A#x 1 k", "A#" + overUint + " 1 k", "P#", "P#0"},
-		wantWelcome: {
+		wantHelloReply: {
 			"H", "H ", "H lock/1", "H lock/1 active", "H lock/1 active -", "H lock/1 active - ", "H lock/1 active - x", "H lock/1 active - 01",
 			"H lock/1 active - 1 ", "H lock/1 active - 1 x", "H lock/1 active  1", "H lock/2 active - 1", "H lock/1 Active - 1",
 			"H lock/1 leader - 1", "H  lock/1 active - 1", "H lock/1 active - " + overUint,

@@ -43,9 +43,9 @@ func ParseRequest(line []byte, r *Request) error {
 		return wantOp
 	}
 	r.Op = Op(s.rest[0])
-	tag, wrong := s.head()
-	if wrong != "" {
-		return wrong
+	tag, malformed := s.head()
+	if malformed != "" {
+		return malformed
 	}
 	r.Tag = tag
 	return s.fields(r)
@@ -63,7 +63,7 @@ func (s *scanner) fields(r *Request) error {
 	case OpCancel:
 		return s.cancel(r)
 	case OpQuery:
-		return s.query(r)
+		return s.key(r, true, wantQuery)
 	case OpHello:
 		return s.hello(r)
 	case OpGiveUp:
@@ -128,8 +128,6 @@ func (s *scanner) cancel(r *Request) error {
 	r.Target = target
 	return s.key(r, ok && target != 0, wantCancel)
 }
-
-func (s *scanner) query(r *Request) error { return s.key(r, true, wantQuery) }
 
 func (s *scanner) hello(r *Request) error {
 	id, ok1 := s.field()

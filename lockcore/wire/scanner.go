@@ -17,9 +17,9 @@ func scan(line []byte) scanner {
 	return scanner{rest: line}
 }
 
-// head skips the first letter and reads the tag, which is 0 if there is none. wrong is empty on
+// head skips the first letter and reads the tag, which is 0 if there is none. malformed is empty on
 // success.
-func (s *scanner) head() (tag uint64, wrong Malformed) {
+func (s *scanner) head() (tag uint64, malformed Malformed) {
 	s.rest = s.rest[1:]
 	switch {
 	case len(s.rest) == 0:

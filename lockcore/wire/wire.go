@@ -64,13 +64,7 @@ var opNames = map[Op]string{
 }
 
 // hasKey reports whether the op's last field is a key.
-func (o Op) hasKey() bool {
-	switch o {
-	case OpHello, OpGiveUp, OpPing:
-		return false
-	}
-	return true
-}
+func (o Op) hasKey() bool { return o != OpHello && o != OpGiveUp && o != OpPing }
 
 // Code is the reason for a refusal. ParseRequest returns it as the error for a well-formed request
 // with an invalid value.

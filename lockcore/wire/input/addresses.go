@@ -128,20 +128,20 @@ func urlAddress(scheme, rest string) (string, error) {
 
 // hostPort parses host:port, where the port is optional.
 func hostPort(addr string) (string, error) {
-	wrong := func(advice string) (string, error) { return "", fmt.Errorf("%q: %s", addr, advice) }
+	fail := func(advice string) (string, error) { return "", fmt.Errorf("%q: %s", addr, advice) }
 	if at := strings.IndexFunc(addr, invalidInAddress); at >= 0 {
-		return wrong(describeRune([]rune(addr[at:])[0]) + " cannot be in an address; " + addressAdvice)
+		return fail(describeRune([]rune(addr[at:])[0]) + " cannot be in an address; " + addressAdvice)
 	}
 	host, port, err := splitHostPort(addr)
 	if err != nil {
-		return wrong(err.Error())
+		return fail(err.Error())
 	}
 	if advice := checkHost(host); advice != "" {
-		return wrong(advice)
+		return fail(advice)
 	}
 	number, err := portNumber(port)
 	if err != nil {
-		return wrong(err.Error())
+		return fail(err.Error())
 	}
 	if strings.HasSuffix(addr, ":"+number) {
 		return addr, nil // Keep the spelling, because nodes compare addresses.
