@@ -37,6 +37,20 @@ type Grant struct {
 	PerIdentity bool
 }
 
+// Text returns the grant as it is written after allow or deny in a configuration.
+func (g *Grant) Text() string {
+	text := g.Key
+	if g.Prefix {
+		text += "*"
+	}
+	for i, right := range []string{"acquire", "release", "query"} {
+		if g.Right&allRights[i] != 0 {
+			return right + " " + text
+		}
+	}
+	return text
+}
+
 func (g *Grant) covers(rights Right, key []byte) bool {
 	if g.Right&rights == 0 || len(key) < len(g.Key) || !g.Prefix && len(key) > len(g.Key) {
 		return false
@@ -125,6 +139,14 @@ func (c *Client) matches(certificate Certificate) bool {
 		slices.ContainsFunc(c.Combinations, func(all []Field) bool {
 			return !slices.ContainsFunc(all, func(f Field) bool { return !certificate.Has(f) })
 		})
+}
+
+// conditions returns lists of fields. A certificate matches if it has all fields of one list.
+func (c *Client) conditions() (all [][]Field) {
+	for _, f := range c.Certificates {
+		all = append(all, []Field{f})
+	}
+	return append(all, c.Combinations...)
 }
 
 // Field is a field of a certificate and its value.

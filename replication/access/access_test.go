@@ -64,15 +64,15 @@ func TestCredentialsIdentifyClient(t *testing.T) {
 		{"a token of two clients", Credentials{Token: hashOf("new")}, "deploy"},
 		{"a certificate and another's token", Credentials{Certificate: fakeCert{named: true}, Token: hashOf("old")}, "deploy"},
 	} {
-		who := rules.Identify(&c.credentials)
-		if who == nil || who.Name != c.want {
-			t.Errorf("%s: got %+v, want %q", c.name, who, c.want)
-		} else if !who.May(Query, []byte("k")) {
+		client := rules.Identify(&c.credentials)
+		if client == nil || client.Name != c.want {
+			t.Errorf("%s: got %+v, want %q", c.name, client, c.want)
+		} else if !client.May(Query, []byte("k")) {
 			t.Errorf("%s: the shared grant does not apply", c.name)
 		}
 	}
-	if who := rules.Identify(&Credentials{Certificate: fakeCert{named: true}, Token: hashOf("guessed")}); who != nil {
-		t.Errorf("an unknown token identifies %q, want nil", who.Name)
+	if client := rules.Identify(&Credentials{Certificate: fakeCert{named: true}, Token: hashOf("guessed")}); client != nil {
+		t.Errorf("an unknown token identifies %q, want nil", client.Name)
 	}
 }
 

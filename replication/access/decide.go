@@ -47,35 +47,12 @@ func decidedBy(i int, own, shared []Grant, name string, allowed bool) Decision {
 	return Decision{Allowed: allowed, Rule: shared[i-len(own)]}
 }
 
-// RightsToRelease returns the rights of which identity needs one to release or renew a lock of holder.
-// Acquire is enough for its own locks, and for locks whose holder is anonymous or no longer in the
-// rules.
+// RightsToRelease returns the rights that allow identity to release or renew a lock of holder. Any
+// one of them is enough. They include Acquire for its own locks, and for locks whose holder is
+// anonymous or no longer in the rules.
 func (r *Rules) RightsToRelease(identity, holder string) Right {
 	if identity == holder || !r.Knows(holder) {
 		return Acquire | Release
 	}
 	return Release
-}
-
-// Text returns the grant as it is written after allow or deny in a configuration.
-func (g *Grant) Text() string {
-	text := g.Key
-	if g.Prefix {
-		text += "*"
-	}
-	for i, right := range []string{"acquire", "release", "query"} {
-		if g.Right&allRights[i] != 0 {
-			return right + " " + text
-		}
-	}
-	return text
-}
-
-// Names returns the clients' names in configuration order.
-func (r *Rules) Names() []string {
-	names := make([]string, len(r.policy.Clients))
-	for i := range names {
-		names[i] = r.policy.Clients[i].Name
-	}
-	return names
 }

@@ -30,18 +30,9 @@ func (r *Rules) Digest() string {
 func (r *Rules) computeDigest() string {
 	h := sha256.New()
 	r.anonymous.writeTo(h)
-	order := make([]*Client, len(r.clients))
-	for i := range r.clients {
-		order[i] = &r.clients[i]
-	}
-	keep := mayShareCertificates(r.clients)
-	slices.SortStableFunc(order, func(a, b *Client) int {
-		if keep && (a.hasCertificate() || b.hasCertificate()) {
-			return trueFirst(a.hasCertificate(), b.hasCertificate())
-		}
-		return cmp.Compare(a.Name, b.Name)
-	})
-	for _, c := range order {
+	ordered, keep := slices.Clone(r.clients), mayShareCertificates(r.clients)
+	slices.SortStableFunc(ordered, func(a, b Client) int { return digestOrder(&a, &b, keep) })
+	for _, c := range ordered {
 		c.writeTo(h)
 	}
 	for _, q := range sorted(r.quotas) {
@@ -49,6 +40,14 @@ func (r *Rules) computeDigest() string {
 	}
 	r.operators.writeTo(h)
 	return hex.EncodeToString(h.Sum(nil)[:8])
+}
+
+// digestOrder sorts by name. With keep, clients with certificates come first and keep their order.
+func digestOrder(a, b *Client, keep bool) int {
+	if keep && (a.hasCertificate() || b.hasCertificate()) {
+		return trueFirst(a.hasCertificate(), b.hasCertificate())
+	}
+	return cmp.Compare(a.Name, b.Name)
 }
 
 func (c *Client) hasCertificate() bool { return len(c.Certificates)+len(c.Combinations) > 0 }
@@ -90,15 +89,6 @@ func distinguishes(field string, clients []Client) bool {
 	return true
 }
 
-// conditions returns lists of fields. A certificate matches if it has all fields of one list.
-func (c *Client) conditions() [][]Field {
-	all := slices.Clone(c.Combinations)
-	for _, f := range c.Certificates {
-		all = append(all, []Field{f})
-	}
-	return all
-}
-
 func (c *Client) writeTo(w io.Writer) {
 	conditions := c.conditions()
 	for i, fields := range conditions {
@@ -108,7 +98,8 @@ func (c *Client) writeTo(w io.Writer) {
 	for _, t := range c.Tokens {
 		tokens = append(tokens, fmt.Sprintf("%x %d", t, c.Ends[t].Unix()))
 	}
-	_, _ = fmt.Fprintf(w, "client %q %+v\n%q\n%q\n%q\n%q\n", c.Name, c.Quota, sorted(conditions), sorted(tokens), c.effective(), sorted(minimalGrants(c.Denials)))
+	_, _ = fmt.Fprintf(w, "client %q %+v\n%q\n%q\n%q\n%q\n",
+		c.Name, c.Quota, sorted(conditions), sorted(tokens), c.effective(), sorted(minimalGrants(c.Denials)))
 }
 
 // effective returns the grants that remain after denials, in canonical form.

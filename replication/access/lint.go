@@ -17,7 +17,7 @@ type SharedCredential struct {
 }
 
 // SharedCredentials returns the credentials that several clients share.
-func (r *Rules) SharedCredentials() (doubles []SharedCredential) {
+func (r *Rules) SharedCredentials() (shared []SharedCredential) {
 	owners := make(map[string]string)
 	find := func(client, credential string, token bool) {
 		first, taken := owners[credential]
@@ -25,7 +25,7 @@ func (r *Rules) SharedCredentials() (doubles []SharedCredential) {
 		case !taken:
 			owners[credential] = client
 		case first != client:
-			doubles = append(doubles, SharedCredential{First: first, Second: client, Token: token})
+			shared = append(shared, SharedCredential{First: first, Second: client, Token: token})
 		}
 	}
 	for i := range r.clients {
@@ -33,14 +33,11 @@ func (r *Rules) SharedCredentials() (doubles []SharedCredential) {
 		for _, token := range c.Tokens {
 			find(c.Name, string(token[:]), true)
 		}
-		for _, field := range c.Certificates {
-			find(c.Name, fmt.Sprintf("%q", []Field{field}), false)
-		}
-		for _, all := range c.Combinations {
-			find(c.Name, fmt.Sprintf("%q", sortedFields(all)), false)
+		for _, fields := range c.conditions() {
+			find(c.Name, fmt.Sprintf("%q", sortedFields(fields)), false)
 		}
 	}
-	return doubles
+	return shared
 }
 
 // Overlap describes two clients whose per-identity keys overlap: a grant of Identity covers keys that
@@ -86,17 +83,17 @@ func (p *Policy) FindOverlap() (found Overlap, ok bool) {
 
 // ShadowedGrants returns the grants that denials cancel completely. Each Decision holds one grant and its
 // owner.
-func (r *Rules) ShadowedGrants() (useless []Decision) {
-	find := func(c *Client, from int, written []Grant, owner string) {
+func (r *Rules) ShadowedGrants() (shadowed []Decision) {
+	find := func(c *Client, written []Grant, owner string) {
 		for i := range written {
-			if g := &c.Grants[from+i]; g.Right != 0 && c.remaining(g) == 0 {
-				useless = append(useless, Decision{Rule: written[i], Owner: owner})
+			if g := &c.Grants[i]; g.Right != 0 && c.remaining(g) == 0 {
+				shadowed = append(shadowed, Decision{Rule: written[i], Owner: owner})
 			}
 		}
 	}
-	find(&r.anonymous, 0, r.policy.Grants, "")
+	find(&r.anonymous, r.policy.Grants, "")
 	for i := range r.clients {
-		find(&r.clients[i], 0, r.policy.Clients[i].Grants, r.clients[i].Name)
+		find(&r.clients[i], r.policy.Clients[i].Grants, r.clients[i].Name)
 	}
-	return useless
+	return shadowed
 }

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -15,7 +14,7 @@ const (
 	ForceRelease
 )
 
-// Operator is a person op uses the status page or the admin API.
+// Operator is a user of the status page or the admin API.
 type Operator struct {
 	// Client holds the operator's name, certificates, grants and denials.
 	Client
@@ -90,12 +89,7 @@ func (o Operators) find(match func(*Operator) bool) *Operator {
 // writeTo writes the operators' part of the digest. Operators with certificates keep their order,
 // because the first match wins.
 func (o Operators) writeTo(w io.Writer) {
-	ordered := slices.SortedStableFunc(slices.Values(o), func(a, b Operator) int {
-		if a.hasCertificate() || b.hasCertificate() {
-			return trueFirst(a.hasCertificate(), b.hasCertificate())
-		}
-		return cmp.Compare(a.Name, b.Name)
-	})
+	ordered := slices.SortedStableFunc(slices.Values(o), func(a, b Operator) int { return digestOrder(&a.Client, &b.Client, true) })
 	for _, op := range ordered {
 		_, _ = fmt.Fprintf(w, "operator %t %q ", op.Handoff, sorted(op.Users))
 		op.Client.writeTo(w)

@@ -27,7 +27,7 @@ func TestOperatorGrantsAndDenials(t *testing.T) {
 func TestOperatorRightsOnAllKeys(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		who  *Operator
+		op   *Operator
 		want [2]bool
 	}{
 		{operator(Client{}), [2]bool{}},
@@ -38,8 +38,8 @@ func TestOperatorRightsOnAllKeys(t *testing.T) {
 		{operator(Client{Grants: []Grant{all(ForceRelease)}, Denials: []Grant{{Right: ForceRelease, Key: "k"}}}), [2]bool{true, false}},
 		{operator(Client{Grants: []Grant{all(ForceRelease)}, Denials: []Grant{{Right: Look, Key: "k"}}}), [2]bool{}},
 	} {
-		if got := [2]bool{c.who.MayOnAllKeys(Look), c.who.MayOnAllKeys(ForceRelease)}; got != c.want {
-			t.Errorf("%+v: got %v, want %v", c.who, got, c.want)
+		if got := [2]bool{c.op.MayOnAllKeys(Look), c.op.MayOnAllKeys(ForceRelease)}; got != c.want {
+			t.Errorf("%+v: got %v, want %v", c.op, got, c.want)
 		}
 	}
 }
@@ -52,11 +52,11 @@ func TestOperatorsAreIdentifiedByLoginOrCertificate(t *testing.T) {
 		{Client: Client{Name: "night", Certificates: []Field{{"serial", "1"}, {"serial", "2"}}}},
 		{Client: Client{Name: "day", Certificates: []Field{{"serial", "2"}}}},
 	}
-	name := func(who *Operator) string {
-		if who == nil {
+	name := func(op *Operator) string {
+		if op == nil {
 			return ""
 		}
-		return who.Name
+		return op.Name
 	}
 	for login, want := range map[string]string{"anna": "anna", "anna@example.com": "anna", "Anna": "", "nobody": "", "": ""} {
 		if got := name(operators.ByUser(login)); got != want {

@@ -50,7 +50,7 @@ func (p *Policy) Rules() *Rules {
 	}
 	for i, c := range r.clients {
 		r.clients[i] = p.withShared(c)
-		if _, twice := r.byName[c.Name]; !twice {
+		if _, duplicate := r.byName[c.Name]; !duplicate {
 			r.byName[c.Name] = i
 		}
 	}
@@ -73,6 +73,15 @@ func resolve(identity string, lists ...[]Grant) []Grant {
 		all[i] = all[i].forIdentity(identity)
 	}
 	return all
+}
+
+// Names returns the clients' names in configuration order.
+func (r *Rules) Names() []string {
+	names := make([]string, len(r.policy.Clients))
+	for i := range names {
+		names[i] = r.policy.Clients[i].Name
+	}
+	return names
 }
 
 // Knows reports whether the rules have a client of this name.

@@ -76,8 +76,8 @@ func TestCombinationNeedsAllFields(t *testing.T) {
 	}{
 		{fakeCert{authority: true}, ""}, {fakeCert{name: true}, ""}, {fakeCert{authority: true, name: true}, "a"}, {fakeCert{other: true}, "a"}, {fakeCert{}, ""},
 	} {
-		if who := rules.Identify(&Credentials{Certificate: c.shown}); who.Name != c.want {
-			t.Errorf("%v identifies %q, want %q", c.shown, who.Name, c.want)
+		if client := rules.Identify(&Credentials{Certificate: c.shown}); client.Name != c.want {
+			t.Errorf("%v identifies %q, want %q", c.shown, client.Name, c.want)
 		}
 	}
 }

@@ -51,13 +51,13 @@ func TestQueueMatchesLinearSearch(t *testing.T) {
 }
 
 func search(all []*Place[int]) (next *Place[int]) {
-	most, counts := 0, map[string]int{}
+	largest, counts := 0, map[string]int{}
 	for _, p := range all {
 		counts[p.network.name]++
 	}
 	for _, p := range all { // the oldest first
-		if count := counts[p.network.name]; count > most {
-			next, most = p, count
+		if count := counts[p.network.name]; count > largest {
+			next, largest = p, count
 		}
 	}
 	return next

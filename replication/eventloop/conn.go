@@ -48,7 +48,7 @@ type TLS struct {
 type socketSlot struct{ net.Conn }
 
 // NetConn returns the socket.
-func (b *socketSlot) NetConn() net.Conn { return b.Conn }
+func (s *socketSlot) NetConn() net.Conn { return s.Conn }
 
 // WithTLS runs TLS over socket. secure should call tls.Client or tls.Server.
 func WithTLS(socket net.Conn, secure func(below net.Conn) *tls.Conn) *TLS {
@@ -64,12 +64,12 @@ func Secure(ctx context.Context, conn net.Conn, addr string, config *tls.Config)
 		config = config.Clone()
 		config.ServerName, _, _ = net.SplitHostPort(addr)
 	}
-	secured := WithTLS(conn, func(below net.Conn) *tls.Conn { return tls.Client(below, config) })
-	if err := secured.HandshakeContext(ctx); err != nil {
+	t := WithTLS(conn, func(below net.Conn) *tls.Conn { return tls.Client(below, config) })
+	if err := t.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
 		return nil, err
 	}
-	return secured, nil
+	return t, nil
 }
 
 // Layers implements [Layered].

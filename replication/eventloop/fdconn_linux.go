@@ -90,7 +90,7 @@ func moveSocket(conn net.Conn) *fdConn {
 		return nil
 	}
 	err = raw.Control(func(fd uintptr) {
-		s.fd, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0)
+		s.fd, _ = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) // -1 on failure
 	})
 	if err != nil || s.fd < 0 {
 		s.loop.leave(s)

@@ -14,12 +14,12 @@ import (
 // as long as the process.
 type loop struct {
 	epoll int
+	// members counts the sockets assigned to the loop, registered or not.
+	members atomic.Int64
 
 	mu sync.Mutex
 	// sockets are registered with epoll, by descriptor.
 	sockets map[int32]*fdConn
-	// members counts the sockets assigned to the loop, registered or not.
-	members int
 	// priority sockets wait for at most one batch of events and one slow callback.
 	priority []*fdConn
 	// deferred functions run after the current batch of events.
@@ -57,12 +57,12 @@ func join(s *fdConn) (ok bool) {
 		loops.all = append(loops.all, l)
 	}
 	for _, l := range loops.all {
-		if s.loop == nil || l.size() < s.loop.size() {
+		if s.loop == nil || l.members.Load() < s.loop.members.Load() {
 			s.loop = l
 		}
 	}
 	if s.loop != nil {
-		s.loop.enter()
+		s.loop.members.Add(1)
 	}
 	return s.loop != nil
 }
@@ -78,23 +78,11 @@ func startLoop() (*loop, error) {
 	return l, nil
 }
 
-func (l *loop) enter() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.members++
-}
-
-func (l *loop) size() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.members
-}
-
 // leave undoes join.
 func (l *loop) leave(s *fdConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.members--
+	l.members.Add(-1)
 	l.priority = slices.DeleteFunc(l.priority, func(other *fdConn) bool { return other == s })
 }
 

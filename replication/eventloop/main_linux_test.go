@@ -14,8 +14,8 @@ func TestMain(m *testing.M) {
 	loops.Lock()
 	for _, l := range loops.all {
 		l.mu.Lock()
-		if l.members != 0 || len(l.sockets)+len(l.priority) > 0 {
-			fmt.Fprintf(os.Stderr, "FAIL: a loop still has %d members, %d watched and %d priority sockets\n", l.members, len(l.sockets), len(l.priority))
+		if l.members.Load() != 0 || len(l.sockets)+len(l.priority) > 0 {
+			fmt.Fprintf(os.Stderr, "FAIL: a loop still has %d members, %d watched and %d priority sockets\n", l.members.Load(), len(l.sockets), len(l.priority))
 			code = 1
 		}
 		l.mu.Unlock()

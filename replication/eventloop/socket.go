@@ -27,7 +27,7 @@ type Socket struct {
 	canTryWrite atomic.Bool
 }
 
-// socketState only grows.
+// socketState is how far a Socket has shut down. It never goes back.
 type socketState uint8
 
 const (
@@ -124,7 +124,7 @@ func (s *Socket) CanTryWrite() bool { return s.canTryWrite.Load() }
 // write must begin with the rest, and reports any error. CanTryWrite must be true.
 func (s *Socket) TryWrite(p []byte) int { return s.tryWrite(p) }
 
-// CloseWrite ends the output. It counts as a write.
+// CloseWrite shuts down the writing side. It must not overlap with a write.
 func (s *Socket) CloseWrite() error {
 	if half, ok := s.conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -160,7 +160,7 @@ func (s *Socket) SetWriteDeadline(t time.Time) {
 // InterruptReads makes reads fail until the next SetDeadline.
 func (s *Socket) InterruptReads() { s.interrupt(readsInterrupted) }
 
-// Interrupt makes all reads and writes fail for good.
+// Interrupt makes all reads and writes fail permanently.
 func (s *Socket) Interrupt() { s.interrupt(interrupted) }
 
 func (s *Socket) interrupt(to socketState) {

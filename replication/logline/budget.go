@@ -42,7 +42,7 @@ type Budget struct {
 	// one line each minute. The default is 10.
 	Allowance int
 	// Summarize logs a summary. The default logs the event client-lines-left-out.
-	Summarize func(log *zap.Logger, summaries Suppressed)
+	Summarize func(log *zap.Logger, s Suppressed)
 
 	mu sync.Mutex
 	// intervalStart is valid only while there are accounts.
@@ -62,15 +62,31 @@ func NewBudget() *Budget {
 
 // Suppressed summarizes the lines that a Budget has dropped.
 type Suppressed struct {
-	// Identity and Addr identify the client if Clients is 1. Otherwise the summary covers many.
+	// Identity and Addr identify the client, unless the summary covers many clients.
 	Identity, Addr string
-	Clients        int
 	Lines          int
 	Events         []string
 
+	oneClient bool
 	// core and logger are the destination of the last suppressed line.
 	core   zapcore.Core
 	logger string
+}
+
+func (s *Suppressed) add(event string, source *Suppressed) {
+	s.Lines++
+	s.core, s.logger = source.core, source.logger
+	if !slices.Contains(s.Events, event) {
+		s.Events = append(s.Events, event)
+	}
+}
+
+func (s *Suppressed) merge(other *Suppressed) {
+	lines := s.Lines + other.Lines
+	for _, event := range other.Events {
+		s.add(event, other)
+	}
+	s.Lines = lines
 }
 
 // group is a set of clients that share maxLines.
@@ -93,7 +109,7 @@ type account struct {
 // Logger returns a logger whose lines are subject to the budget.
 func (b *Budget) Logger(log *zap.Logger) *zap.Logger {
 	return Wrap(log, func(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error {
-		if b.allows(&Suppressed{Clients: 1, core: core, logger: entry.LoggerName}, fields) {
+		if b.allows(&Suppressed{core: core, logger: entry.LoggerName}, fields) {
 			return Write(core, entry, fields)
 		}
 		return nil
@@ -137,7 +153,7 @@ func (g *group) allows(event string, source *Suppressed, allowance int) bool {
 	case a == nil:
 		a = g.open(client)
 	case a.spent[event] >= allowance, g.lines >= maxLines/2:
-		a.suppressed.Identity, a.suppressed.Addr, a.suppressed.Clients = source.Identity, source.Addr, 1
+		a.suppressed.Identity, a.suppressed.Addr, a.suppressed.oneClient = source.Identity, source.Addr, true
 		a.suppressed.add(event, source)
 		a.idleIntervals = 0
 		return false
@@ -162,14 +178,6 @@ func (g *group) open(client string) *account {
 	a := &account{spent: make(map[string]int, 1)}
 	g.accounts[client] = a
 	return a
-}
-
-func (l *Suppressed) add(event string, source *Suppressed) {
-	l.Lines++
-	l.core, l.logger = source.core, source.logger
-	if !slices.Contains(l.Events, event) {
-		l.Events = append(l.Events, event)
-	}
 }
 
 // advance starts a new interval if none is running or the current one is over. It returns the
@@ -248,14 +256,6 @@ func (g *group) takeSummaries() (summaries []Suppressed) {
 	return summaries
 }
 
-func (l *Suppressed) merge(other *Suppressed) {
-	lines := l.Lines + other.Lines
-	for _, event := range other.Events {
-		l.add(event, other)
-	}
-	l.Lines = lines
-}
-
 // Flush logs the pending summaries. Call it before the logger is replaced.
 func (b *Budget) Flush() {
 	b.mu.Lock()
@@ -265,23 +265,23 @@ func (b *Budget) Flush() {
 }
 
 func (b *Budget) summarize(summaries []Suppressed) {
-	for _, l := range summaries {
-		slices.Sort(l.Events)
-		log := zap.New(l.core).Named(l.logger)
+	for _, s := range summaries {
+		slices.Sort(s.Events)
+		log := zap.New(s.core).Named(s.logger)
 		if b.Summarize != nil {
-			b.Summarize(log, l)
+			b.Summarize(log, s)
 			continue
 		}
-		logSummary(log, l)
+		logSummary(log, s)
 	}
 }
 
-func logSummary(log *zap.Logger, l Suppressed) {
-	if l.Clients != 1 {
+func logSummary(log *zap.Logger, s Suppressed) {
+	if !s.oneClient {
 		log.Warn("suppressed log lines about many clients", zap.String("event", "client-lines-left-out"),
-			zap.Int("lines", l.Lines), zap.Strings("events", l.Events))
+			zap.Int("lines", s.Lines), zap.Strings("events", s.Events))
 		return
 	}
 	log.Warn("suppressed log lines about a client", zap.String("event", "client-lines-left-out"),
-		zap.Int("lines", l.Lines), zap.Strings("events", l.Events), zap.String("identity", l.Identity), zap.String("client_addr", l.Addr))
+		zap.Int("lines", s.Lines), zap.Strings("events", s.Events), zap.String("identity", s.Identity), zap.String("client_addr", s.Addr))
 }

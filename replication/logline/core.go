@@ -65,6 +65,6 @@ func (f *writeError) Write(text []byte) (int, error) {
 func (*writeError) Sync() error { return nil }
 
 func (f writeError) Error() string {
-	_, why, _ := strings.Cut(strings.TrimSpace(f.text), "write error: ")
-	return cmp.Or(why, f.text)
+	_, reason, _ := strings.Cut(strings.TrimSpace(f.text), "write error: ")
+	return cmp.Or(reason, f.text)
 }

@@ -18,26 +18,21 @@ func Printable(log *zap.Logger) *zap.Logger {
 		if _, done := core.(printableCore); done {
 			return core
 		}
-		return printableCore{core}
+		return printableCore{wrappedCore{core, writePrintable}}
 	}))
 }
 
-type printableCore struct{ zapcore.Core }
+// printableCore also escapes the fields that are added with With.
+type printableCore struct{ wrappedCore }
 
 func (c printableCore) With(fields []zapcore.Field) zapcore.Core {
-	return printableCore{c.Core.With(printableFields(fields))}
+	c.Core = c.Core.With(printableFields(fields))
+	return c
 }
 
-func (c printableCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.Enabled(entry.Level) {
-		return checked.AddCore(entry, c)
-	}
-	return checked
-}
-
-func (c printableCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
+func writePrintable(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error {
 	entry.Message = wire.Printable(entry.Message)
-	return Write(c.Core, entry, printableFields(fields))
+	return Write(core, entry, printableFields(fields))
 }
 
 // printableFields returns fields that are printable in any encoding. It does not allocate if no

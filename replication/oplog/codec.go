@@ -31,6 +31,13 @@ func appendString(buf []byte, s string) []byte { return append(appendUint(buf, u
 
 func appendDuration(buf []byte, d time.Duration) []byte { return appendUint(buf, uint64(max(0, d))) }
 
+func flag(on bool) byte {
+	if on {
+		return 1
+	}
+	return 0
+}
+
 // appendToken uses a fixed width, because a token fills eight bytes anyway.
 func appendToken(buf []byte, token uint64) []byte { return binary.BigEndian.AppendUint64(buf, token) }
 
@@ -62,9 +69,9 @@ type decoder struct {
 	owners *Owners
 }
 
-func (r *decoder) fail(what string) {
+func (r *decoder) fail(reason string) {
 	if r.err == nil {
-		r.err = fmt.Errorf("%w: %s", ErrMalformed, what)
+		r.err = fmt.Errorf("%w: %s", ErrMalformed, reason)
 	}
 	r.rest = nil
 }
@@ -120,6 +127,14 @@ func (r *decoder) owner() *lockcore.Owner {
 	return r.owners.intern(r.bytes(maxClientID), r.bytes(maxOrigin))
 }
 
+// end returns the first error. Unread bytes are an error too.
+func (r *decoder) end() error {
+	if r.err == nil && len(r.rest) > 0 {
+		r.fail("trailing bytes after frame")
+	}
+	return r.err
+}
+
 // maxOwners is the size at which an Owners cache is emptied.
 const maxOwners = 1 << 16
 
@@ -145,18 +160,4 @@ func (o *Owners) intern(client, origin []byte) *lockcore.Owner {
 		o.known[owner] = o.last
 	}
 	return o.last
-}
-
-func (r *decoder) end() error {
-	if r.err == nil && len(r.rest) > 0 {
-		r.fail("trailing bytes after frame")
-	}
-	return r.err
-}
-
-func flag(on bool) byte {
-	if on {
-		return 1
-	}
-	return 0
 }

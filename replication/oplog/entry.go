@@ -132,8 +132,8 @@ func (r *decoder) times(kind byte) (lease, remaining time.Duration) {
 	return lease, r.duration()
 }
 
-// EntryOf converts an effect into an entry. It reports whether standbys need the entry.
-func EntryOf(e *lockcore.Effect, into *Entry) (ok bool) {
+// entryOf converts an effect into an entry. It reports whether standbys need the entry.
+func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 	// Assign every field separately. Building a struct and copying it takes as long as encoding it.
 	into.Key, into.Token, into.Owner, into.Tag = e.Key, e.Token, e.Owner, e.Acquire
 	into.Lease, into.Remaining = e.Term, e.Lease

@@ -32,11 +32,11 @@ func readSnapshot(body []byte) (SnapshotFrame, error) { return ReadSnapshot(body
 // frames returns frames of every kind, with minimal and maximal values.
 func frames() []frame {
 	const top, last = uint64(MaxGeneration), uint64(math.MaxUint64)
-	most := Position{Generation: top, Index: last, LogID: last, SyncingGeneration: top, SyncedShards: math.MaxInt32}
-	joins := []JoinFrame{{}, {Generation: 7, Position: Position{Generation: 5, Index: 300}}, {last, top, most, true}}
+	largest := Position{Generation: top, Index: last, LogID: last, SyncingGeneration: top, SyncedShards: math.MaxInt32}
+	joins := []JoinFrame{{}, {Generation: 7, Position: Position{Generation: 5, Index: 300}}, {last, top, largest, true}}
 	acks := []AckFrame{{}, {Generation: 7, Index: 1, Complete: true}, {top, last, false}}
 	begins := []BeginFrame{{}, {Resume: true}, {AckEachFrame: true}, {last, top, last, last, true, true}}
-	ends := []EndFrame{{}, {most}}
+	ends := []EndFrame{{}, {largest}}
 	entries := []EntriesFrame{{Raw: []byte{}}, {top, last, []byte("entries")}}
 	snapshots := []SnapshotFrame{
 		{Records: []byte{}}, {First: true, Records: []byte("r")}, {Last: true, Records: []byte("r")},

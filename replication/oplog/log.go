@@ -1,6 +1,7 @@
 package oplog
 
 import (
+	"cmp"
 	"sync"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -79,7 +80,7 @@ func (l *Log) Record(effects []lockcore.Effect) (last uint64, added bool) {
 	before := l.last
 	var e Entry
 	for i := range effects {
-		if EntryOf(&effects[i], &e) {
+		if entryOf(&effects[i], &e) {
 			l.append(&e)
 		}
 	}
@@ -119,10 +120,7 @@ const maxEntry = 4 << 10
 // writableChunk returns a chunk with space for one more entry, so that appending never reallocates.
 // When it adds a chunk it trims the log to Tail and reuses a dropped buffer.
 func (l *Log) writableChunk() *chunk {
-	limit := l.Tail
-	if limit == 0 {
-		limit = DefaultTail
-	}
+	limit := cmp.Or(l.Tail, DefaultTail)
 	size := min(chunkSize, maxEntry+limit)
 	if n := len(l.chunks); n > 0 && len(l.chunks[n-1].buf)+maxEntry <= size {
 		return l.chunks[n-1]
@@ -186,30 +184,30 @@ func (l *Log) Read(r *Reader, buf []byte, limit int) (out []byte, count uint64, 
 	if r.Generation != l.generation || r.Index < l.dropped || r.Index > l.last {
 		return buf, 0, false
 	}
-	for room := limit; room > 0 && r.Index < l.last; {
+	for space := limit; space > 0 && r.Index < l.last; {
 		if !l.seek(r) {
 			return buf, count, false
 		}
 		rest := r.chunk.buf[r.offset:]
 		taken, entries := len(rest), r.chunk.before+r.chunk.count-r.Index
-		if taken > room {
-			taken, entries = fitEntries(rest, room)
+		if taken > space {
+			taken, entries = fitEntries(rest, space)
 		}
 		buf = append(buf, rest[:taken]...)
 		r.offset += taken
 		r.Index += entries
 		count += entries
-		room -= taken
+		space -= taken
 	}
 	return buf, count, true
 }
 
-// fitEntries returns the size and count of the leading entries that fit in room bytes. It always
+// fitEntries returns the size and count of the leading entries that fit in space bytes. It always
 // includes the first entry.
-func fitEntries(buf []byte, room int) (taken int, entries uint64) {
+func fitEntries(buf []byte, space int) (taken int, entries uint64) {
 	for taken < len(buf) {
 		next := SkipEntry(buf[taken:])
-		if entries > 0 && taken+next > room {
+		if entries > 0 && taken+next > space {
 			break
 		}
 		taken += next

@@ -198,16 +198,16 @@ func TestLogMatchesModel(t *testing.T) {
 }
 
 // readSome compares one read with the model. A reader that has fallen behind restarts at the end.
-func readSome(t *testing.T, seed uint64, l *Log, w *model, r *Reader, most int) {
+func readSome(t *testing.T, seed uint64, l *Log, w *model, r *Reader, limit int) {
 	t.Helper()
 	before, has := r.Index, l.Has(r.Generation, r.Index)
-	out, count, ok := l.Read(r, nil, most)
+	out, count, ok := l.Read(r, nil, limit)
 	switch {
 	case ok != has:
 		t.Fatalf("seed %d: index %d: Has = %t, but Read returned ok = %t", seed, before, has, ok)
 	case !ok:
 		*r = Reader{Generation: w.generation, Index: l.Last()}
-	case r.Index != before+count || count == 0 && before < w.last() || len(out) > most+maxEntry:
+	case r.Index != before+count || count == 0 && before < w.last() || len(out) > limit+maxEntry:
 		t.Fatalf("seed %d: %d entries (%d bytes) after %d of %d, now at %d", seed, count, len(out), before, w.last(), r.Index)
 	case !bytes.Equal(out, w.after(before, count)):
 		t.Fatalf("seed %d: the entries after %d differ from the model's", seed, before)

@@ -1,6 +1,10 @@
 package oplog
 
-import "github.com/caddylock/caddylock/lockcore"
+import (
+	"cmp"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
 
 // MaxGeneration is the greatest generation accepted from a peer, also within tokens. A broken peer
 // must not use up the range. The limit is above the greatest generation taken from a clock, because
@@ -25,14 +29,8 @@ type Position struct {
 
 // Before reports whether p is less recent than q.
 func (p Position) Before(q Position) bool {
-	switch {
-	case p.Generation != q.Generation:
-		return p.Generation < q.Generation
-	case p.Index != q.Index:
-		return p.Index < q.Index
-	case p.SyncingGeneration != q.SyncingGeneration:
-		return p.SyncingGeneration < q.SyncingGeneration
-	default:
-		return p.SyncedShards < q.SyncedShards
-	}
+	return cmp.Or(
+		cmp.Compare(p.Generation, q.Generation), cmp.Compare(p.Index, q.Index),
+		cmp.Compare(p.SyncingGeneration, q.SyncingGeneration), cmp.Compare(p.SyncedShards, q.SyncedShards),
+	) < 0
 }

@@ -53,7 +53,7 @@ func TestReplayedEntriesReproduceTable(t *testing.T) {
 			now = now.Add(time.Duration(d.IntN(500)) * time.Millisecond)
 			for _, e := range decide(d, now, original) {
 				var entry, got Entry
-				if !EntryOf(&e, &entry) {
+				if !entryOf(&e, &entry) {
 					continue
 				}
 				if _, err := ReadEntry(AppendEntry(nil, &entry), &got, &owners); err != nil {

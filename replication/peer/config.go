@@ -91,10 +91,10 @@ type Handler interface {
 	// Down reports that the link has ended, and why. It is the last call for the link.
 	Down(l *Link, err error)
 	// DialFailed reports a failed dial of a peer to which there is no link.
-	DialFailed(addr string, why Failure, err error)
-	// Pull appends up to about max bytes of whole frames to buf and returns it. It appends nothing
+	DialFailed(addr string, reason Failure, err error)
+	// Pull appends up to about limit bytes of whole frames to buf and returns it. It appends nothing
 	// if there is nothing to send. Calls for one link never overlap, and come between Up and Down.
-	Pull(l *Link, buf []byte, max int) []byte
+	Pull(l *Link, buf []byte, limit int) []byte
 }
 
 // Failure classifies a failed dial.

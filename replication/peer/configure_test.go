@@ -24,8 +24,8 @@ func TestRemovingPeerClosesItsLink(t *testing.T) {
 	if !a.endedBy("c", errReconfigured) {
 		t.Errorf("the link ended with %v, want errReconfigured", a.ends("c"))
 	}
-	if f := c.awaitFailure(t); f.why != Unlisted || f.addr != "a" {
-		t.Errorf("c is %v by %s (%v), want unlisted by a", f.why, f.addr, f.err)
+	if f := c.awaitFailure(t); f.reason != Unlisted || f.addr != "a" {
+		t.Errorf("c is %v by %s (%v), want unlisted by a", f.reason, f.addr, f.err)
 	}
 	eventually(t, "the slot is forgotten", func() bool {
 		a.links.mu.Lock()

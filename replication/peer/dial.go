@@ -136,12 +136,12 @@ func (d *dialler) attempt() bool {
 	defer cancel()
 	conn, err := d.connect(ctx, set)
 	if err != nil {
-		why := Silent
+		reason := Silent
 		if errors.Is(err, syscall.ECONNREFUSED) {
-			why = Refused
+			reason = Refused
 		}
 		d.logOutage(set, err)
-		d.failed(why, err)
+		d.failed(reason, err)
 		return false
 	}
 	defer closeNow(conn)
@@ -231,11 +231,11 @@ func (d *dialler) handshakeFailed(set *settings, err error) {
 }
 
 // failed reports a failed dial to the handler, unless a link has come up since the dial began.
-func (d *dialler) failed(why Failure, err error) {
+func (d *dialler) failed(reason Failure, err error) {
 	d.slot.handlerMu.Lock()
 	defer d.slot.handlerMu.Unlock()
 	if d.current() {
-		d.links.handler.DialFailed(d.slot.addr, why, err)
+		d.links.handler.DialFailed(d.slot.addr, reason, err)
 	}
 }
 

@@ -81,8 +81,8 @@ func TestDialFailuresAreClassified(t *testing.T) {
 			n := newNetwork().newNode(t, "a", c.addr)
 			n.cfg.Dial = c.dial
 			n.start()
-			if got := n.awaitFailure(t); got.why != c.want || got.addr != c.addr || got.err == nil {
-				t.Errorf("%s: %v (%v), want %v", got.addr, got.why, got.err, c.want)
+			if got := n.awaitFailure(t); got.reason != c.want || got.addr != c.addr || got.err == nil {
+				t.Errorf("%s: %v (%v), want %v", got.addr, got.reason, got.err, c.want)
 			}
 			if quiet := c.logs == (problem{}); quiet && n.logs.Len() > 0 || !quiet && n.logged(c.logs) != 1 {
 				t.Errorf("logged %v, want %q", n.logs.All(), c.logs)
@@ -132,8 +132,8 @@ func TestUnansweredDialTimesOut(t *testing.T) {
 	n.start()
 	eventually(t, "both dials have ended", func() bool { return len(n.failed()) == 2 })
 	for _, f := range n.failed() {
-		if f.why != Silent {
-			t.Errorf("%s is %v (%v), want silent", f.addr, f.why, f.err)
+		if f.reason != Silent {
+			t.Errorf("%s is %v (%v), want silent", f.addr, f.reason, f.err)
 		}
 	}
 }
@@ -176,7 +176,7 @@ func TestDyingPeerIsDialledUntilRefused(t *testing.T) {
 	delete(w.at, "b")
 	w.mu.Unlock()
 	eventually(t, "it is refused", func() bool {
-		return slices.ContainsFunc(a.failed(), func(f failure) bool { return f.why == Refused })
+		return slices.ContainsFunc(a.failed(), func(f failure) bool { return f.reason == Refused })
 	})
 }
 

@@ -24,7 +24,7 @@ func startRedialling(nodes []*node) {
 func awaitRejection(t *testing.T, n *node) {
 	t.Helper()
 	eventually(t, n.name+" is rejected", func() bool {
-		return slices.ContainsFunc(n.failed(), func(f failure) bool { return f.why == Rejected })
+		return slices.ContainsFunc(n.failed(), func(f failure) bool { return f.reason == Rejected })
 	})
 }
 
@@ -180,8 +180,8 @@ func TestDiallingOwnAliasIsLogged(t *testing.T) {
 	w.at["alias"] = w.at["a"]
 	w.mu.Unlock()
 	n.start()
-	if got := n.awaitFailure(t); got.why != Rejected {
-		t.Errorf("got %v (%v), want rejected", got.why, got.err)
+	if got := n.awaitFailure(t); got.reason != Rejected {
+		t.Errorf("got %v (%v), want rejected", got.reason, got.err)
 	}
 	eventually(t, "it is logged", func() bool { return n.logged(peerIsSelf) == 1 })
 }
@@ -197,8 +197,8 @@ func TestSharedAddressIsLogged(t *testing.T) {
 	first.start()
 	second := w.newNode(t, "a", "b")
 	second.start()
-	if got := second.awaitFailure(t); got.why != Rejected {
-		t.Errorf("got %v (%v), want rejected", got.why, got.err)
+	if got := second.awaitFailure(t); got.reason != Rejected {
+		t.Errorf("got %v (%v), want rejected", got.reason, got.err)
 	}
 	eventually(t, "the first has logged it", func() bool { return first.logged(rejectedHere(codeSameAddress)) == 1 })
 }
@@ -243,8 +243,8 @@ func TestNodeWithoutPeersRejectsDials(t *testing.T) {
 	if err := Refuse(conn, first); err == nil || !strings.Contains(err.Error(), "a lists this node as a peer") {
 		t.Errorf("Refuse returned %v, want an error that names node a", err)
 	}
-	if got := n.awaitFailure(t); got.why != Unlisted {
-		t.Errorf("got %v (%v), want unlisted", got.why, got.err)
+	if got := n.awaitFailure(t); got.reason != Unlisted {
+		t.Errorf("got %v (%v), want unlisted", got.reason, got.err)
 	}
 	if n.logged(rejectedByPeer(codeUnknownNode)) != 1 {
 		t.Errorf("logged %v, want the rejection once", n.logs.All())

@@ -199,9 +199,9 @@ func (n *node) logged(p problem) int {
 
 // failure records a call of DialFailed.
 type failure struct {
-	addr string
-	why  Failure
-	err  error
+	addr   string
+	reason Failure
+	err    error
 }
 
 // recorder is a Handler that records its calls, checks the Handler contract and queues frames. Like
@@ -210,7 +210,7 @@ type recorder struct {
 	mu         sync.Mutex
 	up         map[string]*Link
 	ups        map[string]int
-	why        map[string][]error // of each Down
+	downErrs   map[string][]error // of each Down
 	failures   []failure
 	out        map[string][]byte // frames to be sent to an address
 	violations []string          // of the contract
@@ -221,7 +221,7 @@ type recorder struct {
 
 func newRecorder() *recorder {
 	return &recorder{
-		up: make(map[string]*Link), ups: make(map[string]int), why: make(map[string][]error),
+		up: make(map[string]*Link), ups: make(map[string]int), downErrs: make(map[string][]error),
 		out: make(map[string][]byte),
 	}
 }
@@ -274,18 +274,18 @@ func (w *recorder) Down(l *Link, err error) {
 		w.violation("Down of a link to %s that is not up", l.Addr())
 	}
 	delete(w.up, l.Addr())
-	w.why[l.Addr()] = append(w.why[l.Addr()], err)
+	w.downErrs[l.Addr()] = append(w.downErrs[l.Addr()], err)
 	l.Wake()
 	l.Close(nil)
 }
 
-func (w *recorder) DialFailed(addr string, why Failure, err error) {
+func (w *recorder) DialFailed(addr string, reason Failure, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[addr] != nil {
 		w.violation("DialFailed for %s while its link is up", addr)
 	}
-	w.failures = append(w.failures, failure{addr, why, err})
+	w.failures = append(w.failures, failure{addr, reason, err})
 }
 
 func (w *recorder) Pull(l *Link, buf []byte, max int) []byte {
@@ -341,12 +341,12 @@ func (w *recorder) linked(addr string) int {
 func (w *recorder) ends(addr string) []error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(w.why[addr])
+	return slices.Clone(w.downErrs[addr])
 }
 
-// endedBy reports whether a link to addr has ended with the error why.
-func (w *recorder) endedBy(addr string, why error) bool {
-	return slices.ContainsFunc(w.ends(addr), func(err error) bool { return errors.Is(err, why) })
+// endedBy reports whether a link to addr has ended with the given error.
+func (w *recorder) endedBy(addr string, reason error) bool {
+	return slices.ContainsFunc(w.ends(addr), func(err error) bool { return errors.Is(err, reason) })
 }
 
 func (w *recorder) failed() []failure {

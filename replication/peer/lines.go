@@ -183,12 +183,7 @@ func parseVersion(text string) (int, bool) {
 
 // isAddress reports whether text is printable ASCII without spaces, and so is safe to log.
 func isAddress(text string) bool {
-	for i := range len(text) {
-		if text[i] <= ' ' || text[i] > '~' {
-			return false
-		}
-	}
-	return text != ""
+	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
 func isRandom(text string) bool {

@@ -47,7 +47,7 @@ type Link struct {
 	unwritten  []byte // the part of inlineBuf that the writer must write first
 
 	closeOnce sync.Once
-	why       error         // set before stop is closed
+	reason    error         // set before stop is closed
 	stop      chan struct{} // closed by Close
 	done      chan struct{} // closed when the link has ended and Down has returned
 }
@@ -71,11 +71,11 @@ func newLink(ls *Links, addr, incarnation string, outbound bool, hs *handshake) 
 // Addr returns the peer's address, as in [Config.Peers].
 func (l *Link) Addr() string { return l.addr }
 
-// Close ends the link soon and discards unwritten frames. Down receives why, unless the link is
+// Close ends the link soon and discards unwritten frames. Down receives reason, unless the link is
 // already ending. Close never blocks, and may be called under any mutex and from the Handler.
-func (l *Link) Close(why error) {
+func (l *Link) Close(reason error) {
 	l.closeOnce.Do(func() {
-		l.why = why
+		l.reason = reason
 		close(l.stop)
 		l.sock.Interrupt()
 	})
@@ -109,7 +109,7 @@ func (l *Link) run() {
 	l.Close(l.readAll())
 	writer.Wait()
 	l.sock.Release()
-	l.links.handler.Down(l, l.why)
+	l.links.handler.Down(l, l.reason)
 }
 
 func (l *Link) up() {

@@ -45,8 +45,8 @@ var explanations = map[refusal]struct{ dialler, acceptor string }{
 
 // rejectedByPeer describes a refusal that this node received. A later release may send new codes.
 func rejectedByPeer(code refusal) problem {
-	why := cmp.Or(explanations[code].dialler, string(code))
-	return problem{"refused-by-peer", string(code), "a peer rejected this node: " + why}
+	reason := cmp.Or(explanations[code].dialler, string(code))
+	return problem{"refused-by-peer", string(code), "a peer rejected this node: " + reason}
 }
 
 // rejectedHere describes a refusal that this node sent.
@@ -127,8 +127,8 @@ func (ls *Links) logRejected(set *settings, conn net.Conn, c caller, p problem) 
 }
 
 // logBadFrame logs a protocol violation by an authenticated peer.
-func (ls *Links) logBadFrame(l *Link, why error) {
-	ls.log.peer(ls.settings.Load().log, l.addr, badFrame, zap.Error(why))
+func (ls *Links) logBadFrame(l *Link, reason error) {
+	ls.log.peer(ls.settings.Load().log, l.addr, badFrame, zap.Error(reason))
 }
 
 // remoteHost returns the remote address of conn without the port.

@@ -62,8 +62,8 @@ func startTogether(t *testing.T, round int, names []string) {
 		}
 		for _, n := range nodes {
 			for _, f := range n.failed() {
-				if f.why != Silent { // A dial may arrive before the peer is configured.
-					t.Errorf("%s reports %s as %v (%v), want silent", n.name, f.addr, f.why, f.err)
+				if f.reason != Silent { // A dial may arrive before the peer is configured.
+					t.Errorf("%s reports %s as %v (%v), want silent", n.name, f.addr, f.reason, f.err)
 				}
 			}
 			for _, other := range nodes {
@@ -144,7 +144,7 @@ func TestRestartedPeerLinksAtOnce(t *testing.T) {
 		eventually(t, "a has no link", func() bool { return a.link("b") == nil })
 		eventually(t, "a is refused at once", func() bool {
 			failed := a.failed()
-			return len(failed) > 0 && failed[len(failed)-1].why == Refused
+			return len(failed) > 0 && failed[len(failed)-1].reason == Refused
 		})
 		b = w.newNode(t, "b", "a")
 		b.start()

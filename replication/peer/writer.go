@@ -124,15 +124,15 @@ func signal(c chan<- struct{}) {
 
 // runWriter is the writer's goroutine.
 func (l *Link) runWriter() {
-	why := l.writeAll()
-	if !errors.Is(why, ErrClosed) {
+	reason := l.writeAll()
+	if !errors.Is(reason, ErrClosed) {
 		// The peer may have announced its stop just before. Give the reader time to see that.
 		select {
 		case <-l.stop:
 		case <-time.After(l.links.closeGrace):
 		}
 	}
-	l.Close(why)
+	l.Close(reason)
 }
 
 // writeAll pulls and writes until the link ends.

@@ -190,11 +190,11 @@ func TestEndedLinkIsSafeToUse(t *testing.T) {
 	_, nodes := clusterOf(t, "a", "b")
 	startInOrder(t, nodes...)
 	l := nodes[0].link("b")
-	why := errors.New("enough")
-	l.Close(why)
+	reason := errors.New("enough")
+	l.Close(reason)
 	l.Close(errors.New("more than that"))
 	eventually(t, "the link is down", func() bool { return len(nodes[0].ends("b")) > 0 })
-	if got := nodes[0].ends("b")[0]; got != why {
+	if got := nodes[0].ends("b")[0]; got != reason {
 		t.Errorf("the link ended with %v, want the first reason", got)
 	}
 	<-l.done

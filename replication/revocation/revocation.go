@@ -45,28 +45,28 @@ type Overdue struct {
 // An error names the file, and continues a sentence that begins with "crl_file".
 func New(files []*File, trusted []*x509.CertPool) (*Lists, error) {
 	l := &Lists{byIssuer: make(map[string][]int)}
-	var sums []string
+	var revoked []string
 	for _, f := range files {
 		for _, parsed := range f.lists {
 			authority := authorityOf(parsed, f.intermediates, trusted)
 			if authority == nil {
 				return nil, unknownAuthority(f.Name, parsed, trusted)
 			}
-			one := list{authority: authority, serials: make(map[string]struct{}, len(parsed.RevokedCertificateEntries)), nextUpdate: parsed.NextUpdate}
+			verified := list{authority: authority, serials: make(map[string]struct{}, len(parsed.RevokedCertificateEntries)), nextUpdate: parsed.NextUpdate}
 			for i := range parsed.RevokedCertificateEntries {
 				serial := string(parsed.RevokedCertificateEntries[i].SerialNumber.Bytes())
-				one.serials[serial] = struct{}{}
-				sums = append(sums, string(parsed.RawIssuer)+serial)
+				verified.serials[serial] = struct{}{}
+				revoked = append(revoked, string(parsed.RawIssuer)+serial)
 			}
 			issuer := string(parsed.RawIssuer)
 			l.byIssuer[issuer] = append(l.byIssuer[issuer], len(l.all))
-			l.all = append(l.all, one)
+			l.all = append(l.all, verified)
 		}
 	}
-	slices.Sort(sums)
-	sums = slices.Compact(sums)
-	sum := sha256.Sum256([]byte(strings.Join(sums, "")))
-	l.digest, l.revoked = hex.EncodeToString(sum[:4]), len(sums)
+	slices.Sort(revoked)
+	revoked = slices.Compact(revoked)
+	sum := sha256.Sum256([]byte(strings.Join(revoked, "")))
+	l.digest, l.revoked = hex.EncodeToString(sum[:4]), len(revoked)
 	return l, nil
 }
 

@@ -10,7 +10,8 @@
 //     within the failure timeout, and reachable if it is live and linked.
 //   - A node's priority is its place in the peers list. The first node has the highest.
 //   - A candidate is a node that may become active: it is on the list and not stopping. Candidates
-//     that clients cannot reach rank last.
+//     that clients cannot reach rank last. A node has the role [Candidate] only while it prepares
+//     to become active.
 //   - A claim says that a node is active. It is indirect if it comes from one of that node's
 //     followers.
 //   - A rival is a second active node, usually after a partition.

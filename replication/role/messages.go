@@ -16,9 +16,9 @@ const (
 	Candidate  Role = "candidate"
 	Active     Role = "active"
 	HandingOff Role = "handing"
-	// Fenced has sent TakeOver. The node decides nothing and waits for its successor.
+	// A Fenced node has sent TakeOver. It decides nothing and waits for its successor.
 	Fenced Role = "fenced"
-	// Verifying was paused while active, and asks its peers whether it is still the active node.
+	// A Verifying node was paused while active, and asks its peers whether it still is.
 	Verifying Role = "checking"
 )
 
