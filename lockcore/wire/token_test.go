@@ -103,6 +103,12 @@ func bareToken(arg ast.Expr) (name string) {
 			if f, ok := n.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "FormatToken" {
 				return false
 			}
+		case *ast.FuncLit:
+			return n != arg // A callback is not a logged value.
+		case *ast.SelectorExpr:
+			// In token.Field, token is a struct and not a number.
+			_, simple := n.X.(*ast.Ident)
+			return !simple || tokenNames.MatchString(n.Sel.Name)
 		case *ast.Ident:
 			if tokenNames.MatchString(n.Name) {
 				name = n.Name
