@@ -68,7 +68,7 @@ func (q *Queue) drain() {
 		if dropped > 0 {
 			e := entries[len(entries)-1]
 			e.Level, e.Time, e.Message = zap.WarnLevel, time.Now(), "log output was blocked: dropped some lines"
-			e.fields = []zapcore.Field{zap.Int("missing", dropped)}
+			e.fields = []zapcore.Field{zap.String("event", "log-lines-dropped"), zap.Int("missing", dropped)}
 			e.write()
 		}
 	}

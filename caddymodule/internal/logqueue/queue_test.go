@@ -52,7 +52,7 @@ func TestBlockedLogIsWrittenLater(t *testing.T) {
 		for i := range maxEntries {
 			want = append(want, fmt.Sprintf(`warn	later	{"node": "a", "i": %d}`, i))
 		}
-		want = append(want, `warn	log output was blocked: dropped some lines	{"node": "a", "missing": 5}`)
+		want = append(want, `warn	log output was blocked: dropped some lines	{"node": "a", "event": "log-lines-dropped", "missing": 5}`)
 		if got := strings.Join(output.lines, "\n"); got != strings.Join(want, "\n") {
 			t.Errorf("%d lines, want %d; the last are\n%s", len(output.lines), len(want), got[max(0, len(got)-500):])
 		}
@@ -78,7 +78,7 @@ func TestEachStallReportsItsDroppedEntries(t *testing.T) {
 			if len(output.lines) != maxEntries+2 {
 				t.Fatalf("the log has %d lines, want %d", len(output.lines), maxEntries+2)
 			}
-			if last := output.lines[maxEntries+1]; !strings.HasSuffix(last, fmt.Sprintf(`{"missing": %d}`, missing)) {
+			if last := output.lines[maxEntries+1]; !strings.HasSuffix(last, fmt.Sprintf(`{"event": "log-lines-dropped", "missing": %d}`, missing)) {
 				t.Errorf("the last line is %q, want %d missing", last, missing)
 			}
 		}
