@@ -30,9 +30,6 @@ type Denial struct {
 	Last  time.Time `json:"last"`
 }
 
-// denialLister is a [Node] that remembers denied requests.
-type denialLister interface{ Denials() []replication.Denial }
-
 func serveDenials(v *view, w http.ResponseWriter, r *http.Request) error {
 	p, err := parseParameters(r, "limit")
 	if err != nil {
@@ -46,7 +43,7 @@ func serveDenials(v *view, w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	all := Denials{Source: source(v.node), Denials: []Denial{}}
-	if node, ok := v.node.(denialLister); ok {
+	if node, ok := v.node.(extendedNode); ok {
 		list := node.Denials()
 		for _, d := range list[:min(limit, len(list))] {
 			all.Denials = append(all.Denials, denialOf(&d))

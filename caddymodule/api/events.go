@@ -119,7 +119,7 @@ func parseWatch(r *http.Request) (replication.Watch, error) {
 	if err != nil {
 		return watch, err
 	}
-	prefix, kinds := p.text("prefix"), strings.FieldsFunc(p.text("kinds"), func(r rune) bool { return r == ',' })
+	prefix, kinds := p.Get("prefix"), strings.FieldsFunc(p.Get("kinds"), func(r rune) bool { return r == ',' })
 	watch.Notable = len(kinds) > 0
 	for _, kind := range kinds {
 		switch {
@@ -144,8 +144,8 @@ type stream struct {
 
 // pump writes events until the stream ends or authorized returns false.
 func (s *stream) pump(ctx context.Context, ending <-chan struct{}, watcher *replication.Watcher, authorized func() bool) {
-	beats := time.NewTicker(heartbeat)
-	defer beats.Stop()
+	ticker := time.NewTicker(heartbeat)
+	defer ticker.Stop()
 	text := fmt.Appendf(nil, "retry: %d\n\n", reconnectAfter.Milliseconds())
 	for s.write(text) == nil {
 		text = text[:0]
@@ -154,14 +154,16 @@ func (s *stream) pump(ctx context.Context, ending <-chan struct{}, watcher *repl
 			return
 		case <-ending:
 			return
-		case <-beats.C:
+		case <-ticker.C:
 			if !authorized() {
 				return
 			}
 			text = append(text, ":\n\n"...)
-		case e, more := <-watcher.C:
-			if !more {
-				s.end(watcher.Slow())
+		case e, ok := <-watcher.C:
+			if !ok {
+				if watcher.Slow() {
+					_ = s.write(appendEvent(nil, 0, Event{Event: Missed, Time: time.Now().UTC()}))
+				}
 				return
 			}
 			if !authorized() {
@@ -169,17 +171,11 @@ func (s *stream) pump(ctx context.Context, ending <-chan struct{}, watcher *repl
 			}
 			text = appendEvent(text, e.ID, eventOf(&e))
 			for range min(len(watcher.C), maxBatch) {
-				if e, more = <-watcher.C; more {
+				if e, ok = <-watcher.C; ok {
 					text = appendEvent(text, e.ID, eventOf(&e))
 				}
 			}
 		}
-	}
-}
-
-func (s *stream) end(missed bool) {
-	if missed {
-		_ = s.write(appendEvent(nil, 0, Event{Event: Missed, Time: time.Now().UTC()}))
 	}
 }
 

@@ -27,10 +27,24 @@ type Node interface {
 	Options() replication.Options
 	Locks(ctx context.Context, l replication.Listing) (locks []replication.Lock, more bool, err error)
 	Lock(key string) (lock replication.Lock, queue []replication.Waiter, ok bool)
-	Contended(most int) (longest, crowded []replication.Lock)
+	Contended(limit int) (longest, crowded []replication.Lock)
 	ForceRelease(key string, token uint64) (replication.Lock, error)
 	Watch(w replication.Watch) *replication.Watcher
 }
+
+// extendedNode has the methods that the handler uses if a [Node] provides them. They cannot be part
+// of Node, because that would break its implementations in other programs.
+type extendedNode interface {
+	AuditRefusal(by replication.Requester, request string, reason error)
+	ConnSummary() replication.ConnSummary
+	ContendedAmong(limit int, filter func(key []byte) bool) (longest, crowded []replication.Lock)
+	Denials() []replication.Denial
+	ForceReleaseFor(key string, token uint64, by replication.Requester) (replication.Lock, error)
+	Usages() []replication.Usage
+}
+
+// Without this guard, a changed method would silently fail the type assertions.
+var _ extendedNode = (*replication.Node)(nil)
 
 // Config configures a [Handler].
 type Config struct {
@@ -108,15 +122,10 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// refusalAuditor is a [Node] that has an audit trail.
-type refusalAuditor interface {
-	AuditRefusal(by replication.Requester, request string, why error)
-}
-
 // LogRefusal records a denied request in the audit trail and, rate-limited, in the log.
 func (h *Handler) LogRefusal(r *http.Request, err error) {
 	if node, failure := h.config.Node(); failure == nil {
-		if audited, ok := node.(refusalAuditor); ok {
+		if audited, ok := node.(extendedNode); ok {
 			audited.AuditRefusal(replication.Requester{User: h.config.User(r), Addr: r.RemoteAddr}, r.Method+" "+r.URL.Path, err)
 		}
 	}
@@ -136,11 +145,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
 		return errorf(http.StatusMethodNotAllowed, "method %s is not allowed; use %s", r.Method, strings.Join(allowed, " or "))
 	}
-	node, err := h.config.Node()
-	if err != nil {
-		return &Error{http.StatusServiceUnavailable, err}
-	}
-	v, err := h.view(node, r)
+	v, err := h.view(r)
 	if err != nil {
 		return err
 	}
@@ -173,8 +178,8 @@ func (h *Handler) endpoint(path string) map[string]serveFunc {
 	return nil
 }
 
-// chunk is how many bytes a client must read within writeTimeout.
-const chunk = 64 << 10
+// chunkSize is how many bytes a client must read within writeTimeout.
+const chunkSize = 64 << 10
 
 // writeJSON writes a response. It disconnects a client that stops reading, such as a pager, because
 // that client would block the server's shutdown.
@@ -186,7 +191,7 @@ func writeJSON(w http.ResponseWriter, response any) error {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	control := http.NewResponseController(w)
-	for part := range slices.Chunk(append(text, '\n'), chunk) {
+	for part := range slices.Chunk(append(text, '\n'), chunkSize) {
 		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
 		if _, err := w.Write(part); err != nil {
 			return nil // The client is gone.

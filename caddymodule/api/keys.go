@@ -2,9 +2,7 @@ package api
 
 import (
 	"encoding/base64"
-	"errors"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 
@@ -29,21 +27,6 @@ const keyPath = "/keys/"
 // cursor encodes the last key of a page so that it needs no escaping in a query.
 var cursor = base64.RawURLEncoding
 
-func source(n Node) Source {
-	s := n.Status()
-	return sourceOf(&s)
-}
-
-func sourceOf(s *replication.Status) Source {
-	from := Source{Role: string(s.Role), Active: s.Active, WaitersIncomplete: s.IsCopy}
-	for _, p := range s.Peers {
-		if p.This {
-			from.Node = p.Address
-		}
-	}
-	return from
-}
-
 func serveKeys(v *view, w http.ResponseWriter, r *http.Request) error {
 	l, err := parseListing(r)
 	if err != nil {
@@ -65,11 +48,11 @@ func parseListing(r *http.Request) (l replication.Listing, err error) {
 	if err != nil {
 		return l, err
 	}
-	after, err := cursor.DecodeString(p.text("after"))
+	after, err := cursor.DecodeString(p.Get("after"))
 	if err != nil {
-		return l, errorf(http.StatusBadRequest, "invalid after %q; use the value from the previous page", p.text("after"))
+		return l, errorf(http.StatusBadRequest, "invalid after %q; use the value from the previous page", p.Get("after"))
 	}
-	l.Prefix, l.After = p.text("prefix"), string(after)
+	l.Prefix, l.After = p.Get("prefix"), string(after)
 	if l.Limit, err = p.number("limit", defaultPageSize, maxPageSize); err != nil {
 		return l, err
 	}
@@ -92,8 +75,6 @@ func serveContended(v *view, w http.ResponseWriter, r *http.Request) error {
 	longest, crowded := v.contended(limit)
 	return writeJSON(w, Contended{Source: source(v.node), Longest: locksOf(longest), Crowded: locksOf(crowded)})
 }
-
-var errFree = errors.New("the key is not held and has no waiters")
 
 func serveKey(v *view, w http.ResponseWriter, r *http.Request) error {
 	key, _, err := parseKey(r)
@@ -119,14 +100,12 @@ func parseKey(r *http.Request, more ...string) (string, parameters, error) {
 	if err != nil {
 		return "", p, err
 	}
-	key, err := url.PathUnescape(strings.TrimPrefix(r.URL.EscapedPath(), keyPath))
+	key := strings.TrimPrefix(r.URL.Path, keyPath)
 	switch {
-	case err != nil:
-		return "", p, errorf(http.StatusBadRequest, "invalid key: %w; percent-encode it", err)
-	case key != "" && p.text("key") != "":
+	case key != "" && p.Get("key") != "":
 		return "", p, errorf(http.StatusBadRequest, "key given in both the path and the query; use only one")
 	case key == "":
-		key = p.text("key")
+		key = p.Get("key")
 	}
 	if key == "" {
 		return "", p, errorf(http.StatusBadRequest, "missing key; put it in the path, percent-encoded, or in ?key=")
@@ -143,9 +122,9 @@ func (h *Handler) serveForceRelease(v *view, w http.ResponseWriter, r *http.Requ
 	if err != nil {
 		return err
 	}
-	token, err := strconv.ParseUint(p.text("token"), 10, 64)
+	token, err := strconv.ParseUint(p.Get("token"), 10, 64)
 	if err != nil || token == 0 {
-		return errorf(http.StatusBadRequest, "invalid token %q; pass the token of the lock to release", p.text("token"))
+		return errorf(http.StatusBadRequest, "invalid token %q; pass the token of the lock to release", p.Get("token"))
 	}
 	by := h.RequesterOf(v.operator, r)
 	lock, err := v.forceRelease(key, token, by)
@@ -157,14 +136,4 @@ func (h *Handler) serveForceRelease(v *view, w http.ResponseWriter, r *http.Requ
 		zap.String("identity", lock.Holder.Identity), zap.String("client", lock.Holder.Client), zap.String("client_addr", lock.Holder.Addr),
 		zap.String("by", by.Addr), zap.String("by_user", by.User), zap.String("operator", by.Operator))
 	return writeJSON(w, lockOf(&lock))
-}
-
-func forceReleaseError(err error) error {
-	switch {
-	case errors.Is(err, replication.ErrNotHeld):
-		return &Error{http.StatusNotFound, err}
-	case errors.Is(err, replication.ErrTaken), errors.Is(err, replication.ErrNotActive):
-		return &Error{http.StatusConflict, err}
-	}
-	return &Error{http.StatusInternalServerError, err}
 }

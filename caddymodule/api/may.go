@@ -62,34 +62,34 @@ func (q AccessQuery) Evaluate(rules *access.Rules) (*AccessDecision, error) {
 	if err := q.check(); err != nil {
 		return nil, err
 	}
-	m := &AccessDecision{Op: q.Op, Key: KeyOf(q.Key)}
+	d := &AccessDecision{Op: q.Op, Key: KeyOf(q.Key)}
 	if rules == nil {
-		m.Identity, m.Allowed = withoutAnonymous(q.Identity), true
+		d.Identity, d.Allowed = withoutAnonymous(q.Identity), true
 		if q.Holder != nil {
-			m.Holder = new(withoutAnonymous(*q.Holder))
+			d.Holder = new(withoutAnonymous(*q.Holder))
 		}
-		m.Because = "there are no access rules, so every client may do everything"
-		return m, nil
+		d.Because = "there are no access rules, so every client may do everything"
+		return d, nil
 	}
 	var err error
-	if m.Identity, err = resolveIdentity(rules, q.Identity); err != nil {
+	if d.Identity, err = resolveIdentity(rules, q.Identity); err != nil {
 		return nil, err
 	}
-	holder := m.Identity
+	holder := d.Identity
 	if q.Holder != nil {
 		if holder = *q.Holder; !rules.Knows(holder) {
 			holder = withoutAnonymous(holder)
 		}
-		m.Holder = &holder
+		d.Holder = &holder
 	}
-	m.decide(rules, holder)
-	if m.Holder != nil && holder != "" && !rules.Knows(holder) {
-		m.Because += fmt.Sprintf("; the rules have no client %q, so its locks are treated as anonymous", holder)
+	d.decide(rules, holder)
+	if d.Holder != nil && holder != "" && !rules.Knows(holder) {
+		d.Because += fmt.Sprintf("; the rules have no client %q, so its locks are treated as anonymous", holder)
 	}
-	if quota := rules.QuotaOf(m.Identity); quota != (access.Quota{}) {
-		m.Quota = &Quota{quota.MaxKeys, quota.MaxWaiters, quota.MaxConnections, Seconds(quota.MaxLease)}
+	if quota := rules.QuotaOf(d.Identity); quota != (access.Quota{}) {
+		d.Quota = &Quota{quota.MaxKeys, quota.MaxWaiters, quota.MaxConnections, Seconds(quota.MaxLease)}
 	}
-	return m, nil
+	return d, nil
 }
 
 // withoutAnonymous maps [Anonymous] to the empty identity.
@@ -122,37 +122,37 @@ func resolveIdentity(rules *access.Rules, name string) (identity string, err err
 		return "", nil
 	}
 	names := append(rules.Names(), Anonymous)
-	const most = 10
-	if len(names) > most {
-		names = append(names[:most-1], "others, or "+Anonymous)
+	const maxNames = 10
+	if len(names) > maxNames {
+		names = append(names[:maxNames-1], "others, or "+Anonymous)
 	}
 	return "", fmt.Errorf("the access rules have no client %q; use one of %s", name, strings.Join(names, ", "))
 }
 
-func (m *AccessDecision) decide(rules *access.Rules, holder string) {
+func (d *AccessDecision) decide(rules *access.Rules, holder string) {
 	rights := access.Acquire
-	switch m.Op {
+	switch d.Op {
 	case "query":
 		rights = access.Query
 	case "keep", "release":
-		rights = rules.RightsToRelease(m.Identity, holder)
+		rights = rules.RightsToRelease(d.Identity, holder)
 	}
-	decision := rules.Decide(m.Identity, rights, []byte(m.Raw()))
-	m.Allowed, m.RuleOf = decision.Allowed, decision.Owner
+	decision := rules.Decide(d.Identity, rights, []byte(d.Raw()))
+	d.Allowed, d.RuleOf = decision.Allowed, decision.Owner
 	if decision.Rule.Right == 0 {
-		m.Because = "no rule allows it"
+		d.Because = "no rule allows it"
 		if rights == access.Release {
-			m.Because += "; a lock of another client needs a rule 'allow release'"
+			d.Because += "; a lock of another client needs a rule 'allow release'"
 		}
 		return
 	}
-	m.Rule = "deny " + decision.Rule.Text()
-	if m.Allowed {
-		m.Rule = "allow " + decision.Rule.Text()
+	d.Rule = "deny " + decision.Rule.Text()
+	if d.Allowed {
+		d.Rule = "allow " + decision.Rule.Text()
 	}
-	m.Because = fmt.Sprintf("'%s' for all clients", m.Rule)
-	if m.RuleOf != "" {
-		m.Because = fmt.Sprintf("'%s' in the block of %s", m.Rule, m.RuleOf)
+	d.Because = fmt.Sprintf("'%s' for all clients", d.Rule)
+	if d.RuleOf != "" {
+		d.Because = fmt.Sprintf("'%s' in the block of %s", d.Rule, d.RuleOf)
 	}
 }
 
@@ -161,16 +161,16 @@ func serveMay(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	q := AccessQuery{Identity: p.text("identity"), Op: p.text("op"), Key: p.text("key")}
-	if p.values.Has("holder") {
-		q.Holder = new(p.text("holder"))
+	q := AccessQuery{Identity: p.Get("identity"), Op: p.Get("op"), Key: p.Get("key")}
+	if p.Has("holder") {
+		q.Holder = new(p.Get("holder"))
 	}
 	if err := v.requireAllKeys("test the access rules"); err != nil {
 		return err
 	}
-	m, err := q.Evaluate(v.node.Options().Access)
+	d, err := q.Evaluate(v.node.Options().Access)
 	if err != nil {
 		return &Error{http.StatusBadRequest, err}
 	}
-	return writeJSON(w, m)
+	return writeJSON(w, d)
 }

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"net/http"
-
 	"github.com/caddylock/caddylock/replication/access"
 )
 
@@ -32,18 +30,18 @@ func (v *view) describeOperator() *Operator {
 	if o == access.Administrator {
 		return nil
 	}
-	all := &Operator{Name: o.Name, SeesAll: o.MayOnAllKeys(access.Look)}
-	all.Allow.ForceRelease, all.Allow.Look = split(o.Grants, access.ForceRelease)
-	all.Allow.Handoff = o.Handoff
+	info := &Operator{Name: o.Name, SeesAll: o.MayOnAllKeys(access.Look)}
+	info.Allow.ForceRelease, info.Allow.Look = splitByRight(o.Grants, access.ForceRelease)
+	info.Allow.Handoff = o.Handoff
 	if v.readOnly {
-		all.Allow.Look, all.Allow.ForceRelease = append(all.Allow.Look, all.Allow.ForceRelease...), []string{}
+		info.Allow.Look, info.Allow.ForceRelease = append(info.Allow.Look, info.Allow.ForceRelease...), []string{}
 	}
-	all.Deny.Look, all.Deny.ForceRelease = split(o.Denials, access.Look)
-	return all
+	info.Deny.Look, info.Deny.ForceRelease = splitByRight(o.Denials, access.Look)
+	return info
 }
 
-// split returns the keys of the grants that have a right, and the keys of the other grants.
-func split(grants []access.Grant, right access.Right) (with, without []string) {
+// splitByRight returns the keys of the grants that have a right, and the keys of the other grants.
+func splitByRight(grants []access.Grant, right access.Right) (with, without []string) {
 	with, without = []string{}, []string{}
 	for _, grant := range grants {
 		keys := grant.Key
@@ -57,12 +55,4 @@ func split(grants []access.Grant, right access.Right) (with, without []string) {
 		}
 	}
 	return with, without
-}
-
-// requireAllKeys denies action unless the operator may see all keys.
-func (v *view) requireAllKeys(action string) error {
-	if v.operator.MayOnAllKeys(access.Look) {
-		return nil
-	}
-	return errorf(http.StatusForbidden, "operator '%s' may not %s: this requires 'allow look *'", v.operator.Name, action)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // parameters holds a request's query parameters. Each occurs at most once.
-type parameters struct{ values url.Values }
+type parameters struct{ url.Values }
 
 // parseParameters parses the query and rejects unknown or repeated parameters.
 func parseParameters(r *http.Request, known ...string) (parameters, error) {
@@ -31,24 +31,22 @@ func parseParameters(r *http.Request, known ...string) (parameters, error) {
 	return parameters{values}, nil
 }
 
-func (p parameters) text(name string) string { return p.values.Get(name) }
-
-// number parses an integer from 1 to most. It returns unset if the parameter is absent.
-func (p parameters) number(name string, unset, most int) (int, error) {
-	text := p.text(name)
+// number parses an integer from 1 to limit. It returns fallback if the parameter is absent.
+func (p parameters) number(name string, fallback, limit int) (int, error) {
+	text := p.Get(name)
 	if text == "" {
-		return unset, nil
+		return fallback, nil
 	}
 	number, err := strconv.Atoi(text)
-	if err != nil || number < 1 || number > most {
-		return 0, errorf(http.StatusBadRequest, "invalid %s %q; use a number from 1 to %d", name, text, most)
+	if err != nil || number < 1 || number > limit {
+		return 0, errorf(http.StatusBadRequest, "invalid %s %q; use a number from 1 to %d", name, text, limit)
 	}
 	return number, nil
 }
 
 // optionalBool returns nil if the parameter is absent.
 func (p parameters) optionalBool(name string) (*bool, error) {
-	switch text := p.text(name); text {
+	switch text := p.Get(name); text {
 	case "":
 		return nil, nil
 	case "true", "false":

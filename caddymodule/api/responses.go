@@ -41,6 +41,21 @@ type Source struct {
 	WaitersIncomplete bool `json:"waiters_incomplete"`
 }
 
+func source(n Node) Source {
+	s := n.Status()
+	return sourceOf(&s)
+}
+
+func sourceOf(s *replication.Status) Source {
+	from := Source{Role: string(s.Role), Active: s.Active, WaitersIncomplete: s.IsCopy}
+	for _, p := range s.Peers {
+		if p.This {
+			from.Node = p.Address
+		}
+	}
+	return from
+}
+
 // Key is a lock's key in JSON. A key may contain arbitrary bytes.
 type Key struct {
 	Text string `json:"key"`
@@ -138,8 +153,7 @@ func waitersOf(list []replication.Waiter) []Waiter {
 	for i, w := range list {
 		waiters[i] = Waiter{Owner: ownerOf(w.Owner), Waited: Seconds(w.Age), Lease: Seconds(w.Lease), Away: w.Away}
 		if w.Left != lockcore.Forever {
-			left := Seconds(w.Left)
-			waiters[i].WaitLeft = &left
+			waiters[i].WaitLeft = new(Seconds(w.Left))
 		}
 	}
 	return waiters

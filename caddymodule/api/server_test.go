@@ -156,9 +156,9 @@ func (s *server) wantError(method, path string, status int, message string) {
 	}
 }
 
-func (s *server) eventually(what string, is func() bool) {
+func (s *server) eventually(what string, condition func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(testTimeout); !is(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !condition(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("timed out waiting until %s", what)
 		}

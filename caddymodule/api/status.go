@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/replication/access"
 )
 
 // Status describes a node and its cluster.
@@ -114,16 +113,16 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 	}
 	n := v.node
 	status, stats, limits := n.Status(), n.Stats(), n.Options()
-	waiting, isLeast := stats.Waiting, status.IsCopy
+	waiting, lowerBound := stats.Waiting, status.IsCopy
 	if status.Waiting != nil {
-		waiting, isLeast = max(waiting, *status.Waiting), false
+		waiting, lowerBound = max(waiting, *status.Waiting), false
 	}
 	return writeJSON(w, Status{
 		Source:     sourceOf(&status),
 		Generation: status.Generation,
 		Version:    version(), Started: started.UTC().Truncate(time.Millisecond), Uptime: Seconds(time.Since(started)),
 		Peers: peersOf(status.Peers),
-		Held:  stats.Held, Waiting: waiting, WaitingIsLeast: isLeast, Contended: stats.Contended, LongestWait: Seconds(stats.LongestWait),
+		Held:  stats.Held, Waiting: waiting, WaitingIsLeast: lowerBound, Contended: stats.Contended, LongestWait: Seconds(stats.LongestWait),
 		Connections: stats.Connections, Crowd: v.connectionSummary(), Memory: stats.Memory.Taken,
 		Totals: totalsOf(&stats),
 		Limits: Limits{
@@ -149,7 +148,7 @@ const guesserShownFor = time.Hour
 
 func (v *view) guesser(s *replication.Stats) *Guesser {
 	last := s.LastGuesser
-	if last == nil || time.Since(last.Time) > guesserShownFor || !v.operator.MayOnAllKeys(access.Look) {
+	if last == nil || time.Since(last.Time) > guesserShownFor || !v.seesAll() {
 		return nil
 	}
 	return &Guesser{Owner: ownerOf(last.Owner), Time: last.Time.UTC().Truncate(time.Millisecond)}
@@ -220,10 +219,8 @@ type ConnectionSummary struct {
 
 // connectionSummary returns nil unless the operator may see all keys.
 func (v *view) connectionSummary() *ConnectionSummary {
-	node, is := v.node.(interface {
-		ConnSummary() replication.ConnSummary
-	})
-	if !is || !v.operator.MayOnAllKeys(access.Look) {
+	node, ok := v.node.(extendedNode)
+	if !ok || !v.seesAll() {
 		return nil
 	}
 	c := node.ConnSummary()
@@ -243,11 +240,11 @@ type TokenExpiry struct {
 // The list is empty unless the operator may see all keys.
 func (v *view) tokenExpiries(now time.Time) []TokenExpiry {
 	list := []TokenExpiry{}
-	if !v.operator.MayOnAllKeys(access.Look) {
+	if !v.seesAll() {
 		return list
 	}
-	for _, end := range v.node.Options().Access.TokenExpiries(time.Time{}, now.Add(replication.TokenNotice)) {
-		list = append(list, TokenExpiry{end.Identity, end.End.UTC(), !now.Before(end.End)})
+	for _, expiry := range v.node.Options().Access.TokenExpiries(time.Time{}, now.Add(replication.TokenNotice)) {
+		list = append(list, TokenExpiry{expiry.Identity, expiry.End.UTC(), !now.Before(expiry.End)})
 	}
 	return list
 }

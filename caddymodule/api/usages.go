@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/replication/access"
 )
 
 // Usage is the combined usage of all clients with one identity.
@@ -45,8 +44,8 @@ func allowanceOf(a replication.Allowance) Allowance {
 // usages returns each identity's usage, sorted by name. It returns nil unless the operator may see
 // all keys.
 func (v *view) usages() []replication.Usage {
-	node, is := v.node.(interface{ Usages() []replication.Usage })
-	if !is || !v.operator.MayOnAllKeys(access.Look) {
+	node, ok := v.node.(extendedNode)
+	if !ok || !v.seesAll() {
 		return nil
 	}
 	return node.Usages()

@@ -19,7 +19,11 @@ type view struct {
 }
 
 // view returns the view for the sender of r.
-func (h *Handler) view(n Node, r *http.Request) (*view, error) {
+func (h *Handler) view(r *http.Request) (*view, error) {
+	n, err := h.config.Node()
+	if err != nil {
+		return nil, &Error{http.StatusServiceUnavailable, err}
+	}
 	operator, err := h.OperatorOf(n.Options(), r)
 	if err != nil {
 		return nil, err
@@ -59,11 +63,7 @@ func (h *Handler) RequesterOf(operator *access.Operator, r *http.Request) replic
 // Authorize returns nil if the sender of r can use the API. Otherwise it returns the [*Error] that
 // all of the sender's requests would get.
 func (h *Handler) Authorize(r *http.Request) error {
-	node, err := h.config.Node()
-	if err != nil {
-		return &Error{http.StatusServiceUnavailable, err}
-	}
-	_, err = h.view(node, r)
+	_, err := h.view(r)
 	return err
 }
 
@@ -71,53 +71,40 @@ func noOperator(access.Operators, *http.Request) (*access.Operator, error) {
 	return nil, errors.New("the access rules require an operator, but this endpoint cannot authenticate operators")
 }
 
-func (v *view) sees(key []byte) bool { return v.operator.May(access.Look, key) }
-
-// keyFilter returns a predicate for the visible keys, or nil if all keys are visible.
-func (v *view) keyFilter() func(key []byte) bool {
-	if v.operator.MayOnAllKeys(access.Look) {
-		return nil
-	}
-	return v.sees
-}
+func (v *view) seesAll() bool { return v.operator.MayOnAllKeys(access.Look) }
 
 func (v *view) locks(ctx context.Context, l replication.Listing) (locks []replication.Lock, more bool, err error) {
-	if v.keyFilter() != nil {
+	if !v.seesAll() {
 		l.May = v
 	}
 	return v.node.Locks(ctx, l)
 }
 
-// Includes implements [replication.KeyFilter].
-func (v *view) Includes(key []byte) bool { return v.sees(key) }
+// Includes reports whether the operator may see key. It implements [replication.KeyFilter].
+func (v *view) Includes(key []byte) bool { return v.operator.May(access.Look, key) }
 
-// contendedFilterer is a [Node] that can rank a subset of its keys by contention.
-type contendedFilterer interface {
-	ContendedAmong(most int, may func(key []byte) bool) (longest, crowded []replication.Lock)
-}
-
-func (v *view) contended(most int) (longest, crowded []replication.Lock) {
-	may := v.keyFilter()
-	if node, ok := v.node.(contendedFilterer); ok {
-		return node.ContendedAmong(most, may)
+func (v *view) contended(limit int) (longest, crowded []replication.Lock) {
+	var filter func(key []byte) bool
+	if !v.seesAll() {
+		filter = v.Includes
 	}
-	longest, crowded = v.node.Contended(most)
-	if may == nil {
-		return longest, crowded
+	if node, ok := v.node.(extendedNode); ok {
+		return node.ContendedAmong(limit, filter)
 	}
-	hidden := func(l replication.Lock) bool { return !may([]byte(l.Key)) }
+	longest, crowded = v.node.Contended(limit)
+	hidden := func(l replication.Lock) bool { return !v.Includes([]byte(l.Key)) }
 	return slices.DeleteFunc(longest, hidden), slices.DeleteFunc(crowded, hidden)
 }
 
 // lock returns a key's lock and queue. The error for a hidden key does not reveal whether it is
 // held.
 func (v *view) lock(key string) (lock replication.Lock, queue []replication.Waiter, err error) {
-	if !v.sees([]byte(key)) {
-		return lock, nil, v.refuse("look at", "look", key)
+	if !v.Includes([]byte(key)) {
+		return lock, nil, v.forbidden("look at", "look", key)
 	}
 	lock, queue, held := v.node.Lock(key)
 	if !held {
-		return lock, nil, &Error{http.StatusNotFound, errFree}
+		return lock, nil, errorf(http.StatusNotFound, "the key is not held and has no waiters")
 	}
 	return lock, queue, nil
 }
@@ -126,38 +113,46 @@ func (v *view) mayForceRelease(key string) bool {
 	return !v.readOnly && v.operator.May(access.ForceRelease, []byte(key))
 }
 
-// forceReleaser is a [Node] that has an audit trail.
-type forceReleaser interface {
-	ForceReleaseFor(key string, token uint64, by replication.Requester) (replication.Lock, error)
-}
-
 // forceRelease ends a lock. The error for a forbidden key does not reveal whether it is held.
 func (v *view) forceRelease(key string, token uint64, by replication.Requester) (lock replication.Lock, err error) {
 	if !v.mayForceRelease(key) {
-		return lock, v.refuse("force-release", "force_release", key)
+		return lock, v.forbidden("force-release", "force_release", key)
 	}
-	if node, ok := v.node.(forceReleaser); ok {
+	if node, ok := v.node.(extendedNode); ok {
 		lock, err = node.ForceReleaseFor(key, token, by)
 	} else {
 		lock, err = v.node.ForceRelease(key, token)
 	}
-	if err != nil {
-		return lock, forceReleaseError(err)
+	switch {
+	case errors.Is(err, replication.ErrNotHeld):
+		return lock, &Error{http.StatusNotFound, err}
+	case errors.Is(err, replication.ErrTaken), errors.Is(err, replication.ErrNotActive):
+		return lock, &Error{http.StatusConflict, err}
+	case err != nil:
+		return lock, &Error{http.StatusInternalServerError, err}
 	}
 	return lock, nil
 }
 
-func (v *view) refuse(what, right, key string) error {
+func (v *view) forbidden(action, right, key string) error {
 	return errorf(http.StatusForbidden, "operator '%s' may not %s the key %q; to allow it, add 'allow %s' for this key to the operator's block in access",
-		v.operator.Name, what, key, right)
+		v.operator.Name, action, key, right)
 }
 
 // watch subscribes to role events and to the events of visible keys.
 func (v *view) watch(watch replication.Watch) *replication.Watcher {
-	if may, wants := v.keyFilter(), watch.Wants; may != nil {
+	if wants := watch.Wants; !v.seesAll() {
 		watch.Wants = func(e *replication.Event) bool {
-			return wants(e) && (e.Kind == replication.EventRole || v.sees([]byte(e.Key)))
+			return wants(e) && (e.Kind == replication.EventRole || v.Includes([]byte(e.Key)))
 		}
 	}
 	return v.node.Watch(watch)
+}
+
+// requireAllKeys denies action unless the operator may see all keys.
+func (v *view) requireAllKeys(action string) error {
+	if v.seesAll() {
+		return nil
+	}
+	return errorf(http.StatusForbidden, "operator '%s' may not %s: this requires 'allow look *'", v.operator.Name, action)
 }
