@@ -43,13 +43,3 @@ func (c *Config) check() error {
 	}
 	return c.Workload.check()
 }
-
-func (c Config) withDefaults() Config {
-	if c.Lease == 0 {
-		c.Lease = DefaultLease
-	}
-	if c.Progress == nil {
-		c.Progress = func(Progress) {}
-	}
-	return c
-}

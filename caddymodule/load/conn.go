@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
 // maxConnBuffer caps a connection's buffers. Connections with few slots get smaller ones, because
@@ -57,26 +58,26 @@ var epoch = time.Now()
 func sinceEpoch() time.Duration { return time.Since(epoch) }
 
 // NewConn wraps an unused connection. The caller remains responsible for closing it.
-func NewConn(conn net.Conn, c ConnConfig) (*Conn, error) {
-	if c.Number < 0 || c.Number >= MaxConns {
-		return nil, fmt.Errorf("connection number %d is not in the range 0 to %d", c.Number, MaxConns-1)
+func NewConn(conn net.Conn, config ConnConfig) (*Conn, error) {
+	if config.Number < 0 || config.Number >= MaxConns {
+		return nil, fmt.Errorf("connection number %d is not in the range 0 to %d", config.Number, MaxConns-1)
 	}
-	if c.Slots < 1 || c.Slots > MaxSlots {
-		return nil, fmt.Errorf("connection %d: slots must be 1 to %d, got %d", c.Number, MaxSlots, c.Slots)
+	if config.Slots < 1 || config.Slots > MaxSlots {
+		return nil, fmt.Errorf("connection %d: slots must be 1 to %d, got %d", config.Number, MaxSlots, config.Slots)
 	}
-	buffer := min(c.Slots*wire.MaxLine, maxConnBuffer)
-	l := &Conn{
+	buffer := min(config.Slots*wire.MaxLine, maxConnBuffer)
+	c := &Conn{
 		conn:        conn,
-		readGrant:   c.ReadGrant,
-		slots:       make([]Slot, c.Slots),
-		acquireHead: acquireHead(c.Lease),
+		readGrant:   config.ReadGrant,
+		slots:       make([]Slot, config.Slots),
+		acquireHead: acquireHead(config.Lease),
 		out:         make([]byte, 0, buffer),
 		in:          make([]byte, buffer),
 	}
-	for i := range l.slots {
-		l.slots[i] = Slot{index: i, key: newKey(c.Prefix, c.Number, i)}
+	for i := range c.slots {
+		c.slots[i] = Slot{index: i, key: newKey(config.Prefix, config.Number, i)}
 	}
-	return l, nil
+	return c, nil
 }
 
 func acquireHead(lease time.Duration) []byte {
@@ -85,127 +86,130 @@ func acquireHead(lease time.Duration) []byte {
 }
 
 // Conn returns the underlying connection, so that the caller can set deadlines.
-func (l *Conn) Conn() net.Conn { return l.conn }
+func (c *Conn) Conn() net.Conn { return c.conn }
 
 // Slots returns the number of slots.
-func (l *Conn) Slots() int { return len(l.slots) }
+func (c *Conn) Slots() int { return len(c.slots) }
 
 // Count records one completed unit of the script's work.
-func (l *Conn) Count() { l.units.Add(1) }
+func (c *Conn) Count() { c.units.Add(1) }
 
 // Units returns the count since Run began. It is safe for concurrent use.
-func (l *Conn) Units() int64 { return l.units.Load() }
+func (c *Conn) Units() int64 { return c.units.Load() }
 
 // Latency returns the request latencies of the last Run. Read it only after Run has returned.
-func (l *Conn) Latency() *Histogram { return &l.latency }
+func (c *Conn) Latency() *Histogram { return &c.latency }
 
 // Run executes a script until all slots are done. It fails immediately on a wrong reply or a broken
 // connection. On a [RefusedError] or [MovedError] it first releases its locks. The connection must
 // not be reused after a failure.
-func (l *Conn) Run(p Script) error {
-	l.units.Store(0)
-	l.latency = Histogram{}
-	err := l.run(p)
-	if l.refused != nil {
-		return l.refused
+func (c *Conn) Run(script Script) error {
+	c.units.Store(0)
+	c.latency = Histogram{}
+	err := c.run(script)
+	if c.refused != nil {
+		return c.refused
 	}
 	return err
 }
 
-func (l *Conn) run(p Script) error {
-	l.now = sinceEpoch()
-	for i := range l.slots {
-		l.slots[i].answered = noOp
-		if err := p.Next(l, &l.slots[i]); err != nil {
+func (c *Conn) run(script Script) error {
+	c.now = sinceEpoch()
+	for i := range c.slots {
+		c.slots[i].answered = noOp
+		if err := script.Next(c, &c.slots[i]); err != nil {
 			return err
 		}
 	}
-	err := l.flush()
-	if conn, ok := l.conn.(loopConn); ok && err == nil && l.waiting > 0 {
+	err := c.flush()
+	if conn, ok := c.conn.(loopConn); ok && err == nil && c.waiting > 0 {
 		tryRead := conn.TryRead
 		conn.Serve(func() (more bool) {
 			// This blocks if the server does not read. Another goroutine then takes over the loop.
-			err = l.step(p, tryRead)
-			return err == nil && l.waiting > 0
+			err = c.step(script, tryRead)
+			return err == nil && c.waiting > 0
 		})
 	}
 	// After an event loop, requests remain only if the deadline has passed, which Read reports.
-	for read := l.conn.Read; err == nil && l.waiting > 0; {
-		err = l.step(p, read)
+	for read := c.conn.Read; err == nil && c.waiting > 0; {
+		err = c.step(script, read)
 	}
 	return err
 }
 
-// loopConn is the part of eventloop.Conn that this package uses.
+// loopConn is the part of eventloop.Conn that this package uses. The benchmarks wrap connections in
+// types that have only these methods.
 type loopConn interface {
 	Serve(ready func() (more bool))
 	TryRead(p []byte) (n int, err error)
 }
 
+var _ loopConn = eventloop.Conn(nil)
+
 // step handles the replies from one read and sends the resulting requests.
-func (l *Conn) step(p Script, read func([]byte) (int, error)) error {
-	if err := l.receive(p, read); err != nil {
+func (c *Conn) step(script Script, read func([]byte) (int, error)) error {
+	if err := c.receive(script, read); err != nil {
 		return err
 	}
-	return l.flush()
+	return c.flush()
 }
 
 // Acquire sends an acquire for the slot's key. It does nothing after a rejected request.
-func (l *Conn) Acquire(s *Slot) {
-	if l.refused != nil {
+func (c *Conn) Acquire(s *Slot) {
+	if c.refused != nil {
 		return
 	}
-	l.out = append(l.out, l.acquireHead...)
-	l.request(s, wire.OpAcquire)
+	c.out = append(c.out, c.acquireHead...)
+	c.request(s, wire.OpAcquire)
 }
 
 // Release sends a release with the slot's key and token.
-func (l *Conn) Release(s *Slot) {
-	l.out = append(l.out, "R "...)
-	l.out = append(l.out, s.Token()...)
-	l.out = append(l.out, ' ')
-	l.request(s, wire.OpRelease)
+func (c *Conn) Release(s *Slot) {
+	c.out = append(c.out, "R "...)
+	c.out = append(c.out, s.Token()...)
+	c.out = append(c.out, ' ')
+	c.request(s, wire.OpRelease)
 }
 
 // request ends a line with the slot's key.
-func (l *Conn) request(s *Slot, op wire.Op) {
-	l.out = append(l.out, s.key...)
-	l.out = append(l.out, '\n')
-	s.sent, s.awaits = l.now, op
-	l.waiting++
+func (c *Conn) request(s *Slot, op wire.Op) {
+	c.out = append(c.out, s.key...)
+	c.out = append(c.out, '\n')
+	s.sent, s.awaits = c.now, op
+	c.waiting++
 }
 
-func (l *Conn) flush() error {
-	if len(l.out) == 0 {
+func (c *Conn) flush() error {
+	if len(c.out) == 0 {
 		return nil
 	}
-	_, err := l.conn.Write(l.out)
-	l.out = l.out[:0]
+	_, err := c.conn.Write(c.out)
+	c.out = c.out[:0]
 	if err != nil {
 		return fmt.Errorf("sending requests: %w", err)
 	}
 	return nil
 }
 
-func (l *Conn) receive(p Script, read func([]byte) (int, error)) error {
-	n, err := read(l.in[l.unread:])
+func (c *Conn) receive(script Script, read func([]byte) (int, error)) error {
+	n, err := read(c.in[c.unread:])
 	if err != nil {
-		return fmt.Errorf("reading replies, with %d outstanding: %w", l.waiting, err)
+		return fmt.Errorf("reading replies, with %d outstanding: %w", c.waiting, err)
 	}
-	l.now = sinceEpoch()
-	rest := l.in[:l.unread+n]
+	c.now = sinceEpoch()
+	rest := c.in[:c.unread+n]
 	for {
 		end := bytes.IndexByte(rest, '\n')
 		if end < 0 {
 			break
 		}
-		if err := l.handleReply(rest[:end], p); err != nil {
+		if err := c.handleReply(rest[:end], script); err != nil {
 			return err
 		}
 		rest = rest[end+1:]
 	}
-	l.unread = copy(l.in, rest)
-	if l.unread == len(l.in) {
+	c.unread = copy(c.in, rest)
+	if c.unread == len(c.in) {
 		return fmt.Errorf("reading replies: %w", io.ErrShortBuffer)
 	}
 	return nil

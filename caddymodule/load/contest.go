@@ -32,36 +32,36 @@ func (c *Contest) NewContender() *Contender { return &Contender{contest: c} }
 
 // Gaps returns the times from sending a release on any connection to reading the next grant on this
 // one. Read it only after the connection's Run has returned.
-func (p *Contender) Gaps() *Histogram { return &p.gaps }
+func (c *Contender) Gaps() *Histogram { return &c.gaps }
 
 // Next implements [Script].
-func (p *Contender) Next(l *Conn, s *Slot) error {
+func (c *Contender) Next(conn *Conn, s *Slot) error {
 	switch s.Answered() {
 	case wire.OpAcquire:
-		return p.granted(l, s)
+		return c.granted(conn, s)
 	case wire.OpRelease:
-		l.Count()
+		conn.Count()
 	}
-	if s.Answered() == noOp || !p.contest.stopped.Load() {
-		l.Acquire(s)
+	if s.Answered() == noOp || !c.contest.stopped.Load() {
+		conn.Acquire(s)
 	}
 	return nil
 }
 
-func (p *Contender) granted(l *Conn, s *Slot) error {
-	c := p.contest
-	if c.held.Swap(true) {
+func (c *Contender) granted(conn *Conn, s *Slot) error {
+	contest := c.contest
+	if contest.held.Swap(true) {
 		return fmt.Errorf("the key %q was granted with token %s while another client held it", s.key, s.Token())
 	}
-	if !c.last.isBelow(s.Token()) {
-		return fmt.Errorf("the key %q was granted with token %s after token %s", s.key, s.Token(), c.last.text())
+	if !contest.last.isBelow(s.Token()) {
+		return fmt.Errorf("the key %q was granted with token %s after token %s", s.key, s.Token(), contest.last.text())
 	}
-	c.last.set(s.Token())
-	if released := c.released.Load(); released != 0 {
-		p.gaps.Add(l.now - time.Duration(released))
+	contest.last.set(s.Token())
+	if released := contest.released.Load(); released != 0 {
+		c.gaps.Add(conn.now - time.Duration(released))
 	}
-	c.held.Store(false)
-	c.released.Store(int64(sinceEpoch()))
-	l.Release(s)
+	contest.held.Store(false)
+	contest.released.Store(int64(sinceEpoch()))
+	conn.Release(s)
 	return nil
 }

@@ -14,18 +14,11 @@ type RefusedError struct {
 }
 
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("the server refused to %s %q: %s", verb(e.Op), e.Key, e.Code)
+	return fmt.Sprintf("the server refused to %s %q: %s", e.Op.Name(), e.Key, e.Code)
 }
 
 // Unwrap returns the code.
 func (e *RefusedError) Unwrap() error { return e.Code }
-
-func verb(op wire.Op) string {
-	if op == wire.OpRelease {
-		return "release"
-	}
-	return "acquire"
-}
 
 // MovedError is returned when the server redirects to another node.
 type MovedError struct {

@@ -1,5 +1,7 @@
 package load
 
+import "fmt"
+
 // A key is a prefix followed by the connection, round and slot numbers: "0007/0000042/063". The
 // round starts at 0. Scripts that need fresh keys increment it.
 const (
@@ -15,18 +17,15 @@ const (
 )
 
 func newKey(prefix string, conn, slot int) []byte {
-	key := make([]byte, len(prefix)+KeyLength)
-	suffix := key[copy(key, prefix):]
-	suffix[connDigits], suffix[KeyLength-slotDigits-1] = '/', '/'
-	putDecimal(suffix[:connDigits], conn)
-	setRound(key, 0)
-	putDecimal(suffix[KeyLength-slotDigits:], slot)
-	return key
+	return fmt.Appendf(nil, "%s%0*d/%0*d/%0*d", prefix, connDigits, conn, roundDigits, 0, slotDigits, slot)
 }
 
 func setRound(key []byte, round int) {
 	end := len(key) - slotDigits - 1
-	putDecimal(key[end-roundDigits:end], round)
+	for i := end - 1; i >= end-roundDigits; i-- {
+		key[i] = byte('0' + round%10)
+		round /= 10
+	}
 }
 
 // slotOfKey returns the slot number in key. The result is arbitrary for a malformed key.
@@ -36,12 +35,4 @@ func slotOfKey(key []byte) int {
 		slot = 10*slot + int(c) - '0'
 	}
 	return slot
-}
-
-// putDecimal fills digits with the low decimal digits of n.
-func putDecimal(digits []byte, n int) {
-	for i := len(digits) - 1; i >= 0; i-- {
-		digits[i] = byte('0' + n%10)
-		n /= 10
-	}
 }

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -32,7 +33,7 @@ func Run(ctx context.Context, c Config) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, fmt.Errorf("starting the load: %w", err)
 	}
-	c = c.withDefaults()
+	c.Lease = cmp.Or(c.Lease, DefaultLease)
 	r := &run{config: c, conns: make([]*Conn, 0, c.Workload.totalConns())}
 	defer r.close()
 	if err := r.open(ctx); err != nil {
@@ -45,7 +46,9 @@ func Run(ctx context.Context, c Config) (Result, error) {
 type run struct {
 	config       Config
 	conns        []*Conn
-	scripts      scripts
+	scripts      []Script // one for each connection
+	pairs        Pairs
+	contests     []Contest // one for each contended key
 	begin        time.Time
 	ended        chan outcome
 	lastProgress Progress
@@ -98,11 +101,18 @@ func (r *run) close() {
 }
 
 func (r *run) measure(ctx context.Context) (Result, error) {
-	r.scripts = newScripts(r.config.Workload)
+	w := r.config.Workload
+	r.scripts, r.contests = make([]Script, len(r.conns)), make([]Contest, max(w.Keys, 1))
+	for i := range r.scripts {
+		r.scripts[i] = &r.pairs
+		if w.Contended {
+			r.scripts[i] = r.contests[w.keyNumber(i)].NewContender()
+		}
+	}
 	r.ended = make(chan outcome, len(r.conns))
 	r.begin = time.Now()
 	for i, conn := range r.conns {
-		go func() { r.ended <- outcome{i, conn.Run(r.scripts.byConn[i])} }()
+		go func() { r.ended <- outcome{i, conn.Run(r.scripts[i])} }()
 	}
 	err := r.supervise(ctx)
 	return r.result(), err
@@ -115,11 +125,11 @@ func (r *run) supervise(ctx context.Context) error {
 	defer end.Stop()
 	defer ticks.Stop()
 	ending, done := end.C, ctx.Done()
-	stop := func(limit time.Duration) {
+	stop := func(timeout time.Duration) {
 		ending, done = nil, nil
-		r.stop(limit)
+		r.stop(timeout)
 	}
-	var early, failure error
+	var cancelled, failure error
 	for running := len(r.conns); running > 0; {
 		select {
 		case o := <-r.ended:
@@ -131,25 +141,16 @@ func (r *run) supervise(ctx context.Context) error {
 		case <-ending:
 			stop(drainTimeout)
 		case <-done:
-			early = fmt.Errorf("the load ended early: %w", context.Cause(ctx))
+			cancelled = fmt.Errorf("the load ended early: %w", context.Cause(ctx))
 			stop(drainTimeout)
 		case <-ticks.C:
 			r.progress()
 		}
 	}
-	return joinInOrder(early, failure)
-}
-
-// joinInOrder combines two errors, either of which may be nil, on one line.
-func joinInOrder(early, failure error) error {
-	switch {
-	case early == nil:
-		return failure
-	case failure == nil:
-		return early
-	default:
-		return fmt.Errorf("%w; then %w", early, failure)
+	if cancelled != nil && failure != nil {
+		return fmt.Errorf("%w; then %w", cancelled, failure)
 	}
+	return cmp.Or(cancelled, failure)
 }
 
 // connError adds the connection's number and address to its error.
@@ -158,10 +159,13 @@ func (r *run) connError(o outcome) error {
 	return fmt.Errorf("connection %d of %d, %s: %w", o.conn+1, len(r.conns), conn.RemoteAddr(), o.err)
 }
 
-// stop gives the connections limit to finish their current pairs.
-func (r *run) stop(limit time.Duration) {
-	r.scripts.stop()
-	deadline := time.Now().Add(limit)
+// stop lets the connections finish their current pairs within timeout.
+func (r *run) stop(timeout time.Duration) {
+	r.pairs.Stop()
+	for i := range r.contests {
+		r.contests[i].Stop()
+	}
+	deadline := time.Now().Add(timeout)
 	for _, conn := range r.conns {
 		_ = conn.conn.SetDeadline(deadline)
 	}
@@ -174,7 +178,9 @@ func (r *run) progress() {
 	}
 	p.Rate = rate(p.Pairs-r.lastProgress.Pairs, p.Elapsed-r.lastProgress.Elapsed)
 	r.lastProgress = p
-	r.config.Progress(p)
+	if r.config.Progress != nil {
+		r.config.Progress(p)
+	}
 }
 
 func (r *run) result() Result {
@@ -191,35 +197,11 @@ func (r *run) result() Result {
 func (r *run) latency() *Histogram {
 	var all Histogram
 	for i, conn := range r.conns {
-		if contender, ok := r.scripts.byConn[i].(*Contender); ok {
+		if contender, ok := r.scripts[i].(*Contender); ok {
 			all.Merge(contender.Gaps())
 		} else {
 			all.Merge(conn.Latency())
 		}
 	}
 	return &all
-}
-
-// scripts holds the script of each connection.
-type scripts struct {
-	byConn []Script
-	stop   func()
-}
-
-func newScripts(w Workload) scripts {
-	p := scripts{byConn: make([]Script, w.totalConns())}
-	pairs, contests := &Pairs{}, make([]Contest, max(w.Keys, 1))
-	for i := range p.byConn {
-		p.byConn[i] = pairs
-		if w.Contended {
-			p.byConn[i] = contests[w.keyNumber(i)].NewContender()
-		}
-	}
-	p.stop = func() {
-		pairs.Stop()
-		for i := range contests {
-			contests[i].Stop()
-		}
-	}
-	return p
 }

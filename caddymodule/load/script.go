@@ -23,16 +23,16 @@ type Pairs struct{ stopped atomic.Bool }
 func (p *Pairs) Stop() { p.stopped.Store(true) }
 
 // Next implements [Script].
-func (p *Pairs) Next(l *Conn, s *Slot) error {
+func (p *Pairs) Next(c *Conn, s *Slot) error {
 	if s.Answered() == wire.OpAcquire {
-		l.Release(s)
+		c.Release(s)
 		return nil
 	}
 	if s.Answered() == wire.OpRelease {
-		l.Count()
+		c.Count()
 	}
 	if s.Answered() == noOp || !p.stopped.Load() {
-		l.Acquire(s)
+		c.Acquire(s)
 	}
 	return nil
 }
