@@ -1,22 +1,16 @@
 package command
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
@@ -70,7 +64,7 @@ func (e *expiryValue) String() string {
 // UTC.
 func (e *expiryValue) Set(text string) (err error) {
 	now := time.Now()
-	if d, wrong := input.Duration(text); wrong == nil {
+	if d, parseErr := input.Duration(text); parseErr == nil {
 		if e.end = now.Add(d).UTC().Truncate(time.Second); d >= day {
 			e.end = e.end.Truncate(day).Add(day)
 		}
@@ -89,71 +83,4 @@ func (e *expiryValue) configSuffix() string {
 		return ""
 	}
 	return " until " + e.String()
-}
-
-// accessTokenFor returns the access token to send to addrs, or "". It warns if the token would
-// cross the network unencrypted. config is nil without TLS.
-func (c *connection) accessTokenFor(addrs []string, config *tls.Config) (string, error) {
-	token, err := c.accessToken()
-	if err != nil || token == "" || config != nil || c.tls.explicitlyOff(c.flags, c.sys) {
-		return token, err
-	}
-	if i := slices.IndexFunc(addrs, input.IsElsewhere); i >= 0 {
-		c.sys.printStderr("caddy lock", fmt.Sprintf("warning: the access token is sent to %s unencrypted; use --tls, or --tls=false if the network is trusted", addrs[i]))
-	}
-	return token, nil
-}
-
-// accessToken returns the configured token, or "". Its errors never contain the token.
-func (c *connection) accessToken() (string, error) {
-	token, from := c.sys.getenv(accessTokenVariable), accessTokenVariable
-	if c.accessTokenFile != "" {
-		text, err := c.sys.readPrivate(c.accessTokenFile)
-		if err != nil {
-			return "", usageErrorf("reading the access token: %w", err)
-		}
-		token, from = string(text), c.accessTokenFile
-	} else if token == "" {
-		return "", nil
-	}
-	if token = input.Value(accessTokenVariable, token); !wire.IsAccessToken(token) {
-		return "", usageErrorf("%s has no access token: expected %d to %d visible characters, as 'caddy lock access-token' prints them",
-			from, wire.MinAccessToken, wire.MaxAccessToken)
-	}
-	return token, nil
-}
-
-// withAuthentication wraps dial to send the access token on every new connection.
-func withAuthentication(dial dialFunc, token string) dialFunc {
-	return func(ctx context.Context) (net.Conn, error) {
-		conn, err := dial(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if err := authenticate(conn, token); err != nil {
-			_ = conn.Close()
-			return nil, err
-		}
-		return conn, nil
-	}
-}
-
-func authenticate(conn net.Conn, token string) error {
-	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
-	defer func() { _ = conn.SetDeadline(time.Time{}) }()
-	hello := wire.Request{Op: wire.OpHello, Client: []byte(rand.Text()), N: 1, AccessToken: []byte(token)}
-	if _, err := conn.Write(wire.AppendRequest(nil, &hello)); err != nil {
-		return fmt.Errorf("sending the access token: %w", err)
-	}
-	// Read byte by byte, so that the data after the reply stays in conn.
-	var line []byte
-	for one := make([]byte, 1); !bytes.HasSuffix(line, []byte("\n")) && len(line) < wire.MaxLine; line = append(line, one[0]) {
-		if _, err := io.ReadFull(conn, one); err != nil {
-			return fmt.Errorf("reading the answer to the access token: %w", err)
-		}
-	}
-	if !bytes.HasPrefix(line, []byte("H ")) {
-		return exitErrorf(exitRefused, "the lock server rejected the access token: %s", bytes.TrimSpace(line))
-	}
-	return nil
 }

@@ -25,9 +25,9 @@ func TestUntilFlagAcceptsDateTimeAndDuration(t *testing.T) {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}
-	for text, least := range map[string]time.Duration{"90d": 90 * day, "1h": time.Hour - time.Second} {
+	for text, minimum := range map[string]time.Duration{"90d": 90 * day, "1h": time.Hour - time.Second} {
 		end, before := new(expiryValue), time.Now()
-		if err := end.Set(text); err != nil || end.end.Before(before.Add(least)) || end.end.After(time.Now().Add(least+day)) {
+		if err := end.Set(text); err != nil || end.end.Before(before.Add(minimum)) || end.end.After(time.Now().Add(minimum+day)) {
 			t.Errorf("%s: %s (%v)", text, end, err)
 		}
 		if again, err := input.End(end.String()); err != nil || !again.Equal(end.end) {

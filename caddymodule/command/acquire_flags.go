@@ -23,51 +23,50 @@ type acquireFlags struct {
 }
 
 func addAcquireFlags(cmd *cobra.Command) *acquireFlags {
-	w := &acquireFlags{}
-	addLeaseFlag(cmd, &w.lease)
+	f := &acquireFlags{}
+	addLeaseFlag(cmd, &f.lease)
 	zero := "0 is ambiguous: omit --wait to wait forever, or use --try not to wait"
-	cmd.Flags().Var(&durationValue{value: &w.wait, least: time.Millisecond, zero: zero}, "wait", "how long to wait for the lock (default forever)")
-	cmd.Flags().BoolVar(&w.try, "try", false, "do not wait for the lock")
-	return w
+	cmd.Flags().Var(&durationValue{value: &f.wait, minimum: time.Millisecond, zero: zero}, "wait", "how long to wait for the lock (default forever)")
+	cmd.Flags().BoolVar(&f.try, "try", false, "do not wait for the lock")
+	return f
 }
 
 func addLeaseFlag(cmd *cobra.Command, lease *time.Duration) {
 	*lease = client.DefaultLease
-	zero := "it must be at least " + minLease.String()
-	cmd.Flags().Var(&durationValue{value: lease, least: minLease, zero: zero}, "lease", "how long the lock lasts without renewal; limited by the server's max_lease")
+	cmd.Flags().Var(&durationValue{value: lease, minimum: minLease}, "lease", "how long the lock lasts without renewal; limited by the server's max_lease")
 }
 
-func (w *acquireFlags) check() error {
-	if w.try && w.wait != 0 {
+func (f *acquireFlags) check() error {
+	if f.try && f.wait != 0 {
 		return usageErrorf("--try and --wait contradict each other: --try does not wait")
 	}
 	return nil
 }
 
-func (w *acquireFlags) options() []client.LockOption {
-	opts := []client.LockOption{client.WithLease(w.lease)}
+func (f *acquireFlags) options() []client.LockOption {
+	opts := []client.LockOption{client.WithLease(f.lease)}
 	switch {
-	case w.try:
+	case f.try:
 		opts = append(opts, client.WithoutWait())
-	case w.wait != 0:
-		opts = append(opts, client.WithWait(w.wait))
+	case f.wait != 0:
+		opts = append(opts, client.WithWait(f.wait))
 	}
 	return opts
 }
 
 // acquire acquires key. A timeout error names the key and the waiting time.
-func (w *acquireFlags) acquire(ctx context.Context, locks *client.Client, log *slog.Logger, key string, more ...client.LockOption) (*client.Lock, error) {
+func (f *acquireFlags) acquire(ctx context.Context, locks *client.Client, log *slog.Logger, key string, more ...client.LockOption) (*client.Lock, error) {
 	start := time.Now()
 	log.Info("acquiring the lock", "key", key)
-	lock, err := locks.Acquire(ctx, key, append(w.options(), more...)...)
+	lock, err := locks.Acquire(ctx, key, append(f.options(), more...)...)
 	switch {
 	case err == nil:
 		log.Info("lock acquired", "key", key, "token", wire.FormatToken(lock.Token()), "waited", time.Since(start).Round(time.Millisecond))
 		return lock, nil
-	case errors.Is(err, client.ErrTimeout) && w.try:
+	case errors.Is(err, client.ErrTimeout) && f.try:
 		return nil, exitErrorf(exitTimeout, "%q is held by another client", key)
 	case errors.Is(err, client.ErrTimeout):
-		return nil, exitErrorf(exitTimeout, "timed out waiting for %q after %s", key, w.wait)
+		return nil, exitErrorf(exitTimeout, "timed out waiting for %q after %s", key, f.wait)
 	case errors.Is(err, client.ErrRefused), errors.Is(err, client.ErrUnavailable):
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -17,6 +18,8 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/caddymodule/api"
 )
 
 const adminExitHelp = `Exit codes:
@@ -34,6 +37,7 @@ const (
 	// defaultAdminTimeout bounds read-only requests. Searching millions of keys takes seconds.
 	defaultAdminTimeout = 15 * time.Second
 	defaultAdminPort    = "2019"
+	addressUsage        = "`address` of Caddy's admin endpoint, not of the lock port (default localhost:" + defaultAdminPort + ")"
 )
 
 // adminClient sends requests to Caddy's admin endpoint.
@@ -41,20 +45,25 @@ type adminClient struct {
 	address, config, adapter string
 	// timeout bounds get.
 	timeout time.Duration
+	// resolved reports whether address is final.
+	resolved bool
 }
 
 // addAdminFlags declares the flags that select the admin endpoint.
 func addAdminFlags(cmd *cobra.Command) *adminClient {
 	a := &adminClient{timeout: defaultAdminTimeout}
 	flags := cmd.Flags()
-	flags.StringVar(&a.address, "address", "", "`address` of Caddy's admin endpoint, not of the lock port (default localhost:"+defaultAdminPort+")")
+	flags.StringVar(&a.address, "address", "", addressUsage)
 	flags.StringVarP(&a.config, "config", "c", "", "configuration `file` to read the admin address from, unless --address is set")
 	flags.StringVarP(&a.adapter, "adapter", "a", "", "`name` of the config adapter to apply to --config")
 	return a
 }
 
-// resolve determines the address. Call it once before the first request.
+// resolve determines the address from the flags on first use.
 func (a *adminClient) resolve() (err error) {
+	if a.resolved {
+		return nil
+	}
 	if strings.HasPrefix(a.address, "https://") {
 		return usageErrorf("--address is %q, but the admin endpoint uses plain HTTP; use host:port", a.address)
 	}
@@ -65,6 +74,7 @@ func (a *adminClient) resolve() (err error) {
 	if a.address, err = caddycmd.DetermineAdminAPIAddress(a.address, nil, a.config, a.adapter); err != nil {
 		return usageErrorf("finding the admin address: %w", err)
 	}
+	a.resolved = true
 	return nil
 }
 
@@ -91,6 +101,9 @@ func adminAddress(text string) string {
 // function takes no context, so the request is abandoned when ctx ends. The process exits soon
 // after.
 func (a *adminClient) open(ctx context.Context, method, path string, query url.Values) (io.ReadCloser, error) {
+	if err := a.resolve(); err != nil {
+		return nil, err
+	}
 	if len(query) > 0 {
 		path += "?" + query.Encode()
 	}
@@ -117,8 +130,11 @@ func (a *adminClient) open(ctx context.Context, method, path string, query url.V
 
 // get sends a GET request with a timeout and decodes the response.
 func (a *adminClient) get(ctx context.Context, path string, query url.Values, into any) error {
-	hangs := exitErrorf(exitUnavailable, "caddy at %s did not respond within %s", a.address, a.timeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, hangs)
+	if err := a.resolve(); err != nil {
+		return err
+	}
+	timedOut := exitErrorf(exitUnavailable, "caddy at %s did not respond within %s", a.address, a.timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, timedOut)
 	defer cancel()
 	return a.do(ctx, http.MethodGet, path, query, into)
 }
@@ -168,8 +184,8 @@ func (a *adminClient) explain(err error) error {
 	var body struct {
 		Error string `json:"error"`
 	}
-	ours := json.Unmarshal([]byte(parts[2]), &body) == nil && body.Error != ""
-	if !ours {
+	fromPlugin := json.Unmarshal([]byte(parts[2]), &body) == nil && body.Error != ""
+	if !fromPlugin {
 		body.Error = fmt.Sprintf("status %d", status)
 	}
 	code := exitOther
@@ -181,7 +197,7 @@ func (a *adminClient) explain(err error) error {
 	case http.StatusServiceUnavailable:
 		code = exitUnavailable
 	case http.StatusNotFound:
-		if !ours {
+		if !fromPlugin {
 			return exitErrorf(exitUnavailable, "caddy at %s does not include the lock plugin", a.address)
 		}
 		if strings.HasPrefix(body.Error, noSuchPath) {
@@ -218,4 +234,29 @@ func canConnect(network, addr string) bool {
 		_ = conn.Close()
 	}
 	return err == nil
+}
+
+// forceRelease ends the lock with this key and token, and returns its last state.
+func (a *adminClient) forceRelease(ctx context.Context, key, token string) (*api.Lock, error) {
+	released := new(api.Lock)
+	if err := a.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "token": {token}}, released); err != nil {
+		return nil, err
+	}
+	if released.Hold == nil {
+		return nil, a.badResponse(errors.New("the holder is missing"))
+	}
+	return released, nil
+}
+
+// keyPath takes the key as a query parameter, because "//" and ".." in a path would be cleaned.
+const keyPath = "/lock/keys/"
+
+// lock fetches a key's holder and queue.
+func (a *adminClient) lock(ctx context.Context, key string) (lock *api.Detail, err error) {
+	lock = new(api.Detail)
+	err = a.get(ctx, keyPath, url.Values{"key": {key}}, lock)
+	if exitCode(err) == exitNotHeld && strings.Contains(key, ellipsis) {
+		return nil, exitErrorf(exitNotHeld, "%w; %s marks a key that was shortened for the terminal: 'caddy lock ls | cat' shows full keys", err, ellipsis)
+	}
+	return lock, err
 }

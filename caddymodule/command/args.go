@@ -8,18 +8,26 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/caddylock/caddylock/lockcore/wire/input"
-
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 // maxTokenLine exceeds the length of any token.
 const maxTokenLine = 128
 
-// parseKey accepts a key either literally or in the form that [quoteKey] prints.
+// parseKey accepts a key either literally or in the form that [quoteKey] prints. It rejects keys
+// that the protocol cannot carry.
 func parseKey(arg string) (string, error) {
 	key := unquoteKey(arg)
-	return key, checkKey(key)
+	switch {
+	case key == "":
+		return "", usageErrorf("the key is empty")
+	case len(key) > wire.MaxKey:
+		return "", usageErrorf("the key is %d bytes long; the limit is %d", len(key), wire.MaxKey)
+	case strings.ContainsAny(key, "\x00\r\n"):
+		return "", usageErrorf("the key %q contains a NUL, CR or LF", key)
+	}
+	return key, nil
 }
 
 // unquoteKey reverses [quoteKey] for a key or a prefix.
@@ -28,19 +36,6 @@ func unquoteKey(arg string) string {
 		return key
 	}
 	return arg
-}
-
-// checkKey rejects keys that the protocol cannot carry.
-func checkKey(key string) error {
-	switch {
-	case key == "":
-		return usageErrorf("the key is empty")
-	case len(key) > wire.MaxKey:
-		return usageErrorf("the key is %d bytes long; the limit is %d", len(key), wire.MaxKey)
-	case strings.ContainsAny(key, "\x00\r\n"):
-		return usageErrorf("the key %q contains a NUL, CR or LF", key)
-	}
-	return nil
 }
 
 // keyAndToken reads the arguments KEY TOKEN. A token - is read from standard input.
@@ -90,4 +85,15 @@ func oneKey(args []string) (string, error) {
 		return "", usageErrorf("expected a key, not %s", count(len(args), "argument", "arguments"))
 	}
 	return parseKey(args[0])
+}
+
+// optionalPrefix reads the argument [PREFIX].
+func optionalPrefix(args []string) (string, error) {
+	switch len(args) {
+	case 0:
+		return "", nil
+	case 1:
+		return unquoteKey(args[0]), nil
+	}
+	return "", usageErrorf("expected one prefix at most, not %d arguments", len(args))
 }

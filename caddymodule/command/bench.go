@@ -1,8 +1,10 @@
 package command
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -15,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const (
@@ -46,7 +49,7 @@ func newBench(sys *system) *cobra.Command {
 	b := &bench{sys: sys, duration: defaultBench}
 	cmd := sys.subcommand("bench [flags]", "Measures a lock server", fmt.Sprintf(benchHelp, workloadHelp()), benchExample, b.run)
 	cmd.Flags().StringSliceVar(&b.workloads, "workload", nil, "workload `NxM` or contendedN; may be repeated, or a list with commas")
-	cmd.Flags().Var(&durationValue{value: &b.duration, least: time.Millisecond}, "duration", "how long each workload runs")
+	cmd.Flags().Var(&durationValue{value: &b.duration, minimum: time.Millisecond}, "duration", "how long each workload runs")
 	cmd.Flags().BoolVar(&b.json, "json", false, "print a JSON object for each workload")
 	b.connection = addConnectionFlags(cmd, sys)
 	return cmd
@@ -131,23 +134,18 @@ func (b *bench) measure(ctx context.Context, workloads []load.Workload, dial dia
 // benchError gives the error of a run an exit code.
 func benchError(w load.Workload, err error) error {
 	err = fmt.Errorf("workload %s: %w", w, err)
-	_, network := errors.AsType[net.Error](err)
 	switch {
-	case is[*load.RefusedError](err):
+	case wraps[*load.RefusedError](err):
 		return &codedError{exitRefused, err}
-	case is[*load.MovedError](err):
+	case wraps[*load.MovedError](err):
 		return &codedError{exitUnavailable, fmt.Errorf("%w; pass that address with --addr", err)}
 	case errors.Is(err, context.Canceled):
 		return err
-	case network, is[tls.RecordHeaderError](err), is[*tls.CertificateVerificationError](err), is[tls.AlertError](err), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	case wraps[net.Error](err), wraps[tls.RecordHeaderError](err), wraps[*tls.CertificateVerificationError](err),
+		wraps[tls.AlertError](err), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return &codedError{exitUnavailable, err}
 	}
 	return err
-}
-
-func is[E error](err error) bool {
-	_, found := errors.AsType[E](err)
-	return found
 }
 
 type dialFunc = func(ctx context.Context) (net.Conn, error)
@@ -169,4 +167,39 @@ func dialer(addrs []string, config *tls.Config, timeout time.Duration, log *slog
 		}
 		return nil, errors.Join(failures...)
 	}
+}
+
+// withAuthentication wraps dial to send the access token on every new connection.
+func withAuthentication(dial dialFunc, token string) dialFunc {
+	return func(ctx context.Context) (net.Conn, error) {
+		conn, err := dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := authenticate(conn, token); err != nil {
+			_ = conn.Close()
+			return nil, err
+		}
+		return conn, nil
+	}
+}
+
+func authenticate(conn net.Conn, token string) error {
+	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
+	defer func() { _ = conn.SetDeadline(time.Time{}) }()
+	hello := wire.Request{Op: wire.OpHello, Client: []byte(rand.Text()), N: 1, AccessToken: []byte(token)}
+	if _, err := conn.Write(wire.AppendRequest(nil, &hello)); err != nil {
+		return fmt.Errorf("sending the access token: %w", err)
+	}
+	// Read byte by byte, so that the data after the reply stays in conn.
+	var line []byte
+	for b := make([]byte, 1); !bytes.HasSuffix(line, []byte("\n")) && len(line) < wire.MaxLine; line = append(line, b[0]) {
+		if _, err := io.ReadFull(conn, b); err != nil {
+			return fmt.Errorf("reading the answer to the access token: %w", err)
+		}
+	}
+	if !bytes.HasPrefix(line, []byte("H ")) {
+		return exitErrorf(exitRefused, "the lock server rejected the access token: %s", bytes.TrimSpace(line))
+	}
+	return nil
 }

@@ -18,11 +18,6 @@ const (
 	maxCompletions = 100
 )
 
-// noFiles disables the shell's default completion of file names.
-func noFiles(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-	return nil, cobra.ShellCompDirectiveNoFileComp
-}
-
 // filesAfterKey completes file names for all arguments except the first.
 func filesAfterKey(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	if len(args) == 0 {
@@ -34,7 +29,7 @@ func filesAfterKey(_ *cobra.Command, args []string, _ string) ([]string, cobra.S
 // completeKey offers the keys that are held or waited for.
 func (a *adminClient) completeKey(_ *cobra.Command, args []string, typed string) (keys []string, _ cobra.ShellCompDirective) {
 	a.timeout = completionTimeout
-	if len(args) > 0 || a.resolve() != nil {
+	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	var page api.Page

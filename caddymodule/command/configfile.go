@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,22 +12,20 @@ import (
 
 // readConfig adapts a configuration file to JSON as Caddy would, but without logging. The file "-"
 // is standard input.
-func (s *system) readConfig(file, adapter string) ([]byte, error) {
+func (s *system) readConfig(file, adapterName string) ([]byte, error) {
 	text, err := s.readFile(file)
 	if err != nil {
 		return nil, usageErrorf("reading the configuration: %w", err)
 	}
-	if adapter == "" {
-		adapter = adapterFor(file)
-	}
-	if adapter == "" {
+	adapterName = cmp.Or(adapterName, adapterFor(file))
+	if adapterName == "" {
 		return text, nil
 	}
-	adapts := caddyconfig.GetAdapter(adapter)
-	if adapts == nil {
-		return nil, usageErrorf("unknown adapter %q; use caddyfile, or omit --adapter for JSON", adapter)
+	adapter := caddyconfig.GetAdapter(adapterName)
+	if adapter == nil {
+		return nil, usageErrorf("unknown adapter %q; use caddyfile, or omit --adapter for JSON", adapterName)
 	}
-	config, _, err := adapts.Adapt(text, map[string]any{"filename": file})
+	config, _, err := adapter.Adapt(text, map[string]any{"filename": file})
 	if err != nil {
 		return nil, usageErrorf("%s: %w", file, err)
 	}

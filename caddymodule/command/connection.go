@@ -4,21 +4,16 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"strings"
-	"syscall"
 	"time"
-
-	"github.com/caddylock/caddylock/lockcore/wire/input"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 // closeTimeout is how long a closing client may try to release its locks.
@@ -63,16 +58,6 @@ func (c *connection) resolve() ([]string, *tls.Config, error) {
 	return addrs, config, err
 }
 
-// requireHostNames fails if an address has no host name to verify a certificate against.
-func requireHostNames(addrs []string) error {
-	for _, addr := range addrs {
-		if strings.HasPrefix(addr, "unix/") {
-			return usageErrorf("TLS on %s needs --server-name", addr)
-		}
-	}
-	return nil
-}
-
 func (c *connection) newClient() (*client.Client, error) {
 	addrs, config, err := c.resolve()
 	if err != nil {
@@ -98,32 +83,6 @@ func (c *connection) logger() *slog.Logger {
 		return slog.New(slog.DiscardHandler)
 	}
 	return slog.New(slog.NewTextHandler(c.sys.stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
-}
-
-// explainTLS adds a hint to errors that suggest that only one side uses TLS.
-func explainTLS(err error, config *tls.Config) error {
-	_, isClear := errors.AsType[tls.RecordHeaderError](err)
-	isSilent := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
-	switch {
-	case isClear:
-		return fmt.Errorf("%w; the server does not speak TLS: use --tls=false", err)
-	case isSilent && config == nil:
-		return fmt.Errorf("%w; the server may expect TLS: use --tls", err)
-	case isSilent:
-		return fmt.Errorf("%w; the server may not speak TLS", err)
-	}
-	return err
-}
-
-// certificateHint suggests a flag if err is a failure to verify the server's certificate.
-func certificateHint(err error) string {
-	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return "; set --server-name to a name in the certificate"
-	}
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return "; set --ca to the certificate of the issuing CA"
-	}
-	return ""
 }
 
 // withClient calls fn with a new client. Closing the client afterwards cancels its pending acquires

@@ -49,9 +49,6 @@ func (d *denials) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		return usageErrorf("unexpected argument %q", args[0])
 	}
-	if err := d.admin.resolve(); err != nil {
-		return err
-	}
 	var all api.Denials
 	if err := d.admin.get(ctx, "/lock/denials", nil, &all); err != nil {
 		return err

@@ -35,7 +35,7 @@ func newDrain(sys *system) *cobra.Command {
 	d := &drain{handoff: handoff{sys: sys, holdOff: defaultDrainFor}, wait: defaultDrainWait}
 	cmd := sys.subcommand("drain [flags]", "Prepares a node for being stopped", drainHelp, drainExample, d.run)
 	flags := cmd.Flags()
-	flags.Var(&durationValue{value: &d.holdOff, least: time.Millisecond}, "for", "how long to suspend failback to this node")
+	flags.Var(&durationValue{value: &d.holdOff, minimum: time.Millisecond}, "for", "how long to suspend failback to this node")
 	flags.Var(&durationValue{value: &d.wait}, "wait", "how long to wait for a standby that can take over")
 	d.admin = addAdminFlags(cmd)
 	return cmd
@@ -50,15 +50,12 @@ func (d *drain) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		return usageErrorf("unexpected argument %q; select the node with --address", args[0])
 	}
-	if err := d.admin.resolve(); err != nil {
-		return err
-	}
-	for end, pause := time.Now().Add(d.wait), minDrainBackoff; ; pause = min(2*pause, maxDrainBackoff) {
+	for deadline, pause := time.Now().Add(d.wait), minDrainBackoff; ; pause = min(2*pause, maxDrainBackoff) {
 		message, err := d.try(ctx)
 		if err == nil {
 			return d.sys.screen().print(message + "\n")
 		}
-		if exitCode(err) != exitRefused || time.Now().After(end) {
+		if exitCode(err) != exitRefused || time.Now().After(deadline) {
 			return err
 		}
 		if !sleep(ctx, pause) {
@@ -69,18 +66,18 @@ func (d *drain) run(ctx context.Context, args []string) error {
 
 // try makes one attempt to drain the node, and returns the message to print on success.
 func (d *drain) try(ctx context.Context) (message string, err error) {
-	var now api.Status
-	if err := d.admin.get(ctx, "/lock/status", nil, &now); err != nil {
+	var state api.Status
+	if err := d.admin.get(ctx, "/lock/status", nil, &state); err != nil {
 		return "", err
 	}
-	if now.Node == "" {
+	if state.Node == "" {
 		return "this node has no peers; it restores its locks at the next start", nil
 	}
-	active := now.Active
+	active := state.Active
 	switch {
-	case now.Role == "starting":
-		return "", exitErrorf(exitRefused, "%s has not joined the cluster yet; see 'caddy lock status'", now.Node)
-	case now.Role != "standby" || active == "":
+	case state.Role == "starting":
+		return "", exitErrorf(exitRefused, "%s has not joined the cluster yet; see 'caddy lock status'", state.Node)
+	case state.Role != "standby" || active == "":
 		if active, err = d.request(ctx); err != nil {
 			return "", err
 		}

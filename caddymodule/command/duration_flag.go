@@ -12,8 +12,8 @@ import (
 
 // durationValue is a duration flag with a minimum.
 type durationValue struct {
-	value *time.Duration
-	least time.Duration
+	value   *time.Duration
+	minimum time.Duration
 	// zero, if set, is the error message for a value of 0.
 	zero string
 }
@@ -39,8 +39,8 @@ func (d *durationValue) Set(text string) error {
 		return errors.New(d.zero)
 	case value < 0:
 		return errors.New("it must not be negative")
-	case value < d.least:
-		return fmt.Errorf("it must be at least %s", d.least)
+	case value < d.minimum:
+		return fmt.Errorf("it must be at least %s", d.minimum)
 	}
 	*d.value = value
 	return nil

@@ -64,19 +64,11 @@ type events struct {
 }
 
 func (e *events) run(ctx context.Context, args []string) error {
-	if len(args) > 1 {
-		return usageErrorf("expected one prefix at most, not %s", count(len(args), "argument", "arguments"))
-	}
-	if err := e.admin.resolve(); err != nil {
+	prefix, err := optionalPrefix(args)
+	if err != nil {
 		return err
 	}
-	query := make(url.Values)
-	if len(args) == 1 {
-		query.Set("prefix", unquoteKey(args[0]))
-	}
-	if len(e.kinds) > 0 {
-		query.Set("kinds", strings.Join(e.kinds, ","))
-	}
+	query := url.Values{"prefix": {prefix}, "kinds": {strings.Join(e.kinds, ",")}}
 	for connected := false; ; connected = true {
 		stream, err := e.admin.open(ctx, http.MethodGet, "/lock/events", query)
 		switch {
@@ -103,8 +95,8 @@ func (e *events) printStream(ctx context.Context, stream io.ReadCloser) error {
 	lines := bufio.NewScanner(stream)
 	lines.Buffer(nil, maxEventLine)
 	for lines.Scan() {
-		data, is := bytes.CutPrefix(lines.Bytes(), []byte("data: "))
-		if !is {
+		data, ok := bytes.CutPrefix(lines.Bytes(), []byte("data: "))
+		if !ok {
 			continue
 		}
 		var event api.Event
@@ -140,13 +132,13 @@ func (e *events) print(screen *screen, event *api.Event) error {
 	if e.json {
 		return screen.print(string(jsonLine(event)))
 	}
-	when := event.Time.Local().Format("15:04:05.000")
-	what := fmt.Sprintf("%-8s", printable(event.Event))
+	timestamp := event.Time.Local().Format("15:04:05.000")
+	kind := fmt.Sprintf("%-8s", printable(event.Event))
 	text := eventText(event)
 	if screen.width > 0 {
-		text = fitEvent(event, max(0, screen.width-len(when)-len(what)-2))
+		text = fitEvent(event, max(0, screen.width-len(timestamp)-len(kind)-2))
 	}
-	return screen.print(when + " " + screen.paint(colourOf(event), what) + " " + text + "\n")
+	return screen.print(timestamp + " " + screen.paint(colourOf(event), kind) + " " + text + "\n")
 }
 
 func colourOf(e *api.Event) colour {
@@ -178,8 +170,8 @@ func fitEvent(e *api.Event, width int) string {
 	text = eventText(&api.Event{Event: e.Event, LockEvent: &brief})
 	if excess := runewidth.StringWidth(text) - width; excess > 0 {
 		key := quoteKey(e.Raw())
-		room := max(minColumnWidth, runewidth.StringWidth(key)-excess)
-		text = shorten(key, room, room/3) + text[len(key):]
+		keyWidth := max(minColumnWidth, runewidth.StringWidth(key)-excess)
+		text = shorten(key, keyWidth, keyWidth/3) + text[len(key):]
 	}
 	return runewidth.Truncate(text, width, ellipsis)
 }
@@ -198,11 +190,11 @@ func eventText(e *api.Event) string {
 	if e.Lost != nil {
 		return conflictText(e.LockEvent)
 	}
-	how := "was held for"
+	verb := "was held for"
 	if e.Event == "granted" {
-		how = "waited"
+		verb = "waited"
 	}
-	text := fmt.Sprintf("%s  %s %s %s", quoteKey(e.Raw()), ownerText(&e.Holder), how, formatDuration(time.Duration(e.For)))
+	text := fmt.Sprintf("%s  %s %s %s", quoteKey(e.Raw()), ownerText(&e.Holder), verb, formatDuration(e.For))
 	if e.Waiters > 0 {
 		text += ", " + count(e.Waiters, "waiter", "waiters")
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"syscall"
 
 	"github.com/caddylock/caddylock/client"
@@ -80,8 +79,8 @@ func exitCode(err error) int {
 	if err == nil {
 		return exitOK
 	}
-	if own, ok := errors.AsType[*codedError](err); ok {
-		return own.code
+	if coded, ok := errors.AsType[*codedError](err); ok {
+		return coded.code
 	}
 	if sig, ok := errors.AsType[*signalError](err); ok {
 		return sig.code()
@@ -106,22 +105,17 @@ func exitCode(err error) int {
 // report prints err on one line and returns the exit code. It prints nothing for a closed pipe,
 // which is normal in a pipeline.
 func (s *system) report(command string, err error) int {
-	if end, ok := errors.AsType[*commandExit](err); ok {
-		end.beforeExit()
-		return end.code
+	if exit, ok := errors.AsType[*commandExit](err); ok {
+		exit.beforeExit()
+		return exit.code
 	}
 	if errors.Is(err, errNo) {
 		return exitNo
 	}
-	if sig, is := errors.AsType[*signalError](err); err != nil && !(is && sig.signal == syscall.SIGPIPE) {
+	if sig, ok := errors.AsType[*signalError](err); err != nil && !(ok && sig.signal == syscall.SIGPIPE) {
 		s.printStderr(command, err.Error()+certificateHint(err))
 	}
 	return exitCode(err)
-}
-
-// printStderr writes one line to standard error and ignores write errors.
-func (s *system) printStderr(command, message string) {
-	_, _ = fmt.Fprintf(s.stderr, "%s: %s\n", command, printable(strings.ReplaceAll(message, "\n", "; ")))
 }
 
 // signalOr replaces a non-nil err with the signal that ended ctx, if there was one.
@@ -130,4 +124,10 @@ func signalOr(ctx context.Context, err error) error {
 		return sig
 	}
 	return err
+}
+
+// wraps reports whether err is or wraps an E.
+func wraps[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
 }

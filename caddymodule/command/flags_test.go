@@ -46,7 +46,7 @@ func TestAddressesAreRepeatedOrListed(t *testing.T) {
 func TestDurationNeedsUnit(t *testing.T) {
 	t.Parallel()
 	var value time.Duration
-	d := &durationValue{value: &value, least: time.Millisecond, zero: "not 0"}
+	d := &durationValue{value: &value, minimum: time.Millisecond, zero: "not 0"}
 	for text, want := range map[string]string{
 		"10": "it needs a unit: write 10s for seconds", "0": "not 0", "0s": "not 0",
 		"-5s": "it must not be negative", "10µs": "it must be at least 1ms",

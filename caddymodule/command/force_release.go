@@ -3,17 +3,13 @@ package command
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -75,23 +71,20 @@ func (f *forceRelease) run(ctx context.Context, args []string) error {
 	} else if !f.canConfirm() {
 		return usageErrorf("cannot ask for confirmation without a terminal; pass the holder's --token, or --yes")
 	}
-	if err := f.admin.resolve(); err != nil {
-		return err
-	}
 	if f.token == "" {
 		if f.token, err = f.confirmHolder(ctx, key); err != nil {
 			return err
 		}
 	}
-	was, err := f.admin.forceRelease(ctx, key, f.token)
+	released, err := f.admin.forceRelease(ctx, key, f.token)
 	if err != nil {
 		return err
 	}
 	next := "no waiters"
-	if was.Waiters > 0 {
-		next = count(was.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
+	if released.Waiters > 0 {
+		next = count(released.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
 	}
-	return f.sys.screen().print(fmt.Sprintf("force-released %s, held by %s; %s\n", quoteKey(key), ownerText(&was.Holder), next))
+	return f.sys.screen().print(fmt.Sprintf("force-released %s, held by %s; %s\n", quoteKey(key), ownerText(&released.Holder), next))
 }
 
 // canConfirm reports whether --yes is set or there is a terminal to prompt on.
@@ -113,18 +106,6 @@ func (f *forceRelease) confirmHolder(ctx context.Context, key string) (token str
 		}
 	}
 	return wire.FormatToken(lock.Token), nil
-}
-
-// forceRelease ends the lock with this key and token, and returns its last state.
-func (a *adminClient) forceRelease(ctx context.Context, key, token string) (*api.Lock, error) {
-	was := new(api.Lock)
-	if err := a.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "token": {token}}, was); err != nil {
-		return nil, err
-	}
-	if was.Hold == nil {
-		return nil, a.badResponse(errors.New("the holder is missing"))
-	}
-	return was, nil
 }
 
 // confirm fails unless the answer is yes.

@@ -19,30 +19,19 @@ func isOwner(o *api.Owner, name string) bool {
 	return name != "" && slices.Contains([]string{o.Identity, o.Client, o.Address, host}, name)
 }
 
-// runForHolder implements force-release --holder.
+// runForHolder force-releases all of one client's locks, optionally under a prefix.
 func (f *forceRelease) runForHolder(ctx context.Context, args []string) error {
+	prefix, err := optionalPrefix(args)
 	switch {
 	case f.holder == "": // Probably an unset variable in a script.
 		return usageErrorf("--holder is empty; pass the client's identity, ID or address")
 	case f.flags.Changed("token"):
 		return usageErrorf("--token and --holder cannot be combined")
-	case len(args) > 1:
-		return usageErrorf("expected one prefix at most, not %s", count(len(args), "argument", "arguments"))
+	case err != nil:
+		return err
 	case !f.canConfirm():
 		return usageErrorf("cannot ask for confirmation without a terminal; pass --yes to release all locks of %s", printable(f.holder))
 	}
-	if err := f.admin.resolve(); err != nil {
-		return err
-	}
-	prefix := ""
-	if len(args) == 1 {
-		prefix = unquoteKey(args[0])
-	}
-	return f.releaseAll(ctx, prefix)
-}
-
-// releaseAll force-releases the holder's locks on keys that begin with prefix.
-func (f *forceRelease) releaseAll(ctx context.Context, prefix string) error {
 	locks, err := f.locksOf(ctx, prefix)
 	if err != nil {
 		return err
@@ -50,10 +39,10 @@ func (f *forceRelease) releaseAll(ctx context.Context, prefix string) error {
 	if len(locks) == 0 {
 		return exitErrorf(exitNotHeld, "%s holds no key that begins with %q", printable(f.holder), prefix)
 	}
-	all := count(len(locks), "lock", "locks")
+	total := count(len(locks), "lock", "locks")
 	if !f.yes {
 		_, _ = f.sys.stderr.WriteString(f.sys.screen().table(lockRows(locks[:min(len(locks), maxPreviewLocks)])...))
-		if err := f.sys.confirm(ctx, fmt.Sprintf("Force-release %s held by %s?", all, printable(f.holder))); err != nil {
+		if err := f.sys.confirm(ctx, fmt.Sprintf("Force-release %s held by %s?", total, printable(f.holder))); err != nil {
 			return err
 		}
 	}
@@ -64,7 +53,7 @@ func (f *forceRelease) releaseAll(ctx context.Context, prefix string) error {
 		case err == nil:
 			released++
 		case !f.alreadyEnded(ctx, err, &locks[i]):
-			return fmt.Errorf("force-released only %d of %s: %w", released, all, err)
+			return fmt.Errorf("force-released only %d of %s: %w", released, total, err)
 		}
 	}
 	return f.sys.screen().print(fmt.Sprintf("force-released %s held by %s\n", count(released, "lock", "locks"), printable(f.holder)))
@@ -87,6 +76,6 @@ func (f *forceRelease) alreadyEnded(ctx context.Context, failure error, lock *ap
 	if exitCode(failure) != exitRefused {
 		return exitCode(failure) == exitNotHeld
 	}
-	now, err := f.admin.lock(ctx, lock.Raw())
-	return exitCode(err) == exitNotHeld || err == nil && (now.Hold == nil || now.Token != lock.Token)
+	current, err := f.admin.lock(ctx, lock.Raw())
+	return exitCode(err) == exitNotHeld || err == nil && (current.Hold == nil || current.Token != lock.Token)
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -9,14 +10,15 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const day = 24 * time.Hour
 
-// formatDuration formats d with at most two units.
-func formatDuration(d time.Duration) string {
-	switch {
+// formatDuration formats a duration with at most two units.
+func formatDuration[D time.Duration | api.Seconds](duration D) string {
+	switch d := time.Duration(duration); {
 	case d < time.Second:
 		return d.Round(time.Millisecond).String()
 	case d < time.Minute:
@@ -71,19 +73,19 @@ func jsonLines[T any](objects []T) string {
 // escapeUnprintable escapes the unprintable characters in JSON text. JSON itself requires that only
 // for the C0 control characters.
 func escapeUnprintable(text []byte) []byte {
-	var plain []byte
+	var escaped []byte
 	for _, r := range string(text) {
 		switch {
 		case r < utf8.RuneSelf && r != 0x7f, strconv.IsPrint(r):
-			plain = utf8.AppendRune(plain, r)
+			escaped = utf8.AppendRune(escaped, r)
 		case r > 0xffff:
 			first, second := utf16.EncodeRune(r)
-			plain = fmt.Appendf(plain, `\u%04x\u%04x`, first, second)
+			escaped = fmt.Appendf(escaped, `\u%04x\u%04x`, first, second)
 		default:
-			plain = fmt.Appendf(plain, `\u%04x`, r)
+			escaped = fmt.Appendf(escaped, `\u%04x`, r)
 		}
 	}
-	return plain
+	return escaped
 }
 
 // printableLines is like printable but keeps line breaks.
@@ -95,9 +97,33 @@ func printableLines(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-func count[N int | uint64](n N, one, more string) string {
+func count[N int | uint64](n N, singular, plural string) string {
 	if n == 1 {
-		return "1 " + one
+		return "1 " + singular
 	}
-	return fmt.Sprintf("%d %s", n, more)
+	return fmt.Sprintf("%d %s", n, plural)
+}
+
+// milliseconds rounds up, as the protocol does.
+func milliseconds(d time.Duration) int64 {
+	return int64((d + time.Millisecond - 1) / time.Millisecond)
+}
+
+// ownerText formats a client's identity, ID and address.
+func ownerText(o *api.Owner) string {
+	if names := strings.TrimSpace(o.Identity + " " + o.Client); names != "" {
+		return printable(names + " at " + o.Address)
+	}
+	return printable(o.Address)
+}
+
+// holderName returns a client's identity, or its address if it is anonymous.
+func holderName(o *api.Owner) string { return cmp.Or(o.Identity, o.Address) }
+
+// atLeast returns the prefix for a count that may be a lower bound.
+func atLeast(lowerBound bool) string {
+	if lowerBound {
+		return "at least "
+	}
+	return ""
 }

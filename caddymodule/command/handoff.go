@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -30,7 +29,7 @@ func newHandoff(sys *system) *cobra.Command {
 	cmd := sys.subcommand("handoff [flags]", "Makes another node of the cluster active", handoffHelp, handoffExample, h.run)
 	flags := cmd.Flags()
 	flags.StringVar(&h.to, "to", "", "the node to make active, as `host:port` from peers (default the best standby)")
-	flags.Var(&durationValue{value: &h.holdOff, least: time.Millisecond}, "for", "how long to suspend failback to the node that hands off")
+	flags.Var(&durationValue{value: &h.holdOff, minimum: time.Millisecond}, "for", "how long to suspend failback to the node that hands off")
 	h.admin = addAdminFlags(cmd)
 	return cmd
 }
@@ -53,17 +52,11 @@ func (h *handoff) run(ctx context.Context, args []string) error {
 		}
 		h.to = to
 	}
-	if err := h.admin.resolve(); err != nil {
-		return err
-	}
 	active, err := h.request(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(h.sys.stdout, "%s is active now\n", printable(active)); err != nil {
-		return fmt.Errorf("writing the output: %w", err)
-	}
-	return nil
+	return h.sys.print(printable(active) + " is active now\n")
 }
 
 // request performs the handoff and returns the address of the new active node.

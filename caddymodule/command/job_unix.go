@@ -89,11 +89,11 @@ func (j *job) withTerminalGroup(environ []string) []string {
 	const variable = "LOCK_TERMINAL_GROUP="
 	j.lender = unix.Getpgrp()
 	environ = slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
-		group, is := strings.CutPrefix(entry, variable)
-		if is {
+		group, ok := strings.CutPrefix(entry, variable)
+		if ok {
 			j.outerGroup, _ = strconv.Atoi(group)
 		}
-		return is
+		return ok
 	})
 	if j.outerGroup <= 0 || j.terminal.isForeground(j.lender) {
 		j.outerGroup = j.lender
@@ -214,8 +214,8 @@ func (j *job) propagateInterrupt() {
 // wantsTerminal reports whether the command was stopped because it used the terminal
 // without having it.
 func (j *job) wantsTerminal() bool {
-	by := syscall.Signal(j.stopSignal.Load())
-	return by == unix.SIGTTIN || by == unix.SIGTTOU
+	sig := syscall.Signal(j.stopSignal.Load())
+	return sig == unix.SIGTTIN || sig == unix.SIGTTOU
 }
 
 // suspend handles a stopped command and reports whether the caller should resume it.

@@ -61,8 +61,8 @@ func (s *system) flagError(cmd *cobra.Command, err error) error {
 		return err
 	}
 	message := err.Error()
-	if wrong, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		message = explainInvalid(wrong)
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		message = explainInvalid(invalid)
 	}
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		message = explainUnknown(cmd, unknown)
@@ -95,7 +95,7 @@ func (s *system) subcommand(use, short, long, example string, fn func(ctx contex
 		Use: use, Short: short, Long: long, Example: strings.Trim(example, "\n"),
 		DisableFlagsInUseLine: true,
 		Args:                  cobra.ArbitraryArgs,
-		ValidArgsFunction:     noFiles,
+		ValidArgsFunction:     cobra.NoFileCompletions,
 		RunE: s.withExitCode(func(_ *cobra.Command, args []string) error {
 			ctx, stop := s.untilSignal()
 			defer stop()

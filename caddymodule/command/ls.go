@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -54,19 +53,14 @@ type list struct {
 }
 
 func (l *list) run(ctx context.Context, args []string) error {
+	prefix, err := optionalPrefix(args)
 	switch {
-	case len(args) > 1:
-		return usageErrorf("expected one prefix at most, not %s", count(len(args), "argument", "arguments"))
+	case err != nil:
+		return err
 	case l.limit < 1:
 		return usageErrorf("--limit is %d; it must be at least 1", l.limit)
 	}
-	if err := l.admin.resolve(); err != nil {
-		return err
-	}
-	query := make(url.Values)
-	if len(args) == 1 {
-		query.Set("prefix", unquoteKey(args[0]))
-	}
+	query := url.Values{"prefix": {prefix}}
 	if l.waiting {
 		query.Set("waiting", "true")
 	}
@@ -100,12 +94,12 @@ func (l *list) run(ctx context.Context, args []string) error {
 // pages calls visit for each page of matching keys, up to the limit. more reports whether the limit
 // ended the listing.
 func (l *list) pages(ctx context.Context, query url.Values, visit func(api.Source, []api.Lock) error) (more bool, err error) {
-	asked := pageSize
+	size := pageSize
 	for left := l.limit; left > 0; {
 		if l.holder == "" {
-			asked = min(left, pageSize)
+			size = min(left, pageSize)
 		}
-		query.Set("limit", strconv.Itoa(asked))
+		query.Set("limit", strconv.Itoa(size))
 		var page api.Page
 		if err := l.admin.get(ctx, "/lock/keys", query, &page); err != nil {
 			return false, err
@@ -137,10 +131,10 @@ func lockRows(locks []api.Lock) [][]cell {
 		row := cells(quoteKey(l.Raw()), "none", "", "", "", "")
 		if l.Hold != nil {
 			row[1].text = printable(holderName(&l.Holder))
-			row[2].text, row[3].text = formatDuration(time.Duration(l.HeldFor)), formatDuration(time.Duration(l.LeaseLeft))
+			row[2].text, row[3].text = formatDuration(l.HeldFor), formatDuration(l.LeaseLeft)
 		}
 		if l.Waiters > 0 {
-			row[4].text, row[5].text = strconv.Itoa(l.Waiters), formatDuration(time.Duration(l.LongestWait))
+			row[4].text, row[5].text = strconv.Itoa(l.Waiters), formatDuration(l.LongestWait)
 		}
 		rows = append(rows, row)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -44,7 +43,7 @@ func newMay(sys *system) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&m.holder, "holder", "", "`client` that holds the lock to keep or release (default CLIENT)")
 	flags.BoolVar(&m.json, "json", false, "print a JSON object")
-	flags.StringVar(&m.admin.address, "address", "", "`address` of Caddy's admin endpoint, not of the lock port (default localhost:"+defaultAdminPort+")")
+	flags.StringVar(&m.admin.address, "address", "", addressUsage)
 	flags.StringVarP(&m.config, "config", "c", "", "configuration `file` to take the rules from, instead of a running node")
 	flags.StringVarP(&m.adapter, "adapter", "a", "", "`name` of the config adapter to apply to --config")
 	cmd.ValidArgsFunction = m.complete
@@ -75,8 +74,8 @@ func (m *may) run(ctx context.Context, args []string) error {
 	if m.json {
 		text = string(jsonLine(answer))
 	}
-	if _, err := m.sys.stdout.WriteString(text); err != nil {
-		return fmt.Errorf("writing the output: %w", err)
+	if err := m.sys.print(text); err != nil {
+		return err
 	}
 	if !answer.Allowed {
 		return errNo
@@ -104,9 +103,6 @@ func (m *may) parseQuery(args []string) (q api.AccessQuery, err error) {
 func (m *may) evaluate(ctx context.Context, q api.AccessQuery) (*api.AccessDecision, error) {
 	if m.config != "" {
 		return m.evaluateFile(q)
-	}
-	if err := m.admin.resolve(); err != nil {
-		return nil, err
 	}
 	query := url.Values{"identity": {q.Identity}, "op": {q.Op}, "key": {q.Key}}
 	if q.Holder != nil {
@@ -138,11 +134,11 @@ func mayText(m *api.AccessDecision) string {
 	if !m.Allowed {
 		answer, may = "no", "may not"
 	}
-	what := m.Op + " " + quoteKey(m.Raw())
+	action := m.Op + " " + quoteKey(m.Raw())
 	if m.Holder != nil && *m.Holder != m.Identity {
-		what += ", which " + nameOrAnonymous(*m.Holder) + " holds"
+		action += ", which " + nameOrAnonymous(*m.Holder) + " holds"
 	}
-	text := fmt.Sprintf("%s: %s %s %s: %s\n", answer, nameOrAnonymous(m.Identity), may, what, m.Because)
+	text := fmt.Sprintf("%s: %s %s %s: %s\n", answer, nameOrAnonymous(m.Identity), may, action, m.Because)
 	if m.Quota != nil && m.Allowed && m.Op != "query" {
 		text += "quota: " + quotaText(m.Quota) + "\n"
 	}
@@ -153,16 +149,16 @@ func nameOrAnonymous(identity string) string { return cmp.Or(identity, api.Anony
 
 func quotaText(q *api.Quota) string {
 	var parts []string
-	for _, bound := range []struct {
-		most      int
-		one, more string
+	for _, quota := range []struct {
+		limit            int
+		singular, plural string
 	}{{q.MaxKeys, "key", "keys"}, {q.MaxWaiters, "waiter", "waiters"}, {q.MaxConnections, "connection", "connections"}} {
-		if bound.most > 0 {
-			parts = append(parts, count(bound.most, bound.one, bound.more))
+		if quota.limit > 0 {
+			parts = append(parts, count(quota.limit, quota.singular, quota.plural))
 		}
 	}
 	if q.MaxLease > 0 {
-		parts = append(parts, "leases up to "+formatDuration(time.Duration(q.MaxLease)))
+		parts = append(parts, "leases up to "+formatDuration(q.MaxLease))
 	}
 	return strings.Join(parts, ", ")
 }

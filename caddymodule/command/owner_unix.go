@@ -11,7 +11,7 @@ import (
 )
 
 // ownerOf returns the file's owner and group, if the system provides them.
-func ownerOf(info fs.FileInfo) (whose owner, known bool) {
+func ownerOf(info fs.FileInfo) (_ owner, known bool) {
 	stat, known := info.Sys().(*syscall.Stat_t)
 	if !known {
 		return owner{}, false

@@ -64,11 +64,11 @@ func (p *ping) run(ctx context.Context, args []string) error {
 	}
 	states := make([]serverState, len(addrs))
 	failures := make([]error, len(addrs))
-	var asking sync.WaitGroup
+	var probes sync.WaitGroup
 	for i, addr := range addrs {
-		asking.Go(func() { states[i], failures[i] = p.probe(ctx, addr, config) })
+		probes.Go(func() { states[i], failures[i] = p.probe(ctx, addr, config) })
 	}
-	asking.Wait()
+	probes.Wait()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -77,8 +77,8 @@ func (p *ping) run(ctx context.Context, args []string) error {
 			failures[i] = fmt.Errorf("%s: %w", addr, failures[i])
 			continue
 		}
-		if _, err := fmt.Fprintln(p.sys.stdout, addr, states[i]); err != nil {
-			return fmt.Errorf("writing the output: %w", err)
+		if err := p.sys.print(fmt.Sprintln(addr, states[i])); err != nil {
+			return err
 		}
 		if p.ready && !states[i].ready() {
 			failures[i] = fmt.Errorf("%s is not ready", addr)

@@ -42,8 +42,8 @@ func TestProcessStoppedRunDoesNotStartWithExpiredGrant(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = run.Process.Kill() })
 	s.eventually("the client is queued", func() bool {
-		is, _ := s.want(0, "query", "k")
-		return strings.Contains(is, "waiters=1")
+		output, _ := s.want(0, "query", "k")
+		return strings.Contains(output, "waiters=1")
 	})
 	_ = run.Process.Signal(syscall.SIGSTOP)
 	s.want(0, "release", "k", strings.TrimSpace(first))
@@ -82,7 +82,7 @@ func TestProcessRunChecksCommandBeforeAcquiring(t *testing.T) {
 
 func TestProcessUsageErrors(t *testing.T) {
 	s := newShell(t)
-	for _, wrong := range []struct{ args, message string }{
+	for _, c := range []struct{ args, message string }{
 		{"run k", "expected a key, then --"},
 		{"run k true", "expected a key, then --"},
 		{"run k --wat -- true", "unknown flag --wat; did you mean --wait"},
@@ -116,9 +116,9 @@ func TestProcessUsageErrors(t *testing.T) {
 		{"bench --workload fast", "NxM"},
 		{"wat", "unknown command"},
 	} {
-		stdout, stderr := s.want(64, strings.Fields(wrong.args)...)
-		if !strings.Contains(stderr, wrong.message) || stdout != "" {
-			t.Errorf("caddy lock %s: got stderr %q and stdout %q, want stderr with %q", wrong.args, stderr, stdout, wrong.message)
+		stdout, stderr := s.want(64, strings.Fields(c.args)...)
+		if !strings.Contains(stderr, c.message) || stdout != "" {
+			t.Errorf("caddy lock %s: got stderr %q and stdout %q, want stderr with %q", c.args, stderr, stdout, c.message)
 		}
 	}
 }

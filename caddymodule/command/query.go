@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -53,7 +52,11 @@ func (q *query) run(ctx context.Context, args []string) error {
 	}
 	return q.connection.withClient(func(locks *client.Client) error {
 		for _, key := range keys {
-			if err := q.printKey(ctx, locks, key); err != nil {
+			status, err := locks.Query(ctx, key)
+			if err != nil {
+				return err
+			}
+			if err := q.sys.print(q.format(status)); err != nil {
 				return err
 			}
 		}
@@ -61,25 +64,14 @@ func (q *query) run(ctx context.Context, args []string) error {
 	})
 }
 
-func (q *query) printKey(ctx context.Context, locks *client.Client, key string) error {
-	status, err := locks.Query(ctx, key)
-	if err != nil {
-		return err
-	}
-	if _, err := q.sys.stdout.Write(q.format(status)); err != nil {
-		return fmt.Errorf("writing the output: %w", err)
-	}
-	return nil
-}
-
-func (q *query) format(s client.Status) []byte {
+func (q *query) format(s client.Status) string {
 	if q.json {
-		return jsonLine(jsonStatus(s))
+		return string(jsonLine(jsonStatus(s)))
 	}
 	if s.Token == 0 {
-		return []byte(quoteKey(s.Key) + " free\n")
+		return quoteKey(s.Key) + " free\n"
 	}
-	return fmt.Appendf(nil, "%s held token=%d left=%s waiters=%d\n", quoteKey(s.Key), s.Token, s.Left, s.Waiters)
+	return fmt.Sprintf("%s held token=%d left=%s waiters=%d\n", quoteKey(s.Key), s.Token, s.Left, s.Waiters)
 }
 
 // heldStatus is a key's status in JSON. A free key omits the fields after Held.
@@ -100,9 +92,4 @@ func jsonStatus(s client.Status) heldStatus {
 		Key: api.KeyOf(s.Key), Held: true, Token: wire.FormatToken(s.Token),
 		LeaseLeft: new(api.Seconds(s.Left)), LeftMS: new(milliseconds(s.Left)), Waiters: &s.Waiters,
 	}
-}
-
-// milliseconds rounds up, as the protocol does.
-func milliseconds(d time.Duration) int64 {
-	return int64((d + time.Millisecond - 1) / time.Millisecond)
 }

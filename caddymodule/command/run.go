@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,21 +112,21 @@ func splitAtDash(args []string, dash int) (key string, argv []string, err error)
 func (r *run) acquire(locks *client.Client, key string) (*client.Lock, error) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	done := make(chan struct{})
-	var ended *signalError
+	var interrupted *signalError
 	go func() {
 		defer close(done)
 		select {
 		case sig := <-r.signals:
-			ended = &signalError{sig}
-			cancel(ended)
+			interrupted = &signalError{sig}
+			cancel(interrupted)
 		case <-ctx.Done():
 		}
 	}()
 	lock, err := r.flags.acquire(ctx, locks, r.connection.logger(), key)
 	cancel(nil)
 	<-done
-	if ended != nil { // The grant may have arrived as well.
-		return nil, ended // Closing the client releases it.
+	if interrupted != nil { // The grant may have arrived as well.
+		return nil, interrupted // Closing the client releases it.
 	}
 	return lock, err
 }
@@ -147,17 +148,14 @@ func (r *run) runLocked(lock *client.Lock, name, path string, argv []string) err
 		return startError(argv[0], path, err)
 	}
 	r.connection.logger().Info("command started", "path", path)
-	w := &supervisor{run: r, name: name, lock: lock, job: started}
-	return w.finish(w.wait(started.stopped, started.ended))
+	s := &supervisor{run: r, name: name, lock: lock, job: started}
+	return s.finish(s.wait(started.stopped, started.ended))
 }
 
 // withLock sets LOCK_KEY and LOCK_TOKEN, replacing the values of an enclosing wrapper.
 func withLock(environ []string, lock *client.Lock) []string {
-	list := make([]string, 0, len(environ)+2)
-	for _, variable := range environ {
-		if !strings.HasPrefix(variable, "LOCK_KEY=") && !strings.HasPrefix(variable, "LOCK_TOKEN=") {
-			list = append(list, variable)
-		}
-	}
+	list := slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
+		return strings.HasPrefix(entry, "LOCK_KEY=") || strings.HasPrefix(entry, "LOCK_TOKEN=")
+	})
 	return append(list, "LOCK_KEY="+lock.Key(), "LOCK_TOKEN="+wire.FormatToken(lock.Token()))
 }

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	mayWrite  fs.FileMode = 0o222
-	mayRead   fs.FileMode = 0o444
-	groupsAll fs.FileMode = 0o070
-	othersAll fs.FileMode = 0o007
+	writeBits fs.FileMode = 0o222
+	readBits  fs.FileMode = 0o444
+	groupBits fs.FileMode = 0o070
+	otherBits fs.FileMode = 0o007
 )
 
 // readPrivate reads a file that holds a secret. It rejects a file that other users can write,
@@ -33,9 +33,9 @@ func (s *system) readPrivate(path string) ([]byte, error) {
 			return nil, err
 		}
 		if readableByOthers(path, info) {
-			of, _ := ownerOf(info)
+			fileOwner, _ := ownerOf(info)
 			s.printStderr("caddy lock", fmt.Sprintf("warning: %s has mode %#o, so others can read it; run %s",
-				path, info.Mode().Perm(), restrictCommand(path, of, owner{os.Geteuid(), os.Getegid()})))
+				path, info.Mode().Perm(), restrictCommand(path, fileOwner, owner{os.Geteuid(), os.Getegid()})))
 		}
 	}
 	return io.ReadAll(file)
@@ -44,12 +44,12 @@ func (s *system) readPrivate(path string) ([]byte, error) {
 // checkWriters fails if other users can write or replace the file. Files on a read-only file system
 // always pass.
 func checkWriters(path string, info fs.FileInfo) error {
-	of, known := ownerOf(info)
+	fileOwner, known := ownerOf(info)
 	if !known || isReadOnly(path) {
 		return nil
 	}
-	if mode := info.Mode().Perm(); rightsOfOthers(mode, of)&mayWrite != 0 {
-		return fmt.Errorf("%s has mode %#o, so others can write it; run chmod %s %s", path, mode, safeMode(of), shellQuote(path))
+	if mode := info.Mode().Perm(); rightsOfOthers(mode, fileOwner)&writeBits != 0 {
+		return fmt.Errorf("%s has mode %#o, so others can write it; run chmod %s %s", path, mode, safeMode(fileOwner), shellQuote(path))
 	}
 	for _, dir := range parentDirs(path) {
 		info, err := os.Stat(dir)
@@ -63,8 +63,8 @@ func checkWriters(path string, info fs.FileInfo) error {
 
 // safeMode returns a chmod argument that stops other users from writing the file and keeps it
 // readable for this process.
-func safeMode(of owner) string {
-	if of.uid == os.Geteuid() {
+func safeMode(fileOwner owner) string {
+	if fileOwner.uid == os.Geteuid() {
 		return "600"
 	}
 	return "go-w"
@@ -72,9 +72,9 @@ func safeMode(of owner) string {
 
 // restrictCommand returns a shell command that hides the file from other users. A reader that does
 // not own the file keeps access through its group.
-func restrictCommand(path string, of, reader owner) string {
+func restrictCommand(path string, fileOwner, reader owner) string {
 	word := shellQuote(path)
-	if reader.uid == of.uid || reader.uid == 0 {
+	if reader.uid == fileOwner.uid || reader.uid == 0 {
 		return "chmod 600 " + word
 	}
 	return fmt.Sprintf("chown :%d %s && chmod 640 %s", reader.gid, word, word)
@@ -82,17 +82,17 @@ func restrictCommand(path string, of, reader owner) string {
 
 // rightsOfOthers returns the permission bits that apply to other users. It treats a group with the
 // owner's ID as that user's private group.
-func rightsOfOthers(mode fs.FileMode, of owner) fs.FileMode {
-	if of.uid == of.gid {
-		return mode & othersAll
+func rightsOfOthers(mode fs.FileMode, fileOwner owner) fs.FileMode {
+	if fileOwner.uid == fileOwner.gid {
+		return mode & otherBits
 	}
-	return mode & (groupsAll | othersAll)
+	return mode & (groupBits | otherBits)
 }
 
 // parentDirs returns the directory of path and, for a symbolic link, the directory of its target.
 func parentDirs(path string) []string {
-	if whole, err := filepath.Abs(path); err == nil {
-		path = whole
+	if abs, err := filepath.Abs(path); err == nil {
+		path = abs
 	}
 	dirs := []string{filepath.Dir(path)}
 	if target, err := filepath.EvalSymlinks(path); err == nil && filepath.Dir(target) != dirs[0] {
@@ -104,21 +104,21 @@ func parentDirs(path string) []string {
 // mayReplace reports whether other users can replace files in a directory. The sticky bit, as on
 // /tmp, prevents that.
 func mayReplace(dir fs.FileInfo) bool {
-	of, known := ownerOf(dir)
-	return known && dir.Mode()&fs.ModeSticky == 0 && rightsOfOthers(dir.Mode(), of)&mayWrite != 0
+	fileOwner, known := ownerOf(dir)
+	return known && dir.Mode()&fs.ModeSticky == 0 && rightsOfOthers(dir.Mode(), fileOwner)&writeBits != 0
 }
 
 // readableByOthers reports whether the file is world-readable, or group-readable and owned by this
 // user. Symbolic links are exempt, because Kubernetes mounts secrets as links to files with mode
 // 0644, in containers without other users.
 func readableByOthers(path string, info fs.FileInfo) bool {
-	of, known := ownerOf(info)
+	fileOwner, known := ownerOf(info)
 	if link, err := os.Lstat(path); !known || err != nil || link.Mode()&fs.ModeSymlink != 0 || isReadOnly(path) {
 		return false
 	}
-	readers := rightsOfOthers(info.Mode(), of) & mayRead
-	if of.uid != os.Geteuid() {
-		readers &= othersAll
+	readers := rightsOfOthers(info.Mode(), fileOwner) & readBits
+	if fileOwner.uid != os.Geteuid() {
+		readers &= otherBits
 	}
 	return readers != 0
 }

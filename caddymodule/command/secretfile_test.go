@@ -98,7 +98,7 @@ func TestPrivateGroupCountsAsOwner(t *testing.T) {
 		{0o600, owner{1000, 100}, false, false},
 	} {
 		rights := rightsOfOthers(c.mode, c.of)
-		if write, read := rights&mayWrite != 0, rights&mayRead != 0; write != c.write || read != c.read {
+		if write, read := rights&writeBits != 0, rights&readBits != 0; write != c.write || read != c.read {
 			t.Errorf("mode %o of %v: others may write: %t, read: %t", c.mode, c.of, write, read)
 		}
 	}

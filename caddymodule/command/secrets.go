@@ -1,11 +1,14 @@
 package command
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const (
@@ -46,4 +49,36 @@ func (c *connection) explainDenied(err error) error {
 	}
 	return fmt.Errorf("%w; the enclosing 'caddy lock run' removed %s: use --pass-secrets there, or --access-token-file here",
 		err, accessTokenVariable)
+}
+
+// accessTokenFor returns the access token to send to addrs, or "". It warns if the token would
+// cross the network unencrypted. config is nil without TLS.
+func (c *connection) accessTokenFor(addrs []string, config *tls.Config) (string, error) {
+	token, err := c.accessToken()
+	if err != nil || token == "" || config != nil || c.tls.explicitlyOff(c.flags, c.sys) {
+		return token, err
+	}
+	if i := slices.IndexFunc(addrs, input.IsElsewhere); i >= 0 {
+		c.sys.printStderr("caddy lock", fmt.Sprintf("warning: the access token is sent to %s unencrypted; use --tls, or --tls=false if the network is trusted", addrs[i]))
+	}
+	return token, nil
+}
+
+// accessToken returns the configured token, or "". Its errors never contain the token.
+func (c *connection) accessToken() (string, error) {
+	token, from := c.sys.getenv(accessTokenVariable), accessTokenVariable
+	if c.accessTokenFile != "" {
+		text, err := c.sys.readPrivate(c.accessTokenFile)
+		if err != nil {
+			return "", usageErrorf("reading the access token: %w", err)
+		}
+		token, from = string(text), c.accessTokenFile
+	} else if token == "" {
+		return "", nil
+	}
+	if token = input.Value(accessTokenVariable, token); !wire.IsAccessToken(token) {
+		return "", usageErrorf("%s has no access token: expected %d to %d visible characters, as 'caddy lock access-token' prints them",
+			from, wire.MinAccessToken, wire.MaxAccessToken)
+	}
+	return token, nil
 }

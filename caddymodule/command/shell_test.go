@@ -142,9 +142,9 @@ func (s *shell) isReady() bool {
 	return strings.HasPrefix(reply, "Q 0 ")
 }
 
-func (s *shell) eventually(what string, is func() bool) {
+func (s *shell) eventually(what string, condition func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(testTimeout); !is(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !condition(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("timed out waiting until %s", what)
 		}
@@ -162,7 +162,7 @@ func (s *shell) finish(cmd *exec.Cmd) (stdout, stderr string, code int) {
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
-	if _, is := errors.AsType[*exec.ExitError](err); err != nil && !is {
+	if _, ok := errors.AsType[*exec.ExitError](err); err != nil && !ok {
 		s.t.Fatal(err)
 	}
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()

@@ -11,33 +11,33 @@ const (
 
 // shorten fits text into width columns. It keeps the first head columns and the end.
 func shorten(text string, width, head int) string {
-	whole := runewidth.StringWidth(text)
+	fullWidth := runewidth.StringWidth(text)
 	switch {
-	case whole <= width:
+	case fullWidth <= width:
 		return text
 	case width < minWidthForTail || head >= width-1:
 		return runewidth.Truncate(text, width, ellipsis)
 	}
-	begin := runewidth.Truncate(text, head, "")
-	rest := width - 1 - runewidth.StringWidth(begin)
-	return begin + runewidth.TruncateLeft(text, whole-rest, ellipsis)
+	start := runewidth.Truncate(text, head, "")
+	rest := width - 1 - runewidth.StringWidth(start)
+	return start + runewidth.TruncateLeft(text, fullWidth-rest, ellipsis)
 }
 
 // shortenDistinct shortens texts to width, and places the ellipsis so that as many as possible stay
 // distinct.
 func shortenDistinct(texts []string, width int) (best []string) {
-	mostDifferent := 0
+	maxDistinct := 0
 	for _, head := range []int{width / 3, width / 2, width * 2 / 3, 0, width - 1} {
 		short := make([]string, len(texts))
-		different := make(map[string]struct{}, len(texts))
+		distinct := make(map[string]struct{}, len(texts))
 		for i, text := range texts {
 			short[i] = shorten(text, width, head)
-			different[short[i]] = struct{}{}
+			distinct[short[i]] = struct{}{}
 		}
-		if len(different) > mostDifferent {
-			best, mostDifferent = short, len(different)
+		if len(distinct) > maxDistinct {
+			best, maxDistinct = short, len(distinct)
 		}
-		if len(different) == len(texts) {
+		if len(distinct) == len(texts) {
 			break
 		}
 	}

@@ -1,10 +1,8 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -45,9 +43,6 @@ func (s *show) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.admin.resolve(); err != nil {
-		return err
-	}
 	lock, err := s.admin.lock(ctx, key)
 	if err != nil {
 		return err
@@ -78,8 +73,8 @@ func describe(l *api.Lock, incomplete bool) string {
 	} else {
 		since := time.Now().Add(-time.Duration(l.HeldFor)).Format(time.DateTime)
 		fmt.Fprintf(&text, "held by   %s\n", ownerText(&l.Holder))
-		fmt.Fprintf(&text, "since     %s (%s)\n", since, formatDuration(time.Duration(l.HeldFor)))
-		fmt.Fprintf(&text, "lease     %s, of which %s is left\n", formatDuration(time.Duration(l.Lease)), formatDuration(time.Duration(l.LeaseLeft)))
+		fmt.Fprintf(&text, "since     %s (%s)\n", since, formatDuration(l.HeldFor))
+		fmt.Fprintf(&text, "lease     %s, of which %s is left\n", formatDuration(l.Lease), formatDuration(l.LeaseLeft))
 		fmt.Fprintf(&text, "token     %d\n", l.Token)
 	}
 	if incomplete && l.Waiters == 0 {
@@ -90,29 +85,12 @@ func describe(l *api.Lock, incomplete bool) string {
 	return text.String()
 }
 
-// ownerText formats a client's identity, ID and address.
-func ownerText(o *api.Owner) string {
-	var names []string
-	for _, name := range []string{o.Identity, o.Client} {
-		if name != "" {
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 {
-		return printable(o.Address)
-	}
-	return printable(strings.Join(names, " ") + " at " + o.Address)
-}
-
-// holderName returns a client's identity, or its address if it is anonymous.
-func holderName(o *api.Owner) string { return cmp.Or(o.Identity, o.Address) }
-
 func waiterRows(queue []api.Waiter) [][]cell {
 	rows := [][]cell{cells("TURN", "WAITER", "WAITED", "TIMES OUT IN", "LEASE")}
 	for i, w := range queue {
-		row := cells(strconv.Itoa(i+1), ownerText(&w.Owner), formatDuration(time.Duration(w.Waited)), "never", formatDuration(time.Duration(w.Lease)))
+		row := cells(strconv.Itoa(i+1), ownerText(&w.Owner), formatDuration(w.Waited), "never", formatDuration(w.Lease))
 		if w.WaitLeft != nil {
-			row[3].text = formatDuration(time.Duration(*w.WaitLeft))
+			row[3].text = formatDuration(*w.WaitLeft)
 		}
 		if w.Away {
 			row[0].text += " disconnected"
@@ -121,17 +99,4 @@ func waiterRows(queue []api.Waiter) [][]cell {
 		rows = append(rows, row)
 	}
 	return rows
-}
-
-// keyPath takes the key as a query parameter, because "//" and ".." in a path would be cleaned.
-const keyPath = "/lock/keys/"
-
-// lock fetches a key's holder and queue.
-func (a *adminClient) lock(ctx context.Context, key string) (lock *api.Detail, err error) {
-	lock = new(api.Detail)
-	err = a.get(ctx, keyPath, url.Values{"key": {key}}, lock)
-	if exitCode(err) == exitNotHeld && strings.Contains(key, ellipsis) {
-		return nil, exitErrorf(exitNotHeld, "%w; %s marks a key that was shortened for the terminal: 'caddy lock ls | cat' shows full keys", err, ellipsis)
-	}
-	return lock, err
 }

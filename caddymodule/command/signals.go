@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"os"
+	"time"
 )
 
 // untilSignal returns a context that a terminating signal cancels, with a *signalError as its
@@ -21,5 +22,15 @@ func (s *system) untilSignal() (ctx context.Context, stop func()) {
 	return ctx, func() {
 		s.stopNotify(signals)
 		cancel(nil)
+	}
+}
+
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
 	}
 }

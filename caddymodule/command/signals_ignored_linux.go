@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bufio"
 	"os"
 	"os/signal"
 	"strconv"
@@ -40,11 +39,11 @@ var tableNeighbour handlers
 // keepIgnored ignores the signals that were ignored when the process started, so that children
 // inherit them as ignored.
 func keepIgnored() {
-	still := stillIgnored()
+	current := stillIgnored()
 	markTable()
-	former := findTable()
+	original := findTable()
 	for _, sig := range inheritedSignals() {
-		if still>>(sig-1)&1 == 1 || former[sig] == ignored {
+		if current>>(sig-1)&1 == 1 || original[sig] == ignored {
 			signal.Ignore(sig)
 		}
 	}
@@ -61,14 +60,10 @@ func inheritedSignals() []syscall.Signal {
 
 // stillIgnored returns a bit for each signal that the process ignores.
 func stillIgnored() (mask uint64) {
-	file, err := os.Open("/proc/self/status")
-	if err != nil {
-		return 0
-	}
-	defer func() { _ = file.Close() }()
-	for lines := bufio.NewScanner(file); lines.Scan(); {
-		if text, ok := strings.CutPrefix(lines.Text(), "SigIgn:\t"); ok {
-			mask, _ = strconv.ParseUint(text, 16, 64)
+	status, _ := os.ReadFile("/proc/self/status") // Without it, no bit is set.
+	for line := range strings.Lines(string(status)) {
+		if text, ok := strings.CutPrefix(line, "SigIgn:"); ok {
+			mask, _ = strconv.ParseUint(strings.TrimSpace(text), 16, 64)
 		}
 	}
 	return mask

@@ -52,9 +52,6 @@ func (s *status) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		return usageErrorf("unexpected argument %q; select the node with --address", args[0])
 	}
-	if err := s.admin.resolve(); err != nil {
-		return err
-	}
 	screen := s.sys.screen()
 	text, err := s.render(ctx, screen)
 	if err != nil {
@@ -87,38 +84,28 @@ func (s *status) redraw(ctx context.Context, screen *screen) error {
 	return nil
 }
 
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 func (s *status) render(ctx context.Context, screen *screen) (string, error) {
-	var now api.Status
-	if err := s.admin.get(ctx, "/lock/status", nil, &now); err != nil {
+	var state api.Status
+	if err := s.admin.get(ctx, "/lock/status", nil, &state); err != nil {
 		return "", err
 	}
 	if s.json {
-		return string(jsonLine(now)), nil
+		return string(jsonLine(state)), nil
 	}
-	var wanted api.Contended
-	if err := s.admin.get(ctx, "/lock/contended", url.Values{"limit": {contendedLimit}}, &wanted); err != nil {
+	var contended api.Contended
+	if err := s.admin.get(ctx, "/lock/contended", url.Values{"limit": {contendedLimit}}, &contended); err != nil {
 		return "", err
 	}
 	var denied api.Denials
 	_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // Earlier releases lack this endpoint.
-	text := screen.warn(clusterAlert(&now)) + screen.wrap(overview(&now)) + screen.warn(storageWarning(&now)) +
-		screen.limitWarnings(now.NearLimits) + screen.tokenWarnings(now.TokenEnds, time.Now()) +
-		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&now))
-	if len(now.Peers) > 0 {
-		text += "\n" + screen.table(peerRows(&now)...) + screen.peerWarnings(now.Peers)
+	text := screen.warn(clusterAlert(&state)) + screen.wrap(overview(&state)) + screen.warn(storageWarning(&state)) +
+		screen.limitWarnings(state.NearLimits) + screen.tokenWarnings(state.TokenEnds, time.Now()) +
+		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&state))
+	if len(state.Peers) > 0 {
+		text += "\n" + screen.table(peerRows(&state)...) + screen.peerWarnings(state.Peers)
 	}
-	if len(wanted.Longest) > 0 {
-		text += "\n" + screen.table(lockRows(wanted.Longest)...)
+	if len(contended.Longest) > 0 {
+		text += "\n" + screen.table(lockRows(contended.Longest)...)
 	}
 	return text, nil
 }
@@ -126,7 +113,7 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 func overview(s *api.Status) string {
 	var text strings.Builder
 	text.WriteString(sourceText(&s.Source))
-	fmt.Fprintf(&text, "\ngeneration %d, up for %s", s.Generation, formatDuration(time.Duration(s.Uptime)))
+	fmt.Fprintf(&text, "\ngeneration %d, up for %s", s.Generation, formatDuration(s.Uptime))
 	if s.Version != "" {
 		text.WriteString(", version " + printable(s.Version))
 	}
@@ -137,7 +124,7 @@ func overview(s *api.Status) string {
 		text.WriteString(atLeast(s.WaitingIsLeast) + count(s.Waiting, "waiter", "waiters"))
 	}
 	if s.LongestWait > 0 {
-		text.WriteString(" (longest wait " + formatDuration(time.Duration(s.LongestWait)) + ")")
+		text.WriteString(" (longest wait " + formatDuration(s.LongestWait) + ")")
 	}
 	fmt.Fprintf(&text, ", %s\n", count(s.Connections, "connection", "connections"))
 	text.WriteString(connectionSummary(s))
@@ -159,14 +146,6 @@ func connectionSummary(s *api.Status) string {
 		text += fmt.Sprintf(", %d by %s", c.OfIdentity, printable(c.BusiestIdentity))
 	}
 	return text + "\n"
-}
-
-// atLeast returns the prefix for a count that may be a lower bound.
-func atLeast(lowerBound bool) string {
-	if lowerBound {
-		return "at least "
-	}
-	return ""
 }
 
 // keyCapacity describes the key limit and its source. Earlier releases do not report it.
@@ -192,16 +171,4 @@ func memorySource(from string) string {
 		return "the machine's memory"
 	}
 	return printable(from)
-}
-
-// warn formats a warning in red, wrapped and never shortened. It returns "" for an empty one.
-func (s *screen) warn(warning string) string {
-	if warning == "" {
-		return ""
-	}
-	var text strings.Builder
-	for line := range strings.SplitSeq(s.wrap(printable(warning)), "\n") {
-		text.WriteString(s.paint(red, line) + "\n")
-	}
-	return text.String()
 }

@@ -94,7 +94,7 @@ func peerState(p *api.Peer) cell {
 	case p.Role == "active":
 		return cell{"serving clients", plain}
 	case p.Synced && p.HeldOff > 0:
-		return cell{"in sync, no failback for " + formatDuration(time.Duration(p.HeldOff)), plain}
+		return cell{"in sync, no failback for " + formatDuration(p.HeldOff), plain}
 	case p.Synced:
 		return cell{"in sync", plain}
 	default:
@@ -102,7 +102,7 @@ func peerState(p *api.Peer) cell {
 	}
 }
 
-// peerWarnings lists the peers' errors. They stand outside the table, which would shorten them.
+// peerWarnings lists the peers' errors. They are printed outside the table, which would shorten them.
 func (s *screen) peerWarnings(peers []api.Peer) string {
 	var text strings.Builder
 	for _, p := range peers {

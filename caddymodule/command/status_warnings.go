@@ -7,9 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/caddylock/caddylock/replication"
-
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/replication"
 )
 
 // A denial appears in the status once it has been repeated minRepeatedDenials times, most recently
@@ -23,24 +22,24 @@ const (
 // denialWarnings names the clients that retry a denied request in a loop, which wastes the
 // server's CPU.
 func (s *screen) denialWarnings(all []api.Denial, now time.Time) string {
-	often := slices.DeleteFunc(slices.Clone(all), func(d api.Denial) bool {
+	repeated := slices.DeleteFunc(slices.Clone(all), func(d api.Denial) bool {
 		return d.Count < minRepeatedDenials || now.Sub(d.Last) > recentDenial
 	})
-	slices.SortStableFunc(often, func(a, b api.Denial) int { return cmp.Compare(b.Count, a.Count) })
+	slices.SortStableFunc(repeated, func(a, b api.Denial) int { return cmp.Compare(b.Count, a.Count) })
 	var text strings.Builder
-	for i := range often[:min(len(often), maxDenialWarnings)] {
-		text.WriteString(s.warn(denialWarning(&often[i])))
+	for i := range repeated[:min(len(repeated), maxDenialWarnings)] {
+		text.WriteString(s.warn(denialWarning(&repeated[i])))
 	}
 	return text.String()
 }
 
 func denialWarning(d *api.Denial) string {
-	what := d.Op
+	request := d.Op
 	if d.Raw() != "" {
-		what += " " + quoteKey(d.Raw())
+		request += " " + quoteKey(d.Raw())
 	}
 	return fmt.Sprintf("%s was denied '%s' %d times since %s (%s); see caddy lock denials",
-		cmp.Or(d.Identity, d.Address), what, d.Count, d.First.Local().Format(time.DateTime), strings.TrimSpace(d.Reason+" "+d.Limit))
+		cmp.Or(d.Identity, d.Address), request, d.Count, d.First.Local().Format(time.DateTime), strings.TrimSpace(d.Reason+" "+d.Limit))
 }
 
 // maxLimitWarnings limits the identities named in the status.
@@ -62,12 +61,12 @@ func (s *screen) limitWarnings(near []api.Usage) string {
 func nearLimitText(u *api.Usage) string {
 	name := cmp.Or(u.Identity, "anonymous clients")
 	var parts []string
-	for _, of := range []struct {
-		a         *api.Allowance
-		one, more string
+	for _, resource := range []struct {
+		a                *api.Allowance
+		singular, plural string
 	}{{&u.Keys, "key", "keys"}, {&u.Waiters, "waiter", "waiters"}, {&u.Connections, "connection", "connections"}} {
-		if of.a.Near {
-			parts = append(parts, fmt.Sprintf("%d of %s (%s)", of.a.Used, count(of.a.Limit, of.one, of.more), boundText(of.a)))
+		if resource.a.Near {
+			parts = append(parts, fmt.Sprintf("%d of %s (%s)", resource.a.Used, count(resource.a.Limit, resource.singular, resource.plural), boundText(resource.a)))
 		}
 	}
 	return fmt.Sprintf("near a limit: %s, %s", name, strings.Join(parts, ", "))
@@ -75,10 +74,7 @@ func nearLimitText(u *api.Usage) string {
 
 func boundText(a *api.Allowance) string {
 	text := a.Bound
-	switch replication.Bound(a.Bound) {
-	case replication.BoundQuota:
-		text = "quota"
-	case replication.BoundShare:
+	if replication.Bound(a.Bound) == replication.BoundShare {
 		text = "fair share"
 	}
 	if a.Refused > 0 {
@@ -91,24 +87,24 @@ func boundText(a *api.Allowance) string {
 const maxTokenWarnings = 5
 
 // tokenWarnings returns one line for each access token that has expired or expires soon.
-func (s *screen) tokenWarnings(ends []api.TokenExpiry, now time.Time) string {
+func (s *screen) tokenWarnings(expiries []api.TokenExpiry, now time.Time) string {
 	var text strings.Builder
-	for i, end := range ends {
+	for i, expiry := range expiries {
 		if i == maxTokenWarnings {
-			text.WriteString(s.warn(fmt.Sprintf("%s expired or expiring soon; see --json", count(len(ends)-i, "more access token", "more access tokens"))))
+			text.WriteString(s.warn(fmt.Sprintf("%s expired or expiring soon; see --json", count(len(expiries)-i, "more access token", "more access tokens"))))
 			break
 		}
-		text.WriteString(s.warn(tokenWarning(&end, now)))
+		text.WriteString(s.warn(tokenWarning(&expiry, now)))
 	}
 	return text.String()
 }
 
-func tokenWarning(end *api.TokenExpiry, now time.Time) string {
-	at := end.Until.UTC().Format("2006-01-02 15:04 UTC")
-	if end.Ended {
-		return fmt.Sprintf("an access token of %s expired at %s; remove it from the access rules", end.Identity, at)
+func tokenWarning(expiry *api.TokenExpiry, now time.Time) string {
+	at := expiry.Until.UTC().Format("2006-01-02 15:04 UTC")
+	if expiry.Ended {
+		return fmt.Sprintf("an access token of %s expired at %s; remove it from the access rules", expiry.Identity, at)
 	}
-	return fmt.Sprintf("an access token of %s expires at %s, in %s; give the client a new one", end.Identity, at, formatDuration(end.Until.Sub(now)))
+	return fmt.Sprintf("an access token of %s expires at %s, in %s; give the client a new one", expiry.Identity, at, formatDuration(expiry.Until.Sub(now)))
 }
 
 func storageWarning(s *api.Status) string {

@@ -55,14 +55,14 @@ var commandSynonyms = map[string][]string{
 
 // explainInvalid returns the message for an invalid flag value.
 func explainInvalid(err *pflag.InvalidValueError) string {
-	why := errors.Unwrap(err).Error()
+	reason := errors.Unwrap(err).Error()
 	switch err.GetFlag().Value.Type() {
 	case "int":
-		why = "expected a whole number"
+		reason = "expected a whole number"
 	case "bool":
-		why = "expected true or false"
+		reason = "expected true or false"
 	}
-	return fmt.Sprintf("--%s is %q: %s", err.GetFlag().Name, err.GetValue(), why)
+	return fmt.Sprintf("--%s is %q: %s", err.GetFlag().Name, err.GetValue(), reason)
 }
 
 // explainUnknown returns the message for an unknown flag, with suggestions.
@@ -93,10 +93,10 @@ func similarFlags(cmd *cobra.Command, typed string) (similar []string) {
 		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(flagSynonyms[name], typed) })
 	}
 	for _, name := range slices.Compact(names) {
-		_, what := pflag.UnquoteUsage(cmd.Flags().Lookup(name))
-		what, _, _ = strings.Cut(what, " (")
-		what, _, _ = strings.Cut(what, ";")
-		similar = append(similar, "--"+name+" ("+what+")")
+		_, usage := pflag.UnquoteUsage(cmd.Flags().Lookup(name))
+		usage, _, _ = strings.Cut(usage, " (")
+		usage, _, _ = strings.Cut(usage, ";")
+		similar = append(similar, "--"+name+" ("+usage+")")
 	}
 	return similar
 }

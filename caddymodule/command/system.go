@@ -1,8 +1,10 @@
 package command
 
 import (
+	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -48,10 +50,24 @@ func (s *system) surviveClosedPipes() (undo func()) {
 
 // getenv is like os.Getenv.
 func (s *system) getenv(name string) string {
-	for i := len(s.environ) - 1; i >= 0; i-- {
-		if value, ok := strings.CutPrefix(s.environ[i], name+"="); ok {
+	for _, entry := range slices.Backward(s.environ) {
+		if value, ok := strings.CutPrefix(entry, name+"="); ok {
 			return value
 		}
 	}
 	return ""
+}
+
+// print writes text to standard output. Unlike [screen.print], it reports a closed pipe as a
+// failure.
+func (s *system) print(text string) error {
+	if _, err := s.stdout.WriteString(text); err != nil {
+		return fmt.Errorf("writing the output: %w", err)
+	}
+	return nil
+}
+
+// printStderr writes one line to standard error and ignores write errors.
+func (s *system) printStderr(command, message string) {
+	_, _ = fmt.Fprintf(s.stderr, "%s: %s\n", command, printable(strings.ReplaceAll(message, "\n", "; ")))
 }

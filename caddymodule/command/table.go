@@ -41,19 +41,19 @@ func (s *screen) table(rows ...[]cell) string {
 		var line strings.Builder
 		used := 0
 		for column, c := range row {
-			room := widths[column]
+			width := widths[column]
 			if s.width > 0 {
-				room = min(room, s.width-used)
+				width = min(width, s.width-used)
 			}
-			if room <= 0 {
+			if width <= 0 {
 				break
 			}
 			if i == 0 {
 				c.colour = strong
 			}
-			line.WriteString(s.paint(c.colour, runewidth.Truncate(c.text, room, ellipsis)))
-			line.WriteString(strings.Repeat(" ", max(0, room-runewidth.StringWidth(c.text))+columnGap))
-			used += room + columnGap
+			line.WriteString(s.paint(c.colour, runewidth.Truncate(c.text, width, ellipsis)))
+			line.WriteString(strings.Repeat(" ", max(0, width-runewidth.StringWidth(c.text))+columnGap))
+			used += width + columnGap
 		}
 		text.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
@@ -101,13 +101,13 @@ func total(widths []int) int {
 // column identifies the row, so it keeps twice the width of the others.
 func shrink(widths []int, width int) {
 	for excess := total(widths) - width; excess > 0; excess-- {
-		widest, most := -1, 0
+		widest, maxWidth := -1, 0
 		for column, w := range widths {
 			if column == 0 {
 				w /= 2
 			}
-			if widths[column] > minColumnWidth && w > most {
-				widest, most = column, w
+			if widths[column] > minColumnWidth && w > maxWidth {
+				widest, maxWidth = column, w
 			}
 		}
 		if widest < 0 {

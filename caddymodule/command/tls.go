@@ -3,8 +3,12 @@ package command
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/pflag"
 
@@ -27,15 +31,8 @@ func (c *tlsSettings) addFlags(flags *pflag.FlagSet) {
 
 // resolve returns the TLS configuration, or nil if TLS is off. Flags override the environment.
 func (c *tlsSettings) resolve(flags *pflag.FlagSet, sys *system) (*tls.Config, error) {
-	on, err := c.choiceFromFlags(flags)
-	if err != nil || on == tlsOff {
+	if on, err := c.merge(flags, sys); err != nil || !on {
 		return nil, err
-	}
-	inherited := c.inherit(flags, sys)
-	if on == tlsUnset {
-		if on, err = choiceFromEnvironment(sys, inherited); err != nil || on != tlsOn {
-			return nil, err
-		}
 	}
 	return c.config(sys)
 }
@@ -46,73 +43,52 @@ func (c *tlsSettings) explicitlyOff(flags *pflag.FlagSet, sys *system) bool {
 	return flags.Changed("tls") || sys.getenv("LOCK_TLS") != ""
 }
 
-// tlsChoice is the TLS setting of one source: the flags or the environment.
-type tlsChoice int
-
-const (
-	tlsUnset tlsChoice = iota
-	tlsOff
-	tlsOn
-)
-
-func (c *tlsSettings) choiceFromFlags(flags *pflag.FlagSet) (tlsChoice, error) {
-	implied := ""
-	for _, name := range []string{"ca", "cert", "key", "server-name"} {
-		if flags.Changed(name) {
-			implied = name
-		}
-	}
-	switch {
-	case flags.Changed("tls") && !c.tls && implied != "":
-		return tlsUnset, usageErrorf("--tls=false and --%s contradict each other", implied)
-	case flags.Changed("tls") && !c.tls:
-		return tlsOff, nil
-	case flags.Changed("tls") || implied != "":
-		return tlsOn, nil
-	}
-	return tlsUnset, nil
-}
-
-// inherit fills unset flags from the environment and reports whether it found any value.
-func (c *tlsSettings) inherit(flags *pflag.FlagSet, sys *system) (found bool) {
-	for _, from := range []struct {
+// merge fills unset flags from the environment and reports whether TLS is on.
+func (c *tlsSettings) merge(flags *pflag.FlagSet, sys *system) (on bool, err error) {
+	impliedBy, inherited := "", false
+	for _, setting := range []struct {
 		flag, variable string
-		to             *string
+		value          *string
 	}{
 		{"ca", "LOCK_TLS_CA", &c.ca},
 		{"cert", "LOCK_TLS_CERT", &c.cert},
 		{"key", "LOCK_TLS_KEY", &c.key},
 		{"server-name", "LOCK_TLS_SERVER_NAME", &c.serverName},
 	} {
-		if value := input.Value(from.variable, sys.getenv(from.variable)); value != "" && !flags.Changed(from.flag) {
-			*from.to, found = value, true
+		if flags.Changed(setting.flag) {
+			impliedBy = setting.flag
+		} else if value := input.Value(setting.variable, sys.getenv(setting.variable)); value != "" {
+			*setting.value, inherited = value, true
 		}
 	}
-	return found
-}
-
-func choiceFromEnvironment(sys *system, inherited bool) (tlsChoice, error) {
+	switch {
+	case flags.Changed("tls") && !c.tls && impliedBy != "":
+		return false, usageErrorf("--tls=false and --%s contradict each other", impliedBy)
+	case flags.Changed("tls"):
+		return c.tls, nil
+	case impliedBy != "":
+		return true, nil
+	}
 	switch word := sys.getenv("LOCK_TLS"); strings.ToLower(input.Value("LOCK_TLS", word)) {
 	case "":
-		if inherited {
-			return tlsOn, nil
-		}
-		return tlsUnset, nil
+		return inherited, nil
 	case "true", "t", "1", "yes", "on":
-		return tlsOn, nil
+		return true, nil
 	case "false", "f", "0", "no", "off":
-		return tlsOff, nil
+		return false, nil
 	default:
-		return tlsUnset, usageErrorf("LOCK_TLS is %q: expected true or false", word)
+		return false, usageErrorf("LOCK_TLS is %q: expected true or false", word)
 	}
 }
 
 func (c *tlsSettings) config(sys *system) (*tls.Config, error) {
 	config := &tls.Config{ServerName: c.serverName, MinVersion: tls.VersionTLS12}
-	if (c.cert == "") != (c.key == "") {
-		return nil, usageErrorf("--cert and --key must be used together: %s is missing", c.missing())
-	}
-	if c.cert != "" {
+	switch {
+	case c.cert == "" && c.key != "":
+		return nil, usageErrorf("--cert and --key must be used together: --cert is missing")
+	case c.cert != "" && c.key == "":
+		return nil, usageErrorf("--cert and --key must be used together: --key is missing")
+	case c.cert != "":
 		cert, err := c.loadPair(sys)
 		if err != nil {
 			return nil, usageErrorf("loading the client certificate %s with the key %s: %w", c.cert, c.key, err)
@@ -139,13 +115,6 @@ func (c *tlsSettings) loadPair(sys *system) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-func (c *tlsSettings) missing() string {
-	if c.cert == "" {
-		return "--cert"
-	}
-	return "--key"
-}
-
 func loadCA(file string) (*x509.CertPool, error) {
 	pem, err := os.ReadFile(file)
 	if err != nil {
@@ -156,4 +125,39 @@ func loadCA(file string) (*x509.CertPool, error) {
 		return nil, usageErrorf("%s has no certificate in PEM form", file)
 	}
 	return pool, nil
+}
+
+// requireHostNames fails if an address has no host name to verify a certificate against.
+func requireHostNames(addrs []string) error {
+	for _, addr := range addrs {
+		if strings.HasPrefix(addr, "unix/") {
+			return usageErrorf("TLS on %s needs --server-name", addr)
+		}
+	}
+	return nil
+}
+
+// explainTLS adds a hint to errors that suggest that only one side uses TLS.
+func explainTLS(err error, config *tls.Config) error {
+	disconnected := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
+	switch {
+	case wraps[tls.RecordHeaderError](err):
+		return fmt.Errorf("%w; the server does not speak TLS: use --tls=false", err)
+	case disconnected && config == nil:
+		return fmt.Errorf("%w; the server may expect TLS: use --tls", err)
+	case disconnected:
+		return fmt.Errorf("%w; the server may not speak TLS", err)
+	}
+	return err
+}
+
+// certificateHint suggests a flag if err is a failure to verify the server's certificate.
+func certificateHint(err error) string {
+	if wraps[x509.HostnameError](err) {
+		return "; set --server-name to a name in the certificate"
+	}
+	if wraps[x509.UnknownAuthorityError](err) {
+		return "; set --ca to the certificate of the issuing CA"
+	}
+	return ""
 }
