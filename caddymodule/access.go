@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
@@ -108,22 +107,22 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 	}
 	allowed := len(p.Grants)
 	seen := make(map[string]bool)
-	for i := range a.Clients {
-		if p.Clients[i], err = a.Clients[i].client(repl); err != nil {
-			return nil, fmt.Errorf("client '%s' %w", a.Clients[i].Name, err)
+	for i, c := range a.Clients {
+		if p.Clients[i], err = c.client(repl); err != nil {
+			return nil, fmt.Errorf("client '%s' %w", c.Name, err)
 		}
-		if name := a.Clients[i].Name; seen[name] {
-			return nil, fmt.Errorf("has the client '%s' twice; merge the two blocks", name)
+		if seen[c.Name] {
+			return nil, fmt.Errorf("has the client '%s' twice; merge the two blocks", c.Name)
 		}
-		seen[a.Clients[i].Name] = true
+		seen[c.Name] = true
 		allowed += len(p.Clients[i].Grants)
 	}
 	if allowed == 0 {
 		return nil, errors.New("allows nothing to any client; add a rule such as 'allow acquire *', or remove the access block")
 	}
-	if reach, ok := p.FindOverlap(); ok {
+	if overlap, ok := p.FindOverlap(); ok {
 		return nil, fmt.Errorf("lets the client '%s' use all keys that start with '%s' through a rule with %s, including the keys of the client '%s'; rename one of them, so that their key prefixes do not overlap",
-			reach.Identity, reach.Key, access.Identity, reach.Other)
+			overlap.Identity, overlap.Key, access.Identity, overlap.Other)
 	}
 	if p.Operators, err = a.operators(repl); err != nil {
 		return nil, err
@@ -135,7 +134,7 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 func (c *AccessClient) client(repl *caddy.Replacer) (client access.Client, err error) {
 	client.Name = c.Name
 	if !validName.MatchString(c.Name) {
-		return client, errors.New("has an invalid name; use 1 to 64 visible characters without spaces")
+		return client, errInvalidName
 	}
 	if client.Certificates, client.Combinations, err = resolveCertificates(c.Certificates); err != nil {
 		return client, err
@@ -159,6 +158,8 @@ func (c *AccessClient) client(repl *caddy.Replacer) (client access.Client, err e
 // validName matches the names of clients and operators. Client names are replicated to peers.
 var validName = regexp.MustCompile(`^[!-~]{1,64}$`)
 
+var errInvalidName = errors.New("has an invalid name; use 1 to 64 visible characters without spaces")
+
 // RulesIn returns the access rules in a Caddy JSON configuration without loading it, or nil if it
 // has none. Access tokens and operator logins are replaced by dummies, because their placeholders
 // often have values only in the service's environment.
@@ -175,13 +176,11 @@ func RulesIn(config []byte) (*access.Rules, error) {
 	if rules == nil {
 		return nil, nil
 	}
-	rules.Clients = slices.Clone(rules.Clients)
 	for i := range rules.Clients {
 		if c := &rules.Clients[i]; len(c.TokenSHA256) > 0 {
 			c.TokenSHA256 = []string{fmt.Sprintf("%064x", i)}
 		}
 	}
-	rules.Operators = slices.Clone(rules.Operators)
 	for i := range rules.Operators {
 		if o := &rules.Operators[i]; len(o.Users) > 0 {
 			o.Users = []string{o.Name}

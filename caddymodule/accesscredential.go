@@ -18,59 +18,59 @@ import (
 
 // tokens returns the hashes of the client's access tokens, and the expiry of each token that has
 // one.
-func (c *AccessClient) tokens(repl *caddy.Replacer) (hashes []access.TokenHash, ends map[access.TokenHash]time.Time, err error) {
-	ends = make(map[access.TokenHash]time.Time)
+func (c *AccessClient) tokens(repl *caddy.Replacer) (hashes []access.TokenHash, expiries map[access.TokenHash]time.Time, err error) {
+	expiries = make(map[access.TokenHash]time.Time)
 	for _, text := range c.TokenSHA256 {
-		hash, end, err := parseTokenHash(repl, text)
+		hash, expiry, err := parseTokenHash(repl, text)
 		if err != nil {
 			return nil, nil, err
 		}
-		if earlier, limited := ends[hash]; limited && !earlier.Equal(end) {
+		if earlier, seen := expiries[hash]; seen && !earlier.Equal(expiry) {
 			return nil, nil, errors.New("has the same token_sha256 with two dates; write it once")
 		}
-		hashes, ends[hash] = append(hashes, hash), end
+		hashes, expiries[hash] = append(hashes, hash), expiry
 	}
-	maps.DeleteFunc(ends, func(_ access.TokenHash, end time.Time) bool { return end.IsZero() })
-	return hashes, ends, nil
+	maps.DeleteFunc(expiries, func(_ access.TokenHash, expiry time.Time) bool { return expiry.IsZero() })
+	return hashes, expiries, nil
 }
 
 // parseTokenHash parses a hash and its expiry, which is zero if there is none. Errors never quote
 // the hash, because the operator may have pasted the token itself.
-func parseTokenHash(repl *caddy.Replacer, text string) (hash access.TokenHash, end time.Time, err error) {
+func parseTokenHash(repl *caddy.Replacer, text string) (hash access.TokenHash, expiry time.Time, err error) {
 	// Cut the date off first, because the placeholder before it may expand to several lines.
 	text, date := cutUntil(text)
 	if text, err = expand(repl, "token_sha256", text); err != nil {
-		return hash, end, err
+		return hash, expiry, err
 	}
-	text, another := cutUntil(input.Value("token_sha256", strings.TrimRight(text, ",; \t\r\n")))
-	if date != "" && another != "" {
-		return hash, end, errors.New("has a token_sha256 with two dates, one of them in a placeholder; write one")
+	text, expandedDate := cutUntil(input.Value("token_sha256", strings.TrimRight(text, ",; \t\r\n")))
+	if date != "" && expandedDate != "" {
+		return hash, expiry, errors.New("has a token_sha256 with two dates, one of them in a placeholder; write one")
 	}
 	digits, ok := clientcert.ParseSHA256(text)
 	if !ok {
-		return hash, end, errors.New("has a token_sha256 that is not a SHA-256 hash; write 64 hexadecimal digits, as 'caddy lock access-token' prints them beside a token")
+		return hash, expiry, errors.New("has a token_sha256 that is not a SHA-256 hash; write 64 hexadecimal digits, as 'caddy lock access-token' prints them beside a token")
 	}
-	if _, err = hex.Decode(hash[:], []byte(digits)); err != nil || date+another == "" {
-		return hash, end, err
+	if _, err = hex.Decode(hash[:], []byte(digits)); err != nil || date+expandedDate == "" {
+		return hash, expiry, err
 	}
-	if date, err = expand(repl, "token_sha256", date+another); err != nil {
-		return hash, end, err
+	if date, err = expand(repl, "token_sha256", date+expandedDate); err != nil {
+		return hash, expiry, err
 	}
-	if end, err = input.End(date); err != nil {
+	if expiry, err = input.End(date); err != nil {
 		err = fmt.Errorf("has an invalid date after until: %w", err)
 	}
-	return hash, end, err
+	return hash, expiry, err
 }
 
 var untilPattern = regexp.MustCompile(`(?is)^(.*\S)\s+until(?:\s+(.*))?$`)
 
 // cutUntil splits text around the word until. date is empty only if the word is missing.
 func cutUntil(text string) (before, date string) {
-	found := untilPattern.FindStringSubmatch(text)
-	if found == nil {
+	match := untilPattern.FindStringSubmatch(text)
+	if match == nil {
 		return text, ""
 	}
-	return found[1], found[2] + " "
+	return match[1], match[2] + " "
 }
 
 // resolveCertificates splits list into fields that match alone and groups that must match together.

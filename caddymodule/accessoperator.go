@@ -79,7 +79,7 @@ func (a *Access) operators(repl *caddy.Replacer) ([]access.Operator, error) {
 func (o *Operator) resolve(repl *caddy.Replacer) (operator access.Operator, err error) {
 	operator.Name, operator.Handoff = o.Name, o.Allow.Handoff
 	if !validName.MatchString(o.Name) {
-		return operator, errors.New("has an invalid name; use 1 to 64 visible characters without spaces")
+		return operator, errInvalidName
 	}
 	for _, text := range o.Users {
 		login, err := expand(repl, "user", text)

@@ -1,7 +1,6 @@
 package caddymodule
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -177,11 +176,4 @@ func (a *Access) suggestNames() string {
 		names, more = names[:maxSuggestedNames], " and others"
 	}
 	return "write one of " + strings.Join(names, ", ") + more + ", a pattern such as team-*, or the word anonymous for clients without a name"
-}
-
-// configuredLimits returns o with max_connections as configured or defaulted, ignoring the open
-// file limit.
-func (a *App) configuredLimits(o replication.Options) replication.Options {
-	o.MaxConnections = cmp.Or(a.MaxConnections, replication.DefaultOptions().MaxConnections)
-	return o
 }

@@ -25,28 +25,26 @@ func warnOfIneffectiveRules(rules *access.Rules, now time.Time, log *zap.Logger)
 	if rules == nil {
 		return
 	}
-	useless := rules.ShadowedGrants()
+	shadowed := rules.ShadowedGrants()
 	var lines []string
-	for _, d := range useless {
-		if len(lines) < maxLoggedRules {
-			lines = append(lines, ruleText(&d))
-		}
+	for _, d := range shadowed[:min(len(shadowed), maxLoggedRules)] {
+		lines = append(lines, ruleText(&d))
 	}
 	if len(lines) > 0 {
 		log.Warn("some allow rules have no effect: deny rules cover all their keys, and deny always wins",
-			zap.String("event", "access-rules-denied"), zap.Int("count", len(useless)), zap.Strings("rules", lines))
+			zap.String("event", "access-rules-denied"), zap.Int("count", len(shadowed)), zap.Strings("rules", lines))
 	}
-	for _, double := range rules.SharedCredentials() {
-		what := "certificate"
-		if double.Token {
-			what = "token_sha256"
+	for _, shared := range rules.SharedCredentials() {
+		credential := "certificate"
+		if shared.Token {
+			credential = "token_sha256"
 		}
 		log.Warn("two clients in the access rules share a credential, so only the first can authenticate with it; give each its own",
-			zap.String("event", "access-credential-twice"), zap.String("identity", double.First), zap.String("other", double.Second), zap.String("credential", what))
+			zap.String("event", "access-credential-twice"), zap.String("identity", shared.First), zap.String("other", shared.Second), zap.String("credential", credential))
 	}
-	for _, end := range rules.TokenExpiries(time.Time{}, now) {
+	for _, expiry := range rules.TokenExpiries(time.Time{}, now) {
 		log.Warn("a configured access token has expired; set a later date after until, or remove it",
-			zap.String("event", "access-token-over"), zap.String("identity", end.Identity), zap.String("until", end.End.Format(time.RFC3339)))
+			zap.String("event", "access-token-over"), zap.String("identity", expiry.Identity), zap.String("until", expiry.End.Format(time.RFC3339)))
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/replication/access"
 )
 
 // handoffNode is the part of a node that the handoff route uses.
@@ -34,7 +33,7 @@ func (a *Admin) handoff(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Allow", http.MethodPost)
 		return apiError(http.StatusMethodNotAllowed, fmt.Errorf("the method is %s; use POST", r.Method))
 	}
-	handover, err := parseHandoff(r)
+	request, err := parseHandoff(r)
 	if err != nil {
 		return apiError(http.StatusBadRequest, err)
 	}
@@ -42,13 +41,16 @@ func (a *Admin) handoff(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return apiError(http.StatusServiceUnavailable, err)
 	}
-	operator, err := a.authorizeHandoff(node, r)
+	operator, err := a.api.OperatorOf(node.Options(), r)
+	if err == nil && !operator.Handoff {
+		err = fmt.Errorf("operator '%s' may not start a handoff; add 'allow handoff' to the operator's block in access", operator.Name)
+	}
 	if err != nil {
 		a.api.LogRefusal(r, err)
 		return apiError(http.StatusForbidden, err)
 	}
-	handover.By = a.api.RequesterOf(operator, r)
-	active, err := node.Handoff(r.Context(), handover)
+	request.By = a.api.RequesterOf(operator, r)
+	active, err := node.Handoff(r.Context(), request)
 	switch {
 	case errors.Is(err, replication.ErrNotActive), errors.Is(err, replication.ErrNoSuccessor),
 		errors.Is(err, replication.ErrUnderWay), errors.Is(err, replication.ErrHandoffFailed):
@@ -60,16 +62,6 @@ func (a *Admin) handoff(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	return json.NewEncoder(w).Encode(map[string]string{"active": active})
-}
-
-// authorizeHandoff returns the operator who sent r, and an error unless that operator may start a
-// handoff.
-func (a *Admin) authorizeHandoff(node handoffNode, r *http.Request) (*access.Operator, error) {
-	operator, err := a.api.OperatorOf(node.Options(), r)
-	if err == nil && !operator.Handoff {
-		err = fmt.Errorf("operator '%s' may not start a handoff; add 'allow handoff' to the operator's block in access", operator.Name)
-	}
-	return operator, err
 }
 
 // parseHandoff reads the parameters of a handoff. The body overrides the query.
@@ -101,20 +93,20 @@ func parseHandoff(r *http.Request) (replication.HandoffRequest, error) {
 			return replication.HandoffRequest{}, fmt.Errorf("to: address %w", err)
 		}
 	}
-	keep, err := parseFailbackPause(params.For)
-	return replication.HandoffRequest{To: params.To, Keep: keep}, err
+	pause, err := parseFailbackPause(params.For)
+	return replication.HandoffRequest{To: params.To, Keep: pause}, err
 }
 
 func parseFailbackPause(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	keep, err := input.Duration(text)
+	pause, err := input.Duration(text)
 	if err != nil {
 		return 0, fmt.Errorf("for is '%s': %w", text, err)
 	}
-	if keep < 0 || keep > maxFailbackPause {
+	if pause < 0 || pause > maxFailbackPause {
 		return 0, fmt.Errorf("for is '%s'; write a duration of at most 30d, such as 30m", text)
 	}
-	return keep, nil
+	return pause, nil
 }

@@ -14,8 +14,8 @@ import (
 // auditLog returns the logger lock.audit. Its lines name the node by its advertised address, or by
 // the hostname if it has none.
 func auditLog(ctx caddy.Context, advertise string) *zap.Logger {
-	machine, _ := os.Hostname()
-	return logline.Printable(ctx.Logger()).Named("audit").With(zap.String("node", cmp.Or(advertise, machine)))
+	hostname, _ := os.Hostname()
+	return logline.Printable(ctx.Logger()).Named("audit").With(zap.String("node", cmp.Or(advertise, hostname)))
 }
 
 // awaitAudit waits until the audit trail has stopped using a's log, which Caddy closes next.

@@ -67,7 +67,7 @@ func ruleOption[T any](name string, field func(*T) *Allowed) option.Option[T] {
 // readKeys reads the keys of a rule. A quoted key is used literally. An unquoted key is rejected if
 // it looks like list syntax or is one of the rights, because the rule would silently cover the
 // wrong key.
-func readKeys(d *caddyfile.Dispenser, words []string) (keys []string, err error) {
+func readKeys(d *caddyfile.Dispenser, rights []string) (keys []string, err error) {
 	for afterQuoted := false; d.NextArg(); afterQuoted = d.Token().Quoted() {
 		key := d.Val()
 		stray := input.Stray(key, ",")
@@ -75,9 +75,9 @@ func readKeys(d *caddyfile.Dispenser, words []string) (keys []string, err error)
 		case d.Token().Quoted():
 		case stray != "":
 			return nil, fmt.Errorf(`has the key '%s' with %s in it; separate keys with spaces, or quote a key that contains this character, as in "backup/a,b"`, key, stray)
-		case slices.Contains(words, key):
-			last := len(words) - 1
-			return nil, fmt.Errorf(`has the key '%s'; write a line for each of %s and %s, or "%s" for a key of that name`, key, strings.Join(words[:last], ", "), words[last], key)
+		case slices.Contains(rights, key):
+			last := len(rights) - 1
+			return nil, fmt.Errorf(`has the key '%s'; write a line for each of %s and %s, or "%s" for a key of that name`, key, strings.Join(rights[:last], ", "), rights[last], key)
 		case key == "*" && afterQuoted:
 			return nil, fmt.Errorf(`has * after "%s", which would match all keys; move the * inside the quotes`, keys[len(keys)-1])
 		}
@@ -218,15 +218,7 @@ var operatorOptions = []option.Option[Operator]{
 	}},
 }
 
-// readOperator reads an operator's name and block. Syntax:
-//
-//	operator <name> {
-//		user <login...>
-//		certificate <field> <value>
-//		allow look|force_release <key...>
-//		allow handoff
-//		deny look|force_release <key...>
-//	}
+// readOperator reads an operator's name and block.
 func readOperator(d *caddyfile.Dispenser, a *Access) error {
 	if !d.NextArg() {
 		return errors.New("has no name; add one, such as 'operator anna { … }'")
@@ -249,12 +241,12 @@ var operatorRights = []string{"look", "force_release", "handoff"}
 // that right.
 func readOperatorRight(d *caddyfile.Dispenser, optionName string, look, forceRelease *[]string, handoff *bool) error {
 	example := optionName + " force_release team-a/*"
-	words := "look or force_release and the keys"
+	rights := "look or force_release and the keys"
 	if handoff != nil {
-		words += ", or handoff"
+		rights += ", or handoff"
 	}
 	if !d.NextArg() {
-		return fmt.Errorf("is incomplete; write %s, such as '%s'", words, example)
+		return fmt.Errorf("is incomplete; write %s, such as '%s'", rights, example)
 	}
 	right := input.Word(d.Val())
 	if right == "handoff" && handoff != nil {
@@ -266,7 +258,7 @@ func readOperatorRight(d *caddyfile.Dispenser, optionName string, look, forceRel
 	}
 	list := map[string]*[]string{"look": look, "force_release": forceRelease}[right]
 	if list == nil {
-		return fmt.Errorf("cannot be '%s'; write %s, such as '%s'", right, words, example)
+		return fmt.Errorf("cannot be '%s'; write %s, such as '%s'", right, rights, example)
 	}
 	keys, err := readKeys(d, operatorRights)
 	if err != nil {

@@ -11,21 +11,10 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication"
 )
-
-// replicationModes are the values of the replication option, with the default first.
-var replicationModes = []string{"async", "sync"}
-
-func isSync(mode string) (bool, error) {
-	if mode != "" && !slices.Contains(replicationModes, mode) {
-		return false, fmt.Errorf("replication is '%s'; write %s", mode, strings.Join(replicationModes, " or "))
-	}
-	return mode == "sync", nil
-}
 
 // resolveCluster expands and validates the cluster options. Errors never contain a secret.
 func (a *App) resolveCluster(repl *caddy.Replacer) (replication.Cluster, error) {
@@ -97,15 +86,13 @@ func (a *App) checkPeerEncryption(c *replication.Cluster) error {
 	if a.PeerTLS != nil && a.InsecurePeers {
 		return errors.New("peer_tls and insecure_peers contradict each other; remove insecure_peers")
 	}
-	if a.PeerTLS != nil || a.InsecurePeers || len(c.Peers) < 2 || !slices.ContainsFunc(c.Peers, isRemote) {
+	if a.PeerTLS != nil || a.InsecurePeers || len(c.Peers) < 2 || !slices.ContainsFunc(c.Peers, input.IsElsewhere) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(c.Peers), func(addr string) bool { return addr == c.Advertise })
 	return fmt.Errorf("the option insecure_peers or peer_tls is missing: nodes on several machines (%s) need one of them; add insecure_peers to reach %s unencrypted, if the network is safe from eavesdropping and tampering, or peer_tls to use TLS",
 		strings.Join(c.Peers, " "), others[0])
 }
-
-func isRemote(addr string) bool { return !listeners.IsLoopback(addr) }
 
 // parseNodeAddresses expands and parses the values of an option. Each value may contain several
 // addresses.

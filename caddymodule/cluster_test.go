@@ -249,7 +249,7 @@ func nodeEnv(t *testing.T) replication.Settings {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.env(h.apps)
+	return h.nodeSettings(h.apps)
 }
 
 func TestReloadAppliesClusterOptions(t *testing.T) {
@@ -260,7 +260,7 @@ func TestReloadAppliesClusterOptions(t *testing.T) {
 	token := s.acquire("k", "3600")
 	for _, c := range []struct {
 		options string
-		is      func(replication.Settings) bool
+		ok      func(replication.Settings) bool
 	}{
 		{"replication sync", func(e replication.Settings) bool { return e.Options.Sync }},
 		{"replication async", func(e replication.Settings) bool { return !e.Options.Sync }},
@@ -276,7 +276,7 @@ func TestReloadAppliesClusterOptions(t *testing.T) {
 		{"", func(e replication.Settings) bool { return e.Cluster.Advertise == "" && len(e.Cluster.Peers) == 0 }},
 	} {
 		mustLoad(t, plainConfig(addr, c.options))
-		if !c.is(nodeEnv(t)) {
+		if !c.ok(nodeEnv(t)) {
 			t.Errorf("the reload did not apply '%s'", c.options)
 		}
 		s.wantHeld("k", token)

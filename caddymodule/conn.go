@@ -13,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/clientcert"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
 // gatedConn is a connection whose admission slot the node updates.
@@ -89,4 +90,6 @@ func (nc nodeConn) SyscallConn() (syscall.RawConn, error) {
 var (
 	_ replication.Gated     = gatedConn{}
 	_ replication.Certified = nodeConn{}
+	_ eventloop.Layered     = nodeConn{}
+	_ syscall.Conn          = nodeConn{}
 )

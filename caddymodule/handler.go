@@ -51,22 +51,23 @@ func (*Handler) CaddyModule() caddy.ModuleInfo {
 // Provision registers the handler's server with the lock app. Caddy creates the app with default
 // options if the configuration has none.
 func (h *Handler) Provision(ctx caddy.Context) error {
-	app, err := ctx.App("lock")
+	module, err := ctx.App("lock")
 	if err != nil {
 		return fmt.Errorf("getting the lock app: %w", err)
 	}
-	h.host = app.(*App).host
+	app := module.(*App)
+	h.host = app.host
 	h.limit = limits.MaxSlots()
 	h.log = logline.NewBudget().Logger(logline.Printable(ctx.Logger()))
-	if err := app.(*App).addServers(ctx); err != nil {
+	if err := app.addServers(ctx); err != nil {
 		return err
 	}
-	return app.(*App).claimServers(listeners.Find(ctx))
+	return app.claimServers(listeners.Find(ctx))
 }
 
 // Handle serves the connection until it closes, which may be many reloads later.
 func (h *Handler) Handle(cx *layer4.Connection, _ layer4.Handler) error {
-	if _, packets := cx.LocalAddr().(*net.UDPAddr); packets {
+	if _, isUDP := cx.LocalAddr().(*net.UDPAddr); isUDP {
 		h.log.Warn("locks are not served over UDP; listen on tcp or unix",
 			zap.String("event", "udp-not-served"), clientAddr(cx))
 		return nil

@@ -139,7 +139,7 @@ func (h *host) setApps(apps []*App) {
 	h.apps = apps
 	same := newest(before) == newest(apps) && clusterApp(before) == clusterApp(apps)
 	if !same && h.fileLock != nil {
-		h.node.Load().Reconfigure(h.env(apps))
+		h.node.Load().Reconfigure(h.nodeSettings(apps))
 	}
 }
 
@@ -175,8 +175,8 @@ func sameMembership(a, b *replication.Cluster) bool {
 	return a.Advertise == b.Advertise && (len(a.Peers) > 1) == (len(b.Peers) > 1)
 }
 
-// env returns the node's settings for the given running apps.
-func (h *host) env(apps []*App) replication.Settings {
+// nodeSettings returns the node's settings for the given running apps.
+func (h *host) nodeSettings(apps []*App) replication.Settings {
 	s := &newest(apps).settings
 	return replication.Settings{
 		Options: s.options,
@@ -217,7 +217,7 @@ func (h *host) startNode(a *App) error {
 	if h.nodeUsed {
 		node = replication.NewNode()
 	}
-	if err := node.Start(context.Background(), h.env([]*App{a})); err != nil {
+	if err := node.Start(context.Background(), h.nodeSettings([]*App{a})); err != nil {
 		return fmt.Errorf("starting the lock node: %w", err)
 	}
 	h.node.Store(node)

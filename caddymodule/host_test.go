@@ -232,9 +232,9 @@ func TestBlockedOldLogDoesNotDelayNewLog(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
 		before, after := &App{settings: settings{log: old}}, &App{settings: settings{log: zap.New(core)}}
 		h := newHost()
-		h.env([]*App{before}).Log.Info("before")
+		h.nodeSettings([]*App{before}).Log.Info("before")
 		synctest.Wait()
-		h.env([]*App{before, after}).Log.Info("after")
+		h.nodeSettings([]*App{before, after}).Log.Info("after")
 		after.logQueue.Flush()
 		if logs.Len() != 1 {
 			t.Errorf("new log: got %v, want one line", logs.All())

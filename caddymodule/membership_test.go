@@ -34,7 +34,7 @@ type applied struct {
 }
 
 func appliedBy(h *host) applied {
-	env := h.env(h.apps)
+	env := h.nodeSettings(h.apps)
 	return applied{env.Options.MaxKeyBytes, strings.Join(env.Cluster.Peers, " ")}
 }
 

@@ -59,13 +59,13 @@ func (p *PeerTLS) config(ctx caddy.Context) (*tls.Config, error) {
 	if p.ClientCertificateFile != "" && p.ClientCertificateAutomate != "" {
 		return nil, errors.New("peer_tls names both a client certificate file and a managed certificate; use only one")
 	}
-	parts := reverseproxy.TLSConfig{
+	options := reverseproxy.TLSConfig{
 		CARaw:                    p.TrustPoolRaw,
 		ServerName:               p.ServerName,
 		ClientCertificateFile:    p.ClientCertificateFile,
 		ClientCertificateKeyFile: p.ClientCertificateKeyFile,
 	}
-	config, err := parts.MakeTLSClientConfig(ctx)
+	config, err := options.MakeTLSClientConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("peer_tls: %w", err)
 	}
@@ -135,13 +135,13 @@ func checkUsage(cert *tls.Certificate) error {
 }
 
 // managedCertificate returns a managed certificate that the peer accepts.
-func (p *PeerTLS) managedCertificate(wanted *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+func (p *PeerTLS) managedCertificate(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	err := errors.New("caddy has not obtained it yet")
 	for _, managed := range caddytls.AllMatchingCertificates(p.ClientCertificateAutomate) {
 		if err = checkUsage(&managed.Certificate); err != nil {
 			continue
 		}
-		if err = wanted.SupportsCertificate(&managed.Certificate); err == nil {
+		if err = request.SupportsCertificate(&managed.Certificate); err == nil {
 			return &managed.Certificate, nil
 		}
 	}
@@ -195,7 +195,15 @@ func (a *App) peerDialer(ctx caddy.Context) (dialFunc, error) {
 		return nil, err
 	}
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		return dialWithTLS(ctx, addr, config)
+		conn, err := dialTCP(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		tlsConn, err := eventloop.Secure(ctx, conn, addr, config)
+		if err != nil {
+			return nil, fmt.Errorf("TLS handshake with peer %s: %w", addr, err)
+		}
+		return tlsConn, nil
 	}, nil
 }
 
@@ -207,16 +215,4 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, fmt.Errorf("connecting to peer %s: %w", addr, err)
 	}
 	return conn, nil
-}
-
-func dialWithTLS(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
-	conn, err := dialTCP(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
-	secured, err := eventloop.Secure(ctx, conn, addr, config)
-	if err != nil {
-		return nil, fmt.Errorf("TLS handshake with peer %s: %w", addr, err)
-	}
-	return secured, nil
 }

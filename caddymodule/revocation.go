@@ -169,13 +169,13 @@ func (r *revocations) reload() (reloaded *revocation.Lists) {
 
 // warnOfOverdue warns once about each list that is past its next update.
 func (r *revocations) warnOfOverdue(lists *revocation.Lists) {
-	for _, late := range lists.Overdue(time.Now()) {
-		if r.overdue[late] {
+	for _, list := range lists.Overdue(time.Now()) {
+		if r.overdue[list] {
 			continue
 		}
-		r.overdue[late] = true
+		r.overdue[list] = true
 		r.log.Warn("a certificate revocation list is out of date but stays in effect; put the CA's latest list into crl_file",
-			zap.String("event", "crl-overdue"), zap.String("authority", late.Authority), zap.Time("next_update", late.Since))
+			zap.String("event", "crl-overdue"), zap.String("authority", list.Authority), zap.Time("next_update", list.Since))
 	}
 }
 

@@ -3,6 +3,8 @@ package caddymodule
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -36,21 +38,20 @@ const (
 // connections that fit the open file limit.
 func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
 	o := replication.DefaultOptions()
-	o.MaxConnections = min(o.MaxConnections, maxClients)
-	override(&o.MaxLease, time.Duration(a.MaxLease))
-	override(&o.MaxKeys, a.MaxKeys)
-	override(&o.MaxWaitersPerKey, a.MaxWaitersPerKey)
-	override(&o.MaxWaiters, a.MaxWaiters)
-	override(&o.MaxConnections, a.MaxConnections)
+	o.MaxLease = cmp.Or(time.Duration(a.MaxLease), o.MaxLease)
+	o.MaxKeys = cmp.Or(a.MaxKeys, o.MaxKeys)
+	o.MaxWaitersPerKey = cmp.Or(a.MaxWaitersPerKey, o.MaxWaitersPerKey)
+	o.MaxWaiters = cmp.Or(a.MaxWaiters, o.MaxWaiters)
+	o.MaxConnections = cmp.Or(a.MaxConnections, o.MaxConnections)
 	o.FixedMaxKeys, o.FixedMaxConnections = a.MaxKeys != 0, a.MaxConnections != 0
-	override(&o.MaxKeyBytes, a.MaxKeyBytes)
-	override(&o.MaxOutbox, a.MaxOutbox)
-	override(&o.ReconnectGrace, time.Duration(a.ReconnectGrace))
-	override(&o.ClientTimeout, time.Duration(a.ClientTimeout))
-	override(&o.MaxConnectionAge, time.Duration(a.MaxConnectionAge))
-	override(&o.Heartbeat, time.Duration(a.Heartbeat))
-	override(&o.FailureTimeout, time.Duration(a.FailureTimeout))
-	override(&o.FailbackDelay, time.Duration(a.FailbackDelay))
+	o.MaxKeyBytes = cmp.Or(a.MaxKeyBytes, o.MaxKeyBytes)
+	o.MaxOutbox = cmp.Or(a.MaxOutbox, o.MaxOutbox)
+	o.ReconnectGrace = cmp.Or(time.Duration(a.ReconnectGrace), o.ReconnectGrace)
+	o.ClientTimeout = cmp.Or(time.Duration(a.ClientTimeout), o.ClientTimeout)
+	o.MaxConnectionAge = cmp.Or(time.Duration(a.MaxConnectionAge), o.MaxConnectionAge)
+	o.Heartbeat = cmp.Or(time.Duration(a.Heartbeat), o.Heartbeat)
+	o.FailureTimeout = cmp.Or(time.Duration(a.FailureTimeout), o.FailureTimeout)
+	o.FailbackDelay = cmp.Or(time.Duration(a.FailbackDelay), o.FailbackDelay)
 	var err error
 	if o.Sync, err = isSync(a.Replication); err != nil {
 		return settings{}, err
@@ -63,14 +64,14 @@ func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
 	}
 	warnOfIneffectiveRules(o.Access, time.Now(), log)
 	a.Access.warnOfUnusualKeys(log)
-	if err := a.Access.checkQuotas(a.configuredLimits(o)); err != nil {
+	if err := a.Access.checkQuotas(o); err != nil {
 		return settings{}, err
 	}
-	if o.MaxConnections > maxClients {
+	if a.MaxConnections > maxClients {
 		log.Warn("lowered max_connections to fit the open file limit; raise that limit (ulimit -n, LimitNOFILE)",
 			zap.String("event", "max-connections-lowered"), zap.Int("max_connections", o.MaxConnections), zap.Int("lowered_to", maxClients))
-		o.MaxConnections = maxClients
 	}
+	o.MaxConnections = min(o.MaxConnections, maxClients)
 	timeout, err := resolveTimeout("shutdown_timeout", a.ShutdownTimeout, defaultShutdownTimeout)
 	return settings{options: o, shutdownTimeout: timeout}, err
 }
@@ -84,10 +85,12 @@ func resolveTimeout(name string, configured caddy.Duration, fallback time.Durati
 	return timeout, nil
 }
 
-// override sets *value to configured, unless configured is the zero value.
-func override[T comparable](value *T, configured T) {
-	var unset T
-	if configured != unset {
-		*value = configured
+// replicationModes are the values of the replication option, with the default first.
+var replicationModes = []string{"async", "sync"}
+
+func isSync(mode string) (bool, error) {
+	if mode != "" && !slices.Contains(replicationModes, mode) {
+		return false, fmt.Errorf("replication is '%s'; write %s", mode, strings.Join(replicationModes, " or "))
 	}
+	return mode == "sync", nil
 }

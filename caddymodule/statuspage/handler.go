@@ -86,8 +86,8 @@ func user(r *http.Request) string {
 
 // placeholder returns the value of a Caddy placeholder, or "" if it is unset.
 func placeholder(r *http.Request, name string) string {
-	replacer, is := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	if !is {
+	replacer, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	if !ok {
 		return ""
 	}
 	value, _ := replacer.GetString(name)

@@ -2,7 +2,6 @@ package statuspage
 
 import (
 	"encoding/json"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/replication/logline"
 )
 
@@ -21,12 +21,12 @@ var warnedListeners sync.Map
 // warnIfUnprotected warns, once per address, if other machines can reach the page without
 // authenticating. It must be called from Provision.
 func warnIfUnprotected(ctx caddy.Context) {
-	server, is := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	if !is || hasLogin(ctx, server) || requiresClientCerts(server) {
+	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	if !ok || hasLogin(ctx, server) || requiresClientCerts(server) {
 		return
 	}
 	for _, listen := range server.Listen {
-		if !isReachable(listen) {
+		if addr, err := caddy.ParseNetworkAddress(listen); err != nil || !listeners.IsReachable(addr) {
 			continue
 		}
 		if _, warned := warnedListeners.LoadOrStore(listen, true); !warned {
@@ -34,16 +34,6 @@ func warnIfUnprotected(ctx caddy.Context) {
 				zap.String("event", "open-status-page"), zap.String("listen", listen))
 		}
 	}
-}
-
-// isReachable reports whether other machines can connect to a listener.
-func isReachable(listen string) bool {
-	addr, err := caddy.ParseNetworkAddress(listen)
-	if err != nil || addr.IsUnixNetwork() || addr.IsFdNetwork() {
-		return false
-	}
-	ip, err := netip.ParseAddr(addr.Host)
-	return addr.Host != "localhost" && (err != nil || !ip.IsLoopback())
 }
 
 // requiresClientCerts reports whether any site of the server requires client certificates. It does
@@ -99,8 +89,8 @@ func loginIn(routes caddyhttp.RouteList, paths []string) bool {
 }
 
 func isLogin(handler caddyhttp.MiddlewareHandler) bool {
-	module, is := handler.(caddy.Module)
-	return is && isLoginName(module.CaddyModule().ID.Name())
+	module, ok := handler.(caddy.Module)
+	return ok && isLoginName(module.CaddyModule().ID.Name())
 }
 
 // isLoginName reports whether the named handler authenticates requests. forward_auth expands to a
@@ -117,8 +107,8 @@ func coversPaths(login caddyhttp.MatcherSets, paths []string) bool {
 		return true
 	}
 	return slices.ContainsFunc(protected, func(pattern string) bool {
-		begin := strings.TrimSuffix(pattern, "*")
-		return begin == "" || begin == "/" || slices.ContainsFunc(paths, func(path string) bool { return strings.HasPrefix(path, begin) })
+		prefix := strings.TrimSuffix(pattern, "*")
+		return prefix == "" || prefix == "/" || slices.ContainsFunc(paths, func(path string) bool { return strings.HasPrefix(path, prefix) })
 	})
 }
 

@@ -37,18 +37,18 @@ var sameOrigin = http.NewCrossOriginProtection()
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.Handler) error {
 	setSecurityHeaders(w.Header())
-	at := strings.TrimPrefix(r.URL.Path, "/")
-	kind, isFile := contentTypes[path.Ext(at)]
+	name := strings.TrimPrefix(r.URL.Path, "/")
+	contentType, isFile := contentTypes[path.Ext(name)]
 	switch {
-	case at == "" && !endsInSlash(r):
+	case name == "" && !endsInSlash(r):
 		redirect(w, r)
-	case at == "":
+	case name == "":
 		h.servePage(w, r)
-	case isFile && !strings.Contains(at, "/"):
-		w.Header().Set("Content-Type", kind)
-		http.ServeFileFS(w, r, files, "page/"+at)
-	case strings.HasSuffix(at, "/") && !strings.HasPrefix(at, "keys/") && r.Method != http.MethodDelete:
-		writeError(w, http.StatusNotFound, "the status page is served at /; to mount it here, use handle_path /"+at+"* { lock_status }")
+	case isFile && !strings.Contains(name, "/"):
+		w.Header().Set("Content-Type", contentType)
+		http.ServeFileFS(w, r, files, "page/"+name)
+	case strings.HasSuffix(name, "/") && !strings.HasPrefix(name, "keys/") && r.Method != http.MethodDelete:
+		writeError(w, http.StatusNotFound, "the status page is served at /; to mount it here, use handle_path /"+name+"* { lock_status }")
 	default:
 		if err := sameOrigin.Check(r); err != nil {
 			writeError(w, http.StatusForbidden, "cross-origin request rejected: "+err.Error())
@@ -98,8 +98,8 @@ func redirect(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusFound)
 }
 
-func writeError(w http.ResponseWriter, status int, why string) {
+func writeError(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"error": why})
+	_ = json.NewEncoder(w).Encode(map[string]string{"error": message})
 }

@@ -94,11 +94,11 @@ func TestPageCanBeMountedUnderPrefix(t *testing.T) {
 		t.Errorf("status: got %s %s, want an active node", resp.Status, status)
 	}
 	hold(t, addr, "folder/")
-	if resp, why := request(t, http.MethodGet, url+"/locks/keys/folder%2F"); resp.StatusCode != http.StatusOK {
-		t.Errorf("a key that ends in a slash: %s %s", resp.Status, why)
+	if resp, body := request(t, http.MethodGet, url+"/locks/keys/folder%2F"); resp.StatusCode != http.StatusOK {
+		t.Errorf("a key that ends in a slash: %s %s", resp.Status, body)
 	}
-	if resp, why := request(t, http.MethodGet, url+"/wrong/"); resp.StatusCode != http.StatusNotFound || !strings.Contains(why, "use handle_path /wrong/* { lock_status }") {
-		t.Errorf("where the path is not stripped: %s %s", resp.Status, why)
+	if resp, body := request(t, http.MethodGet, url+"/wrong/"); resp.StatusCode != http.StatusNotFound || !strings.Contains(body, "use handle_path /wrong/* { lock_status }") {
+		t.Errorf("where the path is not stripped: %s %s", resp.Status, body)
 	}
 }
 
@@ -110,12 +110,12 @@ func TestForceReleaseNeedsOptionAndSameOrigin(t *testing.T) {
 	if resp, key := request(t, http.MethodGet, url+"/look/keys/deploy%2Fprod"); !strings.Contains(key, `"may_force_release":false`) {
 		t.Errorf("read-only page: got %s %s, want may_force_release false", resp.Status, key)
 	}
-	if resp, why := request(t, http.MethodDelete, url+"/look/"+path); resp.StatusCode != http.StatusForbidden {
-		t.Errorf("read-only page: got %s %s, want 403", resp.Status, why)
+	if resp, body := request(t, http.MethodDelete, url+"/look/"+path); resp.StatusCode != http.StatusForbidden {
+		t.Errorf("read-only page: got %s %s, want 403", resp.Status, body)
 	}
 	for _, header := range [][]string{{"Sec-Fetch-Site", "cross-site"}, {"Sec-Fetch-Site", "same-site"}, {"Origin", "https://evil.example"}} {
-		if resp, why := request(t, http.MethodDelete, url+"/take/"+path, header...); resp.StatusCode != http.StatusForbidden || !strings.Contains(why, "cross-origin request rejected") {
-			t.Errorf("with %v: got %s %s, want 403", header, resp.Status, why)
+		if resp, body := request(t, http.MethodDelete, url+"/take/"+path, header...); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "cross-origin request rejected") {
+			t.Errorf("with %v: got %s %s, want 403", header, resp.Status, body)
 		}
 	}
 	select {

@@ -100,8 +100,8 @@ func (g *Gate) evictOldest() {
 	s.evict()
 }
 
-// MarkEvictable marks the slot as pending or unauthorized. To evict the connection, the gate calls evict,
-// which must not block. MarkEvictable implements replication.Gated.
+// MarkEvictable marks the slot as pending or unauthorized. To evict the connection, the gate calls
+// evict, which must not block. MarkEvictable implements replication.Gated.
 func (s *Slot) MarkEvictable(network string, unauthorized bool, evict func()) {
 	s.gate.mu.Lock()
 	defer s.gate.mu.Unlock()

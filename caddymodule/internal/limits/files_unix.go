@@ -10,9 +10,5 @@ func openFileLimit() int {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return unlimitedFiles
 	}
-	//nolint:unconvert,gosec // the field has another type on some systems
-	if current := uint64(limit.Cur); current < unlimitedFiles {
-		return int(current)
-	}
-	return unlimitedFiles
+	return int(min(limit.Cur, unlimitedFiles))
 }

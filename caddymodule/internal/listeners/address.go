@@ -2,18 +2,15 @@ package listeners
 
 import (
 	"fmt"
-	"net"
-	"net/netip"
 	"strconv"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/mholt/caddy-l4/layer4"
 	"go.uber.org/zap"
-)
 
-// clientPort is the port that clients dial by default.
-const clientPort = "7301"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+)
 
 // CheckPort rejects an address without a port, for which the system would pick a new port at every
 // start. An explicit port 0 or a UDP address only causes a warning.
@@ -49,17 +46,10 @@ func withPort(network, host string) string {
 	if _, err := strconv.ParseUint(host, 10, 16); err == nil {
 		return caddy.JoinNetworkAddress(network, "", host)
 	}
-	return caddy.JoinNetworkAddress(network, host, clientPort)
+	return caddy.JoinNetworkAddress(network, host, input.DefaultPort)
 }
 
 // IsReachable reports whether other machines can connect to an address.
 func IsReachable(addr caddy.NetworkAddress) bool {
-	return !addr.IsUnixNetwork() && !addr.IsFdNetwork() && !IsLoopback(addr.JoinHostPort(0))
-}
-
-// IsLoopback reports whether a host:port names localhost or a loopback address.
-func IsLoopback(addr string) bool {
-	host, _, _ := net.SplitHostPort(addr)
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.Unmap().IsLoopback() || host == "localhost"
+	return !addr.IsUnixNetwork() && !addr.IsFdNetwork() && input.IsElsewhere(addr.JoinHostPort(0))
 }

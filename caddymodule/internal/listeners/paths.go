@@ -130,12 +130,12 @@ func (p path) matching(sets []caddy.ModuleMap) path {
 	if p.proxied || len(sets) == 0 {
 		return p
 	}
-	isForeign := func(prefix netip.Prefix) bool { return !prefix.Addr().Unmap().IsLoopback() }
-	isNetwork := func(prefix netip.Prefix) bool { return isForeign(prefix) && !prefix.IsSingleIP() }
+	isRemote := func(prefix netip.Prefix) bool { return !prefix.Addr().Unmap().IsLoopback() }
+	isNetwork := func(prefix netip.Prefix) bool { return isRemote(prefix) && !prefix.IsSingleIP() }
 	local, listed := true, true
 	for _, set := range sets {
 		ranges := remoteRanges(set)
-		local = local && len(ranges) > 0 && !slices.ContainsFunc(ranges, isForeign)
+		local = local && len(ranges) > 0 && !slices.ContainsFunc(ranges, isRemote)
 		listed = listed && len(ranges) > 0 && !slices.ContainsFunc(ranges, isNetwork)
 	}
 	p.local, p.listed = p.local || local, p.listed || listed

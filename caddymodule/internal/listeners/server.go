@@ -42,8 +42,8 @@ func Find(ctx caddy.Context) (found []Server) {
 			}
 		case *caddyhttp.App:
 			for name, server := range app.Servers {
-				if routes := wrappedRoutes(server); ServesLocks(routes) {
-					found = append(found, Server{"http", name, parseListen(server.Listen), routes, tlsBeforeRoutes(server)})
+				if names, routes := listenerWrappers(server); ServesLocks(routes) {
+					found = append(found, Server{"http", name, parseListen(server.Listen), routes, tlsBeforeRoutes(server, names)})
 				}
 			}
 		}
@@ -69,32 +69,27 @@ func copyRoutes(routes layer4.RouteList) (copies layer4.RouteList) {
 	return copies
 }
 
-// wrappedRoutes returns the routes in an HTTP server's layer4 listener wrappers.
-func wrappedRoutes(server *caddyhttp.Server) (routes layer4.RouteList) {
+// listenerWrappers returns the names of an HTTP server's listener wrappers, and the routes in its
+// layer4 wrappers.
+func listenerWrappers(server *caddyhttp.Server) (names []string, routes layer4.RouteList) {
 	for _, raw := range server.ListenerWrappersRaw {
 		var wrapper struct {
-			Wrapper string           `json:"wrapper"`
-			Routes  layer4.RouteList `json:"routes"`
+			Name   string           `json:"wrapper"`
+			Routes layer4.RouteList `json:"routes"`
 		}
-		if json.Unmarshal(raw, &wrapper) == nil && wrapper.Wrapper == "layer4" {
+		// Caddy rejects invalid wrappers itself.
+		if json.Unmarshal(raw, &wrapper) == nil && wrapper.Name == "layer4" {
 			routes = append(routes, wrapper.Routes...)
 		}
+		names = append(names, wrapper.Name)
 	}
-	return routes
+	return names, routes
 }
 
 // tlsBeforeRoutes returns the value for Server.tls. The http app terminates TLS at the position of
 // the tls wrapper, or before all wrappers if that one is not listed.
-func tlsBeforeRoutes(server *caddyhttp.Server) json.RawMessage {
-	var names []string
-	for _, raw := range server.ListenerWrappersRaw {
-		var wrapper struct {
-			Wrapper string `json:"wrapper"`
-		}
-		_ = json.Unmarshal(raw, &wrapper) // Caddy rejects invalid wrappers itself.
-		names = append(names, wrapper.Wrapper)
-	}
-	if len(server.TLSConnPolicies) == 0 || slices.Index(names, "tls") > slices.Index(names, "layer4") {
+func tlsBeforeRoutes(server *caddyhttp.Server, wrappers []string) json.RawMessage {
+	if len(server.TLSConnPolicies) == 0 || slices.Index(wrappers, "tls") > slices.Index(wrappers, "layer4") {
 		return nil
 	}
 	config, err := json.Marshal(map[string]any{"handler": "tls", "connection_policies": server.TLSConnPolicies})
@@ -130,11 +125,7 @@ func hasLockHandler(config any) bool {
 			}
 		}
 	case []any:
-		for _, inner := range config {
-			if hasLockHandler(inner) {
-				return true
-			}
-		}
+		return slices.ContainsFunc(config, hasLockHandler)
 	}
 	return false
 }

@@ -67,8 +67,8 @@ func (s sink) histogram(d *prometheus.Desc, h *replication.Histogram) {
 	s <- prometheus.MustNewConstHistogram(d, count, h.Sum, buckets)
 }
 
-func (s sink) durations(d *prometheus.Desc, of replication.Durations, labels ...string) {
-	s <- prometheus.MustNewConstSummary(d, of.Count, of.Total.Seconds(), nil, labels...)
+func (s sink) durations(d *prometheus.Desc, observed replication.Durations, labels ...string) {
+	s <- prometheus.MustNewConstSummary(d, observed.Count, observed.Total.Seconds(), nil, labels...)
 }
 
 func (s sink) decisions(stats *replication.Stats) {
@@ -108,10 +108,10 @@ const maxIdentities = 50
 func (s sink) identities(usages []replication.Usage) {
 	for _, u := range replication.Fullest(usages, maxIdentities, isLimited) {
 		name := u.Identity
-		for of, a := range map[string]*replication.Allowance{"keys": &u.Keys, "waiters": &u.Waiters, "connections": &u.Connections} {
-			s.gauge(metricIdentityUsed, float64(a.Used), name, of)
-			s.gauge(metricIdentityLimit, float64(a.Limit), name, of)
-			s.count(metricIdentityRefusals, a.Refused, name, of)
+		for resource, a := range map[string]*replication.Allowance{"keys": &u.Keys, "waiters": &u.Waiters, "connections": &u.Connections} {
+			s.gauge(metricIdentityUsed, float64(a.Used), name, resource)
+			s.gauge(metricIdentityLimit, float64(a.Limit), name, resource)
+			s.count(metricIdentityRefusals, a.Refused, name, resource)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package option
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -38,13 +37,11 @@ func DecodeJSON[T any](data []byte, into *T) error {
 			return fmt.Errorf("%s is %s: %w", name, raw, err)
 		}
 	}
-	plain, err := json.Marshal(options)
+	normalized, err := json.Marshal(options)
 	if err != nil {
 		return fmt.Errorf("writing the options: %w", err)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(plain))
-	decoder.DisallowUnknownFields()
-	return decoder.Decode(into)
+	return caddy.StrictUnmarshalJSON(normalized, into)
 }
 
 // normalizeDuration converts a duration to a number of nanoseconds.
@@ -58,7 +55,7 @@ func normalizeDuration(raw json.RawMessage) (json.RawMessage, error) {
 	if err == nil && 0 < n && n < float64(time.Millisecond) {
 		return nil, fmt.Errorf(`a number without a unit means nanoseconds; write "%ss" for seconds`, raw)
 	}
-	if whole, point, _ := strings.Cut(string(raw), "."); err == nil && point != "" && strings.Trim(point, "0") == "" {
+	if whole, fraction, _ := strings.Cut(string(raw), "."); err == nil && fraction != "" && strings.Trim(fraction, "0") == "" {
 		return json.RawMessage(whole), nil // Some encoders write every number as a float.
 	}
 	return raw, nil

@@ -132,10 +132,10 @@ func (p *tab) text(selector string) string {
 func (p *tab) await(selector string, texts ...string) {
 	p.t.Helper()
 	clustertest.Eventually(p.t, func() error {
-		is := p.text(selector)
+		got := p.text(selector)
 		for _, text := range texts {
-			if !strings.Contains(is, text) {
-				return fmt.Errorf("%s: got %q, want %q", selector, is, text)
+			if !strings.Contains(got, text) {
+				return fmt.Errorf("%s: got %q, want %q", selector, got, text)
 			}
 		}
 		return nil
