@@ -119,6 +119,8 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 		c.Sender.SetCopyLimit(l.Link, *msg.Memory)
 	case len(msg.Released)+len(msg.Claimed) > 0:
 		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeTombstones(&msg.MergeMessage) })
+	case msg.SavedGeneration != 0 && len(l.postponed) > 0:
+		return shards.ErrNotDeciding // A postponed join would end this merge before its grants.
 	case msg.SavedGeneration != 0:
 		l.merge.BeginSaved(&msg.MergeMessage)
 	case msg.History != nil:
