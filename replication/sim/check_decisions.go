@@ -60,7 +60,8 @@ var effectNames = map[lockcore.Kind]string{
 // checkGrant records a grant and checks that no other client believes it holds the key. first is
 // false for a grant that was merged from another node.
 func (w *world) checkGrant(p *process, key int, e *lockcore.Effect) (first bool) {
-	first, err := w.history.issue(e.Token, grant{p, p.term, key, e.Owner.Client, e.Acquire, w.now, 0}, w.plan.singleActive() && !w.generationLost)
+	g := grant{p: p, term: p.term, key: key, client: e.Owner.Client, tag: e.Acquire, at: w.now}
+	first, err := w.history.issue(e.Token, g, w.plan.singleActive() && !w.generationLost)
 	if err != nil {
 		w.failErr(err)
 	}

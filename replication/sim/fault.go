@@ -67,7 +67,8 @@ func (f *fault) String() string {
 	if f.node != activeNode {
 		node = fmt.Sprintf("node %d", f.node)
 	}
-	text := fmt.Sprintf("%8.3fs %s: %s, other %d, for %s, variant %d", f.at.Seconds(), kindNames[f.kind], node, f.other, f.duration, f.variant)
+	text := fmt.Sprintf("%8.3fs %s: %s, other %d, for %s, variant %d",
+		f.at.Seconds(), kindNames[f.kind], node, f.other, f.duration, f.variant)
 	if f.kind == faultTrap {
 		text += fmt.Sprintf(", %+v", f.trap)
 	}
@@ -84,7 +85,10 @@ func kindsOf(c class) []faultKind {
 	case oneCrash:
 		return nil
 	case crashes:
-		return []faultKind{faultCrash, faultTrap, faultTrap, faultPowerLoss, faultStop, faultStopAll, faultHandoff, faultReload, faultDisk, faultBreakClients}
+		return []faultKind{
+			faultCrash, faultTrap, faultTrap, faultPowerLoss, faultStop, faultStopAll,
+			faultHandoff, faultReload, faultDisk, faultBreakClients,
+		}
 	case wild:
 		all := []faultKind{faultTrap, faultTrap, faultTrap}
 		for k := range numFaultKinds {

@@ -133,7 +133,8 @@ func (a *waiter) is(owner *lockcore.Owner, tag uint64) bool {
 
 // connected reports whether the waiter is certain to have an open connection.
 func (a *waiter) connected() bool {
-	return !a.disconnected && !a.socketUnknown && slices.ContainsFunc(a.sockets, func(s *socket) bool { return !s.closing && !s.clientClosed })
+	return !a.disconnected && !a.socketUnknown &&
+		slices.ContainsFunc(a.sockets, func(s *socket) bool { return !s.closing && !s.clientClosed })
 }
 
 func newTerm(p *process, generation uint64) *term {

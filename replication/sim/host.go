@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,6 +26,8 @@ type host struct {
 	options replication.Options
 	// peers is the peers list in the host's configuration.
 	peers []string
+	// secret overrides the common secret. Simulated links come up regardless of it.
+	secret string
 	// boots counts the processes started, and crashes those that ended without a planned stop.
 	boots, crashes int
 	// conflicts are the conflicts that the host's nodes have logged.
@@ -134,13 +137,13 @@ func (p *process) spawn(f func()) {
 	p.nextDelay = 0
 }
 
-func (h *host) env(log *zap.Logger) replication.Settings {
-	env := replication.Settings{Options: h.options, Storage: h.disk, Prefix: "node-", Log: log}
+func (h *host) settings(log *zap.Logger) replication.Settings {
+	s := replication.Settings{Options: h.options, Storage: h.disk, Prefix: "node-", Log: log}
 	if h.standalone {
-		return env
+		return s
 	}
-	env.Cluster = replication.Cluster{Advertise: h.addr, Peers: h.peers, Secrets: []string{"secret"}}
-	return env
+	s.Cluster = replication.Cluster{Advertise: h.addr, Peers: h.peers, Secrets: []string{cmp.Or(h.secret, "secret")}}
+	return s
 }
 
 // boot starts a node, unless the host is powered off or already runs one.
@@ -158,7 +161,7 @@ func (h *host) boot() {
 	p.log = h.w.logger(p)
 	p.node = replication.NewNodeIn(p.world())
 	p.call(func() {
-		if err := p.node.Start(context.Background(), h.env(p.log)); err != nil {
+		if err := p.node.Start(context.Background(), h.settings(p.log)); err != nil {
 			h.w.fail("start", "%s: %v", h.name, err)
 		}
 	})
@@ -189,7 +192,7 @@ func (h *host) resume() {
 // reconfigure reloads the node with the host's current configuration.
 func (h *host) reconfigure() {
 	if p := h.proc; p != nil && !p.stopping {
-		h.do(p.task(func() { p.node.Reconfigure(h.env(p.log)) }))
+		h.do(p.task(func() { p.node.Reconfigure(h.settings(p.log)) }))
 	}
 }
 

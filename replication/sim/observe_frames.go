@@ -65,15 +65,22 @@ func (w *world) countLosingGrants(p *process, records []byte) {
 	}, func(*lockcore.Waiting) error { return nil })
 }
 
+// These are parts of the errors with which package logship disconnects a standby. Stories check
+// that they still match.
+const (
+	laggedReason  = "fallen too far behind"
+	stalledReason = "acknowledgement"
+)
+
 // observeLinkDown is called when one end of a link goes down.
 func (w *world) observeLinkDown(e *linkEnd, why error) {
 	switch {
-	case strings.Contains(why.Error(), "fallen too far behind"):
+	case strings.Contains(why.Error(), laggedReason):
 		w.count(sometimesStandbyLagged)
 		if w.plan.logTail == 0 && e.slot.t.p.serving {
 			w.fail("protocol", "%s disconnects %s for lagging, but still has the whole log", e.slot.t.p.host.name, e.slot.addr)
 		}
-	case strings.Contains(why.Error(), "acknowledged nothing"):
+	case strings.Contains(why.Error(), stalledReason):
 		w.count(sometimesStandbyStalled)
 	}
 	p := e.slot.t.p

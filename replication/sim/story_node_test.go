@@ -57,6 +57,12 @@ func (s *story) nodeIsReloaded(args []string) {
 	h.reconfigure()
 }
 
+func (s *story) nodeHasSecret(args []string) {
+	h := s.node(args[0])
+	h.secret = args[1]
+	h.reconfigure()
+}
+
 func (s *story) setOptions(o *replication.Options, text string) {
 	for _, option := range strings.Split(text, ", ") {
 		name, value, _ := strings.Cut(option, " ")
@@ -71,6 +77,8 @@ func (s *story) setOptions(o *replication.Options, text string) {
 			o.ReconnectGrace = s.duration(value)
 		case "max_keys":
 			o.MaxKeys = s.number(value)
+		case "max_connections":
+			o.MaxConnections, o.FixedMaxConnections = s.number(value), true
 		case "memory":
 			o.Memory = int64(s.number(value))
 		case "identities":
@@ -167,10 +175,17 @@ func (s *story) nodeReadsFirst(args []string) {
 }
 
 func (s *story) operatorFindsFree(args []string) {
-	p := s.active().proc
+	s.forceReleaseFails(s.active().proc, args[0], args[1], replication.ErrNotHeld)
+}
+
+func (s *story) operatorCannotRelease(args []string) {
+	s.forceReleaseFails(s.running(args[2]), args[0], args[1], replication.ErrNotActive)
+}
+
+func (s *story) forceReleaseFails(p *process, key, token string, want error) {
 	p.call(func() {
-		if _, err := p.node.ForceRelease(args[0], s.token(args[1])); !errors.Is(err, replication.ErrNotHeld) {
-			s.fail("the release returned %v, want %v", err, replication.ErrNotHeld)
+		if _, err := p.node.ForceRelease(key, s.token(token)); !errors.Is(err, want) {
+			s.fail("the release returned %v, want %v", err, want)
 		}
 	})
 }
@@ -197,7 +212,8 @@ func (s *story) cannotHandOff(args []string) {
 	p := s.running(args[0])
 	p.call(func() {
 		err := p.node.RequestHandoff(request)
-		known := errors.Is(err, replication.ErrNoSuccessor) || errors.Is(err, replication.ErrNotActive) || errors.Is(err, replication.ErrUnderWay)
+		known := errors.Is(err, replication.ErrNoSuccessor) || errors.Is(err, replication.ErrNotActive) ||
+			errors.Is(err, replication.ErrUnderWay)
 		if !known || !strings.Contains(err.Error(), args[2]) {
 			s.fail("the handoff of %s returned %v, want an error with %q", args[0], err, args[2])
 		}

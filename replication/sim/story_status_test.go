@@ -3,6 +3,9 @@ package sim
 import (
 	"cmp"
 	"slices"
+	"strings"
+
+	"github.com/caddylock/caddylock/replication"
 )
 
 // This file has the story steps that check a node's role, locks, counters and log.
@@ -32,6 +35,26 @@ func (s *story) hasStopped(args []string) {
 func (s *story) reportsStorage(args []string) {
 	if got := s.running(args[0]).node.Status().StorageError; (got != "") != (args[1] == "a") {
 		s.fail("storage error of %s: got %q, want %s failure", args[0], got, args[1])
+	}
+}
+
+// reportsTrouble checks the problem that a node's status shows for a peer.
+func (s *story) reportsTrouble(args []string) {
+	name, want := cmp.Or(args[1], args[2]), args[3]
+	peers := s.running(args[0]).node.Status().Peers
+	i := slices.IndexFunc(peers, func(p replication.Peer) bool { return p.Address == addr(name) })
+	if i < 0 {
+		s.fail("%s does not list %s", args[0], name)
+	}
+	if got := peers[i].Trouble; !strings.Contains(got, want) || want == "" && got != "" {
+		s.fail("trouble with %s: got %q, want %q", name, got, want)
+	}
+}
+
+func (s *story) standbyWasDisconnected(args []string) {
+	reasons := map[string]sometimes{"lagging": sometimesStandbyLagged, "stalling": sometimesStandbyStalled}
+	if s.w.counts[reasons[args[0]]] == 0 {
+		s.fail("no standby was disconnected for %s", args[0])
 	}
 }
 

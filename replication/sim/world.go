@@ -60,7 +60,8 @@ type world struct {
 func newWorld(p plan, trace bool) *world {
 	w := &world{
 		rand: newRNG(p.seed), plan: p, tracing: trace, hash: p.seed,
-		resources: make([]resource, len(keyNames)), holders: make([][]*lock, len(keyNames)), history: newHistory(), restartModel: newRestartModel(),
+		resources: make([]resource, len(keyNames)), holders: make([][]*lock, len(keyNames)),
+		history: newHistory(), restartModel: newRestartModel(),
 		activeLost: map[string]int{}, interrupted: map[[2]string]bool{},
 	}
 	hosts := p.nodes + p.spares
