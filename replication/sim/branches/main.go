@@ -19,29 +19,15 @@ import (
 var scope = []string{
 	// Roles.
 	"replication/role/*.go",
-	"replication/control.go",
-	"replication/membership.go",
-	"replication/moves.go",
-	"replication/reign.go",
-	"replication/successor.go",
+	"replication/cluster/*.go",
+	"replication/service/*.go",
 	// Replication.
 	"lockcore/follow.go",
-	"replication/exposure.go",
-	"replication/feed.go",
-	"replication/hold.go",
-	"replication/lag.go",
-	"replication/links.go",
-	"replication/pacing.go",
-	"replication/parts.go",
-	"replication/replica.go",
 	"replication/oplog/*.go",
+	"replication/logship/*.go",
+	"replication/outbox/barriers.go",
 	// Merging after a partition or a restart.
-	"replication/claims.go",
-	"replication/conflicts.go",
-	"replication/inheritance.go",
-	"replication/latecomers.go",
-	"replication/releases.go",
-	"replication/reunion.go",
+	"replication/reconcile/*.go",
 }
 
 const (
