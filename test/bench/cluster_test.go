@@ -59,12 +59,12 @@ func benchmarkActive(b *testing.B, lone, active *process) {
 	onLone, onActive := openGenerator(b, lone, 8, 64), openGenerator(b, active, 8, 64)
 	f := figures{}
 	for b.Loop() {
-		for _, r := range alternate(b, onLone.runPairs, onActive.runPairs) {
+		for _, r := range alternate(onLone.runPairs, onActive.runPairs) {
 			f.add("pairs/s", r.server.rate())
 			f.add("lone-pairs/s", r.base.rate())
-			f.add("active-µs/pair", r.server.cpuEach())
-			f.add("lone-µs/pair", r.base.cpuEach())
-			f.add("cpu-ratio", r.server.cpuEach()/r.base.cpuEach())
+			f.add("active-µs/pair", r.server.cpuPerUnit())
+			f.add("lone-µs/pair", r.base.cpuPerUnit())
+			f.add("cpu-ratio", r.server.cpuPerUnit()/r.base.cpuPerUnit())
 		}
 	}
 	f.report(b)
@@ -77,11 +77,8 @@ func benchmarkRoundTrips(b *testing.B, echo, lone, active *process) {
 	f := figures{}
 	for b.Loop() {
 		for range *rounds {
-			r := oneRound(b, onEcho.runPairs, onActive.runPairs, *sliceLength)
-			alone, err := onLone.runPairs(*sliceLength)
-			if err != nil {
-				b.Fatal(err)
-			}
+			r := oneRound(onEcho.runPairs, onActive.runPairs, *sliceLength)
+			alone := onLone.runPairs(*sliceLength)
 			trip, single, all := medianLatency(r.base), medianLatency(alone), medianLatency(r.server)
 			f.micros("echo-µs", trip)
 			f.micros("lone-µs", single)

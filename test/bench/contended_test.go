@@ -7,16 +7,8 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
-// openContended opens connections that all use the same key, with one request in flight each.
-func openContended(b *testing.B, server *process, clients int) *generator {
-	b.Helper()
-	return open(b, server, clients, func(int) load.ConnConfig {
-		return load.ConnConfig{Slots: 1, Lease: lease}
-	})
-}
-
 // runHandovers lets the connections compete for their key for d.
-func (g *generator) runHandovers(d time.Duration) (*sample, error) {
+func (g *generator) runHandovers(d time.Duration) *sample {
 	var contest load.Contest
 	contenders := make([]*load.Contender, len(g.conns))
 	for i := range contenders {
@@ -24,30 +16,28 @@ func (g *generator) runHandovers(d time.Duration) (*sample, error) {
 	}
 	timer := time.AfterFunc(d, contest.Stop)
 	defer timer.Stop()
-	s, err := g.run(d+drainTimeout, func(i int) load.Script { return contenders[i] })
-	if err != nil {
-		return nil, err
-	}
+	s := g.run(d+drainTimeout, func(i int) load.Script { return contenders[i] })
 	for _, c := range contenders {
 		s.gaps.Merge(c.Gaps())
 	}
-	return s, nil
+	return s
 }
 
 // benchmarkContended compares a handover, which takes the same lines as a pair, with two echo
 // baselines. One has the same number of connections. The other has a single connection, where each
 // line waits for the previous one as it does in a handover.
 func benchmarkContended(b *testing.B, echo, server *process, clients int) {
-	onServer := openContended(b, server, clients)
+	// All connections have number 0, so they use the same key.
+	onServer := open(b, server, clients, func(int) load.ConnConfig { return load.ConnConfig{Slots: 1, Lease: lease} })
 	onEcho, single := openGenerator(b, echo, clients, 1), openGenerator(b, echo, 1, 1)
 	f := figures{}
 	for b.Loop() {
-		results := alternate(b, onEcho.runPairs, onServer.runHandovers)
+		results := alternate(onEcho.runPairs, onServer.runHandovers)
 		f.addRounds(results, "handover")
 		f.addHandovers(results)
-		for _, r := range alternate(b, single.runPairs, onServer.runHandovers) {
-			f.add("echo-1x1-µs/pair", r.base.cpuEach())
-			f.add("cpu-ratio-1x1", r.server.cpuEach()/r.base.cpuEach())
+		for _, r := range alternate(single.runPairs, onServer.runHandovers) {
+			f.add("echo-1x1-µs/pair", r.base.cpuPerUnit())
+			f.add("cpu-ratio-1x1", r.server.cpuPerUnit()/r.base.cpuPerUnit())
 		}
 	}
 	f.report(b)

@@ -8,30 +8,14 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
-	"time"
-
-	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 )
 
-// This file is the child's side of the control pipe. The parent sends one of these commands per
-// line on stdin, and the child replies on stdout. The child exits at the end of stdin, so it never
-// outlives its parent.
-const (
-	commandUsage = "usage"
-	commandGC    = "gc"
-)
+// This file is the child's side of the control pipe. For each line on stdin, the child collects
+// garbage and writes a reply to stdout. It exits at the end of stdin, so it never outlives its
+// parent.
 
-// usage is the resource usage of a process.
-type usage struct {
-	cpu  time.Duration // user and system, since the process started
-	rss  int64         // resident bytes
-	heap int64         // bytes of live and not yet collected objects
-
-	goroutines, descriptors int
-}
-
-// usageFormat is the reply to both commands. It has the fields of usage, in order.
-const usageFormat = "ok %d %d %d %d %d\n"
+// controlReply is a format for the bytes of live objects and the number of goroutines.
+const controlReply = "ok %d %d\n"
 
 // startControl serves the control pipe in the background, and starts the CPU profile if requested.
 func startControl() {
@@ -52,44 +36,16 @@ func startControl() {
 func serveControl(commands io.Reader, replies io.Writer) error {
 	lines := bufio.NewScanner(commands)
 	for lines.Scan() {
-		if lines.Text() == commandGC {
-			collectGarbage()
-		}
-		u, err := ownUsage()
-		if err != nil {
-			return err
-		}
-		if _, err := fmt.Fprintf(replies, usageFormat, u.cpu, u.rss, u.heap, u.goroutines, u.descriptors); err != nil {
+		// Collect twice, because the contents of a sync.Pool survive one collection.
+		runtime.GC()
+		debug.FreeOSMemory()
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		if _, err := fmt.Fprintf(replies, controlReply, m.HeapAlloc, runtime.NumGoroutine()); err != nil {
 			return err
 		}
 	}
 	return lines.Err()
-}
-
-// collectGarbage returns as much memory as possible to the system. It collects twice, because the
-// contents of a sync.Pool survive one collection.
-func collectGarbage() {
-	runtime.GC()
-	debug.FreeOSMemory()
-}
-
-func ownUsage() (usage, error) {
-	var u usage
-	var err error
-	if u.cpu, err = procstat.CPUTime(os.Getpid()); err != nil {
-		return u, fmt.Errorf("reading CPU time: %w", err)
-	}
-	if u.rss, err = procstat.ResidentBytes(os.Getpid()); err != nil {
-		return u, fmt.Errorf("reading resident memory: %w", err)
-	}
-	if u.descriptors, err = procstat.Descriptors(os.Getpid()); err != nil {
-		return u, fmt.Errorf("counting descriptors: %w", err)
-	}
-	u.goroutines = runtime.NumGoroutine()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	u.heap = int64(m.HeapAlloc)
-	return u, nil
 }
 
 // startProfile profiles the lock server until stop is called.

@@ -123,7 +123,7 @@ func sendEndlessLines(ctx context.Context, addr string, ready func()) (tally, er
 	ready()
 	piece := bytes.Repeat([]byte("x"), 16<<10)
 	var open connSet
-	defer func() { open.close() }()
+	defer open.close()
 	disconnects := 0
 	err := everyStep(ctx, func() error {
 		if len(open) == 0 {
@@ -134,7 +134,6 @@ func sendEndlessLines(ctx context.Context, addr string, ready func()) (tally, er
 		_ = open[0].SetWriteDeadline(time.Now().Add(50 * time.Millisecond))
 		if _, err := open[0].Write(piece); err != nil {
 			open.close()
-			open = nil
 			disconnects++
 		}
 		return nil
@@ -164,11 +163,10 @@ func staySilent(ctx context.Context, addr string, ready func()) (tally, error) {
 func churnConnections(ctx context.Context, addr string, ready func()) (tally, error) {
 	ready()
 	var open connSet
-	defer func() { open.close() }()
+	defer open.close()
 	opened := 0
 	err := everyStep(ctx, func() error {
 		open.close()
-		open = nil
 		opened++
 		_, err := open.dial(addr)
 		return err
@@ -278,4 +276,5 @@ func (c *connSet) close() {
 	for _, conn := range *c {
 		conn.Close()
 	}
+	*c = nil
 }

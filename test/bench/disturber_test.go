@@ -47,24 +47,9 @@ type disturber struct {
 
 func startDisturber(b *testing.B, n *neighbour, addr string) *disturber {
 	b.Helper()
-	binary, err := os.Executable()
-	if err != nil {
-		b.Fatal(err)
-	}
-	cmd := exec.Command("nice", "-n", "19", binary)
-	cmd.Env = append(os.Environ(), roleVariable+"="+roleDisturber, addressVariable+"="+addr, disturbanceVariable+"="+n.name)
+	cmd := exec.Command("nice", "-n", "19", testBinary(b))
 	cmd.Stderr = os.Stderr
-	in, err := cmd.StdinPipe()
-	if err != nil {
-		b.Fatal(err)
-	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		b.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		b.Fatal(err)
-	}
+	in, out := startChild(b, cmd, roleDisturber, addr, disturbanceVariable+"="+n.name)
 	b.Cleanup(func() {
 		_ = in.Close()
 		_ = cmd.Wait()
@@ -72,18 +57,7 @@ func startDisturber(b *testing.B, n *neighbour, addr string) *disturber {
 	return &disturber{b, in, json.NewDecoder(out)}
 }
 
-// begin starts the disturbance and waits until it is ready.
-func (d *disturber) begin() {
-	d.b.Helper()
-	d.toggle()
-}
-
-// end stops the disturbance and returns its tally.
-func (d *disturber) end() tally {
-	d.b.Helper()
-	return d.toggle()
-}
-
+// toggle starts the disturbance and waits until it is ready, or stops it and returns its tally.
 func (d *disturber) toggle() (counts tally) {
 	d.b.Helper()
 	_, err := io.WriteString(d.in, "\n")

@@ -31,7 +31,7 @@
 //	│ load generator │◄────────────────────►│ role server: caddy run  │
 //	│ (package load) │◄────────────────────►│ role echo: read, write  │
 //	└───────┬────────┘                      └────────────┬────────────┘
-//	        └─── control pipe: "usage" and "gc" ─────────┘
+//	        └─── control pipe: collect garbage ──────────┘
 //
 // # Flags
 //

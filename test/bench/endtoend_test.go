@@ -3,6 +3,8 @@ package bench
 import (
 	"fmt"
 	"testing"
+
+	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
 // BenchmarkEndToEnd compares the lock server with the echo server. A case such as 8x64 has 8
@@ -28,9 +30,12 @@ func benchmarkPairs(b *testing.B, echo, server *process, connections, inFlight i
 	onServer := openGenerator(b, server, connections, inFlight)
 	f := figures{}
 	for b.Loop() {
-		results := alternate(b, onEcho.runPairs, onServer.runPairs)
+		results := alternate(onEcho.runPairs, onServer.runPairs)
 		f.addRounds(results, "pair")
-		_, latency := latencies(results)
+		var latency load.Histogram
+		for _, r := range results {
+			latency.Merge(&r.server.latency)
+		}
 		f.micros("p50-µs", latency.Quantile(0.5))
 		f.micros("p99-µs", latency.Quantile(0.99))
 	}

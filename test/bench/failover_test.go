@@ -101,9 +101,7 @@ func measureGaps(b *testing.B, network *clustertest.Network,
 			time.Sleep(settleTime / 2)
 			quiet = append(quiet, meter.TakeGap())
 			restore := disrupt(active)
-			if err := meter.Await(b.Context(), enoughGrants, clustertest.Timeout); err != nil {
-				b.Fatal(err)
-			}
+			check(b, meter.Await(b.Context(), enoughGrants, clustertest.Timeout))
 			gaps = append(gaps, meter.TakeGap())
 			restore()
 			cluster.AwaitInSync()

@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -21,6 +20,7 @@ const (
 
 // generator is a set of connections that put load on one server.
 type generator struct {
+	b      *testing.B
 	target *process
 	conns  []*load.Conn
 }
@@ -37,8 +37,8 @@ type sample struct {
 
 func (s *sample) rate() float64 { return float64(s.units) / s.elapsed.Seconds() }
 
-// cpuEach returns microseconds of server CPU time per unit.
-func (s *sample) cpuEach() float64 { return s.cpu.Seconds() * 1e6 / float64(s.units) }
+// cpuPerUnit returns microseconds of server CPU time per unit.
+func (s *sample) cpuPerUnit() float64 { return s.cpu.Seconds() * 1e6 / float64(s.units) }
 
 // openGenerator opens connections with inFlight requests on each. Every request has its own key.
 // The connections are closed at the end of the benchmark at the latest.
@@ -51,7 +51,7 @@ func openGenerator(b *testing.B, target *process, connections, inFlight int) *ge
 
 func open(b *testing.B, target *process, connections int, configOf func(i int) load.ConnConfig) *generator {
 	b.Helper()
-	g := &generator{target: target}
+	g := &generator{b: b, target: target}
 	b.Cleanup(g.close)
 	for i := range connections {
 		conn, err := dialLoad(target, configOf(i))
@@ -80,48 +80,42 @@ func (g *generator) close() {
 	}
 }
 
-// run runs a script on every connection until all have finished. The scripts must finish, or be
-// stopped by the caller, within limit.
-func (g *generator) run(limit time.Duration, scriptOf func(i int) load.Script) (*sample, error) {
-	before, err := g.target.usage()
-	if err != nil {
-		return nil, err
-	}
-	start := time.Now()
-	if err := g.runAll(start.Add(limit), scriptOf); err != nil {
-		return nil, fmt.Errorf("load on the %s: %w", g.target.role, err)
-	}
-	s := &sample{elapsed: time.Since(start), fewest: g.conns[0].Units()}
-	after, err := g.target.usage()
-	if err != nil {
-		return nil, err
-	}
-	s.cpu = after.cpu - before.cpu
-	for _, conn := range g.conns {
-		units := conn.Units()
-		s.units += units
-		s.fewest, s.most = min(s.fewest, units), max(s.most, units)
-		s.latency.Merge(conn.Latency())
-	}
-	if s.units == 0 {
-		return nil, fmt.Errorf("load on the %s: nothing was done in %s", g.target.role, s.elapsed)
-	}
-	return s, nil
-}
-
-func (g *generator) runAll(deadline time.Time, scriptOf func(i int) load.Script) error {
+// start starts a script on every connection. The scripts must finish, or be stopped by the caller,
+// within limit. wait waits for them and returns the result.
+func (g *generator) start(limit time.Duration, scriptOf func(i int) load.Script) (wait func() *sample) {
+	before, start := cpuTime(g.b, g.target.pid()), time.Now()
 	errs := make([]error, len(g.conns))
 	var running sync.WaitGroup
 	for i, conn := range g.conns {
-		_ = conn.Conn().SetDeadline(deadline)
+		_ = conn.Conn().SetDeadline(start.Add(limit))
 		running.Go(func() { errs[i] = conn.Run(scriptOf(i)) })
 	}
-	running.Wait()
-	return errors.Join(errs...)
+	return func() *sample {
+		running.Wait()
+		if err := errors.Join(errs...); err != nil {
+			g.b.Fatalf("load on the %s: %v", g.target.role, err)
+		}
+		s := &sample{elapsed: time.Since(start), cpu: cpuTime(g.b, g.target.pid()) - before, fewest: g.conns[0].Units()}
+		for _, conn := range g.conns {
+			units := conn.Units()
+			s.units += units
+			s.fewest, s.most = min(s.fewest, units), max(s.most, units)
+			s.latency.Merge(conn.Latency())
+		}
+		if s.units == 0 {
+			g.b.Fatalf("load on the %s: nothing was done in %s", g.target.role, s.elapsed)
+		}
+		return s
+	}
+}
+
+// run is like start, but waits for the result.
+func (g *generator) run(limit time.Duration, scriptOf func(i int) load.Script) *sample {
+	return g.start(limit, scriptOf)()
 }
 
 // runPairs acquires and releases free keys for d.
-func (g *generator) runPairs(d time.Duration) (*sample, error) {
+func (g *generator) runPairs(d time.Duration) *sample {
 	var p load.Pairs
 	timer := time.AfterFunc(d, p.Stop)
 	defer timer.Stop()

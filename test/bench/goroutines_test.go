@@ -9,18 +9,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 	"github.com/caddylock/caddylock/test/workload"
 )
-
-// clientKind is a client implementation. Its connections are closed when the benchmark ends.
-type clientKind struct {
-	name string
-	open func(b *testing.B, addr string, connections int) workload.PairFunc
-}
-
-// clientKinds lists the clients to compare. The first is the baseline.
-var clientKinds = []clientKind{{"raw", dialRaw}, {"library", openLibrary}}
 
 // BenchmarkGoroutines compares the Go client with rawClient when many goroutines share it, each
 // with its own key. client-µs/pair is the CPU time of this whole process, including the garbage
@@ -35,85 +25,33 @@ func BenchmarkGoroutines(b *testing.B) {
 }
 
 func benchmarkGoroutines(b *testing.B, server *process, goroutines, connections int) {
-	clients := make([]workload.PairFunc, len(clientKinds))
-	for i, c := range clientKinds {
-		clients[i] = c.open(b, server.addr, connections)
+	raw, library := dialRaw(b, server.addr, connections), openLibrary(b, server.addr, connections)
+	// measure adds one slice of a client to f, and returns the client's CPU microseconds per pair.
+	measure := func(f figures, name string, pair workload.PairFunc, d time.Duration) float64 {
+		serverBefore, clientBefore, start := cpuTime(b, server.pid()), cpuTime(b, os.Getpid()), time.Now()
+		pairs, err := workload.Run(context.Background(), pair, goroutines, d)
+		if err != nil {
+			b.Fatalf("%s client: %v", name, err)
+		}
+		onClient := sample{units: pairs, elapsed: time.Since(start), cpu: cpuTime(b, os.Getpid()) - clientBefore}
+		onServer := sample{units: pairs, cpu: cpuTime(b, server.pid()) - serverBefore}
+		f.add(name+"-pairs/s", onClient.rate())
+		f.add(name+"-client-µs/pair", onClient.cpuPerUnit())
+		f.add(name+"-server-µs/pair", onServer.cpuPerUnit())
+		return onClient.cpuPerUnit()
+	}
+	addRound := func(f figures, d time.Duration) {
+		base := measure(f, "raw", raw, d)
+		f.add("library-cpu-ratio", measure(f, "library", library, d)/base)
 	}
 	f := figures{}
 	for b.Loop() {
-		callInTurn(b, server, clients, goroutines, *sliceLength/5)
+		addRound(figures{}, *sliceLength/5) // Warm up.
 		for range *rounds {
-			f.addCalls(callInTurn(b, server, clients, goroutines, *sliceLength))
+			addRound(f, *sliceLength)
 		}
 	}
 	f.report(b)
-}
-
-// clientSample is one slice of one client.
-type clientSample struct {
-	pairs     int64
-	elapsed   time.Duration
-	clientCPU time.Duration
-	serverCPU time.Duration
-}
-
-func (c *clientSample) rate() float64 { return float64(c.pairs) / c.elapsed.Seconds() }
-
-// clientEach and serverEach return microseconds of CPU time per pair.
-func (c *clientSample) clientEach() float64 { return c.clientCPU.Seconds() * 1e6 / float64(c.pairs) }
-func (c *clientSample) serverEach() float64 { return c.serverCPU.Seconds() * 1e6 / float64(c.pairs) }
-
-// callInTurn runs one slice for each client.
-func callInTurn(b *testing.B, server *process, clients []workload.PairFunc, goroutines int, d time.Duration) []*clientSample {
-	b.Helper()
-	results := make([]*clientSample, len(clients))
-	for i, pair := range clients {
-		var err error
-		if results[i], err = measureCalls(server, pair, goroutines, d); err != nil {
-			b.Fatalf("%s client: %v", clientKinds[i].name, err)
-		}
-	}
-	return results
-}
-
-// addCalls adds one round, which has a sample for each of clientKinds.
-func (f figures) addCalls(results []*clientSample) {
-	for i, c := range results {
-		name := clientKinds[i].name
-		f.add(name+"-pairs/s", c.rate())
-		f.add(name+"-client-µs/pair", c.clientEach())
-		f.add(name+"-server-µs/pair", c.serverEach())
-		if i > 0 {
-			f.add(name+"-cpu-ratio", c.clientEach()/results[0].clientEach())
-		}
-	}
-}
-
-func measureCalls(server *process, pair workload.PairFunc, goroutines int, d time.Duration) (*clientSample, error) {
-	serverBefore, err := server.usage()
-	if err != nil {
-		return nil, err
-	}
-	clientBefore, err := procstat.CPUTime(os.Getpid())
-	if err != nil {
-		return nil, err
-	}
-	start := time.Now()
-	pairs, err := workload.Run(context.Background(), pair, goroutines, d)
-	if err != nil {
-		return nil, err
-	}
-	c := &clientSample{pairs: pairs, elapsed: time.Since(start)}
-	clientAfter, err := procstat.CPUTime(os.Getpid())
-	if err != nil {
-		return nil, err
-	}
-	serverAfter, err := server.usage()
-	if err != nil {
-		return nil, err
-	}
-	c.clientCPU, c.serverCPU = clientAfter-clientBefore, serverAfter.cpu-serverBefore.cpu
-	return c, nil
 }
 
 // openLibrary opens Go clients and uses them in turn. Each has two connections to the server.
@@ -122,9 +60,7 @@ func openLibrary(b *testing.B, addr string, connections int) workload.PairFunc {
 	var pairs []workload.PairFunc
 	for range connections / 2 {
 		c, err := client.New([]string{addr})
-		if err != nil {
-			b.Fatal(err)
-		}
+		check(b, err)
 		b.Cleanup(func() {
 			if err := c.Close(context.Background()); err != nil {
 				b.Error(err)

@@ -20,10 +20,7 @@ func BenchmarkJoin(b *testing.B) {
 	f := figures{}
 	for b.Loop() {
 		for range *rounds {
-			alone, err := clients.runPairs(*sliceLength)
-			if err != nil {
-				b.Fatal(err)
-			}
+			alone := clients.runPairs(*sliceLength)
 			f.micros("alone-p99-µs", alone.latency.Quantile(0.99))
 			f.addJoin(b, addrs, active, clients)
 		}
@@ -37,7 +34,7 @@ func holdKeys(b *testing.B, server *process) int64 {
 	b.Helper()
 	g := openGenerator(b, server, memoryConns, memorySlots)
 	defer g.close()
-	return runMemory(b, g, func(i int) load.Script { return newHold(g.conns[i], perSlot(*heldKeys)) }).units
+	return g.run(memoryTimeout, func(i int) load.Script { return newHold(g.conns[i], perSlot(*heldKeys)) }).units
 }
 
 // addJoin starts a standby, measures latency until it is in sync, and stops it.
@@ -50,22 +47,12 @@ func (f figures) addJoin(b *testing.B, addrs []string, active *process, clients 
 	reachable := time.Now()
 
 	var pairs load.Pairs
-	result := make(chan *sample, 1)
-	go func() {
-		s, err := clients.run(startTimeout+drainTimeout, func(int) load.Script { return &pairs })
-		if err != nil {
-			b.Error(err)
-		}
-		result <- s
-	}()
+	wait := clients.start(startTimeout+drainTimeout, func(int) load.Script { return &pairs })
 	active.awaitLogged(b, inSync, synced+1)
 	f.add("join-ms", float64(time.Since(reachable).Milliseconds()))
 	f.add("start-to-sync-ms", float64(time.Since(start).Milliseconds()))
 	pairs.Stop()
-	s := <-result
-	if s == nil {
-		b.FailNow()
-	}
+	s := wait()
 	f.micros("p50-µs", s.latency.Quantile(0.5))
 	f.micros("p99-µs", s.latency.Quantile(0.99))
 	f.micros("max-µs", s.latency.Max())

@@ -54,3 +54,11 @@ func TestMain(m *testing.M) {
 		os.Exit(2)
 	}
 }
+
+// check ends the benchmark if err is not nil.
+func check(b *testing.B, err error) {
+	if err != nil {
+		b.Helper()
+		b.Fatal(err)
+	}
+}

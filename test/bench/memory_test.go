@@ -33,9 +33,9 @@ func benchmarkHeld(b *testing.B) {
 		for i, conn := range g.conns {
 			holds[i] = newHold(conn, perSlot(*heldKeys))
 		}
-		acquired := runMemory(b, g, func(i int) load.Script { return holds[i] })
+		acquired := g.run(memoryTimeout, func(i int) load.Script { return holds[i] })
 		full := server.collect(b)
-		runMemory(b, g, func(i int) load.Script { return releaseAll{holds[i]} })
+		g.run(memoryTimeout, func(i int) load.Script { return releaseAll{holds[i]} })
 		g.close()
 		left := server.collect(b)
 
@@ -58,7 +58,7 @@ func benchmarkKeys(b *testing.B) {
 		server := startWarm(b)
 		before := server.collect(b)
 		g := openGenerator(b, server, memoryConns, memorySlots)
-		used := runMemory(b, g, func(i int) load.Script { return newChurn(g.conns[i], perSlot(*manyKeys)) })
+		used := g.run(memoryTimeout, func(i int) load.Script { return newChurn(g.conns[i], perSlot(*manyKeys)) })
 		g.close()
 		after := server.collect(b)
 
@@ -78,9 +78,7 @@ func benchmarkIdleConnections(b *testing.B) {
 		server := startWarm(b)
 		before := server.collect(b)
 		for _, conn := range dialLineConns(b, server.addr, connections) {
-			if err := conn.expect("P", "P"); err != nil {
-				b.Fatal(err)
-			}
+			check(b, conn.expect("P", "P"))
 		}
 		after := server.collect(b)
 		f.add("B/connection", float64(after.rss-before.rss)/connections)
@@ -96,19 +94,8 @@ func startWarm(b *testing.B) *process {
 	server := startServer(b)
 	g := openGenerator(b, server, memoryConns, memorySlots)
 	defer g.close()
-	if _, err := g.runPairs(100 * time.Millisecond); err != nil {
-		b.Fatal(err)
-	}
+	g.runPairs(100 * time.Millisecond)
 	return server
-}
-
-func runMemory(b *testing.B, g *generator, scriptOf func(i int) load.Script) *sample {
-	b.Helper()
-	s, err := g.run(memoryTimeout, scriptOf)
-	if err != nil {
-		b.Fatal(err)
-	}
-	return s
 }
 
 // perSlot divides keys among the slots of all connections, rounding up.

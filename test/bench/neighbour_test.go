@@ -50,11 +50,11 @@ func benchmarkNeighbour(b *testing.B, n *neighbour) {
 		for range *rounds {
 			// Discard one round, in which the server recovers from its start or the last
 			// disturbance.
-			oneRound(b, onEcho.runPairs, onServer.runPairs, *sliceLength)
-			alone := oneRound(b, onEcho.runPairs, onServer.runPairs, *sliceLength)
-			disturber.begin()
-			disturbed := oneRound(b, onEcho.runPairs, onServer.runPairs, *sliceLength)
-			for unit, count := range disturber.end() {
+			oneRound(onEcho.runPairs, onServer.runPairs, *sliceLength)
+			alone := oneRound(onEcho.runPairs, onServer.runPairs, *sliceLength)
+			disturber.toggle()
+			disturbed := oneRound(onEcho.runPairs, onServer.runPairs, *sliceLength)
+			for unit, count := range disturber.toggle() {
 				f.add(unit, float64(count))
 			}
 			f.addNeighbour(alone, disturbed)

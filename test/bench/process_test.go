@@ -9,10 +9,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -39,47 +41,40 @@ func startProcess(b *testing.B, role, addr string, env ...string) *process {
 	if runtime.GOOS != "linux" {
 		b.Skip("the benchmarks need Linux")
 	}
-	p := &process{role: role, addr: addr, ended: make(chan struct{})}
-	if err := p.start(b, env); err != nil {
-		b.Fatalf("starting the %s: %v", role, err)
-	}
-	b.Cleanup(func() { p.stop(b) })
-	p.awaitReady(b)
-	return p
-}
-
-func (p *process) start(b *testing.B, env []string) error {
-	binary, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	log, err := os.Create(filepath.Join(b.TempDir(), p.role+".log"))
-	if err != nil {
-		return err
-	}
+	log, err := os.Create(filepath.Join(b.TempDir(), role+".log"))
+	check(b, err)
 	defer log.Close()
-	p.log = log.Name()
-	p.cmd = exec.Command(binary)
-	p.cmd.Env = append(os.Environ(), roleVariable+"="+p.role, addressVariable+"="+p.addr)
-	p.cmd.Env = append(p.cmd.Env, env...)
+	p := &process{role: role, addr: addr, cmd: exec.Command(testBinary(b)), log: log.Name(), ended: make(chan struct{})}
 	p.cmd.Stderr = log
-	if p.commands, err = p.cmd.StdinPipe(); err != nil {
-		return err
-	}
-	replies, err := p.cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	p.replies = bufio.NewReader(replies)
-	if err := p.cmd.Start(); err != nil {
-		return err
-	}
+	p.commands, p.replies = startChild(b, p.cmd, role, addr, env...)
 	go func() {
 		_, _ = p.cmd.Process.Wait()
 		close(p.ended)
 	}()
-	b.Cleanup(func() { showLog(b, p.log) })
-	return nil
+	b.Cleanup(func() {
+		p.stop(b)
+		showLog(b, p.log)
+	})
+	p.awaitReady(b)
+	return p
+}
+
+func testBinary(b *testing.B) string {
+	binary, err := os.Executable()
+	check(b, err)
+	return binary
+}
+
+// startChild starts cmd, which runs the test binary, in a role.
+func startChild(b *testing.B, cmd *exec.Cmd, role, addr string, env ...string) (stdin io.WriteCloser, stdout *bufio.Reader) {
+	b.Helper()
+	cmd.Env = slices.Concat(os.Environ(), env, []string{roleVariable + "=" + role, addressVariable + "=" + addr})
+	stdin, err := cmd.StdinPipe()
+	check(b, err)
+	out, err := cmd.StdoutPipe()
+	check(b, err)
+	check(b, cmd.Start())
+	return stdin, bufio.NewReader(out)
 }
 
 // stop closes the control pipe, which ends the child.
@@ -150,38 +145,40 @@ func (p *process) awaitLogged(b *testing.B, text string, times int) {
 func (p *process) logged(b *testing.B, text string) int {
 	b.Helper()
 	log, err := os.ReadFile(p.log)
-	if err != nil {
-		b.Fatal(err)
-	}
+	check(b, err)
 	return bytes.Count(log, []byte(text))
 }
 
-// usage returns the current resource usage of the process.
-func (p *process) usage() (usage, error) { return p.ask(commandUsage) }
-
-// collect returns the resource usage of the process after a garbage collection.
-func (p *process) collect(b *testing.B) usage {
+// cpuTime returns the CPU time that a process has used so far.
+func cpuTime(b *testing.B, pid int) time.Duration {
 	b.Helper()
-	u, err := p.ask(commandGC)
-	if err != nil {
-		b.Fatal(err)
-	}
-	return u
+	cpu, err := procstat.CPUTime(pid)
+	check(b, err)
+	return cpu
 }
 
-func (p *process) ask(command string) (usage, error) {
-	var u usage
-	if _, err := io.WriteString(p.commands, command+"\n"); err != nil {
-		return u, fmt.Errorf("asking the %s for its %s: %w", p.role, command, err)
-	}
-	answer, err := p.replies.ReadString('\n')
-	if err != nil {
-		return u, fmt.Errorf("asking the %s for its %s: %w", p.role, command, err)
-	}
-	if _, err := fmt.Sscanf(answer, usageFormat, &u.cpu, &u.rss, &u.heap, &u.goroutines, &u.descriptors); err != nil {
-		return u, fmt.Errorf("the %s answered %q: %w", p.role, strings.TrimSpace(answer), err)
-	}
-	return u, nil
+func (p *process) pid() int { return p.cmd.Process.Pid }
+
+// usage is the resource usage of a process.
+type usage struct {
+	rss, heap               int64 // bytes
+	goroutines, descriptors int
+}
+
+// collect returns the resource usage of the process after a garbage collection.
+func (p *process) collect(b *testing.B) (u usage) {
+	b.Helper()
+	_, err := io.WriteString(p.commands, "\n")
+	check(b, err)
+	reply, err := p.replies.ReadString('\n')
+	check(b, err)
+	_, err = fmt.Sscanf(reply, controlReply, &u.heap, &u.goroutines)
+	check(b, err)
+	u.rss, err = procstat.ResidentBytes(p.pid())
+	check(b, err)
+	u.descriptors, err = procstat.Descriptors(p.pid())
+	check(b, err)
+	return u
 }
 
 // freeAddresses reserves n loopback addresses.

@@ -20,14 +20,14 @@ func TestLoadGeneratorDoesNotAllocate(t *testing.T) {
 	}
 	defer listener.Close()
 	go func() { _ = echo.Serve(listener) }()
-	l, err := dialLoad(&process{role: roleEcho, addr: listener.Addr().String()}, load.ConnConfig{Slots: 1, Lease: lease})
+	conn, err := dialLoad(&process{role: roleEcho, addr: listener.Addr().String()}, load.ConnConfig{Slots: 1, Lease: lease})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Conn().Close()
+	defer conn.Conn().Close()
 	const want = 1000
 	allocations := testing.AllocsPerRun(5, func() {
-		if err := l.Run(&limitedPairs{want: want}); err != nil {
+		if err := conn.Run(&limitedPairs{want: want}); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -42,11 +42,11 @@ type limitedPairs struct {
 	want int64
 }
 
-func (p *limitedPairs) Next(l *load.Conn, s *load.Slot) error {
-	if s.Answered() == wire.OpRelease && l.Units()+1 == p.want {
+func (p *limitedPairs) Next(conn *load.Conn, s *load.Slot) error {
+	if s.Answered() == wire.OpRelease && conn.Units()+1 == p.want {
 		p.Stop()
 	}
-	return p.Pairs.Next(l, s)
+	return p.Pairs.Next(conn, s)
 }
 
 func TestRawClientRejectsWrongReplies(t *testing.T) {

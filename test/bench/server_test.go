@@ -50,9 +50,7 @@ func startNode(b *testing.B, addr, options string, listeners ...string) *process
 	b.Helper()
 	home := b.TempDir()
 	config := filepath.Join(home, "Caddyfile")
-	if err := os.WriteFile(config, fmt.Appendf(nil, caddyfile, options, addr, strings.Join(listeners, "\n")), 0o600); err != nil {
-		b.Fatal(err)
-	}
+	check(b, os.WriteFile(config, fmt.Appendf(nil, caddyfile, options, addr, strings.Join(listeners, "\n")), 0o600))
 	return startProcess(b, roleServer, addr,
 		configVariable+"="+config,
 		"XDG_DATA_HOME="+filepath.Join(home, "data"),

@@ -33,8 +33,8 @@ func BenchmarkSoak(b *testing.B) {
 		for turn := 0; time.Since(start) < *soak; turn++ {
 			if time.Since(pinged) >= pingInterval {
 				pinged = time.Now()
-				for _, t := range waiting {
-					pingOne(b, t)
+				for _, conn := range waiting {
+					pingOne(b, conn)
 				}
 			}
 			f.add("pairs/turn", float64(useKeys(b, server, turn)))
@@ -61,20 +61,14 @@ func BenchmarkSoak(b *testing.B) {
 // useKeys acquires and releases new keys over new connections, and returns their number.
 func useKeys(b *testing.B, server *process, turn int) int64 {
 	b.Helper()
-	g := &generator{target: server}
+	g := &generator{b: b, target: server}
 	defer g.close()
 	for i := range soakConns {
 		conn, err := dialLoad(server, load.ConnConfig{Number: i, Slots: soakSlots, Prefix: fmt.Sprintf("soak/%06d/", turn), Lease: lease})
-		if err != nil {
-			b.Fatal(err)
-		}
+		check(b, err)
 		g.conns = append(g.conns, conn)
 	}
-	s, err := g.run(memoryTimeout, func(i int) load.Script { return newChurn(g.conns[i], soakRounds) })
-	if err != nil {
-		b.Fatal(err)
-	}
-	return s.units
+	return g.run(memoryTimeout, func(i int) load.Script { return newChurn(g.conns[i], soakRounds) }).units
 }
 
 // abandonLock connects a holder and a waiter, and disconnects both.
@@ -82,14 +76,10 @@ func abandonLock(b *testing.B, server *process, turn int) {
 	b.Helper()
 	key := fmt.Sprintf("left/%06d", turn)
 	for _, request := range []struct{ line, want string }{{"A 2 0 " + key, "A "}, {"A 2 0 " + key + "\nP", "P"}} {
-		t, err := dialLineConn(server.addr)
-		if err != nil {
-			b.Fatal(err)
-		}
-		defer t.Close()
-		if err := t.expect(request.line, request.want); err != nil {
-			b.Fatal(err)
-		}
+		conn, err := dialLineConn(server.addr)
+		check(b, err)
+		defer conn.Close()
+		check(b, conn.expect(request.line, request.want))
 	}
 }
 

@@ -36,9 +36,7 @@ func queueWaiters(b *testing.B, holder *lineConn, clients []*lineConn) {
 	var acquires bytes.Buffer
 	for i := range waiterKeys {
 		line := fmt.Sprintf("A 3600 3600 queued/%03d", i)
-		if err := holder.expect(line, "A "); err != nil {
-			b.Fatal(err)
-		}
+		check(b, holder.expect(line, "A "))
 		acquires.WriteString(line + "\n")
 	}
 	for _, conn := range clients {
@@ -56,9 +54,7 @@ func checkWaiters(b *testing.B, conn *lineConn) {
 	for i := range waiterKeys {
 		key := fmt.Sprintf("queued/%03d", i)
 		reply, err := conn.ask("Q " + key)
-		if err != nil {
-			b.Fatal(err)
-		}
+		check(b, err)
 		if !strings.HasSuffix(reply, fmt.Sprintf(" %d %s", waiterConns, key)) {
 			b.Fatalf("query of %s: got %q, want %d waiters", key, reply, waiterConns)
 		}
@@ -79,24 +75,13 @@ func pingFor(b *testing.B, clients []*lineConn, d time.Duration) {
 
 func pingOne(b *testing.B, conn *lineConn) {
 	b.Helper()
-	if err := conn.expect("P", "P"); err != nil {
-		b.Fatal(err)
-	}
+	check(b, conn.expect("P", "P"))
 }
 
 // cpuShare returns the server's CPU milliseconds per second while wait runs.
 func cpuShare(b *testing.B, server *process, wait func()) float64 {
 	b.Helper()
-	before, err := server.usage()
-	if err != nil {
-		b.Fatal(err)
-	}
-	start := time.Now()
+	before, start := cpuTime(b, server.pid()), time.Now()
 	wait()
-	elapsed := time.Since(start)
-	after, err := server.usage()
-	if err != nil {
-		b.Fatal(err)
-	}
-	return (after.cpu - before.cpu).Seconds() * 1e3 / elapsed.Seconds()
+	return millis(cpuTime(b, server.pid())-before) / time.Since(start).Seconds()
 }

@@ -14,8 +14,6 @@ import (
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
-	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/test/workload"
 )
 
 // caddyfile is a format for the lock options, the address, a handler before lock, and sites.
@@ -143,14 +141,4 @@ func (s *service) startNode(i int, site string, addrs []string) error {
 	}
 	return s.runSelf(roleLocks, []string{"XDG_DATA_HOME=" + home, "XDG_CONFIG_HOME=" + home},
 		"run", "--config", config, "--adapter", "caddyfile")
-}
-
-// caddylockClient opens one Go client with default options.
-func caddylockClient(s *service) (workload.PairFunc, error) {
-	c, err := client.New(s.addrs)
-	if err != nil {
-		return nil, err
-	}
-	s.closers = append(s.closers, func() { workload.CloseNow(c) })
-	return workload.ClientPair(c), nil
 }

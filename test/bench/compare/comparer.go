@@ -50,6 +50,9 @@ type row struct {
 	err     error // the error that ended the measurement
 }
 
+func (r *row) rates() figures      { return collect(r.samples, (*sample).Rate) }
+func (r *row) cpuPerPair() figures { return collect(r.samples, (*sample).cpuPerPair) }
+
 // measurement puts load on a service for d.
 type measurement func(ctx context.Context, d time.Duration) (*sample, error)
 
@@ -65,19 +68,9 @@ func (t table) isMeasured() bool {
 	return slices.ContainsFunc(t.rows, func(r *row) bool { return r.err == nil })
 }
 
-// selected returns the scenarios that match -run.
-func (c *comparer) selected(scenarios []scenario) (selected []scenario) {
-	for _, w := range scenarios {
-		if c.run.MatchString(w.name) {
-			selected = append(selected, w)
-		}
-	}
-	return selected
-}
-
 // compare runs a comparison, prints its tables, and returns them.
 func (c *comparer) compare(ctx context.Context, comp comparison) (tables []table, err error) {
-	scenarios := c.selected(comp.scenarios)
+	scenarios := slices.DeleteFunc(slices.Clone(comp.scenarios), func(s scenario) bool { return !c.run.MatchString(s.name) })
 	if len(scenarios) == 0 {
 		return nil, nil
 	}
@@ -87,9 +80,9 @@ func (c *comparer) compare(ctx context.Context, comp comparison) (tables []table
 		defer s.close()
 		rows = append(rows, row{kind: k, service: s, err: err})
 	}
-	for _, w := range scenarios {
-		t := table{scenario: w}
-		if t.load, err = load.ParseWorkload(path.Base(w.name)); err != nil {
+	for _, s := range scenarios {
+		t := table{scenario: s}
+		if t.load, err = load.ParseWorkload(path.Base(s.name)); err != nil {
 			return nil, err
 		}
 		for _, r := range rows {
@@ -99,10 +92,9 @@ func (c *comparer) compare(ctx context.Context, comp comparison) (tables []table
 			}
 			t.rows = append(t.rows, &r)
 		}
-		c.begin(w.name)
-		c.alternate(ctx, t.rows, c.slice)
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
+		c.begin(s.name)
+		if err := c.alternate(ctx, t.rows, c.slice); err != nil {
+			return nil, err
 		}
 		c.print(t)
 		tables = append(tables, t)
@@ -124,8 +116,9 @@ func (c *comparer) start(ctx context.Context, k kind, setup setting) (*service, 
 }
 
 // alternate measures the rows in turn, starting each round with a different one. It discards a
-// short first round, which warms up.
-func (c *comparer) alternate(ctx context.Context, rows []*row, slice time.Duration) {
+// short first round, which warms up. It records failures in the rows, and returns an error only if
+// ctx has ended.
+func (c *comparer) alternate(ctx context.Context, rows []*row, slice time.Duration) error {
 	for round := range c.rounds + 1 {
 		for i := range rows {
 			r := rows[(i+round)%len(rows)]
@@ -142,6 +135,7 @@ func (c *comparer) alternate(ctx context.Context, rows []*row, slice time.Durati
 			}
 		}
 	}
+	return context.Cause(ctx)
 }
 
 // print writes a table.
@@ -165,11 +159,11 @@ func (c *comparer) print(t table) {
 		}
 		cells := []string{
 			r.name(t.load),
-			collect(r.samples, (*sample).Rate).spread(),
+			r.rates().spread(),
 			short(collect(r.samples, func(s *sample) float64 { return micros(s.Latency.P50) }).median()),
 			short(collect(r.samples, func(s *sample) float64 { return micros(s.Latency.P99) }).median()),
 			short(collect(r.samples, func(s *sample) float64 { return micros(s.Latency.P999) }).median()),
-			collect(r.samples, (*sample).cpuEach).spread(),
+			r.cpuPerPair().spread(),
 		}
 		if fairness {
 			cells = append(cells, short(collect(r.samples, (*sample).fairness).median()))
@@ -178,8 +172,14 @@ func (c *comparer) print(t table) {
 	}
 }
 
-// begin reports progress.
-func (c *comparer) begin(name string) { fmt.Fprintln(os.Stderr, "measuring", name) }
+// begin reports whether -run selects a measurement, and if so announces it.
+func (c *comparer) begin(name string) bool {
+	selected := c.run.MatchString(name)
+	if selected {
+		fmt.Fprintln(os.Stderr, "measuring", name)
+	}
+	return selected
+}
 
 // failure returns the table cell for an error. Errors of other products do not fail the run,
 // because etcd times out under heavy load on a slow disk.

@@ -48,15 +48,15 @@ type point struct {
 
 // drawCurves runs and plots the grow/ and tail measurements.
 func (c *comparer) drawCurves(ctx context.Context) error {
-	var panels []panel
-	for _, measure := range []func(context.Context) ([]panel, error){c.grow, c.tail} {
-		measured, err := measure(ctx)
-		if err != nil {
-			return err
-		}
-		panels = append(panels, measured...)
+	growth, err := c.grow(ctx)
+	if err != nil {
+		return err
 	}
-	panels = slices.DeleteFunc(panels, panel.isEmpty)
+	tail, err := c.tail(ctx)
+	if err != nil {
+		return err
+	}
+	panels := slices.DeleteFunc(append(growth, tail...), panel.isEmpty)
 	if len(panels) == 0 {
 		return nil
 	}

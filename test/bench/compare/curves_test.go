@@ -30,15 +30,15 @@ func TestCurvesHaveAllLabels(t *testing.T) {
 func TestUpToEndsAtTheLimit(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		most, least, factor int
+		last, first, factor int
 		want                []int
 	}{
 		{10_000, 10, 10, []int{10, 100, 1000, 10_000}},
 		{7500, 10, 10, []int{10, 100, 1000, 7500}},
 		{5, 10, 10, []int{5}},
 	} {
-		if got := upTo(test.most, test.least, test.factor); !slices.Equal(got, test.want) {
-			t.Errorf("upTo(%d): got %v, want %v", test.most, got, test.want)
+		if got := upTo(test.last, test.first, test.factor); !slices.Equal(got, test.want) {
+			t.Errorf("upTo(%d): got %v, want %v", test.last, got, test.want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -11,7 +12,6 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/test/workload"
 )
 
 // maxEtcdClients limits the connections that the sessions share. Sharing costs etcd less than a
@@ -35,33 +35,28 @@ func (p *etcdPool) dial() (net.Conn, error) {
 		return nil, err
 	}
 	ours, theirs := net.Pipe()
-	c := &etcdConn{Conn: ours, failure: make(chan error, 1)}
+	ctx, cancel := context.WithCancelCause(context.Background())
 	go func() {
-		(&etcdLocks{session: session, conn: theirs, failure: c.failure}).serve()
+		(&etcdLocks{session: session, conn: theirs}).serve(ctx, cancel)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.idle = append(p.idle, session)
 	}()
-	return c, nil
+	return &etcdConn{ours, ctx}, nil
 }
 
 // etcdConn is the load generator's end of that connection.
 type etcdConn struct {
 	net.Conn
-	failure chan error // why the other end was closed
+	ctx context.Context // Its cause is the error that closed the other end.
 }
 
 func (c *etcdConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if err == nil {
-		return n, nil
+	if err != nil {
+		err = cmp.Or(context.Cause(c.ctx), err)
 	}
-	select {
-	case cause := <-c.failure:
-		return n, cause
-	default:
-		return n, err
-	}
+	return n, err
 }
 
 func (p *etcdPool) take() (*concurrency.Session, error) {
@@ -96,33 +91,22 @@ func (p *etcdPool) close() {
 type etcdLocks struct {
 	session *concurrency.Session
 	held    sync.Map // *concurrency.Mutex by key
-
-	mu      sync.Mutex // serializes writes to conn
-	conn    net.Conn
-	failure chan error
+	conn    net.Conn // a net.Pipe, which keeps concurrent writes whole
 }
 
-func (e *etcdLocks) serve() {
-	ctx, cancel := context.WithCancel(context.Background())
+func (e *etcdLocks) serve(ctx context.Context, cancel context.CancelCauseFunc) {
 	var running sync.WaitGroup
 	for lines := bufio.NewScanner(e.conn); lines.Scan(); {
 		line := lines.Text()
 		running.Go(func() {
 			if err := e.answer(ctx, line); err != nil {
-				e.fail(err)
+				cancel(err)
+				e.conn.Close()
 			}
 		})
 	}
-	cancel()
+	cancel(nil)
 	running.Wait()
-	e.conn.Close()
-}
-
-func (e *etcdLocks) fail(err error) {
-	select {
-	case e.failure <- err:
-	default:
-	}
 	e.conn.Close()
 }
 
@@ -141,8 +125,6 @@ func (e *etcdLocks) answer(ctx context.Context, line string) error {
 	if err != nil {
 		return err
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
 	_, err = e.conn.Write(wire.AppendReply(nil, &answer))
 	return err
 }
@@ -167,23 +149,3 @@ func (e *etcdLocks) release(ctx context.Context, key string) error {
 
 // readRevision accepts any revision, because grants of different keys may arrive out of order.
 func readRevision(text []byte) (token []byte, ok bool) { return text, len(text) > 0 }
-
-// etcdMutexes uses concurrency.Mutex with one client and one session.
-func etcdMutexes(s *service) (workload.PairFunc, error) {
-	c, err := s.etcdClient(s.addrs...)
-	if err != nil {
-		return nil, err
-	}
-	s.closers = append(s.closers, func() { _ = c.Close() })
-	session, err := concurrency.NewSession(c)
-	if err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context, key string) error {
-		m := concurrency.NewMutex(session, key)
-		if err := m.Lock(ctx); err != nil {
-			return err
-		}
-		return m.Unlock(ctx)
-	}, nil
-}

@@ -51,10 +51,9 @@ func (c *comparer) failover(ctx context.Context) error {
 		{"crash", "The active node of 3 is killed", func(cluster) disruption { return killActive }},
 		{"handoff", "The active node of 3 hands off", func(k cluster) disruption { return k.handOff }},
 	} {
-		if !c.run.MatchString(event.name) {
+		if !c.begin(event.name) {
 			continue
 		}
-		c.begin(event.name)
 		t := newMarkdownTable(c.out, event.title, "", "longest wait of a caller, ms", "calls that failed")
 		for _, k := range clusters() {
 			if !k.installed() {

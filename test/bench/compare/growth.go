@@ -76,24 +76,18 @@ func upTo(last, first, factor int) (sizes []int) {
 	return append(sizes, last)
 }
 
-// fitClients lowers c.clients to fit the descriptor limit. A lock server reserves up to five
-// eighths of that limit for other uses.
-func (c *comparer) fitClients() error {
-	files, err := procstat.DescriptorLimit()
-	c.clients = min(c.clients, files/8*3)
-	return err
-}
-
 // grow runs the grow/ measurements and returns their panels.
 func (c *comparer) grow(ctx context.Context) (panels []panel, err error) {
-	if err := c.fitClients(); err != nil {
+	files, err := procstat.DescriptorLimit()
+	if err != nil {
 		return nil, err
 	}
+	// A lock server reserves up to five eighths of its descriptors for other uses.
+	c.clients = min(c.clients, files/8*3)
 	for _, g := range c.growths() {
-		if !c.run.MatchString(g.name) {
+		if !c.begin(g.name) {
 			continue
 		}
-		c.begin(g.name)
 		var steps [][]*row
 		for _, size := range g.sizes {
 			rows, err := c.growTo(ctx, g, size)
@@ -114,11 +108,11 @@ func (c *comparer) growTo(ctx context.Context, g growth, size int) (rows []*row,
 	for _, k := range installed(g.kinds...) {
 		s, err := c.start(ctx, k, setting{cores: cond.cores})
 		defer s.close()
-		if err == nil && cond.held > 0 && !k.grantsNothing {
+		if err == nil && cond.held > 0 && !k.noLocks {
 			err = s.holdAll(ctx, cond.held)
 		}
-		r := &row{kind: k, service: s, load: cond.Workload, err: err}
-		if k.grantsNothing && cond.Contended {
+		r := &row{kind: k, load: cond.Workload, err: err}
+		if k.noLocks && cond.Contended {
 			// Handovers are sequential, like the requests of a single connection.
 			r.load = load.Workload{Connections: 1, InFlight: 1}
 		}
@@ -128,11 +122,7 @@ func (c *comparer) growTo(ctx context.Context, g growth, size int) (rows []*row,
 		rows = append(rows, r)
 	}
 	// CPU time varies less than the other figures, so shorter slices suffice.
-	c.alternate(ctx, rows, c.slice/4)
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	return rows, nil
+	return rows, c.alternate(ctx, rows, c.slice/4)
 }
 
 func (s *service) measureUnder(ctx context.Context, cond conditions, w load.Workload, d time.Duration) (*sample, error) {
@@ -168,7 +158,7 @@ func (c *comparer) printGrowth(g growth, steps [][]*row) {
 			if r := rows[i]; r.err != nil {
 				cells = append(cells, c.failure(r.kind, r.err))
 			} else {
-				cells = append(cells, collect(r.samples, (*sample).cpuEach).spread())
+				cells = append(cells, r.cpuPerPair().spread())
 			}
 		}
 		t.row(cells...)
@@ -194,7 +184,7 @@ func (g growth) panel(steps [][]*row) panel {
 		l := line{kind: first.kind}
 		for n, rows := range steps {
 			if rows[i].err == nil {
-				l.points = append(l.points, point{float64(g.sizes[n]), collect(rows[i].samples, (*sample).cpuEach)})
+				l.points = append(l.points, point{float64(g.sizes[n]), rows[i].cpuPerPair()})
 			}
 		}
 		p.lines = append(p.lines, l)

@@ -36,7 +36,7 @@ func (c *comparer) drawHeadline(measured []table) error {
 	for _, g := range groups {
 		title := g.title
 		for _, r := range g.rows {
-			out.row(title, r.kind.name, collect(r.samples, (*sample).Rate).spread(), short(collect(r.samples, (*sample).cpuEach).median()))
+			out.row(title, r.kind.name, r.rates().spread(), short(r.cpuPerPair().median()))
 			title = ""
 		}
 	}
@@ -54,7 +54,7 @@ func headlineGroups(measured []table) (groups []table) {
 			return nil
 		}
 		rows := slices.DeleteFunc(slices.Clone(measured[i].rows), func(r *row) bool {
-			return r.err != nil || r.kind.grantsNothing || r.kind.name == persistentRedisKind.name
+			return r.err != nil || r.kind.noLocks || r.kind.name == persistentRedisKind.name
 		})
 		groups = append(groups, table{scenario: s, rows: rows})
 	}
@@ -75,7 +75,7 @@ func barChart(groups []table) []byte {
 		text(0, `font-weight="bold"`, g.title)
 		rates := make([]float64, len(g.rows))
 		for i, r := range g.rows {
-			rates[i] = collect(r.samples, (*sample).Rate).median()
+			rates[i] = r.rates().median()
 		}
 		for i, r := range g.rows {
 			y += lineHeight

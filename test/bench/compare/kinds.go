@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/caddylock/caddylock/caddymodule/load"
 )
@@ -20,8 +19,8 @@ type kind struct {
 	program, debian string
 	// start starts the processes of s and sets its dialer.
 	start func(ctx context.Context, s *service) error
-	// grantsNothing reports whether the service has no locks, so clients cannot compete for a key.
-	grantsNothing bool
+	// noLocks reports whether the service has no locks, so clients cannot compete for a key.
+	noLocks bool
 	// controllable reports whether the processes accept commands from process.control.
 	controllable bool
 }
@@ -30,7 +29,7 @@ type kind struct {
 var (
 	echoKind = kind{
 		name: "bare echo", color: color.RGBA{0x8c, 0x8c, 0x8c, 0xff},
-		start: startEcho, grantsNothing: true,
+		start: startEcho, noLocks: true,
 	}
 	caddylockKind = kind{
 		name: "caddylock", color: color.RGBA{0x3b, 0x82, 0xf6, 0xff},
@@ -59,7 +58,7 @@ var (
 
 // closestWorkload returns w, or the closest workload that the kind supports.
 func (k kind) closestWorkload(w load.Workload) load.Workload {
-	if !k.grantsNothing || !w.Contended {
+	if !k.noLocks || !w.Contended {
 		return w
 	}
 	return load.Workload{Connections: w.Connections * max(w.Keys, 1), InFlight: 1}
@@ -83,5 +82,5 @@ func (k kind) version() string {
 	if err != nil {
 		return "unknown"
 	}
-	return versionNumber.FindString(strings.TrimSpace(string(out)))
+	return versionNumber.FindString(string(out))
 }

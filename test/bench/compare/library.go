@@ -7,8 +7,9 @@ import (
 
 	"github.com/bsm/redislock"
 	"github.com/redis/go-redis/v9"
+	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/workload"
 )
 
@@ -42,13 +43,11 @@ func (c *comparer) compareLibraries(ctx context.Context) (tables []table, err er
 			name:  fmt.Sprint("library/", callers),
 			title: fmt.Sprint("Through the Go library, callers: ", callers),
 		}}
-		if !c.run.MatchString(t.name) {
+		if !c.begin(t.name) {
 			continue
 		}
-		c.begin(t.name)
-		t.rows = c.measureLibraries(ctx, callers)
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
+		if t.rows, err = c.measureLibraries(ctx, callers); err != nil {
+			return nil, err
 		}
 		c.printLibraries(t)
 		tables = append(tables, t)
@@ -56,7 +55,7 @@ func (c *comparer) compareLibraries(ctx context.Context) (tables []table, err er
 	return tables, nil
 }
 
-func (c *comparer) measureLibraries(ctx context.Context, callers int) (rows []*row) {
+func (c *comparer) measureLibraries(ctx context.Context, callers int) (rows []*row, err error) {
 	for _, l := range libraries() {
 		if !l.installed() {
 			continue
@@ -68,28 +67,11 @@ func (c *comparer) measureLibraries(ctx context.Context, callers int) (rows []*r
 			pair, err = l.open(s)
 		}
 		measure := func(ctx context.Context, d time.Duration) (*sample, error) {
-			return s.measureCalls(ctx, pair, callers, d)
+			return s.timed(func() (int64, error) { return workload.Run(ctx, pair, callers, d) })
 		}
 		rows = append(rows, &row{kind: l.kind, measure: measure, err: err})
 	}
-	c.alternate(ctx, rows, c.slice)
-	return rows
-}
-
-// measureCalls calls pair from the given number of goroutines for d.
-func (s *service) measureCalls(ctx context.Context, pair workload.PairFunc, callers int, d time.Duration) (*sample, error) {
-	before, err := s.cpu()
-	if err != nil {
-		return nil, err
-	}
-	start := time.Now()
-	pairs, err := workload.Run(ctx, pair, callers, d)
-	if err != nil {
-		return nil, err
-	}
-	result := load.Result{Pairs: pairs, Elapsed: time.Since(start)}
-	after, err := s.cpu()
-	return &sample{Result: result, cpu: after - before}, err
+	return rows, c.alternate(ctx, rows, c.slice)
 }
 
 func (c *comparer) printLibraries(t table) {
@@ -100,8 +82,18 @@ func (c *comparer) printLibraries(t table) {
 			out.row(r.kind.name, c.failure(r.kind, r.err))
 			continue
 		}
-		out.row(r.kind.name, collect(r.samples, (*sample).Rate).spread(), collect(r.samples, (*sample).cpuEach).spread())
+		out.row(r.kind.name, r.rates().spread(), r.cpuPerPair().spread())
 	}
+}
+
+// caddylockClient opens one Go client with default options.
+func caddylockClient(s *service) (workload.PairFunc, error) {
+	c, err := client.New(s.addrs)
+	if err != nil {
+		return nil, err
+	}
+	s.closers = append(s.closers, func() { workload.CloseNow(c) })
+	return workload.ClientPair(c), nil
 }
 
 // pooledRedislock uses bsm/redislock on an ordinary go-redis client.
@@ -136,4 +128,24 @@ func redislockPair(c redislock.RedisClient) workload.PairFunc {
 		}
 		return lock.Release(ctx)
 	}
+}
+
+// etcdMutexes uses concurrency.Mutex with one client and one session.
+func etcdMutexes(s *service) (workload.PairFunc, error) {
+	c, err := s.etcdClient(s.addrs...)
+	if err != nil {
+		return nil, err
+	}
+	s.closers = append(s.closers, func() { _ = c.Close() })
+	session, err := concurrency.NewSession(c)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, key string) error {
+		m := concurrency.NewMutex(session, key)
+		if err := m.Lock(ctx); err != nil {
+			return err
+		}
+		return m.Unlock(ctx)
+	}, nil
 }

@@ -112,7 +112,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	if err := c.drawCurves(ctx); err != nil {
 		return err
 	}
-	if err := c.held(ctx); err != nil {
+	if err := c.memory(ctx); err != nil {
 		return err
 	}
 	if err := c.failover(ctx); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/load"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 )
 
 const (
@@ -18,17 +19,16 @@ const (
 	holdTimeout = time.Minute
 )
 
-// held measures the memory per held lock.
-func (c *comparer) held(ctx context.Context) error {
-	if !c.run.MatchString("held") {
+// memory measures the memory per held lock.
+func (c *comparer) memory(ctx context.Context) error {
+	if !c.begin("held") {
 		return nil
 	}
-	c.begin("held")
 	t := newMarkdownTable(c.out, "Memory of held locks with 16-byte keys",
 		"", "locks", "bytes of RSS each", "after a garbage collection")
 	defer t.end()
 	for _, k := range installed(caddylockKind, redisKind, etcdKind) {
-		cells, err := c.heldBy(ctx, k)
+		cells, err := c.memoryOf(ctx, k)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -40,7 +40,7 @@ func (c *comparer) held(ctx context.Context) error {
 	return nil
 }
 
-func (c *comparer) heldBy(ctx context.Context, k kind) (cells []string, err error) {
+func (c *comparer) memoryOf(ctx context.Context, k kind) (cells []string, err error) {
 	s, err := c.start(ctx, k, setting{})
 	defer s.close()
 	if err != nil {
@@ -50,7 +50,8 @@ func (c *comparer) heldBy(ctx context.Context, k kind) (cells []string, err erro
 	if _, err := s.measure(ctx, load.Workload{Connections: holders, InFlight: 1}, c.slice/5); err != nil {
 		return nil, err
 	}
-	before, err := s.resident()
+	pid := s.active().cmd.Process.Pid
+	before, err := procstat.ResidentBytes(pid)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func (c *comparer) heldBy(ctx context.Context, k kind) (cells []string, err erro
 		return nil, err
 	}
 	cells = []string{short(float64(locks)), "", ""}
-	after, err := s.resident()
+	after, err := procstat.ResidentBytes(pid)
 	cells[1] = short(float64(after-before) / float64(locks))
 	if err != nil || !k.controllable {
 		return cells, err
@@ -67,7 +68,7 @@ func (c *comparer) heldBy(ctx context.Context, k kind) (cells []string, err erro
 	if err := s.active().control(ctx, returnMemory); err != nil {
 		return nil, err
 	}
-	after, err = s.resident()
+	after, err = procstat.ResidentBytes(pid)
 	cells[2] = short(float64(after-before) / float64(locks))
 	return cells, err
 }

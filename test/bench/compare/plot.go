@@ -48,7 +48,7 @@ func writePlot(file string, tables []table) error {
 	below := draw.Crop(canvas, 0, -dotRadius, 0, -legendHeight)
 	rates := newPanel(tables, "pairs a second", (*sample).Rate)
 	rates.Draw(draw.Crop(below, 0, -costsWidth, 0, 0))
-	costs := newPanel(tables, "µs of server CPU for a pair", (*sample).cpuEach)
+	costs := newPanel(tables, "µs of server CPU for a pair", (*sample).cpuPerPair)
 	costs.Y.Tick.Marker = plot.ConstantTicks{} // the names are on the left
 	costs.Draw(draw.Crop(below, plotWidth-costsWidth+3*dotRadius, 0, 0, 0))
 	return writeImage(file, image)

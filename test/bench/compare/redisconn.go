@@ -139,16 +139,14 @@ func (c *redisConn) makeQueue(key []byte) {
 }
 
 // begin appends the start of a command. words includes the command's name.
-func (c *redisConn) begin(words int, name string, key []byte) {
+func (c *redisConn) begin(words int, name string, firstArg []byte) {
 	c.out = redcon.AppendArray(c.out, words)
 	c.out = redcon.AppendBulkString(c.out, name)
-	c.out = redcon.AppendBulk(c.out, key)
+	c.out = redcon.AppendBulk(c.out, firstArg)
 }
 
 func (c *redisConn) evaluate(words int, key []byte) {
-	c.out = redcon.AppendArray(c.out, words)
-	c.out = redcon.AppendBulkString(c.out, "EVALSHA")
-	c.out = redcon.AppendBulk(c.out, c.script)
+	c.begin(words, "EVALSHA", c.script)
 	c.out = redcon.AppendBulkString(c.out, "1")
 	c.out = redcon.AppendBulk(c.out, key)
 }

@@ -37,44 +37,31 @@ func (s *service) openConns(ctx context.Context, w load.Workload, configOf func(
 	return opened, nil
 }
 
-func (l loadConns) close() {
-	for _, conn := range l {
+func (conns loadConns) close() {
+	for _, conn := range conns {
 		conn.Conn().Close()
 	}
 }
 
 // drive runs a script on each connection and measures the result. After d, or when ctx ends, it
 // calls stop, which must make the scripts finish.
-func (s *service) drive(ctx context.Context, l loadConns, d time.Duration, stop func(), scriptOf func(i int) load.Script) (*sample, error) {
-	before, err := s.cpu()
-	if err != nil {
-		return nil, err
-	}
+func (s *service) drive(ctx context.Context, conns loadConns, d time.Duration, stop func(), scriptOf func(i int) load.Script) (*sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	defer context.AfterFunc(ctx, stop)()
-	begin := time.Now()
-	if err := l.run(begin.Add(d+drainTimeout), scriptOf); err != nil {
-		return nil, err
-	}
-	done := &sample{Result: load.Result{Elapsed: time.Since(begin)}}
-	after, err := s.cpu()
-	done.cpu = after - before
-	for _, conn := range l {
-		done.Pairs += conn.Units()
-	}
-	return done, err
-}
-
-func (l loadConns) run(deadline time.Time, scriptOf func(i int) load.Script) error {
-	errs := make([]error, len(l))
-	var running sync.WaitGroup
-	for i, conn := range l {
-		_ = conn.Conn().SetDeadline(deadline)
-		running.Go(func() { errs[i] = conn.Run(scriptOf(i)) })
-	}
-	running.Wait()
-	return cmp.Or(errs...)
+	return s.timed(func() (pairs int64, err error) {
+		deadline, errs := time.Now().Add(d+drainTimeout), make([]error, len(conns))
+		var running sync.WaitGroup
+		for i, conn := range conns {
+			_ = conn.Conn().SetDeadline(deadline)
+			running.Go(func() { errs[i] = conn.Run(scriptOf(i)) })
+		}
+		running.Wait()
+		for _, conn := range conns {
+			pairs += conn.Units()
+		}
+		return pairs, cmp.Or(errs...)
+	})
 }
 
 // keyCycle is a script in which each slot cycles through a number of keys.
@@ -84,9 +71,9 @@ type keyCycle struct {
 }
 
 // Next selects the slot's next key before each acquire.
-func (k *keyCycle) Next(l *load.Conn, s *load.Slot) error {
+func (k *keyCycle) Next(conn *load.Conn, s *load.Slot) error {
 	if s.Answered() != wire.OpAcquire {
-		s.SetRound(int(l.Units()) % k.keys)
+		s.SetRound(int(conn.Units()) % k.keys)
 	}
-	return k.Pairs.Next(l, s)
+	return k.Pairs.Next(conn, s)
 }

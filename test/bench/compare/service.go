@@ -109,18 +109,6 @@ func (s *service) cpu() (total time.Duration, err error) {
 	return total, nil
 }
 
-// resident returns the total RSS of the processes in bytes.
-func (s *service) resident() (total int64, err error) {
-	for _, p := range s.processes {
-		bytes, err := procstat.ResidentBytes(p.cmd.Process.Pid)
-		if err != nil {
-			return 0, err
-		}
-		total += bytes
-	}
-	return total, nil
-}
-
 // sample is the result of one slice.
 type sample struct {
 	load.Result
@@ -129,11 +117,27 @@ type sample struct {
 	sinceDue *load.Histogram
 }
 
-// cpuEach returns microseconds of server CPU time per pair.
-func (s *sample) cpuEach() float64 { return s.cpu.Seconds() * 1e6 / float64(s.Pairs) }
+// cpuPerPair returns microseconds of server CPU time per pair.
+func (s *sample) cpuPerPair() float64 { return s.cpu.Seconds() * 1e6 / float64(s.Pairs) }
 
 // fairness returns the ratio of the most to the fewest grants of any client.
 func (s *sample) fairness() float64 { return float64(s.Most) / float64(s.Fewest) }
+
+// timed calls run, and measures its duration and the service's CPU time.
+func (s *service) timed(run func() (pairs int64, err error)) (*sample, error) {
+	before, err := s.cpu()
+	if err != nil {
+		return nil, err
+	}
+	start := time.Now()
+	pairs, err := run()
+	if err != nil {
+		return nil, err
+	}
+	result := load.Result{Pairs: pairs, Elapsed: time.Since(start)}
+	after, err := s.cpu()
+	return &sample{Result: result, cpu: after - before}, err
+}
 
 // measure runs a workload on the service for d.
 func (s *service) measure(ctx context.Context, w load.Workload, d time.Duration) (*sample, error) {
@@ -148,7 +152,7 @@ func (s *service) measure(ctx context.Context, w load.Workload, d time.Duration)
 			if err != nil {
 				return nil, err
 			}
-			before, err = s.cpu()
+			before, err = s.cpu() // The reading after the last dial is the baseline.
 			return conn, err
 		},
 	})

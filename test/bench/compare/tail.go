@@ -25,10 +25,9 @@ var tailWorkload = load.Workload{Connections: 64, InFlight: 1}
 // tail measures acquire latency at half the peak rate of the slowest service, and returns its
 // panel.
 func (c *comparer) tail(ctx context.Context) ([]panel, error) {
-	if !c.run.MatchString("tail") {
+	if !c.begin("tail") {
 		return nil, nil
 	}
-	c.begin("tail")
 	var (
 		rows     []*row
 		interval time.Duration // of the pairs on each connection
@@ -41,15 +40,14 @@ func (c *comparer) tail(ctx context.Context) ([]panel, error) {
 			err = c.lowerToPeakRate(ctx, k, s, &rate)
 		}
 		pace := func(ctx context.Context, d time.Duration) (*sample, error) { return s.pace(ctx, interval, d) }
-		rows = append(rows, &row{kind: k, service: s, measure: pace, err: err})
+		rows = append(rows, &row{kind: k, measure: pace, err: err})
 		if k.controllable {
-			rows = append(rows, &row{kind: collectingKind, service: s, measure: c.collecting(s, pace), err: err})
+			rows = append(rows, &row{kind: collectingKind, measure: c.collecting(s, pace), err: err})
 		}
 	}
 	interval = time.Duration(2 * float64(time.Second) * float64(tailWorkload.Connections) / rate)
-	c.alternate(ctx, rows, tailSlices*c.slice)
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
+	if err := c.alternate(ctx, rows, tailSlices*c.slice); err != nil {
+		return nil, err
 	}
 	c.printTail(rows)
 	return []panel{tailPanel(rows)}, nil
@@ -93,7 +91,7 @@ func (c *comparer) printTail(rows []*row) {
 			t.row(r.kind.name, c.failure(r.kind, r.err))
 			continue
 		}
-		cells := []string{r.kind.name, short(collect(r.samples, (*sample).Rate).median())}
+		cells := []string{r.kind.name, short(r.rates().median())}
 		for _, p := range percentiles {
 			cells = append(cells, r.percentile(p).spread())
 		}
@@ -103,7 +101,7 @@ func (c *comparer) printTail(rows []*row) {
 
 // lowerToPeakRate fills a service with held locks, and lowers *rate to the service's peak rate.
 func (c *comparer) lowerToPeakRate(ctx context.Context, k kind, s *service, rate *float64) error {
-	if !k.grantsNothing {
+	if !k.noLocks {
 		if err := s.holdAll(ctx, c.locks); err != nil {
 			return err
 		}
@@ -185,20 +183,20 @@ type pacedPairs struct {
 }
 
 // Next records the latency of a grant, and sends the next request.
-func (p *pacedPairs) Next(l *load.Conn, s *load.Slot) error {
+func (p *pacedPairs) Next(conn *load.Conn, s *load.Slot) error {
 	switch s.Answered() {
 	case wire.OpAcquire:
 		p.sinceDue.Add(time.Since(p.due))
 		p.due = p.due.Add(p.interval)
-		l.Release(s)
+		conn.Release(s)
 		return nil
 	case wire.OpRelease:
-		l.Count()
+		conn.Count()
 	}
 	if p.left > 0 {
 		p.left--
-		s.SetRound(int(l.Units()))
-		l.Acquire(s)
+		s.SetRound(int(conn.Units()))
+		conn.Acquire(s)
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,4 +33,8 @@ func newTimer(first, interval time.Duration) (net.Conn, error) {
 		return nil, fmt.Errorf("setting a timer: %w", err)
 	}
 	return t, nil
+}
+
+func endWithParent(cmd *exec.Cmd) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }
