@@ -3,6 +3,8 @@ package caddylock
 import (
 	"archive/zip"
 	"debug/buildinfo"
+	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -29,8 +31,8 @@ func newUser(t *testing.T, program string) *user {
 		"GOSUMDB=off", "GOPRIVATE=", "GONOPROXY=none", "GOVCS=*:off",
 		"GOMODCACHE="+t.TempDir(), "GOPROXY=file://"+filepath.ToSlash(localProxy(t)),
 	)}
-	u.write("go.mod", "module example.com/user\n\ngo 1.26.0\n")
-	u.write("main.go", program)
+	write(t, filepath.Join(u.dir, "go.mod"), "module example.com/user\n\ngo 1.26.0\n")
+	write(t, filepath.Join(u.dir, "main.go"), program)
 	return u
 }
 
@@ -39,74 +41,54 @@ func localProxy(t *testing.T) string {
 	t.Helper()
 	proxy := t.TempDir()
 	versions := filepath.Join(proxy, filepath.FromSlash(module), "@v")
-	goMod, err := os.ReadFile("go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for name, content := range map[string]string{
 		"list":                userVersion + "\n",
 		userVersion + ".info": `{"Version":"` + userVersion + `"}`,
-		userVersion + ".mod":  string(goMod),
+		userVersion + ".mod":  read(t, "go.mod"),
+		userVersion + ".zip":  zipCheckout(t),
 	} {
 		write(t, filepath.Join(versions, name), content)
 	}
-	zipCheckout(t, filepath.Join(versions, userVersion+".zip"))
 	return proxy
 }
 
 // zipCheckout packs the checkout's Go sources as a module zip.
-func zipCheckout(t *testing.T, path string) {
+func zipCheckout(t *testing.T) string {
 	t.Helper()
-	file, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = file.Close() }()
-	packed := zip.NewWriter(file)
-	err = fs.WalkDir(os.DirFS("."), ".", func(name string, _ fs.DirEntry, err error) error {
+	var packed strings.Builder
+	archive := zip.NewWriter(&packed)
+	err := fs.WalkDir(os.DirFS("."), ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(name) != ".go" && name != "go.mod" {
 			return err
 		}
-		return pack(packed, name)
+		entry, err := archive.Create(module + "@" + userVersion + "/" + name)
+		if err == nil {
+			_, err = io.WriteString(entry, read(t, name))
+		}
+		return err
 	})
-	if err != nil {
+	if err := errors.Join(err, archive.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if err := packed.Close(); err != nil {
-		t.Fatal(err)
-	}
+	return packed.String()
 }
 
-func pack(packed *zip.Writer, name string) error {
-	content, err := os.ReadFile(name)
-	if err != nil {
-		return err
-	}
-	entry, err := packed.Create(module + "@" + userVersion + "/" + filepath.ToSlash(name))
-	if err != nil {
-		return err
-	}
-	_, err = entry.Write(content)
-	return err
-}
-
+// write creates a file and its directory. The file is executable, because some are scripts.
 func write(t *testing.T, path, content string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(content), 0o700); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (u *user) write(name, content string) { write(u.t, filepath.Join(u.dir, name), content) }
-
-func (u *user) read(name string) string {
-	u.t.Helper()
-	content, err := os.ReadFile(filepath.Join(u.dir, name))
+func read(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
 	if err != nil {
-		u.t.Fatal(err)
+		t.Fatal(err)
 	}
 	return string(content)
 }
@@ -164,7 +146,7 @@ func TestClientDoesNotDependOnCaddy(t *testing.T) {
 	u.must("go", "vet", ".")
 	u.must("go", "build", "-o", "program", ".")
 
-	for _, line := range strings.Split(strings.TrimSpace(u.read("go.sum")), "\n") {
+	for _, line := range strings.Split(strings.TrimSpace(read(t, filepath.Join(u.dir, "go.sum"))), "\n") {
 		if !strings.HasPrefix(line, module+" ") {
 			t.Errorf("go.sum has %q, want lines of %s alone", line, module)
 		}

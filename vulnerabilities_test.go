@@ -25,15 +25,8 @@ exit 1
 func TestFixableVulnerabilityFailsScan(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	for name, text := range map[string]string{
-		"govulncheck": fakeVulncheck,
-		"go":          "#!/bin/sh\n[ -n \"$COPIED\" ] && printf '{\\n\\t\"Dir\": \"/copy\",\\n}\\n'\n",
-	} {
-		write(t, filepath.Join(dir, name), text)
-		if err := os.Chmod(filepath.Join(dir, name), 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
+	write(t, filepath.Join(dir, "govulncheck"), fakeVulncheck)
+	write(t, filepath.Join(dir, "go"), "#!/bin/sh\n[ -n \"$COPIED\" ] && printf '{\\n\\t\"Dir\": \"/copy\",\\n}\\n'\n")
 	const (
 		clean    = `=== Symbol Results ===\n\nNo vulnerabilities found.`
 		offline  = `govulncheck: fetching vulnerabilities: no such host`

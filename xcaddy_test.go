@@ -26,50 +26,27 @@ install*) printf '#!/bin/sh\necho "%s" >"$4"\n' "$release" >"$GOBIN/xcaddy"; chm
 esac
 `
 
-// builder runs a copy of xcaddy.sh with fakeGo.
-type builder struct {
-	t   *testing.T
-	dir string
-}
-
-func newBuilder(t *testing.T) *builder {
+// build runs the xcaddy.sh in dir. It returns the Go release that built caddy, or "" if the build
+// failed, and the output.
+func build(t *testing.T, dir string, environ []string) (release, output string) {
 	t.Helper()
-	b := &builder{t, t.TempDir()}
-	script, err := os.ReadFile("xcaddy.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, text := range map[string]string{"xcaddy.sh": string(script), "bin/go": fakeGo} {
-		write(t, filepath.Join(b.dir, name), text)
-		if err := os.Chmod(filepath.Join(b.dir, name), 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return b
-}
-
-// build returns the Go release that built caddy, or "" if the build failed, and the output.
-func (b *builder) build(environ ...string) (release, output string) {
-	b.t.Helper()
-	_ = os.Remove(filepath.Join(b.dir, "caddy"))
-	cmd := exec.Command(filepath.Join(b.dir, "xcaddy.sh"))
-	cmd.Env = append([]string{"PATH=" + filepath.Join(b.dir, "bin") + ":" + os.Getenv("PATH"), "TMPDIR=" + b.t.TempDir(), "DEFAULT=local"}, environ...)
+	_ = os.Remove(filepath.Join(dir, "caddy"))
+	cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"))
+	cmd.Env = append([]string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), "DEFAULT=local"}, environ...)
 	out, err := cmd.CombinedOutput()
-	built, _ := os.ReadFile(filepath.Join(b.dir, "caddy"))
+	built, _ := os.ReadFile(filepath.Join(dir, "caddy"))
 	if (err == nil) != (len(built) > 0) {
-		b.t.Errorf("%q: the exit status (%v) does not match the binary (%q): %s", environ, err, built, out)
+		t.Errorf("%q: the exit status (%v) does not match the binary (%q): %s", environ, err, built, out)
 	}
 	return strings.TrimSpace(string(built)), string(out)
 }
 
 func TestBuildUsesPinnedOrNewerGo(t *testing.T) {
 	t.Parallel()
-	b := newBuilder(t)
-	script, err := os.ReadFile("xcaddy.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
-	pinned := string(regexp.MustCompile(`(?m)^GO=(.*)$`).FindSubmatch(script)[1])
+	dir, script := t.TempDir(), read(t, "xcaddy.sh")
+	write(t, filepath.Join(dir, "xcaddy.sh"), script)
+	write(t, filepath.Join(dir, "bin", "go"), fakeGo)
+	pinned := regexp.MustCompile(`(?m)^GO=(.*)$`).FindStringSubmatch(script)[1]
 	for _, c := range []struct {
 		name       string
 		environ    []string
@@ -89,7 +66,7 @@ func TestBuildUsesPinnedOrNewerGo(t *testing.T) {
 		{"the user chooses one that is too old", []string{"INSTALLED=1.25.9", "GOTOOLCHAIN=local"}, "", "GOTOOLCHAIN selects a Go release that is too old or unavailable: 1.25.9. Unset it"},
 		{"the user chooses one that cannot be fetched", []string{"INSTALLED=1.26.8", "GOTOOLCHAIN=go1.26.10"}, "", "unavailable: see above. Unset it"},
 	} {
-		release, output := b.build(c.environ...)
+		release, output := build(t, dir, c.environ)
 		if release != c.release || !strings.Contains(output, c.wantOutput) || c.wantOutput == "" && strings.Contains(output, "warning") {
 			t.Errorf("%s: built with %q, want %q and %q in\n%s", c.name, release, c.release, c.wantOutput, output)
 		}

@@ -81,25 +81,25 @@ func TestPodHasLeastPrivilege(t *testing.T) {
 	t.Parallel()
 	o := readObjects(t)
 	pod := &o.nodes.Spec.Template.Spec
-	own := pod.Containers[0].SecurityContext
-	for what, holds := range map[string]bool{
-		"no service account token":     is(pod.AutomountServiceAccountToken, false),
-		"a non-root user":              is(pod.SecurityContext.RunAsNonRoot, true) && *pod.SecurityContext.RunAsUser != 0,
+	container := pod.Containers[0].SecurityContext
+	for property, ok := range map[string]bool{
+		"no service account token":     isSetTo(pod.AutomountServiceAccountToken, false),
+		"a non-root user":              isSetTo(pod.SecurityContext.RunAsNonRoot, true) && *pod.SecurityContext.RunAsUser != 0,
 		"the default seccomp profile":  pod.SecurityContext.SeccompProfile.Type == core.SeccompProfileTypeRuntimeDefault,
-		"no privilege escalation":      is(own.AllowPrivilegeEscalation, false) && !is(own.Privileged, true),
-		"no capabilities":              slices.Equal(own.Capabilities.Drop, []core.Capability{"ALL"}) && len(own.Capabilities.Add) == 0,
-		"a read-only root file system": is(own.ReadOnlyRootFilesystem, true),
+		"no privilege escalation":      isSetTo(container.AllowPrivilegeEscalation, false) && !isSetTo(container.Privileged, true),
+		"no capabilities":              slices.Equal(container.Capabilities.Drop, []core.Capability{"ALL"}) && len(container.Capabilities.Add) == 0,
+		"a read-only root file system": isSetTo(container.ReadOnlyRootFilesystem, true),
 		"no host namespaces":           !pod.HostNetwork && !pod.HostPID && !pod.HostIPC,
 		"no secret in its ConfigMap":   !strings.Contains(o.config.Data["Caddyfile"], "secret ") || strings.Contains(o.config.Data["Caddyfile"], "secret {env."),
 		"exactly one container":        len(pod.Containers)+len(pod.InitContainers) == 1,
 	} {
-		if !holds {
-			t.Errorf("want the pod to have %s", what)
+		if !ok {
+			t.Errorf("want the pod to have %s", property)
 		}
 	}
 }
 
-func is(option *bool, value bool) bool { return option != nil && *option == value }
+func isSetTo(option *bool, value bool) bool { return option != nil && *option == value }
 
 // wantVolumes checks that every mount has a volume.
 func wantVolumes(t *testing.T, o objects) {

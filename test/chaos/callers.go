@@ -46,7 +46,7 @@ type caller struct {
 	*callers
 	number int
 	locks  *client.Client
-	grants atomic.Int64
+	grants atomic.Int64 // since the last awaitGrants began
 }
 
 // startCallers starts the clients of a round. They connect through dial.
@@ -69,10 +69,10 @@ func startCallers(seed uint64, addrs []string, dial func(ctx context.Context, cl
 		}
 		c.all = append(c.all, &caller{callers: c, number: i, locks: locks})
 	}
-	for _, one := range c.all {
+	for _, cl := range c.all {
 		for i := range goroutinesPerClient {
-			r := rand.New(rand.NewPCG(seed, uint64(one.number*goroutinesPerClient+i)))
-			c.running.Go(func() { one.run(ctx, r, seed) })
+			r := rand.New(rand.NewPCG(seed, uint64(cl.number*goroutinesPerClient+i)))
+			c.running.Go(func() { cl.run(ctx, r, seed) })
 		}
 	}
 	return c, nil
@@ -81,22 +81,18 @@ func startCallers(seed uint64, addrs []string, dial func(ctx context.Context, cl
 // awaitGrants waits until every client has received a few more grants.
 func (c *callers) awaitGrants() error {
 	const enough = 5
-	before := make([]int64, len(c.all))
-	for i, one := range c.all {
-		before[i] = one.grants.Load()
+	for _, cl := range c.all {
+		cl.grants.Store(0)
 	}
-	for end := time.Now().Add(callTimeout); ; time.Sleep(5 * time.Millisecond) {
-		i := 0
-		for i < len(c.all) && c.all[i].grants.Load() >= before[i]+enough {
-			i++
-		}
-		if i == len(c.all) {
-			return nil
-		}
-		if time.Now().After(end) {
-			return fmt.Errorf("client %d got only %d grants in %s", i, c.all[i].grants.Load()-before[i], callTimeout)
+	deadline := time.Now().Add(callTimeout)
+	for _, cl := range c.all {
+		for ; cl.grants.Load() < enough; time.Sleep(5 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				return fmt.Errorf("client %d got only %d grants in %s", cl.number, cl.grants.Load(), callTimeout)
+			}
 		}
 	}
+	return nil
 }
 
 // close stops all clients. The history is complete when it returns.
@@ -105,9 +101,9 @@ func (c *callers) close() {
 	c.running.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	for _, one := range c.all {
-		if err := one.locks.Close(ctx); err != nil {
-			c.fail(fmt.Errorf("closing client %d: %w", one.number, err))
+	for _, cl := range c.all {
+		if err := cl.locks.Close(ctx); err != nil {
+			c.fail(fmt.Errorf("closing client %d: %w", cl.number, err))
 		}
 	}
 }
@@ -125,7 +121,7 @@ func (c *caller) run(ctx context.Context, r *rand.Rand, seed uint64) {
 		case n < 80:
 			c.work(ctx, hot, client.WithoutWait())
 		case n < 87:
-			c.acquireImpatiently(ctx, hot, time.Duration(r.IntN(200))*time.Millisecond)
+			c.acquireWithTimeout(ctx, hot, time.Duration(r.IntN(200))*time.Millisecond)
 		case n < 92:
 			c.holdLong(ctx, long, time.Duration(r.IntN(10_000))*time.Millisecond)
 		case n < 96:
@@ -169,10 +165,10 @@ func unanswered(ctx context.Context, err error) bool {
 // acquire returns nil if the key was not granted. It records a failure unless the wait timed out or
 // ctx ended.
 func (c *caller) acquire(ctx context.Context, key string, lease time.Duration, opts ...client.LockOption) *heldLock {
-	within, cancel := context.WithTimeout(ctx, callTimeout)
+	callCtx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	a := &attempt{client: c.number, key: key, lease: lease, outcome: notGranted, acquireStart: c.now()}
-	l, err := c.locks.Acquire(within, key, append(opts, client.WithLease(lease))...)
+	l, err := c.locks.Acquire(callCtx, key, append(opts, client.WithLease(lease))...)
 	a.acquireEnd = c.now()
 	if err != nil {
 		if !cancelled(ctx, err) && !errors.Is(err, client.ErrTimeout) {
@@ -251,9 +247,9 @@ func (c *callers) checkUpdates() error {
 	return nil
 }
 
-// acquireImpatiently acquires and releases a key under one context that ends soon.
-func (c *caller) acquireImpatiently(ctx context.Context, key string, after time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, after)
+// acquireWithTimeout acquires and releases a key under one context that ends soon.
+func (c *caller) acquireWithTimeout(ctx context.Context, key string, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if h := c.acquire(ctx, key, defaultLease); h != nil {
 		c.release(ctx, h)

@@ -88,26 +88,6 @@ func TestChaos(t *testing.T) {
 	t.Log(found)
 }
 
-// idleUsage returns the highest usage of each resource among the idle nodes.
-func (bed *testbed) idleUsage() (most usage) {
-	bed.tb.Helper()
-	for _, n := range bed.cluster.Nodes {
-		u, err := measure(n)
-		if err != nil {
-			bed.tb.Fatal(err)
-		}
-		most = usage{max(most.descriptors, u.descriptors), max(most.goroutines, u.goroutines), max(most.heap, u.heap)}
-	}
-	return most
-}
-
-// awaitIdle waits until the nodes' usage is back at its initial level.
-func (bed *testbed) awaitIdle(first usage) {
-	bed.tb.Helper()
-	clustertest.Eventually(bed.tb, func() error { return bed.idleUsage().checkAgainst(first) })
-	bed.tb.Logf("idle usage: %+v at first, %+v now", first, bed.idleUsage())
-}
-
 // build builds a caddy with the first patch in list whose title contains words.
 func build(t *testing.T, list, words string) (binary string) {
 	t.Helper()

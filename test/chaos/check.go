@@ -15,7 +15,7 @@ func (c *callers) check(h harm, recovered instant, found *findings) error {
 	if len(c.failed) > 0 {
 		return fmt.Errorf("%d calls failed, the first: %w", len(c.failed), c.failed[0])
 	}
-	byKey := c.grants()
+	byKey := c.grantsByKey()
 	all := slices.Concat(slices.Collect(maps.Values(byKey))...)
 	found.grants += len(all)
 	if h == twoActives {
@@ -23,8 +23,8 @@ func (c *callers) check(h harm, recovered instant, found *findings) error {
 			a.deadline = c.traffic.endAtGranter(a)
 		}
 	}
-	certain, fifoErr := c.traffic.checkFIFO()
-	found.certain += certain
+	orderedPairs, fifoErr := c.traffic.checkFIFO()
+	found.orderedPairs += orderedPairs
 	if err := cmp.Or(
 		c.checkUpdates(), checkUnique(found.tokens, all), fifoErr, c.traffic.checkRenewals(all),
 		checkTokens(h, recovered, all), found.checkLosses(h, all),
@@ -85,8 +85,8 @@ func (f *findings) checkLosses(h harm, all []*attempt) error {
 // round, between locks acquired after the recovery, and more than a lease after the recovery.
 func (f *findings) checkOverlaps(h harm, recovered instant, attempts []*attempt) error {
 	for _, o := range overlaps(attempts) {
-		f.longest[h] = max(f.longest[h], o.lasted)
-		if h == harmless || o.first.acquireStart > recovered || o.second.heldFrom+o.lasted > recovered+defaultLease {
+		f.longestOverlap[h] = max(f.longestOverlap[h], o.duration)
+		if h == harmless || o.first.acquireStart > recovered || o.second.heldFrom+o.duration > recovered+defaultLease {
 			return errors.New(o.String())
 		}
 	}

@@ -31,16 +31,9 @@ var mutex = porcupine.Model{
 	Step: func(state, input, _ any) (bool, any) {
 		return state.(mutexState).after(input.(step))
 	},
-	DescribeOperation: func(input, _ any) string {
-		s := input.(step)
-		if s.release {
-			return fmt.Sprintf("release %d", s.token)
-		}
-		return fmt.Sprintf("acquire: %d", s.token)
-	},
 }
 
-func (m mutexState) after(s step) (possible bool, next mutexState) {
+func (m mutexState) after(s step) (ok bool, next mutexState) {
 	if s.release {
 		if m.holder == s.token {
 			return true, mutexState{last: m.last}

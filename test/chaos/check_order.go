@@ -44,12 +44,12 @@ func checkUnique(seen workload.Tokens, attempts []*attempt) error {
 // overlap is a period in which two callers relied on the same key.
 type overlap struct {
 	first, second *attempt
-	lasted        time.Duration
+	duration      time.Duration
 }
 
 func (o overlap) String() string {
 	return fmt.Sprintf("%s had two holders for %s: client %d with token %d from %s until %s, client %d with token %d from %s until %s",
-		o.first.key, o.lasted, o.first.client, o.first.token, o.first.heldFrom, o.first.heldUntil,
+		o.first.key, o.duration, o.first.client, o.first.token, o.first.heldFrom, o.first.heldUntil,
 		o.second.client, o.second.token, o.second.heldFrom, o.second.heldUntil)
 }
 
@@ -60,8 +60,8 @@ func overlaps(attempts []*attempt) (found []overlap) {
 	for _, a := range byGrant {
 		holds = slices.DeleteFunc(holds, func(h *attempt) bool { return h.heldUntil <= a.heldFrom })
 		for _, h := range holds {
-			if lasted := min(h.heldUntil, a.heldUntil) - a.heldFrom; lasted > 0 {
-				found = append(found, overlap{h, a, lasted})
+			if duration := min(h.heldUntil, a.heldUntil) - a.heldFrom; duration > 0 {
+				found = append(found, overlap{h, a, duration})
 			}
 		}
 		holds = append(holds, a)

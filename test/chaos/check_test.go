@@ -79,7 +79,7 @@ func TestCheckUnique(t *testing.T) {
 func TestCheckOverlaps(t *testing.T) {
 	t.Parallel()
 	history := []*attempt{held(1, 10, 20), held(2, 20, 30), held(3, 28, 40)}
-	if found := overlaps(history); len(found) != 1 || found[0].lasted != 2 {
+	if found := overlaps(history); len(found) != 1 || found[0].duration != 2 {
 		t.Errorf("got overlaps %v, want one of 2ns", found)
 	}
 	wantViolation(t, "without a fault", newFindings().checkOverlaps(harmless, 100, history), true)

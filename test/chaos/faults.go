@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -53,20 +54,22 @@ func (bed *testbed) active(r *rand.Rand) *clustertest.Node {
 // standby returns a running node that does not claim to be active, or nil.
 func (bed *testbed) standby(r *rand.Rand) *clustertest.Node {
 	active := bed.cluster.ActiveNodes()
-	others := slices.DeleteFunc(slices.Clone(bed.cluster.Nodes), func(n *clustertest.Node) bool {
-		return !n.Running() || slices.Contains(active, n)
-	})
+	others := slices.DeleteFunc(bed.cluster.Running(), func(n *clustertest.Node) bool { return slices.Contains(active, n) })
 	if len(others) == 0 {
 		return nil
 	}
 	return others[r.IntN(len(others))]
 }
 
+func (bed *testbed) randomNode(r *rand.Rand) *clustertest.Node {
+	return bed.cluster.Nodes[r.IntN(len(bed.cluster.Nodes))]
+}
+
 // nodePicker chooses the node for a fault. It may return nil.
 type nodePicker = func(bed *testbed, r *rand.Rand) *clustertest.Node
 
 // kill kills the chosen nodes, and starts them again when the fault ends.
-func kill(pickers ...nodePicker) func(bed *testbed, r *rand.Rand) (end func()) {
+func kill(pickers ...nodePicker) injector {
 	return func(bed *testbed, r *rand.Rand) func() {
 		var killed []*clustertest.Node
 		for _, pick := range pickers {
@@ -95,26 +98,23 @@ func (bed *testbed) handOff() {
 }
 
 // killInHandoff kills a node up to 20 ms after requesting a handoff.
-func killInHandoff(victim nodePicker) func(bed *testbed, r *rand.Rand) (end func()) {
+func killInHandoff(victim nodePicker) injector {
 	return func(bed *testbed, r *rand.Rand) func() {
 		n := victim(bed, r)
 		if n == nil {
 			return noop
 		}
-		requested := make(chan struct{})
-		go func() {
-			defer close(requested)
-			bed.handOff()
-		}()
+		var request sync.WaitGroup
+		request.Go(bed.handOff)
 		time.Sleep(time.Duration(r.IntN(20_000)) * time.Microsecond)
 		n.Kill()
-		<-requested
+		request.Wait()
 		return func() { startStopped([]*clustertest.Node{n}) }
 	}
 }
 
 // pause suspends a node with SIGSTOP.
-func pause(victim nodePicker) func(bed *testbed, r *rand.Rand) (end func()) {
+func pause(victim nodePicker) injector {
 	return func(bed *testbed, r *rand.Rand) func() {
 		n := victim(bed, r)
 		if n == nil {
@@ -137,13 +137,13 @@ func restart(bed *testbed, r *rand.Rand) (end func()) {
 }
 
 var configurationFaults = []*fault{
-	{name: "every 50 ms a node is reloaded", shortest: second, longest: 4 * second, begin: reloads},
+	{name: "every 50 ms a node is reloaded", shortest: second, longest: 4 * second, begin: reloadInTurn},
 	{name: "nodes get invalid configurations", longest: moment, begin: loadInvalidConfigs},
 	{name: "nodes get new certificates", longest: second, begin: rotateCertificates},
 }
 
-// reloads reloads one node after the other.
-func reloads(bed *testbed, _ *rand.Rand) (end func()) {
+// reloadInTurn reloads one node after the other.
+func reloadInTurn(bed *testbed, _ *rand.Rand) (end func()) {
 	return repeatedly(50*time.Millisecond, func(i int) {
 		_ = bed.reload(adminTimeout, bed.cluster.Nodes[i%len(bed.cluster.Nodes)]) // The node may be down.
 	})

@@ -74,17 +74,13 @@ func vanish(bed *testbed, r *rand.Rand) (end func()) {
 // flood opens many silent connections.
 func flood(bed *testbed, r *rand.Rand) (end func()) { return bed.openSilent(bed.randomNode(r), 1000) }
 
-// openSilent opens up to number connections to n and sends nothing on them.
-func (bed *testbed) openSilent(n *clustertest.Node, number int) (end func()) {
+// openSilent opens up to count connections to n and sends nothing on them.
+func (bed *testbed) openSilent(n *clustertest.Node, count int) (end func()) {
 	ctx, cancel := context.WithTimeout(context.Background(), second)
 	defer cancel()
-	dial := new(net.Dialer).DialContext
-	if bed.rogueHost != nil {
-		dial = bed.rogueHost.Dial
-	}
 	var conns []net.Conn
-	for range number {
-		conn, err := dial(ctx, "tcp", n.Addr)
+	for range count {
+		conn, err := bed.rogueHost.Dial(ctx, "tcp", n.Addr)
 		if err != nil {
 			break
 		}

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 var machineFaults = []*fault{
@@ -23,13 +21,9 @@ var machineFaults = []*fault{
 	{name: "a node's clock jumps by an hour", shiftsClock: true, longest: 4 * second, begin: shiftClock},
 }
 
-func (bed *testbed) randomNode(r *rand.Rand) *clustertest.Node {
-	return bed.cluster.Nodes[r.IntN(len(bed.cluster.Nodes))]
-}
-
 // fillDisk writes to a node's disk until it is full.
 func fillDisk(bed *testbed, r *rand.Rand) (end func()) {
-	ballast := filepath.Join(dataDir(bed.randomNode(r)), "ballast")
+	ballast := filepath.Join(bed.randomNode(r).DataDir(), "ballast")
 	file, err := os.Create(ballast)
 	if err != nil {
 		bed.tb.Fatal(err)
@@ -46,10 +40,10 @@ func fillDisk(bed *testbed, r *rand.Rand) (end func()) {
 
 // remountReadOnly makes a node's disk read-only.
 func remountReadOnly(bed *testbed, r *rand.Rand) (end func()) {
-	data := dataDir(bed.randomNode(r))
+	data := bed.randomNode(r).DataDir()
 	remount := func(flags uintptr) {
 		if err := unix.Mount("", data, "", unix.MS_REMOUNT|flags, ""); err != nil {
-			bed.tb.Error(fmt.Errorf("remounting a disk: %w", err))
+			bed.tb.Errorf("remounting a disk: %v", err)
 		}
 	}
 	remount(unix.MS_RDONLY)
@@ -71,12 +65,11 @@ func exhaustDescriptors(bed *testbed, r *rand.Rand) (end func()) {
 		return noop // The process has just exited.
 	}
 	var before unix.Rlimit
-	few := unix.Rlimit{Cur: uint64(len(files) + exhaustingConns/4)}
 	if err := unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, nil, &before); err != nil {
 		bed.tb.Fatal(err)
 	}
-	few.Max = before.Max
-	if err := unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, &few, nil); err != nil {
+	lowered := unix.Rlimit{Cur: uint64(len(files) + exhaustingConns/4), Max: before.Max}
+	if err := unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, &lowered, nil); err != nil {
 		bed.tb.Fatal(err)
 	}
 	pid, disconnect := n.Pid(), bed.openSilent(n, exhaustingConns)
@@ -97,7 +90,7 @@ func shiftClock(bed *testbed, r *rand.Rand) (end func()) {
 		step = -step
 	}
 	set := func(to time.Duration) {
-		if err := os.WriteFile(filepath.Join(n.Dir(), "clock"), []byte(strconv.FormatInt(int64(to), 10)), 0o600); err != nil {
+		if err := os.WriteFile(n.Path("clock"), []byte(strconv.FormatInt(int64(to), 10)), 0o600); err != nil {
 			bed.tb.Fatal(err)
 		}
 	}

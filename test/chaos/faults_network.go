@@ -4,6 +4,7 @@ package chaos
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/test/clustertest"
@@ -13,7 +14,7 @@ var networkFaults = []*fault{
 	{name: "nodes are partitioned, but clients reach them all", harm: twoActives, needsNamespaces: true, shortest: moment, longest: 6 * second,
 		begin: func(bed *testbed, _ *rand.Rand) func() { return block(between(bed.nodeHosts(), bed.nodeHosts())) }},
 	{name: "clients cannot reach the active node", harm: twoActives, needsNamespaces: true, shortest: moment, longest: 6 * second,
-		begin: func(bed *testbed, r *rand.Rand) func() { return block(bothWays(hostOf(bed.active(r)), bed.clients)) }},
+		begin: func(bed *testbed, r *rand.Rand) func() { return block(bothWays(hostOf(bed.active(r)), bed.clients[:])) }},
 	{name: "a node's outgoing packets are dropped", harm: twoActives, needsNamespaces: true, shortest: moment, longest: 6 * second,
 		begin: func(bed *testbed, r *rand.Rand) func() { return block(between(hostOf(bed.active(r)), bed.allHosts())) }},
 	{name: "a node's incoming packets are dropped", harm: twoActives, needsNamespaces: true, shortest: moment, longest: 6 * second,
@@ -34,7 +35,7 @@ func (bed *testbed) nodeHosts() (all []*clustertest.Host) {
 }
 
 // allHosts returns the hosts of the nodes and the clients.
-func (bed *testbed) allHosts() []*clustertest.Host { return append(bed.nodeHosts(), bed.clients...) }
+func (bed *testbed) allHosts() []*clustertest.Host { return append(bed.nodeHosts(), bed.clients[:]...) }
 
 func hostOf(n *clustertest.Node) []*clustertest.Host {
 	if n == nil {
@@ -70,12 +71,9 @@ func block(routes []route) (end func()) {
 
 // splitNetwork partitions the network with nodes and clients on both sides.
 func splitNetwork(bed *testbed, r *rand.Rand) (end func()) {
-	var sides [2][]*clustertest.Host
-	nodes, clients := bed.nodeHosts(), bed.clients
+	nodes, clients := bed.nodeHosts(), bed.clients[:]
 	r.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	sides[0] = append(sides[0], nodes[0], clients[0])
-	sides[1] = append(append(sides[1], nodes[1:]...), clients[1:]...)
-	return block(bothWays(sides[0], sides[1]))
+	return block(bothWays(slices.Concat(nodes[:1], clients[:1]), slices.Concat(nodes[1:], clients[1:])))
 }
 
 // flap repeatedly isolates a node and reconnects it.

@@ -17,13 +17,13 @@ type findings struct {
 	rounds, calls, grants int
 	// stalled counts the rounds in which a node was starved of CPU although no fault paused it.
 	stalled int
-	// certain counts the adjacent waiters whose order checkFIFO could verify.
-	certain int
-	faults  map[string]int
-	// lost counts the locks that ended before their release. longest is the longest time for which
-	// a key had two holders. Both are indexed by the harm of the round.
-	lost    [twoActives + 1]int
-	longest [twoActives + 1]time.Duration
+	// orderedPairs counts the adjacent waiters whose order checkFIFO could verify.
+	orderedPairs int
+	faults       map[string]int
+	// lost counts the locks that ended before their release. longestOverlap is the longest time
+	// for which a key had two holders. Both are indexed by the harm of the round.
+	lost           [twoActives + 1]int
+	longestOverlap [twoActives + 1]time.Duration
 	// recovery is the longest time from the end of the faults until the cluster was in sync and
 	// served every client.
 	recovery time.Duration
@@ -47,7 +47,7 @@ func (f *findings) count(p *plan, c *callers) {
 // String formats the findings as Markdown.
 func (f *findings) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d rounds, %d acquires, %d of them granted; verified the order of %d adjacent waiters\n", f.rounds, f.calls, f.grants, f.certain)
+	fmt.Fprintf(&b, "%d rounds, %d acquires, %d of them granted; verified the order of %d adjacent waiters\n", f.rounds, f.calls, f.grants, f.orderedPairs)
 	fmt.Fprintf(&b, "after the faults the cluster was in sync and served every client within %s\n\n", f.recovery.Round(time.Millisecond))
 	fmt.Fprintf(&b, "after a round the nodes were idle within %s\n\n", f.idle.Round(time.Millisecond))
 	if f.stalled > 0 {
@@ -62,7 +62,7 @@ func (f *findings) String() string {
 		if name == "" {
 			continue
 		}
-		fmt.Fprintf(&b, "| %s | %d | %s |\n", name, f.lost[h], f.longest[h].Round(time.Millisecond))
+		fmt.Fprintf(&b, "| %s | %d | %s |\n", name, f.lost[h], f.longestOverlap[h].Round(time.Millisecond))
 	}
 	return b.String()
 }

@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -48,9 +49,6 @@ type attempt struct {
 	overruns bool
 }
 
-// granted reports whether the key was granted.
-func (a *attempt) granted() bool { return a.outcome != notGranted }
-
 // history records the calls of one round.
 type history struct {
 	began time.Time
@@ -75,11 +73,11 @@ func (h *history) fail(err error) {
 	h.failed = append(h.failed, err)
 }
 
-// grants returns the granted attempts by key.
-func (h *history) grants() map[string][]*attempt {
+// grantsByKey returns the granted attempts by key.
+func (h *history) grantsByKey() map[string][]*attempt {
 	byKey := make(map[string][]*attempt)
 	for _, a := range h.attempts {
-		if a.granted() {
+		if a.outcome != notGranted {
 			byKey[a.key] = append(byKey[a.key], a)
 		}
 	}
@@ -102,7 +100,7 @@ func (a *attempt) String() string {
 const maxHistoryLines = 200
 
 func describe(attempts []*attempt) string {
-	slices.SortFunc(attempts, func(a, b *attempt) int { return int(a.acquireEnd - b.acquireEnd) })
+	slices.SortFunc(attempts, func(a, b *attempt) int { return cmp.Compare(a.acquireEnd, b.acquireEnd) })
 	var b strings.Builder
 	for _, a := range attempts[max(0, len(attempts)-maxHistoryLines):] {
 		fmt.Fprintln(&b, a)

@@ -40,15 +40,17 @@ type fault struct {
 	// A round never combines shiftsClock with breaksDisk. It is a known limit that tokens go back
 	// if the clock is set back while the disk cannot be written.
 	shiftsClock, breaksDisk bool
-	// begin injects the fault and returns a function that ends it.
-	begin func(bed *testbed, r *rand.Rand) (end func())
+	begin                   injector
 }
+
+// injector injects a fault and returns a function that ends it.
+type injector func(bed *testbed, r *rand.Rand) (end func())
 
 // scheduledFault is a fault with its start time and duration.
 type scheduledFault struct {
 	*fault
-	at, lasts time.Duration
-	seed      uint64
+	at, duration time.Duration
+	seed         uint64
 }
 
 // plan is the schedule of one round.
@@ -83,7 +85,7 @@ func newPlan(seed uint64, faults []*fault) *plan {
 		f := possible[r.IntN(len(possible))]
 		p.faults = append(p.faults, scheduledFault{
 			fault: f, at: time.Duration(r.Int64N(int64(window))), seed: r.Uint64(),
-			lasts: f.shortest + time.Duration(r.Int64N(int64(f.longest-f.shortest)+1)),
+			duration: f.shortest + time.Duration(r.Int64N(int64(f.longest-f.shortest)+1)),
 		})
 	}
 	return p
@@ -115,7 +117,7 @@ func (p *plan) String() string {
 		if !p.oneByOne {
 			fmt.Fprintf(&b, "after %s ", f.at.Round(time.Millisecond))
 		}
-		fmt.Fprintf(&b, "%s for %s", f.name, f.lasts.Round(time.Millisecond))
+		fmt.Fprintf(&b, "%s for %s", f.name, f.duration.Round(time.Millisecond))
 	}
 	return b.String()
 }
@@ -125,7 +127,7 @@ func (p *plan) play(bed *testbed) {
 	if p.oneByOne {
 		for _, f := range p.faults {
 			end := f.start(bed)
-			time.Sleep(f.lasts)
+			time.Sleep(f.duration)
 			end()
 			bed.cluster.AwaitInSync()
 		}
@@ -140,7 +142,7 @@ func (p *plan) play(bed *testbed) {
 		var end func()
 		events = append(events,
 			event{f.at, func() { end = f.start(bed) }},
-			event{f.at + f.lasts, func() { end() }})
+			event{f.at + f.duration, func() { end() }})
 	}
 	slices.SortStableFunc(events, func(x, y event) int { return cmp.Compare(x.at, y.at) })
 	began := time.Now()

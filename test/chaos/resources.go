@@ -53,3 +53,23 @@ func (u usage) checkAgainst(first usage) error {
 	}
 	return nil
 }
+
+// idleUsage returns the highest usage of each resource among the idle nodes.
+func (bed *testbed) idleUsage() (peak usage) {
+	bed.tb.Helper()
+	for _, n := range bed.cluster.Nodes {
+		u, err := measure(n)
+		if err != nil {
+			bed.tb.Fatal(err)
+		}
+		peak = usage{max(peak.descriptors, u.descriptors), max(peak.goroutines, u.goroutines), max(peak.heap, u.heap)}
+	}
+	return peak
+}
+
+// awaitIdle waits until the nodes' usage is back at its initial level.
+func (bed *testbed) awaitIdle(first usage) {
+	bed.tb.Helper()
+	clustertest.Eventually(bed.tb, func() error { return bed.idleUsage().checkAgainst(first) })
+	bed.tb.Logf("idle usage: %+v at first, %+v now", first, bed.idleUsage())
+}

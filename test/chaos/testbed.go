@@ -3,14 +3,12 @@
 package chaos
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -34,9 +32,9 @@ const clientHosts = 3
 type testbed struct {
 	tb      testing.TB
 	cluster *clustertest.Cluster
-	// clients holds the hosts of the callers, and rogueHost runs the misbehaving clients. Both are
+	// clients holds the hosts of the callers, and rogueHost runs the misbehaving clients. All are
 	// nil with -chaos.loopback.
-	clients   []*clustertest.Host
+	clients   [clientHosts]*clustertest.Host
 	rogueHost *clustertest.Host
 	trusted   []*testca.CA // The first issues the initial certificates.
 	tls       *tls.Config
@@ -52,8 +50,8 @@ func newTestbed(tb testing.TB, network *clustertest.Network) *testbed {
 		Certificates: []tls.Certificate{bed.trusted[0].Issue("127.0.0.1")},
 	}
 	if network != nil {
-		for range clientHosts {
-			bed.clients = append(bed.clients, network.NewHost())
+		for i := range bed.clients {
+			bed.clients[i] = network.NewHost()
 		}
 		bed.rogueHost = network.NewHost()
 	}
@@ -71,8 +69,8 @@ func newTestbed(tb testing.TB, network *clustertest.Network) *testbed {
 // configure returns a node's Caddyfile. The first call also creates its certificates and disk.
 func (bed *testbed) configure(n *clustertest.Node, base string) string {
 	bed.tb.Helper()
-	if _, err := os.Stat(filepath.Join(n.Dir(), "cert.pem")); err != nil {
-		if err := testca.WriteRoots(filepath.Join(n.Dir(), "trusted.pem"), bed.trusted...); err != nil {
+	if _, err := os.Stat(n.Path("cert.pem")); err != nil {
+		if err := testca.WriteRoots(n.Path("trusted.pem"), bed.trusted...); err != nil {
 			bed.tb.Fatal(err)
 		}
 		bed.issueCertificate(n, bed.trusted[0])
@@ -90,26 +88,19 @@ func (bed *testbed) mountDisk(n *clustertest.Node) {
 	if bed.rogueHost == nil {
 		return
 	}
-	data := dataDir(n)
+	data := n.DataDir()
 	if err := os.Mkdir(data, 0o700); err != nil {
 		bed.tb.Fatal(err)
 	}
 	if err := unix.Mount("chaos", data, "tmpfs", 0, "size=1m"); err != nil {
-		bed.tb.Fatal(fmt.Errorf("mounting a disk of a node: %w", err))
+		bed.tb.Fatalf("mounting a node's disk: %v", err)
 	}
 	bed.tb.Cleanup(func() { _ = unix.Unmount(data, unix.MNT_DETACH) })
 }
 
-// dataDir returns the node's data directory.
-func dataDir(n *clustertest.Node) string { return filepath.Join(n.Dir(), "caddy") }
-
 // dial opens a TLS connection from a host, or from this process's namespace if from is nil.
 func (bed *testbed) dial(ctx context.Context, from *clustertest.Host, addr string) (net.Conn, error) {
-	dial := new(net.Dialer).DialContext
-	if from != nil {
-		dial = from.Dial
-	}
-	conn, err := dial(ctx, "tcp", addr)
+	conn, err := from.Dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
@@ -125,9 +116,6 @@ func (bed *testbed) dial(ctx context.Context, from *clustertest.Host, addr strin
 
 // dialAs opens a connection from the host of the given client.
 func (bed *testbed) dialAs(ctx context.Context, client int, addr string) (net.Conn, error) {
-	if bed.clients == nil {
-		return bed.dial(ctx, nil, addr)
-	}
 	return bed.dial(ctx, bed.clients[client%len(bed.clients)], addr)
 }
 
@@ -139,7 +127,7 @@ func load(timeout time.Duration, n *clustertest.Node, config string) error {
 
 // reload loads the node's current Caddyfile again.
 func (bed *testbed) reload(timeout time.Duration, n *clustertest.Node) error {
-	text, err := os.ReadFile(filepath.Join(n.Dir(), "Caddyfile"))
+	text, err := os.ReadFile(n.Path("Caddyfile"))
 	if err != nil {
 		return err
 	}
@@ -163,14 +151,10 @@ func (bed *testbed) setReplication(sync bool) {
 
 // stalls counts the pauses and failed self-checks in the nodes' logs. A busy machine causes them
 // even without a fault.
-func (bed *testbed) stalls() (times int) {
-	bed.tb.Helper()
+func (bed *testbed) stalls() (count int) {
 	for _, n := range bed.cluster.Nodes {
-		log, err := os.ReadFile(filepath.Join(n.Dir(), "log"))
-		if err != nil {
-			bed.tb.Fatal(err)
-		}
-		times += bytes.Count(log, []byte(`"event":"paused"`)) + bytes.Count(log, []byte(`"event":"own-address-silent"`))
+		log := n.Log()
+		count += strings.Count(log, `"event":"paused"`) + strings.Count(log, `"event":"own-address-silent"`)
 	}
-	return times
+	return count
 }

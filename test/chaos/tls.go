@@ -5,7 +5,6 @@ package chaos
 import (
 	"fmt"
 	"net"
-	"path/filepath"
 	"strings"
 
 	"github.com/caddylock/caddylock/test/clustertest"
@@ -15,7 +14,6 @@ import (
 // withMutualTLS changes a node's Caddyfile to require TLS with certificates from clients and peers.
 // The certificate files are in the node's directory.
 func withMutualTLS(n *clustertest.Node, base string) string {
-	file := func(name string) string { return filepath.Join(n.Dir(), name) }
 	return strings.NewReplacer(
 		"{\n\tadmin", `{
 	auto_https disable_redirects
@@ -26,7 +24,7 @@ func withMutualTLS(n *clustertest.Node, base string) string {
 		"insecure_peers", fmt.Sprintf(`peer_tls {
 			trust_pool file %s
 			client_auth %s %s
-		}`, file("trusted.pem"), file("cert.pem"), file("key.pem")),
+		}`, n.Path("trusted.pem"), n.Path("cert.pem"), n.Path("key.pem")),
 		"route {\n\t\t\t\tlock\n", fmt.Sprintf(`route {
 				lock_guard
 				tls {
@@ -38,8 +36,8 @@ func withMutualTLS(n *clustertest.Node, base string) string {
 					}
 				}
 				lock
-`, file("trusted.pem")),
-	).Replace(base) + fmt.Sprintf("https://%s:7443 {\n\tbind %[1]s\n\ttls %s %s\n}\n", hostname(n), file("cert.pem"), file("key.pem"))
+`, n.Path("trusted.pem")),
+	).Replace(base) + fmt.Sprintf("https://%s:7443 {\n\tbind %[1]s\n\ttls %s %s\n}\n", hostname(n), n.Path("cert.pem"), n.Path("key.pem"))
 }
 
 func hostname(n *clustertest.Node) string {
@@ -50,7 +48,7 @@ func hostname(n *clustertest.Node) string {
 // issueCertificate replaces the certificate and key of n with new ones from ca.
 func (bed *testbed) issueCertificate(n *clustertest.Node, ca *testca.CA) {
 	bed.tb.Helper()
-	if err := ca.IssueFiles(hostname(n), filepath.Join(n.Dir(), "cert.pem"), filepath.Join(n.Dir(), "key.pem")); err != nil {
+	if err := ca.IssueFiles(hostname(n), n.Path("cert.pem"), n.Path("key.pem")); err != nil {
 		bed.tb.Fatal(err)
 	}
 }

@@ -115,8 +115,8 @@ func (c *conn) Read(b []byte) (int, error) {
 	c.traffic.mu.Lock()
 	defer c.traffic.mu.Unlock()
 	for {
-		line, rest, whole := bytes.Cut(c.in, []byte("\n"))
-		if !whole {
+		line, rest, ok := bytes.Cut(c.in, []byte("\n"))
+		if !ok {
 			return n, err
 		}
 		var r wire.Reply
@@ -165,7 +165,7 @@ func (tr *traffic) endAtGranter(a *attempt) instant {
 // checkFIFO checks that waiters got their key in order of arrival. It compares two waiters only if
 // their order is certain: neither resent its acquire, and the first was queued before the second
 // was sent. It returns the number of adjacent pairs with a certain order.
-func (tr *traffic) checkFIFO() (certain int, err error) {
+func (tr *traffic) checkFIFO() (orderedPairs int, err error) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	type queue struct {
@@ -184,18 +184,18 @@ func (tr *traffic) checkFIFO() (certain int, err error) {
 		var first *wireAcquire // the earliest queued among the later grants
 		for i, a := range slices.Backward(waiters) {
 			if first != nil && first.queued < a.sent {
-				return certain, fmt.Errorf("%s: token %d went to an acquire sent at %s, ahead of token %d for one queued by %s",
+				return orderedPairs, fmt.Errorf("%s: token %d went to an acquire sent at %s, ahead of token %d for one queued by %s",
 					q.key, a.token, a.sent, first.token, first.queued)
 			}
 			if i > 0 && waiters[i-1].queued != 0 && waiters[i-1].queued < a.sent {
-				certain++
+				orderedPairs++
 			}
 			if a.queued != 0 && (first == nil || a.queued < first.queued) {
 				first = a
 			}
 		}
 	}
-	return certain, nil
+	return orderedPairs, nil
 }
 
 // checkRenewals checks that clients stop renewing a lock once it has ended. It allows one late

@@ -19,8 +19,8 @@ const (
 	// contendersPerClient goroutines of each client compete for numContendedKeys keys.
 	contendersPerClient = 8
 	numContendedKeys    = 4
-	// keptPerClient is the number of locks that each client holds until it is stopped.
-	keptPerClient = 4
+	// heldPerClient is the number of locks that each client holds until it is stopped.
+	heldPerClient = 4
 	// workTime is how long a contender holds its key.
 	workTime = 2 * time.Millisecond
 	// lease bounds how long a key stays locked if its release is lost.
@@ -35,9 +35,9 @@ type Callers struct {
 	keys    [numContendedKeys]resource
 
 	clients [numClients]*client.Client
+	grants  [numClients]atomic.Int64 // since the last AwaitGrants began
 
 	mu     sync.Mutex
-	grants [numClients]int
 	tokens workload.Tokens
 	report Report
 }
@@ -57,7 +57,6 @@ type Report struct {
 type caller struct {
 	*Callers
 	number int
-	locks  *client.Client
 }
 
 // resource is the data that a contended key protects.
@@ -74,13 +73,12 @@ func Call(tb testing.TB, addrs ...string) *Callers {
 	c := &Callers{tb: tb, stop: stop, tokens: make(workload.Tokens)}
 	tb.Cleanup(stop)
 	for i := range numClients {
-		one := caller{c, i, NewClient(tb, workload.Rotate(addrs, i)...)}
-		c.clients[i] = one.locks
-		for k := range keptPerClient {
-			c.running.Go(func() { one.keep(ctx, fmt.Sprintf("kept/%d/%d", i, k)) })
+		c.clients[i] = NewClient(tb, workload.Rotate(addrs, i)...)
+		for k := range heldPerClient {
+			c.running.Go(func() { caller{c, i}.hold(ctx, fmt.Sprintf("kept/%d/%d", i, k)) })
 		}
 		for k := range contendersPerClient {
-			c.running.Go(func() { one.contend(ctx, k%numContendedKeys) })
+			c.running.Go(func() { caller{c, i}.contend(ctx, k%numContendedKeys) })
 		}
 	}
 	c.AwaitGrants()
@@ -105,21 +103,17 @@ const enoughGrants = 100
 // AwaitGrants waits until every client has received enoughGrants more grants.
 func (c *Callers) AwaitGrants() {
 	c.tb.Helper()
-	before := c.counts()
+	for i := range c.grants {
+		c.grants[i].Store(0)
+	}
 	Eventually(c.tb, func() error {
-		for i, n := range c.counts() {
-			if got := n - before[i]; got < enoughGrants {
+		for i := range c.grants {
+			if got := c.grants[i].Load(); got < enoughGrants {
 				return fmt.Errorf("client %d got %d grants, want %d", i, got, enoughGrants)
 			}
 		}
 		return nil
 	})
-}
-
-func (c *Callers) counts() [numClients]int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.grants
 }
 
 // AwaitConnections waits until every client has opened count connections in total.
@@ -151,15 +145,10 @@ func (c *Callers) Stop() Report {
 	return c.report
 }
 
-func (c caller) recordGrant(l *client.Lock) {
+// recordToken fails the test if the token was issued before.
+func (c *Callers) recordToken(token uint64, key string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.grants[c.number]++
-	c.recordToken(l.Token(), l.Key())
-}
-
-// recordToken fails the test if the token was issued before. The caller holds c.mu.
-func (c *Callers) recordToken(token uint64, key string) {
 	if err := c.tokens.Add(token, key); err != nil {
 		c.tb.Errorf("%v", err)
 	}
@@ -181,21 +170,22 @@ func (c *Callers) recordError(err error) {
 
 // acquire returns nil if the callers are stopped or the call failed.
 func (c caller) acquire(ctx context.Context, key string) *client.Lock {
-	within, cancel := context.WithTimeout(ctx, Timeout)
+	callCtx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	l, err := c.locks.Acquire(within, key, client.WithLease(lease))
+	l, err := c.clients[c.number].Acquire(callCtx, key, client.WithLease(lease))
 	if err != nil {
 		if ctx.Err() == nil {
 			c.recordError(err)
 		}
 		return nil
 	}
-	c.recordGrant(l)
+	c.grants[c.number].Add(1)
+	c.recordToken(l.Token(), l.Key())
 	return l
 }
 
-// keep holds a lock until the callers are stopped.
-func (c caller) keep(ctx context.Context, key string) {
+// hold holds a lock until the callers are stopped.
+func (c caller) hold(ctx context.Context, key string) {
 	l := c.acquire(ctx, key)
 	if l == nil {
 		return

@@ -1,9 +1,7 @@
 package clustertest
 
 import (
-	"bufio"
 	"cmp"
-	"crypto/rand"
 	"fmt"
 	"net"
 	"slices"
@@ -92,7 +90,7 @@ func (c *Cluster) Addrs() []string {
 
 // Config returns the Caddyfile of n with the given list of peers.
 func (c *Cluster) Config(n *Node, peers ...string) string {
-	return c.config(n, fmt.Sprintf(`
+	return c.caddyfile(n, fmt.Sprintf(`
 	lock {
 		advertise %s
 		peers %s
@@ -109,10 +107,8 @@ func (c *Cluster) Config(n *Node, peers ...string) string {
 	}`, n.Addr, strings.Join(peers, " "), c.options, n.Addr))
 }
 
-// WithoutLocks returns a Caddyfile for n without the lock app.
-func (c *Cluster) WithoutLocks(n *Node) string { return c.config(n, "") }
-
-func (c *Cluster) config(n *Node, options string) string {
+// caddyfile returns a Caddyfile for n with the given global options.
+func (c *Cluster) caddyfile(n *Node, options string) string {
 	return c.configure(n, fmt.Sprintf("{\n\tadmin %s\n\tpersist_config off\n%s\n}\n", n.Admin(), options))
 }
 
@@ -147,23 +143,20 @@ func (c *Cluster) AwaitInSync() {
 func (c *Cluster) Active() (active *Node) {
 	c.tb.Helper()
 	Eventually(c.tb, func() error {
-		views, err := c.views()
-		if err != nil {
-			return err
-		}
 		active = nil
-		for n, v := range views {
-			if v.active == n.Addr {
+		named := make(map[string][]string) // the nodes that name each address as active
+		for _, n := range c.Running() {
+			addr, err := n.activeAddr()
+			if err != nil {
+				return fmt.Errorf("asking %s for the active node: %w", n.Addr, err)
+			}
+			named[addr] = append(named[addr], n.Addr)
+			if addr == n.Addr {
 				active = n
 			}
 		}
-		if active == nil {
-			return fmt.Errorf("no running node is active: %v", views)
-		}
-		for _, v := range views {
-			if v.active != active.Addr {
-				return fmt.Errorf("the nodes disagree on the active node: %v", views)
-			}
+		if active == nil || len(named) > 1 {
+			return fmt.Errorf("the nodes do not agree on a running active node: %v", named)
 		}
 		return nil
 	})
@@ -182,84 +175,16 @@ func (c *Cluster) AwaitActive(n *Node) {
 }
 
 // ActiveNodes returns the nodes that currently claim to be active.
-func (c *Cluster) ActiveNodes() (active []*Node) {
-	for _, n := range c.Nodes {
-		if !n.Running() {
-			continue
-		}
-		if v, err := n.view(); err == nil && v.active == n.Addr {
-			active = append(active, n)
-		}
-	}
-	return active
-}
-
-// AwaitActiveCount waits until exactly want nodes claim to be active.
-func (c *Cluster) AwaitActiveCount(want int) {
-	c.tb.Helper()
-	Eventually(c.tb, func() error {
-		views, err := c.views()
-		actives := 0
-		for n, v := range views {
-			if v.active == n.Addr {
-				actives++
-			}
-		}
-		if err == nil && actives != want {
-			err = fmt.Errorf("%d nodes are active, want %d: %v", actives, want, views)
-		}
-		return err
+func (c *Cluster) ActiveNodes() []*Node {
+	return slices.DeleteFunc(c.Running(), func(n *Node) bool {
+		addr, err := n.activeAddr()
+		return err != nil || addr != n.Addr
 	})
 }
 
-// views asks every running node which node is active.
-func (c *Cluster) views() (map[*Node]view, error) {
-	views := make(map[*Node]view)
-	for _, n := range c.Nodes {
-		if !n.Running() {
-			continue
-		}
-		v, err := n.view()
-		if err != nil {
-			return nil, fmt.Errorf("asking %s for the active node: %w", n.Addr, err)
-		}
-		views[n] = v
-	}
-	return views, nil
-}
-
-// view is one node's opinion of which node is active.
-type view struct {
-	node string
-	// active is the address of the active node, or "?" if there is none.
-	active string
-}
-
-func (v view) String() string { return v.node + " says " + v.active }
-
-func (n *Node) view() (view, error) {
-	v := view{node: n.Addr}
-	conn, err := n.dial(n.Addr)
-	if err != nil {
-		return v, err
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(time.Second))
-	if _, err := fmt.Fprintf(conn, "H %s 1\n", rand.Text()); err != nil {
-		return v, err
-	}
-	reply, err := bufio.NewReader(conn).ReadString('\n')
-	if err != nil {
-		return v, err
-	}
-	var role string
-	if _, err := fmt.Sscanf(reply, "H lock/1 %s %s", &role, &v.active); err != nil {
-		return v, fmt.Errorf("unexpected reply to hello: %q", reply)
-	}
-	if role == "active" {
-		v.active = n.Addr
-	}
-	return v, nil
+// Running returns the nodes whose processes are running.
+func (c *Cluster) Running() []*Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return !n.Running() })
 }
 
 // Others returns all nodes except n.

@@ -23,8 +23,8 @@ type Host struct {
 // NewHost adds a host to the network until the test ends.
 func (n *Network) NewHost() *Host {
 	n.tb.Helper()
-	number := len(n.hosts) + 1
-	h := &Host{network: n, number: number, addr: fmt.Sprintf("10.77.0.%d", 1+number)}
+	n.hosts++
+	h := &Host{network: n, number: n.hosts, addr: fmt.Sprintf("10.77.0.%d", 1+n.hosts)}
 	var err error
 	n.onLockedThread(func() {
 		if err = unix.Unshare(unix.CLONE_NEWNET); err == nil {
@@ -32,7 +32,7 @@ func (n *Network) NewHost() *Host {
 		}
 	})
 	if err != nil {
-		n.tb.Fatal(fmt.Errorf("creating a network namespace: %w", err))
+		n.tb.Fatalf("creating a network namespace: %v", err)
 	}
 	n.tb.Cleanup(func() { _ = h.ns.Close() })
 	h.ip("link set lo up")
@@ -43,7 +43,6 @@ func (n *Network) NewHost() *Host {
 	h.ip(fmt.Sprintf("address add %s/24 dev eth0", h.addr))
 	h.ip("link set eth0 up")
 	n.ip(fmt.Sprintf("link set %s master bridge up", h.port()))
-	n.hosts = append(n.hosts, h)
 	return h
 }
 
@@ -60,9 +59,9 @@ func (n *Network) onLockedThread(f func()) {
 	f()
 }
 
-// Do calls f in the host's namespace. Sockets and processes that f creates belong to the host,
+// do calls f in the host's namespace. Sockets and processes that f creates belong to the host,
 // unless f creates them in another goroutine.
-func (h *Host) Do(f func()) {
+func (h *Host) do(f func()) {
 	h.network.onLockedThread(func() {
 		if err := unix.Setns(int(h.ns.Fd()), unix.CLONE_NEWNET); err != nil {
 			panic(fmt.Errorf("entering a network namespace: %w", err))
@@ -74,45 +73,33 @@ func (h *Host) Do(f func()) {
 // start starts cmd on the host. The command is killed when this process exits.
 func (h *Host) start(cmd *exec.Cmd) (err error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	h.Do(func() { err = cmd.Start() })
+	h.do(func() { err = cmd.Start() })
 	return err
 }
 
-// Dial connects from the host to an IP address.
+// Dial connects from the host to an IP address. A nil host is this process's own namespace.
 func (h *Host) Dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-	h.Do(func() { conn, err = new(net.Dialer).DialContext(ctx, network, addr) })
+	if h == nil {
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	h.do(func() { conn, err = new(net.Dialer).DialContext(ctx, network, addr) })
 	return conn, err
 }
 
-func (h *Host) ip(args string) {
-	h.network.tb.Helper()
-	var err error
-	h.Do(func() { err = ip(args) })
-	if err != nil {
-		h.network.tb.Fatal(err)
-	}
-}
+func (h *Host) ip(args string) { h.do(func() { h.network.ip(args) }) }
 
 // port returns the name of the bridge's end of the host's veth pair.
 func (h *Host) port() string { return fmt.Sprintf("port%d", h.number) }
 
 func (h *Host) mac() string { return fmt.Sprintf("02:00:00:00:01:%02x", h.number) }
 
-// Block silently drops the packets that h sends to others. Their packets still reach h.
-func (h *Host) Block(others ...*Host) {
-	h.network.tb.Helper()
-	for _, other := range others {
-		h.setNeighbour(other, "02:00:00:00:02:00") // No host has this address.
-	}
-}
+const unusedMAC = "02:00:00:00:02:00"
+
+// Block silently drops the packets that h sends to other. Packets from other still reach h.
+func (h *Host) Block(other *Host) { h.setNeighbour(other, unusedMAC) }
 
 // Unblock undoes [Host.Block].
-func (h *Host) Unblock(others ...*Host) {
-	h.network.tb.Helper()
-	for _, other := range others {
-		h.setNeighbour(other, other.mac())
-	}
-}
+func (h *Host) Unblock(other *Host) { h.setNeighbour(other, other.mac()) }
 
 func (h *Host) setNeighbour(other *Host, mac string) {
 	h.network.tb.Helper()

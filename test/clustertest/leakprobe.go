@@ -28,12 +28,7 @@ type LeakProbe struct{ socket string }
 // NewLeakProbe returns a probe that works until the test ends.
 func NewLeakProbe(tb testing.TB) *LeakProbe {
 	tb.Helper()
-	dir, err := os.MkdirTemp("", "probe") // short enough for a socket
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return &LeakProbe{filepath.Join(dir, "pid-")}
+	return &LeakProbe{filepath.Join(socketDir(tb), "pid-")}
 }
 
 // Attach enables the probe in cmd. Call it before cmd starts. One probe can serve many commands.

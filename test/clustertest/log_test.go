@@ -47,7 +47,7 @@ func (p *fullPipe) drain() { _, _ = syscall.Read(p.fd, make([]byte, 1<<20)) }
 func TestProcessServesWhileItsLogIsBlocked(t *testing.T) {
 	pipes := make(map[*Node]*fullPipe)
 	cluster := Start(t, Config{Options: "failure_timeout 2s", Configure: func(n *Node, base string) string {
-		pipes[n] = newPipe(t, n.path("pipe"))
+		pipes[n] = newPipe(t, n.Path("pipe"))
 		log := fmt.Sprintf("\tlog unread {\n\t\toutput file %s {\n\t\t\troll_disabled\n\t\t}\n\t}\n", pipes[n].name)
 		return strings.Replace(base, "\n", "\n"+log, 1)
 	}})

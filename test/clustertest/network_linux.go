@@ -3,10 +3,10 @@ package clustertest
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,7 +19,7 @@ const inNetworkVariable = "CADDYLOCK_CLUSTERTEST_IN_NETWORK"
 type Network struct {
 	tb    testing.TB
 	home  *os.File // the network namespace of this process
-	hosts []*Host
+	hosts int
 }
 
 // Isolated reruns the test binary with args in new network and mount namespaces. The child runs the
@@ -57,7 +57,7 @@ func runIsolated(tb testing.TB, args []string) (printed string) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	cmd := exec.Command(binary, append(args[:len(args):len(args)], "-test.count=1", "-test.cpu=")...)
+	cmd := exec.Command(binary, append(slices.Clip(args), "-test.count=1", "-test.cpu=")...)
 	cmd.Env = append(os.Environ(), inNetworkVariable+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWNS,
@@ -87,16 +87,9 @@ func runIsolated(tb testing.TB, args []string) (printed string) {
 // ip runs ip(8) and fails the test on an error.
 func (n *Network) ip(args string) {
 	n.tb.Helper()
-	if err := ip(args); err != nil {
-		n.tb.Fatal(err)
-	}
-}
-
-func ip(args string) error {
 	if out, err := exec.Command("ip", strings.Fields(args)...).CombinedOutput(); err != nil {
-		return fmt.Errorf("ip %s: %w\n%s", args, err, out)
+		n.tb.Fatalf("ip %s: %v\n%s", args, err, out)
 	}
-	return nil
 }
 
 func (n *Network) newNode(tb testing.TB) *Node {
@@ -107,21 +100,11 @@ func (n *Network) newNode(tb testing.TB) *Node {
 	return node
 }
 
-// Unplug silently drops all packets to and from the nodes.
-func (n *Network) Unplug(nodes ...*Node) {
-	n.tb.Helper()
-	for _, node := range nodes {
-		n.ip("link set " + node.host.port() + " nomaster")
-	}
-}
+// Unplug silently drops all packets to and from a node.
+func (n *Network) Unplug(node *Node) { n.ip("link set " + node.host.port() + " nomaster") }
 
 // Plug undoes [Network.Unplug].
-func (n *Network) Plug(nodes ...*Node) {
-	n.tb.Helper()
-	for _, node := range nodes {
-		n.ip("link set " + node.host.port() + " master bridge")
-	}
-}
+func (n *Network) Plug(node *Node) { n.ip("link set " + node.host.port() + " master bridge") }
 
 // Partition drops all packets between the nodes. This process and other nodes still reach them.
 func (n *Network) Partition(nodes ...*Node) { n.isolate("on", nodes) }

@@ -20,10 +20,10 @@ func Isolated(tb testing.TB, _ ...string) (n *Network, printed string) {
 func (*Network) newNode(testing.TB) *Node { panic("clustertest: there is no network") }
 
 // Unplug is a stub.
-func (*Network) Unplug(...*Node) {}
+func (*Network) Unplug(*Node) {}
 
 // Plug is a stub.
-func (*Network) Plug(...*Node) {}
+func (*Network) Plug(*Node) {}
 
 // Partition is a stub.
 func (*Network) Partition(...*Node) {}

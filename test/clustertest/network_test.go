@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"fmt"
 	"testing"
 )
 
@@ -36,7 +37,12 @@ func TestProcessesConvergeAfterAPartition(t *testing.T) {
 	cluster := Start(t, Config{Options: "failure_timeout 1s", Network: network})
 	callers := Call(t, cluster.Addrs()...)
 	network.Partition(cluster.Nodes...)
-	cluster.AwaitActiveCount(len(cluster.Nodes))
+	Eventually(t, func() error {
+		if got := len(cluster.ActiveNodes()); got != len(cluster.Nodes) {
+			return fmt.Errorf("%d nodes are active, want all", got)
+		}
+		return nil
+	})
 	callers.AwaitGrants()
 	network.Heal(cluster.Nodes...)
 	cluster.AwaitInSync()

@@ -1,8 +1,10 @@
 package clustertest
 
 import (
+	"bufio"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -47,17 +49,20 @@ type Node struct {
 
 func newNode(tb testing.TB, addr string) *Node {
 	tb.Helper()
-	// tb.TempDir can be too long for the path of a Unix socket.
+	n := &Node{Addr: addr, tb: tb, dir: socketDir(tb), probe: NewLeakProbe(tb)}
+	tb.Cleanup(n.cleanUp)
+	return n
+}
+
+// socketDir is like tb.TempDir, but its path is short enough for a Unix socket.
+func socketDir(tb testing.TB) string {
+	tb.Helper()
 	dir, err := os.MkdirTemp("", "node")
 	if err != nil {
 		tb.Fatal(err)
 	}
-	n := &Node{Addr: addr, tb: tb, dir: dir, probe: NewLeakProbe(tb)}
-	tb.Cleanup(func() {
-		n.cleanUp()
-		_ = os.RemoveAll(dir)
-	})
-	return n
+	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
 }
 
 // logTailBytes is how much of each node's log a failed test prints.
@@ -70,15 +75,16 @@ func (n *Node) cleanUp() {
 		<-n.exited
 	}
 	if n.tb.Failed() {
-		log := n.log()
+		log := n.Log()
 		n.tb.Logf("the end of the log of %s:\n%s", n.Addr, log[max(0, len(log)-logTailBytes):])
 	}
 }
 
-func (n *Node) path(name string) string { return filepath.Join(n.dir, name) }
+// Path returns the path of a file in the node's home directory.
+func (n *Node) Path(name string) string { return filepath.Join(n.dir, name) }
 
-// Dir returns the node's home directory. Caddy's data is in the subdirectory "caddy".
-func (n *Node) Dir() string { return n.dir }
+// DataDir returns Caddy's data directory.
+func (n *Node) DataDir() string { return n.Path("caddy") }
 
 // Host returns the node's host, or nil on the loopback interface.
 func (n *Node) Host() *Host { return n.host }
@@ -86,10 +92,43 @@ func (n *Node) Host() *Host { return n.host }
 // Pid returns the ID of the node's latest process, which may have exited.
 func (n *Node) Pid() int { return n.cmd.Process.Pid }
 
-// log returns the output of all the node's processes so far.
-func (n *Node) log() string {
-	text, _ := os.ReadFile(n.path("log"))
+// Log returns the output of all the node's processes so far.
+func (n *Node) Log() string {
+	text, err := os.ReadFile(n.Path("log"))
+	if err != nil {
+		n.tb.Error(err)
+	}
 	return string(text)
+}
+
+// ask sends one request on a new connection and returns the reply line.
+func (n *Node) ask(timeout time.Duration, request string) (string, error) {
+	conn, err := n.dial(n.Addr)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(timeout))
+	if _, err := fmt.Fprintln(conn, request); err != nil {
+		return "", err
+	}
+	return bufio.NewReader(conn).ReadString('\n')
+}
+
+// activeAddr returns the address of the node that n considers active, or "?" if there is none.
+func (n *Node) activeAddr() (string, error) {
+	reply, err := n.ask(time.Second, "H "+rand.Text()+" 1")
+	if err != nil {
+		return "", err
+	}
+	var role, addr string
+	if _, err := fmt.Sscanf(reply, "H lock/1 %s %s", &role, &addr); err != nil {
+		return "", fmt.Errorf("unexpected reply to hello: %q", reply)
+	}
+	if role == "active" {
+		return n.Addr, nil
+	}
+	return addr, nil
 }
 
 // hasInSync reports whether the active node n considers other to be in sync. It asks the admin
@@ -119,7 +158,7 @@ func (n *Node) hasInSync(other *Node) bool {
 
 // hasLoggedInSync is hasInSync for a process without an admin endpoint.
 func (n *Node) hasLoggedInSync(other *Node) bool {
-	log, peer := n.log(), `","peer":"`+other.Addr+`"`
+	log, peer := n.Log(), `","peer":"`+other.Addr+`"`
 	last := func(event string) int { return strings.LastIndex(log, `"event":"`+event) }
 	return last("standby-synced"+peer) > max(last("became-active"), last("peer-stopped"+peer), last("peer-dead"+peer))
 }
@@ -142,23 +181,23 @@ func (n *Node) Command(args ...string) *exec.Cmd {
 // Write writes the Caddyfile for the next Start or Reload.
 func (n *Node) Write(config string) {
 	n.tb.Helper()
-	if err := os.WriteFile(n.path("Caddyfile"), []byte(config), 0o600); err != nil {
+	if err := os.WriteFile(n.Path("Caddyfile"), []byte(config), 0o600); err != nil {
 		n.tb.Fatal(err)
 	}
 }
 
 // Admin returns the address of the admin endpoint.
-func (n *Node) Admin() string { return "unix/" + n.path("admin") }
+func (n *Node) Admin() string { return "unix/" + n.Path("admin") }
 
 // Start starts the process. It does not wait until it answers.
 func (n *Node) Start() {
 	n.tb.Helper()
-	log, err := os.OpenFile(n.path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(n.Path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		n.tb.Fatal(err)
 	}
 	defer func() { _ = log.Close() }()
-	n.cmd = n.Command("run", "--config", n.path("Caddyfile"), "--adapter", "caddyfile")
+	n.cmd = n.Command("run", "--config", n.Path("Caddyfile"), "--adapter", "caddyfile")
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	n.probe.Attach(n.cmd)
 	if n.host != nil {
@@ -236,7 +275,7 @@ func (n *Node) Run(args ...string) {
 // Reload loads the Caddyfile that was written last.
 func (n *Node) Reload() {
 	n.tb.Helper()
-	n.Run("reload", "--config", n.path("Caddyfile"), "--adapter", "caddyfile")
+	n.Run("reload", "--config", n.Path("Caddyfile"), "--adapter", "caddyfile")
 }
 
 // HandOff asks the node, which must be active, to hand off to a standby.
@@ -258,7 +297,7 @@ func (n *Node) AdminRequest(timeout time.Duration, method, uri, body string) (an
 	}
 	request.Header = http.Header{"Content-Type": {"text/caddyfile"}, "Cache-Control": {"must-revalidate"}}
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", n.path("admin"))
+		return new(net.Dialer).DialContext(ctx, "unix", n.Path("admin"))
 	}}
 	response, err := transport.RoundTrip(request)
 	if err != nil {

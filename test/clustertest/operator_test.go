@@ -34,7 +34,7 @@ func (n *Node) wantPrinted(args []string, texts ...string) {
 // events starts "caddy lock events" and returns a function that reads its output so far.
 func (n *Node) events(args ...string) (printed func() string) {
 	n.tb.Helper()
-	out, err := os.Create(n.path("events"))
+	out, err := os.Create(n.Path("events"))
 	if err != nil {
 		n.tb.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func (n *Node) events(args ...string) (printed func() string) {
 		_ = cmd.Wait()
 	})
 	return func() string {
-		text, _ := os.ReadFile(n.path("events"))
+		text, _ := os.ReadFile(n.Path("events"))
 		return string(text)
 	}
 }

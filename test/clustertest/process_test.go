@@ -89,7 +89,7 @@ func TestProcessHandsOffWhenAReloadRemovesTheLocks(t *testing.T) {
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	active := cluster.Active()
-	active.Write(cluster.WithoutLocks(active))
+	active.Write(cluster.caddyfile(active, ""))
 	active.Reload()
 	callers.AwaitGrants()
 	if !active.Running() {

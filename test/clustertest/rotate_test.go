@@ -3,11 +3,9 @@ package clustertest
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/caddylock/caddylock/test/testca"
 )
@@ -19,7 +17,7 @@ func (c *Cluster) rollOut(callers *Callers, config func(n *Node) string) {
 	for i, node := range c.Nodes {
 		node.Write(config(node))
 		// Force the reload, because only the certificate files may have changed.
-		node.Run("reload", "--force", "--config", node.path("Caddyfile"), "--adapter", "caddyfile")
+		node.Run("reload", "--force", "--config", node.Path("Caddyfile"), "--adapter", "caddyfile")
 		if i == 0 {
 			c.Restart(c.Nodes[defaultSize-1])
 		}
@@ -58,7 +56,7 @@ func (c *Cluster) tlsConfig(n *Node, peerOptions, extraRoutes string) string {
 		c.tb.Fatalf("the generated configuration lacks the route\n%s", route)
 	}
 	config = strings.Replace(config, route, extraRoutes+documentedRoutes(c.tb), 1)
-	return config + fmt.Sprintf("https://127.0.0.1 {\n\tbind unix/%s\n\ttls %s %s\n}\n", n.path("site"), n.path("cert.pem"), n.path("key.pem"))
+	return config + fmt.Sprintf("https://127.0.0.1 {\n\tbind unix/%s\n\ttls %s %s\n}\n", n.Path("site"), n.Path("cert.pem"), n.Path("key.pem"))
 }
 
 // documentedRoutes returns the routes that the manual gives for accepting both TLS and plaintext.
@@ -89,22 +87,11 @@ const noPlaintextPeers = `@peers regexp ^PE 2
 func (c *Cluster) wantReachable() {
 	c.tb.Helper()
 	for _, n := range c.Nodes {
-		conn, err := n.dial(n.Addr)
-		if err != nil {
-			c.tb.Fatal(err)
-		}
-		_ = conn.SetDeadline(time.Now().Add(Timeout))
-		answer := make([]byte, 2)
-		_, err = io.WriteString(conn, "P\n")
-		if err == nil {
-			_, err = io.ReadFull(conn, answer)
-		}
-		_ = conn.Close()
-		if err != nil || string(answer) != "P\n" {
+		if answer, err := n.ask(Timeout, "P"); err != nil || answer != "P\n" {
 			c.tb.Errorf("ping to %s: got %q, %v, want P", n.Addr, answer, err)
 		}
 		for _, warning := range []string{`"event":"own-address-silent"`, `"event":"unreachable"`} {
-			if strings.Contains(n.log(), warning) {
+			if strings.Contains(n.Log(), warning) {
 				c.tb.Errorf("%s warns: %s", n.Addr, warning)
 			}
 		}
@@ -119,7 +106,7 @@ func TestRollingSwitchToTLSAndCARotation(t *testing.T) {
 	t.Parallel()
 	cluster := Start(t, Config{})
 	first, second := testca.New(), testca.New()
-	firstFile, secondFile := cluster.Nodes[0].path("first.pem"), cluster.Nodes[0].path("second.pem")
+	firstFile, secondFile := cluster.Nodes[0].Path("first.pem"), cluster.Nodes[0].Path("second.pem")
 	if err := errors.Join(testca.WriteRoots(firstFile, first), testca.WriteRoots(secondFile, second)); err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +122,7 @@ func TestRollingSwitchToTLSAndCARotation(t *testing.T) {
 		{second, trusting(secondFile), noPlaintextPeers},
 	} {
 		cluster.rollOut(callers, func(n *Node) string {
-			if err := step.issuer.IssueFiles("127.0.0.1", n.path("cert.pem"), n.path("key.pem")); err != nil {
+			if err := step.issuer.IssueFiles("127.0.0.1", n.Path("cert.pem"), n.Path("key.pem")); err != nil {
 				t.Fatal(err)
 			}
 			return cluster.tlsConfig(n, step.peerOptions, step.extraRoutes)

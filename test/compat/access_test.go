@@ -1,16 +1,13 @@
 package compat
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/caddylock/caddylock/test/clustertest"
 )
@@ -47,22 +44,13 @@ var number = regexp.MustCompile(`\b[0-9]{2,}(\.[0-9]+)?\b`)
 
 // transcript tries every operation on a set of keys and returns the requests with their replies.
 // With an empty token the client is anonymous.
-func transcript(t *testing.T, addr, token string) (all []string) {
+func transcript(t *testing.T, n *clustertest.Node, token string) (all []string) {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, clustertest.Timeout)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.Close() }()
-	_ = conn.SetDeadline(time.Now().Add(clustertest.Timeout))
-	replies := bufio.NewReader(conn)
+	c := dial(t, n)
+	defer c.conn.Close()
 	ask := func(format string, args ...any) string {
 		line := fmt.Sprintf(format, args...)
-		_, _ = fmt.Fprintln(conn, line)
-		reply, err := replies.ReadString('\n')
-		if err != nil {
-			t.Fatalf("%s: %v", line, err)
-		}
+		reply := c.ask(line)
 		all = append(all, number.ReplaceAllString(line+": "+reply, "N"))
 		return reply
 	}
@@ -88,10 +76,10 @@ func TestRollingOldAccessRulesKeepTheirMeaning(t *testing.T) {
 		for i, binary := range []string{program, ""} {
 			config := singleNode(binary)
 			config.Options = accessOptions(seed)
-			addr := clustertest.Start(t, config).Nodes[0].Addr
-			transcripts[i] = append(transcripts[i], transcript(t, addr, ""))
+			node := clustertest.Start(t, config).Nodes[0]
+			transcripts[i] = append(transcripts[i], transcript(t, node, ""))
 			for team := range teams {
-				transcripts[i] = append(transcripts[i], transcript(t, addr, teamToken(team)))
+				transcripts[i] = append(transcripts[i], transcript(t, node, teamToken(team)))
 			}
 		}
 		for client := range transcripts[0] {

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -32,16 +33,13 @@ func TestOldConfigurationsKeepTheirMeaning(t *testing.T) {
 			continue
 		}
 		var got, want any
-		if err := json.Unmarshal(adapted, &got); err != nil {
-			t.Fatal(err)
-		}
-		if err := json.Unmarshal([]byte(wantJSON), &want); err != nil {
+		if err := errors.Join(json.Unmarshal(adapted, &got), json.Unmarshal([]byte(wantJSON), &want)); err != nil {
 			t.Fatal(err)
 		}
 		if diff := difference(want, got); diff != "" {
 			t.Errorf("%s adapts to a different configuration: %s", name, diff)
 		}
-		eachModule("", want, func(id string, config any) {
+		eachModule("", want, func(id string, config map[string]any) {
 			if err := load(id, config); err != nil {
 				t.Errorf("%s: the JSON of %s is rejected: %v", name, id, err)
 			}
@@ -79,7 +77,7 @@ func difference(want, got any) string {
 }
 
 // eachModule calls do for each of this plugin's modules in a decoded JSON configuration.
-func eachModule(name string, config any, do func(id string, config any)) {
+func eachModule(name string, config any, do func(id string, config map[string]any)) {
 	switch config := config.(type) {
 	case map[string]any:
 		handler, _ := config["handler"].(string)
@@ -102,14 +100,12 @@ func eachModule(name string, config any, do func(id string, config any)) {
 }
 
 // load decodes a module's configuration as Caddy does, rejecting unknown fields.
-func load(id string, config any) error {
+func load(id string, config map[string]any) error {
 	info, err := caddy.GetModule(id)
 	if err != nil {
 		return err
 	}
-	if fields, ok := config.(map[string]any); ok {
-		delete(fields, "handler")
-	}
+	delete(config, "handler")
 	text, err := json.Marshal(config)
 	if err != nil {
 		return err

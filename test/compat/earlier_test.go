@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -87,7 +88,7 @@ func buildEarlier() (binary string, err error) {
 type earlierCallers struct {
 	t      *testing.T
 	cmd    *exec.Cmd
-	stdin  *os.File
+	stdin  io.WriteCloser
 	stdout *bufio.Reader
 	stderr *bytes.Buffer
 }
@@ -101,17 +102,15 @@ func startEarlierCallers(t *testing.T, addrs []string) *earlierCallers {
 	c.cmd = exec.CommandContext(ctx, earlierProgram(t), "-test.run=^TestCompatCallers$", "-test.timeout=10m")
 	c.cmd.Env = append(os.Environ(), "COMPAT_SERVERS="+strings.Join(addrs, " "))
 	c.cmd.Stderr = c.stderr
-	in, stdin, err := os.Pipe()
-	if err != nil {
+	var err error
+	if c.stdin, err = c.cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = stdin.Close() })
-	c.stdin, c.cmd.Stdin = stdin, in
+	t.Cleanup(func() { _ = c.stdin.Close() })
 	stdout, err := c.cmd.StdoutPipe()
 	if err == nil {
 		err = c.cmd.Start()
 	}
-	_ = in.Close()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,8 +123,7 @@ func (c *earlierCallers) awaitGranted() {
 	c.t.Helper()
 	line, err := c.stdout.ReadString('\n')
 	if err != nil || line != "granted\n" {
-		rest := new(strings.Builder)
-		_, _ = c.stdout.WriteTo(rest)
+		rest, _ := io.ReadAll(c.stdout)
 		c.t.Fatalf("clients of %s are not served (%v): %s%s%s", earlier, err, line, rest, c.stderr)
 	}
 }
@@ -133,7 +131,7 @@ func (c *earlierCallers) awaitGranted() {
 // AwaitGrants waits until every client has received more grants.
 func (c *earlierCallers) AwaitGrants() {
 	c.t.Helper()
-	if _, err := c.stdin.WriteString("\n"); err != nil {
+	if _, err := io.WriteString(c.stdin, "\n"); err != nil {
 		c.t.Fatal(err)
 	}
 	c.awaitGranted()
@@ -143,8 +141,7 @@ func (c *earlierCallers) AwaitGrants() {
 func (c *earlierCallers) wantFlawless() {
 	c.t.Helper()
 	_ = c.stdin.Close()
-	rest := new(strings.Builder)
-	_, _ = c.stdout.WriteTo(rest)
+	rest, _ := io.ReadAll(c.stdout)
 	if err := c.cmd.Wait(); err != nil {
 		c.t.Errorf("clients of %s: %v\n%s%s", earlier, err, rest, c.stderr)
 	}

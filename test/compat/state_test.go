@@ -73,9 +73,6 @@ func getJSON(t *testing.T, n *clustertest.Node, route string, into any) {
 	}
 }
 
-// dataDir returns the node's data directory.
-func dataDir(n *clustertest.Node) string { return filepath.Join(n.Dir(), "caddy") }
-
 // Each state directory is the data directory of a stopped node. locks.txt lists its locks.
 func TestRecordedStateIsRestored(t *testing.T) {
 	cluster := clustertest.Start(t, singleNode(""))
@@ -95,10 +92,10 @@ func TestRecordedStateIsRestored(t *testing.T) {
 			t.Fatal(err)
 		}
 		node.Stop()
-		if err := os.RemoveAll(dataDir(node)); err != nil {
+		if err := os.RemoveAll(node.DataDir()); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.CopyFS(dataDir(node), os.DirFS(folder)); err != nil {
+		if err := os.CopyFS(node.DataDir(), os.DirFS(folder)); err != nil {
 			t.Fatal(err)
 		}
 		node.Start()
@@ -115,7 +112,7 @@ func recordState(t *testing.T, node *clustertest.Node) {
 	folder := filepath.Join("testdata", *record, "state")
 	err := os.RemoveAll(folder)
 	if err == nil {
-		err = os.CopyFS(folder, os.DirFS(dataDir(node)))
+		err = os.CopyFS(folder, os.DirFS(node.DataDir()))
 	}
 	if err == nil {
 		err = os.WriteFile(filepath.Join("testdata", *record, "locks.txt"), []byte(locks), 0o600)

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// patience is how long goroutines may take to end on a busy machine.
-const patience = 10 * time.Second
+// exitTimeout is how long goroutines may take to end on a busy machine.
+const exitTimeout = 10 * time.Second
 
 // permanent matches the goroutines that last as long as the process: the event loops, and Go's
 // receiver of signals.
@@ -29,12 +29,12 @@ func Main(m *testing.M) { os.Exit(Run(m)) }
 
 // Run is Main for a TestMain that cleans up afterwards. It returns the exit code.
 func Run(m *testing.M) int {
-	check := Baseline()
+	check := baseline()
 	// The fuzzing engine leaves a signal handler and pipes of its own.
 	if code := m.Run(); code != 0 || flag.Lookup("test.fuzz").Value.String() != "" {
 		return code
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(exitTimeout); ; time.Sleep(10 * time.Millisecond) {
 		err := check()
 		if err == nil {
 			return 0
@@ -46,9 +46,9 @@ func Run(m *testing.M) int {
 	}
 }
 
-// Baseline notes the goroutines and descriptors that the process has now. The function
+// baseline records the goroutines and descriptors that the process has now. The function
 // that it returns names the ones added since. Descriptors are checked on Linux only.
-func Baseline() (check func() error) {
+func baseline() (check func() error) {
 	running, before := goroutines(), descriptors()
 	return func() (err error) {
 		for id, stack := range goroutines() {

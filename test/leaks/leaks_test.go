@@ -11,7 +11,7 @@ import (
 func TestMain(m *testing.M) { Main(m) }
 
 func TestLeakedGoroutineIsReported(t *testing.T) {
-	check := Baseline()
+	check := baseline()
 	go func() { <-t.Context().Done() }()
 	if err := check(); err == nil || !strings.Contains(err.Error(), t.Name()) {
 		t.Errorf("got %v, want the goroutine's stack", err)
@@ -22,7 +22,7 @@ func TestLeakedDescriptorIsReportedUntilClosed(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("descriptors are checked on Linux only")
 	}
-	check := Baseline()
+	check := baseline()
 	file, err := os.Create(filepath.Join(t.TempDir(), "forgotten"))
 	if err != nil {
 		t.Fatal(err)
