@@ -185,20 +185,24 @@ func (t *Trail) removeWritten() {
 // configured another log.
 func (t *Trail) Housekeep() {
 	t.flushRepeats(repeatWindow)
+	if stuck, pending, err := t.checkWriter(); stuck {
+		t.env.RepeatLog().Error("cannot write the audit trail: grants and releases stop when its buffer is full",
+			zap.String("event", "audit-stuck"), zap.Int("waiting", pending), zap.Error(err))
+	}
+}
+
+func (t *Trail) checkWriter() (stuck bool, pending int, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	w := t.writer
 	if w == nil {
-		return
+		return false, 0, nil
 	}
 	hangs := time.Since(w.since) > stuckAfter
 	if hangs && w.sink != t.sink {
 		t.startWriter()
 	}
-	if hangs || w.err != nil {
-		t.env.RepeatLog().Error("cannot write the audit trail: grants and releases stop when its buffer is full",
-			zap.String("event", "audit-stuck"), zap.Int("waiting", len(t.pending)), zap.Error(w.err))
-	}
+	return hangs || w.err != nil, len(t.pending), w.err
 }
 
 // Progress returns the numbers of the last line written and of the last line added.

@@ -5,10 +5,7 @@ import (
 	"strings"
 	"unsafe"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/shards"
 )
 
@@ -18,8 +15,7 @@ func (h *Hub) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) 
 	filters, forced := *h.filters.Load(), cause.ForcedBy != nil
 	for i := range effects {
 		e := &effects[i]
-		expiredWithWaiters := e.Kind == lockcore.Expired && e.Waiters > 0
-		notable := forced || expiredWithWaiters
+		notable := forced || e.Kind == lockcore.Expired && e.Waiters > 0
 		if !notable && len(filters) == 0 || e.Echo {
 			continue
 		}
@@ -29,9 +25,6 @@ func (h *Hub) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) 
 		}
 		event.Key = strings.Clone(event.Key)
 		h.Publish(*event)
-		if expiredWithWaiters {
-			h.logExpiry(event)
-		}
 	}
 }
 
@@ -53,14 +46,4 @@ func (e *Event) fill(effect *lockcore.Effect, forced bool) bool {
 	}
 	e.Owner = effect.Owner.Named()
 	return true
-}
-
-func (h *Hub) logExpiry(e *Event) {
-	identity := zap.Skip()
-	if e.Owner.Identity != "" {
-		identity = zap.String("identity", e.Owner.Identity)
-	}
-	h.env.ClientLog().Info("lease expired while others waited", zap.String("event", "lease-expired"),
-		zap.String("key", e.Key), zap.String("token", wire.FormatToken(e.Token)), zap.Int("waiters", e.Waiters),
-		identity, zap.String("client", e.Owner.Client), zap.String("client_addr", e.Owner.Addr))
 }

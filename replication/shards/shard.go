@@ -56,6 +56,8 @@ type Shard struct {
 	alarm   env.Alarm
 	alarmAt lockcore.Instant
 	tally   Tally
+	// expiries are logged by the next Commit.
+	expiries []Lock
 
 	// closedConns and deferred wait for the next decision.
 	closedConns []Receiver
@@ -86,7 +88,11 @@ func (s *Shard) Unlock() { s.mu.Unlock() }
 func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
 	recorded = s.Publish(effects, cause)
 	s.setAlarm()
-	s.mu.Unlock()
+	if s.expiries == nil {
+		s.mu.Unlock()
+	} else {
+		s.unlockAndLogExpiries()
+	}
 	return recorded
 }
 
@@ -101,6 +107,9 @@ func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) 
 		s.tally.count(e, cause.ForcedBy != nil)
 		if e.Conn != nil {
 			e.Conn.(Receiver).Deliver(e, cause.Requester, index)
+		}
+		if e.Kind == lockcore.Expired && e.Waiters > 0 {
+			s.noteExpiry(e)
 		}
 	}
 	return recorded
