@@ -71,7 +71,7 @@ func NewNodeIn(w World) *Node {
 		NewTransport: w.NewTransport, TurnedAway: n.turnedAway,
 	})
 	n.shards.Journal = n.sender
-	n.shards.Observers = append([]shards.Observer{n.reconciler, n.trail, n.hub}, w.Observers...)
+	n.shards.Observers = append([]shards.Observer{(*observers)(n)}, w.Observers...)
 	n.shards.Tokens.OnNearlyFull = n.store.RequestBound
 	return n
 }

@@ -57,9 +57,6 @@ func (l *line) fields() []zap.Field {
 
 // Observe implements [shards.Observer].
 func (t *Trail) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) {
-	if !t.enabled.Load() {
-		return
-	}
 	for i := range effects {
 		e := &effects[i]
 		if event, extra := describe(e, effects[i:], cause); event != "" && !e.Echo {

@@ -99,6 +99,9 @@ func (t *Trail) disable() {
 	t.signalSpace()
 }
 
+// Enabled reports whether the trail has a log.
+func (t *Trail) Enabled() bool { return t.enabled.Load() }
+
 // Full reports whether too many lines are pending.
 func (t *Trail) Full() bool { return t.full.Load() && t.enabled.Load() }
 

@@ -9,6 +9,9 @@ import (
 	"github.com/caddylock/caddylock/replication/shards"
 )
 
+// WantsOrdinary reports whether any watcher wants more than the notable events.
+func (h *Hub) WantsOrdinary() bool { return len(*h.filters.Load()) > 0 }
+
 // Observe implements [shards.Observer]. It publishes the decisions that are notable or that a
 // watcher wants.
 func (h *Hub) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {

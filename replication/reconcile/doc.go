@@ -20,5 +20,5 @@
 //  2. Merging the same lock twice changes nothing, so an interrupted merge can start again.
 //  3. Without a complete history, no saved lock is merged.
 //
-// The caller serialises all methods except [Reconciler.Observe] and [Reconciler.Conflicts].
+// The caller serialises all methods except Tracks, Observe and Conflicts.
 package reconcile

@@ -65,6 +65,12 @@ type Message struct {
 	History *HistoryPart `json:"Decisions,omitempty"`
 }
 
+// Tracks reports whether Observe needs a grant or release of the token. The caller holds the
+// shard's mutex.
+func (r *Reconciler) Tracks(shard int, token uint64) bool {
+	return token <= r.tombstones.mayBeMissed.Load() || r.history.complete.Load() || r.history.decisions[shard] != nil
+}
+
 // Observe implements [shards.Observer].
 func (r *Reconciler) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
 	if r.history.complete.Load() {

@@ -46,7 +46,7 @@ func (h *Histogram) observe(d time.Duration) {
 		i++
 	}
 	h.Counts[i]++
-	h.Sum += d.Seconds()
+	h.Sum += float64(d) / float64(time.Second) // Cheaper than d.Seconds.
 }
 
 func (h *Histogram) add(o *Histogram) {
