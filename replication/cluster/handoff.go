@@ -12,7 +12,7 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// Errors of a handoff, besides those of package role.
+// Errors of AwaitHandoff.
 var (
 	ErrHandoffFailed = errors.New("the handoff failed: this node stays active")
 	ErrHandoffUnsure = errors.New("the other node has not confirmed the handoff")

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// mark authenticates a value between two nodes. Its input differs from that of the handshake, so a
+// mark authenticates a value between two nodes. The handshake signs a different input, so a
 // mark is useless there.
 func mark(secret, purpose, from, to, value string) string {
 	mac := hmac.New(sha256.New, []byte(secret))

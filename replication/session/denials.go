@@ -57,7 +57,7 @@ func (c *Conn) denial(r *wire.Request, reason audit.DenialReason, limit string) 
 }
 
 // oldTokenGrace is how long clients may resend releases after the active node has changed. They
-// resend those of the last five seconds, which can be thousands for one key.
+// resend every release of the last five seconds, which can be thousands for one key.
 const oldTokenGrace = 10 * time.Second
 
 // ExpectOldTokens stops counting tokens of earlier generations as guesses for a while.
