@@ -1,30 +1,21 @@
 package api
 
 import (
-	"math"
-	"strconv"
 	"time"
-	"unicode/utf8"
 
+	"github.com/caddylock/caddylock/caddymodule/api/jsontypes"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 )
 
 // Seconds is a duration that is encoded in JSON as a number of seconds.
-type Seconds time.Duration
+type Seconds = jsontypes.Seconds
 
-// MarshalJSON rounds to milliseconds.
-func (s Seconds) MarshalJSON() ([]byte, error) {
-	milliseconds := time.Duration(s).Round(time.Millisecond).Milliseconds()
-	return strconv.AppendFloat(nil, float64(milliseconds)/1000, 'f', -1, 64), nil
-}
+// Key is a lock's key in JSON. A key may contain arbitrary bytes.
+type Key = jsontypes.Key
 
-// UnmarshalJSON reads a number of seconds.
-func (s *Seconds) UnmarshalJSON(text []byte) error {
-	number, err := strconv.ParseFloat(string(text), 64)
-	*s = Seconds(math.Round(number * float64(time.Second)))
-	return err
-}
+// KeyOf returns the JSON form of key.
+func KeyOf(key string) Key { return jsontypes.KeyOf(key) }
 
 // Source identifies the node that responded. A standby responds from its copy, which may lag by a
 // few milliseconds.
@@ -54,29 +45,6 @@ func sourceOf(s *replication.Status) Source {
 		}
 	}
 	return from
-}
-
-// Key is a lock's key in JSON. A key may contain arbitrary bytes.
-type Key struct {
-	Text string `json:"key"`
-	// Bytes is set if the key is not valid UTF-8, because Text then has replacement characters.
-	Bytes []byte `json:"key_bytes,omitempty"`
-}
-
-// KeyOf returns the JSON form of key.
-func KeyOf(key string) Key {
-	if utf8.ValidString(key) {
-		return Key{Text: key}
-	}
-	return Key{Text: key, Bytes: []byte(key)}
-}
-
-// Raw returns the exact bytes of the key.
-func (k Key) Raw() string {
-	if k.Bytes != nil {
-		return string(k.Bytes)
-	}
-	return k.Text
 }
 
 // Owner identifies a holder or a waiter.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
@@ -29,15 +30,15 @@ const accessTokenExample = `
   caddy lock access-token --until 2027-03-31
   caddy lock access-token --until 90d`
 
-func newAccessToken(sys *system) *cobra.Command {
+func newAccessToken(sys *cli.System) *cobra.Command {
 	end := new(expiryValue)
-	cmd := sys.subcommand("access-token [flags]", "Generates an access token and its hash", accessTokenHelp, accessTokenExample,
+	cmd := sys.Subcommand("access-token [flags]", "Generates an access token and its hash", accessTokenHelp, accessTokenExample,
 		func(_ context.Context, args []string) error {
 			if len(args) > 0 {
-				return usageErrorf("unexpected argument %q", args[0])
+				return cli.UsageErrorf("unexpected argument %q", args[0])
 			}
 			token := rand.Text()
-			if _, err := fmt.Fprintf(sys.stdout, "LOCK_ACCESS_TOKEN=%s\ntoken_sha256 %x%s\n", token, sha256.Sum256([]byte(token)), end.configSuffix()); err != nil {
+			if _, err := fmt.Fprintf(sys.Stdout, "LOCK_ACCESS_TOKEN=%s\ntoken_sha256 %x%s\n", token, sha256.Sum256([]byte(token)), end.configSuffix()); err != nil {
 				return fmt.Errorf("writing the token: %w", err)
 			}
 			return nil

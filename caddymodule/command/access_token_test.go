@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // The two lines that access-token prints are enough to set up the client and the server.
@@ -39,7 +41,7 @@ func TestProcessAuthenticatesWithAccessToken(t *testing.T) {
 		t.Errorf("with the token in the environment the exit code is %d: %s", code, stderr)
 	}
 
-	if _, stderr := s.want(exitRefused, "acquire", "k"); !strings.Contains(stderr, "access rules do not allow it (denied)") {
+	if _, stderr := s.want(cli.ExitRefused, "acquire", "k"); !strings.Contains(stderr, "access rules do not allow it (denied)") {
 		t.Errorf("without the token: got %q, want a denial", stderr)
 	}
 	wrong := filepath.Join(s.dir, "wrong")
@@ -47,7 +49,7 @@ func TestProcessAuthenticatesWithAccessToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, args := range [][]string{{"acquire", "k", "--unavailable-after", "1ms"}, {"bench", "--duration", "1ms"}} {
-		_, stderr := s.want(exitRefused, append(args, "--access-token-file", wrong)...)
+		_, stderr := s.want(cli.ExitRefused, append(args, "--access-token-file", wrong)...)
 		if !strings.Contains(stderr, "access token") || strings.Contains(stderr, token) {
 			t.Errorf("%s with a wrong token: got %q, want an error that does not reveal it", args[0], stderr)
 		}
@@ -55,6 +57,6 @@ func TestProcessAuthenticatesWithAccessToken(t *testing.T) {
 	for _, args := range [][]string{
 		{"query", "k", "--access-token-file", s.dir + "/none"}, {"query", "k", "--access-token-file", "/dev/null"}, {"access-token", "x"},
 	} {
-		s.want(exitUsage, args...)
+		s.want(cli.ExitUsage, args...)
 	}
 }

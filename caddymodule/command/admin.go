@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const adminExitHelp = `Exit codes:
@@ -43,6 +44,8 @@ const (
 // adminClient sends requests to Caddy's admin endpoint.
 type adminClient struct {
 	address, config, adapter string
+	// program is the name of this program, for hints.
+	program string
 	// timeout bounds get.
 	timeout time.Duration
 	// resolved reports whether address is final.
@@ -50,8 +53,8 @@ type adminClient struct {
 }
 
 // addAdminFlags declares the flags that select the admin endpoint.
-func addAdminFlags(cmd *cobra.Command) *adminClient {
-	a := &adminClient{timeout: defaultAdminTimeout}
+func addAdminFlags(cmd *cobra.Command, sys *cli.System) *adminClient {
+	a := &adminClient{program: sys.Name, timeout: defaultAdminTimeout}
 	flags := cmd.Flags()
 	flags.StringVar(&a.address, "address", "", addressUsage)
 	flags.StringVarP(&a.config, "config", "c", "", "configuration `file` to read the admin address from, unless --address is set")
@@ -65,14 +68,14 @@ func (a *adminClient) resolve() (err error) {
 		return nil
 	}
 	if strings.HasPrefix(a.address, "https://") {
-		return usageErrorf("--address is %q, but the admin endpoint uses plain HTTP; use host:port", a.address)
+		return cli.UsageErrorf("--address is %q, but the admin endpoint uses plain HTTP; use host:port", a.address)
 	}
 	a.address = adminAddress(a.address)
 	if a.address == "" && a.config == "" {
 		a.address = defaultAdmin(caddy.DefaultAdminListen, serviceSocket, os.Getenv("CADDY_ADMIN") != "")
 	}
 	if a.address, err = caddycmd.DetermineAdminAPIAddress(a.address, nil, a.config, a.adapter); err != nil {
-		return usageErrorf("finding the admin address: %w", err)
+		return cli.UsageErrorf("finding the admin address: %w", err)
 	}
 	a.resolved = true
 	return nil
@@ -133,7 +136,7 @@ func (a *adminClient) get(ctx context.Context, path string, query url.Values, in
 	if err := a.resolve(); err != nil {
 		return err
 	}
-	timedOut := exitErrorf(exitUnavailable, "caddy at %s did not respond within %s", a.address, a.timeout)
+	timedOut := cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s did not respond within %s", a.address, a.timeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, timedOut)
 	defer cancel()
 	return a.do(ctx, http.MethodGet, path, query, into)
@@ -172,13 +175,13 @@ const noSuchPath = "there is nothing at this path"
 func (a *adminClient) explain(err error) error {
 	parts := httpErrorPattern.FindStringSubmatch(err.Error())
 	if parts == nil && strings.HasPrefix(a.address, "unix/") && strings.Contains(err.Error(), os.ErrPermission.Error()) {
-		return exitErrorf(exitUnavailable, "cannot connect to caddy at %s: permission denied; run this with sudo or as caddy's user", a.address)
+		return cli.ExitErrorf(cli.ExitUnavailable, "cannot connect to caddy at %s: permission denied; run this with sudo or as caddy's user", a.address)
 	}
 	if parts == nil && strings.Contains(err.Error(), "malformed HTTP") {
-		return exitErrorf(exitUnavailable, "%s is not Caddy's admin endpoint and may be a lock port; set the endpoint with --address or --config", a.address)
+		return cli.ExitErrorf(cli.ExitUnavailable, "%s is not Caddy's admin endpoint and may be a lock port; set the endpoint with --address or --config", a.address)
 	}
 	if parts == nil {
-		return exitErrorf(exitUnavailable, "cannot reach Caddy's admin endpoint at %s; check that Caddy is running, or set --address or --config (%w)", a.address, err)
+		return cli.ExitErrorf(cli.ExitUnavailable, "cannot reach Caddy's admin endpoint at %s; check that Caddy is running, or set --address or --config (%w)", a.address, err)
 	}
 	status, _ := strconv.Atoi(parts[1])
 	var body struct {
@@ -188,24 +191,24 @@ func (a *adminClient) explain(err error) error {
 	if !fromPlugin {
 		body.Error = fmt.Sprintf("status %d", status)
 	}
-	code := exitOther
+	code := cli.ExitOther
 	switch status {
 	case http.StatusConflict, http.StatusForbidden:
-		code = exitRefused
+		code = cli.ExitRefused
 	case http.StatusBadRequest:
-		code = exitUsage
+		code = cli.ExitUsage
 	case http.StatusServiceUnavailable:
-		code = exitUnavailable
+		code = cli.ExitUnavailable
 	case http.StatusNotFound:
 		if !fromPlugin {
-			return exitErrorf(exitUnavailable, "caddy at %s does not include the lock plugin", a.address)
+			return cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s does not include the lock plugin", a.address)
 		}
 		if strings.HasPrefix(body.Error, noSuchPath) {
-			return exitErrorf(exitOther, "caddy at %s runs an earlier release without this command; restart it with this release", a.address)
+			return cli.ExitErrorf(cli.ExitOther, "caddy at %s runs an earlier release without this command; restart it with this release", a.address)
 		}
-		code = exitNotHeld
+		code = cli.ExitNotHeld
 	}
-	return exitErrorf(code, "caddy at %s: %s", a.address, body.Error)
+	return cli.ExitErrorf(code, "caddy at %s: %s", a.address, body.Error)
 }
 
 // serviceSocket is the admin endpoint of the service that packaging/ installs. Only root and
@@ -255,8 +258,8 @@ const keyPath = "/lock/keys/"
 func (a *adminClient) lock(ctx context.Context, key string) (lock *api.Detail, err error) {
 	lock = new(api.Detail)
 	err = a.get(ctx, keyPath, url.Values{"key": {key}}, lock)
-	if exitCode(err) == exitNotHeld && strings.Contains(key, ellipsis) {
-		return nil, exitErrorf(exitNotHeld, "%w; %s marks a key that was shortened for the terminal: 'caddy lock ls | cat' shows full keys", err, ellipsis)
+	if cli.ExitCode(err) == cli.ExitNotHeld && strings.Contains(key, ellipsis) {
+		return nil, cli.ExitErrorf(cli.ExitNotHeld, "%w; %s marks a key that was shortened for the terminal: '%s ls | cat' shows full keys", err, ellipsis, a.program)
 	}
 	return lock, err
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -19,14 +20,14 @@ func TestAdminErrorsMapToExitCodes(t *testing.T) {
 		code    int
 		want    string
 	}{
-		{403, `{"error":"operator 'anna' may not look at the key \"x\""}`, exitRefused, "operator 'anna' may not"},
-		{404, `{"error":"the key is not held and has no waiters"}`, exitNotHeld, "is not held"},
-		{404, `not found`, exitUnavailable, "does not include the lock plugin"},
+		{403, `{"error":"operator 'anna' may not look at the key \"x\""}`, cli.ExitRefused, "operator 'anna' may not"},
+		{404, `{"error":"the key is not held and has no waiters"}`, cli.ExitNotHeld, "is not held"},
+		{404, `not found`, cli.ExitUnavailable, "does not include the lock plugin"},
 		// A binary is often replaced before its process is restarted.
-		{404, `{"error":"there is nothing at this path; ask for status, keys, keys/…, contended or events"}`, exitOther, "earlier release without this command; restart it"},
+		{404, `{"error":"there is nothing at this path; ask for status, keys, keys/…, contended or events"}`, cli.ExitOther, "earlier release without this command; restart it"},
 	} {
 		err := (&adminClient{address: "localhost:2019"}).explain(fmt.Errorf("caddy responded with error: HTTP %d: %s", c.status, c.message))
-		if code := exitCode(err); code != c.code || !strings.Contains(err.Error(), c.want) {
+		if code := cli.ExitCode(err); code != c.code || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%d %s: got code %d, %v; want %d, %q", c.status, c.message, code, err, c.code, c.want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const (
@@ -17,14 +18,6 @@ const (
 	// maxCompletions limits the keys offered to the shell.
 	maxCompletions = 100
 )
-
-// filesAfterKey completes file names for all arguments except the first.
-func filesAfterKey(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if len(args) == 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return nil, cobra.ShellCompDirectiveDefault
-}
 
 // completeKey offers the keys that are held or waited for.
 func (a *adminClient) completeKey(_ *cobra.Command, args []string, typed string) (keys []string, _ cobra.ShellCompDirective) {
@@ -38,7 +31,7 @@ func (a *adminClient) completeKey(_ *cobra.Command, args []string, typed string)
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	for _, lock := range page.Keys {
-		if key := lock.Raw(); quoteKey(key) == key { // Skip keys that need quoting.
+		if key := lock.Raw(); cli.QuoteKey(key) == key { // Skip keys that need quoting.
 			keys = append(keys, key)
 		}
 	}

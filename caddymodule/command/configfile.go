@@ -8,14 +8,16 @@ import (
 	"strings"
 
 	"github.com/caddyserver/caddy/v2/caddyconfig"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // readConfig adapts a configuration file to JSON as Caddy would, but without logging. The file "-"
 // is standard input.
-func (s *system) readConfig(file, adapterName string) ([]byte, error) {
-	text, err := s.readFile(file)
+func readConfig(sys *cli.System, file, adapterName string) ([]byte, error) {
+	text, err := readFile(sys, file)
 	if err != nil {
-		return nil, usageErrorf("reading the configuration: %w", err)
+		return nil, cli.UsageErrorf("reading the configuration: %w", err)
 	}
 	adapterName = cmp.Or(adapterName, adapterFor(file))
 	if adapterName == "" {
@@ -23,18 +25,18 @@ func (s *system) readConfig(file, adapterName string) ([]byte, error) {
 	}
 	adapter := caddyconfig.GetAdapter(adapterName)
 	if adapter == nil {
-		return nil, usageErrorf("unknown adapter %q; use caddyfile, or omit --adapter for JSON", adapterName)
+		return nil, cli.UsageErrorf("unknown adapter %q; use caddyfile, or omit --adapter for JSON", adapterName)
 	}
 	config, _, err := adapter.Adapt(text, map[string]any{"filename": file})
 	if err != nil {
-		return nil, usageErrorf("%s: %w", file, err)
+		return nil, cli.UsageErrorf("%s: %w", file, err)
 	}
 	return config, nil
 }
 
-func (s *system) readFile(file string) ([]byte, error) {
+func readFile(sys *cli.System, file string) ([]byte, error) {
 	if file == "-" {
-		return io.ReadAll(s.stdin)
+		return io.ReadAll(sys.Stdin)
 	}
 	return os.ReadFile(file)
 }

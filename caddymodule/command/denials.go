@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const denialsHelp = `Lists each client's most recently denied requests, newest first, with a count and
@@ -31,34 +32,34 @@ const denialsExample = `
   caddy lock denials
   caddy lock denials --json | jq -r 'select(.reason == "unknown-access-token").address'`
 
-func newDenials(sys *system) *cobra.Command {
+func newDenials(sys *cli.System) *cobra.Command {
 	d := &denials{sys: sys}
-	cmd := sys.subcommand("denials [flags]", "Lists recently denied requests", denialsHelp, denialsExample, d.run)
+	cmd := sys.Subcommand("denials [flags]", "Lists recently denied requests", denialsHelp, denialsExample, d.run)
 	cmd.Flags().BoolVar(&d.json, "json", false, "print a JSON object for each denial")
-	d.admin = addAdminFlags(cmd)
+	d.admin = addAdminFlags(cmd, sys)
 	return cmd
 }
 
 type denials struct {
-	sys   *system
+	sys   *cli.System
 	admin *adminClient
 	json  bool
 }
 
 func (d *denials) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
-		return usageErrorf("unexpected argument %q", args[0])
+		return cli.UsageErrorf("unexpected argument %q", args[0])
 	}
 	var all api.Denials
 	if err := d.admin.get(ctx, "/lock/denials", nil, &all); err != nil {
 		return err
 	}
-	screen := d.sys.screen()
+	screen := newScreen(d.sys)
 	if d.json {
 		return screen.print(jsonLines(all.Denials))
 	}
 	if len(all.Denials) == 0 {
-		d.sys.printStderr("caddy lock denials", "nothing was denied since the server was started")
+		d.sys.PrintStderr("nothing was denied since the server was started")
 		return nil
 	}
 	return screen.print(screen.table(denialRows(all.Denials)...))
@@ -70,7 +71,7 @@ func denialRows(all []api.Denial) [][]cell {
 		d := &all[i]
 		key := ""
 		if d.Raw() != "" {
-			key = quoteKey(d.Raw())
+			key = cli.QuoteKey(d.Raw())
 		}
 		rows = append(rows, cells(key, printable(d.Op), ownerText(&d.Owner), printable(strings.TrimSpace(d.Reason+" "+d.Limit)),
 			strconv.Itoa(d.Count), d.Last.Local().Format(time.DateTime)))

@@ -2,31 +2,8 @@
 //
 //	caddy lock run deploy/prod -- ./deploy.sh
 //
-// Each subcommand has a file of its name. Client subcommands connect to the lock port
-// (connection.go). Operator subcommands use Caddy's admin endpoint (admin.go).
+// The client subcommands come from package [commands]. This package adds the operator subcommands,
+// which use Caddy's admin endpoint (admin.go). Each has a file of its name.
 //
-// # Vocabulary
-//
-//   - wrapper: the "caddy lock run" process.
-//   - command: the program that the wrapper runs.
-//   - group: the process group that the command leads. It includes the command's descendants,
-//     unless they leave it.
-//   - leftovers: the processes that remain in the group after the command has exited.
-//
-// # The life of a run
-//
-//	look up ─► acquire ─► start ─► command runs ─► leftovers end ─► release ─► exit
-//	   │126/127   │75/69/77  │126      │  lost                │ lost
-//	   ▼          ▼          ▼         ▼                      ▼
-//	  exit       exit     release     TERM ── grace ── KILL ─► exit 79
-//
-// # Invariants
-//
-//  1. The wrapper releases the lock only when the group is empty. If a process cannot be killed,
-//     the wrapper lets the lease expire.
-//  2. Every other exit path releases the lock, except a successful "caddy lock acquire".
-//  3. Standard output carries only results. A failure is one line on standard error and a
-//     specific exit code.
-//  4. A signal reaches the command once: from the terminal if the command is in the foreground,
-//     and otherwise through the wrapper.
+// The tests of this package run both "caddy lock" and caddylock as processes against a real server.
 package command

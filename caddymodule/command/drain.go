@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const (
@@ -31,13 +32,13 @@ const drainExample = `
   caddy lock drain && systemctl restart caddylock
   caddy lock drain --for 2h --wait 1m`
 
-func newDrain(sys *system) *cobra.Command {
+func newDrain(sys *cli.System) *cobra.Command {
 	d := &drain{handoff: handoff{sys: sys, holdOff: defaultDrainFor}, wait: defaultDrainWait}
-	cmd := sys.subcommand("drain [flags]", "Prepares a node for being stopped", drainHelp, drainExample, d.run)
+	cmd := sys.Subcommand("drain [flags]", "Prepares a node for being stopped", drainHelp, drainExample, d.run)
 	flags := cmd.Flags()
-	flags.Var(&durationValue{value: &d.holdOff, minimum: time.Millisecond}, "for", "how long to suspend failback to this node")
-	flags.Var(&durationValue{value: &d.wait}, "wait", "how long to wait for a standby that can take over")
-	d.admin = addAdminFlags(cmd)
+	flags.Var(&cli.DurationValue{Value: &d.holdOff, Minimum: time.Millisecond}, "for", "how long to suspend failback to this node")
+	flags.Var(&cli.DurationValue{Value: &d.wait}, "wait", "how long to wait for a standby that can take over")
+	d.admin = addAdminFlags(cmd, sys)
 	return cmd
 }
 
@@ -48,14 +49,14 @@ type drain struct {
 
 func (d *drain) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
-		return usageErrorf("unexpected argument %q; select the node with --address", args[0])
+		return cli.UsageErrorf("unexpected argument %q; select the node with --address", args[0])
 	}
 	for deadline, pause := time.Now().Add(d.wait), minDrainBackoff; ; pause = min(2*pause, maxDrainBackoff) {
 		message, err := d.try(ctx)
 		if err == nil {
-			return d.sys.screen().print(message + "\n")
+			return newScreen(d.sys).print(message + "\n")
 		}
-		if exitCode(err) != exitRefused || time.Now().After(deadline) {
+		if cli.ExitCode(err) != cli.ExitRefused || time.Now().After(deadline) {
 			return err
 		}
 		if !sleep(ctx, pause) {
@@ -76,11 +77,21 @@ func (d *drain) try(ctx context.Context) (message string, err error) {
 	active := state.Active
 	switch {
 	case state.Role == "starting":
-		return "", exitErrorf(exitRefused, "%s has not joined the cluster yet; see 'caddy lock status'", state.Node)
+		return "", cli.ExitErrorf(cli.ExitRefused, "%s has not joined the cluster yet; see '%s status'", state.Node, d.sys.Name)
 	case state.Role != "standby" || active == "":
 		if active, err = d.request(ctx); err != nil {
 			return "", err
 		}
 	}
 	return printable(active) + " is active", nil
+}
+
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
 }

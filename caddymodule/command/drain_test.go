@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 func TestProcessDrainOfSingleNodeSucceeds(t *testing.T) {
@@ -26,17 +28,17 @@ func TestProcessDrainRetriesUntilTimeout(t *testing.T) {
 		<-asked
 	}
 	_ = patient.Process.Signal(syscall.SIGINT)
-	s.wantExit(patient, exitSignal+int(syscall.SIGINT))
-	_, stderr := s.want(exitRefused, "drain", "--address", admin, "--wait", "1ms")
+	s.wantExit(patient, cli.ExitSignal+int(syscall.SIGINT))
+	_, stderr := s.want(cli.ExitRefused, "drain", "--address", admin, "--wait", "1ms")
 	wantParts(t, stderr, "no other node can take over")
-	s.want(exitUsage, "drain", "lock-a")
+	s.want(cli.ExitUsage, "drain", "lock-a")
 }
 
 // A node that has not joined can neither hand off nor be a standby.
 func TestProcessDrainReportsNodeThatHasNotJoined(t *testing.T) {
 	s := newShell(t)
 	admin, asked := adminEndpoint(t, http.StatusOK, `{"node": "lock-b:7301", "role": "starting"}`)
-	_, stderr := s.want(exitRefused, "drain", "--address", admin, "--wait", "1ms")
+	_, stderr := s.want(cli.ExitRefused, "drain", "--address", admin, "--wait", "1ms")
 	wantParts(t, stderr, "lock-b:7301 has not joined the cluster yet")
 	for range len(asked) {
 		if request := <-asked; !strings.HasPrefix(request, "GET ") {

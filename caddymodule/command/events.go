@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const (
@@ -44,18 +45,18 @@ const eventsExample = `
   caddy lock events deploy/ --kinds granted,released
   caddy lock events --kinds notable --json`
 
-func newEvents(sys *system) *cobra.Command {
+func newEvents(sys *cli.System) *cobra.Command {
 	e := &events{sys: sys}
-	cmd := sys.subcommand("events [PREFIX] [flags]", "Prints lock and role events", eventsHelp, eventsExample, e.run)
+	cmd := sys.Subcommand("events [PREFIX] [flags]", "Prints lock and role events", eventsHelp, eventsExample, e.run)
 	cmd.Flags().StringSliceVar(&e.kinds, "kinds", nil, "comma-separated `kinds` of events (default all)")
 	cmd.Flags().BoolVar(&e.json, "json", false, "print a JSON object for each event")
-	e.admin = addAdminFlags(cmd)
+	e.admin = addAdminFlags(cmd, sys)
 	cmd.ValidArgsFunction = e.admin.completeKey
 	return cmd
 }
 
 type events struct {
-	sys   *system
+	sys   *cli.System
 	admin *adminClient
 	kinds []string
 	json  bool
@@ -64,7 +65,7 @@ type events struct {
 }
 
 func (e *events) run(ctx context.Context, args []string) error {
-	prefix, err := optionalPrefix(args)
+	prefix, err := cli.OptionalPrefix(args)
 	if err != nil {
 		return err
 	}
@@ -89,7 +90,7 @@ func (e *events) run(ctx context.Context, args []string) error {
 func (e *events) printStream(ctx context.Context, stream io.ReadCloser) error {
 	defer func() { _ = stream.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = stream.Close() })()
-	screen := e.sys.screen()
+	screen := newScreen(e.sys)
 	// Every stream starts by replaying the recent notable events.
 	printed, missed := e.last, false
 	lines := bufio.NewScanner(stream)
@@ -126,11 +127,11 @@ func (e *events) printStream(ctx context.Context, stream io.ReadCloser) error {
 	return nil
 }
 
-func (e *events) warn(message string) { e.sys.printStderr("caddy lock events", message) }
+func (e *events) warn(message string) { e.sys.PrintStderr(message) }
 
 func (e *events) print(screen *screen, event *api.Event) error {
 	if e.json {
-		return screen.print(string(jsonLine(event)))
+		return screen.print(string(cli.JSONLine(event)))
 	}
 	timestamp := event.Time.Local().Format("15:04:05.000")
 	kind := fmt.Sprintf("%-8s", printable(event.Event))
@@ -169,7 +170,7 @@ func fitEvent(e *api.Event, width int) string {
 	brief.Holder = api.Owner{Address: holderName(&e.Holder)}
 	text = eventText(&api.Event{Event: e.Event, LockEvent: &brief})
 	if excess := runewidth.StringWidth(text) - width; excess > 0 {
-		key := quoteKey(e.Raw())
+		key := cli.QuoteKey(e.Raw())
 		keyWidth := max(minColumnWidth, runewidth.StringWidth(key)-excess)
 		text = shorten(key, keyWidth, keyWidth/3) + text[len(key):]
 	}
@@ -194,9 +195,9 @@ func eventText(e *api.Event) string {
 	if e.Event == "granted" {
 		verb = "waited"
 	}
-	text := fmt.Sprintf("%s  %s %s %s", quoteKey(e.Raw()), ownerText(&e.Holder), verb, formatDuration(e.For))
+	text := fmt.Sprintf("%s  %s %s %s", cli.QuoteKey(e.Raw()), ownerText(&e.Holder), verb, formatDuration(e.For))
 	if e.Waiters > 0 {
-		text += ", " + count(e.Waiters, "waiter", "waiters")
+		text += ", " + cli.Count(e.Waiters, "waiter", "waiters")
 	}
 	return text
 }
@@ -206,6 +207,6 @@ func conflictText(e *api.LockEvent) string {
 	if holder == "" {
 		holder = "a holder that has released it"
 	}
-	return fmt.Sprintf("%s  had two holders: %s with token %d, and %s, whose token %d is void", quoteKey(e.Raw()),
+	return fmt.Sprintf("%s  had two holders: %s with token %d, and %s, whose token %d is void", cli.QuoteKey(e.Raw()),
 		holder, e.Token, ownerText(&e.Lost.Holder), e.Lost.Token)
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // Every stream begins with the recent events. Two events can have the same time.
@@ -17,7 +19,7 @@ func TestEventsArePrintedOnceAcrossStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer out.Close()
-	e := &events{sys: &system{stdout: out, stderr: out}, admin: new(adminClient), json: true}
+	e := &events{sys: &cli.System{Stdout: out, Stderr: out}, admin: new(adminClient), json: true}
 	const streams = 3
 	history := ""
 	for i := range streams {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -34,20 +35,20 @@ const forceExample = `
   caddy lock force-release deploy/prod --token 1928545113132236801
   caddy lock force-release shared/ --holder team-b`
 
-func newForceRelease(sys *system) *cobra.Command {
+func newForceRelease(sys *cli.System) *cobra.Command {
 	f := &forceRelease{sys: sys}
-	cmd := sys.subcommand("force-release KEY [flags]", "Releases a lock without its holder's consent", forceHelp, forceExample, f.run)
+	cmd := sys.Subcommand("force-release KEY [flags]", "Releases a lock without its holder's consent", forceHelp, forceExample, f.run)
 	f.flags = cmd.Flags()
 	cmd.Flags().StringVar(&f.token, "token", "", "release the lock only if it has this `token`")
 	cmd.Flags().StringVar(&f.holder, "holder", "", "release all locks of the client `NAME`")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
-	f.admin = addAdminFlags(cmd)
+	f.admin = addAdminFlags(cmd, sys)
 	cmd.ValidArgsFunction = f.admin.completeKey
 	return cmd
 }
 
 type forceRelease struct {
-	sys   *system
+	sys   *cli.System
 	admin *adminClient
 	flags *pflag.FlagSet
 	token string
@@ -60,16 +61,16 @@ func (f *forceRelease) run(ctx context.Context, args []string) error {
 	if f.flags.Changed("holder") {
 		return f.runForHolder(ctx, args)
 	}
-	key, err := oneKey(args)
+	key, err := cli.OneKey(args)
 	if err != nil {
 		return err
 	}
 	if f.flags.Changed("token") { // Reject an empty token, which is probably an unset variable.
-		if _, err := parseToken(f.token); err != nil {
+		if _, err := cli.ParseToken(f.token); err != nil {
 			return err
 		}
 	} else if !f.canConfirm() {
-		return usageErrorf("cannot ask for confirmation without a terminal; pass the holder's --token, or --yes")
+		return cli.UsageErrorf("cannot ask for confirmation without a terminal; pass the holder's --token, or --yes")
 	}
 	if f.token == "" {
 		if f.token, err = f.confirmHolder(ctx, key); err != nil {
@@ -82,13 +83,13 @@ func (f *forceRelease) run(ctx context.Context, args []string) error {
 	}
 	next := "no waiters"
 	if released.Waiters > 0 {
-		next = count(released.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
+		next = cli.Count(released.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
 	}
-	return f.sys.screen().print(fmt.Sprintf("force-released %s, held by %s; %s\n", quoteKey(key), ownerText(&released.Holder), next))
+	return newScreen(f.sys).print(fmt.Sprintf("force-released %s, held by %s; %s\n", cli.QuoteKey(key), ownerText(&released.Holder), next))
 }
 
 // canConfirm reports whether --yes is set or there is a terminal to prompt on.
-func (f *forceRelease) canConfirm() bool { return f.yes || term.IsTerminal(int(f.sys.stdin.Fd())) }
+func (f *forceRelease) canConfirm() bool { return f.yes || term.IsTerminal(int(f.sys.Stdin.Fd())) }
 
 // confirmHolder returns the current holder's token, once the user has confirmed the release.
 func (f *forceRelease) confirmHolder(ctx context.Context, key string) (token string, err error) {
@@ -97,11 +98,11 @@ func (f *forceRelease) confirmHolder(ctx context.Context, key string) (token str
 		return "", err
 	}
 	if lock.Hold == nil {
-		return "", exitErrorf(exitNotHeld, "%q is not held; all its waiters are disconnected", key)
+		return "", cli.ExitErrorf(cli.ExitNotHeld, "%q is not held; all its waiters are disconnected", key)
 	}
 	if !f.yes {
-		_, _ = f.sys.stderr.WriteString(describe(&lock.Lock, lock.WaitersIncomplete))
-		if err := f.sys.confirm(ctx, "Force-release this lock?"); err != nil {
+		_, _ = f.sys.Stderr.WriteString(describe(&lock.Lock, lock.WaitersIncomplete))
+		if err := confirm(f.sys, ctx, "Force-release this lock?"); err != nil {
 			return "", err
 		}
 	}
@@ -109,11 +110,11 @@ func (f *forceRelease) confirmHolder(ctx context.Context, key string) (token str
 }
 
 // confirm fails unless the answer is yes.
-func (s *system) confirm(ctx context.Context, question string) error {
-	_, _ = fmt.Fprintf(s.stderr, "%s [y/N] ", question)
+func confirm(sys *cli.System, ctx context.Context, question string) error {
+	_, _ = fmt.Fprintf(sys.Stderr, "%s [y/N] ", question)
 	answer := make(chan string, 1)
 	go func() { // Abandoned if ctx ends, because the process then exits.
-		line, _ := bufio.NewReader(s.stdin).ReadString('\n')
+		line, _ := bufio.NewReader(sys.Stdin).ReadString('\n')
 		answer <- line
 	}()
 	select {
@@ -121,7 +122,7 @@ func (s *system) confirm(ctx context.Context, question string) error {
 		if word := strings.ToLower(strings.TrimSpace(line)); word == "y" || word == "yes" {
 			return nil
 		}
-		return exitErrorf(exitRefused, "nothing was changed")
+		return cli.ExitErrorf(cli.ExitRefused, "nothing was changed")
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

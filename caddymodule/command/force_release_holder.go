@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -21,28 +22,28 @@ func isOwner(o *api.Owner, name string) bool {
 
 // runForHolder force-releases all of one client's locks, optionally under a prefix.
 func (f *forceRelease) runForHolder(ctx context.Context, args []string) error {
-	prefix, err := optionalPrefix(args)
+	prefix, err := cli.OptionalPrefix(args)
 	switch {
 	case f.holder == "": // Probably an unset variable in a script.
-		return usageErrorf("--holder is empty; pass the client's identity, ID or address")
+		return cli.UsageErrorf("--holder is empty; pass the client's identity, ID or address")
 	case f.flags.Changed("token"):
-		return usageErrorf("--token and --holder cannot be combined")
+		return cli.UsageErrorf("--token and --holder cannot be combined")
 	case err != nil:
 		return err
 	case !f.canConfirm():
-		return usageErrorf("cannot ask for confirmation without a terminal; pass --yes to release all locks of %s", printable(f.holder))
+		return cli.UsageErrorf("cannot ask for confirmation without a terminal; pass --yes to release all locks of %s", printable(f.holder))
 	}
 	locks, err := f.locksOf(ctx, prefix)
 	if err != nil {
 		return err
 	}
 	if len(locks) == 0 {
-		return exitErrorf(exitNotHeld, "%s holds no key that begins with %q", printable(f.holder), prefix)
+		return cli.ExitErrorf(cli.ExitNotHeld, "%s holds no key that begins with %q", printable(f.holder), prefix)
 	}
-	total := count(len(locks), "lock", "locks")
+	total := cli.Count(len(locks), "lock", "locks")
 	if !f.yes {
-		_, _ = f.sys.stderr.WriteString(f.sys.screen().table(lockRows(locks[:min(len(locks), maxPreviewLocks)])...))
-		if err := f.sys.confirm(ctx, fmt.Sprintf("Force-release %s held by %s?", total, printable(f.holder))); err != nil {
+		_, _ = f.sys.Stderr.WriteString(newScreen(f.sys).table(lockRows(locks[:min(len(locks), maxPreviewLocks)])...))
+		if err := confirm(f.sys, ctx, fmt.Sprintf("Force-release %s held by %s?", total, printable(f.holder))); err != nil {
 			return err
 		}
 	}
@@ -56,7 +57,7 @@ func (f *forceRelease) runForHolder(ctx context.Context, args []string) error {
 			return fmt.Errorf("force-released only %d of %s: %w", released, total, err)
 		}
 	}
-	return f.sys.screen().print(fmt.Sprintf("force-released %s held by %s\n", count(released, "lock", "locks"), printable(f.holder)))
+	return newScreen(f.sys).print(fmt.Sprintf("force-released %s held by %s\n", cli.Count(released, "lock", "locks"), printable(f.holder)))
 }
 
 // maxPreviewLocks limits the locks shown before the confirmation prompt.
@@ -73,9 +74,9 @@ func (f *forceRelease) locksOf(ctx context.Context, prefix string) (locks []api.
 
 // alreadyEnded reports whether a force-release failed because the lock had already ended.
 func (f *forceRelease) alreadyEnded(ctx context.Context, failure error, lock *api.Lock) bool {
-	if exitCode(failure) != exitRefused {
-		return exitCode(failure) == exitNotHeld
+	if cli.ExitCode(failure) != cli.ExitRefused {
+		return cli.ExitCode(failure) == cli.ExitNotHeld
 	}
 	current, err := f.admin.lock(ctx, lock.Raw())
-	return exitCode(err) == exitNotHeld || err == nil && (current.Hold == nil || current.Token != lock.Token)
+	return cli.ExitCode(err) == cli.ExitNotHeld || err == nil && (current.Hold == nil || current.Token != lock.Token)
 }

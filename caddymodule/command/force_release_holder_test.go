@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // pagedEndpoint is a fake admin endpoint that lists the keys 1 to 7, one per page. The client
@@ -62,8 +64,8 @@ func TestProcessForceReleaseHolderSkipsEndedLocksAndStopsOnError(t *testing.T) {
 		message string
 	}{
 		{map[string]int{"3": http.StatusNotFound, "4": http.StatusConflict}, 0, "force-released 4 locks held by ours"},
-		{map[string]int{"3": http.StatusNotFound, "5": http.StatusConflict}, exitRefused, "force-released only 2 of 6 locks"},
-		{map[string]int{"6": http.StatusServiceUnavailable}, exitUnavailable, "force-released only 4 of 6 locks"},
+		{map[string]int{"3": http.StatusNotFound, "5": http.StatusConflict}, cli.ExitRefused, "force-released only 2 of 6 locks"},
+		{map[string]int{"6": http.StatusServiceUnavailable}, cli.ExitUnavailable, "force-released only 4 of 6 locks"},
 	} {
 		out, stderr := s.want(c.code, "force-release", "--holder", "ours", "--yes", "--address", pagedEndpoint(t, c.deletes))
 		wantParts(t, out+stderr, c.message)

@@ -2,15 +2,12 @@ package command
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -40,52 +37,15 @@ func twoUnits(d, large time.Duration, largeName string, small time.Duration, sma
 	return text
 }
 
-// quoteKey formats key as a single whitespace-free field. It quotes a key with special characters,
-// and writes spaces as \x20.
-func quoteKey(key string) string {
-	quoted := strconv.Quote(key)
-	if quoted == `"`+key+`"` && !strings.Contains(key, " ") {
-		return key
-	}
-	return strings.ReplaceAll(quoted, " ", `\x20`)
-}
-
 // printable escapes untrusted text, so that it cannot control the terminal.
 func printable(text string) string { return wire.Printable(text) }
-
-// jsonLine returns object as one line of JSON that is safe to print on a terminal.
-func jsonLine(object any) []byte {
-	line, err := json.Marshal(object)
-	if err != nil {
-		panic(err) // The output types always marshal.
-	}
-	return append(escapeUnprintable(line), '\n')
-}
 
 func jsonLines[T any](objects []T) string {
 	var text strings.Builder
 	for _, object := range objects {
-		text.Write(jsonLine(object))
+		text.Write(cli.JSONLine(object))
 	}
 	return text.String()
-}
-
-// escapeUnprintable escapes the unprintable characters in JSON text. JSON itself requires that only
-// for the C0 control characters.
-func escapeUnprintable(text []byte) []byte {
-	var escaped []byte
-	for _, r := range string(text) {
-		switch {
-		case r < utf8.RuneSelf && r != 0x7f, strconv.IsPrint(r):
-			escaped = utf8.AppendRune(escaped, r)
-		case r > 0xffff:
-			first, second := utf16.EncodeRune(r)
-			escaped = fmt.Appendf(escaped, `\u%04x\u%04x`, first, second)
-		default:
-			escaped = fmt.Appendf(escaped, `\u%04x`, r)
-		}
-	}
-	return escaped
 }
 
 // printableLines is like printable but keeps line breaks.
@@ -95,18 +55,6 @@ func printableLines(text string) string {
 		lines[i] = printable(lines[i])
 	}
 	return strings.Join(lines, "\n")
-}
-
-func count[N int | uint64](n N, singular, plural string) string {
-	if n == 1 {
-		return "1 " + singular
-	}
-	return fmt.Sprintf("%d %s", n, plural)
-}
-
-// milliseconds rounds up, as the protocol does.
-func milliseconds(d time.Duration) int64 {
-	return int64((d + time.Millisecond - 1) / time.Millisecond)
 }
 
 // ownerText formats a client's identity, ID and address.

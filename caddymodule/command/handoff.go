@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const handoffHelp = `Makes another node of the cluster active, and prints its address. Clients move to
@@ -24,18 +26,18 @@ const handoffExample = `
   caddy lock handoff --to lock-b.example.com:7301 --for 30m
   caddy lock handoff --address unix//run/caddy/admin.sock`
 
-func newHandoff(sys *system) *cobra.Command {
+func newHandoff(sys *cli.System) *cobra.Command {
 	h := &handoff{sys: sys}
-	cmd := sys.subcommand("handoff [flags]", "Makes another node of the cluster active", handoffHelp, handoffExample, h.run)
+	cmd := sys.Subcommand("handoff [flags]", "Makes another node of the cluster active", handoffHelp, handoffExample, h.run)
 	flags := cmd.Flags()
 	flags.StringVar(&h.to, "to", "", "the node to make active, as `host:port` from peers (default the best standby)")
-	flags.Var(&durationValue{value: &h.holdOff, minimum: time.Millisecond}, "for", "how long to suspend failback to the node that hands off")
-	h.admin = addAdminFlags(cmd)
+	flags.Var(&cli.DurationValue{Value: &h.holdOff, Minimum: time.Millisecond}, "for", "how long to suspend failback to the node that hands off")
+	h.admin = addAdminFlags(cmd, sys)
 	return cmd
 }
 
 type handoff struct {
-	sys     *system
+	sys     *cli.System
 	admin   *adminClient
 	to      string
 	holdOff time.Duration
@@ -43,10 +45,10 @@ type handoff struct {
 
 func (h *handoff) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
-		return usageErrorf("unexpected argument %q; name the node with --to", args[0])
+		return cli.UsageErrorf("unexpected argument %q; name the node with --to", args[0])
 	}
 	if h.to != "" {
-		to, err := parseAddress(h.to)
+		to, err := cli.ParseAddress(h.to)
 		if err != nil {
 			return err
 		}
@@ -56,7 +58,7 @@ func (h *handoff) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return h.sys.print(printable(active) + " is active now\n")
+	return h.sys.Print(printable(active) + " is active now\n")
 }
 
 // request performs the handoff and returns the address of the new active node.

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // adminEndpoint starts a fake admin endpoint with a fixed response.
@@ -56,14 +58,14 @@ func TestProcessHandoffExplainsErrors(t *testing.T) {
 		status, code int
 		answer, want string
 	}{
-		{http.StatusConflict, exitRefused, `{"error":"this node is not active"}`, "this node is not active"},
-		{http.StatusBadRequest, exitUsage, `{"error":"to is 'x'; write host:port"}`, "to is 'x'; write host:port"},
-		{http.StatusServiceUnavailable, exitUnavailable, `{"error":"no lock server runs in this process"}`, "no lock server runs in this process"},
-		{http.StatusNotFound, exitUnavailable, "404 page not found", "does not include the lock plugin"},
-		{http.StatusInternalServerError, exitOther, `{"error":"handing off: it broke"}`, "handing off: it broke"},
-		{http.StatusForbidden, exitRefused, "", "status 403"},
-		{http.StatusOK, exitOther, `{}`, "the active node is missing"},
-		{http.StatusOK, exitOther, "hello", "reading the response"},
+		{http.StatusConflict, cli.ExitRefused, `{"error":"this node is not active"}`, "this node is not active"},
+		{http.StatusBadRequest, cli.ExitUsage, `{"error":"to is 'x'; write host:port"}`, "to is 'x'; write host:port"},
+		{http.StatusServiceUnavailable, cli.ExitUnavailable, `{"error":"no lock server runs in this process"}`, "no lock server runs in this process"},
+		{http.StatusNotFound, cli.ExitUnavailable, "404 page not found", "does not include the lock plugin"},
+		{http.StatusInternalServerError, cli.ExitOther, `{"error":"handing off: it broke"}`, "handing off: it broke"},
+		{http.StatusForbidden, cli.ExitRefused, "", "status 403"},
+		{http.StatusOK, cli.ExitOther, `{}`, "the active node is missing"},
+		{http.StatusOK, cli.ExitOther, "hello", "reading the response"},
 	} {
 		admin, _ := adminEndpoint(t, c.status, c.answer)
 		if _, stderr := s.want(c.code, "handoff", "--address", admin); !strings.Contains(stderr, c.want) {
@@ -81,7 +83,7 @@ func TestProcessHandoffUsageErrors(t *testing.T) {
 		"--for -1m":           "it must not be negative",
 		"--config /none.json": "finding the admin address",
 	} {
-		if _, stderr := s.want(exitUsage, append([]string{"handoff"}, strings.Fields(args)...)...); !strings.Contains(stderr, want) {
+		if _, stderr := s.want(cli.ExitUsage, append([]string{"handoff"}, strings.Fields(args)...)...); !strings.Contains(stderr, want) {
 			t.Errorf("handoff %s: got %q, want %q", args, stderr, want)
 		}
 	}
@@ -89,7 +91,7 @@ func TestProcessHandoffUsageErrors(t *testing.T) {
 
 func TestProcessHandoffReportsUnreachableAdmin(t *testing.T) {
 	s := newShell(t)
-	_, stderr := s.want(exitUnavailable, "handoff", "--address", s.addr)
+	_, stderr := s.want(cli.ExitUnavailable, "handoff", "--address", s.addr)
 	wantParts(t, stderr, "handoff: cannot reach Caddy's admin endpoint", "connection refused", "--address")
 }
 
@@ -110,7 +112,7 @@ func TestProcessHandoffEndsWithASignal(t *testing.T) {
 	}
 	defer func() { _ = conn.Close() }()
 	_ = cmd.Process.Signal(syscall.SIGINT)
-	s.wantExit(cmd, exitSignal+int(syscall.SIGINT))
+	s.wantExit(cmd, cli.ExitSignal+int(syscall.SIGINT))
 }
 
 func TestProcessHandoffHasHelp(t *testing.T) {

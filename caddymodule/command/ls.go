@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const (
@@ -31,20 +32,20 @@ const listExample = `
   caddy lock ls orders/ --waiting
   caddy lock ls --json --limit 1000000 | jq -r .key`
 
-func newList(sys *system) *cobra.Command {
+func newList(sys *cli.System) *cobra.Command {
 	l := &list{sys: sys, limit: defaultListLimit}
-	cmd := sys.subcommand("ls [PREFIX] [flags]", "Lists keys that are held or waited for", listHelp, listExample, l.run)
+	cmd := sys.Subcommand("ls [PREFIX] [flags]", "Lists keys that are held or waited for", listHelp, listExample, l.run)
 	cmd.Flags().BoolVar(&l.waiting, "waiting", false, "only keys with waiters")
 	cmd.Flags().StringVar(&l.holder, "holder", "", "only keys held by the client `NAME`: its identity, ID or address")
 	cmd.Flags().IntVar(&l.limit, "limit", l.limit, "maximum number of keys")
 	cmd.Flags().BoolVar(&l.json, "json", false, "print a JSON object for each key, in no order")
-	l.admin = addAdminFlags(cmd)
+	l.admin = addAdminFlags(cmd, sys)
 	cmd.ValidArgsFunction = l.admin.completeKey
 	return cmd
 }
 
 type list struct {
-	sys     *system
+	sys     *cli.System
 	admin   *adminClient
 	waiting bool
 	holder  string
@@ -53,18 +54,18 @@ type list struct {
 }
 
 func (l *list) run(ctx context.Context, args []string) error {
-	prefix, err := optionalPrefix(args)
+	prefix, err := cli.OptionalPrefix(args)
 	switch {
 	case err != nil:
 		return err
 	case l.limit < 1:
-		return usageErrorf("--limit is %d; it must be at least 1", l.limit)
+		return cli.UsageErrorf("--limit is %d; it must be at least 1", l.limit)
 	}
 	query := url.Values{"prefix": {prefix}}
 	if l.waiting {
 		query.Set("waiting", "true")
 	}
-	screen := l.sys.screen()
+	screen := newScreen(l.sys)
 	var all []api.Lock
 	var source api.Source
 	more, err := l.pages(ctx, query, func(from api.Source, keys []api.Lock) error {
@@ -83,10 +84,10 @@ func (l *list) run(ctx context.Context, args []string) error {
 		err = screen.print(screen.table(lockRows(all)...))
 	}
 	if err == nil && source.WaitersIncomplete {
-		l.sys.printStderr("caddy lock ls", "a standby does not know all waiters; for the full list ask the active node "+source.Active)
+		l.sys.PrintStderr("a standby does not know all waiters; for the full list ask the active node " + source.Active)
 	}
 	if more {
-		l.sys.printStderr("caddy lock ls", "there are more keys; give a PREFIX, or a --limit above "+strconv.Itoa(l.limit))
+		l.sys.PrintStderr("there are more keys; give a PREFIX, or a --limit above " + strconv.Itoa(l.limit))
 	}
 	return err
 }
@@ -128,7 +129,7 @@ func (l *list) filterByHolder(keys []api.Lock) []api.Lock {
 func lockRows(locks []api.Lock) [][]cell {
 	rows := [][]cell{cells("KEY", "HOLDER", "HELD", "LEFT", "WAITERS", "LONGEST")}
 	for _, l := range locks {
-		row := cells(quoteKey(l.Raw()), "none", "", "", "", "")
+		row := cells(cli.QuoteKey(l.Raw()), "none", "", "", "", "")
 		if l.Hold != nil {
 			row[1].text = printable(holderName(&l.Holder))
 			row[2].text, row[3].text = formatDuration(l.HeldFor), formatDuration(l.LeaseLeft)

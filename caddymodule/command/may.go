@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const mayHelp = `Tests whether the access rules allow an operation, and prints the deciding rule. It
@@ -37,9 +37,9 @@ const mayExample = `
   caddy lock may team-a release deploy/prod --holder team-b
   caddy lock may anonymous query deploy/prod --config Caddyfile`
 
-func newMay(sys *system) *cobra.Command {
-	m := &may{sys: sys, admin: &adminClient{timeout: defaultAdminTimeout}}
-	cmd := sys.subcommand("may CLIENT OPERATION KEY [flags]", "Tests whether the access rules allow an operation", mayHelp, mayExample, m.run)
+func newMay(sys *cli.System) *cobra.Command {
+	m := &may{sys: sys, admin: &adminClient{program: sys.Name, timeout: defaultAdminTimeout}}
+	cmd := sys.Subcommand("may CLIENT OPERATION KEY [flags]", "Tests whether the access rules allow an operation", mayHelp, mayExample, m.run)
 	flags := cmd.Flags()
 	flags.StringVar(&m.holder, "holder", "", "`client` that holds the lock to keep or release (default CLIENT)")
 	flags.BoolVar(&m.json, "json", false, "print a JSON object")
@@ -51,15 +51,12 @@ func newMay(sys *system) *cobra.Command {
 }
 
 type may struct {
-	sys             *system
+	sys             *cli.System
 	admin           *adminClient
 	config, adapter string
 	holder          string
 	json            bool
 }
-
-// errNo makes "may" exit with code 1 after it has printed the answer.
-var errNo = errors.New("no")
 
 func (m *may) run(ctx context.Context, args []string) error {
 	q, err := m.parseQuery(args)
@@ -72,13 +69,13 @@ func (m *may) run(ctx context.Context, args []string) error {
 	}
 	text := mayText(answer)
 	if m.json {
-		text = string(jsonLine(answer))
+		text = string(cli.JSONLine(answer))
 	}
-	if err := m.sys.print(text); err != nil {
+	if err := m.sys.Print(text); err != nil {
 		return err
 	}
 	if !answer.Allowed {
-		return errNo
+		return &cli.QuietExit{Code: cli.ExitNo}
 	}
 	return nil
 }
@@ -86,17 +83,17 @@ func (m *may) run(ctx context.Context, args []string) error {
 func (m *may) parseQuery(args []string) (q api.AccessQuery, err error) {
 	switch {
 	case len(args) != 3:
-		return q, usageErrorf("expected a client, an operation and a key, such as 'team-a acquire deploy/prod', not %s", count(len(args), "argument", "arguments"))
+		return q, cli.UsageErrorf("expected a client, an operation and a key, such as 'team-a acquire deploy/prod', not %s", cli.Count(len(args), "argument", "arguments"))
 	case m.config != "" && m.admin.address != "":
-		return q, usageErrorf("--address and --config cannot be combined; test either a running node or a file")
+		return q, cli.UsageErrorf("--address and --config cannot be combined; test either a running node or a file")
 	case m.config == "" && m.adapter != "":
-		return q, usageErrorf("--adapter requires --config")
+		return q, cli.UsageErrorf("--adapter requires --config")
 	}
 	q = api.AccessQuery{Identity: args[0], Op: args[1]}
 	if m.holder != "" {
 		q.Holder = &m.holder
 	}
-	q.Key, err = parseKey(args[2])
+	q.Key, err = cli.ParseKey(args[2])
 	return q, err
 }
 
@@ -113,17 +110,17 @@ func (m *may) evaluate(ctx context.Context, q api.AccessQuery) (*api.AccessDecis
 }
 
 func (m *may) evaluateFile(q api.AccessQuery) (*api.AccessDecision, error) {
-	config, err := m.sys.readConfig(m.config, m.adapter)
+	config, err := readConfig(m.sys, m.config, m.adapter)
 	if err != nil {
 		return nil, err
 	}
 	rules, err := caddymodule.RulesIn(config)
 	if err != nil {
-		return nil, usageErrorf("%s: %w", m.config, err)
+		return nil, cli.UsageErrorf("%s: %w", m.config, err)
 	}
 	answer, err := q.Evaluate(rules)
 	if err != nil {
-		return nil, usageErrorf("%w", err)
+		return nil, cli.UsageErrorf("%w", err)
 	}
 	return answer, nil
 }
@@ -134,7 +131,7 @@ func mayText(m *api.AccessDecision) string {
 	if !m.Allowed {
 		answer, may = "no", "may not"
 	}
-	action := m.Op + " " + quoteKey(m.Raw())
+	action := m.Op + " " + cli.QuoteKey(m.Raw())
 	if m.Holder != nil && *m.Holder != m.Identity {
 		action += ", which " + nameOrAnonymous(*m.Holder) + " holds"
 	}
@@ -154,7 +151,7 @@ func quotaText(q *api.Quota) string {
 		singular, plural string
 	}{{q.MaxKeys, "key", "keys"}, {q.MaxWaiters, "waiter", "waiters"}, {q.MaxConnections, "connection", "connections"}} {
 		if quota.limit > 0 {
-			parts = append(parts, count(quota.limit, quota.singular, quota.plural))
+			parts = append(parts, cli.Count(quota.limit, quota.singular, quota.plural))
 		}
 	}
 	if q.MaxLease > 0 {

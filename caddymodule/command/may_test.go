@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const teamRules = `"access":{"allow":{"acquire":["{identity}/*"]},"clients":[{"name":"team-a","token_sha256":["{env.NOT_SET_HERE}"],"max_keys":3}],` +
@@ -14,9 +16,9 @@ const teamRules = `"access":{"allow":{"acquire":["{identity}/*"]},"clients":[{"n
 
 func TestProcessMayQueriesRunningNode(t *testing.T) {
 	o := newOperator(t)
-	out, _ := o.wantAdmin(exitOK, "may", "team-a", "acquire", "x")
+	out, _ := o.wantAdmin(cli.ExitOK, "may", "team-a", "acquire", "x")
 	wantParts(t, out, "yes: team-a may acquire x: there are no access rules")
-	_, stderr := o.wantAdmin(exitUsage, "may", "team-a", "take", "x")
+	_, stderr := o.wantAdmin(cli.ExitUsage, "may", "team-a", "take", "x")
 	wantParts(t, stderr, `unknown operation "take"; use one of acquire, keep, release, query`)
 	completed, _, _ := o.finish(o.caddy("__complete", "lock", "may", "team-a", ""))
 	wantParts(t, completed, "acquire\nkeep\nrelease\nquery\n:4\n")
@@ -33,15 +35,15 @@ func TestProcessMayReadsConfigFile(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out, stderr := s.want(exitOK, "may", "team-a", "acquire", "team-a/x", "--config", file)
+		out, stderr := s.want(cli.ExitOK, "may", "team-a", "acquire", "team-a/x", "--config", file)
 		if out != "yes: team-a may acquire team-a/x: 'allow acquire {identity}/*' for all clients\nquota: 3 keys\n" || stderr != "" {
 			t.Errorf("%s: got stdout %q and stderr %q, want yes with the rule and quota", file, out, stderr)
 		}
-		out, stderr = s.want(exitNo, "may", "anonymous", "acquire", "team-a/x", "--config", file)
+		out, stderr = s.want(cli.ExitNo, "may", "anonymous", "acquire", "team-a/x", "--config", file)
 		if out != "no: anonymous may not acquire team-a/x: no rule allows it\n" || stderr != "" {
 			t.Errorf("%s: got stdout %q and stderr %q, want no", file, out, stderr)
 		}
-		out, _ = s.want(exitNo, "may", "team-a", "query", "x", "--json", "--config", file)
+		out, _ = s.want(cli.ExitNo, "may", "team-a", "query", "x", "--json", "--config", file)
 		wantParts(t, out, `"identity":"team-a","op":"query","key":"x","allowed":false`)
 	}
 	for words, want := range map[string]string{
@@ -52,7 +54,7 @@ func TestProcessMayReadsConfigFile(t *testing.T) {
 		"may a query x --adapter caddyfile":                       "--adapter requires --config",
 		"may a query x --config " + caddyfile + " --adapter json": `unknown adapter "json"; use caddyfile`,
 	} {
-		_, stderr := s.want(exitUsage, strings.Fields(words)...)
+		_, stderr := s.want(cli.ExitUsage, strings.Fields(words)...)
 		wantParts(t, stderr, want)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -94,15 +95,15 @@ func TestProcessOperatorFindsHolderAndForceReleases(t *testing.T) {
 	out, _ = o.wantAdmin(0, "show", "deploy/prod")
 	wantParts(t, out, "key       deploy/prod\n", "token     "+token+"\n", "waiters   1\n", " at 127.0.0.1:", "never")
 
-	_, stderr := o.wantAdmin(exitUsage, "force-release", "deploy/prod")
+	_, stderr := o.wantAdmin(cli.ExitUsage, "force-release", "deploy/prod")
 	wantParts(t, stderr, "--token", "--yes")
-	o.wantAdmin(exitRefused, "force-release", "deploy/prod", "--token", "5")
+	o.wantAdmin(cli.ExitRefused, "force-release", "deploy/prod", "--token", "5")
 	out, _ = o.wantAdmin(0, "force-release", "deploy/prod", "--token", token)
 	wantParts(t, out, "force-released deploy/prod, held by ", "; 1 waiter, and the first connected one gets the lock")
-	o.want(exitNotHeld, "release", "deploy/prod", token)
+	o.want(cli.ExitNotHeld, "release", "deploy/prod", token)
 	o.wantAdmin(0, "force-release", "deploy/test", "--yes")
-	o.wantAdmin(exitNotHeld, "force-release", "deploy/test", "--yes")
-	o.wantAdmin(exitNotHeld, "show", "deploy/test")
+	o.wantAdmin(cli.ExitNotHeld, "force-release", "deploy/test", "--yes")
+	o.wantAdmin(cli.ExitNotHeld, "show", "deploy/test")
 	if out, stderr = o.wantAdmin(0, "ls", "deploy/test"); out != "" || stderr != "" {
 		t.Errorf("got stdout %q and stderr %q, want no output", out, stderr)
 	}
@@ -138,11 +139,11 @@ func TestProcessForceReleaseByHolder(t *testing.T) {
 	}
 	wantParts(t, stderr, "there are more keys")
 
-	_, stderr = o.wantAdmin(exitUsage, "force-release", "a/", "--holder", carefree)
+	_, stderr = o.wantAdmin(cli.ExitUsage, "force-release", "a/", "--holder", carefree)
 	wantParts(t, stderr, "--yes")
 	out, _ = o.wantAdmin(0, "force-release", "a/", "--holder", carefree, "--yes")
 	wantParts(t, out, "force-released 2 locks held by "+carefree)
-	o.wantAdmin(exitNotHeld, "force-release", "a/", "--holder", carefree, "--yes")
+	o.wantAdmin(cli.ExitNotHeld, "force-release", "a/", "--holder", carefree, "--yes")
 	out, _ = o.wantAdmin(0, "force-release", "--holder", carefree, "--yes")
 	wantParts(t, out, "force-released 1 lock held by "+carefree)
 	out, _ = o.wantAdmin(0, "ls")
@@ -171,7 +172,7 @@ func TestProcessCommandsAcceptQuotedKeys(t *testing.T) {
 	if out, _ := o.want(0, "run", printed, "--", "sh", "-c", `echo "$LOCK_KEY"`); out != key+"\n" {
 		t.Errorf("the command runs under the lock %q", out)
 	}
-	_, stderr := o.wantAdmin(exitNotHeld, "show", "dep…and")
+	_, stderr := o.wantAdmin(cli.ExitNotHeld, "show", "dep…and")
 	wantParts(t, stderr, "caddy lock ls | cat")
 }
 
@@ -301,7 +302,7 @@ func TestProcessEventsReconnectAfterRestart(t *testing.T) {
 // Every new stream would replay the event, so no later event would ever be printed.
 func TestOversizedEventIsFatal(t *testing.T) {
 	t.Parallel()
-	e := &events{sys: processSystem(), admin: &adminClient{address: "there"}}
+	e := &events{sys: cli.NewSystem("caddylock"), admin: &adminClient{address: "there"}}
 	stream := "data: " + strings.Repeat("x", maxEventLine) + "\n"
 	if err := e.printStream(t.Context(), io.NopCloser(strings.NewReader(stream))); err == nil || !strings.Contains(err.Error(), "too long") {
 		t.Errorf("got %v, want a 'too long' error", err)
@@ -323,7 +324,7 @@ func TestProcessListExitsQuietlyOnClosedPipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = write.Close()
-	o.wantExit(cmd, exitSignal+int(syscall.SIGPIPE))
+	o.wantExit(cmd, cli.ExitSignal+int(syscall.SIGPIPE))
 	if stderr.Len() > 0 {
 		t.Errorf("got stderr %q, want none", stderr.String())
 	}
@@ -344,7 +345,7 @@ func TestProcessOperatorUsageErrors(t *testing.T) {
 		"show k --config /none.json":     "finding the admin address",
 		"force-release k --yes --tokn 1": "--tokn",
 	} {
-		if _, stderr := s.want(exitUsage, strings.Fields(args)...); !strings.Contains(stderr, want) {
+		if _, stderr := s.want(cli.ExitUsage, strings.Fields(args)...); !strings.Contains(stderr, want) {
 			t.Errorf("caddy lock %s: got %q, want %q", args, stderr, want)
 		}
 	}
@@ -354,7 +355,7 @@ func TestProcessOperatorUsageErrors(t *testing.T) {
 func TestProcessServerExplainsUnknownEventKind(t *testing.T) {
 	s := newShell(t)
 	admin, _ := adminEndpoint(t, http.StatusBadRequest, `{"error":"unknown event kind \"lost\"; choose from granted"}`)
-	_, stderr := s.want(exitUsage, "events", "--kinds", "lost", "--address", admin)
+	_, stderr := s.want(cli.ExitUsage, "events", "--kinds", "lost", "--address", admin)
 	wantParts(t, stderr, "choose from granted")
 }
 
@@ -363,7 +364,7 @@ func TestHangingAdminEndpointTimesOut(t *testing.T) {
 	t.Parallel()
 	for name, reply := range map[string]string{"before its answer": "", "within it": "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{"} {
 		a := &adminClient{address: fixedServer(t, reply), timeout: 50 * time.Millisecond}
-		if err := a.get(t.Context(), "/lock/status", nil, new(api.Status)); exitCode(err) != exitUnavailable || !strings.Contains(err.Error(), "did not respond within 50ms") {
+		if err := a.get(t.Context(), "/lock/status", nil, new(api.Status)); cli.ExitCode(err) != cli.ExitUnavailable || !strings.Contains(err.Error(), "did not respond within 50ms") {
 			t.Errorf("caddy hangs %s: got %v, want a timeout", name, err)
 		}
 	}
@@ -376,7 +377,7 @@ func TestProcessDenialsListsDeniedRequests(t *testing.T) {
 	if out, stderr := o.wantAdmin(0, "denials"); out != "" || !strings.Contains(stderr, "nothing was denied") {
 		t.Errorf("got stdout %q and stderr %q, want only a note that nothing was denied", out, stderr)
 	}
-	o.want(exitRefused, "acquire", "pay roll", "--try")
+	o.want(cli.ExitRefused, "acquire", "pay roll", "--try")
 	out, _ := o.wantAdmin(0, "denials")
 	wantParts(t, out, "KEY ", `"pay\x20roll"  acquire  `, " at 127.0.0.1:", "  no-right  1 ")
 	var denial api.Denial
@@ -384,5 +385,5 @@ func TestProcessDenialsListsDeniedRequests(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &denial); err != nil || denial.Text != "pay roll" || denial.Reason != "no-right" || denial.Count != 1 {
 		t.Errorf("got %s (%v), want one no-right denial", out, err)
 	}
-	o.wantAdmin(exitUsage, "denials", "payroll")
+	o.wantAdmin(cli.ExitUsage, "denials", "payroll")
 }

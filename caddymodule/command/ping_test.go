@@ -8,6 +8,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 func TestProcessPingPrintsRole(t *testing.T) {
@@ -55,10 +57,10 @@ func TestProcessPingDistinguishesAliveFromReady(t *testing.T) {
 	}{
 		"H lock/1 active - 7\nP\n":            {" active", 0, 0},
 		"H lock/1 standby lock-a:7301 7\nP\n": {" standby active=lock-a:7301", 0, 0},
-		"H lock/1 standby ? 7\nP\n":           {" not-ready", 0, exitUnavailable},
-		"E malformed too many connections\n":  {" not-ready", 0, exitUnavailable},
-		"HTTP/1.1 400 Bad Request\r\n":        {"", exitUnavailable, exitUnavailable},
-		"H lock/1 active - 7\n":               {"", exitUnavailable, exitUnavailable},
+		"H lock/1 standby ? 7\nP\n":           {" not-ready", 0, cli.ExitUnavailable},
+		"E malformed too many connections\n":  {" not-ready", 0, cli.ExitUnavailable},
+		"HTTP/1.1 400 Bad Request\r\n":        {"", cli.ExitUnavailable, cli.ExitUnavailable},
+		"H lock/1 active - 7\n":               {"", cli.ExitUnavailable, cli.ExitUnavailable},
 	} {
 		addr := fixedServer(t, reply)
 		args := []string{"ping", "--addr", addr, "--unavailable-after", testTimeout.String()}
@@ -76,11 +78,11 @@ func TestProcessPingDistinguishesAliveFromReady(t *testing.T) {
 func TestProcessPingNamesUnreachableServers(t *testing.T) {
 	s := newShell(t)
 	alive := fixedServer(t, "H lock/1 active - 7\nP\n")
-	out, stderr := s.want(exitUnavailable, "ping", "--addr", s.addr+","+alive)
+	out, stderr := s.want(cli.ExitUnavailable, "ping", "--addr", s.addr+","+alive)
 	if out != alive+" active\n" || !strings.Contains(stderr, s.addr) || !strings.Contains(stderr, "connection refused") {
 		t.Errorf("got stdout %q and stderr %q, want one active and one unreachable server", out, stderr)
 	}
-	s.want(exitUsage, "ping", s.addr)
+	s.want(cli.ExitUsage, "ping", s.addr)
 }
 
 func TestProcessPingWarnsOfSeveralActiveServers(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // pid returns the process ID that the command wrote to the file "pid".
@@ -39,7 +41,7 @@ func TestProcessSignalEndsStoppedCommand(t *testing.T) {
 		return strings.Contains(string(state), ") T ")
 	})
 	_ = cmd.Process.Signal(syscall.SIGINT)
-	s.wantExit(cmd, exitSignal+int(syscall.SIGINT))
+	s.wantExit(cmd, cli.ExitSignal+int(syscall.SIGINT))
 }
 
 // The wrapper adopts the command's orphans, so it must reap them.

@@ -9,27 +9,31 @@ import (
 
 	"github.com/mattn/go-runewidth"
 	"golang.org/x/term"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // screen formats text for standard output.
 type screen struct {
 	out *os.File
+	// program is the name of this program, for hints.
+	program string
 	// width and height are the terminal's size. They are 0 without a terminal, and nothing is
 	// shortened then.
 	width, height int
 	colours       bool
 }
 
-func (s *system) screen() *screen {
-	fd := int(s.stdout.Fd())
+func newScreen(sys *cli.System) *screen {
+	fd := int(sys.Stdout.Fd())
 	if !term.IsTerminal(fd) {
-		return &screen{out: s.stdout}
+		return &screen{out: sys.Stdout, program: sys.Name}
 	}
 	width, height, err := term.GetSize(fd)
 	if err != nil || width <= 0 {
 		width, height = 80, 24
 	}
-	return &screen{s.stdout, width, height, s.getenv("NO_COLOR") == "" && s.getenv("TERM") != "dumb"}
+	return &screen{sys.Stdout, sys.Name, width, height, sys.Getenv("NO_COLOR") == "" && sys.Getenv("TERM") != "dumb"}
 }
 
 // colour is an ANSI SGR parameter.
@@ -96,7 +100,7 @@ func wrapLine(line string, width int) string {
 func (s *screen) print(text string) error {
 	switch _, err := s.out.WriteString(text); {
 	case errors.Is(err, syscall.EPIPE):
-		return &signalError{syscall.SIGPIPE}
+		return &cli.SignalError{Signal: syscall.SIGPIPE}
 	case err != nil:
 		return fmt.Errorf("writing the output: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/mattn/go-runewidth"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 func TestTableFitsTerminal(t *testing.T) {
@@ -125,7 +126,7 @@ func TestControlCharactersAreEscaped(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"\x1b[31m", "\u009b1m", "\x7f", "\u202e", "\U000e0041", "größe 🔒"} {
-		line := jsonLine(map[string]string{"key": text})
+		line := cli.JSONLine(map[string]string{"key": text})
 		if got := printable(strings.TrimSuffix(string(line), "\n")); got+"\n" != string(line) {
 			t.Errorf("%q is in JSON as %q", text, line)
 		}
@@ -146,5 +147,14 @@ func TestFormatDuration(t *testing.T) {
 		if got := formatDuration(d); got != want {
 			t.Errorf("%s: got %s, want %s", d, got, want)
 		}
+	}
+}
+
+func TestPrintedDurationIsValidFlagValue(t *testing.T) {
+	t.Parallel()
+	var value time.Duration
+	flag := &cli.DurationValue{Value: &value}
+	if err := flag.Set(formatDuration(50 * time.Hour)); err != nil || value != 50*time.Hour {
+		t.Errorf("round trip of 50h: got %s (%v)", value, err)
 	}
 }

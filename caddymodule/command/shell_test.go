@@ -97,6 +97,7 @@ func (s *shell) caddy(args ...string) *exec.Cmd {
 		}
 	}
 	cmd := exec.Command(binary, args...)
+	cmd.Args[0] = "caddy"
 	cmd.Dir = s.dir
 	cmd.Env = append(os.Environ(), asCaddy+"=1", "LOCK_ADDR="+s.addr,
 		"HOME="+s.dir, "XDG_DATA_HOME="+s.dir, "XDG_CONFIG_HOME="+s.dir)
@@ -130,7 +131,10 @@ func (s *shell) serveWith(options string) *exec.Cmd {
 
 // isReady reports whether the server answers a query. It costs much less than a process.
 func (s *shell) isReady() bool {
-	network, addr := networkOf(s.addr)
+	network, addr := "tcp", s.addr
+	if path, ok := strings.CutPrefix(addr, "unix/"); ok {
+		network, addr = "unix", path
+	}
 	conn, err := net.DialTimeout(network, addr, testTimeout)
 	if err != nil {
 		return false

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const showHelp = `Shows the holder of KEY and its waiters in queue order. If the key has neither, the
@@ -23,23 +24,23 @@ const showExample = `
   caddy lock show deploy/prod
   caddy lock show --json deploy/prod`
 
-func newShow(sys *system) *cobra.Command {
+func newShow(sys *cli.System) *cobra.Command {
 	s := &show{sys: sys}
-	cmd := sys.subcommand("show KEY [flags]", "Shows a key's holder and waiters", showHelp, showExample, s.run)
+	cmd := sys.Subcommand("show KEY [flags]", "Shows a key's holder and waiters", showHelp, showExample, s.run)
 	cmd.Flags().BoolVar(&s.json, "json", false, "print a JSON object")
-	s.admin = addAdminFlags(cmd)
+	s.admin = addAdminFlags(cmd, sys)
 	cmd.ValidArgsFunction = s.admin.completeKey
 	return cmd
 }
 
 type show struct {
-	sys   *system
+	sys   *cli.System
 	admin *adminClient
 	json  bool
 }
 
 func (s *show) run(ctx context.Context, args []string) error {
-	key, err := oneKey(args)
+	key, err := cli.OneKey(args)
 	if err != nil {
 		return err
 	}
@@ -47,9 +48,9 @@ func (s *show) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	screen := s.sys.screen()
+	screen := newScreen(s.sys)
 	if s.json {
-		return screen.print(string(jsonLine(lock)))
+		return screen.print(string(cli.JSONLine(lock)))
 	}
 	text := describe(&lock.Lock, lock.WaitersIncomplete)
 	if lock.Role != "active" {
@@ -67,7 +68,7 @@ func (s *show) run(ctx context.Context, args []string) error {
 // describe formats a lock on a few lines. incomplete means that there may be more waiters.
 func describe(l *api.Lock, incomplete bool) string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "key       %s\n", quoteKey(l.Raw()))
+	fmt.Fprintf(&text, "key       %s\n", cli.QuoteKey(l.Raw()))
 	if l.Hold == nil {
 		text.WriteString("held by   none (all waiters are disconnected)\n")
 	} else {

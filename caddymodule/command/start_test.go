@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // writeExecutable creates an executable in the shell's directory and returns its relative path.
@@ -45,10 +47,10 @@ func TestProcessStartFailuresAreExplained(t *testing.T) {
 		code    int
 		message string
 	}{
-		binary: {exitNoExec, "another system or processor"},
-		s.writeExecutable("strange", "#!/no/such thing\n"):    {exitNotFound, `"/no/such thing"`},
-		s.writeExecutable("windows", "#!/bin/sh\r\ntrue\r\n"): {exitNotFound, "carriage return"},
-		s.dir: {exitNoExec, "directory"},
+		binary: {cli.ExitNoExec, "another system or processor"},
+		s.writeExecutable("strange", "#!/no/such thing\n"):    {cli.ExitNotFound, `"/no/such thing"`},
+		s.writeExecutable("windows", "#!/bin/sh\r\ntrue\r\n"): {cli.ExitNotFound, "carriage return"},
+		s.dir: {cli.ExitNoExec, "directory"},
 	} {
 		if _, stderr := s.want(want.code, "run", "k", "--", command); !strings.Contains(stderr, want.message) {
 			t.Errorf("%s: got %q, want %q", command, stderr, want.message)
@@ -74,12 +76,16 @@ func (s *shell) inShell(name, script string) *exec.Cmd {
 
 // Users copy this example, and not every shell runs an EXIT trap after a signal.
 func TestProcessAcquireExampleReleasesAfterSignal(t *testing.T) {
+	acquire, _, err := Tree().Find([]string{"acquire"})
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, name := range []string{"dash", "bash"} {
 		for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
 			t.Run(name+" "+sig.String(), func(t *testing.T) {
 				s := newShell(t)
 				s.serve()
-				example := strings.ReplaceAll(acquireExample, "caddy lock", `"$caddy" lock`)
+				example := strings.ReplaceAll(acquire.Example, "caddylock", `"$caddy" lock`)
 				script := s.inShell(name, example+"\necho begun >out; while :; do sleep 0.05; done")
 				if err := script.Start(); err != nil {
 					t.Fatal(err)

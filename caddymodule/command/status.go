@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -33,26 +34,26 @@ const statusExample = `
   caddy lock status --watch
   caddy lock status --json --address 10.0.0.1:2019`
 
-func newStatus(sys *system) *cobra.Command {
+func newStatus(sys *cli.System) *cobra.Command {
 	s := &status{sys: sys}
-	cmd := sys.subcommand("status [flags]", "Shows the cluster's health and the most contended keys", statusHelp, statusExample, s.run)
+	cmd := sys.Subcommand("status [flags]", "Shows the cluster's health and the most contended keys", statusHelp, statusExample, s.run)
 	cmd.Flags().BoolVar(&s.json, "json", false, "print a JSON object, without the keys")
 	cmd.Flags().BoolVarP(&s.watch, "watch", "w", false, "refresh every second, until Ctrl+C")
-	s.admin = addAdminFlags(cmd)
+	s.admin = addAdminFlags(cmd, sys)
 	return cmd
 }
 
 type status struct {
-	sys         *system
+	sys         *cli.System
 	admin       *adminClient
 	json, watch bool
 }
 
 func (s *status) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
-		return usageErrorf("unexpected argument %q; select the node with --address", args[0])
+		return cli.UsageErrorf("unexpected argument %q; select the node with --address", args[0])
 	}
-	screen := s.sys.screen()
+	screen := newScreen(s.sys)
 	text, err := s.render(ctx, screen)
 	if err != nil {
 		return err
@@ -62,7 +63,7 @@ func (s *status) run(ctx context.Context, args []string) error {
 	}
 	screen.scrollUp()
 	for err = screen.repaint(text); err == nil && sleep(ctx, refresh); {
-		screen = s.sys.screen() // The terminal may have been resized.
+		screen = newScreen(s.sys) // The terminal may have been resized.
 		err = s.redraw(ctx, screen)
 	}
 	return err
@@ -80,7 +81,7 @@ func (s *status) redraw(ctx context.Context, screen *screen) error {
 	case screen.width > 0:
 		return screen.repaint(screen.wrap(printable(err.Error()) + "\n"))
 	}
-	s.sys.printStderr("caddy lock status", err.Error())
+	s.sys.PrintStderr(err.Error())
 	return nil
 }
 
@@ -90,7 +91,7 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 		return "", err
 	}
 	if s.json {
-		return string(jsonLine(state)), nil
+		return string(cli.JSONLine(state)), nil
 	}
 	var contended api.Contended
 	if err := s.admin.get(ctx, "/lock/contended", url.Values{"limit": {contendedLimit}}, &contended); err != nil {
@@ -100,7 +101,7 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 	_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // Earlier releases lack this endpoint.
 	text := screen.warn(clusterAlert(&state)) + screen.wrap(overview(&state)) + screen.warn(storageWarning(&state)) +
 		screen.limitWarnings(state.NearLimits) + screen.tokenWarnings(state.TokenEnds, time.Now()) +
-		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&state))
+		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&state, screen.program))
 	if len(state.Peers) > 0 {
 		text += "\n" + screen.table(peerRows(&state)...) + screen.peerWarnings(state.Peers)
 	}
@@ -117,16 +118,16 @@ func overview(s *api.Status) string {
 	if s.Version != "" {
 		text.WriteString(", version " + printable(s.Version))
 	}
-	fmt.Fprintf(&text, "\n%s held, ", count(s.Held, "key is", "keys are"))
+	fmt.Fprintf(&text, "\n%s held, ", cli.Count(s.Held, "key is", "keys are"))
 	if s.WaitingIsLeast && s.Waiting == 0 {
 		text.WriteString("waiters known only to the active node")
 	} else {
-		text.WriteString(atLeast(s.WaitingIsLeast) + count(s.Waiting, "waiter", "waiters"))
+		text.WriteString(atLeast(s.WaitingIsLeast) + cli.Count(s.Waiting, "waiter", "waiters"))
 	}
 	if s.LongestWait > 0 {
 		text.WriteString(" (longest wait " + formatDuration(s.LongestWait) + ")")
 	}
-	fmt.Fprintf(&text, ", %s\n", count(s.Connections, "connection", "connections"))
+	fmt.Fprintf(&text, ", %s\n", cli.Count(s.Connections, "connection", "connections"))
 	text.WriteString(connectionSummary(s))
 	text.WriteString(keyCapacity(s))
 	return text.String()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // The status page uses the same terms as this file. See statuspage/page/health.js.
@@ -121,5 +122,5 @@ func lagText(changes uint64, age time.Duration) string {
 	if changes == 0 {
 		return "0"
 	}
-	return fmt.Sprintf("%s (%s)", count(changes, "change", "changes"), formatDuration(age))
+	return fmt.Sprintf("%s (%s)", cli.Count(changes, "change", "changes"), formatDuration(age))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -28,7 +29,7 @@ func (s *screen) denialWarnings(all []api.Denial, now time.Time) string {
 	slices.SortStableFunc(repeated, func(a, b api.Denial) int { return cmp.Compare(b.Count, a.Count) })
 	var text strings.Builder
 	for i := range repeated[:min(len(repeated), maxDenialWarnings)] {
-		text.WriteString(s.warn(denialWarning(&repeated[i])))
+		text.WriteString(s.warn(denialWarning(&repeated[i]) + seeDenials(s.program)))
 	}
 	return text.String()
 }
@@ -36,11 +37,13 @@ func (s *screen) denialWarnings(all []api.Denial, now time.Time) string {
 func denialWarning(d *api.Denial) string {
 	request := d.Op
 	if d.Raw() != "" {
-		request += " " + quoteKey(d.Raw())
+		request += " " + cli.QuoteKey(d.Raw())
 	}
-	return fmt.Sprintf("%s was denied '%s' %d times since %s (%s); see caddy lock denials",
+	return fmt.Sprintf("%s was denied '%s' %d times since %s (%s)",
 		cmp.Or(d.Identity, d.Address), request, d.Count, d.First.Local().Format(time.DateTime), strings.TrimSpace(d.Reason+" "+d.Limit))
 }
+
+func seeDenials(program string) string { return "; see " + program + " denials" }
 
 // maxLimitWarnings limits the identities named in the status.
 const maxLimitWarnings = 5
@@ -50,7 +53,7 @@ func (s *screen) limitWarnings(near []api.Usage) string {
 	var text strings.Builder
 	for i := range near {
 		if i == maxLimitWarnings {
-			text.WriteString(s.warn(fmt.Sprintf("%s near a limit; see --json", count(len(near)-i, "more client is", "more clients are"))))
+			text.WriteString(s.warn(fmt.Sprintf("%s near a limit; see --json", cli.Count(len(near)-i, "more client is", "more clients are"))))
 			break
 		}
 		text.WriteString(s.warn(nearLimitText(&near[i])))
@@ -66,7 +69,7 @@ func nearLimitText(u *api.Usage) string {
 		singular, plural string
 	}{{&u.Keys, "key", "keys"}, {&u.Waiters, "waiter", "waiters"}, {&u.Connections, "connection", "connections"}} {
 		if resource.a.Near {
-			parts = append(parts, fmt.Sprintf("%d of %s (%s)", resource.a.Used, count(resource.a.Limit, resource.singular, resource.plural), boundText(resource.a)))
+			parts = append(parts, fmt.Sprintf("%d of %s (%s)", resource.a.Used, cli.Count(resource.a.Limit, resource.singular, resource.plural), boundText(resource.a)))
 		}
 	}
 	return fmt.Sprintf("near a limit: %s, %s", name, strings.Join(parts, ", "))
@@ -91,7 +94,7 @@ func (s *screen) tokenWarnings(expiries []api.TokenExpiry, now time.Time) string
 	var text strings.Builder
 	for i, expiry := range expiries {
 		if i == maxTokenWarnings {
-			text.WriteString(s.warn(fmt.Sprintf("%s expired or expiring soon; see --json", count(len(expiries)-i, "more access token", "more access tokens"))))
+			text.WriteString(s.warn(fmt.Sprintf("%s expired or expiring soon; see --json", cli.Count(len(expiries)-i, "more access token", "more access tokens"))))
 			break
 		}
 		text.WriteString(s.warn(tokenWarning(&expiry, now)))
@@ -115,7 +118,7 @@ func storageWarning(s *api.Status) string {
 }
 
 // guesserWarning names a client that guessed fencing tokens, through a bug or on purpose.
-func guesserWarning(s *api.Status) string {
+func guesserWarning(s *api.Status, program string) string {
 	if s.Guesser == nil {
 		return ""
 	}
@@ -124,5 +127,5 @@ func guesserWarning(s *api.Status) string {
 		client = s.Guesser.Identity + " at " + client
 	}
 	return "disconnected " + client + " at " + s.Guesser.Time.Local().Format(time.TimeOnly) +
-		" for guessing fencing tokens; see caddy lock denials"
+		" for guessing fencing tokens" + seeDenials(program)
 }

@@ -17,13 +17,13 @@ func TestStatusWarnsOfRepeatedDenials(t *testing.T) {
 			Count: count, First: now.Add(-time.Hour), Last: last,
 		}
 	}
-	text := new(screen).denialWarnings([]api.Denial{
+	text := (&screen{program: "caddylock"}).denialWarnings([]api.Denial{
 		denial("seldom", "max_keys", 99, now), denial("over", "max_keys", 1000, now.Add(-time.Hour)),
 		denial("", "", 100, now), denial("team-b", "max_keys", 151500, now),
 	}, now)
 	since := now.Add(-time.Hour).Format(time.DateTime)
-	want := "team-b was denied 'acquire deploy/prod' 151500 times since " + since + " (quota max_keys); see caddy lock denials\n" +
-		"192.0.2.1:5 was denied 'acquire deploy/prod' 100 times since " + since + " (quota); see caddy lock denials\n"
+	want := "team-b was denied 'acquire deploy/prod' 151500 times since " + since + " (quota max_keys); see caddylock denials\n" +
+		"192.0.2.1:5 was denied 'acquire deploy/prod' 100 times since " + since + " (quota); see caddylock denials\n"
 	if strings.TrimPrefix(text, "\n") != want {
 		t.Errorf("got\n%s\nwant\n%s", text, want)
 	}
@@ -68,10 +68,10 @@ func TestStatusWarnsOfExpiringAccessTokens(t *testing.T) {
 
 func TestStatusNamesTokenGuesser(t *testing.T) {
 	guesser := api.Guesser{Owner: api.Owner{Identity: "team-b", Address: "192.0.2.1:5"}}
-	if got := guesserWarning(&api.Status{Guesser: &guesser}); !strings.Contains(got, "team-b at 192.0.2.1:5") {
+	if got := guesserWarning(&api.Status{Guesser: &guesser}, "caddylock"); !strings.Contains(got, "team-b at 192.0.2.1:5") {
 		t.Errorf("got %q, want the identity and address", got)
 	}
-	if got := guesserWarning(&api.Status{}); got != "" {
+	if got := guesserWarning(&api.Status{}, "caddylock"); got != "" {
 		t.Errorf("without a guesser: got %q, want nothing", got)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // newTerminal returns both ends of a pseudo-terminal. Writing to ours simulates typing.
@@ -123,7 +125,7 @@ func newInteractiveShell(t *testing.T) *interactiveShell {
 	run := s.caddy("lock", "run", "k", "--lease", "10m", "--")
 	interactive := exec.Command("sh", "-i")
 	interactive.Dir, interactive.Env = run.Dir, append(run.Env, "PS1=")
-	return &interactiveShell{s, s.startOnTerminal(interactive), strings.Join(run.Args, " ")}
+	return &interactiveShell{s, s.startOnTerminal(interactive), run.String()}
 }
 
 func (p *interactiveShell) enter(text string) {
@@ -278,7 +280,7 @@ func TestProcessForceReleaseAsksForConfirmation(t *testing.T) {
 	o := newOperator(t)
 	token := o.acquire("k")
 	shown, code := o.screenOf(nil, "\n", "force-release", "k")
-	if code != exitRefused || !strings.Contains(shown, token) || !strings.Contains(shown, "nothing was changed") {
+	if code != cli.ExitRefused || !strings.Contains(shown, token) || !strings.Contains(shown, "nothing was changed") {
 		t.Errorf("empty answer: got exit code %d, want a refusal: %s", code, shown)
 	}
 	if o.isFree("k") {
@@ -295,7 +297,7 @@ func TestProcessForceReleaseHolderPreviewsLocks(t *testing.T) {
 	o.acquire("k/2")
 	args := []string{"force-release", "--holder", "127.0.0.1"}
 	shown, code := o.screenOf(nil, "n\n", args...)
-	if code != exitRefused || o.isFree("k/1") || !strings.Contains(shown, "k/2") || !strings.Contains(shown, "Force-release 2 locks held by 127.0.0.1?") {
+	if code != cli.ExitRefused || o.isFree("k/1") || !strings.Contains(shown, "k/2") || !strings.Contains(shown, "Force-release 2 locks held by 127.0.0.1?") {
 		t.Errorf("answer n: got exit code %d, want a preview and a refusal: %s", code, shown)
 	}
 	if shown, code = o.screenOf(nil, "y\n", args...); code != 0 || !o.isFree("k/1") || !o.isFree("k/2") {

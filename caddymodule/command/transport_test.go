@@ -5,7 +5,6 @@ package command
 import (
 	"crypto/tls"
 	"encoding/pem"
-	"errors"
 	"io"
 	"net"
 	"net/http/httptest"
@@ -14,8 +13,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/caddylock/caddylock/caddymodule/load"
 )
 
 // forward proxies the listener's connections to the shell's server.
@@ -118,25 +115,5 @@ func TestProcessFailedReleaseIsWarning(t *testing.T) {
 	s.wantExit(cmd, 4)
 	if !s.printed("k", "warning: could not release the lock") {
 		t.Error("the wrapper does not warn")
-	}
-}
-
-func TestBenchErrorsMapToExitCodes(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		err  error
-		code int
-	}{
-		{&load.MovedError{}, exitUnavailable},
-		{&load.RefusedError{}, exitRefused},
-		{io.EOF, exitUnavailable},
-		{&net.OpError{Op: "dial", Err: errors.New("refused")}, exitUnavailable},
-		{&tls.CertificateVerificationError{Err: errors.New("unknown authority")}, exitUnavailable},
-		{tls.AlertError(42), exitUnavailable},
-		{errors.New("a reply to nothing"), exitOther},
-	} {
-		if got := exitCode(benchError(load.Workload{Connections: 1, InFlight: 1}, c.err)); got != c.code {
-			t.Errorf("%v: got exit code %d, want %d", c.err, got, c.code)
-		}
 	}
 }

@@ -1,8 +1,0 @@
-package command
-
-import "io/fs"
-
-// ownerOf reports no owner, because Windows uses ACLs instead of modes.
-func ownerOf(fs.FileInfo) (_ owner, known bool) { return owner{}, false }
-
-func isReadOnly(string) bool { return false }

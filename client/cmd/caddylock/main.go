@@ -1,0 +1,26 @@
+// Caddylock acquires, renews and releases locks, and runs commands under them.
+//
+//	caddylock run deploy/prod -- ./deploy.sh
+//
+// It has the client commands of "caddy lock" and contains neither Caddy nor the lock server. For
+// operator commands such as status, it executes caddylock-server. Run "caddylock --help" for the
+// list of commands.
+package main
+
+import (
+	"os"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/commands"
+)
+
+// version overrides the module's version. Set it with -ldflags "-X main.version=1.2.3".
+var version string
+
+func main() {
+	err := commands.NewProgram(cli.NewSystem(cli.ProgramName()), version).Execute()
+	if err != nil && !cli.Wraps[*cli.QuietExit](err) {
+		os.Exit(cli.ExitUsage) // Cobra rejected the arguments of one of its own commands.
+	}
+	os.Exit(cli.ExitCode(err))
+}

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// QuoteKey formats key as a single whitespace-free field. It quotes a key with special characters,
+// and writes spaces as \x20.
+func QuoteKey(key string) string {
+	quoted := strconv.Quote(key)
+	if quoted == `"`+key+`"` && !strings.Contains(key, " ") {
+		return key
+	}
+	return strings.ReplaceAll(quoted, " ", `\x20`)
+}
+
+// JSONLine returns object as one line of JSON that is safe to print on a terminal.
+func JSONLine(object any) []byte {
+	line, err := json.Marshal(object)
+	if err != nil {
+		panic(err) // The output types always marshal.
+	}
+	return append(EscapeUnprintable(line), '\n')
+}
+
+// EscapeUnprintable escapes the unprintable characters in JSON text. JSON itself requires that only
+// for the C0 control characters.
+func EscapeUnprintable(text []byte) []byte {
+	var escaped []byte
+	for _, r := range string(text) {
+		switch {
+		case r < utf8.RuneSelf && r != 0x7f, strconv.IsPrint(r):
+			escaped = utf8.AppendRune(escaped, r)
+		case r > 0xffff:
+			first, second := utf16.EncodeRune(r)
+			escaped = fmt.Appendf(escaped, `\u%04x\u%04x`, first, second)
+		default:
+			escaped = fmt.Appendf(escaped, `\u%04x`, r)
+		}
+	}
+	return escaped
+}
+
+// Count formats n with the matching noun.
+func Count[N int | uint64](n N, singular, plural string) string {
+	if n == 1 {
+		return "1 " + singular
+	}
+	return fmt.Sprintf("%d %s", n, plural)
+}

@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// SetUp makes root the command that s.Name stands for, and adds the subcommands to it.
+func (s *System) SetUp(root *cobra.Command, subcommands ...*cobra.Command) {
+	s.root = root
+	root.Short, root.Long = Summary, longHelp
+	root.Args = cobra.ArbitraryArgs
+	root.SuggestionsMinimumDistance = 2
+	root.RunE = s.WithExitCode(RejectUnknown)
+	root.SetHelpFunc(s.printHelp)
+	root.SetOut(s.Stdout)
+	root.SetErr(s.Stderr)
+	root.SetFlagErrorFunc(s.flagError)
+	root.AddCommand(subcommands...)
+	s.rename(root)
+	for _, cmd := range subcommands {
+		cmd.SuggestFor = commandSynonyms[cmd.Name()]
+		cmd.Flags().SortFlags = false // Keep related flags together in the help.
+		s.rename(cmd)
+	}
+}
+
+// RejectUnknown returns the usage error for arguments that name no subcommand of cmd.
+func RejectUnknown(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return UsageErrorf("missing command; choose from %s", strings.Join(names(cmd), ", "))
+	}
+	if similar := slices.Compact(cmd.SuggestionsFor(args[0])); len(similar) > 0 {
+		return UsageErrorf("unknown command %q; did you mean %s?", args[0], strings.Join(similar, " or "))
+	}
+	return UsageErrorf("unknown command %q; choose from %s", args[0], strings.Join(names(cmd), ", "))
+}
+
+func names(cmd *cobra.Command) (list []string) {
+	for _, sub := range cmd.Commands() {
+		list = append(list, sub.Name())
+	}
+	return list
+}
+
+// flagError reports a flag parsing error as a usage error.
+func (s *System) flagError(cmd *cobra.Command, err error) error {
+	if errors.Is(err, pflag.ErrHelp) {
+		return err
+	}
+	message := err.Error()
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		message = explainInvalid(invalid)
+	}
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		message = explainUnknown(cmd, unknown)
+		if cmd.Name() == "run" && !slices.Contains(s.Args, "--") {
+			message += "; put -- before the command to run"
+		}
+	}
+	return s.WithExitCode(func(*cobra.Command, []string) error { return UsageErrorf("%s", message) })(cmd, nil)
+}
+
+// WithExitCode wraps fn to report its error as one line and an exit code, instead of the output of
+// cobra and Caddy.
+func (s *System) WithExitCode(fn func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		s.running = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), s.root.CommandPath()))
+		keepIgnored()
+		defer s.surviveClosedPipes()()
+		if code := s.report(fn(cmd, args)); code != ExitOK {
+			return s.Exit(code)
+		}
+		return nil
+	}
+}
+
+// Subcommand returns a command that runs fn with a context that a signal cancels.
+func (s *System) Subcommand(use, short, long, example string, fn func(ctx context.Context, args []string) error) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short, Long: long, Example: strings.Trim(example, "\n"),
+		DisableFlagsInUseLine: true,
+		Args:                  cobra.ArbitraryArgs,
+		ValidArgsFunction:     cobra.NoFileCompletions,
+		RunE: s.WithExitCode(func(_ *cobra.Command, args []string) error {
+			ctx, stop := s.untilSignal()
+			defer stop()
+			return signalOr(ctx, fn(ctx, args))
+		}),
+	}
+}

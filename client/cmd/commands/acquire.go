@@ -1,0 +1,84 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/caddymodule/api/jsontypes"
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+const acquireHelp = `Acquires the lock KEY and prints its token. The lock stays held until its lease
+expires or "caddy lock release" releases it. Only "caddy lock keep" renews it.
+Use this in scripts that cannot run under "caddy lock run".
+
+` + cli.ExitHelp
+
+const acquireExample = `
+  token=$(caddy lock acquire deploy/prod --lease 10m --wait 30s) || exit
+  trap 'caddy lock release deploy/prod "$token"' EXIT
+  trap 'exit 1' INT TERM HUP`
+
+func newAcquire(sys *cli.System) *cobra.Command {
+	a := &acquire{sys: sys}
+	cmd := sys.Subcommand("acquire KEY [flags]", "Acquires a lock and prints its token", acquireHelp, acquireExample, a.run)
+	a.flags = addAcquireFlags(cmd)
+	cmd.Flags().BoolVar(&a.json, "json", false, "print a JSON object")
+	a.connection = addConnectionFlags(cmd, sys)
+	return cmd
+}
+
+type acquire struct {
+	sys        *cli.System
+	flags      *acquireFlags
+	connection *connection
+	json       bool
+}
+
+func (a *acquire) run(ctx context.Context, args []string) error {
+	key, err := cli.OneKey(args)
+	if err != nil {
+		return err
+	}
+	if err := a.flags.check(); err != nil {
+		return err
+	}
+	warnOfOddKey(a.sys, args[0])
+	return a.connection.withClient(func(locks *client.Client) error {
+		lock, err := a.flags.acquire(ctx, locks, a.connection.logger(), key, client.WithoutRenewal())
+		if err != nil {
+			return err
+		}
+		return a.printAndDetach(ctx, lock)
+	})
+}
+
+// printAndDetach prints the token and leaves the lock held. On failure the lock stays attached, so
+// closing the client releases it. The user could not do that without the token.
+func (a *acquire) printAndDetach(ctx context.Context, lock *client.Lock) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if _, err := a.sys.Stdout.Write(a.format(lock)); err != nil {
+		return fmt.Errorf("writing the token; the lock is released: %w", err)
+	}
+	lock.Detach()
+	return nil
+}
+
+func (a *acquire) format(lock *client.Lock) []byte {
+	token := wire.FormatToken(lock.Token())
+	if !a.json {
+		return []byte(token + "\n")
+	}
+	return cli.JSONLine(struct {
+		jsontypes.Key
+		Token   string            `json:"token"`
+		Lease   jsontypes.Seconds `json:"lease"`
+		LeaseMS int64             `json:"lease_ms"` // Deprecated: Lease
+	}{jsontypes.KeyOf(lock.Key()), token, jsontypes.Seconds(a.flags.lease), milliseconds(a.flags.lease)})
+}

@@ -1,0 +1,49 @@
+package commands
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+)
+
+// maxTokenLine exceeds the length of any token.
+const maxTokenLine = 128
+
+// keyAndToken reads the arguments KEY TOKEN. A token - is read from standard input.
+func keyAndToken(sys *cli.System, args []string) (key string, token uint64, err error) {
+	if len(args) != 2 {
+		return "", 0, cli.UsageErrorf("expected a key and a token, not %s", cli.Count(len(args), "argument", "arguments"))
+	}
+	if key, err = cli.ParseKey(args[0]); err != nil {
+		return "", 0, err
+	}
+	word := args[1]
+	if word == "-" {
+		if word, err = readToken(sys); err != nil {
+			return "", 0, err
+		}
+	}
+	token, err = cli.ParseToken(word)
+	return key, token, err
+}
+
+func readToken(sys *cli.System) (string, error) {
+	line, err := bufio.NewReader(io.LimitReader(sys.Stdin, maxTokenLine)).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return "", fmt.Errorf("reading the token from standard input: %w", err)
+	}
+	return strings.TrimSpace(line), nil
+}
+
+// warnOfOddKey warns if key contains a typical copy-and-paste artefact. The key is valid, but it
+// differs from the same name typed by hand, so both could be held at once.
+func warnOfOddKey(sys *cli.System, key string) {
+	if stray := input.Stray(key, ""); stray != "" {
+		sys.PrintStderr(fmt.Sprintf("warning: the key %q contains %s, which makes it a different key", key, stray))
+	}
+}

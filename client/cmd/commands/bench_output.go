@@ -1,0 +1,111 @@
+package commands
+
+import (
+	"fmt"
+	"os"
+	"text/tabwriter"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+// write prints the results, if there are any.
+func (b *bench) write(results []load.Result) error {
+	if b.json {
+		return b.writeJSON(results)
+	}
+	if len(results) == 0 {
+		return nil
+	}
+	table := tabwriter.NewWriter(b.sys.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprint(table, "workload\tseconds\tpairs\tpairs/s\tp50\tp90\tp99\tp99.9\tmax\tfewest/conn\tmost/conn\t\n")
+	for _, r := range results {
+		l := r.Latency
+		fmt.Fprintf(table, "%s\t%.1f\t%d\t%.0f\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t\n",
+			r.Workload, r.Elapsed.Seconds(), r.Pairs, r.Rate(),
+			roundLatency(l.P50), roundLatency(l.P90), roundLatency(l.P99), roundLatency(l.P999), roundLatency(l.Max), r.Fewest, r.Most)
+	}
+	return table.Flush()
+}
+
+// roundLatency drops insignificant digits.
+func roundLatency(d time.Duration) time.Duration {
+	for _, unit := range []time.Duration{time.Second, time.Millisecond, time.Microsecond} {
+		if d >= unit {
+			return d.Round(unit / 100)
+		}
+	}
+	return d
+}
+
+// benchResult is a result in JSON. Durations are seconds. The fields in nanoseconds repeat them for
+// existing scripts.
+type benchResult struct {
+	Workload  string  `json:"workload"`
+	Elapsed   float64 `json:"elapsed"`
+	ElapsedNS int64   `json:"elapsed_ns"`
+	Pairs     int64   `json:"pairs"`
+	Rate      float64 `json:"pairs_per_second"`
+	Fewest    int64   `json:"fewest_pairs_of_a_connection"`
+	Most      int64   `json:"most_pairs_of_a_connection"`
+	P50       float64 `json:"p50"`
+	P90       float64 `json:"p90"`
+	P99       float64 `json:"p99"`
+	P999      float64 `json:"p999"`
+	Max       float64 `json:"max"`
+	P50NS     int64   `json:"p50_ns"`
+	P90NS     int64   `json:"p90_ns"`
+	P99NS     int64   `json:"p99_ns"`
+	P999NS    int64   `json:"p999_ns"`
+	MaxNS     int64   `json:"max_ns"`
+}
+
+func (b *bench) writeJSON(results []load.Result) error {
+	for _, r := range results {
+		l := r.Latency
+		line := cli.JSONLine(benchResult{
+			r.Workload.String(), r.Elapsed.Seconds(), int64(r.Elapsed), r.Pairs, r.Rate(), r.Fewest, r.Most,
+			l.P50.Seconds(), l.P90.Seconds(), l.P99.Seconds(), l.P999.Seconds(), l.Max.Seconds(),
+			int64(l.P50), int64(l.P90), int64(l.P99), int64(l.P999), int64(l.Max),
+		})
+		if _, err := b.sys.Stdout.Write(line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// clearLine goes to the start of the line and clears it.
+const clearLine = "\r\x1b[K"
+
+// progress displays a workload's progress. On a terminal it rewrites one line. Otherwise it prints
+// a line for each update.
+type progress struct {
+	out      *os.File
+	workload string
+	terminal bool
+}
+
+func newProgress(out *os.File, workload string) *progress {
+	return &progress{out, workload, term.IsTerminal(int(out.Fd()))}
+}
+
+// show prints an update and ignores write errors.
+func (p *progress) show(now load.Progress) {
+	text := fmt.Sprintf("%s: %s, %.0f pairs/s", p.workload, now.Elapsed.Round(100*time.Millisecond), now.Rate)
+	if p.terminal {
+		_, _ = fmt.Fprint(p.out, clearLine+text)
+		return
+	}
+	_, _ = fmt.Fprintln(p.out, text)
+}
+
+// clear erases the progress line.
+func (p *progress) clear() {
+	if p.terminal {
+		_, _ = fmt.Fprint(p.out, clearLine)
+	}
+}

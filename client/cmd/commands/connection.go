@@ -1,0 +1,120 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+)
+
+// closeTimeout is how long a closing client may try to release its locks.
+const closeTimeout = 5 * time.Second
+
+// connection holds the settings for connecting to lock servers.
+type connection struct {
+	sys              *cli.System
+	flags            *pflag.FlagSet
+	addrs            []string
+	tls              tlsSettings
+	accessTokenFile  string
+	unavailableAfter time.Duration
+	verbose          bool
+}
+
+// addConnectionFlags declares the flags for connecting to lock servers.
+func addConnectionFlags(cmd *cobra.Command, sys *cli.System) *connection {
+	c := &connection{sys: sys, flags: cmd.Flags(), unavailableAfter: client.DefaultUnavailableAfter}
+	c.flags.StringArrayVar(&c.addrs, "addr", nil, "lock server as `host:port` or unix/path; may be repeated, or a list with commas (or LOCK_ADDR; default "+defaultAddr+")")
+	c.tls.addFlags(c.flags)
+	c.flags.StringVar(&c.accessTokenFile, "access-token-file", "", "`file` with this client's access token (or LOCK_ACCESS_TOKEN, the token itself)")
+	c.flags.Var(&cli.DurationValue{Value: &c.unavailableAfter}, "unavailable-after", "how long to look for a server")
+	c.flags.BoolVarP(&c.verbose, "verbose", "v", false, "log connection and lock events to standard error")
+	return c
+}
+
+// resolve returns the server addresses and the TLS configuration, which is nil without TLS.
+func (c *connection) resolve() ([]string, *tls.Config, error) {
+	lists := c.addrs
+	if len(lists) == 0 {
+		lists = []string{cmp.Or(c.sys.Getenv("LOCK_ADDR"), defaultAddr)}
+	}
+	addrs, err := cli.ParseAddresses(lists)
+	if err != nil {
+		return nil, nil, err
+	}
+	config, err := c.tls.resolve(c.flags, c.sys)
+	if err == nil && config != nil && config.ServerName == "" {
+		err = requireHostNames(addrs)
+	}
+	return addrs, config, err
+}
+
+func (c *connection) newClient() (*client.Client, error) {
+	addrs, config, err := c.resolve()
+	if err != nil {
+		return nil, err
+	}
+	token, err := c.accessTokenFor(addrs, config)
+	if err != nil {
+		return nil, err
+	}
+	opts := []client.Option{client.WithUnavailableAfter(c.unavailableAfter)}
+	if token != "" {
+		opts = append(opts, client.WithAccessToken(token))
+	}
+	if config != nil {
+		opts = append(opts, client.WithTLS(config))
+	}
+	return client.New(addrs, append(opts, client.WithLogger(c.logger()))...)
+}
+
+// logger returns the logger for --verbose.
+func (c *connection) logger() *slog.Logger {
+	if !c.verbose {
+		return slog.New(slog.DiscardHandler)
+	}
+	return slog.New(slog.NewTextHandler(c.sys.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
+}
+
+// withClient calls fn with a new client. Closing the client afterwards cancels its pending acquires
+// and releases its locks.
+func (c *connection) withClient(fn func(locks *client.Client) error) error {
+	locks, err := c.newClient()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		_ = locks.Close(ctx)
+	}()
+	defer c.warnIfSeveralActive(locks)
+	return c.explainDenied(fn(locks))
+}
+
+// warnIfSeveralActive warns that another active server may have granted the same key.
+func (c *connection) warnIfSeveralActive(locks *client.Client) {
+	if active := locks.Stats().Active; active > 1 {
+		c.sys.PrintStderr(fmt.Sprintf("warning: %d lock servers are active, and each of them grants all keys; list all nodes in peers, and check that they can reach each other", active))
+	}
+}
+
+const defaultAddr = "127.0.0.1:" + input.DefaultPort
+
+// networkOf splits addr into the arguments of net.Dial.
+func networkOf(addr string) (network, address string) {
+	if path, ok := strings.CutPrefix(addr, "unix/"); ok {
+		return "unix", path
+	}
+	return "tcp", addr
+}

@@ -1,0 +1,192 @@
+package commands
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+const pingHelp = `Prints the role of each lock server in --addr: "ADDR active", "ADDR standby
+active=…", or "ADDR not-ready" if it knows no active node. It needs neither an admin
+endpoint nor an access token.
+
+It also serves as a health check:
+
+  caddy lock ping           liveness: passes even while the server starts, stops
+                            or has too many connections
+  caddy lock ping --ready   readiness: passes on the active node, and on a standby
+                            that can redirect clients to it
+
+Exit codes:
+  0   all servers passed
+  64  usage error
+  69  at least one server failed
+  70  other error
+  128+n  ended by signal n while it waited`
+
+const pingExample = `
+  caddy lock ping
+  caddy lock ping --addr lock-a:7301,lock-b:7301,lock-c:7301
+  caddy lock ping --ready --addr 127.0.0.1:7301 --unavailable-after 2s`
+
+func newPing(sys *cli.System) *cobra.Command {
+	p := &ping{sys: sys}
+	cmd := sys.Subcommand("ping [flags]", "Checks that lock servers respond, and prints their roles", pingHelp, pingExample, p.run)
+	cmd.Flags().BoolVar(&p.ready, "ready", false, "also fail if a server can neither serve nor redirect clients")
+	p.connection = addConnectionFlags(cmd, sys)
+	return cmd
+}
+
+type ping struct {
+	sys        *cli.System
+	connection *connection
+	ready      bool
+}
+
+func (p *ping) run(ctx context.Context, args []string) error {
+	if len(args) != 0 {
+		return cli.UsageErrorf("unexpected argument %q; name servers with --addr", args[0])
+	}
+	addrs, config, err := p.connection.resolve()
+	if err != nil {
+		return err
+	}
+	states := make([]serverState, len(addrs))
+	failures := make([]error, len(addrs))
+	var probes sync.WaitGroup
+	for i, addr := range addrs {
+		probes.Go(func() { states[i], failures[i] = p.probe(ctx, addr, config) })
+	}
+	probes.Wait()
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	for i, addr := range addrs {
+		if failures[i] != nil {
+			failures[i] = fmt.Errorf("%s: %w", addr, failures[i])
+			continue
+		}
+		if err := p.sys.Print(fmt.Sprintln(addr, states[i])); err != nil {
+			return err
+		}
+		if p.ready && !states[i].ready() {
+			failures[i] = fmt.Errorf("%s is not ready", addr)
+		}
+	}
+	p.warnIfSeveralActive(addrs, states)
+	if err := errors.Join(failures...); err != nil {
+		return cli.WithCode(cli.ExitUnavailable, err)
+	}
+	return nil
+}
+
+// warnIfSeveralActive warns if more than one server is active, because each grants all keys.
+func (p *ping) warnIfSeveralActive(addrs []string, states []serverState) {
+	remotes := make(map[string]bool)
+	var active []string
+	for i, s := range states {
+		if s.role == wire.RoleActive && !remotes[s.remote] {
+			remotes[s.remote] = true
+			active = append(active, addrs[i])
+		}
+	}
+	if len(active) > 1 {
+		p.sys.PrintStderr(fmt.Sprintf("warning: %s are all active, so one key can have a holder at each; list all nodes in peers, and check that they can reach each other", strings.Join(active, " and ")))
+	}
+}
+
+// serverState is a server's reply to a ping. The zero value means alive but not ready.
+type serverState struct {
+	role wire.Role
+	// active is the address of the active node, if this one is a standby.
+	active string
+	// remote is the resolved address. It detects two names for the same server.
+	remote string
+}
+
+func (s serverState) ready() bool { return s.role != 0 }
+
+func (s serverState) String() string {
+	switch s.role {
+	case wire.RoleActive:
+		return "active"
+	case wire.RoleStandby:
+		return "standby active=" + s.active
+	}
+	return "not-ready"
+}
+
+// probe queries one server, with a timeout.
+func (p *ping) probe(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
+	timeout := cmp.Or(p.connection.unavailableAfter, dialTimeout) // 0 means a single attempt.
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %s", timeout))
+	defer cancel()
+	state, err := p.exchange(ctx, addr, config)
+	if err != nil && ctx.Err() != nil {
+		return serverState{}, context.Cause(ctx)
+	}
+	return state, explainTLS(err, config)
+}
+
+func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
+	conn, err := dialOne(ctx, addr, config)
+	if err != nil {
+		return serverState{}, err
+	}
+	p.connection.logger().Debug("connected to a lock server", "addr", addr, "remote", conn.RemoteAddr())
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if _, err := fmt.Fprintf(conn, "H %s 1\nP\n", rand.Text()); err != nil {
+		return serverState{}, fmt.Errorf("sending the ping: %w", err)
+	}
+	state, err := readState(bufio.NewReaderSize(conn, wire.MaxLine))
+	if err != nil {
+		return serverState{}, fmt.Errorf("waiting for an answer: %w", err)
+	}
+	state.remote = conn.RemoteAddr().String()
+	return state, nil
+}
+
+func dialOne(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
+	network, address := networkOf(addr)
+	if config == nil {
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	return (&tls.Dialer{Config: config}).DialContext(ctx, network, address)
+}
+
+// readState reads the replies to H and P. A server that is not accepting clients sends an error
+// instead and closes the connection.
+func readState(lines *bufio.Reader) (state serverState, err error) {
+	for _, want := range []wire.Kind{wire.KindHello, wire.KindPong} {
+		line, err := lines.ReadSlice('\n')
+		if err != nil {
+			return serverState{}, err
+		}
+		var r wire.Reply
+		if err := wire.ParseReply(line[:len(line)-1], &r); err != nil {
+			return serverState{}, err
+		}
+		switch {
+		case r.Kind == wire.KindError:
+			return serverState{}, nil
+		case r.Kind != want:
+			return serverState{}, fmt.Errorf("unexpected reply: got %q, want %c", line, want)
+		case want == wire.KindHello && (r.Role == wire.RoleActive || string(r.Active) != "?"):
+			state = serverState{role: r.Role, active: string(r.Active)}
+		}
+	}
+	return state, nil
+}

@@ -1,0 +1,83 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"runtime/debug"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+// The groups of commands in the help of caddylock.
+const (
+	clientGroup = "client"
+	serverGroup = "server"
+)
+
+// Client returns the commands that connect to the lock port.
+func Client(sys *cli.System) []*cobra.Command {
+	return []*cobra.Command{
+		newRun(sys), newAcquire(sys), newRelease(sys), newKeep(sys), newQuery(sys), newPing(sys), newBench(sys),
+	}
+}
+
+// NewProgram returns the root command of caddylock. An empty version stands for the one that Go
+// recorded in the binary.
+func NewProgram(sys *cli.System, version string) *cobra.Command {
+	return NewRoot(sys, version, forwardedCommands(sys))
+}
+
+// NewRoot is like [NewProgram], with the given operator commands.
+func NewRoot(sys *cli.System, version string, operator []*cobra.Command) *cobra.Command {
+	root := &cobra.Command{
+		Use: "caddylock <command>", Version: cmp.Or(version, builtVersion()),
+		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: sys.Name},
+	}
+	root.Flags().Bool("version", false, "print the version") // Cobra's own flag would take -v.
+	sys.SetUp(root, slices.Concat(
+		group(root, clientGroup, "Client Commands:", Client(sys)),
+		group(root, serverGroup, "Operator Commands (these need "+serverProgram+"):", operator),
+		[]*cobra.Command{newVersion(sys, root.Version)},
+	)...)
+	addCompletion(root, sys)
+	return root
+}
+
+func group(root *cobra.Command, id, title string, members []*cobra.Command) []*cobra.Command {
+	root.AddGroup(&cobra.Group{ID: id, Title: title})
+	for _, cmd := range members {
+		cmd.GroupID = id
+	}
+	return members
+}
+
+// addCompletion adds cobra's completion command and makes it reject an unknown shell. By default it
+// would succeed and write its help into the user's completion file.
+func addCompletion(root *cobra.Command, sys *cli.System) {
+	root.InitDefaultCompletionCmd()
+	for _, cmd := range root.Commands() {
+		if cmd.Name() == "completion" {
+			cmd.Short = "Prints a completion script for a shell"
+			cmd.Args, cmd.RunE = cobra.ArbitraryArgs, sys.WithExitCode(cli.RejectUnknown)
+		}
+	}
+}
+
+func newVersion(sys *cli.System, version string) *cobra.Command {
+	return sys.Subcommand("version", "Prints the version", "", "", func(_ context.Context, args []string) error {
+		if len(args) != 0 {
+			return cli.UsageErrorf("unexpected argument %q", args[0])
+		}
+		return sys.Print(sys.Name + " version " + version + "\n")
+	})
+}
+
+func builtVersion() string {
+	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
+		return info.Main.Version
+	}
+	return "(devel)"
+}

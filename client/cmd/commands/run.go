@@ -1,0 +1,175 @@
+package commands
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/supervisor"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+const (
+	defaultGrace = 10 * time.Second
+	// maxPending limits the signals queued for the command.
+	maxPending = 64
+)
+
+const runHelp = `Acquires the lock KEY, runs a command, and renews the lease while it runs. The lock
+is released once the command's whole process group has exited. Signals are forwarded.
+
+The command gets the key in LOCK_KEY and the fencing token in LOCK_TOKEN.
+LOCK_ACCESS_TOKEN and LOCK_SECRET are removed from its environment, unless you pass
+--pass-secrets.
+
+If the lock is lost, the group is sent TERM, and KILL after --grace. Processes that
+outlive the command get --grace to exit, and are then terminated in the same way.
+
+If this process is killed, the lock expires with its lease. On Linux the command is
+killed too, but not its children. A command that is paused for longer than the lease
+can still write briefly when it resumes. To prevent that, make the protected
+resource check LOCK_TOKEN and reject smaller tokens.
+
+` + runExitHelp
+
+const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended it. Otherwise:
+  64  usage error
+  69  no lock server is reachable
+  70  other error
+  75  the lock was not acquired in time (--try, --wait)
+  77  the lock server rejected the request
+  79  the lock was lost; the command was terminated
+  126 the command cannot be executed
+  127 the command was not found
+  128+n  ended by signal n while it waited for the lock`
+
+const runExample = `
+  caddy lock run deploy/prod -- ./deploy.sh --fast
+  caddy lock run reports/daily --try -- sh -c 'make report && make send'
+  */5 * * * * LOCK_ADDR=lock1,lock2 caddy lock run sync --wait 1m -- /usr/local/bin/sync`
+
+func newRun(sys *cli.System) *cobra.Command {
+	r := &run{sys: sys, grace: defaultGrace}
+	cmd := &cobra.Command{
+		Use: "run KEY [flags] -- COMMAND [ARG...]", Short: "Runs a command while holding a lock",
+		Long: runHelp, Example: strings.Trim(runExample, "\n"),
+		DisableFlagsInUseLine: true,
+		Args:                  cobra.ArbitraryArgs,
+		ValidArgsFunction:     filesAfterKey,
+		RunE:                  sys.WithExitCode(r.run),
+	}
+	r.flags = addAcquireFlags(cmd)
+	cmd.Flags().Var(&cli.DurationValue{Value: &r.grace}, "grace", "how long the command has between TERM and KILL")
+	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "leave LOCK_ACCESS_TOKEN and LOCK_SECRET in the command's environment, for a nested caddy lock")
+	r.connection = addConnectionFlags(cmd, sys)
+	return cmd
+}
+
+type run struct {
+	sys        *cli.System
+	flags      *acquireFlags
+	connection *connection
+	grace      time.Duration
+	// passSecrets keeps the access token and other secrets in the command's environment.
+	passSecrets bool
+	signals     chan os.Signal
+}
+
+func (r *run) run(cmd *cobra.Command, args []string) error {
+	key, argv, err := splitAtDash(args, cmd.ArgsLenAtDash())
+	if err != nil {
+		return err
+	}
+	if err := r.flags.check(); err != nil {
+		return err
+	}
+	path, err := supervisor.LookUp(argv[0])
+	if err != nil {
+		return err
+	}
+	warnOfOddKey(r.sys, key)
+	r.signals = make(chan os.Signal, maxPending)
+	r.sys.Notify(r.signals, cli.TerminatingSignals()...)
+	defer r.sys.StopNotify(r.signals)
+	return r.connection.withClient(func(locks *client.Client) error {
+		lock, err := r.acquire(locks, key)
+		if err != nil {
+			return err
+		}
+		return r.runLocked(lock, path, argv)
+	})
+}
+
+// splitAtDash returns the key before "--" and the command after it.
+func splitAtDash(args []string, dash int) (key string, argv []string, err error) {
+	switch {
+	case dash < 0:
+		return "", nil, cli.UsageErrorf("expected a key, then -- and the command to run")
+	case dash != 1:
+		return "", nil, cli.UsageErrorf("expected one key before --, not %d", dash)
+	case len(args) == 1:
+		return "", nil, cli.UsageErrorf("missing command after --")
+	}
+	key, err = cli.ParseKey(args[0])
+	return key, args[1:], err
+}
+
+// acquire waits for the lock or a signal. It consumes a signal only if it returns that signal as
+// its error.
+func (r *run) acquire(locks *client.Client, key string) (*client.Lock, error) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	done := make(chan struct{})
+	var interrupted *cli.SignalError
+	go func() {
+		defer close(done)
+		select {
+		case sig := <-r.signals:
+			interrupted = &cli.SignalError{Signal: sig}
+			cancel(interrupted)
+		case <-ctx.Done():
+		}
+	}()
+	lock, err := r.flags.acquire(ctx, locks, r.connection.logger(), key)
+	cancel(nil)
+	<-done
+	if interrupted != nil { // The grant may have arrived as well.
+		return nil, interrupted // Closing the client releases it.
+	}
+	return lock, err
+}
+
+// runLocked runs the command under lock. If the command does not start, closing the client releases
+// the lock.
+func (r *run) runLocked(lock *client.Lock, path string, argv []string) error {
+	environ := r.sys.Environ
+	if !r.passSecrets {
+		environ = withoutSecrets(environ)
+	}
+	command := &supervisor.Command{
+		Path: path, Args: argv, Environ: withLock(environ, lock),
+		Grace: r.grace, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
+	}
+	return command.Run(lock)
+}
+
+// withLock sets LOCK_KEY and LOCK_TOKEN, replacing the values of an enclosing wrapper.
+func withLock(environ []string, lock *client.Lock) []string {
+	list := slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
+		return strings.HasPrefix(entry, "LOCK_KEY=") || strings.HasPrefix(entry, "LOCK_TOKEN=")
+	})
+	return append(list, "LOCK_KEY="+lock.Key(), "LOCK_TOKEN="+wire.FormatToken(lock.Token()))
+}
+
+// filesAfterKey completes file names for all arguments except the first.
+func filesAfterKey(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if len(args) == 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return nil, cobra.ShellCompDirectiveDefault
+}

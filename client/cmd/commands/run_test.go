@@ -1,0 +1,109 @@
+//go:build unix
+
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/caddyserver/certmagic"
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/replication"
+)
+
+// startNode serves locks until the test ends.
+func startNode(t *testing.T) (addr string) {
+	t.Helper()
+	node := replication.NewNode()
+	settings := replication.Settings{
+		Options: replication.DefaultOptions(), Storage: &certmagic.FileStorage{Path: t.TempDir()}, Log: zap.NewNop(),
+	}
+	if err := node.Start(t.Context(), settings); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(node.Kill)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go func() { _ = node.Serve(conn) }()
+		}
+	}()
+	return listener.Addr().String()
+}
+
+// The signal must either end the run or reach the command.
+func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
+	t.Parallel()
+	locks, err := client.New([]string{startNode(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer locks.Close(context.Background())
+	r := &run{connection: new(connection), flags: &acquireFlags{lease: time.Minute}, signals: make(chan os.Signal, maxPending)}
+	after := 100 * time.Microsecond
+	for i := range 5000 {
+		sent := make(chan struct{})
+		time.AfterFunc(after, func() {
+			r.signals <- syscall.SIGTERM
+			close(sent)
+		})
+		lock, err := r.acquire(locks, fmt.Sprint(i))
+		<-sent
+		if _, ends := errors.AsType[*cli.SignalError](err); ends {
+			after += after / 10 // Converge on the moment of the grant.
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		after -= after / 10
+		if len(r.signals) == 0 {
+			t.Fatalf("run %d lost its signal", i)
+		}
+		<-r.signals
+		lock.Detach()
+	}
+}
+
+// This process may have been stopped between the grant and the start.
+func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
+	t.Parallel()
+	locks, err := client.New([]string{startNode(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer locks.Close(context.Background())
+	lock, err := locks.Acquire(t.Context(), "k")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := locks.Release(t.Context(), "k", lock.Token()); err != nil {
+		t.Fatal(err)
+	}
+	if err := lock.Keep(t.Context(), time.Minute); !errors.Is(err, client.ErrLost) {
+		t.Fatalf("the lock is not lost: %v", err)
+	}
+	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), signals: make(chan os.Signal, maxPending)}
+	defer r.sys.StopNotify(r.signals)
+	// An attempt to start this path would return a different error.
+	if err := r.runLocked(lock, "/nowhere", []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
+		t.Errorf("got %v, want ErrLost", err)
+	}
+}

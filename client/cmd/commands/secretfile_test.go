@@ -1,0 +1,190 @@
+//go:build unix
+
+package commands
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+const testToken = "0123456789abcdefghijklmnop"
+
+// privateFile writes a token file into a new directory, with the given modes.
+func privateFile(t *testing.T, folder, file os.FileMode) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "team a", "token")
+	if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(testToken), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	chmod(t, path, file)
+	chmod(t, filepath.Dir(path), folder)
+	return path
+}
+
+func chmod(t *testing.T, path string, mode os.FileMode) {
+	t.Helper()
+	if err := os.Chmod(path, mode); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// captureStderr returns a system and a function that returns its standard error so far.
+func captureStderr(t *testing.T, environ ...string) (*cli.System, func() string) {
+	t.Helper()
+	file, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = file.Close() })
+	return &cli.System{Stderr: file, Environ: environ}, func() string {
+		text, err := os.ReadFile(file.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+}
+
+func TestPrivateFileModes(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		folder, file     os.FileMode
+		refused, warning string
+	}{
+		{0o700, 0o600, "", ""},
+		{0o755, 0o400, "", ""},
+		{0o777 | os.ModeSticky, 0o600, "", ""},
+		{0o755, 0o644, "", "has mode 0644, so others can read it; run chmod 600 '"},
+		{0o755, 0o666, "has mode 0666, so others can write it; run chmod 600 '", ""},
+		{0o755, 0o602, "has mode 0602, so others can write it", ""},
+		{0o777, 0o600, "with mode 0777, so others can replace it; run chmod go-w '", ""},
+		{0o702, 0o600, "with mode 0702", ""},
+	} {
+		name := fmt.Sprintf("mode %o in a folder %v", c.file, c.folder)
+		path := privateFile(t, c.folder, c.file)
+		sys, stderr := captureStderr(t)
+		text, err := readPrivate(sys, path)
+		if (err != nil) != (c.refused != "") || err != nil && !(strings.Contains(err.Error(), c.refused) && strings.Contains(err.Error(), path)) {
+			t.Errorf("%s: error %v, want %q", name, err, c.refused)
+		}
+		if (err == nil) != (string(text) == testToken) {
+			t.Errorf("%s: got content %q", name, text)
+		}
+		if got := stderr(); (got != "") != (c.warning != "") || !strings.Contains(got, c.warning) {
+			t.Errorf("%s: got stderr %q, want %q", name, got, c.warning)
+		}
+	}
+}
+
+// Systems with a private group per user create files with mode 0664.
+func TestPrivateGroupCountsAsOwner(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		mode        os.FileMode
+		of          owner
+		write, read bool
+	}{
+		{0o664, owner{1000, 1000}, false, true},
+		{0o660, owner{1000, 1000}, false, false},
+		{0o660, owner{1000, 100}, true, true},
+		{0o640, owner{0, 998}, false, true},
+		{0o602, owner{1000, 1000}, true, false},
+		{0o600, owner{1000, 100}, false, false},
+	} {
+		rights := rightsOfOthers(c.mode, c.of)
+		if write, read := rights&writeBits != 0, rights&readBits != 0; write != c.write || read != c.read {
+			t.Errorf("mode %o of %v: others may write: %t, read: %t", c.mode, c.of, write, read)
+		}
+	}
+}
+
+// A service that reads a file owned by root must keep its access after following the advice.
+func TestRestrictCommandKeepsReaderAccess(t *testing.T) {
+	t.Parallel()
+	root, service := owner{0, 0}, owner{998, 997}
+	for _, c := range []struct {
+		of, reader owner
+		want       string
+	}{
+		{service, service, "chmod 600 /token"},
+		{service, root, "chmod 600 /token"},
+		{root, service, "chown :997 /token && chmod 640 /token"},
+	} {
+		if got := restrictCommand("/token", c.of, c.reader); got != c.want {
+			t.Errorf("a file of %v for %v: %q, want %q", c.of, c.reader, got, c.want)
+		}
+	}
+}
+
+// Kubernetes mounts a Secret as links to files that all may read, in folders that are
+// sticky and writable.
+func TestKubernetesSecretIsReadWithoutWarning(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []os.FileMode{0o644, 0o440} {
+		volume := t.TempDir()
+		version := filepath.Join(volume, "..2026_12_24_20_57_28.1")
+		if err := os.Mkdir(version, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(version, "token"), []byte(testToken), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		chmod(t, filepath.Join(version, "token"), mode)
+		for link, target := range map[string]string{"..data": filepath.Base(version), "token": "..data/token"} {
+			if err := os.Symlink(target, filepath.Join(volume, link)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		chmod(t, volume, 0o777|os.ModeSticky)
+		sys, stderr := captureStderr(t)
+		if text, err := readPrivate(sys, filepath.Join(volume, "token")); err != nil || string(text) != testToken || stderr() != "" {
+			t.Errorf("mode %o: %q (%v), stderr %q", mode, text, err, stderr())
+		}
+		// The target of a link is still checked for writers.
+		chmod(t, filepath.Join(version, "token"), 0o666)
+		if _, err := readPrivate(sys, filepath.Join(volume, "token")); err == nil {
+			t.Error("a file behind a link is read although others may write it")
+		}
+		chmod(t, filepath.Join(version, "token"), 0o600)
+		chmod(t, version, 0o777)
+		if _, err := readPrivate(sys, filepath.Join(volume, "token")); err == nil {
+			t.Error("a file behind a link is read although others may replace it")
+		}
+	}
+}
+
+// A shell hands over <(pass show lock) as a pipe.
+func TestPrivateFileMayBePipe(t *testing.T) {
+	t.Parallel()
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	if _, err := writer.WriteString(testToken); err != nil {
+		t.Fatal(err)
+	}
+	_ = writer.Close()
+	sys, stderr := captureStderr(t)
+	if text, err := readPrivate(sys, fmt.Sprintf("/dev/fd/%d", reader.Fd())); err != nil || string(text) != testToken || stderr() != "" {
+		t.Errorf("%q (%v), stderr %q", text, err, stderr())
+	}
+}
+
+func TestCertificateKeyIsPrivateFile(t *testing.T) {
+	t.Parallel()
+	cert, key := selfSigned(t)
+	chmod(t, key, 0o666)
+	_, err := resolveTLS("--cert " + cert + " --key " + key)
+	if cli.ExitCode(err) != cli.ExitUsage || !strings.Contains(err.Error(), "has mode 0666, so others can write it; run chmod 600 "+key) {
+		t.Errorf("a key that others may write: %v", err)
+	}
+}

@@ -1,0 +1,85 @@
+package commands
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+)
+
+const (
+	accessTokenVariable = "LOCK_ACCESS_TOKEN"
+	// withheldVariable tells a nested "caddy lock" that the wrapper removed the access token.
+	withheldVariable = "LOCK_WITHHELD"
+)
+
+// isSecret reports whether name is LOCK_ACCESS_TOKEN, LOCK_SECRET, or a prefixed form such as
+// OLD_LOCK_SECRET.
+func isSecret(name string) bool {
+	name = "_" + name
+	return strings.HasSuffix(name, "_"+accessTokenVariable) || strings.HasSuffix(name, "_LOCK_SECRET")
+}
+
+// withoutSecrets returns environ without the secret variables.
+func withoutSecrets(environ []string) []string {
+	list := make([]string, 0, len(environ)+1)
+	withheld := false
+	for _, variable := range environ {
+		name, _, _ := strings.Cut(variable, "=")
+		if !isSecret(name) {
+			list = append(list, variable)
+		}
+		withheld = withheld || name == accessTokenVariable
+	}
+	if withheld {
+		list = append(list, withheldVariable+"="+accessTokenVariable)
+	}
+	return list
+}
+
+// explainDenied adds a hint to a denial if an enclosing wrapper removed the access token.
+func (c *connection) explainDenied(err error) error {
+	if !errors.Is(err, wire.CodeDenied) || c.accessTokenFile != "" ||
+		c.sys.Getenv(accessTokenVariable) != "" || c.sys.Getenv(withheldVariable) == "" {
+		return err
+	}
+	return fmt.Errorf("%w; the enclosing '%s run' removed %s: use --pass-secrets there, or --access-token-file here",
+		err, c.sys.Name, accessTokenVariable)
+}
+
+// accessTokenFor returns the access token to send to addrs, or "". It warns if the token would
+// cross the network unencrypted. config is nil without TLS.
+func (c *connection) accessTokenFor(addrs []string, config *tls.Config) (string, error) {
+	token, err := c.accessToken()
+	if err != nil || token == "" || config != nil || c.tls.explicitlyOff(c.flags, c.sys) {
+		return token, err
+	}
+	if i := slices.IndexFunc(addrs, input.IsElsewhere); i >= 0 {
+		c.sys.PrintStderr(fmt.Sprintf("warning: the access token is sent to %s unencrypted; use --tls, or --tls=false if the network is trusted", addrs[i]))
+	}
+	return token, nil
+}
+
+// accessToken returns the configured token, or "". Its errors never contain the token.
+func (c *connection) accessToken() (string, error) {
+	token, from := c.sys.Getenv(accessTokenVariable), accessTokenVariable
+	if c.accessTokenFile != "" {
+		text, err := readPrivate(c.sys, c.accessTokenFile)
+		if err != nil {
+			return "", cli.UsageErrorf("reading the access token: %w", err)
+		}
+		token, from = string(text), c.accessTokenFile
+	} else if token == "" {
+		return "", nil
+	}
+	if token = input.Value(accessTokenVariable, token); !wire.IsAccessToken(token) {
+		return "", cli.UsageErrorf("%s has no access token: expected %d to %d visible characters, as '%s access-token' prints them",
+			from, wire.MinAccessToken, wire.MaxAccessToken, c.sys.Name)
+	}
+	return token, nil
+}

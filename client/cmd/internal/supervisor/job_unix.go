@@ -1,0 +1,276 @@
+//go:build unix
+
+package supervisor
+
+import (
+	"errors"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+const (
+	// resumeTimeout is how long the wrapper waits for SIGCONT to be delivered after it resumes.
+	resumeTimeout = 200 * time.Millisecond
+	// systemShell runs scripts without a shebang line, as in execvp(3).
+	systemShell = "/bin/sh"
+)
+
+// job is a running command and its process group. It is not safe for concurrent use.
+type job struct {
+	pid      int
+	terminal terminal
+	// lent reports whether the command takes the foreground in place of the wrapper's group.
+	lent bool
+	// lender is the group that the command took the terminal from. It is the wrapper's group or
+	// outerGroup, the group of an enclosing wrapper.
+	lender, outerGroup int
+	// interrupted reports whether the wrapper received SIGINT. Ctrl+C does not reach the wrapper
+	// while the command is in the foreground.
+	interrupted bool
+	// stopped receives a value when the command stops, and stopSignal holds the signal until it
+	// continues. ended is closed when the command exits, and status is valid from then on.
+	stopped    chan struct{}
+	stopSignal atomic.Int32
+	ended      chan struct{}
+	status     syscall.WaitStatus
+}
+
+// startJob starts the command at path as the leader of a new process group, with files as its
+// standard streams. If stdin and stdout are the terminal, the command starts in the foreground. In
+// a pipeline, where a pager may need the terminal, it gets the foreground only when it uses the
+// terminal.
+func startJob(path string, argv, environ []string, files []*os.File) (*job, error) {
+	adoptOrphans()
+	j := &job{terminal: openTerminal(files[0]), stopped: make(chan struct{}, 1), ended: make(chan struct{})}
+	j.lent = term.IsTerminal(int(files[0].Fd())) && term.IsTerminal(int(files[1].Fd())) && j.terminal.isForeground(unix.Getpgrp())
+	attr := &os.ProcAttr{Env: j.withTerminalGroup(environ), Files: files, Sys: j.attributes()}
+	// Catch these signals, or the wrapper would stop when another member of its group uses the
+	// terminal. They cannot be ignored yet, because the command would inherit that.
+	cli.NotifyUnlessIgnored(make(chan os.Signal, 1), unix.SIGTTIN, unix.SIGTTOU)
+	started := make(chan error, 1)
+	go func() {
+		// The command dies with the thread that starts it.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		process, err := os.StartProcess(path, argv, attr)
+		if errors.Is(err, syscall.ENOEXEC) && isScript(path) {
+			process, err = os.StartProcess(systemShell, append([]string{systemShell, path}, argv[1:]...), attr)
+		}
+		if err == nil {
+			j.pid = process.Pid
+			_ = process.Release()
+		}
+		started <- err
+		if err == nil {
+			j.reap()
+		}
+	}()
+	err := <-started
+	signal.Ignore(unix.SIGTTIN, unix.SIGTTOU) // Required to change the foreground group.
+	if err != nil && j.lent {
+		j.terminal.setForeground(unix.Getpgrp()) // The child took the terminal before its exec failed.
+	}
+	return j, err
+}
+
+// withTerminalGroup sets LOCK_TERMINAL_GROUP to the group that would be in the foreground without
+// any wrapper. Nested wrappers may take the terminal from that group.
+func (j *job) withTerminalGroup(environ []string) []string {
+	const variable = "LOCK_TERMINAL_GROUP="
+	j.lender = unix.Getpgrp()
+	environ = slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
+		group, ok := strings.CutPrefix(entry, variable)
+		if ok {
+			j.outerGroup, _ = strconv.Atoi(group)
+		}
+		return ok
+	})
+	if j.outerGroup <= 0 || j.terminal.isForeground(j.lender) {
+		j.outerGroup = j.lender
+	}
+	return append(environ, variable+strconv.Itoa(j.outerGroup))
+}
+
+// mayLend reports whether the command may take the terminal from the current foreground group, and
+// records that group as the lender.
+func (j *job) mayLend() bool {
+	for _, group := range []int{unix.Getpgrp(), j.outerGroup} {
+		if j.terminal.isForeground(group) {
+			j.lender = group
+			return true
+		}
+	}
+	return false
+}
+
+func (j *job) attributes() *syscall.SysProcAttr {
+	attr := &syscall.SysProcAttr{Setpgid: true}
+	if j.lent {
+		attr.Foreground, attr.Ctty = true, int(j.terminal.Fd())
+	}
+	dieWithWrapper(attr)
+	return attr
+}
+
+// reap waits for the command to exit and reports its stops. Meanwhile it reaps adopted orphans.
+func (j *job) reap() {
+	for {
+		pid, err := syscall.Wait4(-1, &j.status, syscall.WUNTRACED, nil)
+		switch {
+		case err == syscall.EINTR || err == nil && pid != j.pid:
+		case err == nil && j.status.Stopped():
+			j.stopSignal.Store(int32(j.status.StopSignal()))
+			select {
+			case j.stopped <- struct{}{}:
+			default:
+			}
+		default:
+			close(j.ended)
+			return
+		}
+	}
+}
+
+// code returns the command's exit code as a shell would report it.
+func (j *job) code() int {
+	if j.status.Signaled() {
+		return cli.ExitSignal + int(j.status.Signal())
+	}
+	return j.status.ExitStatus()
+}
+
+// signal sends sig to the group. After a terminating signal it continues a stopped command, which
+// could not react otherwise.
+func (j *job) signal(sig os.Signal) {
+	number, _ := sig.(syscall.Signal)
+	j.interrupted = j.interrupted || number == unix.SIGINT
+	if number == unix.SIGCONT {
+		j.stopSignal.Store(0) // Reset first, because the command may stop again immediately.
+	}
+	_ = syscall.Kill(-j.pid, number)
+	switch number {
+	case unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT:
+		if j.stopSignal.Load() != 0 {
+			j.signal(unix.SIGCONT)
+		}
+	}
+}
+
+// terminate sends SIGTERM to the group and continues its stopped processes.
+func (j *job) terminate() {
+	j.signal(syscall.SIGTERM)
+	j.signal(syscall.SIGCONT)
+}
+
+func (j *job) kill() { j.signal(syscall.SIGKILL) }
+
+// alive reports whether the group still has processes. Call it only after the command has exited.
+// The kernel does not reuse the group's ID while it has members.
+func (j *job) alive() bool {
+	for {
+		var status syscall.WaitStatus
+		if pid, err := syscall.Wait4(-j.pid, &status, syscall.WNOHANG, nil); pid <= 0 && err != syscall.EINTR {
+			break
+		}
+	}
+	return syscall.Kill(-j.pid, 0) != syscall.ESRCH
+}
+
+// returnTerminal gives the terminal back after the command has exited. It continues the members of
+// the lender's group that were stopped for using the terminal.
+func (j *job) returnTerminal() {
+	if j.terminal.isForeground(j.pid) {
+		j.terminal.setForeground(j.lender)
+		_ = syscall.Kill(-j.lender, unix.SIGCONT)
+	}
+}
+
+// propagateInterrupt re-raises SIGINT if that signal killed the command. After Ctrl+C it signals
+// the wrapper's whole group, as the terminal would have without the wrapper. Otherwise a calling
+// script would keep running.
+func (j *job) propagateInterrupt() {
+	if !j.status.Signaled() || j.status.Signal() != unix.SIGINT || !j.terminal.isForeground(unix.Getpgrp()) {
+		return
+	}
+	group := unix.Getpid()
+	if j.lent && !j.interrupted {
+		group = 0
+	}
+	signal.Reset(unix.SIGINT)
+	_ = syscall.Kill(group, unix.SIGINT)
+	time.Sleep(resumeTimeout) // The signal may take a moment.
+}
+
+// wantsTerminal reports whether the command was stopped because it used the terminal
+// without having it.
+func (j *job) wantsTerminal() bool {
+	sig := syscall.Signal(j.stopSignal.Load())
+	return sig == unix.SIGTTIN || sig == unix.SIGTTOU
+}
+
+// suspend handles a stopped command and reports whether the caller should resume it.
+//
+// A command that needs the terminal is resumed once the wrapper has it. After Ctrl+Z, suspend also
+// stops the wrapper's group, because the shell waits for that, and returns when the shell continues
+// it. A command that was stopped in any other way stays stopped and keeps its lock.
+func (j *job) suspend(signals chan os.Signal) (suspended bool) {
+	switch {
+	case j.wantsTerminal():
+		return true
+	case j.terminal.isForeground(j.pid):
+		j.terminal.setForeground(unix.Getpgrp())
+	case syscall.Signal(j.stopSignal.Load()) != unix.SIGTSTP || !j.terminal.isForeground(unix.Getpgrp()):
+		return false
+	}
+	if !isJobOfShell() {
+		return true // Resume at once, because there is no shell to do it.
+	}
+	if !signal.Ignored(unix.SIGTSTP) {
+		signal.Ignore(unix.SIGTSTP) // It would be passed on to the command later.
+		defer signal.Notify(signals, unix.SIGTSTP)
+	}
+	_ = syscall.Kill(0, unix.SIGTSTP)
+	_ = syscall.Kill(unix.Getpid(), unix.SIGSTOP)
+	resumed := time.After(resumeTimeout)
+	for {
+		select {
+		case sig := <-signals:
+			if sig == unix.SIGCONT {
+				return true
+			}
+			j.signal(sig)
+		case <-resumed:
+			return true
+		}
+	}
+}
+
+// mayResume reports whether a suspended command can continue.
+func (j *job) mayResume() bool { return !j.wantsTerminal() || j.mayLend() }
+
+// resume continues the command. It first gives it the terminal, if the command needs it and the
+// wrapper can lend it.
+func (j *job) resume() {
+	j.lent = j.lent || j.wantsTerminal()
+	if j.lent && j.mayLend() {
+		j.terminal.setForeground(j.pid)
+	}
+	j.signal(syscall.SIGCONT)
+}
+
+// jobControlSignals lists the signals that are forwarded in addition to the terminating ones.
+func jobControlSignals() []os.Signal {
+	return []os.Signal{unix.SIGWINCH, unix.SIGCONT, unix.SIGTSTP}
+}

@@ -1,0 +1,82 @@
+package supervisor
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"syscall"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+// LookUp finds a command as a shell would, with a shell's exit codes.
+func LookUp(name string) (path string, err error) {
+	path, err = exec.LookPath(name)
+	switch {
+	case err == nil:
+		return path, nil
+	case errors.Is(err, exec.ErrDot):
+		return "", cli.ExitErrorf(cli.ExitNotFound, "%q is in the current directory, not in PATH; use ./%s", name, name)
+	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
+		return "", cli.ExitErrorf(cli.ExitNotFound, "command %q was not found", name)
+	default:
+		return "", cli.ExitErrorf(cli.ExitNoExec, "command %q cannot be executed: %w", name, rootCause(err))
+	}
+}
+
+// rootCause returns the innermost error. The wrapping errors only repeat the command's name.
+func rootCause(err error) error {
+	for {
+		inner := errors.Unwrap(err)
+		if inner == nil {
+			return err
+		}
+		err = inner
+	}
+}
+
+// maxFirstLine exceeds the longest shebang line that any system accepts.
+const maxFirstLine = 512
+
+// firstLine returns the first line of a file, or nil if it cannot be read.
+func firstLine(path string) []byte {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = file.Close() }()
+	text := make([]byte, maxFirstLine)
+	n, _ := io.ReadFull(file, text)
+	line, _, _ := bytes.Cut(text[:n], []byte("\n"))
+	return line
+}
+
+// isScript reports whether the file is text, using the same heuristic as shells.
+func isScript(path string) bool { return !bytes.Contains(firstLine(path), []byte{0}) }
+
+// startError explains why the command name, found at path, did not start.
+func startError(name, path string, err error) error {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return cli.ExitErrorf(cli.ExitNotFound, "command %q cannot be executed: %s", name, missingInterpreter(path))
+	case errors.Is(err, syscall.ENOEXEC):
+		return cli.ExitErrorf(cli.ExitNoExec, "command %q cannot be executed: it is a program for another system or processor", name)
+	}
+	return cli.ExitErrorf(cli.ExitNoExec, "command %q cannot be executed: %w", name, rootCause(err))
+}
+
+// missingInterpreter explains why executing an existing file failed with ENOENT.
+func missingInterpreter(path string) string {
+	interpreter, isScript := bytes.CutPrefix(firstLine(path), []byte("#!"))
+	switch {
+	case !isScript:
+		return "it was removed, or the loader that it needs is not installed"
+	case bytes.HasSuffix(interpreter, []byte("\r")):
+		return "its lines end with a carriage return; convert it to Unix line endings"
+	}
+	return fmt.Sprintf("its interpreter %q was not found", bytes.TrimSpace(interpreter))
+}

@@ -1,0 +1,187 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+const (
+	// pollInterval is how often the group is polled after its leader has exited. The kernel sends
+	// no notification when a group becomes empty.
+	pollInterval = 20 * time.Millisecond
+	// killTimeout is how long to wait after SIGKILL. A process that is stuck in the kernel may
+	// never exit.
+	killTimeout = 10 * time.Second
+)
+
+// processGroup is the part of a [job] that a supervisor uses.
+type processGroup interface {
+	signal(os.Signal)
+	terminate()
+	kill()
+	alive() bool
+	code() int
+	returnTerminal()
+	propagateInterrupt()
+	suspend(signals chan os.Signal) (suspended bool)
+	mayResume() bool
+	resume()
+}
+
+// heldLock is the part of a [client.Lock] that a supervisor uses.
+type heldLock interface {
+	Key() string
+	Done() <-chan struct{}
+	Err() error
+	Deadline() time.Time
+	Detach()
+	Release(context.Context) error
+}
+
+// supervisor ties a running command to its lock. It forwards signals, terminates the group if the
+// lock is lost, and releases the lock when the group is empty.
+type supervisor struct {
+	*Command
+	lock heldLock
+	job  processGroup
+	// lost reports whether the lock ended while the group was running.
+	lost bool
+	// terminated reports whether the group was sent TERM. Nothing postpones its KILL then.
+	terminated bool
+	// steps is the remaining escalation. timer fires when its first step is due.
+	steps []step
+	timer *time.Timer
+	// paused reports whether the command is waiting to be continued.
+	paused bool
+	ticker *time.Ticker
+}
+
+type step struct {
+	after time.Duration
+	do    func()
+}
+
+// wait supervises the group until it is empty. It returns false if a process survives SIGKILL. The
+// channels report when the command stops and when it exits.
+func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
+	s.timer, s.ticker = time.NewTimer(0), time.NewTicker(pollInterval)
+	s.timer.Stop()
+	s.ticker.Stop()
+	defer s.timer.Stop()
+	defer s.ticker.Stop()
+	lost := s.lock.Done()
+	for stuck := false; !stuck; {
+		select {
+		case sig := <-s.Signals:
+			s.Log.Info("forwarding a signal", "signal", sig)
+			s.job.signal(sig)
+		case <-stopped:
+			s.suspend()
+		case <-lost:
+			lost = nil
+			s.onLockLost()
+		case <-ended:
+			stopped, ended = nil, nil
+			if s.onCommandExit(); !s.job.alive() {
+				return true
+			}
+		case <-s.ticker.C:
+			if s.tryResume(); ended == nil && !s.job.alive() {
+				return true
+			}
+		case <-s.timer.C:
+			stuck = !s.nextStep()
+		}
+	}
+	return false
+}
+
+// onLockLost terminates the group.
+func (s *supervisor) onLockLost() {
+	s.lost = true
+	if s.terminated {
+		return
+	}
+	s.terminated = true
+	s.job.terminate()
+	s.escalate(step{s.Grace, s.job.kill}, step{killTimeout, nil})
+}
+
+// onCommandExit starts the grace period of the leftovers, unless they are already being terminated.
+func (s *supervisor) onCommandExit() {
+	s.Log.Info("command ended", "code", s.job.code())
+	s.job.returnTerminal()
+	s.paused = false // Resuming would stop the ticker, which now watches the leftovers.
+	s.ticker.Reset(pollInterval)
+	if !s.terminated {
+		s.escalate(step{s.Grace, s.terminateLeftovers}, step{s.Grace, s.job.kill}, step{killTimeout, nil})
+	}
+}
+
+func (s *supervisor) terminateLeftovers() {
+	s.System.PrintStderr("terminating the processes that the command left behind")
+	s.terminated = true
+	s.job.terminate()
+}
+
+func (s *supervisor) escalate(steps ...step) {
+	s.steps = steps
+	s.timer.Reset(steps[0].after)
+}
+
+// nextStep runs the step that is due. It returns false when the escalation is exhausted.
+func (s *supervisor) nextStep() bool {
+	do := s.steps[0].do
+	if s.steps = s.steps[1:]; len(s.steps) == 0 {
+		return false
+	}
+	do()
+	s.timer.Reset(s.steps[0].after)
+	return true
+}
+
+// suspend handles a stopped command and resumes it as soon as possible.
+func (s *supervisor) suspend() {
+	if !s.job.suspend(s.Signals) {
+		return
+	}
+	s.paused = true
+	s.ticker.Reset(pollInterval)
+	s.tryResume()
+}
+
+// tryResume continues a paused command, once it is certain that the lock outlasted the pause.
+func (s *supervisor) tryResume() {
+	if s.paused && !s.lost && time.Now().Before(s.lock.Deadline()) && s.job.mayResume() {
+		s.paused = false
+		s.ticker.Stop()
+		s.job.resume()
+	}
+}
+
+// finish releases the lock and returns the result of the run.
+func (s *supervisor) finish(gone bool) error {
+	if !gone {
+		s.lock.Detach()
+		return cli.ExitErrorf(cli.ExitOther, "cannot kill a process of the command; the lock on %q stays held until its lease expires", s.lock.Key())
+	}
+	if s.lost {
+		return cli.ExitErrorf(cli.ExitNotHeld, "%w; the command was terminated", s.lock.Err())
+	}
+	err := s.lock.Release(context.Background())
+	switch {
+	case errors.Is(err, client.ErrLost):
+		return cli.ExitErrorf(cli.ExitNotHeld, "%w; the command exited with code %d", err, s.job.code())
+	case err != nil:
+		s.System.PrintStderr(fmt.Sprintf("warning: could not release the lock, so it stays held until its lease expires: %v", err))
+	default:
+		s.Log.Info("lock released", "key", s.lock.Key())
+	}
+	return &cli.QuietExit{Code: s.job.code(), BeforeExit: s.job.propagateInterrupt}
+}

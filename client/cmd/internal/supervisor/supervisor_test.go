@@ -1,0 +1,160 @@
+package supervisor
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+// fakeRun is a process group and its lock in virtual time. It records what the wrapper does to
+// them. The group ignores TERM.
+type fakeRun struct {
+	began time.Time
+	log   []string
+
+	signals              chan os.Signal
+	stopped, ended, lost chan struct{}
+
+	empty, unkillable, terminalBusy, leaseUnsure, releaseRejected atomic.Bool
+}
+
+func (f *fakeRun) record(action string) {
+	f.log = append(f.log, fmt.Sprint(time.Since(f.began).Round(time.Second), " ", action))
+}
+
+func (f *fakeRun) signal(sig os.Signal)        { f.record(sig.String()) }
+func (f *fakeRun) terminate()                  { f.record("TERM") }
+func (f *fakeRun) alive() bool                 { return !f.empty.Load() }
+func (f *fakeRun) code() int                   { return 0 }
+func (f *fakeRun) returnTerminal()             {}
+func (f *fakeRun) propagateInterrupt()         {}
+func (f *fakeRun) suspend(chan os.Signal) bool { return true }
+func (f *fakeRun) mayResume() bool             { return !f.terminalBusy.Load() }
+func (f *fakeRun) resume()                     { f.record("CONT") }
+
+func (f *fakeRun) kill() {
+	f.record("KILL")
+	f.empty.Store(!f.unkillable.Load())
+}
+
+func (f *fakeRun) Key() string           { return "k" }
+func (f *fakeRun) Done() <-chan struct{} { return f.lost }
+func (f *fakeRun) Err() error            { return client.ErrLost }
+func (f *fakeRun) Detach()               { f.record("detach") }
+
+func (f *fakeRun) Deadline() time.Time {
+	if f.leaseUnsure.Load() {
+		return f.began
+	}
+	return f.began.Add(time.Hour)
+}
+
+func (f *fakeRun) Release(context.Context) error {
+	f.record("release")
+	if f.releaseRejected.Load() {
+		return client.ErrLost
+	}
+	return nil
+}
+
+// schedule makes events happen. They are written as "1s lost, 4s exits".
+func (f *fakeRun) schedule(t *testing.T, events string) {
+	t.Helper()
+	actions := map[string]func(){
+		"exits":            func() { close(f.ended) },
+		"empty":            func() { f.empty.Store(true) },
+		"lost":             func() { close(f.lost) },
+		"stops":            func() { f.stopped <- struct{}{} },
+		"hangup":           func() { f.signals <- syscall.SIGHUP },
+		"unkillable":       func() { f.unkillable.Store(true) },
+		"terminal busy":    func() { f.terminalBusy.Store(true) },
+		"terminal free":    func() { f.terminalBusy.Store(false) },
+		"lease unsure":     func() { f.leaseUnsure.Store(true) },
+		"lease renewed":    func() { f.leaseUnsure.Store(false) },
+		"release rejected": func() { f.releaseRejected.Store(true) },
+	}
+	for event := range strings.SplitSeq(events, ", ") {
+		when, name, _ := strings.Cut(event, " ")
+		after, err := time.ParseDuration(when)
+		if err != nil || actions[name] == nil {
+			t.Fatalf("unknown event %q", event)
+		}
+		time.AfterFunc(after, actions[name])
+	}
+}
+
+// runStory lists the events of a run with a grace of 10s, and the wrapper's expected actions.
+type runStory struct{ name, events, want string }
+
+func (s runStory) play(t *testing.T) {
+	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stderr.Close()
+	f := &fakeRun{
+		began: time.Now(), signals: make(chan os.Signal, 1),
+		stopped: make(chan struct{}, 1), ended: make(chan struct{}), lost: make(chan struct{}),
+	}
+	f.schedule(t, s.events)
+	c := &Command{System: &cli.System{Stderr: stderr}, Log: slog.New(slog.DiscardHandler), Grace: 10 * time.Second, Signals: f.signals}
+	w := &supervisor{Command: c, lock: f, job: f}
+	err = w.finish(w.wait(f.stopped, f.ended))
+	f.record(fmt.Sprint("exit ", cli.ExitCode(err)))
+	if got := strings.Join(f.log, ", "); got != s.want {
+		t.Errorf("after %s\n got %s\nwant %s", s.events, got, s.want)
+	}
+}
+
+func playRuns(t *testing.T, stories []runStory) {
+	t.Helper()
+	// The race detector crashes when two cores run timers of one bubble:
+	// https://github.com/golang/go/issues/78156
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	for _, s := range stories {
+		t.Run(s.name, func(t *testing.T) { synctest.Test(t, s.play) })
+	}
+}
+
+func TestGroupIsKilledOneGraceAfterFirstTERM(t *testing.T) {
+	playRuns(t, []runStory{
+		{"lock lost", "1s lost, 12s exits", "1s TERM, 11s KILL, 12s exit 79"},
+		{"leftovers", "1s exits", "11s TERM, 21s KILL, 21s release, 21s exit 0"},
+		{"lock lost, then leftovers", "1s lost, 4s exits", "1s TERM, 11s KILL, 11s exit 79"},
+		{"leftovers, then lock lost", "1s exits, 4s lost", "4s TERM, 14s KILL, 14s exit 79"},
+		{"both at once", "1s exits, 1s lost", "1s TERM, 11s KILL, 11s exit 79"},
+		{"lock lost after TERM", "1s exits, 19s lost", "11s TERM, 21s KILL, 21s exit 79"},
+		{"signals during the grace", "1s lost, 2s hangup, 3s exits, 4s hangup", "1s TERM, 2s hangup, 4s hangup, 11s KILL, 11s exit 79"},
+	})
+}
+
+func TestLockIsReleasedWhenGroupIsEmpty(t *testing.T) {
+	playRuns(t, []runStory{
+		{"leftovers exit", "1s exits, 5s empty", "5s release, 5s exit 0"},
+		{"leftovers obey TERM", "1s exits, 12s empty", "11s TERM, 12s release, 12s exit 0"},
+		{"the release finds the lock lost", "0s release rejected, 0s empty, 1s exits", "1s release, 1s exit 79"},
+		{"leftovers survive KILL", "0s unkillable, 1s exits", "11s TERM, 21s KILL, 31s detach, 31s exit 70"},
+		{"lock lost after KILL", "0s unkillable, 1s exits, 25s lost", "11s TERM, 21s KILL, 31s detach, 31s exit 70"},
+		{"command killed while paused", "0s terminal busy, 1s stops, 2s exits, 3s terminal free, 5s empty", "5s release, 5s exit 0"},
+		{"stop noticed after the exit", "1s exits, 2s stops, 5s empty", "5s release, 5s exit 0"},
+	})
+}
+
+func TestPausedCommandContinuesOnlyUnderLock(t *testing.T) {
+	playRuns(t, []runStory{
+		{"second pause", "1s stops, 2s lease unsure, 3s stops, 5s lease renewed, 6s exits, 7s empty", "1s CONT, 5s CONT, 7s release, 7s exit 0"},
+		{"lock lost in the pause", "0s terminal busy, 1s stops, 2s lost, 3s terminal free, 4s exits", "2s TERM, 12s KILL, 12s exit 79"},
+	})
+}
