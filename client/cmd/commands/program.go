@@ -33,7 +33,7 @@ func NewProgram(sys *cli.System, version string) *cobra.Command {
 // NewRoot is like [NewProgram], with the given operator commands.
 func NewRoot(sys *cli.System, version string, operator []*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
-		Use: "caddylock <command>", Version: cmp.Or(version, builtVersion()),
+		Use: sys.Name + " <command>", Version: cmp.Or(version, builtVersion()),
 		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: sys.Name},
 	}
 	root.Flags().Bool("version", false, "print the version") // Cobra's own flag would take -v.
@@ -42,8 +42,21 @@ func NewRoot(sys *cli.System, version string, operator []*cobra.Command) *cobra.
 		group(root, serverGroup, "Operator Commands (these need "+serverProgram+"):", operator),
 		[]*cobra.Command{newVersion(sys, root.Version)},
 	)...)
+	root.Flags().SetInterspersed(false) // Report an unknown command, not the flags after it.
+	root.RunE = sys.WithExitCode(rejectUnknown)
 	addCompletion(root, sys)
 	return root
+}
+
+// rejectUnknown adds hints for users who take caddylock for caddy.
+func rejectUnknown(root *cobra.Command, args []string) error {
+	switch name := root.Flags().Arg(0); name {
+	case "lock":
+		return cli.UsageErrorf(`unknown command "lock"; leave out "lock", as in '%s acquire KEY'`, root.DisplayName())
+	case "adapt", "fmt", "hash-password", "list-modules", "reload", "start", "stop", "validate":
+		return cli.UsageErrorf("%q is a command of the server; run '%s %s'", name, serverProgram, name)
+	}
+	return cli.RejectUnknown(root, args)
 }
 
 func group(root *cobra.Command, id, title string, members []*cobra.Command) []*cobra.Command {
