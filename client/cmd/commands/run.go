@@ -52,6 +52,9 @@ const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended i
 const runExample = `
   caddy lock run deploy/prod -- ./deploy.sh --fast
   caddy lock run reports/daily --try -- sh -c 'make report && make send'
+
+  # In a crontab. Cron's default PATH has only /usr/bin and /bin.
+  PATH=/usr/local/bin:/usr/bin:/bin
   */5 * * * * LOCK_ADDR=lock1,lock2 caddy lock run sync --wait 1m -- /usr/local/bin/sync`
 
 func newRun(sys *cli.System) *cobra.Command {
