@@ -37,7 +37,11 @@ var dependencies = map[string][]string{
 		"lockcore/wire", "replication/arrivals", "replication/eventloop", "replication/logline",
 		"go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
 	},
-	"caddymodule/api":   server,
+	"client/cmd/caddylock": {
+		"client", "lockcore/wire", "caddymodule/api/jsontypes", "caddymodule/load", "replication/eventloop",
+		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
+	},
+	"caddymodule/api":   append([]string{"caddymodule/api/jsontypes"}, server...),
 	"caddymodule/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
 	"caddymodule/load":  {"lockcore/wire", "replication/eventloop", "golang.org/x/sys"},
 }
