@@ -34,3 +34,18 @@ func TestDockerfilePassesLint(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The probes of the chart and the example CronJob rely on these lines.
+func TestBothImagesHaveTheClient(t *testing.T) {
+	t.Parallel()
+	_, stages, _ := strings.Cut(read(t, "../Dockerfile"), " AS client\n")
+	client, server, _ := strings.Cut(stages, "\nFROM ")
+	for _, stage := range []string{client, server} {
+		if !strings.Contains(stage, " /caddylock /usr/bin/caddylock\n") {
+			t.Errorf("this stage does not copy the client:\n%s", stage)
+		}
+	}
+	if !strings.Contains(client, "\nUSER 65532:65532\n") {
+		t.Error("the client's image does not run as user 65532")
+	}
+}
