@@ -1,0 +1,76 @@
+{{/* Starts a line and indents a text with tabs. Takes a list of the depth and the text. */}}
+{{- define "caddylock.indent" }}
+{{ regexReplaceAll "(?m)^(.)" (trim (last .)) (print (repeat (first .) "\t") "${1}") }}
+{{- end }}
+
+{{- define "caddylock.caddyfile" -}}
+{{ $tls := .Values.tls -}}
+{
+	admin unix//run/caddylock/admin.sock
+	persist_config off
+	auto_https off
+	{{- with .Values.config.global }}{{ include "caddylock.indent" (list 1 .) }}{{ end }}
+	lock {
+		advertise {env.POD_NAME}.{{ include "caddylock.domain" . }}:7301
+		import /etc/caddylock/live/peers
+		secret{{ range .Values.secret.keys }} {file./etc/caddylock/secret/{{ . }}}{{ end }}
+		{{- if $tls.enabled }}
+		peer_tls {
+			trust_pool file /etc/caddylock/tls/ca.crt
+			{{- if ne $tls.clientAuth "none" }}
+			client_auth /etc/caddylock/tls/tls.crt /etc/caddylock/tls/tls.key
+			{{- end }}
+		}
+		{{- else }}
+		insecure_peers
+		{{- end }}
+		failback_delay {{ .Values.config.failbackDelay }}
+		{{- with .Values.config.lock }}{{ include "caddylock.indent" (list 2 .) }}{{ end }}
+		{{- with .Values.config.access }}
+		access {
+			{{- include "caddylock.indent" (list 3 .) }}
+		}
+		{{- end }}
+	}
+	layer4 {
+		:7301 {
+			route {
+				{{- if $tls.enabled }}
+				lock_guard
+				tls {
+					connection_policy {
+						default_sni {{ include "caddylock.host" . }}
+						fallback_sni {{ include "caddylock.host" . }}
+						{{- if ne $tls.clientAuth "none" }}
+						client_auth {
+							mode {{ $tls.clientAuth }}
+							trust_pool file /etc/caddylock/tls/ca.crt
+						}
+						{{- end }}
+					}
+				}
+				{{- end }}
+				lock
+			}
+		}
+	}
+}
+{{- if $tls.enabled }}
+
+# This site makes Caddy load the certificate.
+https://{{ include "caddylock.host" . }}:7443 {
+	bind 127.0.0.1
+	tls /etc/caddylock/tls/tls.crt /etc/caddylock/tls/tls.key
+}
+{{- end }}
+{{- if .Values.metrics.enabled }}
+
+http://:{{ .Values.metrics.port }} {
+	metrics /metrics
+}
+{{- end }}
+{{- with .Values.config.sites }}
+
+{{ trim . }}
+{{- end }}
+{{- end }}
