@@ -1,0 +1,32 @@
+# Continues common.yaml.
+  - {src: ./caddylock-server, dst: /usr/bin/caddylock-server}
+  - {src: man/man8/*, dst: /usr/share/man/man8/}
+  - {src: caddylock.service, dst: /usr/lib/systemd/system/caddylock.service}
+  - {src: Caddyfile, dst: /usr/share/doc/caddylock/caddyfile.example}
+  # The configuration may contain secrets.
+  - {dst: /etc/caddylock, type: dir, file_info: {group: caddylock, mode: 0o750}}
+  - src: service.caddyfile
+    dst: /etc/caddylock/Caddyfile
+    type: config|noreplace
+    file_info: {group: caddylock, mode: 0o640}
+description: |-
+  lock server with leases, fair queues and fencing tokens
+  Programs acquire a key over TCP or TLS, hold it for a lease, and queue in
+  order while another program holds it. This package has the server, its
+  systemd service and the caddylock command.
+provides: [caddylock-client]
+conflicts: [caddylock-client]
+recommends: [ca-certificates]
+scripts:
+  preinstall: preinstall.sh
+  postinstall: postinstall.sh
+  preremove: preremove.sh
+  postremove: postremove.sh
+overrides:
+  deb:
+    # In an rpm, this would turn every client into a server at the next update.
+    replaces: [caddylock-client]
+    deb:
+      predepends: [passwd]
+  rpm:
+    depends: [/usr/sbin/useradd]

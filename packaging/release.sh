@@ -1,0 +1,166 @@
+#!/usr/bin/env bash
+# Builds the packages, tarballs, SBOMs and checksums of the last commit, and replaces dist/ with
+# them. The same commit gives the same bytes. Runs on Linux, and needs Go, git, GNU tar and gzip.
+#
+#	packaging/release.sh               builds for all targets
+#	packaging/release.sh linux/amd64   builds for the named targets
+set -euo pipefail
+
+TARGETS=(linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64)
+CLIENT=./client/cmd/caddylock
+TAGS=nobadger,nomysql,nopgx
+
+say() { echo "release.sh: $*" >&2; }
+fail() { say "$@" && exit 1; }
+
+check_arguments() {
+	local target usage="usage: packaging/release.sh [TARGET…], with targets from: ${TARGETS[*]}"
+	for target; do
+		[[ $target != -h && $target != --help ]] || { echo "$usage" && exit; }
+		[[ " ${TARGETS[*]} " == *" $target "* ]] || fail "unknown target '$target'; $usage"
+	done
+}
+
+check_machine() {
+	local program
+	[ "$(uname)" = Linux ] || fail "releases are built on Linux; ./xcaddy.sh builds the server on this system"
+	for program in go git tar gzip; do
+		command -v "$program" >/dev/null || fail "$program is not installed"
+	done
+	[ -e "$repository/.git" ] || fail "$repository is not a git clone, so it has no version"
+	[ -z "$(git -C "$repository" status --porcelain)" ] || say "warning: uncommitted changes are left out"
+}
+
+# pin_environment overrides the settings of this machine that would change the result.
+pin_environment() {
+	GOTOOLCHAIN=go$(sed -n 's/^GO=//p' xcaddy.sh)
+	SOURCE_DATE_EPOCH=$(git log -1 --no-show-signature --format=%ct)
+	VERSION=$(packaging/version.sh)
+	export GOTOOLCHAIN SOURCE_DATE_EPOCH VERSION TZ=UTC LC_ALL=C
+	export CGO_ENABLED=0 GOFLAGS="-trimpath -tags=$TAGS" GOAMD64=v1 GOARM64=v8.0 GOWORK=off
+	unset GOOS GOARCH GOEXPERIMENT GOFIPS140 GZIP TAR_OPTIONS "${!XCADDY_@}"
+	go version >/dev/null || fail "releases need $GOTOOLCHAIN; install it from https://go.dev/dl/"
+}
+
+# quietly runs a command, and shows its output only if it fails.
+quietly() {
+	local output
+	output=$("$@" 2>&1) || { echo "$output" >&2 && return 1; }
+}
+
+# compile TARGET builds both programs into $work/bin/TARGET, unless they are there.
+compile() {
+	local -x GOOS=${1%/*} GOARCH=${1#*/}
+	local bin=$work/bin/$1 name=github.com/caddyserver/caddy/v2.CustomBinaryName=caddylock-server
+	[ ! -d "$bin" ] || return 0
+	say "compiling for $1"
+	quietly go build -buildvcs=true -ldflags '-w -s' -o "$bin/" "$CLIENT"
+	XCADDY_GO_BUILD_FLAGS="-ldflags '-w -s -X $name'" quietly ./xcaddy.sh
+	mv caddy "$bin/caddylock-server$(go env GOEXE)"
+}
+
+# document writes each program's man pages and shell completion to $work/share/PROGRAM. The programs
+# generate them, so this needs a build for this machine.
+document() {
+	local host program share
+	host=linux/$(go env GOHOSTARCH)
+	compile "$host"
+	go run ./packaging/manual "$work/share/caddylock/man/man1"
+	quietly "$work/bin/$host/caddylock-server" manpage --directory "$work/share/caddylock-server/man/man8"
+	# Caddy's main page has no summary, which apropos needs.
+	sed -i 's/^caddylock-server - *$/caddylock-server - Caddy with the lock server/' "$work"/share/*/man/man8/caddylock-server.8
+	for program in caddylock caddylock-server; do
+		share=$work/share/$program
+		gzip -9nr "$share/man"
+		mkdir -p "$share"/completion/{bash,zsh,fish}
+		"$work/bin/$host/$program" completion bash >"$share/completion/bash/$program"
+		"$work/bin/$host/$program" completion zsh >"$share/completion/zsh/_$program"
+		"$work/bin/$host/$program" completion fish >"$share/completion/fish/$program.fish"
+	done
+}
+
+# add_program PROGRAM DIR copies a program for $GOOS and $GOARCH to DIR, with its documentation.
+add_program() {
+	mkdir -p "$2"
+	cp -r "$work/bin/$GOOS/$GOARCH/$1$(go env GOEXE)" "$work/share/$1"/* LICENSE "$2"
+}
+
+# write_sbom PROGRAM DIR lists the modules of the program in DIR.
+write_sbom() {
+	quietly "$work/tools/cyclonedx-gomod" bin -json -std -noserial -notimestamp -version "v${VERSION/\~/-}" \
+		-output "$work/dist/${2##*/}.cdx.json" "$2/$1$(go env GOEXE)"
+}
+
+write_tarball() {
+	tar -c -C "${1%/*}" --format=gnu --sort=name --mtime="@$SOURCE_DATE_EPOCH" --mode=u+w,go=rX,a-s \
+		--owner=0 --group=0 --numeric-owner "${1##*/}" | gzip -n >"$work/dist/${1##*/}.tar.gz"
+}
+
+# write_packages NAME DIR makes a deb and an rpm of the files in DIR.
+write_packages() (
+	cp packaging/nfpm/* "$2"
+	sed 's|/usr/local/bin/caddy |/usr/bin/caddylock-server |; 1s/To install it.*/To change it, run "systemctl edit caddylock"./' \
+		packaging/caddylock.service >"$2/caddylock.service"
+	cp packaging/service.caddyfile "$2"
+	cd "$2"
+	cat common.yaml "$1.yaml" >nfpm.yaml
+	find . -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
+	for format in deb rpm; do
+		NAME=$1 quietly "$work/tools/nfpm" package --packager "$format" --target "$work/dist"
+	done
+)
+
+# pack TARGET writes all files of a target to $work/dist.
+pack() {
+	local -x GOOS=${1%/*} GOARCH=${1#*/}
+	local suffix=${VERSION}_${GOOS}_$GOARCH
+	local client=$work/caddylock-client_$suffix server=$work/caddylock_$suffix
+	say "packing for $1"
+
+	add_program caddylock "$client"
+	packaging/licenses.sh "$client/licenses" "$CLIENT"
+	write_sbom caddylock "$client"
+	write_tarball "$client"
+
+	add_program caddylock "$server"
+	add_program caddylock-server "$server"
+	cp caddyfile.example "$server/Caddyfile"
+	packaging/licenses.sh "$server/licenses"
+	write_sbom caddylock-server "$server"
+	write_tarball "$server"
+
+	if [ "$GOOS" = linux ]; then
+		write_packages caddylock-client "$client"
+		write_packages caddylock "$server"
+	fi
+	rm -r "$client" "$server"
+}
+
+repository=$(cd "$(dirname "$0")/.." && pwd)
+check_arguments "$@"
+[ $# != 0 ] || set -- "${TARGETS[@]}"
+check_machine
+
+umask 022
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/dist"
+# A fresh clone has no stray files, and no permissions that depend on the user.
+quietly git clone --config core.autocrlf=false "$repository" "$work/source"
+cd "$work/source"
+pin_environment
+
+say "building version $VERSION; the first time takes a few minutes per target"
+GOBIN=$work/tools quietly go -C packaging/tools install tool
+document
+for target; do
+	compile "$target"
+	pack "$target"
+done
+
+cd "$work/dist"
+sha256sum -- caddylock* >SHA256SUMS
+cd "$repository"
+rm -rf dist
+mv "$work/dist" dist
+ls -1sh dist/*
