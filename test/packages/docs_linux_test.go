@@ -1,0 +1,105 @@
+package packages
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// commands returns the first code block under a heading of a page in docs.
+func commands(t *testing.T, page, heading string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../docs/" + page)
+	must(t, err)
+	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```\n(.*?)```").FindSubmatch(text)
+	if block == nil {
+		t.Fatalf("%s has no commands under %q", page, heading)
+	}
+	return string(block[1])
+}
+
+// addUser adds an ordinary user who may use sudo, and has the release in the home directory.
+func (m *machine) addUser() {
+	m.t.Helper()
+	m.run(`useradd --create-home user; ln -s /new/* ~user
+		echo 'user ALL=NOPASSWD: ALL' >/etc/sudoers.d/user
+		echo 'APT::Get::Assume-Yes "true";' >/etc/apt/apt.conf.d/yes`)
+}
+
+// follow runs a section of docs/install.md as that user.
+func (m *machine) follow(heading string, want ...string) {
+	m.t.Helper()
+	m.run("cat >/tmp/script <<'END'\n"+commands(m.t, "install.md", heading)+"END\nrunuser --login user -c 'sh -e /tmp/script'", want...)
+}
+
+func TestInstallationGuide(t *testing.T) {
+	m := boot(t)
+	m.addUser()
+	m.follow("Verifying the files", "amd64.deb: OK")
+	began := time.Now()
+	m.follow("Debian and Ubuntu", "locked with token ")
+	t.Logf("from the file to a held lock: %.1f s", time.Since(began).Seconds())
+	m.follow("Removing")
+	m.follow("Only the client")
+	m.follow("Tarballs", "locked\n")
+}
+
+func TestManualInstallationKeepsWorking(t *testing.T) {
+	m := boot(t)
+	m.addUser()
+	// The earlier release stands in for a build.
+	m.run(`cd; tar -xf /old/caddylock_*_linux_amd64.tar.gz --strip-components 1
+		mv caddylock-server caddy; ln -s /bin/true xcaddy.sh; ln -s /source/packaging`)
+	m.run("cd\n" + commands(t, "deployment.md", "Without a package"))
+	pid := m.run(mainPID)
+	m.run(installNew, "runs another binary")
+	stillHeld := m.hold()
+	m.run("apt-get remove -y caddylock; systemctl is-enabled caddylock; test $(" + mainPID + ") = " + pid)
+
+	m.follow("Replacing a manual installation")
+	m.run(runsInstalledBinary)
+	m.run(stillHeld)
+	m.run("test -e /etc/systemd/system/multi-user.target.wants/caddylock.service")
+}
+
+// Each line of the docs and the help runs unchanged, except that it is due when cron starts.
+func TestCrontabLines(t *testing.T) {
+	m := boot(t)
+	m.addUser()
+	m.run(installNew)
+	lines := m.run(`caddylock run --help | cat - /source/README.md /source/docs/*.md |
+		sed -nE 's|^ *([0-9*/,-]+ +){5}(.*lock run .*)|\2|p' | sort -u`, " -- ")
+	for line := range strings.SplitSeq(lines, "\n") {
+		t.Log(line)
+		_, job, _ := strings.Cut(line, " -- ")
+		m.run(fmt.Sprintf(`echo 'echo $LOCK_TOKEN >/tmp/token' | install -D /dev/stdin %s
+			crontab -u user - <<-'END'
+			@reboot %s && mv /tmp/token /tmp/done
+			END
+			rm -f /run/crond.reboot /tmp/done; systemctl reset-failed cron; systemctl restart cron`, strings.Fields(job)[0], line))
+		m.await("grep '[0-9]' /tmp/done")
+	}
+}
+
+func TestManPagesAndCompletion(t *testing.T) {
+	m := boot(t)
+	m.run(installNew)
+	m.run("man caddylock", "caddylock-run(1)")
+	m.run("man caddylock run", "--lease", "LOCK_TOKEN", "* * * *")
+	m.run("man caddylock status", "--watch")
+	m.run("man caddylock-server run", "--config")
+	for line, want := range map[string]string{
+		"caddylock acq":          "acquire",
+		"caddylock run key --le": "--lease",
+		"caddylock status --wa":  "--watch",
+		"caddylock-server vali":  "validate",
+	} {
+		m.run(`set +e; . /usr/share/bash-completion/bash_completion
+			COMP_LINE='`+line+`'; COMP_WORDS=($COMP_LINE)
+			COMP_POINT=${#COMP_LINE} COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
+			__load_completion $COMP_WORDS; __start_$COMP_WORDS 2>/dev/null; echo $COMPREPLY`, want)
+	}
+}
