@@ -2,6 +2,7 @@ package load
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -41,6 +42,7 @@ type Conn struct {
 	slots     []Slot
 	waiting   int   // number of requests in flight
 	refused   error // the first refusal; nothing is acquired after it
+	failure   error // the wrong reply or I/O error that ended Run
 	last      token // token of the latest grant
 
 	acquireHead []byte // an acquire up to its key
@@ -106,11 +108,8 @@ func (c *Conn) Latency() *Histogram { return &c.latency }
 func (c *Conn) Run(script Script) error {
 	c.units.Store(0)
 	c.latency = Histogram{}
-	err := c.run(script)
-	if c.refused != nil {
-		return c.refused
-	}
-	return err
+	c.failure = c.run(script)
+	return cmp.Or(c.refused, c.failure)
 }
 
 func (c *Conn) run(script Script) error {

@@ -21,6 +21,14 @@
 // Most programs need only [Run]. Conn and Script are exported for benchmarks with other request
 // patterns or other servers.
 //
+// # Failovers
+//
+// Run fails when its node does. A [Follower] continues on the next active node and reports each
+// [Interruption]. It splits the workload into segments, which are runs with their own connections
+// and keys. Raw connections do not search and retry as an application does, so the Follower times
+// the recovery with a Go client, the witness. The witness only renews one lock while the load gets
+// replies.
+//
 // # Invariants
 //
 //  1. A unit is counted only after the op, key and token of its replies have been checked. Tokens
@@ -28,6 +36,7 @@
 //     must grow across connections.
 //  2. A run uses only keys that start with "bench/" and a random string.
 //  3. After a stop or a rejected request, a connection releases its locks and acquires no more.
-//     The locks of a broken connection stay held until their leases expire.
+//     The locks of a broken connection stay held until their leases expire, or a Follower releases
+//     them.
 //  4. Run ends its goroutines and closes its connections before it returns.
 package load

@@ -1,14 +1,19 @@
 package load
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"net"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
+var errConnAge = errors.New("the connection reached the server's max_connection_age during the run")
+
 // RefusedError is returned when the server rejects a request.
 type RefusedError struct {
-	Op   wire.Op // wire.OpAcquire or wire.OpRelease
+	Op   wire.Op
 	Code wire.Code
 	Key  string
 }
@@ -28,6 +33,14 @@ type MovedError struct {
 
 func (e *MovedError) Error() string {
 	return "redirected to the active node " + e.Addr
+}
+
+// isTransient reports whether a node that fails, stops or hands off can cause err.
+func isTransient(err error) bool {
+	_, moved := errors.AsType[*MovedError](err)
+	_, broken := errors.AsType[net.Error](err)
+	return moved || broken || errors.Is(err, wire.CodeNotReady) || errors.Is(err, errConnAge) ||
+		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.ErrClosedPipe)
 }
 
 func refusal(r *wire.Reply) error {

@@ -2,7 +2,6 @@ package load
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -87,7 +86,7 @@ func (c *Conn) handleRefusal(line []byte) error {
 	case r.Kind == wire.KindError && r.Op == 0:
 		return fmt.Errorf("the server could not parse a request: %q", line)
 	case r.Kind == wire.KindMoved && r.Op == 0 && string(r.Addr) == "-":
-		c.refuse(errors.New("the connection reached the server's max_connection_age during the run"))
+		c.refuse(errConnAge)
 		return nil
 	case r.Kind == wire.KindMoved && r.Op == 0:
 		c.refuse(fmt.Errorf("the active node changed in the middle of the run: %w", &MovedError{Addr: string(r.Addr)}))

@@ -1,6 +1,9 @@
 package load
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Progress is an interim report of a run.
 type Progress struct {
@@ -10,6 +13,11 @@ type Progress struct {
 	Pairs int64
 	// Rate is the pairs per second since the previous report.
 	Rate float64
+}
+
+// next returns the report that follows p.
+func (p Progress) next(elapsed time.Duration, pairs int64) Progress {
+	return Progress{Elapsed: elapsed, Pairs: pairs, Rate: rate(pairs-p.Pairs, elapsed-p.Elapsed)}
 }
 
 // Result holds the measurements of a run.
@@ -29,6 +37,37 @@ type Result struct {
 
 // Rate returns the pairs per second.
 func (r *Result) Rate() float64 { return rate(r.Pairs, r.Elapsed) }
+
+// totals adds up finished runs of one workload.
+type totals struct {
+	pairs   int64
+	perConn []int64
+	latency Histogram
+}
+
+func (t *totals) add(r *run) {
+	if t.perConn == nil {
+		t.perConn = make([]int64, r.config.Workload.totalConns())
+	}
+	for i, script := range r.scripts {
+		conn := r.conns[i]
+		t.pairs += conn.Units()
+		t.perConn[i] += conn.Units()
+		if contender, ok := script.(*Contender); ok {
+			t.latency.Merge(contender.Gaps())
+		} else {
+			t.latency.Merge(conn.Latency())
+		}
+	}
+}
+
+// result needs at least one added run.
+func (t *totals) result(w Workload, elapsed time.Duration) Result {
+	return Result{
+		Workload: w, Pairs: t.pairs, Elapsed: elapsed,
+		Fewest: slices.Min(t.perConn), Most: slices.Max(t.perConn), Latency: latencyOf(&t.latency),
+	}
+}
 
 // Latency holds percentiles, accurate to 6%, and the exact maximum. All are 0 if nothing was
 // measured.

@@ -33,16 +33,18 @@ func Run(ctx context.Context, c Config) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, fmt.Errorf("starting the load: %w", err)
 	}
-	c.Lease = cmp.Or(c.Lease, DefaultLease)
-	r := &run{config: c, conns: make([]*Conn, 0, c.Workload.totalConns())}
+	r := newRun(c)
 	defer r.close()
 	if err := r.open(ctx); err != nil {
 		return Result{}, err
 	}
-	return r.measure(ctx)
+	err := r.measure(ctx)
+	var sum totals
+	sum.add(r)
+	return sum.result(c.Workload, time.Since(r.begin)), err
 }
 
-// run is one call of Run.
+// run is a workload on one set of connections.
 type run struct {
 	config       Config
 	conns        []*Conn
@@ -52,7 +54,18 @@ type run struct {
 	begin        time.Time
 	ended        chan outcome
 	lastProgress Progress
+	prefix       string          // starts every key
+	deadline     time.Time       // of the connections, once the run is stopping
+	failed       chan struct{}   // closed when the first connection fails
+	aborted      <-chan struct{} // ends the run without waiting for replies; may be nil
 }
+
+func newRun(c Config) *run {
+	c.Lease = cmp.Or(c.Lease, DefaultLease)
+	return &run{config: c, prefix: newPrefix(), failed: make(chan struct{})}
+}
+
+func newPrefix() string { return "bench/" + rand.Text()[:randomChars] }
 
 // outcome is the result of one connection's Run.
 type outcome struct {
@@ -61,17 +74,16 @@ type outcome struct {
 }
 
 func (r *run) open(ctx context.Context) error {
-	prefix := "bench/" + rand.Text()[:randomChars]
 	connections := r.config.Workload.totalConns()
 	for i := range connections {
-		if err := r.openConn(ctx, i, prefix); err != nil {
+		if err := r.openConn(ctx, i); err != nil {
 			return fmt.Errorf("opening connection %d of %d: %w", i+1, connections, err)
 		}
 	}
 	return nil
 }
 
-func (r *run) openConn(ctx context.Context, i int, prefix string) error {
+func (r *run) openConn(ctx context.Context, i int) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -82,7 +94,7 @@ func (r *run) openConn(ctx context.Context, i int, prefix string) error {
 	c, err := NewConn(conn, ConnConfig{
 		Number:    r.config.Workload.keyNumber(i),
 		Slots:     r.config.Workload.InFlight,
-		Prefix:    prefix,
+		Prefix:    r.prefix,
 		Lease:     r.config.Lease,
 		ReadGrant: r.config.ReadGrant,
 	})
@@ -100,7 +112,7 @@ func (r *run) close() {
 	}
 }
 
-func (r *run) measure(ctx context.Context) (Result, error) {
+func (r *run) measure(ctx context.Context) error {
 	w := r.config.Workload
 	r.scripts, r.contests = make([]Script, len(r.conns)), make([]Contest, max(w.Keys, 1))
 	for i := range r.scripts {
@@ -114,8 +126,7 @@ func (r *run) measure(ctx context.Context) (Result, error) {
 	for i, conn := range r.conns {
 		go func() { r.ended <- outcome{i, conn.Run(r.scripts[i])} }()
 	}
-	err := r.supervise(ctx)
-	return r.result(), err
+	return r.supervise(ctx)
 }
 
 // supervise waits for all connections to finish. It stops them when Duration or ctx ends. A failure
@@ -124,7 +135,7 @@ func (r *run) supervise(ctx context.Context) error {
 	end, ticks := time.NewTimer(r.config.Duration), time.NewTicker(progressInterval)
 	defer end.Stop()
 	defer ticks.Stop()
-	ending, done := end.C, ctx.Done()
+	ending, done, aborted := end.C, ctx.Done(), r.aborted
 	stop := func(timeout time.Duration) {
 		ending, done = nil, nil
 		r.stop(timeout)
@@ -136,8 +147,12 @@ func (r *run) supervise(ctx context.Context) error {
 			running--
 			if o.err != nil && failure == nil {
 				failure = r.connError(o)
+				close(r.failed)
 				stop(failedDrainTimeout)
 			}
+		case <-aborted:
+			aborted = nil
+			stop(0)
 		case <-ending:
 			stop(drainTimeout)
 		case <-done:
@@ -159,49 +174,33 @@ func (r *run) connError(o outcome) error {
 	return fmt.Errorf("connection %d of %d, %s: %w", o.conn+1, len(r.conns), conn.RemoteAddr(), o.err)
 }
 
-// stop lets the connections finish their current pairs within timeout.
+// stop lets the connections finish their current pairs within timeout. It never extends an earlier
+// timeout.
 func (r *run) stop(timeout time.Duration) {
 	r.pairs.Stop()
 	for i := range r.contests {
 		r.contests[i].Stop()
 	}
 	deadline := time.Now().Add(timeout)
+	if !r.deadline.IsZero() && r.deadline.Before(deadline) {
+		return
+	}
+	r.deadline = deadline
 	for _, conn := range r.conns {
 		_ = conn.conn.SetDeadline(deadline)
 	}
 }
 
 func (r *run) progress() {
-	p := Progress{Elapsed: time.Since(r.begin)}
-	for _, conn := range r.conns {
-		p.Pairs += conn.Units()
-	}
-	p.Rate = rate(p.Pairs-r.lastProgress.Pairs, p.Elapsed-r.lastProgress.Elapsed)
-	r.lastProgress = p
+	r.lastProgress = r.lastProgress.next(time.Since(r.begin), r.units())
 	if r.config.Progress != nil {
-		r.config.Progress(p)
+		r.config.Progress(r.lastProgress)
 	}
 }
 
-func (r *run) result() Result {
-	result := Result{Workload: r.config.Workload, Elapsed: time.Since(r.begin), Fewest: r.conns[0].Units()}
+func (r *run) units() (sum int64) {
 	for _, conn := range r.conns {
-		units := conn.Units()
-		result.Pairs += units
-		result.Fewest, result.Most = min(result.Fewest, units), max(result.Most, units)
+		sum += conn.Units()
 	}
-	result.Latency = latencyOf(r.latency())
-	return result
-}
-
-func (r *run) latency() *Histogram {
-	var all Histogram
-	for i, conn := range r.conns {
-		if contender, ok := r.scripts[i].(*Contender); ok {
-			all.Merge(contender.Gaps())
-		} else {
-			all.Merge(conn.Latency())
-		}
-	}
-	return &all
+	return sum
 }

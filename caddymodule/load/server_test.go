@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -21,12 +22,14 @@ const serverDelay = time.Millisecond
 type server struct {
 	running sync.WaitGroup
 
-	mu      sync.Mutex
-	conns   []*serverConn
-	granted uint64
-	holders map[string]uint64
-	queues  map[string][]*serverConn
-	seen    map[string]bool // keys that were asked for
+	mu         sync.Mutex
+	conns      []*serverConn
+	granted    uint64
+	holders    map[string]uint64
+	queues     map[string][]*serverConn
+	generation uint64
+	down       bool            // dials fail
+	seen       map[string]bool // keys that were asked for
 	// script can override the reply to line n of connection conn, both counted from 0. It returns
 	// "" for the normal reply.
 	script func(conn, n int, line string) (reply string)
@@ -48,19 +51,23 @@ type serverConn struct {
 // are closed. In a bubble, one that is left open fails the test.
 func newServer(t *testing.T) *server {
 	s := &server{
-		holders: map[string]uint64{},
-		queues:  map[string][]*serverConn{},
-		seen:    map[string]bool{},
-		script:  func(int, int, string) string { return "" },
+		generation: 1,
+		holders:    map[string]uint64{},
+		queues:     map[string][]*serverConn{},
+		seen:       map[string]bool{},
+		script:     func(int, int, string) string { return "" },
 	}
 	t.Cleanup(s.running.Wait)
 	return s
 }
 
 func (s *server) dial(context.Context) (net.Conn, error) {
-	ours, theirs := net.Pipe()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.down {
+		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	}
+	ours, theirs := net.Pipe()
 	c := &serverConn{Conn: theirs, number: len(s.conns), out: make(chan string, 10_000)}
 	s.conns = append(s.conns, c)
 	s.running.Go(c.write)
@@ -121,6 +128,10 @@ func (s *server) answer(c *serverConn, n int, line string) (keepOpen bool) {
 func keyOf(line string) string { return line[strings.LastIndexByte(line, ' ')+1:] }
 
 func (s *server) execute(c *serverConn, line string) {
+	if !isLoad(line) {
+		c.out <- s.answerWitness(line)
+		return
+	}
 	key := keyOf(line)
 	s.seen[key] = true
 	if strings.HasPrefix(line, "A ") {
@@ -135,6 +146,38 @@ func (s *server) execute(c *serverConn, line string) {
 	delete(s.holders, key)
 	c.out <- line
 	s.grant(key)
+}
+
+// isLoad reports whether line is an acquire or a release without a tag.
+func isLoad(line string) bool { return strings.HasPrefix(line, "A ") || strings.HasPrefix(line, "R ") }
+
+// answerWitness executes a request of the Go client, whose acquires never queue here.
+func (s *server) answerWitness(line string) string {
+	fields, key := strings.Fields(line), keyOf(line)
+	op, tag, holder := line[:1], fields[0][1:], s.holders[key]
+	switch op {
+	case "H":
+		return fmt.Sprintf("H lock/1 active - %d", s.generation)
+	case "Q":
+		return fmt.Sprintf("Q%s %d 0 0 %s", tag, holder, key)
+	case "A":
+		if holder != 0 {
+			return fmt.Sprintf("T%s %s", tag, key)
+		}
+		s.granted++
+		s.holders[key] = s.granted
+		return fmt.Sprintf("A%s %d %s", tag, s.granted, key)
+	case "K", "R":
+		if fields[1] != fmt.Sprint(holder) {
+			return fmt.Sprintf("E%s %s not-held %s", tag, op, key)
+		}
+		if op == "R" {
+			delete(s.holders, key)
+			s.grant(key)
+		}
+		return fmt.Sprintf("%s %d %s", fields[0], holder, key)
+	}
+	return line
 }
 
 func (s *server) grant(key string) {
