@@ -43,7 +43,7 @@ var dependencies = map[string][]string{
 	},
 	"caddymodule/api":   append([]string{"caddymodule/api/jsontypes"}, server...),
 	"caddymodule/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
-	"caddymodule/load":  {"lockcore/wire", "replication/eventloop", "golang.org/x/sys"},
+	"caddymodule/load":  {"client", "lockcore/wire", "replication/eventloop", "golang.org/x/sys"},
 }
 
 // layers orders the parts of a node. A part may import only parts from the rows above its own.

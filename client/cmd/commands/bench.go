@@ -1,15 +1,12 @@
 package commands
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"strings"
 	"time"
@@ -17,14 +14,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
-	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-const (
-	defaultBench = 5 * time.Second
-	dialTimeout  = 5 * time.Second
-)
+const defaultBench = 5 * time.Second
 
 const benchHelp = `Generates load on a lock server and measures it. It uses its own keys, but the
 load is real: do not run it against a production server.
@@ -38,13 +32,19 @@ of K keys. A pair is a handover. Latency is from a release to the next grant.
 Without --workload, these run in turn:
 
 %s
+To rehearse a failover, stop, kill or freeze the active node during a run. The
+load follows the active node. For each interruption, the report says how long
+callers waited and whether a held lock survived. The exit code is 79 if it did
+not, and 69 if the service has not returned when the workload ends.
+
 Ctrl+C stops the run and prints the results so far.
 
 ` + cli.ExitHelp
 
 const benchExample = `
   caddy lock bench
-  caddy lock bench --workload 8x64 --workload contended8 --duration 10s`
+  caddy lock bench --workload 8x64 --workload contended8 --duration 10s
+  caddy lock bench --addr lock1,lock2,lock3 --workload 8x1 --duration 2m`
 
 func newBench(sys *cli.System) *cobra.Command {
 	b := &bench{sys: sys, duration: defaultBench}
@@ -84,14 +84,19 @@ func (b *bench) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	dial := dialer(addrs, config, cmp.Or(b.connection.unavailableAfter, dialTimeout), b.connection.logger())
-	if token, err := b.connection.accessTokenFor(addrs, config); err != nil {
+	token, err := b.connection.accessTokenFor(addrs, config)
+	if err != nil {
 		return err
-	} else if token != "" {
-		dial = withAuthentication(dial, token)
 	}
-	results, err := b.measure(ctx, workloads, dial)
-	err = b.connection.explainDenied(explainTLS(err, config))
+	locks, err := b.connection.clientFor(addrs, config, token)
+	if err != nil {
+		return err
+	}
+	defer closeClient(locks)
+	dialer := benchDialer{config, token, max(b.connection.unavailableAfter, dialTimeout), b.connection.logger()}
+	results, err := b.measure(ctx, workloads, load.Service{Addrs: addrs, Dial: dialer.dial, Client: locks})
+	b.connection.warnIfSeveralActive(locks)
+	err = cmp.Or(b.connection.explainDenied(err), lostLocksError(results))
 	if writeErr := b.write(results); writeErr != nil && err == nil {
 		err = fmt.Errorf("writing the results: %w", writeErr)
 	}
@@ -117,12 +122,19 @@ func (b *bench) parse() ([]load.Workload, error) {
 }
 
 // measure runs the workloads. On error it also returns the results so far.
-func (b *bench) measure(ctx context.Context, workloads []load.Workload, dial dialFunc) (results []load.Result, err error) {
+func (b *bench) measure(ctx context.Context, workloads []load.Workload, service load.Service) (results []load.Report, err error) {
+	follower, err := load.Follow(ctx, service)
+	if err != nil {
+		return nil, err
+	}
 	for _, w := range workloads {
 		line := newProgress(b.sys.Stderr, w.String())
-		result, err := load.Run(ctx, load.Config{Dial: dial, Workload: w, Duration: b.duration, Progress: line.show})
+		result, err := follower.Run(ctx, load.Config{Workload: w, Duration: b.duration, Progress: line.show}, line.resumed)
 		line.clear()
-		if result.Pairs > 0 {
+		if result.Unreleased != nil {
+			b.sys.PrintStderr(fmt.Sprintf("warning: keys under bench/ may stay held until their leases of %s expire: %v", load.DefaultLease, result.Unreleased))
+		}
+		if result.Pairs > 0 || len(result.Interruptions) > 0 {
 			results = append(results, result)
 		}
 		if err != nil {
@@ -136,71 +148,15 @@ func (b *bench) measure(ctx context.Context, workloads []load.Workload, dial dia
 func benchError(w load.Workload, err error) error {
 	err = fmt.Errorf("workload %s: %w", w, err)
 	switch {
+	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.Canceled):
+		return err
 	case cli.Wraps[*load.RefusedError](err):
 		return cli.WithCode(cli.ExitRefused, err)
 	case cli.Wraps[*load.MovedError](err):
 		return cli.WithCode(cli.ExitUnavailable, fmt.Errorf("%w; pass that address with --addr", err))
-	case errors.Is(err, context.Canceled):
-		return err
 	case cli.Wraps[net.Error](err), cli.Wraps[tls.RecordHeaderError](err), cli.Wraps[*tls.CertificateVerificationError](err),
 		cli.Wraps[tls.AlertError](err), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return cli.WithCode(cli.ExitUnavailable, err)
 	}
 	return err
-}
-
-type dialFunc = func(ctx context.Context) (net.Conn, error)
-
-// dialer returns a function that connects to the first reachable address.
-func dialer(addrs []string, config *tls.Config, timeout time.Duration, log *slog.Logger) dialFunc {
-	return func(ctx context.Context) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		var failures []error
-		for _, addr := range addrs {
-			network, address := networkOf(addr)
-			conn, err := load.Dial(ctx, network, address, config)
-			if err == nil {
-				log.Debug("connected to a lock server", "addr", addr)
-				return conn, nil
-			}
-			failures = append(failures, err)
-		}
-		return nil, errors.Join(failures...)
-	}
-}
-
-// withAuthentication wraps dial to send the access token on every new connection.
-func withAuthentication(dial dialFunc, token string) dialFunc {
-	return func(ctx context.Context) (net.Conn, error) {
-		conn, err := dial(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if err := authenticate(conn, token); err != nil {
-			_ = conn.Close()
-			return nil, err
-		}
-		return conn, nil
-	}
-}
-
-func authenticate(conn net.Conn, token string) error {
-	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
-	defer func() { _ = conn.SetDeadline(time.Time{}) }()
-	hello := wire.Request{Op: wire.OpHello, Client: []byte(rand.Text()), N: 1, AccessToken: []byte(token)}
-	if _, err := conn.Write(wire.AppendRequest(nil, &hello)); err != nil {
-		return fmt.Errorf("sending the access token: %w", err)
-	}
-	// Read byte by byte, so that the data after the reply stays in conn.
-	var line []byte
-	for b := make([]byte, 1); !bytes.HasSuffix(line, []byte("\n")) && len(line) < wire.MaxLine; line = append(line, b[0]) {
-		if _, err := io.ReadFull(conn, b); err != nil {
-			return fmt.Errorf("reading the answer to the access token: %w", err)
-		}
-	}
-	if !bytes.HasPrefix(line, []byte("H ")) {
-		return cli.ExitErrorf(cli.ExitRefused, "the lock server rejected the access token: %s", bytes.TrimSpace(line))
-	}
-	return nil
 }

@@ -10,10 +10,11 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/load"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 // write prints the results, if there are any.
-func (b *bench) write(results []load.Result) error {
+func (b *bench) write(results []load.Report) error {
 	if b.json {
 		return b.writeJSON(results)
 	}
@@ -28,7 +29,10 @@ func (b *bench) write(results []load.Result) error {
 			r.Workload, r.Elapsed.Seconds(), r.Pairs, r.Rate(),
 			roundLatency(l.P50), roundLatency(l.P90), roundLatency(l.P99), roundLatency(l.P999), roundLatency(l.Max), r.Fewest, r.Most)
 	}
-	return table.Flush()
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	return writeInterruptions(b.sys.Stdout, results)
 }
 
 // roundLatency drops insignificant digits.
@@ -61,15 +65,19 @@ type benchResult struct {
 	P99NS     int64   `json:"p99_ns"`
 	P999NS    int64   `json:"p999_ns"`
 	MaxNS     int64   `json:"max_ns"`
+
+	Interruptions []benchInterruption `json:"interruptions"`
+	AllReleased   bool                `json:"all_released"`
 }
 
-func (b *bench) writeJSON(results []load.Result) error {
+func (b *bench) writeJSON(results []load.Report) error {
 	for _, r := range results {
 		l := r.Latency
 		line := cli.JSONLine(benchResult{
 			r.Workload.String(), r.Elapsed.Seconds(), int64(r.Elapsed), r.Pairs, r.Rate(), r.Fewest, r.Most,
 			l.P50.Seconds(), l.P90.Seconds(), l.P99.Seconds(), l.P999.Seconds(), l.Max.Seconds(),
 			int64(l.P50), int64(l.P90), int64(l.P99), int64(l.P999), int64(l.Max),
+			interruptionsJSON(r.Interruptions), r.Unreleased == nil,
 		})
 		if _, err := b.sys.Stdout.Write(line); err != nil {
 			return err
@@ -101,6 +109,13 @@ func (p *progress) show(now load.Progress) {
 		return
 	}
 	_, _ = fmt.Fprintln(p.out, text)
+}
+
+// resumed prints a line that stays, so that the operator sees the effect of a fault at once.
+func (p *progress) resumed(i load.Interruption) {
+	p.clear()
+	_, _ = fmt.Fprintf(p.out, "%s: %s at %.1fs, from %s to %s: callers waited %s, held lock: %s\n",
+		p.workload, i.Cause, i.Offset.Seconds(), wire.Printable(i.From), wire.Printable(i.To), roundLatency(i.Wait), i.HeldLock)
 }
 
 // clear erases the progress line.

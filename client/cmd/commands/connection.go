@@ -68,6 +68,11 @@ func (c *connection) newClient() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.clientFor(addrs, config, token)
+}
+
+// clientFor returns a client for settings that are already resolved.
+func (c *connection) clientFor(addrs []string, config *tls.Config, token string) (*client.Client, error) {
 	opts := []client.Option{client.WithUnavailableAfter(c.unavailableAfter)}
 	if token != "" {
 		opts = append(opts, client.WithAccessToken(token))
@@ -93,13 +98,15 @@ func (c *connection) withClient(fn func(locks *client.Client) error) error {
 	if err != nil {
 		return err
 	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-		defer cancel()
-		_ = locks.Close(ctx)
-	}()
+	defer closeClient(locks)
 	defer c.warnIfSeveralActive(locks)
 	return c.explainDenied(fn(locks))
+}
+
+func closeClient(locks *client.Client) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	_ = locks.Close(ctx)
 }
 
 // warnIfSeveralActive warns that another active server may have granted the same key.
