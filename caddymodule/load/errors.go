@@ -9,7 +9,10 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-var errConnAge = errors.New("the connection reached the server's max_connection_age during the run")
+var (
+	errMalformed = errors.New("the server could not parse a request")
+	errConnAge   = errors.New("the connection reached the server's max_connection_age during the run")
+)
 
 // RefusedError is returned when the server rejects a request.
 type RefusedError struct {

@@ -21,11 +21,11 @@ const (
 // fault is the witness's view of a segment that has failed or fallen silent.
 type fault struct {
 	noticed     time.Time // when the load was last seen to progress; late replies do not move it
-	served      time.Time // when the witness got a lock or gave up
+	served      time.Time // when the witness completed a pair or gave up
 	err         error     // why the witness gave up
 	failedCalls int
 	broken      bool // a load connection had failed when the witness called
-	silent      bool // the load had made no progress when the witness called
+	silent      bool // neither the load nor the witness got replies for a while
 	confirmed   bool // the witness was affected too
 }
 
@@ -49,14 +49,19 @@ func (r *followedRun) watch(ctx context.Context, s *segment) *fault {
 		if !broken && pairs > before && !r.moved() {
 			continue
 		}
-		f := &fault{noticed: progressed, broken: broken, silent: pairs == before}
+		f := &fault{noticed: progressed, broken: broken}
 		called := time.Now()
 		r.awaitService(ctx, f)
 		// The first requests of a large workload can keep a healthy node busy for that long.
 		stalled := f.served.Sub(called) >= stallAfter && (pairs > 0 || f.err != nil)
+		f.silent = pairs == before && f.served.Sub(called) >= watchInterval
 		f.confirmed = stalled || f.failedCalls > 0 || r.moved()
 		if f.broken || f.confirmed {
 			return f
+		}
+		if pairs == 0 {
+			// The time to open many connections is not part of a later interruption.
+			progressed, r.servedAt = called, called
 		}
 	}
 }
@@ -67,7 +72,8 @@ func (f *Follower) moved() bool { return f.witness.Stats().Moves != f.stats.Move
 // awaitService makes calls until one is served or the workload is over.
 func (r *followedRun) awaitService(ctx context.Context, f *fault) {
 	for {
-		f.served, f.err = r.witness.call(ctx)
+		f.err = r.witness.call(ctx)
+		f.served = time.Now()
 		if errors.Is(f.err, client.ErrUnavailable) && ctx.Err() == nil {
 			f.failedCalls++
 		}
@@ -92,7 +98,7 @@ func (r *followedRun) resume(ctx context.Context, s *segment, f *fault) error {
 	if r.servedAt.Before(i.Began) {
 		i.Began = r.servedAt
 	}
-	if err := s.unexpected(time.Since(i.Began) >= s.config.Lease-stallAfter); err != nil {
+	if err := s.unexpected(time.Since(i.Began)); err != nil {
 		return err
 	}
 	if !f.confirmed && errors.Is(s.err, errConnAge) {
@@ -158,11 +164,12 @@ func (f *Follower) inspect(ctx context.Context, s *segment, i *Interruption) err
 // cause classifies a fault by the error that ended its segment.
 func (f *fault) cause(err error) Cause {
 	_, redirected := errors.AsType[*MovedError](err)
-	aborted := err == nil || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.Canceled)
+	// The connections were intact if only the abort or the length of the pause ended them.
+	intact := !f.broken && (!isTransient(err) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.Canceled))
 	switch {
-	case f.silent && !f.broken && (aborted || f.served.Sub(f.noticed) >= stallAfter):
+	case intact && f.silent:
 		return Silent
-	case redirected, aborted && !f.broken:
+	case intact, redirected:
 		return Redirected
 	}
 	return Disconnected

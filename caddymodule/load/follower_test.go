@@ -25,9 +25,12 @@ const (
 // follow runs c with a Follower, and closes its client.
 func (s *server) follow(t *testing.T, c Config) (Report, error) {
 	t.Helper()
-	dial := func(ctx context.Context, _ string) (net.Conn, error) { return s.dial(ctx) }
-	locks, err := client.New([]string{nodeAddr}, client.WithDialer(func(ctx context.Context, _, addr string) (net.Conn, error) {
-		return dial(ctx, addr)
+	dial := func(ctx context.Context, _ string) (net.Conn, error) {
+		time.Sleep(s.loadDialDelay)
+		return s.dial(ctx)
+	}
+	locks, err := client.New([]string{nodeAddr}, client.WithDialer(func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return s.dial(ctx)
 	}))
 	if err != nil {
 		t.Fatal(err)
@@ -120,6 +123,31 @@ func TestFollowerMeasuresOutage(t *testing.T) {
 	}
 }
 
+func TestFollowerDoesNotCountConnectingAsWaiting(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		s.loadDialDelay = 2 * faultAt / 9
+		s.restart(time.Second)
+		r, err := s.follow(t, config(s, "9x1"))
+		if i := onlyInterruption(t, r); err != nil || i.Wait < time.Second || i.Wait > time.Second+slack || i.Cause != Disconnected {
+			t.Errorf("got %+v, %v, want a disconnection for a second", i, err)
+		}
+	})
+}
+
+func TestOnlyLongPausesExplainTimeoutsAtTheServer(t *testing.T) {
+	t.Parallel()
+	ours, _ := connectPipe(t)
+	for _, err := range []error{errMalformed, wire.CodeNotHeld, wire.CodeTaken} {
+		s := segment{run: newRun(Config{})}
+		s.conns = []*Conn{{conn: ours, failure: err}}
+		if short, long := s.unexpected(time.Millisecond), s.unexpected(DefaultLease); !errors.Is(short, err) || long != nil {
+			t.Errorf("%v: got %v after a short pause and %v after a long one, want only the first", err, short, long)
+		}
+	}
+}
+
 func TestFollowerDetectsForgottenLocksAndTokens(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -174,7 +202,8 @@ func TestFollowerReportsLocksThatItCannotRelease(t *testing.T) {
 func TestFollowerFailsIfNoInterruptionExplainsAnError(t *testing.T) {
 	t.Parallel()
 	for _, reply := range []string{
-		"E A too-many-keys <key>", "E A not-ready <key>", "A 1 <key>", "M lock2:7301 7\nA 1 <key>", "T <key>", hangUp,
+		"E A too-many-keys <key>", "E A not-ready <key>", "A 1 <key>", "M lock2:7301 7\nA 1 <key>", "T <key>",
+		"E malformed expected a lease", hangUp,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newServer(t)

@@ -84,7 +84,7 @@ func (c *Conn) handleRefusal(line []byte) error {
 	}
 	switch {
 	case r.Kind == wire.KindError && r.Op == 0:
-		return fmt.Errorf("the server could not parse a request: %q", line)
+		return fmt.Errorf("%w: %q", errMalformed, line)
 	case r.Kind == wire.KindMoved && r.Op == 0 && string(r.Addr) == "-":
 		c.refuse(errConnAge)
 		return nil

@@ -22,9 +22,9 @@ type Interruption struct {
 	// ended before the service returned.
 	From, To string
 	Cause    Cause
-	// Wait is the time from Began until the Go client was granted a lock, or until the run ended.
+	// Wait is the time from Began until the Go client completed a pair, or until the run ended.
 	Wait time.Duration
-	// FailedCalls counts the Go client's consecutive acquires that found no server in time.
+	// FailedCalls counts the Go client's consecutive calls that found no server in time.
 	FailedCalls int
 	// HeldLock is the fate of a lock that the Go client held when the interruption began.
 	HeldLock Fate

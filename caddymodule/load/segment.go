@@ -84,13 +84,15 @@ func (s *segment) lastReply() time.Time {
 }
 
 // unexpected returns an error of a finished segment that no interruption explains. It looks at all
-// connections, so that a broken one cannot hide a wrong reply on another. If expired is set, the
-// leases of the load may have run out.
-func (s *segment) unexpected(expired bool) error {
+// connections, so that a broken one cannot hide a wrong reply on another. A node that wakes up after a
+// pause may also have expired leases, and dropped waiters for their silence.
+func (s *segment) unexpected(pause time.Duration) error {
 	for i, conn := range s.conns {
 		for _, err := range []error{conn.refused, conn.failure} {
 			notHeld := errors.Is(err, wire.CodeNotHeld) || errors.Is(err, wire.CodeTaken)
-			if err != nil && !isTransient(err) && !(expired && notHeld) {
+			expired := notHeld && pause >= s.config.Lease-stallAfter
+			dropped := errors.Is(err, errMalformed) && pause >= stallAfter
+			if err != nil && !isTransient(err) && !expired && !dropped {
 				return s.connError(outcome{i, err})
 			}
 		}

@@ -22,14 +22,15 @@ const serverDelay = time.Millisecond
 type server struct {
 	running sync.WaitGroup
 
-	mu         sync.Mutex
-	conns      []*serverConn
-	granted    uint64
-	holders    map[string]uint64
-	queues     map[string][]*serverConn
-	generation uint64
-	down       bool            // dials fail
-	seen       map[string]bool // keys that were asked for
+	mu            sync.Mutex
+	conns         []*serverConn
+	granted       uint64
+	holders       map[string]uint64
+	queues        map[string][]*serverConn
+	generation    uint64
+	loadDialDelay time.Duration   // slows the dials of a Follower
+	down          bool            // dials fail
+	seen          map[string]bool // keys that were asked for
 	// script can override the reply to line n of connection conn, both counted from 0. It returns
 	// "" for the normal reply.
 	script func(conn, n int, line string) (reply string)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/caddylock/caddylock/client"
 )
@@ -23,14 +22,16 @@ func (w *witness) acquire(ctx context.Context) (*client.Lock, error) {
 	return w.Acquire(ctx, fmt.Sprintf("%s/witness/%d", w.prefix, w.keys))
 }
 
-// call acquires and releases a lock, and returns the time of the grant.
-func (w *witness) call(ctx context.Context) (granted time.Time, err error) {
+// call acquires and releases a lock. Losing it is no error, because the service has replied.
+func (w *witness) call(ctx context.Context) error {
 	lock, err := w.acquire(ctx)
-	granted = time.Now()
-	if err == nil {
-		_ = lock.Release(ctx) // The client retries a failed release by itself.
+	if err != nil {
+		return err
 	}
-	return granted, err
+	if err := lock.Release(ctx); !errors.Is(err, client.ErrLost) {
+		return err
+	}
+	return nil
 }
 
 // hold acquires the held lock, unless the witness has one.
