@@ -7,10 +7,6 @@ import (
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 
-	// The modules of a custom Caddy build.
-	_ "github.com/caddyserver/caddy/v2/modules/standard"
-	_ "github.com/mholt/caddy-l4"
-
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
