@@ -17,8 +17,8 @@ type Access struct {
 	// Rights of all clients, anonymous or authenticated.
 	Allow Allowed `json:"allow,omitzero"`
 
-	// Rights denied to all clients. A deny rule overrides every allow rule, including those in
-	// client blocks.
+	// Rights denied to all clients. A deny rule overrides every allow rule, including the rules in
+	// `clients`.
 	Deny Allowed `json:"deny,omitzero"`
 
 	// Clients with additional rights. If a credential matches several clients, the first one
@@ -33,8 +33,8 @@ type Access struct {
 	Operators []Operator `json:"operators,omitempty"`
 }
 
-// Allowed lists the keys that each right covers. A key that ends in * is a prefix, and * alone
-// matches all keys. Placeholders such as {env.PREFIX} are expanded. {identity} expands to the
+// Allowed lists the keys that each right covers. A key that ends in `*` is a prefix, and `*` alone
+// matches all keys. Placeholders such as `{env.PREFIX}` are expanded. `{identity}` expands to the
 // client's name and never matches for an anonymous client. Other braces are part of the key.
 type Allowed struct {
 	// Keys that the client may acquire. It may also renew and release its own locks on them.
@@ -73,18 +73,31 @@ type AccessClient struct {
 	Quota
 }
 
-// CertificateField matches a field of a client certificate against a value.
+// CertificateField matches a field of a client certificate against a value. To require several
+// fields of one certificate, nest another such object under the key `and`.
 type CertificateField struct {
-	// The field, named like the suffix of Caddy's {l4.tls.client.*} placeholders:
-	// subject.common_name, san.dns_names, san.uris, fingerprint and so on. A certificate that was
-	// not verified against a CA matches only by fingerprint or public_key_sha256.
+	// The field, named like the suffix of Caddy's `{l4.tls.client.*}` placeholders:
+	// `subject.common_name`, `san.dns_names`, `san.uris`, `fingerprint` and so on. A certificate
+	// that was not verified against a CA matches only by `fingerprint` or `public_key_sha256`.
 	Field string `json:"field,omitempty"`
 
 	// The required value. A field with several values matches if any of them does.
 	Value string `json:"value,omitempty"`
 
 	// Another field that the same certificate must also match.
-	And *CertificateField `json:"and,omitempty"`
+	//
+	// It has no JSON tag, because the scanner behind Caddy's module pages follows tagged fields and
+	// cannot handle a recursive type. MarshalJSON names it, and decoding ignores case.
+	And *CertificateField
+}
+
+// MarshalJSON writes And under the key "and", and omits it if it is nil.
+func (f CertificateField) MarshalJSON() ([]byte, error) {
+	return json.Marshal(struct {
+		Field string            `json:"field,omitempty"`
+		Value string            `json:"value,omitempty"`
+		And   *CertificateField `json:"and,omitempty"`
+	}(f))
 }
 
 // rules validates the configuration and compiles it for the node. It returns nil if a is nil.

@@ -16,8 +16,8 @@ type Operator struct {
 	// The operator's name in logs.
 	Name string `json:"name,omitempty"`
 
-	// Login names that identify the operator, from a handler such as basic_auth that runs before
-	// lock_status. Placeholders are expanded.
+	// Login names that identify the operator, from a handler such as `basic_auth` that runs before
+	// `lock_status`. Placeholders are expanded.
 	Users []string `json:"users,omitempty"`
 
 	// Certificate fields that identify the operator in requests without a login. One matching entry
@@ -31,7 +31,8 @@ type Operator struct {
 	Deny OperatorDenied `json:"deny,omitzero"`
 }
 
-// OperatorAllowed lists an operator's rights. Keys have the same syntax as in [Allowed].
+// OperatorAllowed lists an operator's rights. Keys have the same syntax as in the rights of
+// clients.
 type OperatorAllowed struct {
 	// Keys whose holders and waiters the operator may inspect.
 	Look []string `json:"look,omitempty"`

@@ -19,20 +19,20 @@ type Quota struct {
 	// The maximum number of keys that the client may hold.
 	MaxKeys int `json:"max_keys,omitempty"`
 
-	// The maximum number of its acquires that may wait.
+	// The maximum number of the client's acquires that may wait.
 	MaxWaiters int `json:"max_waiters,omitempty"`
 
-	// The maximum number of its connections.
+	// The maximum number of the client's connections.
 	MaxConnections int `json:"max_connections,omitempty"`
 
-	// The longest lease that it may request.
+	// The longest lease that the client may request.
 	MaxLease caddy.Duration `json:"max_lease,omitempty"`
 }
 
 // AccessQuota applies a quota to each client that matches one of its patterns.
 type AccessQuota struct {
-	// Client names. A name that ends in * is a prefix, and * alone matches all authenticated
-	// clients. The word anonymous selects the anonymous clients, which share one quota.
+	// Client names. A name that ends in `*` is a prefix, and `*` alone matches all authenticated
+	// clients. The word `anonymous` selects the anonymous clients, which share one quota.
 	Clients []string `json:"clients,omitempty"`
 
 	Quota

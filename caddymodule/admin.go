@@ -14,26 +14,27 @@ import (
 )
 
 func init() {
-	caddy.RegisterModule(newAdmin())
+	caddy.RegisterModule(new(Admin))
 }
 
-// Admin adds the lock server's routes to Caddy's admin endpoint:
+// Admin adds the lock server's routes to Caddy's admin endpoint. It needs no configuration.
 //
 //	GET    /lock/status        the node and its peers, counts and limits
 //	GET    /lock/keys          the keys that are held or waited for
 //	GET    /lock/keys/{key}    one key with its holder and its queue
 //	GET    /lock/contended     the most contended keys
+//	GET    /lock/usages        each identity's usage and limits
 //	GET    /lock/denials       recent denials and their reasons
 //	GET    /lock/may           whether a client may do something, and by which rule
 //	GET    /lock/events        lock activity, as server-sent events
 //	DELETE /lock/keys/{key}    force-releases a lock (active node only)
 //	POST   /lock/handoff       makes another node active (active node only)
 //
-// All but the last are described in package api.
+// A handoff takes two optional parameters, in the query or in a JSON body. `to` is the host:port of
+// the node to make active (default: the best standby). `for` is how long this node postpones
+// failback, such as 30m. The response is `{"active": "host:port"}`.
 //
-// A handoff takes two optional parameters, in the query or in a JSON body. "to" is the host:port of
-// the node to make active (default: the best standby). "for" is how long this node postpones
-// failback, such as 30m. The response is {"active": "host:port"}.
+// See https://github.com/caddylock/caddylock/blob/main/docs/admin-api.md for the other routes.
 type Admin struct {
 	// node looks up the running node for each request. Caddy creates this module for every
 	// configuration, even one without a lock server.

@@ -17,23 +17,48 @@ import (
 )
 
 func init() {
-	caddy.RegisterModule(&App{})
+	caddy.RegisterModule(new(App))
 }
 
-// App configures the lock server that all listeners of this Caddy process share. Every option has a
-// default, so a layer4 server with the `lock` handler is a complete configuration. A reload applies
-// new options immediately, including to open connections, and keeps all locks.
+// App is a lock server with leases, fair queues, fencing tokens and failover.
+//
+// Programs acquire a key over TCP or TLS, and queue in order while another program holds it. All
+// listeners of a Caddy process serve the same locks. Every option has a default, so a layer4 server
+// with the `lock` handler is a complete configuration. In a Caddyfile, options go in the global
+// `lock` block:
+//
+//	{
+//		lock {
+//			max_lease 1h
+//		}
+//		layer4 {
+//			127.0.0.1:7301 {
+//				route {
+//					lock
+//				}
+//			}
+//		}
+//	}
+//
+// A reload applies new options immediately, including to open connections, and keeps all locks.
+//
+// Build Caddy with the package `github.com/caddylock/caddylock`, which includes the layer4 modules,
+// the status page and the `caddy lock` commands.
+//
+// See https://github.com/caddylock/caddylock/blob/main/docs/configuration.md for the manual.
 type App struct {
 	// The longest lease that a client may request. Default: 24h.
 	MaxLease caddy.Duration `json:"max_lease,omitempty"`
 
-	// The maximum number of keys that are held or waited for. Default: 10000000.
+	// The maximum number of keys that are held or waited for. Default: 10000000, or as many as fit
+	// in memory.
 	MaxKeys int `json:"max_keys,omitempty"`
 
 	// The maximum number of waiters for one key. Default: 100000.
 	MaxWaitersPerKey int `json:"max_waiters_per_key,omitempty"`
 
-	// The maximum number of waiters across all keys. Default: 10000000.
+	// The maximum number of waiters across all keys. Default: 10000000, or as many as fit in
+	// memory.
 	MaxWaiters int `json:"max_waiters,omitempty"`
 
 	// The maximum number of client connections. A value that does not fit the process's open file
@@ -62,7 +87,8 @@ type App struct {
 	// To spread reconnects, each connection ends at 80% to 100% of this age. Default: 0 (no limit).
 	MaxConnectionAge caddy.Duration `json:"max_connection_age,omitempty"`
 
-	// The access rules. Default: any client that can connect may do anything.
+	// The rules that say which client may lock which keys. Default: any client that can connect may
+	// do anything.
 	Access *Access `json:"access,omitempty"`
 
 	// Files with certificate revocation lists, in PEM or DER. A client with a revoked certificate
@@ -71,7 +97,7 @@ type App struct {
 	CRLFile []string `json:"crl_file,omitempty"`
 
 	// Write a complete audit trail of grants, releases, denials and forced releases to the logger
-	// lock.audit, which can have its own file. While that log cannot be written, for example on a
+	// `lock.audit`, which can have its own file. While that log cannot be written, for example on a
 	// full disk, clients wait. Default: false.
 	Audit bool `json:"audit,omitempty"`
 
@@ -79,8 +105,8 @@ type App struct {
 	// still open afterwards are closed. From 100ms to 10m. Default: 5s.
 	ShutdownTimeout caddy.Duration `json:"shutdown_timeout,omitempty"`
 
-	// The host:port at which clients and peers reach this node. It must be listed in peers.
-	// Placeholders such as {env.LOCK_ADVERTISE} are expanded. Without it, the node runs alone.
+	// The host:port at which clients and peers reach this node. It must be listed in `peers`.
+	// Placeholders such as `{env.LOCK_ADVERTISE}` are expanded. Without it, the node runs alone.
 	Advertise string `json:"advertise,omitempty"`
 
 	// The host:port of every node in the cluster, including this one, at most 16. Use the same list
@@ -91,31 +117,31 @@ type App struct {
 	// The shared secret with which nodes authenticate each other: random text of at least 16 bytes.
 	// Required with more than one peer. A node uses the first secret and accepts all of them. To
 	// rotate, configure all nodes with "old new", then "new old", then "new". Placeholders such as
-	// {env.LOCK_SECRET} or {file./run/secrets/lock} keep the secret out of the configuration.
+	// `{env.LOCK_SECRET}` or `{file./run/secrets/lock}` keep the secret out of the configuration.
 	Secret []string `json:"secret,omitempty"`
 
 	// Connect to peers with TLS, which their listeners must accept. Peers on other machines require
-	// either this or insecure_peers.
+	// either this or `insecure_peers`.
 	PeerTLS *PeerTLS `json:"peer_tls,omitempty"`
 
 	// Connect to peers on other machines without encryption. An attacker who can read that traffic
 	// sees all keys and fencing tokens, and one who can modify it can modify locks. Default: false.
 	InsecurePeers bool `json:"insecure_peers,omitempty"`
 
-	// When the active node replies to a request that changed a lock. With "async" it replies
-	// immediately, so a crash can lose the latest grants. With "sync" it first waits for all
-	// in-sync standbys to acknowledge the change. Default: async.
+	// When the active node replies to a request that changed a lock. With `async` it replies
+	// immediately, so a crash can lose the latest grants. With `sync` it first waits for all
+	// in-sync standbys to acknowledge the change. Default: `async`.
 	Replication string `json:"replication,omitempty"`
 
 	// The interval between heartbeats, from 5ms to 1m. A node sends them more often if a peer's
-	// failure_timeout requires it. Default: 250ms.
+	// `failure_timeout` requires it. Default: 250ms.
 	Heartbeat caddy.Duration `json:"heartbeat,omitempty"`
 
 	// How long a peer may be silent before it is considered dead. At least two heartbeats. After a
 	// failover, every lease has at least twice this time left, up to its full length. Default: 2s.
 	FailureTimeout caddy.Duration `json:"failure_timeout,omitempty"`
 
-	// How long a node that precedes the active node in peers must be in sync before it becomes
+	// How long a node that precedes the active node in `peers` must be in sync before it becomes
 	// active again. Default: 5s.
 	FailbackDelay caddy.Duration `json:"failback_delay,omitempty"`
 

@@ -22,7 +22,7 @@ import (
 )
 
 func init() {
-	caddy.RegisterModule(&Guard{})
+	caddy.RegisterModule(new(Guard))
 }
 
 // Guard keeps silent and unauthenticated clients from exhausting the server's connections. Put it
@@ -35,9 +35,9 @@ func init() {
 //	}
 //
 // A connection is pending until it completes the TLS handshake and reaches the `lock` handler,
-// which it must do within handshake_timeout. At most half of max_connections may be pending. Beyond
-// that, each new connection evicts the oldest pending one, so silent clients cannot lock others
-// out.
+// which it must do within `handshake_timeout`. At most half of `max_connections` may be pending.
+// Beyond that, each new connection evicts the oldest pending one, so silent clients cannot lock
+// others out.
 //
 // With access rules, a connection stays pending until its client is known to have some right, and
 // evictions start with the address that has the most pending connections.

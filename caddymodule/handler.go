@@ -21,7 +21,7 @@ import (
 )
 
 func init() {
-	caddy.RegisterModule(&Handler{})
+	caddy.RegisterModule(new(Handler))
 }
 
 // gate counts the connections of all handlers and guards. It is global because connections outlive
@@ -34,6 +34,14 @@ const slotVar = "lock_slot"
 // Handler serves the lock protocol on a TCP or Unix connection, either unencrypted or after the
 // `tls` handler. Put it last in its route. All handlers in a process serve the same locks, and the
 // `lock` app configures their limits.
+//
+//	route {
+//		lock
+//	}
+//
+// Until that app has `access` rules, any client that can connect may acquire and release any lock.
+//
+// See https://github.com/caddylock/caddylock/blob/main/docs/listeners.md for examples.
 type Handler struct {
 	host  *host
 	limit int

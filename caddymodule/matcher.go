@@ -10,11 +10,17 @@ import (
 )
 
 func init() {
-	caddy.RegisterModule(&Matcher{})
+	caddy.RegisterModule(new(Matcher))
 }
 
-// Matcher recognizes the lock protocol by a connection's first bytes, so that locks can share a
-// port with HTTPS or other protocols. It matches a TLS client only after the `tls` handler.
+// Matcher recognizes the lock protocol, so that locks can share a port with other protocols. It
+// matches a TLS client only after the `tls` handler. Put its route first, because other matchers
+// can wait for more bytes than a lock client sends:
+//
+//	@lock lock
+//	route @lock {
+//		lock
+//	}
 type Matcher struct{}
 
 // CaddyModule returns the Caddy module information.

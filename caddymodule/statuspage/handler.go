@@ -19,14 +19,14 @@ import (
 )
 
 func init() {
-	caddy.RegisterModule(&Handler{})
+	caddy.RegisterModule(new(Handler))
 	httpcaddyfile.RegisterHandlerDirective("lock_status", parseDirective)
 	// Run after the directives that guard a site: basic_auth, abort, error, respond.
 	httpcaddyfile.RegisterDirectiveOrder("lock_status", httpcaddyfile.After, "respond")
 }
 
 // Handler serves the status page and its API. It is the last handler of its route and expects the
-// page at /. To mount it elsewhere, strip the prefix with handle_path.
+// page at /. To mount it elsewhere, strip the prefix with `handle_path`.
 //
 // Unless the access rules define operators, every visitor sees all keys, holders and tokens, so
 // protect the route.
