@@ -49,24 +49,12 @@ func TestReadmeListsEveryPage(t *testing.T) {
 // brokenLinks returns "page: target" for each broken link in all Markdown files.
 func brokenLinks(t *testing.T, files fs.FS) (broken []string) {
 	t.Helper()
-	err := fs.WalkDir(files, ".", func(page string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir() && entry.Name() == ".git":
-			return fs.SkipDir
-		case path.Ext(page) != ".md":
-			return nil
-		}
+	for _, page := range markdownFiles(t, files) {
 		for _, target := range linkTargets(readFile(t, files, page)) {
 			if !resolves(t, files, page, target) {
 				broken = append(broken, page+": "+target)
 			}
 		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	return broken
 }

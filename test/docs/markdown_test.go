@@ -28,6 +28,23 @@ func readFile(t *testing.T, files fs.FS, name string) string {
 	return string(text)
 }
 
+// markdownFiles returns the names of all pages, without the copies in a built release.
+func markdownFiles(t *testing.T, files fs.FS) (pages []string) {
+	t.Helper()
+	must(t, fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && (name == ".git" || name == "dist"):
+			return fs.SkipDir
+		case strings.HasSuffix(name, ".md"):
+			pages = append(pages, name)
+		}
+		return nil
+	}))
+	return pages
+}
+
 // linkTargets returns the targets of the inline links and images outside code.
 func linkTargets(text string) (targets []string) {
 	prose := codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(text, ""), "")
