@@ -298,7 +298,7 @@ func TestDocumentedOpenSSLCommandsRevoke(t *testing.T) {
 	dir := t.TempDir()
 	stolen := m.clients.issue("backup.example.com")
 	for name, cert := range map[string]tls.Certificate{
-		"clients-ca": {Certificate: [][]byte{m.clients.cert.Raw}, PrivateKey: m.clients.key}, "stolen": stolen,
+		"clients-ca": {Certificate: [][]byte{m.clients.cert.Raw}, PrivateKey: m.clients.key}, "backup": stolen,
 	} {
 		certFile, keyFile := m.clients.files(cert)
 		must(t, os.Rename(certFile, filepath.Join(dir, name+".pem")))
