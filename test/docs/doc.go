@@ -1,5 +1,7 @@
-// Package docs tests the Markdown files: links and anchors resolve, the README lists every page,
-// and the claims quoted in docs/promises.md are still made.
+// Package docs tests the manual. Links and anchors resolve, the README lists every page, and the
+// claims quoted in docs/promises.md are still made. Every caddy and caddylock command in a page
+// exists with its flags, and the pages' walkthroughs run. The plugin's doc comments suit the module
+// pages of caddyserver.com.
 //
 // Checks that compare a page with code, such as the checks of Caddyfile snippets, log messages and
 // metrics, are in the package that has the code.

@@ -1,0 +1,80 @@
+package docs
+
+import (
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// merge adds a global block's options to a Caddyfile.
+func merge(caddyfile, options string) string {
+	return strings.Replace(caddyfile, "{\n", strings.TrimSuffix(options, "}\n"), 1)
+}
+
+func TestReadmeTakesFirstLock(t *testing.T) {
+	t.Parallel()
+	const locked = `^locked with token \d+$`
+	r := newReader(t)
+	r.save("Caddyfile", readFile(t, repository, "caddyfile.example"))
+	r.run("caddy start")
+	r.expect(r.block("README.md", "./caddy lock run"), locked)
+
+	// The packages have their own tests, so the client that "go install" names stands in for them.
+	client := regexp.MustCompile(`go install (\S+)@latest`).FindStringSubmatch(readFile(t, repository, "README.md"))
+	if client == nil {
+		t.Fatal("README.md has no go install command")
+	}
+	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", r.home, client[1])
+	build.Stderr = t.Output()
+	must(t, build.Run())
+	r.expect(regexp.MustCompile(`(?m)^caddylock .*`).FindString(r.block("README.md", "apt install")), locked)
+}
+
+func TestConfigurationPageRuns(t *testing.T) {
+	t.Parallel()
+	const page = "docs/configuration.md"
+	r := newReader(t)
+	r.save("Caddyfile", merge(r.block(page, "layer4"), r.block(page, "max_lease")))
+	r.expect(r.block(page, "caddy start"), "^Valid configuration$")
+}
+
+func TestAccessPageRuns(t *testing.T) {
+	t.Parallel()
+	const page = "docs/access.md"
+	r := newReader(t)
+	server := r.block("docs/configuration.md", "layer4")
+	r.save("Caddyfile", merge(server, r.block(page, "client deploy")))
+	r.expect(r.block(page, "caddy start"), "^locked$")
+
+	r = newReader(t)
+	r.env = append(r.env, "TEAM_B_TOKEN_SHA256="+strings.Repeat("b", 64), "JANITOR_TOKEN_SHA256="+strings.Repeat("c", 64))
+	r.save("Caddyfile", merge(server, r.block(page, "client team-a")))
+	r.run("caddy start")
+	for line := range strings.Lines(r.block(page, "caddy lock may")) {
+		command, answer, _ := strings.Cut(strings.TrimSpace(line), "# ")
+		r.expect("set +e; "+command+"; echo exit $?", "^exit "+map[string]string{"yes": "0", "no": "1"}[answer]+"$")
+	}
+}
+
+func TestTLSAndRevocationPagesRun(t *testing.T) {
+	t.Parallel()
+	const tls, revocation = "docs/tls.md", "docs/revocation.md"
+	r := newReader(t)
+	r.save("Caddyfile", readFile(t, repository, "caddymodule/testdata/tls-internal.caddyfile"))
+	r.run("caddy start")
+	r.expect(r.block(tls, "caddy lock run demo"), "^locked$")
+
+	if !strings.Contains(r.run("openssl req -help || true"), "-CAkey") {
+		t.Skip("the remaining steps need OpenSSL 3")
+	}
+	mutual := readFile(t, repository, "caddymodule/testdata/mtls.caddyfile")
+	r.run(r.block(tls, "openssl req"))
+	r.save("Caddyfile", mutual)
+	r.expect(r.block(tls, "--cert"), "^locked$")
+
+	r.save("crl.cnf", r.block(revocation, "default_ca"))
+	r.run(r.block(revocation, "-gencrl") + "cp clients-crl.pem /etc/caddy")
+	r.save("Caddyfile", merge(mutual, r.block(revocation, "crl_file")))
+	r.expect("set +e\n"+r.block(tls, "--cert")+"echo exit $?", "(?s)revoked.*^exit 77$")
+}
