@@ -84,8 +84,8 @@ func (s *segment) lastReply() time.Time {
 }
 
 // unexpected returns an error of a finished segment that no interruption explains. It looks at all
-// connections, so that a broken one cannot hide a wrong reply on another. A node that wakes up after a
-// pause may also have expired leases, and dropped waiters for their silence.
+// connections, so that a broken one cannot hide a wrong reply on another. A node that wakes up
+// after a pause may also have expired leases, and dropped waiters for their silence.
 func (s *segment) unexpected(pause time.Duration) error {
 	for i, conn := range s.conns {
 		for _, err := range []error{conn.refused, conn.failure} {
