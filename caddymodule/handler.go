@@ -17,6 +17,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/arrivals"
 	"github.com/caddylock/caddylock/replication/logline"
 )
 
@@ -102,7 +103,7 @@ func (h *Handler) Handle(cx *layer4.Connection, _ layer4.Handler) error {
 }
 
 func clientAddr(cx *layer4.Connection) zap.Field {
-	return zap.String("client_addr", cx.RemoteAddr().String())
+	return zap.String("client_addr", arrivals.Address(cx))
 }
 
 // UnmarshalCaddyfile sets up the Handler from Caddyfile tokens. Syntax:

@@ -45,7 +45,13 @@ func TestLocksOverUnixSocket(t *testing.T) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	path := filepath.Join(dir, "lock.sock")
 	runFile(t, "testdata/unix.caddyfile", "/run/caddy/lock.sock", path)
-	wantLocks(connect(t, path))
+	c := connect(t, path)
+	wantLocks(c)
+	token := c.acquire("local", "60")
+	if lock, _, _ := currentNode().Lock("local"); lock.Holder.Addr != "unix/"+path {
+		t.Errorf("got the holder's address %q, want unix/%s", lock.Holder.Addr, path)
+	}
+	c.release("local", token)
 
 	info, err := os.Stat(path)
 	must(t, err)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/arrivals"
 	"github.com/caddylock/caddylock/replication/auth"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/eventloop"
@@ -64,7 +65,7 @@ type Conn struct {
 func newConn(s *Server, socket net.Conn) *Conn {
 	now, o := s.Env.Now(), s.Env.Options()
 	c := &Conn{
-		server: s, addr: socket.RemoteAddr().String(), socket: eventloop.NewSocket(socket),
+		server: s, addr: arrivals.Address(socket), socket: eventloop.NewSocket(socket),
 		wakeup: make(chan struct{}, 1), in: newInbox(), principal: auth.NewPrincipal(socket),
 		age: age{openedAt: now, jitter: rand.Float64()}, reviewed: policy{o.Access, o.Revoked},
 	}
