@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// metrics returns the node's lock metrics in Prometheus's text format.
+// metrics returns the node's lock and process metrics in Prometheus's text format.
 func (n *Node) metrics() string {
 	n.tb.Helper()
 	body, err := n.AdminRequest(Timeout, http.MethodGet, "/metrics", "")
@@ -18,17 +18,20 @@ func (n *Node) metrics() string {
 	}
 	var lines strings.Builder
 	for line := range strings.Lines(body) {
-		if strings.Contains(line, "caddy_lock_") {
+		if selector.MatchString(line) {
 			lines.WriteString(line)
 		}
 	}
 	return lines.String()
 }
 
+// metricName matches the lock metrics and the process metrics.
+const metricName = `(?:caddy_lock|\bprocess)_\w+`
+
 var (
 	typeLine        = regexp.MustCompile(`(?m)^# TYPE (\S+)`)
-	tableRow        = regexp.MustCompile("(?m)^\\| `(caddy_lock_\\w+)(?:\\{(.*?)\\})?` \\|")
-	selector        = regexp.MustCompile(`(caddy_lock_\w+)(?:\{(.*?)\})?`)
+	tableRow        = regexp.MustCompile("(?m)^\\| `(" + metricName + ")(?:\\{(.*?)\\})?` \\|")
+	selector        = regexp.MustCompile(`(` + metricName + `)(?:\{(.*?)\})?`)
 	quoted          = regexp.MustCompile(`"[^"]*"`)
 	word            = regexp.MustCompile(`\w+`)
 	exactMatcher    = regexp.MustCompile(`\w+="[^"$]*"`)
@@ -80,6 +83,9 @@ func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
 			documented[row[1]] = labelsIn(row[2])
 		}
 		for name, actual := range labels {
+			if strings.HasPrefix(name, "process_") {
+				continue // The table has only a selection of these.
+			}
 			if inTable, ok := documented[name]; !ok {
 				t.Errorf("%s is not in the table", name)
 			} else if !slices.Equal(inTable, actual) {
