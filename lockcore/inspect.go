@@ -87,6 +87,20 @@ func (t *Table) Scan(now Instant, from Place, wants func(key []byte, held, waite
 	return next
 }
 
+// ScanKeys is like [Table.Scan] for all keys. It is cheaper, because it neither orders nor describes
+// them.
+func (t *Table) ScanKeys(from Place, visit func(key []byte, held bool, waiters int)) (next Place) {
+	_, next = t.locks.scan(from, func(l *lock) bool {
+		if l.hasWaiters() {
+			visit(t.key(l), l.held(), t.queue(l).size())
+		} else if l.held() {
+			visit(t.key(l), true, 0)
+		}
+		return false
+	})
+	return next
+}
+
 // describeCost returns the work that describe does. It walks the disconnected waiters, which on a
 // standby are all of them.
 func (t *Table) describeCost(l *lock) int {

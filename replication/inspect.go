@@ -30,6 +30,12 @@ func (n *Node) Locks(ctx context.Context, l Listing) (locks []Lock, more bool, e
 	return n.shards.List(ctx, l)
 }
 
+// Browse is like Locks, but sorts the keys by their bytes. Unless delimiter is empty, it groups the
+// keys that are equal up to the first delimiter after the prefix. Every call reads all keys.
+func (n *Node) Browse(ctx context.Context, l Listing, delimiter string) (Directory, error) {
+	return n.shards.Browse(ctx, l, delimiter)
+}
+
 // Contended returns up to limit keys with the longest waits, and as many with the longest queues.
 func (n *Node) Contended(limit int) (byWait, byQueue []Lock) { return n.shards.Contended(limit, nil) }
 

@@ -46,12 +46,14 @@ type (
 
 // The types that describe locks.
 type (
-	Lock      = shards.Lock
-	Waiter    = shards.Waiter
-	Listing   = shards.Listing
-	KeyFilter = shards.KeyFilter
-	Tally     = shards.Tally
-	Histogram = shards.Histogram
+	Lock           = shards.Lock
+	Waiter         = shards.Waiter
+	Listing        = shards.Listing
+	KeyFilter      = shards.KeyFilter
+	Directory      = shards.Directory
+	DirectoryEntry = shards.DirectoryEntry
+	Tally          = shards.Tally
+	Histogram      = shards.Histogram
 )
 
 // Bounds are the upper bounds of a histogram's buckets. The last bucket has none.

@@ -19,7 +19,7 @@ type stubConn struct{ Receiver }
 func (*stubConn) Deliver(*lockcore.Effect, Receiver, uint64) {}
 
 // decidingSet returns shards whose clock lease outlasts the test.
-func decidingSet(t *testing.T) *Set {
+func decidingSet(t testing.TB) *Set {
 	e, state, ledger := env.New(env.Real()), service.NewState(), new(quota.Ledger)
 	ledger.Configure(e.Options())
 	state.Set(service.Status{Mode: service.Deciding})
