@@ -3,6 +3,7 @@
 //	GET    /status                   the node, its peers, counters and limits
 //	GET    /keys?prefix=&limit=…     keys that are held or waited for, paginated
 //	GET    /keys/{key}               one key with its holder and its queue
+//	GET    /browse?delimiter=…       like /keys, but sorted, and grouped by prefix
 //	GET    /contended?limit=         the keys with the longest waits and the most waiters
 //	GET    /usages                   each identity's usage and limits
 //	GET    /denials?limit=           recently denied requests

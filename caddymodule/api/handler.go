@@ -36,6 +36,7 @@ type Node interface {
 // of Node, because that would break its implementations in other programs.
 type extendedNode interface {
 	AuditRefusal(by replication.Requester, request string, reason error)
+	Browse(ctx context.Context, l replication.Listing, delimiter string) (replication.Directory, error)
 	ConnSummary() replication.ConnSummary
 	ContendedAmong(limit int, filter func(key []byte) bool) (longest, crowded []replication.Lock)
 	Denials() []replication.Denial
@@ -137,7 +138,7 @@ func (h *Handler) LogRefusal(r *http.Request, err error) {
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	methods := h.endpoint(r.URL.EscapedPath())
 	if methods == nil { // "caddy lock" matches the start of this message to detect an older server.
-		return errorf(http.StatusNotFound, "there is nothing at this path; ask for status, keys, keys/…, contended, usages, denials, may or events")
+		return errorf(http.StatusNotFound, "there is nothing at this path; ask for status, keys, keys/…, browse, contended, usages, denials, may or events")
 	}
 	serve := methods[r.Method]
 	if serve == nil {
@@ -161,6 +162,8 @@ func (h *Handler) endpoint(path string) map[string]serveFunc {
 		return map[string]serveFunc{http.MethodGet: serveStatus}
 	case "/keys":
 		return map[string]serveFunc{http.MethodGet: serveKeys}
+	case "/browse":
+		return map[string]serveFunc{http.MethodGet: serveBrowse}
 	case "/contended":
 		return map[string]serveFunc{http.MethodGet: serveContended}
 	case "/usages":

@@ -28,11 +28,11 @@ const keyPath = "/keys/"
 var cursor = base64.RawURLEncoding
 
 func serveKeys(v *view, w http.ResponseWriter, r *http.Request) error {
-	l, err := parseListing(r)
+	l, err := parseListing(r, maxPageSize)
 	if err != nil {
 		return err
 	}
-	locks, more, err := v.locks(r.Context(), l)
+	locks, more, err := v.node.Locks(r.Context(), v.restrict(l))
 	if err != nil {
 		return nil // The client is gone.
 	}
@@ -43,8 +43,9 @@ func serveKeys(v *view, w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, page)
 }
 
-func parseListing(r *http.Request) (l replication.Listing, err error) {
-	p, err := parseParameters(r, "prefix", "after", "limit", "held", "waiting")
+// parseListing returns the selection in the query. more lists further allowed parameters.
+func parseListing(r *http.Request, maxLimit int, more ...string) (l replication.Listing, err error) {
+	p, err := parseParameters(r, append([]string{"prefix", "after", "limit", "held", "waiting"}, more...)...)
 	if err != nil {
 		return l, err
 	}
@@ -53,7 +54,7 @@ func parseListing(r *http.Request) (l replication.Listing, err error) {
 		return l, errorf(http.StatusBadRequest, "invalid after %q; use the value from the previous page", p.Get("after"))
 	}
 	l.Prefix, l.After = p.Get("prefix"), string(after)
-	if l.Limit, err = p.number("limit", defaultPageSize, maxPageSize); err != nil {
+	if l.Limit, err = p.number("limit", defaultPageSize, maxLimit); err != nil {
 		return l, err
 	}
 	if l.Held, err = p.optionalBool("held"); err != nil {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -73,11 +72,12 @@ func noOperator(access.Operators, *http.Request) (*access.Operator, error) {
 
 func (v *view) seesAll() bool { return v.operator.MayOnAllKeys(access.Look) }
 
-func (v *view) locks(ctx context.Context, l replication.Listing) (locks []replication.Lock, more bool, err error) {
+// restrict narrows a listing to the keys that the operator may see.
+func (v *view) restrict(l replication.Listing) replication.Listing {
 	if !v.seesAll() {
 		l.May = v
 	}
-	return v.node.Locks(ctx, l)
+	return l
 }
 
 // Includes reports whether the operator may see key. It implements [replication.KeyFilter].

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+)
+
+// wantEntries checks the entries of all pages, and the total on each.
+func (s *server) wantEntries(query string, total int, want ...string) {
+	s.t.Helper()
+	var got []string
+	for after, more := "", true; more; {
+		var page Directory
+		if status := s.request(http.MethodGet, "/lock/browse?limit=2&after="+after+"&"+query, &page); status != http.StatusOK || page.Total != total {
+			s.t.Fatalf("%s: got status %d and %d keys, want 200 and %d", query, status, page.Total, total)
+		}
+		for _, e := range page.Entries {
+			if e.Group != nil {
+				got = append(got, fmt.Sprintf("%s keys=%d waiters=%d", e.Group.Raw(), e.Group.Keys, e.Group.Waiters))
+			} else {
+				got = append(got, e.Lock.Raw())
+			}
+		}
+		after, more = page.After, page.More
+	}
+	if !slices.Equal(got, want) {
+		s.t.Errorf("%s: got %q, want %q", query, got, want)
+	}
+}
+
+func TestBrowseSortsAnyKeys(t *testing.T) {
+	s := newServer(t)
+	for _, key := range hardKeys {
+		s.acquire(key)
+	}
+	s.wantEntries("", len(hardKeys), slices.Sorted(slices.Values(hardKeys))...)
+	s.wantError(http.MethodGet, "/lock/browse?limit=1001", http.StatusBadRequest, `invalid limit "1001"; use a number from 1 to 1000`)
+}
+
+func TestBrowseGroupsVisibleKeys(t *testing.T) {
+	s := newServer(t)
+	for _, key := range []string{"own/eu/1", "own/eu/2", "own/us/1", "other/1", "a", "z"} {
+		s.acquire(key)
+	}
+	s.addWaiter("own/eu/2")
+	s.wantEntries("delimiter=/", 6, "a", "other/1", "own/ keys=3 waiters=1", "z")
+	s.wantEntries("delimiter=/&prefix=own/", 3, "own/eu/ keys=2 waiters=1", "own/us/1")
+	s.wantEntries("delimiter=/&waiting=true", 1, "own/eu/2")
+	s.wantEntries("delimiter=o&prefix=", 6, "a", "o keys=4 waiters=1", "z")
+	s.actAsOperator()
+	s.wantEntries("delimiter=o", 3, "o keys=3 waiters=1")
+}
