@@ -7,6 +7,7 @@
 //
 //	GET    ./                    the page
 //	GET    ./status, ./keys, …   the API
+//	GET    ./links               the configured URLs of the nodes' pages
 //	DELETE ./keys/{key}?token=   only with force_release
 //
 // # Security

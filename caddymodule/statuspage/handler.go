@@ -35,6 +35,10 @@ type Handler struct {
 	// rules allow them. Default: false.
 	ForceRelease bool `json:"force_release,omitempty"`
 
+	// The URLs of the other nodes' pages. Set them if browsers do not reach the nodes at the hosts in
+	// peers, for example behind a proxy. Default: the page derives them from its own URL if it can.
+	Links *Links `json:"links,omitempty"`
+
 	api *api.Handler
 }
 
@@ -49,6 +53,11 @@ func (*Handler) CaddyModule() caddy.ModuleInfo {
 // Provision sets up the API. The node is looked up on every request, because a later configuration
 // may start it.
 func (h *Handler) Provision(ctx caddy.Context) error {
+	if h.Links != nil {
+		if err := h.Links.provision(); err != nil {
+			return err
+		}
+	}
 	h.api = api.New(api.Config{
 		Node:     caddymodule.RunningNode,
 		Log:      func() *zap.Logger { return caddy.Log().Named("lock") },
@@ -103,6 +112,7 @@ func operator(operators access.Operators, r *http.Request) (*access.Operator, er
 //
 //	lock_status [<matcher>] {
 //		force_release
+//		link <node> <url>
 //	}
 func parseDirective(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
 	handler := new(Handler)
@@ -116,13 +126,22 @@ func (h *Handler) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		return d.Errf("lock_status: unexpected argument '%s'; put options in a block, { … }", d.Val())
 	}
 	for d.NextBlock(0) {
-		if d.Val() != "force_release" {
-			return d.Errf("lock_status: unknown option '%s'; the only option is force_release", d.Val())
+		switch d.Val() {
+		case "force_release":
+			if d.NextArg() {
+				return d.Errf("lock_status: force_release takes no value, got '%s'", d.Val())
+			}
+			h.ForceRelease = true
+		case "link":
+			var link Link
+			if !d.AllArgs(&link.Node, &link.URL) {
+				return d.Err("lock_status: link takes a node and a URL, such as link 10.0.0.2:7301 https://lock-b.example.com/")
+			}
+			h.Links = cmp.Or(h.Links, new(Links))
+			h.Links.Pages = append(h.Links.Pages, link)
+		default:
+			return d.Errf("lock_status: unknown option '%s'; use force_release or link", d.Val())
 		}
-		if d.NextArg() {
-			return d.Errf("lock_status: force_release takes no value, got '%s'", d.Val())
-		}
-		h.ForceRelease = true
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func TestOperatorSeesOnlyAllowedKeys(t *testing.T) {
 	if len(page.Keys) != 2 || page.More {
 		t.Errorf("got %+v, want anna's two keys", page)
 	}
-	for _, path := range []string{"/status", "/keys", "/keys?limit=1", "/keys?prefix=team-b/", "/keys?after=dGVhbS1iL2NvbmNlYWxlZA", "/contended", "/denials", "/usages", "/"} {
+	for _, path := range []string{"/status", "/keys", "/browse", "/keys?limit=1", "/keys?prefix=team-b/", "/keys?after=dGVhbS1iL2NvbmNlYWxlZA", "/contended", "/denials", "/usages", "/"} {
 		if status, body := anna.request(http.MethodGet, path); status >= http.StatusInternalServerError || strings.Contains(body, "concealed") {
 			t.Errorf("%s: %d %s", path, status, body)
 		}
@@ -130,7 +130,7 @@ func TestOperatorForceReleasesOnlyAllowedKeys(t *testing.T) {
 func TestNonOperatorIsDeniedWithAdvice(t *testing.T) {
 	locks, address := siteWith(t, operatorRules, strings.Replace(logins, "basic_auth", "basic_auth /locks/*", 1)+"handle_path /locks/* {\nlock_status\n}\nlock_status")
 	hold(t, locks, "concealed")
-	for _, path := range []string{"/", "/status", "/keys", "/keys/concealed", "/events", "/contended"} {
+	for _, path := range []string{"/", "/status", "/keys", "/keys/concealed", "/events", "/contended", "/browse", "/links"} {
 		if status, body := (session{t, address, "ben"}).request(http.MethodGet, "/locks"+path); status != http.StatusForbidden || !strings.Contains(body, "add it as a 'user' to an operator block") {
 			t.Errorf("%s as ben: got %d %s, want 403 with advice", path, status, body)
 		}

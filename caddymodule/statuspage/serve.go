@@ -44,6 +44,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.
 		redirect(w, r)
 	case name == "":
 		h.servePage(w, r)
+	case name == "links" && r.Method == http.MethodGet:
+		h.serveLinks(w, r)
 	case isFile && !strings.Contains(name, "/"):
 		w.Header().Set("Content-Type", contentType)
 		http.ServeFileFS(w, r, files, "page/"+name)
@@ -94,7 +96,11 @@ func originalRequest(r *http.Request) *http.Request {
 }
 
 func redirect(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Location", "./"+path.Base(originalRequest(r).URL.EscapedPath())+"/")
+	location := "./" + path.Base(originalRequest(r).URL.EscapedPath()) + "/"
+	if r.URL.RawQuery != "" {
+		location += "?" + r.URL.RawQuery
+	}
+	w.Header().Set("Location", location)
 	w.WriteHeader(http.StatusFound)
 }
 
