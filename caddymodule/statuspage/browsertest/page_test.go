@@ -56,9 +56,9 @@ http://%s {
 	return p
 }
 
-func newClient(t *testing.T, cluster pages) *client.Client {
+func newClient(t *testing.T, cluster pages, options ...client.Option) *client.Client {
 	t.Helper()
-	c, err := client.New(cluster.Addrs())
+	c, err := client.New(cluster.Addrs(), options...)
 	if err != nil {
 		t.Fatal(err)
 	}

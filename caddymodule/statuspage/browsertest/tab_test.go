@@ -142,6 +142,18 @@ func (p *tab) await(selector string, texts ...string) {
 	})
 }
 
+// awaitTrue waits until a script evaluates to true.
+func (p *tab) awaitTrue(script string) {
+	p.t.Helper()
+	clustertest.Eventually(p.t, func() error {
+		ok, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](script))
+		if err == nil && !ok {
+			return fmt.Errorf("%s: got false, want true", script)
+		}
+		return err
+	})
+}
+
 // setHidden simulates switching away from the tab, or back to it.
 func (p *tab) setHidden(hidden bool) {
 	p.t.Helper()

@@ -1,4 +1,5 @@
-import { clock, element, viewer, number, owner } from "./format.js";
+import { client } from "./clients.js";
+import { number, timestamp, viewer } from "./format.js";
 import { keyLink } from "./overview.js";
 import { showRows } from "./rows.js";
 import { request, encodeKey } from "./server.js";
@@ -24,11 +25,11 @@ export async function showDenials() {
 	const denials = viewer.seesAll ? (await request(`denials?limit=${maxDenials}`)).denials : [];
 	section.hidden = denials.length === 0;
 	showRows(section.querySelector("tbody"), denials, nameOf, (denial) => [
-		owner(denial),
+		client(denial),
 		denial.key ? [`${denial.op} `, keyLink(denial)] : "connect",
 		[reasons[denial.reason] ?? denial.reason, denial.limit].filter(Boolean).join(" "),
 		number(denial.count),
-		element("time", { dateTime: denial.last }, clock(new Date(denial.last))),
+		timestamp(new Date(denial.last)),
 	]);
 }
 

@@ -1,7 +1,10 @@
-import { count, duration, element, noWaitersText, owner, visible, visibleKey, ownerWithID } from "./format.js";
+import { client, heldBy } from "./clients.js";
+import { count, duration, element, noWaitersText, visible, visibleKey } from "./format.js";
+import { nodeLink } from "./links.js";
 import { poll } from "./poll.js";
 import { showRows } from "./rows.js";
-import { fetchKey, forceRelease } from "./server.js";
+import { decodeKey, fetchKey, forceRelease } from "./server.js";
+import { keepFocus, rememberFocus, setChildren } from "./update.js";
 
 // The dialog with one key's holder and queue. The key is in the URL (#key=…), so that operators can
 // share a link to it.
@@ -18,6 +21,8 @@ let lock = null;
 // pending is the lock that awaits the operator's confirmation. It does not change when the key gets
 // a new holder.
 let pending = null;
+// restoreFocus returns the focus to the link that opened the dialog, which may be gone by then.
+let restoreFocus = () => {};
 
 async function refresh() {
 	const encodedKey = shown;
@@ -38,7 +43,7 @@ async function refresh() {
 
 function showFailure(error) {
 	if (error.status === 404 || error.status === 403) {
-		show({ key: lock?.key ?? decode(shown), key_bytes: lock?.key_bytes, waiters: 0, queue: [] });
+		show({ key: lock?.key ?? decodeKey(shown), key_bytes: lock?.key_bytes, waiters: 0, queue: [] });
 	}
 	if (error.status === 403) {
 		at(".state").textContent = `Access denied: ${error.message}.`;
@@ -48,21 +53,13 @@ function showFailure(error) {
 	}
 }
 
-// decode returns a display name for a key that the server has not described. The key may be invalid
-// UTF-8.
-function decode(encodedKey) {
-	try {
-		return decodeURIComponent(encodedKey);
-	} catch {
-		return encodedKey;
-	}
-}
-
 function show(response) {
 	lock = response;
-	at("#key-name").replaceChildren(...visibleKey(lock));
+	setChildren(at("#key-name"), ...visibleKey(lock));
 	at(".state").textContent = lock.holder ? "" : lock.waiters ? "Not held: all waiters are disconnected." : "This key is free.";
-	at(".elsewhere").textContent = lock.may_force_release && lock.holder && !isActive() ? `To force-release it, open the page of the active node${lock.active ? ", " + lock.active : ""}.` : "";
+	setChildren(at(".elsewhere"), ...lock.may_force_release && lock.holder && !isActive()
+		? ["To force-release it, open the page of the active node", ...lock.active ? [", ", nodeLink(lock.active, `key=${shown}`)] : [], "."]
+		: []);
 	showFacts();
 	showReleaseButton();
 	if (pending && !confirm.disabled && pending.token !== lock.token) {
@@ -70,7 +67,7 @@ function show(response) {
 	}
 	showRows(at("tbody"), lock.queue.map((waiter, index) => ({ ...waiter, index: index + 1 })), (waiter) => String(waiter.index), (waiter) => [
 		String(waiter.index),
-		[...ownerWithID(waiter), waiter.away ? element("em", {}, " disconnected, skipped") : ""],
+		[...client(waiter, { withID: true }), waiter.away ? element("em", {}, " disconnected, skipped") : ""],
 		duration(waiter.waited),
 		waiter.wait_left === undefined ? "never" : duration(waiter.wait_left),
 	]);
@@ -82,18 +79,19 @@ function show(response) {
 const isActive = () => lock.role === "active";
 
 function showReleaseButton() {
-	release.hidden = !lock?.may_force_release || pending !== null || !lock.holder || !isActive();
+	keepFocus(() => {
+		release.hidden = !lock?.may_force_release || pending !== null || !lock.holder || !isActive();
+	});
 }
 
 function showFacts() {
-	const facts = lock.holder ? [
-		["Held by", ownerWithID(lock.holder)],
-		["For", duration(lock.held_for)],
-		["Lease", `${duration(lock.lease)}, expires in ${duration(lock.lease_left)} unless renewed`],
-		["Token", lock.token],
-	] : [];
-	const next = facts.flatMap(([name, value]) => [element("dt", {}, name), element("dd", {}, ...[value].flat())]);
-	at("dl").replaceChildren(...next);
+	at("dl").hidden = !lock.holder;
+	if (lock.holder) {
+		setChildren(at(".holder"), ...heldBy(lock, { withID: true }));
+		setChildren(at(".held-for"), duration(lock.held_for));
+		setChildren(at(".lease"), `${duration(lock.lease)}, expires in ${duration(lock.lease_left)} unless renewed`);
+		setChildren(at(".token"), lock.token);
+	}
 }
 
 const refreshNow = poll(refresh, interval);
@@ -102,10 +100,10 @@ const refreshNow = poll(refresh, interval);
 release.addEventListener("click", () => {
 	pending = lock;
 	at("#confirm-question").replaceChildren("Force-release ", element("b", { className: "key" }, ...visibleKey(lock)), ", held by ",
-		element("b", {}, ...ownerWithID(lock.holder)), "?");
+		...heldBy(lock, { withID: true }), "?");
 	const next = lock.queue.find((waiter) => !waiter.away);
 	at(".consequence").replaceChildren("The holder is not notified and may keep working until its next renewal fails. ",
-		...next ? ["The lock goes to ", ...owner(next), ", the next waiter."] : ["No waiter is connected, so the key becomes free."]);
+		...next ? ["The lock goes to ", ...client(next), ", the next waiter."] : ["No waiter is connected, so the key becomes free."]);
 	at(".confirm").hidden = false;
 	showReleaseButton();
 	cancel.focus();
@@ -114,10 +112,10 @@ release.addEventListener("click", () => {
 cancel.addEventListener("click", () => endPrompt());
 
 confirm.addEventListener("click", async () => {
-	const encodedKey = shown, { token, holder } = pending;
+	const encodedKey = shown, released = pending;
 	confirm.disabled = true;
-	const outcome = await forceRelease(encodedKey, token).then(
-		() => ["Released the lock held by ", ...ownerWithID(holder), "."],
+	const outcome = await forceRelease(encodedKey, released.token).then(
+		() => ["Released the lock held by ", ...heldBy(released, { withID: true }), "."],
 		(error) => [`Force-release failed: ${error.message}.`]);
 	if (encodedKey === shown) {
 		endPrompt(...outcome);
@@ -131,15 +129,16 @@ function endPrompt(...outcome) {
 	at(".confirm").hidden = true;
 	at(".outcome").replaceChildren(...outcome);
 	showReleaseButton();
-	(release.hidden ? close : release).focus();
+	// After an outcome, the button would aim at the next holder.
+	(release.hidden || outcome.length ? close : release).focus();
 }
 
 // resetDialog clears the previous key's data.
 function resetDialog() {
 	lock = pending = null;
 	confirm.disabled = false;
-	at("#key-name").replaceChildren(...visible(decode(shown)));
-	at("dl").replaceChildren();
+	at("#key-name").replaceChildren(...visible(decodeKey(shown)));
+	at("dl").hidden = true;
 	at("tbody").replaceChildren();
 	at(".confirm").hidden = true;
 	for (const text of [".state", ".elsewhere", ".outcome", ".empty"]) {
@@ -157,6 +156,7 @@ function syncWithURL() {
 	}
 	resetDialog();
 	if (!dialog.open) {
+		restoreFocus = rememberFocus();
 		dialog.showModal();
 	}
 	refreshNow();
@@ -176,5 +176,10 @@ close.addEventListener("click", () => {
 	clearURL();
 });
 dialog.addEventListener("close", clearURL); // Also covers Escape. The event arrives asynchronously.
+dialog.addEventListener("close", () => {
+	if (!document.activeElement.closest("main, #search")) {
+		restoreFocus();
+	}
+});
 addEventListener("hashchange", syncWithURL);
 syncWithURL();

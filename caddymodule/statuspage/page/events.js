@@ -1,7 +1,9 @@
-import { clock, count, duration, element, owner, ownerWithID } from "./format.js";
+import { heldBy } from "./clients.js";
+import { clock, count, duration, element, timestamp } from "./format.js";
 import { roleText } from "./health.js";
 import { keyLink } from "./overview.js";
 import { addressOf } from "./server.js";
+import { keepFocus, setChildren } from "./update.js";
 
 // The list of recent events. It shows only notable ones, because a busy server grants too many
 // locks to read.
@@ -15,10 +17,10 @@ const list = section.querySelector("ol");
 const gap = section.querySelector(".gap");
 
 const sentences = {
-	expired: (event) => ["The lease of ", keyLink(event), ` expired while ${count(event.waiters, "client")} waited. It was held for ${duration(event.for)} by `, ...owner(event.holder)],
-	forced: (event) => [keyLink(event), " was force-released from ", ...owner(event.holder), ` after ${duration(event.for)}`],
-	conflict: (event) => [keyLink(event), " had two holders, because two nodes could not reach each other. The lock of ", ...ownerWithID(event.lost.holder), " is void",
-		...event.holder.address ? ["; the lock of ", ...ownerWithID(event.holder), " was kept"] : []],
+	expired: (event) => ["The lease of ", keyLink(event), ` expired while ${count(event.waiters, "client")} waited. It was held for ${duration(event.for)} by `, ...heldBy(event)],
+	forced: (event) => [keyLink(event), " was force-released from ", ...heldBy(event), ` after ${duration(event.for)}`],
+	conflict: (event) => [keyLink(event), " had two holders, because two nodes could not reach each other. The lock of ", ...heldBy(event.lost, { withID: true }), " is void",
+		...event.holder.address ? ["; the lock of ", ...heldBy(event, { withID: true }), " was kept"] : []],
 	role: (event) => [`This node is ${roleText(event.role)}`, event.role !== "standby" ? "" : event.active ? `; ${event.active} is active` : "; no active node is known"],
 };
 
@@ -36,7 +38,7 @@ function open() {
 	});
 	stream.addEventListener("error", () => {
 		if (!gap.textContent) {
-			gap.textContent = `Event stream disconnected since ${clock(new Date())}.`;
+			gap.append("Event stream disconnected since ", timestamp(new Date()), ".");
 		}
 		close();
 		timer = setTimeout(open, pause);
@@ -58,14 +60,18 @@ function add(kind, id, event) {
 	if (Array.from(list.children).some((item) => item.dataset.name === name)) {
 		return;
 	}
-	const moment = new Date(event.time);
-	const item = element("li", { className: kind }, element("time", { dateTime: event.time }, clock(moment)), " ", element("span", {}, ...sentences[kind](event)));
+	const item = element("li", { className: kind }, timestamp(new Date(event.time)), " ", element("span", {}, ...sentences[kind](event)));
 	item.dataset.name = name;
 	list.prepend(item);
 	while (list.children.length > maxEvents) {
-		list.lastChild.remove();
+		keepFocus(() => list.lastChild.remove());
 	}
 	showEmpty();
+}
+
+// updateDates adds the date to the times that were rendered before midnight.
+export function updateDates() {
+	document.querySelectorAll("time").forEach((time) => setChildren(time, clock(new Date(time.dateTime))));
 }
 
 function showEmpty() {

@@ -58,6 +58,9 @@ export function clock(moment) {
 	return moment.toDateString() === new Date().toDateString() ? time : `${moment.toLocaleDateString("en-CA")} ${time}`;
 }
 
+// timestamp renders a moment. Its tooltip has the time in UTC, for searching logs.
+export const timestamp = (moment) => element("time", { dateTime: moment.toISOString(), title: moment.toISOString() }, clock(moment));
+
 // invisible matches characters that have no glyph or disturb the text around them: control and
 // format characters, direction marks, unusual spaces, replacement characters, and combining marks
 // beyond the fourth.
@@ -96,14 +99,3 @@ export function visibleKey(lock) {
 }
 
 const hex = (byte) => "0x" + byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0");
-
-// owner renders a client's identity, if any, and its address.
-export function owner(client) {
-	const address = element("span", { className: "address" }, client.address);
-	return client.identity ? [element("b", {}, ...visible(client.identity)), address] : [address];
-}
-
-// ownerWithID also renders the client's ID.
-export function ownerWithID(client) {
-	return client.client ? [...owner(client), element("span", { className: "client" }, ...visible(client.client))] : owner(client);
-}

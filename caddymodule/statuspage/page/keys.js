@@ -1,18 +1,22 @@
-import { clock, duration, viewer, noWaitersText, number, owner } from "./format.js";
+import { heldBy } from "./clients.js";
+import { clock, count, duration, element, noWaitersText, number, viewer, visibleKey } from "./format.js";
 import { keyLink } from "./overview.js";
 import { poll } from "./poll.js";
 import { showRows } from "./rows.js";
+import { prefixLink, queryOf, revealKeys, selection, watchSelection } from "./search.js";
 import { request, encodeKey } from "./server.js";
+import { keepFocus } from "./update.js";
 
 const interval = 4000;
+// Without this bound, one request that timed out would freeze the list for many minutes.
+const maxPause = 30000;
 const pageLength = 50;
 // How long a search may take, in milliseconds.
 const searchTimeout = 60000;
 
 const section = document.querySelector("#keys");
-const form = section.querySelector("form");
 const empty = section.querySelector(".empty");
-const { first, next } = Object.fromEntries(Array.from(section.querySelectorAll("nav button"), (button) => [button.name, button]));
+const { first, previous, next } = Object.fromEntries(Array.from(section.querySelectorAll("nav button"), (button) => [button.name, button]));
 
 // cursors has the cursor of each page after the first, up to the current one. after is the cursor
 // of the next page.
@@ -20,20 +24,14 @@ let cursors = [];
 let after = "";
 
 // currentQuery returns the query string for the form and the current page.
-function currentQuery() {
-	const query = new URLSearchParams({ limit: pageLength, prefix: form.elements.prefix.value, after: cursors.at(-1) ?? "" });
-	if (form.elements.waiting.checked) {
-		query.set("waiting", "true");
-	}
-	return query.toString();
-}
+const currentQuery = () => queryOf({ ...selection(), limit: pageLength, after: cursors.at(-1) });
 
-// refresh loads the page of keys and returns the minimum pause before the next load. The server may
-// scan millions of keys, so the pause keeps it idle 90% of the time.
+// refresh loads the page of keys and returns the minimum pause before the next load. The server
+// reads all its keys, so the pause keeps it idle 95% of the time.
 async function refresh() {
 	const query = currentQuery(), start = performance.now();
 	try {
-		const response = await request(`keys?${query}`, { timeout: searchTimeout });
+		const response = await request(`browse?${query}`, { timeout: searchTimeout });
 		if (query === currentQuery()) {
 			show(response);
 		}
@@ -41,37 +39,48 @@ async function refresh() {
 		// The verdict reports a lost connection. Show only errors from the server here.
 		empty.textContent = error.status ? `Could not refresh the list: ${error.message}.` : "";
 	}
-	return 9 * (performance.now() - start);
+	return Math.min(maxPause, 19 * (performance.now() - start));
 }
 
+const lockCells = (lock) => [
+	keyLink(lock),
+	heldBy(lock),
+	lock.holder ? duration(lock.held_for) : "–",
+	lock.holder ? duration(lock.lease_left) : "–",
+	number(lock.waiters),
+];
+
+const groupCells = (group) => [
+	prefixLink(encodeKey(group), element("b", {}, ...visibleKey(group)), " ", element("span", { className: "size" }, `${count(group.keys, "key")} ›`)),
+	[], [], [],
+	number(group.waiters),
+];
+
 function show(response) {
-	const { keys, more, after: last } = response;
-	after = last ?? "";
-	showRows(section.querySelector("tbody"), keys, encodeKey, (lock) => [
-		keyLink(lock),
-		lock.holder ? owner(lock.holder) : "none",
-		lock.holder ? duration(lock.held_for) : "–",
-		lock.holder ? duration(lock.lease_left) : "–",
-		number(lock.waiters),
-	]);
-	empty.textContent = keys.length ? "" : emptyText(response);
-	first.disabled = cursors.length === 0;
-	next.disabled = !more;
-	section.querySelector("nav").hidden = cursors.length === 0 && !more;
+	const { entries, total, more } = response;
+	after = response.after ?? "";
+	showRows(section.querySelector("tbody"), entries, ({ lock, group }) => encodeKey(lock ?? group), ({ lock, group }) => lock ? lockCells(lock) : groupCells(group));
+	empty.textContent = entries.length ? "" : emptyText(response);
+	// A disabled button would lose the focus.
+	first.ariaDisabled = previous.ariaDisabled = cursors.length === 0;
+	next.ariaDisabled = !more;
+	keepFocus(() => {
+		section.querySelector("nav").hidden = cursors.length === 0 && !more;
+	});
 	section.querySelector(".page").textContent = `page ${cursors.length + 1}`;
 	section.ariaBusy = "false";
-	section.querySelector(".moment").textContent = `as of ${clock(new Date())}`;
+	section.querySelector(".moment").textContent = `${count(total, "key")} as of ${clock(new Date())}`;
 }
 
 function emptyText(response) {
 	if (cursors.length) {
 		return "Nothing is left on this page.";
 	}
-	if (form.elements.prefix.value) {
+	if (selection().prefix && !selection().waiting) {
 		return `No keys match this prefix. The search is case-sensitive. A key that is not listed is free${viewer.seesAll ? "" : ", or hidden from you"}.`;
 	}
-	if (form.elements.waiting.checked) {
-		return noWaitersText(response);
+	if (selection().waiting) {
+		return selection().prefix && !response.waiters_incomplete ? "No visible key with this prefix has waiters." : noWaitersText(response);
 	}
 	return viewer.seesAll ? "No keys are held or waited for." : "None of the keys that you can see is held or waited for.";
 }
@@ -80,15 +89,17 @@ const refreshNow = poll(refresh, interval);
 
 function turnTo(pages) {
 	cursors = pages;
+	after = "";
 	section.ariaBusy = "true";
 	refreshNow();
 }
 
 first.addEventListener("click", () => turnTo([]));
-next.addEventListener("click", () => turnTo([...cursors, after]));
-form.addEventListener("submit", (event) => event.preventDefault());
-let typing;
-form.addEventListener("input", () => {
-	clearTimeout(typing);
-	typing = setTimeout(() => turnTo([]), 200);
+previous.addEventListener("click", () => turnTo(cursors.slice(0, -1)));
+next.addEventListener("click", () => {
+	if (after) {
+		turnTo([...cursors, after]);
+	}
 });
+[first, previous, next].forEach((button) => button.addEventListener("click", revealKeys));
+watchSelection(() => turnTo([]));

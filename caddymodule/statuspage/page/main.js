@@ -1,8 +1,9 @@
 import "./detail.js";
 import "./keys.js";
 import { showDenials } from "./denials.js";
-import { watchEvents } from "./events.js";
+import { updateDates, watchEvents } from "./events.js";
 import { clock } from "./format.js";
+import { updateLinks } from "./links.js";
 import { showContended, showStatus, showVerdict } from "./overview.js";
 import { poll } from "./poll.js";
 import { request } from "./server.js";
@@ -16,17 +17,19 @@ const live = document.querySelector("#live");
 let lastUpdate = null;
 
 async function refresh() {
-	let responses;
+	updateDates();
+	let status, contended, links;
 	try {
-		responses = await Promise.all([request("status"), request(`contended?limit=${contendedLimit}`)]);
+		[status, contended, links] = await Promise.all([request("status"), request(`contended?limit=${contendedLimit}`), request("links")]);
 	} catch (error) {
 		showFailure(error);
 		return;
 	}
 	lastUpdate = new Date();
 	showLive(true, `live, ${clock(lastUpdate)}`);
-	showStatus(responses[0]);
-	showContended(responses[1]);
+	updateLinks(status, links);
+	showStatus(status);
+	showContended(contended);
 	await showDenials().catch(() => {}); // The next refresh reports a lost connection.
 }
 

@@ -1,8 +1,11 @@
-import { count, duration, element, viewer, noWaitersText, number, owner, visible, visibleKey } from "./format.js";
+import { heldBy } from "./clients.js";
+import { count, duration, element, viewer, noWaitersText, number, visible, visibleKey } from "./format.js";
 import { assessHealth, peerState, roleText } from "./health.js";
+import { nodeLink } from "./links.js";
 import { Plot } from "./plot.js";
 import { showRows } from "./rows.js";
 import { encodeKey } from "./server.js";
+import { keepFocus, setChildren } from "./update.js";
 
 const at = (selector) => document.querySelector(selector);
 
@@ -27,7 +30,7 @@ export function showVerdict({ level, headline, notes }) {
 	// Screen readers announce every update, so skip updates that change nothing.
 	if (verdict.dataset.level !== level || verdict.textContent !== next.map((node) => node.textContent).join("")) {
 		verdict.dataset.level = level;
-		verdict.replaceChildren(...next);
+		keepFocus(() => verdict.replaceChildren(...next));
 	}
 	document.title = `${level === "good" ? "" : marks[level] + " "}${headline}`;
 }
@@ -52,7 +55,7 @@ export function showStatus(status) {
 		` · up ${duration(status.uptime)} · ${count(status.held, "lock")} held · ${count(status.connections, "connection")}`);
 	at("#cluster").hidden = status.peers.length === 0;
 	showRows(at("#cluster tbody"), status.peers, (peer) => peer.address, (peer) => [
-		[element("span", { className: "address" }, peer.address), peer.this ? element("span", { className: "this" }, "this node") : ""],
+		[nodeLink(peer.address), peer.this ? element("span", { className: "this" }, "this node") : ""],
 		element(peer.role === "active" ? "strong" : "span", {}, roleText(peer.role)),
 		element("span", { title: peer.lag ? `${count(peer.lag, "change")} behind` : "" }, peerState(peer)),
 	]);
@@ -67,7 +70,7 @@ function showOperator(operator) {
 	}
 	const { name, allow, deny } = operator;
 	const seen = [...allow.look, ...allow.force_release.filter((key) => !allow.look.some((other) => includes(other, key)))];
-	at("#operator").replaceChildren("Signed in as ", element("b", {}, name), " · can see ", ...keyList(seen, deny.look), " · can force-release ", ...keyList(allow.force_release, deny.force_release));
+	setChildren(at("#operator"), "Signed in as ", element("b", {}, name), " · can see ", ...keyList(seen, deny.look), " · can force-release ", ...keyList(allow.force_release, deny.force_release));
 }
 
 // includes reports whether one key pattern covers another.
@@ -123,7 +126,7 @@ function showRanking(section, locks, source) {
 		keyLink(lock),
 		duration(lock.longest_wait),
 		number(lock.waiters),
-		lock.holder ? owner(lock.holder) : "none",
+		heldBy(lock),
 	]);
 	at(`${section} .empty`).textContent = locks.length ? "" : noWaitersText(source);
 }

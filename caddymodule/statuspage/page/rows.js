@@ -1,21 +1,28 @@
 import { element } from "./format.js";
+import { keepFocus, setChildren } from "./update.js";
 
 // showRows renders items into a table body. It reuses each item's row, so that focus and selection
 // survive. idOf returns an item's ID. cellsOf returns its cells, each a string, a node or a list of
 // them.
 export function showRows(body, items, idOf, cellsOf) {
 	const earlier = new Map(Array.from(body.rows, (row) => [row.dataset.id, row]));
-	items.forEach((item, index) => {
+	const rows = items.map((item) => {
 		const id = idOf(item);
 		const row = earlier.get(id) ?? newRow(body, id);
 		earlier.delete(id);
-		fill(row, cellsOf(item));
-		if (body.rows[index] !== row) {
-			body.insertBefore(row, body.rows[index] ?? null);
-		}
+		cellsOf(item).forEach((content, column) => setChildren(row.cells[column], ...[content].flat()));
+		return row;
 	});
-	earlier.forEach((row) => row.remove());
-	body.closest("table").hidden = items.length === 0;
+	keepFocus(() => {
+		// Removing comes first, so that a row moves only if the order has changed.
+		earlier.forEach((row) => row.remove());
+		rows.forEach((row, index) => {
+			if (body.rows[index] !== row) {
+				body.insertBefore(row, body.rows[index] ?? null);
+			}
+		});
+		body.closest("table").hidden = items.length === 0;
+	});
 }
 
 function newRow(body, id) {
@@ -27,15 +34,4 @@ function newRow(body, id) {
 		row.append(cell);
 	}
 	return row;
-}
-
-// fill updates only the cells that changed.
-function fill(row, contents) {
-	contents.forEach((content, column) => {
-		const cell = row.cells[column];
-		const next = element("td", {}, ...[content].flat());
-		if (next.innerHTML !== cell.innerHTML) {
-			cell.replaceChildren(...next.childNodes);
-		}
-	});
 }

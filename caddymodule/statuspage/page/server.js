@@ -32,6 +32,15 @@ export function encodeKey(lock) {
 	return Array.from(atob(lock.key_bytes), (byte) => "%" + byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
 }
 
+// decodeKey returns a percent-encoded key for display. It stays encoded if it is not valid UTF-8.
+export function decodeKey(encodedKey) {
+	try {
+		return decodeURIComponent(encodedKey);
+	} catch {
+		return encodedKey;
+	}
+}
+
 export const fetchKey = (encodedKey) => request(`keys/?key=${encodedKey}`);
 
 // forceRelease ends a lock only if it still has this token.

@@ -1,0 +1,143 @@
+package browsertest
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/clustertest"
+)
+
+// startShop starts a cluster in which three named clients and an anonymous one hold 130 keys.
+func startShop(t *testing.T) pages {
+	t.Helper()
+	keys := map[string][]string{
+		"billing":  {"invoices/2026-12", "invoices/2026-11", "reports/daily"},
+		"deployer": {"deploy/staging", "deploy/prod", "migrations"},
+	}
+	for i := range 120 {
+		keys["checkout"] = append(keys["checkout"], fmt.Sprintf("orders/%s/%d", []string{"eu", "us"}[i%2], 48000+i))
+	}
+	tokenOf := func(name string) string { return name + strings.Repeat("x", 32) }
+	rules := "access {\nallow acquire *\n"
+	for name := range keys {
+		rules += fmt.Sprintf("client %s {\ntoken_sha256 %x\nallow acquire *\n}\n", name, sha256.Sum256([]byte(tokenOf(name))))
+	}
+	cluster := startPagesOf(t, clustertest.Config{Options: rules + "}"})
+	for name := range keys {
+		hold(t, newClient(t, cluster, client.WithAccessToken(tokenOf(name))), keys[name]...)
+	}
+	hold(t, newClient(t, cluster), "backup/db", "backup/uploads", "cron:cleanup", "cron:sitemap")
+	for _, key := range []string{"deploy/prod", "deploy/prod", "reports/daily", "orders/eu/48002"} {
+		waiter := newClient(t, cluster, client.WithAccessToken(tokenOf("billing")))
+		go func() { _, _ = waiter.Acquire(t.Context(), key, client.WithWait(time.Hour)) }()
+	}
+	return cluster
+}
+
+func TestOperatorFindsKeyOnEveryScreen(t *testing.T) {
+	cluster := startShop(t)
+	browser := startBrowser(t)
+	for name, s := range map[string]screen{
+		"desktop-light": desktop, "desktop-dark": {desktop.width, desktop.height, "dark"},
+		"phone-light": {phone.width, phone.height, "light"}, "phone-dark": phone,
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := open(t, browser, cluster.urls[cluster.Active()], s)
+			p.await("#longest", "deployer 127.0.0.1:", "billing 127.0.0.1:", "checkout 127.0.0.1:")
+			p.awaitKeys("backup/db", "backup/uploads", "cron:cleanup", "cron:sitemap", "deploy/prod", "deploy/staging")
+			p.await("#keys .moment", "130 keys")
+			p.awaitTrue("document.documentElement.scrollWidth <= innerWidth")
+			p.screenshot(name + "-top")
+			browseGroups(p, name)
+			searchFromAnywhere(p, name)
+			doubleClickRelease(p, name)
+			p.wantCleanConsole()
+		})
+	}
+}
+
+// awaitKeys waits until the list of keys begins with these rows.
+func (p *tab) awaitKeys(rows ...string) {
+	p.t.Helper()
+	for i, row := range rows {
+		p.await(fmt.Sprintf("#keys tbody tr:nth-child(%d) a", i+1), row)
+	}
+}
+
+func (p *tab) awaitInView(selector string) {
+	p.t.Helper()
+	p.awaitTrue(fmt.Sprintf(`{
+		const node = document.querySelector(%q), box = node.getBoundingClientRect();
+		node.contains(document.elementFromPoint(box.left + 5, box.top + 5));
+	}`, selector))
+}
+
+func browseGroups(p *tab, name string) {
+	p.run(`{ const select = document.querySelector("select"); select.value = "/"; select.dispatchEvent(new Event("change")); }`)
+	top := []string{"backup/ 2 keys", "cron:cleanup", "cron:sitemap", "deploy/ 2 keys", "invoices/ 2 keys", "migrations", "orders/ 120 keys", "reports/daily"}
+	p.awaitKeys(top...)
+	p.run(`document.querySelector("#keys").scrollIntoView()`)
+	p.screenshot(name + "-groups")
+	p.click(`#keys a[href*="prefix=orders"]`)
+	p.awaitKeys("orders/eu/ 60 keys", "orders/us/ 60 keys")
+	p.click("#keys tbody a")
+	p.awaitKeys("orders/eu/48000", "orders/eu/48002")
+	p.screenshot(name + "-group")
+
+	p.focus("button[name=next]")
+	p.do(chromedp.KeyEvent(kb.Enter))
+	p.awaitKeys("orders/eu/48100")
+	p.awaitFocus("button[name=next][aria-disabled=true]")
+	p.click("button[name=previous]")
+	p.awaitKeys("orders/eu/48000")
+
+	p.run("history.back()")
+	p.awaitKeys("orders/eu/ 60 keys")
+	p.click("#keys .path a")
+	p.awaitKeys(top...)
+}
+
+func searchFromAnywhere(p *tab, name string) {
+	p.run("scrollTo(0, document.body.scrollHeight)")
+	p.awaitInView("input[name=prefix]")
+	p.run("scrollTo(0, 0)")
+	p.do(chromedp.KeyEvent("/"))
+	p.awaitFocus("input[name=prefix]")
+	// The driver types the slash even though the page cancels the key.
+	p.run("document.activeElement.select()")
+	p.do(chromedp.KeyEvent("deploy/"))
+	p.awaitKeys("deploy/prod", "deploy/staging")
+	p.awaitInView(linkTo("deploy/staging"))
+	p.awaitFocus("input[name=prefix]")
+	p.screenshot(name + "-search")
+}
+
+// doubleClickRelease checks that a second click hits Cancel, and that no button is within a
+// fingertip of the dangerous one.
+func doubleClickRelease(p *tab, name string) {
+	p.click(linkTo("deploy/prod"))
+	p.await("#key", "deployer 127.0.0.1:", "billing 127.0.0.1:")
+	p.screenshot(name + "-key")
+	p.run(`window.boxOf = (name) => document.getElementsByName(name)[0].getBoundingClientRect(); window.opened = boxOf("release")`)
+	p.click("button[name=release]")
+	p.awaitTrue(`document.elementFromPoint(opened.right - 5, opened.bottom - 5).name === "cancel"`)
+	p.awaitTrue(`["cancel", "close"].every((name) => boxOf("confirm").top - boxOf(name).bottom > 48)`)
+	p.screenshot(name + "-confirm")
+}
+
+func TestGroupOfInvalidUTF8Opens(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	hold(t, newClient(t, cluster), "\xff&+/1", "\xff&+/2")
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]]+"?delimiter=%2F", desktop)
+	p.awaitKeys("0xFF&+/ 2 keys")
+	p.click("#keys tbody a")
+	p.awaitKeys("0xFF&+/1", "0xFF&+/2")
+	p.wantCleanConsole()
+}

@@ -1,0 +1,76 @@
+package browsertest
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/caddylock/caddylock/test/clustertest"
+)
+
+func (p *tab) focus(selector string) {
+	p.t.Helper()
+	p.do(chromedp.WaitVisible(chromedp.CSS(selector)))
+	p.run(fmt.Sprintf("document.querySelector(%q).focus()", selector))
+}
+
+func (p *tab) awaitFocus(selector string) {
+	p.t.Helper()
+	p.awaitTrue(fmt.Sprintf("document.activeElement.matches(%q)", selector))
+}
+
+func TestUpdatesKeepFocusAndSelection(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	hold(t, newClient(t, cluster), "a", "b", "c")
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	queue := func(keys ...string) {
+		for _, key := range keys {
+			waiter := newClient(t, cluster)
+			go func() { _, _ = waiter.Acquire(t.Context(), key) }()
+		}
+	}
+
+	// The focused row overtakes another.
+	queue("a", "a", "b")
+	p.focus(`#crowded tr:nth-child(2) a[href="#key=b"]`)
+	queue("b", "b")
+	p.awaitFocus(`#crowded tr:nth-child(1) a[href="#key=b"]`)
+
+	// A selected token outlasts a refresh of the dialog.
+	p.do(chromedp.KeyEvent(kb.Enter))
+	p.await("#key .holder", "127.0.0.1")
+	p.run(`getSelection().selectAllChildren(document.querySelector(".token"))`)
+	queue("b")
+	p.await("#key tr:nth-child(4)", "never")
+	p.awaitTrue(`/^\d+$/.test(getSelection().toString())`)
+
+	// After a force-release, Enter does not aim at the next holder.
+	p.click("button[name=release]")
+	p.click("button[name=confirm]")
+	p.awaitFocus("button[name=close]")
+	p.do(chromedp.KeyEvent(kb.Enter))
+	p.awaitFocus(`#crowded a[href="#key=b"]`)
+
+	// The link that opened the dialog disappears.
+	p.focus(linkTo("c"))
+	p.do(chromedp.KeyEvent(kb.Enter))
+	p.click("button[name=release]")
+	p.click("button[name=confirm]")
+	p.await("#keys .moment", "2 keys")
+	p.do(chromedp.KeyEvent(kb.Escape))
+	p.awaitFocus("#keys")
+}
+
+func TestEventsGetDatesAfterMidnight(t *testing.T) {
+	cluster := startPages(t)
+	p := open(t, startBrowser(t), cluster.urls[cluster.Active()], desktop)
+	p.await("#events", "This node is active")
+	p.run(`window.Date = class extends Date {
+		constructor(moment = Date.now() + 25 * 3600 * 1000) { super(moment); }
+	}`)
+	p.awaitTrue(`/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/.test(document.querySelector("#events li time").textContent)`)
+	p.screenshot("dates")
+	p.wantCleanConsole()
+}

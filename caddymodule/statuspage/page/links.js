@@ -1,0 +1,79 @@
+import { element, visible } from "./format.js";
+import { setChildren } from "./update.js";
+
+// Links to the other nodes' pages. A node knows only its peers' lock addresses, so a page's URL is
+// either configured or guessed. Each link names its node (?node=…), and the page that opens checks
+// that name.
+
+// pages maps the address of each other node to the URL of its page, or to null.
+let pages = new Map();
+
+// updateLinks takes the responses from /status and /links.
+export function updateLinks(status, configured) {
+	const isConfigured = Object.keys(configured).length > 0;
+	const pageOf = (node) => isConfigured ? configured[node] && parseURL(configured[node], location.href) : guessPage(location.href, status.node, node);
+	pages = new Map(status.peers.filter((peer) => !peer.this).map(({ address }) => [address, pageOf(address) ?? null]));
+
+	const missing = [...pages.keys()].filter((node) => !pages.get(node));
+	setChildren(document.querySelector("#cluster .hint"), missing.length
+		? `No page is known for ${missing.join(", ")}. Add “link” to lock_status.`
+		: isConfigured ? "" : "The links are guessed from this page's address.");
+	checkArrival(status.node);
+}
+
+// guessPage returns the likely URL of a peer's page, given the URL of this node's page. It returns
+// null if the browser did not use this node's own host, as with a proxy or a tunnel.
+export function guessPage(href, thisNode, peer) {
+	const page = new URL(".", href), from = splitAddress(thisNode), to = splitAddress(peer);
+	if (!from || !to || !sameHost(page.hostname, from.host)) {
+		return null;
+	}
+	if (!sameHost(from.host, to.host)) {
+		page.hostname = to.host;
+		return page;
+	}
+	// Nodes on one host usually number their pages' ports like their lock ports.
+	const port = Number(page.port) + to.port - from.port;
+	if (!page.port || port < 1 || port > 65535) {
+		return null;
+	}
+	page.port = port;
+	return page;
+}
+
+function parseURL(text, base) {
+	try {
+		return new URL(text, base);
+	} catch {
+		return null;
+	}
+}
+
+// splitAddress returns null for an address that a browser cannot reach, such as a Unix socket.
+function splitAddress(address) {
+	const url = address.includes("/") ? null : parseURL(`http://${address}`);
+	return url && { host: url.hostname, port: Number(url.port || 80) };
+}
+
+const loopback = ["localhost", "127.0.0.1", "[::1]"];
+const sameHost = (a, b) => a === b || loopback.includes(a) && loopback.includes(b);
+
+// checkArrival warns if a link for another node has led here.
+function checkArrival(thisNode) {
+	const wanted = new URLSearchParams(location.search).get("node");
+	const text = wanted && wanted !== thisNode
+		? `The link was for ${wanted}, but this page shows ${thisNode || "a single node"}. Set the right URL with “link” in lock_status.`
+		: "";
+	document.querySelectorAll(".wrong-node").forEach((warning) => setChildren(warning, ...visible(text)));
+}
+
+// nodeLink renders a node's address, as a link if its page is known. hash can select a key there.
+export function nodeLink(node, hash = "") {
+	if (!pages.get(node)) {
+		return element("span", { className: "address" }, node);
+	}
+	const url = new URL(pages.get(node));
+	url.searchParams.set("node", node);
+	url.hash = hash;
+	return element("a", { className: "address", href: url }, node);
+}

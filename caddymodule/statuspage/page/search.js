@@ -1,0 +1,103 @@
+import { element, visible } from "./format.js";
+import { decodeKey } from "./server.js";
+import { setChildren } from "./update.js";
+
+// The controls that select keys. The selection is in the URL's query, so it survives a reload, and
+// Back leaves a group. Values stay percent-encoded, because a prefix need not be valid UTF-8.
+
+// How long to wait for the next keystroke, in milliseconds.
+const typingPause = 200;
+
+const form = document.querySelector("#search");
+const section = document.querySelector("#keys");
+const { prefix, delimiter, waiting } = form.elements;
+
+const parameter = (name) => location.search.match(`[?&]${name}=([^&]*)`)?.[1] ?? "";
+
+// selection returns the parameters for /browse.
+export const selection = () => ({ prefix: parameter("prefix"), delimiter: parameter("delimiter"), waiting: parameter("waiting") });
+
+// queryOf joins percent-encoded parameters and omits the empty ones.
+export const queryOf = (parameters) => Object.entries(parameters).filter(([, value]) => value).map((pair) => pair.join("=")).join("&");
+
+const urlWith = (changes) => `?${queryOf({ node: parameter("node"), ...selection(), ...changes })}`;
+
+// prefixLink returns a link that selects the keys with a prefix.
+export const prefixLink = (encodedPrefix, ...children) => element("a", { className: "key prefix", href: urlWith({ prefix: encodedPrefix }) }, ...children);
+
+// showPath renders the prefix, with a link for each group around it.
+function showPath() {
+	const text = prefix.value, links = [prefixLink("", "All keys")];
+	for (let start = 0, end; start < text.length; start = end) {
+		const found = delimiter.value ? text.indexOf(delimiter.value, start) : -1;
+		end = found < 0 ? text.length : found + delimiter.value.length;
+		const part = visible(text.slice(start, end));
+		links.push(" › ", end < text.length ? prefixLink(encodeURIComponent(text.slice(0, end)), ...part) : element("span", { className: "key" }, ...part));
+	}
+	setChildren(section.querySelector(".path"), ...text ? links : []);
+}
+
+function fillForm() {
+	const text = decodeKey(parameter("prefix"));
+	if (prefix.value !== text) { // An assignment can interrupt a phone's keyboard in mid-word.
+		prefix.value = text;
+	}
+	delimiter.value = decodeKey(parameter("delimiter"));
+	waiting.checked = parameter("waiting") === "true";
+	showPath();
+}
+
+// revealKeys scrolls to the top of the list.
+export function revealKeys() {
+	section.classList.add("searched");
+	section.scrollIntoView();
+}
+
+// watchSelection calls onChange whenever the operator selects other keys.
+export function watchSelection(onChange) {
+	let shown = queryOf(selection()), typing;
+	function sync() {
+		if (shown !== queryOf(selection())) { // Opening a key also adds to the history.
+			shown = queryOf(selection());
+			fillForm();
+			onChange();
+		}
+	}
+	function select(changes) {
+		history.replaceState(null, "", urlWith(changes) + location.hash);
+		sync();
+	}
+	prefix.addEventListener("input", () => {
+		revealKeys();
+		clearTimeout(typing);
+		typing = setTimeout(() => select({ prefix: encodeURIComponent(prefix.value) }), typingPause);
+	});
+	delimiter.addEventListener("change", () => select({ delimiter: encodeURIComponent(delimiter.value) }));
+	waiting.addEventListener("change", () => select({ waiting: waiting.checked }));
+	section.addEventListener("click", (event) => {
+		const link = event.target.closest("a.prefix");
+		if (link && !event.ctrlKey && !event.metaKey && !event.shiftKey) {
+			event.preventDefault();
+			history.pushState(null, "", link.getAttribute("href"));
+			sync();
+			revealKeys();
+		}
+	});
+	addEventListener("popstate", sync);
+	fillForm();
+}
+
+// Enter moves on to the results, which also closes a phone's keyboard.
+form.addEventListener("submit", (event) => {
+	event.preventDefault();
+	section.focus();
+	revealKeys();
+});
+
+addEventListener("keydown", (event) => {
+	if (event.key === "/" && !event.ctrlKey && !event.metaKey && !event.target.closest("input[type=search], select, dialog[open]")) {
+		event.preventDefault();
+		prefix.focus();
+		prefix.select();
+	}
+});
