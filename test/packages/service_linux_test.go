@@ -96,7 +96,7 @@ func TestUpgradeWithBrokenConfigurationKeepsServing(t *testing.T) {
 func TestInstallationReportsTakenPort(t *testing.T) {
 	m := boot(t)
 	m.run("systemd-run --unit other --socket-property ListenStream=127.0.0.1:7301 true")
-	t.Log(m.run(installNew+" | grep -A1 ^caddylock:", "the service failed to start", "cannot serve locks at 127.0.0.1:7301"))
+	m.run(installNew, "the service failed to start", "cannot serve locks at 127.0.0.1:7301")
 	m.run("systemctl stop other.socket")
 	m.await("caddylock ping")
 }
