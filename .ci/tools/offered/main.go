@@ -49,7 +49,7 @@ type writer struct {
 	skip    *regexp.Regexp
 }
 
-func (w *writer) line(format string, args ...any) { fmt.Fprintf(w, format+"\n", args...) }
+func (w *writer) line(format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) }
 
 // file returns the whole file.
 func (w *writer) file(commit, dir string, patterns []string) ([]byte, error) {

@@ -204,13 +204,13 @@ func (c *comparer) printIntro() {
 	if c.serverCores != "" {
 		where = fmt.Sprintf("core %s, with %d for the load generator", c.serverCores, runtime.NumCPU())
 	}
-	fmt.Fprintf(c.out, "Servers run on %s. Figures are the median (minimum–maximum) of %d slices of %s.\n",
+	_, _ = fmt.Fprintf(c.out, "Servers run on %s. Figures are the median (minimum–maximum) of %d slices of %s.\n",
 		where, c.rounds, c.slice)
 	for _, k := range []kind{redisKind, etcdKind} {
 		if k.installed() {
-			fmt.Fprintf(c.out, "%s version: %s\n", k.name, k.version())
+			_, _ = fmt.Fprintf(c.out, "%s version: %s\n", k.name, k.version())
 		} else {
-			fmt.Fprintf(c.out, "%s is skipped: %s is not installed (on Debian: apt-get install %s).\n", k.name, k.program, k.debian)
+			_, _ = fmt.Fprintf(c.out, "%s is skipped: %s is not installed (on Debian: apt-get install %s).\n", k.name, k.program, k.debian)
 		}
 	}
 }

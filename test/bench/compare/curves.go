@@ -63,7 +63,7 @@ func (c *comparer) drawCurves(ctx context.Context) error {
 	if err := writeCurves(c.curves, panels); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.out, "\nThese are plotted in %s.\n", c.curves)
+	_, _ = fmt.Fprintf(c.out, "\nThese are plotted in %s.\n", c.curves)
 	return nil
 }
 

@@ -82,7 +82,7 @@ func (s *service) awaitLeader(ctx context.Context, members []string) (leader int
 	if err != nil {
 		return 0, err
 	}
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	err = s.active().await(ctx, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()

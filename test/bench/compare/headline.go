@@ -41,8 +41,8 @@ func (c *comparer) drawHeadline(measured []table) error {
 		}
 	}
 	out.end()
-	fmt.Fprintf(c.out, "\nThese are plotted in %s.\n", c.headline)
-	return os.WriteFile(c.headline, barChart(groups), 0o644)
+	_, _ = fmt.Fprintf(c.out, "\nThese are plotted in %s.\n", c.headline)
+	return os.WriteFile(c.headline, barChart(groups), 0o644) // #nosec G306 -- a chart for the manual
 }
 
 // headlineGroups returns a table for each of headlineScenarios, or nil if one is missing. It leaves

@@ -81,7 +81,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	cert, err := newCertificate(dir)
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		if err := writePlot(c.plot, tables); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "\nThese are plotted in %s.\n", c.plot)
+		_, _ = fmt.Fprintf(out, "\nThese are plotted in %s.\n", c.plot)
 	}
 	if err := c.drawHeadline(all); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 type markdownTable struct{ out *tabwriter.Writer }
 
 func newMarkdownTable(out io.Writer, title string, headers ...string) *markdownTable {
-	fmt.Fprintf(out, "\n%s:\n\n", title)
+	_, _ = fmt.Fprintf(out, "\n%s:\n\n", title)
 	t := &markdownTable{tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)}
 	t.row(headers...)
 	t.row(slices.Repeat([]string{"---"}, len(headers))...)

@@ -67,7 +67,7 @@ func writeImage(file string, image *vgsvg.Canvas) error {
 	}
 	// Add fallback fonts with the same metrics.
 	svg := bytes.ReplaceAll(text.Bytes(), []byte("Liberation Sans"), []byte(fontFamily))
-	return os.WriteFile(file, svg, 0o644)
+	return os.WriteFile(file, svg, 0o644) // #nosec G306 -- a chart for the manual
 }
 
 func textStyle() draw.TextStyle {

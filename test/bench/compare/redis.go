@@ -90,7 +90,7 @@ func (s *service) runRedis(i int, addr, first string, options []string) error {
 
 func (s *service) awaitReplicas(ctx context.Context, addr string) error {
 	client := redis.NewClient(&redis.Options{Addr: addr})
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	return s.active().await(ctx, func(ctx context.Context) error {
 		inSync, err := client.Wait(ctx, s.standbys, 100*time.Millisecond).Result()
 		if err == nil && inSync < int64(s.standbys) {

@@ -70,7 +70,7 @@ func startRedisWithSentinels(ctx context.Context, s *service) error {
 // checkDiscovery returns an error until a sentinel has found all replicas and other sentinels.
 func checkDiscovery(ctx context.Context, addr string, replicas int) error {
 	c := redis.NewSentinelClient(&redis.Options{Addr: addr})
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	master, err := c.Master(ctx, masterName).Result()
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func sentinelClient(s *service) (workload.PairFunc, error) {
 // sentinelFailover requests a failover and waits until the master has changed.
 func sentinelFailover(ctx context.Context, s *service) error {
 	c := redis.NewSentinelClient(&redis.Options{Addr: s.addrs[0]})
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	before, err := c.GetMasterAddrByName(ctx, masterName).Result()
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ func newTimer(first, interval time.Duration) (net.Conn, error) {
 	t := timer{os.NewFile(uintptr(fd), "timer")}
 	times := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(first)), Interval: unix.NsecToTimespec(int64(interval))}
 	if err := unix.TimerfdSettime(fd, 0, &times, nil); err != nil {
-		t.Close()
+		_ = t.Close()
 		return nil, fmt.Errorf("setting a timer: %w", err)
 	}
 	return t, nil
