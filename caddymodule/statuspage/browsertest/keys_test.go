@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/clustertest"
@@ -92,7 +91,7 @@ func browseGroups(p *tab, name string) {
 	p.screenshot(name + "-group")
 
 	p.focus("button[name=next]")
-	p.do(chromedp.KeyEvent(kb.Enter))
+	p.pressEnter()
 	p.awaitKeys("orders/eu/48100")
 	p.awaitFocus("button[name=next][aria-disabled=true]")
 	p.click("button[name=previous]")

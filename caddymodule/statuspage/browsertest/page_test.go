@@ -173,7 +173,8 @@ func forceRelease(t *testing.T, browser context.Context, cluster pages, active *
 	p.await(".confirm", "Force-release deploy/prod, held by 127.0.0.1:", "the next waiter.")
 	p.screenshot("confirm")
 	// Cancel has the focus, so Enter is safe.
-	p.do(chromedp.KeyEvent(kb.Enter), chromedp.WaitNotVisible(chromedp.CSS(".confirm")))
+	p.pressEnter()
+	p.do(chromedp.WaitNotVisible(chromedp.CSS(".confirm")))
 	select {
 	case <-lost.Done():
 		t.Fatal("the lock was released without confirmation")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -19,6 +20,20 @@ func (p *tab) focus(selector string) {
 func (p *tab) awaitFocus(selector string) {
 	p.t.Helper()
 	p.awaitTrue(fmt.Sprintf("document.activeElement.matches(%q)", selector))
+}
+
+// pressEnter sends the key and its character as one event. chromedp.KeyEvent sends two, so the key
+// can open the dialog and the character then press its Close button.
+func (p *tab) pressEnter() {
+	p.t.Helper()
+	events := kb.Encode('\r')
+	down, up := *events[0], *events[len(events)-1]
+	down.Text = kb.Enter
+	for _, event := range []input.DispatchKeyEventParams{down, up} {
+		if _, err := chromedp.Call(p.ctx, input.DispatchKeyEvent, event); err != nil {
+			p.t.Fatal(err)
+		}
+	}
 }
 
 func TestUpdatesKeepFocusAndSelection(t *testing.T) {
@@ -39,7 +54,7 @@ func TestUpdatesKeepFocusAndSelection(t *testing.T) {
 	p.awaitFocus(`#crowded tr:nth-child(1) a[href="#key=b"]`)
 
 	// A selected token outlasts a refresh of the dialog.
-	p.do(chromedp.KeyEvent(kb.Enter))
+	p.pressEnter()
 	p.await("#key .holder", "127.0.0.1")
 	p.run(`getSelection().selectAllChildren(document.querySelector(".token"))`)
 	queue("b")
@@ -50,12 +65,12 @@ func TestUpdatesKeepFocusAndSelection(t *testing.T) {
 	p.click("button[name=release]")
 	p.click("button[name=confirm]")
 	p.awaitFocus("button[name=close]")
-	p.do(chromedp.KeyEvent(kb.Enter))
+	p.pressEnter()
 	p.awaitFocus(`#crowded a[href="#key=b"]`)
 
 	// The link that opened the dialog disappears.
 	p.focus(linkTo("c"))
-	p.do(chromedp.KeyEvent(kb.Enter))
+	p.pressEnter()
 	p.click("button[name=release]")
 	p.click("button[name=confirm]")
 	p.await("#keys .moment", "2 keys")
