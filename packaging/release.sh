@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds the packages, tarballs, SBOMs and checksums of the last commit, and replaces dist/ with
-# them. The same commit gives the same bytes. Runs on Linux, and needs Go, git, GNU tar and gzip.
+# them. The same commit gives the same bytes. Runs on Linux, and needs Go, git, GNU tar, gzip, xz
+# and ar.
 #
 #	packaging/release.sh               builds for all targets
 #	packaging/release.sh linux/amd64   builds for the named targets
@@ -24,8 +25,8 @@ check_arguments() {
 check_machine() {
 	local program
 	[ "$(uname)" = Linux ] || fail "releases are built on Linux; ./xcaddy.sh builds the server on this system"
-	for program in go git tar gzip; do
-		command -v "$program" >/dev/null || fail "$program is not installed"
+	for program in go git tar gzip xz ar; do
+		command -v "$program" >/dev/null || fail "$program is not installed; see docs/install.md for the prerequisites"
 	done
 	[ -e "$repository/.git" ] || fail "$repository is not a git clone, so it has no version"
 	[ -z "$(git -C "$repository" status --porcelain)" ] || say "warning: uncommitted changes are left out"
@@ -38,7 +39,7 @@ pin_environment() {
 	VERSION=$(packaging/version.sh)
 	export GOTOOLCHAIN SOURCE_DATE_EPOCH VERSION TZ=UTC LC_ALL=C
 	export CGO_ENABLED=0 GOFLAGS="-trimpath -tags=$TAGS" GOAMD64=v1 GOARM64=v8.0 GOWORK=off
-	unset GOOS GOARCH GOEXPERIMENT GOFIPS140 GZIP TAR_OPTIONS "${!XCADDY_@}"
+	unset GOOS GOARCH GOEXPERIMENT GOFIPS140 GZIP TAR_OPTIONS XZ_OPT XZ_DEFAULTS "${!XCADDY_@}"
 	go version >/dev/null || fail "releases need $GOTOOLCHAIN; install it from https://go.dev/dl/"
 }
 
@@ -96,6 +97,14 @@ write_tarball() {
 		--owner=0 --group=0 --numeric-owner "${1##*/}" | gzip -n >"$work/dist/${1##*/}.tar.gz"
 }
 
+# compress_deb FILE writes a compressed copy to $work/dist. nfpm's own compressors would make the
+# server's package 3 MB larger. One thread gives the same bytes with any number of cores.
+compress_deb() {
+	ar x "$1"
+	xz -4 --threads=1 data.tar
+	ar rcD "$work/dist/$1" debian-binary control.tar.gz data.tar.xz
+}
+
 # write_packages NAME DIR makes a deb and an rpm of the files in DIR.
 write_packages() (
 	cp packaging/nfpm/* "$2"
@@ -105,9 +114,11 @@ write_packages() (
 	cd "$2"
 	cat common.yaml "$1.yaml" >nfpm.yaml
 	find . -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
-	for format in deb rpm; do
-		NAME=$1 quietly "$work/tools/nfpm" package --packager "$format" --target "$work/dist"
-	done
+	NAME=$1 quietly "$work/tools/nfpm" package --packager deb --target .
+	compress_deb ./*.deb
+	# Among the rpm files, the client's completion belongs to the client alone.
+	[ "$1" != caddylock ] || rm completion/{bash/caddylock,zsh/_caddylock,fish/caddylock.fish}
+	NAME=$1 quietly "$work/tools/nfpm" package --packager rpm --target "$work/dist"
 )
 
 # pack TARGET writes all files of a target to $work/dist.

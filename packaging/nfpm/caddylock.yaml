@@ -1,4 +1,7 @@
 # Continues common.yaml.
+  # The deb includes the client. The rpm compresses less well, and depends on it instead.
+  - {src: ./caddylock, dst: /usr/bin/caddylock, packager: deb}
+  - {src: man/man1/*, dst: /usr/share/man/man1/, packager: deb}
   - {src: ./caddylock-server, dst: /usr/bin/caddylock-server}
   - {src: man/man8/*, dst: /usr/share/man/man8/}
   - {src: caddylock.service, dst: /usr/lib/systemd/system/caddylock.service}
@@ -12,10 +15,8 @@
 description: |-
   lock server with leases, fair queues and fencing tokens
   Programs acquire a key over TCP or TLS, hold it for a lease, and queue in
-  order while another program holds it. This package has the server, its
+  order while another program holds it. This package installs the server, its
   systemd service and the caddylock command.
-provides: [caddylock-client]
-conflicts: [caddylock-client]
 recommends: [ca-certificates]
 scripts:
   preinstall: preinstall.sh
@@ -24,9 +25,10 @@ scripts:
   postremove: postremove.sh
 overrides:
   deb:
-    # In an rpm, this would turn every client into a server at the next update.
+    provides: [caddylock-client]
+    conflicts: [caddylock-client]
     replaces: [caddylock-client]
     deb:
       predepends: [passwd]
   rpm:
-    depends: [/usr/sbin/useradd]
+    depends: [caddylock-client, /usr/sbin/useradd]

@@ -9,15 +9,12 @@ maintainer: caddylock maintainers <maintainers@caddylock.invalid>
 homepage: https://github.com/caddylock/caddylock
 license: Apache-2.0
 umask: 0o022
-# With nfpm's gzip or xz, the server's package would be larger than 20 MB.
 deb:
-  compression: zstd:19
+  compression: none # See compress_deb in release.sh.
 rpm:
   compression: zstd:19
   buildhost: localhost
 contents:
-  - {src: ./caddylock, dst: /usr/bin/caddylock}
-  - {src: man/man1/*, dst: /usr/share/man/man1/}
   - {src: completion/bash/*, dst: /usr/share/bash-completion/completions/}
   - {src: completion/fish/*, dst: /usr/share/fish/vendor_completions.d/}
   - {src: completion/zsh/*, dst: /usr/share/zsh/vendor-completions/, packager: deb}

@@ -19,7 +19,7 @@ func TestUpgradeAndRemovalKeepLocks(t *testing.T) {
 	for name, tool := range map[string]struct{ installOld, installNew, remove string }{
 		"deb": {installOld, installNew, "apt-get remove -y caddylock"},
 		// On Debian, rpm does not know which dependencies are installed.
-		"rpm": {"rpm -U --nodeps /old/caddylock-[0-9]*.x86_64.rpm", "rpm -U --nodeps /new/caddylock-[0-9]*.x86_64.rpm", "rpm -e caddylock"},
+		"rpm": {"rpm -U --nodeps /old/caddylock-*.x86_64.rpm", "rpm -U --nodeps /new/caddylock-*.x86_64.rpm", "rpm -e caddylock caddylock-client"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := boot(t)
