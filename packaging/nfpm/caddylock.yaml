@@ -17,7 +17,8 @@ description: |-
   Programs acquire a key over TCP or TLS, hold it for a lease, and queue in
   order while another program holds it. This package installs the server, its
   systemd service and the caddylock command.
-recommends: [ca-certificates]
+# apt would download a recommended package, and fail on a machine without a network.
+suggests: [ca-certificates]
 scripts:
   preinstall: preinstall.sh
   postinstall: postinstall.sh
