@@ -36,6 +36,8 @@ type Acquire struct {
 	Lease time.Duration
 	// Wait is how long to queue for a held key. Zero means not at all, and Forever means no limit.
 	Wait time.Duration
+	// Limit is the most holders that the acquire tolerates. A resent acquire keeps its first limit.
+	Limit Limit
 	// Key may be reused by the caller. The table stores a copy.
 	Key []byte
 }
@@ -85,4 +87,6 @@ type Query struct {
 	Conn Conn
 	Tag  uint64
 	Key  []byte
+	// Who asks for the longest-standing holder. The answer is Identified instead of Queried.
+	Who bool
 }

@@ -5,8 +5,8 @@ import "time"
 // Kind is the kind of an [Effect].
 type Kind uint8
 
-// The kinds of effects. All except Cancelled, Queried, Refused and Conflicted can record a change
-// of the table.
+// The kinds of effects. All except Cancelled, Queried, Identified, Refused and Conflicted can
+// record a change of the table.
 const (
 	// Granted answers an acquire that now holds the key, with a new token.
 	Granted Kind = iota + 1
@@ -39,6 +39,9 @@ const (
 	// describe the winning lock, and Lost the other. Owner is nil if the winner was already
 	// released. It has no reply.
 	Conflicted
+	// Identified answers a query with Who. Token, Owner, Limit and Age describe the longest-standing
+	// holder, which has the smallest token. They are zero if the key is free.
+	Identified
 )
 
 // Op says which command was refused.
@@ -84,6 +87,8 @@ type Effect struct {
 	// Echo marks a duplicate reply for another connection that sent the same acquire. It records no
 	// change.
 	Echo bool
+	// Limit is the limit of the holder or waiter that the effect is about.
+	Limit Limit
 	// Conn is the connection to reply to, or nil.
 	Conn Conn
 	// Owner is the acquire's owner. It is set for Granted, Regranted, Queued, TimedOut, Withdrawn,
@@ -107,13 +112,15 @@ type Effect struct {
 	Term time.Duration
 	// Waited reports whether the acquire was queued (TimedOut).
 	Waited bool
+	// Holders is the number of holders (Identified).
+	Holders int32
 	// Age is how long the acquire was queued (Granted, TimedOut) or the key was held (Released,
-	// Expired).
+	// Expired, Identified).
 	Age time.Duration
 	// Waiters is the number of waiters (Queried), or of connected waiters before the next grant
 	// (Expired).
 	Waiters int
-	// Lost is the losing lock (Conflicted). Only its Key, Token, Owner and Tag are meaningful.
+	// Lost is the losing lock (Conflicted). Only its Key, Token, Owner, Tag and Limit are set.
 	Lost *Held
 }
 

@@ -12,9 +12,11 @@ import (
 
 // Seen describes a key that has a holder or waiters.
 type Seen struct {
-	// Held describes the holder. It has no token or owner if the key is free, which happens when
-	// all waiters are disconnected.
+	// Held describes the holder with the greatest token. It has no token or owner if the key is
+	// free, which happens when all waiters are disconnected.
 	Held
+	// Holders is the number of holders.
+	Holders int
 	// Waiters includes disconnected waiters. Waited is how long the oldest waiter has waited.
 	Waiters int
 	Waited  time.Duration
@@ -25,6 +27,19 @@ func (t *Table) Held() int { return len(t.leases.heap) }
 
 // Waiting returns how many acquires wait.
 func (t *Table) Waiting() int { return t.waiters }
+
+// Shared returns how many holders and waiters are not exclusive.
+func (t *Table) Shared() int { return t.shared }
+
+// Holders describes up to limit holders of a key, from the smallest token up. The results are valid
+// until the table changes.
+func (t *Table) Holders(now Instant, key []byte, limit int) []Held {
+	l := t.locks.find(key)
+	if l == nil || !l.held() || limit <= 0 {
+		return nil
+	}
+	return []Held{t.describeHolder(now, l)}
+}
 
 // Look describes a key and up to limit of its waiters, in order of arrival. ok is false if the key
 // has no holder or waiter. The results are valid until the table changes.
@@ -44,7 +59,7 @@ func (t *Table) Look(now Instant, key []byte, limit int) (seen Seen, queue []Wai
 func (t *Table) describe(now Instant, l *lock) Seen {
 	s := Seen{Held: Held{Key: t.key(l)}}
 	if l.held() {
-		s.Held = t.describeHolder(now, l)
+		s.Held, s.Holders = t.describeHolder(now, l), 1
 	}
 	if l.hasWaiters() {
 		s.Waiters, s.Waited = t.queue(l).size(), now.Since(t.queue(l).since())

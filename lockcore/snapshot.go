@@ -15,6 +15,8 @@ type Held struct {
 	Tag uint64
 	// Lease is the full length, Left the remaining time, and Age the time since the grant.
 	Lease, Left, Age time.Duration
+	// Limit is the most holders that this one tolerates.
+	Limit Limit
 }
 
 func (h *Held) valid() bool {
@@ -31,6 +33,8 @@ type Waiting struct {
 	Lease, Left, Age time.Duration
 	// Away reports whether the waiter is disconnected.
 	Away bool
+	// Limit is the most holders that the acquire tolerates.
+	Limit Limit
 }
 
 // Survives reports whether the acquire is resendable, and so outlives its connections.

@@ -63,6 +63,8 @@ type Table struct {
 	// waiters is the total number of waiters. queues holds their queues, in no order.
 	waiters int
 	queues  []*queue
+	// shared is the number of holders and waiters that are not exclusive.
+	shared int
 
 	// acquires indexes the resendable waiters.
 	acquires shrinkingMap[acquireID, *waiter]
