@@ -62,6 +62,12 @@ type Peer struct {
 	Trouble string
 	// Differs reports whether it is linked but has a different secret or different settings.
 	Differs bool
+	// Old reports whether it is alive and runs a release without shared locks. The active node
+	// refuses shared acquires then.
+	Old bool
+	// CopyWithheld reports whether it is old and gets no copy until the shared locks have ended.
+	// Trouble says so too.
+	CopyWithheld bool
 }
 
 // Status returns the current status.

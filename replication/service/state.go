@@ -60,8 +60,9 @@ type State struct {
 	// RecheckClock is called when the clock lease turns out to have ended. It must not block.
 	RecheckClock func()
 
-	status  atomic.Pointer[Status]
-	healing atomic.Bool
+	status        atomic.Pointer[Status]
+	healing       atomic.Bool
+	sharedRefused atomic.Bool
 	// The clock lease holds until the monotonic instant leaseUntil, while the wall clock stays
 	// within leaseLength of leaseWall. All are nanoseconds.
 	leaseUntil, leaseWall, leaseLength atomic.Int64
@@ -101,6 +102,13 @@ func (s *State) Healing() bool { return s.healing.Load() }
 
 // SetHealing changes the result of Healing.
 func (s *State) SetHealing(healing bool) { s.healing.Store(healing) }
+
+// SharedAllowed reports whether a new acquire may be shared. It may not while a peer cannot read
+// shared locks. Call it under the shard's mutex.
+func (s *State) SharedAllowed() bool { return !s.sharedRefused.Load() }
+
+// SetSharedAllowed changes the result of SharedAllowed.
+func (s *State) SetSharedAllowed(allowed bool) { s.sharedRefused.Store(!allowed) }
 
 // ExtendClockLease starts a new clock lease at the given readings of both clocks.
 func (s *State) ExtendClockLease(now lockcore.Instant, wall time.Time, length time.Duration) {
