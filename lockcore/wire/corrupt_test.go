@@ -18,7 +18,7 @@ func TestSingleByteEditsMatchReference(t *testing.T) {
 	t.Parallel()
 	for _, c := range requests {
 		for i := range len(c.line) {
-			for _, piece := range []string{"", " ", "\r", "\n", "0", "9", ".", "#", "\x00", "A"} {
+			for _, piece := range []string{"", " ", "\r", "\n", "0", "9", ".", "/", "*", "#", "\x00", "A"} {
 				for _, line := range []string{c.line[:i] + piece, c.line[:i] + piece + c.line[i:], c.line[:i] + piece + c.line[i+1:]} {
 					matchReference(t, line)
 				}
@@ -63,7 +63,7 @@ func TestCorruptRequestsReachEveryOutcome(t *testing.T) {
 		}
 	}
 	for _, outcome := range []string{
-		"accepted", CodeBadKey.Error(), CodeBadLease.Error(), CodeBadWait.Error(), wantOp.Error(), wantTag.Error(), wantAcquire.Error(),
+		"accepted", CodeBadKey.Error(), CodeBadLease.Error(), CodeBadLimit.Error(), CodeBadWait.Error(), wantOp.Error(), wantTag.Error(), wantAcquire.Error(),
 		wantRelease.Error(), wantKeep.Error(), wantCancel.Error(), wantQuery.Error(), wantHello.Error(), wantAccess.Error(), wantGiveUp.Error(), wantPing.Error(),
 	} {
 		if seen[outcome] == 0 {
@@ -117,7 +117,7 @@ func TestCorruptRequestsMatchReference(t *testing.T) {
 // corrupt replaces, deletes or inserts a few bytes near the start of the line.
 func corrupt(r *rand.Rand, line string) string {
 	at := r.IntN(min(len(line), 40) + 1)
-	piece := anyOf(r, "", " ", "  ", "0", "00", "1", "9", ".", ".5", "#", "\r", "\x00", "try", "-", "k", maxUint, overUint, "A", "2147483648")
+	piece := anyOf(r, "", " ", "  ", "0", "00", "1", "9", ".", ".5", "#", "\r", "\x00", "try", "who", "/", "/*", "-", "k", maxUint, overUint, "A", "2147483648")
 	cut := min(len(line), at+r.IntN(3))
 	return line[:at] + piece + line[cut:]
 }

@@ -75,7 +75,7 @@ func FuzzParseReply(f *testing.F) {
 		if bytes.IndexByte(line, '\n') >= 0 || ParseReply(line, &r) != nil {
 			return
 		}
-		if !aliases(r.Key, line) || !aliases(r.Active, line) || !aliases(r.Addr, line) || !aliases(r.Text, line) {
+		if !aliases(r.Key, line) || !aliases(r.Active, line) || !aliases(r.Addr, line) || !aliases(r.Text, line) || !aliases(r.Name, line) {
 			t.Errorf("%q: a copy was made", line)
 		}
 		written := reply(r)

@@ -45,7 +45,7 @@ func TestKeyHas1To1024Bytes(t *testing.T) {
 
 // refusal returns the reply that refuses r.
 func refusal(r *Request, code Code) Reply {
-	return Reply{Kind: KindError, Tag: r.Tag, Op: r.Op, Code: code, Target: r.Target, Key: r.Key}
+	return Reply{Kind: KindError, Tag: r.Tag, Op: Op(r.Op.Letter()), Code: code, Target: r.Target, Key: r.Key}
 }
 
 // checkLongKey checks that an oversized key is refused if the refusal fits a line, and is malformed

@@ -69,7 +69,7 @@ func anyAccessToken(r *rand.Rand) []byte {
 
 // anyRequest returns a valid request whose unused fields are zero.
 func anyRequest(r *rand.Rand) Request {
-	q := Request{Op: anyOf(r, OpHello, OpGiveUp, OpAcquire, OpRelease, OpKeep, OpCancel, OpQuery, OpPing), Tag: anyOf(r, 0, anyUint(r, 1))}
+	q := Request{Op: anyOf(r, OpHello, OpGiveUp, OpAcquire, OpRelease, OpKeep, OpCancel, OpQuery, OpWho, OpPing), Tag: anyOf(r, 0, anyUint(r, 1))}
 	switch q.Op {
 	case OpHello:
 		q.Client, q.N, q.AccessToken = anyClient(r), anyUint(r, 1), anyAccessToken(r)
@@ -77,6 +77,7 @@ func anyRequest(r *rand.Rand) Request {
 		q.N = anyUint(r, 1)
 	case OpAcquire:
 		q.Lease, q.Wait = anyTime(r, maxTime), anyOf(r, Try, Forever, anyTime(r, MaxWait))
+		q.Limit = anyOf(r, 0, Unlimited, 2+r.Uint32N(MaxLimit-1)>>r.IntN(20))
 	case OpRelease:
 		q.Token = anyUint(r, 0)
 	case OpKeep:
@@ -92,7 +93,7 @@ func anyRequest(r *rand.Rand) Request {
 
 // anyReply returns a valid reply whose unused fields are zero.
 func anyReply(r *rand.Rand) Reply {
-	p := Reply{Kind: anyOf(r, []Kind("HXATRKCQPME")...), Tag: anyOf(r, 0, anyUint(r, 1))}
+	p := Reply{Kind: anyOf(r, []Kind("HXATRKCQWPME")...), Tag: anyOf(r, 0, anyUint(r, 1))}
 	switch p.Kind {
 	case KindHello:
 		p.Role, p.Active, p.Generation = anyOf(r, RoleActive, RoleStandby), anyWord(r), anyUint(r, 0)
@@ -106,6 +107,9 @@ func anyReply(r *rand.Rand) Reply {
 		p.Target, p.Key = anyUint(r, 0), anyKey(r)
 	case KindQueried:
 		p.Token, p.Left, p.Waiters, p.Key = anyUint(r, 0), anyOf(r, 0, anyTime(r, maxTime)), int(anyUint(r, 0)>>1), anyKey(r)
+	case KindWho:
+		p.Token, p.Holders, p.Age = anyUint(r, 0), int(anyUint(r, 0)>>1), anyOf(r, 0, anyTime(r, maxTime))
+		p.Name, p.Key = anyOf(r, nil, anyClient(r)), anyKey(r)
 	case KindMoved, KindError:
 		return anyAnswer(r, p)
 	}
@@ -125,7 +129,7 @@ func anyAnswer(r *rand.Rand, p Reply) Reply {
 		p.Text = anyKey(r)
 		return p
 	}
-	p.Op = anyRequest(r).Op
+	p.Op = Op(anyRequest(r).Op.Letter())
 	if p.Kind == KindError {
 		p.Code = anyOf(r, codes[:]...)
 	}

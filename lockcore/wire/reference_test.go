@@ -97,10 +97,21 @@ func refRefuse(r Request, lease, wait string) (Request, error) {
 	case key == "" || len(key) > 1024 || strings.ContainsAny(key, "\x00\r"):
 		return r, CodeBadKey
 	}
+	if r.Op == OpKeep && r.Token == 0 && lease == "who" {
+		r.Op = OpWho
+		return r, nil
+	}
+	limit := "1"
+	if parts := strings.SplitN(lease, "/", 2); r.Op == OpAcquire && len(parts) == 2 {
+		lease, limit = parts[0], parts[1]
+	}
 	var ok bool
 	lo, hi := big.NewRat(1, 1000), big.NewRat(math.MaxInt64, 1e9)
 	if r.Lease, ok = refSeconds(lease, lo, hi); !ok {
 		return r, CodeBadLease
+	}
+	if r.Limit, ok = refLimit(limit); !ok {
+		return r, CodeBadLimit
 	}
 	if r.Wait, ok = refWait(wait); !ok {
 		return r, CodeBadWait
@@ -112,6 +123,19 @@ func refRefuse(r Request, lease, wait string) (Request, error) {
 		r.Lease = 0
 	}
 	return r, nil
+}
+
+func refLimit(s string) (uint32, bool) {
+	switch s {
+	case "*":
+		return math.MaxUint32, true
+	case "1":
+		return 0, true
+	}
+	if n, ok := refPositive(s); ok && n <= 1e6 {
+		return uint32(n), true
+	}
+	return 0, false
 }
 
 func refWait(s string) (time.Duration, bool) {

@@ -15,6 +15,7 @@ const (
 	KindKept      Kind = 'K'
 	KindCancelled Kind = 'C'
 	KindQueried   Kind = 'Q'
+	KindWho       Kind = 'W'
 	KindPong      Kind = 'P'
 	KindMoved     Kind = 'M'
 	KindError     Kind = 'E'
@@ -47,12 +48,18 @@ type Reply struct {
 	// Op is the op of the request that M or E answers. It is 0 in the notice M and in "E
 	// malformed".
 	Op Op
-	// Token is set in A, R, K and Q. In Q it is 0 if the key is free.
+	// Token is set in A, R, K, Q and W. In Q and W it is 0 if the key is free.
 	Token uint64
 	// Left is the remaining lease in Q. It is rounded up to the millisecond when written.
 	Left time.Duration
 	// Waiters is the number of waiters in Q.
 	Waiters int
+	// Holders is the number of holders in W.
+	Holders int
+	// Age and Name in W describe the longest-standing holder: the time since its grant, and its
+	// [ClientName]. An unknown name is empty here and "-" on the wire.
+	Age  time.Duration
+	Name []byte
 	// Target is the tag of the acquire to cancel, in C and in an M or E that answers C.
 	Target uint64
 	// N is the connection number in X.
@@ -102,7 +109,7 @@ func AppendGranted(dst []byte, tag, token uint64, key []byte) []byte {
 	return appendLast(appendNumber(appendHead(dst, byte(KindGranted), tag), token), key)
 }
 
-// appendOther appends the fields of H, X, P, M and E.
+// appendOther appends the fields of H, X, W, P, M and E.
 func appendOther(dst []byte, r *Reply) []byte {
 	switch r.Kind {
 	case KindGaveUp:
@@ -112,6 +119,8 @@ func appendOther(dst []byte, r *Reply) []byte {
 		dst = append(append(dst, ' '), r.Role.String()...)
 		dst = append(append(dst, ' '), r.Active...)
 		dst = appendNumber(dst, r.Generation)
+	case KindWho:
+		return appendWho(dst, r)
 	case KindMoved:
 		return appendMoved(dst, r)
 	case KindError:
@@ -120,19 +129,30 @@ func appendOther(dst []byte, r *Reply) []byte {
 	return append(dst, '\n')
 }
 
+func appendWho(dst []byte, r *Reply) []byte {
+	dst = appendNumber(dst, r.Token)
+	dst = appendNumber(dst, uint64(max(0, r.Holders)))
+	dst = appendTime(append(dst, ' '), r.Age)
+	dst = append(append(dst, ' '), r.Name...)
+	if len(r.Name) == 0 {
+		dst = append(dst, '-')
+	}
+	return appendLast(dst, r.Key)
+}
+
 func appendMoved(dst []byte, r *Reply) []byte {
 	dst = append(append(dst, ' '), r.Addr...)
 	if r.Op == 0 {
 		return append(appendNumber(dst, r.Generation), '\n')
 	}
-	return appendAnswered(append(dst, ' ', byte(r.Op)), r)
+	return appendAnswered(append(dst, ' ', r.Op.Letter()), r)
 }
 
 func appendError(dst []byte, r *Reply) []byte {
 	if r.Op == 0 {
 		return appendLast(append(dst, " malformed"...), r.Text)
 	}
-	dst = append(dst, ' ', byte(r.Op), ' ')
+	dst = append(dst, ' ', r.Op.Letter(), ' ')
 	return appendAnswered(append(dst, r.Code...), r)
 }
 

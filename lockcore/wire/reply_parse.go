@@ -11,7 +11,7 @@ type badReply string
 func (b badReply) Error() string { return "not a reply of the lock protocol: " + string(b) }
 
 const (
-	wantKind       badReply = "expected one of H X A T R K C Q P M E, then # and a tag, or a space"
+	wantKind       badReply = "expected one of H X A T R K C Q W P M E, then # and a tag, or a space"
 	speaksHTTP     badReply = "the server speaks HTTP, and this may not be the port of a lock server"
 	speaksTLS      badReply = "the server speaks TLS, and the client does not"
 	wantReplyTag   badReply = "expected a tag from 1 to 2^64-1 after #, without leading zeros"
@@ -23,6 +23,7 @@ const (
 	wantKept       badReply = "expected K <token> <key>"
 	wantCancelled  badReply = "expected C <tag> <key>"
 	wantQueried    badReply = "expected Q <token> <lease-left> <waiters> <key>"
+	wantWho        badReply = "expected W <token> <holders> <age> <name> <key>"
 	wantPong       badReply = "expected P and nothing more"
 	wantMoved      badReply = "expected M <addr> <op> <key> or M <addr> <generation>"
 	wantError      badReply = "expected E <op> <code> <key> or E malformed <text>"
@@ -72,6 +73,8 @@ func (s *scanner) replyFields(r *Reply) error {
 		return s.gaveUp(r)
 	case KindQueried:
 		return s.queried(r)
+	case KindWho:
+		return s.who(r)
 	case KindPong:
 		return s.pong()
 	case KindMoved:
@@ -150,6 +153,22 @@ func (s *scanner) queried(r *Reply) error {
 	}
 	r.Token, r.Left, r.Waiters = token, left, int(waiters)
 	return s.replyKey(r, wantQueried)
+}
+
+func (s *scanner) who(r *Reply) error {
+	token, ok1 := s.spacedNumber()
+	holders, ok2 := s.spacedNumber()
+	field, _ := s.field()
+	name, ok3 := s.field()
+	age := parseTime(field)
+	if !ok1 || !ok2 || !ok3 || age == invalid || holders > math.MaxInt {
+		return wantWho
+	}
+	r.Token, r.Holders, r.Age = token, int(holders), age
+	if string(name) != "-" {
+		r.Name = name
+	}
+	return s.replyKey(r, wantWho)
 }
 
 func (s *scanner) pong() error {

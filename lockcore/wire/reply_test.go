@@ -32,6 +32,9 @@ var replies = []struct {
 	{"Q 1928545113132236801 24.318 2 orders/42", Reply{Kind: KindQueried, Token: token, Left: 24318 * time.Millisecond, Waiters: 2, Key: []byte("orders/42")}},
 	{"Q#7 0 0 0 k", Reply{Kind: KindQueried, Tag: 7, Key: []byte("k")}},
 	{"Q 1 9223372036.854 9223372036854775807 k", Reply{Kind: KindQueried, Token: 1, Left: maxTime, Waiters: math.MaxInt, Key: []byte("k")}},
+	{"W 0 0 0 - k", Reply{Kind: KindWho, Key: []byte("k")}},
+	{"W#8 7 3 1.5 sync@web3 a b", Reply{Kind: KindWho, Tag: 8, Token: 7, Holders: 3, Age: 1500 * time.Millisecond, Name: []byte("sync@web3"), Key: []byte("a b")}},
+	{"W 1 9223372036854775807 0 n k", Reply{Kind: KindWho, Token: 1, Holders: math.MaxInt, Name: []byte("n"), Key: []byte("k")}},
 	{"P", Reply{Kind: KindPong}},
 	{"P#12", Reply{Kind: KindPong, Tag: 12}},
 	{"M 10.0.0.2:7301 A orders/42", Reply{Kind: KindMoved, Addr: []byte("10.0.0.2:7301"), Op: OpAcquire, Key: []byte("orders/42")}},
@@ -63,6 +66,8 @@ var replies = []struct {
 	{"E H too-many-conns -", Reply{Kind: KindError, Op: OpHello, Code: CodeTooManyConns}},
 	{"E Q denied k", Reply{Kind: KindError, Op: OpQuery, Code: CodeDenied, Key: []byte("k")}},
 	{"E A cert-revoked k", Reply{Kind: KindError, Op: OpAcquire, Code: CodeRevoked, Key: []byte("k")}},
+	{"E A bad-limit k", Reply{Kind: KindError, Op: OpAcquire, Code: CodeBadLimit, Key: []byte("k")}},
+	{"E A old-peer k", Reply{Kind: KindError, Op: OpAcquire, Code: CodeOldPeer, Key: []byte("k")}},
 	{"E Q some-new-code k", Reply{Kind: KindError, Op: OpQuery, Code: "some-new-code", Key: []byte("k")}},
 	{"E malformed expected Q <key>", Reply{Kind: KindError, Text: []byte("expected Q <key>")}},
 }
@@ -93,7 +98,7 @@ func TestEveryKindAndEveryCodeIsInTheTable(t *testing.T) {
 	for _, c := range replies {
 		lines.WriteString("\n" + c.line)
 	}
-	for _, kind := range "HXATRKCQPME" {
+	for _, kind := range "HXATRKCQWPME" {
 		if !strings.Contains(lines.String(), "\n"+string(kind)) {
 			t.Errorf("no reply of kind %c", kind)
 		}
@@ -144,6 +149,10 @@ func TestInvalidReplies(t *testing.T) {
 	wrong := map[badReply][]string{
 		wantKind: {
 			"", "\r", " ", "a 1 k", "B", "B 1 k", "X1", "PP", "A1 k", "A\t1 k", "SSH-2.0-x", "D#1 k",
+		},
+		wantWho: {
+			"W", "W 1", "W 1 1", "W 1 1 0", "W 1 1 0 n", "W 1 1 0 n ", "W 1 1 0  k", "W 1 1  n k", "W x 1 0 n k", "W 01 1 0 n k", "W 1 01 0 n k",
+			"W 1 1 x n k", "W 1 9223372036854775808 0 n k",
 		},
 		speaksHTTP:   {"HTTP/1.1 400 Bad Request", "HTTP/1.0 200 OK\r"},
 		speaksTLS:    {"\x15\x03\x01\x00\x02\x02\x16", "\x15\x03\x03\x00\x02\x02"},

@@ -9,6 +9,9 @@ import (
 // Request is one line from a client.
 type Request struct {
 	Op Op
+	// Limit in A is the most holders that the acquire tolerates, itself included: up to MaxLimit, or
+	// Unlimited. 0 and 1 mean an exclusive lock, for which the parser always gives 0.
+	Limit uint32
 	// Tag is chosen by the client and repeated in the reply. Zero means no tag.
 	Tag uint64
 	// Client is the client ID in H.
@@ -35,7 +38,7 @@ type Request struct {
 // An error has one of two types. A [Code] means that the request must be refused, and Op, Tag,
 // Target and Key are set for the reply. After a [Malformed] r is undefined, and the rest of the
 // connection cannot be trusted. If a line has several faults, the order of precedence is malformed,
-// bad-key, bad-lease, bad-wait.
+// bad-key, bad-lease, bad-limit, bad-wait.
 func ParseRequest(line []byte, r *Request) error {
 	*r = Request{}
 	s := scan(line)
@@ -96,7 +99,10 @@ func (s *scanner) acquire(r *Request) error {
 		return err
 	}
 	if r.Lease = parseTime(lease); r.Lease < time.Millisecond {
-		return CodeBadLease
+		// Looking for a limit only now keeps exclusive acquires fast.
+		if err := parseLeaseAndLimit(lease, r); err != nil {
+			return err
+		}
 	}
 	if r.Wait = parseWait(wait); r.Wait == invalid {
 		return CodeBadWait
@@ -116,6 +122,10 @@ func (s *scanner) keep(r *Request) error {
 	r.Token = token
 	if err := s.key(r, ok1 && ok2, wantKeep); err != nil {
 		return err
+	}
+	if token == 0 && string(lease) == whoWord {
+		r.Op = OpWho
+		return nil
 	}
 	if r.Lease = parseTime(lease); r.Lease < time.Millisecond {
 		return CodeBadLease
@@ -221,7 +231,7 @@ func isClientByte(b byte) bool {
 //
 // It checks nothing else. In particular, an LF in Key would start another request.
 func AppendRequest(dst []byte, r *Request) []byte {
-	dst = appendHead(dst, byte(r.Op), r.Tag)
+	dst = appendHead(dst, r.Op.Letter(), r.Tag)
 	switch r.Op {
 	case OpHello:
 		dst = appendNumber(append(append(dst, ' '), r.Client...), r.N)
@@ -234,7 +244,7 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	case OpPing:
 		return append(dst, '\n')
 	case OpAcquire:
-		dst = appendTime(append(dst, ' '), r.Lease)
+		dst = appendLimit(appendTime(append(dst, ' '), r.Lease), r.Limit)
 		dst = appendWait(append(dst, ' '), r.Wait)
 	case OpRelease:
 		dst = appendNumber(dst, r.Token)
@@ -243,6 +253,8 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		dst = appendTime(append(dst, ' '), r.Lease)
 	case OpCancel:
 		dst = appendNumber(dst, r.Target)
+	case OpWho:
+		dst = append(dst, " 0 "+whoWord...)
 	}
 	return appendLast(dst, r.Key)
 }

@@ -37,6 +37,11 @@ var requests = []struct {
 	{"C#6 " + maxUint + " k", Request{Op: OpCancel, Tag: 6, Target: math.MaxUint64, Key: []byte("k")}},
 	{"Q orders/42", Request{Op: OpQuery, Key: []byte("orders/42")}},
 	{"Q#7 k", Request{Op: OpQuery, Tag: 7, Key: []byte("k")}},
+	{"A 30/* 0 k", Request{Op: OpAcquire, Limit: Unlimited, Lease: 30 * time.Second, Wait: Forever, Key: []byte("k")}},
+	{"A#1 0.001/2 try k", Request{Op: OpAcquire, Tag: 1, Limit: 2, Lease: time.Millisecond, Key: []byte("k")}},
+	{"A 1/1000000 try a/5", Request{Op: OpAcquire, Limit: MaxLimit, Lease: time.Second, Key: []byte("a/5")}},
+	{"K 0 who k", Request{Op: OpWho, Key: []byte("k")}},
+	{"K#8 0 who orders/42", Request{Op: OpWho, Tag: 8, Key: []byte("orders/42")}},
 	{"P", Request{Op: OpPing}},
 	{"P#12", Request{Op: OpPing, Tag: 12}},
 }
@@ -123,7 +128,7 @@ func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
 	malformed := map[Malformed][]string{
 		wantOp: {
-			"", "\r", " ", " A 30 0 k", "a 30 0 k", "B 1", "T k", "M x A k", "E A taken k", "0", "#1", "\x00", "\xff",
+			"W k", "", "\r", " ", " A 30 0 k", "a 30 0 k", "B 1", "T k", "M x A k", "E A taken k", "0", "#1", "\x00", "\xff",
 			"AA 30 0 k", "ACQUIRE 30 0 k", "A30 0 k", "A\t30 0 k", "A-1 30 0 k", "P1", "P\t", "P\r\r", "PEER", "GET / HTTP/1.1",
 			"POST / HTTP/1.1", "HELO x", "\x16\x03\x01", "\ufeffP",
 		},

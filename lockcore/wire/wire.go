@@ -32,7 +32,7 @@ const (
 	Forever time.Duration = math.MaxInt64
 )
 
-// Op is the first letter of a request.
+// Op is the type of a request. Except for OpWho, it is the first letter of the line.
 type Op byte
 
 // The requests.
@@ -45,7 +45,21 @@ const (
 	OpCancel  Op = 'C'
 	OpQuery   Op = 'Q'
 	OpPing    Op = 'P'
+	// OpWho asks who holds a key. Its line is "K 0 who <key>", which a server that does not know it
+	// refuses without closing the connection. A parsed M or E that answers it has OpKeep.
+	OpWho Op = 'W'
 )
+
+// whoWord takes the place of the lease in the line of OpWho.
+const whoWord = "who"
+
+// Letter returns the letter that begins the op's line, and that names the op in M and E.
+func (o Op) Letter() byte {
+	if o == OpWho {
+		return byte(OpKeep)
+	}
+	return byte(o)
+}
 
 func isOp(b byte) bool {
 	switch Op(b) {
@@ -60,7 +74,7 @@ func (o Op) Name() string { return opNames[o] }
 
 var opNames = map[Op]string{
 	OpHello: "hello", OpGiveUp: "give-up", OpAcquire: "acquire", OpRelease: "release", OpKeep: "keep", OpCancel: "cancel",
-	OpQuery: "query", OpPing: "ping",
+	OpQuery: "query", OpPing: "ping", OpWho: "who",
 }
 
 // hasKey reports whether the op's last field is a key.
@@ -85,12 +99,14 @@ const (
 	CodeNotReady       Code = "not-ready"
 	CodeDenied         Code = "denied"
 	CodeRevoked        Code = "cert-revoked"
+	CodeBadLimit       Code = "bad-limit"
+	CodeOldPeer        Code = "old-peer"
 )
 
 var codes = [...]Code{
 	CodeNotHeld, CodeTaken, CodeBadLease, CodeBadWait, CodeBadKey, CodeNeedHello,
 	CodeClientInUse, CodeTooManyKeys, CodeTooManyWaiters, CodeTooManyConns,
-	CodeNotReady, CodeDenied, CodeRevoked,
+	CodeNotReady, CodeDenied, CodeRevoked, CodeBadLimit, CodeOldPeer,
 }
 
 // Codes returns all codes.

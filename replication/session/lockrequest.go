@@ -115,7 +115,7 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 		return t.Keep(now, &lockcore.Keep{Conn: c, Tag: r.Tag, Token: r.Token, Lease: r.Lease, Identity: owner.Identity, Rights: rights, Key: r.Key})
 	case wire.OpCancel:
 		return t.Cancel(now, &lockcore.Cancel{Conn: c, Owner: owner, Tag: r.Tag, Target: r.Target, Key: r.Key})
-	case wire.OpQuery:
+	case wire.OpQuery, wire.OpWho:
 		return t.Query(now, &lockcore.Query{Conn: c, Tag: r.Tag, Key: r.Key})
 	default:
 		panic("session: no command for op " + string(rune(r.Op)))
