@@ -22,7 +22,7 @@ var dependencies = map[string][]string{
 	"lockcore":               nil,
 	"lockcore/wire":          nil,
 	"lockcore/wire/input":    nil,
-	"client":                 {"lockcore/wire"},
+	"client":                 {"client/internal", "lockcore/wire"},
 	"client/fence":           nil,
 	"replication":            server,
 	"replication/sim":        server,

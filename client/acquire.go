@@ -114,7 +114,7 @@ type acquisition struct {
 // setCancelAt reserves a tenth of the context's remaining time, at most 50 ms, for cancelling.
 func (a *acquisition) setCancelAt(ctx context.Context) {
 	a.cancelAt = noLimit
-	if deadline, ok := ctx.Deadline(); ok {
+	if deadline, ok := ctx.Deadline(); ok && !a.client.harnessed() {
 		left := deadline.Sub(a.client.created) - time.Duration(a.began)
 		a.cancelAt = a.began + int64(left-min(left/10, 50*time.Millisecond))
 	}

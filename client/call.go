@@ -121,7 +121,7 @@ const scanInterval = 5 * time.Millisecond
 // canDeferContext reports whether a call may ignore ctx for one scanInterval. That delays a
 // cancellation slightly, but must not make the call miss a deadline.
 func (c *Client) canDeferContext(ctx context.Context, now int64) bool {
-	if ctx.Done() == nil {
+	if ctx.Done() == nil || c.harnessed() {
 		return false
 	}
 	deadline, ok := ctx.Deadline()

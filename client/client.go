@@ -67,6 +67,7 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
 	c.locks.init()
+	c.attachHarness()
 	c.router.start(c, addrs)
 	return c, nil
 }
@@ -80,7 +81,12 @@ func newID() string {
 
 // now returns the nanoseconds since the client was created, by the monotonic clock. Every int64
 // instant in this package is on this scale.
-func (c *Client) now() int64 { return int64(time.Since(c.created)) }
+func (c *Client) now() int64 {
+	if c.harnessed() {
+		return int64(c.opts.harness.Now().Sub(c.created))
+	}
+	return int64(time.Since(c.created))
+}
 
 // wasSuspended reports whether the wall clock has jumped ahead since the last check. The monotonic
 // clock stands still while a machine is suspended, so leases may have expired unnoticed.
@@ -94,6 +100,9 @@ func (c *Client) newTag() uint64 { return c.lastTag.Add(1) }
 
 // beginOp registers an operation, or returns ErrClosed. On success the caller must call endOp.
 func (c *Client) beginOp() error {
+	if c.harnessed() {
+		c.opts.harness.BeforeOp()
+	}
 	c.inflight.Add(1)
 	if c.closing.Load() {
 		c.endOp()

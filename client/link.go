@@ -105,6 +105,9 @@ func (l *link) awaitEnd(cn *conn) (wasReplaced bool) {
 // backOff waits until about interval after began. A dial request shortens the interval to
 // minRedialInterval.
 func (l *link) backOff(began time.Time, interval time.Duration) {
+	if l.client.harnessed() {
+		return // Its dialer waits for the end of an outage.
+	}
 	select {
 	case <-time.After(time.Until(began.Add(jitter(interval)))):
 	case <-l.ctx.Done():

@@ -29,9 +29,9 @@ type Lock struct {
 	lease     time.Duration
 	deadline  int64
 	autoRenew bool
-	renewAt   int64       // when the next renewal is due, or noLimit
-	timer     *time.Timer // nil until the lock needs its own; see lockSet
-	err       error       // why the lock ended; nil while it is held
+	renewAt   int64     // when the next renewal is due, or noLimit
+	timer     lockTimer // nil until the lock needs its own; see lockSet
+	err       error     // why the lock ended; nil while it is held
 	// needsRelease reports whether the lock expired by the client's clock, so that the server may
 	// still hold it.
 	needsRelease bool
@@ -63,7 +63,7 @@ func (a *acquisition) granted(res *result) (*Lock, error) {
 		return nil, ErrClosed
 	}
 	a.client.count.acquired.Add(1)
-	if dueSoon {
+	if dueSoon || a.client.harnessed() {
 		l.setTimer()
 	}
 	return l, nil
@@ -96,7 +96,7 @@ func (l *Lock) startLease(earliest, latest int64, waited bool) {
 // server replies, the guessed deadline applies. If the lock is lost or ctx ends, confirm releases
 // it. The caller must have called beginOp.
 func (l *Lock) confirm(ctx context.Context) (held bool) {
-	renewCtx, cancel := context.WithDeadline(ctx, l.Deadline())
+	renewCtx, cancel := l.untilDeadline(ctx)
 	defer cancel()
 	_ = l.renewForCaller(renewCtx, 0)
 	if ctx.Err() == nil && l.Err() == nil {
@@ -132,7 +132,7 @@ func (l *Lock) setTimerLocked() {
 	switch {
 	case l.err != nil:
 	case l.timer == nil:
-		l.timer = time.AfterFunc(l.untilDue(), l.tick)
+		l.timer = l.client.afterFunc(l.untilDue(), l.tick)
 	default:
 		l.timer.Reset(l.untilDue())
 	}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/caddylock/caddylock/client/internal/harness"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
@@ -30,6 +31,7 @@ type options struct {
 	tls              *tls.Config
 	accessToken      []byte
 	dial             DialFunc
+	harness          harness.Harness
 	customDialer     bool // dial was set by WithDialer
 	log              *slog.Logger
 	pingInterval     time.Duration

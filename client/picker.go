@@ -47,7 +47,9 @@ func (p *serverPicker) pick(ctx context.Context, c *Client, turn uint64) (*conn,
 	}
 	for {
 		cn, changed, exhausted := c.router.pickOrDial(p, turn+uint64(p.failures))
-		switch {
+		switch outage := c.stagedOutage(); {
+		case outage != nil:
+			return nil, outage
 		case exhausted:
 			c.count.unavailable.Add(1)
 			return nil, c.router.unavailable()

@@ -122,7 +122,7 @@ func (l *Lock) Release(ctx context.Context) error {
 		return fmt.Errorf("release %q: %w", l.key, earlier)
 	}
 	defer l.client.abandon(l.toAbandon)
-	return l.notHeldAsLost(l.client.release(ctx, l.key, l.token, time.Until(l.Deadline())))
+	return l.notHeldAsLost(l.client.release(ctx, l.key, l.token, l.left()))
 }
 
 // notHeldAsLost turns the NotHeldError of a release into a LostError.

@@ -46,7 +46,7 @@ func (l *Lock) renewOnSchedule() {
 		return
 	}
 	defer c.endOp()
-	ctx, cancel := context.WithDeadline(l.Context(), l.Deadline())
+	ctx, cancel := l.untilDeadline(l.Context())
 	defer cancel()
 	err := l.renew(ctx, 0)
 	switch {

@@ -102,6 +102,9 @@ func (cn *conn) handleLine(line []byte, at int64) error {
 		cn.notices = append(cn.notices, notice{})
 	}
 	notBefore := cn.lastEcho
+	if cn.link.client.harnessed() {
+		notBefore = at
+	}
 	cn.noteEcho(cl.sent)
 	cl.setReply(r, at, notBefore)
 	cn.finished = append(cn.finished, cl)

@@ -59,7 +59,7 @@ func (r *router) start(c *Client, addrs []string) {
 		addrs = append(addrs, addrs[0])
 	}
 	for _, addr := range addrs {
-		r.configured = append(r.configured, c.startLink(addr, false, c.created))
+		r.configured = append(r.configured, c.startLink(addr, false, time.Now()))
 	}
 }
 

@@ -1,0 +1,74 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/caddylock/caddylock/client/internal/harness"
+)
+
+func init() {
+	harness.Option = func(h harness.Harness) any {
+		return Option(func(o *options) error {
+			o.harness = h
+			return nil
+		})
+	}
+}
+
+// harnessed reports whether the client belongs to a server of package locktest.
+func (c *Client) harnessed() bool { return c.opts.harness != nil }
+
+// attachHarness puts the client on the clock of its harness, if it has one.
+func (c *Client) attachHarness() {
+	if c.harnessed() {
+		c.created = c.opts.harness.Now()
+		c.opts.harness.Attach(harnessView{c})
+	}
+}
+
+// lockTimer is a timer on the clock of Client.now.
+type lockTimer = harness.Timer
+
+func (c *Client) afterFunc(d time.Duration, f func()) lockTimer {
+	if c.harnessed() {
+		return c.opts.harness.AfterFunc(d, f)
+	}
+	return time.AfterFunc(d, f)
+}
+
+// stagedOutage returns an error while a test keeps the client from its server.
+func (c *Client) stagedOutage() error {
+	if !c.harnessed() {
+		return nil
+	}
+	err := c.opts.harness.Outage()
+	if err != nil {
+		c.count.unavailable.Add(1)
+	}
+	return err
+}
+
+// left returns the remaining lease.
+func (l *Lock) left() time.Duration { return time.Duration(l.currentDeadline() - l.client.now()) }
+
+// untilDeadline returns a context for a request that is useless after the lock's deadline.
+func (l *Lock) untilDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if l.client.harnessed() {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadline(ctx, l.Deadline())
+}
+
+// harnessView implements [harness.Client].
+type harnessView struct{ client *Client }
+
+func (v harnessView) Inflight() int { return int(v.client.inflight.Load()) }
+
+func (v harnessView) Renew(token uint64) {
+	for _, l := range v.client.locks.list() {
+		if l.token == token {
+			_ = l.renewForCaller(v.client.lifetime, l.currentLease()) // Lock.Err reports a loss.
+		}
+	}
+}
