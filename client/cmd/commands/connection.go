@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -14,7 +13,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
-	"github.com/caddylock/caddylock/lockcore/wire/input"
+	"github.com/caddylock/caddylock/client/internal/settings"
 )
 
 // closeTimeout is how long a closing client may try to release its locks.
@@ -25,7 +24,6 @@ type connection struct {
 	sys              *cli.System
 	flags            *pflag.FlagSet
 	addrs            []string
-	tls              tlsSettings
 	accessTokenFile  string
 	unavailableAfter time.Duration
 	verbose          bool
@@ -34,8 +32,8 @@ type connection struct {
 // addConnectionFlags declares the flags for connecting to lock servers.
 func addConnectionFlags(cmd *cobra.Command, sys *cli.System) *connection {
 	c := &connection{sys: sys, flags: cmd.Flags(), unavailableAfter: client.DefaultUnavailableAfter}
-	c.flags.StringArrayVar(&c.addrs, "addr", nil, "lock server as `host:port` or unix/path; may be repeated, or a list with commas (or LOCK_ADDR; default "+defaultAddr+")")
-	c.tls.addFlags(c.flags)
+	c.flags.StringArrayVar(&c.addrs, "addr", nil, "lock server as `host:port` or unix/path; may be repeated, or a list with commas (or LOCK_ADDR; default "+settings.DefaultAddr+")")
+	addTLSFlags(c.flags)
 	c.flags.StringVar(&c.accessTokenFile, "access-token-file", "", "`file` with this client's access token (or LOCK_ACCESS_TOKEN, the token itself)")
 	c.flags.Var(&cli.DurationValue{Value: &c.unavailableAfter}, "unavailable-after", "how long to look for a server")
 	c.flags.BoolVarP(&c.verbose, "verbose", "v", false, "log connection and lock events to standard error")
@@ -44,19 +42,21 @@ func addConnectionFlags(cmd *cobra.Command, sys *cli.System) *connection {
 
 // resolve returns the server addresses and the TLS configuration, which is nil without TLS.
 func (c *connection) resolve() ([]string, *tls.Config, error) {
-	lists := c.addrs
-	if len(lists) == 0 {
-		lists = []string{cmp.Or(c.sys.Getenv("LOCK_ADDR"), defaultAddr)}
-	}
-	addrs, err := cli.ParseAddresses(lists)
+	addrs, config, err := c.source().Servers(c.addrs)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, cli.WithCode(cli.ExitUsage, err)
 	}
-	config, err := c.tls.resolve(c.flags, c.sys)
-	if err == nil && config != nil && config.ServerName == "" {
-		err = requireHostNames(addrs)
+	return addrs, config, nil
+}
+
+// source returns the environment and the flags that the user set.
+func (c *connection) source() settings.Source {
+	flags := make(map[string]string)
+	c.flags.Visit(func(flag *pflag.Flag) { flags[flag.Name] = flag.Value.String() })
+	return settings.Source{
+		Getenv: c.sys.Getenv, Flags: flags, Command: c.sys.Name,
+		Warn: func(message string) { c.sys.PrintStderr("warning: " + message) },
 	}
-	return addrs, config, err
 }
 
 func (c *connection) newClient() (*client.Client, error) {
@@ -115,8 +115,6 @@ func (c *connection) warnIfSeveralActive(locks *client.Client) {
 		c.sys.PrintStderr(fmt.Sprintf("warning: %d lock servers are active, and each of them grants all keys; list all nodes in peers, and check that they can reach each other", active))
 	}
 }
-
-const defaultAddr = "127.0.0.1:" + input.DefaultPort
 
 // networkOf splits addr into the arguments of net.Dial.
 func networkOf(addr string) (network, address string) {

@@ -8,12 +8,13 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const (
-	accessTokenVariable = "LOCK_ACCESS_TOKEN"
+	accessTokenVariable = settings.AccessTokenVariable
 	// withheldVariable tells a nested "caddy lock" that the wrapper removed the access token.
 	withheldVariable = "LOCK_WITHHELD"
 )
@@ -55,31 +56,16 @@ func (c *connection) explainDenied(err error) error {
 // accessTokenFor returns the access token to send to addrs, or "". It warns if the token would
 // cross the network unencrypted. config is nil without TLS.
 func (c *connection) accessTokenFor(addrs []string, config *tls.Config) (string, error) {
-	token, err := c.accessToken()
-	if err != nil || token == "" || config != nil || c.tls.explicitlyOff(c.flags, c.sys) {
-		return token, err
+	source := c.source()
+	token, err := source.AccessToken()
+	if err != nil {
+		return "", cli.WithCode(cli.ExitUsage, err)
+	}
+	if token == "" || config != nil || source.TLSChosen() {
+		return token, nil
 	}
 	if i := slices.IndexFunc(addrs, input.IsElsewhere); i >= 0 {
 		c.sys.PrintStderr(fmt.Sprintf("warning: the access token is sent to %s unencrypted; use --tls, or --tls=false if the network is trusted", addrs[i]))
-	}
-	return token, nil
-}
-
-// accessToken returns the configured token, or "". Its errors never contain the token.
-func (c *connection) accessToken() (string, error) {
-	token, from := c.sys.Getenv(accessTokenVariable), accessTokenVariable
-	if c.accessTokenFile != "" {
-		text, err := readPrivate(c.sys, c.accessTokenFile)
-		if err != nil {
-			return "", cli.UsageErrorf("reading the access token: %w", err)
-		}
-		token, from = string(text), c.accessTokenFile
-	} else if token == "" {
-		return "", nil
-	}
-	if token = input.Value(accessTokenVariable, token); !wire.IsAccessToken(token) {
-		return "", cli.UsageErrorf("%s has no access token: expected %d to %d visible characters, as '%s access-token' prints them",
-			from, wire.MinAccessToken, wire.MaxAccessToken, c.sys.Name)
 	}
 	return token, nil
 }

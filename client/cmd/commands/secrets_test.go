@@ -4,12 +4,35 @@ package commands
 
 import (
 	"crypto/tls"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
 )
+
+const testToken = "0123456789abcdefghijklmnop"
+
+// captureStderr returns a system and a function that returns its standard error so far.
+func captureStderr(t *testing.T, environ ...string) (*cli.System, func() string) {
+	t.Helper()
+	file, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = file.Close() })
+	return &cli.System{Stderr: file, Environ: environ}, func() string {
+		text, err := os.ReadFile(file.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+}
 
 func TestWithoutSecretsRemovesSecrets(t *testing.T) {
 	t.Parallel()
@@ -42,7 +65,7 @@ func TestWarnsOfUnencryptedAccessToken(t *testing.T) {
 	} {
 		sys, stderr := captureStderr(t, "LOCK_ACCESS_TOKEN="+testToken, c.environ)
 		conn := &connection{sys: sys, flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
-		conn.tls.addFlags(conn.flags)
+		addTLSFlags(conn.flags)
 		if err := conn.flags.Parse(c.args); err != nil {
 			t.Fatal(err)
 		}
@@ -50,5 +73,17 @@ func TestWarnsOfUnencryptedAccessToken(t *testing.T) {
 		if warned := strings.Contains(stderr(), "the access token is sent to "+c.addr+" unencrypted"); token != testToken || err != nil || warned != c.warned {
 			t.Errorf("%+v: %q (%v), stderr %q", c, token, err, stderr())
 		}
+	}
+}
+
+func TestCertificateKeyIsPrivateFile(t *testing.T) {
+	t.Parallel()
+	cert, key := selfSigned(t)
+	if err := os.Chmod(key, 0o666); err != nil {
+		t.Fatal(err)
+	}
+	_, err := resolveTLS("--cert " + cert + " --key " + key)
+	if cli.ExitCode(err) != cli.ExitUsage || !strings.Contains(err.Error(), "has mode 0666, so others can write it; run chmod 600 "+key) {
+		t.Errorf("a key that others may write: %v", err)
 	}
 }

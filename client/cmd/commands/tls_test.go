@@ -14,20 +14,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/pflag"
+	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 // resolveTLS returns the TLS configuration for the given flags and environment.
 func resolveTLS(args string, environ ...string) (*tls.Config, error) {
-	var c tlsSettings
-	flags := pflag.NewFlagSet("test", pflag.ContinueOnError)
-	c.addFlags(flags)
-	if err := flags.Parse(strings.Fields(args)); err != nil {
+	c := addConnectionFlags(new(cobra.Command), &cli.System{Environ: environ})
+	if err := c.flags.Parse(strings.Fields(args)); err != nil {
 		return nil, err
 	}
-	return c.resolve(flags, &cli.System{Environ: environ})
+	_, config, err := c.resolve()
+	return config, err
 }
 
 func TestTLSFlagAndEnvironmentPrecedence(t *testing.T) {

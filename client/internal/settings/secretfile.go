@@ -1,4 +1,4 @@
-package commands
+package settings
 
 import (
 	"fmt"
@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const (
@@ -20,7 +18,7 @@ const (
 
 // readPrivate reads a file that holds a secret. It rejects a file that other users can write,
 // because they could choose this process's identity. It warns if they can read it.
-func readPrivate(sys *cli.System, path string) ([]byte, error) {
+func (s Source) readPrivate(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -36,7 +34,7 @@ func readPrivate(sys *cli.System, path string) ([]byte, error) {
 		}
 		if readableByOthers(path, info) {
 			fileOwner, _ := ownerOf(info)
-			sys.PrintStderr(fmt.Sprintf("warning: %s has mode %#o, so others can read it; run %s",
+			s.Warn(fmt.Sprintf("%s has mode %#o, so others can read it; run %s",
 				path, info.Mode().Perm(), restrictCommand(path, fileOwner, owner{os.Geteuid(), os.Getegid()})))
 		}
 	}

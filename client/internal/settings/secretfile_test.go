@@ -1,6 +1,6 @@
 //go:build unix
 
-package commands
+package settings
 
 import (
 	"fmt"
@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
 const testToken = "0123456789abcdefghijklmnop"
@@ -36,21 +34,10 @@ func chmod(t *testing.T, path string, mode os.FileMode) {
 	}
 }
 
-// captureStderr returns a system and a function that returns its standard error so far.
-func captureStderr(t *testing.T, environ ...string) (*cli.System, func() string) {
-	t.Helper()
-	file, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = file.Close() })
-	return &cli.System{Stderr: file, Environ: environ}, func() string {
-		text, err := os.ReadFile(file.Name())
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
+// captureWarnings returns a source and a function that returns its warnings so far.
+func captureWarnings() (Source, func() string) {
+	var all strings.Builder
+	return Source{Warn: func(message string) { all.WriteString(message) }}, all.String
 }
 
 func TestPrivateFileModes(t *testing.T) {
@@ -70,16 +57,16 @@ func TestPrivateFileModes(t *testing.T) {
 	} {
 		name := fmt.Sprintf("mode %o in a folder %v", c.file, c.folder)
 		path := privateFile(t, c.folder, c.file)
-		sys, stderr := captureStderr(t)
-		text, err := readPrivate(sys, path)
+		source, warnings := captureWarnings()
+		text, err := source.readPrivate(path)
 		if (err != nil) != (c.refused != "") || err != nil && !(strings.Contains(err.Error(), c.refused) && strings.Contains(err.Error(), path)) {
 			t.Errorf("%s: error %v, want %q", name, err, c.refused)
 		}
 		if (err == nil) != (string(text) == testToken) {
 			t.Errorf("%s: got content %q", name, text)
 		}
-		if got := stderr(); (got != "") != (c.warning != "") || !strings.Contains(got, c.warning) {
-			t.Errorf("%s: got stderr %q, want %q", name, got, c.warning)
+		if got := warnings(); (got != "") != (c.warning != "") || !strings.Contains(got, c.warning) {
+			t.Errorf("%s: got warnings %q, want %q", name, got, c.warning)
 		}
 	}
 }
@@ -144,18 +131,18 @@ func TestKubernetesSecretIsReadWithoutWarning(t *testing.T) {
 			}
 		}
 		chmod(t, volume, 0o777|os.ModeSticky)
-		sys, stderr := captureStderr(t)
-		if text, err := readPrivate(sys, filepath.Join(volume, "token")); err != nil || string(text) != testToken || stderr() != "" {
-			t.Errorf("mode %o: %q (%v), stderr %q", mode, text, err, stderr())
+		source, warnings := captureWarnings()
+		if text, err := source.readPrivate(filepath.Join(volume, "token")); err != nil || string(text) != testToken || warnings() != "" {
+			t.Errorf("mode %o: %q (%v), warnings %q", mode, text, err, warnings())
 		}
 		// The target of a link is still checked for writers.
 		chmod(t, filepath.Join(version, "token"), 0o666)
-		if _, err := readPrivate(sys, filepath.Join(volume, "token")); err == nil {
+		if _, err := source.readPrivate(filepath.Join(volume, "token")); err == nil {
 			t.Error("a file behind a link is read although others may write it")
 		}
 		chmod(t, filepath.Join(version, "token"), 0o600)
 		chmod(t, version, 0o777)
-		if _, err := readPrivate(sys, filepath.Join(volume, "token")); err == nil {
+		if _, err := source.readPrivate(filepath.Join(volume, "token")); err == nil {
 			t.Error("a file behind a link is read although others may replace it")
 		}
 	}
@@ -173,18 +160,8 @@ func TestPrivateFileMayBePipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = writer.Close()
-	sys, stderr := captureStderr(t)
-	if text, err := readPrivate(sys, fmt.Sprintf("/dev/fd/%d", reader.Fd())); err != nil || string(text) != testToken || stderr() != "" {
-		t.Errorf("%q (%v), stderr %q", text, err, stderr())
-	}
-}
-
-func TestCertificateKeyIsPrivateFile(t *testing.T) {
-	t.Parallel()
-	cert, key := selfSigned(t)
-	chmod(t, key, 0o666)
-	_, err := resolveTLS("--cert " + cert + " --key " + key)
-	if cli.ExitCode(err) != cli.ExitUsage || !strings.Contains(err.Error(), "has mode 0666, so others can write it; run chmod 600 "+key) {
-		t.Errorf("a key that others may write: %v", err)
+	source, warnings := captureWarnings()
+	if text, err := source.readPrivate(fmt.Sprintf("/dev/fd/%d", reader.Fd())); err != nil || string(text) != testToken || warnings() != "" {
+		t.Errorf("%q (%v), warnings %q", text, err, warnings())
 	}
 }

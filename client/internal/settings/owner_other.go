@@ -1,4 +1,6 @@
-package commands
+//go:build !unix
+
+package settings
 
 import "io/fs"
 

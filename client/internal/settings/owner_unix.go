@@ -1,13 +1,11 @@
 //go:build unix
 
-package commands
+package settings
 
 import (
 	"errors"
 	"io/fs"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // ownerOf returns the file's owner and group, if the system provides them.
@@ -20,4 +18,7 @@ func ownerOf(info fs.FileInfo) (_ owner, known bool) {
 }
 
 // isReadOnly reports whether a file is on a read-only file system.
-func isReadOnly(path string) bool { return errors.Is(unix.Access(path, unix.W_OK), unix.EROFS) }
+func isReadOnly(path string) bool {
+	const writable = 2 // W_OK
+	return errors.Is(syscall.Access(path, writable), syscall.EROFS)
+}

@@ -1,0 +1,102 @@
+// Package settings reads a client's settings from environment variables and flags. The command
+// line and client.NewFromEnv both use it, so they accept the same input.
+package settings
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"strings"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+)
+
+const (
+	// DefaultAddr applies if no address is set.
+	DefaultAddr = "127.0.0.1:" + input.DefaultPort
+	// AccessTokenVariable holds the access token.
+	AccessTokenVariable = "LOCK_ACCESS_TOKEN"
+)
+
+// Source supplies the settings. A flag overrides its variable.
+type Source struct {
+	// Getenv is like os.Getenv.
+	Getenv func(name string) string
+	// Flags holds the values of the flags that the user set, by name. It is nil in a program
+	// without flags, whose errors then name the variables.
+	Flags map[string]string
+	// Warn reports a secret that other users can read.
+	Warn func(message string)
+	// Command is the command line's name in errors, such as "caddy lock".
+	Command string
+}
+
+// setting is a flag and its variable.
+type setting struct{ flag, variable string }
+
+func (s Source) value(of setting) string {
+	if value, set := s.Flags[of.flag]; set {
+		return value
+	}
+	return input.Value(of.variable, s.Getenv(of.variable))
+}
+
+// label returns the name of a setting for an error.
+func (s Source) label(of setting) string {
+	if s.Flags == nil {
+		return of.variable
+	}
+	return "--" + of.flag
+}
+
+// Name returns the client's name, or "".
+func (s Source) Name() string { return s.value(setting{"name", "LOCK_NAME"}) }
+
+// Servers returns the addresses in lists, or else in LOCK_ADDR, and the result of [Source.TLS].
+func (s Source) Servers(lists []string) ([]string, *tls.Config, error) {
+	if len(lists) == 0 {
+		lists = []string{cmp.Or(s.Getenv("LOCK_ADDR"), DefaultAddr)}
+	}
+	addrs, err := input.Addresses(lists...)
+	switch {
+	case err != nil && s.Flags == nil:
+		return nil, nil, fmt.Errorf("LOCK_ADDR: address %w", err)
+	case err != nil:
+		return nil, nil, fmt.Errorf("address %w", err)
+	}
+	config, err := s.TLS()
+	if err == nil && config != nil && config.ServerName == "" {
+		err = s.requireHostNames(addrs)
+	}
+	return addrs, config, err
+}
+
+// requireHostNames fails if an address has no host name to verify a certificate against.
+func (s Source) requireHostNames(addrs []string) error {
+	for _, addr := range addrs {
+		if strings.HasPrefix(addr, "unix/") {
+			return fmt.Errorf("TLS on %s needs %s", addr, s.label(serverName))
+		}
+	}
+	return nil
+}
+
+// AccessToken returns the configured token, or "". Its errors never contain the token.
+func (s Source) AccessToken() (string, error) {
+	token, from := s.Getenv(AccessTokenVariable), AccessTokenVariable
+	if file := s.Flags["access-token-file"]; file != "" {
+		text, err := s.readPrivate(file)
+		if err != nil {
+			return "", fmt.Errorf("reading the access token: %w", err)
+		}
+		token, from = string(text), file
+	} else if token == "" {
+		return "", nil
+	}
+	if token = input.Value(AccessTokenVariable, token); !wire.IsAccessToken(token) {
+		return "", fmt.Errorf("%s has no access token: expected %d to %d visible characters, as '%s access-token' prints them",
+			from, wire.MinAccessToken, wire.MaxAccessToken, s.Command)
+	}
+	return token, nil
+}

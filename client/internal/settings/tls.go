@@ -1,0 +1,108 @@
+package settings
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"strings"
+)
+
+var (
+	useTLS     = setting{"tls", "LOCK_TLS"}
+	caFile     = setting{"ca", "LOCK_TLS_CA"}
+	certFile   = setting{"cert", "LOCK_TLS_CERT"}
+	keyFile    = setting{"key", "LOCK_TLS_KEY"}
+	serverName = setting{"server-name", "LOCK_TLS_SERVER_NAME"}
+)
+
+// TLS returns the TLS configuration, or nil if TLS is off.
+func (s Source) TLS() (*tls.Config, error) {
+	if on, err := s.tlsOn(); err != nil || !on {
+		return nil, err
+	}
+	certs, err := s.certificates()
+	if err != nil {
+		return nil, err
+	}
+	config := &tls.Config{ServerName: s.value(serverName), Certificates: certs, MinVersion: tls.VersionTLS12}
+	if file := s.value(caFile); file != "" {
+		config.RootCAs, err = loadCA(file)
+	}
+	return config, err
+}
+
+// TLSChosen reports whether the user turned TLS on or off explicitly.
+func (s Source) TLSChosen() bool { return s.value(useTLS) != "" }
+
+// tlsOn reports whether TLS is turned on, or implied by another TLS setting.
+func (s Source) tlsOn() (bool, error) {
+	impliedBy, implied := "", false
+	for _, other := range []setting{caFile, certFile, keyFile, serverName} {
+		if _, set := s.Flags[other.flag]; set {
+			impliedBy = other.flag
+		}
+		implied = implied || s.value(other) != ""
+	}
+	switch {
+	case impliedBy != "" && s.Flags[useTLS.flag] == "false":
+		return false, fmt.Errorf("--tls=false and --%s contradict each other", impliedBy)
+	case impliedBy != "":
+		return true, nil
+	}
+	switch strings.ToLower(s.value(useTLS)) {
+	case "":
+		return implied, nil
+	case "true", "t", "1", "yes", "on":
+		return true, nil
+	case "false", "f", "0", "no", "off":
+		return false, nil
+	}
+	return false, fmt.Errorf("%s is %q: expected true or false", useTLS.variable, s.Getenv(useTLS.variable))
+}
+
+// certificates returns the client certificate, if one is set.
+func (s Source) certificates() ([]tls.Certificate, error) {
+	cert, key := s.value(certFile), s.value(keyFile)
+	switch {
+	case cert == "" && key == "":
+		return nil, nil
+	case cert == "":
+		return nil, s.incompletePair(certFile)
+	case key == "":
+		return nil, s.incompletePair(keyFile)
+	}
+	pair, err := s.loadPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("loading the client certificate %s with the key %s: %w", cert, key, err)
+	}
+	return []tls.Certificate{pair}, nil
+}
+
+func (s Source) incompletePair(missing setting) error {
+	return fmt.Errorf("%s and %s must be used together: %s is missing", s.label(certFile), s.label(keyFile), s.label(missing))
+}
+
+func (s Source) loadPair(certPath, keyPath string) (tls.Certificate, error) {
+	cert, err := os.ReadFile(certPath)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := s.readPrivate(keyPath)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
+func loadCA(file string) (*x509.CertPool, error) {
+	pem, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("reading the CA certificates: %w", err)
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s has no certificate in PEM form", file)
+	}
+	return pool, nil
+}
