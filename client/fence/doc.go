@@ -28,6 +28,16 @@
 //
 // The file example applies the rules to a resource without transactions.
 //
+// # Shared locks
+//
+// Shared holders have different tokens at the same time, so they must not reject each other. An
+// exclusive token must not be below any token seen. A shared token must not be below the greatest
+// exclusive one. [Memory.DoShared], [SQL.DoShared] and [SharedHandler] apply the second rule.
+// Choose by the kind of the lock, not by whether the holder reads or writes.
+//
+// A guard cannot enforce the limit of a semaphore. Among its holders, no token tells which one has
+// lost its lease.
+//
 // # Limits
 //
 // A guard orders writes but does not undo them, so a former holder's partial work remains. Put

@@ -35,6 +35,24 @@ func ExampleMemory() {
 	// 70
 }
 
+// Readers do not reject each other, but a writer rejects the readers before it.
+func ExampleMemory_DoShared() {
+	var guard fence.Memory
+	work := func() error { return nil }
+
+	fmt.Println(guard.DoShared("doc", 35, work)) // a reader
+	fmt.Println(guard.DoShared("doc", 34, work)) // an earlier reader: admitted
+	fmt.Println(guard.Do("doc", 33, work))       // a former writer: stale
+	fmt.Println(guard.Do("doc", 36, work))       // the next writer
+	fmt.Println(guard.DoShared("doc", 35, work)) // a former reader: stale
+	// Output:
+	// <nil>
+	// <nil>
+	// stale fencing token 33 for "doc": it has seen 35
+	// <nil>
+	// stale fencing token 35 for "doc": it has seen 36
+}
+
 // Handler guards a service whose callers lock an order before they write it. A real caller passes
 // lock.Token() to SetHeader.
 func ExampleHandler() {

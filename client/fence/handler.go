@@ -5,14 +5,26 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 )
 
 // Header is the HTTP header that carries a fencing token, as a decimal from 1 to [MaxToken].
 const Header = "Fencing-Token"
 
-// SetHeader sets the fencing token in h, replacing any existing one.
+// ModeHeader is the HTTP header that gives the kind of the token's lock: "shared", or "exclusive",
+// which is the default. Only [SharedHandler] reads it.
+const ModeHeader = "Fencing-Mode"
+
+// SetHeader sets the fencing token of an exclusive lock in h, replacing any existing one.
 func SetHeader(h http.Header, token uint64) {
 	h.Set(Header, strconv.FormatUint(token, 10))
+	h.Del(ModeHeader)
+}
+
+// SetSharedHeader is [SetHeader] for the token of a shared lock.
+func SetSharedHeader(h http.Header, token uint64) {
+	SetHeader(h, token)
+	h.Set(ModeHeader, "shared")
 }
 
 // FromHeader returns the fencing token in h. If the header is missing, repeated or invalid, the
@@ -66,6 +78,32 @@ func Handler(guard Guard, resource func(*http.Request) string, next http.Handler
 			reject(w, err)
 		}
 	})
+}
+
+// SharedHandler is like [Handler], but checks a request from [SetSharedHeader] with DoShared, so
+// next may run concurrently for one resource. An invalid [ModeHeader] gets 400 Bad Request.
+//
+// Handler treats every token as exclusive, so that a caller cannot make next run concurrently in a
+// service that does not expect it.
+func SharedHandler(guard SharedGuard, resource func(*http.Request) string, next http.Handler) http.Handler {
+	exclusive, shared := Handler(guard, resource, next), Handler(asShared{guard}, resource, next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch strings.Join(r.Header.Values(ModeHeader), ",") {
+		case "", "exclusive":
+			exclusive.ServeHTTP(w, r)
+		case "shared":
+			shared.ServeHTTP(w, r)
+		default:
+			http.Error(w, "the Fencing-Mode header must be either shared or exclusive", http.StatusBadRequest)
+		}
+	})
+}
+
+// asShared is a Guard that treats every token as shared.
+type asShared struct{ guard SharedGuard }
+
+func (s asShared) Do(resource string, token uint64, fn func() error) error {
+	return s.guard.DoShared(resource, token, fn)
 }
 
 func reject(w http.ResponseWriter, err error) {

@@ -15,7 +15,15 @@ type Guard interface {
 	Do(resource string, token uint64, fn func() error) error
 }
 
-var _ Guard = (*Memory)(nil)
+// SharedGuard is a [Guard] that also admits the holders of shared locks.
+type SharedGuard interface {
+	Guard
+	// DoShared is like Do, but returns ErrStale only if Do has seen a greater token. Its fn may run
+	// beside the fn of another DoShared, but never beside the fn of a Do.
+	DoShared(resource string, token uint64, fn func() error) error
+}
+
+var _ SharedGuard = (*Memory)(nil)
 
 // DefaultMaxResources is the default of Memory.MaxResources.
 const DefaultMaxResources = 1 << 20
@@ -49,6 +57,23 @@ type entry struct {
 	// greatest is the greatest token seen, or 0. It is guarded by mu, or by Memory.mu while users
 	// is 0.
 	greatest uint64
+	// shared is nil unless DoShared was called since the last admitted Do. It is guarded by mu.
+	shared *sharedCalls
+}
+
+// sharedCalls is the state of a resource between two exclusive holders.
+type sharedCalls struct {
+	// exclusive is the greatest exclusive token seen, or 0.
+	exclusive uint64
+	running   sync.WaitGroup
+}
+
+// endShared waits for the running shared calls. The caller holds mu, so no new one begins.
+func (e *entry) endShared() {
+	if e.shared != nil {
+		e.shared.running.Wait()
+		e.shared = nil
+	}
 }
 
 // Check records or rejects a token like [Memory.Do], and waits for a running Do of the resource. It
@@ -73,11 +98,49 @@ func (m *Memory) Do(resource string, token uint64, fn func() error) error {
 	if token < e.greatest {
 		return &StaleError{Resource: resource, Token: token, Greatest: e.greatest}
 	}
+	e.endShared()
 	e.greatest = token
 	return fn()
 }
 
-// Forget removes the token of a resource, after waiting for a running Do. The next token is then
+// CheckShared is [Memory.Check] for the holder of a shared lock.
+func (m *Memory) CheckShared(resource string, token uint64) error {
+	return m.DoShared(resource, token, func() error { return nil })
+}
+
+// DoShared is [Memory.Do] for the holder of a shared lock. It runs fn unless the resource has seen
+// a greater exclusive token. Shared calls run concurrently, so fn must synchronize any writes. A Do
+// waits for them, and holds back new ones meanwhile.
+func (m *Memory) DoShared(resource string, token uint64, fn func() error) error {
+	calls, err := m.beginShared(resource, token)
+	if err != nil {
+		return err
+	}
+	defer calls.running.Done()
+	return fn()
+}
+
+func (m *Memory) beginShared(resource string, token uint64) (*sharedCalls, error) {
+	if err := validateToken(token); err != nil {
+		return nil, err
+	}
+	e, err := m.lockEntry(resource)
+	if err != nil {
+		return nil, err
+	}
+	defer m.unlockEntry(resource, e)
+	if e.shared == nil {
+		e.shared = &sharedCalls{exclusive: e.greatest}
+	}
+	if token < e.shared.exclusive {
+		return nil, &StaleError{Resource: resource, Token: token, Greatest: e.shared.exclusive}
+	}
+	e.greatest = max(e.greatest, token)
+	e.shared.running.Add(1)
+	return e.shared, nil
+}
+
+// Forget removes the token of a resource, after waiting for running calls. The next token is then
 // accepted even if it is stale. Forget only resources that can never be written again, such as a
 // deleted order whose number is not reused.
 func (m *Memory) Forget(resource string) {
@@ -90,6 +153,7 @@ func (m *Memory) Forget(resource string) {
 	e.users++
 	m.mu.Unlock()
 	e.mu.Lock()
+	e.endShared()
 	e.greatest = 0
 	m.unlockEntry(resource, e)
 }

@@ -81,7 +81,8 @@ func NewSQL(config SQLConfig) (*SQL, error) {
 // Each row holds the greatest token of one resource. Deleting a row removes the protection, so do
 // that only for resources that can never be written again. If the database ignores case or trailing
 // spaces in comparisons, as SQL Server does with spaces, names that differ only in those share a
-// row. The holder of one may then be rejected because of the other.
+// row. The holder of one may then be rejected because of the other. [SQL.CheckShared] adds rows of
+// its own.
 func (s *SQL) Schema() string { return s.statements.schema }
 
 // Check admits tx to write to a resource, unless a greater token has been committed. No other
@@ -92,32 +93,34 @@ func (s *SQL) Schema() string { return s.statements.schema }
 // transaction may be retried from the start. Typical causes are a deadlock, a serialization
 // failure, a busy database and, in [Standard], a duplicate key.
 func (s *SQL) Check(ctx context.Context, tx Tx, resource string, token uint64) error {
-	if err := validateToken(token); err != nil {
+	if err := validateCheck(tx, resource, token); err != nil {
 		return err
-	}
-	if err := validateResource(resource); err != nil {
-		return err
-	}
-	if _, pool := tx.(*sql.DB); pool {
-		return errors.New("check fencing token: a *sql.DB is not a transaction")
 	}
 	greatest, err := s.statements.raise(ctx, tx, s.statements, resource, int64(token))
 	if err != nil {
-		return fmt.Errorf("check fencing token of %q in %s: %w", resource, s.table, err)
+		return s.checkFailed(resource, err)
 	}
 	return compare(resource, token, greatest)
+}
+
+func (s *SQL) checkFailed(resource string, err error) error {
+	return fmt.Errorf("check fencing token of %q in %s: %w", resource, s.table, err)
 }
 
 // Do begins a transaction, calls [SQL.Check], runs fn and commits. If the check fails, fn does not
 // run. If fn returns an error or panics, Do rolls back. fn must do all its work through tx. As with
 // any transaction, a commit that returns an error may have succeeded.
 func (s *SQL) Do(ctx context.Context, db *sql.DB, resource string, token uint64, fn func(tx *sql.Tx) error) error {
+	return transact(ctx, db, func(tx *sql.Tx) error { return s.Check(ctx, tx, resource, token) }, fn)
+}
+
+func transact(ctx context.Context, db *sql.DB, check, fn func(tx *sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("begin fenced transaction: %w", err)
 	}
 	defer func() { _ = tx.Rollback() }()
-	if err := s.Check(ctx, tx, resource, token); err != nil {
+	if err := check(tx); err != nil {
 		return err
 	}
 	if err := fn(tx); err != nil {
@@ -142,6 +145,19 @@ func compare(resource string, token uint64, greatest int64) error {
 	default:
 		return fmt.Errorf("check fencing token of %q: the row has %d after it was raised to %d", resource, greatest, token)
 	}
+}
+
+func validateCheck(tx Tx, resource string, token uint64) error {
+	if err := validateToken(token); err != nil {
+		return err
+	}
+	if err := validateResource(resource); err != nil {
+		return err
+	}
+	if _, pool := tx.(*sql.DB); pool {
+		return errors.New("check fencing token: a *sql.DB is not a transaction")
+	}
+	return nil
 }
 
 func validateResource(resource string) error {

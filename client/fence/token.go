@@ -25,7 +25,7 @@ type StaleError struct {
 	Token    uint64
 	// Greatest is the greatest token that the resource is known to have seen. It probably belongs
 	// to the current holder and can be used to release that lock. Log it, but do not send it to the
-	// rejected caller.
+	// rejected caller. If Token is shared, Greatest is the greatest exclusive token.
 	Greatest uint64
 }
 
