@@ -74,7 +74,8 @@ func (ds *Denials) Report(d Denial, certificate string) {
 	ds.trail.recordDenial(&d)
 	ds.trail.env.ClientLog().Warn("access denied", zap.String("event", "access-denied"),
 		zap.String("reason", string(d.Reason)), optionalField("limit", d.Limit), zap.String("op", string(rune(d.Op))), zap.String("key", d.Key),
-		zap.String("identity", d.Identity), zap.String("client", d.Client), zap.String("client_addr", d.Addr), optionalField("certificate", certificate))
+		zap.String("identity", d.Identity), zap.String("client", d.Client), logline.ClientName(d.Client), zap.String("client_addr", d.Addr),
+		optionalField("certificate", certificate))
 }
 
 func optionalField(name, value string) zap.Field {

@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/events"
+	"github.com/caddylock/caddylock/replication/logline"
 	"github.com/caddylock/caddylock/replication/shards"
 )
 
@@ -49,8 +50,8 @@ func (l *line) fields() []zap.Field {
 		if l.token != 0 {
 			token = zap.String("token", wire.FormatToken(l.token))
 		}
-		fields = append(fields, zap.String("key", l.key), token,
-			zap.String("identity", l.owner.Identity), zap.String("client", l.owner.Client), zap.String("client_addr", l.owner.Addr))
+		fields = append(fields, zap.String("key", l.key), token, zap.String("identity", l.owner.Identity),
+			zap.String("client", l.owner.Client), logline.ClientName(l.owner.Client), zap.String("client_addr", l.owner.Addr))
 	}
 	return append(fields, l.extra...)
 }
@@ -95,7 +96,8 @@ func describeRelease(e *lockcore.Effect, following []lockcore.Effect, cause shar
 	}
 	by := e.Conn.(shards.Receiver).Owner()
 	if by.Identity != e.Owner.Identity || by.Client != e.Owner.Client || by.Client == "" && by.Addr != e.Owner.Addr {
-		extra = append(extra, zap.String("by_identity", by.Identity), zap.String("by_client", by.Client), zap.String("by", by.Addr))
+		extra = append(extra, zap.String("by_identity", by.Identity), zap.String("by_client", by.Client),
+			logline.ClientNameAs("by_client_name", by.Client), zap.String("by", by.Addr))
 	}
 	return eventReleased, extra
 }
@@ -108,7 +110,8 @@ func operatorFields(by shards.Operator, extra ...zap.Field) []zap.Field {
 func (t *Trail) RecordConflict(e events.Event) {
 	t.add(line{event: eventConflict, key: e.Key, token: e.Token, owner: &e.Owner, extra: []zap.Field{
 		zap.String("lost_token", wire.FormatToken(e.LostToken)), zap.String("lost_identity", e.LostOwner.Identity),
-		zap.String("lost_client", e.LostOwner.Client), zap.String("lost_client_addr", e.LostOwner.Addr),
+		zap.String("lost_client", e.LostOwner.Client), logline.ClientNameAs("lost_client_name", e.LostOwner.Client),
+		zap.String("lost_client_addr", e.LostOwner.Addr),
 	}})
 }
 

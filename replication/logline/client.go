@@ -3,6 +3,9 @@ package logline
 import (
 	"cmp"
 
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/arrivals"
 )
 
@@ -13,4 +16,16 @@ func Client(identity, addr string) string {
 		return "identity " + identity
 	}
 	return cmp.Or(arrivals.Network(addr), addr)
+}
+
+// ClientName returns the field client_name with the name in a client ID. It is skipped if the ID
+// has no name. The client chose the name, so it proves nothing.
+func ClientName(id string) zap.Field { return ClientNameAs("client_name", id) }
+
+// ClientNameAs is like ClientName, for a line that names a second client.
+func ClientNameAs(field, id string) zap.Field {
+	if name := wire.ClientName(id); name != "" {
+		return zap.String(field, name)
+	}
+	return zap.Skip()
 }

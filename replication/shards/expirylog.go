@@ -5,6 +5,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/logline"
 )
 
 // noteExpiry remembers a lease that expired while others waited. The caller holds the mutex.
@@ -24,6 +25,6 @@ func (s *Shard) unlockAndLogExpiries() {
 		}
 		s.set.env.ClientLog().Info("lease expired while others waited", zap.String("event", "lease-expired"),
 			zap.String("key", l.Key), zap.String("token", wire.FormatToken(l.Token)), zap.Int("waiters", l.Waiters),
-			identity, zap.String("client", l.Holder.Client), zap.String("client_addr", l.Holder.Addr))
+			identity, zap.String("client", l.Holder.Client), logline.ClientName(l.Holder.Client), zap.String("client_addr", l.Holder.Addr))
 	}
 }
