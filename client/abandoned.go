@@ -35,7 +35,7 @@ func (a *acquisition) toAbandon(oldConns []uint64, last *conn) *abandonedAcquire
 	if len(oldConns) == 0 {
 		return nil
 	}
-	record := &abandonedAcquire{key: a.key, tag: a.call.req.Tag, oldConns: slices.Clone(oldConns), lease: a.opts.lease}
+	record := &abandonedAcquire{key: a.key, tag: a.call.req.Tag, oldConns: slices.Clone(oldConns), lease: a.opts.firstLease()}
 	if last != nil {
 		record.lastConn, record.lastClosed = last.number, last.closed
 	}
@@ -69,6 +69,14 @@ func (c *Client) abandon(a *abandonedAcquire) {
 		all.list = slices.Delete(all.list, 0, 1)
 	}
 	all.list = append(all.list, *a)
+}
+
+// abandon abandons the acquire of an ended lock, unless its cancellation would free the key before
+// the time of WithAtLeast.
+func (l *Lock) abandon(record *abandonedAcquire) {
+	if l.keptUntil() == 0 {
+		l.client.abandon(record)
+	}
 }
 
 // cancelAbandoned cancels all abandoned acquires at the server behind cn.

@@ -24,10 +24,13 @@ const (
 // [DefaultLease]. The client renews the lease after each third of it, until the lock is released,
 // detached or lost. See [WithWait], [WithLease] and [WithoutRenewal]. The lock outlives ctx.
 //
-// Locks are not reentrant. A caller that acquires a key it already holds waits for itself.
+// Locks are exclusive, unless acquired with [Shared] or [Limit]. They are not reentrant. Each
+// acquire is a holder of its own, so a caller can wait for itself.
 //
-// The error matches [ErrTimeout] if the key was not granted within the wait, [ErrUnavailable] if no
-// server was usable (see [WithUnavailableAfter]), [ErrRefused], [ErrClosed] or the context's error.
+// If the key was not granted within the wait, the error is a [*HeldError], which names the holder
+// and matches [ErrHeld] and [ErrTimeout]. Other errors match [ErrUnavailable] if no server was
+// usable (see [WithUnavailableAfter]), [ErrRefused], [ErrClosed] or the context's error.
+//
 // A failed acquire holds nothing and leaves the queue. If ctx has a deadline, Acquire cancels its
 // request shortly before it, in order to return in time. If no server confirms the cancellation,
 // the client retries it in the background.
@@ -35,26 +38,43 @@ func (c *Client) Acquire(ctx context.Context, key string, opts ...LockOption) (*
 	return c.acquire(ctx, key, wire.Forever, opts)
 }
 
-// TryAcquire is like [Client.Acquire], but returns [ErrTimeout] at once if the key has a holder or
-// a waiter. It still waits for a usable server.
+// TryAcquire is like [Client.Acquire], but fails with [ErrHeld] if it would have to queue for the
+// key. It still waits for a usable server.
 func (c *Client) TryAcquire(ctx context.Context, key string, opts ...LockOption) (*Lock, error) {
 	return c.acquire(ctx, key, wire.Try, opts)
 }
 
 func (c *Client) acquire(ctx context.Context, key string, wait time.Duration, opts []LockOption) (*Lock, error) {
-	l, err := c.acquireConfirmed(ctx, key, wait, opts)
+	o, err := makeLockOptions(wait, opts)
 	if err != nil {
-		return nil, fmt.Errorf("acquire %q: %w", key, err)
+		return nil, acquireError(key, err)
 	}
-	return l, nil
+	l, err := c.acquireKey(ctx, key, o)
+	if err == nil {
+		l.enforceBounds(o.atMost)
+	}
+	return l, err
+}
+
+// acquireKey acquires key and reports the outcome to the hooks.
+func (c *Client) acquireKey(ctx context.Context, key string, o lockOptions) (*Lock, error) {
+	began := c.startEvent()
+	l, err := c.acquireConfirmed(ctx, key, o)
+	err = acquireError(key, err)
+	c.emitAcquire(ctx, key, began, l, err)
+	return l, err
+}
+
+// acquireError adds the key to the error of an acquire.
+func acquireError(key string, err error) error {
+	if _, hasKey := err.(*HeldError); hasKey || err == nil {
+		return err
+	}
+	return fmt.Errorf("acquire %q: %w", key, err)
 }
 
 // acquireConfirmed acquires key, and starts over if the grant had expired by the time it arrived.
-func (c *Client) acquireConfirmed(ctx context.Context, key string, wait time.Duration, opts []LockOption) (*Lock, error) {
-	o, err := makeLockOptions(wait, opts)
-	if err != nil {
-		return nil, err
-	}
+func (c *Client) acquireConfirmed(ctx context.Context, key string, o lockOptions) (*Lock, error) {
 	if err := checkKey(wire.OpAcquire, key); err != nil {
 		return nil, err
 	}
@@ -138,7 +158,7 @@ func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 		if err := a.await(ctx); err != nil {
 			return nil, a.cancel(ctx, err)
 		}
-		if l, done, err := a.handleResult(); done {
+		if l, done, err := a.handleResult(ctx); done {
 			return l, a.cancel(ctx, err)
 		}
 	}
@@ -152,7 +172,7 @@ func (a *acquisition) prepare() {
 		now = a.client.now()
 	}
 	a.call.sent = now
-	req.Lease = a.opts.lease
+	req.Lease, req.Limit = a.opts.firstLease(), a.opts.limit
 	req.Wait, a.waitShortened = a.opts.waitAfter(time.Duration(now-a.began)), false
 	if a.cancelAt != noLimit && req.Wait != wire.Try {
 		if left := max(wire.Try, time.Duration(a.cancelAt-now)); left < req.Wait {
@@ -197,7 +217,7 @@ func (a *acquisition) await(ctx context.Context) error {
 
 // handleResult returns the lock or the error that ends the acquire. If done is false, the acquire
 // must be resent.
-func (a *acquisition) handleResult() (l *Lock, done bool, err error) {
+func (a *acquisition) handleResult(ctx context.Context) (l *Lock, done bool, err error) {
 	res := &a.call.result
 	switch {
 	case res.err != nil && a.client.closing.Load():
@@ -219,13 +239,13 @@ func (a *acquisition) handleResult() (l *Lock, done bool, err error) {
 			l.toAbandon = a.toAbandon(oldConns, last)
 		}
 	case wire.KindTimeout:
-		err = a.timedOut()
 		a.client.abandon(a.toAbandon(oldConns, last))
+		err = a.timedOut(ctx, last)
 	default:
 		// Only this attempt was refused. An earlier one may still wait or hold the key.
 		a.oldConns = oldConns
 		a.client.count.refused.Add(1)
-		err = &RefusedError{Op: wire.OpAcquire, Key: a.key, Code: res.code}
+		err = a.refusedError(ctx, last, res.code)
 	}
 	return l, true, err
 }
@@ -244,12 +264,12 @@ func (a *acquisition) noteUnanswered() {
 	a.conn = nil
 }
 
-func (a *acquisition) timedOut() error {
+func (a *acquisition) timedOut(ctx context.Context, cn *conn) error {
 	if a.waitShortened {
 		return context.DeadlineExceeded
 	}
 	a.client.count.timedOut.Add(1)
-	return ErrTimeout
+	return a.heldError(ctx, cn)
 }
 
 // cancel removes a failed acquire from the server, whether it waits there or was granted. It
@@ -275,7 +295,7 @@ func (a *acquisition) cancel(ctx context.Context, cause error) error {
 			return cause
 		}
 	}
-	later, lease := ic, a.opts.lease // a copy, so that ic escapes to the heap only on this path
+	later, lease := ic, a.opts.firstLease() // a copy, so that ic escapes to the heap only on this path
 	a.client.background(func() { later.retryCancel(lease) })
 	return cause
 }

@@ -58,6 +58,7 @@ type result struct {
 	left    time.Duration
 	waiters int
 	addr    string
+	holder  *Holder
 }
 
 func (r *result) isRetryable() bool { return isRetryable(r.kind, r.code) }
@@ -89,8 +90,11 @@ func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
 		kind: r.Kind, code: r.Code, token: r.Token, left: r.Left, waiters: r.Waiters,
 		received: received, notBefore: max(notBefore, cl.sent),
 	}
-	if r.Kind == wire.KindMoved {
+	switch r.Kind {
+	case wire.KindMoved:
 		cl.result.addr = string(r.Addr)
+	case wire.KindWho:
+		cl.result.holder = holderIn(r)
 	}
 }
 

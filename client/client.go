@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -62,7 +60,7 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	}
 	o.warnOfCleartextToken(addrs)
 	c := &Client{
-		opts: o, id: newID(), created: time.Now(), callPool: sync.Pool{New: allocCall},
+		opts: o, id: newID(o.name), created: time.Now(), callPool: sync.Pool{New: allocCall},
 		stopping: make(chan struct{}), idle: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
@@ -70,13 +68,6 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	c.attachHarness()
 	c.router.start(c, addrs)
 	return c, nil
-}
-
-// newID returns a client ID of 128 random bits.
-func newID() string {
-	var random [16]byte
-	rand.Read(random[:])
-	return base64.RawURLEncoding.EncodeToString(random[:])
 }
 
 // now returns the nanoseconds since the client was created, by the monotonic clock. Every int64
@@ -127,7 +118,8 @@ func (c *Client) background(task func()) {
 }
 
 // Close cancels waiting acquires, releases held locks and closes the connections. The cancelled
-// acquires and all later operations return [ErrClosed].
+// acquires and all later operations return [ErrClosed]. Keys stay locked for the rest of the time
+// given to [WithAtLeast].
 //
 // Close waits for the servers' replies until ctx ends, but for at most 5 seconds. If ctx has
 // already ended, as it has after a signal, Close still waits for up to a second. An error means

@@ -71,6 +71,9 @@ type conn struct {
 	replace     chan struct{} // signalled when the link should open a connection in place of this one
 	closed      chan struct{}
 	lastRead    atomic.Int64 // when bytes last arrived
+	// tooOld reports whether the server has shown that it knows neither "who" nor shared locks. An
+	// upgrade ends the connection.
+	tooOld atomic.Bool
 
 	// The following fields are guarded by router.mu.
 
@@ -121,6 +124,18 @@ func (cn *conn) send(ctx context.Context, cl *call, oldConns []uint64) error {
 		notify(cn.wakeWriter)
 	}
 	return err
+}
+
+// roundTrip sends cl once and reports whether a reply arrived. Afterwards cl is not pending.
+func (cn *conn) roundTrip(ctx context.Context, cl *call) (answered bool) {
+	if cn.send(ctx, cl, nil) != nil {
+		return false
+	}
+	if _, err := cl.wait(ctx, nil); err != nil {
+		cn.forget(cl)
+		return false
+	}
+	return cl.result.err == nil
 }
 
 // enqueue is the part of send that needs cn.mu. It reports whether to wake writeLoop.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Errors to match with [errors.Is]. For details, use [errors.As] with [*RefusedError],
-// [*NotHeldError], [*LostError] or [*UnavailableError].
+// Errors to match with [errors.Is]. For details, use [errors.As] with [*HeldError],
+// [*RefusedError], [*NotHeldError], [*LostError] or [*UnavailableError].
 //
 // An operation whose context ends returns an error that matches the context's error. It also
 // matches ErrUnavailable if the client had no usable connection at that moment.
@@ -18,12 +19,17 @@ var (
 	// ErrTimeout means that the key was not granted within the wait. The acquire holds nothing and
 	// has left the queue.
 	ErrTimeout = errors.New("not granted within the wait")
+	// ErrHeld means that other holders or earlier waiters kept an acquire from its key. It matches
+	// the same errors as ErrTimeout, and reads better after TryAcquire.
+	ErrHeld = errors.New("the key is held")
+	// ErrHeldTooLong is the Reason of a LostError if the lock reached the time of WithAtMost.
+	ErrHeldTooLong = errors.New("held for too long")
 	// ErrNotHeld means that the token does not hold the key, or no longer does.
 	ErrNotHeld = errors.New("lock not held")
 	// ErrTaken means that another token holds the key. Such an error also matches ErrNotHeld.
 	ErrTaken = errors.New("key taken by another token")
-	// ErrLost means that a lock ended before its release, because its lease expired or the server
-	// reported it as not held.
+	// ErrLost means that a lock ended before its release, because its lease expired, the server
+	// reported it as not held, or it reached the time of WithAtMost.
 	ErrLost = errors.New("lock lost")
 	// ErrLeaseOver is the Reason of a LostError if the lease expired by the client's own clock
 	// before a server confirmed a renewal.
@@ -43,8 +49,8 @@ var (
 type NotHeldError struct {
 	Key   string
 	Token uint64
-	// Code is wire.CodeNotHeld if the key is free, or wire.CodeTaken if another token holds it.
-	Code wire.Code
+	// Code is CodeNotHeld if the key is free, or CodeTaken if other tokens hold it.
+	Code Code
 }
 
 func (e *NotHeldError) Error() string {
@@ -63,7 +69,8 @@ func (e *NotHeldError) Is(target error) bool {
 type LostError struct {
 	Key   string
 	Token uint64
-	// Reason is a *NotHeldError if the server reported the loss. Otherwise it matches ErrLeaseOver.
+	// Reason is a *NotHeldError if the server reported the loss. Otherwise it matches ErrLeaseOver
+	// or ErrHeldTooLong.
 	Reason error
 }
 
@@ -78,19 +85,31 @@ func (e *LostError) Is(target error) bool { return target == ErrLost }
 func (e *LostError) Unwrap() error { return e.Reason }
 
 // RefusedError reports that the server refused a request, or that the client did not send a request
-// that every server would refuse. It matches [ErrRefused] and wraps Code.
+// that every server would refuse. It matches [ErrRefused] and wraps Code. It also matches
+// [errors.ErrUnsupported] if a server needs an upgrade for the request.
 type RefusedError struct {
-	// Op is the request's letter in the protocol: A, R, K, C or Q. If the server refused the client
-	// itself, Op is H and Key is empty.
+	// Op is the request's letter in the protocol: A, R, K, C or Q, or W for [Client.Holder]. If the
+	// server refused the client itself, Op is H and Key is empty.
 	Op   wire.Op
 	Key  string
-	Code wire.Code
+	Code Code
 	// localReason is set if the client refused the request without sending it.
 	localReason string
+	// detail, if set, replaces the entry of refusalTexts.
+	detail string
 }
+
+// Details of a bad-lease refusal.
+const (
+	tooOldForShared = "the server is too old for shared locks and limits; upgrade caddylock on every node"
+	tooOldForWho    = "the server is too old to name a holder; upgrade caddylock on every node"
+	atLeastTooLong  = "the at-least time exceeds the max_lease of the server or of this client's quota"
+)
 
 var refusalTexts = map[wire.Code]string{
 	wire.CodeBadLease:       "the lease exceeds the max_lease of the server or of this client's quota",
+	wire.CodeBadLimit:       "the limit of holders is invalid",
+	wire.CodeOldPeer:        "a node of the cluster is too old for shared locks and limits; upgrade caddylock on every node",
 	wire.CodeBadWait:        "the wait is invalid",
 	wire.CodeBadKey:         "the key is invalid or longer than the server's max_key_bytes",
 	wire.CodeTooManyKeys:    "the key limit of this client or of the server is reached",
@@ -111,14 +130,21 @@ func (e *RefusedError) Error() string {
 		return "refused by the lock server: its access rules do not allow it; " +
 			`another client's lock requires the "release" right (denied)`
 	}
-	if text, known := refusalTexts[e.Code]; known {
+	if text := e.explanation(); text != "" {
 		return fmt.Sprintf("refused by the lock server: %s (%s)", text, string(e.Code))
 	}
 	return "refused by the lock server: " + string(e.Code)
 }
 
-// Is reports whether target is ErrRefused.
-func (e *RefusedError) Is(target error) bool { return target == ErrRefused }
+func (e *RefusedError) explanation() string { return cmp.Or(e.detail, refusalTexts[e.Code]) }
+
+// Is reports whether target is ErrRefused, or errors.ErrUnsupported if a server is too old.
+func (e *RefusedError) Is(target error) bool {
+	if target == errors.ErrUnsupported {
+		return e.Code == CodeOldPeer || e.detail == tooOldForShared || e.detail == tooOldForWho
+	}
+	return target == ErrRefused
+}
 
 // Unwrap returns the code.
 func (e *RefusedError) Unwrap() error { return e.Code }

@@ -20,11 +20,11 @@ type table struct {
 }
 
 type lock struct {
-	key   string
-	token uint64
-	owner acquireID
-	end   time.Time
-	queue []*waiter
+	key        string
+	token      uint64
+	owner      acquireID
+	since, end time.Time
+	queue      []*waiter
 }
 
 // acquireID identifies a resendable acquire.
@@ -100,6 +100,8 @@ func (t *table) apply(s *session, r *wire.Request) {
 		s.answer(r, &wire.Reply{Kind: wire.KindCancelled, Target: r.Target})
 	case wire.OpQuery:
 		t.query(s, l, r)
+	case wire.OpWho:
+		t.who(s, l, r)
 	}
 }
 
@@ -155,6 +157,7 @@ func (t *table) hold(l *lock, id acquireID, lease time.Duration) {
 	t.token++
 	t.granted++
 	l.token, l.owner, l.end = t.token, id, time.Now().Add(lease)
+	l.since = time.Now()
 	t.grants[l.token] = id.client
 }
 
@@ -199,6 +202,14 @@ func (t *table) query(s *session, l *lock, r *wire.Request) {
 	reply := &wire.Reply{Kind: wire.KindQueried, Token: l.token, Waiters: len(l.queue)}
 	if l.token != 0 {
 		reply.Left = time.Until(l.end)
+	}
+	s.answer(r, reply)
+}
+
+func (t *table) who(s *session, l *lock, r *wire.Request) {
+	reply := &wire.Reply{Kind: wire.KindWho, Token: l.token, Name: []byte(wire.ClientName(l.owner.client))}
+	if l.token != 0 {
+		reply.Holders, reply.Age = 1, time.Since(l.since)
 	}
 	s.answer(r, reply)
 }

@@ -30,6 +30,8 @@ type idempotentCall struct {
 	lease          time.Duration
 	target         uint64        // the tag of the acquire to cancel
 	attemptTimeout time.Duration // for the next attempt
+	// keepUntil, if not 0, replaces lease. Each attempt requests the time left until this instant.
+	keepUntil int64
 	// prefer is the connection for the first attempt, or nil.
 	prefer *conn
 	// oldConns are the connections to give up before each attempt.
@@ -158,6 +160,9 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 	cl := c.newCall(ic.op, tag, ic.key)
 	cl.req.Token, cl.req.Lease, cl.req.Target = ic.token, ic.lease, ic.target
 	cl.sent = c.now()
+	if ic.keepUntil != 0 {
+		cl.req.Lease = max(time.Millisecond, time.Duration(ic.keepUntil-cl.sent))
+	}
 	cl.deadline = cl.sent + int64(ic.attemptTimeout)
 	cl.staysPending = true
 	return cl

@@ -21,20 +21,19 @@ type Lock struct {
 	values context.Context // the context of the acquire, used only for its values
 	// toAbandon is passed to Client.abandon on release. It is usually nil.
 	toAbandon *abandonedAcquire
+	bounds    *holdBounds // nil without WithAtLeast and WithAtMost
+	grantedAt int64
+	limit     uint32 // as in wire.Request
 	// deadlineGuessed reports whether the lease may have expired before the grant arrived. See
 	// startLease.
 	deadlineGuessed bool
 
-	mu        sync.Mutex
-	lease     time.Duration
-	deadline  int64
-	autoRenew bool
-	renewAt   int64     // when the next renewal is due, or noLimit
-	timer     lockTimer // nil until the lock needs its own; see lockSet
-	err       error     // why the lock ended; nil while it is held
-	// needsRelease reports whether the lock expired by the client's clock, so that the server may
-	// still hold it.
-	needsRelease bool
+	mu       sync.Mutex
+	lease    time.Duration
+	deadline int64
+	renewAt  int64     // when the next renewal is due, or noLimit
+	timer    lockTimer // nil until the lock needs its own; see lockSet
+	err      error     // why the lock ended; nil while it is held
 	// done, ctx and renewing are created on first use.
 	done     chan struct{}
 	ctx      context.Context
@@ -44,6 +43,12 @@ type Lock struct {
 	// unansweredLease is the shortest lease among those renewals. Both are guarded by renewing.
 	unansweredConns []uint64
 	unansweredLease time.Duration
+	autoRenew       bool
+	// reported is set once the hooks know of the acquire.
+	reported bool
+	// needsRelease reports whether the lock expired by the client's clock, so that the server may
+	// still hold it.
+	needsRelease bool
 
 	// Membership in the list lockSet.fresh, guarded by lockSet.mu.
 	sharesTimer bool
@@ -54,9 +59,10 @@ type Lock struct {
 func (a *acquisition) granted(res *result) (*Lock, error) {
 	l := &Lock{
 		client: a.client, key: a.key, token: res.token,
-		lease: a.opts.lease, autoRenew: a.opts.renew, values: a.values,
+		lease: a.opts.lease, autoRenew: a.opts.renew || a.opts.provisional, values: a.values,
+		limit: a.opts.limit, grantedAt: res.received, bounds: a.opts.boundsFrom(res.received),
 	}
-	l.startLease(res.notBefore, res.received, a.call.req.Wait != wire.Try)
+	l.startLease(a.call.req.Lease, res.notBefore, res.received, a.call.req.Wait != wire.Try)
 	dueSoon := l.untilDue() < 2*ownTimerAfter
 	if !a.client.locks.add(l) { // the lock's timer may fire from here on
 		a.client.background(l.releaseOnClose)
@@ -76,9 +82,9 @@ func (a *acquisition) granted(res *result) (*Lock, error) {
 // once to get an exact deadline, even without autoRenew. Until then, the client guesses that at
 // least half of the lease remains. An acquire that could not wait needs no guess, because the
 // server decided it on arrival.
-func (l *Lock) startLease(earliest, latest int64, waited bool) {
-	l.deadline = earliest + int64(l.lease)
-	if half := latest + int64(l.lease/2); waited && half > l.deadline {
+func (l *Lock) startLease(lease time.Duration, earliest, latest int64, waited bool) {
+	l.deadline = earliest + int64(lease)
+	if half := latest + int64(lease/2); waited && half > l.deadline {
 		l.deadline, l.deadlineGuessed = half, true
 	}
 	switch {
@@ -102,17 +108,7 @@ func (l *Lock) confirm(ctx context.Context) (held bool) {
 	if ctx.Err() == nil && l.Err() == nil {
 		return true
 	}
-	released := make(chan struct{})
-	l.client.background(func() {
-		defer close(released)
-		_ = l.Release(l.client.lifetime)
-	})
-	cleanupCtx, stop := cleanupContext(ctx)
-	defer stop()
-	select {
-	case <-released:
-	case <-cleanupCtx.Done():
-	}
+	l.client.discard(ctx, l)
 	return false
 }
 
@@ -197,6 +193,22 @@ func (l *Lock) Context() context.Context {
 	return l.ctx
 }
 
+// onEnd calls f with the lock's error when the lock ends, or now if it has ended. Unlike
+// context.AfterFunc, it calls f in the goroutine that ends the lock.
+func (l *Lock) onEnd(f context.CancelCauseFunc) {
+	l.Context() // sets l.cancel
+	l.mu.Lock()
+	cancel, err := l.cancel, l.err
+	l.cancel = func(cause error) {
+		f(cause)
+		cancel(cause)
+	}
+	l.mu.Unlock()
+	if err != nil {
+		f(err)
+	}
+}
+
 // end ends the lock with err and returns nil. If the lock has already ended, it returns the earlier
 // reason.
 func (l *Lock) end(err error) (earlier error) {
@@ -209,15 +221,19 @@ func (l *Lock) end(err error) (earlier error) {
 	if l.timer != nil {
 		l.timer.Stop()
 	}
+	l.bounds.stop()
 	if l.done != nil {
 		close(l.done)
 	}
-	cancel := l.cancel
+	cancel, reported := l.cancel, l.reported
 	l.mu.Unlock()
 	if cancel != nil {
 		cancel(err)
 	}
 	l.client.locks.remove(l)
+	if reported {
+		l.emitHold(err)
+	}
 	return nil
 }
 

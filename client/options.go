@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/caddylock/caddylock/client/internal/harness"
@@ -28,6 +29,8 @@ const (
 type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
 type options struct {
+	name             string
+	hooks            []Hook
 	tls              *tls.Config
 	accessToken      []byte
 	dial             DialFunc
@@ -42,6 +45,7 @@ type options struct {
 
 func defaultOptions() options {
 	return options{
+		name:             programName(),
 		dial:             new(net.Dialer).DialContext,
 		log:              slog.New(slog.DiscardHandler),
 		pingInterval:     DefaultPingInterval,
@@ -153,10 +157,18 @@ func WithUnavailableAfter(d time.Duration) Option {
 type lockOptions struct {
 	lease time.Duration
 	wait  time.Duration // wire.Try, wire.Forever or a duration
-	renew bool
+	// atLeast and atMost are 0 if they are not set.
+	atLeast, atMost time.Duration
+	limit           uint32 // as in wire.Request
+	renew           bool
+	skipLookup      bool
+	// provisional marks a key that AcquireAll holds while it waits for others. It is always renewed,
+	// and atLeast does not apply yet.
+	provisional bool
 }
 
-// LockOption configures [Client.Acquire], [Client.TryAcquire] and [Client.Do].
+// LockOption configures [Client.Acquire], [Client.TryAcquire], [Client.AcquireAll], [Client.Do] and
+// [Client.DoAll].
 type LockOption func(*lockOptions) error
 
 // WithLease requests a lease other than [DefaultLease]. The lease must be positive and at most the
@@ -180,7 +192,7 @@ func WithWait(wait time.Duration) LockOption {
 	}
 }
 
-// WithoutWait makes an acquire return [ErrTimeout] at once unless the key is free.
+// WithoutWait makes an acquire fail with [ErrHeld] if it would have to queue for the key.
 func WithoutWait() LockOption {
 	return func(o *lockOptions) error {
 		o.wait = wire.Try
@@ -224,13 +236,21 @@ func (o lockOptions) waitAfter(passed time.Duration) time.Duration {
 	return max(wire.Try, o.wait-passed)
 }
 
-// with applies opts to a copy of o. The copy escapes to the heap, so makeLockOptions skips this
-// method if there are no options.
+// scratchOptions recycles the values that options write to, which escape to the heap.
+var scratchOptions = sync.Pool{New: func() any { return new(lockOptions) }}
+
+// with applies opts to a copy of o.
 func (o lockOptions) with(opts []LockOption) (lockOptions, error) {
+	scratch := scratchOptions.Get().(*lockOptions)
+	defer scratchOptions.Put(scratch)
+	*scratch = o
 	for _, opt := range opts {
-		if err := opt(&o); err != nil {
+		if err := opt(scratch); err != nil {
 			return o, err
 		}
+	}
+	if o = *scratch; o.atMost != 0 && o.atLeast > o.atMost {
+		return o, fmt.Errorf("the at-least time of %s exceeds the at-most time of %s", o.atLeast, o.atMost)
 	}
 	return o, nil
 }

@@ -11,9 +11,9 @@ import (
 // Status is the state of a key at the server.
 type Status struct {
 	Key string
-	// Token is the holder's fencing token, or 0 if the key is free.
+	// Token is the greatest fencing token among the holders, or 0 if the key is free.
 	Token uint64
-	// Left is the holder's remaining lease, in whole milliseconds.
+	// Left is their longest remaining lease, in whole milliseconds.
 	Left time.Duration
 	// Waiters is how many acquires wait for the key.
 	Waiters int

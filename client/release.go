@@ -37,13 +37,17 @@ func (c *Client) Release(ctx context.Context, key string, token uint64) error {
 		return fmt.Errorf("release %q: %w", key, err)
 	}
 	defer c.endOp()
-	return c.release(ctx, key, token, 0)
+	return c.release(ctx, key, token, 0, 0)
 }
 
-// release releases the lock that token holds. lease is its remaining lease, or 0 if unknown.
-func (c *Client) release(ctx context.Context, key string, token uint64, lease time.Duration) error {
+// release releases the lock that token holds. lease is its remaining lease, or 0 if unknown. If
+// keepUntil is not 0, release makes the lease end at that instant instead.
+func (c *Client) release(ctx context.Context, key string, token uint64, lease time.Duration, keepUntil int64) error {
 	ic := idempotentCall{op: wire.OpRelease, key: key, token: token, client: c, attemptTimeout: firstAttemptTimeout}
 	ic.searchTimeout, ic.duringClose = releaseTimeout, true
+	if keepUntil != 0 {
+		ic.op, ic.keepUntil = wire.OpKeep, keepUntil
+	}
 	ctxErr := ctx.Err()
 	if ctxErr != nil {
 		var cancel context.CancelFunc
@@ -98,12 +102,15 @@ func (ic *idempotentCall) finishRelease(res *result) error {
 		return ic.refusal(res)
 	}
 	c.count.released.Add(1)
-	c.recent.add(ic.key, ic.token, res.received)
+	if ic.keepUntil == 0 { // otherwise a replay would free the key too early
+		c.recent.add(ic.key, ic.token, res.received)
+	}
 	return nil
 }
 
 // Release ends the lock and releases it at the server. The lock has ended even if Release returns
-// an error, so there is no need to retry.
+// an error, so there is no need to retry. With [WithAtLeast], the server keeps the key for the rest
+// of that time.
 //
 // If ctx has already ended, Release still sends the request and waits up to a second for the reply.
 // If ctx ends or 5 seconds pass without a reply, the client retries in the background until a
@@ -121,8 +128,16 @@ func (l *Lock) Release(ctx context.Context) error {
 		l.releaseLost(ctx)
 		return fmt.Errorf("release %q: %w", l.key, earlier)
 	}
-	defer l.client.abandon(l.toAbandon)
-	return l.notHeldAsLost(l.client.release(ctx, l.key, l.token, l.left()))
+	defer l.abandon(l.toAbandon)
+	return l.notHeldAsLost(l.sendRelease(ctx, l.left()))
+}
+
+// sendRelease releases an ended lock at the server. lease is its remaining lease, or 0 if unknown.
+func (l *Lock) sendRelease(ctx context.Context, lease time.Duration) error {
+	began := l.client.startEvent()
+	err := l.client.release(ctx, l.key, l.token, lease, l.keptUntil())
+	l.emit(EventRelease, began, err)
+	return err
 }
 
 // notHeldAsLost turns the NotHeldError of a release into a LostError.
@@ -145,13 +160,37 @@ func (l *Lock) releaseLost(ctx context.Context) {
 		record, l.toAbandon = l.toAbandon, nil
 	}
 	l.mu.Unlock()
-	l.client.abandon(record)
+	l.abandon(record)
 	if !needsRelease || l.client.beginOp() != nil {
 		return
 	}
 	defer l.client.endOp()
 	// The caller reports the loss, whatever the server replies.
-	_ = l.client.release(ctx, l.key, l.token, l.currentLease())
+	_ = l.sendRelease(ctx, l.currentLease())
+}
+
+// discard releases the locks of a failed acquire. It waits only briefly for the replies.
+func (c *Client) discard(ctx context.Context, locks ...*Lock) {
+	released := make(chan struct{})
+	c.background(func() {
+		defer close(released)
+		for i, err := range releaseEach(c.lifetime, locks) {
+			locks[i].logIfUnreleased(err)
+		}
+	})
+	ctx, cancel := cleanupContext(ctx)
+	defer cancel()
+	select {
+	case <-released:
+	case <-ctx.Done():
+	}
+}
+
+// logIfUnreleased logs an error of Release, unless it says that the lock was already gone.
+func (l *Lock) logIfUnreleased(err error) {
+	if err != nil && !errors.Is(err, ErrLost) && !errors.Is(err, ErrReleased) {
+		l.client.logFailedRelease(l.key, l.token, err)
+	}
 }
 
 // releaseAll releases all held locks concurrently.
@@ -165,7 +204,7 @@ func (c *Client) releaseAll() {
 
 // releaseOnClose releases a lock on behalf of Close and logs a failure.
 func (l *Lock) releaseOnClose() {
-	if err := l.client.release(l.client.lifetime, l.key, l.token, 0); err != nil {
+	if err := l.sendRelease(l.client.lifetime, 0); err != nil {
 		l.client.logFailedRelease(l.key, l.token, err)
 	}
 }

@@ -96,6 +96,19 @@ func (l *Lock) currentLease() time.Duration {
 	return l.lease
 }
 
+func (l *Lock) renewsItself() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.autoRenew
+}
+
+// endedWith is like Err, but does not expire the lock.
+func (l *Lock) endedWith() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
+}
+
 func (l *Lock) currentDeadline() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,7 +117,7 @@ func (l *Lock) currentDeadline() int64 {
 
 // Keep renews the lock with a new lease that starts now, which may move its deadline earlier.
 // Automatic renewals use the new lease from then on. The lease must be positive and is rounded up
-// to whole milliseconds.
+// to whole milliseconds. It cannot cut the time of [WithAtLeast] short.
 //
 // The error matches [ErrLost] if the lock is lost, even if only this request reveals that,
 // [ErrReleased] if it was released or detached, and [ErrRefused] if the server does not allow the
@@ -149,17 +162,27 @@ func (l *Lock) renew(ctx context.Context, lease time.Duration) error {
 			return nil
 		}
 	}
-	ic := idempotentCall{op: wire.OpKeep, key: l.key, token: l.token, lease: lease, client: l.client}
+	began := l.client.startEvent()
+	err := l.requestLease(ctx, lease)
+	if !errors.Is(l.endedWith(), ErrReleased) { // a release interrupts the renewal, which is no failure
+		l.emit(EventRenew, began, err)
+	}
+	return err
+}
+
+// requestLease is the part of renew that needs the semaphore l.renewing.
+func (l *Lock) requestLease(ctx context.Context, lease time.Duration) error {
+	ic := idempotentCall{op: wire.OpKeep, key: l.key, token: l.token, lease: l.coverAtLeast(lease), client: l.client}
 	ic.lock, ic.oldDeadline = l, l.currentDeadline()
 	res, err := l.sendRenewal(ctx, &ic)
 	if err == nil && res.kind != wire.KindError {
-		return l.renewed(ic.answeredSent, lease)
+		return l.renewed(ic.answeredSent, lease, ic.lease)
 	}
 	if err == nil {
 		err = l.loseIfNotHeld(ic.refusal(&res))
 		ic.countAttempt(-1) // only this attempt was refused; an earlier one may have succeeded
 	}
-	if l.autoRenew && l.currentDeadline() < ic.oldDeadline {
+	if l.renewsItself() && l.currentDeadline() < ic.oldDeadline {
 		l.scheduleRenewalNow()
 	}
 	return err
@@ -210,14 +233,15 @@ func (l *Lock) beginRenewal(ctx context.Context) error {
 	}
 }
 
-// renewed records a successful renewal, unless the lock has ended meanwhile.
-func (l *Lock) renewed(sent int64, lease time.Duration) error {
+// renewed records a successful renewal, unless the lock has ended meanwhile. granted exceeds lease
+// while WithAtLeast requires it.
+func (l *Lock) renewed(sent int64, lease, granted time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
 		return l.err
 	}
-	l.lease, l.deadline = lease, sent+int64(lease)
+	l.lease, l.deadline = lease, sent+int64(granted)
 	l.renewAt = noLimit
 	if l.autoRenew {
 		l.renewAt = sent + int64(lease/3)

@@ -89,14 +89,7 @@ func (cn *conn) barrier() bool {
 	cl.req.Target = cl.req.Tag
 	cl.sent = c.now()
 	cl.deadline = cl.sent + int64(releaseTimeout)
-	if cn.send(c.lifetime, cl, nil) != nil {
-		return false
-	}
-	if _, err := cl.wait(c.lifetime, nil); err != nil {
-		cn.forget(cl)
-		return false
-	}
-	return cl.result.err == nil && !cl.result.isRetryable()
+	return cn.roundTrip(c.lifetime, cl) && !cl.result.isRetryable()
 }
 
 const (

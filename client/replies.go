@@ -89,7 +89,7 @@ func (cn *conn) handleLine(line []byte, at int64) error {
 	if cl == nil {
 		return cn.handleUnmatched(r)
 	}
-	if cl.req.Op != opOf(r) || !bytes.Equal(cl.req.Key, r.Key) {
+	if !answers(r, &cl.req) {
 		return fmt.Errorf("the reply does not match the request with its tag: %q", line)
 	}
 	delete(cn.pending, cl.req.Tag)
@@ -97,7 +97,7 @@ func (cn *conn) handleLine(line []byte, at int64) error {
 		cn.grants[cn.grantCount%maxGrants] = r.Token
 		cn.grantCount++
 	}
-	if !cn.seenActive && cl.seq > cn.inactiveSeq && !isRetryable(r.Kind, r.Code) {
+	if !cn.seenActive && cl.seq > cn.inactiveSeq && showsActive(r) {
 		cn.seenActive = true
 		cn.notices = append(cn.notices, notice{})
 	}
@@ -126,7 +126,7 @@ func (cn *conn) findCall(r *wire.Reply) *call {
 	}
 	var oldest *call
 	for _, cl := range cn.pending {
-		if cl.req.Op == opOf(r) && bytes.Equal(cl.req.Key, r.Key) && (oldest == nil || cl.seq < oldest.seq) {
+		if answers(r, &cl.req) && (oldest == nil || cl.seq < oldest.seq) {
 			oldest = cl
 		}
 	}
@@ -151,14 +151,24 @@ func (cn *conn) handleUnmatched(r *wire.Reply) error {
 	return nil
 }
 
-// opOf returns the op that a reply answers.
-func opOf(r *wire.Reply) wire.Op {
+// showsActive reports whether only an active node can have sent r. An older standby answers
+// bad-lease itself if it cannot parse the request.
+func showsActive(r *wire.Reply) bool {
+	return !isRetryable(r.Kind, r.Code) && r.Code != wire.CodeBadLease
+}
+
+// answers reports whether r fits the op and the key of req.
+func answers(r *wire.Reply, req *wire.Request) bool {
+	op := wire.Op(r.Kind)
 	switch r.Kind {
 	case wire.KindTimeout:
-		return wire.OpAcquire
+		op = wire.OpAcquire
+	case wire.KindWho:
+		op = wire.OpWho
 	case wire.KindMoved, wire.KindError:
-		return r.Op
-	default:
-		return wire.Op(r.Kind)
+		if op = r.Op; op == wire.OpKeep && req.Op == wire.OpWho {
+			op = wire.OpWho // its line begins with K
+		}
 	}
+	return op == req.Op && bytes.Equal(req.Key, r.Key)
 }

@@ -1,0 +1,121 @@
+package client
+
+import (
+	"errors"
+	"time"
+)
+
+// WithAtLeast keeps the key locked for at least d after the grant, however soon the work ends. With
+// [WithoutWait], a job that many machines start at about the same time then runs only once.
+//
+// Every lease that the client requests covers the rest of d, so the key stays locked even if the
+// process crashes. d must therefore be at most the server's max_lease. [Lock.Release] and
+// [Client.Close] end the Lock without waiting, and the server frees the key when d has passed. To
+// free it sooner, pass the token to [Client.Release].
+func WithAtLeast(d time.Duration) LockOption {
+	return func(o *lockOptions) (err error) {
+		o.atLeast, err = wireDuration("at-least time", d)
+		return err
+	}
+}
+
+// WithAtMost ends the lock d after the grant and releases the key, even if the work hangs. The work
+// may then overlap with the next holder, so the lock counts as lost. Its error matches [ErrLost]
+// and [ErrHeldTooLong]. If the whole process stops, the key stays locked until the lease expires.
+//
+// d must not be shorter than the time given to [WithAtLeast].
+func WithAtMost(d time.Duration) LockOption {
+	return func(o *lockOptions) (err error) {
+		o.atMost, err = wireDuration("at-most time", d)
+		return err
+	}
+}
+
+// firstLease returns the lease to request in the acquire.
+func (o lockOptions) firstLease() time.Duration {
+	if o.provisional {
+		return o.lease
+	}
+	return max(o.lease, o.atLeast)
+}
+
+// holdBounds is the state of WithAtLeast and WithAtMost. Its fields are guarded by Lock.mu.
+type holdBounds struct {
+	// keepUntil is the instant that every lease must reach.
+	keepUntil int64
+	// enforced reports whether the acquire has succeeded. Until then a release frees the key at
+	// once, because no work has run.
+	enforced bool
+	atMost   lockTimer // nil without WithAtMost
+}
+
+// boundsFrom returns the bounds of a lock that was granted at the given instant, or nil.
+func (o lockOptions) boundsFrom(granted int64) *holdBounds {
+	if o.atLeast == 0 && o.atMost == 0 {
+		return nil
+	}
+	if o.provisional {
+		return &holdBounds{}
+	}
+	return &holdBounds{keepUntil: granted + int64(o.atLeast)}
+}
+
+// enforceBounds puts the bounds into effect.
+func (l *Lock) enforceBounds(atMost time.Duration) {
+	if l.bounds == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bounds.enforced = true
+	if atMost != 0 && l.err == nil {
+		// The lock's own timer would not do, because its goroutine blocks during a renewal.
+		l.bounds.atMost = l.client.afterFunc(atMost, l.endOverdue)
+	}
+}
+
+// stop stops the timer of WithAtMost. b may be nil.
+func (b *holdBounds) stop() {
+	if b != nil && b.atMost != nil {
+		b.atMost.Stop()
+	}
+}
+
+// endOverdue ends and releases a lock that has reached the time of WithAtMost.
+func (l *Lock) endOverdue() {
+	c := l.client
+	if c.beginOp() != nil {
+		return // Close releases the lock
+	}
+	defer c.endOp()
+	if !errors.Is(l.lose(ErrHeldTooLong), ErrHeldTooLong) {
+		return
+	}
+	if err := l.sendRelease(c.lifetime, l.left()); err != nil {
+		c.logFailedRelease(l.key, l.token, err)
+	}
+}
+
+// coverAtLeast extends a lease that starts now to the end of the time of WithAtLeast.
+func (l *Lock) coverAtLeast(lease time.Duration) time.Duration {
+	if l.bounds == nil {
+		return lease
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(lease, time.Duration(l.bounds.keepUntil-l.client.now()))
+}
+
+// keptUntil returns the instant until which the key must outlast the Lock, or 0 if it may be freed
+// now.
+func (l *Lock) keptUntil() int64 {
+	if l.bounds == nil {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.bounds.enforced || l.bounds.keepUntil <= l.client.now() {
+		return 0
+	}
+	return l.bounds.keepUntil
+}

@@ -1,0 +1,175 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// lookupTimeout limits how long a failed acquire waits for the details of its error.
+const lookupTimeout = 500 * time.Millisecond
+
+// Holder describes the longest-standing holder of a key. It is zero for a free key.
+type Holder struct {
+	// Name is the holder's [Client.Name], or empty if it has none. Clients choose their own names,
+	// so a name proves nothing.
+	Name string
+	// Token is its fencing token.
+	Token uint64
+	// Holders is the number of holders of the key, including this one.
+	Holders int
+	// Age is the time since its grant.
+	Age time.Duration
+}
+
+// String returns "free", or a phrase such as "held by nightly-sync on web3 for 4 min".
+func (h Holder) String() string {
+	if h.Holders == 0 {
+		return "free"
+	}
+	name := "an unnamed client"
+	if h.Name != "" {
+		name = wire.DisplayName(h.Name)
+	}
+	text := fmt.Sprintf("held by %s for %s", name, formatAge(h.Age))
+	if h.Holders > 1 {
+		text += fmt.Sprintf(", and by %d more", h.Holders-1)
+	}
+	return text
+}
+
+// formatAge rounds an age down to a unit that suits it.
+func formatAge(age time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case age < time.Second:
+		return "less than 1 s"
+	case age < 2*time.Minute:
+		return fmt.Sprintf("%d s", age/time.Second)
+	case age < 2*time.Hour:
+		return fmt.Sprintf("%d min", age/time.Minute)
+	case age < 2*day:
+		return fmt.Sprintf("%d h", age/time.Hour)
+	}
+	return fmt.Sprintf("%d days", age/day)
+}
+
+func holderIn(r *wire.Reply) *Holder {
+	h := &Holder{Token: r.Token, Holders: r.Holders, Age: r.Age}
+	if name := string(r.Name); name != "-" {
+		h.Name = name
+	}
+	return h
+}
+
+// Holder returns the longest-standing holder of key. Like [Client.Query], it needs the "query"
+// right, and the state may change before it returns.
+//
+// The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error. The refusal
+// of a server that is too old for the question also matches [errors.ErrUnsupported].
+func (c *Client) Holder(ctx context.Context, key string) (Holder, error) {
+	ic := idempotentCall{op: wire.OpWho, key: key, client: c}
+	res, err := ic.runAsOp(ctx)
+	if res.code == wire.CodeBadLease {
+		err = &RefusedError{Op: wire.OpWho, Key: key, Code: res.code, detail: tooOldForWho}
+	}
+	if err != nil {
+		return Holder{}, fmt.Errorf("query the holder of %q: %w", key, err)
+	}
+	return *res.holder, nil
+}
+
+// WithoutHolderLookup leaves the Holder of a [HeldError] empty. That saves a round trip after each
+// failed acquire, for example in a loop around [Client.TryAcquire].
+func WithoutHolderLookup() LockOption {
+	return func(o *lockOptions) error {
+		o.skipLookup = true
+		return nil
+	}
+}
+
+// HeldError reports that a key was not granted within the wait. It matches [ErrHeld] and wraps
+// [ErrTimeout].
+type HeldError struct {
+	Key string
+	// Holder held the key just after the acquire failed. It is zero if the key was free by then, if
+	// the client lacks the "query" right, if the server is too old or too slow to tell, and with
+	// [WithoutHolderLookup].
+	Holder Holder
+	waited bool
+}
+
+func (e *HeldError) Error() string {
+	switch known := e.Holder.Holders != 0; {
+	case e.waited && known:
+		return fmt.Sprintf("acquire %q: %v: %v", e.Key, ErrTimeout, e.Holder)
+	case e.waited:
+		return fmt.Sprintf("acquire %q: %v", e.Key, ErrTimeout)
+	case known:
+		return fmt.Sprintf("acquire %q: %v", e.Key, e.Holder)
+	}
+	return fmt.Sprintf("acquire %q: %v", e.Key, ErrHeld)
+}
+
+// Is reports whether target is ErrHeld.
+func (e *HeldError) Is(target error) bool { return target == ErrHeld }
+
+// Unwrap returns ErrTimeout.
+func (e *HeldError) Unwrap() error { return ErrTimeout }
+
+// heldError returns the error for an acquire that timed out on cn.
+func (a *acquisition) heldError(ctx context.Context, cn *conn) error {
+	err := &HeldError{Key: a.key, waited: a.opts.wait != wire.Try}
+	if a.opts.skipLookup {
+		return err
+	}
+	if res := a.askWho(ctx, cn); res.holder != nil {
+		err.Holder = *res.holder
+	}
+	return err
+}
+
+// refusedError returns the error for an acquire that was refused on cn.
+func (a *acquisition) refusedError(ctx context.Context, cn *conn, code wire.Code) error {
+	err := &RefusedError{Op: wire.OpAcquire, Key: a.key, Code: code}
+	if code != wire.CodeBadLease {
+		return err
+	}
+	if a.opts.firstLease() > a.opts.lease {
+		err.detail = atLeastTooLong
+	}
+	if a.opts.limit == 0 {
+		return err
+	}
+	// An older server reads the limit as part of the lease. It does not know "who" either.
+	switch res := a.askWho(ctx, cn); {
+	case res.code == wire.CodeBadLease:
+		err.detail = tooOldForShared
+	case res.kind == 0:
+		err.detail = err.explanation() + ", or " + tooOldForShared
+	}
+	return err
+}
+
+// askWho asks the server behind cn who holds the key. The answer only improves an error message, so
+// there is one short attempt. The kind of the result is 0 if no reply arrived.
+func (a *acquisition) askWho(ctx context.Context, cn *conn) result {
+	if cn.tooOld.Load() {
+		return result{kind: wire.KindError, code: wire.CodeBadLease}
+	}
+	c := a.client
+	ctx, cancel := context.WithTimeout(ctx, min(lookupTimeout, time.Duration(a.cancelAt-c.now())))
+	defer cancel()
+	cl := c.newCall(wire.OpWho, c.newTag(), a.key)
+	defer c.freeCall(cl)
+	cl.sent, cl.deadline = c.now(), noLimit
+	if !cn.roundTrip(ctx, cl) {
+		return result{}
+	}
+	if cl.result.code == wire.CodeBadLease {
+		cn.tooOld.Store(true)
+	}
+	return cl.result
+}

@@ -1,0 +1,54 @@
+package client
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+const (
+	// MaxLimit is the greatest number of holders that [Limit] accepts, apart from Unlimited.
+	MaxLimit = wire.MaxLimit
+	// Unlimited is the limit of a lock that was acquired with [Shared].
+	Unlimited = math.MaxInt
+)
+
+// Shared lets any number of other shared holders hold the key at the same time. Use it for readers,
+// and the default exclusive lock for writers. The queue is first in, first out, so a waiting writer
+// stops later readers, even in a program that already holds the key.
+//
+// A shared lock cannot be upgraded, because two readers that tried would wait for each other.
+// Release it, acquire the key exclusively, and read again.
+//
+// If a server is too old for shared locks, the error matches [ErrRefused] and
+// [errors.ErrUnsupported].
+func Shared() LockOption { return Limit(Unlimited) }
+
+// Limit makes the lock a semaphore that tolerates n holders of the key, itself included. n is from
+// 1, which is exclusive, to [MaxLimit], or [Unlimited]. If the holders and a newcomer differ in
+// their limits, the smallest applies. Each holder has its own token and lease. See also [Shared].
+func Limit(n int) LockOption {
+	return func(o *lockOptions) error {
+		switch {
+		case n == Unlimited:
+			o.limit = wire.Unlimited
+		case n == 1:
+			o.limit = 0
+		case n < 1 || n > MaxLimit:
+			return fmt.Errorf("limit of %d holders: must be from 1 to %d; use Shared for no limit", n, MaxLimit)
+		default:
+			o.limit = uint32(n)
+		}
+		return nil
+	}
+}
+
+// Limit returns how many holders of its key the lock tolerates, itself included. That is 1 for an
+// exclusive lock and [Unlimited] for a [Shared] one.
+func (l *Lock) Limit() int {
+	if l.limit == wire.Unlimited {
+		return Unlimited
+	}
+	return max(1, int(l.limit))
+}
