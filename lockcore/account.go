@@ -4,7 +4,7 @@ package lockcore
 // methods add one if the limit allows it, and report whether they did. The Force methods add one
 // regardless. The table undoes each addition with one call of a Return method.
 //
-// A key is charged while it is held. extra is its [ExtraBytes]. inUse is true if the node's
+// Each holder is charged as one key. extra is its [Held.ExtraBytes]. inUse is true if the node's
 // [Quota] already includes the key, because it was held or had waiters until now.
 type Account interface {
 	TakeKey(extra int, inUse bool) bool
@@ -54,41 +54,49 @@ func ExtraBytes(key []byte) int {
 	return LockBytes(len(key)) - LockBytes(0)
 }
 
-// takeKey charges an unused key to the owner's account and the node's quota. It returns 0 on
-// success, or the limit that was reached.
-func (t *Table) takeKey(owner *Owner, key []byte) Refusal {
-	if t.limits.Counted && !owner.account().TakeKey(ExtraBytes(key), false) {
+// ExtraBytes estimates the memory that the holder needs outside its lock, as charged to its account.
+func (h *Held) ExtraBytes() int { return holderBytes(h.Key, h.Limit.Shared()) }
+
+func holderBytes(key []byte, shared bool) int {
+	if shared {
+		return ExtraBytes(key) + shareBytes
+	}
+	return ExtraBytes(key)
+}
+
+// takeKey charges a new holder to the owner's account and the node's quota. It returns 0 on success,
+// or the limit that was reached. inUse says that the key is free but still in the node's quota.
+func (t *Table) takeKey(owner *Owner, key []byte, limit Limit, inUse bool) Refusal {
+	if limit.Shared() && !t.shareFits(key) {
+		return TooManyKeys
+	}
+	if t.limits.Counted && !owner.account().TakeKey(holderBytes(key, limit.Shared()), inUse) {
 		return OwnKeys
 	}
-	if t.quota.Take() {
+	if inUse || t.quota.Take() {
 		return 0
 	}
 	if t.limits.Counted {
-		owner.account().ReturnKey(ExtraBytes(key))
+		owner.account().ReturnKey(holderBytes(key, limit.Shared()))
 	}
 	return TooManyKeys
 }
 
-// takeKeyInUse is like takeKey for a key that the node's quota already includes.
-func (t *Table) takeKeyInUse(owner *Owner, l *lock) Refusal {
-	if t.limits.Counted && !owner.account().TakeKey(ExtraBytes(t.key(l)), true) {
-		return OwnKeys
+// forceKey charges a replicated or restored holder of a lock in use, regardless of limits.
+func (t *Table) forceKey(l *lock, h *Held) {
+	t.attachAccount(h.Owner)
+	if l.held() {
+		t.quota.Force()
 	}
-	return 0
-}
-
-// forceKey charges a replicated or restored key to its owner, regardless of limits.
-func (t *Table) forceKey(owner *Owner, key []byte) {
-	t.attachAccount(owner)
 	if t.limits.Counted {
-		owner.account().ForceKey(ExtraBytes(key))
+		h.Owner.account().ForceKey(h.ExtraBytes())
 	}
 }
 
-// returnKey credits the holder's account. It must run before the lock's owner is cleared.
-func (t *Table) returnKey(l *lock) {
+// returnKey credits the holder's account. It must run before its owner is cleared.
+func (t *Table) returnKey(holder *lock) {
 	if t.limits.Counted {
-		t.locks.owner(l).account().ReturnKey(ExtraBytes(t.key(l)))
+		t.locks.owner(holder).account().ReturnKey(holderBytes(t.key(holder), holder.isShare()))
 	}
 }
 
@@ -134,6 +142,9 @@ func (t *Table) returnAll() {
 			t.quota.Return()
 		}
 	}
+	for range t.shares - len(t.groups.m) {
+		t.quota.Return()
+	}
 	if t.limits.Waiters != nil {
 		for range t.waiters {
 			t.limits.Waiters.Return()
@@ -151,10 +162,9 @@ func (t *Table) setCounted(counted bool) {
 	if counted {
 		key, waiter = Account.ForceKey, Account.ForceWaiter
 	}
-	for l := range t.locks.all {
-		if l.held() {
-			key(t.locks.owner(l).account(), ExtraBytes(t.key(l)))
-		}
+	for _, lease := range t.leases.heap {
+		holder := t.locks.at(lease.item)
+		key(t.locks.owner(holder).account(), holderBytes(t.key(holder), holder.isShare()))
 	}
 	for _, q := range t.queues {
 		for _, w := range q.inOrder() {

@@ -36,7 +36,7 @@ type Acquire struct {
 	Lease time.Duration
 	// Wait is how long to queue for a held key. Zero means not at all, and Forever means no limit.
 	Wait time.Duration
-	// Limit is the most holders that the acquire tolerates. A resent acquire keeps its first limit.
+	// Limit is the most holders that the acquire tolerates. A resent acquire must repeat it.
 	Limit Limit
 	// Key may be reused by the caller. The table stores a copy.
 	Key []byte
@@ -49,7 +49,7 @@ type Rights interface {
 	MayEnd(holder *Owner, key []byte) bool
 }
 
-// Release frees a key. Token must be the holder's.
+// Release ends the hold that has the token.
 type Release struct {
 	Conn  Conn
 	Tag   uint64

@@ -42,6 +42,9 @@ const (
 	// Identified answers a query with Who. Token, Owner, Limit and Age describe the longest-standing
 	// holder, which has the smallest token. They are zero if the key is free.
 	Identified
+	// Evicted records that [Table.Merge] removed a shared holder. It has no reply. An exclusive holder
+	// needs no such effect, because the winner's grant replaces it.
+	Evicted
 )
 
 // Op says which command was refused.
@@ -61,7 +64,7 @@ type Refusal uint8
 const (
 	// NotHeld means that the key is free.
 	NotHeld Refusal = iota + 1
-	// Taken means that another token holds the key.
+	// Taken means that only other tokens hold the key.
 	Taken
 	// TooManyKeys means that the node has reached its limit of keys.
 	TooManyKeys
@@ -76,6 +79,8 @@ const (
 	// OwnKeys and OwnWaiters mean that the owner's account has reached its limit.
 	OwnKeys
 	OwnWaiters
+	// OtherLimit means that an acquire was resent with a different limit. The original stays.
+	OtherLimit
 )
 
 // Effect is one decision of a table. It is valid until the next call to the table.
@@ -92,7 +97,7 @@ type Effect struct {
 	// Conn is the connection to reply to, or nil.
 	Conn Conn
 	// Owner is the acquire's owner. It is set for Granted, Regranted, Queued, TimedOut, Withdrawn,
-	// Abandoned, Released, Expired and Cancelled.
+	// Abandoned, Released, Expired, Evicted and Cancelled.
 	Owner *Owner
 	// Tag is the tag of the request that the effect answers.
 	Tag uint64
@@ -100,11 +105,11 @@ type Effect struct {
 	Acquire uint64
 	// Key must not be changed.
 	Key []byte
-	// Token is the holder's token. For Queried it is 0 if the key is free. For Refused it is the
-	// token that the client sent.
+	// Token is the holder's token. For Queried it is the greatest, or 0 if the key is free. For
+	// Refused it is the token that the client sent.
 	Token uint64
-	// Lease is the remaining lease (Granted, Regranted, Kept, Queried) or the requested one
-	// (Queued, Redirected).
+	// Lease is the remaining lease (Granted, Regranted, Kept), the longest one (Queried) or the
+	// requested one (Queued, Redirected).
 	Lease time.Duration
 	// Wait is the remaining wait (Queued, Redirected).
 	Wait time.Duration

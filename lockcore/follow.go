@@ -1,25 +1,26 @@
 package lockcore
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
 
-// This file has the calls that a cluster needs: replaying decisions on a standby, changing roles,
-// and merging the locks of two active nodes.
+// This file has the calls that a cluster needs: replaying decisions on a standby, and changing
+// roles.
 
 // endlessGrace is the grace deadline of a standby's waiters. It differs from Never, which marks a
 // connected waiter.
 const endlessGrace = Never - 1
 
-// FollowGrant replays a grant. It replaces any previous holder.
+// FollowGrant replays a grant. It replaces any holders that leave no room for it, oldest first.
 func (t *Table) FollowGrant(now Instant, h *Held) error {
 	if !h.valid() {
 		return ErrBadSnapshot
 	}
 	l := t.useKey(h.Key)
-	if l.held() {
-		t.free(l)
+	for old := t.obstacle(l, h); old != nil; old = t.obstacle(l, h) {
+		t.free(l, old, byEviction)
 	}
 	t.restoreHolder(now, l, h)
 	if w := t.findWaiter(l, h.Owner, h.Tag); w != nil {
@@ -28,13 +29,22 @@ func (t *Table) FollowGrant(now Instant, h *Held) error {
 	return nil
 }
 
-// restoreHolder makes h the holder of a free lock, with its existing token.
-func (t *Table) restoreHolder(now Instant, l *lock, h *Held) {
-	t.forceKey(h.Owner, h.Key)
-	t.locks.setOwner(l, h.Owner)
-	l.token, l.tag = h.Token, h.Tag
-	l.lease, l.granted = h.Lease, now-Instant(h.Age)
-	t.setLeaseEnd(l, now.Add(h.Left))
+// restoreHolder makes h a holder of a lock that has room, with its existing token.
+func (t *Table) restoreHolder(now Instant, l *lock, h *Held) *lock {
+	t.forceKey(l, h)
+	return t.addHolder(now, l, h)
+}
+
+// obstacle returns a holder that cannot hold the lock together with h, or nil.
+func (t *Table) obstacle(l *lock, h *Held) *lock {
+	if !l.held() {
+		return nil
+	}
+	same := cmp.Or(t.holderByToken(l, h.Token), t.holderByAcquire(l, h.Owner, h.Tag))
+	if same != nil || t.hasRoom(l, h.Limit) {
+		return same
+	}
+	return t.holderAfter(l, 0)
 }
 
 // FollowKeep replays a renewal. lease is the full length and left the remaining time.
@@ -42,23 +52,20 @@ func (t *Table) FollowKeep(now Instant, key []byte, token uint64, lease, left ti
 	if lease <= 0 || left < 0 {
 		return ErrBadSnapshot
 	}
-	if l := t.locks.find(key); l.checkToken(token) == 0 {
-		l.lease = lease
-		t.setLeaseEnd(l, now.Add(left))
+	if holder := t.holderByToken(t.locks.find(key), token); holder != nil {
+		holder.lease = lease
+		t.setLeaseEnd(holder, now.Add(left))
 	}
 	return nil
 }
 
-// FollowRelease replays a release or an expiry.
+// FollowRelease replays a release, an expiry or an eviction.
 func (t *Table) FollowRelease(key []byte, token uint64) {
 	t.resetEffects()
 	l := t.locks.find(key)
-	if l.checkToken(token) != 0 {
-		return
-	}
-	t.free(l)
-	if !l.hasWaiters() {
-		t.makeIdle(l)
+	if holder := t.holderByToken(l, token); holder != nil {
+		t.free(l, holder, byRelease)
+		t.idleIfUnused(l)
 	}
 }
 
@@ -97,7 +104,7 @@ func (t *Table) useKey(key []byte) *lock {
 	case l == nil:
 		l = t.addLock(key)
 		t.quota.Force()
-	case !l.held() && !l.hasWaiters():
+	case l.unused():
 		t.idle.remove(l)
 		t.quota.Force()
 	}
@@ -136,7 +143,7 @@ func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Durati
 	for _, l := range short {
 		left := floor(l.lease)
 		t.setLeaseEnd(l, now.Add(left))
-		t.emit(Effect{Kind: Kept, Key: t.key(l), Token: l.token, Lease: left, Term: l.lease})
+		t.emit(Effect{Kind: Kept, Key: t.key(l), Token: l.token, Lease: left, Term: l.lease, Limit: t.limitOf(l)})
 	}
 	return t.effects
 }
@@ -145,11 +152,12 @@ func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Durati
 // end with Redirected.
 func (t *Table) Demote(now Instant) []Effect {
 	t.resetEffects()
+	t.unblocked = nil
 	for _, w := range t.allWaiters() {
 		if !resendable(w.owner, w.tag) {
 			t.reply(w, Effect{
-				Kind: Redirected, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(w.lock),
-				Lease: w.lease, Wait: w.waitEnd.Until(now),
+				Kind: Redirected, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)),
+				Lease: w.lease, Wait: w.waitEnd.Until(now), Limit: w.limit,
 			})
 			t.dequeue(w)
 			continue
@@ -158,7 +166,7 @@ func (t *Table) Demote(now Instant) []Effect {
 			t.dropTarget(w.targets)
 		}
 		if !w.disconnected() {
-			t.queue(w.lock).disconnect(w)
+			t.queue(t.lockOf(w)).disconnect(w)
 		}
 		w.graceEnd = endlessGrace
 		t.setWaitDeadline(w)
@@ -176,69 +184,4 @@ func (t *Table) allWaiters() []*waiter {
 	}
 	slices.SortFunc(all, byArrival)
 	return all
-}
-
-// Merge adds a lock that another node granted while both were active. If the key was granted here
-// too, the greater token wins, as it would at a resource that checks tokens. The losing holder
-// finds out with its next request.
-//
-// The greater token wins even if it was already released. Both grants may belong to the same resent
-// acquire, whose client would never release the other one.
-func (t *Table) Merge(now Instant, h *Held) ([]Effect, error) {
-	if !h.valid() {
-		return nil, ErrBadSnapshot
-	}
-	t.begin(now)
-	if h.Left == 0 || t.lastToken(h.Key) >= h.Token {
-		t.rejectRemote(h)
-		return t.effects, nil
-	}
-	l := t.useKey(h.Key)
-	if l.held() {
-		t.evictHolder(l, h)
-	}
-	t.restoreHolder(now, l, h)
-	granted := t.grantEffect(l, nil)
-	granted.Lease = h.Left
-	if w := t.findWaiter(l, h.Owner, h.Tag); w != nil {
-		t.reply(w, granted)
-		t.dequeue(w)
-	} else {
-		t.emit(granted)
-	}
-	return t.effects, nil
-}
-
-// Reject is like Merge for a lock that loses whatever its token, because the key was granted here
-// after it.
-func (t *Table) Reject(now Instant, h *Held) []Effect {
-	t.begin(now)
-	t.rejectRemote(h)
-	return t.effects
-}
-
-// rejectRemote emits the conflict for another node's lock that has lost. There is no conflict if
-// that lock has expired, or if both nodes granted the key to the same acquire.
-func (t *Table) rejectRemote(h *Held) {
-	last := t.lastToken(h.Key)
-	if h.Left == 0 || last == h.Token {
-		return
-	}
-	conflict := Effect{Kind: Conflicted, Key: h.Key, Token: last, Lost: h}
-	if l := t.locks.find(h.Key); l != nil && l.held() {
-		if t.sameHolder(l, h.Owner, h.Tag) {
-			return
-		}
-		conflict.Owner = t.locks.owner(l)
-	}
-	t.emit(conflict)
-}
-
-// evictHolder frees a lock that has lost to another node's, and emits the conflict.
-func (t *Table) evictHolder(l *lock, h *Held) {
-	if !t.sameHolder(l, h.Owner, h.Tag) {
-		lost := &Held{Key: h.Key, Token: l.token, Owner: t.locks.owner(l), Tag: l.tag}
-		t.emit(Effect{Kind: Conflicted, Key: h.Key, Token: h.Token, Owner: h.Owner, Lost: lost})
-	}
-	t.free(l)
 }

@@ -25,13 +25,19 @@ func (r *idleRing) remove(l *lock) {
 	l.place = unplaced
 }
 
+func (t *Table) idleIfUnused(l *lock) {
+	if l.unused() {
+		t.makeIdle(l)
+	}
+}
+
 // makeIdle returns an unused lock's quota and puts the lock in the idle ring.
 func (t *Table) makeIdle(l *lock) {
 	t.quota.Return()
 	if evicted := t.idle.add(l); evicted != nil {
 		t.forget(evicted)
 	}
-	if t.locks.sparse() && !t.locks.inNextPage(l) {
+	if t.locks.sparse(t.shares) && !t.locks.inNextPage(l) {
 		// Do not let idle locks keep nearly empty pages alive.
 		t.idle.remove(l)
 		t.forget(l)
@@ -41,7 +47,7 @@ func (t *Table) makeIdle(l *lock) {
 // forget removes an idle lock from the index. Effects may still point at its key, so its slot is
 // freed only by the next call.
 func (t *Table) forget(l *lock) {
-	t.lastTokens.add(t.locks.sum(t.key(l)), l.last)
+	t.lastTokens.add(t.locks.sum(t.key(l)), l.past())
 	t.locks.remove(l)
 	t.forgotten = append(t.forgotten, l)
 }

@@ -133,8 +133,8 @@ func (x *index) distance(from, to int) int {
 // space for the idle locks.
 const fewPages = 2 * idleSlots / perPage
 
-// sparse reports whether there are many more pages than the locks need.
-func (x *index) sparse() bool {
+// sparse reports whether there are many more pages than the locks and shared holders need.
+func (x *index) sparse(shares int) bool {
 	pages := x.pageCount()
-	return pages > fewPages && x.count < pages*perPage/8
+	return pages > fewPages && x.count+shares < pages*perPage/8
 }

@@ -23,29 +23,49 @@ type Seen struct {
 }
 
 // Held returns how many keys are held.
-func (t *Table) Held() int { return len(t.leases.heap) }
+func (t *Table) Held() int { return t.Leases() - t.shares + len(t.groups.m) }
+
+// Leases returns how many holders all keys have together.
+func (t *Table) Leases() int { return len(t.leases.heap) }
 
 // Waiting returns how many acquires wait.
 func (t *Table) Waiting() int { return t.waiters }
 
 // Shared returns how many holders and waiters are not exclusive.
-func (t *Table) Shared() int { return t.shared }
+func (t *Table) Shared() int { return t.shares + t.sharedWaiters }
 
 // Holders describes up to limit holders of a key, from the smallest token up. The results are valid
 // until the table changes.
 func (t *Table) Holders(now Instant, key []byte, limit int) []Held {
+	return t.HoldersAfter(now, key, 0, limit)
+}
+
+// HoldersAfter is like [Table.Holders] for the tokens above after.
+func (t *Table) HoldersAfter(now Instant, key []byte, after uint64, limit int) (holders []Held) {
 	l := t.locks.find(key)
-	if l == nil || !l.held() || limit <= 0 {
-		return nil
+	for h := t.holderAfter(l, after); h != nil && len(holders) < limit; h = t.holderAfter(l, h.token) {
+		holders = append(holders, t.describeHolder(now, h))
 	}
-	return []Held{t.describeHolder(now, l)}
+	return holders
+}
+
+// Knows reports whether a resendable acquire holds the key or waits for it.
+func (t *Table) Knows(key []byte, owner *Owner, tag uint64) bool {
+	l := t.locks.find(key)
+	return l != nil && (t.findWaiter(l, owner, tag) != nil || t.holderByAcquire(l, owner, tag) != nil)
+}
+
+// HasRoom reports whether the key's holders and one more with the limit would tolerate each other.
+func (t *Table) HasRoom(key []byte, limit Limit) bool {
+	l := t.locks.find(key)
+	return l == nil || t.hasRoom(l, limit)
 }
 
 // Look describes a key and up to limit of its waiters, in order of arrival. ok is false if the key
 // has no holder or waiter. The results are valid until the table changes.
 func (t *Table) Look(now Instant, key []byte, limit int) (seen Seen, queue []Waiting, ok bool) {
 	l := t.locks.find(key)
-	if l == nil || !l.held() && !l.hasWaiters() {
+	if l == nil || l.unused() {
 		return Seen{}, nil, false
 	}
 	if l.hasWaiters() && limit > 0 {
@@ -59,7 +79,7 @@ func (t *Table) Look(now Instant, key []byte, limit int) (seen Seen, queue []Wai
 func (t *Table) describe(now Instant, l *lock) Seen {
 	s := Seen{Held: Held{Key: t.key(l)}}
 	if l.held() {
-		s.Held, s.Holders = t.describeHolder(now, l), 1
+		s.Held, s.Holders = t.describeHolder(now, t.holderByToken(l, l.token)), t.holderCount(l)
 	}
 	if l.hasWaiters() {
 		s.Waiters, s.Waited = t.queue(l).size(), now.Since(t.queue(l).since())

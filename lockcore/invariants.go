@@ -1,6 +1,9 @@
 package lockcore
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Check verifies the table's invariants between two calls. It visits every lock and waiter, so it
 // is meant for tests. An error starts with the name of the broken invariant.
@@ -13,12 +16,13 @@ func (t *Table) Check() error {
 		c.targetsOf(conn, a)
 	}
 	c.heaps()
+	c.sharedTotals()
 	for _, p := range t.locks.pages {
 		if p != nil {
 			c.owners(p)
 		}
 	}
-	kept := t.locks.size()
+	kept := t.locks.size() - c.shares
 	c.assert(kept == t.locks.count+len(t.forgotten), "no-leak: %d locks in pages, %d known and %d just forgotten",
 		kept, t.locks.count, len(t.forgotten))
 	taken := t.locks.recountBytes()
@@ -37,6 +41,8 @@ type checker struct {
 	held, contended            int // locks
 	waiting, timed, resendable int // waiters
 	byWaiter, byConn           int // reply targets
+
+	groups, shares, resendableShares, sharedWaiters int
 }
 
 func (c *checker) assert(ok bool, format string, args ...any) {
@@ -47,10 +53,10 @@ func (c *checker) assert(ok bool, format string, args ...any) {
 
 func (c *checker) lock(key string, l *lock) {
 	c.assert(c.t.locks.find(c.t.key(l)) == l, "no-leak: key %q is not found", key)
-	if l.held() {
-		c.held++
-		c.assert(c.t.leases.heap[l.place].item == l.id, "one-holder: lease of %q misplaced", key)
-		c.assert(c.t.locks.owner(l) != nil && l.lease > 0, "one-holder: %q has no owner or lease", key)
+	if l.hasGroup() {
+		c.group(key, l)
+	} else if l.held() {
+		c.holder(key, l)
 	}
 	switch {
 	case l.hasWaiters():
@@ -60,12 +66,41 @@ func (c *checker) lock(key string, l *lock) {
 	}
 }
 
+func (c *checker) holder(key string, l *lock) {
+	c.held++
+	c.assert(c.t.leases.heap[l.place].item == l.id, "one-holder: lease of %q misplaced", key)
+	c.assert(c.t.locks.owner(l) != nil && l.lease > 0, "one-holder: %q has no owner or lease", key)
+}
+
+func (c *checker) group(key string, l *lock) {
+	g := c.t.group(l)
+	c.groups++
+	c.assert(l.token == g.newest().token, "one-holder: %q does not have its greatest token", key)
+	for s := g.after(0); s != nil; s = g.after(s.token) {
+		c.shares++
+		c.holder(key, s.slot)
+		c.assert(Limit(g.size) <= s.limit, "one-holder: %q has %d holders, and one tolerates %d", key, g.size, s.limit)
+		c.assert(s.token == s.slot.token && s.end == c.t.leaseEnd(s.slot), "one-holder: a share of %q differs from its slot", key)
+		c.assert(s.summary == s.summarise(), "one-holder: the group of %q has a wrong summary", key)
+		if owner := c.t.locks.owner(s.slot); resendable(owner, s.slot.tag) {
+			c.resendableShares++
+			c.assert(c.t.holderByAcquire(l, owner, s.slot.tag) == s.slot, "no-leak: a holder of %q is not indexed", key)
+		}
+	}
+}
+
+func (c *checker) sharedTotals() {
+	counted := [...]int{len(c.t.groups.m), c.t.shares, len(c.t.sharedAcquires.m), c.t.sharedWaiters}
+	found := [...]int{c.groups, c.shares, c.resendableShares, c.sharedWaiters}
+	c.assert(counted == found, "no-leak: %v groups, shares, resendable shares and shared waiters, want %v", counted, found)
+}
+
 func (c *checker) queue(key string, l *lock) {
 	q := c.t.queue(l)
 	c.contended++
 	c.assert(q.lock == l, "no-leak: %q is not listed as waited for", key)
 	c.assert(q.size() > 0, "no-leak: %q has an empty queue", key)
-	c.assert(l.held() || q.front() == nil, "no-stall: %q is free but has a connected waiter", key)
+	c.assert(c.t.nextInTurn(l) == nil || slices.Contains(c.t.unblocked, key), "no-stall: %q has room for its first connected waiter", key)
 	connected, arrival := 0, uint64(0)
 	for w := q.first; w != nil; w = w.next {
 		c.assert(w.arrival > arrival, "fifo: %q is out of order", key)
@@ -97,7 +132,10 @@ func (c *checker) connected(l *lock, w *waiter) {
 
 func (c *checker) waiter(l *lock, w *waiter) {
 	c.waiting++
-	c.assert(w.lock == l, "no-leak: a waiter in the wrong queue")
+	if w.limit.Shared() {
+		c.sharedWaiters++
+	}
+	c.assert(w.lock == l.id, "no-leak: a waiter in the wrong queue")
 	if resendable(w.owner, w.tag) {
 		c.resendable++
 		c.assert(c.t.acquires.m[idOf(l, w.owner, w.tag)] == w, "no-leak: a resendable acquire is not indexed")
@@ -151,7 +189,7 @@ func (s *slab) recountBytes() (bytes int) {
 func (c *checker) owners(p *page) {
 	var holds [perPage]uint8
 	for at := range p.locks {
-		if l := &p.locks[at]; l.held() {
+		if l := &p.locks[at]; l.held() && !l.hasGroup() {
 			holds[l.owner]++
 		}
 	}

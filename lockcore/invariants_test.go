@@ -62,7 +62,7 @@ var damages = []struct {
 	{"has a connection", func(s *specimen) { s.disconnected.targets = s.first.targets }},
 	{"miscounts its waiters", func(s *specimen) { s.q.disconnected++ }},
 	{"has no connection", func(s *specimen) { s.first.targets = nil }},
-	{"wrong queue", func(s *specimen) { s.first.lock = s.free }},
+	{"wrong queue", func(s *specimen) { s.first.lock = s.free.id }},
 	{"is not indexed", func(s *specimen) { s.first.tag = 99 }},
 	{"will not end", func(s *specimen) { s.first.place = s.last.place }},
 	{"will not end", func(s *specimen) { s.first.waitEnd++ }},

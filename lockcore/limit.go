@@ -15,3 +15,10 @@ const (
 
 // Shared reports whether the limit tolerates other holders.
 func (n Limit) Shared() bool { return n > 1 }
+
+func (n Limit) normal() Limit {
+	if n.Shared() {
+		return n
+	}
+	return Exclusive
+}

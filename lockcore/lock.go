@@ -6,16 +6,19 @@ import "time"
 const maxInlineKey = 26
 
 // lock is the state of one key. There may be millions, so it is small and has no pointers for the
-// garbage collector to scan. The table looks up its key, owner and queue. It has three states:
+// garbage collector to scan. The table looks up its key, owner and queue. It has four states:
 //
-//	held  token != 0, and the lease's end is in Table.leases
-//	free  token == 0, and all its waiters are disconnected
-//	idle  token == 0, no waiters, and it is in the idleRing
+//	held    token != 0, and the lease's end is in Table.leases
+//	shared  token is the greatest in its group, and place == inGroup
+//	free    token == 0, and all its waiters are disconnected
+//	idle    token == 0, no waiters, and it is in the idleRing
+//
+// The slot of a shared holder is like a held lock, but has queue == inGroup and is not in the index.
 type lock struct {
 	token uint64
-	// last is the previous holder's token. See Table.lastToken.
+	// last is the greatest token of the former holders. See Table.pastOf.
 	last uint64
-	// tag is the tag of the acquire that holds the key.
+	// tag is the tag of the acquire that holds the key. In the other states it stores the barrier.
 	tag uint64
 	// lease is the full length, as granted or last renewed.
 	lease   time.Duration
@@ -38,41 +41,45 @@ func (l *lock) held() bool { return l.token != 0 }
 // hasWaiters reports whether the key has any waiter, connected or not.
 func (l *lock) hasWaiters() bool { return l.queue != unplaced }
 
-// authorize returns the reason why a client may not release or renew the lock, or 0 if it may. l
+func (l *lock) unused() bool { return !l.held() && !l.hasWaiters() }
+
+// inGroup marks a shared lock and the slots of its holders, because lock has no room for flags.
+const inGroup int32 = -2
+
+func (l *lock) hasGroup() bool { return l.place == inGroup }
+func (l *lock) isShare() bool  { return l.queue == inGroup }
+
+// barrier returns the greatest token that held the key exclusively or lost a merge. A merge accepts
+// only greater ones.
+func (l *lock) barrier() uint64 {
+	if l.held() && !l.hasGroup() {
+		return l.token
+	}
+	return l.tag
+}
+
+// setBarrier overwrites the tag, so the lock must not keep an exclusive holder.
+func (l *lock) setBarrier(token uint64) { l.tag = token }
+
+// authorize returns the holder that a client may release or renew, or the reason why it may not. l
 // may be nil. The token is checked first, so only a client that knows it learns that it lacks the
 // right.
-func (t *Table) authorize(l *lock, token uint64, identity string, rights Rights) Refusal {
-	reason := l.checkToken(token)
-	if reason == 0 && rights != nil && t.isDenied(l, identity, rights) {
-		return Denied
-	}
-	return reason
-}
-
-func (t *Table) isDenied(l *lock, identity string, rights Rights) bool {
-	holder := t.locks.owner(l)
-	return holder.Identity != identity && !rights.MayEnd(holder, t.key(l))
-}
-
-// checkToken returns 0 if the token holds the lock, and otherwise the refusal. l may be nil.
-func (l *lock) checkToken(token uint64) Refusal {
-	switch {
+func (t *Table) authorize(l *lock, token uint64, identity string, rights Rights) (*lock, Refusal) {
+	switch holder := t.holderByToken(l, token); {
 	case l == nil || !l.held():
-		return NotHeld
-	case l.token != token:
-		return Taken
+		return nil, NotHeld
+	case holder == nil:
+		return nil, Taken
+	case rights != nil && t.isDenied(holder, identity, rights):
+		return nil, Denied
 	default:
-		return 0
+		return holder, 0
 	}
 }
 
-// sameHolder reports whether the acquire is a resend of the one that holds the lock.
-func (t *Table) sameHolder(l *lock, owner *Owner, tag uint64) bool {
-	if l.tag != tag || !resendable(owner, tag) {
-		return false
-	}
-	holder := t.locks.owner(l)
-	return holder.Client == owner.Client && holder.Identity == owner.Identity
+func (t *Table) isDenied(holder *lock, identity string, rights Rights) bool {
+	owner := t.locks.owner(holder)
+	return owner.Identity != identity && !rights.MayEnd(owner, t.key(holder))
 }
 
 // resendable reports whether the client can resend and cancel the acquire.
@@ -87,39 +94,45 @@ func (t *Table) waitersFor(l *lock) int {
 	return t.queue(l).size()
 }
 
+func (t *Table) connectedWaiters(l *lock) int {
+	if !l.hasWaiters() {
+		return 0
+	}
+	return t.queue(l).connected()
+}
+
 // acquireNew grants a key that is not in the table.
 func (t *Table) acquireNew(now Instant, a *Acquire) {
 	if !t.lockFits(a.Key) {
 		t.emit(refuse(a, TooManyKeys))
 		return
 	}
-	if reason := t.takeKey(a.Owner, a.Key); reason != 0 {
+	if reason := t.takeKey(a.Owner, a.Key, a.Limit, false); reason != 0 {
 		t.emit(refuse(a, reason))
 		return
 	}
 	t.grantTo(now, t.addLock(a.Key), a)
 }
 
-// acquireFree grants a key that is idle or has only disconnected waiters.
-func (t *Table) acquireFree(now Instant, l *lock, a *Acquire) {
-	var reason Refusal
-	if l.hasWaiters() {
-		reason = t.takeKeyInUse(a.Owner, l)
-	} else if reason = t.takeKey(a.Owner, a.Key); reason == 0 {
-		t.idle.remove(l)
-	}
-	if reason != 0 {
+// acquireNow grants a key that has room and no connected waiter.
+func (t *Table) acquireNow(now Instant, l *lock, a *Acquire) {
+	if reason := t.takeKey(a.Owner, a.Key, a.Limit, !l.held() && l.hasWaiters()); reason != 0 {
 		t.emit(refuse(a, reason))
 		return
+	}
+	if l.unused() {
+		t.idle.remove(l)
 	}
 	t.grantTo(now, l, a)
 }
 
-// acquireHeld queues for a key that another acquire holds.
+// acquireHeld queues for a key that has no room, or has connected waiters.
 func (t *Table) acquireHeld(now Instant, l *lock, a *Acquire) {
 	switch {
 	case a.Wait <= 0:
-		t.emit(Effect{Kind: TimedOut, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag, Key: a.Key})
+		t.emit(Effect{
+			Kind: TimedOut, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag, Key: a.Key, Limit: a.Limit.normal(),
+		})
 	case t.waitersFor(l) >= t.limits.MaxWaiters || !t.waiterFits():
 		t.emit(refuse(a, TooManyWaiters))
 	default:
@@ -133,100 +146,82 @@ func (t *Table) acquireHeld(now Instant, l *lock, a *Acquire) {
 
 // regrant answers a resent acquire that already holds the key, because its first reply may have
 // been lost. It never shortens the lease.
-func (t *Table) regrant(now Instant, l *lock, a *Acquire) {
-	if end := now.Add(a.Lease); end > t.leaseEnd(l) {
-		l.lease = a.Lease
-		t.setLeaseEnd(l, end)
+func (t *Table) regrant(now Instant, holder *lock, a *Acquire) {
+	limit := t.limitOf(holder)
+	if a.Limit.normal() != limit {
+		t.emit(refuse(a, OtherLimit))
+		return
 	}
-	t.locks.clearOwner(l) // First, so that a page has at most as many owners as locks.
-	t.locks.setOwner(l, a.Owner)
+	if end := now.Add(a.Lease); end > t.leaseEnd(holder) {
+		holder.lease = a.Lease
+		t.setLeaseEnd(holder, end)
+	}
+	t.locks.clearOwner(holder) // First, so that a page has at most as many owners as locks.
+	t.locks.setOwner(holder, a.Owner)
 	t.emit(Effect{
-		Kind: Regranted, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag,
-		Key: t.key(l), Token: l.token, Lease: t.leaseEnd(l).Until(now), Term: l.lease,
+		Kind: Regranted, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag, Limit: limit,
+		Key: t.key(holder), Token: holder.token, Lease: t.leaseEnd(holder).Until(now), Term: holder.lease,
 	})
 }
 
 func refuse(a *Acquire, reason Refusal) Effect {
-	return Effect{Kind: Refused, Op: OpAcquire, Refusal: reason, Conn: a.Conn, Tag: a.Tag, Acquire: a.Tag, Key: a.Key}
+	return Effect{
+		Kind: Refused, Op: OpAcquire, Refusal: reason, Conn: a.Conn, Tag: a.Tag, Acquire: a.Tag, Key: a.Key,
+		Limit: a.Limit.normal(),
+	}
 }
 
 func (t *Table) grantTo(now Instant, l *lock, a *Acquire) {
-	t.hold(now, l, a.Owner, a.Tag, a.Lease)
-	t.emit(t.grantEffect(l, a.Conn))
+	holder := t.hold(now, l, a.Owner, a.Tag, a.Lease, a.Limit)
+	t.emit(t.grantEffect(holder, a.Conn, a.Limit.normal()))
 }
 
-// hold makes the acquire the holder of a free lock, with a new token. The lease starts now, however
-// long the acquire waited. The caller has already charged the key.
-func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.Duration) {
-	if l.held() {
-		panic("lockcore: grant of a held key")
-	}
-	l.token = t.tokens.Next()
-	t.locks.setOwner(l, owner)
-	l.tag, l.lease, l.granted = tag, lease, now
-	t.setLeaseEnd(l, now.Add(lease))
+// hold makes the acquire a holder, with a new token. The lease starts now, however long the acquire
+// waited. The caller has already charged the key.
+func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.Duration, limit Limit) *lock {
+	return t.addHolder(now, l, &Held{Token: t.tokens.Next(), Owner: owner, Tag: tag, Lease: lease, Left: lease, Limit: limit})
 }
 
-func (t *Table) grantEffect(l *lock, conn Conn) Effect {
+func (t *Table) grantEffect(holder *lock, conn Conn, limit Limit) Effect {
 	return Effect{
-		Kind: Granted, Conn: conn, Tag: l.tag, Owner: t.locks.owner(l), Acquire: l.tag,
-		Key: t.key(l), Token: l.token, Lease: l.lease, Term: l.lease,
+		Kind: Granted, Conn: conn, Tag: holder.tag, Owner: t.locks.owner(holder), Acquire: holder.tag,
+		Key: t.key(holder), Token: holder.token, Lease: holder.lease, Term: holder.lease, Limit: limit,
 	}
 }
 
-// expire frees a lock whose lease ran out and grants it to the next waiter.
-func (t *Table) expire(now Instant, l *lock) {
-	connected := 0
-	if l.hasWaiters() {
-		connected = t.queue(l).connected()
+// expire removes a holder whose lease ran out and grants the lock to the next waiters.
+func (t *Table) expire(now Instant, holder *lock) {
+	l := holder
+	if holder.isShare() {
+		l = t.lockOfShare(holder)
 	}
 	t.emit(Effect{
-		Kind: Expired, Owner: t.locks.owner(l), Acquire: l.tag, Key: t.key(l), Token: l.token, Waiters: connected,
-		Age: now.Since(l.granted),
+		Kind: Expired, Owner: t.locks.owner(holder), Acquire: holder.tag, Key: t.key(l), Token: holder.token,
+		Waiters: t.connectedWaiters(l), Age: now.Since(holder.granted), Limit: t.limitOf(holder),
 	})
-	t.expired.add(l)
-	t.free(l)
+	t.free(l, holder, byExpiry)
 	t.grantNext(now, l)
 }
 
-// release frees a held lock and grants it to the next waiter. conn may be nil.
-func (t *Table) release(now Instant, l *lock, conn Conn, tag uint64) {
+// release removes a holder and grants the lock to the next waiters. conn may be nil.
+func (t *Table) release(now Instant, l, holder *lock, conn Conn, tag uint64) {
+	limit := t.limitOf(holder)
 	t.emit(Effect{
-		Kind: Released, Conn: conn, Tag: tag, Owner: t.locks.owner(l), Acquire: l.tag, Key: t.key(l), Token: l.token,
-		Age: now.Since(l.granted),
+		Kind: Released, Conn: conn, Tag: tag, Owner: t.locks.owner(holder), Acquire: holder.tag, Key: t.key(l),
+		Token: holder.token, Age: now.Since(holder.granted), Limit: limit,
 	})
-	t.free(l)
+	t.free(l, holder, byRelease)
 	t.grantNext(now, l)
 }
 
-// free removes the holder. The caller must grant the lock again or make it idle.
-func (t *Table) free(l *lock) {
-	t.leases.remove(l.place)
-	t.returnKey(l)
-	t.locks.clearOwner(l)
-	l.last, l.token, l.tag = l.token, 0, 0
-}
-
-// grantNext grants a free lock to the first connected waiter. It runs in the call that freed the
-// lock, so no other request can come between. Waiters whose accounts are full are rejected on the
-// way. A lock without waiters becomes idle.
+// grantNext grants a lock to its waiters, or makes it idle. It runs in the call that removed a
+// holder, so no other request can come between.
 func (t *Table) grantNext(now Instant, l *lock) {
-	if !l.hasWaiters() {
+	if l.unused() {
 		t.makeIdle(l)
-		return
+	} else {
+		t.grantWaiters(now, l)
 	}
-	for l.hasWaiters() {
-		next := t.queue(l).front()
-		if next == nil || t.grantWaiter(now, next) {
-			return
-		}
-	}
-}
-
-func (t *Table) leaseEnd(l *lock) Instant { return t.leases.heap[l.place].at }
-
-func (t *Table) setLeaseEnd(l *lock, end Instant) {
-	t.leases.set(l.id, l.place, end, t.nextDeadlineSeq())
 }
 
 func (t *Table) addLock(key []byte) *lock {

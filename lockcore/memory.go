@@ -25,6 +25,8 @@ const (
 	ownerBytes = 160
 	// queueBytes covers the queue of one key.
 	queueBytes = 128
+	// shareBytes covers a shared holder's tree node and map entries.
+	shareBytes = 200
 	// memoryStep is the unit in which a table reserves memory.
 	memoryStep = 16 << 10
 )
@@ -85,7 +87,7 @@ func (t *Table) reportMemory() {
 	if t.limits.Memory == nil {
 		return
 	}
-	locks := t.lockMemory.adjust(t.locks.bytes)
+	locks := t.lockMemory.adjust(t.lockBytes())
 	waiters := t.waiterMemory.adjust(t.waiterBytes())
 	if locks != 0 || waiters != 0 {
 		t.limits.Memory.Use(locks, waiters)
@@ -111,7 +113,18 @@ func (t *Table) lockFits(key []byte) bool {
 }
 
 func (t *Table) lockFitsNow(key []byte) bool {
-	return t.locks.bytes+t.locks.needs(key) <= int(t.lockMemory) || t.limits.Memory.LockFits()
+	return t.lockBytes()+t.locks.needs(key) <= int(t.lockMemory) || t.limits.Memory.LockFits()
+}
+
+// shareFits reports whether there is memory for one more shared holder. It evicts no idle lock,
+// because the key's own lock may be one.
+func (t *Table) shareFits(key []byte) bool {
+	return t.limits.Memory == nil ||
+		t.lockBytes()+t.locks.needs(key)+shareBytes <= int(t.lockMemory) || t.limits.Memory.LockFits()
+}
+
+func (t *Table) lockBytes() int {
+	return t.locks.bytes + t.shares*shareBytes
 }
 
 // waiterFits reports whether there is memory for one more waiter.

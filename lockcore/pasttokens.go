@@ -5,30 +5,45 @@ import (
 	"slices"
 )
 
-// forgottenTokens caches the last tokens of keys that were evicted from the idle ring. It is
-// indexed by the key's hash, and a collision overwrites the older entry.
-type forgottenTokens [idleSlots]struct{ sum, token uint64 }
+// keyPast is what a merge must know about a key's holders up to now.
+type keyPast struct {
+	// last is the greatest token that has held the key. For barrier, see lock.barrier.
+	last, barrier uint64
+}
 
-func (p *forgottenTokens) add(sum, token uint64) {
+func (p keyPast) with(q keyPast) keyPast {
+	return keyPast{max(p.last, q.last), max(p.barrier, q.barrier)}
+}
+
+func (l *lock) past() keyPast { return keyPast{max(l.last, l.token), l.barrier()} }
+
+// forgottenTokens caches the past of keys that were evicted from the idle ring. It is indexed by the
+// key's hash, and a collision overwrites the older entry.
+type forgottenTokens [idleSlots]struct {
+	sum  uint64
+	past keyPast
+}
+
+func (p *forgottenTokens) add(sum uint64, past keyPast) {
 	at := &p[sum%idleSlots]
-	at.sum, at.token = sum, token
+	at.past, at.sum = past.with(p.of(sum)), sum
 }
 
-func (p *forgottenTokens) token(sum uint64) uint64 {
+func (p *forgottenTokens) of(sum uint64) keyPast {
 	if at := &p[sum%idleSlots]; at.sum == sum {
-		return at.token
+		return at.past
 	}
-	return 0
+	return keyPast{}
 }
 
-// lastToken returns the greatest token known to have held the key, or 0. Among released keys, the
-// table knows the idle ones and about as many earlier ones.
-func (t *Table) lastToken(key []byte) uint64 {
-	last := t.lastTokens.token(t.locks.sum(key))
+// pastOf returns the known past of a key. Among released keys, the table knows the idle ones and
+// about as many earlier ones.
+func (t *Table) pastOf(key []byte) keyPast {
+	past := t.lastTokens.of(t.locks.sum(key))
 	if l := t.locks.find(key); l != nil {
-		last = max(last, l.last, l.token)
+		return past.with(l.past())
 	}
-	return last
+	return past
 }
 
 // maxExpired is how many expired leases a table remembers, because their holders often notice late.
@@ -60,14 +75,15 @@ func (r *expiredTokens) has(l *lock, token uint64) bool {
 }
 
 // HasHeld reports whether the token holds the key or is known to have held it. The table knows each
-// key's last token and the most recently expired ones. The call is slower than a command.
+// key's last token, the most recently expired ones and the latest shared ones. Of earlier shared
+// tokens it knows only the range, and accepts all of it. The call is slower than a command.
 func (t *Table) HasHeld(key []byte, token uint64) bool {
 	if token == 0 {
 		return false
 	}
-	if t.lastTokens.token(t.locks.sum(key)) == token {
+	if sum := t.locks.sum(key); t.lastTokens.of(sum).last == token || t.pastShares.mayInclude(sum, token) {
 		return true
 	}
 	l := t.locks.find(key)
-	return l != nil && (l.token == token || l.last == token || t.expired.has(l, token))
+	return l != nil && (t.holderByToken(l, token) != nil || l.last == token || t.expired.has(l, token))
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Held describes a held lock for a state file or another node. Times are durations, so clocks need
+// Held describes a holder for a state file or another node. Times are durations, so clocks need
 // not agree.
 type Held struct {
 	Key   []byte
@@ -51,9 +51,10 @@ var (
 	ErrBadSnapshot = errors.New("lockcore: a value out of range")
 )
 
-// Snapshot calls held for every lock and waiting for every waiter. Each key's holder comes first,
-// followed by its waiters in order of arrival. The order of the keys is deterministic. No deadline
-// fires. The callbacks must not keep their argument or modify its key.
+// Snapshot calls held for every holder and waiting for every waiter. Each key's holders come first,
+// from the smallest token up, followed by its waiters in order of arrival. The order of the keys is
+// deterministic. No deadline fires.
+// The callbacks must not keep their argument or modify its key.
 func (t *Table) Snapshot(now Instant, held func(*Held), waiting func(*Waiting)) {
 	var h Held
 	for i := range t.leases.heap {
@@ -61,16 +62,34 @@ func (t *Table) Snapshot(now Instant, held func(*Held), waiting func(*Waiting)) 
 			t.prefetch(t.leases.heap[i:min(i+prefetchBatch, len(t.leases.heap))])
 		}
 		l := t.locks.at(t.leases.heap[i].item)
+		if l.isShare() {
+			t.snapshotGroup(now, l, held, waiting)
+			continue
+		}
 		h = t.describeHolder(now, l)
 		held(&h)
 		t.snapshotQueue(now, l, waiting)
 	}
 	// A free key has only disconnected waiters, and each of those has a deadline.
 	for i := range t.waits.heap {
-		if w := t.waits.heap[i].item; !w.lock.held() && t.queue(w.lock).firstDisconnected == w {
-			t.snapshotQueue(now, w.lock, waiting)
+		if w := t.waits.heap[i].item; !t.lockOf(w).held() && t.queue(t.lockOf(w)).firstDisconnected == w {
+			t.snapshotQueue(now, t.lockOf(w), waiting)
 		}
 	}
+}
+
+// snapshotGroup describes a shared key if slot is its oldest holder, and so describes it once.
+func (t *Table) snapshotGroup(now Instant, slot *lock, held func(*Held), waiting func(*Waiting)) {
+	l := t.lockOfShare(slot)
+	if t.holderAfter(l, 0) != slot {
+		return
+	}
+	var h Held
+	for ; slot != nil; slot = t.holderAfter(l, slot.token) {
+		h = t.describeHolder(now, slot)
+		held(&h)
+	}
+	t.snapshotQueue(now, l, waiting)
 }
 
 // prefetchBatch is a number of locks that fits the CPU cache.
@@ -91,7 +110,7 @@ func (t *Table) prefetch(leases []deadline[uint32]) (sum int) {
 
 func (t *Table) describeHolder(now Instant, l *lock) Held {
 	return Held{
-		Key: t.key(l), Token: l.token, Owner: t.locks.owner(l), Tag: l.tag,
+		Key: t.key(l), Token: l.token, Owner: t.locks.owner(l), Tag: l.tag, Limit: t.limitOf(l),
 		Lease: l.lease, Left: t.leaseEnd(l).Until(now), Age: now.Since(l.granted),
 	}
 }
@@ -107,7 +126,7 @@ func (t *Table) snapshotQueue(now Instant, l *lock, waiting func(*Waiting)) {
 
 func (t *Table) describeWaiter(now Instant, w *waiter) Waiting {
 	return Waiting{
-		Key: t.key(w.lock), Owner: w.owner, Tag: w.tag, Lease: w.lease,
+		Key: t.key(t.lockOf(w)), Owner: w.owner, Tag: w.tag, Lease: w.lease, Limit: w.limit,
 		Left: w.waitEnd.Until(now), Age: now.Since(w.queued), Away: w.disconnected(),
 	}
 }
@@ -119,7 +138,7 @@ func (t *Table) RestoreHeld(now Instant, h *Held) error {
 		return ErrBadSnapshot
 	}
 	l := t.useKey(h.Key)
-	if l.held() {
+	if t.obstacle(l, h) != nil {
 		return ErrHeldTwice
 	}
 	if t.findWaiter(l, h.Owner, h.Tag) != nil {
@@ -136,7 +155,7 @@ func (t *Table) RestoreWaiting(now Instant, w *Waiting) error {
 		return ErrBadSnapshot
 	}
 	l := t.useKey(w.Key)
-	if t.findWaiter(l, w.Owner, w.Tag) != nil || l.held() && t.sameHolder(l, w.Owner, w.Tag) {
+	if t.findWaiter(l, w.Owner, w.Tag) != nil || t.holderByAcquire(l, w.Owner, w.Tag) != nil {
 		return ErrWaitsTwice
 	}
 	restored := t.restoreWaiter(now, l, w, t.graceEnd(now))
@@ -148,7 +167,7 @@ func (t *Table) RestoreWaiting(now Instant, w *Waiting) error {
 // restoreWaiter adds a disconnected waiter. The caller sets its lease and wait deadline.
 func (t *Table) restoreWaiter(now Instant, l *lock, w *Waiting, graceEnd Instant) *waiter {
 	t.forceWaiter(w.Owner)
-	restored := t.addWaiter(now, l, w.Owner, w.Tag)
+	restored := t.addWaiter(now, l, w.Owner, w.Tag, w.Limit)
 	restored.queued, restored.graceEnd = now-Instant(w.Age), graceEnd
 	t.queue(l).addDisconnected(restored)
 	return restored

@@ -13,7 +13,7 @@ type Tokens interface {
 
 // Quota limits the number of keys in use, or of waiters, across a node's tables. Take adds one if
 // the limit allows it, and reports whether it did. Force adds one regardless. The table undoes each
-// addition with one Return.
+// addition with one Return. A key with several holders counts once for each.
 type Quota interface {
 	Take() bool
 	Force()
@@ -50,10 +50,10 @@ type Table struct {
 
 	// locks holds every key that is in use or idle.
 	locks *index
-	// forgotten are the locks dropped by the latest call. Their slots are not yet free.
+	// forgotten are the locks and shares dropped by the latest call. Their slots are not yet free.
 	forgotten []*lock
 
-	// leases holds lock IDs by the end of their lease.
+	// leases holds the IDs of the holders' slots by the end of their lease.
 	leases deadlines[uint32]
 	waits  deadlines[*waiter]
 	// deadlineSeq numbers deadlines, so that equal ones fire in the order in which they were set.
@@ -63,8 +63,16 @@ type Table struct {
 	// waiters is the total number of waiters. queues holds their queues, in no order.
 	waiters int
 	queues  []*queue
-	// shared is the number of holders and waiters that are not exclusive.
-	shared int
+	// sharedWaiters is the number of waiters that are not exclusive.
+	sharedWaiters int
+	// unblocked lists the keys that the next command or tick must grant to their waiters.
+	unblocked []string
+
+	// groups has the holders of each shared lock. shares is their total number, and sharedAcquires
+	// indexes the slots of the resendable ones.
+	groups         shrinkingMap[*lock, *share]
+	shares         int
+	sharedAcquires shrinkingMap[acquireID, *lock]
 
 	// acquires indexes the resendable waiters.
 	acquires shrinkingMap[acquireID, *waiter]
@@ -74,9 +82,11 @@ type Table struct {
 	idle       idleRing
 	lastTokens forgottenTokens
 	expired    expiredTokens
+	pastShares pastShares
 
 	freeWaiters freeList[waiter]
 	freeQueues  freeList[queue]
+	freeShares  freeList[share]
 
 	// lockMemory and waiterMemory are the amounts reported to Limits.Memory.
 	lockMemory, waiterMemory reservation
@@ -106,6 +116,9 @@ func NewTable(tokens Tokens, quota Quota, limits Limits) *Table {
 		waits:    deadlines[*waiter]{moved: (*waiter).setPlace},
 		acquires: newShrinkingMap[acquireID, *waiter](),
 		targets:  newShrinkingMap[Conn, *replyTarget](),
+
+		groups:         newShrinkingMap[*lock, *share](),
+		sharedAcquires: newShrinkingMap[acquireID, *lock](),
 	}
 }
 
@@ -116,9 +129,10 @@ func (t *Table) SetLimits(limits Limits) {
 }
 
 // Due returns when the next lease, wait or grace period ends, or Never. After a call with very many
-// effects the table is due at once, because the next call frees their memory.
+// effects the table is due at once, because the next call frees their memory. So it is after a
+// call that has unblocked waiters without granting them the key.
 func (t *Table) Due() Instant {
-	if cap(t.effects) > maxKeptEffects {
+	if cap(t.effects) > maxKeptEffects || t.unblocked != nil {
 		return math.MinInt64
 	}
 	at := Never
@@ -138,7 +152,7 @@ func (t *Table) Tick(now Instant) []Effect {
 }
 
 // Acquire grants the key, queues the acquire, times it out or refuses it. A resent acquire joins
-// its existing waiter or holder.
+// its existing waiter or holder. The last effect is about this acquire.
 func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 	t.begin(now)
 	l := t.locks.find(a.Key)
@@ -147,24 +161,27 @@ func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 	} else if w := t.findWaiter(l, a.Owner, a.Tag); w != nil {
 		t.resumeWaiter(now, w, a)
 	} else if !l.held() {
-		t.acquireFree(now, l, a)
-	} else if t.sameHolder(l, a.Owner, a.Tag) {
-		t.regrant(now, l, a)
+		t.acquireNow(now, l, a)
+	} else if holder := t.holderByAcquire(l, a.Owner, a.Tag); holder != nil {
+		t.regrant(now, holder, a)
+	} else if t.hasRoom(l, a.Limit) && t.connectedWaiters(l) == 0 {
+		t.acquireNow(now, l, a)
 	} else {
 		t.acquireHeld(now, l, a)
 	}
 	return t.effects
 }
 
-// Release frees the key and grants it to the next waiter.
+// Release removes a holder and grants the key to the waiters that then have room.
 func (t *Table) Release(now Instant, r *Release) []Effect {
 	t.begin(now)
 	l := t.locks.find(r.Key)
-	if why := t.authorize(l, r.Token, r.Identity, r.Rights); why != 0 {
+	holder, why := t.authorize(l, r.Token, r.Identity, r.Rights)
+	if why != 0 {
 		t.emit(Effect{Kind: Refused, Op: OpRelease, Refusal: why, Conn: r.Conn, Tag: r.Tag, Key: r.Key, Token: r.Token})
 		return t.effects
 	}
-	t.release(now, l, r.Conn, r.Tag)
+	t.release(now, l, holder, r.Conn, r.Tag)
 	return t.effects
 }
 
@@ -172,13 +189,17 @@ func (t *Table) Release(now Instant, r *Release) []Effect {
 func (t *Table) Keep(now Instant, k *Keep) []Effect {
 	t.begin(now)
 	l := t.locks.find(k.Key)
-	if why := t.authorize(l, k.Token, k.Identity, k.Rights); why != 0 {
+	holder, why := t.authorize(l, k.Token, k.Identity, k.Rights)
+	if why != 0 {
 		t.emit(Effect{Kind: Refused, Op: OpKeep, Refusal: why, Conn: k.Conn, Tag: k.Tag, Key: k.Key, Token: k.Token})
 		return t.effects
 	}
-	l.lease = k.Lease
-	t.setLeaseEnd(l, now.Add(k.Lease))
-	t.emit(Effect{Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: t.key(l), Token: l.token, Lease: k.Lease, Term: k.Lease})
+	holder.lease = k.Lease
+	t.setLeaseEnd(holder, now.Add(k.Lease))
+	limit := t.limitOf(holder)
+	t.emit(Effect{
+		Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: t.key(l), Token: k.Token, Lease: k.Lease, Term: k.Lease, Limit: limit,
+	})
 	return t.effects
 }
 
@@ -187,39 +208,58 @@ func (t *Table) Cancel(now Instant, c *Cancel) []Effect {
 	t.begin(now)
 	if l := t.locks.find(c.Key); l != nil {
 		if w := t.findWaiter(l, c.Owner, c.Target); w != nil {
-			t.emit(Effect{Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: t.key(l)})
+			t.emit(Effect{Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: t.key(l), Limit: w.limit})
 			t.dequeue(w)
-		} else if l.held() && t.sameHolder(l, c.Owner, c.Target) {
-			t.release(now, l, nil, 0)
+			t.grantWaiters(now, l)
+		} else if holder := t.holderByAcquire(l, c.Owner, c.Target); holder != nil {
+			t.release(now, l, holder, nil, 0)
 		}
 	}
 	t.emit(Effect{Kind: Cancelled, Conn: c.Conn, Tag: c.Tag, Owner: c.Owner, Acquire: c.Target, Key: c.Key})
 	return t.effects
 }
 
-// Query returns the key's token, remaining lease and number of waiters, connected or not.
+// Query returns the key's greatest token, longest remaining lease and number of waiters, connected
+// or not. With q.Who it describes the longest-standing holder instead.
 func (t *Table) Query(now Instant, q *Query) []Effect {
 	t.begin(now)
+	if q.Who {
+		t.identify(now, q)
+		return t.effects
+	}
 	e := Effect{Kind: Queried, Conn: q.Conn, Tag: q.Tag, Key: q.Key}
 	if l := t.locks.find(q.Key); l != nil {
 		e.Waiters = t.waitersFor(l)
 		if l.held() {
 			e.Token = l.token
-			e.Lease = t.leaseEnd(l).Until(now)
+			e.Lease = t.latestEnd(l).Until(now)
 		}
 	}
 	t.emit(e)
 	return t.effects
 }
 
+func (t *Table) identify(now Instant, q *Query) {
+	e := Effect{Kind: Identified, Conn: q.Conn, Tag: q.Tag, Key: q.Key}
+	if l := t.locks.find(q.Key); l != nil && l.held() {
+		h := t.describeHolder(now, t.holderAfter(l, 0))
+		e.Token, e.Owner, e.Limit, e.Age = h.Token, h.Owner, h.Limit, h.Age
+		e.Holders = int32(t.holderCount(l)) //nolint:gosec // the number of holders fits an int32
+	}
+	t.emit(e)
+}
+
 // Disconnect removes a closed connection from its waiters. A waiter with no other connection starts
 // its grace period if it is resendable, and ends otherwise. Holders keep their locks.
 //
 // One call handles at most 1,000 waiters, so that it cannot block other clients for long. Repeat it
-// until [Table.Waits] is false.
+// until [Table.Waits] is false. The last call grants keys to the waiters that this unblocks.
 func (t *Table) Disconnect(now Instant, conn Conn) []Effect {
-	t.begin(now)
+	t.fireDeadlines(now, false)
 	t.disconnect(now, conn)
+	if !t.Waits(conn) {
+		t.grantUnblocked(now)
+	}
 	return t.effects
 }
 
@@ -227,7 +267,7 @@ func (t *Table) Disconnect(now Instant, conn Conn) []Effect {
 func (t *Table) Waits(conn Conn) bool { return t.targets.m[conn] != nil }
 
 // Departed is like Disconnect for a connection that closed while the table was frozen. It fires no
-// deadlines, so that an overdue lock is not granted to the closed connection.
+// deadlines and grants nothing, so that no lock goes to this or another closed connection.
 func (t *Table) Departed(now Instant, conn Conn) []Effect {
 	t.resetEffects()
 	t.disconnect(now, conn)
@@ -243,36 +283,46 @@ func (t *Table) disconnect(now Instant, conn Conn) {
 		w := rt.waiter
 		t.dropTarget(rt)
 		if w.targets == nil {
+			l := t.lockOf(w)
 			t.disconnectWaiter(now, w)
+			t.noteUnblocked(l)
 		}
 	}
 }
 
 // Deny refuses the connection's waiters whose keys are denied. It ends at most 1,000 of them, so
 // repeat it while more is true. now is used only to fire deadlines first. Pass 0 to fire none.
+// The next command or tick grants keys to the waiters that this unblocks.
 func (t *Table) Deny(now Instant, conn Conn, denied func(key []byte) bool) (effects []Effect, more bool) {
-	t.begin(now)
+	t.fireDeadlines(now, false)
 	ended := 0
 	for rt := t.targets.m[conn]; rt != nil; {
 		w := rt.waiter
 		rt = rt.nextOfConn
-		key := t.key(w.lock)
+		l := t.lockOf(w)
 		switch {
-		case !denied(key):
+		case !denied(t.key(l)):
 			continue
 		case ended == waiterBatch:
 			return t.effects, true
 		}
 		ended++
 		t.refuseWaiter(w, Denied)
+		t.noteUnblocked(l)
 	}
 	return t.effects, false
 }
 
-// begin starts a call. It discards the previous effects and fires the due deadlines in order.
-func (t *Table) begin(now Instant) {
+// begin starts a command or tick.
+func (t *Table) begin(now Instant) { t.fireDeadlines(now, true) }
+
+// fireDeadlines discards the previous effects and fires the due deadlines in order.
+func (t *Table) fireDeadlines(now Instant, grantUnblocked bool) {
 	t.resetEffects()
 	for {
+		if t.unblocked != nil && grantUnblocked {
+			t.grantUnblocked(now)
+		}
 		lease, wait := t.leases.first(), t.waits.first()
 		switch {
 		case lease != nil && lease.at <= now && (wait == nil || earlier(lease.at, lease.seq, wait.at, wait.seq)):

@@ -165,7 +165,7 @@ func TestGrantOfHeldKeyPanics(t *testing.T) {
 			t.Error("no panic")
 		}
 	}()
-	table.hold(0, table.locks.find([]byte("k")), ann.owner, 2, 10)
+	table.hold(0, table.locks.find([]byte("k")), ann.owner, 2, 10, Exclusive)
 }
 
 func TestDisconnectWorksInBatches(t *testing.T) {

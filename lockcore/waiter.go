@@ -5,7 +5,9 @@ import "time"
 // waiter is a queued acquire. It is connected while it has at least one reply target. A
 // disconnected waiter keeps its place, is skipped, and ends with its grace period.
 type waiter struct {
-	lock  *lock
+	// lock is an ID and not a pointer, which leaves room for the limit.
+	lock  uint32
+	limit Limit
 	owner *Owner
 	tag   uint64
 	lease time.Duration
@@ -31,6 +33,8 @@ func (w *waiter) setReconnectedPlace(place int32) { w.reconnectedPlace = place }
 
 func (w *waiter) disconnected() bool { return w.graceEnd != Never }
 
+func (t *Table) lockOf(w *waiter) *lock { return t.locks.at(w.lock) }
+
 // acquireID identifies a resendable acquire.
 type acquireID struct {
 	lock             *lock
@@ -52,17 +56,17 @@ func (t *Table) findWaiter(l *lock, owner *Owner, tag uint64) *waiter {
 
 // enqueue adds an acquire to the end of the queue. The caller has already charged the waiter.
 func (t *Table) enqueue(now Instant, l *lock, a *Acquire) {
-	w := t.addWaiter(now, l, a.Owner, a.Tag)
+	w := t.addWaiter(now, l, a.Owner, a.Tag, a.Limit)
 	t.queue(l).append(w)
 	t.addTarget(w, a.Conn)
 	t.startWait(now, w, a)
 }
 
 // addWaiter creates a waiter. The caller links it into the queue.
-func (t *Table) addWaiter(now Instant, l *lock, owner *Owner, tag uint64) *waiter {
+func (t *Table) addWaiter(now Instant, l *lock, owner *Owner, tag uint64, limit Limit) *waiter {
 	w := t.freeWaiters.get()
 	t.arrivals++
-	w.lock, w.owner, w.tag = l, owner, tag
+	w.lock, w.owner, w.tag, w.limit = l.id, owner, tag, limit.normal()
 	w.arrival, w.queued = t.arrivals, now
 	w.waitEnd, w.graceEnd = Never, Never
 	w.place, w.reconnectedPlace = unplaced, unplaced
@@ -70,6 +74,9 @@ func (t *Table) addWaiter(now Instant, l *lock, owner *Owner, tag uint64) *waite
 		t.addQueue(l)
 	}
 	t.waiters++
+	if limit.Shared() {
+		t.sharedWaiters++
+	}
 	if resendable(owner, tag) {
 		t.acquires.set(idOf(l, owner, tag), w)
 	}
@@ -83,20 +90,26 @@ func (t *Table) startWait(now Instant, w *waiter, a *Acquire) {
 	w.waitEnd = now.Add(a.Wait)
 	t.setWaitDeadline(w)
 	t.emit(Effect{
-		Kind: Queued, Owner: w.owner, Acquire: w.tag, Key: t.key(w.lock), Lease: a.Lease, Wait: a.Wait,
+		Kind: Queued, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Lease: a.Lease, Wait: a.Wait,
+		Limit: w.limit,
 	})
 }
 
 // resumeWaiter handles the resend of a queued acquire. The waiter keeps its place, gains the
-// connection and restarts its wait. If the key is free, it is granted at once.
+// connection and restarts its wait. If it is first and the key has room, it is granted at once.
 func (t *Table) resumeWaiter(now Instant, w *waiter, a *Acquire) {
+	if a.Limit.normal() != w.limit {
+		t.emit(refuse(a, OtherLimit))
+		return
+	}
+	l := t.lockOf(w)
 	t.addTarget(w, a.Conn)
 	w.owner = a.Owner
 	if w.disconnected() {
-		t.queue(w.lock).reconnect(w)
+		t.queue(l).reconnect(w)
 	}
 	switch {
-	case !w.lock.held():
+	case t.nextInTurn(l) == w:
 		w.lease = a.Lease
 		t.grantWaiter(now, w)
 	case a.Wait <= 0:
@@ -106,26 +119,25 @@ func (t *Table) resumeWaiter(now Instant, w *waiter, a *Acquire) {
 	}
 }
 
-// grantWaiter grants the free lock to a waiter, or refuses it if its account is full. Either way
+// grantWaiter grants a lock that has room to a waiter, or refuses it if a quota is full. Either way
 // the waiter leaves the queue.
-func (t *Table) grantWaiter(now Instant, w *waiter) (granted bool) {
-	l := w.lock
-	if reason := t.takeKeyInUse(w.owner, l); reason != 0 {
+func (t *Table) grantWaiter(now Instant, w *waiter) {
+	l := t.lockOf(w)
+	if reason := t.takeKey(w.owner, t.key(l), w.limit, !l.held()); reason != 0 {
 		t.refuseWaiter(w, reason)
-		return false
+		return
 	}
-	t.hold(now, l, w.owner, w.tag, w.lease)
-	grant := t.grantEffect(l, nil)
+	holder := t.hold(now, l, w.owner, w.tag, w.lease, w.limit)
+	grant := t.grantEffect(holder, nil, w.limit)
 	grant.Age = now.Since(w.queued)
 	t.reply(w, grant)
 	t.dequeue(w)
-	return true
 }
 
 func (t *Table) refuseWaiter(w *waiter, reason Refusal) {
-	key := t.key(w.lock)
-	t.emit(Effect{Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: key})
-	t.reply(w, Effect{Kind: Refused, Op: OpAcquire, Refusal: reason, Tag: w.tag, Acquire: w.tag, Key: key})
+	key := t.key(t.lockOf(w))
+	t.emit(Effect{Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: key, Limit: w.limit})
+	t.reply(w, Effect{Kind: Refused, Op: OpAcquire, Refusal: reason, Tag: w.tag, Acquire: w.tag, Key: key, Limit: w.limit})
 	t.dequeue(w)
 }
 
@@ -140,15 +152,17 @@ func (t *Table) expireWaiter(now Instant, w *waiter) {
 }
 
 func (t *Table) timeOut(now Instant, w *waiter) {
+	l := t.lockOf(w)
 	t.reply(w, Effect{
-		Kind: TimedOut, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(w.lock),
+		Kind: TimedOut, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(l), Limit: w.limit,
 		Waited: true, Age: now.Since(w.queued),
 	})
 	t.dequeue(w)
+	t.noteUnblocked(l)
 }
 
 func (t *Table) abandon(w *waiter) {
-	t.emit(Effect{Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(w.lock)})
+	t.emit(Effect{Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: w.limit})
 	t.dequeue(w)
 }
 
@@ -158,7 +172,7 @@ func (t *Table) disconnectWaiter(now Instant, w *waiter) {
 		t.abandon(w)
 		return
 	}
-	t.queue(w.lock).disconnect(w)
+	t.queue(t.lockOf(w)).disconnect(w)
 	w.graceEnd = t.graceEnd(now)
 	t.setWaitDeadline(w)
 }
@@ -172,7 +186,7 @@ func (t *Table) graceEnd(now Instant) Instant {
 // dequeue removes a waiter from every structure. If that leaves the lock unused, the lock becomes
 // idle.
 func (t *Table) dequeue(w *waiter) {
-	l := w.lock
+	l := t.lockOf(w)
 	for w.targets != nil {
 		t.dropTarget(w.targets)
 	}
@@ -184,13 +198,14 @@ func (t *Table) dequeue(w *waiter) {
 	}
 	t.queue(l).remove(w)
 	t.returnWaiter(w.owner)
+	if w.limit.Shared() {
+		t.sharedWaiters--
+	}
 	t.freeWaiters.put(w)
 	t.waiters--
 	if t.queue(l).size() == 0 {
 		t.dropQueue(l)
-		if !l.held() {
-			t.makeIdle(l)
-		}
+		t.idleIfUnused(l)
 	}
 	t.reportMemory()
 }

@@ -1,0 +1,122 @@
+package lockcore
+
+// Merge adds a holder that another node granted while both were active. If the key was granted here
+// too, holders are kept from the greatest token down, as long as they tolerate each other. The first
+// one that does not loses, and so do all below it, in whichever order they arrive. A losing holder
+// finds out with its next request.
+//
+// A greater token wins even if it was already released, unless both holders are shared. Both grants
+// may belong to the same resent acquire, whose client would never release the other one. A shared
+// holder that was released here lately is not restored. The caller must filter out older releases.
+//
+// If h is kept, the last effect is its Granted. Waiters that now have room are granted by the next
+// command or tick, because their new tokens would beat the holders that are still to be merged.
+func (t *Table) Merge(now Instant, h *Held) ([]Effect, error) {
+	if !h.valid() {
+		return nil, ErrBadSnapshot
+	}
+	t.fireDeadlines(now, false)
+	if t.needsNoMerge(h) {
+		return t.effects, nil
+	}
+	past := t.pastOf(h.Key)
+	if h.Token <= past.barrier {
+		t.rejectRemote(h)
+		return t.effects, nil
+	}
+	l := t.useKey(h.Key)
+	t.evictBelow(l, h)
+	if t.hasRoom(l, h.Limit) && (h.Limit.Shared() || h.Token > past.last) {
+		t.adopt(now, l, h)
+	} else {
+		t.rejectRemote(h)
+		l.setBarrier(h.Token)
+		t.idleIfUnused(l)
+	}
+	t.noteUnblocked(l)
+	return t.effects, nil
+}
+
+// Reject is like Merge for a holder that loses whatever its token, because the key was granted here
+// after it. It changes no other holder.
+func (t *Table) Reject(now Instant, h *Held) []Effect {
+	t.fireDeadlines(now, false)
+	if !t.needsNoMerge(h) {
+		t.rejectRemote(h)
+	}
+	return t.effects
+}
+
+// needsNoMerge reports whether h has ended, or holds the key here with the same or a greater token.
+func (t *Table) needsNoMerge(h *Held) bool {
+	if h.Left == 0 || t.shareWasReleased(h) {
+		return true
+	}
+	l := t.locks.find(h.Key)
+	if l == nil {
+		return false
+	}
+	if same := t.holderByAcquire(l, h.Owner, h.Tag); same != nil && same.token >= h.Token {
+		return true
+	}
+	return t.holderByToken(l, h.Token) != nil
+}
+
+// evictBelow removes an earlier grant to h's acquire. Then it removes holders with smaller tokens,
+// from the smallest up, until there is room for h.
+func (t *Table) evictBelow(l *lock, h *Held) {
+	if same := t.holderByAcquire(l, h.Owner, h.Tag); same != nil {
+		t.evict(l, same)
+	}
+	for !t.hasRoom(l, h.Limit) {
+		loser := t.holderAfter(l, 0)
+		if loser.token > h.Token {
+			return
+		}
+		lost := &Held{Key: h.Key, Token: loser.token, Owner: t.locks.owner(loser), Tag: loser.tag, Limit: t.limitOf(loser)}
+		t.emit(Effect{Kind: Conflicted, Key: h.Key, Token: h.Token, Owner: h.Owner, Limit: h.Limit.normal(), Lost: lost})
+		t.evict(l, loser)
+		l.setBarrier(lost.Token)
+	}
+}
+
+func (t *Table) evict(l, holder *lock) {
+	if holder.isShare() {
+		t.emit(Effect{
+			Kind: Evicted, Owner: t.locks.owner(holder), Acquire: holder.tag, Key: t.key(l), Token: holder.token,
+			Limit: t.limitOf(holder),
+		})
+	}
+	t.free(l, holder, byEviction)
+}
+
+// adopt makes h a holder. If its acquire waits here, that is the answer.
+func (t *Table) adopt(now Instant, l *lock, h *Held) {
+	granted := t.grantEffect(t.restoreHolder(now, l, h), nil, h.Limit.normal())
+	granted.Lease = h.Left
+	switch w := t.findWaiter(l, h.Owner, h.Tag); {
+	case w == nil:
+		t.emit(granted)
+	case w.limit != granted.Limit:
+		t.refuseWaiter(w, OtherLimit)
+		t.emit(granted)
+	default:
+		t.reply(w, granted)
+		t.dequeue(w)
+	}
+}
+
+// rejectRemote emits the conflict for another node's holder that has lost. There is no conflict if
+// it was the last holder here, or if both nodes granted the key to the same acquire.
+func (t *Table) rejectRemote(h *Held) {
+	last := t.pastOf(h.Key).last
+	l := t.locks.find(h.Key)
+	if last == h.Token || l != nil && t.holderByAcquire(l, h.Owner, h.Tag) != nil {
+		return
+	}
+	conflict := Effect{Kind: Conflicted, Key: h.Key, Token: last, Lost: h}
+	if winner := t.holderByToken(l, last); winner != nil {
+		conflict.Owner, conflict.Limit = t.locks.owner(winner), t.limitOf(winner)
+	}
+	t.emit(conflict)
+}

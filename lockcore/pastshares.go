@@ -1,0 +1,86 @@
+package lockcore
+
+import (
+	"hash/maphash"
+	"slices"
+)
+
+// maxPastShares is how many former shared holders a table remembers exactly.
+const maxPastShares = 1 << 10
+
+// pastShare is a former shared holder. key and acquire are hashes, and acquire is 0 unless the
+// acquire was resendable.
+type pastShare struct {
+	key, acquire, token uint64
+	how                 ending
+}
+
+// tokenSpan includes some former shared tokens of one key.
+type tokenSpan struct{ key, least, greatest uint64 }
+
+// pastShares remembers former shared holders. They end in any order, so a key's last token says
+// nothing about them.
+type pastShares struct {
+	ring []pastShare
+	next int
+	// spans cover the tokens that have left the ring, because one client can lose any number of
+	// shares at once. They are indexed by the key's hash, and a collision overwrites the older one.
+	spans *[idleSlots]tokenSpan
+}
+
+func (p *pastShares) add(s pastShare) {
+	if len(p.ring) < maxPastShares {
+		p.ring = append(p.ring, s)
+		return
+	}
+	if p.spans == nil {
+		p.spans = new([idleSlots]tokenSpan)
+	}
+	old := p.ring[p.next]
+	if span := &p.spans[old.key%idleSlots]; span.key == old.key {
+		span.least, span.greatest = min(span.least, old.token), max(span.greatest, old.token)
+	} else {
+		*span = tokenSpan{old.key, old.token, old.token}
+	}
+	p.ring[p.next] = s
+	p.next = (p.next + 1) % maxPastShares
+}
+
+// mayInclude reports whether the token is in the ring or in the key's span.
+func (p *pastShares) mayInclude(key, token uint64) bool {
+	if p.spans != nil {
+		if span := p.spans[key%idleSlots]; span.key == key && span.least <= token && token <= span.greatest {
+			return true
+		}
+	}
+	return slices.ContainsFunc(p.ring, func(s pastShare) bool { return s.key == key && s.token == token })
+}
+
+func (t *Table) rememberShare(slot *lock, how ending) {
+	t.pastShares.add(pastShare{t.locks.sum(t.key(slot)), t.acquireSum(t.locks.owner(slot), slot.tag), slot.token, how})
+}
+
+// shareWasReleased reports whether h, or a later grant to the same acquire, is known to have been
+// released here. An expiry does not count, because the holder may have renewed at the other node.
+func (t *Table) shareWasReleased(h *Held) bool {
+	if !h.Limit.Shared() {
+		return false
+	}
+	key, acquire := t.locks.sum(h.Key), t.acquireSum(h.Owner, h.Tag)
+	return slices.ContainsFunc(t.pastShares.ring, func(s pastShare) bool {
+		if s.key != key || s.how != byRelease {
+			return false
+		}
+		if s.token > h.Token {
+			return acquire != 0 && s.acquire == acquire
+		}
+		return s.token == h.Token
+	})
+}
+
+func (t *Table) acquireSum(owner *Owner, tag uint64) uint64 {
+	if !resendable(owner, tag) {
+		return 0
+	}
+	return maphash.Comparable(t.locks.seed, idOf(nil, owner, tag))
+}

@@ -1,0 +1,41 @@
+package lockcore
+
+// A waiter that leaves can unblock those behind it, as when a writer gives up before readers. Not
+// every call may grant them the key: their connection may be the next to be closed or denied, and a
+// merge may bring more holders. So the table notes the key and is due at once. The next command or
+// tick grants the key first, and no newcomer can overtake.
+
+// nextInTurn returns the first connected waiter if the lock has room for it, and otherwise nil.
+func (t *Table) nextInTurn(l *lock) *waiter {
+	if !l.hasWaiters() {
+		return nil
+	}
+	if w := t.queue(l).front(); w != nil && t.hasRoom(l, w.limit) {
+		return w
+	}
+	return nil
+}
+
+// grantWaiters grants the lock to connected waiters, in order, until one has no room. Waiters that
+// would exceed a quota are rejected on the way.
+func (t *Table) grantWaiters(now Instant, l *lock) {
+	for w := t.nextInTurn(l); w != nil; w = t.nextInTurn(l) {
+		t.grantWaiter(now, w)
+	}
+}
+
+// noteUnblocked remembers the key if it can be granted to a waiter.
+func (t *Table) noteUnblocked(l *lock) {
+	if t.nextInTurn(l) != nil {
+		t.unblocked = append(t.unblocked, string(t.key(l)))
+	}
+}
+
+func (t *Table) grantUnblocked(now Instant) {
+	for _, key := range t.unblocked {
+		if l := t.locks.find([]byte(key)); l != nil {
+			t.grantWaiters(now, l)
+		}
+	}
+	t.unblocked = nil
+}
