@@ -38,6 +38,8 @@ type Acquire struct {
 	Wait time.Duration
 	// Limit is the most holders that the acquire tolerates. A resent acquire must repeat it.
 	Limit Limit
+	// ResendOnly rejects the acquire unless it already holds the key or waits for it.
+	ResendOnly bool
 	// Key may be reused by the caller. The table stores a copy.
 	Key []byte
 }

@@ -81,6 +81,8 @@ const (
 	OwnWaiters
 	// OtherLimit means that an acquire was resent with a different limit. The original stays.
 	OtherLimit
+	// NotResent means that an acquire with ResendOnly neither holds the key nor waits for it.
+	NotResent
 )
 
 // Effect is one decision of a table. It is valid until the next call to the table.
@@ -117,6 +119,8 @@ type Effect struct {
 	Term time.Duration
 	// Waited reports whether the acquire was queued (TimedOut).
 	Waited bool
+	// Planned marks an Expired whose holder had announced it. The table never sets it.
+	Planned bool
 	// Holders is the number of holders (Identified).
 	Holders int32
 	// Age is how long the acquire was queued (Granted, TimedOut) or the key was held (Released,

@@ -49,12 +49,6 @@ func (t *Table) HoldersAfter(now Instant, key []byte, after uint64, limit int) (
 	return holders
 }
 
-// Knows reports whether a resendable acquire holds the key or waits for it.
-func (t *Table) Knows(key []byte, owner *Owner, tag uint64) bool {
-	l := t.locks.find(key)
-	return l != nil && (t.findWaiter(l, owner, tag) != nil || t.holderByAcquire(l, owner, tag) != nil)
-}
-
 // HasRoom reports whether the key's holders and one more with the limit would tolerate each other.
 func (t *Table) HasRoom(key []byte, limit Limit) bool {
 	l := t.locks.find(key)

@@ -87,6 +87,11 @@ func resendable(owner *Owner, tag uint64) bool {
 	return tag != 0 && owner.Client != ""
 }
 
+// knows reports whether a resendable acquire holds the lock or waits for it. l may be nil.
+func (t *Table) knows(l *lock, owner *Owner, tag uint64) bool {
+	return l != nil && (t.findWaiter(l, owner, tag) != nil || t.holderByAcquire(l, owner, tag) != nil)
+}
+
 func (t *Table) waitersFor(l *lock) int {
 	if !l.hasWaiters() {
 		return 0

@@ -155,7 +155,7 @@ func (t *Table) RestoreWaiting(now Instant, w *Waiting) error {
 		return ErrBadSnapshot
 	}
 	l := t.useKey(w.Key)
-	if t.findWaiter(l, w.Owner, w.Tag) != nil || t.holderByAcquire(l, w.Owner, w.Tag) != nil {
+	if t.knows(l, w.Owner, w.Tag) {
 		return ErrWaitsTwice
 	}
 	restored := t.restoreWaiter(now, l, w, t.graceEnd(now))

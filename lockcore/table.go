@@ -156,7 +156,9 @@ func (t *Table) Tick(now Instant) []Effect {
 func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 	t.begin(now)
 	l := t.locks.find(a.Key)
-	if l == nil {
+	if a.ResendOnly && !t.knows(l, a.Owner, a.Tag) {
+		t.emit(refuse(a, NotResent))
+	} else if l == nil {
 		t.acquireNew(now, a)
 	} else if w := t.findWaiter(l, a.Owner, a.Tag); w != nil {
 		t.resumeWaiter(now, w, a)

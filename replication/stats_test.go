@@ -20,7 +20,7 @@ func TestEveryTableRefusalIsCounted(t *testing.T) {
 	t.Parallel()
 	n := NewNode()
 	want := make(map[wire.Code]uint64)
-	for why := lockcore.Refusal(1); why <= lockcore.OwnWaiters; why++ {
+	for why := lockcore.Refusal(1); why <= lockcore.NotResent; why++ {
 		s := n.shards.At(0)
 		s.Lock(0)
 		s.Commit([]lockcore.Effect{{Kind: lockcore.Refused, Refusal: why}}, shards.Cause{})

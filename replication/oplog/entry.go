@@ -144,7 +144,7 @@ func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 	case lockcore.Regranted, lockcore.Kept:
 		into.Kind = Kept
 		return true
-	case lockcore.Released, lockcore.Expired:
+	case lockcore.Released, lockcore.Expired, lockcore.Evicted:
 		into.Kind = Released
 		return true
 	case lockcore.Queued:

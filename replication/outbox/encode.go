@@ -45,6 +45,8 @@ var (
 		lockcore.OwnWaiters:     wire.CodeTooManyWaiters,
 		lockcore.Denied:         wire.CodeDenied,
 		lockcore.Revoked:        wire.CodeRevoked,
+		lockcore.OtherLimit:     wire.CodeBadLimit,
+		lockcore.NotResent:      wire.CodeOldPeer,
 	}
 	ops = map[lockcore.Op]wire.Op{
 		lockcore.OpAcquire: wire.OpAcquire,

@@ -35,7 +35,7 @@ func (set *Set) Check() error {
 		}
 		s.Table.Snapshot(s.latest,
 			func(h *lockcore.Held) {
-				count(h.Key, h.Owner, quota.Holdings{Keys: 1, ExtraBytes: lockcore.ExtraBytes(h.Key)})
+				count(h.Key, h.Owner, quota.Holdings{Keys: 1, ExtraBytes: h.ExtraBytes()})
 			},
 			func(w *lockcore.Waiting) { count(w.Key, w.Owner, quota.Holdings{Waiters: 1}) })
 	}
