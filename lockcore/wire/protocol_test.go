@@ -158,6 +158,7 @@ func TestDocsCoverEveryMessageAndCode(t *testing.T) {
 	for _, form := range []string{
 		"`H <client-id> <n>`", "`H <client-id> <n> <access-token>`", "`M - <generation>`", "`X <n>`", "`A <lease> <wait> <key>`", "`R <token> <key>`", "`K <token> <lease> <key>`",
 		"`C <tag> <key>`", "`Q <key>`", "`P`", "`T <key>`", "`A <token> <key>`", "`Q <token> <lease-left> <waiters> <key>`",
+		"`A <lease>/<limit> <wait> <key>`", "`K 0 who <key>`", "`W <token> <holders> <age> <name> <key>`",
 		"`E malformed <text>`", "`E <op> <code> <key>`", "`M <addr> <op> <key>`", "`M <addr> <generation>`",
 		"`E C <code> <tag> <key>`", "`M <addr> C <tag> <key>`", "`H " + version + " <role> <active> <generation>`", "`" + PeerPrefix + "`",
 	} {
