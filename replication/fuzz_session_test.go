@@ -26,6 +26,7 @@ func FuzzSession(f *testing.F) {
 // In sessionSeeds, { and } select the client, ~ reconnects it, and ! lets time pass.
 var sessionSeeds = []string{
 	conversation,
+	"A 30/* 0 k\nA 0.01/2 0 k\n}A 30 0 k\nA 30/2 1 k\nK 0 who k\n!A 30/0 0 k\n",
 	"A 30 0 k\nQ k\n}A 30 0.5 k\n!{R 1 k\n",
 	"{H anna............ 1\nA#1 0.01 0 k\n}H anna............ 2\nX 1\nA#1 30 0 k\nC#2 1 k\n",
 	"{H anna............ 1\nA#1 30 0 k\n}H bert............ 1\nA#1 30 0 k\n~A 30 try k\nH bert............ 2\nA#1 1 0 k\n",

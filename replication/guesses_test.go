@@ -223,3 +223,45 @@ func TestUnpipelinedGuesserGetsReason(t *testing.T) {
 		t.Errorf("got %q, want the reason for the disconnect", got)
 	}
 }
+
+func TestLostSharedLocksOfOneKeyAreNotGuesses(t *testing.T) {
+	t.Parallel()
+	for next, code := range map[string]string{"Q k": "not-held", "A 600 try k": "taken", "A 600/* try k": "taken"} {
+		for _, restart := range []bool{false, true} {
+			bubbleRun(t, fmt.Sprintf("%s, restart %t", next, restart), func(t *testing.T) {
+				h := startedHost(t)
+				c := h.connect()
+				tokens := make([]string, 5000) // More than a table remembers.
+				for i := range tokens {
+					tokens[i] = c.Acquire("1/*", "k")
+				}
+				time.Sleep(2 * time.Second)
+				c.Call(next)
+				if restart {
+					c.HangUp()
+					h.mustStop()
+					h.start()
+					time.Sleep(time.Minute)
+				}
+				c = h.connect()
+				for _, token := range tokens {
+					c.Expect("R "+token+" k", "E R "+code+" k")
+				}
+				expectNoGuesses(t, h, h.connectAsync())
+			})
+		}
+	}
+}
+
+func TestGuessesAboveSharedTokensCount(t *testing.T) {
+	t.Parallel()
+	h := startedHost(t)
+	c := h.connect()
+	token := parseToken(t, c.Acquire("600/*", "k"))
+	for i := range uint64(auth.MaxGuesses + 1) {
+		c.Expect(fmt.Sprintf("R %d k", token+1+i), "E R taken k")
+	}
+	if got := c.Receive(); got != guessingReply {
+		t.Errorf("got %q, want the reason for the disconnect", got)
+	}
+}

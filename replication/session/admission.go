@@ -5,6 +5,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/logline"
 )
 
 // admit classifies the connection by its credentials. It returns false if the client's identity has
@@ -19,7 +20,8 @@ func (c *Conn) admit(now lockcore.Instant) bool {
 	evicted, ok := c.server.Conns.Admit(&c.entry, identity, now)
 	if evicted != nil {
 		c.server.Env.ClientLog().Warn("identity reached its connection limit: closed one of its silent connections",
-			zap.String("event", "silent-connection-replaced"), zap.String("identity", identity), zap.String("client_addr", evicted.addr))
+			zap.String("event", "silent-connection-replaced"), zap.String("identity", identity), zap.String("client_addr", evicted.addr),
+			logline.ClientName(evicted.Owner().Client))
 		evicted.drain()
 	}
 	c.identified = ok
@@ -41,6 +43,7 @@ func (c *Conn) refuseAdmission(r *wire.Request) {
 	identity, _ := c.principal.Identity(c.options().Access)
 	s.Conns.CountRejection(identity)
 	s.Env.ClientLog().With(s.Conns.Summary().Fields()...).Warn("identity reached its connection limit: rejected a connection",
-		zap.String("event", "identity-connection-limit"), zap.String("identity", identity), zap.String("client_addr", c.addr))
+		zap.String("event", "identity-connection-limit"), zap.String("identity", identity), zap.String("client_addr", c.addr),
+		logline.ClientName(string(r.Client)))
 	c.refuse(r, wire.CodeTooManyConns)
 }

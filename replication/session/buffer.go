@@ -32,6 +32,7 @@ type buffer struct {
 // bufferedRequest is the part of a [wire.Request] that lock requests use.
 type bufferedRequest struct {
 	op                 wire.Op
+	limit              uint32
 	tag, token, target uint64
 	lease, wait        time.Duration
 	key                []byte
@@ -39,7 +40,7 @@ type bufferedRequest struct {
 }
 
 func (b *bufferedRequest) request() *wire.Request {
-	return &wire.Request{Op: b.op, Tag: b.tag, Token: b.token, Target: b.target, Lease: b.lease, Wait: b.wait, Key: b.key}
+	return &wire.Request{Op: b.op, Limit: b.limit, Tag: b.tag, Token: b.token, Target: b.target, Lease: b.lease, Wait: b.wait, Key: b.key}
 }
 
 // size estimates the memory of the struct and its key.
@@ -74,7 +75,7 @@ func (s *Server) Requeue(dequeued []lockcore.Effect) {
 		c := e.Conn.(*Conn)
 		c.requestMu.Lock()
 		if !c.reached(closed) {
-			c.addBuffered(now, &wire.Request{Op: wire.OpAcquire, Tag: e.Tag, Lease: e.Lease, Wait: e.Wait, Key: e.Key})
+			c.addBuffered(now, &wire.Request{Op: wire.OpAcquire, Limit: uint32(e.Limit), Tag: e.Tag, Lease: e.Lease, Wait: e.Wait, Key: e.Key})
 		}
 		c.requestMu.Unlock()
 		c.retryBuffered()
@@ -84,7 +85,7 @@ func (s *Server) Requeue(dequeued []lockcore.Effect) {
 // bufferOrRefuse handles a new request that cannot be answered yet. Queries and tries wait for a
 // handoff, which is short, but not for a failover.
 func (c *Conn) bufferOrRefuse(now lockcore.Instant, r *wire.Request) {
-	immediate := r.Op == wire.OpQuery || r.Op == wire.OpAcquire && r.Wait == wire.Try
+	immediate := r.Op == wire.OpQuery || r.Op == wire.OpWho || r.Op == wire.OpAcquire && r.Wait == wire.Try
 	if mode := c.server.State.Mode(); mode == service.Refusing || mode == service.Buffering && immediate {
 		c.refuse(r, wire.CodeNotReady)
 		return
@@ -93,7 +94,7 @@ func (c *Conn) bufferOrRefuse(now lockcore.Instant, r *wire.Request) {
 }
 
 func (c *Conn) addBuffered(now lockcore.Instant, r *wire.Request) {
-	b := bufferedRequest{r.Op, r.Tag, r.Token, r.Target, r.Lease, r.Wait, bytes.Clone(r.Key), now}
+	b := bufferedRequest{r.Op, r.Limit, r.Tag, r.Token, r.Target, r.Lease, r.Wait, bytes.Clone(r.Key), now}
 	c.buffer.requests = append(c.buffer.requests, b)
 	c.setBufferSize(c.buffer.size + b.size())
 	c.retryBy(now, c.deadline(&b))

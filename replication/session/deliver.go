@@ -8,6 +8,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/audit"
+	"github.com/caddylock/caddylock/replication/logline"
 	"github.com/caddylock/caddylock/replication/outbox"
 	"github.com/caddylock/caddylock/replication/shards"
 )
@@ -96,7 +97,7 @@ func (c *Conn) redirect(r *wire.Request, addr string) {
 // protocolError logs and answers a malformed line. The caller ends the connection.
 func (c *Conn) protocolError(text wire.Malformed) {
 	c.server.Env.ClientLog().Warn("disconnected a client that does not speak the lock protocol", zap.String("event", "protocol-error"),
-		zap.String("because", string(text)), zap.String("identity", c.Owner().Identity), zap.String("client_addr", c.addr))
+		zap.String("because", string(text)), zap.String("identity", c.Owner().Identity), zap.String("client_addr", c.addr), logline.ClientName(c.Owner().Client))
 	c.fatalReply(text)
 }
 
@@ -111,7 +112,7 @@ func (c *Conn) Overflowed() {
 	if !c.aborted.Load() {
 		c.server.counters.overflows.Add(1)
 		c.server.Env.ClientLog().Warn("disconnected a client that does not read its replies", zap.String("event", "slow-reader"),
-			zap.String("identity", c.Owner().Identity), zap.String("client_addr", c.addr))
+			zap.String("identity", c.Owner().Identity), zap.String("client_addr", c.addr), logline.ClientName(c.Owner().Client))
 	}
 	c.Abort()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/audit"
 	"github.com/caddylock/caddylock/replication/auth"
+	"github.com/caddylock/caddylock/replication/logline"
 )
 
 // foreignRights answers a table's questions about locks of other identities. A fencing token is
@@ -37,6 +38,11 @@ func (c *Conn) deny(r *wire.Request, reason audit.DenialReason) {
 	code := wire.CodeDenied
 	if c.principal.Revoked(c.options().Revoked) {
 		code = wire.CodeRevoked
+	}
+	if r.Op == wire.OpWho {
+		// Clients ask after every failed acquire, so neither the log nor the alerts hear of it.
+		c.out.Add(&wire.Reply{Kind: wire.KindError, Tag: r.Tag, Op: r.Op, Code: code, Key: r.Key})
+		return
 	}
 	c.reportDenial(&c.principal, r, reason, "")
 	c.refuse(r, code)
@@ -65,6 +71,23 @@ func (s *Server) ExpectOldTokens() { s.oldTokensUntil.Store(int64(s.Env.Now().Ad
 
 const errGuessing wire.Malformed = "too many R and K with tokens that never held the key"
 
+// mayBeOldShare reports whether a wrong token can belong to a shared lock of another generation. A
+// client can lose any number of those for one key, and the table may never have seen them. The
+// caller holds the shard's mutex.
+func (s *Server) mayBeOldShare(t *lockcore.Table, now lockcore.Instant, r *wire.Request) bool {
+	tokens, generation := &s.Shards.Tokens, lockcore.TokenGeneration(r.Token)
+	if generation == 0 || generation > tokens.GreatestGeneration() || tokens.IsOwn(r.Token) {
+		return false
+	}
+	holders := t.Holders(now, r.Key, 1)
+	if len(holders) == 0 || holders[0].Limit.Shared() {
+		return true
+	}
+	// The node that granted the exclusive lock granted no shared one after it.
+	exclusive := holders[0].Token
+	return r.Token < exclusive || r.Token>>lockcore.CounterBits != exclusive>>lockcore.CounterBits
+}
+
 // noteWrongToken disconnects a client that guesses fencing tokens.
 func (c *Conn) noteWrongToken(now lockcore.Instant, r *wire.Request) {
 	s, tokens := c.server, &c.server.Shards.Tokens
@@ -83,7 +106,7 @@ func (c *Conn) noteWrongToken(now lockcore.Instant, r *wire.Request) {
 	s.counters.lastGuesser.Store(&Guesser{*c.Owner(), d.Last})
 	s.Env.ClientLog().Warn("disconnected a client that guesses fencing tokens", zap.String("event", "token-guessing"),
 		zap.String("op", string(rune(d.Op))), zap.String("key", d.Key),
-		zap.String("identity", d.Identity), zap.String("client", d.Client), zap.String("client_addr", d.Addr))
+		zap.String("identity", d.Identity), zap.String("client", d.Client), zap.String("client_addr", d.Addr), logline.ClientName(d.Client))
 	c.fatalReply(errGuessing)
 	c.drain()
 }

@@ -85,6 +85,7 @@ func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 		refusal = 0 // It is for a waiter whose turn has come.
 	}
 	wrongToken := (refusal == lockcore.Taken || refusal == lockcore.NotHeld) && !s.Table.HasHeld(r.Key, r.Token)
+	wrongToken = wrongToken && !c.server.mayBeOldShare(s.Table, at, r)
 	c.batch.recorded = s.Commit(effects, cause) || c.batch.recorded
 	switch {
 	case wrongToken:
@@ -103,7 +104,11 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 	owner := c.Owner()
 	switch r.Op {
 	case wire.OpAcquire:
-		effects := t.Acquire(now, &lockcore.Acquire{Conn: c, Owner: owner, Tag: r.Tag, Lease: r.Lease, Wait: r.Wait, Key: r.Key})
+		limit := lockcore.Limit(r.Limit)
+		effects := t.Acquire(now, &lockcore.Acquire{
+			Conn: c, Owner: owner, Tag: r.Tag, Lease: r.Lease, Wait: r.Wait, Key: r.Key, Limit: limit,
+			ResendOnly: limit.Shared() && !c.server.State.SharedAllowed(),
+		})
 		if effects[len(effects)-1].Kind == lockcore.Queued {
 			c.everQueued = true
 			c.mayHaveWaiters.Store(true)
@@ -116,7 +121,7 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 	case wire.OpCancel:
 		return t.Cancel(now, &lockcore.Cancel{Conn: c, Owner: owner, Tag: r.Tag, Target: r.Target, Key: r.Key})
 	case wire.OpQuery, wire.OpWho:
-		return t.Query(now, &lockcore.Query{Conn: c, Tag: r.Tag, Key: r.Key})
+		return t.Query(now, &lockcore.Query{Conn: c, Tag: r.Tag, Who: r.Op == wire.OpWho, Key: r.Key})
 	default:
 		panic("session: no command for op " + string(rune(r.Op)))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/replication/audit"
 	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/eventloop"
+	"github.com/caddylock/caddylock/replication/logline"
 	"github.com/caddylock/caddylock/replication/logship"
 	"github.com/caddylock/caddylock/replication/outbox"
 	"github.com/caddylock/caddylock/replication/quota"
@@ -102,7 +103,7 @@ func (s *Server) Open(socket net.Conn) (*Conn, error) {
 	if evicted != nil {
 		s.Env.ClientLog().With(s.Conns.Summary().Fields()...).Warn("connection limit reached: closed a connection that sent no request or has no rights",
 			zap.String("event", "idle-connection-replaced"), zap.Int("most", s.Env.Options().MaxConnections),
-			zap.String("identity", evicted.Owner().Identity), zap.String("client_addr", evicted.addr))
+			zap.String("identity", evicted.Owner().Identity), zap.String("client_addr", evicted.addr), logline.ClientName(evicted.Owner().Client))
 		evicted.Abort()
 	}
 	if err == nil {

@@ -1,0 +1,54 @@
+package replication
+
+import (
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+const helloWithName = "H nightly-sync.web3.7Qe2mVtKx0Yp4LrWc9sNda 1"
+
+func TestWhoNamesLongestStandingHolder(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := startedHost(t)
+		named, unnamed := h.connect(), h.connect()
+		named.Call(helloWithName)
+		unnamed.Call("H 7Qe2mVtKx0Yp4LrWc9sNda 1")
+		unnamed.Expect("K 0 who k", "W 0 0 0 - k")
+		first := named.Acquire("60/*", "k")
+		time.Sleep(3 * time.Second)
+		second := unnamed.Acquire("60/*", "k")
+		time.Sleep(time.Second)
+		unnamed.Expect("K#7 0 who k", "W#7 "+first+" 2 4 nightly-sync@web3 k")
+		named.Call("R " + first + " k")
+		named.Expect("K 0 who k", "W "+second+" 1 1 - k")
+	})
+}
+
+func TestWhoNeedsQueryAndIsDeniedQuietly(t *testing.T) {
+	t.Parallel()
+	h := hostWithRules(t, twoTeams())
+	h.connectAs("onlooker").Expect("K 0 who shared/db", "W 0 0 0 - shared/db")
+	for _, identity := range []string{"team-a", "janitor"} {
+		h.connectAs(identity).Expect("K#1 0 who shared/db", "E#1 K denied shared/db")
+	}
+	logged, listed, counted := h.logged("access-denied"), len(h.node.Denials()), h.node.Stats().Refused[wire.CodeDenied]
+	if logged != 0 || listed != 0 || counted != 0 {
+		t.Errorf("%d denials are logged, %d listed and %d counted; want none", logged, listed, counted)
+	}
+}
+
+func TestLogNamesDisconnectedClient(t *testing.T) {
+	t.Parallel()
+	h := startedHost(t)
+	c := h.connect()
+	c.Call(helloWithName)
+	c.Call("please")
+	if got := h.logs.FilterField(zap.String("client_name", "nightly-sync@web3")).Len(); got != 1 {
+		t.Errorf("%d log lines have the client's name, want 1", got)
+	}
+}
