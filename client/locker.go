@@ -10,9 +10,10 @@ type Locker interface {
 	Do(ctx context.Context, key string, fn func(ctx context.Context) error, opts ...LockOption) error
 }
 
-// ContextWithToken returns a copy of ctx for which [TokenFrom] returns token.
-func ContextWithToken(ctx context.Context, token uint64) context.Context {
-	return context.WithValue(ctx, tokenKey{}, token)
+// ContextWithToken returns a context like the one that [Client.Do] passes to its function.
+// [TokenFrom] and [TokenFor] with key return token.
+func ContextWithToken(ctx context.Context, key string, token uint64) context.Context {
+	return context.WithValue(context.WithValue(ctx, tokenKey{}, token), tokenOf(key), token)
 }
 
 var _ Locker = (*Client)(nil)
