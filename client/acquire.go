@@ -45,6 +45,10 @@ func (c *Client) TryAcquire(ctx context.Context, key string, opts ...LockOption)
 }
 
 func (c *Client) acquire(ctx context.Context, key string, wait time.Duration, opts []LockOption) (*Lock, error) {
+	if c.harnessed() {
+		c.holdClock()
+		defer c.endOp()
+	}
 	o, err := makeLockOptions(wait, opts)
 	if err != nil {
 		return nil, acquireError(key, err)
@@ -98,6 +102,10 @@ func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, beg
 		return nil, err
 	}
 	defer c.endOp()
+	if c.harnessed() { // Suspend holdClock, because a queued acquire must count once.
+		c.inflight.Add(-1)
+		defer c.inflight.Add(1)
+	}
 	a := acquisition{client: c, key: key, opts: o, values: ctx, began: began}
 	a.searchTimeout = c.opts.unavailableAfter
 	a.call = c.newCall(wire.OpAcquire, c.newTag(), key)

@@ -20,6 +20,10 @@ import (
 // earlier key is lost during the wait, the error matches [ErrLost]. A failed call releases the keys
 // that it was granted, even with WithAtLeast.
 func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOption) (*MultiLock, error) {
+	if c.harnessed() {
+		c.holdClock()
+		defer c.endOp()
+	}
 	sorted := slices.Sorted(slices.Values(keys))
 	if err := checkSortedKeys(sorted); err != nil {
 		return nil, err

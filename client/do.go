@@ -25,10 +25,9 @@ func (c *Client) Do(ctx context.Context, key string, fn func(ctx context.Context
 		return err
 	}
 	fnCtx, cancel := context.WithCancelCause(&tokenContext{ctx, l})
-	defer cancel(nil)
-	stop := context.AfterFunc(l.Context(), func() { cancel(l.Err()) })
+	l.onEnd(cancel)
 	defer func() {
-		stop()
+		cancel(nil)
 		err = l.joinRelease(err, l.Release(ctx))
 	}()
 	return fn(fnCtx)

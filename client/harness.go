@@ -10,7 +10,7 @@ import (
 func init() {
 	harness.Option = func(h harness.Harness) any {
 		return Option(func(o *options) error {
-			o.harness = h
+			o.harness, o.tls = h, nil
 			return nil
 		})
 	}
@@ -47,6 +47,13 @@ func (c *Client) stagedOutage() error {
 		c.count.unavailable.Add(1)
 	}
 	return err
+}
+
+// holdClock keeps a harness's clock still during a call that does more than one operation, so that
+// all its steps see the same time. It counts as an operation, which the caller ends with endOp.
+func (c *Client) holdClock() {
+	c.opts.harness.BeforeOp()
+	c.inflight.Add(1)
 }
 
 // left returns the remaining lease.

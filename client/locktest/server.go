@@ -1,0 +1,146 @@
+package locktest
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/internal/harness"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/shards"
+)
+
+const (
+	// addr names the server in errors and logs. It is never dialled.
+	addr = "locktest.invalid:7301"
+	// never turns a timeout off.
+	never = wire.MaxWait
+)
+
+// Server is a single lock server with the default limits and no access rules. Its methods may be
+// called concurrently.
+type Server struct {
+	t        testing.TB // nil after Start
+	node     *replication.Node
+	clock    clock
+	activity activity
+	// turn serialises the methods that wait for clients. It is not a mutex, because a goroutine
+	// that waits for a mutex stops the clock of a synctest bubble.
+	turn chan struct{}
+
+	mu        sync.Mutex
+	endpoints []*endpoint
+	// down reports whether new clients start disconnected.
+	down   bool
+	closed bool
+}
+
+// Option configures a [Server].
+type Option func(*Server)
+
+// WithSystemClock puts the locks on the clock of package time, and makes [Server.Advance] sleep.
+// In a [testing/synctest] bubble, the locks and the code under test then share one virtual clock.
+func WithSystemClock() Option { return func(s *Server) { s.clock.system = true } }
+
+// New starts a server that is closed when the test ends. Its methods report misuse with t.Fatal.
+func New(t testing.TB, opts ...Option) *Server {
+	s := Start(opts...)
+	s.t = t
+	t.Cleanup(s.Close)
+	return s
+}
+
+// Start is like [New], for examples and TestMain. The caller must close the server. Its methods
+// report misuse with a panic.
+func Start(opts ...Option) *Server {
+	s := &Server{clock: clock{now: time.Now()}, turn: make(chan struct{}, 1)}
+	for _, opt := range opts {
+		opt(s)
+	}
+	s.node = replication.NewNodeIn(replication.World{Runtime: s.clock.runtime(), Observers: []shards.Observer{&s.activity}})
+	settings := replication.Settings{Options: config.DefaultOptions(), Storage: noStorage{}, Log: zap.NewNop()}
+	// A single node needs no heartbeats, and each one would be a step of Advance.
+	settings.Options.Heartbeat, settings.Options.FailureTimeout = time.Minute, time.Hour
+	if err := s.node.Start(context.Background(), settings); err != nil {
+		s.fatalf("starting the server: %v", err)
+	}
+	// The clients send no pings. Start accepts a timeout of at most a day.
+	settings.Options.ClientTimeout = never
+	s.node.Reconfigure(settings)
+	return s
+}
+
+// NewClient returns a client of the server, which stands for one process. It is closed with the
+// server. Options for dialling, pings and TLS have no effect.
+func (s *Server) NewClient(opts ...client.Option) *client.Client { return s.newClient(false, opts...) }
+
+func (s *Server) newClient(spared bool, opts ...client.Option) *client.Client {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		s.fatalf("the server is closed")
+	}
+	e := &endpoint{clock: &s.clock, server: s, spared: spared}
+	if s.down && !spared {
+		e.disconnect()
+	}
+	var err error
+	e.client, err = client.New([]string{addr}, append(slices.Clip(opts),
+		client.WithDialer(e.dial), client.WithDialTimeout(never), client.WithPing(never, never),
+		harness.Option(e).(client.Option))...)
+	if err != nil {
+		s.fatalf("%v", err)
+	}
+	s.endpoints = append(s.endpoints, e)
+	return e.client
+}
+
+// Close closes all clients and stops the server. Later calls do nothing.
+func (s *Server) Close() {
+	defer s.takeTurn()()
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	// The errors concern only locks, which end with the server anyway.
+	for _, e := range s.allEndpoints() {
+		_ = e.client.Close(context.Background())
+		e.disconnect()
+	}
+	_ = s.node.Shutdown(context.Background())
+}
+
+func (s *Server) allEndpoints() []*endpoint {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.endpoints
+}
+
+func (s *Server) takeTurn() (end func()) {
+	s.turn <- struct{}{}
+	return func() { <-s.turn }
+}
+
+// fatalf does not return.
+func (s *Server) fatalf(format string, args ...any) {
+	message := "locktest: " + fmt.Sprintf(format, args...)
+	if s.t == nil {
+		panic(message)
+	}
+	s.t.Fatal(message)
+}
+
+// noStorage discards the node's state, because the node never restarts.
+type noStorage struct{}
+
+func (noStorage) Store(context.Context, string, []byte) error  { return nil }
+func (noStorage) Load(context.Context, string) ([]byte, error) { return nil, fs.ErrNotExist }
+func (noStorage) Delete(context.Context, string) error         { return nil }
