@@ -23,6 +23,8 @@ var dependencies = map[string][]string{
 	"lockcore/wire":          nil,
 	"lockcore/wire/input":    nil,
 	"client":                 {"client/internal", "lockcore/wire"},
+	"client/election":        {"client", "lockcore/wire"},
+	"client/locktest":        append([]string{"client"}, server...),
 	"client/fence":           nil,
 	"replication":            server,
 	"replication/sim":        server,
@@ -76,7 +78,7 @@ func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
 func TestPluginContainsNoTestTools(t *testing.T) {
 	t.Parallel()
 	for _, dep := range listPackages(t, "-deps", ".") {
-		if slices.ContainsFunc([]string{"test", "replication/sim", "replication/mutants"}, dep.isUnder) {
+		if slices.ContainsFunc([]string{"test", "client/locktest", "replication/sim", "replication/mutants"}, dep.isUnder) {
 			t.Errorf("the plugin depends on %s", dep.name())
 		}
 	}

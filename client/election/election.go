@@ -1,0 +1,104 @@
+package election
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+)
+
+// DefaultInterval is the default of [WithInterval].
+const DefaultInterval = time.Second
+
+// Election is the election for one key. It is safe for concurrent use. Each call of Campaign or Run
+// is a separate candidate.
+type Election struct {
+	locks           *client.Client
+	key             string
+	lease, interval time.Duration
+	onError         func(error)
+}
+
+// Option configures an [Election].
+type Option func(*Election)
+
+// WithLease sets the longest time for which a crashed leader stays in office. The default is
+// [client.DefaultLease].
+func WithLease(lease time.Duration) Option { return func(e *Election) { e.lease = lease } }
+
+// WithInterval sets the pause between two polls of [Election.Observe], and between two attempts of
+// [Election.Run] while no server is available.
+func WithInterval(d time.Duration) Option { return func(e *Election) { e.interval = d } }
+
+// WithErrorHandler passes handle the errors after which [Election.Run] campaigns again.
+func WithErrorHandler(handle func(error)) Option { return func(e *Election) { e.onError = handle } }
+
+// New returns the election for key, without contacting a server. It fails if the lease or the
+// interval is not positive.
+func New(locks *client.Client, key string, opts ...Option) (*Election, error) {
+	e := &Election{locks: locks, key: key, lease: client.DefaultLease, interval: DefaultInterval}
+	for _, opt := range opts {
+		opt(e)
+	}
+	switch {
+	case e.lease <= 0:
+		return nil, fmt.Errorf("election %q: WithLease(%s): must be positive", key, e.lease)
+	case e.interval <= 0:
+		return nil, fmt.Errorf("election %q: WithInterval(%s): must be positive", key, e.interval)
+	}
+	return e, nil
+}
+
+// Campaign waits until the caller is the leader. If ctx ends first, the caller leaves the queue.
+// The term outlives ctx. Campaign fails like [client.Client.Acquire].
+func (e *Election) Campaign(ctx context.Context) (*Term, error) {
+	lock, err := e.locks.Acquire(ctx, e.key, client.WithLease(e.lease))
+	if err != nil {
+		return nil, err
+	}
+	return &Term{lock}, nil
+}
+
+// Run campaigns and calls lead during each term. The context of lead carries the term's token for
+// [client.TokenFrom]. It ends with ctx or with the term, and lead must then return.
+//
+// After a lost term, Run waits for lead to return and campaigns again. It also keeps trying during
+// an outage. If lead returns while it is still the leader, Run resigns and returns the result of
+// lead. Run fails if ctx ends between terms, the client is closed, or the server refuses it.
+func (e *Election) Run(ctx context.Context, lead func(ctx context.Context) error) error {
+	for {
+		// The result bypasses Do, because it may report the loss of some other lock.
+		var result error
+		err := e.locks.Do(ctx, e.key, func(ctx context.Context) error {
+			result = lead(ctx)
+			return nil
+		}, client.WithLease(e.lease))
+		switch {
+		case err == nil:
+			return result
+		case !errors.Is(err, client.ErrLost) && !isOutage(err), ctx.Err() != nil:
+			return errors.Join(err, result)
+		case e.onError != nil:
+			e.onError(errors.Join(err, result))
+		}
+		if isOutage(err) {
+			e.pause(ctx)
+		}
+	}
+}
+
+// isOutage reports whether err may go away by itself. Rejected credentials also make the servers
+// unavailable, but they do so for good.
+func isOutage(err error) bool {
+	return errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.CodeDenied) && !errors.Is(err, client.CodeRevoked)
+}
+
+// pause waits for one interval, or until ctx ends.
+func (e *Election) pause(ctx context.Context) {
+	select {
+	case <-time.After(e.interval):
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,213 @@
+package election_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/election"
+	"github.com/caddylock/caddylock/client/locktest"
+)
+
+func inBubble(t *testing.T, test func(*testing.T, *locktest.Server)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { test(t, locktest.New(t, locktest.WithSystemClock())) })
+}
+
+func want(t *testing.T, err, want error) {
+	t.Helper()
+	if !errors.Is(err, want) {
+		t.Fatalf("got error %v, want %v", err, want)
+	}
+}
+
+func newElection(t *testing.T, locks *client.Client, opts ...election.Option) *election.Election {
+	t.Helper()
+	e, err := election.New(locks, "k", opts...)
+	want(t, err, nil)
+	return e
+}
+
+func campaign(t *testing.T, e *election.Election) *election.Term {
+	t.Helper()
+	term, err := e.Campaign(t.Context())
+	want(t, err, nil)
+	return term
+}
+
+func TestCandidatesLeadInOrderOfArrival(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		names, terms := []string{"red", "green", "blue"}, make(chan *election.Term)
+		for _, name := range names {
+			go func() { terms <- campaign(t, newElection(t, server.NewClient(client.WithName(name)))) }()
+			synctest.Wait()
+		}
+		observer := newElection(t, server.NewClient())
+		for _, name := range names {
+			term := <-terms
+			time.Sleep(time.Minute)
+			leader, err := observer.Leader(t.Context())
+			if !strings.HasPrefix(leader.Name, name) || leader.Token != client.TokenFrom(term.Context()) || leader.Age != time.Minute {
+				t.Errorf("got %+v (%v), want %s with the token %d for a minute", leader, err, name, term.Token())
+			}
+			want(t, term.Resign(t.Context()), nil)
+			want(t, term.Err(), client.ErrReleased)
+		}
+		_, err := observer.Leader(t.Context())
+		want(t, err, election.ErrNoLeader)
+	})
+}
+
+func TestDisconnectedLeaderIsReplacedAfterItsLease(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		locks, began := server.NewClient(), time.Now()
+		old := campaign(t, newElection(t, locks, election.WithLease(3*time.Second)))
+		server.Disconnect(locks)
+		campaign(t, newElection(t, server.NewClient()))
+		<-old.Done()
+		want(t, old.Err(), client.ErrLost)
+		if took := time.Since(began); took != 3*time.Second {
+			t.Errorf("replaced after %s, want 3s", took)
+		}
+	})
+}
+
+func TestRunCampaignsAgainAfterLossAndOutage(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		var reported []error
+		e := newElection(t, server.NewClient(), election.WithInterval(20*time.Second),
+			election.WithErrorHandler(func(err error) { reported = append(reported, err) }))
+		interrupted := errors.New("interrupted")
+		want(t, e.Run(t.Context(), func(ctx context.Context) error {
+			if reported != nil {
+				return nil
+			}
+			server.Disconnect()
+			time.AfterFunc(time.Minute, func() { server.Reconnect() })
+			<-ctx.Done()
+			return interrupted
+		}), nil)
+		if !slices.EqualFunc(reported, []error{interrupted, client.ErrUnavailable, client.ErrUnavailable}, errors.Is) {
+			t.Errorf("got %v, want the loss, and failed attempts after 30s and 50s", reported)
+		}
+	})
+}
+
+func TestRunResignsAndReturnsAnyResultOfLead(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		e := newElection(t, server.NewClient())
+		for _, result := range []error{nil, client.ErrLost, client.ErrUnavailable} {
+			calls := 0
+			want(t, e.Run(t.Context(), func(context.Context) error {
+				if calls++; calls > 1 {
+					t.Fatalf("Run campaigned again after the result %v", result)
+				}
+				return result
+			}), result)
+			_, err := e.Leader(t.Context())
+			want(t, err, election.ErrNoLeader)
+		}
+	})
+}
+
+func TestRunEndsWithItsContext(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		e := newElection(t, server.NewClient())
+		run := func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+			defer cancel()
+			want(t, e.Run(ctx, func(ctx context.Context) error {
+				<-ctx.Done()
+				return ctx.Err()
+			}), context.DeadlineExceeded)
+		}
+		run()
+		server.Hold("k")
+		run()
+		server.Disconnect()
+		run()
+	})
+}
+
+// rejectedClient returns a client whose hello gets the error code.
+func rejectedClient(t *testing.T, code string) *client.Client {
+	locks, err := client.New([]string{"lock.invalid"}, client.WithDialer(func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go func() {
+			bufio.NewScanner(far).Scan()
+			_, _ = fmt.Fprintf(far, "E H %s -\n", code)
+		}()
+		return near, nil
+	}))
+	want(t, err, nil)
+	t.Cleanup(func() { _ = locks.Close(t.Context()) })
+	return locks
+}
+
+func TestLastingErrorsEndRunAndObserve(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		closed := server.NewClient()
+		want(t, closed.Close(t.Context()), nil)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for locks, cause := range map[*client.Client]error{
+			closed: client.ErrClosed, rejectedClient(t, "denied"): client.ErrRefused, rejectedClient(t, "cert-revoked"): client.ErrRefused,
+		} {
+			e := newElection(t, locks)
+			want(t, e.Run(ctx, nil), cause)
+			var last error
+			for _, err := range e.Observe(ctx) {
+				last = err
+			}
+			want(t, last, cause)
+			want(t, ctx.Err(), nil)
+		}
+	})
+}
+
+func TestObserveYieldsEachChangeOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		e := newElection(t, server.NewClient())
+		tokens, errs := make(chan uint64, 100), make(chan error, 100)
+		go func() {
+			for leader, err := range e.Observe(t.Context()) {
+				tokens <- leader.Token
+				errs <- err
+			}
+		}()
+		expect := func(token uint64, err error) {
+			t.Helper()
+			server.Advance(3100 * time.Millisecond)
+			if n := len(tokens); n != 1 || <-tokens != token {
+				t.Fatalf("got %d elements, want one with the token %d", n, token)
+			}
+			want(t, <-errs, err)
+		}
+		expect(0, election.ErrNoLeader)
+		expect(campaign(t, e).Token(), nil)
+		server.Lose("k") // This vacancy falls between two polls.
+		second := campaign(t, e)
+		expect(second.Token(), nil)
+		server.Disconnect()
+		expect(0, client.ErrUnavailable)
+		server.Reconnect()
+		expect(second.Token(), nil)
+	})
+}
+
+func TestNewRejectsBadDurations(t *testing.T) {
+	t.Parallel()
+	for text, opt := range map[string]election.Option{"WithLease(0s)": election.WithLease(0), "WithInterval(0s)": election.WithInterval(0)} {
+		if _, err := election.New(nil, "k", opt); err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("%s: got %v", text, err)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package election_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/election"
+	"github.com/caddylock/caddylock/client/locktest"
+)
+
+func ExampleElection_Run() {
+	server := locktest.Start()
+	defer server.Close()
+	scheduler, err := election.New(server.NewClient(), "leader/scheduler")
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	terms := 0
+	err = scheduler.Run(context.Background(), func(ctx context.Context) error {
+		terms++
+		fmt.Println("leading in term", terms)
+		if terms == 1 {
+			server.Lose("leader/scheduler")
+			<-ctx.Done()
+		}
+		return nil
+	})
+	fmt.Println("stepped down:", err)
+	// Output:
+	// leading in term 1
+	// leading in term 2
+	// stepped down: <nil>
+}
+
+func ExampleElection_Observe() {
+	server := locktest.Start()
+	defer server.Close()
+	ctx, locks := context.Background(), server.NewClient(client.WithName("blue"))
+	scheduler, err := election.New(locks, "leader/scheduler", election.WithInterval(10*time.Millisecond))
+	if err != nil {
+		log.Fatal(err)
+	}
+	term, err := scheduler.Campaign(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	for leader, err := range scheduler.Observe(ctx) {
+		if err != nil {
+			fmt.Println(err)
+			break
+		}
+		name, _, _ := strings.Cut(leader.Name, "@") // The host follows.
+		fmt.Println(name, "leads")
+		if err := term.Resign(ctx); err != nil {
+			log.Fatal(err)
+		}
+	}
+	// Output:
+	// blue leads
+	// the election has no leader
+}
