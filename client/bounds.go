@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"time"
 )
@@ -118,4 +119,27 @@ func (l *Lock) keptUntil() int64 {
 		return 0
 	}
 	return l.bounds.keepUntil
+}
+
+// finalRenewal takes the place of a release. It makes the lease end with the time of WithAtLeast.
+type finalRenewal struct {
+	until int64
+	// oldConns may still carry earlier renewals, which would extend the lease if they came later.
+	oldConns []uint64
+}
+
+// finalRenewal returns the renewal for an ended lock, or nil if its key may be freed now.
+func (l *Lock) finalRenewal(ctx context.Context) *finalRenewal {
+	until := l.keptUntil()
+	if until == 0 {
+		return nil
+	}
+	final := &finalRenewal{until: until}
+	ctx, cancel := cleanupContext(ctx)
+	defer cancel()
+	if l.beginRenewal(ctx) == nil {
+		final.oldConns = l.unansweredConns
+		<-l.renewing
+	}
+	return final
 }

@@ -108,7 +108,8 @@ func (c *Client) endOp() {
 	}
 }
 
-// background runs task in a goroutine that Close waits for. Only Close and operations may call it.
+// background runs task in a goroutine that Close waits for. A task that starts after Close must
+// fail at once, as all requests do.
 func (c *Client) background(task func()) {
 	c.inflight.Add(1)
 	go func() {

@@ -7,13 +7,16 @@
 //		return writeReport(ctx, client.TokenFrom(ctx))
 //	})
 //
+// A lock is exclusive by default. [Shared] makes it a read lock and [Limit] a semaphore.
+// [Client.DoAll] locks several keys, and [WithAtLeast] runs a scheduled job only once.
+//
 // # Terms
 //
 //   - The lease is how long the server keeps a lock without a renewal.
 //   - The wait is how long an acquire stays in the queue of a held key.
 //   - The fencing token identifies a grant. It is greater than every earlier token of any key.
 //   - A lock is lost if its lease expires by this process's monotonic clock, or if the server
-//     reports it as not held.
+//     reports it as not held. [WithAtMost] also ends a lock as lost.
 //   - An operation is one use of a method such as [Client.Acquire]. It may take several attempts,
 //     and looks for a server for the time set by [WithUnavailableAfter].
 //
@@ -56,4 +59,5 @@ package client
 // after which the server ignores requests still in transit on it. A hint is an address that a
 // server named as active. A replay repeats recent releases and cancellations at a new active node.
 //
-// The lock order is router.mu, conn.mu, lockSet.mu. No mutex is held while logging.
+// The lock order is router.mu, conn.mu, lockSet.mu. No mutex is held while logging or calling a
+// hook.

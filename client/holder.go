@@ -56,14 +56,6 @@ func formatAge(age time.Duration) string {
 	return fmt.Sprintf("%d days", age/day)
 }
 
-func holderIn(r *wire.Reply) *Holder {
-	h := &Holder{Token: r.Token, Holders: r.Holders, Age: r.Age}
-	if name := string(r.Name); name != "-" {
-		h.Name = name
-	}
-	return h
-}
-
 // Holder returns the longest-standing holder of key. Like [Client.Query], it needs the "query"
 // right, and the state may change before it returns.
 //

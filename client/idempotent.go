@@ -162,6 +162,7 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 	cl.sent = c.now()
 	if ic.keepUntil != 0 {
 		cl.req.Lease = max(time.Millisecond, time.Duration(ic.keepUntil-cl.sent))
+		cl.req.Tag = wire.FinalTag(tag)
 	}
 	cl.deadline = cl.sent + int64(ic.attemptTimeout)
 	cl.staysPending = true

@@ -37,16 +37,16 @@ func (c *Client) Release(ctx context.Context, key string, token uint64) error {
 		return fmt.Errorf("release %q: %w", key, err)
 	}
 	defer c.endOp()
-	return c.release(ctx, key, token, 0, 0)
+	return c.release(ctx, key, token, 0, nil)
 }
 
 // release releases the lock that token holds. lease is its remaining lease, or 0 if unknown. If
-// keepUntil is not 0, release makes the lease end at that instant instead.
-func (c *Client) release(ctx context.Context, key string, token uint64, lease time.Duration, keepUntil int64) error {
+// final is not nil, release sends that renewal instead.
+func (c *Client) release(ctx context.Context, key string, token uint64, lease time.Duration, final *finalRenewal) error {
 	ic := idempotentCall{op: wire.OpRelease, key: key, token: token, client: c, attemptTimeout: firstAttemptTimeout}
 	ic.searchTimeout, ic.duringClose = releaseTimeout, true
-	if keepUntil != 0 {
-		ic.op, ic.keepUntil = wire.OpKeep, keepUntil
+	if final != nil {
+		ic.op, ic.keepUntil, ic.oldConns = wire.OpKeep, final.until, final.oldConns
 	}
 	ctxErr := ctx.Err()
 	if ctxErr != nil {
@@ -135,7 +135,7 @@ func (l *Lock) Release(ctx context.Context) error {
 // sendRelease releases an ended lock at the server. lease is its remaining lease, or 0 if unknown.
 func (l *Lock) sendRelease(ctx context.Context, lease time.Duration) error {
 	began := l.client.startEvent()
-	err := l.client.release(ctx, l.key, l.token, lease, l.keptUntil())
+	err := l.client.release(ctx, l.key, l.token, lease, l.finalRenewal(ctx))
 	l.emit(EventRelease, began, err)
 	return err
 }

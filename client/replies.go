@@ -159,16 +159,15 @@ func showsActive(r *wire.Reply) bool {
 
 // answers reports whether r fits the op and the key of req.
 func answers(r *wire.Reply, req *wire.Request) bool {
-	op := wire.Op(r.Kind)
+	if !bytes.Equal(req.Key, r.Key) {
+		return false
+	}
 	switch r.Kind {
 	case wire.KindTimeout:
-		op = wire.OpAcquire
-	case wire.KindWho:
-		op = wire.OpWho
+		return req.Op == wire.OpAcquire
 	case wire.KindMoved, wire.KindError:
-		if op = r.Op; op == wire.OpKeep && req.Op == wire.OpWho {
-			op = wire.OpWho // its line begins with K
-		}
+		return req.Op.Letter() == r.Op.Letter()
+	default:
+		return req.Op == wire.Op(r.Kind)
 	}
-	return op == req.Op && bytes.Equal(req.Key, r.Key)
 }
