@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"context"
 	"net"
+	"reflect"
 	"testing"
 
 	"github.com/caddylock/caddylock/client"
@@ -58,17 +59,23 @@ func TestAcquireAndReleaseAllocateOnlyTheLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx := t.Context()
-	allocs := testing.AllocsPerRun(5000, func() {
-		lock, err := c.Acquire(ctx, "orders/42")
-		if err == nil {
-			err = lock.Release(ctx)
+	opts := []client.LockOption{client.WithLease(client.DefaultLease), client.Shared()}
+	for n := range len(opts) + 1 {
+		allocs := testing.AllocsPerRun(5000, func() {
+			lock, err := c.Acquire(ctx, "orders/42", opts[:n]...)
+			if err == nil {
+				err = lock.Release(ctx)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		})
+		if allocs != 1 {
+			t.Errorf("got %v allocations per pair with %d options, want 1", allocs, n)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	})
-	if allocs != 1 {
-		t.Errorf("got %v allocations per pair, want 1", allocs)
+	}
+	if size := reflect.TypeFor[client.Lock]().Size(); size > 240 {
+		t.Errorf("a Lock has %d bytes, want it to fit the allocator's size class of 240", size)
 	}
 	if err := c.Close(ctx); err != nil {
 		t.Error(err)

@@ -99,6 +99,7 @@ func (l *Lock) Leftovers() []string {
 	var found leftovers
 	found.addIf(l.err == nil, "the lock on %q has not ended", l.key)
 	found.addIf(l.timer != nil && l.timer.Stop(), "the timer of the lock on %q runs", l.key)
+	found.addIf(l.bounds != nil && l.bounds.atMost != nil && l.bounds.atMost.Stop(), "the at-most timer of %q runs", l.key)
 	found.addIf(len(l.renewing) > 0, "a renewal of %q never finished", l.key)
 	found.addIf(l.ctx != nil && l.ctx.Err() == nil, "the context of the lock on %q has not ended", l.key)
 	return found

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -319,4 +320,19 @@ func listenLoopback(t *testing.T) net.Listener {
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	return l
+}
+
+// withClient runs a parallel test with one node and one client.
+func withClient(t *testing.T, script func(t *testing.T, fx *fixture, c *client.Client)) {
+	t.Helper()
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) { script(t, fx, fx.client([]string{nodeA})) })
+}
+
+// checkSays fails the test unless the message of err contains text exactly once.
+func checkSays(t *testing.T, err error, text string) {
+	t.Helper()
+	if strings.Count(fmt.Sprint(err), text) != 1 {
+		t.Errorf("got error %q, want it to say %q once", err, text)
+	}
 }
