@@ -18,8 +18,9 @@ import (
 //	LOCK_TLS_KEY          a file with its private key
 //	LOCK_TLS_SERVER_NAME  the name in the server's certificate, if not the host dialled
 //
-// Options override the variables, but an invalid variable is always an error. So is a key file that
-// other users can write. If they can read it, the client logs a warning. Files are read only once.
+// Options override the variables. An unusable LOCK_NAME is ignored, and any other invalid variable
+// is an error. So is a key file that other users can write. If they can read it, the client logs a
+// warning. Files are read only once.
 func NewFromEnv(opts ...Option) (*Client, error) {
 	var warnings []string
 	addrs, fromEnv, err := readSettings(settings.Source{
@@ -48,8 +49,9 @@ func readSettings(source settings.Source) (addrs []string, opts []Option, err er
 	if config != nil {
 		opts = append(opts, WithTLS(config))
 	}
-	if name := source.Name(); name != "" {
-		opts = append(opts, WithName(name))
+	// Scripts use LOCK_NAME for their own purposes, so an unusable name is not an error.
+	if name := WithName(source.Name()); name(new(options)) == nil {
+		opts = append(opts, name)
 	}
 	token, err := source.AccessToken()
 	if token != "" {

@@ -71,7 +71,7 @@ func TestNewFromEnvUsesEveryVariable(t *testing.T) {
 }
 
 func TestNewFromEnvHasDefaultsAndYieldsToOptions(t *testing.T) {
-	for _, environ := range []string{"", "LOCK_NAME=variable LOCK_TLS=off LOCK_TLS_CA=missing"} {
+	for _, environ := range []string{"", "LOCK_NAME=?", "LOCK_NAME=variable LOCK_TLS=off LOCK_TLS_CA=missing"} {
 		c, addr, _, err := fromEnv(t, environ, client.WithName("option"))
 		if err != nil {
 			t.Fatal(err)
@@ -89,7 +89,6 @@ func TestNewFromEnvNamesTheFault(t *testing.T) {
 		"LOCK_TLS=maybe":              "LOCK_TLS is \"maybe\"",
 		"LOCK_TLS_CERT=c":             "LOCK_TLS_KEY is missing",
 		"LOCK_TLS_CA=missing":         "reading the CA certificates",
-		"LOCK_NAME=?":                 "the name \"?\"",
 		"LOCK_ACCESS_TOKEN=hunter2":   "LOCK_ACCESS_TOKEN has no access token",
 	} {
 		if _, _, _, err := fromEnv(t, environ); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
