@@ -61,10 +61,15 @@ func (l *Lock) left() time.Duration { return time.Duration(l.currentDeadline() -
 
 // untilDeadline returns a context for a request that is useless after the lock's deadline.
 func (l *Lock) untilDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
-	if l.client.harnessed() {
+	return l.client.withTimeout(ctx, l.left())
+}
+
+// withTimeout limits the wait for a reply. Under a harness, replies take no time.
+func (c *Client) withTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if c.harnessed() {
 		return context.WithCancel(ctx)
 	}
-	return context.WithDeadline(ctx, l.Deadline())
+	return context.WithTimeout(ctx, d)
 }
 
 // harnessView implements [harness.Client].

@@ -152,7 +152,7 @@ func (a *acquisition) askWho(ctx context.Context, cn *conn) result {
 		return result{kind: wire.KindError, code: wire.CodeBadLease}
 	}
 	c := a.client
-	ctx, cancel := context.WithTimeout(ctx, min(lookupTimeout, time.Duration(a.cancelAt-c.now())))
+	ctx, cancel := c.withTimeout(ctx, min(lookupTimeout, time.Duration(a.cancelAt-c.now())))
 	defer cancel()
 	cl := c.newCall(wire.OpWho, c.newTag(), a.key)
 	defer c.freeCall(cl)

@@ -12,7 +12,7 @@ const (
 	// patience turns a test that would hang into one that fails with a reason.
 	patience = 30 * time.Second
 	// maxPause is the longest pause between two checks of a condition.
-	maxPause = time.Millisecond
+	maxPause = 5 * time.Millisecond
 	// maxOpDelay is how long a new operation waits for the clock to move. It cannot wait for ever,
 	// because it may be part of an operation that the clock waits for.
 	maxOpDelay = 20 * time.Millisecond
@@ -79,11 +79,13 @@ func (s *Server) step(end time.Time) (fire func()) {
 	time.Sleep(time.Nanosecond) // In a synctest bubble, this lets all other goroutines finish.
 	if !poll(patience, func() (moved bool) {
 		decisions := s.activity.decisions.Load()
-		queued := s.countWaiters(func([]byte) bool { return true })
+		if decisions != s.queuedAfter {
+			s.queued, s.queuedAfter = s.countWaiters(func([]byte) bool { return true }), decisions
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		fire, moved = s.clock.step(end, func() bool {
-			return s.inflight() == queued && s.activity.decisions.Load() == decisions
+			return s.inflight() == s.queued && s.activity.decisions.Load() == decisions
 		})
 		s.activity.clockWaits.Store(!moved)
 		return moved

@@ -52,8 +52,8 @@ func TestOneAdvancePassesKeyAlongTheQueue(t *testing.T) {
 func TestWaitTimesOutExactly(t *testing.T) {
 	everywhere(t, func(f fixture) {
 		f.Hold("k", client.WithLease(time.Hour))
-		result := f.enqueue(client.WithWait(25 * time.Hour))
-		f.Advance(25*time.Hour - 1)
+		result := f.enqueue(client.WithWait(time.Hour))
+		f.Advance(time.Hour - 1)
 		f.AwaitWaiters("k", 1)
 		f.Advance(1)
 		result(client.ErrTimeout)

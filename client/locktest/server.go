@@ -36,6 +36,9 @@ type Server struct {
 	// turn serialises the methods that wait for clients. It is not a mutex, because a goroutine
 	// that waits for a mutex stops the clock of a synctest bubble.
 	turn chan struct{}
+	// queued caches the number of waiters after queuedAfter decisions. Both are guarded by turn.
+	queued      int
+	queuedAfter uint64
 
 	mu        sync.Mutex
 	endpoints []*endpoint
