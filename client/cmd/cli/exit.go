@@ -21,6 +21,7 @@ const (
 	ExitTimeout     = 75
 	ExitRefused     = 77
 	ExitNotHeld     = 79
+	ExitTooLong     = 124 // as in timeout(1)
 	ExitNoExec      = 126
 	ExitNotFound    = 127
 	// ExitSignal is added to the number of a signal.

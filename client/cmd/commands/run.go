@@ -45,6 +45,7 @@ const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended i
   75  the lock was not acquired in time (--try, --wait)
   77  the lock server rejected the request
   79  the lock was lost; the command was terminated
+  124 the command exceeded --at-most and was terminated
   126 the command cannot be executed
   127 the command was not found
   128+n  ended by signal n while it waited for the lock`
@@ -68,6 +69,8 @@ func newRun(sys *cli.System) *cobra.Command {
 		RunE:                  sys.WithExitCode(r.run),
 	}
 	r.flags = addAcquireFlags(cmd)
+	cmd.Flags().Var(&cli.DurationValue{Value: &r.atMost, Minimum: time.Millisecond, Zero: "omit --at-most to run without a time limit"},
+		"at-most", "terminate the command after this time, and exit with 124")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.grace}, "grace", "how long the command has between TERM and KILL")
 	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "leave LOCK_ACCESS_TOKEN and LOCK_SECRET in the command's environment, for a nested caddy lock")
 	r.connection = addConnectionFlags(cmd, sys)
@@ -79,6 +82,7 @@ type run struct {
 	flags      *acquireFlags
 	connection *connection
 	grace      time.Duration
+	atMost     time.Duration
 	// passSecrets keeps the access token and other secrets in the command's environment.
 	passSecrets bool
 	signals     chan os.Signal
@@ -156,7 +160,7 @@ func (r *run) runLocked(lock *client.Lock, path string, argv []string) error {
 	}
 	command := &supervisor.Command{
 		Path: path, Args: argv, Environ: withLock(environ, lock),
-		Grace: r.grace, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
+		Grace: r.grace, AtMost: r.atMost, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
 	}
 	return command.Run(lock)
 }

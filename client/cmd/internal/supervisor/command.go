@@ -17,6 +17,8 @@ type Command struct {
 	Args, Environ []string
 	// Grace is the time between TERM and KILL.
 	Grace time.Duration
+	// AtMost limits how long the group may run. 0 means no limit.
+	AtMost time.Duration
 	// Signals delivers the signals to forward. The caller subscribes it to the terminating signals,
 	// and Run adds the job control signals.
 	Signals chan os.Signal

@@ -15,6 +15,9 @@
 //	   ▼          ▼          ▼         ▼                      ▼
 //	  exit       exit     release     TERM ── grace ── KILL ─► exit 79
 //
+// A command that exceeds its time limit also gets TERM and KILL. The wrapper renews the lock
+// meanwhile, then releases it and exits with 124.
+//
 // # Invariants
 //
 //  1. The wrapper releases the lock only when the group is empty. If a process cannot be killed,

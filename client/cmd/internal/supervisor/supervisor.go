@@ -18,6 +18,8 @@ const (
 	// killTimeout is how long to wait after SIGKILL. A process that is stuck in the kernel may
 	// never exit.
 	killTimeout = 10 * time.Second
+
+	leftoversNotice = "terminating the processes that the command left behind"
 )
 
 // processGroup is the part of a [job] that a supervisor uses.
@@ -45,13 +47,15 @@ type heldLock interface {
 }
 
 // supervisor ties a running command to its lock. It forwards signals, terminates the group if the
-// lock is lost, and releases the lock when the group is empty.
+// lock is lost or the time is up, and releases the lock when the group is empty.
 type supervisor struct {
 	*Command
 	lock heldLock
 	job  processGroup
 	// lost reports whether the lock ended while the group was running.
 	lost bool
+	// tooLong reports whether the command was terminated for exceeding AtMost.
+	tooLong bool
 	// terminated reports whether the group was sent TERM. Nothing postpones its KILL then.
 	terminated bool
 	// steps is the remaining escalation. timer fires when its first step is due.
@@ -76,6 +80,10 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 	defer s.timer.Stop()
 	defer s.ticker.Stop()
 	lost := s.lock.Done()
+	var timeUp <-chan time.Time
+	if s.AtMost > 0 {
+		timeUp = time.After(s.AtMost)
+	}
 	for stuck := false; !stuck; {
 		select {
 		case sig := <-s.Signals:
@@ -84,8 +92,10 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 		case <-stopped:
 			s.suspend()
 		case <-lost:
-			lost = nil
-			s.onLockLost()
+			lost, s.lost = nil, true
+			s.terminate()
+		case <-timeUp:
+			s.onTimeUp(ended != nil)
 		case <-ended:
 			stopped, ended = nil, nil
 			if s.onCommandExit(); !s.job.alive() {
@@ -102,9 +112,18 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 	return false
 }
 
-// onLockLost terminates the group.
-func (s *supervisor) onLockLost() {
-	s.lost = true
+// onTimeUp terminates the group. A command that exited in time keeps its exit code, even if its
+// leftovers did not.
+func (s *supervisor) onTimeUp(commandRuns bool) {
+	s.tooLong = commandRuns
+	if !commandRuns && !s.terminated {
+		s.System.PrintStderr(leftoversNotice)
+	}
+	s.terminate()
+}
+
+// terminate sends TERM to the group and schedules KILL, unless that has happened already.
+func (s *supervisor) terminate() {
 	if s.terminated {
 		return
 	}
@@ -125,7 +144,7 @@ func (s *supervisor) onCommandExit() {
 }
 
 func (s *supervisor) terminateLeftovers() {
-	s.System.PrintStderr("terminating the processes that the command left behind")
+	s.System.PrintStderr(leftoversNotice)
 	s.terminated = true
 	s.job.terminate()
 }
@@ -182,6 +201,9 @@ func (s *supervisor) finish(gone bool) error {
 		s.System.PrintStderr(fmt.Sprintf("warning: could not release the lock, so it stays held until its lease expires: %v", err))
 	default:
 		s.Log.Info("lock released", "key", s.lock.Key())
+	}
+	if s.tooLong {
+		return cli.ExitErrorf(cli.ExitTooLong, "the command exceeded --at-most %s and was terminated", s.AtMost)
 	}
 	return &cli.QuietExit{Code: s.job.code(), BeforeExit: s.job.propagateInterrupt}
 }

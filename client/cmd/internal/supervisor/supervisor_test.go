@@ -95,7 +95,8 @@ func (f *fakeRun) schedule(t *testing.T, events string) {
 	}
 }
 
-// runStory lists the events of a run with a grace of 10s, and the wrapper's expected actions.
+// runStory lists the events of a run with a grace of 10s and a time limit of 40s, and the wrapper's
+// expected actions.
 type runStory struct{ name, events, want string }
 
 func (s runStory) play(t *testing.T) {
@@ -110,6 +111,7 @@ func (s runStory) play(t *testing.T) {
 	}
 	f.schedule(t, s.events)
 	c := &Command{System: &cli.System{Stderr: stderr}, Log: slog.New(slog.DiscardHandler), Grace: 10 * time.Second, Signals: f.signals}
+	c.AtMost = 40 * time.Second
 	w := &supervisor{Command: c, lock: f, job: f}
 	err = w.finish(w.wait(f.stopped, f.ended))
 	f.record(fmt.Sprint("exit ", cli.ExitCode(err)))
@@ -149,6 +151,20 @@ func TestLockIsReleasedWhenGroupIsEmpty(t *testing.T) {
 		{"lock lost after KILL", "0s unkillable, 1s exits, 25s lost", "11s TERM, 21s KILL, 31s detach, 31s exit 70"},
 		{"command killed while paused", "0s terminal busy, 1s stops, 2s exits, 3s terminal free, 5s empty", "5s release, 5s exit 0"},
 		{"stop noticed after the exit", "1s exits, 2s stops, 5s empty", "5s release, 5s exit 0"},
+	})
+}
+
+func TestTimeLimitEndsGroupBeforeRelease(t *testing.T) {
+	playRuns(t, []runStory{
+		{"in time", "38s empty, 39s exits", "39s release, 39s exit 0"},
+		{"obeys TERM", "41s empty, 42s exits", "40s TERM, 42s release, 42s exit 124"},
+		{"ignores TERM", "51s exits", "40s TERM, 50s KILL, 51s release, 51s exit 124"},
+		{"a child ignores TERM", "41s exits", "40s TERM, 50s KILL, 50s release, 50s exit 124"},
+		{"survives KILL", "0s unkillable", "40s TERM, 50s KILL, 1m0s detach, 1m0s exit 70"},
+		{"only leftovers are late", "35s exits", "40s TERM, 50s KILL, 50s release, 50s exit 0"},
+		{"leftovers already got TERM", "25s exits", "35s TERM, 45s KILL, 45s release, 45s exit 0"},
+		{"lock lost before", "35s lost, 46s exits", "35s TERM, 45s KILL, 46s exit 79"},
+		{"lock lost in the grace", "45s lost, 51s exits", "40s TERM, 50s KILL, 51s exit 79"},
 	})
 }
 
