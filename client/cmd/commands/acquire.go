@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,8 @@ const acquireHelp = `Acquires the lock KEY and prints its token. The lock stays 
 expires or "caddy lock release" releases it. Only "caddy lock keep" renews it.
 Use this in scripts that cannot run under "caddy lock run".
 
+With --and, it prints one line for each key, in the order given.
+
 ` + cli.ExitHelp
 
 const acquireExample = `
@@ -26,8 +29,8 @@ const acquireExample = `
 func newAcquire(sys *cli.System) *cobra.Command {
 	a := &acquire{sys: sys}
 	cmd := sys.Subcommand("acquire KEY [flags]", "Acquires a lock and prints its token", acquireHelp, acquireExample, a.run)
-	a.flags = addAcquireFlags(cmd)
-	cmd.Flags().BoolVar(&a.json, "json", false, "print a JSON object")
+	a.flags = addAcquireFlags(cmd, "this program's name")
+	cmd.Flags().BoolVar(&a.json, "json", false, "print a JSON object for each key")
 	a.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }
@@ -44,29 +47,34 @@ func (a *acquire) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := a.flags.check(); err != nil {
+	req, err := newRequest(a.flags, a.connection, key)
+	if err != nil {
 		return err
 	}
-	warnOfOddKey(a.sys, args[0])
-	return a.connection.withClient(func(locks *client.Client) error {
-		lock, err := a.flags.acquire(ctx, locks, a.connection.logger(), key, client.WithoutRenewal())
+	warnOfOddKeys(a.sys, slices.Concat(args, a.flags.and)...)
+	return req.withClient("", func(locks *client.Client) error {
+		all, err := req.acquire(ctx, locks, client.WithoutRenewal())
 		if err != nil {
 			return err
 		}
-		return a.printAndDetach(ctx, lock)
+		return a.printAndDetach(ctx, all, req.keys)
 	})
 }
 
-// printAndDetach prints the token and leaves the lock held. On failure the lock stays attached, so
-// closing the client releases it. The user could not do that without the token.
-func (a *acquire) printAndDetach(ctx context.Context, lock *client.Lock) error {
+// printAndDetach prints the tokens and leaves the locks held. On failure they stay attached, so
+// closing the client releases them. The user could not do that without the tokens.
+func (a *acquire) printAndDetach(ctx context.Context, all *client.MultiLock, keys []string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if _, err := a.sys.Stdout.Write(a.format(lock)); err != nil {
+	var lines []byte
+	for _, lock := range inOrder(all, keys) {
+		lines = append(lines, a.format(lock)...)
+	}
+	if _, err := a.sys.Stdout.Write(lines); err != nil {
 		return fmt.Errorf("writing the token; the lock is released: %w", err)
 	}
-	lock.Detach()
+	all.Detach()
 	return nil
 }
 

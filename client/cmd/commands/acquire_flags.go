@@ -1,34 +1,48 @@
 package commands
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"log/slog"
+	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// minLease is the shortest lease that the protocol can express.
-const minLease = time.Millisecond
+const (
+	// minLease is the shortest lease that the protocol can express.
+	minLease    = time.Millisecond
+	maxExitCode = 255
+)
 
 // acquireFlags holds the flags that "run" and "acquire" share.
 type acquireFlags struct {
-	lease, wait time.Duration
-	try         bool
+	set                 *pflag.FlagSet
+	lease, wait         time.Duration
+	try, shared, quiet  bool
+	limit, conflictCode int
+	and                 []string
+	name                string
 }
 
-func addAcquireFlags(cmd *cobra.Command) *acquireFlags {
-	f := &acquireFlags{}
+// addAcquireFlags declares the flags. defaultName describes the default of --name in the help.
+func addAcquireFlags(cmd *cobra.Command, defaultName string) *acquireFlags {
+	f := &acquireFlags{set: cmd.Flags()}
 	addLeaseFlag(cmd, &f.lease)
 	zero := "0 is ambiguous: omit --wait to wait forever, or use --try not to wait"
-	cmd.Flags().Var(&cli.DurationValue{Value: &f.wait, Minimum: time.Millisecond, Zero: zero}, "wait", "how long to wait for the lock (default forever)")
-	cmd.Flags().BoolVar(&f.try, "try", false, "do not wait for the lock")
+	f.set.Var(&cli.DurationValue{Value: &f.wait, Minimum: time.Millisecond, Zero: zero}, "wait", "how long to wait for the lock (default forever)")
+	f.set.BoolVar(&f.try, "try", false, "do not wait for the lock")
+	f.set.BoolVar(&f.shared, "shared", false, "share the key with other readers")
+	f.set.IntVar(&f.limit, "limit", 1, "share the key among at most `N` holders")
+	f.set.StringArrayVar(&f.and, "and", nil, "also acquire this `KEY`, all or none; may be repeated")
+	f.set.StringVar(&f.name, "name", "", "the holder's `name` for other clients and operators (or LOCK_NAME; default "+defaultName+")")
+	f.set.BoolVarP(&f.quiet, "quiet", "q", false, "do not report that the key is held; other errors are still printed")
+	f.set.IntVar(&f.conflictCode, "conflict-exit-code", cli.ExitTimeout, "the exit `code` if --try or --wait does not get the lock")
 	return f
 }
 
@@ -38,10 +52,44 @@ func addLeaseFlag(cmd *cobra.Command, lease *time.Duration) {
 }
 
 func (f *acquireFlags) check() error {
-	if f.try && f.wait != 0 {
+	switch {
+	case f.try && f.wait != 0:
 		return cli.UsageErrorf("--try and --wait contradict each other: --try does not wait")
+	case f.shared && f.set.Changed("limit"):
+		return cli.UsageErrorf("--shared and --limit contradict each other: --shared allows any number of holders")
+	case f.limit < 1 || f.limit > wire.MaxLimit:
+		return cli.UsageErrorf("--limit is %d: expected a number from 1 to %d; use --shared for no limit", f.limit, wire.MaxLimit)
+	case f.conflictCode < 0 || f.conflictCode > maxExitCode:
+		return cli.UsageErrorf("--conflict-exit-code is %d: expected a number from 0 to %d", f.conflictCode, maxExitCode)
+	case f.set.Changed("conflict-exit-code") && !f.try && f.wait == 0:
+		return cli.UsageErrorf("--conflict-exit-code needs --try or --wait, because the default is to wait forever")
+	case f.set.Changed("name") && !isName(f.name):
+		return cli.UsageErrorf("--name is %q: it needs an ASCII letter or digit", f.name)
 	}
 	return nil
+}
+
+// isName reports whether [client.WithName] accepts name.
+func isName(name string) bool {
+	return strings.ContainsFunc(name, func(r rune) bool {
+		return r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r))
+	})
+}
+
+// keys returns first, followed by the keys of --and.
+func (f *acquireFlags) keys(first string) ([]string, error) {
+	keys := []string{first}
+	for _, arg := range f.and {
+		key, err := cli.ParseKey(arg)
+		if err != nil {
+			return nil, cli.UsageErrorf("--and: %w", err)
+		}
+		if slices.Contains(keys, key) {
+			return nil, cli.UsageErrorf("the key %q is listed twice", key)
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
 }
 
 func (f *acquireFlags) options() []client.LockOption {
@@ -52,24 +100,38 @@ func (f *acquireFlags) options() []client.LockOption {
 	case f.wait != 0:
 		opts = append(opts, client.WithWait(f.wait))
 	}
+	switch {
+	case f.shared:
+		opts = append(opts, client.Shared())
+	case f.limit > 1:
+		opts = append(opts, client.Limit(f.limit))
+	}
+	if f.quiet {
+		opts = append(opts, client.WithoutHolderLookup())
+	}
 	return opts
 }
 
-// acquire acquires key. A timeout error names the key and the waiting time.
-func (f *acquireFlags) acquire(ctx context.Context, locks *client.Client, log *slog.Logger, key string, more ...client.LockOption) (*client.Lock, error) {
-	start := time.Now()
-	log.Info("acquiring the lock", "key", key)
-	lock, err := locks.Acquire(ctx, key, append(f.options(), more...)...)
-	switch {
-	case err == nil:
-		log.Info("lock acquired", "key", key, "token", wire.FormatToken(lock.Token()), "waited", time.Since(start).Round(time.Millisecond))
-		return lock, nil
-	case errors.Is(err, client.ErrTimeout) && f.try:
-		return nil, cli.ExitErrorf(cli.ExitTimeout, "%q is held by another client", key)
-	case errors.Is(err, client.ErrTimeout):
-		return nil, cli.ExitErrorf(cli.ExitTimeout, "timed out waiting for %q after %s", key, f.wait)
-	case errors.Is(err, client.ErrRefused), errors.Is(err, client.ErrUnavailable):
-		return nil, err
+// conflict returns the result for a key that was not granted in time.
+func (f *acquireFlags) conflict(held *client.HeldError) error {
+	switch known := held.Holder.Holders > 0; {
+	case f.quiet:
+		return &cli.QuietExit{Code: f.conflictCode}
+	case f.try && known:
+		return cli.ExitErrorf(f.conflictCode, "%q is %s%s", held.Key, held.Holder, f.sharingHint())
+	case f.try:
+		return cli.ExitErrorf(f.conflictCode, "%q is held by another client", held.Key)
+	case known:
+		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s; it is %s", held.Key, f.wait, held.Holder)
 	}
-	return nil, fmt.Errorf("waiting for the lock: %w", err)
+	return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s", held.Key, f.wait)
+}
+
+// sharingHint explains a refusal that would otherwise puzzle a reader, because the named holder may
+// be a reader too.
+func (f *acquireFlags) sharingHint() string {
+	if !f.shared {
+		return ""
+	}
+	return "; a holder or an earlier waiter does not allow another reader"
 }

@@ -40,10 +40,12 @@ func readToken(sys *cli.System) (string, error) {
 	return strings.TrimSpace(line), nil
 }
 
-// warnOfOddKey warns if key contains a typical copy-and-paste artefact. The key is valid, but it
-// differs from the same name typed by hand, so both could be held at once.
-func warnOfOddKey(sys *cli.System, key string) {
-	if stray := input.Stray(key, ""); stray != "" {
-		sys.PrintStderr(fmt.Sprintf("warning: the key %q contains %s, which makes it a different key", key, stray))
+// warnOfOddKeys warns if a key contains a typical copy-and-paste artefact. The key is valid, but
+// it differs from the same name typed by hand, so both could be held at once.
+func warnOfOddKeys(sys *cli.System, keys ...string) {
+	for _, key := range keys {
+		if stray := input.Stray(key, ""); stray != "" {
+			sys.PrintStderr(fmt.Sprintf("warning: the key %q contains %s, which makes it a different key", key, stray))
+		}
 	}
 }

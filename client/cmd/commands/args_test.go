@@ -18,7 +18,7 @@ func TestWarnsOfTypographicQuotesInKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		warnOfOddKey(&cli.System{Name: "caddylock", Stderr: write}, key)
+		warnOfOddKeys(&cli.System{Name: "caddylock", Stderr: write}, key)
 		_ = write.Close()
 		if stderr, err := io.ReadAll(read); err != nil || string(stderr) != want {
 			t.Errorf("%q: got %q (%v), want %q", key, stderr, err, want)

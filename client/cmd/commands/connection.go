@@ -27,6 +27,8 @@ type connection struct {
 	accessTokenFile  string
 	unavailableAfter time.Duration
 	verbose          bool
+	// options are the further client options of one subcommand.
+	options []client.Option
 }
 
 // addConnectionFlags declares the flags for connecting to lock servers.
@@ -73,7 +75,7 @@ func (c *connection) newClient() (*client.Client, error) {
 
 // clientFor returns a client for settings that are already resolved.
 func (c *connection) clientFor(addrs []string, config *tls.Config, token string) (*client.Client, error) {
-	opts := []client.Option{client.WithUnavailableAfter(c.unavailableAfter)}
+	opts := append([]client.Option{client.WithUnavailableAfter(c.unavailableAfter)}, c.options...)
 	if token != "" {
 		opts = append(opts, client.WithAccessToken(token))
 	}

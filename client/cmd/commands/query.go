@@ -1,7 +1,9 @@
 package commands
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -17,6 +19,9 @@ const queryHelp = `Prints one line for each KEY, in order: "KEY free" or
 "KEY held token=… left=… waiters=…". Use it for monitoring only, because the result
 may be stale by the time it arrives.
 
+A key with several holders also gets "holders=…", and shows their greatest token and
+longest lease. --who and --json add the name and age of the longest-standing holder.
+
 A key that contains a space, a quote, a backslash or an unprintable character is
 quoted, with \x20 for a space, so that it is always one field. All commands accept
 keys in this form.
@@ -25,12 +30,14 @@ keys in this form.
 
 const queryExample = `
   caddy lock query deploy/prod reports/daily
+  caddy lock query --who deploy/prod
   caddy lock query --json deploy/prod`
 
 func newQuery(sys *cli.System) *cobra.Command {
 	q := &query{sys: sys}
 	cmd := sys.Subcommand("query KEY... [flags]", "Shows whether keys are held", queryHelp, queryExample, q.run)
 	cmd.Flags().BoolVar(&q.json, "json", false, "print a JSON object for each key")
+	cmd.Flags().BoolVar(&q.who, "who", false, "also print the holder's name and the time since its grant")
 	q.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }
@@ -38,7 +45,7 @@ func newQuery(sys *cli.System) *cobra.Command {
 type query struct {
 	sys        *cli.System
 	connection *connection
-	json       bool
+	json, who  bool
 }
 
 func (q *query) run(ctx context.Context, args []string) error {
@@ -54,11 +61,11 @@ func (q *query) run(ctx context.Context, args []string) error {
 	}
 	return q.connection.withClient(func(locks *client.Client) error {
 		for _, key := range keys {
-			status, err := locks.Query(ctx, key)
+			status, holder, err := q.ask(ctx, locks, key)
 			if err != nil {
 				return err
 			}
-			if err := q.sys.Print(q.format(status)); err != nil {
+			if err := q.sys.Print(q.format(status, holder)); err != nil {
 				return err
 			}
 		}
@@ -66,14 +73,35 @@ func (q *query) run(ctx context.Context, args []string) error {
 	})
 }
 
-func (q *query) format(s client.Status) string {
+// ask returns the state of key. The holder is zero if the server is too old to name it, or if the
+// key was released or granted anew between the two requests.
+func (q *query) ask(ctx context.Context, locks *client.Client, key string) (client.Status, client.Holder, error) {
+	status, err := locks.Query(ctx, key)
+	if err != nil || status.Token == 0 {
+		return status, client.Holder{}, err
+	}
+	holder, err := locks.Holder(ctx, key)
+	if holder.Token > status.Token || errors.Is(err, errors.ErrUnsupported) && !q.who {
+		return status, client.Holder{}, nil
+	}
+	return status, holder, err
+}
+
+func (q *query) format(s client.Status, h client.Holder) string {
 	if q.json {
-		return string(cli.JSONLine(jsonStatus(s)))
+		return string(cli.JSONLine(jsonStatus(s, h)))
 	}
 	if s.Token == 0 {
 		return cli.QuoteKey(s.Key) + " free\n"
 	}
-	return fmt.Sprintf("%s held token=%d left=%s waiters=%d\n", cli.QuoteKey(s.Key), s.Token, s.Left, s.Waiters)
+	line := fmt.Sprintf("%s held token=%d left=%s waiters=%d", cli.QuoteKey(s.Key), s.Token, s.Left, s.Waiters)
+	switch {
+	case q.who && h.Holders > 0:
+		line += fmt.Sprintf(" holders=%d name=%s age=%s", h.Holders, cli.QuoteKey(cmp.Or(h.Name, "-")), h.Age)
+	case h.Holders > 1: // Scripts may expect an exclusive lock's line to end after the waiters.
+		line += fmt.Sprintf(" holders=%d", h.Holders)
+	}
+	return line + "\n"
 }
 
 // heldStatus is a key's status in JSON. A free key omits the fields after Held.
@@ -84,16 +112,23 @@ type heldStatus struct {
 	LeaseLeft *jsontypes.Seconds `json:"lease_left,omitempty"`
 	LeftMS    *int64             `json:"left_ms,omitempty"` // Deprecated: LeaseLeft
 	Waiters   *int               `json:"waiters,omitempty"`
+	Holders   int                `json:"holders,omitempty"`
+	Name      string             `json:"name,omitempty"`
+	Age       *jsontypes.Seconds `json:"age,omitempty"`
 }
 
-func jsonStatus(s client.Status) heldStatus {
+func jsonStatus(s client.Status, h client.Holder) heldStatus {
 	if s.Token == 0 {
 		return heldStatus{Key: jsontypes.KeyOf(s.Key)}
 	}
-	return heldStatus{
+	held := heldStatus{
 		Key: jsontypes.KeyOf(s.Key), Held: true, Token: wire.FormatToken(s.Token),
 		LeaseLeft: new(jsontypes.Seconds(s.Left)), LeftMS: new(milliseconds(s.Left)), Waiters: &s.Waiters,
 	}
+	if h.Holders > 0 {
+		held.Holders, held.Name, held.Age = h.Holders, h.Name, new(jsontypes.Seconds(h.Age))
+	}
+	return held
 }
 
 // milliseconds rounds up, as the protocol does.

@@ -3,7 +3,7 @@ package commands
 import (
 	"context"
 	"os"
-	"slices"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -12,7 +12,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/supervisor"
-	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const (
@@ -24,12 +23,14 @@ const (
 const runHelp = `Acquires the lock KEY, runs a command, and renews the lease while it runs. The lock
 is released once the command's whole process group has exited. Signals are forwarded.
 
-The command gets the key in LOCK_KEY and the fencing token in LOCK_TOKEN.
+The command gets the key in LOCK_KEY and the fencing token in LOCK_TOKEN. The keys
+of --and follow in LOCK_KEY_2 and LOCK_TOKEN_2, LOCK_KEY_3 and so on.
 LOCK_ACCESS_TOKEN and LOCK_SECRET are removed from its environment, unless you pass
 --pass-secrets.
 
-If the lock is lost, the group is sent TERM, and KILL after --grace. Processes that
-outlive the command get --grace to exit, and are then terminated in the same way.
+If the lock is lost or --at-most has passed, the group is sent TERM, and KILL after
+--grace. Processes that outlive the command get --grace to exit, and are then
+terminated in the same way.
 
 If this process is killed, the lock expires with its lease. On Linux the command is
 killed too, but not its children. A command that is paused for longer than the lease
@@ -42,7 +43,7 @@ const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended i
   64  usage error
   69  no lock server is reachable
   70  other error
-  75  the lock was not acquired in time (--try, --wait)
+  75  the lock was not acquired in time (--try, --wait); see --conflict-exit-code
   77  the lock server rejected the request
   79  the lock was lost; the command was terminated
   124 the command exceeded --at-most and was terminated
@@ -53,10 +54,15 @@ const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended i
 const runExample = `
   caddy lock run deploy/prod -- ./deploy.sh --fast
   caddy lock run reports/daily --try -- sh -c 'make report && make send'
+  caddy lock run database --shared -- ./backup.sh
+  caddy lock run encoders --limit 5 -- ./encode.sh
+  caddy lock run accounts/alice --and accounts/bob -- ./transfer.sh
 
   # In a crontab. Cron's default PATH has only /usr/bin and /bin.
   PATH=/usr/local/bin:/usr/bin:/bin
-  */5 * * * * LOCK_ADDR=lock1,lock2 caddy lock run sync --wait 1m -- /usr/local/bin/sync`
+  */5 * * * * LOCK_ADDR=lock1,lock2 caddy lock run sync --wait 1m -- /usr/local/bin/sync
+  # Once a night, on only one of the machines that have this line.
+  0 3 * * * LOCK_ADDR=lock1,lock2 caddy lock run report --try --at-least 5m --quiet -- /usr/local/bin/report`
 
 func newRun(sys *cli.System) *cobra.Command {
 	r := &run{sys: sys, grace: defaultGrace}
@@ -68,7 +74,8 @@ func newRun(sys *cli.System) *cobra.Command {
 		ValidArgsFunction:     filesAfterKey,
 		RunE:                  sys.WithExitCode(r.run),
 	}
-	r.flags = addAcquireFlags(cmd)
+	r.flags = addAcquireFlags(cmd, "the command's file name")
+	cmd.Flags().Var(&cli.DurationValue{Value: &r.atLeast}, "at-least", "keep the key held this long after the grant, even if the command ends sooner")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atMost, Minimum: time.Millisecond, Zero: "omit --at-most to run without a time limit"},
 		"at-most", "terminate the command after this time, and exit with 124")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.grace}, "grace", "how long the command has between TERM and KILL")
@@ -81,8 +88,8 @@ type run struct {
 	sys        *cli.System
 	flags      *acquireFlags
 	connection *connection
-	grace      time.Duration
-	atMost     time.Duration
+	// atLeast and atMost are 0 if they are not set.
+	grace, atLeast, atMost time.Duration
 	// passSecrets keeps the access token and other secrets in the command's environment.
 	passSecrets bool
 	signals     chan os.Signal
@@ -93,23 +100,27 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := r.flags.check(); err != nil {
+	req, err := newRequest(r.flags, r.connection, key)
+	if err != nil {
 		return err
+	}
+	if r.atMost != 0 && r.atLeast > r.atMost {
+		return cli.UsageErrorf("--at-least %s and --at-most %s contradict each other: --at-least must not be longer", r.atLeast, r.atMost)
 	}
 	path, err := supervisor.LookUp(argv[0])
 	if err != nil {
 		return err
 	}
-	warnOfOddKey(r.sys, key)
+	warnOfOddKeys(r.sys, req.keys...)
 	r.signals = make(chan os.Signal, maxPending)
 	r.sys.Notify(r.signals, cli.TerminatingSignals()...)
 	defer r.sys.StopNotify(r.signals)
-	return r.connection.withClient(func(locks *client.Client) error {
-		lock, err := r.acquire(locks, key)
+	return req.withClient(filepath.Base(argv[0]), func(locks *client.Client) error {
+		lock, err := r.acquire(locks, req)
 		if err != nil {
 			return err
 		}
-		return r.runLocked(lock, path, argv)
+		return r.runLocked(lock, req.keys, path, argv)
 	})
 }
 
@@ -118,8 +129,10 @@ func splitAtDash(args []string, dash int) (key string, argv []string, err error)
 	switch {
 	case dash < 0:
 		return "", nil, cli.UsageErrorf("expected a key, then -- and the command to run")
-	case dash != 1:
-		return "", nil, cli.UsageErrorf("expected one key before --, not %d", dash)
+	case dash == 0:
+		return "", nil, cli.UsageErrorf("expected a key before --")
+	case dash > 1:
+		return "", nil, cli.UsageErrorf("expected one key before --, not %d; put --and before each further key", dash)
 	case len(args) == 1:
 		return "", nil, cli.UsageErrorf("missing command after --")
 	}
@@ -129,7 +142,11 @@ func splitAtDash(args []string, dash int) (key string, argv []string, err error)
 
 // acquire waits for the lock or a signal. It consumes a signal only if it returns that signal as
 // its error.
-func (r *run) acquire(locks *client.Client, key string) (*client.Lock, error) {
+func (r *run) acquire(locks *client.Client, req *request) (*client.MultiLock, error) {
+	var opts []client.LockOption
+	if r.atLeast != 0 {
+		opts = append(opts, client.WithAtLeast(r.atLeast))
+	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	done := make(chan struct{})
 	var interrupted *cli.SignalError
@@ -142,7 +159,7 @@ func (r *run) acquire(locks *client.Client, key string) (*client.Lock, error) {
 		case <-ctx.Done():
 		}
 	}()
-	lock, err := r.flags.acquire(ctx, locks, r.connection.logger(), key)
+	lock, err := req.acquire(ctx, locks, opts...)
 	cancel(nil)
 	<-done
 	if interrupted != nil { // The grant may have arrived as well.
@@ -151,26 +168,18 @@ func (r *run) acquire(locks *client.Client, key string) (*client.Lock, error) {
 	return lock, err
 }
 
-// runLocked runs the command under lock. If the command does not start, closing the client releases
-// the lock.
-func (r *run) runLocked(lock *client.Lock, path string, argv []string) error {
+// runLocked runs the command under lock. If the command does not start or a key is lost, closing
+// the client releases the keys that are still held.
+func (r *run) runLocked(lock *client.MultiLock, keys []string, path string, argv []string) error {
 	environ := r.sys.Environ
 	if !r.passSecrets {
 		environ = withoutSecrets(environ)
 	}
 	command := &supervisor.Command{
-		Path: path, Args: argv, Environ: withLock(environ, lock),
+		Path: path, Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),
 		Grace: r.grace, AtMost: r.atMost, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
 	}
 	return command.Run(lock)
-}
-
-// withLock sets LOCK_KEY and LOCK_TOKEN, replacing the values of an enclosing wrapper.
-func withLock(environ []string, lock *client.Lock) []string {
-	list := slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
-		return strings.HasPrefix(entry, "LOCK_KEY=") || strings.HasPrefix(entry, "LOCK_TOKEN=")
-	})
-	return append(list, "LOCK_KEY="+lock.Key(), "LOCK_TOKEN="+wire.FormatToken(lock.Token()))
 }
 
 // filesAfterKey completes file names for all arguments except the first.

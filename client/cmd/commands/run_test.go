@@ -64,7 +64,7 @@ func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
 			r.signals <- syscall.SIGTERM
 			close(sent)
 		})
-		lock, err := r.acquire(locks, fmt.Sprint(i))
+		lock, err := r.acquire(locks, &request{flags: r.flags, connection: r.connection, keys: []string{fmt.Sprint(i)}})
 		<-sent
 		if _, ends := errors.AsType[*cli.SignalError](err); ends {
 			after += after / 10 // Converge on the moment of the grant.
@@ -90,10 +90,12 @@ func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer locks.Close(context.Background())
-	lock, err := locks.Acquire(t.Context(), "k")
+	keys := []string{"a", "k"}
+	all, err := locks.AcquireAll(t.Context(), keys)
 	if err != nil {
 		t.Fatal(err)
 	}
+	lock := all.Locks()[1]
 	if err := locks.Release(t.Context(), "k", lock.Token()); err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +105,7 @@ func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), signals: make(chan os.Signal, maxPending)}
 	defer r.sys.StopNotify(r.signals)
 	// An attempt to start this path would return a different error.
-	if err := r.runLocked(lock, "/nowhere", []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
+	if err := r.runLocked(all, keys, "/nowhere", []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
 		t.Errorf("got %v, want ErrLost", err)
 	}
 }

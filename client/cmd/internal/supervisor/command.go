@@ -3,6 +3,8 @@ package supervisor
 import (
 	"log/slog"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -27,8 +29,9 @@ type Command struct {
 }
 
 // Run runs the command and then releases lock. It returns a [cli.QuietExit] if the command finished
-// under the lock. If the command does not start, the caller must release the lock.
-func (c *Command) Run(lock *client.Lock) error {
+// under the lock. If the command does not start or a key is lost, the caller must release the
+// keys that are still held.
+func (c *Command) Run(lock *client.MultiLock) error {
 	sys := c.System
 	sys.Notify(c.Signals, jobControlSignals()...) // Before the start, so that Ctrl+Z never stops only the wrapper.
 	if err := lock.Err(); err != nil {
@@ -39,6 +42,23 @@ func (c *Command) Run(lock *client.Lock) error {
 		return startError(c.Args[0], c.Path, err)
 	}
 	c.Log.Info("command started", "path", c.Path)
-	s := &supervisor{Command: c, lock: lock, job: started}
+	s := &supervisor{Command: c, lock: allLocks{lock}, job: started}
 	return s.finish(s.wait(started.stopped, started.ended))
+}
+
+// allLocks presents the locks of a run as one.
+type allLocks struct{ *client.MultiLock }
+
+// Key lists the keys for a message.
+func (a allLocks) Key() string {
+	var keys []string
+	for _, lock := range a.Locks() {
+		keys = append(keys, lock.Key())
+	}
+	return strings.Join(keys, ", ")
+}
+
+// Deadline returns the earliest deadline.
+func (a allLocks) Deadline() time.Time {
+	return slices.MinFunc(a.Locks(), func(x, y *client.Lock) int { return x.Deadline().Compare(y.Deadline()) }).Deadline()
 }

@@ -1,0 +1,106 @@
+//go:build unix
+
+package command
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestProcessLimitsAdmitSeveralHolders(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	s.match(0, "acquire k --try --lease 1h --shared --name first", `\d+`)
+	s.match(75, "acquire k --try --limit 1", ".*held by first .*")
+	s.match(0, "run k --try --shared -- echo ran", "ran")
+	s.match(0, "acquire k --try --lease 1h --limit 2", `\d+`)
+	s.match(75, "run k --try --shared -- echo ran", ".*held by first .*1 more; .*another reader")
+	s.match(0, "query k", `k held token=\d+ left=\S+ waiters=0 holders=2`)
+}
+
+func TestProcessSeveralKeysKeepTheGivenOrder(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	out, _ := s.want(0, "acquire", "c", "--and", "a,b", "--lease", "1h")
+	tokens := strings.Fields(out)
+	s.want(0, "release", "a,b", tokens[1])
+	s.match(75, "run a,b --and c --try --at-least 1h -- echo ran", `.*"c" is held by .*`)
+	s.match(0, "query a,b", "a,b free")
+	s.want(0, "release", "c", tokens[0])
+
+	out, _ = s.want(0, "run", "b", "--and", "c", "--and", "a", "--", "sh", "-ec", `
+		echo $LOCK_KEY $LOCK_KEY_2 $LOCK_KEY_3
+		"$0" lock keep b $LOCK_TOKEN; "$0" lock keep c $LOCK_TOKEN_2; "$0" lock keep a $LOCK_TOKEN_3
+		LOCK_KEY_4=own "$0" lock run inner -- sh -c 'echo $LOCK_KEY $LOCK_KEY_2 $LOCK_TOKEN_3 $LOCK_KEY_4'`, s.caddy().Path)
+	if want := "b c a\ninner own\n"; out != want {
+		t.Errorf("the commands saw %q, want %q", out, want)
+	}
+	s.match(0, "query a b c", "a free\nb free\nc free")
+}
+
+func TestProcessLossOfOneKeyKeepsOthersUntilGroupIsGone(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	out, stderr := s.want(79, "run", "a", "--and", "b", "--lease", "9s", "--grace", "1m", "--quiet", "--", "sh", "-c", `
+		exec 2>/dev/null; trap '"$0" lock query a; exit' TERM
+		"$0" lock release b $LOCK_TOKEN_2; sleep 60`, s.caddy().Path)
+	if !strings.HasPrefix(out, "a held ") {
+		t.Errorf("during its grace the command saw %q, want a held", out)
+	}
+	if strings.Count(stderr, "lost") != 1 || !strings.Contains(stderr, `"b"`) {
+		t.Errorf("got %q, want the loss of b once", stderr)
+	}
+	s.match(0, "query a", "a free")
+}
+
+func TestProcessHoldersHaveNames(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	job := s.writeExecutable("nightly-sync", "")
+	s.match(0, "run a --at-least 1h -- "+job+" secret", "")
+	s.match(75, "run a --try -- true", `caddy lock run: "a" is held by nightly-sync on \S+ for .+`)
+	s.match(75, "acquire a --wait 1ms", `caddy lock acquire: timed out waiting for "a" after 1ms; it is held by nightly-sync on .+`)
+	s.match(0, "query a", `a held token=\d+ left=\S+ waiters=0`)
+	s.match(0, "query a b --who", `a held .* waiters=0 holders=1 name=nightly-sync@\S+ age=\S+s\nb free`)
+	s.match(0, "query a --json", `.*"waiters":0,"holders":1,"name":"nightly-sync@[^"]+","age":[\d.]+}`)
+
+	s.match(0, "run b -- "+s.writeExecutable("备份", ""), "") // No client ID can carry this name.
+	s.finish(s.inShell("sh", `export LOCK_NAME='from env'
+		"$caddy" lock run b --at-least 1h -- true; "$caddy" lock acquire c --lease 1h --name flag`))
+	s.match(0, "query b c --who", `.* name=from-env@.*\n.* name=flag@.*`)
+}
+
+func TestProcessHolderIsUnnamedWithoutQueryRight(t *testing.T) {
+	s := newShell(t)
+	s.serveWith(`"access":{"allow":{"query":["probe"],"acquire":["*"]}}`)
+	s.want(0, "acquire", "k", "--lease", "1h")
+	s.match(75, "acquire k --try", `caddy lock acquire: "k" is held by another client`)
+	s.match(75, "acquire k --wait 1ms", `caddy lock acquire: timed out waiting for "k" after 1ms`)
+}
+
+func TestProcessBadLockFlagsFailBeforeConnecting(t *testing.T) {
+	s := newShell(t)
+	for flags, message := range map[string]string{
+		"--limit 0":                      "from 1 to 1000000.*--shared",
+		"--limit -1":                     "from 1 to 1000000",
+		"--limit 1000001":                "from 1 to 1000000",
+		"--limit x":                      "whole number",
+		"--shared --limit 1":             "contradict",
+		"--and k":                        `"k" is listed twice`,
+		"--and b --and c --and b":        `"b" is listed twice`,
+		"--and=":                         "--and: the key is empty",
+		"other":                          "--and",
+		"--name=":                        "--name .* letter or digit",
+		"--conflict-exit-code 0":         "needs --try or --wait",
+		"--try --conflict-exit-code 256": "from 0 to 255",
+		"--try --conflict-exit-code -1":  "from 0 to 255",
+		"--at-least 2m --at-most 1m":     "contradict",
+		"--at-least 5":                   "needs a unit",
+		"--at-most 0":                    "omit --at-most",
+		"-E 0":                           "did you mean --conflict-exit-code",
+		"-s":                             "did you mean --shared",
+	} {
+		s.match(64, "run k --quiet "+flags+" -- echo ran", ".*"+message+".*")
+	}
+	s.match(64, "acquire k --at-least 5m", ".*did you mean --lease.*")
+}

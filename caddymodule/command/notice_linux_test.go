@@ -1,0 +1,32 @@
+package command
+
+import (
+	"io"
+	"regexp"
+	"testing"
+)
+
+func TestProcessWaitingNoticeNamesHolderOnTerminal(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	s.want(0, "acquire", "b", "--lease", "1h", "--name", "backup")
+	for flag, want := range map[string]string{
+		"--and=a": `^caddy lock run: waiting for "b", which is held by backup on .*\n.*timed out.*\n$`,
+		"--quiet": `^$`,
+	} {
+		screen, theirs := newTerminal(t)
+		cmd := s.caddy("lock", "run", "b", flag, "--wait", "5s", "--", "true")
+		cmd.Stderr = theirs
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		_ = theirs.Close()
+		shown, _ := io.ReadAll(screen) // A closed terminal returns EIO.
+		s.wantExit(cmd, 75)
+		if !regexp.MustCompile(want).Match(shown) {
+			t.Errorf("%s: got %q, want a match of %q", flag, shown, want)
+		}
+	}
+	// Cron would mail a notice.
+	s.match(75, "run b --wait 2s -- true", ".*timed out.*")
+}
