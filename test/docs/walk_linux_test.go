@@ -31,6 +31,17 @@ func TestReadmeTakesFirstLock(t *testing.T) {
 	r.expect(regexp.MustCompile(`(?m)^caddylock .*`).FindString(r.block("README.md", "apt install")), locked)
 }
 
+func TestSharedLocksPageRuns(t *testing.T) {
+	t.Parallel()
+	const page, alias = "docs/shared-locks.md", `caddylock() { caddy lock "$@"; }; `
+	r := newReader(t)
+	r.save("Caddyfile", readFile(t, repository, "caddyfile.example"))
+	r.run("caddy start")
+	r.expect(alias+r.block(page, "--shared"), `held by backup .*\nrefused with 75\nwriting$`)
+	r.expect(alias+r.block(page, "--limit"), `(encoding [a-d]\n){4}`)
+	r.expect(alias+r.block(page, "--and"), `^accounts/bob has \d+, accounts/alice has \d+$`)
+}
+
 func TestConfigurationPageRuns(t *testing.T) {
 	t.Parallel()
 	const page = "docs/configuration.md"

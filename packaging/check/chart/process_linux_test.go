@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	core "k8s.io/api/core/v1"
 )
 
 func TestProcessLockSurvivesRollingUpdate(t *testing.T) {
@@ -108,12 +110,7 @@ func TestProcessOnlyStartupNeedsDNS(t *testing.T) {
 
 func TestProcessCronJobRunsAsPID1(t *testing.T) {
 	c := startCluster(t, render(t))
-	job := c.newPod(c.bridge, "report", parse(t, read(t, cronJob)).job.Spec.JobTemplate.Spec.Template.Spec)
-	for _, program := range []string{"cp", "sh", "sleep"} {
-		job.install(program)
-	}
-	job.run(job.spec.InitContainers[0].Command...)
-	must(t, os.Remove(job.root+"/usr/bin/caddylock")) // The job's own image lacks it.
+	job := c.newJob(parse(t, read(t, cronJob)).job.Spec.JobTemplate.Spec.Template.Spec)
 	if out := job.run(slices.Concat(job.container().Command, job.container().Args)...); !strings.HasPrefix(out, "holding reports with token ") {
 		t.Errorf("the job printed %q", out)
 	}
@@ -129,4 +126,30 @@ func TestProcessCronJobRunsAsPID1(t *testing.T) {
 		t.Errorf("got the exit code %d, want 143 for SIGTERM", code)
 	}
 	c.servers[0].run("caddylock", "acquire", "reports", "--try")
+}
+
+func TestProcessCronJobOfManualRunsOnce(t *testing.T) {
+	c := startCluster(t, render(t, "--set=replicas=1"))
+	spec := parse(t, read(t, cronJob)).job.Spec.JobTemplate.Spec.Template.Spec
+	_, block, _ := strings.Cut(read(t, "../../../docs/schedules.md"), "```yaml\n")
+	block, _, _ = strings.Cut(block, "```")
+	decode(t, block, &spec.Containers[0])
+	for i := range 3 {
+		job := c.newJob(spec)
+		out := job.run(slices.Concat(job.container().Command, job.container().Args)...)
+		if ran := strings.Contains(out, "holding reports"); ran != (i == 0) {
+			t.Errorf("start %d printed %q, want only the first to run", i, out)
+		}
+	}
+}
+
+// newJob returns a pod of the CronJob whose init container has run.
+func (c *cluster) newJob(spec core.PodSpec) *pod {
+	job := c.newPod(c.bridge, "report", spec)
+	for _, program := range []string{"cp", "sh", "sleep"} {
+		job.install(program)
+	}
+	job.run(spec.InitContainers[0].Command...)
+	must(c.t, os.Remove(job.root+"/usr/bin/caddylock")) // The job's own image lacks it.
+	return job
 }
