@@ -53,7 +53,7 @@ var layers = [][]string{
 	{"access", "arrivals", "eventloop", "oplog", "revocation", "service"},
 	{"config", "logline", "role", "stream"},
 	{"env", "peer", "quota"},
-	{"registry", "shards"},
+	{"registry", "selfcheck", "shards"},
 	{"events", "logship", "store"},
 	{"audit", "outbox"},
 	{"auth", "reconcile"},

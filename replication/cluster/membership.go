@@ -7,6 +7,7 @@ import (
 	"github.com/caddylock/caddylock/replication/logship"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/selfcheck"
 	"github.com/caddylock/caddylock/replication/service"
 )
 
@@ -18,9 +19,21 @@ func (c *Controller) startMachine(lastGeneration uint64) {
 	c.step(role.Started{Stored: lastGeneration})
 	if c.transport == nil && c.hasPeers() {
 		c.transport = c.NewTransport(linkEvents{c})
-		c.Env.StartLoop(c.runSelfCheck)
+		c.Env.StartLoop(selfcheck.Node{Env: c.Env, Config: c.currentConfig, TurnedAway: c.TurnedAway, SetReachable: c.setReachable}.Run)
 	}
 	c.configureTransport()
+}
+
+func (c *Controller) currentConfig() config.Cluster {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.config
+}
+
+func (c *Controller) setReachable(reachable bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.step(role.SelfChecked{Reachable: reachable})
 }
 
 // Reconfigure applies a new cluster configuration and the current options. A node that changes its

@@ -1,4 +1,6 @@
-package cluster
+// Package selfcheck tests whether clients can reach this node. A listener can fail while the process
+// lives, and such a node must not stay active.
+package selfcheck
 
 import (
 	"context"
@@ -10,14 +12,24 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/env"
 )
 
 // outageMemory is how long an outage lengthens the tolerance for the next one.
 const outageMemory = 10 * time.Minute
 
-// selfCheck tests whether clients can reach this node. A listener can fail while the process lives,
-// and such a node must not stay active.
+// Node is the node to check.
+type Node struct {
+	Env *env.Env
+	// Config returns the current configuration.
+	Config func() config.Cluster
+	// TurnedAway counts the connections that were evicted or rejected because of a limit.
+	TurnedAway func() uint64
+	// SetReachable receives the results.
+	SetReachable func(reachable bool)
+}
+
+// selfCheck is the record of one address.
 type selfCheck struct {
 	addr string
 	// lastOK is zero until the address has worked. A node may be unable to dial its own address.
@@ -41,51 +53,42 @@ func (s *selfCheck) tolerance(timeout time.Duration) time.Duration {
 	return timeout << min(s.recentOutages(), 5)
 }
 
-// runSelfCheck pings the node's own address until the node stops.
-func (c *Controller) runSelfCheck() {
+// Run pings the node's own address until the node stops.
+func (n Node) Run() {
 	var s selfCheck
 	for {
 		select {
-		case <-c.Env.Context.Done():
+		case <-n.Env.Context.Done():
 			return
-		case <-time.After(c.Env.Options().FailureTimeout / 2):
+		case <-time.After(n.Env.Options().FailureTimeout / 2):
 		}
-		c.mu.Lock()
-		cfg := c.config
-		c.mu.Unlock()
+		cfg := n.Config()
 		if cfg.Advertise != s.addr {
 			s = selfCheck{addr: cfg.Advertise}
-			c.setReachable(true)
+			n.SetReachable(true)
 		}
 		if s.addr != "" {
-			c.checkSelf(&s, &cfg)
+			n.check(&s, &cfg)
 		}
 	}
 }
 
-// checkSelf runs without mu.
-func (c *Controller) checkSelf(s *selfCheck, cfg *config.Cluster) {
-	timeout, turnedAway := c.Env.Options().FailureTimeout, c.TurnedAway()
-	switch err := ping(c.Env.Context, cfg, timeout/2); {
+func (n Node) check(s *selfCheck, cfg *config.Cluster) {
+	timeout, turnedAway := n.Env.Options().FailureTimeout, n.TurnedAway()
+	switch err := ping(n.Env.Context, cfg, timeout/2); {
 	case err == nil:
 		s.lastOK, s.failing = time.Now(), false
-		c.setReachable(true)
-	case s.lastOK.IsZero(), c.Env.Stopped():
-	case c.TurnedAway() != turnedAway:
+		n.SetReachable(true)
+	case s.lastOK.IsZero(), n.Env.Stopped():
+	case n.TurnedAway() != turnedAway:
 		s.lastOK = time.Now() // The node is only full, as its successor would be a moment later.
 	case time.Since(s.lastOK) > s.tolerance(timeout):
 		if !s.failing {
 			s.failing, s.outages, s.lastOutage = true, s.recentOutages()+1, time.Now()
-			c.Env.Log().Warn("this node does not answer at its own address", zap.String("event", "own-address-silent"), zap.Error(err))
+			n.Env.Log().Warn("this node does not answer at its own address", zap.String("event", "own-address-silent"), zap.Error(err))
 		}
-		c.setReachable(false)
+		n.SetReachable(false)
 	}
-}
-
-func (c *Controller) setReachable(reachable bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.step(role.SelfChecked{Reachable: reachable})
 }
 
 func ping(ctx context.Context, cfg *config.Cluster, timeout time.Duration) (err error) {
