@@ -71,7 +71,7 @@ func startsEmpty(t *testing.T, storage *fakeStorage, file []byte) {
 
 func TestStateFileOfLaterReleaseIsSetAside(t *testing.T) {
 	t.Parallel()
-	startsEmpty(t, newFakeStorage(), []byte("caddylock state 2\nof another form"))
+	startsEmpty(t, newFakeStorage(), []byte("caddylock state 3\nof another form"))
 	if _, err := store.Decode([]byte("caddylock state 12\n")); !errors.Is(err, store.ErrLaterState) {
 		t.Errorf("got %v, want the error for a later format", err)
 	}

@@ -38,6 +38,19 @@ func flag(on bool) byte {
 	return 0
 }
 
+// flagShared in the kind byte of an entry or a record means that a limit follows its other fields.
+// Releases without shared locks reject the kind.
+const flagShared = 0x40
+
+// appendLimit completes the entry or record whose kind is buf[kindAt].
+func appendLimit(buf []byte, kindAt int, limit lockcore.Limit) []byte {
+	if !limit.Shared() {
+		return buf
+	}
+	buf[kindAt] |= flagShared
+	return appendUint(buf, uint64(limit))
+}
+
 // appendToken uses a fixed width, because a token fills eight bytes anyway.
 func appendToken(buf []byte, token uint64) []byte { return binary.BigEndian.AppendUint64(buf, token) }
 
@@ -122,6 +135,17 @@ func (r *decoder) token() uint64 {
 }
 
 func (r *decoder) duration() time.Duration { return time.Duration(r.uint(math.MaxInt64)) }
+
+func (r *decoder) limit(kind byte) lockcore.Limit {
+	if kind&flagShared == 0 {
+		return lockcore.Exclusive
+	}
+	limit := lockcore.Limit(r.uint(uint64(lockcore.Unlimited)))
+	if limit < 2 {
+		r.fail("limit of a shared lock is out of range")
+	}
+	return limit
+}
 
 func (r *decoder) owner() *lockcore.Owner {
 	return r.owners.intern(r.bytes(maxClientID), r.bytes(maxOrigin))

@@ -12,7 +12,7 @@ type EntryKind byte
 
 // The kinds of entries.
 const (
-	// Granted makes an acquire the key's only holder and removes it from the queue.
+	// Granted makes an acquire a holder of the key and removes it from the queue.
 	Granted EntryKind = iota + 1
 	// Kept renews a lease.
 	Kept
@@ -27,6 +27,7 @@ const (
 // Entry is one decision. The comments list the kinds that use a field.
 type Entry struct {
 	Kind  EntryKind
+	Limit lockcore.Limit // Granted, Queued
 	Key   []byte
 	Token uint64 // Granted, Kept, Released
 	Owner *lockcore.Owner
@@ -51,14 +52,14 @@ func AppendEntry(buf []byte, e *Entry) []byte {
 	switch e.Kind {
 	case Granted:
 		buf = appendUint(appendOwner(appendToken(buf, e.Token), e.Owner), e.Tag)
-		buf = e.appendTimes(buf, start)
+		buf = appendLimit(e.appendTimes(buf, start), start+2, e.Limit)
 	case Kept:
 		buf = e.appendTimes(appendToken(buf, e.Token), start)
 	case Released:
 		buf = appendToken(buf, e.Token)
 	case Queued:
 		buf = appendUint(appendOwner(buf, e.Owner), e.Tag)
-		buf = e.appendTimes(buf, start)
+		buf = appendLimit(e.appendTimes(buf, start), start+2, e.Limit)
 	case Dequeued:
 		buf = appendUint(appendOwner(buf, e.Owner), e.Tag)
 	}
@@ -89,6 +90,19 @@ func SkipEntry(buf []byte) int {
 	return length
 }
 
+// HasShared reports whether any of the encoded entries adds a shared holder or waiter. They must come
+// from a [Log].
+func HasShared(entries []byte) bool {
+	for ; len(entries) > 0; entries = entries[SkipEntry(entries):] {
+		if isShared(entries) {
+			return true
+		}
+	}
+	return false
+}
+
+func isShared(entry []byte) bool { return entry[2]&flagShared != 0 }
+
 // ReadEntry decodes the first entry into e and returns the rest of buf. e.Key aliases buf.
 func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	length := SkipEntry(buf)
@@ -97,7 +111,7 @@ func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	}
 	r := decoder{rest: buf[2:length], owners: owners}
 	kind := r.byte()
-	*e = Entry{Kind: EntryKind(kind &^ flagFullLease), Key: r.bytes(maxKey)}
+	*e = Entry{Kind: EntryKind(kind &^ (flagFullLease | flagShared)), Key: r.bytes(maxKey)}
 	if len(e.Key) == 0 {
 		r.fail("entry has no key")
 	}
@@ -105,6 +119,7 @@ func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	case Granted:
 		e.Token, e.Owner, e.Tag = r.token(), r.owner(), r.uint(math.MaxUint64)
 		e.Lease, e.Remaining = r.times(kind)
+		e.Limit = r.limit(kind)
 	case Kept:
 		e.Token = r.token()
 		e.Lease, e.Remaining = r.times(kind)
@@ -113,10 +128,14 @@ func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	case Queued:
 		e.Owner, e.Tag = r.owner(), r.uint(math.MaxUint64)
 		e.Lease, e.Remaining = r.times(kind)
+		e.Limit = r.limit(kind)
 	case Dequeued:
 		e.Owner, e.Tag = r.owner(), r.uint(math.MaxUint64)
 	default:
 		r.fail("unknown entry kind")
+	}
+	if kind&flagShared != 0 && !e.Limit.Shared() {
+		r.fail("entry of this kind cannot have a limit")
 	}
 	if r.err == nil && len(r.rest) > 0 {
 		r.fail("trailing bytes after entry")
@@ -136,7 +155,7 @@ func (r *decoder) times(kind byte) (lease, remaining time.Duration) {
 func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 	// Assign every field separately. Building a struct and copying it takes as long as encoding it.
 	into.Key, into.Token, into.Owner, into.Tag = e.Key, e.Token, e.Owner, e.Acquire
-	into.Lease, into.Remaining = e.Term, e.Lease
+	into.Lease, into.Remaining, into.Limit = e.Term, e.Lease, e.Limit
 	switch e.Kind {
 	case lockcore.Granted:
 		into.Kind = Granted
@@ -170,7 +189,7 @@ func (e *Entry) Apply(now lockcore.Instant, t *lockcore.Table) error {
 	switch e.Kind {
 	case Granted:
 		return t.FollowGrant(now, &lockcore.Held{
-			Key: e.Key, Token: e.Token, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining,
+			Key: e.Key, Token: e.Token, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining, Limit: e.Limit,
 		})
 	case Kept:
 		return t.FollowKeep(now, e.Key, e.Token, e.Lease, e.Remaining)
@@ -178,7 +197,7 @@ func (e *Entry) Apply(now lockcore.Instant, t *lockcore.Table) error {
 		t.FollowRelease(e.Key, e.Token)
 	case Queued:
 		return t.FollowQueue(now, &lockcore.Waiting{
-			Key: e.Key, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining,
+			Key: e.Key, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining, Limit: e.Limit,
 		})
 	case Dequeued:
 		t.FollowLeave(e.Key, e.Owner, e.Tag)

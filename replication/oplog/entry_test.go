@@ -34,6 +34,8 @@ func entries() []Entry {
 		{Kind: Queued, Key: longKey, Owner: longOwner, Tag: top, Lease: math.MaxInt64, Remaining: math.MaxInt64},
 		{Kind: Dequeued, Key: []byte("k"), Owner: anna, Tag: 3},
 		{Kind: Dequeued, Key: []byte("k"), Owner: authenticated, Tag: 3},
+		{Kind: Granted, Key: []byte("k"), Token: 1, Owner: anna, Lease: 1, Remaining: 1, Limit: 2},
+		{Kind: Queued, Key: []byte("k"), Owner: anna, Tag: 3, Lease: 1, Limit: lockcore.Unlimited},
 	}
 }
 
@@ -71,6 +73,15 @@ func TestInvalidEntriesAreMalformed(t *testing.T) {
 		"a huge token": AppendEntry(nil, &Entry{Kind: Released, Key: []byte("k"), Token: maxToken + 1}),
 		"a long name":  AppendEntry(nil, &Entry{Kind: Dequeued, Key: []byte("k"), Owner: &lockcore.Owner{Client: strings.Repeat("c", maxClientID+1)}}),
 	}
+	grant := []byte{byte(Granted) | flagShared | flagFullLease, 1, 'k', 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 1}
+	for name, body := range map[string][]byte{
+		"a limit of 0":     appendUint(bytes.Clone(grant), 0),
+		"a limit of 1":     appendUint(bytes.Clone(grant), 1),
+		"a huge limit":     appendUint(bytes.Clone(grant), 1<<32+2),
+		"a shared release": appendToken([]byte{byte(Released) | flagShared, 1, 'k'}, 1),
+	} {
+		cases[name] = append([]byte{0, byte(len(body))}, body...)
+	}
 	for i := range all {
 		whole := AppendEntry(nil, &all[i])
 		cases["truncated: "+string(whole)] = whole[:len(whole)-1]
@@ -86,5 +97,24 @@ func TestInvalidEntriesAreMalformed(t *testing.T) {
 		if _, err := ReadEntry(buf, &e, new(Owners)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%.60q: got %v, want ErrMalformed", name, err)
 		}
+	}
+}
+
+func TestLogKnowsItsLastSharedEntry(t *testing.T) {
+	var active, standby Log
+	var raw []byte
+	for _, e := range entries() {
+		encoded, want := AppendEntry(nil, &e), e.Limit.Shared()
+		for log, index := range map[*Log]uint64{&active: active.Append(&e), &standby: standby.AppendRaw(encoded)} {
+			if from, after := log.SharedAfter(index-1), log.SharedAfter(index); from != want || after {
+				t.Errorf("entry %d: shared from it on = %t, after it = %t; want %t and false", index, from, after, want)
+			}
+		}
+		if raw = append(raw, encoded...); HasShared(raw) != want {
+			t.Errorf("HasShared up to entry %d = %t, want %t", active.Last(), !want, want)
+		}
+	}
+	if active.Reset(2, 0); active.SharedAfter(0) {
+		t.Error("an empty log has a shared entry")
 	}
 }

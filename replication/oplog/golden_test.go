@@ -29,16 +29,16 @@ func TestEncodingIsStable(t *testing.T) {
 		if o := e.Owner; o != nil {
 			owner = &sentOwner{o.Client, o.Identity, o.Addr}
 		}
-		e.Owner = nil // Its address would differ between runs.
-		add("entry", fmt.Sprintf("%v of %v", e, owner), AppendEntry(nil, &all[i]))
+		text := describe(e.Limit, e.Kind, e.Key, e.Token, nil, e.Tag, e.Lease, e.Remaining)
+		add("entry", fmt.Sprintf("%s of %v", text, owner), AppendEntry(nil, &e))
 	}
 	anna := &lockcore.Owner{Client: "anna", Addr: "10.0.0.1:999", Identity: "backup"}
-	held := lockcore.Held{Key: []byte("k"), Tag: 7, Token: 9, Lease: time.Minute, Left: time.Second, Age: time.Hour}
-	waiting := lockcore.Waiting{Key: []byte("k"), Tag: 8, Lease: time.Minute, Left: lockcore.Forever, Age: time.Second}
-	h, w := held, waiting
-	h.Owner, w.Owner = anna, anna
-	add("held", held, AppendHeld(nil, &h))
-	add("waiting", waiting, AppendWaiting(nil, &w))
+	for _, limit := range []lockcore.Limit{lockcore.Exclusive, 5} {
+		h := lockcore.Held{Key: []byte("k"), Owner: anna, Tag: 7, Token: 9, Lease: time.Minute, Left: time.Second, Age: time.Hour, Limit: limit}
+		w := lockcore.Waiting{Key: []byte("k"), Owner: anna, Tag: 8, Lease: time.Minute, Left: lockcore.Forever, Age: time.Second, Limit: limit}
+		add("held", describe(limit, h.Key, h.Token, nil, h.Tag, h.Lease, h.Left, h.Age), AppendHeld(nil, &h))
+		add("waiting", describe(limit, w.Key, nil, w.Tag, w.Lease, w.Left, w.Age, w.Away), AppendWaiting(nil, &w))
+	}
 
 	const file = "testdata/sent.txt"
 	want, err := os.ReadFile(file)
@@ -52,3 +52,11 @@ func TestEncodingIsStable(t *testing.T) {
 
 // sentOwner has the replicated fields of an owner.
 type sentOwner struct{ client, identity, addr string }
+
+// describe prints the fields like a struct, followed by the limit if it is shared.
+func describe(limit lockcore.Limit, fields ...any) string {
+	if limit.Shared() {
+		fields = append(fields, uint32(limit))
+	}
+	return "{" + strings.TrimSpace(fmt.Sprintln(fields...)) + "}"
+}

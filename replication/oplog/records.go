@@ -14,16 +14,20 @@ const (
 
 // AppendHeld appends the record of a held lock.
 func AppendHeld(buf []byte, h *lockcore.Held) []byte {
+	start := len(buf)
 	buf = appendOwner(appendBytes(append(buf, recordHeld), h.Key), h.Owner)
 	buf = appendUint(appendUint(buf, h.Tag), h.Token)
-	return appendDuration(appendDuration(appendDuration(buf, h.Lease), h.Left), h.Age)
+	buf = appendDuration(appendDuration(appendDuration(buf, h.Lease), h.Left), h.Age)
+	return appendLimit(buf, start, h.Limit)
 }
 
 // AppendWaiting appends the record of a waiter.
 func AppendWaiting(buf []byte, w *lockcore.Waiting) []byte {
+	start := len(buf)
 	buf = appendOwner(appendBytes(append(buf, recordWaiting), w.Key), w.Owner)
 	buf = appendUint(buf, w.Tag)
-	return appendDuration(appendDuration(appendDuration(buf, w.Lease), w.Left), w.Age)
+	buf = appendDuration(appendDuration(appendDuration(buf, w.Lease), w.Left), w.Age)
+	return appendLimit(buf, start, w.Limit)
 }
 
 // ReadRecords decodes buf and calls held or waiting for each record, in order. It stops at the first
@@ -37,18 +41,18 @@ func ReadRecords(buf []byte, owners *Owners, held func(*lockcore.Held) error, wa
 		if len(key) == 0 {
 			r.fail("record has no key")
 		}
-		switch kind {
+		switch kind &^ flagShared {
 		case recordHeld:
 			h = lockcore.Held{
 				Key: key, Owner: owner, Tag: tag, Token: r.uint(maxToken),
-				Lease: r.duration(), Left: r.duration(), Age: r.duration(),
+				Lease: r.duration(), Left: r.duration(), Age: r.duration(), Limit: r.limit(kind),
 			}
 			if r.err == nil {
 				r.err = held(&h)
 			}
 		case recordWaiting:
 			w = lockcore.Waiting{
-				Key: key, Owner: owner, Tag: tag, Lease: r.duration(), Left: r.duration(), Age: r.duration(),
+				Key: key, Owner: owner, Tag: tag, Lease: r.duration(), Left: r.duration(), Age: r.duration(), Limit: r.limit(kind),
 			}
 			if r.err == nil {
 				r.err = waiting(&w)

@@ -21,10 +21,12 @@ import (
 //	magic | generation | written (Unix ms) | records … | 0 | SHA-256 of all before
 //
 // The numbers are varints. The records are the snapshot records of package oplog. Every version of
-// the file must stay readable.
+// the file must stay readable. Version 2 adds shared holders and waiters. A file without any is
+// written as version 1, so that older releases can read it.
 const (
 	magicPrefix  = "caddylock state "
 	magic        = magicPrefix + "1\n"
+	sharedMagic  = magicPrefix + "2\n"
 	endOfRecords = 0
 )
 
@@ -59,6 +61,7 @@ func NewEncoder(generation uint64, now time.Time) *Encoder {
 // AddHeld adds a lock.
 func (e *Encoder) AddHeld(h *lockcore.Held) {
 	e.held++
+	e.raiseVersion(h.Limit)
 	e.buf = oplog.AppendHeld(e.buf, h)
 }
 
@@ -66,7 +69,14 @@ func (e *Encoder) AddHeld(h *lockcore.Held) {
 func (e *Encoder) AddWaiting(w *lockcore.Waiting) {
 	if w.Survives() {
 		e.waiting++
+		e.raiseVersion(w.Limit)
 		e.buf = oplog.AppendWaiting(e.buf, w)
+	}
+}
+
+func (e *Encoder) raiseVersion(limit lockcore.Limit) {
+	if limit.Shared() {
+		copy(e.buf, sharedMagic)
 	}
 }
 
@@ -101,9 +111,9 @@ func Decode(file []byte) (*State, error) {
 
 // verify checks the version and the checksum, and returns the bytes between them.
 func verify(file []byte) (body []byte, err error) {
-	if !bytes.HasPrefix(file, []byte(magic)) {
+	if !bytes.HasPrefix(file, []byte(magic)) && !bytes.HasPrefix(file, []byte(sharedMagic)) {
 		var version int
-		if _, err := fmt.Sscanf(string(file[:min(len(file), 2*len(magic))]), magicPrefix+"%d\n", &version); err == nil && version > 1 {
+		if _, err := fmt.Sscanf(string(file[:min(len(file), 2*len(magic))]), magicPrefix+"%d\n", &version); err == nil && version > 2 {
 			return nil, ErrLaterState
 		}
 		return nil, ErrBadState

@@ -32,6 +32,14 @@ func sample() *State {
 	}
 }
 
+// sharedSample adds the records of version 2.
+func sharedSample() *State {
+	s := sample()
+	s.Held[0].Limit, s.Waiting[0].Limit = 5, lockcore.Unlimited
+	s.Held = append(s.Held, lockcore.Held{Key: []byte("x"), Owner: s.Held[1].Owner, Token: 2, Lease: 1, Limit: lockcore.Unlimited})
+	return s
+}
+
 func encode(s *State) []byte {
 	w := NewEncoder(s.Generation, s.Written)
 	for i := range s.Held {
@@ -68,16 +76,29 @@ func TestStateRoundTrip(t *testing.T) {
 // A release that changes the format must add a file here and keep reading the earlier ones.
 func TestStateFilesOfEarlierReleasesStayReadable(t *testing.T) {
 	t.Parallel()
-	file, err := os.ReadFile("testdata/state-1")
-	if err != nil {
-		t.Fatal(err)
+	for name, want := range map[string]*State{"testdata/state-1": sample(), "testdata/state-2": sharedSample()} {
+		file, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := Decode(file); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v (%v), want %+v", name, got, err, want)
+		}
+		if got := encode(want); !bytes.Equal(got, file) {
+			t.Errorf("%s is now written as %q", name, got)
+		}
 	}
-	got, err := Decode(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if want := sample(); !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
+}
+
+func TestOnlySavedSharedLocksRaiseTheVersion(t *testing.T) {
+	t.Parallel()
+	holder, waiter, unsaved := sample(), sample(), sample()
+	holder.Held[0].Limit, waiter.Waiting[0].Limit = 2, 2
+	unsaved.Waiting[0].Limit, unsaved.Waiting[0].Tag = 2, 0
+	for s, want := range map[*State]string{holder: sharedMagic, waiter: sharedMagic, unsaved: magic} {
+		if got := string(encode(s)[:len(want)]); got != want {
+			t.Errorf("%+v: the file begins with %q, want %q", s, got, want)
+		}
 	}
 }
 
