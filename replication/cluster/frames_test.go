@@ -11,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/upgrade"
 )
 
 // controlMessages pins the encoding of the control messages. Add a new field to the case that sets
@@ -23,12 +24,12 @@ var controlMessages = []struct {
 		Role: role.Standby, Generation: 1, Seen: 2, Active: "a:1",
 		Position: oplog.Position{Generation: 3, Index: 4, LogID: 5, SyncingGeneration: 6, SyncedShards: 7},
 		Hears:    []string{"a:1"}, Peers: []string{"a:1", "b:2"}, Timeout: time.Second,
-		Candidate: true, Stopping: true, Unreachable: true,
+		Candidate: true, Stopping: true, Unreachable: true, Precedence: true,
 		HeldOff: map[string]time.Duration{"b:2": time.Minute}, Waiting: new(0), SecretMark: "m", Answers: 8,
 	}}, `{"Heartbeat":{"Role":"standby","Generation":1,"Seen":2,"Active":"a:1",` +
 		`"Position":{"Generation":3,"Number":4,"Reign":5,"Partial":6,"Shards":7},` +
 		`"Hears":["a:1"],"Peers":["a:1","b:2"],"Timeout":1000000000,"Candidate":true,"Stopping":true,` +
-		`"Unreachable":true,"HeldOff":{"b:2":60000000000},"Waiting":0,"SecretMark":"m","Answers":8}}`},
+		`"Unreachable":true,"Precedence":true,"HeldOff":{"b:2":60000000000},"Waiting":0,"SecretMark":"m","Answers":8}}`},
 	{role.Message{Heartbeat: &role.Heartbeat{}}, `{"Heartbeat":{"Role":"","Generation":0,"Seen":0,` +
 		`"Position":{"Generation":0,"Number":0},"Peers":null,"Candidate":false}}`},
 	{role.Message{Ask: 1<<64 - 1}, `{"Ask":18446744073709551615}`},
@@ -49,6 +50,7 @@ var controlMessages = []struct {
 	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, Settings: map[string]string{"max_lease": "24h0m0s", "access": "m"}},
 		`{"Heartbeat":{"Role":"","Generation":0,"Seen":0,"Position":{"Generation":0,"Number":0},` +
 			`"Peers":null,"Candidate":false},"Settings":{"access":"m","max_lease":"24h0m0s"}}`},
+	{upgrade.Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
 	{logship.MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},
 }
 

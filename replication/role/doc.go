@@ -12,6 +12,7 @@
 //   - A candidate is a node that may become active: it is on the list and not stopping. Candidates
 //     that clients cannot reach rank last. A node has the role [Candidate] only while it prepares
 //     to become active.
+//   - A candidate has precedence while it has locks that a live peer cannot read. It ranks first.
 //   - A claim says that a node is active. It is indirect if it comes from one of that node's
 //     followers.
 //   - A rival is a second active node, usually after a partition.
@@ -35,7 +36,8 @@
 // # Invariants
 //
 //  1. one-active: once links have been stable for the failure timeout, exactly one node is active.
-//     It is the live candidate of the highest priority, except during a failback delay or hold-off.
+//     It is the live candidate of the highest priority, except during a failback delay or hold-off,
+//     or while that candidate gets no copy.
 //  2. A node that becomes active takes a generation above all that it knows. Two nodes never have
 //     both the same generation and the same place.
 package role

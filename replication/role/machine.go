@@ -31,6 +31,8 @@ type Observed struct {
 	Copy oplog.Position
 	// Seen is the greatest generation of any token issued or received.
 	Seen uint64
+	// Precedence reports whether the copy has locks that a live peer cannot read.
+	Precedence bool
 }
 
 // Machine tracks one node's role in its cluster. It is not safe for concurrent use.

@@ -53,7 +53,8 @@ type Heartbeat struct {
 	Generation uint64 `json:"Generation"`
 	// Seen is the greatest generation of any token that the sender knows.
 	Seen uint64 `json:"Seen"`
-	// Active is the node that the sender follows, the sender itself if it leads, or empty.
+	// Active is the node that the sender follows, or empty. It is the sender itself if that leads,
+	// or holds the receiver back.
 	Active string `json:"Active,omitempty"`
 	// Position is the position of the sender's copy, or the end of its log if it is active.
 	Position oplog.Position `json:"Position"`
@@ -69,6 +70,8 @@ type Heartbeat struct {
 	Stopping bool `json:"Stopping,omitempty"`
 	// Unreachable reports whether clients cannot reach the sender.
 	Unreachable bool `json:"Unreachable,omitempty"`
+	// Precedence reports whether the sender ranks before all candidates that lack it.
+	Precedence bool `json:"Precedence,omitempty"`
 	// HeldOff is the remaining hold-off of each node that has one. The active node sends it, so
 	// that hold-offs survive a change of the active node.
 	HeldOff map[string]time.Duration `json:"HeldOff,omitempty"`

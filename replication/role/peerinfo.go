@@ -50,6 +50,12 @@ func (m *Machine) PeerInfo(addr string) PeerInfo {
 	return info
 }
 
+// Live reports whether the address belongs to a live peer.
+func (m *Machine) Live(addr string) bool {
+	p := m.peer(addr)
+	return p != nil && m.live(p)
+}
+
 // selfHeldOff returns this node's remaining hold-off, as announced by the active node.
 func (m *Machine) selfHeldOff() time.Duration {
 	active := m.peer(m.following)

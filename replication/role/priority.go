@@ -65,7 +65,7 @@ func (m *Machine) eligible() bool {
 		return false
 	}
 	for _, p := range m.peers {
-		if m.unknown(p) || m.liveAnywhere(p) && p.last != nil && p.last.Candidate && m.peerFirst(p) {
+		if m.unknown(p) || m.yieldsTo(p) {
 			return false
 		}
 	}
