@@ -56,7 +56,7 @@ var layers = [][]string{
 	{"registry", "selfcheck", "shards"},
 	{"events", "logship", "store"},
 	{"audit", "outbox"},
-	{"auth", "reconcile"},
+	{"auth", "reconcile", "upgrade"},
 	{"cluster", "session"},
 	{"replication"},
 }

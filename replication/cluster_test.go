@@ -31,6 +31,8 @@ type clusterNode struct {
 	node     *Node
 	listener net.Listener
 	serving  sync.WaitGroup
+	// old is World.Old.
+	old bool
 	// dial connects to peers. If it is nil, the node uses TCP.
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -87,7 +89,9 @@ func (n *clusterNode) settings() Settings {
 
 func (n *clusterNode) start() {
 	n.t.Helper()
-	n.node = NewNode()
+	world := realWorld()
+	world.Old = n.old
+	n.node = NewNodeIn(world)
 	n.socks = make(map[net.Conn]struct{})
 	if err := n.node.Start(context.Background(), n.settings()); err != nil {
 		n.t.Fatal(err)
@@ -146,6 +150,10 @@ func (n *clusterNode) close() {
 	n.serving.Wait()
 	awaitIdle(n.t, n.node)
 	n.node = nil
+}
+
+func (n *clusterNode) caller() *nodetest.Caller {
+	return nodetest.NewCaller(n.t, nodetest.DialTCP(n.t, n.addr))
 }
 
 // dropConns closes all connections that the node has accepted.

@@ -31,6 +31,7 @@
 //   - service says whether this node may decide about locks.
 //   - logship copies the locks to standbys, in the format of oplog, over the links of peer.
 //   - reconcile merges the locks of two nodes, and store keeps them over a restart.
+//   - upgrade keeps shared locks from older peers, and selfcheck pings this node's own address.
 //
 // Shared: config (options), env (clocks and loggers), eventloop (sockets), logline (log limits) and
 // arrivals (eviction order).

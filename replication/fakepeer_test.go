@@ -16,6 +16,7 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/upgrade"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -255,9 +256,10 @@ const activeGeneration = 5
 // announce sends the heartbeat of an active node whose log ends at the given position.
 func (p *fakePeer) announce(t *testing.T, at oplog.Position) {
 	t.Helper()
-	p.sendControl(t, role.Message{Heartbeat: &role.Heartbeat{
+	message := role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Active, Generation: activeGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr}, Candidate: true, Position: at,
-	}})
+	}}
+	p.sendControl(t, cluster.ControlMessage{Message: message, Abilities: upgrade.Abilities{ReadsShared: true}})
 }
 
 // sendEntries sends grants as the first entries of the peer's log.

@@ -2,8 +2,10 @@ package replication
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/oplog"
@@ -67,4 +69,49 @@ func TestDecisionHistoryFromBrokenLinkIsDiscarded(t *testing.T) {
 			t.Error("the offer adopted the history from an earlier link")
 		}
 	})
+}
+
+func TestSavedLocksAreRestoredIfTheyFitBesideLaterGrants(t *testing.T) {
+	t.Parallel()
+	cases := []struct {
+		key, saved, later  string
+		released, restored bool
+	}{
+		{"readers", "/*", "/*", false, true},
+		{"pool", "/2", "/2", false, true},
+		{"full pool", "/2", "/* /*", false, false},
+		{"pool that was used", "/2", "/2 /2", true, true},
+		{"later writer", "/*", "/1", true, false},
+		{"later reader", "/1", "/*", true, false},
+	}
+	nodes := newCluster(t, 2, func(o *Options) { o.FailureTimeout = time.Minute })
+	active, late := nodes[0], nodes[1]
+	late.start()
+	active.start()
+	awaitSettled(t, active, late)
+	active.stop()
+	awaitSettled(t, late)
+	saver, tokens := late.caller(), make(map[string]string)
+	for _, c := range cases {
+		tokens[c.key] = saver.Acquire("600"+c.saved, c.key)
+	}
+	saver.HangUp()
+	late.stop()
+	active.start()
+	awaitSettled(t, active)
+	caller := active.caller()
+	for _, c := range cases {
+		for limit := range strings.FieldsSeq(c.later) {
+			if token := caller.Acquire("600"+limit, c.key); c.released {
+				caller.Call("R " + token + " " + c.key)
+			}
+		}
+	}
+	late.start()
+	awaitSettled(t, active, late)
+	for _, c := range cases {
+		if got := caller.Call("K " + tokens[c.key] + " 600 " + c.key); strings.HasPrefix(got, "K ") != c.restored {
+			t.Errorf("got %q, want restored = %t", got, c.restored)
+		}
+	}
 }

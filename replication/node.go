@@ -18,6 +18,7 @@ import (
 	"github.com/caddylock/caddylock/replication/session"
 	"github.com/caddylock/caddylock/replication/shards"
 	"github.com/caddylock/caddylock/replication/store"
+	"github.com/caddylock/caddylock/replication/upgrade"
 )
 
 // Node is one lock server. It is started once and shut down once. Requests wait until it starts,
@@ -68,6 +69,7 @@ func NewNodeIn(w World) *Node {
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub,
 		Sender: n.sender, Receiver: logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),
 		Reconciler: n.reconciler, Store: n.store, Clients: n.sessions,
+		Upgrade:      upgrade.NewGuard(e, n.state, n.shards, w.Old),
 		NewTransport: w.NewTransport, TurnedAway: n.turnedAway,
 	})
 	n.shards.Journal = n.sender

@@ -21,6 +21,9 @@ type World struct {
 	Observers []shards.Observer
 	// LogTail is how many bytes of the replication log are kept; 0 means the default.
 	LogTail int
+	// Old makes the node appear to its peers as a release without shared locks. It refuses shared
+	// acquires, but still decodes shared locks, so that a test can find any that reach it.
+	Old bool
 }
 
 // Open replaces Serve in a simulation. See [session.Server.Open].

@@ -20,6 +20,7 @@ import (
 	"github.com/caddylock/caddylock/replication/service"
 	"github.com/caddylock/caddylock/replication/shards"
 	"github.com/caddylock/caddylock/replication/store"
+	"github.com/caddylock/caddylock/replication/upgrade"
 )
 
 // Parts are the parts of a node that the controller drives.
@@ -33,6 +34,7 @@ type Parts struct {
 	Receiver   *logship.Receiver
 	Reconciler *reconcile.Reconciler
 	Store      *store.Store
+	Upgrade    *upgrade.Guard
 	Clients    Clients
 	// NewTransport is called when the node first has peers.
 	NewTransport func(LinkEvents) Transport
@@ -117,6 +119,7 @@ func (c *Controller) step(event role.Event) {
 	for ; len(c.pending) > 0; c.pending = c.pending[1:] {
 		c.transitions.notePredecessor(c.machine)
 		outputs := c.machine.Step(c.observe(), c.pending[0])
+		c.Upgrade.ForgetDead(c.machine.Live)
 		c.awaitRivalGrants()
 		for i := range outputs {
 			c.apply(&outputs[i])
@@ -132,7 +135,10 @@ func (c *Controller) step(event role.Event) {
 
 func (c *Controller) observe() role.Observed {
 	mono, wall := c.Env.Clock()
-	return role.Observed{Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration()}
+	return role.Observed{
+		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
+		Precedence: !c.isActive() && c.Upgrade.Withholding(),
+	}
 }
 
 // position returns the end of the active node's log, or how far a standby's copy has got.
@@ -188,6 +194,7 @@ func (c *Controller) tick() {
 	c.step(role.Tick{})
 	c.extendClockLease(before)
 	c.retryPostponed()
+	c.retryWithheld()
 	c.Sender.DropStalled()
 	c.retryJoin()
 	c.checkSync()

@@ -7,7 +7,7 @@
 //	                                │   promote.go ─► service.State, shards, store
 //	                                │   follow.go
 //	                                │        ▼
-//	                                └─► logship, reconcile
+//	                                └─► logship, reconcile, upgrade
 //
 // # Invariants
 //

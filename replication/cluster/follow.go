@@ -29,6 +29,9 @@ func (c *Controller) join(addr string, generation uint64) {
 	switch {
 	case l == nil:
 		return
+	case c.owesGrants && !l.gotHeartbeat && c.Shards.HasShared():
+		l.joinDue = true // The heartbeat says whether the peer reads shared locks.
+		return
 	case c.owesGrants:
 		c.sendGrants(l)
 		c.Reconciler.SendTombstones(&l.merge)
@@ -37,6 +40,7 @@ func (c *Controller) join(addr string, generation uint64) {
 	case c.startup.owesSaved():
 		c.sendSavedLocks(l)
 	}
+	l.joinDue = false
 	c.Receiver.Join(l.Link, generation)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/upgrade"
 )
 
 // ControlMessage has the fields of all JSON messages between nodes.
@@ -17,6 +18,7 @@ type ControlMessage struct {
 	role.Message
 	MergeMessage
 	logship.MemoryMessage
+	upgrade.Abilities
 	// Settings goes with the first heartbeat on a link, and the first after each change.
 	Settings map[string]string `json:"Settings,omitempty"`
 }
@@ -40,6 +42,7 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
 		msg.StartGeneration, msg.MergesSaved = c.startup.storedGeneration, c.Reconciler.HasHistory()
 		msg.Settings = c.unsentSettings(l)
+		msg.Abilities = c.Upgrade.Announcement()
 	}
 	l.QueueControl(msg)
 }
@@ -134,6 +137,7 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
 	if msg.Heartbeat != nil {
 		l.gotHeartbeat, l.mergesSaved = true, msg.MergesSaved
+		c.Upgrade.Heard(l.Link, msg.Abilities, c.config.Advertise)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
 		c.compareSecrets(l, msg.Heartbeat.SecretMark)
 		c.compareSettings(l, msg.Settings)
@@ -146,7 +150,6 @@ func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
 	c.joinAfterHeartbeat(l)
 }
 
-// handleJoin starts sending a copy. A peer that asked the wrong node learns so from a heartbeat.
 func (c *Controller) handleJoin(l *link, body []byte) error {
 	if len(l.postponed) > 0 {
 		return shards.ErrNotDeciding
@@ -156,14 +159,33 @@ func (c *Controller) handleJoin(l *link, body []byte) error {
 		return err
 	}
 	c.Reconciler.EndSaved(&l.merge)
+	c.serveJoin(l, join)
+	return nil
+}
+
+// serveJoin starts sending a copy. A peer that asked the wrong node learns so from a heartbeat.
+func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
 	switch {
 	case join.Fetch && !c.isActive():
-		c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
+		if c.Upgrade.Admit(l.Link, join, &l.withheld) {
+			c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
+		}
 	case !join.Fetch && c.isActive() && join.Generation == c.machine.Generation():
 		c.grantsArrived(l) // A rival sends them before its join.
-		c.Sender.StartSync(l.Link, join)
+		if c.Upgrade.Admit(l.Link, join, &l.withheld) {
+			c.Sender.StartSync(l.Link, join)
+		}
 	default:
+		l.withheld.Join = nil
 		c.step(role.CopyAdvanced{})
 	}
-	return nil
+}
+
+// retryWithheld serves the old peers that have waited for the end of the shared locks.
+func (c *Controller) retryWithheld() {
+	for _, l := range c.sortedLinks() {
+		if l.withheld.Join != nil && c.links[l.Addr()] == l && !c.Shards.HasShared() {
+			c.serveJoin(l, *l.withheld.Join)
+		}
+	}
 }

@@ -120,6 +120,8 @@ func (c *Controller) obstacle(addr string) string {
 		return fmt.Sprintf("is unreachable (%v)", err)
 	case l == nil:
 		return "is unreachable"
+	case l.withheld.Join != nil:
+		return withheldReason
 	case !l.InSync():
 		return "is still catching up"
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/upgrade"
 )
 
 // link is a connection to a peer, with everything learnt over it.
@@ -19,6 +20,9 @@ type link struct {
 	merge reconcile.Peer
 	// postponed are frames that wait until this node may decide.
 	postponed [][]byte
+	withheld  upgrade.Request
+	// joinDue reports whether this node's join waits for the peer's first heartbeat.
+	joinDue bool
 
 	// These come from the peer's heartbeats.
 	gotHeartbeat, mergesSaved, secretDiffers bool
@@ -44,7 +48,8 @@ func (c linkEvents) Up(conn logship.Conn) {
 	if c.machine == nil {
 		// This link may replace one whose last heartbeat was lost. The peer must not mistake the
 		// planned stop for a crash.
-		out.QueueControl(role.Message{Heartbeat: c.completeHeartbeat(*c.finalHeartbeat, conn.Addr())})
+		final := role.Message{Heartbeat: c.completeHeartbeat(*c.finalHeartbeat, conn.Addr())}
+		out.QueueControl(ControlMessage{Message: final, Abilities: c.Upgrade.Announcement()})
 		return
 	}
 	c.links[conn.Addr()] = &link{Link: out, merge: reconcile.Peer{Link: out}}

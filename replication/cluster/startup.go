@@ -121,7 +121,7 @@ func (c *Controller) sendSavedLocks(l *link) {
 
 // joinAfterHeartbeat repeats a join that had to wait for the active node's heartbeat.
 func (c *Controller) joinAfterHeartbeat(l *link) {
-	if c.startup.owesSaved() && c.machine.Following() == l.Addr() && c.Receiver.Idle() {
+	if (l.joinDue || c.startup.owesSaved()) && c.machine.Following() == l.Addr() && c.Receiver.Idle() {
 		c.join(l.Addr(), c.machine.Generation())
 	}
 }

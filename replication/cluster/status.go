@@ -103,17 +103,24 @@ func (c *Controller) Status() Status {
 	return s
 }
 
+const withheldReason = "runs an older release, and gets no copy until the shared locks have ended"
+
 func (c *Controller) peerStatus(addr string) Peer {
 	info, l := c.machine.PeerInfo(addr), c.links[addr]
 	p := Peer{
 		Address: addr, This: addr == c.config.Advertise, Role: info.Role, Linked: l != nil, HeldOff: info.HeldOff,
 		Trouble: c.trouble(addr, info.Trouble), Differs: l != nil && l.secretDiffers,
 	}
+	p.Old = c.Upgrade.Old(addr)
+	if p.CopyWithheld = p.Old && addr != c.activeAddr() && c.Upgrade.Withholding(); p.CopyWithheld {
+		p.Trouble = strings.TrimPrefix(p.Trouble+"; it "+withheldReason+"; upgrade it", "; ")
+	}
 	if m := c.mismatches[addr]; p.Linked && l.settings != nil && m.reported != "" {
 		p.Differs = true
 		p.Trouble = strings.TrimPrefix(p.Trouble+"; it has "+m.reported+"; configure all nodes alike", "; ")
 	}
 	switch {
+	case p.CopyWithheld:
 	case c.isActive() && p.This:
 		p.Synced = true
 	case c.isActive() && p.Linked:

@@ -34,11 +34,14 @@ type follower struct {
 	// snapshotsOnly is set for a fetch if the log does not continue the copy.
 	snapshotsOnly bool
 	ackEachFrame  bool
+	readsShared   bool
 
 	// These are guarded by Link.mu.
 	reader    oplog.Reader
 	nextShard int
 	chunks    Chunks
+	// failed reports whether the link is closing, because the stream cannot continue.
+	failed bool
 	// inFlight is the last entry sent in the current round, or 0.
 	inFlight uint64
 
@@ -51,7 +54,11 @@ type follower struct {
 func (f *follower) is(state followerState) bool { return followerState(f.state.Load()) == state }
 func (f *follower) become(state followerState)  { f.state.Store(uint32(state)) }
 
-var errBehind = errors.New("the standby has fallen too far behind")
+// Reasons why a stream cannot continue.
+var (
+	errBehind = errors.New("the standby has fallen too far behind")
+	errShared = errors.New("the peer's release cannot read shared locks")
+)
 
 // Pull appends about limit bytes of the link's output to buf. It may be called concurrently with
 // everything else, so that links do not wait for each other.
@@ -61,7 +68,12 @@ func (s *Sender) Pull(l *Link, buf []byte, limit int) []byte {
 	buf = l.appendQueued(buf)
 	for end := len(buf) + limit; l.follower != nil && len(buf) < end; {
 		before := len(buf)
-		if buf = s.appendFrame(l, buf, end-before); len(buf) == before {
+		var err error
+		if buf, err = s.appendFrame(l.follower, buf, end-before); err != nil {
+			l.follower.failed = true
+			l.Close(err)
+		}
+		if len(buf) == before {
 			break
 		}
 	}
@@ -70,18 +82,14 @@ func (s *Sender) Pull(l *Link, buf []byte, limit int) []byte {
 
 // appendFrame appends the follower's next frame, if there is one. Entries go before snapshots,
 // because the log keeps them only for a while.
-func (s *Sender) appendFrame(l *Link, buf []byte, limit int) []byte {
-	f, start := l.follower, len(buf)
-	if f.inFlight != 0 || f.is(fetchDone) {
-		return buf
+func (s *Sender) appendFrame(f *follower, buf []byte, limit int) (out []byte, err error) {
+	start := len(buf)
+	if f.inFlight != 0 || f.is(fetchDone) || f.failed {
+		return buf, nil
 	}
 	if !f.snapshotsOnly {
-		var kept bool
-		if buf, kept = s.appendEntries(f, buf, limit); !kept {
-			l.Close(errBehind)
-		}
-		if !kept || len(buf) > start {
-			return buf
+		if buf, err = s.appendEntries(f, buf, limit); err != nil || len(buf) > start {
+			return buf, err
 		}
 	}
 	switch {
@@ -89,39 +97,52 @@ func (s *Sender) appendFrame(l *Link, buf []byte, limit int) []byte {
 		return s.appendSnapshotChunk(f, buf)
 	case f.fetch:
 		f.become(fetchDone)
-		return peer.EndFrame(oplog.AppendEnd(peer.BeginFrame(buf), oplog.EndFrame{Position: f.start}), start)
+		return peer.EndFrame(oplog.AppendEnd(peer.BeginFrame(buf), oplog.EndFrame{Position: f.start}), start), nil
 	}
-	return buf
+	return buf, nil
 }
 
-// appendEntries appends the new entries, and reports whether the log still has them.
-func (s *Sender) appendEntries(f *follower, buf []byte, limit int) (out []byte, kept bool) {
+// appendEntries appends the new entries.
+func (s *Sender) appendEntries(f *follower, buf []byte, limit int) (out []byte, err error) {
 	out = oplog.AppendEntriesHead(peer.BeginFrame(buf), f.start.Generation, f.reader.Index+1)
+	head := len(out)
 	out, count, kept := s.log.Read(&f.reader, out, limit)
-	if count == 0 {
-		return out[:len(buf)], kept
+	switch {
+	case !kept:
+		return out[:len(buf)], errBehind
+	case count == 0:
+		return out[:len(buf)], nil
+	case !f.readsShared && oplog.HasShared(out[head:]):
+		return out[:len(buf)], errShared
 	}
 	if f.ackEachFrame && !f.is(snapshotting) {
 		f.inFlight = f.reader.Index
 		s.batching.roundInFlight.Store(true)
 	}
-	return peer.EndFrame(out, len(buf)), kept
+	return peer.EndFrame(out, len(buf)), nil
 }
 
-func (s *Sender) appendSnapshotChunk(f *follower, buf []byte) []byte {
+func (s *Sender) appendSnapshotChunk(f *follower, buf []byte) (out []byte, err error) {
 	if f.chunks.Empty() {
 		s.shards.At(f.nextShard).With(s.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
+			if !f.readsShared && t.Shared() > 0 {
+				err = errShared
+				return
+			}
 			head := oplog.SnapshotFrame{Generation: f.start.Generation, Index: s.log.Last(), Shard: f.nextShard}
 			if f.fetch {
 				head.Index = f.start.Index
 			}
 			f.chunks.addSnapshot(head, t, at)
 		})
+		if err != nil {
+			return buf, err
+		}
 		f.nextShard++
 	}
 	buf = peer.AppendFrame(buf, f.chunks.Pop())
 	if f.chunks.Empty() && f.nextShard == shards.Count {
 		f.become(streaming)
 	}
-	return buf
+	return buf, nil
 }

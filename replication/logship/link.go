@@ -27,6 +27,8 @@ type Conn interface {
 // Link is a connection to a peer with its pending output.
 type Link struct {
 	Conn
+	// ReadsShared reports whether the peer has said that it knows shared locks.
+	ReadsShared bool
 	// copyLimit is the memory that the peer has for a copy; 0 means no limit.
 	copyLimit int64
 

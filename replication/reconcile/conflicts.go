@@ -8,6 +8,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/events"
+	"github.com/caddylock/caddylock/replication/logline"
 )
 
 // MaxConflictLines bounds the conflicts logged per minute, because a long partition can leave one
@@ -57,7 +58,8 @@ func (r *Reconciler) reportConflict(e events.Event) {
 		r.env.Log().Warn("a key had two holders: two nodes granted it while they could not reach each other",
 			zap.String("event", "conflict"), zap.String("key", e.Key),
 			zap.String("token", wire.FormatToken(e.Token)), zap.String("client", e.Owner.Client), zap.String("client_addr", e.Owner.Addr),
-			zap.String("lost_token", wire.FormatToken(e.LostToken)), zap.String("lost_client", e.LostOwner.Client), zap.String("lost_client_addr", e.LostOwner.Addr))
+			zap.String("lost_token", wire.FormatToken(e.LostToken)), zap.String("lost_client", e.LostOwner.Client), zap.String("lost_client_addr", e.LostOwner.Addr),
+			logline.ClientName(e.Owner.Client), logline.ClientNameAs("lost_client_name", e.LostOwner.Client))
 	case line == MaxConflictLines+1:
 		r.env.Log().Warn("more keys had two holders: not logging them for a minute", zap.String("event", "conflicts-left-out"))
 	}

@@ -7,7 +7,7 @@
 //
 //   - rival: a node that was active at the same time as this one.
 //   - tombstone: a release that another node may have missed. That node would keep the key locked.
-//   - conflict: a key that had a holder on each side. The greater token wins.
+//   - conflict: holders of one key that do not tolerate each other. The greater token wins.
 //   - latecomer: a node that starts with saved locks after another node has become active.
 //   - history: the active node's decisions since the cluster started, as hashes. It tells which of
 //     a latecomer's locks are still valid.

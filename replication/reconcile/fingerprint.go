@@ -11,8 +11,11 @@ const (
 	fnvPrime  fingerprint = 1099511628211
 )
 
-// fingerprintOf stands for a grant of the key.
+// fingerprintOf stands for an exclusive grant of the key.
 func fingerprintOf(key []byte) fingerprint { return mixText(fnvOffset, key) }
+
+// sharedGrant stands for a shared grant of the key.
+func (f fingerprint) sharedGrant() fingerprint { return f.mix(4) }
 
 // endedToken stands for the end of one lock of the key.
 func (f fingerprint) endedToken(token uint64, by claimant) fingerprint {

@@ -76,24 +76,34 @@ func (r *Reconciler) inShard(index int, f func()) {
 	r.shards.At(index).With(0, func(*lockcore.Table, lockcore.Instant) { f() })
 }
 
-func (h *history) record(shard int, effects []lockcore.Effect, mergedToken uint64) {
+func (h *history) record(shard int, effects []lockcore.Effect, mergedToken uint64, tokens *shards.Tokens) {
 	for i := range effects {
 		e := &effects[i]
 		key := fingerprintOf(e.Key)
 		switch {
-		case h.decisions[shard][key]: // A grant already invalidates any saved lock of the key.
+		case h.decisions[shard][key]: // An exclusive grant invalidates any saved lock of the key.
+		case e.Kind == lockcore.Granted && e.Token != mergedToken && e.Limit.Shared():
+			h.add(shard, key.sharedGrant())
 		case e.Kind == lockcore.Granted && e.Token != mergedToken:
 			h.add(shard, key)
+		case e.Limit.Shared() && tokens.IsOwn(e.Token): // No node has saved it, and there are many.
 		case e.Kind == lockcore.Released, e.Kind == lockcore.Expired:
 			h.add(shard, key.endedToken(e.Token, privileged))
 		case e.Kind == lockcore.Refused && e.Op != lockcore.OpAcquire && e.Refusal != lockcore.Denied:
 			for _, by := range claimantOf(e).recordedAs() {
 				h.add(shard, key.endedToken(e.Token, by))
 			}
-		case e.Kind == lockcore.Cancelled && (i == 0 || effects[i-1].Kind != lockcore.Withdrawn):
+		case e.Kind == lockcore.Cancelled && !wasWaiting(e, effects[:i]):
 			h.add(shard, key.endedAcquire(e.Owner, e.Acquire))
 		}
 	}
+}
+
+// wasWaiting reports whether a cancel has ended a waiter, according to the effects before it.
+func wasWaiting(cancel *lockcore.Effect, before []lockcore.Effect) bool {
+	return slices.ContainsFunc(before, func(e lockcore.Effect) bool {
+		return e.Kind == lockcore.Withdrawn && e.Acquire == cancel.Acquire && e.Owner.Client == cancel.Owner.Client
+	})
 }
 
 func (h *history) add(shard int, f fingerprint) {

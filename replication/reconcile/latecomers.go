@@ -40,11 +40,12 @@ func (r *Reconciler) EndSaved(p *Peer) {
 }
 
 // mergeSaved restores a saved lock in a locked shard, unless the key was granted since or the holder
-// has given up.
+// has given up. Shared grants only displace a shared lock that does not fit beside them.
 func (r *Reconciler) mergeSaved(saved *savedLocks, s *shards.Shard, now lockcore.Instant, h *lockcore.Held) ([]lockcore.Effect, error) {
 	decisions, key := r.history.decisions[s.Index()], fingerprintOf(h.Key)
 	gaveUp := decisions[key.endedAcquire(h.Owner, h.Tag)] ||
 		slices.ContainsFunc(r.claimantsFor(h.Owner), func(by claimant) bool { return decisions[key.endedToken(h.Token, by)] })
+	granted := decisions[key] || decisions[key.sharedGrant()]
 	expiredFor := saved.downtime - h.Lease // At least: no more than the full lease was left.
 	switch complete := r.HasHistory(); {
 	case complete && gaveUp:
@@ -54,15 +55,20 @@ func (r *Reconciler) mergeSaved(saved *savedLocks, s *shards.Shard, now lockcore
 			saved.lost.addUnlessHeld(s.Table, now, h)
 		}
 		return nil, nil
-	case decisions[key] && expiredFor >= now.Since(r.history.began):
+	case granted && expiredFor >= now.Since(r.history.began):
 		return nil, nil // The lease ended before the next grant, so there was no conflict.
-	case decisions[key]:
+	case decisions[key], granted && !h.Limit.Shared():
 		r.history.add(s.Index(), key.endedToken(h.Token, privileged)) // Another latecomer may have it too.
 		return s.Table.Reject(now, h), nil
 	}
 	effects, err := s.Table.Merge(now, h)
-	if last := len(effects) - 1; last >= 0 && effects[last].Kind == lockcore.Granted && effects[last].Token == h.Token {
-		saved.merged++ // Otherwise this node started with the same lock.
+	for i := range effects {
+		switch e := &effects[i]; {
+		case e.Kind == lockcore.Granted && e.Token == h.Token && !e.Echo:
+			saved.merged++ // There is no grant if this node started with the same lock.
+		case e.Kind == lockcore.Conflicted:
+			r.history.add(s.Index(), key.endedToken(e.Lost.Token, privileged))
+		}
 	}
 	return effects, err
 }
@@ -78,7 +84,7 @@ func (r *Reconciler) LogLostLocks(self string, saved []lockcore.Held, downtime t
 	lost.log(r.env.Log(), self)
 }
 
-// lostLocks counts the saved locks that could not be restored.
+// lostLocks counts the locks that could not be restored or merged.
 type lostLocks struct {
 	count int
 	keys  []string
@@ -87,11 +93,15 @@ type lostLocks struct {
 const maxLoggedKeys = 20
 
 func (l *lostLocks) addUnlessHeld(t *lockcore.Table, now lockcore.Instant, h *lockcore.Held) {
-	if seen, _, _ := t.Look(now, h.Key, 0); seen.Token == h.Token {
+	if seen, _, _ := t.Look(now, h.Key, 0); seen.Token == h.Token || h.Limit.Shared() && t.HasHeld(h.Key, h.Token) {
 		return
 	}
-	if l.count++; l.count <= maxLoggedKeys {
-		l.keys = append(l.keys, string(h.Key))
+	l.add(h.Key)
+}
+
+func (l *lostLocks) add(key []byte) {
+	if l.count++; len(l.keys) < maxLoggedKeys && !slices.Contains(l.keys, string(key)) {
+		l.keys = append(l.keys, string(key))
 	}
 }
 

@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/caddylock/caddylock/replication/events"
 	"github.com/caddylock/caddylock/replication/logline"
 	"github.com/caddylock/caddylock/replication/logship"
-	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/shards"
 )
 
@@ -74,7 +72,7 @@ func (r *Reconciler) Tracks(shard int, token uint64) bool {
 // Observe implements [shards.Observer].
 func (r *Reconciler) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
 	if r.history.complete.Load() {
-		r.history.record(shard, effects, cause.MergedToken)
+		r.history.record(shard, effects, cause.MergedToken, &r.shards.Tokens)
 	} else if r.history.decisions[shard] != nil {
 		r.history.decisions[shard] = nil
 	}
@@ -86,65 +84,4 @@ func (r *Reconciler) Observe(shard int, effects []lockcore.Effect, cause shards.
 			r.noteUnknownRelease(e)
 		}
 	}
-}
-
-// SendGrants sends this node's locks to the active node, except for the skipped shards. It sends
-// shard by shard, so that the peer keeps hearing from this node.
-func (r *Reconciler) SendGrants(p *Peer, skip [shards.Count]bool) {
-	var full logship.Chunks
-	chunk := append(full.Buffer(), byte(oplog.Grants))
-	add := func(h *lockcore.Held) {
-		if chunk = oplog.AppendHeld(chunk, h); len(chunk) >= logship.ChunkSize {
-			full.Push(chunk)
-			chunk = append(full.Buffer(), byte(oplog.Grants))
-		}
-	}
-	for i := range shards.Count {
-		if skip[i] {
-			continue
-		}
-		r.shards.At(i).With(r.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
-			t.Snapshot(at, add, func(*lockcore.Waiting) {})
-		})
-		for !full.Empty() {
-			p.Link.Queue(full.Pop())
-		}
-	}
-	if len(chunk) > 1 {
-		p.Link.Queue(chunk)
-	}
-}
-
-// MergeGrants merges one frame of a peer's locks. After [shards.ErrNotDeciding], pass the same
-// frame again later.
-func (r *Reconciler) MergeGrants(p *Peer, records []byte) error {
-	var owners oplog.Owners
-	err := oplog.ReadRecords(records, &owners,
-		func(h *lockcore.Held) error { return r.mergeLock(p, h) },
-		func(*lockcore.Waiting) error { return oplog.ErrMalformed })
-	if err != nil {
-		return fmt.Errorf("merging the grants of %s: %w", p.Link.Addr(), err)
-	}
-	return nil
-}
-
-func (r *Reconciler) mergeLock(p *Peer, h *lockcore.Held) (err error) {
-	r.shards.Tokens.Observe(h.Token)
-	s := r.shards.Of(h.Key)
-	at, ok := s.Lock(r.env.Now())
-	var effects []lockcore.Effect
-	switch {
-	case !ok:
-		s.Unlock()
-		return shards.ErrNotDeciding
-	case r.wasReleased(h.Token, h.Key, h.Owner):
-	case p.saved != nil:
-		effects, err = r.mergeSaved(p.saved, s, at, h)
-	default:
-		r.DropHistory()
-		effects, err = s.Table.Merge(at, h)
-	}
-	r.noteConflicts(p, effects)
-	s.Commit(effects, shards.Cause{MergedToken: h.Token})
-	return err
 }

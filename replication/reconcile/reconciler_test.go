@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -77,5 +78,25 @@ func TestGrantsAreSentWhileMoreAreCollected(t *testing.T) {
 	r.SendGrants(&Peer{Link: l}, [shards.Count]bool{})
 	if held := countGrants(t, queued(l)); held != locks {
 		t.Errorf("got %d locks, want %d", held, locks)
+	}
+}
+
+func TestHoldersOfOneKeyShareAFrameIfTheyFit(t *testing.T) {
+	t.Parallel()
+	key := make([]byte, 1000)
+	for size, want := range map[int]int{2 * logship.ChunkSize: 1, maxGrantsFrame: 2} {
+		r, l := newReconciler(), &logship.Link{Conn: new(nodetest.Link), ReadsShared: true}
+		holders := size / len(key)
+		for i := range holders {
+			held := lockcore.Held{Key: key, Token: uint64(i + 1), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour, Limit: lockcore.Unlimited}
+			if err := r.shards.Of(key).Table.RestoreHeld(0, &held); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.SendGrants(&Peer{Link: l}, [shards.Count]bool{})
+		sent := queued(l)
+		if held, frames := countGrants(t, sent), len(slices.Collect(nodetest.Frames(sent))); held != holders || frames != want {
+			t.Errorf("got %d holders in %d frames, want %d in %d", held, frames, holders, want)
+		}
 	}
 }

@@ -140,6 +140,12 @@ func (set *Set) HasWaiters(conn Receiver) (found bool) {
 	return found
 }
 
+// HasShared reports whether any holder or waiter is shared.
+func (set *Set) HasShared() (found bool) {
+	set.each(func(s *Shard) { found = found || s.Table.Shared() > 0 })
+	return found
+}
+
 // Walk visits all locks and waiters, one shard at a time.
 func (set *Set) Walk(held func(*lockcore.Held), waiting func(*lockcore.Waiting)) {
 	set.each(func(s *Shard) { s.Table.Snapshot(s.now(), held, waiting) })
