@@ -20,7 +20,9 @@ func (set *Set) Check() error {
 	var lastKey []byte
 	holdings := make(map[string]quota.Holdings)
 	count := func(key []byte, owner *lockcore.Owner, add quota.Holdings) {
-		if !bytes.Equal(key, lastKey) { // A snapshot has the records of one key together.
+		// Each holder counts as a key, and so does a queue without one. A snapshot has the records
+		// of one key together.
+		if add.Keys > 0 || !bytes.Equal(key, lastKey) {
 			keys++
 			lastKey = append(lastKey[:0], key...)
 		}
