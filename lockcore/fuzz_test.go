@@ -14,8 +14,8 @@ func (d *byteChooser) IntN(n int) int {
 	return first % n
 }
 
-// FuzzTable turns bytes into a history of commands. Every step is checked by Table.Check, the model
-// and the trace.
+// FuzzTable turns bytes into a history of commands, and into one with role changes and merges.
+// Every step is checked by Table.Check, the model and the trace.
 func FuzzTable(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte("acquire, acquire, disconnect, release, acquire, snapshot, tick, tick"))
@@ -29,6 +29,9 @@ func FuzzTable(f *testing.F) {
 			}
 		}
 		if err := h.drain(); err != nil {
+			t.Fatal(err)
+		}
+		if err := newHistory(&byteChooser{bytes}).runInCluster(min(len(bytes)/8, stepsPerHistory)); err != nil {
 			t.Fatal(err)
 		}
 	})

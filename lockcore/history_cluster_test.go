@@ -36,11 +36,7 @@ func (h *history) widen(keys int) error {
 // the model never forgets a key's last token.
 func (h *history) runInCluster(steps int) error {
 	for range steps {
-		step := h.activeStep
-		if h.standby {
-			step = h.standbyStep
-		}
-		if err := step(); err != nil {
+		if err := h.clusterStep(); err != nil {
 			return err
 		}
 	}
@@ -50,6 +46,13 @@ func (h *history) runInCluster(steps int) error {
 		}
 	}
 	return h.drain()
+}
+
+func (h *history) clusterStep() error {
+	if h.standby {
+		return h.standbyStep()
+	}
+	return h.activeStep()
 }
 
 func (h *history) activeStep() error {
@@ -127,7 +130,7 @@ func (h *history) someHeld() *Held {
 	l, tag, key := h.someAcquire()
 	h.model.token++
 	return &Held{
-		Key: key, Token: h.tokens.Next(), Owner: h.newOwner(l), Tag: tag,
+		Key: key, Token: h.tokens.Next(), Owner: h.newOwner(l), Tag: tag, Limit: h.someLimit(key, l.owner, tag),
 		Lease: pick(h.choose, someLeases), Left: pick(h.choose, someWaits), Age: time.Duration(h.choose.IntN(3)),
 	}
 }
@@ -136,15 +139,16 @@ func (h *history) someHeld() *Held {
 func (h *history) someRival() *Held {
 	held := h.someHeld()
 	last := h.model.lastTokens[string(held.Key)]
-	held.Token = pick(h.choose, []uint64{held.Token, held.Token, max(last, 1), max(last, 2) - 1})
+	held.Token = pick(h.choose, []uint64{held.Token, held.Token, max(last, 1), max(last, 2) - 1, max(last, 3) - 2})
 	return held
 }
 
 func (h *history) merge() error {
 	held := h.someRival()
 	h.logf("merges %s", heldText(held))
+	before, _ := h.model.snapshot(h.now)
 	got, err := h.table.Merge(h.now, held)
-	return cmp.Or(err, h.compareState(got, h.model.merge(h.now, held)))
+	return cmp.Or(err, h.compareState(got, h.model.merge(h.now, held)), h.compareWithStandby(before, got))
 }
 
 func (h *history) deny() error {
@@ -192,7 +196,7 @@ func (h *history) followKeep() error {
 func (h *history) followQueue() error {
 	l, tag, key := h.someAcquire()
 	w := &Waiting{
-		Key: key, Owner: h.newOwner(l), Tag: tag,
+		Key: key, Owner: h.newOwner(l), Tag: tag, Limit: pick(h.choose, h.mix),
 		Lease: pick(h.choose, someLeases), Left: pick(h.choose, someWaits), Age: time.Duration(h.choose.IntN(3)),
 	}
 	if same := h.model.find(string(key), w.Owner, tag); !w.Survives() || same != nil && !same.waits() {

@@ -32,6 +32,7 @@ var kindNames = map[Kind]string{
 	Granted: "granted", Regranted: "regranted", Queued: "queued", TimedOut: "timed out", Withdrawn: "withdrawn",
 	Abandoned: "abandoned", Released: "released", Expired: "expired", Kept: "kept", Cancelled: "cancelled",
 	Queried: "queried", Refused: "refused", Redirected: "redirected", Conflicted: "conflicted",
+	Identified: "identified", Evicted: "evicted",
 }
 
 // formatEffect prints every field of an effect, for debugging.
@@ -43,14 +44,14 @@ func formatEffect(e *Effect) string {
 	if e.Owner != nil {
 		owner = e.Owner.Addr
 	}
-	return fmt.Sprintf("%s %s conn=%s owner=%s tag=%d acquire=%d token=%d lease=%d wait=%d waiters=%d refusal=%d op=%d echo=%t age=%d term=%d waited=%t lost=%s",
+	return fmt.Sprintf("%s %s conn=%s owner=%s tag=%d acquire=%d token=%d lease=%d wait=%d waiters=%d refusal=%d op=%d echo=%t age=%d term=%d waited=%t limit=%d holders=%d lost=%s",
 		kindNames[e.Kind], e.Key, conn, owner, e.Tag, e.Acquire, e.Token, e.Lease, e.Wait, e.Waiters, e.Refusal, e.Op, e.Echo, e.Age,
-		e.Term, e.Waited, heldText(e.Lost))
+		e.Term, e.Waited, e.Limit, e.Holders, heldText(e.Lost))
 }
 
 func heldText(h *Held) string {
 	if h == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%s of %s tag %d token %d lease %d left %d", h.Key, h.Owner.Addr, h.Tag, h.Token, h.Lease, h.Left)
+	return fmt.Sprintf("%s of %s tag %d token %d lease %d left %d limit %d", h.Key, h.Owner.Addr, h.Tag, h.Token, h.Lease, h.Left, h.Limit)
 }

@@ -28,6 +28,8 @@ type history struct {
 	// keys are the keys to choose from, and scale multiplies the limits of identities.
 	keys  []string
 	scale int
+	// mix has the limits to choose from.
+	mix []Limit
 	// standby reports whether the table is a standby's.
 	standby bool
 	conns   [6]*testConn
@@ -48,12 +50,14 @@ var (
 
 func newHistory(choose chooser) *history {
 	h := &history{choose: choose, tokens: &counter{}, trace: newTrace(), nodeCounters: newNodeCounters(), keys: someKeys, scale: 1}
-	h.quota.max = pick(choose, []int{1, 2, 3, 3, 3, 3})
+	h.mix = pick(choose, someMixes)
+	h.quota.max = pick(choose, []int{1, 2, 3, 5, 20, 20})
 	h.waiters.max = pick(choose, []int{2, 4, 100, 100})
 	limits := h.someLimits()
 	h.table = NewTable(h.tokens, &h.quota, limits)
 	h.accounts = map[string]*fakeAccount{"blue": {}, "red": {}, "": {}}
-	h.model = &model{limits: limits, maxKeys: h.quota.max, accounts: h.accounts, lastTokens: make(map[string]uint64)}
+	h.model = &model{limits: limits, maxKeys: h.quota.max, accounts: h.accounts}
+	h.model.clear()
 	h.limitAccounts()
 	for i := range h.conns {
 		h.redial(i)
@@ -170,11 +174,10 @@ func (h *history) someLimits() Limits {
 	}
 }
 
-// someToken usually returns the holder's token.
+// someToken usually returns a holder's token.
 func (h *history) someToken(key []byte) uint64 {
-	holder := h.model.holder(string(key))
-	if holder != nil && h.choose.IntN(4) > 0 {
-		return holder.token
+	if holders := h.model.holders(string(key)); holders != nil && h.choose.IntN(4) > 0 {
+		return pick(h.choose, holders).token
 	}
 	return uint64(h.choose.IntN(int(min(h.tokens.last, 200)) + 2))
 }
@@ -191,8 +194,9 @@ func (h *history) acquire() error {
 	owner.Account = h.accounts[owner.Identity]
 	a := &Acquire{
 		Conn: l, Owner: owner, Tag: tag, Lease: pick(h.choose, someLeases), Wait: pick(h.choose, someWaits), Key: key,
+		Limit: h.someLimit(key, owner, tag), ResendOnly: h.choose.IntN(20) == 19,
 	}
-	h.logf("%s acquires %s tag %d lease %d wait %d", l.name, a.Key, a.Tag, a.Lease, a.Wait)
+	h.logf("%s acquires %s tag %d lease %d wait %d limit %d", l.name, a.Key, a.Tag, a.Lease, a.Wait, a.Limit)
 	h.trace.acquire(a)
 	return h.compare(h.table.Acquire(h.now, a), h.model.acquire(h.now, a))
 }
@@ -224,9 +228,9 @@ func (h *history) cancel() error {
 }
 
 func (h *history) query() error {
-	q := &Query{Conn: h.someConn(), Tag: h.someTag(), Key: h.someKey()}
+	q := &Query{Conn: h.someConn(), Tag: h.someTag(), Key: h.someKey(), Who: h.choose.IntN(3) == 0}
 	h.logf("query of %s", q.Key)
-	return h.compare(h.table.Query(h.now, q), h.model.query(h.now, q))
+	return cmp.Or(h.compare(h.table.Query(h.now, q), h.model.query(h.now, q)), h.compareHolders(q.Key))
 }
 
 func (h *history) disconnect(i int) error {
@@ -249,7 +253,7 @@ func (h *history) changeLimits() error {
 // compare checks the invariants after a step, and compares the table with the model.
 func (h *history) compare(got, want []Effect) error {
 	h.logEffects(got)
-	if err := h.trace.done(got); err != nil {
+	if err := h.trace.done(got, h.table.Due() < 0); err != nil {
 		return fmt.Errorf("%w\n after %s", err, formatEffects(got))
 	}
 	return h.compareWithModel(got, want)
@@ -289,7 +293,7 @@ func sameEffect(a, b Effect) bool {
 		a.Kind == b.Kind && a.Refusal == b.Refusal && a.Op == b.Op && a.Echo == b.Echo && a.Conn == b.Conn &&
 		a.Owner == b.Owner && a.Tag == b.Tag && a.Acquire == b.Acquire && a.Token == b.Token &&
 		a.Lease == b.Lease && a.Wait == b.Wait && a.Waiters == b.Waiters && a.Age == b.Age &&
-		a.Term == b.Term && a.Waited == b.Waited &&
+		a.Term == b.Term && a.Waited == b.Waited && a.Limit == b.Limit && a.Holders == b.Holders &&
 		(a.Lost == b.Lost || a.Lost != nil && b.Lost != nil && sameHeld(*a.Lost, *b.Lost))
 }
 
@@ -328,7 +332,7 @@ func sortedSnapshot(t *Table, now Instant) (held []Held, waiting []Waiting) {
 	t.Snapshot(now,
 		func(h *Held) { held = append(held, *h) },
 		func(w *Waiting) { waiting = append(waiting, *w) })
-	slices.SortFunc(held, func(a, b Held) int { return bytes.Compare(a.Key, b.Key) })
+	slices.SortStableFunc(held, func(a, b Held) int { return bytes.Compare(a.Key, b.Key) })
 	slices.SortStableFunc(waiting, func(a, b Waiting) int { return bytes.Compare(a.Key, b.Key) })
 	return held, waiting
 }
@@ -348,12 +352,12 @@ func restore(t *Table, now Instant, held []Held, waiting []Waiting) error {
 
 func sameHeld(a, b Held) bool {
 	return bytes.Equal(a.Key, b.Key) && a.Token == b.Token && a.Owner == b.Owner && a.Tag == b.Tag &&
-		a.Lease == b.Lease && a.Left == b.Left && a.Age == b.Age
+		a.Lease == b.Lease && a.Left == b.Left && a.Age == b.Age && a.Limit == b.Limit
 }
 
 func sameWaiting(a, b Waiting) bool {
 	return bytes.Equal(a.Key, b.Key) && a.Owner == b.Owner && a.Tag == b.Tag &&
-		a.Lease == b.Lease && a.Left == b.Left && a.Age == b.Age && a.Away == b.Away
+		a.Lease == b.Lease && a.Left == b.Left && a.Age == b.Age && a.Away == b.Away && a.Limit == b.Limit
 }
 
 // drain closes all connections, releases all locks and ends every grace period. It then checks that
@@ -367,7 +371,7 @@ func (h *history) drain() error {
 		}
 	}
 	for _, key := range h.keys {
-		if holder := h.model.holder(key); holder != nil {
+		for _, holder := range h.model.holders(key) {
 			r := h.conns[0].release(key, holder.token)
 			if err := h.compare(h.table.Release(h.now, r), h.model.release(h.now, r)); err != nil {
 				return err

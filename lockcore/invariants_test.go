@@ -37,6 +37,15 @@ func newSpecimen(t *testing.T) *specimen {
 	return s
 }
 
+// readers adds a key with two readers, and returns its lock and the root of its group.
+func (s *specimen) readers() (*lock, *share) {
+	for tag := range uint64(2) {
+		s.Acquire(0, dial("cat", "cat").share("doc", tag+1, 2))
+	}
+	l := s.locks.find([]byte("doc"))
+	return l, s.group(l)
+}
+
 // damages are ways to break a table, each with a part of the error that Check must return.
 var damages = []struct {
 	want string
@@ -71,6 +80,13 @@ var damages = []struct {
 	{"miscounts the locks", func(s *specimen) { s.locks.pages[1].owned[0]++ }},
 	{"owner of no lock", func(s *specimen) { s.locks.refs[1].owners = append(s.locks.refs[1].owners, &Owner{}) }},
 	{"2 leases, 1 held", func(s *specimen) { s.leases.heap = append(s.leases.heap, s.leases.heap[0]) }},
+	{"greatest token", func(s *specimen) { l, _ := s.readers(); l.token-- }},
+	{"one tolerates 1", func(s *specimen) { _, g := s.readers(); g.limit = 1 }},
+	{"differs from its slot", func(s *specimen) { _, g := s.readers(); g.slot.token++ }},
+	{"differs from its slot", func(s *specimen) { _, g := s.readers(); g.end++ }},
+	{"wrong summary", func(s *specimen) { _, g := s.readers(); g.latest++ }},
+	{"a holder of", func(s *specimen) { s.readers(); clear(s.sharedAcquires.m) }},
+	{"shared waiters", func(s *specimen) { s.sharedWaiters++ }},
 	{"wait deadlines", func(s *specimen) { s.first.waitEnd = Never }},
 }
 

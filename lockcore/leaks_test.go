@@ -40,7 +40,8 @@ func (b *nodeCounters) attach(limits Limits) Limits {
 func (b *nodeCounters) checkEmpty(t *Table) error {
 	left := map[string]int{
 		"keys in the quota": b.quota.used, "waiters in the quota": b.waiters.used,
-		"leases": t.Held(), "waiters": t.Waiting(), "deadlines of waiters": len(t.waits.heap),
+		"leases": t.Leases(), "waiters": t.Waiting(), "deadlines of waiters": len(t.waits.heap),
+		"shared acquires": t.Shared(), "groups": len(t.groups.m),
 		"queues": len(t.queues), "indexed acquires": len(t.acquires.m), "connections": len(t.targets.m),
 		"slots beyond the idle ones":       max(0, t.locks.size()-idleSlots),
 		"bytes of waiters beyond one step": max(0, b.memory.waiters-memoryStep),
@@ -76,10 +77,10 @@ func (b *nodeCounters) endAndCheck(t *Table) error {
 	const end = Never - 1
 	t.Demote(end)
 	t.Promote(end) // Every waiter is now disconnected, with its grace period over.
-	for t.Held() > 0 {
-		l := t.locks.at(t.leases.heap[t.Held()-1].item)
-		before := t.Held()
-		if t.Release(end, &Release{Token: l.token, Key: t.key(l)}); t.Held() >= before {
+	for t.Leases() > 0 {
+		l := t.locks.at(t.leases.heap[t.Leases()-1].item)
+		before := t.Leases()
+		if t.Release(end, &Release{Token: l.token, Key: t.key(l)}); t.Leases() >= before {
 			return fmt.Errorf("no-leak: %d keys cannot be released", before)
 		}
 	}

@@ -36,7 +36,7 @@ func heapInUse() int {
 
 // This test is not parallel, because it measures the whole heap.
 func TestMemoryIsCounted(t *testing.T) {
-	conn := anonymous()
+	conn, named := anonymous(), dial("ann", "ann")
 	for _, c := range []struct {
 		name  string
 		count int
@@ -53,6 +53,12 @@ func TestMemoryIsCounted(t *testing.T) {
 		}},
 		{"a client for each lock", scaled(50_000), func(t *Table, i int) {
 			t.Acquire(0, dial(fmt.Sprintf("client-%016d", i), fmt.Sprintf("10.0.0.1:%05d", i)).acquire(fmt.Sprint(i), 1, time.Hour, 0))
+		}},
+		{"readers of one key", scaled(50_000), func(t *Table, i int) {
+			t.Acquire(0, named.share("k", uint64(i+1), Unlimited))
+		}},
+		{"a reader for each key", scaled(50_000), func(t *Table, i int) {
+			t.Acquire(0, named.share(fmt.Sprint(i), 1, Unlimited))
 		}},
 		{"waiters for one key", scaled(50_000), func(t *Table, i int) {
 			t.Acquire(0, conn.acquire("k", uint64(i+1), time.Hour, time.Hour))

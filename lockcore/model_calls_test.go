@@ -8,21 +8,28 @@ import (
 func (m *model) acquire(now Instant, a *Acquire) []Effect {
 	m.tick(now)
 	key := string(a.Key)
-	holder, same := m.holder(key), m.find(key, a.Owner, a.Tag)
-	waiting, _ := m.waiting(key)
-	refused := Effect{Kind: Refused, Op: OpAcquire, Conn: a.Conn, Tag: a.Tag, Acquire: a.Tag, Key: a.Key}
+	same := m.find(key, a.Owner, a.Tag)
+	waiting, connected := m.waiting(key)
+	inTurn := connected == 0 && m.hasRoom(key, a.Limit)
+	refused := Effect{Kind: Refused, Op: OpAcquire, Conn: a.Conn, Tag: a.Tag, Acquire: a.Tag, Key: a.Key, Limit: reported(a.Limit)}
 	switch {
+	case same == nil && a.ResendOnly:
+		refused.Refusal = NotResent
+		m.emit(refused)
+	case same != nil && same.limit != reported(a.Limit):
+		refused.Refusal = OtherLimit
+		m.emit(refused)
 	case same != nil && same.waits():
 		m.resumeWaiter(now, same, a)
 	case same != nil:
 		m.regrant(now, same, a)
-	case holder == nil && !m.mayHold(a.Owner):
+	case inTurn && !m.mayHold(a.Owner):
 		refused.Refusal = OwnKeys
 		m.emit(refused)
-	case holder == nil && waiting == 0 && m.keys() >= m.maxKeys:
+	case inTurn && (waiting == 0 || m.holders(key) != nil) && m.keys() >= m.maxKeys:
 		refused.Refusal = TooManyKeys
 		m.emit(refused)
-	case holder == nil:
+	case inTurn:
 		m.grant(now, m.add(now, a))
 	case a.Wait == 0:
 		m.timeOut(now, m.add(now, a))
@@ -39,7 +46,7 @@ func (m *model) acquire(now Instant, a *Acquire) []Effect {
 }
 
 func (m *model) add(now Instant, a *Acquire) *modelAcquire {
-	entered := &modelAcquire{key: string(a.Key), owner: a.Owner, tag: a.Tag, lease: a.Lease, since: now}
+	entered := &modelAcquire{key: string(a.Key), owner: a.Owner, tag: a.Tag, lease: a.Lease, limit: reported(a.Limit), since: now}
 	m.addTarget(entered, a.Conn)
 	m.all = append(m.all, entered)
 	return entered
@@ -48,16 +55,16 @@ func (m *model) add(now Instant, a *Acquire) *modelAcquire {
 func (m *model) queue(now Instant, waiter *modelAcquire, a *Acquire) {
 	waiter.lease = a.Lease
 	m.setDeadline(waiter, after(now, a.Wait))
-	m.emit(Effect{Kind: Queued, Owner: waiter.owner, Acquire: a.Tag, Key: a.Key, Lease: a.Lease, Wait: a.Wait})
+	m.emitAbout(waiter, Effect{Kind: Queued, Owner: waiter.owner, Acquire: a.Tag, Key: a.Key, Lease: a.Lease, Wait: a.Wait})
 }
 
 func (m *model) resumeWaiter(now Instant, waiter *modelAcquire, a *Acquire) {
 	m.addTarget(waiter, a.Conn)
 	waiter.owner = a.Owner
 	switch {
-	case m.holder(waiter.key) == nil:
+	case m.inTurn(waiter.key) == waiter:
 		waiter.lease = a.Lease
-		m.grantWaiting(now, waiter)
+		m.grantNext(now, waiter.key)
 	case a.Wait == 0:
 		m.timeOut(now, waiter)
 	default:
@@ -71,7 +78,7 @@ func (m *model) regrant(now Instant, holder *modelAcquire, a *Acquire) {
 		holder.lease = a.Lease
 		m.setDeadline(holder, end)
 	}
-	m.emit(Effect{
+	m.emitAbout(holder, Effect{
 		Kind: Regranted, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag,
 		Key: a.Key, Token: holder.token, Lease: left(now, holder.end), Term: holder.lease,
 	})
@@ -80,11 +87,11 @@ func (m *model) regrant(now Instant, holder *modelAcquire, a *Acquire) {
 // authorize returns the holder, or emits a refusal and returns nil.
 func (m *model) authorize(op Op, conn Conn, tag, token uint64, identity string, rights Rights, key []byte) *modelAcquire {
 	refused := Effect{Kind: Refused, Op: op, Conn: conn, Tag: tag, Key: key, Token: token}
-	holder := m.holder(string(key))
+	holder := m.holder(string(key), token)
 	switch {
-	case holder == nil:
+	case m.holders(string(key)) == nil:
 		refused.Refusal = NotHeld
-	case holder.token != token:
+	case holder == nil:
 		refused.Refusal = Taken
 	case rights != nil && identity != holder.owner.Identity && !rights.MayEnd(holder.owner, key):
 		refused.Refusal = Denied
@@ -104,11 +111,11 @@ func (m *model) release(now Instant, r *Release) []Effect {
 }
 
 func (m *model) free(now Instant, holder *modelAcquire, conn Conn, tag uint64) {
-	m.emit(Effect{
+	m.emitAbout(holder, Effect{
 		Kind: Released, Conn: conn, Tag: tag, Owner: holder.owner, Acquire: holder.tag,
 		Key: []byte(holder.key), Token: holder.token, Age: now.Since(holder.since),
 	})
-	m.drop(holder)
+	m.dropReleased(holder)
 	m.grantNext(now, holder.key)
 }
 
@@ -117,7 +124,7 @@ func (m *model) keep(now Instant, k *Keep) []Effect {
 	if holder := m.authorize(OpKeep, k.Conn, k.Tag, k.Token, k.Identity, k.Rights, k.Key); holder != nil {
 		holder.lease = k.Lease
 		m.setDeadline(holder, after(now, k.Lease))
-		m.emit(Effect{Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: k.Key, Token: k.Token, Lease: k.Lease, Term: k.Lease})
+		m.emitAbout(holder, Effect{Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: k.Key, Token: k.Token, Lease: k.Lease, Term: k.Lease})
 	}
 	return m.out
 }
@@ -127,8 +134,9 @@ func (m *model) cancel(now Instant, c *Cancel) []Effect {
 	switch same := m.find(string(c.Key), c.Owner, c.Target); {
 	case same == nil:
 	case same.waits():
-		m.emit(Effect{Kind: Withdrawn, Owner: same.owner, Acquire: c.Target, Key: c.Key})
+		m.emitAbout(same, Effect{Kind: Withdrawn, Owner: same.owner, Acquire: c.Target, Key: c.Key})
 		m.drop(same)
+		m.grantNext(now, same.key)
 	default:
 		m.free(now, same, nil, 0)
 	}
@@ -139,17 +147,28 @@ func (m *model) cancel(now Instant, c *Cancel) []Effect {
 func (m *model) query(now Instant, q *Query) []Effect {
 	m.tick(now)
 	e := Effect{Kind: Queried, Conn: q.Conn, Tag: q.Tag, Key: q.Key}
-	e.Waiters, _ = m.waiting(string(q.Key))
-	if holder := m.holder(string(q.Key)); holder != nil {
-		e.Token, e.Lease = holder.token, left(now, holder.end)
+	holders := m.holders(string(q.Key))
+	if q.Who {
+		e.Kind, e.Holders = Identified, int32(len(holders))
+		if holders != nil {
+			oldest := holders[0]
+			e.Token, e.Owner, e.Limit, e.Age = oldest.token, oldest.owner, oldest.limit, now.Since(oldest.since)
+		}
+	} else {
+		e.Waiters, _ = m.waiting(string(q.Key))
+		for _, holder := range holders {
+			e.Token, e.Lease = holder.token, max(e.Lease, left(now, holder.end))
+		}
 	}
 	m.emit(e)
 	return m.out
 }
 
 func (m *model) disconnect(now Instant, conn Conn) []Effect {
-	m.tick(now)
-	return m.dropConn(now, conn)
+	m.fire(now, false)
+	m.dropConn(now, conn)
+	m.grantUnblocked(now)
+	return m.out
 }
 
 func (m *model) dropConn(now Instant, conn Conn) []Effect {
@@ -163,11 +182,12 @@ func (m *model) dropConn(now Instant, conn Conn) []Effect {
 			continue
 		}
 		if a.owner.Client == "" || a.tag == 0 || m.limits.Grace <= 0 {
-			m.emit(Effect{Kind: Abandoned, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)})
+			m.emitAbout(a, Effect{Kind: Abandoned, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)})
 			m.drop(a)
-			continue
+		} else {
+			m.setGrace(now, a)
 		}
-		m.setGrace(now, a)
+		m.noteUnblocked(a.key)
 	}
 }
 
@@ -193,18 +213,20 @@ func (m *model) lastTarget(conn Conn) (last *modelAcquire, at int) {
 // snapshot lists the holders and waiters, sorted by key.
 func (m *model) snapshot(now Instant) (held []Held, waiting []Waiting) {
 	byKey := slices.Clone(m.all)
-	slices.SortStableFunc(byKey, func(a, b *modelAcquire) int { return cmp.Compare(a.key, b.key) })
+	slices.SortStableFunc(byKey, func(a, b *modelAcquire) int {
+		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.token, b.token))
+	})
 	for _, a := range byKey {
 		age := now.Since(a.since)
 		if a.waits() {
 			waiting = append(waiting, Waiting{
 				Key: []byte(a.key), Owner: a.owner, Tag: a.tag, Lease: a.lease,
-				Left: left(now, a.end), Age: age, Away: a.disconnected(),
+				Left: left(now, a.end), Age: age, Away: a.disconnected(), Limit: a.limit,
 			})
 		} else {
 			held = append(held, Held{
 				Key: []byte(a.key), Token: a.token, Owner: a.owner, Tag: a.tag, Lease: a.lease,
-				Left: left(now, a.end), Age: age,
+				Left: left(now, a.end), Age: age, Limit: a.limit,
 			})
 		}
 	}
@@ -225,7 +247,7 @@ func (m *model) moveTo(now, then Instant) {
 		}
 		a := &modelAcquire{
 			key: string(v.Key), owner: v.Owner, tag: v.Tag, lease: v.Lease, since: then - Instant(v.Age),
-			end: after(then, v.Left),
+			end: after(then, v.Left), limit: v.Limit,
 		}
 		m.setGrace(then, a)
 		m.all = append(m.all, a)

@@ -14,8 +14,12 @@ type model struct {
 	// accounts supplies each identity's limits. The model recounts the usage every time.
 	accounts map[string]*fakeAccount
 	token    uint64
-	// lastTokens has the token of the last grant of each key.
-	lastTokens map[string]uint64
+	// lastTokens has the greatest token of each key, and barriers the greatest that was exclusive or
+	// lost a merge.
+	lastTokens, barriers map[string]uint64
+	releasedShares       []*modelAcquire
+	// unblocked lists the keys to grant at the next tick.
+	unblocked []string
 	// sets and targets are sequence numbers for deadlines and reply targets.
 	sets, targets int
 	// all holds the acquires that wait or hold, nothing else.
@@ -28,6 +32,7 @@ type modelAcquire struct {
 	owner *Owner
 	tag   uint64
 	lease time.Duration
+	limit Limit
 	// token is 0 while it waits.
 	token uint64
 	// since is when it began to wait, or to hold.
@@ -48,6 +53,10 @@ type modelTarget struct {
 
 func (a *modelAcquire) waits() bool        { return a.token == 0 }
 func (a *modelAcquire) disconnected() bool { return a.waits() && len(a.targets) == 0 }
+
+func (a *modelAcquire) is(owner *Owner, tag uint64) bool {
+	return tag != 0 && a.tag == tag && owner.Client != "" && a.owner.Client == owner.Client && a.owner.Identity == owner.Identity
+}
 
 func (a *modelAcquire) deadline() Instant {
 	if a.disconnected() && a.graceEnd < a.end {
@@ -73,6 +82,11 @@ func left(now, end Instant) time.Duration {
 
 func (m *model) emit(e Effect) { m.out = append(m.out, e) }
 
+func (m *model) emitAbout(a *modelAcquire, e Effect) {
+	e.Limit = a.limit
+	m.emit(e)
+}
+
 func (m *model) setDeadline(a *modelAcquire, end Instant) {
 	m.sets++
 	a.end, a.set = end, m.sets
@@ -80,15 +94,6 @@ func (m *model) setDeadline(a *modelAcquire, end Instant) {
 
 func (m *model) drop(a *modelAcquire) {
 	m.all = slices.DeleteFunc(m.all, func(b *modelAcquire) bool { return a == b })
-}
-
-func (m *model) holder(key string) *modelAcquire {
-	for _, a := range m.all {
-		if a.key == key && !a.waits() {
-			return a
-		}
-	}
-	return nil
 }
 
 func (m *model) waiting(key string) (waiting, connected int) {
@@ -106,21 +111,20 @@ func (m *model) waiting(key string) (waiting, connected int) {
 // find returns the resendable acquire with this client and tag, or nil.
 func (m *model) find(key string, owner *Owner, tag uint64) *modelAcquire {
 	for _, a := range m.all {
-		if a.key == key && tag != 0 && a.tag == tag && owner.Client != "" && a.owner.Client == owner.Client &&
-			a.owner.Identity == owner.Identity {
+		if a.key == key && a.is(owner, tag) {
 			return a
 		}
 	}
 	return nil
 }
 
-// keys returns the number of keys in use.
+// keys returns the number of keys in use, counting a key once for each holder.
 func (m *model) keys() int {
 	count := 0
 	for i, a := range m.all {
 		earlier := func(b *modelAcquire) bool { return b.key == a.key }
 		if !slices.ContainsFunc(m.all[:i], earlier) {
-			count++
+			count += max(1, len(m.holders(a.key)))
 		}
 	}
 	return count
@@ -136,6 +140,9 @@ func (m *model) account(identity string) fakeAccount {
 			account.waiters++
 		default:
 			account.keys++
+			if a.limit != Exclusive {
+				account.extra += shareBytes
+			}
 			if len(a.key) > maxInlineKey {
 				account.extra += LockBytes(len(a.key)) - LockBytes(0)
 			}
@@ -164,6 +171,9 @@ func (m *model) mayWait(owner *Owner) bool {
 }
 
 func (m *model) due() Instant {
+	if len(m.unblocked) > 0 {
+		return math.MinInt64
+	}
 	at := Never
 	for _, a := range m.all {
 		at = min(at, a.deadline())
@@ -171,10 +181,16 @@ func (m *model) due() Instant {
 	return at
 }
 
-// tick starts every call. It fires the due deadlines in order.
-func (m *model) tick(now Instant) []Effect {
+// tick starts every command.
+func (m *model) tick(now Instant) []Effect { return m.fire(now, true) }
+
+// fire fires the due deadlines in order.
+func (m *model) fire(now Instant, grantUnblocked bool) []Effect {
 	m.out = nil
 	for {
+		if grantUnblocked {
+			m.grantUnblocked(now)
+		}
 		var next *modelAcquire
 		for _, a := range m.all {
 			if a.deadline() > now {
@@ -192,7 +208,7 @@ func (m *model) tick(now Instant) []Effect {
 }
 
 func (m *model) expire(now Instant, a *modelAcquire) {
-	e := Effect{Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)}
+	e := Effect{Owner: a.owner, Acquire: a.tag, Key: []byte(a.key), Limit: a.limit}
 	switch {
 	case !a.waits():
 		_, e.Waiters = m.waiting(a.key)
@@ -209,27 +225,8 @@ func (m *model) expire(now Instant, a *modelAcquire) {
 	}
 }
 
-// grantNext grants a free key to the first connected waiter that may hold it.
-func (m *model) grantNext(now Instant, key string) {
-	for _, a := range slices.Clone(m.all) {
-		if a.key == key && a.waits() && !a.disconnected() && m.grantWaiting(now, a) {
-			return
-		}
-	}
-}
-
-// grantWaiting ends a waiter, with a grant if it may hold one more key.
-func (m *model) grantWaiting(now Instant, a *modelAcquire) (granted bool) {
-	if m.mayHold(a.owner) {
-		m.grant(now, a)
-		return true
-	}
-	m.refuse(a, OwnKeys)
-	return false
-}
-
 func (m *model) refuse(a *modelAcquire, reason Refusal) {
-	m.emit(Effect{Kind: Withdrawn, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)})
+	m.emitAbout(a, Effect{Kind: Withdrawn, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)})
 	m.reply(a, Effect{
 		Kind: Refused, Op: OpAcquire, Refusal: reason, Tag: a.tag, Acquire: a.tag, Key: []byte(a.key),
 	})
@@ -238,9 +235,9 @@ func (m *model) refuse(a *modelAcquire, reason Refusal) {
 
 func (m *model) grant(now Instant, a *modelAcquire) {
 	m.token++
-	m.lastTokens[a.key] = m.token
 	waited := now.Since(a.since)
 	a.token, a.since = m.token, now
+	m.noteToken(a)
 	m.setDeadline(a, after(now, a.lease))
 	m.reply(a, Effect{
 		Kind: Granted, Tag: a.tag, Owner: a.owner, Acquire: a.tag,
@@ -254,10 +251,12 @@ func (m *model) timeOut(now Instant, a *modelAcquire) {
 		Waited: a.set != 0, // A try never gets a deadline.
 	})
 	m.drop(a)
+	m.noteUnblocked(a.key)
 }
 
 // reply answers on every connection of the acquire, the most recent first.
 func (m *model) reply(a *modelAcquire, e Effect) {
+	e.Limit = a.limit
 	if len(a.targets) == 0 {
 		m.emit(e)
 	}

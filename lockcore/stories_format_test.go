@@ -62,6 +62,7 @@ func tagged(tag uint64) string {
 var refusalWords = map[Refusal]string{
 	NotHeld: "not held", Taken: "another token holds it",
 	TooManyKeys: "too many keys", TooManyWaiters: "too many waiters", Denied: "denied", Revoked: "certificate revoked",
+	OtherLimit: "first sent with another limit",
 }
 
 func (s *story) answer(e *Effect) string {
@@ -80,6 +81,8 @@ func (s *story) answer(e *Effect) string {
 		return fmt.Sprintf("cancelled %s acquire %d", e.Key, e.Acquire)
 	case Queried:
 		return s.queried(e)
+	case Identified:
+		return fmt.Sprintf("%s is held by %s for %s, holders: %d", e.Key, ownerName(e.Owner), formatDuration(e.Age), e.Holders)
 	case Refused:
 		return fmt.Sprintf("refused %s: %s", e.Key, refusalWords[e.Refusal])
 	default:

@@ -89,6 +89,13 @@ func (s *story) number(text string) uint64 {
 	return n
 }
 
+func (s *story) limit(text string) Limit {
+	if text == "*" {
+		return Unlimited
+	}
+	return Limit(s.number(text))
+}
+
 // options reads pairs of a name and a value.
 func (s *story) options(words []string) map[string]string {
 	s.mustf(len(words)%2 == 0, "an option without a value: %v", words)
@@ -137,7 +144,7 @@ func (s *story) command(name, verb string, words []string) []Effect {
 	case "acquires":
 		return s.table.Acquire(s.instant(), &Acquire{
 			Conn: l, Owner: l.owner, Tag: tag, Key: key,
-			Lease: s.duration(options["lease"]), Wait: s.duration(options["wait"]),
+			Lease: s.duration(options["lease"]), Wait: s.duration(options["wait"]), Limit: s.limit(options["limit"]),
 		})
 	case "releases":
 		return s.table.Release(s.instant(), &Release{Conn: l, Tag: tag, Token: s.token(options["token"]), Key: key})
@@ -149,8 +156,8 @@ func (s *story) command(name, verb string, words []string) []Effect {
 		return s.table.Cancel(s.instant(), &Cancel{
 			Conn: l, Owner: l.owner, Tag: tag, Target: s.number(options["acquire"]), Key: key,
 		})
-	case "queries":
-		return s.table.Query(s.instant(), &Query{Conn: l, Tag: tag, Key: key})
+	case "queries", "identifies":
+		return s.table.Query(s.instant(), &Query{Conn: l, Tag: tag, Key: key, Who: verb == "identifies"})
 	default:
 		s.t.Fatalf("unknown verb %s", verb)
 		return nil

@@ -10,7 +10,7 @@ import (
 type trace struct {
 	// open holds the acquires that have not ended.
 	open    []*tracedAcquire
-	holders map[string]Effect
+	holders map[tracedHolder]Effect
 	// current is the acquire of this call, and closing the connection that this call closes.
 	current *tracedAcquire
 	closing Conn
@@ -21,11 +21,19 @@ type trace struct {
 	err       error
 }
 
+type tracedHolder struct {
+	key   string
+	token uint64
+}
+
+func holderOf(e *Effect) tracedHolder { return tracedHolder{string(e.Key), e.Token} }
+
 // tracedAcquire is an acquire as seen from outside the table.
 type tracedAcquire struct {
 	key   string
 	owner *Owner
 	tag   uint64
+	limit Limit
 	// conns wait for an answer.
 	conns []Conn
 	// arrival is its rank in the queue, or 0 until it is queued.
@@ -33,7 +41,7 @@ type tracedAcquire struct {
 	end     Kind
 }
 
-func newTrace() *trace { return &trace{holders: make(map[string]Effect)} }
+func newTrace() *trace { return &trace{holders: make(map[tracedHolder]Effect)} }
 
 func (r *trace) assert(ok bool, format string, args ...any) {
 	if !ok && r.err == nil {
@@ -42,7 +50,7 @@ func (r *trace) assert(ok bool, format string, args ...any) {
 }
 
 func (r *trace) acquire(a *Acquire) {
-	r.current = &tracedAcquire{key: string(a.Key), owner: a.Owner, tag: a.Tag, conns: []Conn{a.Conn}}
+	r.current = &tracedAcquire{key: string(a.Key), owner: a.Owner, tag: a.Tag, limit: a.Limit, conns: []Conn{a.Conn}}
 	r.open = append(r.open, r.current)
 }
 
@@ -62,11 +70,11 @@ func (r *trace) restart(all []*modelAcquire) {
 	clear(r.holders)
 	for _, a := range all {
 		if !a.waits() {
-			r.holders[a.key] = Effect{Token: a.token, Owner: a.owner, Acquire: a.tag}
+			r.holders[tracedHolder{a.key, a.token}] = Effect{Limit: a.limit, Token: a.token, Owner: a.owner, Acquire: a.tag}
 			continue
 		}
 		r.arrivals++
-		open := &tracedAcquire{key: a.key, owner: a.owner, tag: a.tag, arrival: r.arrivals}
+		open := &tracedAcquire{key: a.key, owner: a.owner, tag: a.tag, limit: a.limit, arrival: r.arrivals}
 		for _, ask := range a.targets {
 			open.conns = append(open.conns, ask.conn)
 		}
@@ -74,8 +82,9 @@ func (r *trace) restart(all []*modelAcquire) {
 	}
 }
 
-// done processes the effects of a call and checks the remaining acquires.
-func (r *trace) done(effects []Effect) error {
+// done processes the effects of a call and checks the remaining acquires. A table that is due at
+// once may still owe grants.
+func (r *trace) done(effects []Effect, due bool) error {
 	for i := range effects {
 		r.effect(&effects[i])
 		if a := r.withdrawn; a != nil && (i+1 == len(effects) || effects[i+1].Kind != Refused) {
@@ -84,12 +93,13 @@ func (r *trace) done(effects []Effect) error {
 	}
 	for _, a := range r.open {
 		a.conns = slices.DeleteFunc(a.conns, func(c Conn) bool { return c == r.closing && a.end == 0 })
-		_, held := r.holders[a.key]
 		r.assert(a.end == 0 || len(a.conns) == 0, "no-leak: %v ended without a reply on every connection", a)
 		r.assert(a.end != 0 || a.arrival != 0, "no-leak: %v is neither answered nor queued", a)
-		r.assert(a.end != 0 || held || len(a.conns) == 0, "no-stall: %v waits for a free key", a)
 	}
 	r.open = slices.DeleteFunc(r.open, func(a *tracedAcquire) bool { return a.end != 0 })
+	for _, a := range r.open {
+		r.assert(due || len(a.conns) == 0 || !r.hasRoom(a) || r.ahead(a) != nil, "no-stall: %v waits although it has room", a)
+	}
 	r.current, r.closing = nil, nil
 	return r.err
 }
@@ -99,8 +109,8 @@ func (r *trace) drained() error {
 	for _, a := range r.open {
 		r.assert(false, "no-leak: %v never ended", a)
 	}
-	for key := range r.holders {
-		r.assert(false, "no-leak: %s is held forever", key)
+	for holder := range r.holders {
+		r.assert(false, "no-leak: %s is held forever", holder.key)
 	}
 	return r.err
 }
@@ -133,16 +143,16 @@ func (r *trace) effect(e *Effect) {
 			r.recordReply(e)
 		}
 	case Regranted:
-		holder := r.holders[string(e.Key)]
+		holder := r.holders[holderOf(e)]
 		r.assert(holder.Token == e.Token, "one-holder: %s was granted again to another", e.Key)
 		holder.Owner = e.Owner
-		r.holders[string(e.Key)] = holder
+		r.holders[holderOf(e)] = holder
 		r.recordEnd(e)
 		r.recordReply(e)
 	case Released, Expired:
 		r.freed(e)
-	case Kept, Queried:
-		r.assert(r.holders[string(e.Key)].Token == e.Token, "one-holder: %s has another token", e.Key)
+	case Kept, Queried, Identified:
+		r.assert(r.holders[holderOf(e)].Token == e.Token, "one-holder: %s has another token", e.Key)
 	}
 }
 
@@ -152,23 +162,39 @@ func (r *trace) granted(e *Effect) {
 	if a == nil || e.Echo {
 		return
 	}
-	holder, held := r.holders[a.key]
-	r.assert(!held, "one-holder: %s was granted while token %d holds it", a.key, holder.Token)
+	r.assert(r.hasRoom(a), "one-holder: %v was granted without room", a)
 	r.assert(e.Token > r.greatest, "token-monotonic: token %d after %d", e.Token, r.greatest)
+	r.assert(r.ahead(a) == nil, "fifo: %v was granted before %v", a, r.ahead(a))
 	r.greatest = e.Token
-	r.holders[a.key] = *e
-	for _, b := range r.open {
-		overtaken := b.key == a.key && b.end == 0 && b.arrival != 0 && len(b.conns) > 0 &&
-			(a.arrival == 0 || b.arrival < a.arrival)
-		r.assert(!overtaken, "fifo: %v was granted before %v", a, b)
+	r.holders[holderOf(e)] = *e
+}
+
+func (r *trace) hasRoom(a *tracedAcquire) bool {
+	limits := []Limit{a.limit}
+	for holder, grant := range r.holders {
+		if holder.key == a.key {
+			limits = append(limits, grant.Limit)
+		}
 	}
+	return tolerant(limits)
+}
+
+// ahead returns a waiter that is before a and has an open connection, or nil.
+func (r *trace) ahead(a *tracedAcquire) *tracedAcquire {
+	for _, b := range r.open {
+		if b.key == a.key && b.end == 0 && b.arrival != 0 && (a.arrival == 0 || b.arrival < a.arrival) &&
+			slices.ContainsFunc(b.conns, func(c Conn) bool { return c != r.closing }) {
+			return b
+		}
+	}
+	return nil
 }
 
 func (r *trace) freed(e *Effect) {
-	holder := r.holders[string(e.Key)]
-	r.assert(holder.Token == e.Token, "one-holder: token %d ends, but %d holds %s", e.Token, holder.Token, e.Key)
+	holder := r.holders[holderOf(e)]
+	r.assert(holder.Token == e.Token, "one-holder: token %d ends, but does not hold %s", e.Token, e.Key)
 	r.assert(holder.Owner == e.Owner && holder.Acquire == e.Acquire, "one-holder: %s ends for another", e.Key)
-	delete(r.holders, string(e.Key))
+	delete(r.holders, holderOf(e))
 }
 
 // recordEnd records an acquire's outcome and checks that it has only one.

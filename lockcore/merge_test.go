@@ -1,0 +1,90 @@
+package lockcore
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+func remoteHolder(token uint64, limit Limit) *Held {
+	return &Held{Key: []byte("doc"), Token: token, Owner: &Owner{}, Lease: time.Hour, Left: time.Hour, Limit: limit}
+}
+
+func mergeHolder(t *testing.T, table *testTable, now Instant, h *Held) []Effect {
+	t.Helper()
+	effects, err := table.Merge(now, h)
+	if err != nil {
+		t.Fatal(err)
+	}
+	check(t, table)
+	return effects
+}
+
+func TestMergeKeepsTheGreatestTolerantTokensInAnyOrder(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(1, 2))
+	for range scaled(1000) {
+		limits := make([]Limit, 1+random.IntN(7)) // The holder i has the token i+1.
+		for i := range limits {
+			limits[i] = pick(random, someMixes[3])
+		}
+		var want []uint64
+		for i := len(limits) - 1; i >= 0 && tolerant(limits[i:]); i-- {
+			want = slices.Insert(want, 0, uint64(i+1))
+		}
+		table, _ := newTestTable(t)
+		order := random.Perm(2 * len(limits)) // Each holder arrives twice.
+		for _, i := range order {
+			mergeHolder(t, table, 0, remoteHolder(uint64(i/2+1), limits[i/2]))
+		}
+		if got := tokensByKey(table.Table)["doc"]; !slices.Equal(got, want) {
+			t.Fatalf("the limits %v in the order %v leave the tokens %v, want %v", limits, order, got, want)
+		}
+	}
+}
+
+func TestMergeRestoresOnlyReadersThatWereNotReleased(t *testing.T) {
+	t.Parallel()
+	table, _ := newTestTable(t)
+	table.tokens.(*counter).last = 10
+	ann := dial("ann", "ann")
+	expired := table.Acquire(0, ann.share("doc", 1, Unlimited))[0].Token
+	released := table.Acquire(0, ann.share("doc", 2, Unlimited))[0].Token
+	table.Release(0, ann.release("doc", released))
+	const later = Instant(time.Hour)
+	expect(t, table.Tick(later), Expired)
+
+	expect(t, mergeHolder(t, table, later, remoteHolder(released, Unlimited)))
+	resent := remoteHolder(1, Unlimited)
+	resent.Owner, resent.Tag = ann.owner, 2
+	expect(t, mergeHolder(t, table, later, resent))
+	resent.Tag = 3
+	expect(t, mergeHolder(t, table, later, resent), Granted)
+	expect(t, mergeHolder(t, table, later, remoteHolder(expired, Unlimited)), Granted)
+}
+
+func TestForgottenKeyStillTellsReadersFromWriters(t *testing.T) {
+	t.Parallel()
+	table, _ := newTestTable(t)
+	for _, h := range []*Held{remoteHolder(10, Exclusive), remoteHolder(30, Unlimited), remoteHolder(20, Unlimited)} {
+		expect(t, mergeHolder(t, table, 0, h), Granted)
+		table.Release(0, anonymous().release("doc", h.Token))
+		l := table.locks.find(h.Key)
+		table.idle.remove(l)
+		table.forget(l)
+	}
+	expect(t, mergeHolder(t, table, 0, remoteHolder(9, Unlimited)), Conflicted)
+	expect(t, mergeHolder(t, table, 0, remoteHolder(25, Exclusive)), Conflicted)
+}
+
+func TestWaitersDoNotTakeThePlacesOfHoldersStillToBeMerged(t *testing.T) {
+	t.Parallel()
+	table, _ := newTestTable(t)
+	ann := dial("ann", "ann")
+	table.Acquire(0, ann.share("doc", 1, Exclusive))
+	table.Acquire(0, ann.share("doc", 2, 2))
+	expect(t, mergeHolder(t, table, 0, remoteHolder(10, 2)), Conflicted, Granted)
+	expect(t, mergeHolder(t, table, 0, remoteHolder(11, 2)), Granted)
+	expect(t, table.Tick(0))
+}
