@@ -7,7 +7,10 @@
 // # Vocabulary
 //
 //   - An acquire is a request for a key. It is granted, waits or times out.
-//   - The holder is the acquire that a key was granted to.
+//   - A holder is an acquire that a key was granted to.
+//   - An acquire's [Limit] is the most holders that it tolerates. It is exclusive if it tolerates only
+//     itself, and otherwise shared. A key has room for an acquire if the holders and the acquire
+//     together exceed none of their limits.
 //   - A lease is how long a key stays held, unless the holder renews ([Keep]) or releases it.
 //   - A fencing token identifies a grant, and grows with every grant.
 //   - The owner is the client that made an acquire. [Rights] decide whether a client of another
@@ -26,6 +29,9 @@
 //	     release or expiry       release or expiry grants the key
 //	                             to the first connected waiter
 //
+// A shared acquire joins the holders if there is room and no connected waiter. Whenever a holder or
+// waiter leaves, connected waiters are granted in order until one has no room.
+//
 // # Standby tables
 //
 // A standby's table makes no decisions. It replays the active node's decisions through the Follow
@@ -37,10 +43,10 @@
 // Errors from [Table.Check] and from the tests start with these names.
 //
 //  1. token-monotonic: successive grants of a key have growing tokens.
-//  2. one-holder: a key has at most one holder.
+//  2. one-holder: an exclusive holder is alone, and shared holders exceed none of their limits.
 //  3. fifo: connected waiters are granted in the order of their arrival.
 //  4. no-leak: an acquire has exactly one outcome: granted, timed out, cancelled, refused,
 //     redirected or abandoned. Unless it is granted, nothing stays held or queued for it. The table
 //     keeps only a fixed number of unused keys.
-//  5. no-stall: a key with a connected waiter is never free.
+//  5. no-stall: a key has no room for its first connected waiter, unless the table is due at once.
 package lockcore

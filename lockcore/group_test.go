@@ -147,7 +147,7 @@ func TestFormerReadersAreNotGuessers(t *testing.T) {
 				t.Fatalf("at %d HasHeld(%d) = %t", now, token, got)
 			}
 		}
-		if table.HasHeld([]byte("other"), first+5) {
+		if table.HasHeld([]byte("other"), last) {
 			t.Error("a token counts for another key")
 		}
 	}
@@ -156,14 +156,22 @@ func TestFormerReadersAreNotGuessers(t *testing.T) {
 	}
 }
 
-func TestSpanOfPastSharesBelongsToOneKey(t *testing.T) {
+func TestSharesOfOtherKeysExcuseNoGuessAtAWriter(t *testing.T) {
 	t.Parallel()
-	var past pastShares
-	for token := range uint64(maxPastShares + 1) {
-		past.add(pastShare{key: 1, token: token + 1})
+	table, _ := newTestTable(t)
+	key := []byte("doc")
+	sum := table.locks.sum(key)
+	table.pastShares.add(pastShare{key: sum, token: 1})
+	for token := range uint64(2 * maxPastShares) {
+		table.pastShares.add(pastShare{key: sum ^ idleSlots, token: token + 2}) // The same span.
 	}
-	if !past.mayInclude(1, 1) || past.mayInclude(1+idleSlots, 1) {
-		t.Error("the span does not tell two keys with the same slot apart")
+	mergeHolder(t, table, 0, remoteHolder(5, Unlimited))
+	if !table.HasHeld(key, 1) {
+		t.Error("another key has displaced a former reader")
+	}
+	mergeHolder(t, table, 0, remoteHolder(9, Exclusive))
+	if !table.HasHeld(key, 1) || table.HasHeld(key, 8) {
+		t.Error("want only the tokens up to the last reader's to be excused")
 	}
 }
 

@@ -10,7 +10,7 @@ const maxInlineKey = 26
 //
 //	held    token != 0, and the lease's end is in Table.leases
 //	shared  token is the greatest in its group, and place == inGroup
-//	free    token == 0, and all its waiters are disconnected
+//	free    token == 0, and its waiters are disconnected or in Table.unblocked
 //	idle    token == 0, no waiters, and it is in the idleRing
 //
 // The slot of a shared holder is like a held lock, but has queue == inGroup and is not in the index.
@@ -46,13 +46,14 @@ func (l *lock) unused() bool { return !l.held() && !l.hasWaiters() }
 // inGroup marks a shared lock and the slots of its holders, because lock has no room for flags.
 const inGroup int32 = -2
 
-func (l *lock) hasGroup() bool { return l.place == inGroup }
-func (l *lock) isShare() bool  { return l.queue == inGroup }
+func (l *lock) hasGroup() bool  { return l.place == inGroup }
+func (l *lock) exclusive() bool { return l.held() && !l.hasGroup() }
+func (l *lock) isShare() bool   { return l.queue == inGroup }
 
 // barrier returns the greatest token that held the key exclusively or lost a merge. A merge accepts
 // only greater ones.
 func (l *lock) barrier() uint64 {
-	if l.held() && !l.hasGroup() {
+	if l.exclusive() {
 		return l.token
 	}
 	return l.tag
@@ -178,7 +179,7 @@ func refuse(a *Acquire, reason Refusal) Effect {
 
 func (t *Table) grantTo(now Instant, l *lock, a *Acquire) {
 	holder := t.hold(now, l, a.Owner, a.Tag, a.Lease, a.Limit)
-	t.emit(t.grantEffect(holder, a.Conn, a.Limit.normal()))
+	t.emit(t.grantEffect(holder, a.Owner, a.Conn, a.Limit.normal()))
 }
 
 // hold makes the acquire a holder, with a new token. The lease starts now, however long the acquire
@@ -187,9 +188,9 @@ func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.
 	return t.addHolder(now, l, &Held{Token: t.tokens.Next(), Owner: owner, Tag: tag, Lease: lease, Left: lease, Limit: limit})
 }
 
-func (t *Table) grantEffect(holder *lock, conn Conn, limit Limit) Effect {
+func (t *Table) grantEffect(holder *lock, owner *Owner, conn Conn, limit Limit) Effect {
 	return Effect{
-		Kind: Granted, Conn: conn, Tag: holder.tag, Owner: t.locks.owner(holder), Acquire: holder.tag,
+		Kind: Granted, Conn: conn, Tag: holder.tag, Owner: owner, Acquire: holder.tag,
 		Key: t.key(holder), Token: holder.token, Lease: holder.lease, Term: holder.lease, Limit: limit,
 	}
 }

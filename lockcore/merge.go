@@ -92,7 +92,7 @@ func (t *Table) evict(l, holder *lock) {
 
 // adopt makes h a holder. If its acquire waits here, that is the answer.
 func (t *Table) adopt(now Instant, l *lock, h *Held) {
-	granted := t.grantEffect(t.restoreHolder(now, l, h), nil, h.Limit.normal())
+	granted := t.grantEffect(t.restoreHolder(now, l, h), h.Owner, nil, h.Limit.normal())
 	granted.Lease = h.Left
 	switch w := t.findWaiter(l, h.Owner, h.Tag); {
 	case w == nil:

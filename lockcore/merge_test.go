@@ -88,3 +88,17 @@ func TestWaitersDoNotTakeThePlacesOfHoldersStillToBeMerged(t *testing.T) {
 	expect(t, mergeHolder(t, table, 0, remoteHolder(11, 2)), Granted)
 	expect(t, table.Tick(0))
 }
+
+func TestSnapshotHasTheWaitersOfAKeyThatAMergeFreed(t *testing.T) {
+	t.Parallel()
+	table, _ := newTestTable(t)
+	mergeHolder(t, table, 0, remoteHolder(10, Unlimited))
+	mergeHolder(t, table, 0, remoteHolder(30, Unlimited))
+	table.Release(0, anonymous().release("doc", 30))
+	table.Acquire(0, anonymous().share("doc", 0, Exclusive))
+	expect(t, mergeHolder(t, table, 0, remoteHolder(20, Exclusive)), Conflicted, Evicted, Conflicted)
+	if held, waiting := sortedSnapshot(table.Table, 0); len(held) != 0 || len(waiting) != 1 {
+		t.Errorf("got %d holders and %d waiters, want only one waiter", len(held), len(waiting))
+	}
+	expect(t, table.Tick(0), Granted)
+}

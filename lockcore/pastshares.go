@@ -1,6 +1,7 @@
 package lockcore
 
 import (
+	"cmp"
 	"hash/maphash"
 	"slices"
 )
@@ -15,8 +16,8 @@ type pastShare struct {
 	how                 ending
 }
 
-// tokenSpan includes some former shared tokens of one key.
-type tokenSpan struct{ key, least, greatest uint64 }
+// tokenSpan is a range of tokens. Its zero value includes no valid token.
+type tokenSpan struct{ least, greatest uint64 }
 
 // pastShares remembers former shared holders. They end in any order, so a key's last token says
 // nothing about them.
@@ -24,7 +25,7 @@ type pastShares struct {
 	ring []pastShare
 	next int
 	// spans cover the tokens that have left the ring, because one client can lose any number of
-	// shares at once. They are indexed by the key's hash, and a collision overwrites the older one.
+	// shares at once. They are indexed by the key's hash, and colliding keys share one.
 	spans *[idleSlots]tokenSpan
 }
 
@@ -37,22 +38,21 @@ func (p *pastShares) add(s pastShare) {
 		p.spans = new([idleSlots]tokenSpan)
 	}
 	old := p.ring[p.next]
-	if span := &p.spans[old.key%idleSlots]; span.key == old.key {
-		span.least, span.greatest = min(span.least, old.token), max(span.greatest, old.token)
-	} else {
-		*span = tokenSpan{old.key, old.token, old.token}
-	}
+	span := &p.spans[old.key%idleSlots]
+	*span = tokenSpan{min(cmp.Or(span.least, old.token), old.token), max(span.greatest, old.token)}
 	p.ring[p.next] = s
 	p.next = (p.next + 1) % maxPastShares
 }
 
-// mayInclude reports whether the token is in the ring or in the key's span.
-func (p *pastShares) mayInclude(key, token uint64) bool {
-	if p.spans != nil {
-		if span := p.spans[key%idleSlots]; span.key == key && span.least <= token && token <= span.greatest {
-			return true
-		}
+func (p *pastShares) inSpan(key, token uint64) bool {
+	if p.spans == nil {
+		return false
 	}
+	span := p.spans[key%idleSlots]
+	return span.least <= token && token <= span.greatest
+}
+
+func (p *pastShares) inRing(key, token uint64) bool {
 	return slices.ContainsFunc(p.ring, func(s pastShare) bool { return s.key == key && s.token == token })
 }
 

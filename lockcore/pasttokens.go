@@ -81,9 +81,16 @@ func (t *Table) HasHeld(key []byte, token uint64) bool {
 	if token == 0 {
 		return false
 	}
-	if sum := t.locks.sum(key); t.lastTokens.of(sum).last == token || t.pastShares.mayInclude(sum, token) {
+	sum, l := t.locks.sum(key), t.locks.find(key)
+	last := t.lastTokens.of(sum).last
+	switch {
+	case last == token || t.pastShares.inRing(sum, token):
 		return true
+	case l == nil:
+	case t.holderByToken(l, token) != nil || l.last == token || t.expired.has(l, token):
+		return true
+	case l.exclusive() && token > max(last, l.last):
+		return false // Shares of other keys must not excuse guesses at an exclusive holder.
 	}
-	l := t.locks.find(key)
-	return l != nil && (t.holderByToken(l, token) != nil || l.last == token || t.expired.has(l, token))
+	return t.pastShares.inSpan(sum, token)
 }

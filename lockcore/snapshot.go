@@ -53,8 +53,7 @@ var (
 
 // Snapshot calls held for every holder and waiting for every waiter. Each key's holders come first,
 // from the smallest token up, followed by its waiters in order of arrival. The order of the keys is
-// deterministic. No deadline fires.
-// The callbacks must not keep their argument or modify its key.
+// deterministic. No deadline fires. The callbacks must not keep their argument or modify its key.
 func (t *Table) Snapshot(now Instant, held func(*Held), waiting func(*Waiting)) {
 	var h Held
 	for i := range t.leases.heap {
@@ -70,10 +69,9 @@ func (t *Table) Snapshot(now Instant, held func(*Held), waiting func(*Waiting)) 
 		held(&h)
 		t.snapshotQueue(now, l, waiting)
 	}
-	// A free key has only disconnected waiters, and each of those has a deadline.
-	for i := range t.waits.heap {
-		if w := t.waits.heap[i].item; !t.lockOf(w).held() && t.queue(t.lockOf(w)).firstDisconnected == w {
-			t.snapshotQueue(now, t.lockOf(w), waiting)
+	for _, q := range t.queues {
+		if !q.lock.held() {
+			t.snapshotQueue(now, q.lock, waiting)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (r *trace) done(effects []Effect, due bool) error {
 		}
 	}
 	for _, a := range r.open {
-		a.conns = slices.DeleteFunc(a.conns, func(c Conn) bool { return c == r.closing && a.end == 0 })
+		a.conns = slices.DeleteFunc(a.conns, func(c Conn) bool { return c == r.closing })
 		r.assert(a.end == 0 || len(a.conns) == 0, "no-leak: %v ended without a reply on every connection", a)
 		r.assert(a.end != 0 || a.arrival != 0, "no-leak: %v is neither answered nor queued", a)
 	}

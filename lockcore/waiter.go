@@ -128,7 +128,7 @@ func (t *Table) grantWaiter(now Instant, w *waiter) {
 		return
 	}
 	holder := t.hold(now, l, w.owner, w.tag, w.lease, w.limit)
-	grant := t.grantEffect(holder, nil, w.limit)
+	grant := t.grantEffect(holder, w.owner, nil, w.limit)
 	grant.Age = now.Since(w.queued)
 	t.reply(w, grant)
 	t.dequeue(w)
