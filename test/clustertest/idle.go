@@ -134,14 +134,14 @@ func (u usage) lastingGoroutines() map[string]int {
 		return nil
 	}
 	return map[string]int{
-		"(*Node).runHousekeeping(":    1,
-		"(*Store).Run(":               1,
-		"(*Controller).runSelfCheck(": 1,
-		"(*revocations).watch(":       1,
-		"claim.drain(":                u.Addresses,
-		"(*dialler).run(":             u.peers,
-		"(*Link).writeAll(":           u.links,
-		acceptedLink:                  u.links,
+		"(*Node).runHousekeeping(": 1,
+		"(*Store).Run(":            1,
+		"selfcheck.Node.Run(":      1,
+		"(*revocations).watch(":    1,
+		"claim.drain(":             u.Addresses,
+		"(*dialler).run(":          u.peers,
+		"(*Link).writeAll(":        u.links,
+		acceptedLink:               u.links,
 	}
 }
 
