@@ -33,8 +33,8 @@ func (n *Node) Handoff(ctx context.Context, h HandoffRequest) (to string, err er
 // [ErrNoSuccessor] or [ErrUnderWay].
 func (n *Node) RequestHandoff(h HandoffRequest) error { return n.cluster.RequestHandoff(h.To, h.Keep) }
 
-// ForceRelease releases the lock with the given token and returns it. The first waiter gets the key
-// at once. Its errors match [ErrNotActive], [ErrNotHeld] or [ErrTaken].
+// ForceRelease releases the lock with the given token and returns it. Other holders of the key keep
+// their locks. Its errors match [ErrNotActive], [ErrNotHeld] or [ErrTaken].
 //
 // The former holder finds out only when it renews or releases, so its resource should check fencing
 // tokens. In a cluster, a crash right afterwards can bring the lock back.

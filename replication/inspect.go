@@ -21,6 +21,11 @@ func (n *Node) Status() Status { return n.cluster.Status() }
 // for.
 func (n *Node) Lock(key string) (lock Lock, queue []Waiter, ok bool) { return n.shards.Inspect(key) }
 
+// Holders returns up to limit holders of a key whose tokens are greater than after.
+func (n *Node) Holders(key string, after uint64, limit int) HolderPage {
+	return n.shards.Holders(key, after, limit)
+}
+
 // Locks returns a page of the keys that are held or waited for, and reports whether more follow. It
 // fails only if ctx ends. Searching a million keys takes about a second.
 //

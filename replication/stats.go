@@ -28,6 +28,8 @@ type Stats struct {
 	// LongestWait is the age of the oldest waiter. A standby describes its copy.
 	Held, Waiting, Contended int
 	LongestWait              time.Duration
+	// Holders counts the holders of all keys. Each one counts against the limit on keys.
+	Holders int
 	// Connections counts the open client connections.
 	Connections int
 	Memory      MemoryUse
@@ -41,7 +43,7 @@ func (n *Node) Stats() Stats {
 		WrongTokens: traffic.Guesses, WrongTokenCuts: traffic.Guessers, LastGuesser: traffic.LastGuesser,
 		BytesIn: traffic.BytesIn, BytesOut: traffic.BytesOut, Overflows: traffic.Overflows,
 		Held: tables.Held, Waiting: tables.Waiting, Contended: tables.Contended, LongestWait: tables.LongestWait,
-		Connections: n.sessions.Conns.Count(), Memory: n.Memory(),
+		Holders: tables.Holders, Connections: n.sessions.Conns.Count(), Memory: n.Memory(),
 	}
 	s.TimedOut += traffic.Timeouts
 	for reason, count := range tables.Refused {

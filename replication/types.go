@@ -47,6 +47,7 @@ type (
 // The types that describe locks.
 type (
 	Lock           = shards.Lock
+	HolderPage     = shards.HolderPage
 	Waiter         = shards.Waiter
 	Listing        = shards.Listing
 	KeyFilter      = shards.KeyFilter
@@ -55,6 +56,9 @@ type (
 	Tally          = shards.Tally
 	Histogram      = shards.Histogram
 )
+
+// MaxListedHolders is the greatest size of a [HolderPage].
+const MaxListedHolders = shards.MaxListedHolders
 
 // Bounds are the upper bounds of a histogram's buckets. The last bucket has none.
 var Bounds = shards.Bounds

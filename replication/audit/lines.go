@@ -61,9 +61,21 @@ func (t *Trail) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) {
 	for i := range effects {
 		e := &effects[i]
 		if event, extra := describe(e, effects[i:], cause); event != "" && !e.Echo {
-			t.add(line{event: event, key: string(e.Key), token: e.Token, owner: new(*e.Owner), extra: extra})
+			t.add(line{event: event, key: string(e.Key), token: e.Token, owner: new(*e.Owner), extra: appendKind(extra, e.Limit)})
 		}
 	}
+}
+
+// appendKind adds no field for an exclusive lock.
+func appendKind(fields []zap.Field, limit lockcore.Limit) []zap.Field {
+	kind, holders := shards.KindOf(limit)
+	if limit.Shared() {
+		fields = append(fields, zap.String("kind", kind))
+	}
+	if holders > 0 {
+		fields = append(fields, zap.Uint32("max_holders", holders))
+	}
+	return fields
 }
 
 // describe returns the event for an effect, or "" if the trail does not record it.
@@ -76,6 +88,9 @@ func describe(e *lockcore.Effect, following []lockcore.Effect, cause shards.Caus
 		}
 		return event, []zap.Field{zap.Duration("waited", e.Age), zap.Duration("lease", e.Lease)}
 	case lockcore.Expired:
+		if e.Planned {
+			return eventReleased, []zap.Field{zap.Duration("held", e.Age), zap.Bool("delayed", true)}
+		}
 		return eventExpired, []zap.Field{zap.Duration("held", e.Age), zap.Int("waiters", e.Waiters)}
 	case lockcore.Released:
 		return describeRelease(e, following, cause)

@@ -38,6 +38,8 @@ type Event struct {
 	Key   string
 	Token uint64
 	Owner lockcore.Owner
+	// Limit is how many holders the lock tolerates. It is not set for a conflict.
+	Limit lockcore.Limit
 	// For is how long the acquire waited, or how long the key was held.
 	For time.Duration
 	// Waiters is the length of the queue when a lease expired.

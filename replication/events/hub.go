@@ -47,10 +47,10 @@ func (w *Watcher) Close() {
 	w.hub.remove(w)
 }
 
-// The hub remembers this many notable events in each of three lists.
+// The hub remembers this many notable events in each of four lists.
 const (
 	maxRecentEach = 50
-	maxRecent     = 3 * maxRecentEach
+	maxRecent     = 4 * maxRecentEach
 )
 
 // Hub publishes events to watchers. Its methods may be called concurrently.
@@ -65,9 +65,9 @@ type Hub struct {
 	lastID   uint64
 	watchers map[*Watcher]struct{}
 	// The recent notable events are in separate lists, because a client can cause expiries at any
-	// rate and must not push out the others.
-	expiries, conflicts, others []Event
-	closed                      bool
+	// rate, and one request can force-release many holders. Neither must push out the others.
+	expiries, conflicts, forced, others []Event
+	closed                              bool
 }
 
 // NewHub returns a hub without watchers.
@@ -83,7 +83,7 @@ func (h *Hub) Watch(watch Watch) *Watcher {
 	defer h.mu.Unlock()
 	w := &Watcher{watch: watch, hub: h, c: make(chan Event, watch.Buffer+maxRecent)}
 	w.C = w.c
-	recent := slices.Concat(h.expiries, h.conflicts, h.others)
+	recent := slices.Concat(h.expiries, h.conflicts, h.forced, h.others)
 	slices.SortFunc(recent, func(a, b Event) int { return cmp.Compare(a.ID, b.ID) })
 	for _, e := range recent {
 		if watch.matches(&e) {
@@ -130,6 +130,8 @@ func (h *Hub) Publish(e Event) {
 		h.expiries = appendRecent(h.expiries, e)
 	case e.Kind == Conflict:
 		h.conflicts = appendRecent(h.conflicts, e)
+	case e.Kind == Forced:
+		h.forced = appendRecent(h.forced, e)
 	default:
 		h.others = appendRecent(h.others, e)
 	}

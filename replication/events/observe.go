@@ -18,7 +18,7 @@ func (h *Hub) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) 
 	filters, forced := *h.filters.Load(), cause.ForcedBy != nil
 	for i := range effects {
 		e := &effects[i]
-		notable := forced || e.Kind == lockcore.Expired && e.Waiters > 0
+		notable := forced || e.Kind == lockcore.Expired && e.Waiters > 0 && !e.Planned
 		if !notable && len(filters) == 0 || e.Echo {
 			continue
 		}
@@ -33,7 +33,7 @@ func (h *Hub) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) 
 
 // fill converts an effect, and reports whether there is an event for it. The key is not copied.
 func (e *Event) fill(effect *lockcore.Effect, forced bool) bool {
-	*e = Event{Key: unsafe.String(unsafe.SliceData(effect.Key), len(effect.Key)), Token: effect.Token, For: effect.Age}
+	*e = Event{Key: unsafe.String(unsafe.SliceData(effect.Key), len(effect.Key)), Token: effect.Token, Limit: effect.Limit, For: effect.Age}
 	switch effect.Kind {
 	case lockcore.Granted:
 		e.Kind = Granted
@@ -44,6 +44,9 @@ func (e *Event) fill(effect *lockcore.Effect, forced bool) bool {
 		}
 	case lockcore.Expired:
 		e.Kind, e.Waiters = Expired, effect.Waiters
+		if effect.Planned {
+			e.Kind, e.Waiters = Released, 0
+		}
 	default:
 		return false
 	}

@@ -21,7 +21,8 @@ var (
 	ErrTaken       = errors.New("the key is held with another token")
 )
 
-// ForceRelease releases a lock on behalf of an operator, and returns it as it was.
+// ForceRelease releases a lock on behalf of an operator, and returns it as it was. The key's other
+// holders keep their locks.
 func (set *Set) ForceRelease(key string, token uint64, by Operator) (Lock, error) {
 	s := set.Of([]byte(key))
 	at, ok := s.Lock(set.env.Now())
@@ -30,6 +31,9 @@ func (set *Set) ForceRelease(key string, token uint64, by Operator) (Lock, error
 		return Lock{}, ErrNotDeciding
 	}
 	seen, _, _ := s.Table.Look(at, []byte(key), 0)
+	if found := s.Table.HoldersAfter(at, []byte(key), token-1, 1); len(found) > 0 {
+		seen.Held = found[0] // If its token is another, the release fails.
+	}
 	released := lockOf(&seen)
 	effects := s.Table.Release(at, &lockcore.Release{Token: token, Key: []byte(key)})
 	if last := &effects[len(effects)-1]; last.Refuses(lockcore.OpRelease) {

@@ -8,7 +8,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// Lock describes a key that is held or waited for.
+// Lock describes a key that is held or waited for. Of several holders it describes one, by default
+// the holder with the greatest token.
 type Lock struct {
 	Key string
 	// Token is 0 if the key has no holder, because all its waiters are disconnected. Holder, Lease,
@@ -21,11 +22,15 @@ type Lock struct {
 	// Waiters is the length of the queue, and Waited how long its first acquire has waited.
 	Waiters int
 	Waited  time.Duration
+	// Limit is how many holders this holder tolerates, and Holders how many the key has.
+	Limit   lockcore.Limit
+	Holders int
 }
 
 func lockOf(s *lockcore.Seen) Lock {
 	l := Lock{
 		Key: string(s.Key), Token: s.Token, Lease: s.Lease, Left: s.Left, Age: s.Age, Waiters: s.Waiters, Waited: s.Waited,
+		Limit: s.Limit, Holders: s.Holders,
 	}
 	if s.Owner != nil {
 		l.Holder = s.Owner.Named()
@@ -41,6 +46,8 @@ type Waiter struct {
 	Lease, Left, Age time.Duration
 	// Away reports whether the waiter is disconnected. It is skipped until its client returns.
 	Away bool
+	// Limit is how many holders the acquire tolerates.
+	Limit lockcore.Limit
 }
 
 // maxListedWaiters bounds the time for which Inspect blocks a shard.
@@ -53,9 +60,36 @@ func (set *Set) Inspect(key string) (lock Lock, queue []Waiter, ok bool) {
 	defer s.mu.Unlock()
 	seen, waiting, ok := s.Table.Look(s.now(), []byte(key), maxListedWaiters)
 	for _, w := range waiting {
-		queue = append(queue, Waiter{Owner: w.Owner.Named(), Lease: w.Lease, Left: w.Left, Age: w.Age, Away: w.Away})
+		queue = append(queue, Waiter{Owner: w.Owner.Named(), Lease: w.Lease, Left: w.Left, Age: w.Age, Away: w.Away, Limit: w.Limit})
 	}
 	return lockOf(&seen), queue, ok
+}
+
+// MaxListedHolders bounds the time for which Holders blocks a shard.
+const MaxListedHolders = 1000
+
+// HolderPage is a page of one key's holders.
+type HolderPage struct {
+	// Newest describes the holder with the greatest token, on whichever page it is.
+	Newest Lock
+	// Locks has one entry for each holder, from the smallest token up.
+	Locks []Lock
+	// More reports whether a next page exists.
+	More bool
+}
+
+// Holders returns up to limit holders of a key whose tokens are greater than after.
+func (set *Set) Holders(key string, after uint64, limit int) (page HolderPage) {
+	limit = min(limit, MaxListedHolders)
+	set.Of([]byte(key)).With(set.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
+		seen, _, _ := t.Look(at, []byte(key), 0)
+		page.Newest = lockOf(&seen)
+		for _, seen.Held = range t.HoldersAfter(at, []byte(key), after, limit) {
+			page.Locks = append(page.Locks, lockOf(&seen))
+		}
+		page.More = seen.Token < page.Newest.Token
+	})
+	return page
 }
 
 // Listing selects a page of keys.

@@ -100,6 +100,7 @@ func (set *Set) Promote() {
 	set.each(func(s *Shard) {
 		s.Table.Promote(s.now())
 		s.closedConns = nil
+		s.planned = nil
 	})
 }
 

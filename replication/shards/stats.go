@@ -12,7 +12,7 @@ type Tally struct {
 	Granted uint64
 	// TimedOut counts the acquires whose wait ended without a grant.
 	TimedOut uint64
-	// Released includes Forced, the releases by operators.
+	// Released includes Forced, the releases by operators, and the expiries that holders planned.
 	Released, Forced uint64
 	// Expired includes ExpiredWaited, the expired leases whose keys had waiters.
 	Expired, ExpiredWaited uint64
@@ -73,11 +73,15 @@ func (t *Tally) count(e *lockcore.Effect, forced bool) {
 		}
 		t.Holds.observe(e.Age)
 	case lockcore.Expired:
+		t.Holds.observe(e.Age)
+		if e.Planned {
+			t.Released++
+			return
+		}
 		t.Expired++
 		if e.Waiters > 0 {
 			t.ExpiredWaited++
 		}
-		t.Holds.observe(e.Age)
 	case lockcore.Refused:
 		t.refused[e.Refusal]++
 	}
@@ -103,8 +107,8 @@ type Stats struct {
 	// Refused is indexed by [lockcore.Refusal].
 	Refused refusals
 
-	Held, Waiting, Contended int
-	LongestWait              time.Duration
+	Held, Holders, Waiting, Contended int
+	LongestWait                       time.Duration
 }
 
 // Stats sums up the shards. It visits every key with waiters.
@@ -112,6 +116,7 @@ func (set *Set) Stats() (stats Stats) {
 	set.each(func(s *Shard) {
 		stats.Tally.add(&s.tally)
 		stats.Held += s.Table.Held()
+		stats.Holders += s.Table.Leases()
 		stats.Waiting += s.Table.Waiting()
 	})
 	stats.Refused = stats.Tally.refused
