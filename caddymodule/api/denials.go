@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -55,7 +56,7 @@ func serveDenials(v *view, w http.ResponseWriter, r *http.Request) error {
 func denialOf(d *replication.Denial) Denial {
 	return Denial{
 		Reason: string(d.Reason), Limit: d.Limit, Op: d.Op.Name(), Key: KeyOf(d.Key),
-		Owner: Owner{Client: d.Client, Identity: d.Identity, Address: d.Addr},
+		Owner: ownerOf(lockcore.Owner{Client: d.Client, Identity: d.Identity, Addr: d.Addr}),
 		Count: d.Count, First: d.First.UTC().Truncate(time.Millisecond), Last: d.Last.UTC().Truncate(time.Millisecond),
 	}
 }

@@ -2,7 +2,7 @@
 //
 //	GET    /status                   the node, its peers, counters and limits
 //	GET    /keys?prefix=&limit=…     keys that are held or waited for, paginated
-//	GET    /keys/{key}               one key with its holder and its queue
+//	GET    /keys/{key}               one key with its holders and its queue
 //	GET    /browse?delimiter=…       like /keys, but sorted, and grouped by prefix
 //	GET    /contended?limit=         the keys with the longest waits and the most waiters
 //	GET    /usages                   each identity's usage and limits
@@ -10,6 +10,7 @@
 //	GET    /may?identity=&op=&key=   a dry run of the access rules
 //	GET    /events?prefix=&kinds=    lock and role changes, as server-sent events
 //	DELETE /keys/{key}?token=        force-releases the lock that has this token
+//	DELETE /keys/{key}?through=      force-releases the key's locks up to this token
 //
 // The [Handler] does not depend on Caddy. The admin endpoint and the status page each mount one.
 // Clients can decode responses into the types of this package.

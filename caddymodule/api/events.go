@@ -55,6 +55,8 @@ type LockEvent struct {
 	// Lost is set for "conflict", when two active nodes both granted the key. It is the lock that
 	// was discarded. Token and Holder describe the lock that was kept.
 	Lost *LostLock `json:"lost,omitempty"`
+	// Sharing is not set for "conflict".
+	Sharing
 }
 
 // LostLock is the lock that was discarded in a conflict.
@@ -208,6 +210,8 @@ func eventOf(e *replication.Event) Event {
 	event.LockEvent = &LockEvent{Key: KeyOf(e.Key), Token: e.Token, Holder: ownerOf(e.Owner), Waiters: e.Waiters, For: Seconds(e.For)}
 	if e.Kind == replication.EventConflict {
 		event.Lost = &LostLock{Token: e.LostToken, Holder: ownerOf(e.LostOwner)}
+	} else {
+		event.Sharing = sharingOf(e.Limit)
 	}
 	return event
 }

@@ -27,7 +27,7 @@ func FuzzHandler(f *testing.F) {
 		"GET /status", "GET /keys", "GET /keys?prefix=a&limit=1&held=true&waiting=false", "GET /keys?after=YQ&limit=3",
 		"GET /keys?limit=-1", "GET /keys?limit=1&limit=2", "GET /keys?after=%00", "GET /contended?limit=100", "GET /events?kinds=notable,role&prefix=%zz",
 		"GET /keys/%2E%2E", "GET /keys/?key=%FF", "GET /keys/a?key=a", "DELETE /keys/%25?token=18446744073709551615", "DELETE /keys//a?token=1",
-		"GET /browse?prefix=a&delimiter=/", "POST /status", "GET /../keys", "GET http://x/keys?%", "OPTIONS *",
+		"GET /browse?prefix=a&delimiter=/", "POST /status", "GET /../keys", "GET http://x/keys?%", "OPTIONS *", "GET /keys/a?after=1&limit=1", "DELETE /keys/a?through=1",
 	} {
 		f.Add(target)
 	}

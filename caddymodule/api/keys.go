@@ -1,14 +1,12 @@
 package api
 
 import (
+	"cmp"
 	"encoding/base64"
 	"net/http"
 	"strconv"
 	"strings"
 
-	"go.uber.org/zap"
-
-	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -37,6 +35,9 @@ func serveKeys(v *view, w http.ResponseWriter, r *http.Request) error {
 		return nil // The client is gone.
 	}
 	page := Page{Source: source(v.node), Keys: locksOf(locks), More: more}
+	for i := range page.Keys {
+		v.addHolds(&page.Keys[i], 0, holdsPerListedKey)
+	}
 	if more {
 		page.After = cursor.EncodeToString([]byte(locks[len(locks)-1].Key))
 	}
@@ -78,7 +79,15 @@ func serveContended(v *view, w http.ResponseWriter, r *http.Request) error {
 }
 
 func serveKey(v *view, w http.ResponseWriter, r *http.Request) error {
-	key, _, err := parseKey(r)
+	key, p, err := parseKey(r, "after", "limit")
+	if err != nil {
+		return err
+	}
+	after, err := strconv.ParseUint(cmp.Or(p.Get("after"), "0"), 10, 64)
+	if err != nil {
+		return errorf(http.StatusBadRequest, "invalid after %q; use the last token of the previous page", p.Get("after"))
+	}
+	limit, err := p.number("limit", replication.MaxListedHolders, replication.MaxListedHolders)
 	if err != nil {
 		return err
 	}
@@ -87,6 +96,7 @@ func serveKey(v *view, w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	detail := Detail{Source: source(v.node), Lock: lockOf(&lock), Queue: waitersOf(queue), MayForceRelease: v.mayForceRelease(key)}
+	v.addHolds(&detail.Lock, after, limit)
 	if detail.Role == string(role.Standby) {
 		for i := range detail.Queue {
 			detail.Queue[i].Away = false // Only the active node knows whether a waiter is connected.
@@ -112,29 +122,4 @@ func parseKey(r *http.Request, more ...string) (string, parameters, error) {
 		return "", p, errorf(http.StatusBadRequest, "missing key; put it in the path, percent-encoded, or in ?key=")
 	}
 	return key, p, nil
-}
-
-// serveForceRelease ends a lock, which passes the key to the next waiter.
-func (h *Handler) serveForceRelease(v *view, w http.ResponseWriter, r *http.Request) error {
-	if h.config.ReadOnly {
-		return errorf(http.StatusForbidden, "force-release is disabled on this endpoint")
-	}
-	key, p, err := parseKey(r, "token")
-	if err != nil {
-		return err
-	}
-	token, err := strconv.ParseUint(p.Get("token"), 10, 64)
-	if err != nil || token == 0 {
-		return errorf(http.StatusBadRequest, "invalid token %q; pass the token of the lock to release", p.Get("token"))
-	}
-	by := h.RequesterOf(v.operator, r)
-	lock, err := v.forceRelease(key, token, by)
-	if err != nil {
-		return err
-	}
-	h.config.Log().Warn("lock force-released",
-		zap.String("event", "force-released"), zap.String("key", key), zap.String("token", wire.FormatToken(token)), zap.Int("waiters", lock.Waiters),
-		zap.String("identity", lock.Holder.Identity), zap.String("client", lock.Holder.Client), zap.String("client_addr", lock.Holder.Addr),
-		zap.String("by", by.Addr), zap.String("by_user", by.User), zap.String("operator", by.Operator))
-	return writeJSON(w, lockOf(&lock))
 }

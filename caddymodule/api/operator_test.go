@@ -80,6 +80,7 @@ func TestOperatorRightsMatrix(t *testing.T) {
 		var seen []string
 		for _, key := range keys {
 			may["GET /keys/"+key], may["DELETE /keys/"+key+"?token=1"] = d.mayLook(key), d.mayForceRelease(key)
+			may["GET /keys/"+key+"?after=1"], may["DELETE /keys/"+key+"?through=1"] = d.mayLook(key), d.mayForceRelease(key)
 			if d.mayLook(key) {
 				seen = append(seen, key)
 			}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/api/jsontypes"
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -55,23 +56,31 @@ type Owner struct {
 	Identity string `json:"identity,omitempty"`
 	// Address is the client's remote address.
 	Address string `json:"address"`
+	// ClientName is the name in the client's ID, if any, as "name@host" or "name". Unlike Identity,
+	// it is not verified.
+	ClientName string `json:"client_name,omitempty"`
 }
 
 func ownerOf(o lockcore.Owner) Owner {
-	return Owner{Client: o.Client, Identity: o.Identity, Address: o.Addr}
+	return Owner{Client: o.Client, Identity: o.Identity, Address: o.Addr, ClientName: wire.ClientName(o.Client)}
 }
 
 // Lock is a key that is held or waited for.
 type Lock struct {
 	Key
-	// Hold is nil if the key has no holder, which happens when all its waiters are disconnected.
+	// Hold describes the holder with the greatest token. It is nil if the key has no holder, which
+	// happens when all its waiters are disconnected.
 	*Hold
 	Waiters int `json:"waiters"`
 	// LongestWait is the age of the oldest current waiter.
 	LongestWait Seconds `json:"longest_wait"`
+	// Holders is the number of holders. Earlier releases do not send it.
+	Holders int `json:"holders,omitempty"`
+	// HoldList is set in a [Page] or a [Detail] if the key has several holders.
+	*HoldList
 }
 
-// Hold describes the current grant of a key.
+// Hold describes one current grant of a key.
 type Hold struct {
 	Token  uint64 `json:"token,string"`
 	Holder Owner  `json:"holder"`
@@ -81,13 +90,14 @@ type Hold struct {
 	HeldFor   Seconds `json:"held_for"`
 	// GrantedAt is the time of the response minus HeldFor.
 	GrantedAt time.Time `json:"granted_at"`
+	Sharing
 }
 
 func lockOf(l *replication.Lock) Lock {
-	lock := Lock{Key: KeyOf(l.Key), Waiters: l.Waiters, LongestWait: Seconds(l.Waited)}
+	lock := Lock{Key: KeyOf(l.Key), Waiters: l.Waiters, LongestWait: Seconds(l.Waited), Holders: l.Holders}
 	if l.Token != 0 {
 		lock.Hold = &Hold{
-			Token: l.Token, Holder: ownerOf(l.Holder),
+			Token: l.Token, Holder: ownerOf(l.Holder), Sharing: sharingOf(l.Limit),
 			Lease: Seconds(l.Lease), LeaseLeft: Seconds(l.Left), HeldFor: Seconds(l.Age),
 			GrantedAt: time.Now().Add(-l.Age).UTC().Truncate(time.Millisecond),
 		}
@@ -114,12 +124,13 @@ type Waiter struct {
 	// Away reports whether the waiter is disconnected, and so is skipped until it reconnects. It is
 	// always false on a standby.
 	Away bool `json:"away"`
+	Sharing
 }
 
 func waitersOf(list []replication.Waiter) []Waiter {
 	waiters := make([]Waiter, len(list))
 	for i, w := range list {
-		waiters[i] = Waiter{Owner: ownerOf(w.Owner), Waited: Seconds(w.Age), Lease: Seconds(w.Lease), Away: w.Away}
+		waiters[i] = Waiter{Owner: ownerOf(w.Owner), Waited: Seconds(w.Age), Lease: Seconds(w.Lease), Away: w.Away, Sharing: sharingOf(w.Limit)}
 		if w.Left != lockcore.Forever {
 			waiters[i].WaitLeft = new(Seconds(w.Left))
 		}

@@ -33,14 +33,17 @@ type server struct {
 	http    *httptest.Server
 	locks   *client.Client
 	log     *observer.ObservedLogs
+	// nodeLog has the node's log and its audit trail.
+	nodeLog *observer.ObservedLogs
 }
 
 func newServer(t *testing.T) *server {
 	t.Helper()
 	t.Parallel()
 	core, log := observer.New(zapcore.InfoLevel)
-	s := &server{t: t, node: replication.NewNode(), log: log}
-	env := replication.Settings{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.NewNop()}
+	nodeCore, nodeLog := observer.New(zapcore.InfoLevel)
+	s := &server{t: t, node: replication.NewNode(), log: log, nodeLog: nodeLog}
+	env := replication.Settings{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.New(nodeCore), Audit: zap.New(nodeCore)}
 	if err := s.node.Start(t.Context(), env); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +91,7 @@ func (s *server) newClient() *client.Client {
 			}()
 		}
 	}()
-	locks, err := client.New([]string{listener.Addr().String()})
+	locks, err := client.New([]string{listener.Addr().String()}, client.WithName("tester"))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -99,11 +102,11 @@ func (s *server) newClient() *client.Client {
 	return locks
 }
 
-func (s *server) acquire(key string) *client.Lock {
+func (s *server) acquire(key string, options ...client.LockOption) *client.Lock {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), testTimeout)
 	defer cancel()
-	lock, err := s.locks.Acquire(ctx, key, client.WithLease(time.Hour))
+	lock, err := s.locks.Acquire(ctx, key, append(options, client.WithLease(time.Hour))...)
 	if err != nil {
 		s.t.Fatalf("acquiring %q: %v", key, err)
 	}
@@ -111,12 +114,12 @@ func (s *server) acquire(key string) *client.Lock {
 }
 
 // addWaiter queues a new client for a held key. The channel receives the result of its acquire.
-func (s *server) addWaiter(key string) (ended <-chan error) {
+func (s *server) addWaiter(key string, options ...client.LockOption) (ended <-chan error) {
 	s.t.Helper()
 	before, _, _ := s.node.Lock(key)
 	locks, outcome := s.newClient(), make(chan error, 1)
 	go func() {
-		_, err := locks.Acquire(s.t.Context(), key, client.WithLease(time.Hour))
+		_, err := locks.Acquire(s.t.Context(), key, append(options, client.WithLease(time.Hour))...)
 		outcome <- err
 	}()
 	s.eventually("the client is queued", func() bool {

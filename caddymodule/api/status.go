@@ -27,6 +27,8 @@ type Status struct {
 	// Held counts the held keys and Waiting the waiters.
 	Held    int `json:"held"`
 	Waiting int `json:"waiting"`
+	// Holders counts the holders of all keys. Each one counts against the limit on keys.
+	Holders int `json:"holders"`
 	// WaitingIsLeast reports whether Waiting is only a lower bound. An active node of an earlier
 	// release does not send the number to its standbys.
 	WaitingIsLeast bool `json:"waiting_is_least"`
@@ -71,6 +73,11 @@ type Peer struct {
 	HeldOff Seconds `json:"held_off"`
 	// Error describes a problem with the peer, such as why there is no link.
 	Error string `json:"error"`
+	// BlocksShared reports whether the peer runs a release without shared locks, so that the
+	// cluster refuses them.
+	BlocksShared bool `json:"blocks_shared"`
+	// CopyWithheld reports whether such a peer gets no copy until the shared locks have ended.
+	CopyWithheld bool `json:"copy_withheld"`
 }
 
 // Totals counts the responding node's decisions since its process started.
@@ -123,7 +130,7 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 		Version:    version(), Started: started.UTC().Truncate(time.Millisecond), Uptime: Seconds(time.Since(started)),
 		Peers: peersOf(status.Peers),
 		Held:  stats.Held, Waiting: waiting, WaitingIsLeast: lowerBound, Contended: stats.Contended, LongestWait: Seconds(stats.LongestWait),
-		Connections: stats.Connections, Crowd: v.connectionSummary(), Memory: stats.Memory.Taken,
+		Holders: stats.Holders, Connections: stats.Connections, Crowd: v.connectionSummary(), Memory: stats.Memory.Taken,
 		Totals: totalsOf(&stats),
 		Limits: Limits{
 			MaxLease: Seconds(limits.MaxLease), MaxKeys: limits.MaxKeys, MaxWaitersPerKey: limits.MaxWaitersPerKey,
@@ -170,7 +177,7 @@ func peersOf(list []replication.Peer) []Peer {
 	for i, p := range list {
 		peers[i] = Peer{
 			Address: p.Address, This: p.This, Role: string(p.Role), Linked: p.Linked, Synced: p.Synced,
-			HeldOff: Seconds(p.HeldOff), Error: p.Trouble,
+			HeldOff: Seconds(p.HeldOff), Error: p.Trouble, BlocksShared: p.Old, CopyWithheld: p.CopyWithheld,
 		}
 		if p.Measured {
 			peers[i].Lag, peers[i].LagTime = new(p.Missing), new(Seconds(p.Behind))

@@ -113,10 +113,17 @@ func (v *view) mayForceRelease(key string) bool {
 	return !v.readOnly && v.operator.May(access.ForceRelease, []byte(key))
 }
 
+func (v *view) requireForceRelease(key string) error {
+	if v.mayForceRelease(key) {
+		return nil
+	}
+	return v.forbidden("force-release", "force_release", key)
+}
+
 // forceRelease ends a lock. The error for a forbidden key does not reveal whether it is held.
 func (v *view) forceRelease(key string, token uint64, by replication.Requester) (lock replication.Lock, err error) {
-	if !v.mayForceRelease(key) {
-		return lock, v.forbidden("force-release", "force_release", key)
+	if err := v.requireForceRelease(key); err != nil {
+		return lock, err
 	}
 	if node, ok := v.node.(extendedNode); ok {
 		lock, err = node.ForceReleaseFor(key, token, by)

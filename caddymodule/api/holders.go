@@ -1,0 +1,72 @@
+package api
+
+import (
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/shards"
+)
+
+// holdsPerListedKey limits the holders of each key in a [Page].
+const holdsPerListedKey = 10
+
+// The values of [Sharing.Kind].
+const (
+	KindExclusive = shards.KindExclusive
+	KindShared    = shards.KindShared
+	KindSemaphore = shards.KindSemaphore
+)
+
+// Sharing says how many holders an acquire tolerates.
+type Sharing struct {
+	// Kind is empty in a response from an earlier release, whose locks are all exclusive.
+	Kind string `json:"kind,omitempty"`
+	// MaxHolders is the limit of a semaphore.
+	MaxHolders uint32 `json:"max_holders,omitempty"`
+}
+
+func sharingOf(limit lockcore.Limit) (s Sharing) {
+	s.Kind, s.MaxHolders = shards.KindOf(limit)
+	return s
+}
+
+// HoldList is a page of one key's holders, from the smallest token up.
+type HoldList struct {
+	Holds []Hold `json:"holds"`
+	// MoreHolds reports whether there is a next page. To get it, ask for the key with the last
+	// token as the parameter "after".
+	MoreHolds bool `json:"more_holds"`
+}
+
+// sharingNode is a [Node] whose keys can have several holders.
+type sharingNode interface {
+	Holders(key string, after uint64, limit int) replication.HolderPage
+}
+
+var _ sharingNode = (*replication.Node)(nil)
+
+// holders returns a page of a key's holders. The caller has checked the operator's rights.
+func (v *view) holders(key string, after uint64, limit int) (page replication.HolderPage) {
+	if node, ok := v.node.(sharingNode); ok {
+		return node.Holders(key, after, limit)
+	}
+	if page.Newest, _, _ = v.node.Lock(key); page.Newest.Token > after {
+		page.Locks = []replication.Lock{page.Newest}
+	}
+	return page
+}
+
+// addHolds adds a page of holders to a lock that has several, or to any lock if the page is not the
+// first. The holders may have changed since the lock was read, so it updates the lock to match.
+func (v *view) addHolds(lock *Lock, after uint64, limit int) {
+	if lock.Holders <= 1 && after == 0 {
+		return
+	}
+	page := v.holders(lock.Raw(), after, limit)
+	if page.Newest.Token != 0 {
+		lock.Hold, lock.Holders = lockOf(&page.Newest).Hold, page.Newest.Holders
+	}
+	lock.HoldList = &HoldList{Holds: make([]Hold, len(page.Locks)), MoreHolds: page.More}
+	for i := range page.Locks {
+		lock.Holds[i] = *lockOf(&page.Locks[i]).Hold
+	}
+}
