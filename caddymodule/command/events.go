@@ -154,8 +154,8 @@ func colourOf(e *api.Event) colour {
 	return plain
 }
 
-// fitEvent fits an event into width columns. It drops the client ID and then shortens the key, to
-// keep the holder and the duration. A conflict is never shortened.
+// fitEvent fits an event into width columns. It abbreviates the client and then shortens the key,
+// to keep the holder and the duration. A conflict is never shortened.
 func fitEvent(e *api.Event, width int) string {
 	text := eventText(e)
 	switch {
@@ -196,6 +196,9 @@ func eventText(e *api.Event) string {
 		verb = "waited"
 	}
 	text := fmt.Sprintf("%s  %s %s %s", cli.QuoteKey(e.Raw()), ownerText(&e.Holder), verb, formatDuration(e.For))
+	if isShared(e.Sharing) {
+		text += ", " + kindText(e.Sharing)
+	}
 	if e.Waiters > 0 {
 		text += ", " + cli.Count(e.Waiters, "waiter", "waiters")
 	}

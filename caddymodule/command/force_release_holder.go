@@ -4,28 +4,24 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// isOwner reports whether name is the client's identity, its ID, or its address with or without the
-// port.
-func isOwner(o *api.Owner, name string) bool {
-	host, _, _ := net.SplitHostPort(o.Address)
-	return name != "" && slices.Contains([]string{o.Identity, o.Client, o.Address, host}, name)
-}
-
 // runForHolder force-releases all of one client's locks, optionally under a prefix.
 func (f *forceRelease) runForHolder(ctx context.Context, args []string) error {
 	prefix, err := cli.OptionalPrefix(args)
+	if f.exact {
+		prefix, err = cli.OneKey(args)
+	}
 	switch {
 	case f.holder == "": // Probably an unset variable in a script.
-		return cli.UsageErrorf("--holder is empty; pass the client's identity, ID or address")
+		return cli.UsageErrorf("--holder is empty; pass the client's identity, name, ID or address")
 	case f.flags.Changed("token"):
 		return cli.UsageErrorf("--token and --holder cannot be combined")
 	case err != nil:
@@ -36,9 +32,6 @@ func (f *forceRelease) runForHolder(ctx context.Context, args []string) error {
 	locks, err := f.locksOf(ctx, prefix)
 	if err != nil {
 		return err
-	}
-	if len(locks) == 0 {
-		return cli.ExitErrorf(cli.ExitNotHeld, "%s holds no key that begins with %q", printable(f.holder), prefix)
 	}
 	total := cli.Count(len(locks), "lock", "locks")
 	if !f.yes {
@@ -63,13 +56,42 @@ func (f *forceRelease) runForHolder(ctx context.Context, args []string) error {
 // maxPreviewLocks limits the locks shown before the confirmation prompt.
 const maxPreviewLocks = 10
 
+// locksOf returns an entry for each lock that --holder selects. It fails if there is none.
 func (f *forceRelease) locksOf(ctx context.Context, prefix string) (locks []api.Lock, err error) {
 	l := &list{admin: f.admin, holder: f.holder, limit: math.MaxInt}
 	_, err = l.pages(ctx, url.Values{"prefix": {prefix}, "held": {"true"}}, func(_ api.Source, keys []api.Lock) error {
-		locks = append(locks, keys...)
+		for _, key := range keys {
+			if f.exact && key.Raw() != prefix {
+				continue
+			}
+			for _, hold := range holdsOf(&key) {
+				locks = append(locks, api.Lock{Key: key.Key, Hold: &hold, Waiters: key.Waiters, LongestWait: key.LongestWait})
+			}
+		}
 		return nil
 	})
-	return locks, err
+	switch {
+	case err != nil:
+		return nil, err
+	case len(locks) > 0:
+		return withoutNamesakes(locks, f.holder)
+	case f.exact:
+		return nil, cli.ExitErrorf(cli.ExitNotHeld, "%s does not hold %q", printable(f.holder), prefix)
+	}
+	return nil, cli.ExitErrorf(cli.ExitNotHeld, "%s holds no key that begins with %q", printable(f.holder), prefix)
+}
+
+// withoutNamesakes drops the locks that match only by a client's own name, unless holder clearly
+// means that name. Any program can be called like an identity.
+func withoutNamesakes(locks []api.Lock, holder string) ([]api.Lock, error) {
+	owned := slices.DeleteFunc(slices.Clone(locks), func(l api.Lock) bool { return !isOwner(&l.Holder, holder) })
+	switch {
+	case len(owned) > 0:
+		return owned, nil
+	case strings.Contains(holder, "@"):
+		return locks, nil
+	}
+	return nil, cli.ExitErrorf(cli.ExitNotHeld, "no holder has the identity %[1]s; for the clients that chose this name, pass --holder %[1]s@", printable(holder))
 }
 
 // alreadyEnded reports whether a force-release failed because the lock had already ended.
@@ -78,5 +100,12 @@ func (f *forceRelease) alreadyEnded(ctx context.Context, failure error, lock *ap
 		return cli.ExitCode(failure) == cli.ExitNotHeld
 	}
 	current, err := f.admin.lock(ctx, lock.Raw())
-	return cli.ExitCode(err) == cli.ExitNotHeld || err == nil && (current.Hold == nil || current.Token != lock.Token)
+	if err == nil && current.HoldList != nil && current.MoreHolds {
+		current = new(api.Detail)
+		err = f.admin.get(ctx, keyPath, url.Values{"key": {lock.Raw()}, "after": {wire.FormatToken(lock.Token - 1)}, "limit": {"1"}}, current)
+	}
+	if err != nil {
+		return cli.ExitCode(err) == cli.ExitNotHeld
+	}
+	return !slices.ContainsFunc(holdsOf(&current.Lock), func(h api.Hold) bool { return h.Token == lock.Token })
 }

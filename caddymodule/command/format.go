@@ -57,16 +57,42 @@ func printableLines(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// ownerText formats a client's identity, ID and address.
+// clientLabel joins a client's identity and its own name, as one field. The name is always in
+// quotes, so that it cannot pass for an identity.
+func clientLabel(o *api.Owner) string {
+	switch {
+	case o.ClientName == "":
+		return o.Identity
+	case o.Identity == "":
+		return `"` + o.ClientName + `"`
+	}
+	return o.Identity + `:"` + o.ClientName + `"`
+}
+
+// ownerText formats a client's identity, its name or else its ID, and its address.
 func ownerText(o *api.Owner) string {
-	if names := strings.TrimSpace(o.Identity + " " + o.Client); names != "" {
+	names := clientLabel(o)
+	if o.ClientName == "" {
+		names = strings.TrimSpace(names + " " + o.Client)
+	}
+	if names != "" {
 		return printable(names + " at " + o.Address)
 	}
 	return printable(o.Address)
 }
 
-// holderName returns a client's identity, or its address if it is anonymous.
-func holderName(o *api.Owner) string { return cmp.Or(o.Identity, o.Address) }
+// holderName returns a client's identity and name, or its address if it has neither.
+func holderName(o *api.Owner) string { return cmp.Or(clientLabel(o), o.Address) }
+
+// kindText formats the kind of a lock as one field.
+func kindText(s api.Sharing) string {
+	if s.Kind == api.KindSemaphore {
+		return fmt.Sprintf("1-of-%d", s.MaxHolders)
+	}
+	return printable(cmp.Or(s.Kind, api.KindExclusive))
+}
+
+func isShared(s api.Sharing) bool { return kindText(s) != api.KindExclusive }
 
 // atLeast returns the prefix for a count that may be a lower bound.
 func atLeast(lowerBound bool) string {

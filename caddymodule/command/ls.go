@@ -23,6 +23,9 @@ const listHelp = `Lists the keys that begin with PREFIX and are held or waited f
 and numbers of waiters. On a terminal the table is shortened to fit. Keys are quoted
 as described in "caddy lock query --help".
 
+A key with several holders has a row for each of the first ten, or for each that
+matches --holder. A name in quotes is the client's own choice, and is not verified.
+
 It uses one node's admin endpoint. A standby may lag by a few milliseconds.
 
 ` + adminExitHelp
@@ -36,7 +39,7 @@ func newList(sys *cli.System) *cobra.Command {
 	l := &list{sys: sys, limit: defaultListLimit}
 	cmd := sys.Subcommand("ls [PREFIX] [flags]", "Lists keys that are held or waited for", listHelp, listExample, l.run)
 	cmd.Flags().BoolVar(&l.waiting, "waiting", false, "only keys with waiters")
-	cmd.Flags().StringVar(&l.holder, "holder", "", "only keys held by the client `NAME`: its identity, ID or address")
+	cmd.Flags().StringVar(&l.holder, "holder", "", "only keys held by the client `NAME`: its identity, name, ID or address")
 	cmd.Flags().IntVar(&l.limit, "limit", l.limit, "maximum number of keys")
 	cmd.Flags().BoolVar(&l.json, "json", false, "print a JSON object for each key, in no order")
 	l.admin = addAdminFlags(cmd, sys)
@@ -105,7 +108,10 @@ func (l *list) pages(ctx context.Context, query url.Values, visit func(api.Sourc
 		if err := l.admin.get(ctx, "/lock/keys", query, &page); err != nil {
 			return false, err
 		}
-		found := l.filterByHolder(page.Keys)
+		found, err := l.filterByHolder(ctx, page.Keys)
+		if err != nil {
+			return false, err
+		}
 		if len(found) > left {
 			return true, visit(page.Source, found[:left])
 		}
@@ -118,26 +124,54 @@ func (l *list) pages(ctx context.Context, query url.Values, visit func(api.Sourc
 	return true, nil
 }
 
-// filterByHolder applies --holder.
-func (l *list) filterByHolder(keys []api.Lock) []api.Lock {
+// filterByHolder applies --holder. The results describe only that client's locks, so that a script
+// cannot pick up another holder's token.
+func (l *list) filterByHolder(ctx context.Context, keys []api.Lock) (found []api.Lock, err error) {
 	if l.holder == "" {
-		return keys
+		return keys, nil
 	}
-	return slices.DeleteFunc(keys, func(k api.Lock) bool { return k.Hold == nil || !isOwner(&k.Holder, l.holder) })
+	for _, key := range keys {
+		if err := l.admin.fetchRemainingHolds(ctx, &key); err != nil {
+			return nil, err
+		}
+		holds := slices.DeleteFunc(holdsOf(&key), func(h api.Hold) bool { return !isOwner(&h.Holder, l.holder) && !hasName(&h.Holder, l.holder) })
+		if len(holds) == 0 {
+			continue
+		}
+		if key.HoldList != nil {
+			key.Hold, key.Holds = &holds[len(holds)-1], holds
+		}
+		found = append(found, key)
+	}
+	return found, nil
 }
 
 func lockRows(locks []api.Lock) [][]cell {
-	rows := [][]cell{cells("KEY", "HOLDER", "HELD", "LEFT", "WAITERS", "LONGEST")}
-	for _, l := range locks {
-		row := cells(cli.QuoteKey(l.Raw()), "none", "", "", "", "")
-		if l.Hold != nil {
-			row[1].text = printable(holderName(&l.Holder))
-			row[2].text, row[3].text = formatDuration(l.HeldFor), formatDuration(l.LeaseLeft)
-		}
-		if l.Waiters > 0 {
-			row[4].text, row[5].text = strconv.Itoa(l.Waiters), formatDuration(l.LongestWait)
-		}
-		rows = append(rows, row)
+	rows := [][]cell{cells("KEY", "HOLDER", "HELD", "LEFT", "KIND", "WAITERS", "LONGEST")}
+	for i := range locks {
+		rows = append(rows, keyRows(&locks[i])...)
+	}
+	if !slices.ContainsFunc(locks, func(l api.Lock) bool { return l.Hold != nil && isShared(l.Sharing) }) {
+		return withoutColumn(rows, "KIND")
+	}
+	return rows
+}
+
+// keyRows returns a row for each listed holder of a key, and one that counts the others. The first
+// row has the waiters.
+func keyRows(l *api.Lock) (rows [][]cell) {
+	key, holds := cli.QuoteKey(l.Raw()), holdsOf(l)
+	for _, h := range holds {
+		rows = append(rows, cells(key, printable(holderName(&h.Holder)), formatDuration(h.HeldFor), formatDuration(h.LeaseLeft), kindText(h.Sharing), "", ""))
+	}
+	switch others := l.Holders - len(holds); {
+	case len(holds) == 0:
+		rows = append(rows, cells(key, "none", "", "", "", "", ""))
+	case others > 0 && (l.HoldList == nil || l.MoreHolds):
+		rows = append(rows, cells(key, "and "+strconv.Itoa(others)+" more", "", "", "", "", ""))
+	}
+	if l.Waiters > 0 {
+		rows[0][5].text, rows[0][6].text = strconv.Itoa(l.Waiters), formatDuration(l.LongestWait)
 	}
 	return rows
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -62,7 +63,7 @@ func (o *operator) addWaiter(key string) {
 	})
 	o.eventually("the client is queued", func() bool {
 		held, _ := o.want(0, "query", key)
-		return strings.HasSuffix(held, "waiters=1\n")
+		return slices.Contains(strings.Fields(held), "waiters=1")
 	})
 }
 
@@ -82,7 +83,7 @@ func TestProcessOperatorFindsHolderAndForceReleases(t *testing.T) {
 	o.addWaiter("deploy/prod")
 
 	out, _ := o.wantAdmin(0, "status")
-	wantParts(t, out, "single node, no peers configured", "2 keys are held, 1 waiter", "deploy/prod  127.0.0.1:")
+	wantParts(t, out, "single node, no peers configured", "2 keys are held, 1 waiter", `deploy/prod  "`)
 	if strings.Contains(out, "deploy/test") {
 		t.Errorf("status lists a key without waiters:\n%s", out)
 	}

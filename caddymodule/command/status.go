@@ -119,6 +119,9 @@ func overview(s *api.Status) string {
 		text.WriteString(", version " + printable(s.Version))
 	}
 	fmt.Fprintf(&text, "\n%s held, ", cli.Count(s.Held, "key is", "keys are"))
+	if s.Holders > s.Held {
+		fmt.Fprintf(&text, "%d holders, ", s.Holders)
+	}
 	if s.WaitingIsLeast && s.Waiting == 0 {
 		text.WriteString("waiters known only to the active node")
 	} else {

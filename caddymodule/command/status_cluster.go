@@ -94,6 +94,8 @@ func peerState(p *api.Peer) cell {
 		return cell{"unreachable", red}
 	case p.Role == "active":
 		return cell{"serving clients", plain}
+	case p.CopyWithheld:
+		return cell{"no copy, needs an upgrade", red}
 	case p.Synced && p.HeldOff > 0:
 		return cell{"in sync, no failback for " + formatDuration(p.HeldOff), plain}
 	case p.Synced:
@@ -107,6 +109,9 @@ func peerState(p *api.Peer) cell {
 func (s *screen) peerWarnings(peers []api.Peer) string {
 	var text strings.Builder
 	for _, p := range peers {
+		if p.BlocksShared {
+			text.WriteString(s.warn("shared locks are refused until " + p.Address + " is upgraded or stopped"))
+		}
 		switch {
 		case p.Error == "":
 		case isUnreachable(&p):

@@ -40,7 +40,7 @@ func denialWarning(d *api.Denial) string {
 		request += " " + cli.QuoteKey(d.Raw())
 	}
 	return fmt.Sprintf("%s was denied '%s' %d times since %s (%s)",
-		cmp.Or(d.Identity, d.Address), request, d.Count, d.First.Local().Format(time.DateTime), strings.TrimSpace(d.Reason+" "+d.Limit))
+		holderName(&d.Owner), request, d.Count, d.First.Local().Format(time.DateTime), strings.TrimSpace(d.Reason+" "+d.Limit))
 }
 
 func seeDenials(program string) string { return "; see " + program + " denials" }
@@ -123,8 +123,8 @@ func guesserWarning(s *api.Status, program string) string {
 		return ""
 	}
 	client := s.Guesser.Address
-	if s.Guesser.Identity != "" {
-		client = s.Guesser.Identity + " at " + client
+	if label := clientLabel(&s.Guesser.Owner); label != "" {
+		client = label + " at " + client
 	}
 	return "disconnected " + client + " at " + s.Guesser.Time.Local().Format(time.TimeOnly) +
 		" for guessing fencing tokens" + seeDenials(program)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/mattn/go-runewidth"
@@ -30,7 +31,7 @@ func cells(texts ...string) []cell {
 // shortened to fit.
 func (s *screen) table(rows ...[]cell) string {
 	widths := columnWidths(rows)
-	if s.width > 0 && total(widths) > s.width {
+	if !s.fits(rows) {
 		rows = withoutEmptyColumns(rows)
 		widths = columnWidths(rows)
 		shrink(widths, s.width)
@@ -58,6 +59,20 @@ func (s *screen) table(rows ...[]cell) string {
 		text.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
 	return text.String()
+}
+
+// fits reports whether a table needs no shortening.
+func (s *screen) fits(rows [][]cell) bool {
+	return s.width <= 0 || total(columnWidths(rows)) <= s.width
+}
+
+// withoutColumn drops the column with the given header.
+func withoutColumn(rows [][]cell, header string) [][]cell {
+	column := slices.Index(rows[0], cell{text: header})
+	for i := range rows {
+		rows[i] = slices.Delete(rows[i], column, column+1)
+	}
+	return rows
 }
 
 func columnWidths(rows [][]cell) []int {
