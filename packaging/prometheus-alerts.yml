@@ -74,6 +74,29 @@ groups:
             rules serves anyone. `caddy lock status` shows the difference. Give all nodes the same
             options.
 
+      - alert: CaddyLockSharedLocksBlocked
+        # An older peer alone is normal during an upgrade.
+        expr: >-
+          sum by (job) (increase(caddy_lock_refusals_total{code="old-peer"}[15m])) > 0
+          and on (job) caddy_lock_peer_blocks_shared == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Clients are refused shared locks, because a node runs a release without them.
+            `caddy lock status` names it. Upgrade or stop that node.
+
+      - alert: CaddyLockCopyWithheld
+        expr: max by (job, peer) (caddy_lock_peer_copy_withheld) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.peer }} runs a release without shared locks. It has no copy and cannot take
+            over while any are held. Upgrade it.
+
       - alert: CaddyLockStandbyBehind
         expr: caddy_lock_replication_lag_seconds > 5
         for: 2m
@@ -138,7 +161,7 @@ groups:
         annotations:
           summary: >-
             A client has been waiting for a lock for {{ $value | humanizeDuration }}.
-            `caddy lock ls --waiting` lists the keys, and `caddy lock show KEY` shows the holder.
+            `caddy lock ls --waiting` lists the keys, and `caddy lock show KEY` shows the holders.
 
       - alert: CaddyLockHoldersDie
         expr: round(sum by (job) (increase(caddy_lock_expired_leases_total{awaited="true"}[15m]))) > 10

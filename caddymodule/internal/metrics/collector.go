@@ -91,6 +91,7 @@ func (s sink) decisions(stats *replication.Stats) {
 
 func (s sink) load(stats *replication.Stats) {
 	s.gauge(metricHeld, float64(stats.Held))
+	s.gauge(metricHolders, float64(stats.Holders))
 	s.gauge(metricWaiting, float64(stats.Waiting))
 	s.gauge(metricLongestWait, stats.LongestWait.Seconds())
 	s.gauge(metricConnections, float64(stats.Connections))
@@ -138,6 +139,8 @@ func (s sink) cluster(status *replication.Status) {
 		if !p.This {
 			s.flag(metricPeerUp, p.Role != "", p.Address)
 			s.flag(metricPeerSynced, p.Synced, p.Address)
+			s.flag(metricBlocksShared, p.Old, p.Address)
+			s.flag(metricCopyWithheld, p.CopyWithheld, p.Address)
 		}
 		if p.Linked {
 			s.flag(metricPeerAgrees, !p.Differs, p.Address)

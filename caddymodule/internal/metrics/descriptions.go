@@ -16,6 +16,7 @@ var (
 	metricHolds    = describe("hold_seconds", "Time that locks were held.")
 
 	metricHeld        = describe("held_keys", "Keys held now.")
+	metricHolders     = describe("holders", "Holders of all keys now. A shared key has several, and each counts against max_keys.")
 	metricWaiting     = describe("waiting_acquires", "Acquires waiting now. A standby counts only acquires from named clients.")
 	metricLongestWait = describe("longest_wait_seconds", "Age of the oldest waiting acquire.")
 
@@ -38,6 +39,9 @@ var (
 	metricPeerAgrees = describe("peer_agrees", "Whether a connected peer has the same secret, access rules and client-visible settings as this node.", "peer")
 	metricLagEntries = describe("replication_lag_entries", "Log entries that a standby is behind. The active node reports all standbys, and a standby reports itself.", "peer")
 	metricLagSeconds = describe("replication_lag_seconds", "Upper bound on the time that a standby is behind.", "peer")
+
+	metricBlocksShared = describe("peer_blocks_shared", "Whether the peer runs a release without shared locks, so that the cluster refuses them.", "peer")
+	metricCopyWithheld = describe("peer_copy_withheld", "Whether the peer runs a release without shared locks and gets no copy until they have ended.", "peer")
 
 	metricHandoffs       = describe("handoff_duration_seconds", "Duration of handoffs from this node, from when it stopped granting until it learned that the successor is active.")
 	metricFailedHandoffs = describe("failed_handoffs_total", "Handoffs that failed.")
