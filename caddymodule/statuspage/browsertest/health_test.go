@@ -35,3 +35,17 @@ func TestPageShowsHandoffAndOutage(t *testing.T) {
 	}
 	p.wantCleanConsole()
 }
+
+// The test edits the node's responses, because it has no binary of an older release.
+func TestPageNamesOlderPeer(t *testing.T) {
+	cluster := startPages(t)
+	p := open(t, startBrowser(t), cluster.urls[cluster.Active()], desktop)
+	p.run(`const parse = Response.prototype.json;
+		Response.prototype.json = async function () {
+			const body = await parse.call(this);
+			Object.assign(body.peers?.[2] ?? {}, { blocks_shared: true, copy_withheld: true });
+			return body;
+		}`)
+	p.await("#verdict", "!", "Shared locks are refused until "+cluster.Nodes[2].Addr)
+	p.await("#cluster", "no copy, needs an upgrade")
+}

@@ -49,7 +49,7 @@ func TestOperatorFindsKeyOnEveryScreen(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := open(t, browser, cluster.urls[cluster.Active()], s)
-			p.await("#longest", "deployer 127.0.0.1:", "billing 127.0.0.1:", "checkout 127.0.0.1:")
+			p.await("#longest", "deployer “worker", "billing “worker", "checkout “worker")
 			p.awaitKeys("backup/db", "backup/uploads", "cron:cleanup", "cron:sitemap", "deploy/prod", "deploy/staging")
 			p.await("#keys .moment", "130 keys")
 			p.awaitTrue("document.documentElement.scrollWidth <= innerWidth")
@@ -122,7 +122,7 @@ func searchFromAnywhere(p *tab, name string) {
 // fingertip of the dangerous one.
 func doubleClickRelease(p *tab, name string) {
 	p.click(linkTo("deploy/prod"))
-	p.await("#key", "deployer 127.0.0.1:", "billing 127.0.0.1:")
+	p.await("#key", "deployer “worker", "billing “worker")
 	p.screenshot(name + "-key")
 	p.run(`window.boxOf = (name) => document.getElementsByName(name)[0].getBoundingClientRect(); window.opened = boxOf("release")`)
 	p.click("button[name=release]")

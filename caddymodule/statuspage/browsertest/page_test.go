@@ -58,7 +58,7 @@ http://%s {
 
 func newClient(t *testing.T, cluster pages, options ...client.Option) *client.Client {
 	t.Helper()
-	c, err := client.New(cluster.Addrs(), options...)
+	c, err := client.New(cluster.Addrs(), append([]client.Option{client.WithName("worker")}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +170,7 @@ func forceRelease(t *testing.T, browser context.Context, cluster pages, active *
 	p.click("#longest a")
 	p.await("#key", "Held by", "never")
 	p.click("button[name=release]")
-	p.await(".confirm", "Force-release deploy/prod, held by 127.0.0.1:", "the next waiter.")
+	p.await(".confirm", "Force-release deploy/prod, held by “worker", "the next waiter.")
 	p.screenshot("confirm")
 	// Cancel has the focus, so Enter is safe.
 	p.pressEnter()
@@ -182,12 +182,12 @@ func forceRelease(t *testing.T, browser context.Context, cluster pages, active *
 	}
 	p.click("button[name=release]")
 	p.click("button[name=confirm]")
-	p.await("#key", "Released the lock held by 127.0.0.1:")
+	p.await("#key", "Released the lock held by “worker")
 	if err := <-granted; err != nil {
 		t.Errorf("the waiter gets no lock: %v", err)
 	}
 	p.do(chromedp.KeyEvent(kb.Escape), chromedp.WaitNotVisible(chromedp.CSS("#key")))
-	p.await("#events", "deploy/prod was force-released from 127.0.0.1:")
+	p.await("#events", "deploy/prod was force-released from “worker")
 	p.wantCleanConsole()
 }
 

@@ -1,14 +1,35 @@
 import { element, visible } from "./format.js";
 
-// client renders a holder, a waiter or a denied client. Its name is its identity, or else its
-// address. withID adds the ID that the client chose.
-export function client({ identity, address, client: id }, { withID = false } = {}) {
+// nameText quotes the name that a client chose, so that it cannot pass for an identity.
+export const nameText = (name) => `“${name.replace("@", " on ")}”`;
+
+// client renders a holder, a waiter or a denied client: its identity in bold, and its own name or
+// else its address. inFull adds the address to a name, or the client's ID to an address.
+export function client({ identity, address, client: id, client_name: name }, { inFull = false } = {}) {
+	const extra = inFull && (name ? address : id);
 	return [
-		...identity ? [element("b", {}, ...visible(identity)), " "] : [],
-		element("span", { className: "address" }, ...visible(address)),
-		...withID && id ? [" · ", element("span", { className: "client" }, ...visible(id))] : [],
+		...identity ? [element("b", { title: "Authenticated identity" }, ...visible(identity)), " "] : [],
+		name
+			? element("span", { className: "name", title: `Chosen by the client at ${address}, not verified` }, ...visible(nameText(name)))
+			: element("span", { className: "address" }, ...visible(address)),
+		...extra ? [" · ", element("span", { className: "client" }, ...visible(extra))] : [],
 	];
 }
 
-// heldBy renders the holder of a lock, or of the lock in an event. It takes the options of client.
-export const heldBy = (lock, options) => lock.holder ? client(lock.holder, options) : ["none"];
+export const isShared = ({ kind = "exclusive" }) => kind !== "exclusive";
+
+// kindBadge renders the kind of a lock or a waiter, after a space.
+export const kindBadge = ({ kind, max_holders: limit }) => [" ", element("span", { className: "kind" }, limit ? `1 of ${limit.toLocaleString("en")}` : kind)];
+
+// heldBy renders the holder of a lock, or of the lock in an event. Of several holders it names the
+// newest. It takes the options of client.
+export function heldBy(lock, options) {
+	if (!lock.holder) {
+		return ["none"];
+	}
+	return [
+		...client(lock.holder, options),
+		...isShared(lock) ? kindBadge(lock) : [],
+		lock.holders > 1 ? ` and ${(lock.holders - 1).toLocaleString("en")}\u00a0more` : "",
+	];
+}

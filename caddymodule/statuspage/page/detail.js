@@ -1,12 +1,13 @@
-import { client, heldBy } from "./clients.js";
+import { client, heldBy, isShared, kindBadge } from "./clients.js";
 import { count, duration, element, noWaitersText, visible, visibleKey } from "./format.js";
+import { holdersQuery, resetHolders, showHolders, watchHolders } from "./holders.js";
 import { nodeLink } from "./links.js";
 import { poll } from "./poll.js";
 import { showRows } from "./rows.js";
 import { decodeKey, fetchKey, forceRelease } from "./server.js";
 import { keepFocus, rememberFocus, setChildren } from "./update.js";
 
-// The dialog with one key's holder and queue. The key is in the URL (#key=…), so that operators can
+// The dialog with one key's holders and queue. The key is in the URL (#key=…), so that operators can
 // share a link to it.
 
 const interval = 1000;
@@ -19,19 +20,19 @@ const [release, cancel, confirm, close] = ["release", "cancel", "confirm", "clos
 let shown = "";
 let lock = null;
 // pending is the lock that awaits the operator's confirmation. It does not change when the key gets
-// a new holder.
+// a new holder. It is one hold, or the key's whole state to release all its holders.
 let pending = null;
 // restoreFocus returns the focus to the link that opened the dialog, which may be gone by then.
 let restoreFocus = () => {};
 
 async function refresh() {
-	const encodedKey = shown;
+	const encodedKey = shown, query = holdersQuery();
 	if (!encodedKey) {
 		return;
 	}
 	try {
-		const response = await fetchKey(encodedKey);
-		if (encodedKey === shown) {
+		const response = await fetchKey(encodedKey, query);
+		if (encodedKey === shown && query === holdersQuery()) {
 			show(response);
 		}
 	} catch (error) {
@@ -61,13 +62,15 @@ function show(response) {
 		? ["To force-release it, open the page of the active node", ...lock.active ? [", ", nodeLink(lock.active, `key=${shown}`)] : [], "."]
 		: []);
 	showFacts();
+	showHolders(lock, lock.may_force_release && isActive());
 	showReleaseButton();
-	if (pending && !confirm.disabled && pending.token !== lock.token) {
+	if (pending && !confirm.disabled && !isStillHeld(pending)) {
 		endPrompt("The holder has changed. Nothing was released.");
 	}
-	showRows(at("tbody"), lock.queue.map((waiter, index) => ({ ...waiter, index: index + 1 })), (waiter) => String(waiter.index), (waiter) => [
+	const showKinds = [lock, ...lock.queue].some(isShared);
+	showRows(at(".queue tbody"), lock.queue.map((waiter, index) => ({ ...waiter, index: index + 1 })), (waiter) => String(waiter.index), (waiter) => [
 		String(waiter.index),
-		[...client(waiter, { withID: true }), waiter.away ? element("em", {}, " disconnected, skipped") : ""],
+		[...client(waiter, { inFull: true }), ...showKinds ? kindBadge(waiter) : [], waiter.away ? element("em", {}, " disconnected, skipped") : ""],
 		duration(waiter.waited),
 		waiter.wait_left === undefined ? "never" : duration(waiter.wait_left),
 	]);
@@ -75,19 +78,25 @@ function show(response) {
 	at(".empty").textContent = more ? `And ${count(more, "client")} more.` : lock.queue.length ? "" : noWaitersText(lock, true);
 }
 
+// isStillHeld reports whether any lock that the prompt names can still be held.
+function isStillHeld(target) {
+	return target.holders > 1 ? Boolean(lock.holder) : [lock, ...lock.holds ?? []].some(({ token }) => token === target.token);
+}
+
 // isActive reports whether the responding node is active, which force-release requires.
 const isActive = () => lock.role === "active";
 
 function showReleaseButton() {
+	setChildren(release, lock?.holders > 1 ? "Force-release all…" : "Force-release…");
 	keepFocus(() => {
 		release.hidden = !lock?.may_force_release || pending !== null || !lock.holder || !isActive();
 	});
 }
 
 function showFacts() {
-	at("dl").hidden = !lock.holder;
+	at("dl").hidden = !lock.holder || lock.holders > 1;
 	if (lock.holder) {
-		setChildren(at(".holder"), ...heldBy(lock, { withID: true }));
+		setChildren(at(".holder"), ...heldBy(lock, { inFull: true }));
 		setChildren(at(".held-for"), duration(lock.held_for));
 		setChildren(at(".lease"), `${duration(lock.lease)}, expires in ${duration(lock.lease_left)} unless renewed`);
 		setChildren(at(".token"), lock.token);
@@ -96,26 +105,55 @@ function showFacts() {
 
 const refreshNow = poll(refresh, interval);
 
-// The prompt names the holder, because the key may have changed hands.
-release.addEventListener("click", () => {
-	pending = lock;
-	at("#confirm-question").replaceChildren("Force-release ", element("b", { className: "key" }, ...visibleKey(lock)), ", held by ",
-		...heldBy(lock, { withID: true }), "?");
-	const next = lock.queue.find((waiter) => !waiter.away);
-	at(".consequence").replaceChildren("The holder is not notified and may keep working until its next renewal fails. ",
-		...next ? ["The lock goes to ", ...client(next), ", the next waiter."] : ["No waiter is connected, so the key becomes free."]);
+// startPrompt names the holder, because the key may have changed hands.
+function startPrompt(target) {
+	if (confirm.disabled) {
+		return;
+	}
+	pending = target;
+	at("#confirm-question").replaceChildren("Force-release ", element("b", { className: "key" }, ...visibleKey(lock)),
+		...target.holders > 1 ? [` from all ${count(target.holders, "holder")}`] : [", held by ", ...heldBy(target, { inFull: true })],
+		target === lock ? "?" : `, with token ${target.token}?`);
+	at(".consequence").replaceChildren(...consequence(target));
+	at(".outcome").replaceChildren();
 	at(".confirm").hidden = false;
 	showReleaseButton();
 	cancel.focus();
+}
+
+function consequence(target) {
+	if (target.holders > 1) {
+		return ["The holders are not notified and may keep working until their next renewals fail. Clients that get the key from now on keep it."];
+	}
+	const warning = "The holder is not notified and may keep working until its next renewal fails. ";
+	if (lock.holders > 1) {
+		return [warning, `${count(lock.holders - 1, "other holder keeps", "other holders keep")} the key.`];
+	}
+	const next = lock.queue.find((waiter) => !waiter.away);
+	return [warning, ...next ? ["The lock goes to ", ...client(next), ", the next waiter."] : ["No waiter is connected, so the key becomes free."]];
+}
+
+release.addEventListener("click", () => startPrompt(lock));
+watchHolders({
+	onRelease: startPrompt,
+	onTurn() {
+		if (pending && !confirm.disabled) {
+			endPrompt();
+		}
+		refreshNow();
+	},
 });
 
 cancel.addEventListener("click", () => endPrompt());
 
-confirm.addEventListener("click", async () => {
+confirm.addEventListener("click", async (event) => {
+	if (event.detail > 1) { // The prompt may have opened under a double click on a holder's button.
+		return;
+	}
 	const encodedKey = shown, released = pending;
 	confirm.disabled = true;
-	const outcome = await forceRelease(encodedKey, released.token).then(
-		() => ["Released the lock held by ", ...heldBy(released, { withID: true }), "."],
+	const outcome = await forceRelease(encodedKey, released).then(
+		(result) => result.released ? [`Released ${count(result.released, "lock")}.`] : ["Released the lock held by ", ...heldBy(released, { inFull: true }), "."],
 		(error) => [`Force-release failed: ${error.message}.`]);
 	if (encodedKey === shown) {
 		endPrompt(...outcome);
@@ -139,7 +177,8 @@ function resetDialog() {
 	confirm.disabled = false;
 	at("#key-name").replaceChildren(...visible(decodeKey(shown)));
 	at("dl").hidden = true;
-	at("tbody").replaceChildren();
+	at(".queue tbody").replaceChildren();
+	resetHolders();
 	at(".confirm").hidden = true;
 	for (const text of [".state", ".elsewhere", ".outcome", ".empty"]) {
 		at(text).textContent = "";

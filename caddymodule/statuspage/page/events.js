@@ -19,8 +19,8 @@ const gap = section.querySelector(".gap");
 const sentences = {
 	expired: (event) => ["The lease of ", keyLink(event), ` expired while ${count(event.waiters, "client")} waited. It was held for ${duration(event.for)} by `, ...heldBy(event)],
 	forced: (event) => [keyLink(event), " was force-released from ", ...heldBy(event), ` after ${duration(event.for)}`],
-	conflict: (event) => [keyLink(event), " had two holders, because two nodes could not reach each other. The lock of ", ...heldBy(event.lost, { withID: true }), " is void",
-		...event.holder.address ? ["; the lock of ", ...heldBy(event, { withID: true }), " was kept"] : []],
+	conflict: (event) => [keyLink(event), " had two holders, because two nodes could not reach each other. The lock of ", ...heldBy(event.lost, { inFull: true }), " is void",
+		...event.holder.address ? ["; the lock of ", ...heldBy(event, { inFull: true }), " was kept"] : []],
 	role: (event) => [`This node is ${roleText(event.role)}`, event.role !== "standby" ? "" : event.active ? `; ${event.active} is active` : "; no active node is known"],
 };
 

@@ -1,3 +1,4 @@
+import { nameText } from "./clients.js";
 import { count, duration } from "./format.js";
 
 // The cluster's health in an operator's terms. "caddy lock status" uses the same terms. See
@@ -27,6 +28,9 @@ export function peerState(peer) {
 	if (peer.role === "active") {
 		return "serving clients";
 	}
+	if (peer.copy_withheld) {
+		return "no copy, needs an upgrade";
+	}
 	return [
 		peer.synced ? "in sync" : "catching up",
 		peer.synced && peer.lag && `${duration(peer.lag_time)} behind`,
@@ -39,7 +43,7 @@ export function peerState(peer) {
 export function assessHealth(status) {
 	const { peers } = status;
 	const active = status.role === "active" ? status.node || "This node" : status.active;
-	const problems = [...peers.flatMap(peerProblems), ...storageProblems(status), ...guesserProblems(status), ...limitProblems(status)];
+	const problems = [...peers.flatMap(peerProblems), ...upgradeProblems(peers), ...storageProblems(status), ...guesserProblems(status), ...limitProblems(status)];
 	if (!active) {
 		const text = `This node is ${roleText(status.role)}. It cannot serve clients until a node is active.`;
 		return { level: "bad", headline: "No active node", notes: [{ text }, ...problems] };
@@ -87,6 +91,10 @@ function peerProblems(peer) {
 	return peer.synced ? [] : [{ text: `${peer.address} is catching up.` }];
 }
 
+function upgradeProblems(peers) {
+	return peers.filter((peer) => peer.blocks_shared).map((peer) => ({ text: `Shared locks are refused until ${peer.address} is upgraded or stopped.` }));
+}
+
 function storageProblems({ storage_error: detail }) {
 	return detail ? [{ text: "Cannot write the data directory: locks are lost if this node is the last to stop.", detail }] : [];
 }
@@ -95,13 +103,14 @@ function guesserProblems({ guesser }) {
 	if (!guesser) {
 		return [];
 	}
-	const client = guesser.identity ? `${guesser.identity} at ${guesser.address}` : guesser.address;
+	const names = [guesser.identity, guesser.client_name && nameText(guesser.client_name)].filter(Boolean).join(" ");
+	const client = names ? `${names} at ${guesser.address}` : guesser.address;
 	return [{ text: `Disconnected ${client} for guessing fencing tokens.` }];
 }
 
-function limitProblems({ held, connections, limits }) {
+function limitProblems({ holders, connections, limits }) {
 	return [
-		[held, limits.keys, "key", limits.keys_limited_by],
+		[holders, limits.keys, "key", limits.keys_limited_by],
 		[connections, limits.max_connections, "connection", "max_connections"],
 	].filter(([used, limit]) => used >= warningThreshold * limit)
 		.map(([used, limit, unit, source]) => ({ text: `${used.toLocaleString("en")} of ${count(limit, unit)} in use (${source}).` }));

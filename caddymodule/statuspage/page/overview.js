@@ -52,7 +52,7 @@ export function showStatus(status) {
 	showNearLimits(status.near_limits);
 	at("#source").replaceChildren(
 		status.node ? `seen from ${status.node}, ${roleText(status.role)}` : "single node",
-		` · up ${duration(status.uptime)} · ${count(status.held, "lock")} held · ${count(status.connections, "connection")}`);
+		` · up ${duration(status.uptime)} · ${count(status.holders, "lock")} held · ${count(status.connections, "connection")}`);
 	at("#cluster").hidden = status.peers.length === 0;
 	showRows(at("#cluster tbody"), status.peers, (peer) => peer.address, (peer) => [
 		[nodeLink(peer.address), peer.this ? element("span", { className: "this" }, "this node") : ""],

@@ -6,6 +6,8 @@ export const addressOf = (path) => new URL(path, location.href);
 
 // The default request timeout in milliseconds.
 const defaultTimeout = 5000;
+// Releasing very many holders takes seconds.
+const releaseAllTimeout = 60000;
 
 // APIError is thrown for a response with an error status.
 export class APIError extends Error {
@@ -41,7 +43,10 @@ export function decodeKey(encodedKey) {
 	}
 }
 
-export const fetchKey = (encodedKey) => request(`keys/?key=${encodedKey}`);
+export const fetchKey = (encodedKey, query) => request(`keys/?key=${encodedKey}&${query}`);
 
-// forceRelease ends a lock only if it still has this token.
-export const forceRelease = (encodedKey, token) => request(`keys/?key=${encodedKey}&token=${token}`, { method: "DELETE" });
+// forceRelease ends a lock only if it still has this token. For a key with several holders, it ends
+// all locks up to the token.
+export function forceRelease(encodedKey, { token, holders }) {
+	return request(`keys/?key=${encodedKey}&${holders > 1 ? "through" : "token"}=${token}`, { method: "DELETE", timeout: holders > 1 ? releaseAllTimeout : defaultTimeout });
+}
