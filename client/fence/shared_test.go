@@ -88,6 +88,8 @@ func TestSharedCheckErrors(t *testing.T) {
 		{full.DoShared("a", 2, fail), errors.ErrUnsupported},
 		{full.CheckShared("a", 1), nil},
 		{full.Check("a", 1), ErrStale},
+		{full.Check("a", 3), nil},
+		{full.CheckShared("a", 3), nil},
 		{full.CheckShared("b", 1), ErrFull},
 		{table.DoShared("a", MaxToken+1, noWork), ErrBadToken},
 		{table.DoShared("", 1, noWork), ErrBadResource},
