@@ -32,7 +32,9 @@ func (t *Table) FollowGrant(now Instant, h *Held) error {
 // restoreHolder makes h a holder of a lock that has room, with its existing token.
 func (t *Table) restoreHolder(now Instant, l *lock, h *Held) *lock {
 	t.forceKey(l, h)
-	return t.addHolder(now, l, h)
+	holder := t.addHolder(l, h.Owner, h.Tag, h.Token, h.Limit, now.Add(h.Left))
+	holder.lease, holder.granted = h.Lease, now-Instant(h.Age)
+	return holder
 }
 
 // obstacle returns a holder that cannot hold the lock together with h, or nil.

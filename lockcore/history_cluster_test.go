@@ -68,6 +68,11 @@ func (h *history) activeStep() error {
 		held := h.someRival()
 		h.logf("rejects %s", heldText(held))
 		return h.compareState(h.table.Reject(h.now, held), h.model.reject(h.now, held))
+	case p < 85:
+		key := h.someKey()
+		token := h.someToken(key)
+		h.logf("merges the release of %s token %d", key, token)
+		return h.compare(h.table.MergeRelease(h.now, key, token), h.model.mergeRelease(h.now, key, token))
 	case p < 88:
 		return h.deny()
 	case p < 91:

@@ -71,22 +71,21 @@ func (t *Table) hasRoom(l *lock, limit Limit) bool {
 	return Limit(g.size) < min(limit, g.strictest)
 }
 
-// addHolder gives a lock that has room one more holder, which the caller has already charged. It
-// ignores h.Key.
-func (t *Table) addHolder(now Instant, l *lock, h *Held) (holder *lock) {
-	if l.held() && !t.hasRoom(l, h.Limit) {
+// addHolder gives a lock that has room one more holder, whose lease ends at end. The caller has
+// already charged it, and sets its fields lease and granted.
+func (t *Table) addHolder(l *lock, owner *Owner, tag, token uint64, limit Limit, end Instant) (holder *lock) {
+	if l.held() && !t.hasRoom(l, limit) {
 		panic("lockcore: grant of a held key")
 	}
 	holder = l
-	if h.Limit.Shared() {
+	if limit.Shared() {
 		holder = t.newShareSlot(l)
 	}
-	t.locks.setOwner(holder, h.Owner)
-	holder.token, holder.tag = h.Token, h.Tag
-	holder.lease, holder.granted = h.Lease, now-Instant(h.Age)
-	t.leases.set(holder.id, unplaced, now.Add(h.Left), t.nextDeadlineSeq())
+	t.locks.setOwner(holder, owner)
+	holder.token, holder.tag = token, tag
+	t.leases.set(holder.id, unplaced, end, t.nextDeadlineSeq())
 	if holder != l {
-		t.join(l, holder, h.Limit)
+		t.join(l, holder, limit)
 	}
 	return holder
 }

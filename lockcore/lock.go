@@ -178,21 +178,18 @@ func refuse(a *Acquire, reason Refusal) Effect {
 }
 
 func (t *Table) grantTo(now Instant, l *lock, a *Acquire) {
-	holder := t.hold(now, l, a.Owner, a.Tag, a.Lease, a.Limit)
-	t.emit(t.grantEffect(holder, a.Owner, a.Conn, a.Limit.normal()))
+	e := t.hold(now, l, a.Owner, a.Tag, a.Lease, a.Limit)
+	e.Conn = a.Conn
 }
 
-// hold makes the acquire a holder, with a new token. The lease starts now, however long the acquire
-// waited. The caller has already charged the key.
-func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.Duration, limit Limit) *lock {
-	return t.addHolder(now, l, &Held{Token: t.tokens.Next(), Owner: owner, Tag: tag, Lease: lease, Left: lease, Limit: limit})
-}
-
-func (t *Table) grantEffect(holder *lock, owner *Owner, conn Conn, limit Limit) Effect {
-	return Effect{
-		Kind: Granted, Conn: conn, Tag: holder.tag, Owner: owner, Acquire: holder.tag,
-		Key: t.key(holder), Token: holder.token, Lease: holder.lease, Term: holder.lease, Limit: limit,
-	}
+// hold makes the acquire a holder with a new token, and emits the grant without a connection. The
+// lease starts now, however long the acquire waited. The caller has already charged the key.
+func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.Duration, limit Limit) *Effect {
+	holder := t.addHolder(l, owner, tag, t.tokens.Next(), limit, now.Add(lease))
+	holder.lease, holder.granted = lease, now
+	e := t.emitAbout(Granted, holder)
+	e.Tag, e.Lease, e.Term = tag, lease, lease
+	return e
 }
 
 // expire removes a holder whose lease ran out and grants the lock to the next waiters.
@@ -201,21 +198,16 @@ func (t *Table) expire(now Instant, holder *lock) {
 	if holder.isShare() {
 		l = t.lockOfShare(holder)
 	}
-	t.emit(Effect{
-		Kind: Expired, Owner: t.locks.owner(holder), Acquire: holder.tag, Key: t.key(l), Token: holder.token,
-		Waiters: t.connectedWaiters(l), Age: now.Since(holder.granted), Limit: t.limitOf(holder),
-	})
+	e := t.emitAbout(Expired, holder)
+	e.Waiters, e.Age = t.connectedWaiters(l), now.Since(holder.granted)
 	t.free(l, holder, byExpiry)
 	t.grantNext(now, l)
 }
 
 // release removes a holder and grants the lock to the next waiters. conn may be nil.
 func (t *Table) release(now Instant, l, holder *lock, conn Conn, tag uint64) {
-	limit := t.limitOf(holder)
-	t.emit(Effect{
-		Kind: Released, Conn: conn, Tag: tag, Owner: t.locks.owner(holder), Acquire: holder.tag, Key: t.key(l),
-		Token: holder.token, Age: now.Since(holder.granted), Limit: limit,
-	})
+	e := t.emitAbout(Released, holder)
+	e.Conn, e.Tag, e.Age = conn, tag, now.Since(holder.granted)
 	t.free(l, holder, byRelease)
 	t.grantNext(now, l)
 }

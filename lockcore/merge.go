@@ -47,6 +47,20 @@ func (t *Table) Reject(now Instant, h *Held) []Effect {
 	return t.effects
 }
 
+// MergeRelease removes a holder that another node has released, if the token holds the key. Like
+// Merge, it leaves the waiters to the next command or tick.
+func (t *Table) MergeRelease(now Instant, key []byte, token uint64) []Effect {
+	t.fireDeadlines(now, false)
+	l := t.locks.find(key)
+	if holder := t.holderByToken(l, token); holder != nil {
+		t.emitAbout(Released, holder).Age = now.Since(holder.granted)
+		t.free(l, holder, byRelease)
+		t.idleIfUnused(l)
+		t.noteUnblocked(l)
+	}
+	return t.effects
+}
+
 // needsNoMerge reports whether h has ended, or holds the key here with the same or a greater token.
 func (t *Table) needsNoMerge(h *Held) bool {
 	if h.Left == 0 || t.shareWasReleased(h) {
@@ -82,26 +96,22 @@ func (t *Table) evictBelow(l *lock, h *Held) {
 
 func (t *Table) evict(l, holder *lock) {
 	if holder.isShare() {
-		t.emit(Effect{
-			Kind: Evicted, Owner: t.locks.owner(holder), Acquire: holder.tag, Key: t.key(l), Token: holder.token,
-			Limit: t.limitOf(holder),
-		})
+		t.emitAbout(Evicted, holder)
 	}
 	t.free(l, holder, byEviction)
 }
 
 // adopt makes h a holder. If its acquire waits here, that is the answer.
 func (t *Table) adopt(now Instant, l *lock, h *Held) {
-	granted := t.grantEffect(t.restoreHolder(now, l, h), h.Owner, nil, h.Limit.normal())
-	granted.Lease = h.Left
-	switch w := t.findWaiter(l, h.Owner, h.Tag); {
-	case w == nil:
-		t.emit(granted)
-	case w.limit != granted.Limit:
+	holder, w := t.restoreHolder(now, l, h), t.findWaiter(l, h.Owner, h.Tag)
+	if w != nil && w.limit != h.Limit.normal() {
 		t.refuseWaiter(w, OtherLimit)
-		t.emit(granted)
-	default:
-		t.reply(w, granted)
+		w = nil
+	}
+	e := t.emitAbout(Granted, holder)
+	e.Tag, e.Lease, e.Term = h.Tag, h.Left, h.Lease
+	if w != nil {
+		t.address(w)
 		t.dequeue(w)
 	}
 }

@@ -40,6 +40,16 @@ func (m *model) merge(now Instant, h *Held) []Effect {
 	return m.out
 }
 
+func (m *model) mergeRelease(now Instant, key []byte, token uint64) []Effect {
+	m.fire(now, false)
+	if a := m.holder(string(key), token); a != nil {
+		m.emitAbout(a, Effect{Kind: Released, Key: key, Token: token, Owner: a.owner, Acquire: a.tag, Age: now.Since(a.since)})
+		m.dropReleased(a)
+		m.noteUnblocked(a.key)
+	}
+	return m.out
+}
+
 func (m *model) evict(a *modelAcquire) {
 	if a.limit != Exclusive {
 		m.emitAbout(a, Effect{Kind: Evicted, Key: []byte(a.key), Token: a.token, Owner: a.owner, Acquire: a.tag})

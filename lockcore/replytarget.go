@@ -13,14 +13,21 @@ type replyTarget struct {
 // reply emits the effect once per connection of the waiter, and marks all but the first as echoes.
 // For a disconnected waiter it emits it once, for the log.
 func (t *Table) reply(w *waiter, e Effect) {
+	t.emit(e)
+	t.address(w)
+}
+
+// address is like reply for the effect that was emitted last.
+func (t *Table) address(w *waiter) {
 	if w.targets == nil {
-		t.emit(e)
 		return
 	}
-	for rt := w.targets; rt != nil; rt = rt.nextOfWaiter {
-		e.Conn = rt.conn
-		t.emit(e)
-		e.Echo = true
+	e := &t.effects[len(t.effects)-1]
+	e.Conn = w.targets.conn
+	for rt := w.targets.nextOfWaiter; rt != nil; rt = rt.nextOfWaiter {
+		echo := *e
+		echo.Conn, echo.Echo = rt.conn, true
+		t.emit(echo)
 	}
 }
 

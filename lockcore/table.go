@@ -372,6 +372,17 @@ func (t *Table) queue(l *lock) *queue { return t.queues[l.queue] }
 
 func (t *Table) emit(e Effect) { t.effects = append(t.effects, e) }
 
+// emitAbout emits an effect about a holder, for the caller to complete before the next one. Filling
+// it in place saves a copy in every grant and release.
+func (t *Table) emitAbout(kind Kind, holder *lock) *Effect {
+	t.effects = append(t.effects, Effect{})
+	e := &t.effects[len(t.effects)-1]
+	e.Kind, e.Owner, e.Acquire = kind, t.locks.owner(holder), holder.tag
+	e.Key, e.Token = t.key(holder), holder.token
+	e.Limit = t.limitOf(holder)
+	return e
+}
+
 func (t *Table) nextDeadlineSeq() uint64 {
 	t.deadlineSeq++
 	return t.deadlineSeq

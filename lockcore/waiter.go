@@ -127,10 +127,9 @@ func (t *Table) grantWaiter(now Instant, w *waiter) {
 		t.refuseWaiter(w, reason)
 		return
 	}
-	holder := t.hold(now, l, w.owner, w.tag, w.lease, w.limit)
-	grant := t.grantEffect(holder, w.owner, nil, w.limit)
+	grant := t.hold(now, l, w.owner, w.tag, w.lease, w.limit)
 	grant.Age = now.Since(w.queued)
-	t.reply(w, grant)
+	t.address(w)
 	t.dequeue(w)
 }
 
