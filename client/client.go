@@ -91,9 +91,6 @@ func (c *Client) newTag() uint64 { return c.lastTag.Add(1) }
 
 // beginOp registers an operation, or returns ErrClosed. On success the caller must call endOp.
 func (c *Client) beginOp() error {
-	if c.harnessed() {
-		c.opts.harness.BeforeOp()
-	}
 	c.inflight.Add(1)
 	if c.closing.Load() {
 		c.endOp()

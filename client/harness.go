@@ -49,10 +49,17 @@ func (c *Client) stagedOutage() error {
 	return err
 }
 
+// yieldToClock lets a harness delay a call that programs make in loops.
+func (c *Client) yieldToClock() {
+	if c.harnessed() {
+		c.opts.harness.BeforeOp()
+	}
+}
+
 // holdClock keeps a harness's clock still during a call that does more than one operation, so that
 // all its steps see the same time. It counts as an operation, which the caller ends with endOp.
 func (c *Client) holdClock() {
-	c.opts.harness.BeforeOp()
+	c.yieldToClock()
 	c.inflight.Add(1)
 }
 

@@ -245,6 +245,7 @@ func (ic *idempotentCall) refusal(res *result) error {
 // runAsOp runs ic as an operation of its own, with the default timeouts. It validates the key
 // first, and returns a refusal as an error.
 func (ic *idempotentCall) runAsOp(ctx context.Context) (result, error) {
+	ic.client.yieldToClock()
 	if err := checkKey(ic.op, ic.key); err != nil {
 		return result{}, err
 	}

@@ -124,6 +124,7 @@ func (l *Lock) currentDeadline() int64 {
 // lease. It matches [ErrUnavailable] or the context's error if no reply arrived. In that case, and
 // while Keep waits for the reply, the earlier of the old and the new deadline applies.
 func (l *Lock) Keep(ctx context.Context, lease time.Duration) error {
+	l.client.yieldToClock()
 	lease, err := wireDuration("lease", lease)
 	if err == nil {
 		err = l.renewForCaller(ctx, lease)

@@ -14,8 +14,8 @@ const (
 	// maxPause is the longest pause between two checks of a condition.
 	maxPause = 5 * time.Millisecond
 	// maxOpDelay is how long a new operation waits for the clock to move. It cannot wait for ever,
-	// because it may be part of an operation that the clock waits for.
-	maxOpDelay = 20 * time.Millisecond
+	// because it may come from a hook that the clock waits for.
+	maxOpDelay = 100 * time.Millisecond
 )
 
 // Now returns the time on the server's clock, to which Lock.Deadline refers.
@@ -68,6 +68,7 @@ func (s *Server) settle() { s.runUntil(s.Now()) }
 
 // runUntil fires the timers that are due by end, one at a time.
 func (s *Server) runUntil(end time.Time) {
+	defer s.activity.clockWaits.Store(false)
 	for fire := s.step(end); fire != nil; fire = s.step(end) {
 		fire()
 	}
@@ -75,7 +76,6 @@ func (s *Server) runUntil(end time.Time) {
 
 // step calls clock.step as soon as every running operation is an acquire in the server's queue.
 func (s *Server) step(end time.Time) (fire func()) {
-	defer s.activity.clockWaits.Store(false)
 	time.Sleep(time.Nanosecond) // In a synctest bubble, this lets all other goroutines finish.
 	if !poll(patience, func() (moved bool) {
 		decisions := s.activity.decisions.Load()
@@ -87,7 +87,9 @@ func (s *Server) step(end time.Time) (fire func()) {
 		fire, moved = s.clock.step(end, func() bool {
 			return s.inflight() == s.queued && s.activity.decisions.Load() == decisions
 		})
-		s.activity.clockWaits.Store(!moved)
+		if !moved {
+			s.activity.clockWaits.Store(true)
+		}
 		return moved
 	}) {
 		s.fatalf("a client is still busy after %s; check that its hook and its logger return", patience)
@@ -107,7 +109,7 @@ func (s *Server) inflight() (n int) {
 type activity struct {
 	// decisions grows whenever the queues may have changed.
 	decisions atomic.Uint64
-	// clockWaits reports whether running operations keep the clock from moving.
+	// clockWaits reports whether operations have held up the current runUntil.
 	clockWaits atomic.Bool
 }
 

@@ -126,7 +126,9 @@ func TestBusyClientsNeitherStopTheClockNorLoseLocks(t *testing.T) {
 			}
 		})
 	}
-	server.Advance(time.Hour)
+	for range 10 {
+		server.Advance(time.Minute)
+	}
 	stop()
 	workers.Wait()
 }
