@@ -89,7 +89,12 @@ func (set *Set) Suspend() {
 // Resume restarts the timers. Call it whenever the node may decide again.
 func (set *Set) Resume() {
 	set.each(func(s *Shard) {
-		if set.state.Mode() == service.Deciding {
+		switch {
+		case set.state.Mode() != service.Deciding:
+		case s.closedConns != nil || s.deferred != nil:
+			s.alarmAt = s.now() // A waiter that has left may be blocking shared ones.
+			set.env.SetAlarm(&s.alarm, 0)
+		default:
 			s.setAlarm()
 		}
 	})
