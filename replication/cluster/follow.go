@@ -33,6 +33,7 @@ func (c *Controller) join(addr string, generation uint64) {
 		l.joinDue = true // The heartbeat says whether the peer reads shared locks.
 		return
 	case c.owesGrants:
+		c.Reconciler.PreviewTombstones(&l.merge)
 		c.sendGrants(l)
 		c.Reconciler.SendTombstones(&l.merge)
 	case c.startup.owesSaved() && !l.gotHeartbeat:

@@ -121,7 +121,7 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 	case msg.Memory != nil:
 		c.Sender.SetCopyLimit(l.Link, *msg.Memory)
 	case len(msg.Released)+len(msg.Claimed) > 0:
-		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeTombstones(&msg.MergeMessage) })
+		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeTombstones(&l.merge, &msg.MergeMessage) })
 	case msg.SavedGeneration != 0 && len(l.postponed) > 0:
 		return shards.ErrNotDeciding // A postponed join would end this merge before its grants.
 	case msg.SavedGeneration != 0:

@@ -46,7 +46,7 @@ func (r *Reconciler) ReportConflicts(p *Peer) {
 			r.reportConflict(e)
 		}
 	}
-	p.conflicts = nil
+	p.conflicts, p.previewed = nil, nil
 }
 
 func (r *Reconciler) reportConflict(e events.Event) {

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"bytes"
 	"fmt"
+	"math"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/logship"
@@ -98,6 +99,9 @@ func (r *Reconciler) mergeKey(p *Peer, holders []lockcore.Held) error {
 		s.Unlock()
 		return shards.ErrNotDeciding
 	}
+	if p.previewed != nil && holders[0].Limit.Shared() {
+		r.releasePreviewed(p, s, at, holders[0].Key)
+	}
 	for i := 0; ; i++ {
 		effects, err := r.mergeLock(p, s, at, &holders[i])
 		cause := shards.Cause{MergedToken: holders[i].Token}
@@ -106,6 +110,15 @@ func (r *Reconciler) mergeKey(p *Peer, holders []lockcore.Held) error {
 			return err
 		}
 		s.Publish(effects, cause)
+	}
+}
+
+// releasePreviewed frees the places of the key's holders that were released at the peer.
+func (r *Reconciler) releasePreviewed(p *Peer, s *shards.Shard, at lockcore.Instant, key []byte) {
+	for _, h := range s.Table.Holders(at, key, math.MaxInt) {
+		if p.previewed.has(h.Token, key, r.claimantsFor(h.Owner)...) {
+			s.Publish(s.Table.MergeRelease(at, key, h.Token), shards.Cause{})
+		}
 	}
 }
 

@@ -37,6 +37,8 @@ type Peer struct {
 
 	// conflicts wait for the peer's tombstones, which may show that they are none.
 	conflicts []events.Event
+	// previewed has the tombstones that the peer sent before its grants, or is nil.
+	previewed *tombstones
 	// saved is nil unless the peer is sending its saved locks.
 	saved *savedLocks
 	// history collects the parts that the peer sends before it offers a handoff.
@@ -50,6 +52,8 @@ type Message struct {
 	// Released would skip the check of the claimant.
 	Released []Tombstone `json:"Released,omitempty"`
 	Claimed  []Tombstone `json:"Claimed,omitempty"`
+	// Preview marks tombstones that precede the grants, and are repeated after them.
+	Preview bool `json:"Preview,omitempty"`
 
 	// StartGeneration goes with a heartbeat. It is the generation that the sender had stored before
 	// it started.

@@ -107,8 +107,18 @@ type Tombstone struct {
 }
 
 // SendTombstones sends this node's tombstones to the active node.
-func (r *Reconciler) SendTombstones(p *Peer) {
-	var msg Message
+func (r *Reconciler) SendTombstones(p *Peer) { r.sendTombstones(p, false) }
+
+// PreviewTombstones sends the tombstones before the grants too, if any of those are shared. A holder
+// that was released here would otherwise keep its place, and its successor would displace another.
+func (r *Reconciler) PreviewTombstones(p *Peer) {
+	if p.Link.ReadsShared && r.shards.HasShared() {
+		r.sendTombstones(p, true)
+	}
+}
+
+func (r *Reconciler) sendTombstones(p *Peer, preview bool) {
+	msg := Message{Preview: preview}
 	size := 0
 	for _, t := range r.tombstones.list() {
 		switch t.by {
@@ -122,7 +132,7 @@ func (r *Reconciler) SendTombstones(p *Peer) {
 		// The key is base64, and the rest takes up to 60 bytes.
 		if size += 60 + len(t.key)*4/3 + len(t.by); size >= tombstoneMessageSize {
 			p.Link.QueueControl(msg)
-			msg, size = Message{}, 0
+			msg, size = Message{Preview: preview}, 0
 		}
 	}
 	if size > 0 {
@@ -131,24 +141,32 @@ func (r *Reconciler) SendTombstones(p *Peer) {
 }
 
 // MergeTombstones applies a rival's releases. They must follow its grants, or a key with a new
-// holder would pass to a waiter. After [shards.ErrNotDeciding], pass the message again later.
-func (r *Reconciler) MergeTombstones(msg *Message) error {
+// holder would pass to a waiter. A preview is only noted. After [shards.ErrNotDeciding], pass the
+// message again later.
+func (r *Reconciler) MergeTombstones(p *Peer, msg *Message) error {
 	for _, t := range msg.Released {
-		if err := r.mergeTombstone(t, privileged); err != nil {
+		if err := r.mergeTombstone(p, msg.Preview, t, privileged); err != nil {
 			return err
 		}
 	}
 	for _, t := range msg.Claimed {
-		if err := r.mergeTombstone(t, identityClaimant(t.By)); err != nil {
+		if err := r.mergeTombstone(p, msg.Preview, t, identityClaimant(t.By)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *Reconciler) mergeTombstone(t Tombstone, by claimant) error {
+func (r *Reconciler) mergeTombstone(p *Peer, preview bool, t Tombstone, by claimant) error {
 	if len(t.Key) > wire.MaxKey {
 		return fmt.Errorf("%w: a released key has %d bytes", oplog.ErrMalformed, len(t.Key))
+	}
+	if preview {
+		if p.previewed == nil {
+			p.previewed = new(tombstones)
+		}
+		p.previewed.add(t.Token, t.Key, by)
+		return nil
 	}
 	release := lockcore.Release{Token: t.Token, Identity: t.By, Key: t.Key}
 	if rules := r.env.Options().Access; rules != nil && by != privileged {
