@@ -47,10 +47,19 @@ func TestProcessLossOfOneKeyKeepsOthersUntilGroupIsGone(t *testing.T) {
 	if !strings.HasPrefix(out, "a held ") {
 		t.Errorf("during its grace the command saw %q, want a held", out)
 	}
-	if strings.Count(stderr, "lost") != 1 || !strings.Contains(stderr, `"b"`) {
+	if strings.Count(stderr, "lost") != 1 || strings.Count(stderr, `"b"`) != 1 {
 		t.Errorf("got %q, want the loss of b once", stderr)
 	}
 	s.match(0, "query a", "a free")
+}
+
+func TestProcessLossOfAllKeysIsPrintedOnce(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	job := s.writeExecutable("job", `caddy='`+s.caddy().Path+`'
+		"$caddy" lock release a $LOCK_TOKEN; "$caddy" lock release b $LOCK_TOKEN_2; "$caddy" lock acquire a >/dev/null`)
+	s.match(79, "run a --and b --lease 1h -- "+job,
+		`caddy lock run: lock on "a" \(token \d+\) lost: the key is held by another token; the command exited with code 0`)
 }
 
 func TestProcessHoldersHaveNames(t *testing.T) {

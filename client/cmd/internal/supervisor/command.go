@@ -35,7 +35,7 @@ func (c *Command) Run(lock *client.MultiLock) error {
 	sys := c.System
 	sys.Notify(c.Signals, jobControlSignals()...) // Before the start, so that Ctrl+Z never stops only the wrapper.
 	if err := lock.Err(); err != nil {
-		return cli.ExitErrorf(cli.ExitNotHeld, "%w; the command was not started", err) // The wrapper was paused after the grant.
+		return lossError(err, "was not started") // The wrapper was paused after the grant.
 	}
 	started, err := startJob(c.Path, c.Args, c.Environ, []*os.File{sys.Stdin, sys.Stdout, sys.Stderr})
 	if err != nil {

@@ -36,7 +36,7 @@ type processGroup interface {
 	resume()
 }
 
-// heldLock is the part of a [client.Lock] that a supervisor uses.
+// heldLock is the part of [allLocks] that a supervisor uses.
 type heldLock interface {
 	Key() string
 	Done() <-chan struct{}
@@ -191,12 +191,12 @@ func (s *supervisor) finish(gone bool) error {
 		return cli.ExitErrorf(cli.ExitOther, "cannot kill a process of the command; the lock on %q stays held until its lease expires", s.lock.Key())
 	}
 	if s.lost {
-		return cli.ExitErrorf(cli.ExitNotHeld, "%w; the command was terminated", s.lock.Err())
+		return lossError(s.lock.Err(), "was terminated")
 	}
 	err := s.lock.Release(context.Background())
 	switch {
 	case errors.Is(err, client.ErrLost):
-		return cli.ExitErrorf(cli.ExitNotHeld, "%w; the command exited with code %d", err, s.job.code())
+		return lossError(err, fmt.Sprint("exited with code ", s.job.code()))
 	case err != nil:
 		s.System.PrintStderr(fmt.Sprintf("warning: could not release the lock, so it stays held until its lease expires: %v", err))
 	default:
@@ -206,4 +206,20 @@ func (s *supervisor) finish(gone bool) error {
 		return cli.ExitErrorf(cli.ExitTooLong, "the command exceeded --at-most %s and was terminated", s.AtMost)
 	}
 	return &cli.QuietExit{Code: s.job.code(), BeforeExit: s.job.propagateInterrupt}
+}
+
+// lossError reports a loss and what happened to the command. It names only the first loss in err,
+// because one cause usually ends all keys.
+func lossError(err error, outcome string) error {
+	if lost, ok := errors.AsType[*client.LostError](err); ok {
+		reason := lost.Reason
+		switch { // These two reasons would repeat the key and the token.
+		case errors.Is(reason, client.ErrTaken):
+			reason = errors.New("the key is held by another token")
+		case errors.Is(reason, client.ErrNotHeld):
+			reason = errors.New("its lease ran out, or it was released")
+		}
+		err = &client.LostError{Key: lost.Key, Token: lost.Token, Reason: reason}
+	}
+	return cli.ExitErrorf(cli.ExitNotHeld, "%w; the command %s", err, outcome)
 }
