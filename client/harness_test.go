@@ -38,3 +38,17 @@ func TestHarnessControlsLocksButNotContexts(t *testing.T) {
 		}
 	})
 }
+
+func TestHarnessLetsCancellationEndAWait(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := locktest.New(t)
+		server.Hold("k")
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, cancel)
+		defer time.AfterFunc(2*time.Second, server.Close).Stop()
+		if _, err := server.NewClient().Acquire(ctx, "k"); !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want the context's error", err)
+		}
+	})
+}
