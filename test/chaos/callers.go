@@ -20,8 +20,9 @@ import (
 
 const (
 	// numClients is the number of clients. Each has its own connections and client ID.
-	numClients          = 24
-	goroutinesPerClient = 3
+	numClients = 24
+	// goroutinesPerClient includes one that uses the shared keys.
+	goroutinesPerClient = 4
 	// Callers compete for the hot keys, and hold the long keys for longer than one lease.
 	hotKeys, longKeys = 6, 12
 	// defaultLease bounds how long a key stays locked if its release is lost. longLease is for
@@ -39,6 +40,8 @@ type callers struct {
 	stop      context.CancelFunc
 	running   sync.WaitGroup
 	all       []*caller
+	// lostWhileAcquiring counts the calls of AcquireAll that lost a key while waiting for another.
+	lostWhileAcquiring atomic.Int64
 }
 
 // caller is one of the clients.
@@ -72,7 +75,11 @@ func startCallers(seed uint64, addrs []string, dial func(ctx context.Context, cl
 	for _, cl := range c.all {
 		for i := range goroutinesPerClient {
 			r := rand.New(rand.NewPCG(seed, uint64(cl.number*goroutinesPerClient+i)))
-			c.running.Go(func() { cl.run(ctx, r, seed) })
+			run := cl.run
+			if i == 0 {
+				run = cl.runShared
+			}
+			c.running.Go(func() { run(ctx, r, seed) })
 		}
 	}
 	return c, nil
@@ -108,21 +115,24 @@ func (c *callers) close() {
 	}
 }
 
-// run makes random calls until ctx ends.
+func hotKey(seed uint64, i int) string { return fmt.Sprintf("%d/hot/%d", seed, i) }
+
+// run makes random calls on the hot and long keys until ctx ends.
 func (c *caller) run(ctx context.Context, r *rand.Rand, seed uint64) {
 	for ctx.Err() == nil {
-		hot := fmt.Sprintf("%d/hot/%d", seed, r.IntN(hotKeys))
-		long := fmt.Sprintf("%d/long/%d", seed, r.IntN(longKeys))
+		hot := claim{key: hotKey(seed, r.IntN(hotKeys))}
+		long := claim{key: fmt.Sprintf("%d/long/%d", seed, r.IntN(longKeys))}
 		switch n := r.IntN(100); {
 		case n < 60:
-			c.work(ctx, hot)
+			c.work(ctx, hot, time.Millisecond)
 		case n < 70:
-			c.work(ctx, hot, client.WithWait(time.Duration(1+r.IntN(500))*time.Millisecond))
+			c.work(ctx, hot, time.Millisecond, client.WithWait(time.Duration(1+r.IntN(500))*time.Millisecond))
 		case n < 80:
-			c.work(ctx, hot, client.WithoutWait())
+			c.work(ctx, hot, time.Millisecond, client.WithoutWait())
 		case n < 87:
 			c.acquireWithTimeout(ctx, hot, time.Duration(r.IntN(200))*time.Millisecond)
 		case n < 92:
+			long.limit = []limit{exclusive, exclusive, 2, unlimited}[r.IntN(4)]
 			c.holdLong(ctx, long, time.Duration(r.IntN(10_000))*time.Millisecond)
 		case n < 96:
 			c.overrun(ctx, long)
@@ -162,21 +172,31 @@ func unanswered(ctx context.Context, err error) bool {
 	return errors.Is(err, client.ErrUnavailable) && !cancelled(ctx, err)
 }
 
-// acquire returns nil if the key was not granted. It records a failure unless the wait timed out or
-// ctx ended.
-func (c *caller) acquire(ctx context.Context, key string, lease time.Duration, opts ...client.LockOption) *heldLock {
+// acquire returns nil if the key was not granted.
+func (c *caller) acquire(ctx context.Context, want claim, lease time.Duration, opts ...client.LockOption) *heldLock {
 	callCtx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	a := &attempt{client: c.number, key: key, lease: lease, outcome: notGranted, acquireStart: c.now()}
-	l, err := c.locks.Acquire(callCtx, key, append(opts, client.WithLease(lease))...)
+	a := &attempt{client: c.number, key: want.key, limit: want.limit, lease: lease, acquireStart: c.now()}
+	l, err := c.locks.Acquire(callCtx, want.key, append(want.options(lease), opts...)...)
 	a.acquireEnd = c.now()
 	if err != nil {
-		if !cancelled(ctx, err) && !errors.Is(err, client.ErrTimeout) {
-			c.fail(fmt.Errorf("after %s: %w", a.acquireEnd-a.acquireStart, err))
-		}
-		c.add(a)
+		c.notGranted(ctx, a, err)
 		return nil
 	}
+	return c.granted(a, l)
+}
+
+// notGranted records a failed acquire. The round fails unless the wait timed out or ctx ended.
+func (c *caller) notGranted(ctx context.Context, a *attempt, err error) {
+	if !cancelled(ctx, err) && !errors.Is(err, client.ErrTimeout) {
+		c.fail(fmt.Errorf("after %s: %w", a.acquireEnd-a.acquireStart, err))
+	}
+	a.outcome = notGranted
+	c.add(a)
+}
+
+// granted records a grant and starts to watch for the lock's end.
+func (c *caller) granted(a *attempt, l *client.Lock) *heldLock {
 	c.grants.Add(1)
 	a.token, a.heldFrom = l.Token(), a.acquireEnd
 	h := &heldLock{Lock: l, attempt: a, firstDeadline: l.Deadline()}
@@ -203,7 +223,11 @@ func (c *caller) stopUsing(h *heldLock) {
 // release releases the lock and records the outcome.
 func (c *caller) release(ctx context.Context, h *heldLock) {
 	c.stopUsing(h)
-	err := h.Release(ctx)
+	c.released(ctx, h, h.Release(ctx))
+}
+
+// released records the result of a release.
+func (c *caller) released(ctx context.Context, h *heldLock, err error) {
 	h.releaseEnd = c.now()
 	switch {
 	case err == nil:
@@ -220,24 +244,29 @@ func (c *caller) release(ctx context.Context, h *heldLock) {
 	c.add(h.attempt)
 }
 
-// work acquires a key, updates its resource, and releases the key.
-func (c *caller) work(ctx context.Context, key string, opts ...client.LockOption) {
-	h := c.acquire(ctx, key, defaultLease, opts...)
+// work acquires a key, uses its resource, and releases the key.
+func (c *caller) work(ctx context.Context, want claim, workTime time.Duration, opts ...client.LockOption) {
+	h := c.acquire(ctx, want, defaultLease, opts...)
 	if h == nil {
 		return
 	}
-	c.update(key, h.Token())
+	c.use(h.attempt, workTime)
 	c.release(context.Background(), h)
 }
 
-// update increments the counter of a key.
-func (c *callers) update(key string, token uint64) {
-	counter, _ := c.resources.LoadOrStore(key, new(workload.Counter))
-	// A rejected update is not a failure, because the fence has stopped a stale holder.
-	_ = counter.(*workload.Counter).Increment(token, time.Millisecond)
+// use increments the counter of a key under an exclusive lock, and reads it under a shared one.
+func (c *callers) use(a *attempt, workTime time.Duration) {
+	stored, _ := c.resources.LoadOrStore(a.key, new(workload.Counter))
+	counter := stored.(*workload.Counter)
+	// A rejection is not a failure, because the fence has stopped a stale holder.
+	if a.limit == exclusive {
+		_ = counter.Increment(a.token, workTime)
+	} else {
+		_ = counter.Read(a.token, workTime)
+	}
 }
 
-// checkUpdates checks that no update was lost.
+// checkUpdates checks that no update was lost, and that none came between a reader's two reads.
 func (c *callers) checkUpdates() error {
 	for key, counter := range c.resources.Range {
 		if err := counter.(*workload.Counter).Check(); err != nil {
@@ -248,17 +277,17 @@ func (c *callers) checkUpdates() error {
 }
 
 // acquireWithTimeout acquires and releases a key under one context that ends soon.
-func (c *caller) acquireWithTimeout(ctx context.Context, key string, timeout time.Duration) {
+func (c *caller) acquireWithTimeout(ctx context.Context, want claim, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if h := c.acquire(ctx, key, defaultLease); h != nil {
+	if h := c.acquire(ctx, want, defaultLease); h != nil {
 		c.release(ctx, h)
 	}
 }
 
 // holdLong holds a lock for d, which may be longer than its lease.
-func (c *caller) holdLong(ctx context.Context, key string, d time.Duration) {
-	h := c.acquire(ctx, key, longLease, client.WithWait(time.Second))
+func (c *caller) holdLong(ctx context.Context, want claim, d time.Duration) {
+	h := c.acquire(ctx, want, longLease, client.WithWait(time.Second))
 	if h == nil {
 		return
 	}
@@ -272,8 +301,8 @@ func (c *caller) holdLong(ctx context.Context, key string, d time.Duration) {
 
 // acquireShort acquires a lock with a short lease. The lease may be over when the grant arrives, so
 // the caller relies on the lock only after one renewal.
-func (c *caller) acquireShort(ctx context.Context, key string) *heldLock {
-	h := c.acquire(ctx, key, shortLease, client.WithoutRenewal(), client.WithWait(time.Second))
+func (c *caller) acquireShort(ctx context.Context, want claim) *heldLock {
+	h := c.acquire(ctx, want, shortLease, client.WithoutRenewal(), client.WithWait(time.Second))
 	if h != nil {
 		h.overruns = true
 		h.heldFrom = never
@@ -284,19 +313,20 @@ func (c *caller) acquireShort(ctx context.Context, key string) *heldLock {
 	return h
 }
 
-// overrun holds a lock until its lease is over.
-func (c *caller) overrun(ctx context.Context, key string) {
-	h := c.acquireShort(ctx, key)
+// overrun uses the resource for longer than the lease lasts.
+func (c *caller) overrun(ctx context.Context, want claim) {
+	h := c.acquireShort(ctx, want)
 	if h == nil {
 		return
 	}
+	c.use(h.attempt, shortLease*5/4)
 	<-h.Done()
 	c.release(context.Background(), h)
 }
 
 // abandon acquires a lock and neither renews nor releases it.
-func (c *caller) abandon(ctx context.Context, key string) {
-	h := c.acquireShort(ctx, key)
+func (c *caller) abandon(ctx context.Context, want claim) {
+	h := c.acquireShort(ctx, want)
 	if h == nil {
 		return
 	}

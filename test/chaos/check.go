@@ -15,6 +15,9 @@ func (c *callers) check(h harm, recovered instant, found *findings) error {
 	if len(c.failed) > 0 {
 		return fmt.Errorf("%d calls failed, the first: %w", len(c.failed), c.failed[0])
 	}
+	if n := c.lostWhileAcquiring.Load(); n > 0 && h == harmless {
+		return fmt.Errorf("%d calls lost one key while they waited for another", n)
+	}
 	byKey := c.grantsByKey()
 	all := slices.Concat(slices.Collect(maps.Values(byKey))...)
 	found.grants += len(all)
@@ -32,6 +35,7 @@ func (c *callers) check(h harm, recovered instant, found *findings) error {
 		return err
 	}
 	for key, attempts := range byKey {
+		found.countSharing(attempts)
 		if err := cmp.Or(checkKey(h, attempts), found.checkOverlaps(h, recovered, attempts)); err != nil {
 			return fmt.Errorf("%s: %w\n%s", key, err, describe(attempts))
 		}
@@ -53,14 +57,14 @@ func checkTokens(h harm, recovered instant, all []*attempt) error {
 	return checkOrder(all, recovered)
 }
 
-// checkKey checks that a key behaves as a mutex across terms, or within each term if grants may
+// checkKey checks that a key keeps its limits across terms, or within each term if grants may
 // have been lost.
 func checkKey(h harm, attempts []*attempt) error {
 	if h == harmless {
-		return checkMutex(attempts)
+		return checkHolders(attempts)
 	}
 	for _, term := range byTerm(attempts) {
-		if err := checkMutex(term); err != nil {
+		if err := checkHolders(term); err != nil {
 			return err
 		}
 	}
@@ -81,8 +85,8 @@ func (f *findings) checkLosses(h harm, all []*attempt) error {
 	return nil
 }
 
-// checkOverlaps records for how long a key had two holders. An overlap is a violation in a harmless
-// round, between locks acquired after the recovery, and more than a lease after the recovery.
+// checkOverlaps records for how long a key had too many holders. An overlap is a violation in a
+// harmless round, between locks acquired after the recovery, and more than a lease after it.
 func (f *findings) checkOverlaps(h harm, recovered instant, attempts []*attempt) error {
 	for _, o := range overlaps(attempts) {
 		f.longestOverlap[h] = max(f.longestOverlap[h], o.duration)

@@ -51,8 +51,65 @@ func TestCheckMutex(t *testing.T) {
 		"a grant after a release without an answer":  {[]*attempt{unknown, held(2, 21, 40)}, false},
 		"a grant before a release without an answer": {[]*attempt{unknown, held(2, 19, 40)}, true},
 	} {
-		wantViolation(t, name, checkMutex(c.history), c.violation)
+		wantViolation(t, name, checkHolders(c.history), c.violation)
 	}
+}
+
+// sideBySide returns attempts with these limits that arrive one by one and leave together.
+func sideBySide(limits ...limit) (history []*attempt) {
+	for i, l := range limits {
+		a := held(uint64(1+i), instant(10+10*i), 1000)
+		a.limit = l
+		history = append(history, a)
+	}
+	return history
+}
+
+func TestCheckLimits(t *testing.T) {
+	t.Parallel()
+	firstLeaves := func(o outcome, limits ...limit) []*attempt {
+		history := sideBySide(limits...)
+		history[0] = held(1, 10, 25)
+		history[0].limit, history[0].outcome = limits[0], o
+		return history
+	}
+	for name, c := range map[string]struct {
+		history   []*attempt
+		violation bool
+	}{
+		"readers":                           {sideBySide(unlimited, unlimited, unlimited), false},
+		"a writer beside a reader":          {sideBySide(unlimited, exclusive), true},
+		"a reader beside a writer":          {sideBySide(exclusive, unlimited), true},
+		"a full semaphore":                  {sideBySide(3, 3, 3), false},
+		"one too many":                      {sideBySide(3, 3, 3, 3), true},
+		"a raised limit":                    {sideBySide(2, 5, 5), true},
+		"a lowered limit":                   {sideBySide(5, 5, 2), true},
+		"the smaller limit has left":        {firstLeaves(released, 2, 5, 5, 5), false},
+		"a release frees one place":         {firstLeaves(released, 2, 2, 2, 2), true},
+		"a release without an answer":       {firstLeaves(unconfirmed, 2, 2, 2), false},
+		"a writer after one of two readers": {firstLeaves(released, unlimited, unlimited, exclusive), true},
+	} {
+		wantViolation(t, name, checkHolders(c.history), c.violation)
+		wantViolation(t, name+", by overlaps", newFindings().checkOverlaps(harmless, 0, c.history), c.violation)
+	}
+}
+
+func TestCheckNoPlaceLeaked(t *testing.T) {
+	t.Parallel()
+	for left, violation := range map[time.Duration]bool{0: false, shortLease: false, defaultLease / 2: true} {
+		query := func(_ context.Context, key string) (client.Status, error) {
+			return client.Status{Key: key, Left: left}, nil
+		}
+		wantViolation(t, left.String(), checkNoPlaceLeaked(1, query), violation)
+	}
+}
+
+func TestCheckLossWhileAcquiring(t *testing.T) {
+	t.Parallel()
+	c := &callers{traffic: newTraffic(nil)}
+	c.lostWhileAcquiring.Add(1)
+	wantViolation(t, "without a fault", c.check(harmless, 0, newFindings()), true)
+	wantViolation(t, "after a crash", c.check(losesGrants, 0, newFindings()), false)
 }
 
 func TestCheckTokenOrder(t *testing.T) {
@@ -114,11 +171,13 @@ func TestBackgroundReleaseIsNotLost(t *testing.T) {
 func TestCheckUpdates(t *testing.T) {
 	t.Parallel()
 	c := new(callers)
-	c.update("k", 2)
-	c.update("k", 1)
+	c.use(held(2, 10, 20), 0)
+	c.use(held(1, 10, 20), 0)
 	wantViolation(t, "guarded updates", c.checkUpdates(), false)
 	c.resources.Store("k", &workload.Counter{Value: 1, Writes: 2})
 	wantViolation(t, "an update that is lost", c.checkUpdates(), true)
+	c.resources.Store("k", &workload.Counter{TornReads: 1})
+	wantViolation(t, "an update under a reader", c.checkUpdates(), true)
 }
 
 // fakeConn feeds lines to the recorder at instants that the test chooses.

@@ -8,6 +8,9 @@
 // use mutual TLS. That needs Linux, the ip command (iproute2) and permission to create namespaces.
 // The flag -chaos.loopback runs only the faults that need no namespaces.
 //
+// The clients are writers, readers and holders of semaphores, whose limits change. Some acquire
+// several keys in one call, in any order.
+//
 // A run consists of rounds. A round's seed determines which faults occur, when and for how long,
 // and whether they overlap. After the faults, the cluster must get back in sync and serve every
 // client. Then the history is checked.
@@ -16,17 +19,20 @@
 //
 // A term is a period in which one node is active with one generation.
 //
-//   - Each key is a linearizable mutex, as checked by porcupine: it has one holder at a time, no
+//   - Each key is a linearizable lock, as checked by porcupine: its holders tolerate each other, no
 //     lease expires early, and its tokens increase. If the faults may lose locks, this must hold
 //     within each term.
 //   - Every token is unique, and greater than all tokens granted before its acquire began. While
 //     two nodes may be active, the order must hold within each term.
-//   - A resource that rejects stale tokens never loses an update.
-//   - Waiters get their key in order of arrival, wherever the recorded traffic shows that order.
+//   - A resource that rejects stale tokens never loses an update, and never changes between two
+//     accepted reads of a shared holder.
+//   - Waiters of all kinds get their key in order of arrival, wherever the recorded traffic shows
+//     that order.
 //   - Clients do not renew a lock that has ended.
-//   - No call fails.
-//   - Two callers rely on one key at once only if a crash or a partition allows it. Such overlaps
-//     are measured.
+//   - No call fails, and calls of AcquireAll do not deadlock.
+//   - No shared key stays held after its callers have closed, unless the faults may lose a release.
+//   - More callers rely on a key than their limits allow only after a crash or a partition. Such
+//     overlaps are measured.
 //   - After each round, every node has freed its clients' connections, slots, quota, waiters,
 //     buffered requests, descriptors and goroutines.
 //   - After the last round, the processes use about as many descriptors and goroutines, and as

@@ -42,7 +42,7 @@ func neverRead(bed *testbed, r *rand.Rand) (end func()) {
 	return func() { _ = conn.Close() }
 }
 
-// vanish opens connections that hold and wait for hot keys, and then isolates their host, so that
+// vanish opens connections that hold and wait for busy keys, and then isolates their host, so that
 // the node never sees them close.
 func vanish(bed *testbed, r *rand.Rand) (end func()) {
 	n := bed.active(r)
@@ -57,7 +57,10 @@ func vanish(bed *testbed, r *rand.Rand) (end func()) {
 		}
 		conns = append(conns, conn)
 		for key := range hotKeys {
-			_, _ = fmt.Fprintf(conn, "A#%d %g 0 %d/hot/%d\n", 1+key, shortLease.Seconds(), bed.seed, key)
+			_, _ = fmt.Fprintf(conn, "A#%d %g 0 %s\n", 1+key, shortLease.Seconds(), hotKey(bed.seed, key))
+		}
+		for kind := range sharedKeys {
+			_, _ = fmt.Fprintf(conn, "A %g/3 0 %s\n", shortLease.Seconds(), sharedKey(bed.seed, kind))
 		}
 	}
 	time.Sleep(moment)

@@ -19,9 +19,12 @@ type findings struct {
 	stalled int
 	// orderedPairs counts the adjacent waiters whose order checkFIFO could verify.
 	orderedPairs int
-	faults       map[string]int
+	// beside counts the shared locks that joined other holders, and filled those that took the last
+	// place. together counts the keys that AcquireAll acquired.
+	beside, filled, together int
+	faults                   map[string]int
 	// lost counts the locks that ended before their release. longestOverlap is the longest time
-	// for which a key had two holders. Both are indexed by the harm of the round.
+	// for which a key had too many holders. Both are indexed by the harm of the round.
 	lost           [twoActives + 1]int
 	longestOverlap [twoActives + 1]time.Duration
 	// recovery is the longest time from the end of the faults until the cluster was in sync and
@@ -44,10 +47,26 @@ func (f *findings) count(p *plan, c *callers) {
 	}
 }
 
+// countSharing counts the situations that the attempts of one key have reached.
+func (f *findings) countSharing(attempts []*attempt) {
+	for a, others := range arrivals(attempts) {
+		if a.together {
+			f.together++
+		}
+		if a.limit != exclusive && len(others) > 0 {
+			f.beside++
+		}
+		if len(others)+1 == int(a.limit) {
+			f.filled++
+		}
+	}
+}
+
 // String formats the findings as Markdown.
 func (f *findings) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d rounds, %d acquires, %d of them granted; verified the order of %d adjacent waiters\n", f.rounds, f.calls, f.grants, f.orderedPairs)
+	fmt.Fprintf(&b, "%d shared locks joined other holders, %d filled a semaphore; AcquireAll got %d keys\n", f.beside, f.filled, f.together)
 	fmt.Fprintf(&b, "after the faults the cluster was in sync and served every client within %s\n\n", f.recovery.Round(time.Millisecond))
 	fmt.Fprintf(&b, "after a round the nodes were idle within %s\n\n", f.idle.Round(time.Millisecond))
 	if f.stalled > 0 {
@@ -57,7 +76,7 @@ func (f *findings) String() string {
 	for _, name := range slices.Sorted(maps.Keys(f.faults)) {
 		fmt.Fprintf(&b, "| %s | %d |\n", name, f.faults[name])
 	}
-	b.WriteString("\n| worst allowed effect | locks lost | longest time with two holders of a key |\n|---|---|---|\n")
+	b.WriteString("\n| worst allowed effect | locks lost | longest time with too many holders of a key |\n|---|---|---|\n")
 	for h, name := range []string{harmless: "none", losesGrants: "recent grants lost", twoActives: "two active nodes"} {
 		if name == "" {
 			continue

@@ -28,11 +28,25 @@ const (
 	unconfirmed outcome = "unconfirmed" // No release was sent, or none was confirmed.
 )
 
+// limit is the greatest number of holders that a lock tolerates, itself included.
+type limit int
+
+const (
+	exclusive limit = 0
+	unlimited limit = math.MaxInt32
+)
+
+// tolerant reports whether these locks may hold one key together.
+func tolerant(holders []*attempt) bool {
+	return !slices.ContainsFunc(holders, func(a *attempt) bool { return len(holders) > int(max(1, a.limit)) })
+}
+
 // attempt records one acquire and, if it was granted, the life of the lock.
 type attempt struct {
 	client int
 	key    string
 	lease  time.Duration
+	limit  limit
 	token  uint64
 	outcome
 	// The acquire call ran from acquireStart to acquireEnd.
@@ -47,6 +61,8 @@ type attempt struct {
 	unanswered bool
 	// overruns reports whether the caller let the lease expire on purpose.
 	overruns bool
+	// together reports whether the key was one of several in a call of AcquireAll.
+	together bool
 }
 
 // history records the calls of one round.
@@ -92,8 +108,8 @@ func nodeIndex(token uint64) uint64 { return token >> 26 & 15 }
 func term(token uint64) uint64 { return token >> 26 }
 
 func (a *attempt) String() string {
-	return fmt.Sprintf("%s: client %d asked at %s, got token %d at %s, relied on it from %s until %s, %s at %s, lease until %s",
-		a.key, a.client, a.acquireStart, a.token, a.acquireEnd, a.heldFrom, a.heldUntil, a.outcome, a.releaseEnd, a.deadline)
+	return fmt.Sprintf("%s: client %d asked at %s with limit %d, got token %d at %s, relied on it from %s until %s, %s at %s, lease until %s",
+		a.key, a.client, a.acquireStart, a.limit, a.token, a.acquireEnd, a.heldFrom, a.heldUntil, a.outcome, a.releaseEnd, a.deadline)
 }
 
 // maxHistoryLines is how much of a key's history an error shows.

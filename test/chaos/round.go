@@ -3,8 +3,14 @@
 package chaos
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"time"
+
+	"github.com/caddylock/caddylock/client"
 )
 
 // round plays a plan while clients use the cluster, and returns the first violation.
@@ -39,11 +45,24 @@ func (bed *testbed) round(p *plan, found *findings) error {
 		harm = twoActives
 		found.stalled++
 	}
-	if err := callers.check(harm, recovered, found); err != nil {
+	if err := cmp.Or(bed.checkReleased(harm), callers.check(harm, recovered, found)); err != nil {
 		return err
 	}
 	checked := time.Now()
 	bed.cluster.AwaitIdle()
 	found.idle = max(found.idle, time.Since(checked))
 	return nil
+}
+
+// checkReleased runs checkNoPlaceLeaked, unless the round's faults may have lost a release.
+func (bed *testbed) checkReleased(h harm) error {
+	if h != harmless {
+		return nil
+	}
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return bed.dialAs(ctx, 0, addr) }
+	locks, err := client.New(bed.cluster.Addrs(), client.WithDialer(dial), client.WithUnavailableAfter(callTimeout))
+	if err != nil {
+		return err
+	}
+	return errors.Join(checkNoPlaceLeaked(bed.seed, locks.Query), locks.Close(context.Background()))
 }
