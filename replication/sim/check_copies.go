@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -10,18 +11,22 @@ import (
 
 // inventory lists a node's locks and resendable waiters at one instant.
 type inventory struct {
-	at    time.Duration
-	held  map[string]heldLock
-	queue map[string][]acquire
+	at time.Duration
+	// held lists the holders of each key by ascending token.
+	held  map[string][]heldLock
+	queue map[string][]queued
 	// keys are the keys of held and queue, in a reproducible order.
 	keys []string
 }
 
 type heldLock struct {
-	token       uint64
-	client      string
-	tag         uint64
+	holder
 	lease, left time.Duration
+}
+
+type queued struct {
+	acquire
+	limit lockcore.Limit
 }
 
 // acquire identifies a resendable acquire.
@@ -31,31 +36,45 @@ type acquire struct {
 }
 
 func takeInventory(p *process) *inventory {
-	inv := &inventory{at: p.host.w.now, held: map[string]heldLock{}, queue: map[string][]acquire{}}
+	inv := &inventory{at: p.host.w.now, held: map[string][]heldLock{}, queue: map[string][]queued{}}
 	p.node.Walk(func(h *lockcore.Held) {
-		inv.keys = append(inv.keys, string(h.Key))
-		inv.held[string(h.Key)] = heldLock{h.Token, h.Owner.Client, h.Tag, h.Lease, h.Left}
+		key := inv.addKey(h.Key)
+		inv.held[key] = append(inv.held[key], heldLock{holderOf(h), h.Lease, h.Left})
 	}, func(a *lockcore.Waiting) {
 		if a.Survives() {
-			if len(inv.queue[string(a.Key)]) == 0 {
-				inv.keys = append(inv.keys, string(a.Key))
-			}
-			inv.queue[string(a.Key)] = append(inv.queue[string(a.Key)], acquire{a.Owner.Client, a.Tag})
+			key := inv.addKey(a.Key)
+			inv.queue[key] = append(inv.queue[key], queued{acquire{a.Owner.Client, a.Tag}, a.Limit})
 		}
 	})
+	for _, held := range inv.held {
+		slices.SortFunc(held, func(a, b heldLock) int { return cmp.Compare(a.token, b.token) })
+	}
 	return inv
+}
+
+// addKey lists a key unless it already has a holder or a waiter.
+func (inv *inventory) addKey(name []byte) (key string) {
+	key = string(name)
+	if inv.held[key] == nil && inv.queue[key] == nil {
+		inv.keys = append(inv.keys, key)
+	}
+	return key
+}
+
+// holders returns the holders of a key without their leases.
+func (inv *inventory) holders(key string) (hs holders) {
+	for _, held := range inv.held[key] {
+		hs = append(hs, held.holder)
+	}
+	return hs
 }
 
 // diff describes the first difference between a copy and its original, or returns "". It ignores
 // the remaining times, because clocks may disagree.
 func (inv *inventory) diff(original *inventory) string {
 	for _, key := range slices.Concat(original.keys, inv.keys) {
-		a, held := original.held[key]
-		b, copied := inv.held[key]
-		switch {
-		case held != copied:
-			return fmt.Sprintf("%s is held: %t (token %d), in the copy: %t (token %d)", key, held, a.token, copied, b.token)
-		case a.token != b.token || a.client != b.client || a.tag != b.tag || a.lease != b.lease:
+		a, b := original.held[key], inv.held[key]
+		if !slices.EqualFunc(a, b, func(a, b heldLock) bool { return a.holder == b.holder && a.lease == b.lease }) {
 			return fmt.Sprintf("%s is held by %+v, in the copy by %+v", key, a, b)
 		}
 		if !slices.Equal(original.queue[key], inv.queue[key]) {
@@ -92,12 +111,12 @@ func (w *world) compareCopies() {
 	}
 }
 
-// checkPeriodically schedules the active nodes' self-checks and the comparison of copies.
+// checkPeriodically schedules the checks of the active nodes' tables and the comparison of copies.
 func (w *world) checkPeriodically() {
 	w.after(w.plan.options.FailureTimeout/3, func() {
 		for _, h := range w.hosts {
 			if p := h.proc; p != nil && p.serving {
-				if err := p.node.Check(); err != nil {
+				if err := cmp.Or(p.term.checkTables(), p.node.Check()); err != nil {
 					w.failErr(fmt.Errorf("%w (at %s)", err, h.name))
 				}
 			}

@@ -12,7 +12,7 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 		return
 	}
 	w.restartModel.noteCancel(e)
-	if e.Echo || e.Kind == lockcore.Queried || e.Kind == lockcore.Cancelled {
+	if e.Echo || e.Kind == lockcore.Queried || e.Kind == lockcore.Identified || e.Kind == lockcore.Cancelled {
 		return
 	}
 	w.mix(uint64(e.Kind), e.Token)
@@ -28,8 +28,8 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 		if e.Owner != nil {
 			client = e.Owner.Client
 		}
-		w.tracef("%s decides: %s %s token %d, %s#%d, lease %s wait %s", p.host.name, effectNames[e.Kind], e.Key, e.Token,
-			client, e.Acquire, e.Lease, e.Wait)
+		w.tracef("%s decides: %s %s token %d, %s#%d, lease %s wait %s limit %d", p.host.name, effectNames[e.Kind], e.Key, e.Token,
+			client, e.Acquire, e.Lease, e.Wait, e.Limit)
 	}
 	w.restartModel.noteEnd(e)
 	merged := false
@@ -44,6 +44,7 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 	}
 	if t := p.term; t != nil {
 		w.countDecision(t, key, e)
+		w.countSharing(&t.keys[key], e, merged)
 		if err := t.apply(key, e, p.reading, merged, w.now); err != nil {
 			w.failErr(err)
 		}
@@ -55,12 +56,13 @@ var effectNames = map[lockcore.Kind]string{
 	lockcore.Granted: "granted", lockcore.Regranted: "regranted", lockcore.Queued: "queued", lockcore.TimedOut: "timed out",
 	lockcore.Withdrawn: "withdrawn", lockcore.Abandoned: "abandoned", lockcore.Released: "released",
 	lockcore.Expired: "expired", lockcore.Kept: "renewed", lockcore.Refused: "rejected", lockcore.Redirected: "redirected",
+	lockcore.Conflicted: "conflict",
 }
 
-// checkGrant records a grant and checks that no other client believes it holds the key. first is
+// checkGrant records a grant and checks it against the locks that clients rely on. first is
 // false for a grant that was merged from another node.
 func (w *world) checkGrant(p *process, key int, e *lockcore.Effect) (first bool) {
-	g := grant{p: p, term: p.term, key: key, client: e.Owner.Client, tag: e.Acquire, at: w.now}
+	g := grant{p: p, term: p.term, key: key, holder: granteeOf(e), at: w.now}
 	first, err := w.history.issue(e.Token, g, w.plan.singleActive() && !w.generationLost)
 	if err != nil {
 		w.failErr(err)
@@ -74,17 +76,26 @@ func (w *world) checkGrant(p *process, key int, e *lockcore.Effect) (first bool)
 			w.count(sometimesTwoActivesOneKey)
 		}
 	}
+	w.checkBeliefs(p, key, g.holder)
+	return true
+}
+
+// checkBeliefs checks that, in a lossless plan, a new holder fits beside the clients that believe
+// they hold the key.
+func (w *world) checkBeliefs(p *process, key int, newcomer holder) {
+	var relying holders
 	for _, l := range w.holders[key] {
-		if l.token == e.Token || !l.believedHeld() {
-			continue
-		}
-		w.count(sometimesTwoHolders)
-		if w.plan.lossless() {
-			w.fail("one-holder", "%s grants %s with token %d while %s relies on token %d for another %s", p.host.name,
-				e.Key, e.Token, l.c.name, l.token, l.until-l.c.mono())
+		if l.token != newcomer.token && l.believedHeld() {
+			relying = relying.with(holder{l.token, l.limit, acquire{l.c.name, l.tag}})
 		}
 	}
-	return true
+	if relying.with(newcomer).tolerant() {
+		return
+	}
+	w.count(sometimesTwoHolders)
+	if w.plan.lossless() {
+		w.fail("one-holder", "%s grants %s to %+v while clients rely on %+v", p.host.name, keyNames[key], newcomer, relying)
+	}
 }
 
 // checkGranteeConnected checks that a grant does not go to a closed connection. Such a lock would
@@ -115,6 +126,28 @@ func (w *world) countDecision(t *term, key int, e *lockcore.Effect) {
 		if e.Op == lockcore.OpRelease && k.expired == e.Token && k.expiredAt == w.now {
 			w.count(sometimesExpiryMeetsRelease)
 		}
+	}
+}
+
+// countSharing is like countDecision for a key that has shared holders.
+func (w *world) countSharing(k *keyState, e *lockcore.Effect, merged bool) {
+	if len(k.held) == 0 || !k.held[0].limit.Shared() {
+		return
+	}
+	fits := k.held.with(holder{limit: e.Limit}).tolerant()
+	switch {
+	case merged && fits:
+		w.count(sometimesMergedBeside)
+	case merged:
+		w.count(sometimesMergeDisplacedShared)
+	case e.Kind == lockcore.Granted && e.Limit != k.held[0].limit:
+		w.count(sometimesLimitsDiffer)
+	case e.Kind == lockcore.Queued && fits:
+		w.count(sometimesQueuedDespiteRoom)
+	case e.Kind == lockcore.Queued && e.Limit.Shared():
+		w.count(sometimesSemaphoreFull)
+	case e.Kind == lockcore.Regranted && len(k.held) > 1:
+		w.count(sometimesRegrantedAmongSeveral)
 	}
 }
 
@@ -158,9 +191,11 @@ func (w *world) holderFenced(l *lock) {
 	w.count(sometimesStaleWriteRejected)
 }
 
-// checkIssued checks that a node issued the token that a client has received.
+// checkIssued checks that a node issued the token that a client has received, with its limit.
 func (w *world) checkIssued(l *lock) {
 	if g, ok := w.history.issued[l.token]; !ok || g.key != l.key {
 		w.fail("token-monotonic", "%s got token %d for %s, which no node has issued", l.c.name, l.token, keyNames[l.key])
+	} else if g.limit != l.limit {
+		w.fail("one-holder", "%s asked for the limit %d, but token %d has the limit %d", l.c.name, l.limit, l.token, g.limit)
 	}
 }

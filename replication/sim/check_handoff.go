@@ -88,10 +88,10 @@ func (w *world) checkHandoff(h *handoff, p *process) {
 		slack = w.plan.options.FailureTimeout / 4
 	}
 	for _, key := range keyNames {
-		held, ok := after.held[key]
-		due := w.history.issued[held.token].ends - w.now
-		if ok && held.left < due-slack {
-			w.fail("handoff-lossless", "%s takes over: %s has %s left, want %s", p.host.name, key, held.left, due)
+		for _, held := range after.held[key] {
+			if due := w.history.issued[held.token].ends - w.now; held.left < due-slack {
+				w.fail("handoff-lossless", "%s takes over: %s has %s left, want %s", p.host.name, key, held.left, due)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -52,13 +53,16 @@ func (w *world) checkNotRevived(p *process, key string, token uint64, by acquire
 
 // checkNoneRevived runs checkNotRevived on every lock of a node that has just become active.
 func (w *world) checkNoneRevived(p *process) {
-	for key, held := range takeInventory(p).held {
-		w.checkNotRevived(p, key, held.token, acquire{held.client, held.tag})
+	inv := takeInventory(p)
+	for _, key := range inv.keys {
+		for _, held := range inv.held[key] {
+			w.checkNotRevived(p, key, held.token, held.acquire)
+		}
 	}
 }
 
 // checkRestored checks that every lock saved at the cluster's last stop is held again, unless it
-// has ended or its key was granted since.
+// has ended or a later grant may have displaced it.
 func (w *world) checkRestored() {
 	r := &w.restartModel
 	if r.saved == nil || w.failure != nil || w.plan.class != restarts {
@@ -66,23 +70,26 @@ func (w *world) checkRestored() {
 	}
 	now := takeInventory(w.active().proc)
 	for _, key := range keyNames {
-		held, was := r.saved.held[key]
-		if !was || r.ended[held.token] || now.held[key].token == held.token {
+		saved := r.saved.holders(key)
+		since := w.history.grantedSince(key, r.saved.at)
+		if !slices.Concat(saved, since).tolerant() {
 			continue
 		}
-		if r.cancelled[keyedAcquire{key, acquire{held.client, held.tag}}] || w.history.grantedSince(key, r.saved.at) {
-			continue
+		for _, held := range saved {
+			ended := r.ended[held.token] || r.cancelled[keyedAcquire{key, held.acquire}]
+			if !ended && !now.holders(key).has(held.token) && !slices.ContainsFunc(since, held.sameAcquire) {
+				w.fail("no-loss", "%s was held by %s with token %d when the cluster was stopped, but was not restored", key,
+					held.client, held.token)
+			}
 		}
-		w.fail("no-loss", "%s was held by %s with token %d when the cluster was stopped, but was not restored", key,
-			held.client, held.token)
 	}
 }
 
-func (h *history) grantedSince(key string, at time.Duration) bool {
+func (h *history) grantedSince(key string, at time.Duration) (since holders) {
 	for _, g := range h.issued {
 		if keyNames[g.key] == key && g.at > at {
-			return true
+			since = since.with(g.holder)
 		}
 	}
-	return false
+	return since
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -28,6 +29,7 @@ type call struct {
 	token  uint64
 	target uint64
 	lease  time.Duration
+	limit  lockcore.Limit
 	// deadline is when an acquire's wait ends, or 0 for a try. It is ignored if forever is set.
 	deadline time.Duration
 	forever  bool
@@ -68,7 +70,7 @@ func (k *call) remainingWait() time.Duration {
 func (k *call) append(out []byte) []byte {
 	r := wire.Request{Op: k.op, Tag: k.tag, Token: k.token, Lease: k.lease, Target: k.target, Key: []byte(keyNames[k.key])}
 	if k.op == wire.OpAcquire {
-		r.Wait = k.remainingWait()
+		r.Wait, r.Limit = k.remainingWait(), uint32(k.limit)
 	}
 	return wire.AppendRequest(out, &r)
 }

@@ -27,6 +27,7 @@ func (c *client) startJob() {
 	w := c.w
 	c.jobs++
 	k := &call{op: wire.OpAcquire, key: w.rand.IntN(w.plan.keys), lease: w.between(w.plan.shortLease, w.plan.longLease)}
+	k.limit = w.pickLimit(k.key)
 	switch roll := w.rand.Float64(); {
 	case roll < 0.15:
 		k.deadline = 0
@@ -141,7 +142,7 @@ func (c *client) hold(l *lock) {
 	switch roll := w.rand.Float64(); {
 	case roll < 0.45:
 		c.newTimer(w.between(0, l.lease/2), func() {
-			l.update(func() { l.release(c.endJob) })
+			l.use(func() { l.release(c.endJob) })
 		})
 	case roll < 0.75:
 		l.renewalsLeft = 1 + w.rand.IntN(8)
@@ -151,7 +152,7 @@ func (c *client) hold(l *lock) {
 	case roll < 0.88:
 		l.releaseAtExpiry(c.endJob)
 	case roll < 0.93 && w.plan.clientPauses:
-		c.writeAfterPause(l)
+		c.useAfterPause(l)
 	case roll < 0.95 && w.plan.disruption > 0:
 		c.exit(w.chance(0.5))
 	default:
@@ -163,7 +164,7 @@ func (c *client) hold(l *lock) {
 	}
 }
 
-// holdAndRenew renews the lock several times and updates the resource after each renewal.
+// holdAndRenew renews the lock several times and uses the resource after each renewal.
 func (c *client) holdAndRenew(l *lock) {
 	c.newTimer(l.lease/3, func() {
 		if l.lost || l.released {
@@ -179,16 +180,16 @@ func (c *client) holdAndRenew(l *lock) {
 				c.endJob()
 				return
 			}
-			l.update(func() { c.holdAndRenew(l) })
+			l.use(func() { c.holdAndRenew(l) })
 		})
 	})
 }
 
-// writeAfterPause reads the resource, pauses until the lease has expired, and then writes with the
+// useAfterPause reads the resource, pauses until the lease has expired, and then uses the
 // stale token.
-func (c *client) writeAfterPause(l *lock) {
+func (c *client) useAfterPause(l *lock) {
 	r := &c.w.resources[l.key]
-	if !r.admit(l.token) {
+	if !r.admit(l.token, l.limit) {
 		c.w.holderFenced(l)
 		l.release(c.endJob)
 		return
@@ -196,13 +197,7 @@ func (c *client) writeAfterPause(l *lock) {
 	read := r.version
 	c.pauseFor(l.lease + c.w.between(0, l.lease))
 	c.newTimer(time.Millisecond, func() {
-		ok, lost := r.write(l.token, read)
-		if lost {
-			c.w.fail("fenced-resource", "%s resumes and overwrites a newer write with token %d", c.name, l.token)
-		}
-		if !ok {
-			c.w.count(sometimesStaleWriteRejected)
-		}
+		l.finishUse(read)
 		l.release(c.endJob)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -15,6 +16,7 @@ type lock struct {
 	// tag is the acquire's tag.
 	tag   uint64
 	lease time.Duration
+	limit lockcore.Limit
 	// until is when the client stops relying on the lock, by its own clock.
 	until time.Duration
 	// released is set once the client begins to release the lock. lost is set once the client knows
@@ -31,7 +33,7 @@ func (l *lock) believedHeld() bool {
 // granted records a grant. It counts the lease from when the acquire was sent, because the client
 // only knows that the lease began after that.
 func (c *client) granted(k *call, r *wire.Reply) *lock {
-	l := &lock{c: c, key: k.key, token: r.Token, tag: k.tag, lease: k.lease, until: k.sentAt + k.lease}
+	l := &lock{c: c, key: k.key, token: r.Token, tag: k.tag, lease: k.lease, limit: k.limit, until: k.sentAt + k.lease}
 	c.locks = append(c.locks, l)
 	c.w.holders[k.key] = append(c.w.holders[k.key], l)
 	c.w.checkIssued(l)
@@ -100,25 +102,29 @@ func (l *lock) expire(then func()) {
 	})
 }
 
-// resource is the data that a lock protects. It rejects any token below the greatest that it has
-// seen in a read or a write.
+// resource is the data that a lock protects. It rejects an exclusive holder below any token that it
+// has seen, and a shared holder below the greatest exclusive token.
 type resource struct {
-	greatest uint64
-	version  uint64
+	greatest, greatestExclusive uint64
+	version                     uint64
 }
 
-func (r *resource) admit(token uint64) bool {
+func (r *resource) admit(token uint64, limit lockcore.Limit) bool {
+	if limit.Shared() {
+		r.greatest = max(r.greatest, token)
+		return token >= r.greatestExclusive
+	}
 	if token < r.greatest {
 		return false
 	}
-	r.greatest = token
+	r.greatest, r.greatestExclusive = token, token
 	return true
 }
 
 // write stores an update based on the version read. ok reports whether the token was accepted, and
 // lost whether the update overwrote another client's write.
 func (r *resource) write(token, read uint64) (ok, lost bool) {
-	if !r.admit(token) {
+	if !r.admit(token, lockcore.Exclusive) {
 		return false, false
 	}
 	lost = r.version != read
@@ -126,11 +132,11 @@ func (r *resource) write(token, read uint64) (ok, lost bool) {
 	return true, lost
 }
 
-// update reads the resource, waits, and writes it. The client checks its lock only before the read.
-func (l *lock) update(then func()) {
+// use reads the resource, waits, and calls finishUse. The client checks its lock only at the start.
+func (l *lock) use(then func()) {
 	c := l.c
 	r := &c.w.resources[l.key]
-	if !l.believedHeld() || !r.admit(l.token) {
+	if !l.believedHeld() || !r.admit(l.token, l.limit) {
 		if l.believedHeld() {
 			c.w.holderFenced(l)
 		}
@@ -139,14 +145,27 @@ func (l *lock) update(then func()) {
 	}
 	read := r.version
 	c.newTimer(c.w.between(0, l.lease/3), func() {
-		ok, lost := r.write(l.token, read)
-		switch {
-		case lost:
-			c.w.fail("fenced-resource", "%s, with token %d, overwrites a write to %s that it has not read",
-				c.name, l.token, keyNames[l.key])
-		case !ok:
-			c.w.count(sometimesStaleWriteRejected)
-		}
+		l.finishUse(read)
 		then()
 	})
+}
+
+// finishUse accesses the resource for the second time. An exclusive holder writes it, and a shared
+// holder reads it again. If the token is accepted, the version must still be the one read first.
+func (l *lock) finishUse(read uint64) {
+	w := l.c.w
+	r := &w.resources[l.key]
+	var ok, changed bool
+	if l.limit.Shared() {
+		ok, changed = r.admit(l.token, l.limit), r.version != read
+	} else {
+		ok, changed = r.write(l.token, read)
+	}
+	switch {
+	case !ok:
+		w.count(sometimesStaleWriteRejected)
+	case changed:
+		w.fail("fenced-resource", "%s accepts token %d of %s before and after another client's write",
+			keyNames[l.key], l.token, l.c.name)
+	}
 }

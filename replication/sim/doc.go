@@ -1,8 +1,9 @@
 // Package sim is a deterministic simulator for whole clusters and their clients.
 //
 // The nodes are real. The simulator replaces only their sockets, clocks, goroutines and disks, and
-// runs everything as events in virtual time. A run depends only on its seed, so any failure can
-// be replayed:
+// runs everything as events in virtual time. Each seed runs twice, with exclusive locks and with
+// holders of all kinds (-sim.shared). A run depends on nothing else, so any failure can be
+// replayed:
 //
 //	go test ./replication/sim -run Fresh -args -sim.for 1m   # try new seeds
 //	go test ./replication/sim -run Fresh -args -sim.seed 17  # replay one, with its trace
@@ -44,6 +45,7 @@
 //	client.go              connects and finds the active node
 //	client_call.go         sends and retries requests
 //	client_job.go          chooses a client's next action
+//	client_limit.go        chooses between readers, writers and semaphores
 //	client_lock.go         held locks and the fenced resource
 //	fault.go               the kinds of fault and their schedule
 //	fault_node.go          crashes, stops, reloads, pauses and clock jumps
@@ -54,6 +56,7 @@
 //
 //	history.go             the model of tokens, holders and queues
 //	check_decisions.go     every decision fits the model
+//	check_holders.go       holders tolerate each other, and no place stays unused
 //	check_roles.go         the right node is active
 //	check_copies.go        standbys have exact copies
 //	check_handoff.go       a handoff loses nothing

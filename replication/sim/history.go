@@ -49,11 +49,10 @@ type history struct {
 
 // grant describes the acquire for which a token was issued.
 type grant struct {
-	p      *process
-	term   *term
-	key    int
-	client string
-	tag    uint64
+	p    *process
+	term *term
+	key  int
+	holder
 	// at is the time of the grant, and ends is when its latest lease expires.
 	at, ends time.Duration
 }
@@ -66,9 +65,9 @@ func newHistory() history {
 // key's earlier tokens. first is false for a token that was merged from another node.
 func (h *history) issue(token uint64, g grant, ordered bool) (first bool, err error) {
 	if before, known := h.issued[token]; known {
-		if before.key != g.key || before.client != g.client || before.tag != g.tag || before.term == g.term {
-			return false, fmt.Errorf("token-monotonic: token %d for %s of %s#%d was issued before for %s of %s#%d",
-				token, keyNames[g.key], g.client, g.tag, keyNames[before.key], before.client, before.tag)
+		if before.key != g.key || before.holder != g.holder || before.term == g.term {
+			return false, fmt.Errorf("token-monotonic: token %d for %s as %+v was issued before for %s as %+v",
+				token, keyNames[g.key], g.holder, keyNames[before.key], before.holder)
 		}
 		return false, nil
 	}
@@ -102,9 +101,10 @@ type term struct {
 
 // keyState models one key during a term.
 type keyState struct {
-	// held is the holder's token, or 0.
-	held  uint64
+	held  holders
 	queue []*waiter
+	// released holds the tokens that were released in this term.
+	released []uint64
 	// expired is the token whose lease expired last.
 	expired   uint64
 	expiredAt time.Duration
@@ -116,6 +116,7 @@ type keyState struct {
 type waiter struct {
 	owner *lockcore.Owner
 	tag   uint64
+	limit lockcore.Limit
 	// sockets are the connections on which the acquire was sent.
 	sockets []*socket
 	// disconnected is set if the waiter began the term disconnected and has not been resent.
@@ -138,24 +139,29 @@ func (a *waiter) connected() bool {
 }
 
 func newTerm(p *process, generation uint64) *term {
-	t := &term{p: p, generation: generation, since: p.host.w.now, keys: make([]keyState, len(keyNames))}
-	for i := range t.keys {
-		t.keys[i].grantedAt = -1
+	return &term{p: p, generation: generation, since: p.host.w.now, keys: readKeys(p)}
+}
+
+// readKeys returns the state of every key in a node's tables.
+func readKeys(p *process) []keyState {
+	keys := make([]keyState, len(keyNames))
+	for i := range keys {
+		keys[i].grantedAt = -1
 	}
 	p.node.Walk(func(h *lockcore.Held) {
 		if isBulk(h.Key) {
 			return
 		}
-		k := &t.keys[p.host.w.keyIndex(h.Key)]
-		k.held = h.Token
+		k := &keys[p.host.w.keyIndex(h.Key)]
+		k.held = k.held.with(holderOf(h))
 	}, func(a *lockcore.Waiting) {
 		if isBulk(a.Key) {
 			return
 		}
-		k := &t.keys[p.host.w.keyIndex(a.Key)]
-		k.queue = append(k.queue, &waiter{owner: a.Owner, tag: a.Tag, disconnected: a.Away, socketUnknown: !a.Away})
+		k := &keys[p.host.w.keyIndex(a.Key)]
+		k.queue = append(k.queue, &waiter{owner: a.Owner, tag: a.Tag, limit: a.Limit, disconnected: a.Away, socketUnknown: !a.Away})
 	})
-	return t
+	return keys
 }
 
 // find returns the index of an acquire in the queue, or -1.
@@ -176,18 +182,23 @@ func (t *term) apply(key int, e *lockcore.Effect, from *socket, merged bool, now
 	k := &t.keys[key]
 	switch e.Kind {
 	case lockcore.Granted:
-		return t.granted(k, key, e, merged, now)
+		if merged {
+			return k.merged(key, e)
+		}
+		return t.granted(k, key, e, now)
 	case lockcore.Regranted, lockcore.Kept:
-		if e.Token != k.held {
-			return fmt.Errorf("one-holder: token %d of %s is renewed, but the holder has %d", e.Token, keyNames[key], k.held)
+		if !k.held.has(e.Token) {
+			return fmt.Errorf("one-holder: token %d of %s is renewed, but the holders are %+v", e.Token, keyNames[key], k.held)
 		}
 	case lockcore.Released, lockcore.Expired:
-		if e.Token != k.held {
-			return fmt.Errorf("one-holder: token %d of %s ends, but the holder has %d", e.Token, keyNames[key], k.held)
+		if !k.held.has(e.Token) {
+			return fmt.Errorf("one-holder: token %d of %s ends, but the holders are %+v", e.Token, keyNames[key], k.held)
 		}
-		k.held = 0
+		k.held = k.held.without(e.Token)
 		if e.Kind == lockcore.Expired {
 			k.expired, k.expiredAt = e.Token, now
+		} else {
+			k.released = append(k.released, e.Token)
 		}
 	case lockcore.Queued:
 		k.queued(e, from)
@@ -202,7 +213,7 @@ func (t *term) apply(key int, e *lockcore.Effect, from *socket, merged bool, now
 func (k *keyState) queued(e *lockcore.Effect, from *socket) {
 	i := k.find(e.Owner, e.Acquire)
 	if i < 0 || e.Owner.Client == "" || e.Acquire == 0 {
-		k.queue = append(k.queue, &waiter{owner: e.Owner, tag: e.Acquire})
+		k.queue = append(k.queue, &waiter{owner: e.Owner, tag: e.Acquire, limit: e.Limit})
 		i = len(k.queue) - 1
 	}
 	a := k.queue[i]
@@ -214,28 +225,32 @@ func (k *keyState) queued(e *lockcore.Effect, from *socket) {
 	a.sockets = append(a.sockets, from)
 }
 
-// granted checks that the key was free and that no connected waiter was ahead in the queue.
-func (t *term) granted(k *keyState, key int, e *lockcore.Effect, merged bool, now time.Duration) error {
+// merged checks that another node's grant displaces no greater token and was not released here.
+func (k *keyState) merged(key int, e *lockcore.Effect) error {
+	after := k.held.afterMerge(granteeOf(e))
 	switch {
-	case merged && e.Token <= k.held:
-		return fmt.Errorf("one-holder: token %d of another node takes %s from token %d", e.Token, keyNames[key], k.held)
-	case !merged && k.held != 0:
-		return fmt.Errorf("one-holder: %s is granted with token %d while token %d holds it", keyNames[key], e.Token, k.held)
-	case !merged && e.Token <= t.last:
+	case k.held.has(e.Token) || !after.has(e.Token):
+		return fmt.Errorf("one-holder: token %d of another node takes %s from %+v", e.Token, keyNames[key], k.held)
+	case slices.Contains(k.released, e.Token):
+		return fmt.Errorf("no-return: token %d of %s returns from another node after its release", e.Token, keyNames[key])
+	}
+	k.held = after
+	k.dequeue(e.Owner, e.Acquire)
+	return k.held.check(key)
+}
+
+// granted checks that the key had room and that no connected waiter was ahead in the queue.
+func (t *term) granted(k *keyState, key int, e *lockcore.Effect, now time.Duration) error {
+	k.held = k.held.with(granteeOf(e))
+	if err := k.held.check(key); err != nil {
+		return err
+	}
+	if e.Token <= t.last {
 		return fmt.Errorf("token-monotonic: token %d is issued after %d", e.Token, t.last)
 	}
-	if !merged {
-		t.last = e.Token
-		k.grantedAt = now
-	}
-	k.held = e.Token
-	at := k.find(e.Owner, e.Acquire)
-	if merged {
-		k.dequeue(e.Owner, e.Acquire)
-		return nil
-	}
+	t.last, k.grantedAt = e.Token, now
 	before := k.queue
-	if at >= 0 {
+	if at := k.find(e.Owner, e.Acquire); at >= 0 {
 		before = k.queue[:at]
 	}
 	for _, a := range before {

@@ -11,7 +11,7 @@ import (
 // copyProgress records which parts of a copy have crossed a link.
 type copyProgress struct{ snapshot, entries, complete bool }
 
-// observeSend is called forevery frame before it is sent.
+// observeSend is called for every frame before it is sent.
 func (w *world) observeSend(e *linkEnd, frame []byte) {
 	switch oplog.Kind(frame[0]) {
 	case oplog.Snapshot:
@@ -40,7 +40,7 @@ func (w *world) observeSend(e *linkEnd, frame []byte) {
 	}
 }
 
-// observeArrival is called forevery frame before a node receives it.
+// observeArrival is called for every frame before a node receives it.
 func (w *world) observeArrival(e *linkEnd, frame []byte) {
 	switch oplog.Kind(frame[0]) {
 	case oplog.Ack:
@@ -58,7 +58,7 @@ func (w *world) observeArrival(e *linkEnd, frame []byte) {
 func (w *world) countLosingGrants(p *process, records []byte) {
 	var owners oplog.Owners
 	_ = oplog.ReadRecords(records, &owners, func(h *lockcore.Held) error {
-		if p.term != nil && !isBulk(h.Key) && p.term.keys[w.keyIndex(h.Key)].held > h.Token {
+		if p.term != nil && !isBulk(h.Key) && !p.term.keys[w.keyIndex(h.Key)].held.afterMerge(holderOf(h)).has(h.Token) {
 			w.count(sometimesMergeRefused)
 		}
 		return nil

@@ -72,7 +72,7 @@ var countedEvents = map[string]sometimes{
 	"peers-lists-differ":       sometimesListsDiffer,
 }
 
-// observeLog is called forevery line that a node logs.
+// observeLog is called for every line that a node logs.
 func (w *world) observeLog(p *process, event, addr string, fields []zapcore.Field) {
 	p.logged = true
 	if w.onLog != nil {

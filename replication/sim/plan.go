@@ -58,6 +58,8 @@ type plan struct {
 	disruption float64
 	// clientPauses allows clients to be paused.
 	clientPauses bool
+	// uses says how clients share each key. It is nil if all locks are exclusive.
+	uses []keyUse
 }
 
 // lossless reports whether every lock must survive the plan's faults.

@@ -14,6 +14,8 @@ import (
 type Options struct {
 	// Trace records every event. Without it, a failed run is repeated with tracing on.
 	Trace bool
+	// Shared adds readers and semaphores to the workload. Without it, all locks are exclusive.
+	Shared bool
 }
 
 // maxSteps ends a run that is stuck in a loop. No correct run takes this many steps.
@@ -24,6 +26,8 @@ type Failure struct {
 	Seed  uint64
 	Class string
 	Err   error
+	// Shared is the value of [Options.Shared] in the run.
+	Shared bool
 	// Trace lists the events that led to the failure.
 	Trace []string
 }
@@ -36,19 +40,24 @@ func (f *Failure) Unwrap() error { return f.Err }
 
 // Run simulates the plan derived from seed. A non-nil error is a [*Failure].
 func Run(seed uint64, o Options) (Result, error) {
-	result, err := runOnce(seed, o.Trace)
+	result, err := runOnce(seed, o)
 	if err == nil || o.Trace {
 		return result, err
 	}
-	again, failed := runOnce(seed, true)
+	o.Trace = true
+	again, failed := runOnce(seed, o)
 	if failed == nil || failed.Error() != err.Error() {
-		return result, &Failure{Seed: seed, Err: fmt.Errorf("not reproducible (the second run returned %v): %w", failed, err), Trace: again.Trace}
+		return result, &Failure{Seed: seed, Shared: o.Shared, Err: fmt.Errorf("not reproducible (the second run returned %v): %w", failed, err), Trace: again.Trace}
 	}
 	return again, failed
 }
 
-func runOnce(seed uint64, trace bool) (result Result, err error) {
-	w := newWorld(newPlan(seed), trace)
+func runOnce(seed uint64, o Options) (result Result, err error) {
+	p := newPlan(seed)
+	if o.Shared {
+		p.share()
+	}
+	w := newWorld(p, o.Trace)
 	defer func() {
 		if r := recover(); r != nil {
 			w.fail("panic", "%v\n%s", r, debug.Stack())
@@ -58,7 +67,7 @@ func runOnce(seed uint64, trace bool) (result Result, err error) {
 			Virtual: w.now.Seconds(), Trace: w.trace,
 		}
 		if w.failure != nil {
-			err = &Failure{Seed: seed, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}
+			err = &Failure{Seed: seed, Shared: o.Shared, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}
 		}
 	}()
 	w.tracePlan()

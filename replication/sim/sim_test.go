@@ -17,6 +17,7 @@ var (
 	flagSeeds    = flag.Uint64("sim.seeds", 0, "number of fresh seeds to run (default: as many as time allows)")
 	flagFor      = flag.Duration("sim.for", 0, "how long to run fresh seeds")
 	flagSeed     = flag.Uint64("sim.seed", 0, "run only this seed and print its trace")
+	flagShared   = flag.Bool("sim.shared", false, "with -sim.seed, run the workload with shared locks")
 	flagFrom     = flag.Uint64("sim.from", 0, "first fresh seed (default: derived from the clock)")
 	flagClass    = flag.String("sim.class", "", "run only fresh seeds of this class, such as restarts")
 	flagFailures = flag.Int("sim.failures", 1, "stop after this many failures")
@@ -44,7 +45,7 @@ func runSeeds(t *testing.T, next func() (seed uint64, ok bool)) {
 				if !ok {
 					return
 				}
-				result, err := Run(seed, Options{})
+				result, err := runBoth(seed)
 				mu.Lock()
 				ran++
 				sum.Add(&result)
@@ -58,10 +59,21 @@ func runSeeds(t *testing.T, next func() (seed uint64, ok bool)) {
 		})
 	}
 	work.Wait()
-	t.Logf("%d schedules in %s: %s", ran, time.Since(began).Round(time.Millisecond), sum.Table())
+	t.Logf("%d seeds in %s: %s", ran, time.Since(began).Round(time.Millisecond), sum.Table())
 	for _, f := range failed {
-		t.Errorf("%v\nreplay: go test ./replication/sim -run Fresh -sim.seed %d\n%s", f, f.Seed, tail(f.Trace))
+		t.Errorf("%v\nreplay: go test ./replication/sim -run Fresh -sim.seed %d -sim.shared=%t\n%s", f, f.Seed, f.Shared, tail(f.Trace))
 	}
+}
+
+// runBoth runs a seed with exclusive locks, and then with holders of all kinds.
+func runBoth(seed uint64) (Result, error) {
+	sum, err := Run(seed, Options{})
+	if err != nil {
+		return sum, err
+	}
+	shared, err := Run(seed, Options{Shared: true})
+	sum.Add(&shared)
+	return sum, err
 }
 
 func tail(trace []string) string {
@@ -126,7 +138,7 @@ func TestFreshSeeds(t *testing.T) {
 
 // replay runs one seed and prints its whole trace.
 func replay(t *testing.T, seed uint64) {
-	result, err := Run(seed, Options{Trace: true})
+	result, err := Run(seed, Options{Trace: true, Shared: *flagShared})
 	for _, line := range result.Trace {
 		fmt.Fprintln(os.Stdout, line)
 	}
@@ -143,8 +155,8 @@ func TestSameSeedSameTrace(t *testing.T) {
 		count = 8
 	}
 	for seed := range count {
-		a, err := runOnce(seed+1, false)
-		b, again := runOnce(seed+1, true)
+		a, err := runOnce(seed+1, Options{Shared: seed%2 == 1})
+		b, again := runOnce(seed+1, Options{Shared: seed%2 == 1, Trace: true})
 		if a.Hash != b.Hash || a.Steps != b.Steps || fmt.Sprint(err) != fmt.Sprint(again) {
 			t.Errorf("seed %d: hash %x after %d steps (%v), then %x after %d (%v)", seed+1, a.Hash, a.Steps, err, b.Hash, b.Steps, again)
 		}

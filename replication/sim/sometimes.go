@@ -56,6 +56,12 @@ const (
 	sometimesRenewTaken
 	sometimesStoredMerged
 	sometimesStoredNotMerged
+	sometimesSemaphoreFull
+	sometimesLimitsDiffer
+	sometimesQueuedDespiteRoom
+	sometimesRegrantedAmongSeveral
+	sometimesMergedBeside
+	sometimesMergeDisplacedShared
 	numSometimes
 )
 
@@ -99,13 +105,19 @@ var sometimesNames = [numSometimes]string{
 	sometimesDialUnanswered:             "dial to a peer unanswered",
 	sometimesRejectedPeer:               "peer rejected",
 	sometimesListsDiffer:                "peers lists differ",
-	sometimesTwoHolders:                 "two clients believe they hold one key",
-	sometimesStaleWriteRejected:         "stale write rejected",
+	sometimesTwoHolders:                 "too many clients believe they hold one key",
+	sometimesStaleWriteRejected:         "stale token rejected",
 	sometimesOldActiveIgnored:           "older active node ignored by a client",
 	sometimesCopiesCompared:             "copies compared",
 	sometimesRenewTaken:                 "a holder learns that its lock is taken",
 	sometimesStoredMerged:               "saved locks merged into a cluster that had started",
 	sometimesStoredNotMerged:            "saved locks not merged",
+	sometimesSemaphoreFull:              "semaphore full",
+	sometimesLimitsDiffer:               "holders with different limits",
+	sometimesQueuedDespiteRoom:          "acquire that fits queued behind a waiter",
+	sometimesRegrantedAmongSeveral:      "one of several holders regranted",
+	sometimesMergedBeside:               "merge: holders of both sides stay",
+	sometimesMergeDisplacedShared:       "merge: shared holder displaced",
 }
 
 // count records that a rare situation has occurred.

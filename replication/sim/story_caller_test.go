@@ -102,7 +102,7 @@ type storyResources struct {
 func (r *storyResources) read(key int, token uint64) bool {
 	one := &r.w.resources[key]
 	r.versions[token] = one.version
-	return one.admit(token)
+	return one.admit(token, r.w.history.issued[token].limit)
 }
 
 // write updates a resource based on the token's last read. See resource.write for the results.
@@ -142,6 +142,12 @@ func (s *story) callerIsDisconnected(args []string) {
 func (s *story) callerReads(args []string) {
 	if !s.resources.read(s.w.keyIndex([]byte(args[1])), s.token(args[2])) {
 		s.fail("the resource rejected %s with %s, want it accepted", args[0], args[2])
+	}
+}
+
+func (s *story) callerMayNotRead(args []string) {
+	if s.resources.read(s.w.keyIndex([]byte(args[1])), s.token(args[2])) {
+		s.fail("the resource accepted %s with %s, want it rejected", args[0], args[2])
 	}
 }
 

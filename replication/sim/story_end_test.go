@@ -36,8 +36,11 @@ func (s *story) releaseAll() (problem string) {
 		if len(inv.keys) > 0 || p.stopping {
 			problem = fmt.Sprintf("%s has %d keys in use (stopping: %t)", p.host.name, len(inv.keys), p.stopping)
 		}
+		if !p.serving {
+			continue
+		}
 		for _, key := range inv.keys {
-			if held, ok := inv.held[key]; ok && p.serving {
+			for _, held := range inv.held[key] {
 				// A release that fails is tried again in the next round.
 				p.call(func() { _, _ = p.node.ForceRelease(key, held.token) })
 			}

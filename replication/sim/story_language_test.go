@@ -24,6 +24,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+)< (.*)$`), (*story).callerReceives},
 	{regexp.MustCompile(`^(\w+) is disconnected$`), (*story).callerIsDisconnected},
 	{regexp.MustCompile(`^(\w+) reads (\S+) with (\$\w+)$`), (*story).callerReads},
+	{regexp.MustCompile(`^(\w+) may not read (\S+) with (\$\w+)$`), (*story).callerMayNotRead},
 	{regexp.MustCompile(`^(\w+) writes (\S+) with (\$\w+)$`), (*story).callerWrites},
 	{regexp.MustCompile(`^(\w+) may not write (\S+) with (\$\w+)$`), (*story).callerMayNotWrite},
 
@@ -38,7 +39,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) reports (a|no) storage failure$`), (*story).reportsStorage},
 	{regexp.MustCompile(`^(\w+) reports (?:no trouble with (\w+)|trouble with (\w+): (.+))$`), (*story).reportsTrouble},
 	{regexp.MustCompile(`^a standby was disconnected for (lagging|stalling)$`), (*story).standbyWasDisconnected},
-	{regexp.MustCompile(`^(\w+) holds (\S+)(?: at (\w+))?$`), (*story).holds},
+	{regexp.MustCompile(`^(.+) holds? (\S+)(?: at (\w+))?$`), (*story).holds},
 	{regexp.MustCompile(`^(.+) waits? for (\S+)(?: at (\w+))?$`), (*story).waitFor},
 
 	{regexp.MustCompile(`^(\w+) does not restore (.+)$`), (*story).doesNotRestore},

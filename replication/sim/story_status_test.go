@@ -139,25 +139,35 @@ func (s *story) inventory(name string) *inventory {
 	return s.inventories[p]
 }
 
+// clientIDs returns the IDs of a list of callers.
+func (s *story) clientIDs(list string) (ids []string) {
+	if list == "nobody" {
+		return nil
+	}
+	for _, name := range names(list) {
+		ids = append(ids, s.caller(name).id())
+	}
+	return ids
+}
+
+// holds checks a key's holders and the order of their tokens.
 func (s *story) holds(args []string) {
-	held, ok := s.inventory(args[2]).held[args[1]]
-	if args[0] == "nobody" && ok || args[0] != "nobody" && held.client != s.caller(args[0]).id() {
-		s.fail("holder of %s: got %q, want %s", args[1], held.client, args[0])
+	var holding []string
+	for _, h := range s.inventory(args[2]).held[args[1]] {
+		holding = append(holding, h.client)
+	}
+	if want := s.clientIDs(args[0]); !slices.Equal(holding, want) {
+		s.fail("holders of %s: got %v, want %v", args[1], holding, want)
 	}
 }
 
 // waitFor checks a key's waiters and their order.
 func (s *story) waitFor(args []string) {
-	var waiting, want []string
+	var waiting []string
 	for _, a := range s.inventory(args[2]).queue[args[1]] {
 		waiting = append(waiting, a.client)
 	}
-	if args[0] != "nobody" {
-		for _, name := range names(args[0]) {
-			want = append(want, s.caller(name).id())
-		}
-	}
-	if !slices.Equal(waiting, want) {
+	if want := s.clientIDs(args[0]); !slices.Equal(waiting, want) {
 		s.fail("waiters for %s: got %v, want %v", args[1], waiting, want)
 	}
 }
