@@ -116,7 +116,8 @@ func (w *world) checkPeriodically() {
 	w.after(w.plan.options.FailureTimeout/3, func() {
 		for _, h := range w.hosts {
 			if p := h.proc; p != nil && p.serving {
-				if err := cmp.Or(p.term.checkTables(), p.node.Check()); err != nil {
+				w.checkTables(p)
+				if err := p.node.Check(); err != nil {
 					w.failErr(fmt.Errorf("%w (at %s)", err, h.name))
 				}
 			}

@@ -45,6 +45,9 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 	if t := p.term; t != nil {
 		w.countDecision(t, key, e)
 		w.countSharing(&t.keys[key], e, merged)
+		if e.Kind == lockcore.Evicted {
+			w.checkEviction(p, key, e.Token)
+		}
 		if err := t.apply(key, e, p.reading, merged, w.now); err != nil {
 			w.failErr(err)
 		}
@@ -56,7 +59,7 @@ var effectNames = map[lockcore.Kind]string{
 	lockcore.Granted: "granted", lockcore.Regranted: "regranted", lockcore.Queued: "queued", lockcore.TimedOut: "timed out",
 	lockcore.Withdrawn: "withdrawn", lockcore.Abandoned: "abandoned", lockcore.Released: "released",
 	lockcore.Expired: "expired", lockcore.Kept: "renewed", lockcore.Refused: "rejected", lockcore.Redirected: "redirected",
-	lockcore.Conflicted: "conflict",
+	lockcore.Conflicted: "conflict", lockcore.Evicted: "evicted",
 }
 
 // checkGrant records a grant and checks it against the locks that clients rely on. first is
@@ -138,7 +141,7 @@ func (w *world) countSharing(k *keyState, e *lockcore.Effect, merged bool) {
 	switch {
 	case merged && fits:
 		w.count(sometimesMergedBeside)
-	case merged:
+	case e.Kind == lockcore.Evicted:
 		w.count(sometimesMergeDisplacedShared)
 	case e.Kind == lockcore.Granted && e.Limit != k.held[0].limit:
 		w.count(sometimesLimitsDiffer)

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 )
@@ -77,26 +78,49 @@ func (hs holders) afterMerge(remote holder) holders {
 	return hs
 }
 
-// checkTables compares an active node's tables with the model, which knows only its decisions.
-func (t *term) checkTables() error {
-	for key, actual := range readKeys(t.p) {
-		if err := actual.checkAgainst(key, t.keys[key].held); err != nil {
-			return err
-		}
+// checkEviction checks that the grant that is being merged leaves no room for an evicted holder.
+func (w *world) checkEviction(p *process, key int, token uint64) {
+	held, remote := p.term.keys[key].held, w.history.issued[p.merging].holder
+	if held.afterMerge(remote).has(token) {
+		w.fail("no-loss", "%s evicts token %d from %+v, although it can stay beside %+v", p.host.name, token, held, remote)
 	}
-	return nil
 }
 
-// checkAgainst checks that a key has the holders that the node's decisions imply, and no room for
-// its first connected waiter.
-func (k *keyState) checkAgainst(key int, decided holders) error {
-	if !slices.Equal(k.held, decided) {
-		return fmt.Errorf("no-leak: %s is held by %+v, but the decisions leave %+v", keyNames[key], k.held, decided)
+// checkTables compares an active node's tables with the model, which knows only its decisions.
+func (w *world) checkTables(p *process) {
+	for key, actual := range readKeys(p) {
+		if decided := p.term.keys[key].held; !slices.Equal(actual.held, decided) {
+			w.fail("no-leak", "%s is held by %+v at %s, whose decisions leave %+v", keyNames[key], actual.held, p.host.name, decided)
+		}
+		if err := actual.held.check(key); err != nil {
+			w.failErr(err)
+		}
+		if a := actual.nextInTurn(); a != nil && !p.host.paused {
+			w.after(grantDelay, func() { w.checkServed(p, key, a) })
+		}
 	}
+}
+
+// grantDelay is how long a waiter may stay queued although it fits. A node leaves some grants to
+// its timer.
+const grantDelay = 10 * time.Millisecond
+
+// nextInTurn returns the first connected waiter if the key has room for it, and otherwise nil.
+func (k *keyState) nextInTurn() *waiter {
 	i := slices.IndexFunc(k.queue, func(a *waiter) bool { return !a.disconnected })
-	if i >= 0 && k.held.with(holder{limit: k.queue[i].limit}).tolerant() {
-		return fmt.Errorf("no-stall: %s#%d waits for %s, although it fits beside %+v",
-			k.queue[i].owner.Client, k.queue[i].tag, keyNames[key], k.held)
+	if i < 0 || !k.held.with(holder{limit: k.queue[i].limit}).tolerant() {
+		return nil
 	}
-	return k.held.check(key)
+	return k.queue[i]
+}
+
+// checkServed checks that a waiter is no longer next in turn.
+func (w *world) checkServed(p *process, key int, a *waiter) {
+	if !p.serving || p.host.paused {
+		return
+	}
+	k := readKeys(p)[key]
+	if next := k.nextInTurn(); next != nil && next.is(a.owner, a.tag) {
+		w.fail("no-stall", "%s#%d waits for %s, although it fits beside %+v", a.owner.Client, a.tag, keyNames[key], k.held)
+	}
 }

@@ -81,9 +81,19 @@ var holderViolations = []struct {
 	}},
 	{"a place stays unused", "no-stall", func(s semaphoreScene) {
 		s.do("carl> A#1 60 0 orders/1")
-		actual := readKeys(s.a)[sceneKey]
-		actual.queue[0].limit = 3
-		s.w.failErr(actual.checkAgainst(sceneKey, s.model().held))
+		s.do("anna> A#2 60/3 0 orders/1")
+		s.caller("carl").send("A#1 60 try orders/1")
+		for len(s.model().queue) == 2 {
+			s.w.step(time.Hour)
+		}
+		s.a.host.discardWork() // That drops the timer that would grant the key.
+		s.w.checkTables(s.a)
+		s.w.runFor(2 * grantDelay)
+	}},
+	{"a merge evicts without need", "no-loss", func(s semaphoreScene) {
+		s.a.merging = s.a.term.last + 1
+		s.w.history.issued[s.a.merging] = grant{holder: holder{token: s.a.merging, limit: 3}}
+		s.decide(lockcore.Evicted, s.model().held[0])
 	}},
 	{"a merge displaces a greater token", "one-holder", func(s semaphoreScene) { s.merge(holder{token: 1, limit: 2}) }},
 	{"a merge revives a holder", "no-return", func(s semaphoreScene) {

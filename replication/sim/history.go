@@ -190,14 +190,15 @@ func (t *term) apply(key int, e *lockcore.Effect, from *socket, merged bool, now
 		if !k.held.has(e.Token) {
 			return fmt.Errorf("one-holder: token %d of %s is renewed, but the holders are %+v", e.Token, keyNames[key], k.held)
 		}
-	case lockcore.Released, lockcore.Expired:
+	case lockcore.Released, lockcore.Expired, lockcore.Evicted:
 		if !k.held.has(e.Token) {
 			return fmt.Errorf("one-holder: token %d of %s ends, but the holders are %+v", e.Token, keyNames[key], k.held)
 		}
 		k.held = k.held.without(e.Token)
 		if e.Kind == lockcore.Expired {
 			k.expired, k.expiredAt = e.Token, now
-		} else {
+		}
+		if e.Kind == lockcore.Released {
 			k.released = append(k.released, e.Token)
 		}
 	case lockcore.Queued:

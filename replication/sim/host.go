@@ -55,6 +55,8 @@ type process struct {
 	serving bool
 	// reading is the client connection whose input the node is processing, or nil.
 	reading *socket
+	// merging is the token of the other node's grant that caused the current decision, or 0.
+	merging uint64
 	// inHousekeeping is set while the node runs its periodic housekeeping.
 	inHousekeeping bool
 	// knewActive is set once the node has been active or has known an active node.
@@ -116,7 +118,8 @@ func (p *process) world() replication.World {
 }
 
 // Observe implements shards.Observer.
-func (p *process) Observe(_ int, effects []lockcore.Effect, _ shards.Cause) {
+func (p *process) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) {
+	p.merging = cause.MergedToken
 	for i := range effects {
 		p.host.w.decided(p, &effects[i])
 	}

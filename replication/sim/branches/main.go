@@ -27,6 +27,7 @@ var scope = []string{
 	"replication/logship/*.go",
 	"replication/outbox/barriers.go",
 	// Merging after a partition or a restart.
+	"lockcore/merge.go",
 	"replication/reconcile/*.go",
 }
 
