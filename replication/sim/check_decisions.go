@@ -72,6 +72,9 @@ func (w *world) checkGrant(p *process, key int, e *lockcore.Effect) (first bool)
 	}
 	if !first {
 		w.count(sometimesMergedIntoHigher)
+		if issued := w.history.issued[e.Token].limit; e.Limit != issued && (e.Limit.Shared() || !w.oldWasActive) {
+			w.fail("one-holder", "%s merges token %d with the limit %d, want %d", p.host.name, e.Token, e.Limit, issued)
+		}
 		return false
 	}
 	for _, h := range w.hosts {

@@ -96,6 +96,15 @@ var holderViolations = []struct {
 		s.decide(lockcore.Evicted, s.model().held[0])
 	}},
 	{"a merge displaces a greater token", "one-holder", func(s semaphoreScene) { s.merge(holder{token: 1, limit: 2}) }},
+	{"a merge changes a limit", "one-holder", func(s semaphoreScene) {
+		token := s.a.term.last + 1
+		s.w.history.issued[token] = grant{key: sceneKey, holder: holder{token: token, limit: 3}}
+		s.decide(lockcore.Granted, holder{token: token, limit: 4})
+	}},
+	{"an old node has a shared lock", "protocol", func(s semaphoreScene) {
+		s.node("b").old = true
+		s.w.runFor(time.Second)
+	}},
 	{"a merge revives a holder", "no-return", func(s semaphoreScene) {
 		anna := s.model().held[0]
 		s.do(fmt.Sprintf("anna> R %d orders/1", anna.token))

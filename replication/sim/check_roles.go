@@ -50,6 +50,7 @@ func (p *process) termGeneration() uint64 {
 // generation.
 func (w *world) beginTerm(p *process, before, generation uint64) {
 	raised := p.term != nil
+	w.oldWasActive = w.oldWasActive || p.host.old
 	p.term = newTerm(p, generation)
 	w.tracef("%s is active in generation %d", p.host.name, generation)
 	// Housekeeping stores the generation, so run it now instead of up to a second later.

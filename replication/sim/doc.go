@@ -50,6 +50,7 @@
 //	fault.go               the kinds of fault and their schedule
 //	fault_node.go          crashes, stops, reloads, pauses and clock jumps
 //	fault_network.go       partitions, resets and slow links
+//	fault_release.go       restarts with an old release
 //	fault_trap.go          traps
 //
 // The checks, whose failures name the invariants of docs/architecture.md:

@@ -65,7 +65,7 @@ func newHistory() history {
 // key's earlier tokens. first is false for a token that was merged from another node.
 func (h *history) issue(token uint64, g grant, ordered bool) (first bool, err error) {
 	if before, known := h.issued[token]; known {
-		if before.key != g.key || before.holder != g.holder || before.term == g.term {
+		if before.key != g.key || before.acquire != g.acquire || before.term == g.term {
 			return false, fmt.Errorf("token-monotonic: token %d for %s as %+v was issued before for %s as %+v",
 				token, keyNames[g.key], g.holder, keyNames[before.key], before.holder)
 		}
@@ -135,7 +135,7 @@ func (a *waiter) is(owner *lockcore.Owner, tag uint64) bool {
 // connected reports whether the waiter is certain to have an open connection.
 func (a *waiter) connected() bool {
 	return !a.disconnected && !a.socketUnknown &&
-		slices.ContainsFunc(a.sockets, func(s *socket) bool { return !s.closing && !s.clientClosed })
+		slices.ContainsFunc(a.sockets, func(s *socket) bool { return !s.closing && !s.closed && !s.clientClosed })
 }
 
 func newTerm(p *process, generation uint64) *term {

@@ -38,6 +38,8 @@ type host struct {
 	member bool
 	// standalone reports whether the node is configured without a cluster.
 	standalone bool
+	// old reports whether the node acts like a release without shared locks.
+	old bool
 }
 
 // process is one run of a node, from its start to its stop or crash.
@@ -114,6 +116,7 @@ func (p *process) world() replication.World {
 		},
 		Observers: []shards.Observer{p},
 		LogTail:   h.w.plan.logTail,
+		Old:       h.old,
 	}
 }
 
@@ -157,10 +160,11 @@ func (h *host) boot() {
 	if !h.standalone && !slices.Contains(h.peers, h.addr) {
 		h.peers = h.w.peers
 	}
+	h.pickRelease()
 	h.boots++
 	p := &process{host: h}
 	h.proc = p
-	h.w.tracef("%s starts (boot %d)", h.name, h.boots)
+	h.w.tracef("%s starts (boot %d, old release: %t)", h.name, h.boots, h.old)
 	p.log = h.w.logger(p)
 	p.node = replication.NewNodeIn(p.world())
 	p.call(func() {

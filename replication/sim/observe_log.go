@@ -70,6 +70,7 @@ var countedEvents = map[string]sometimes{
 	"handoff-done":             sometimesHandedOff,
 	"generation-raised":        sometimesRaised,
 	"peers-lists-differ":       sometimesListsDiffer,
+	"copy-withheld":            sometimesCopyWithheld,
 }
 
 // observeLog is called for every line that a node logs.

@@ -60,6 +60,8 @@ type plan struct {
 	clientPauses bool
 	// uses says how clients share each key. It is nil if all locks are exclusive.
 	uses []keyUse
+	// rollbacks allows nodes to restart with an old release.
+	rollbacks bool
 }
 
 // lossless reports whether every lock must survive the plan's faults.

@@ -169,6 +169,10 @@ func (w *world) settle(when string) {
 		longest = min(2*longest, 5*time.Minute)
 	}
 	limit := max(0, w.noFailbackUntil-w.now) + 12*o.FailureTimeout + shutdownTimeout + time.Duration(len(w.hosts))*(hop+longest)
+	if w.plan.rollbacks {
+		// An old node gets no copy until every queued shared acquire has had its turn.
+		limit += time.Duration(2*w.plan.clients) * 3 * w.plan.longLease
+	}
 	w.until("one-active", limit, func() string {
 		if why := w.unsettled(); why != "" {
 			return when + ": " + why

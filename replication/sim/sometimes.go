@@ -60,6 +60,7 @@ const (
 	sometimesLimitsDiffer
 	sometimesQueuedDespiteRoom
 	sometimesRegrantedAmongSeveral
+	sometimesCopyWithheld
 	sometimesMergedBeside
 	sometimesMergeDisplacedShared
 	numSometimes
@@ -116,6 +117,7 @@ var sometimesNames = [numSometimes]string{
 	sometimesLimitsDiffer:               "holders with different limits",
 	sometimesQueuedDespiteRoom:          "acquire that fits queued behind a waiter",
 	sometimesRegrantedAmongSeveral:      "one of several holders regranted",
+	sometimesCopyWithheld:               "copy withheld from an old node",
 	sometimesMergedBeside:               "merge: holders of both sides stay",
 	sometimesMergeDisplacedShared:       "merge: shared holder displaced",
 }

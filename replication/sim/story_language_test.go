@@ -52,7 +52,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) begins to stop( slowly)?$`), (*story).nodeBeginsToStop},
 	{regexp.MustCompile(`^(\w+) has stopped$`), (*story).hasStopped},
 	{regexp.MustCompile(`^(\w+) is reloaded with (.+)$`), (*story).nodeIsReloaded},
-	{regexp.MustCompile(`^(\w+) starts$`), (*story).nodeStarts},
+	{regexp.MustCompile(`^(\w+) starts( with an old release)?$`), (*story).nodeStarts},
 	{regexp.MustCompile(`^(\w+) is paused$`), (*story).nodeIsPaused},
 	{regexp.MustCompile(`^(\w+) resumes$`), (*story).nodeResumes},
 	{regexp.MustCompile(`^(\w+) resumes and reads its links first$`), (*story).nodeReadsFirst},

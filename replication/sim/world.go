@@ -42,6 +42,8 @@ type world struct {
 	generationLost bool
 	// diskFailed is set once a disk has lost data or missed a write.
 	diskFailed bool
+	// oldWasActive is set once an old release was active. A merge there makes shared locks exclusive.
+	oldWasActive bool
 	// lastSaver is the host that saved its locks last.
 	lastSaver *host
 	// lastHandoff is the last handoff whose take-over message was sent.

@@ -1,0 +1,27 @@
+package sim
+
+import (
+	"bytes"
+	"slices"
+)
+
+// pickRelease decides whether a restarting host runs an old release, which has no shared locks. It
+// never rolls back a host whose state file that release cannot read.
+func (h *host) pickRelease() {
+	if !h.w.plan.rollbacks || h.boots == 0 {
+		return
+	}
+	h.old = h.w.chance(0.6)
+	for _, file := range h.disk.values {
+		h.old = h.old && !bytes.HasPrefix(file, []byte("caddylock state 2\n"))
+	}
+}
+
+// checkOldNode checks that no shared holder or waiter has reached a node of an old release.
+func (w *world) checkOldNode(p *process) {
+	for key, k := range readKeys(p) {
+		if len(k.held) > 0 && k.held[0].limit.Shared() || slices.ContainsFunc(k.queue, func(a *waiter) bool { return a.limit.Shared() }) {
+			w.fail("protocol", "%s runs an old release, but has a shared acquire of %s", p.host.name, keyNames[key])
+		}
+	}
+}
