@@ -21,6 +21,7 @@ var scope = []string{
 	"replication/role/*.go",
 	"replication/cluster/*.go",
 	"replication/service/*.go",
+	"replication/upgrade/*.go",
 	// Replication.
 	"lockcore/follow.go",
 	"replication/oplog/*.go",
