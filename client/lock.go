@@ -43,7 +43,9 @@ type Lock struct {
 	// unansweredLease is the shortest lease among those renewals. Both are guarded by renewing.
 	unansweredConns []uint64
 	unansweredLease time.Duration
-	autoRenew       bool
+
+	// These flags are guarded by mu. They sit next to sharesTimer to save padding.
+	autoRenew bool
 	// reported is set once the hooks know of the acquire.
 	reported bool
 	// needsRelease reports whether the lock expired by the client's clock, so that the server may
