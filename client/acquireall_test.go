@@ -166,6 +166,18 @@ func TestLossIsPrintedOnce(t *testing.T) {
 	})
 }
 
+func TestDoAllLogsOnlyFailedReleases(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		var log logRecorder
+		c := fx.client([]string{nodeA}, logTo(log.add))
+		fx.intercept("", sequence(wire.OpRelease, denied, served))
+		checkIs(t, c.DoAll(t.Context(), []string{"a", "b", "c"}, func(context.Context) error { return nil }), nil)
+		checkEqual(t, "warnings", log.count("could not release"), 1)
+		time.Sleep(client.DefaultLease)
+	})
+}
+
 func TestTokenForFindsOuterLocks(t *testing.T) {
 	withClient(t, func(t *testing.T, _ *fixture, c *client.Client) {
 		checkIs(t, c.Do(t.Context(), "a", func(outer context.Context) error {

@@ -33,10 +33,10 @@ func Limit(n int) LockOption {
 		switch {
 		case n == Unlimited:
 			o.limit = wire.Unlimited
-		case n == 1:
-			o.limit = 0
 		case n < 1 || n > MaxLimit:
 			return fmt.Errorf("limit of %d holders: must be from 1 to %d; use Shared for no limit", n, MaxLimit)
+		case n == 1:
+			o.limit = 0
 		default:
 			o.limit = uint32(n)
 		}
