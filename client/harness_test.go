@@ -52,3 +52,25 @@ func TestHarnessLetsCancellationEndAWait(t *testing.T) {
 		}
 	})
 }
+
+func TestCancelEndsAcquireWhileHarnessClockStandsStill(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := locktest.New(t)
+		server.Hold("k")
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Millisecond, cancel)
+		locks, got, began := server.NewClient(), make(chan error, 1), time.Now()
+		go func() {
+			_, err := locks.Acquire(ctx, "k")
+			got <- err
+		}()
+		select {
+		case err := <-got:
+			checkIs(t, err, context.Canceled)
+			checkEqual(t, "time", time.Since(began), time.Millisecond)
+		case <-time.After(time.Second):
+			t.Error("the acquire ignores its context")
+		}
+	})
+}
