@@ -42,10 +42,7 @@ func (h *history) compareHolders(key []byte) error {
 	if seen, _, _ := h.table.Look(h.now, key, 0); seen.Holders != len(want) || len(want) > 0 && !sameHeld(seen.Held, want[len(want)-1]) {
 		return fmt.Errorf("model: Look returns %+v for %+v", seen, want)
 	}
-	if limit := pick(h.choose, h.mix); h.table.HasRoom(key, limit) != h.model.hasRoom(string(key), limit) {
-		return fmt.Errorf("model: HasRoom(%d) differs for %+v", limit, want)
-	}
-	from, most := h.someToken(key), h.choose.IntN(4)
+	most, from := h.choose.IntN(4), h.someToken(key)
 	want = slices.DeleteFunc(want, func(a Held) bool { return a.Token <= from })
 	if got := h.table.HoldersAfter(h.now, key, from, most); !slices.EqualFunc(got, want[:min(most, len(want))], sameHeld) {
 		return fmt.Errorf("model: the holders after %d are %+v, want %d of %+v", from, got, most, want)

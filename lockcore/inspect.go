@@ -49,12 +49,6 @@ func (t *Table) HoldersAfter(now Instant, key []byte, after uint64, limit int) (
 	return holders
 }
 
-// HasRoom reports whether the key's holders and one more with the limit would tolerate each other.
-func (t *Table) HasRoom(key []byte, limit Limit) bool {
-	l := t.locks.find(key)
-	return l == nil || t.hasRoom(l, limit)
-}
-
 // Look describes a key and up to limit of its waiters, in order of arrival. ok is false if the key
 // has no holder or waiter. The results are valid until the table changes.
 func (t *Table) Look(now Instant, key []byte, limit int) (seen Seen, queue []Waiting, ok bool) {
