@@ -88,7 +88,8 @@ func newStressClient(s *stress, i int) *stressClient {
 
 func (c *stressClient) run() {
 	c.connect()
-	for time.Now().Before(c.end) && !c.tb.Failed() {
+	// The minimum of rounds gives enough grants on a slow machine.
+	for round := 0; (round < 50 || time.Now().Before(c.end)) && !c.tb.Failed(); round++ {
 		c.round()
 	}
 	c.conn.HangUp()
