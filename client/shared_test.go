@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/client/locktest"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -22,30 +21,6 @@ func TestLimitFollowsTheLease(t *testing.T) {
 			fx.release(lock)
 		}
 	})
-}
-
-func TestOneClientHoldsAKeySeveralTimes(t *testing.T) {
-	t.Parallel()
-	ctx, server := t.Context(), locktest.New(t)
-	c := server.NewClient()
-	var locks [4]*client.Lock
-	for i := range locks {
-		var err error
-		if locks[i], err = c.TryAcquire(ctx, "pool", client.Limit(4)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	_, err := c.TryAcquire(ctx, "pool", client.Shared())
-	checkSays(t, err, "and by 3 more")
-	checkIs(t, locks[0].Release(ctx), nil)
-	checkIs(t, c.Release(ctx, "pool", locks[2].Token()), nil)
-	server.Advance(time.Minute)
-	for i, want := range []error{client.ErrReleased, nil, client.ErrTaken, nil} {
-		checkIs(t, locks[i].Err(), want)
-	}
-	checkIs(t, c.Close(ctx), nil)
-	_, err = server.NewClient().TryAcquire(ctx, "pool")
-	checkIs(t, err, nil)
 }
 
 func TestRefusedSharedAcquireSaysWhy(t *testing.T) {

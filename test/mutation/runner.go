@@ -43,8 +43,20 @@ func (r *testRunner) calibrate(ctx context.Context, dir string) error {
 
 var compilerError = regexp.MustCompile(`\.go:\d+:\d+: `)
 
-// test tests the package in dir, and returns the processor time of the last run.
+// test tests the package in dir, and returns the processor time of the longest run. Some tests of
+// package client are in locktest, so that the client's users need not download the server's modules.
 func (r testRunner) test(ctx context.Context, dir string) (cpu time.Duration, err error) {
+	cpu, err = r.testPackage(ctx, dir)
+	locktest := filepath.Join(dir, "locktest")
+	if _, missing := os.Stat(locktest); err != nil || missing != nil {
+		return cpu, err
+	}
+	more, err := r.testPackage(ctx, locktest)
+	return max(cpu, more), err
+}
+
+// testPackage tests one package, and returns the processor time of the last run.
+func (r testRunner) testPackage(ctx context.Context, dir string) (cpu time.Duration, err error) {
 	temp, err := os.MkdirTemp("", "mutant")
 	if err != nil {
 		return 0, err

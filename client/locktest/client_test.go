@@ -1,8 +1,9 @@
-package client_test
+package locktest_test
 
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,20 +40,6 @@ func TestHarnessControlsLocksButNotContexts(t *testing.T) {
 	})
 }
 
-func TestHarnessLetsCancellationEndAWait(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		server := locktest.New(t)
-		server.Hold("k")
-		ctx, cancel := context.WithCancel(t.Context())
-		time.AfterFunc(time.Second, cancel)
-		defer time.AfterFunc(2*time.Second, server.Close).Stop()
-		if _, err := server.NewClient().Acquire(ctx, "k"); !errors.Is(err, context.Canceled) {
-			t.Errorf("got %v, want the context's error", err)
-		}
-	})
-}
-
 func TestCancelEndsAcquireWhileHarnessClockStandsStill(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -67,10 +54,32 @@ func TestCancelEndsAcquireWhileHarnessClockStandsStill(t *testing.T) {
 		}()
 		select {
 		case err := <-got:
-			checkIs(t, err, context.Canceled)
-			checkEqual(t, "time", time.Since(began), time.Millisecond)
+			if !errors.Is(err, context.Canceled) || time.Since(began) != time.Millisecond {
+				t.Errorf("got %v after %s, want the context's error after 1ms", err, time.Since(began))
+			}
 		case <-time.After(time.Second):
 			t.Error("the acquire ignores its context")
 		}
+	})
+}
+
+func TestOneClientHoldsAKeySeveralTimes(t *testing.T) {
+	everywhere(t, func(f fixture) {
+		var locks [4]*client.Lock
+		for i := range locks {
+			locks[i] = f.acquire(client.Limit(4))
+		}
+		if _, err := f.locks.TryAcquire(f.Context(), "k", client.Shared()); err == nil || !strings.Contains(err.Error(), "and by 3 more") {
+			f.Errorf("got %v, want an error that counts the holders", err)
+		}
+		f.want(locks[0].Release(f.Context()), nil)
+		f.want(f.locks.Release(f.Context(), "k", locks[2].Token()), nil)
+		f.Advance(time.Minute)
+		for i, want := range []error{client.ErrReleased, nil, client.ErrTaken, nil} {
+			f.want(locks[i].Err(), want)
+		}
+		f.want(f.locks.Close(f.Context()), nil)
+		_, err := f.NewClient().TryAcquire(f.Context(), "k")
+		f.want(err, nil)
 	})
 }
