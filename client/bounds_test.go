@@ -155,3 +155,19 @@ func TestBadLimitsAndBoundsHoldNothing(t *testing.T) {
 		checkEqual(t, "lookups", len(fx.requests(wire.OpWho)), 0)
 	})
 }
+
+func TestConcurrentKeepsDoNotOutlastAtLeast(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		start := time.Now()
+		lock := fx.acquire(c, "k", client.WithAtLeast(time.Minute))
+		fx.intercept("", sequence(wire.OpKeep, func(r *wire.Request) action {
+			return action{ignore: !wire.IsFinalTag(r.Tag) && time.Since(start) < 2*time.Second}
+		}))
+		for range 2 { // one retries, and the other waits for its turn
+			go func() { checkIs(t, lock.Keep(t.Context(), time.Hour), client.ErrReleased) }()
+		}
+		synctest.Wait()
+		fx.release(lock)
+		fx.checkFreedAt(start.Add(time.Minute), "k")
+	})
+}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -147,7 +148,22 @@ func (l *Lock) renewForCaller(ctx context.Context, lease time.Duration) error {
 		return err
 	}
 	defer l.client.endOp()
+	if l.bounds != nil {
+		return l.renewUntilEnd(ctx, lease)
+	}
 	return l.renew(ctx, lease)
+}
+
+// renewUntilEnd is like renew, but gives up when the lock ends. With WithAtLeast the token outlives
+// the Lock, so a later attempt would override the final renewal.
+func (l *Lock) renewUntilEnd(ctx context.Context, lease time.Duration) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(l.Context(), cancel)()
+	if err := l.renew(ctx, lease); err != nil {
+		return cmp.Or(l.endedWith(), err)
+	}
+	return nil
 }
 
 // renew requests a new lease. A lease of 0 stands for the current lease, and is only sent if a
@@ -158,6 +174,9 @@ func (l *Lock) renew(ctx context.Context, lease time.Duration) error {
 		return err
 	}
 	defer func() { <-l.renewing }()
+	if err := l.endedWith(); err != nil {
+		return err
+	}
 	if lease == 0 {
 		if lease = l.leaseIfDue(); lease == 0 {
 			return nil
