@@ -103,5 +103,5 @@ func alignWithLast(ctx context.Context, locks []*Lock, o lockOptions) error {
 			return acquireError(l.key, err)
 		}
 	}
-	return nil
+	return acquireError(locks[last].key, firstErr(locks))
 }

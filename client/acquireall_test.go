@@ -190,3 +190,15 @@ func TestTokenForFindsOuterLocks(t *testing.T) {
 		}), nil)
 	})
 }
+
+func TestAcquireAllFailsIfItLosesAKeyWhileExtendingAnother(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		fx.intercept("", sequence(wire.OpKeep, func(r *wire.Request) action {
+			return action{ignore: string(r.Key) == "a" && c.Stats().Lost == 0}
+		}))
+		time.AfterFunc(time.Millisecond, func() { fx.free("b") })
+		_, err := c.AcquireAll(t.Context(), []string{"a", "b"}, client.WithLease(3*time.Second), client.WithAtLeast(time.Minute))
+		checkIs(t, err, client.ErrLost)
+		fx.checkIdle("after the failure")
+	})
+}
