@@ -36,6 +36,9 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 	if err == nil {
 		err = alignWithLast(ctx, locks, o)
 	}
+	if last := len(locks) - 1; err == nil && last > 0 { // a single key behaves as in Acquire
+		err = acquireError(sorted[last], firstErr(locks))
+	}
 	if err != nil {
 		c.discard(ctx, locks...)
 		return nil, err
@@ -82,7 +85,7 @@ func (c *Client) acquireInOrder(ctx context.Context, keys []string, o lockOption
 		locks = append(locks, l)
 		l.onEnd(interrupt)
 	}
-	return locks, acquireError(keys[len(keys)-1], firstErr(locks))
+	return locks, nil
 }
 
 // alignWithLast applies WithAtLeast and WithoutRenewal to the provisional locks, as if they had
@@ -103,5 +106,5 @@ func alignWithLast(ctx context.Context, locks []*Lock, o lockOptions) error {
 			return acquireError(l.key, err)
 		}
 	}
-	return acquireError(locks[last].key, firstErr(locks))
+	return nil
 }

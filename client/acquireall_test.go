@@ -202,3 +202,17 @@ func TestAcquireAllFailsIfItLosesAKeyWhileExtendingAnother(t *testing.T) {
 		fx.checkIdle("after the failure")
 	})
 }
+
+// The command line relies on this for "acquire KEY --lease 1ms".
+func TestAcquireAllOfOneKeyReturnsAnExpiredGrantLikeAcquire(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		fx.intercept("", sequence(wire.OpAcquire, withAction(action{delay: 2 * time.Millisecond})))
+		opts := []client.LockOption{client.WithLease(time.Millisecond), client.WithoutWait(), client.WithoutRenewal()}
+		checkIs(t, fx.acquire(c, "a", opts...).Err(), client.ErrLost)
+		all, err := c.AcquireAll(t.Context(), []string{"b"}, opts...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkIs(t, all.Err(), client.ErrLost)
+	})
+}
