@@ -21,16 +21,39 @@ type policy struct {
 func (s *Server) ApplyRules() {
 	s.reviewMu.Lock()
 	defer s.reviewMu.Unlock()
+	var reviews []*waiterReview
 	for _, c := range s.Conns.List() {
-		c.review()
+		if r := c.review(); r != nil {
+			reviews = append(reviews, r)
+		}
+	}
+	for i := range shards.Count {
+		for rest := reviews; len(rest) > 0; {
+			rest = reviewWaiters(s.Shards.At(i), s.Env.Now(), rest)
+		}
+	}
+	for _, r := range reviews {
+		if !r.deferred { // Otherwise housekeeping tries again, so that the denials are not late.
+			r.conn.reviewed = r.policy
+		}
 	}
 }
 
-func (c *Conn) review() {
+// waiterReview is a connection whose waiters must be checked against a new policy.
+type waiterReview struct {
+	conn *Conn
+	// principal is a copy, because a shard cannot take requestMu.
+	principal auth.Principal
+	policy    policy
+	deferred  bool
+}
+
+// review applies the current policy to the connection. It returns nil if no waiters need a check.
+func (c *Conn) review() *waiterReview {
 	o := c.options()
 	current := policy{o.Access, o.Revoked}
 	if current == c.reviewed {
-		return
+		return nil
 	}
 	c.requestMu.Lock()
 	defer c.requestMu.Unlock()
@@ -40,40 +63,45 @@ func (c *Conn) review() {
 	identity, authorized := c.principal.HasAnyRight(o)
 	c.identified = c.identified || identity != "" && c.greeting != helloRejected
 	c.server.Conns.Reclassify(&c.entry, identity, c.identified, authorized)
-	done := true
 	if current != (policy{}) && c.everQueued {
-		now := c.server.Env.Now()
-		for i := range shards.Count {
-			done = c.reviewWaiters(c.server.Shards.At(i), now) && done
-		}
+		return &waiterReview{conn: c, principal: c.principal, policy: current}
 	}
-	if done { // Otherwise housekeeping tries again, so that the denials are not late.
-		c.reviewed = current
+	c.reviewed = current
+	return nil
+}
+
+// reviewWaiters removes one batch of denied waiters from a shard, and returns the remaining reviews.
+// With shared locks it removes all at once, because one denied waiter may be blocking another.
+func reviewWaiters(s *shards.Shard, now lockcore.Instant, reviews []*waiterReview) []*waiterReview {
+	if _, ok := s.Lock(now); !ok {
+		defer s.Unlock()
+		for _, r := range reviews {
+			r.deferTo(s)
+		}
+		return nil
+	}
+	defer s.Commit(nil, shards.Cause{})
+	for {
+		if r := reviews[0]; !r.conn.denyWaiters(s, &r.principal) {
+			reviews = reviews[1:]
+		}
+		if len(reviews) == 0 || s.Table.Shared() == 0 {
+			return reviews
+		}
 	}
 }
 
-// reviewWaiters removes the connection's denied waiters from one shard. It returns false if the
-// shard may not decide, and has to do that before its next decision.
-func (c *Conn) reviewWaiters(s *shards.Shard, now lockcore.Instant) (done bool) {
-	for {
-		if _, ok := s.Lock(now); !ok {
-			break
-		}
-		more := c.denyWaiters(s, &c.principal)
-		if s.Commit(nil, shards.Cause{}); !more {
-			return true
-		}
+// deferTo makes a locked shard remove the denied waiters before its next decision.
+func (r *waiterReview) deferTo(s *shards.Shard) {
+	if !s.Table.Waits(r.conn) {
+		return
 	}
-	defer s.Unlock()
-	if !s.Table.Waits(c) {
-		return true
-	}
-	principal := c.principal // A copy, because the shard cannot take requestMu.
-	s.Defer(c, func() {
-		for c.denyWaiters(s, &principal) {
+	r.deferred = true
+	principal := r.principal // Shards run concurrently, so each needs its own.
+	s.Defer(r.conn, func() {
+		for r.conn.denyWaiters(s, &principal) {
 		}
 	})
-	return false
 }
 
 // denyWaiters removes one batch of denied waiters from a locked shard, and reports whether more
