@@ -36,3 +36,20 @@ func TestDeniedWriterUnblocksNoDeniedReader(t *testing.T) {
 		}
 	}
 }
+
+func TestQuotaDenialOfReaderBehindOwnWriterIsReported(t *testing.T) {
+	t.Parallel()
+	h := hostWithRules(t, teams(quotaFor("team-a", access.Quota{MaxKeys: 2})))
+	c := h.connectAs("team-a")
+	release := "R " + c.Acquire("600", "k") + " k"
+	c.Expect(strings.Repeat("A 600/* 0 k\n", 3)+release, release)
+	nodetest.TokenOf(t, c.Receive())
+	nodetest.TokenOf(t, c.Receive())
+	if got := c.Receive(); got != "E A too-many-keys k" {
+		t.Fatalf("got %q, want too-many-keys", got)
+	}
+	c.Expect("P", "P")
+	if all := h.node.Denials(); len(all) != 1 || all[0].Limit != "max_keys" || all[0].Op.Name() != "acquire" {
+		t.Errorf("got denials %+v, want one of an acquire by max_keys", all)
+	}
+}

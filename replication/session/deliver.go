@@ -25,6 +25,9 @@ type batch struct {
 	// other is one more connection that this goroutine flushes. A release usually grants the key to
 	// one waiter, and writing to it costs less than starting a goroutine.
 	other *Conn
+	// overQuota has the keys of the connection's acquires that the current decision refused for
+	// max_keys. They include waiters whose turn came.
+	overQuota [][]byte
 }
 
 // Deliver implements [shards.Receiver].
@@ -44,6 +47,9 @@ func (c *Conn) Deliver(e *lockcore.Effect, requester shards.Receiver, index uint
 		c.out.AddLine(bytes.TrimSuffix(c.batch.line, []byte{'\r'}))
 	} else {
 		c.out.AddEffect(e)
+	}
+	if e.Refusal == lockcore.OwnKeys {
+		c.batch.overQuota = append(c.batch.overQuota, bytes.Clone(e.Key))
 	}
 }
 

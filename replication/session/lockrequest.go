@@ -87,13 +87,14 @@ func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 	wrongToken := (refusal == lockcore.Taken || refusal == lockcore.NotHeld) && !s.Table.HasHeld(r.Key, r.Token)
 	wrongToken = wrongToken && !c.server.mayBeOldShare(s.Table, at, r)
 	c.batch.recorded = s.Commit(effects, cause) || c.batch.recorded
+	for ; len(c.batch.overQuota) > 0; c.batch.overQuota = c.batch.overQuota[1:] {
+		c.reportDenial(&c.principal, &wire.Request{Op: wire.OpAcquire, Key: c.batch.overQuota[0]}, audit.DeniedQuota, "max_keys")
+	}
 	switch {
 	case wrongToken:
 		c.noteWrongToken(at, r)
 	case refusal == lockcore.Denied:
 		c.reportDenial(&c.principal, r, audit.DeniedLock, "")
-	case refusal == lockcore.OwnKeys:
-		c.reportDenial(&c.principal, r, audit.DeniedQuota, "max_keys")
 	case refusal == lockcore.OwnWaiters:
 		c.reportDenial(&c.principal, r, audit.DeniedQuota, "max_waiters")
 	}
