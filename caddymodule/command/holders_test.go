@@ -97,6 +97,11 @@ func TestChosenNameCannotPassForIdentity(t *testing.T) {
 	}
 }
 
+func TestDenialWarningHasAddressOfAnonymousClient(t *testing.T) {
+	t.Parallel()
+	wantParts(t, denialWarning(&api.Denial{Owner: api.Owner{ClientName: "sync@web3", Address: "192.0.2.1:5"}}), `"sync@web3" at 192.0.2.1:5 `)
+}
+
 func TestHolderFlagMatchesWholeNames(t *testing.T) {
 	t.Parallel()
 	o := &api.Owner{Identity: "team", ClientName: "sync@web3"}

@@ -39,8 +39,12 @@ func denialWarning(d *api.Denial) string {
 	if d.Raw() != "" {
 		request += " " + cli.QuoteKey(d.Raw())
 	}
+	client := holderName(&d.Owner)
+	if d.Identity == "" && d.ClientName != "" {
+		client += " at " + d.Address // The name alone proves nothing.
+	}
 	return fmt.Sprintf("%s was denied '%s' %d times since %s (%s)",
-		holderName(&d.Owner), request, d.Count, d.First.Local().Format(time.DateTime), strings.TrimSpace(d.Reason+" "+d.Limit))
+		client, request, d.Count, d.First.Local().Format(time.DateTime), strings.TrimSpace(d.Reason+" "+d.Limit))
 }
 
 func seeDenials(program string) string { return "; see " + program + " denials" }
