@@ -163,13 +163,13 @@ func (r *run) acquire(locks *client.Client, req *request) (*client.MultiLock, er
 	cancel(nil)
 	<-done
 	if interrupted != nil { // The grant may have arrived as well.
-		return nil, interrupted // Closing the client releases it.
+		return nil, interrupted // Closing the client releases it, subject to --at-least.
 	}
 	return lock, err
 }
 
 // runLocked runs the command under lock. If the command does not start or a key is lost, closing
-// the client releases the keys that are still held.
+// the client releases the keys that are still held, subject to --at-least.
 func (r *run) runLocked(lock *client.MultiLock, keys []string, path string, argv []string) error {
 	environ := r.sys.Environ
 	if !r.passSecrets {
