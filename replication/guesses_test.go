@@ -236,7 +236,6 @@ func TestLostSharedLocksOfOneKeyAreNotGuesses(t *testing.T) {
 					tokens[i] = c.Acquire("1/*", "k")
 				}
 				time.Sleep(2 * time.Second)
-				c.Call(next)
 				if restart {
 					c.HangUp()
 					h.mustStop()
@@ -244,12 +243,38 @@ func TestLostSharedLocksOfOneKeyAreNotGuesses(t *testing.T) {
 					time.Sleep(time.Minute)
 				}
 				c = h.connect()
+				c.Call(next)
 				for _, token := range tokens {
 					c.Expect("R "+token+" k", "E R "+code+" k")
 				}
 				expectNoGuesses(t, h, h.connectAsync())
 			})
 		}
+	}
+}
+
+func TestGuessesAtARestoredExclusiveLockCount(t *testing.T) {
+	t.Parallel()
+	for name, first := range map[string]int{"below": -2 * auth.MaxGuesses, "above": 1} {
+		bubbleRun(t, name, func(t *testing.T) {
+			h := startedHost(t)
+			c := h.connect()
+			for i := range 2 * auth.MaxGuesses {
+				c.Acquire("1", fmt.Sprint(i))
+			}
+			token := parseToken(t, c.Acquire("600", "k"))
+			c.HangUp()
+			h.mustStop()
+			h.start()
+			time.Sleep(time.Minute)
+			c = h.connect()
+			for i := range auth.MaxGuesses + 1 {
+				c.Expect(fmt.Sprintf("R %d k", int64(token)+int64(first+i)), "E R taken k")
+			}
+			if got := c.Receive(); got != guessingReply {
+				t.Errorf("got %q, want the reason for the disconnect", got)
+			}
+		})
 	}
 }
 

@@ -83,9 +83,8 @@ func (s *Server) mayBeOldShare(t *lockcore.Table, now lockcore.Instant, r *wire.
 	if len(holders) == 0 || holders[0].Limit.Shared() {
 		return true
 	}
-	// The node that granted the exclusive lock granted no shared one after it.
-	exclusive := holders[0].Token
-	return r.Token < exclusive || r.Token>>lockcore.CounterBits != exclusive>>lockcore.CounterBits
+	// A token of the exclusive holder's generation could hit it, so it has to count.
+	return r.Token>>lockcore.CounterBits != holders[0].Token>>lockcore.CounterBits
 }
 
 // noteWrongToken disconnects a client that guesses fencing tokens.
