@@ -54,8 +54,8 @@ func TestLockThatEndsDuringItsAcquireIsReportedInOrder(t *testing.T) {
 			}
 			events.add(string(e.Kind))
 		}))
-		_, err := c.AcquireAll(t.Context(), []string{"k"}, client.WithoutRenewal())
-		checkIs(t, err, client.ErrLost)
+		lock := fx.acquire(c, "k", client.WithoutRenewal())
+		checkIs(t, lock.Release(t.Context()), client.ErrLost)
 		checkEqual(t, "events", strings.Join(events.lines, " "), "acquire hold release")
 	})
 }
