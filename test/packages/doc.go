@@ -2,8 +2,9 @@
 // system with systemd and without a network, and uses the packages as an administrator would.
 //
 // The tests need root and are skipped without their flags. .ci/packages prepares and runs them. To
-// repeat a test without building everything again:
+// repeat a test without building everything again, with OLD as the dist/ of an earlier commit:
 //
-//	test/packages/debian.sh make /tmp/debian
-//	go test ./test/packages -run Upgrade -args -root /tmp/debian -new "$PWD/dist" -old /tmp/old/dist
+//	root=$(mktemp -d)/debian
+//	test/packages/debian.sh make "$root"
+//	go test ./test/packages -run Upgrade -args -root "$root" -new "$PWD/dist" -old "$OLD"
 package packages
