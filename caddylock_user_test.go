@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/executable"
 )
 
 // userVersion is the version of this module that the test programs require.
@@ -79,7 +81,7 @@ func write(t *testing.T, path, content string) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte(content), 0o700); err != nil {
+	if err := executable.Write(path, content); err != nil {
 		t.Fatal(err)
 	}
 }

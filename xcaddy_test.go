@@ -34,6 +34,9 @@ func build(t *testing.T, dir string, environ []string) (release, output string) 
 	cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"))
 	cmd.Env = append([]string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), "DEFAULT=local"}, environ...)
 	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil {
+		t.Fatal(err)
+	}
 	built, _ := os.ReadFile(filepath.Join(dir, "caddy"))
 	if (err == nil) != (len(built) > 0) {
 		t.Errorf("%q: the exit status (%v) does not match the binary (%q): %s", environ, err, built, out)

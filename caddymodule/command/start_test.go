@@ -11,12 +11,13 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/executable"
 )
 
 // writeExecutable creates an executable in the shell's directory and returns its relative path.
 func (s *shell) writeExecutable(name, text string) string {
 	s.t.Helper()
-	if err := os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o700); err != nil {
+	if err := executable.Write(filepath.Join(s.dir, name), text); err != nil {
 		s.t.Fatal(err)
 	}
 	return "./" + name
