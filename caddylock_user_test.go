@@ -5,7 +5,6 @@ import (
 	"debug/buildinfo"
 	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/executable"
+	"github.com/caddylock/caddylock/test/sources"
 )
 
 // userVersion is the version of this module that the test programs require.
@@ -59,9 +59,9 @@ func zipCheckout(t *testing.T) string {
 	t.Helper()
 	var packed strings.Builder
 	archive := zip.NewWriter(&packed)
-	err := fs.WalkDir(os.DirFS("."), ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || filepath.Ext(name) != ".go" && name != "go.mod" {
-			return err
+	err := sources.Walk(os.DirFS("."), func(name string) error {
+		if filepath.Ext(name) != ".go" && name != "go.mod" {
+			return nil
 		}
 		entry, err := archive.Create(module + "@" + userVersion + "/" + name)
 		if err == nil {

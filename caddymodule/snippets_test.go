@@ -6,7 +6,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+
+	"github.com/caddylock/caddylock/test/sources"
 )
 
 // snippet is a piece of a Caddyfile that the documentation shows.
@@ -160,13 +161,9 @@ func snippets(t *testing.T) []snippet {
 // eachFile calls do for each file in the repository with the given extension.
 func eachFile(t *testing.T, ext string, do func(path, text string)) {
 	t.Helper()
-	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir() && strings.HasPrefix(entry.Name(), ".") && path != "..":
-			return fs.SkipDir // such as .git
-		case filepath.Ext(path) != ext:
+	err := sources.Walk(os.DirFS(".."), func(name string) error {
+		path := filepath.Join("..", name)
+		if filepath.Ext(path) != ext {
 			return nil
 		}
 		text, err := os.ReadFile(path)

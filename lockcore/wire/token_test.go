@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/sources"
 )
 
 // exactNumbers are the 64-bit fields that may be JSON numbers. They stay below 2^53, where jq and
@@ -31,9 +33,9 @@ func TestTokensAreStringsInLogsAndJSON(t *testing.T) {
 	t.Parallel()
 	places, seen := token.NewFileSet(), 0
 	module := os.DirFS("../..")
-	err := fs.WalkDir(module, ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
-			return err
+	err := sources.Walk(module, func(name string) error {
+		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+			return nil
 		}
 		source, err := fs.ReadFile(module, name)
 		if err != nil {

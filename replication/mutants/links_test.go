@@ -1,13 +1,14 @@
 package mutants
 
 import (
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/sources"
 )
 
 // testID identifies a test function or a story. name has the form of the -run flag.
@@ -85,9 +86,9 @@ func storyTitle(name string) string { return strings.ReplaceAll(name, "-", " ") 
 
 func TestDocumentsNameTestsThatExist(t *testing.T) {
 	t.Parallel()
-	err := fs.WalkDir(os.DirFS(root), ".", func(file string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || path.Ext(file) != ".md" {
-			return err
+	err := sources.Walk(os.DirFS(root), func(file string) error {
+		if path.Ext(file) != ".md" {
+			return nil
 		}
 		text, err := os.ReadFile(filepath.Join(root, file))
 		for _, id := range linkedTests(string(text), path.Dir(file)) {

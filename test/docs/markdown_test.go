@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/sources"
 )
 
 var repository = os.DirFS("../..")
@@ -28,16 +30,11 @@ func readFile(t *testing.T, files fs.FS, name string) string {
 	return string(text)
 }
 
-// markdownFiles returns the names of all pages, without the copies in a built release.
+// markdownFiles returns the names of all pages.
 func markdownFiles(t *testing.T, files fs.FS) (pages []string) {
 	t.Helper()
-	must(t, fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir() && (name == ".git" || name == "dist"):
-			return fs.SkipDir
-		case strings.HasSuffix(name, ".md"):
+	must(t, sources.Walk(files, func(name string) error {
+		if strings.HasSuffix(name, ".md") {
 			pages = append(pages, name)
 		}
 		return nil
