@@ -1,0 +1,67 @@
+// Package languages runs the checks of the Python, TypeScript and Java clients from Go's tests. Each
+// client has a script, client/LANGUAGE/check.sh, that takes the name of a step.
+package languages
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/sources"
+)
+
+// All names the clients' directories.
+var All = []string{"python", "typescript", "java"}
+
+// Check runs a step of the client in dir, and returns its standard output. If the language's tools
+// are missing, it skips the test, or fails it if CADDYLOCK_ALL_LANGUAGES is 1.
+func Check(t testing.TB, dir, step string) string {
+	t.Helper()
+	DependOn(t, dir)
+	script := filepath.Join(dir, "check.sh")
+	if reason, err := exec.Command("sh", script, "tools").CombinedOutput(); err != nil {
+		leaveOut(t, fmt.Sprintf("%s (%v)", bytes.TrimSpace(reason), err))
+	}
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), "sh", script, step)
+	cmd.Stderr = &stderr
+	stdout, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s %s: %v\n%s%s", script, step, err, stdout, &stderr)
+	}
+	return string(stdout)
+}
+
+// DependOn makes Go run the test again after a change in dir. Go's test cache sees only the files
+// that the test process itself looks at.
+func DependOn(t testing.TB, dir string) {
+	t.Helper()
+	err := sources.Walk(os.DirFS(dir), func(name string) error {
+		_, _ = os.Stat(filepath.Join(dir, name))
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func leaveOut(t testing.TB, reason string) {
+	t.Helper()
+	if os.Getenv("CADDYLOCK_ALL_LANGUAGES") == "1" {
+		t.Fatal(reason)
+	}
+	preventCaching()
+	// Without -v, "go test ./..." hides all output of a package that passes.
+	if terminal, err := os.OpenFile("/dev/tty", os.O_WRONLY, 0); err == nil {
+		_, _ = fmt.Fprintf(terminal, "left out %s: %s\n", t.Name(), reason)
+		_ = terminal.Close()
+	}
+	t.Skip(reason)
+}
+
+// preventCaching keeps a skip out of Go's test cache, which would not notice newly installed tools.
+// Go caches no result of a test that has just written a file in the module.
+func preventCaching() { _ = os.WriteFile(".skipped", nil, 0o600) }
