@@ -1,0 +1,16 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0"
+    xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
+    xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 https://maven.apache.org/xsd/maven-4.0.0.xsd">
+  <modelVersion>4.0.0</modelVersion>
+
+  <parent>
+    <groupId>io.github.caddylock</groupId>
+    <artifactId>caddylock-parent</artifactId>
+    <version>0.1.0</version>
+  </parent>
+
+  <artifactId>caddylock-client</artifactId>
+  <name>caddylock client</name>
+  <description>Distributed locks with leases and fencing tokens from a caddylock server.</description>
+</project>
