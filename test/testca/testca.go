@@ -24,13 +24,18 @@ func New() *CA {
 	return &CA{sign(&x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil)}
 }
 
-// Issue returns a new certificate for an IP address.
-func (ca *CA) Issue(ip string) tls.Certificate {
-	return sign(&x509.Certificate{
-		IPAddresses: []net.IP{netip.MustParseAddr(ip).AsSlice()},
+// Issue returns a new certificate for an IP address or a host name.
+func (ca *CA) Issue(host string) tls.Certificate {
+	template := &x509.Certificate{
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}, ca)
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		template.IPAddresses = []net.IP{ip.AsSlice()}
+	} else {
+		template.DNSNames = []string{host}
+	}
+	return sign(template, ca)
 }
 
 // IssueFiles writes a new certificate for an IP address, and its key, as PEM files.
