@@ -1,0 +1,8 @@
+// Package conformance plays the same scenarios to every client. README.md describes their language,
+// and docs/writing-a-client.md the drivers.
+//
+//	scenario ─► play ─► driver process ◄─► proxy ◄─► node ◄─► node
+//	              └───► rival ◄───────────────────────┘
+//
+// A play is one scenario with one client. Plays share nothing, so many run at once.
+package conformance

@@ -1,0 +1,158 @@
+//go:build unix
+
+package conformance
+
+import (
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/test/conformance/godriver"
+	"github.com/caddylock/caddylock/test/conformance/script"
+	"github.com/caddylock/caddylock/test/languages"
+	"github.com/caddylock/caddylock/test/leaks"
+)
+
+var (
+	customDriver   = flag.String("driver", "", "shell `command` of a driver to test instead of the official clients")
+	update         = flag.Bool("update", false, "write the results to "+tableFile)
+	showTranscript = flag.Bool("transcript", false, "with -v, print the transcripts of passing scenarios too")
+	overlap        = flag.Int("overlap", 32, "`number` of scenarios that run at once")
+	patience       = flag.Duration("patience", 30*time.Second, "longest wait of a step")
+)
+
+// officialClients are the columns of the table. Each name begins with its directory under client.
+var officialClients = []string{"go", "python", "python-asyncio", "typescript", "java"}
+
+// goDriver is the test binary itself, so it needs no build, and Go's test cache knows its sources.
+var goDriver = []string{os.Args[0], "go-driver"}
+
+func TestMain(m *testing.M) {
+	if slices.Equal(os.Args, goDriver) {
+		godriver.Main()
+		return
+	}
+	leaks.Main(m)
+}
+
+func TestScenarios(t *testing.T) {
+	s := &suite{scenarios: loadScenarios(t), slots: make(chan struct{}, max(*overlap, 1)), results: results{}}
+	if *customDriver != "" {
+		t.Run("custom", func(t *testing.T) { s.playAll(t, "custom", []string{"sh", "-c", *customDriver}) })
+		return
+	}
+	var clients sync.WaitGroup
+	for _, name := range officialClients {
+		clients.Go(func() { t.Run(name, func(t *testing.T) { s.playAll(t, name, s.build(t, name)) }) })
+	}
+	clients.Wait()
+	switch {
+	case t.Failed():
+	case *update:
+		if err := os.WriteFile(tableFile, []byte(s.results.table(s.scenarios, readFile(t, tableFile))), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	default:
+		t.Run("table", func(t *testing.T) {
+			if err := s.results.check(s.scenarios, readFile(t, tableFile)); err != nil {
+				t.Errorf("%s is stale: %v\nRun: go test ./test/conformance -update", tableFile, err)
+			}
+		})
+	}
+}
+
+// suite runs its subtests from goroutines. Scenarios mostly wait, and t.Parallel would run only as
+// many as there are processors.
+type suite struct {
+	scenarios []script.Scenario
+	slots     chan struct{}
+	// building keeps two builds out of one directory.
+	building sync.Mutex
+
+	mu      sync.Mutex
+	results results
+}
+
+// build returns the command of a client's driver.
+func (s *suite) build(t *testing.T, client string) []string {
+	if client == "go" {
+		return goDriver
+	}
+	s.building.Lock()
+	defer s.building.Unlock()
+	language, _, _ := strings.Cut(client, "-")
+	output := languages.Check(t, "../../client/"+language, "driver")
+	for line := range strings.SplitSeq(output, "\n") {
+		if command, ok := strings.CutPrefix(line, client+"\t"); ok {
+			return strings.Split(command, "\t")
+		}
+	}
+	t.Fatalf("check.sh printed no driver named %s:\n%s", client, output)
+	return nil
+}
+
+func (s *suite) playAll(t *testing.T, client string, command []string) {
+	// A driver that cannot start would fail every scenario, and slowly.
+	start := script.Scenario{File: "start", Steps: []step{{Line: 1, Text: "exit", Verb: "exit"}}}
+	if transcript, err := Play(t, start, command, *patience); err != nil {
+		t.Fatalf("%q does not start and exit: %v\n\n%s", command, err, transcript)
+	}
+	var plays sync.WaitGroup
+	for _, scenario := range s.scenarios {
+		s.slots <- struct{}{}
+		plays.Go(func() {
+			defer func() { <-s.slots }()
+			t.Run(topic(scenario)+"/"+scenario.Title, func(t *testing.T) { s.play(t, client, command, scenario) })
+		})
+	}
+	plays.Wait()
+}
+
+func (s *suite) play(t *testing.T, client string, command []string, scenario script.Scenario) {
+	transcript, err := Play(t, scenario, command, *patience)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if lacks, ok := errors.AsType[LacksError](err); ok {
+		s.results[cell{rowOf(scenario), client}] = lacks.Error()
+		t.Skip("the driver", lacks)
+	}
+	if err != nil {
+		t.Fatalf("\n%v\n\n%s", err, transcript)
+	}
+	s.results[cell{rowOf(scenario), client}] = "pass"
+	if *showTranscript {
+		t.Logf("\n%s", transcript)
+	}
+}
+
+func topic(s script.Scenario) string { return strings.TrimSuffix(filepath.Base(s.File), ".txt") }
+
+func loadScenarios(t *testing.T) (all []script.Scenario) {
+	files, _ := filepath.Glob("scenarios/*.txt")
+	for _, file := range files {
+		scenarios, err := script.Parse(file, readFile(t, file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, scenarios...)
+	}
+	if all == nil {
+		t.Fatal("found no scenarios")
+	}
+	return all
+}
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
