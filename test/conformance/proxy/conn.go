@@ -135,9 +135,10 @@ func (c *conn) abort() {
 func (c *conn) thaw() {
 	c.frozen = false
 	for _, l := range []*lane{c.toNode, c.toClient} {
-		for _, kept := range l.kept {
-			l.push(kept)
-		}
+		kept := l.kept
 		l.kept = nil
+		for _, next := range kept {
+			l.push(next)
+		}
 	}
 }

@@ -31,7 +31,8 @@ func newLane(c *conn, to net.Conn) *lane {
 }
 
 func (l *lane) push(next chunk) {
-	if l.conn.frozen {
+	// The client's close must not overtake a held request, which is meant to arrive late.
+	if l.conn.frozen || next.end != nil && l == l.conn.toNode && l.kept != nil {
 		l.kept = append(l.kept, next)
 		return
 	}
