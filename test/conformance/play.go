@@ -168,7 +168,7 @@ func (p *play) finish() error {
 		}
 		err = errors.Join(err, d.checkOutput())
 	}
-	return errors.Join(err, p.checkRequests())
+	return errors.Join(err, checkRequests(p.network.Events()))
 }
 
 func (p *play) cleanUp() {

@@ -85,6 +85,9 @@ func (p *play) parseEvent(words []string) (eventPattern, error) {
 }
 
 func (p *play) awaitEvent(s step) error {
+	if s.Want != nil {
+		return errors.New("an event takes no ->; use count")
+	}
 	matches, err := p.parseEvent(append([]string{s.Verb}, s.Args...))
 	if err != nil {
 		return err
@@ -153,8 +156,8 @@ func (p *play) connections(s step) error {
 }
 
 // checkRequests fails if a client sent a malformed line, even one that a fault dropped.
-func (p *play) checkRequests() error {
-	for _, e := range p.network.Events() {
+func checkRequests(events []proxy.Event) error {
+	for _, e := range events {
 		// The client of a scenario may try TLS at a plain listener, and then sends no H.
 		if e.Kind != proxy.Sent || e.Hello == "" {
 			continue
