@@ -13,10 +13,14 @@ const (
 	// releaseTimeout is how long a caller waits for a release. The release then continues in the
 	// background if the lease is known to last longer.
 	releaseTimeout = 5 * time.Second
-	// cleanupTimeout is how long a caller whose context has ended waits for its release or
-	// cancellation. The request then continues in the background.
+	// cleanupTimeout is how long a caller waits for its release or cancellation if its context has
+	// ended or its lock is lost. The request then continues in the background.
 	cleanupTimeout = time.Second
 )
+
+// errNotWorthWaiting ends the wait for the release of a lost lock. Close does not wait for a server
+// either, because the lease has most likely expired.
+var errNotWorthWaiting = errors.New("the lock is already lost")
 
 // Release releases the lock that token holds, even if another process acquired it. For a lock of
 // this client use [Lock.Release], which also ends the Lock. Under access rules, the lock of another
@@ -59,6 +63,7 @@ func (c *Client) release(ctx context.Context, key string, token uint64, lease ti
 		err = ic.finishRelease(&res)
 	} else if isContextError(err) {
 		ic.searchTimeout = max(releaseTimeout, lease)
+		ic.duringClose = context.Cause(ctx) != errNotWorthWaiting
 		c.releaseInBackground(ic)
 	} else if lease > releaseTimeout && errors.Is(err, ErrUnavailable) {
 		// The caller has already waited for releaseTimeout, so Close does not wait again.
@@ -114,7 +119,8 @@ func (ic *idempotentCall) finishRelease(res *result) error {
 //
 // If ctx has already ended, Release still sends the request and waits up to a second for the reply.
 // If ctx ends or 5 seconds pass without a reply, the client retries in the background until a
-// server replies, the lease expires or the client is closed.
+// server replies, the lease expires or the client is closed. For a lost lock, Release waits for at
+// most a second.
 //
 // The error matches [ErrLost] if the lock was lost, even if only this request reveals that, and
 // [ErrReleased] if it was already released or detached. It matches [ErrUnavailable] or the
@@ -165,6 +171,8 @@ func (l *Lock) releaseLost(ctx context.Context) {
 		return
 	}
 	defer l.client.endOp()
+	ctx, cancel := context.WithTimeoutCause(ctx, cleanupTimeout, errNotWorthWaiting)
+	defer cancel()
 	// The caller reports the loss, whatever the server replies.
 	_ = l.sendRelease(ctx, l.currentLease())
 }

@@ -289,3 +289,37 @@ func TestLocallyExpiredLockIsReleasedOnce(t *testing.T) {
 		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 1)
 	})
 }
+
+// The usual cause of a loss is an absent server, so waiting for one would only delay the caller.
+func TestLostLockDoesNotWaitForAbsentServer(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(*testing.T, *fixture, *client.Client) (time.Time, error){
+		"Release": func(t *testing.T, fx *fixture, c *client.Client) (time.Time, error) {
+			lock := fx.acquire(c, "k")
+			fx.stop(nodeA)
+			awaitEnd(t, lock)
+			return time.Now(), lock.Release(t.Context())
+		},
+		"DoAll": func(t *testing.T, fx *fixture, c *client.Client) (lostAt time.Time, err error) {
+			err = c.DoAll(t.Context(), []string{"a", "b"}, func(ctx context.Context) error {
+				fx.stop(nodeA)
+				<-ctx.Done()
+				lostAt = time.Now()
+				return nil
+			})
+			return lostAt, err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+				c := fx.client([]string{nodeA})
+				lostAt, err := lose(t, fx, c)
+				checkIs(t, err, client.ErrLeaseOver)
+				checkIs(t, c.Close(t.Context()), nil)
+				checkEqual(t, "time from the loss to the end of Close", time.Since(lostAt), time.Second)
+				fx.start(nodeA)
+				time.Sleep(time.Minute)
+			})
+		})
+	}
+}
