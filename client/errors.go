@@ -215,7 +215,7 @@ func checkKey(op wire.Op, key string) error {
 	reason := ""
 	switch {
 	case key == "":
-		reason = "the key is empty"
+		reason = `the key is empty; write a name such as "reports/daily"`
 	case len(key) > wire.MaxKey:
 		reason = fmt.Sprintf("the key is %d bytes long; the limit is %d", len(key), wire.MaxKey)
 	default:

@@ -51,6 +51,15 @@ func TestErrorReportsBadHelloReply(t *testing.T) {
 	}
 }
 
+func TestErrorSuggestsKeyInPlaceOfEmptyOne(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		if _, err := fx.client([]string{nodeA}).Acquire(t.Context(), ""); !strings.Contains(fmt.Sprint(err), "the key is empty; write ") {
+			t.Errorf("got %v, want advice", err)
+		}
+	})
+}
+
 func TestErrorReportsFirstBadByteOfKey(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
