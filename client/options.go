@@ -144,6 +144,9 @@ func WithDialTimeout(d time.Duration) Option {
 // [ErrUnavailable]. Even if d is 0, an operation makes as many attempts as there are addresses, and
 // at least two. The default of 5 seconds covers a planned restart, and matches the time for which a
 // server keeps the place of a disconnected waiter.
+//
+// If the only reachable node is an active one that a newer one has superseded, an operation may
+// wait up to 15 seconds for the newer one, and then use the older.
 func WithUnavailableAfter(d time.Duration) Option {
 	return func(o *options) error {
 		if d < 0 {
