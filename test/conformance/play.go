@@ -23,7 +23,7 @@ var stepKinds = map[string]func(*play, step) error{
 	"set": (*play).set, "assert": (*play).assert, "sleep": (*play).sleep, "now": (*play).now, "gap": (*play).gap,
 
 	"env": (*play).env, "needs": (*play).needs, "pending": (*play).pending,
-	"signal": (*play).signal, "exit": (*play).exit,
+	"signal": (*play).signal, "exit": (*play).exit, "chmod": (*play).chmod,
 
 	"server": (*play).server, "handoff": onNode((*play).handoff), "active": onNode((*play).awaitActive),
 	"start": onNode((*play).start), "stop": onNode((*play).stop), "crash": onNode((*play).crash),
