@@ -1,0 +1,223 @@
+import { acquire } from "./core/acquire.js";
+import type { HeldLock } from "./core/lock.js";
+import { acquireAll, type HeldLocks } from "./core/multilock.js";
+import { Release } from "./core/release.js";
+import { Repeatable, refusal } from "./core/repeatable.js";
+import type { Runtime } from "./core/runtime.js";
+import { Session } from "./core/session.js";
+import { codeOf, formatTime, type Reply, type Request } from "./core/wire.js";
+import { ClientClosedError, LockRefusedError, LockTimeoutError } from "./errors.js";
+import { readEnvironment } from "./input/environment.js";
+import { nameInId } from "./input/name.js";
+import { parseSettings } from "./input/settings.js";
+import { acquireTerms, callSignal, requestTerms, type Terms, tryTerms } from "./input/terms.js";
+import { checkKey, positiveTime, sortedKeys, wireToken } from "./input/values.js";
+import { NodeRuntime } from "./node/runtime.js";
+import type {
+  CallOptions,
+  ClientOptions,
+  Holder,
+  KeyStatus,
+  Keys,
+  LockHandle,
+  LockOf,
+  LockOptions,
+  RequestOptions,
+} from "./types.js";
+
+/**
+ * A client of one lock server or cluster. One is enough for a process.
+ *
+ * A pending call keeps the process running, and an idle client does not. Every call can reject with
+ * `LockUnavailableError`, `LockRefusedError`, `ClientClosedError` or the reason of its signal.
+ */
+export class LockClient implements AsyncDisposable {
+  /** The name under which others see this client, such as `nightly-sync@web3`. */
+  readonly name: string;
+  readonly #session: Session;
+
+  /**
+   * Creates a client, which connects in the background.
+   *
+   * @param addresses All nodes of one cluster, as an array or separated by commas. An address is
+   * `host:port`, a bare host (port 7301), or `unix/` followed by the path of a socket.
+   * @throws TypeError or RangeError if an address or an option is invalid.
+   */
+  constructor(addresses: string | readonly string[], options?: ClientOptions);
+  /** @internal */
+  constructor(addresses: string | readonly string[], options: ClientOptions, runtime: Runtime);
+  constructor(
+    addresses: string | readonly string[],
+    options: ClientOptions = {},
+    runtime?: Runtime,
+  ) {
+    const settings = parseSettings(addresses, options);
+    this.name = nameInId(settings.id);
+    this.#session = new Session(settings, runtime ?? new NodeRuntime(settings.tls));
+  }
+
+  /**
+   * Creates a client from `LOCK_ADDR` (default `127.0.0.1:7301`), `LOCK_NAME`, `LOCK_ACCESS_TOKEN`,
+   * `LOCK_TLS`, `LOCK_TLS_CA`, `LOCK_TLS_CERT`, `LOCK_TLS_KEY` and `LOCK_TLS_SERVER_NAME`. Options
+   * override the variables.
+   *
+   * @throws TypeError if a variable is invalid, or if other users can write the key file.
+   */
+  static fromEnv(options: ClientOptions = {}): LockClient {
+    const environment = readEnvironment(process.env, options);
+    const client = new LockClient(environment.addresses, environment.options);
+    for (const warning of environment.warnings) client.#session.log("warn", warning);
+    return client;
+  }
+
+  /**
+   * Acquires a key, runs the callback, and releases the lock, as `navigator.locks.request` does.
+   *
+   * It returns the callback's result or passes on its error. It rejects with `LockLostError` if the
+   * lock was lost meanwhile, unless the callback threw an unrelated error. If the acquire fails,
+   * the callback does not run. See {@link acquire}.
+   */
+  request<K extends Keys, T>(key: K, callback: (lock: LockOf<K>) => T): Promise<Awaited<T>>;
+  /** Runs the callback under a lock with the given options. */
+  request<K extends Keys, T>(
+    key: K,
+    options: LockOptions & { ifAvailable?: false | undefined },
+    callback: (lock: LockOf<K>) => T,
+  ): Promise<Awaited<T>>;
+  /** With `ifAvailable`, the callback gets `null` if the key is held. */
+  request<K extends Keys, T>(
+    key: K,
+    options: RequestOptions,
+    callback: (lock: LockOf<K> | null) => T,
+  ): Promise<Awaited<T>>;
+  async request(key: Keys, second: unknown, third?: unknown): Promise<unknown> {
+    const callback = third === undefined ? second : third;
+    if (typeof callback !== "function") {
+      throw new TypeError("the last argument must be a function: request(key, options, callback)");
+    }
+    const lock = await this.#acquire(key, requestTerms, third === undefined ? undefined : second);
+    if (!lock) return callback(null);
+    let result: unknown;
+    this.#session.ref();
+    try {
+      result = await callback(lock);
+    } catch (error) {
+      throw lock.failure && isAbortBy(error, lock.failure) ? lock.failure : error;
+    } finally {
+      await lock.discard();
+      this.#session.unref();
+    }
+    if (lock.failure) throw lock.failure;
+    return result;
+  }
+
+  /**
+   * Waits for a key, and returns a lock that renews itself until it is released or lost. Locks are
+   * not reentrant. An array acquires all its keys or none, in sorted order and within one wait.
+   *
+   * Rejects with `LockTimeoutError` if the wait ends first, and with `LockLostError` if a lease
+   * ends before the call can return. A failed acquire holds nothing and leaves the queue.
+   */
+  acquire<K extends Keys>(key: K, options?: LockOptions): Promise<LockOf<K>>;
+  acquire(key: Keys, options?: LockOptions): Promise<LockHandle | null> {
+    return this.#acquire(key, acquireTerms, options);
+  }
+
+  /** Like {@link acquire}, but returns `null` instead of waiting for a held key. */
+  tryAcquire<K extends Keys>(
+    key: K,
+    options?: Omit<LockOptions, "wait" | "holderLookup">,
+  ): Promise<LockOf<K> | null>;
+  tryAcquire(key: Keys, options?: LockOptions): Promise<LockHandle | null> {
+    return this.#acquire(key, tryTerms, options);
+  }
+
+  /** Returns the state of a key. It can change at any time, so use it only for monitoring. */
+  async query(key: string, options?: CallOptions): Promise<KeyStatus> {
+    const reply = await this.#ask("Q", key, "", options);
+    if (reply.kind !== "Q") throw new LockRefusedError(key, String(codeOf(reply)));
+    const { token, remaining, waiters } = reply;
+    return { token: BigInt(token) || null, remaining, waiters };
+  }
+
+  /** Returns the longest-standing holder of a key, or `null` if the key is free. */
+  async holder(key: string, options?: CallOptions): Promise<Holder | null> {
+    const reply = await this.#ask("W", key, "", options);
+    if (reply.kind === "W") return reply.holder;
+    const code = String(codeOf(reply));
+    const tooOld = "the server is too old to name a holder; upgrade caddylock on every node";
+    throw new LockRefusedError(key, code, code === "bad-lease" ? tooOld : undefined);
+  }
+
+  /**
+   * Sets the lease of another process's lock to end `lease` milliseconds from now. Rejects with
+   * `LockNotHeldError` if the token does not hold the key. For your own lock, use `Lock.renew`.
+   */
+  async renew(
+    key: string,
+    token: bigint | string,
+    lease: number,
+    options?: CallOptions,
+  ): Promise<void> {
+    const digits = wireToken(token);
+    const args = `${digits} ${formatTime(positiveTime("lease", lease))}`;
+    const reply = await this.#ask("K", key, args, options);
+    if (reply.kind === "E") throw refusal(key, digits, reply.code);
+  }
+
+  /**
+   * Releases another process's lock, with retries for 5 seconds. Rejects with `LockNotHeldError` if
+   * the token does not hold the key. For your own lock, use `Lock.release`.
+   */
+  async release(key: string, token: bigint | string): Promise<void> {
+    const release = new Release(this.#session, checkKey(key), wireToken(token));
+    if (this.#session.state !== "open") throw new ClientClosedError();
+    await this.#session.call(release.send(0));
+  }
+
+  /**
+   * Cancels waiting acquires, releases held locks and closes the connections. It waits at most 5
+   * seconds for the servers and never rejects. A lock that it cannot release expires.
+   */
+  close(): Promise<void> {
+    return this.#session.close();
+  }
+
+  /** Closes the client at the end of `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #acquire(
+    key: Keys,
+    parse: (options: unknown) => Terms,
+    options: unknown,
+  ): Promise<HeldLock | HeldLocks | null> {
+    const session = this.#session;
+    const terms = parse(options);
+    session.beginCall();
+    try {
+      const lock = Array.isArray(key)
+        ? await acquireAll(session, sortedKeys(key), terms)
+        : await acquire(session, checkKey(key), terms);
+      lock.handOut(terms.atMost);
+      return lock;
+    } catch (error) {
+      if (terms.ifAvailable && error instanceof LockTimeoutError) return null;
+      throw error;
+    } finally {
+      session.endCall();
+    }
+  }
+
+  #ask(op: Request["op"], key: string, args: string, options?: CallOptions): Promise<Reply> {
+    const request = new Repeatable(this.#session, op, checkKey(key), args, callSignal(options));
+    return this.#session.call(request.run());
+  }
+}
+
+/** Reports whether an error is the AbortError in which Node's APIs wrap the reason of a signal. */
+function isAbortBy(error: unknown, reason: Error): boolean {
+  const { name, cause } = Object(error);
+  return name === "AbortError" && cause === reason;
+}

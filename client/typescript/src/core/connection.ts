@@ -1,0 +1,251 @@
+import { LockRefusedError } from "../errors.js";
+import { quote } from "../text.js";
+import { Timer } from "./clock.js";
+import type { Link } from "./link.js";
+import type { Receiver, Transport } from "./runtime.js";
+import type { Session } from "./session.js";
+import { Sleeper } from "./sleeper.js";
+import {
+  answers,
+  codeOf,
+  formatRequest,
+  isRetryable,
+  MAX_LINE,
+  type Message,
+  parseMessage,
+  type Reply,
+  type Request,
+} from "./wire.js";
+
+/** Limits the attempts to find a connection number that the server accepts. */
+const MAX_HELLOS = 10;
+/** Limits the remembered X requests. Forgetting one only costs a redundant X. */
+const MAX_GIVEN_UP = 1024;
+
+/** One request on one connection. If it is done and has no reply, none can arrive any more. */
+export class Call {
+  done = false;
+  reply: Reply | undefined;
+  /** The server acted between notBefore and received. */
+  notBefore = 0;
+  received = 0;
+
+  constructor(
+    readonly connection: Connection,
+    readonly request: Request,
+    readonly sent: number,
+    readonly sequence: number,
+    readonly wake: () => void,
+  ) {}
+}
+
+/** A pipelined connection to one server, from the dial to the close. */
+export class Connection implements Receiver {
+  /** The connection number in the hello. */
+  number = 0;
+  state: "dialing" | "open" | "closed" = "dialing";
+  /** The server's role and generation, as far as the client knows. */
+  active = false;
+  generation = 0;
+  /** A draining connection gets no new requests, and closes after its last reply. */
+  draining = false;
+  readonly pending = new Map<number, Call>();
+
+  readonly #transport: Transport;
+  readonly #timer = new Timer(() => this.#tick());
+  readonly #givenUp = new Set<number>();
+  #partialLine = "";
+  #hellos = 0;
+  #sequence = 0;
+  /** Replies to the calls up to this one do not show that the server is active again. */
+  #inactiveSequence = 0;
+  /** When the newest answered request was sent. The server decided all later replies after that. */
+  #lastEcho = 0;
+  #unansweredPing: { tag: number; sent: number } | undefined;
+  #nextPing = 0;
+  #silenceDeadline = Infinity;
+
+  constructor(
+    private readonly session: Session,
+    readonly link: Link,
+  ) {
+    session.clock.set(this.#timer, session.clock.now() + session.settings.dialTimeout);
+    session.router.connections.add(this);
+    this.#transport = session.runtime.dial(link.address, this);
+  }
+
+  /** Sends a request, and calls wake when the call is done. On a closed connection it is done. */
+  send(request: Request, wake: () => void): Call {
+    const call = new Call(this, request, this.session.clock.now(), ++this.#sequence, wake);
+    if (this.state === "open") this.pending.set(request.tag, call);
+    else call.done = true;
+    this.post(request);
+    return call;
+  }
+
+  /** Sends a request whose reply is ignored. */
+  post(request: Request): void {
+    if (this.state === "open") this.#transport.write(formatRequest(request));
+  }
+
+  /** Sends a request once, and returns its reply if that arrives in time. */
+  async roundTrip(request: Request, timeout: number, signal?: AbortSignal) {
+    const sleeper = new Sleeper(this.session.clock, signal);
+    const call = this.send(request, sleeper.wake);
+    if (!call.done) await sleeper.sleep(call.sent + timeout);
+    this.forget(call);
+    return call.reply;
+  }
+
+  forget(call: Call): void {
+    if (!call.done) this.pending.delete(call.request.tag);
+  }
+
+  /** Makes the server ignore the requests that are still in transit on other connections. */
+  giveUp(numbers: readonly number[]): void {
+    for (const number of numbers) {
+      if (this.state !== "open" || number === this.number || this.#givenUp.has(number)) continue;
+      if (this.#givenUp.size >= MAX_GIVEN_UP) this.#givenUp.clear();
+      this.#givenUp.add(number);
+      this.#transport.write(`X ${number}\n`);
+    }
+  }
+
+  markInactive(): void {
+    this.active = false;
+    this.#inactiveSequence = this.#sequence;
+  }
+
+  /** Ends the pending acquires without a reply, so that their callers resend them. */
+  rerouteAcquires(): void {
+    for (const call of this.pending.values()) {
+      if (call.request.op === "A") this.#finish(call);
+    }
+  }
+
+  close(error: Error): void {
+    if (this.state === "closed") return;
+    const wasOpen = this.state === "open";
+    this.state = "closed";
+    this.session.clock.clear(this.#timer);
+    this.session.router.connections.delete(this);
+    this.#transport.close();
+    if (wasOpen) this.link.disconnected(this, error);
+    else this.link.dialFailed(error);
+    for (const call of this.pending.values()) this.#finish(call);
+  }
+
+  onOpen(): void {
+    const { id, accessToken } = this.session.settings;
+    this.number = this.session.nextConnectionNumber();
+    this.#transport.write(`H ${id} ${this.number}${accessToken ? ` ${accessToken}` : ""}\n`);
+  }
+
+  onData(chunk: string): void {
+    const now = this.session.clock.now();
+    const text = this.#partialLine + chunk;
+    this.#silenceDeadline = Infinity;
+    let start = 0;
+    while (this.state !== "closed") {
+      const end = text.indexOf("\n", start);
+      if (end < 0) break;
+      this.#handleLine(text.slice(start, end), now);
+      start = end + 1;
+    }
+    this.#partialLine = text.slice(start);
+    if (this.#partialLine.length >= MAX_LINE) this.close(new Error("the reply is too long"));
+  }
+
+  #handleLine(line: string, now: number): void {
+    const message = parseMessage(line);
+    if (!message) {
+      this.close(new Error(`not a reply of a lock server: ${quote(line.slice(0, 100))}`));
+    } else if (message.kind === "malformed") {
+      this.close(new Error(`error from the server: ${quote(message.text)}`));
+    } else if (this.state === "dialing") {
+      this.#handleHello(message, now);
+    } else if ("key" in message) {
+      this.#handleReply(message, now);
+    } else if (message.kind === "notice") {
+      this.session.router.handleNotice(this, message.address, message.generation);
+    } else if (message.kind === "P" && message.tag === this.#unansweredPing?.tag) {
+      this.#lastEcho = Math.max(this.#lastEcho, this.#unansweredPing.sent);
+      this.#unansweredPing = undefined;
+    }
+  }
+
+  #handleHello(message: Message, now: number): void {
+    if (message.kind === "H") {
+      this.state = "open";
+      this.active = message.active;
+      this.generation = message.generation;
+      this.#nextPing = now + this.session.settings.pingInterval;
+      this.session.clock.set(this.#timer, this.#nextPing);
+      this.link.connected(this, message.address);
+    } else if (message.kind !== "E") {
+      return;
+    } else if (message.code === "client-in-use" && ++this.#hellos < MAX_HELLOS) {
+      this.onOpen(); // A hello with a greater number has overtaken this one.
+    } else {
+      const detail =
+        message.code === "denied" ? "the access token is unknown or has expired" : undefined;
+      this.close(new LockRefusedError(null, message.code, detail));
+    }
+  }
+
+  #handleReply(reply: Reply, now: number): void {
+    const call = reply.tag
+      ? this.pending.get(reply.tag)
+      : [...this.pending.values()].find(({ request }) => answers(reply, request));
+    if (!call) {
+      if (reply.kind === "A") this.session.releaseStray(this, reply.key, reply.token);
+      return;
+    }
+    if (!answers(reply, call.request)) {
+      this.close(new Error("a reply does not match the request with its tag"));
+      return;
+    }
+    if (reply.kind === "A") this.session.recentGrants.add(reply.token);
+    call.reply = reply;
+    call.received = now;
+    call.notBefore = this.#lastEcho = Math.max(this.#lastEcho, call.sent);
+    this.#finish(call);
+    if (isRetryable(reply)) {
+      this.session.router.handleRetryable(this, reply);
+    } else if (!this.active && call.sequence > this.#inactiveSequence) {
+      // An older standby answers bad-lease itself if it cannot parse the request.
+      if (codeOf(reply) !== "bad-lease") this.session.router.markActive(this);
+    }
+  }
+
+  #finish(call: Call): void {
+    this.forget(call);
+    call.done = true;
+    call.wake();
+  }
+
+  #tick(): void {
+    const { clock, settings } = this.session;
+    const now = clock.now();
+    if (this.state === "dialing") {
+      this.close(new Error(`no connection within ${settings.dialTimeout} ms`));
+    } else if (this.draining && this.pending.size === 0) {
+      this.close(new Error("the connection was replaced"));
+    } else if (now >= this.#silenceDeadline) {
+      this.close(new Error(`the server was silent for ${settings.pingTimeout} ms after a ping`));
+    } else {
+      if (now >= this.#nextPing) this.#ping(now);
+      clock.set(this.#timer, Math.min(this.#nextPing, this.#silenceDeadline));
+      this.session.renewIfSuspended();
+    }
+  }
+
+  #ping(now: number): void {
+    const { pingInterval, pingTimeout } = this.session.settings;
+    const tag = this.session.nextTag();
+    this.#transport.write(`P#${tag}\n`);
+    this.#unansweredPing ??= { tag, sent: now };
+    this.#nextPing = now + pingInterval;
+    this.#silenceDeadline = Math.min(this.#silenceDeadline, now + pingTimeout);
+  }
+}

@@ -1,0 +1,178 @@
+import { LockRefusedError } from "../errors.js";
+import type { Terms } from "../input/terms.js";
+import { messageOf, quote } from "../text.js";
+import { Timer } from "./clock.js";
+import type { HeldLock } from "./lock.js";
+import { MAX_OLD_CONNECTIONS, RETRY_INTERVAL } from "./operation.js";
+import { Repeatable } from "./repeatable.js";
+import type { Session } from "./session.js";
+import { Sleeper } from "./sleeper.js";
+import { formatTime, isNotHeld } from "./wire.js";
+
+/** The deadline and the renewals of one lock. */
+export class Lease {
+  /** When the lease expires. Unless it is guessed, the server's deadline is no earlier. */
+  deadline = 0;
+  /** Whether the lease may have expired before the grant arrived. */
+  guessed = false;
+  /** The length that renewals request. */
+  length: number;
+  autoRenew: boolean;
+  /** The end of atLeast, which every renewal must reach. */
+  keepUntil = 0;
+  /** The end of atMost. */
+  endAt = Infinity;
+  /** The connections on which a renewal may still be in transit. */
+  unanswered: readonly number[] = [];
+  /** Resolves when the current renewal has ended. */
+  renewing: Promise<unknown> | undefined;
+
+  /** The shortest length among the renewals in transit. */
+  #unansweredLength = Infinity;
+  #renewAt = Infinity;
+  #renewal: Renewal | undefined;
+  readonly #timer = new Timer(() => this.#tick());
+
+  constructor(
+    private readonly session: Session,
+    private readonly lock: HeldLock,
+    private readonly terms: Terms,
+  ) {
+    this.length = terms.lease;
+    this.autoRenew = terms.renew;
+  }
+
+  /**
+   * Starts a lease that the server granted between earliest and latest. The two are far apart if
+   * the acquire waited on a quiet connection. An immediate renewal then gives an exact deadline,
+   * and until then the client guesses that half of the lease remains.
+   */
+  start(earliest: number, latest: number, waited: boolean): void {
+    const granted = Math.max(this.length, this.terms.atLeast);
+    if (this.terms.atLeast > 0) this.keepUntil = latest + this.terms.atLeast;
+    if (latest - earliest > this.length / 10) this.#renewAt = latest;
+    else if (this.autoRenew) this.#renewAt = earliest + this.length / 3;
+    this.guessed = waited && latest - earliest > granted / 2;
+    this.setDeadline(this.guessed ? latest + granted / 2 : earliest + granted);
+  }
+
+  stop(): void {
+    this.session.clock.clear(this.#timer);
+    this.#renewal?.wake();
+  }
+
+  setDeadline(deadline: number): void {
+    this.deadline = deadline;
+    this.schedule();
+  }
+
+  schedule(): void {
+    if (this.lock.ended) return;
+    const renewAt = this.renewing ? Infinity : this.#renewAt;
+    this.session.clock.set(this.#timer, Math.min(renewAt, this.deadline, this.endAt));
+  }
+
+  renewSoon(): void {
+    this.#renewAt = this.session.clock.now();
+    this.schedule();
+  }
+
+  /** Tries to replace a guessed deadline with an exact one. It never rejects. */
+  async confirm(signal: AbortSignal | undefined): Promise<void> {
+    await this.renew(this.length, signal).catch(() => {});
+  }
+
+  /** Renewals run one at a time, so that the client knows which one the server applied last. */
+  async renew(length: number | undefined, signal?: AbortSignal): Promise<void> {
+    while (this.renewing) {
+      await new Sleeper(this.session.clock, signal).waitFor(this.renewing, Infinity);
+      signal?.throwIfAborted();
+    }
+    const request = this.#request(length ?? this.length, signal).finally(() => {
+      this.renewing = this.#renewal = undefined;
+      this.schedule();
+    });
+    this.renewing = request.catch(() => {});
+    this.schedule();
+    await request;
+  }
+
+  #tick(): void {
+    if (!this.lock.held) return;
+    this.renew(this.length).catch((error) => {
+      if (!this.lock.held) return;
+      this.session.log("warn", `could not renew ${quote(this.lock.key)}: ${messageOf(error)}`);
+      // A refusal is likely to recur, so it gets a longer pause.
+      const pause = Math.min(RETRY_INTERVAL, this.length / 10 + 1);
+      const longer = error instanceof LockRefusedError ? this.lock.remaining / 10 : 0;
+      this.#renewAt = this.session.clock.now() + Math.max(pause, longer);
+      this.schedule();
+    });
+  }
+
+  async #request(length: number, signal: AbortSignal | undefined): Promise<void> {
+    const oldDeadline = this.deadline;
+    const requested = Math.max(length, this.keepUntil - this.session.clock.now());
+    const renewal = new Renewal(this.session, this.lock, requested, signal);
+    this.#renewal = renewal;
+    // A shorter renewal in transit could arrive later, and shorten the lease unnoticed.
+    const overtaking = requested > this.#unansweredLength;
+    if (overtaking) renewal.oldConnections = this.unanswered;
+    try {
+      await renewal.send();
+      if (overtaking) {
+        this.unanswered = [];
+        this.#unansweredLength = Infinity;
+      }
+      this.length = length;
+      this.deadline = renewal.answeredSent + requested;
+      this.#renewAt = this.autoRenew ? renewal.answeredSent + length / 3 : Infinity;
+    } catch (error) {
+      if (this.autoRenew && this.deadline < oldDeadline) this.renewSoon();
+      throw error;
+    } finally {
+      if (renewal.unanswered.length > 0) {
+        this.unanswered = [...this.unanswered, ...renewal.unanswered].slice(-MAX_OLD_CONNECTIONS);
+        this.#unansweredLength = Math.min(this.#unansweredLength, requested);
+      }
+    }
+  }
+}
+
+/** One renewal of a lock. It gives up when the lock ends. */
+class Renewal extends Repeatable {
+  readonly #oldDeadline: number;
+
+  constructor(
+    session: Session,
+    private readonly lock: HeldLock,
+    private readonly length: number,
+    signal: AbortSignal | undefined,
+  ) {
+    super(session, "K", lock.key, `${lock.wireToken} ${formatTime(length)}`, signal);
+    this.#oldDeadline = lock.lease.deadline;
+    this.attemptTimeout = Math.max(1, Math.min(this.attemptTimeout, lock.lease.length / 6));
+  }
+
+  async send(): Promise<void> {
+    const reply = await this.run();
+    if (reply.kind === "E" && isNotHeld(reply.code)) this.lock.lose(reply.code);
+    if (this.lock.ended) throw this.lock.reason;
+    if (reply.kind !== "E") return;
+    this.countAttempt(-1);
+    throw new LockRefusedError(this.key, reply.code);
+  }
+
+  protected override throwIfStopped(): void {
+    if (!this.lock.held) throw this.lock.reason;
+    super.throwIfStopped();
+  }
+
+  /** While a renewal may have been executed, the earlier of the two deadlines applies. */
+  protected override countAttempt(delta: 1 | -1): void {
+    super.countAttempt(delta);
+    const { lease } = this.lock;
+    const earlier = Math.min(lease.deadline, this.clock.now() + this.length);
+    lease.setDeadline(this.attempts === 0 ? this.#oldDeadline : earlier);
+  }
+}

@@ -1,0 +1,191 @@
+import { LockLostError, LockNotHeldError, LockReleasedError, type LossReason } from "../errors.js";
+import { callSignal, type Terms } from "../input/terms.js";
+import { positiveTime } from "../input/values.js";
+import type { CallOptions, Lock, LockMode } from "../types.js";
+import type { Attempts } from "./cancel.js";
+import { Lease } from "./lease.js";
+import { logFailedRelease, Release } from "./release.js";
+import type { Session } from "./session.js";
+
+/** Implements Lock. It creates its signal and its errors only on demand, because they are slow. */
+export class HeldLock implements Lock {
+  readonly key: string;
+  readonly mode: LockMode;
+  readonly lease: Lease;
+  ended = false;
+  /** The error of a lock that ended before its user released it. */
+  failure: Error | undefined;
+  /** Tells a MultiLock of the end. */
+  onEnd: (() => void) | undefined;
+
+  readonly #session: Session;
+  readonly #attempts: Attempts;
+  #controller: AbortController | undefined;
+  /** Until the acquire has succeeded, a release ignores atLeast, because no work has run. */
+  #handedOut = false;
+  /** Whether a method has thrown the failure to the user. */
+  #reported = false;
+  #releaseCalled = false;
+
+  constructor(
+    session: Session,
+    readonly wireToken: string,
+    terms: Terms,
+    attempts: Attempts,
+  ) {
+    this.key = attempts.key;
+    this.mode = terms.limit === 1 ? "exclusive" : "shared";
+    this.lease = new Lease(session, this, terms);
+    this.#session = session;
+    this.#attempts = attempts;
+    session.locks.add(this);
+  }
+
+  get name(): string {
+    return this.key;
+  }
+
+  get token(): bigint {
+    return BigInt(this.wireToken);
+  }
+
+  // The timer is late after a blocked event loop, so this getter reads the clock itself.
+  get held(): boolean {
+    if (this.ended) return false;
+    const { deadline, endAt } = this.lease;
+    if (this.#session.clock.now() < Math.min(deadline, endAt)) return true;
+    this.lose(endAt <= deadline ? "held-too-long" : "expired");
+    return false;
+  }
+
+  get remaining(): number {
+    return this.held ? Math.max(0, this.lease.deadline - this.#session.clock.now()) : 0;
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (!this.held) this.#controller.abort(this.reason);
+    return this.#controller.signal;
+  }
+
+  /** Why the lock has ended. */
+  get reason(): Error {
+    return this.failure ?? new LockReleasedError(this.key);
+  }
+
+  check(): void {
+    if (!this.held) throw this.#report(this.reason);
+  }
+
+  async renew(lease?: number, options?: CallOptions): Promise<void> {
+    const length = lease === undefined ? undefined : positiveTime("lease", lease);
+    try {
+      await this.#session.call(this.lease.renew(length, callSignal(options)));
+    } catch (error) {
+      throw this.#report(error);
+    }
+  }
+
+  release(): Promise<void> {
+    return this.#release(true);
+  }
+
+  detach(): void {
+    if (this.held) this.#end();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.discard();
+    if (this.failure && !this.#reported) this.check();
+  }
+
+  /** Keeps the client's state, which has the access token, out of logs. */
+  toJSON(): object {
+    return { key: this.key, token: this.wireToken, mode: this.mode, held: this.held };
+  }
+
+  [Symbol.for("nodejs.util.inspect.custom")](): object {
+    return { ...this.toJSON(), token: this.token };
+  }
+
+  /** Puts atLeast and atMost into effect. */
+  handOut(atMost: number): void {
+    this.#handedOut = true;
+    if (atMost === Infinity) return;
+    this.lease.endAt = this.#session.clock.now() + atMost;
+    this.lease.schedule();
+  }
+
+  /** Like release, but never rejects. A failure tells the lock's user why it ended. */
+  discard(failure?: Error): Promise<void> {
+    return this.#release(false, failure);
+  }
+
+  lose(reason: LossReason): void {
+    if (this.ended) return;
+    const failure = new LockLostError(this.key, this.token, reason);
+    this.#end(failure);
+    this.#session.log("warn", failure.message);
+    if (reason === "held-too-long") void this.newRelease().sendInBackground(this.lease.deadline);
+  }
+
+  newRelease(): Release {
+    const keepUntil = this.#isKept() ? this.lease.keepUntil : 0;
+    const release = new Release(this.#session, this.key, this.wireToken, keepUntil);
+    if (keepUntil !== 0) release.oldConnections = this.lease.unanswered;
+    return release;
+  }
+
+  async #release(forUser: boolean, failure?: Error): Promise<void> {
+    if (this.#releaseCalled) return;
+    this.#releaseCalled = true;
+    if (this.held) {
+      this.#session.beginCall();
+      this.#end(failure);
+      try {
+        // The final renewal must give up the connections of the renewal that it interrupts.
+        if (this.lease.renewing && this.#isKept()) await this.lease.renewing;
+        await this.newRelease().send(this.lease.deadline);
+      } catch (error) {
+        if (error instanceof LockNotHeldError) {
+          this.failure ??= new LockLostError(this.key, this.token, error.code);
+        } else if (forUser) throw error;
+        else logFailedRelease(this.#session, this.key, error);
+      } finally {
+        this.#abandon();
+        this.#session.endCall();
+      }
+    } else if (this.failure instanceof LockLostError) {
+      this.#abandon();
+      // An unanswered renewal may have extended a lease that expired by the client's clock.
+      if (this.failure.reason === "expired") {
+        void this.newRelease().sendInBackground(this.#session.clock.now() + this.lease.length);
+      }
+    }
+    if (forUser && this.failure) this.check();
+  }
+
+  /** Reports whether the key must stay locked after the lock has ended. */
+  #isKept(): boolean {
+    const { keepUntil } = this.lease;
+    return this.#handedOut && keepUntil !== 0 && keepUntil > this.#session.clock.now();
+  }
+
+  #abandon(): void {
+    if (!this.#isKept()) this.#session.replay.abandon(this.#attempts);
+  }
+
+  #report(error: unknown): unknown {
+    this.#reported ||= error === this.failure;
+    return error;
+  }
+
+  #end(failure?: Error): void {
+    this.ended = true;
+    this.failure = failure;
+    this.lease.stop();
+    this.#session.locks.delete(this);
+    this.onEnd?.();
+    this.#controller?.abort(this.reason);
+  }
+}

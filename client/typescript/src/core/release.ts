@@ -1,0 +1,64 @@
+import { LockNotHeldError } from "../errors.js";
+import { messageOf, quote } from "../text.js";
+import { Repeatable, refusal } from "./repeatable.js";
+import type { Session } from "./session.js";
+import { formatTime, isNotHeld, type Reply, type Request } from "./wire.js";
+
+/** How long a caller waits for a release. */
+export const RELEASE_TIMEOUT = 5000;
+
+/** Releases the lock of a token, or makes its lease end at keepUntil if that is not 0. */
+export class Release extends Repeatable {
+  constructor(
+    session: Session,
+    key: string,
+    private readonly token: string,
+    private readonly keepUntil = 0,
+  ) {
+    super(session, "R", key, token);
+    this.searchTimeout = Infinity;
+  }
+
+  /** Retries for RELEASE_TIMEOUT, and then in the background until leaseEnd. */
+  send(leaseEnd: number): Promise<void> {
+    this.deadline = this.clock.now() + RELEASE_TIMEOUT;
+    this.duringClose = true;
+    return this.run().then(
+      (reply) => this.#finish(reply),
+      (error) => {
+        if (leaseEnd > this.deadline) void this.sendInBackground(leaseEnd);
+        throw error;
+      },
+    );
+  }
+
+  /** Retries until leaseEnd, without delaying a close or an exit. It never rejects. */
+  async sendInBackground(leaseEnd: number): Promise<void> {
+    this.deadline = leaseEnd;
+    this.duringClose = false;
+    try {
+      this.#finish(await this.run());
+    } catch (error) {
+      if (!(error instanceof LockNotHeldError)) logFailedRelease(this.session, this.key, error);
+    }
+  }
+
+  override request(tag: number): Request {
+    if (this.keepUntil === 0) return super.request(tag);
+    const lease = formatTime(Math.max(1, this.keepUntil - this.clock.now()));
+    return { op: "K", tag, args: `${this.token} ${lease}`, key: this.key, final: true };
+  }
+
+  #finish(reply: Reply): void {
+    // "Not held" is a success if an earlier attempt may have released the lock.
+    if (reply.kind === "E" && !(isNotHeld(reply.code) && this.attempts > 1)) {
+      throw refusal(this.key, this.token, reply.code);
+    }
+    if (this.keepUntil === 0) this.session.replay.noteRelease(this.key, this.token);
+  }
+}
+
+/** Logs a failed release whose error no caller receives. */
+export function logFailedRelease(session: Session, key: string, error: unknown): void {
+  session.log("warn", `could not release ${quote(key)}, so it will expire: ${messageOf(error)}`);
+}

@@ -1,0 +1,41 @@
+// The core has no sockets and no real timers. It gets both from a Runtime, so the same code runs on
+// Node (../node) and in the virtual time of the fake (../fake). All times are milliseconds.
+
+import type { Clock } from "./clock.js";
+
+/** The sending side of a connection. */
+export interface Transport {
+  /** Queues text. The writes of one turn of the event loop may leave together. */
+  write(text: string): void;
+  /** Sends the queued text if that is possible without waiting, and closes the connection. */
+  close(): void;
+}
+
+/** The receiving side of a connection. No method of a Runtime or Transport calls it directly. */
+export interface Receiver {
+  onOpen(): void;
+  onData(text: string): void;
+  close(error: Error): void;
+}
+
+/** A client's reactions to events outside its connections. */
+export interface Hooks {
+  /** The locks of a key may have ended at the server. */
+  recheck(key: string): void;
+  /** The event loop is empty, and can still run new work. */
+  beforeExit(): void;
+  /** The process ends when this method returns. */
+  atExit(): void;
+}
+
+/** The outside world of one client. */
+export interface Runtime {
+  readonly clock: Clock;
+  dial(address: string, receiver: Receiver): Transport;
+  /** Sets whether the client keeps the process running. */
+  keepAlive(on: boolean): void;
+  /** Reports whether the machine may have slept since the last call, which stops the clock. */
+  wasSuspended(): boolean;
+  /** Registers the hooks, and returns a function that frees all resources of the runtime. */
+  start(hooks: Hooks): () => void;
+}

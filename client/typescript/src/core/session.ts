@@ -1,0 +1,166 @@
+import { ClientClosedError } from "../errors.js";
+import type { Settings } from "../input/settings.js";
+import { quote } from "../text.js";
+import type { Logger } from "../types.js";
+import type { Clock } from "./clock.js";
+import type { Connection } from "./connection.js";
+import type { HeldLock } from "./lock.js";
+import { RELEASE_TIMEOUT } from "./release.js";
+import { Replay } from "./replay.js";
+import { Ring } from "./ring.js";
+import { Router } from "./router.js";
+import type { Hooks, Runtime } from "./runtime.js";
+import { Sleeper } from "./sleeper.js";
+
+/** How long a failed acquire waits for its cleanup, which then continues in the background. */
+const CLEANUP_TIMEOUT = 1000;
+const MAX_RECENT_GRANTS = 2048;
+
+/** The state of one client, which all its operations share. */
+export class Session implements Hooks {
+  state: "open" | "closing" | "closed" = "open";
+  readonly clock: Clock;
+  readonly router: Router;
+  readonly replay = new Replay(this);
+  readonly locks = new Set<HeldLock>();
+  /** The tokens delivered last. They distinguish a duplicate reply from a stray grant. */
+  readonly recentGrants = new Ring<string>(MAX_RECENT_GRANTS);
+  /** Each kind of request goes round the connections by itself. */
+  readonly turns = { A: 0, R: 0, K: 0, C: 0, Q: 0, W: 0 };
+
+  #lastTag = 0;
+  #lastConnectionNumber = 0;
+  /** Counts the reasons to keep the process running. */
+  #refs = 0;
+  /** Counts the calls and cleanups that close waits for. */
+  #tasks = 0;
+  #onIdle: (() => void) | undefined;
+  #closed: Promise<void> | undefined;
+  readonly #stopRuntime: () => void;
+
+  constructor(
+    readonly settings: Settings,
+    readonly runtime: Runtime,
+  ) {
+    this.clock = runtime.clock;
+    this.router = new Router(this);
+    this.#stopRuntime = runtime.start(this);
+    for (const warning of settings.warnings) this.log("warn", warning);
+    for (const link of this.router.configured) link.dialAt(this.clock.now());
+  }
+
+  nextTag(): number {
+    return ++this.#lastTag;
+  }
+
+  nextConnectionNumber(): number {
+    return ++this.#lastConnectionNumber;
+  }
+
+  /** Logs in a microtask, so that a logger that throws or uses the client cannot disturb it. */
+  log(level: keyof Logger, message: string): void {
+    Promise.resolve()
+      .then(() => this.settings.logger[level]?.(`caddylock: ${message}`))
+      .catch(() => {});
+  }
+
+  /** Keeps the process running until unref. */
+  ref(): void {
+    if (this.#refs++ === 0) this.runtime.keepAlive(true);
+  }
+
+  unref(): void {
+    if (--this.#refs === 0) this.runtime.keepAlive(false);
+  }
+
+  /** Makes both close and the process wait for endCall. */
+  beginCall(): void {
+    this.ref();
+    this.#tasks++;
+  }
+
+  endCall(): void {
+    this.unref();
+    this.#endTask();
+  }
+
+  /** Makes both close and the process wait for a task. */
+  call<T>(task: Promise<T>): Promise<T> {
+    this.beginCall();
+    return task.finally(() => this.endCall());
+  }
+
+  /** Makes close wait for a task, but not the process. */
+  track(task: Promise<void>): Promise<void> {
+    this.#tasks++;
+    return task.finally(() => this.#endTask());
+  }
+
+  waitBriefly(cleanup: Promise<void>): Promise<void> {
+    return new Sleeper(this.clock).waitFor(cleanup, CLEANUP_TIMEOUT);
+  }
+
+  /** Releases a grant that no call waits for, unless it repeats an earlier reply. */
+  releaseStray(connection: Connection, key: string, token: string): void {
+    if (this.recentGrants.has(token)) return;
+    for (const lock of this.locks) if (lock.wireToken === token) return;
+    connection.post({ op: "R", tag: this.nextTag(), args: token, key });
+    this.log("debug", `releasing a grant of ${quote(key)} that no call waits for`);
+  }
+
+  renewIfSuspended(): void {
+    if (!this.runtime.wasSuspended() || this.locks.size === 0) return;
+    this.log("warn", "this machine was suspended or its clock jumped: renewing all locks");
+    for (const lock of this.locks) lock.lease.renewSoon();
+  }
+
+  recheck(key: string): void {
+    for (const lock of this.locks) if (lock.key === key) lock.lease.renewSoon();
+  }
+
+  beforeExit(): void {
+    for (const lock of this.locks) void lock.discard();
+  }
+
+  atExit(): void {
+    // Cancel first, so that the released keys do not pass to this client's own waiters.
+    for (const connection of this.router.connections) {
+      for (const { request } of connection.pending.values()) {
+        if (request.op !== "A") continue;
+        connection.post({ op: "C", tag: this.nextTag(), args: `${request.tag}`, key: request.key });
+      }
+    }
+    // There is no time for a retry, so each release goes out on every usable connection.
+    for (const lock of this.locks) {
+      const release = lock.newRelease();
+      for (const connection of this.router.usable) connection.post(release.request(this.nextTag()));
+    }
+    this.state = "closed";
+    this.router.close();
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<void> {
+    if (this.state !== "open") return; // an abort listener of a lock may call close again
+    this.state = "closing";
+    this.ref();
+    this.router.wakeAll();
+    for (const lock of this.locks) void lock.discard(new ClientClosedError());
+    if (this.#tasks > 0) {
+      const sleeper = new Sleeper(this.clock);
+      this.#onIdle = sleeper.wake;
+      await sleeper.sleep(this.clock.now() + RELEASE_TIMEOUT);
+    }
+    this.state = "closed";
+    this.router.close();
+    this.#stopRuntime();
+  }
+
+  #endTask(): void {
+    if (--this.#tasks === 0) this.#onIdle?.();
+  }
+}

@@ -1,0 +1,134 @@
+// The lines of docs/protocol.md. Tokens stay strings, because most are only sent back.
+
+import type { Holder } from "../types.js";
+
+export const MAX_LINE = 4096;
+export const MAX_TIME = 2 ** 31 * 1000;
+
+/** A request with a key. `W` stands for `K 0 who`. */
+export interface Request {
+  readonly op: "A" | "R" | "K" | "C" | "Q" | "W";
+  readonly tag: number;
+  /** The fields between the tag and the key. */
+  readonly args: string;
+  readonly key: string;
+  /** Marks the renewal that takes the place of a release. */
+  readonly final?: boolean;
+}
+
+/** A line from the server. The tag is 0 if it has none. */
+export type Message =
+  | Reply
+  | { kind: "P"; tag: number }
+  | { kind: "X" }
+  | { kind: "H"; active: boolean; address: string; generation: number }
+  | { kind: "notice"; address: string; generation: number }
+  | { kind: "malformed"; text: string };
+
+/** The reply to a Request. */
+export type Reply = { tag: number; key: string } & (
+  | { kind: "A" | "R" | "K" | "C"; token: string }
+  | { kind: "T" }
+  | { kind: "Q"; token: string; remaining: number; waiters: number }
+  | { kind: "W"; holder: Holder | null }
+  | { kind: "E"; op: string; code: string }
+  | { kind: "M"; op: string; address: string }
+);
+
+/** Formats a time as seconds, rounded up to the millisecond. */
+export function formatTime(time: number): string {
+  return String(Math.ceil(Math.min(time, MAX_TIME)) / 1000);
+}
+
+export function parseTime(seconds: string): number {
+  return Math.round(Number(seconds) * 1000);
+}
+
+export function acquireArgs(lease: number, limit: number, wait: number): string {
+  const holders = limit === 1 ? "" : `/${limit === Infinity ? "*" : limit}`;
+  if (wait === Infinity) return `${formatTime(lease)}${holders} 0`;
+  return `${formatTime(lease)}${holders} ${wait > 0 ? formatTime(wait) : "try"}`;
+}
+
+export function formatRequest({ op, tag, args, key, final }: Request): string {
+  if (op === "Q") return `Q#${tag} ${key}\n`;
+  if (op === "W") return `K#${tag} 0 who ${key}\n`;
+  return `${op}#${final ? 10n ** 19n + BigInt(tag) : tag} ${args} ${key}\n`;
+}
+
+// The optional prefix of the tag removes the 10^19 of a final renewal.
+const shape = (fields: string) => new RegExp(`^.(?:#(?:1(?=\\d{19}))?(\\d+))?${fields}$`, "s");
+const TIME = "(\\d+(?:\\.\\d+)?)";
+const TOKEN_AND_KEY = shape(" (\\d+) (.+)");
+const SHAPES: Record<string, RegExp> = {
+  A: TOKEN_AND_KEY,
+  R: TOKEN_AND_KEY,
+  K: TOKEN_AND_KEY,
+  C: TOKEN_AND_KEY,
+  T: shape(" (.+)"),
+  Q: shape(` (\\d+) ${TIME} (\\d+) (.+)`),
+  W: shape(` (\\d+) (\\d+) ${TIME} ([!-~]+) (.+)`),
+  E: shape(" (?:([A-Z]) ([!-~]+) (.*)|malformed ?(.*))"),
+  M: shape(" (\\S+) (?:([A-Z]) (.+)|(\\d+))"),
+  H: shape(" lock/1 (active|standby) (\\S+) (\\d+)"),
+  X: shape(" \\d+"),
+  P: shape(""),
+};
+
+/** Parses a line without its LF. Returns undefined if it is not part of the protocol. */
+export function parseMessage(line: string): Message | undefined {
+  const kind = line.charAt(0);
+  const match = SHAPES[kind]?.exec(line.endsWith("\r") ? line.slice(0, -1) : line);
+  if (!match) return undefined;
+  const tag = Number(match[1] ?? 0);
+  if (kind === "A" || kind === "R" || kind === "K" || kind === "C") {
+    return { kind, tag, token: match[2] ?? "", key: match[3] ?? "" };
+  }
+  const [, , a = "", b = "", c = "", d = "", e = ""] = match;
+  switch (kind) {
+    case "T":
+      return { kind, tag, key: a };
+    case "Q":
+      return { kind, tag, token: a, remaining: parseTime(b), waiters: Number(c), key: d };
+    case "W": {
+      const name = d === "-" ? null : d;
+      const holder = { name, token: BigInt(a), holders: Number(b), age: parseTime(c) };
+      return { kind, tag, holder: holder.holders > 0 ? holder : null, key: e };
+    }
+    case "E":
+      return a ? { kind, tag, op: a, code: b, key: keyOf(a, c) } : { kind: "malformed", text: d };
+    case "M":
+      if (d) return { kind: "notice", address: a, generation: Number(d) };
+      return { kind, tag, address: a, op: b, key: keyOf(b, c) };
+    case "H":
+      return { kind, active: a === "active", address: b, generation: Number(c) };
+    default:
+      return kind === "P" ? { kind, tag } : { kind: "X" };
+  }
+}
+
+/** Skips the tag that precedes the key in a refused or redirected cancel. */
+function keyOf(op: string, rest: string): string {
+  return op === "C" ? rest.slice(rest.indexOf(" ") + 1) : rest;
+}
+
+/** Reports whether a reply fits the op and the key of a request. */
+export function answers(reply: Reply, { op, key }: Request): boolean {
+  if (reply.key !== key) return false;
+  if (reply.kind === "E" || reply.kind === "M") return reply.op === (op === "W" ? "K" : op);
+  return op === (reply.kind === "T" ? "A" : reply.kind);
+}
+
+/** Returns the error code of a reply, if it has one. */
+export function codeOf(reply: Reply | undefined): string | undefined {
+  return reply?.kind === "E" ? reply.code : undefined;
+}
+
+/** Reports whether the request was not executed, but another server or a later attempt may do so. */
+export function isRetryable(reply: Reply): boolean {
+  return reply.kind === "M" || codeOf(reply) === "not-ready";
+}
+
+export function isNotHeld(code: string | undefined): code is "not-held" | "taken" {
+  return code === "not-held" || code === "taken";
+}

@@ -1,0 +1,134 @@
+import { describeHolder, quote } from "./text.js";
+import type { Holder } from "./types.js";
+
+/** The base of this package's errors. Bad arguments cause a `TypeError` or `RangeError` instead. */
+export class LockError extends Error {
+  override name = "LockError";
+
+  /** Returns the error's fields with tokens as strings, because JSON has no `bigint`. */
+  toJSON(): unknown {
+    const fields = { ...this, message: this.message };
+    return JSON.parse(JSON.stringify(fields, (_, v) => (typeof v === "bigint" ? String(v) : v)));
+  }
+}
+
+/** The key was not granted within the wait. The acquire holds nothing and has left the queue. */
+export class LockTimeoutError extends LockError {
+  override name = "LockTimeoutError";
+
+  constructor(
+    /** The key that was not granted. */
+    readonly key: string,
+    /** The holder just after the timeout, or `null` if it is unknown. */
+    readonly holder: Holder | null = null,
+  ) {
+    const detail = holder ? `: ${describeHolder(holder)}` : "";
+    super(`${quote(key)} was not granted within the wait${detail}`);
+  }
+}
+
+/**
+ * Why a lock was lost. `expired` is decided by the client's clock, `not-held` and `taken` by the
+ * server, and `held-too-long` by the option `atMost`.
+ */
+export type LossReason = "expired" | "not-held" | "taken" | "held-too-long";
+
+const LOSSES: Record<LossReason, string> = {
+  expired: "the lease ran out",
+  "not-held": "the lease ran out at the server, or the lock was released there",
+  taken: "another token holds the key",
+  "held-too-long": "it reached the time of atMost",
+};
+
+/** A lock ended before its release. This is a normal event: stop the work, and retry it later. */
+export class LockLostError extends LockError {
+  override name = "LockLostError";
+
+  constructor(
+    /** The key of the lock. */
+    readonly key: string,
+    /** The fencing token of the lock. */
+    readonly token: bigint,
+    /** Why the lock was lost. */
+    readonly reason: LossReason,
+  ) {
+    super(`lock on ${quote(key)} (token ${token}) lost: ${LOSSES[reason]}`);
+  }
+}
+
+/** The token passed to `LockClient.release` or `LockClient.renew` does not hold the key. */
+export class LockNotHeldError extends LockError {
+  override name = "LockNotHeldError";
+
+  constructor(
+    /** The key of the call. */
+    readonly key: string,
+    /** The token of the call. */
+    readonly token: bigint,
+    /** `not-held` if the key is free, or `taken` if another token holds it. */
+    readonly code: "not-held" | "taken",
+  ) {
+    super(`${quote(key)} is not held by token ${token}: ${LOSSES[code]}`);
+  }
+}
+
+/** The lock was already released or detached. */
+export class LockReleasedError extends LockError {
+  override name = "LockReleasedError";
+
+  constructor(
+    /** The key of the lock. */
+    readonly key: string,
+  ) {
+    super(`the lock on ${quote(key)} was released or detached`);
+  }
+}
+
+const REFUSALS = new Map([
+  ["bad-lease", "the lease exceeds the max_lease of the server or of this client's quota"],
+  ["bad-key", "the key is longer than the server's max_key_bytes"],
+  ["old-peer", "a node is too old for shared locks; upgrade caddylock on every node"],
+  ["too-many-keys", "the key limit of this client or of the server is reached"],
+  ["too-many-waiters", "the waiter limit of the key, of this client or of the server is reached"],
+  ["too-many-conns", "the connection limit of this client is reached"],
+  ["denied", "its access rules do not allow it"],
+  ["cert-revoked", "the client certificate was revoked"],
+]);
+
+/** A limit or an access rule forbids the request. The server changed nothing. */
+export class LockRefusedError extends LockError {
+  override name = "LockRefusedError";
+
+  constructor(
+    /** The key of the request, or `null` if the server refused the client itself. */
+    readonly key: string | null,
+    /** The protocol's error code, such as `denied`. */
+    readonly code: string,
+    detail = REFUSALS.get(code),
+  ) {
+    const subject = key === null ? "this client" : `the request for ${quote(key)}`;
+    super(`the lock server refused ${subject}${detail ? `: ${detail}` : ""} (${code})`);
+  }
+}
+
+/** No active server was reachable. */
+export class LockUnavailableError extends LockError {
+  override name = "LockUnavailableError";
+
+  constructor(
+    /** The last failure of each address. */
+    readonly failures: ReadonlyMap<string, Error>,
+  ) {
+    const lines = [...failures].map(([address, error]) => `${address}: ${error.message}`);
+    super(`no lock server available: ${lines.join("; ")}`);
+  }
+}
+
+/** The client was closed before or during the call. */
+export class ClientClosedError extends LockError {
+  override name = "ClientClosedError";
+
+  constructor() {
+    super("the lock client is closed");
+  }
+}

@@ -1,0 +1,71 @@
+import type { Hooks, Receiver, Runtime, Transport } from "../core/runtime.js";
+import { VirtualClock } from "./clock.js";
+
+/** The server's end of a connection in memory. */
+export class Peer {
+  open = true;
+  /** The client ID from the hello. */
+  client = "";
+
+  constructor(
+    readonly address: string,
+    private readonly receiver: Receiver,
+  ) {}
+
+  send(line: string): void {
+    if (this.open) soon(() => this.receiver.onData(`${line}\n`));
+  }
+
+  cut(): void {
+    this.open = false;
+    soon(() => this.receiver.close(new Error("the fake server is disconnected")));
+  }
+}
+
+/** A Runtime with virtual time, whose connections lead to a function. */
+export class VirtualNetwork implements Runtime {
+  readonly clock = new VirtualClock();
+  readonly peers = new Set<Peer>();
+  readonly clients = new Set<Hooks>();
+  reachable = true;
+
+  constructor(private readonly serve: (peer: Peer, line: string) => void) {}
+
+  dial(address: string, receiver: Receiver): Transport {
+    const peer = new Peer(address, receiver);
+    this.peers.add(peer);
+    if (this.reachable) soon(() => receiver.onOpen());
+    else peer.cut();
+    return {
+      write: (text) => {
+        if (peer.open) this.serve(peer, text.slice(0, -1));
+      },
+      close: () => {
+        peer.open = false;
+        this.peers.delete(peer);
+      },
+    };
+  }
+
+  /** Cuts all connections, and refuses new ones until reachable is set again. */
+  disconnect(): void {
+    this.reachable = false;
+    for (const peer of this.peers) peer.cut();
+  }
+
+  keepAlive(): void {}
+
+  wasSuspended(): boolean {
+    return false;
+  }
+
+  start(hooks: Hooks): () => void {
+    this.clients.add(hooks);
+    return () => this.clients.delete(hooks);
+  }
+}
+
+// Test frameworks can replace queueMicrotask, but not promises.
+function soon(task: () => void): void {
+  void Promise.resolve().then(task);
+}

@@ -1,0 +1,146 @@
+import { type Clock, Timer } from "../core/clock.js";
+import { formatTime, parseTime } from "../core/wire.js";
+import { nameInId } from "../input/name.js";
+import type { Peer } from "./network.js";
+
+/** One acquire. It waits while its token is empty. The timer ends its wait or its lease. */
+interface Claim {
+  peer: Peer;
+  readonly key: string;
+  readonly tag: string;
+  readonly lease: number;
+  readonly limit: number;
+  readonly timer: Timer;
+  token: string;
+  grantedAt: number;
+}
+
+/** The number of fields between the op and the key. */
+const FIELDS: Record<string, number> = { H: 1, A: 2, K: 2, R: 1, C: 1 };
+
+/** The locks and queues of the fake server. It trusts its requests, because our client sent them. */
+export class Table {
+  /** The claims of each key, in the order of arrival. */
+  readonly #claims = new Map<string, Claim[]>();
+  // Like real tokens, these lose digits in a number.
+  #lastToken = 2n ** 60n;
+
+  constructor(private readonly clock: Clock) {}
+
+  serve(peer: Peer, line: string): void {
+    const [head = "", ...words] = line.split(" ");
+    const [op = "", tag = ""] = head.split("#");
+    const [first = "", second = ""] = words.splice(0, FIELDS[op] ?? 0);
+    const key = words.join(" ");
+    if (op === "H") {
+      peer.client = first;
+      peer.send("H lock/1 active - 1");
+    } else if (op === "A") {
+      this.#acquire(this.#find(peer, tag, key) ?? this.#add(peer, tag, key, first), peer, second);
+    } else if (op === "Q") {
+      peer.send(`${head} ${this.#status(key)} ${key}`);
+    } else if (second === "who") {
+      peer.send(`W#${tag} ${this.#who(key)} ${key}`);
+    } else if (op === "R" || op === "K") {
+      const code = this.#setLease(key, first, parseTime(second));
+      peer.send(code ? `E#${tag} ${op} ${code} ${key}` : `${head} ${first} ${key}`);
+    } else {
+      if (op === "C") this.#remove(this.#find(peer, first, key));
+      peer.send(line);
+    }
+  }
+
+  /** Ends the leases of a key's holders. */
+  expire(key: string): void {
+    for (const holder of this.#holders(key)) this.#remove(holder);
+  }
+
+  #of(key: string): Claim[] {
+    return this.#claims.get(key) ?? [];
+  }
+
+  #holders(key: string): Claim[] {
+    return this.#of(key).filter((claim) => claim.token);
+  }
+
+  #waiters(key: string): Claim[] {
+    return this.#of(key).filter((claim) => !claim.token && claim.peer.open);
+  }
+
+  #find(peer: Peer, tag: string, key: string): Claim | undefined {
+    return this.#of(key).find((claim) => claim.tag === tag && claim.peer.client === peer.client);
+  }
+
+  #add(peer: Peer, tag: string, key: string, terms: string): Claim {
+    const [seconds = "", holders = "1"] = terms.split("/");
+    const lease = parseTime(seconds);
+    const limit = holders === "*" ? Infinity : Number(holders);
+    const timer = new Timer(() => this.#timeOut(claim));
+    const claim: Claim = { peer, key, tag, lease, limit, timer, token: "", grantedAt: 0 };
+    this.#claims.set(key, [...this.#of(key), claim]);
+    return claim;
+  }
+
+  #acquire(claim: Claim, peer: Peer, wait: string): void {
+    claim.peer = peer;
+    if (claim.token) this.#grant(claim);
+    else this.#admit(claim.key);
+    if (claim.token || wait === "0") return;
+    if (wait === "try") this.#timeOut(claim);
+    else this.clock.set(claim.timer, this.clock.now() + parseTime(wait));
+  }
+
+  #admit(key: string): void {
+    for (const waiter of this.#waiters(key)) {
+      const together = [...this.#holders(key), waiter];
+      if (together.some((claim) => claim.limit < together.length)) return;
+      waiter.token = String(++this.#lastToken);
+      waiter.grantedAt = this.clock.now();
+      this.#grant(waiter);
+    }
+  }
+
+  #grant({ peer, tag, token, key, timer, lease }: Claim): void {
+    this.clock.set(timer, this.clock.now() + lease);
+    peer.send(`A#${tag} ${token} ${key}`);
+  }
+
+  #timeOut(claim: Claim): void {
+    if (!claim.token) claim.peer.send(`T#${claim.tag} ${claim.key}`);
+    this.#remove(claim);
+  }
+
+  #remove(claim: Claim | undefined): void {
+    if (!claim) return;
+    this.clock.clear(claim.timer);
+    const rest = this.#of(claim.key).filter((other) => other !== claim);
+    if (rest.length > 0) this.#claims.set(claim.key, rest);
+    else this.#claims.delete(claim.key);
+    this.#admit(claim.key);
+  }
+
+  /** Renews a lock, or releases it if the lease is 0. Returns an error code on failure. */
+  #setLease(key: string, token: string, lease: number): string | undefined {
+    const holders = this.#holders(key);
+    const holder = holders.find((claim) => claim.token === token);
+    if (!holder) return holders.length > 0 ? "taken" : "not-held";
+    if (lease === 0) this.#remove(holder);
+    else this.clock.set(holder.timer, this.clock.now() + lease);
+    return undefined;
+  }
+
+  #status(key: string): string {
+    const holders = this.#holders(key);
+    const tokens = holders.map((claim) => claim.token).sort();
+    const left = Math.max(0, ...holders.map((claim) => claim.timer.due - this.clock.now()));
+    return `${tokens.at(-1) ?? 0} ${formatTime(left)} ${this.#waiters(key).length}`;
+  }
+
+  #who(key: string): string {
+    const holders = this.#holders(key).sort((a, b) => a.grantedAt - b.grantedAt);
+    const [oldest] = holders;
+    if (!oldest) return "0 0 0 -";
+    const age = formatTime(this.clock.now() - oldest.grantedAt);
+    return `${oldest.token} ${holders.length} ${age} ${nameInId(oldest.peer.client)}`;
+  }
+}

@@ -1,0 +1,43 @@
+import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
+import { parse } from "node:path";
+
+/** The characters that the name and the host share in a client ID. */
+const ROOM = 40;
+/** Shortening keeps the end of a name, because replicas differ only there. */
+const KEPT_END = 6;
+
+export function isName(name: unknown): name is string {
+  return typeof name === "string" && /[a-z0-9]/i.test(name);
+}
+
+/** Returns the script's name without its extension. */
+export function defaultName(): string {
+  const { name } = parse(process.argv[1] ?? "");
+  return isName(name) ? name : "node";
+}
+
+/** Returns a client ID of the form name.host.random. */
+export function newClientId(name: string, host = hostname()): string {
+  const cleanName = clean(name);
+  const shortHost = shorten(
+    clean(host.replace(/\..*/, "")),
+    Math.max(ROOM / 2, ROOM - cleanName.length),
+  );
+  const random = randomBytes(16).toString("base64url");
+  return `${shorten(cleanName, ROOM - shortHost.length)}.${shortHost}.${random}`;
+}
+
+/** Returns the name@host in a result of newClientId. */
+export function nameInId(id: string): string {
+  return id.replace(/\.([^.]*)\.[^.]*$/, (_, host) => (host ? `@${host}` : ""));
+}
+
+function clean(name: string): string {
+  return name.match(/[\w.]+/g)?.join("-") ?? "";
+}
+
+function shorten(name: string, room: number): string {
+  if (name.length <= room) return name;
+  return `${name.slice(0, room - KEPT_END - 1)}_${name.slice(-KEPT_END)}`;
+}

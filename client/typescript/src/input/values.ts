@@ -1,0 +1,106 @@
+// JavaScript callers have no compiler, so every argument is checked at run time.
+
+import { MAX_TIME } from "../core/wire.js";
+import { quote } from "../text.js";
+
+const MAX_KEY_BYTES = 1024;
+
+/** The names that other lock libraries use for these options. */
+const SUGGESTIONS = new Map([
+  ["timeout", "lease or wait"],
+  ["ttl", "lease"],
+  ["duration", "lease"],
+  ["lockTimeout", "lease"],
+  ["acquireTimeout", "wait"],
+  ["shared", 'mode: "shared"'],
+  ["ifAvailable", "request or tryAcquire"],
+]);
+
+/** Describes a bad value for an error. It never prints the contents of an object. */
+export function describe(value: unknown): string {
+  if (typeof value === "string") return quote(value);
+  if (typeof value === "bigint") return `${value}n`;
+  if (typeof value === "function") return "a function";
+  if (Array.isArray(value)) return "an array";
+  return value && typeof value === "object" ? "an object" : String(value);
+}
+
+/** Checks that a value is an object with only the given option names, or undefined. */
+export function checkOptions<Name extends string>(
+  options: unknown,
+  names: readonly Name[],
+): Partial<Record<Name, unknown>> {
+  if (options === undefined) return {};
+  if (typeof options !== "object" || options === null || Array.isArray(options)) {
+    throw new TypeError(`the options must be an object with any of ${names.join(", ")}`);
+  }
+  for (const name in options) {
+    if (names.includes(name as Name)) continue;
+    const suggestion = names.includes("lease" as Name) && SUGGESTIONS.get(name);
+    throw new TypeError(`unknown option ${quote(name)}; use ${suggestion || names.join(", ")}`);
+  }
+  return options;
+}
+
+export function checkBoolean(name: string, value: unknown): boolean {
+  if (typeof value === "boolean") return value;
+  throw new TypeError(`${name} must be true or false, not ${describe(value)}`);
+}
+
+/** Checks a time that may be 0 or Infinity, and rounds it up to whole milliseconds. */
+export function timeLimit(name: string, value: unknown): number {
+  const time = checkNumber(name, value);
+  if (time >= 0) return Math.ceil(time);
+  throw new RangeError(`${name} must be 0 or more milliseconds, not ${time}`);
+}
+
+/** Checks a finite time above 0, and rounds it up to whole milliseconds. */
+export function positiveTime(name: string, value: unknown): number {
+  const time = checkNumber(name, value);
+  if (time > 0 && time < Infinity) return Math.ceil(Math.min(time, MAX_TIME));
+  throw new RangeError(
+    `${name} must be a positive time in milliseconds, such as 5000, not ${time}`,
+  );
+}
+
+function checkNumber(name: string, value: unknown): number {
+  if (typeof value === "number") return value;
+  throw new TypeError(`${name} must be a number of milliseconds, not ${describe(value)}`);
+}
+
+export function checkKey(key: unknown): string {
+  if (typeof key !== "string" || key === "") {
+    throw new TypeError(
+      `the key must be a non-empty string such as "jobs/1", not ${describe(key)}`,
+    );
+  }
+  if (key.length > MAX_KEY_BYTES / 3 && Buffer.byteLength(key) > MAX_KEY_BYTES) {
+    throw new RangeError(
+      `the key has ${Buffer.byteLength(key)} bytes; use at most ${MAX_KEY_BYTES}`,
+    );
+  }
+  // UTF-8 cannot encode a lone surrogate, so different keys would become one.
+  if (/[\0\r\n\p{Surrogate}]/u.test(key)) {
+    throw new TypeError(`the key ${quote(key)} must not contain NUL, CR, LF or a lone surrogate`);
+  }
+  return key;
+}
+
+/** Sorts by UTF-8 bytes, because the clients of all languages must agree on the order. */
+export function sortedKeys(keys: readonly unknown[]): string[] {
+  if (keys.length === 0) throw new TypeError("the list of keys is empty; pass at least one key");
+  const sorted = Array.from(keys, checkKey).sort((a, b) => Buffer.from(a).compare(Buffer.from(b)));
+  const twice = sorted.find((key, i) => key === sorted[i + 1]);
+  if (twice) throw new TypeError(`the key ${quote(twice)} is listed twice; list each key once`);
+  return sorted;
+}
+
+/** Returns a token in the protocol's form. It rejects a number, which cannot hold all digits. */
+export function wireToken(token: unknown): string {
+  if (typeof token !== "bigint" && !(typeof token === "string" && /^\d+$/.test(token))) {
+    throw new TypeError(`the token must be a bigint or a string of digits, not ${describe(token)}`);
+  }
+  const value = BigInt(token);
+  if (value === BigInt.asUintN(64, value)) return String(value);
+  throw new RangeError(`the token must be from 0 to 2^64-1, not ${value}`);
+}

@@ -1,0 +1,87 @@
+import * as net from "node:net";
+import { StringDecoder } from "node:string_decoder";
+import * as tls from "node:tls";
+import type { Receiver, Transport } from "../core/runtime.js";
+import { endpointOf } from "../input/addresses.js";
+import type { TlsSettings } from "../input/tls.js";
+import { nextTick } from "./timers.js";
+
+const READ_BUFFER_BYTES = 64 * 1024;
+
+/** A TCP, TLS or Unix connection that does not keep the process running. */
+export class SocketTransport implements Transport {
+  readonly #socket: net.Socket;
+  #queued = "";
+  #answered = false;
+
+  constructor(address: string, secure: TlsSettings | undefined, receiver: Receiver) {
+    const buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES);
+    const decoder = new StringDecoder();
+    const callback = (length: number) => {
+      this.#answered = true;
+      receiver.onData(decoder.write(buffer.subarray(0, length)));
+      return true;
+    };
+    const fail = (error: Error) => receiver.close(this.#answered ? error : explain(error, secure));
+    this.#socket = connect(address, secure, { buffer, callback })
+      .setNoDelay()
+      .unref()
+      .once(secure ? "secureConnect" : "connect", () => receiver.onOpen())
+      .on("error", fail)
+      .on("end", () => fail(new ClosedByServer()));
+  }
+
+  // A tick runs after the pending promise jobs, so all callers that one read woke share one write.
+  write(text: string): void {
+    if (this.#queued === "") nextTick(this.#flush);
+    this.#queued += text;
+  }
+
+  close(): void {
+    this.#flush();
+    this.#socket.destroy();
+  }
+
+  readonly #flush = (): void => {
+    if (this.#queued !== "" && this.#socket.writable) this.#socket.write(this.#queued);
+    this.#queued = "";
+  };
+}
+
+class ClosedByServer extends Error {
+  override message = "the server closed the connection";
+}
+
+/** Opens a socket. It reports every failure as an event, including those that Node throws. */
+function connect(
+  address: string,
+  secure: TlsSettings | undefined,
+  onread: net.OnReadOpts,
+): net.Socket {
+  try {
+    const endpoint = endpointOf(address);
+    if (!endpoint) throw new Error("not an address");
+    const options = { ...endpoint, onread };
+    if (!secure) return net.connect(options);
+    const name = secure.servername || ("host" in endpoint ? endpoint.host : "");
+    return tls.connect({
+      ...options,
+      secureContext: secure.secureContext,
+      servername: net.isIP(name) ? "" : name, // SNI cannot carry an IP address
+      checkServerIdentity: (_, certificate) => tls.checkServerIdentity(name, certificate),
+    });
+  } catch (error) {
+    return new net.Socket().destroy(error as Error);
+  }
+}
+
+/** Adds the likely cause to a failure before the first reply. */
+function explain(cause: NodeJS.ErrnoException, secure: TlsSettings | undefined): Error {
+  // A host with several IP addresses fails with an AggregateError that has no message.
+  const { errors = [cause], reason } = cause as { errors?: Error[]; reason?: string };
+  let message = reason ? `TLS: ${reason}` : errors.map((error) => error.message).join(", ");
+  if (cause instanceof ClosedByServer || /ECONNRESET|WRONG_VERSION/.test(cause.code ?? "")) {
+    message += secure ? " (the server may not speak TLS)" : " (no reply: it may expect TLS)";
+  }
+  return message === cause.message ? cause : new Error(message, { cause });
+}

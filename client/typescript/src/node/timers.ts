@@ -1,0 +1,8 @@
+import * as timers from "node:timers";
+
+// These are copies, so that the fake timers of a test framework cannot stop the client.
+export const { setTimeout, clearTimeout, setInterval, setImmediate, clearImmediate } = timers;
+export const { nextTick } = process;
+
+/** Node runs a timer with a longer delay at once. */
+export const MAX_DELAY = 2 ** 31 - 1;

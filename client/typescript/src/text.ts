@@ -1,0 +1,25 @@
+import type { Holder } from "./types.js";
+
+/** Quotes text for a message, and escapes its control characters. */
+export function quote(text: string): string {
+  return JSON.stringify(text);
+}
+
+/** Returns the message of a thrown value. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Returns a phrase such as "held by nightly-sync on web3 for 4 min". */
+export function describeHolder({ name, age, holders }: Holder): string {
+  const who = name?.replace("@", " on ") ?? "an unnamed client";
+  const others = holders > 1 ? `, and by ${holders - 1} more` : "";
+  return `held by ${who} for ${describeAge(age)}${others}`;
+}
+
+function describeAge(age: number): string {
+  for (const [unit, size] of Object.entries({ days: 86_400_000, h: 3_600_000, min: 60_000 })) {
+    if (age >= 2 * size) return `${Math.floor(age / size)} ${unit}`;
+  }
+  return age < 1000 ? "less than 1 s" : `${Math.floor(age / 1000)} s`;
+}

@@ -1,0 +1,169 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+
+/** Receives the client's messages. `console` and most logging libraries fit. */
+export interface Logger {
+  /** Receives new connections and the releases of unwanted grants. */
+  debug?(message: string): void;
+  /** Receives lost connections and changes of the active node. */
+  info?(message: string): void;
+  /** Receives lost locks, failed cleanups and unsafe settings. */
+  warn(message: string): void;
+}
+
+/** TLS settings, named as in `node:tls`. Certificates and keys are PEM data, not file names. */
+export interface TlsOptions {
+  /** The CA certificates to trust instead of Node's. */
+  ca?: string | Uint8Array | readonly (string | Uint8Array)[] | undefined;
+  /** The client certificate. */
+  cert?: string | Uint8Array | undefined;
+  /** The private key of the client certificate. */
+  key?: string | Uint8Array | undefined;
+  /** Decrypts the private key. */
+  passphrase?: string | undefined;
+  /** The name in the server's certificate. The default is the host of the address. */
+  servername?: string | undefined;
+}
+
+/** The settings of a client. Times are in milliseconds. */
+export interface ClientOptions {
+  /** Names the client for operators and other clients. The default is the script's name. */
+  name?: string | undefined;
+  /** Turns TLS on. `true` trusts Node's CA certificates. */
+  tls?: boolean | TlsOptions | undefined;
+  /** Authenticates the client for the server's access rules. Use it with TLS. */
+  accessToken?: string | undefined;
+  /** How long a call looks for a usable server. The default is 5,000. */
+  unavailableAfter?: number | undefined;
+  /** Limits the dial, the TLS handshake and the first reply together. The default is 5,000. */
+  dialTimeout?: number | undefined;
+  /** The time between pings, well below the server's `client_timeout`. The default is 5,000. */
+  pingInterval?: number | undefined;
+  /** How long a connection may be silent after a ping. The default is 5,000. */
+  pingTimeout?: number | undefined;
+  /** Receives messages. By default they are printed only with `NODE_DEBUG=caddylock`. */
+  logger?: Logger | undefined;
+}
+
+/** The options of a call that can be aborted. */
+export interface CallOptions {
+  /** Aborts the call, which rejects with the signal's reason. It never ends a granted lock. */
+  signal?: AbortSignal | undefined;
+}
+
+/** Whether a lock tolerates other holders of its key. */
+export type LockMode = "exclusive" | "shared";
+
+/** The options of an acquire. Times are in milliseconds. */
+export interface LockOptions extends CallOptions {
+  /** How long the server keeps the lock without a renewal. The default is 30,000. */
+  lease?: number | undefined;
+  /** How long to wait for a held key. 0 does not wait. The default is `Infinity`. */
+  wait?: number | undefined;
+  /** `"shared"` tolerates other shared holders. The default is `"exclusive"`. */
+  mode?: LockMode | undefined;
+  /** Makes a semaphore that tolerates this many holders, itself included: 1 to 1,000,000. */
+  limit?: number | undefined;
+  /** `false` lets the lock expire unless you call {@link Lock.renew}. */
+  renew?: boolean | undefined;
+  /** Keeps the key locked for this long after the grant, even after a release or a crash. */
+  atLeast?: number | undefined;
+  /** Releases the key this long after the grant. The lock then counts as lost. */
+  atMost?: number | undefined;
+  /** `false` saves the round trip that names the holder in a `LockTimeoutError`. */
+  holderLookup?: boolean | undefined;
+}
+
+/** The options of `LockClient.request`. */
+export interface RequestOptions extends LockOptions {
+  /** `true` does not wait for a held key, and passes `null` to the callback instead. */
+  ifAvailable?: boolean | undefined;
+}
+
+/** The members that {@link Lock} and {@link MultiLock} share. */
+export interface LockHandle extends AsyncDisposable {
+  /**
+   * Aborts when the lock ends, with the error of {@link check} as its reason. It cannot abort while
+   * the event loop is blocked, so call `check` after long synchronous work.
+   */
+  readonly signal: AbortSignal;
+  /** Whether the lock is still held, by the monotonic clock. */
+  readonly held: boolean;
+  /** The milliseconds until the lease expires unless it is renewed, or 0 if the lock has ended. */
+  readonly remaining: number;
+  /** Throws `LockLostError`, `LockReleasedError` or `ClientClosedError` if the lock has ended. */
+  check(): void;
+  /**
+   * Sets the lease to end `lease` milliseconds from now, which may shorten it. Later renewals use
+   * the new lease. The default is the current one. Rejects with the error of {@link check} if the
+   * lock has ended. Until a server replies, the earlier of the old and the new end applies.
+   */
+  renew(lease?: number, options?: CallOptions): Promise<void>;
+  /**
+   * Ends the lock and releases it at the server. A second release does nothing.
+   *
+   * Rejects with `LockLostError` if the lock was lost. After 5 seconds without a server it rejects
+   * with `LockUnavailableError` and continues in the background, so there is no need to retry.
+   */
+  release(): Promise<void>;
+  /**
+   * Ends the lock in this client without releasing it. Until the lease expires, another process can
+   * pass the token to `LockClient.renew` or `LockClient.release`.
+   */
+  detach(): void;
+  /**
+   * Releases the lock at the end of `await using`. Rejects only if a loss or a close ended the lock
+   * early, and no other method has thrown that error yet.
+   */
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** An acquired lock. It ends once, by being released, detached or lost. */
+export interface Lock extends LockHandle {
+  /** The locked key. */
+  readonly key: string;
+  /** The key, under the name that the Web Locks API uses. */
+  readonly name: string;
+  /** `"shared"` for a shared lock or a semaphore. */
+  readonly mode: LockMode;
+  /** The fencing token, which is greater than all earlier ones. Use `String(token)` in JSON. */
+  readonly token: bigint;
+}
+
+/**
+ * The locks of several keys. It ends as soon as one of them ends. Release it even after a loss,
+ * because the other locks stay held to protect the work while it stops.
+ */
+export interface MultiLock extends LockHandle {
+  /** The locks, sorted by key. */
+  readonly locks: readonly Lock[];
+  /** Returns the fencing token of one of the keys. */
+  tokenFor(key: string): bigint;
+}
+
+/** One key, or several. */
+export type Keys = string | readonly string[];
+
+/** {@link Lock} for one key, and {@link MultiLock} for an array. */
+export type LockOf<K extends Keys> = K extends string ? Lock : MultiLock;
+
+/** The state of a key at the server. */
+export interface KeyStatus {
+  /** The greatest fencing token among the holders, or `null` if the key is free. */
+  readonly token: bigint | null;
+  /** Their longest remaining lease, in milliseconds. */
+  readonly remaining: number;
+  /** How many acquires wait for the key. */
+  readonly waiters: number;
+}
+
+/** The longest-standing holder of a key. */
+export interface Holder {
+  /** The name that its client chose, such as `nightly-sync@web3`, or `null`. */
+  readonly name: string | null;
+  /** Its fencing token. */
+  readonly token: bigint;
+  /** The number of holders of the key, including this one. */
+  readonly holders: number;
+  /** The milliseconds since its grant. */
+  readonly age: number;
+}
