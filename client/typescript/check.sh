@@ -1,0 +1,96 @@
+#!/bin/sh
+# Runs one check of the TypeScript client: tools, test, lint, driver, package or bench.
+set -eu
+cd "$(dirname "$0")"
+PATH=$PWD/node_modules/.bin:$PATH
+
+tools() {
+	# The NestJS example requires ES modules from CommonJS. The library itself runs on any Node 20.
+	if ! { command -v npm && node -e 'process.exit(process.features.require_module ? 0 : 1)'; } >/dev/null 2>&1; then
+		echo "The checks of the TypeScript client need npm and Node 20.19, 22.12 or newer."
+		exit 1
+	fi
+}
+
+# unless_current STAMP CHECKSUM COMMAND... runs the command if the checksum has changed.
+unless_current() {
+	stamp=$1 checksum=$2
+	shift 2
+	if [ "$(cat "$stamp" 2>/dev/null)" != "$checksum" ]; then
+		rm -f "$stamp"
+		"$@" >&2
+		echo "$checksum" >"$stamp"
+	fi
+}
+
+install_in() (
+	cd "$1"
+	npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
+)
+
+compile() {
+	rm -rf build
+	tsc
+}
+
+# prepare DIRECTORY... installs the dependencies and compiles. Concurrent checks take turns here.
+prepare() {
+	until ln -s $$ .check.lock 2>/dev/null; do
+		[ -w . ] || { echo "$PWD is not writable" >&2 && exit 1; }
+		if owner=$(readlink .check.lock) && ! kill -0 "$owner" 2>/dev/null; then
+			rm -f .check.lock
+		fi
+		sleep 1
+	done
+	trap 'rm -f .check.lock' EXIT
+	for dir in "$@"; do
+		unless_current "$dir/node_modules/.stamp" "$(cksum <"$dir/package-lock.json")" install_in "$dir"
+	done
+	sources=$(find src test driver ./*.json -type f -exec cksum {} + | sort | cksum)
+	unless_current build/.stamp "$sources" compile
+	[ -d dist ] || rm -f build/.dist-stamp
+	unless_current build/.dist-stamp "$sources" npm run --silent build
+	rm -f .check.lock
+	trap - EXIT
+}
+
+find_server() {
+	CADDYLOCK_TEST_SERVER=${CADDYLOCK_TEST_SERVER:-$(sh ../../test/lockserver/build.sh)}
+	export CADDYLOCK_TEST_SERVER
+}
+
+case ${1-} in
+tools)
+	tools
+	;;
+test)
+	prepare . examples
+	find_server
+	tsc -p examples/nestjs
+	node --test --test-reporter=spec --test-timeout=180000 \
+		build/test/*.test.js examples/*/*.test.js examples/nestjs/build/*.test.js
+	;;
+lint)
+	prepare . examples
+	tsc -p examples/nestjs --noEmit
+	biome ci --error-on-warnings --colors=off
+	;;
+driver)
+	prepare .
+	printf 'typescript\t%s\t%s\n' "$(node -p process.execPath)" "$PWD/build/driver/main.js"
+	;;
+package)
+	prepare .
+	find_server
+	node --test --test-reporter=spec build/test/package.js
+	;;
+bench)
+	prepare . bench
+	find_server
+	node bench/main.js
+	;;
+*)
+	echo "usage: check.sh tools|test|lint|driver|package|bench" >&2
+	exit 2
+	;;
+esac

@@ -1,0 +1,157 @@
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import {
+  ClientClosedError,
+  type ClientOptions,
+  type Keys,
+  type Lock,
+  LockClient,
+  type LockOptions,
+  LockReleasedError,
+  type MultiLock,
+} from "../src/index.js";
+
+type Fields = Record<string, string | undefined>;
+export type Answer = Record<string, unknown> | undefined;
+
+/** The error that `leave fail=true` raises in the body of a run. */
+export class BodyError extends Error {}
+
+/** Executes the commands of the conformance suite. */
+export class Commands {
+  #opened: LockClient | undefined;
+  readonly #locks = new Map<string | undefined, Lock | MultiLock>();
+  readonly #cancels = new Map<string | undefined, AbortController>();
+  readonly #leaves = new Map<string | undefined, (fail: boolean) => void>();
+
+  constructor(private readonly print: (id: string, outcome: string, answer: Answer) => void) {}
+
+  readonly #verbs: Record<string, (fields: Fields, id: string) => unknown> = {
+    open: (f) => {
+      this.#opened = new LockClient(list(f.addr), clientOptions(f));
+    },
+    "open-env": () => {
+      this.#opened = LockClient.fromEnv();
+    },
+    acquire: async (f, id) =>
+      this.#keep(id, await this.#client.acquire(keys(f), lockOptions(f, this.#signal(id)))),
+    run: (f, id) => this.#request(f, id),
+    leave: (f) => this.#leaves.get(f.call)?.(f.fail === "true"),
+    cancel: (f) => this.#cancels.get(f.call)?.abort(),
+    release: (f) => this.#lock(f).release(),
+    renew: (f) => this.#lock(f).renew(number(f.lease)).catch(closedAsReleased),
+    detach: (f) => this.#lock(f).detach(),
+    check: (f) => this.#check(f).catch(closedAsReleased),
+    watch: async (f) => {
+      const { signal } = this.#lock(f);
+      if (!signal.aborted) await once(signal, "abort");
+      closedAsReleased(signal.reason);
+    },
+    "release-token": ({ key = "", token = "" }) => this.#client.release(key, token),
+    "renew-token": ({ key = "", token = "", lease }) =>
+      this.#client.renew(key, token, Number(lease)),
+    query: async ({ key = "" }) => {
+      const { token, remaining, waiters } = await this.#client.query(key);
+      return { token: token ?? 0, left: remaining, waiters };
+    },
+    holder: async ({ key = "" }) => {
+      const holder = await this.#client.holder(key);
+      return { token: 0, holders: 0, age: 0, ...holder, name: holder?.name ?? "" };
+    },
+    close: async () => {
+      await this.#client.close();
+      if (process.getActiveResourcesInfo().includes("Timeout")) throw new Error("a timer remains");
+    },
+  };
+
+  async run(id: string, verb: string, fields: Fields): Promise<Answer> {
+    const action = this.#verbs[verb];
+    if (!action) throw new Error(`unknown verb ${verb}`);
+    return (await action(fields, id)) as Answer;
+  }
+
+  get #client(): LockClient {
+    if (!this.#opened) throw new Error("no client is open");
+    return this.#opened;
+  }
+
+  #lock(fields: Fields): Lock | MultiLock {
+    const lock = this.#locks.get(fields.lock);
+    if (!lock) throw new Error(`unknown lock ${fields.lock}`);
+    return lock;
+  }
+
+  #signal(id: string): AbortSignal {
+    const controller = new AbortController();
+    this.#cancels.set(id, controller);
+    return controller.signal;
+  }
+
+  #keep(id: string, lock: Lock | MultiLock): Answer {
+    this.#locks.set(id, lock);
+    return { token: "locks" in lock ? lock.locks.map(({ token }) => token) : lock.token };
+  }
+
+  async #check(fields: Fields): Promise<void> {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, number(fields.block) ?? 0);
+    this.#lock(fields).check();
+  }
+
+  #request(fields: Fields, id: string): Promise<void> {
+    const signal = this.#signal(id);
+    const left = new Promise<boolean>((resolve) => this.#leaves.set(id, resolve));
+    return this.#client.request(keys(fields), lockOptions(fields, signal), async (lock) => {
+      this.print(id, "entered", this.#keep(id, lock));
+      if ((await Promise.race([left, once(signal, "abort")])) === true) throw new BodyError();
+      signal.throwIfAborted();
+    });
+  }
+}
+
+/** The suite calls a lock released even if close released it. */
+function closedAsReleased(error: unknown): never {
+  throw error instanceof ClientClosedError ? new LockReleasedError("") : error;
+}
+
+function number(text: string | undefined): number | undefined {
+  return text === undefined ? undefined : Number(text);
+}
+
+function list(text: string | undefined): string[] {
+  return text ? text.split(",") : [];
+}
+
+function keys(fields: Fields): Keys {
+  return fields.key ?? list(fields.keys);
+}
+
+function lockOptions(fields: Fields, signal: AbortSignal): LockOptions {
+  return {
+    lease: number(fields.lease),
+    wait: number(fields.wait),
+    renew: fields.renew !== "false",
+    mode: fields.shared === "true" ? "shared" : undefined,
+    limit: number(fields.limit),
+    atLeast: number(fields["at-least"]),
+    atMost: number(fields["at-most"]),
+    signal,
+  };
+}
+
+function clientOptions(fields: Fields): ClientOptions {
+  const read = (path: string | undefined) => path && readFileSync(path);
+  return {
+    name: fields.name,
+    accessToken: fields["access-token"],
+    tls: Object.keys(fields).some((name) => name.startsWith("tls-")) && {
+      ca: read(fields["tls-ca"]),
+      cert: read(fields["tls-cert"]),
+      key: read(fields["tls-key"]),
+      servername: fields["tls-server-name"],
+    },
+    pingInterval: number(fields["ping-interval"]),
+    pingTimeout: number(fields["ping-timeout"]),
+    dialTimeout: number(fields["dial-timeout"]),
+    unavailableAfter: number(fields["unavailable-after"]),
+  };
+}
