@@ -1,0 +1,59 @@
+package io.github.caddylock;
+
+import io.github.caddylock.internal.config.ClientId;
+import io.github.caddylock.internal.config.Text;
+import java.nio.file.Path;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Consumer;
+
+/** Applies the {@code LOCK_*} variables to a builder. An empty variable counts as unset. */
+final class Environment {
+  private final Map<String, String> variables;
+
+  Environment(Map<String, String> variables) {
+    this.variables = variables;
+  }
+
+  void applyTo(LockClientBuilder builder) {
+    pass("LOCK_ADDR", builder::addresses);
+    pass("LOCK_ACCESS_TOKEN", builder::accessToken);
+    // Scripts use LOCK_NAME for their own purposes, so an unusable name is not an error.
+    value("LOCK_NAME").filter(ClientId::isName).ifPresent(builder::name);
+    String tls = value("LOCK_TLS").orElse("");
+    switch (tls.toLowerCase(Locale.ROOT)) {
+      case "" -> applyTls(builder);
+      case "true", "t", "1", "yes", "on" -> applyTls(builder.tls(true));
+      case "false", "f", "0", "no", "off" -> builder.tls(false);
+      default ->
+          throw new IllegalArgumentException("LOCK_TLS is \"" + tls + "\"; write true or false");
+    }
+  }
+
+  private void applyTls(LockClientBuilder builder) {
+    value("LOCK_TLS_CA").map(Path::of).ifPresent(builder::tlsCa);
+    value("LOCK_TLS_SERVER_NAME").ifPresent(builder::tlsServerName);
+    Optional<Path> certificate = value("LOCK_TLS_CERT").map(Path::of);
+    Optional<Path> key = value("LOCK_TLS_KEY").map(Path::of);
+    if (certificate.isPresent() != key.isPresent()) {
+      throw new IllegalArgumentException(
+          "only one of LOCK_TLS_CERT and LOCK_TLS_KEY is set; set both");
+    }
+    certificate.ifPresent(file -> builder.tlsCertificate(file, key.get()));
+  }
+
+  private Optional<String> value(String name) {
+    return Optional.ofNullable(variables.get(name))
+        .map(text -> Text.value(name, text))
+        .filter(text -> !text.isEmpty());
+  }
+
+  private void pass(String name, Consumer<String> setter) {
+    try {
+      Optional.ofNullable(variables.get(name)).filter(text -> !text.isEmpty()).ifPresent(setter);
+    } catch (IllegalArgumentException invalid) {
+      throw new IllegalArgumentException(name + ": " + invalid.getMessage());
+    }
+  }
+}

@@ -1,0 +1,150 @@
+package io.github.caddylock;
+
+import java.time.Duration;
+import java.util.Collection;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * A client of one lock server or cluster. It is thread-safe, and one is enough for a process.
+ *
+ * <pre>{@code
+ * try (LockClient locks = LockClient.connect("lock1:7301", "lock2:7301");
+ *     Lock lock = locks.acquire("reports/daily", Duration.ofSeconds(30), Duration.ofMinutes(1))) {
+ *   writeReport(lock.token());
+ * }
+ * }</pre>
+ *
+ * <p>Every request can throw {@link LockUnavailableException}, {@link LockRefusedException} and
+ * {@link LockClientClosedException}. Locks are not reentrant, so a caller can wait for itself.
+ */
+public interface LockClient extends AutoCloseable {
+  /** Returns a client that connects in the background. See {@link LockClientBuilder#addresses}. */
+  static LockClient connect(String... addresses) {
+    return builder().addresses(addresses).build();
+  }
+
+  /**
+   * Returns a client that the {@code LOCK_*} variables configure. See {@link
+   * LockClientBuilder#environment}.
+   */
+  static LockClient fromEnvironment() {
+    return builder().environment(System.getenv()).build();
+  }
+
+  /** Returns a builder for a client with TLS, an access token or other settings. */
+  static LockClientBuilder builder() {
+    return new LockClientBuilder();
+  }
+
+  /** Waits for the key without a time limit. See {@link LockOptions#defaults}. */
+  default Lock acquire(String key) throws InterruptedException {
+    return acquire(key, LockOptions.defaults());
+  }
+
+  /** Like {@link #acquire(String, LockOptions)}. A wait of zero only tries. */
+  default Lock acquire(String key, Duration lease, Duration wait) throws InterruptedException {
+    return acquire(key, LockOptions.defaults().withLease(lease).withWait(wait));
+  }
+
+  /**
+   * Waits for the key and returns the lock. A failed acquire holds nothing and leaves the queue.
+   *
+   * @throws LockTimeoutException if the key was not granted within the wait
+   * @throws InterruptedException if the thread is interrupted, which withdraws the acquire
+   */
+  Lock acquire(String key, LockOptions options) throws InterruptedException;
+
+  /** Like {@link #tryAcquire(String, LockOptions)} with the default options. */
+  default Optional<Lock> tryAcquire(String key) throws InterruptedException {
+    return tryAcquire(key, LockOptions.defaults());
+  }
+
+  /**
+   * Returns the lock, or nothing if the key is held. It queues only if the options limit the wait.
+   * It still waits for a usable server.
+   */
+  default Optional<Lock> tryAcquire(String key, LockOptions options) throws InterruptedException {
+    Duration wait = options.maxWait().orElse(Duration.ZERO);
+    try {
+      return Optional.of(acquire(key, options.withWait(wait).withoutHolderLookup()));
+    } catch (LockTimeoutException held) {
+      return Optional.empty();
+    }
+  }
+
+  /**
+   * Acquires the key without occupying a thread. Dependent actions may block.
+   *
+   * <p>Ending the returned future early, as {@code cancel} and {@code orTimeout} do, withdraws the
+   * acquire. Cancelling a future derived from it does not.
+   */
+  CompletableFuture<Lock> acquireAsync(String key, LockOptions options);
+
+  /**
+   * Acquires all keys or none. It takes them in sorted order, so two calls cannot deadlock. The
+   * wait covers all keys together, and the at-least and at-most times count from the last grant.
+   *
+   * @throws IllegalArgumentException if there is no key, or a duplicate
+   * @throws LockTimeoutException if a key was not granted within the wait
+   * @throws LockLostException if an earlier key is lost during the wait for a later one
+   * @throws InterruptedException if the thread is interrupted, which releases the earlier keys
+   */
+  MultiLock acquireAll(Collection<String> keys, LockOptions options) throws InterruptedException;
+
+  /**
+   * Runs the task on this thread under the lock, and returns its result. If the lock is lost or the
+   * client is closed, it interrupts the task. It clears that interrupt afterwards.
+   *
+   * @throws LockTimeoutException if the key was not granted, so the task did not run
+   * @throws LockLostException if the lock was lost; an exception of the interrupted task is
+   *     attached as suppressed
+   */
+  <T, E extends Exception> T withLock(String key, LockOptions options, LockTask<Lock, T, E> task)
+      throws E, InterruptedException;
+
+  /** Like {@link #withLock} for several keys. See {@link #acquireAll}. */
+  <T, E extends Exception> T withLocks(
+      Collection<String> keys, LockOptions options, LockTask<MultiLock, T, E> task)
+      throws E, InterruptedException;
+
+  /** Returns the state of a key. It may change at once, so use it only for monitoring. */
+  KeyStatus query(String key) throws InterruptedException;
+
+  /** Returns the longest-standing holder of a key, or nothing if the key is free. */
+  Optional<Holder> holder(String key) throws InterruptedException;
+
+  /**
+   * Releases a detached lock, or a lock of another process. It retries like {@link Held#release}.
+   *
+   * @throws LockNotHeldException if the token does not hold the key, unless an unanswered attempt
+   *     may have released it
+   */
+  default void release(String key, long token) {
+    releaseAfter(key, token, Duration.ZERO);
+  }
+
+  /**
+   * Like {@link #release}, but the server frees the key only after the delay. The call does not
+   * wait for that. Unlike after {@link #renew}, operators see a release and not an expiry.
+   */
+  void releaseAfter(String key, long token, Duration delay);
+
+  /**
+   * Gives a detached lock, or a lock of another process, a lease that starts now.
+   *
+   * @throws LockNotHeldException if the token does not hold the key
+   */
+  void renew(String key, long token, Duration lease) throws InterruptedException;
+
+  /** Returns the name that others see in {@link Holder}, such as {@code nightly-sync@web3}. */
+  String name();
+
+  /**
+   * Withdraws waiting acquires, releases held locks, and stops the connections and threads. It
+   * waits up to 5 seconds for the server, even on an interrupted thread. Locks that it cannot
+   * release are logged and expire with their leases.
+   */
+  @Override
+  void close();
+}

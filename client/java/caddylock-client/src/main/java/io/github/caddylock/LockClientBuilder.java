@@ -1,0 +1,219 @@
+package io.github.caddylock;
+
+import io.github.caddylock.internal.Client;
+import io.github.caddylock.internal.config.Addresses;
+import io.github.caddylock.internal.config.ClientId;
+import io.github.caddylock.internal.config.Durations;
+import io.github.caddylock.internal.config.Settings;
+import io.github.caddylock.internal.config.Text;
+import io.github.caddylock.internal.config.Tls;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import javax.net.ssl.SSLContext;
+
+/**
+ * The settings of a {@link LockClient}. A later call overrides an earlier one. It is not
+ * thread-safe.
+ */
+public final class LockClientBuilder {
+  private static final long DEFAULT_TIME = TimeUnit.SECONDS.toNanos(5);
+
+  private List<String> addresses = List.of(Addresses.DEFAULT);
+  private String name = ClientId.programName(System.getProperty("sun.java.command", ""));
+  private String accessToken = "";
+  private long pingInterval = DEFAULT_TIME;
+  private long pingTimeout = DEFAULT_TIME;
+  private long dialTimeout = DEFAULT_TIME;
+  private long unavailableAfter = DEFAULT_TIME;
+  private boolean shortenLeasesAtExit = true;
+  private Logger logger;
+  private boolean tls;
+  private SSLContext context;
+  private Path ca;
+  private Path certificate;
+  private Path key;
+  private String serverName;
+
+  LockClientBuilder() {}
+
+  /**
+   * Sets the nodes of one cluster. An address is {@code host:port}, a bare host (port 7301), or
+   * {@code unix/} followed by a path. An argument may list several, separated by commas. The
+   * default is {@code 127.0.0.1:7301}.
+   */
+  public LockClientBuilder addresses(String... addresses) {
+    return addresses(List.of(addresses));
+  }
+
+  /** Like {@link #addresses(String...)}. */
+  public LockClientBuilder addresses(Collection<String> addresses) {
+    this.addresses = Addresses.parse(addresses);
+    return this;
+  }
+
+  /**
+   * Applies the variables of the command line: {@code LOCK_ADDR}, {@code LOCK_NAME}, {@code
+   * LOCK_ACCESS_TOKEN}, {@code LOCK_TLS}, {@code LOCK_TLS_CA}, {@code LOCK_TLS_CERT}, {@code
+   * LOCK_TLS_KEY} and {@code LOCK_TLS_SERVER_NAME}. An unusable name is ignored.
+   *
+   * @param variables usually {@link System#getenv()}
+   */
+  public LockClientBuilder environment(Map<String, String> variables) {
+    new Environment(variables).applyTo(this);
+    return this;
+  }
+
+  /**
+   * Names the client for operators and other clients. The default is the main class or jar. The
+   * client adds the host, replaces unusual characters, and shortens both to 40 characters.
+   */
+  public LockClientBuilder name(String name) {
+    this.name = ClientId.checkName(name);
+    return this;
+  }
+
+  /**
+   * Authenticates the client for the server's access rules. Use it with TLS. Surrounding white
+   * space and quotes are removed.
+   */
+  public LockClientBuilder accessToken(String token) {
+    String value = Text.value("LOCK_ACCESS_TOKEN", token);
+    if (!value.matches("\\p{Graph}{24,256}")) {
+      throw new IllegalArgumentException(
+          "the access token is invalid; write 24 to 256 visible characters, as 'caddy lock"
+              + " access-token' prints them");
+    }
+    accessToken = value;
+    return this;
+  }
+
+  /**
+   * Turns TLS on or off. Without further settings it uses the JVM's default trust and key stores.
+   * The server's name is always verified.
+   */
+  public LockClientBuilder tls(boolean on) {
+    tls = on;
+    return this;
+  }
+
+  /** Turns TLS on with a context of your own, in place of any PEM files. */
+  public LockClientBuilder tls(SSLContext context) {
+    this.context = Objects.requireNonNull(context, "context");
+    return tls(true);
+  }
+
+  /** Turns TLS on, and trusts only the CA certificates in a PEM file. */
+  public LockClientBuilder tlsCa(Path file) {
+    ca = Objects.requireNonNull(file, "file");
+    context = null;
+    return tls(true);
+  }
+
+  /**
+   * Turns TLS on with a client certificate from PEM files. The key is unencrypted PKCS #8, SEC 1 or
+   * PKCS #1, and other users must not be able to write it.
+   */
+  public LockClientBuilder tlsCertificate(Path certificate, Path key) {
+    this.certificate = Objects.requireNonNull(certificate, "certificate");
+    this.key = Objects.requireNonNull(key, "key");
+    context = null;
+    return tls(true);
+  }
+
+  /**
+   * Turns TLS on, and expects this name in the servers' certificates instead of the host dialled.
+   */
+  public LockClientBuilder tlsServerName(String name) {
+    if (name.isBlank()) {
+      throw new IllegalArgumentException(
+          "the TLS server name is empty; write the name in the server's certificate");
+    }
+    serverName = name;
+    return tls(true);
+  }
+
+  /**
+   * Sets the time between pings, by default 5 seconds. Keep it well below the server's {@code
+   * client_timeout}.
+   */
+  public LockClientBuilder pingInterval(Duration interval) {
+    pingInterval = Durations.positive("ping interval", interval).toNanos();
+    return this;
+  }
+
+  /** Sets how long a connection may be silent after a ping, by default 5 seconds. */
+  public LockClientBuilder pingTimeout(Duration timeout) {
+    pingTimeout = Durations.positive("ping timeout", timeout).toNanos();
+    return this;
+  }
+
+  /** Limits the dial, the TLS handshake and the first reply together, by default to 5 seconds. */
+  public LockClientBuilder dialTimeout(Duration timeout) {
+    dialTimeout = Durations.positive("dial timeout", timeout).toNanos();
+    return this;
+  }
+
+  /**
+   * Sets how long a call looks for a usable server, by default 5 seconds. Even with zero it makes
+   * one attempt for each address.
+   */
+  public LockClientBuilder unavailableAfter(Duration time) {
+    unavailableAfter = Durations.notNegative("unavailable-after time", time).toNanos();
+    return this;
+  }
+
+  /**
+   * Sets whether an unclosed client renews its locks with short leases while the JVM exits, as it
+   * does by default. They then expire soon after the halt, but an outage during the shutdown also
+   * loses them sooner.
+   */
+  public LockClientBuilder shortenLeasesAtExit(boolean on) {
+    shortenLeasesAtExit = on;
+    return this;
+  }
+
+  /** Replaces the system logger {@code io.github.caddylock}. */
+  public LockClientBuilder logger(Logger logger) {
+    this.logger = Objects.requireNonNull(logger, "logger");
+    return this;
+  }
+
+  /**
+   * Reads the TLS files and returns a client. It does not wait for a connection.
+   *
+   * @throws IllegalArgumentException if the TLS settings or files are unusable
+   */
+  public LockClient build() {
+    Logger log = logger != null ? logger : System.getLogger(LockClient.class.getPackageName());
+    Consumer<String> warn = message -> log.log(Level.WARNING, message);
+    if (!tls && !accessToken.isEmpty() && !addresses.stream().allMatch(Addresses::isLocal)) {
+      warn.accept("sending the access token in cleartext: use TLS unless the network is trusted");
+    }
+    Settings settings =
+        new Settings(
+            Addresses.distinct(addresses, warn),
+            ClientId.create(name, ClientId.hostName()),
+            accessToken,
+            pingInterval,
+            pingTimeout,
+            dialTimeout,
+            unavailableAfter);
+    return Client.open(settings, tls ? loadTls(warn) : null, log, shortenLeasesAtExit);
+  }
+
+  private Tls loadTls(Consumer<String> warn) {
+    if (serverName == null && addresses.stream().anyMatch(Addresses::isUnix)) {
+      throw new IllegalArgumentException(
+          "TLS on a Unix socket needs a server name; set tlsServerName or LOCK_TLS_SERVER_NAME");
+    }
+    return new Tls(context != null ? context : Tls.load(ca, certificate, key, warn), serverName);
+  }
+}

@@ -1,0 +1,10 @@
+package io.github.caddylock;
+
+/** The base of all failures that the lock client reports. */
+public abstract class LockException extends RuntimeException {
+  private static final long serialVersionUID = 1;
+
+  LockException(String message) {
+    super(message);
+  }
+}

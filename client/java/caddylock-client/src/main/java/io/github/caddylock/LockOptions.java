@@ -1,0 +1,191 @@
+package io.github.caddylock;
+
+import io.github.caddylock.internal.config.Durations;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Consumer;
+
+/** The immutable options of an acquire. Each {@code with} method returns a changed copy. */
+public final class LockOptions {
+  /** The limit of a shared lock. */
+  public static final int UNLIMITED = Integer.MAX_VALUE;
+
+  private static final int MAX_LIMIT = 1_000_000;
+  private static final LockOptions DEFAULTS = new LockOptions(new Values());
+
+  /** Changed only before the final field publishes it. */
+  private static final class Values {
+    Duration lease = Duration.ofSeconds(30);
+    Duration wait;
+    Duration atLeast = Duration.ZERO;
+    Duration atMost;
+    int limit = 1;
+    boolean renews = true;
+    boolean looksUpHolder = true;
+  }
+
+  private final Values values;
+
+  private LockOptions(Values values) {
+    this.values = values;
+  }
+
+  /**
+   * Returns the options of an exclusive lock with a renewed lease of 30 seconds and an unlimited
+   * wait.
+   */
+  public static LockOptions defaults() {
+    return DEFAULTS;
+  }
+
+  /**
+   * Sets how long the server keeps the lock without a renewal. It must be positive, and at most the
+   * server's {@code max_lease}.
+   */
+  public LockOptions withLease(Duration lease) {
+    return with(v -> v.lease = Durations.positive("lease", lease));
+  }
+
+  /** Limits the time in the queue of a held key. Zero only tries. */
+  public LockOptions withWait(Duration wait) {
+    return with(v -> v.wait = Durations.notNegative("wait", wait));
+  }
+
+  /** Fails the acquire if it would have to queue. */
+  public LockOptions withoutWait() {
+    return withWait(Duration.ZERO);
+  }
+
+  /** Waits until the key is granted, which is the default. */
+  public LockOptions withWaitForever() {
+    return with(v -> v.wait = null);
+  }
+
+  /**
+   * Lets the lock expire unless {@link Lock#renew} is called. The client still renews once when it
+   * cannot tell when the lease ends, as after a long wait.
+   */
+  public LockOptions withoutRenewal() {
+    return with(v -> v.renews = false);
+  }
+
+  /**
+   * Tolerates any number of other shared holders, as a reader does. A waiting exclusive acquire
+   * stops later shared ones.
+   */
+  public LockOptions shared() {
+    return withLimit(UNLIMITED);
+  }
+
+  /**
+   * Makes a semaphore that tolerates 1 to 1,000,000 holders, itself included. The smallest limit
+   * among the holders applies.
+   */
+  public LockOptions withLimit(int limit) {
+    if (limit < 1 || (limit > MAX_LIMIT && limit != UNLIMITED)) {
+      throw new IllegalArgumentException(
+          "the limit is " + limit + "; write 1 to " + MAX_LIMIT + ", or use shared() for no limit");
+    }
+    return with(v -> v.limit = limit);
+  }
+
+  /**
+   * Keeps the key locked for this time after the grant, even after a release or a crash. It must be
+   * at most the server's {@code max_lease}. Zero sets no bound.
+   */
+  public LockOptions withAtLeast(Duration time) {
+    return with(v -> v.atLeast = Durations.notNegative("at-least time", time));
+  }
+
+  /**
+   * Releases the key this time after the grant, even if the work hangs. The lock then counts as
+   * lost.
+   */
+  public LockOptions withAtMost(Duration time) {
+    return with(v -> v.atMost = Durations.positive("at-most time", time));
+  }
+
+  /**
+   * Leaves {@link LockTimeoutException#holder} empty, which saves a round trip after a failed
+   * acquire.
+   */
+  public LockOptions withoutHolderLookup() {
+    return with(v -> v.looksUpHolder = false);
+  }
+
+  /** Returns the lease. */
+  public Duration lease() {
+    return values.lease;
+  }
+
+  /** Returns the wait, or nothing if it is unlimited. */
+  public Optional<Duration> maxWait() {
+    return Optional.ofNullable(values.wait);
+  }
+
+  /** Returns the at-least time, or zero. */
+  public Duration atLeast() {
+    return values.atLeast;
+  }
+
+  /** Returns the at-most time, if there is one. */
+  public Optional<Duration> atMost() {
+    return Optional.ofNullable(values.atMost);
+  }
+
+  /** Returns the number of tolerated holders, which is 1 for an exclusive lock. */
+  public int limit() {
+    return values.limit;
+  }
+
+  /** Reports whether the client renews the lease after each third of it. */
+  public boolean renews() {
+    return values.renews;
+  }
+
+  /** Reports whether a failed acquire asks who holds the key. */
+  public boolean looksUpHolder() {
+    return values.looksUpHolder;
+  }
+
+  @Override
+  public boolean equals(Object other) {
+    return other instanceof LockOptions options && fields().equals(options.fields());
+  }
+
+  @Override
+  public int hashCode() {
+    return fields().hashCode();
+  }
+
+  @Override
+  public String toString() {
+    return "LockOptions[lease=%s, wait=%s, atLeast=%s, atMost=%s, limit=%s, renews=%s, lookup=%s]"
+        .formatted(fields().toArray());
+  }
+
+  private List<Object> fields() {
+    return Arrays.asList(
+        lease(), values.wait, atLeast(), values.atMost, limit(), renews(), looksUpHolder());
+  }
+
+  private LockOptions with(Consumer<Values> change) {
+    Values copy = new Values();
+    copy.lease = values.lease;
+    copy.wait = values.wait;
+    copy.atLeast = values.atLeast;
+    copy.atMost = values.atMost;
+    copy.limit = values.limit;
+    copy.renews = values.renews;
+    copy.looksUpHolder = values.looksUpHolder;
+    change.accept(copy);
+    if (copy.atMost != null && copy.atLeast.compareTo(copy.atMost) > 0) {
+      throw new IllegalArgumentException(
+          "the at-least time of %s exceeds the at-most time of %s; write a shorter one"
+              .formatted(copy.atLeast, copy.atMost));
+    }
+    return new LockOptions(copy);
+  }
+}

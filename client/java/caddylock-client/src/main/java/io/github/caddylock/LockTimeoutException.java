@@ -1,0 +1,32 @@
+package io.github.caddylock;
+
+import java.util.Optional;
+
+/** The key was not granted within the wait. The acquire holds nothing and has left the queue. */
+public final class LockTimeoutException extends LockException {
+  private static final long serialVersionUID = 1;
+
+  private final String key;
+  private final Holder holder;
+
+  /** Creates the exception. The holder is null if it is unknown. */
+  public LockTimeoutException(String key, Holder holder) {
+    super(
+        "\"" + key + "\" was not granted within the wait" + (holder == null ? "" : ": " + holder));
+    this.key = key;
+    this.holder = holder;
+  }
+
+  /** Returns the key that was not granted. */
+  public String key() {
+    return key;
+  }
+
+  /**
+   * Returns the holder just after the failure. It is empty if the key was free by then, the client
+   * lacks the query right, or the server is too old or too slow to tell.
+   */
+  public Optional<Holder> holder() {
+    return Optional.ofNullable(holder);
+  }
+}

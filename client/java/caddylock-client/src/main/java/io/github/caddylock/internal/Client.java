@@ -1,0 +1,226 @@
+package io.github.caddylock.internal;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.github.caddylock.Holder;
+import io.github.caddylock.KeyStatus;
+import io.github.caddylock.Lock;
+import io.github.caddylock.LockClient;
+import io.github.caddylock.LockOptions;
+import io.github.caddylock.LockTask;
+import io.github.caddylock.MultiLock;
+import io.github.caddylock.internal.config.Durations;
+import io.github.caddylock.internal.config.Settings;
+import io.github.caddylock.internal.config.Tls;
+import io.github.caddylock.internal.core.Acquisition;
+import io.github.caddylock.internal.core.Cancellable;
+import io.github.caddylock.internal.core.Core;
+import io.github.caddylock.internal.core.Grant;
+import io.github.caddylock.internal.core.Outcome;
+import io.github.caddylock.internal.core.Reactor;
+import io.github.caddylock.internal.core.Requests;
+import io.github.caddylock.internal.core.Timer;
+import io.github.caddylock.internal.core.Wire;
+import io.github.caddylock.internal.net.NetworkReactor;
+import java.lang.System.Logger;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+
+/** Validates the callers' arguments and passes their calls to the core. */
+public final class Client implements LockClient {
+  /**
+   * The order of the clients in all languages. The order of UTF-16 differs, and could deadlock with
+   * them.
+   */
+  private static final Comparator<String> BYTE_ORDER =
+      (a, b) -> Arrays.compareUnsigned(a.getBytes(UTF_8), b.getBytes(UTF_8));
+
+  private final Reactor reactor;
+  private final Core core;
+  private final String name;
+  private final Runnable afterClose;
+
+  /** Wraps a core. {@code afterClose} frees the reactor's resources, and may run repeatedly. */
+  public Client(Reactor reactor, Core core, String name, Runnable afterClose) {
+    this.reactor = reactor;
+    this.core = core;
+    this.name = name;
+    this.afterClose = afterClose;
+  }
+
+  /** Starts a client on the network. {@code tls} is null for cleartext. */
+  public static LockClient open(
+      Settings settings, Tls tls, Logger logger, boolean shortenLeasesAtExit) {
+    NetworkReactor reactor = NetworkReactor.start(tls, settings.dialTimeout(), logger);
+    Core core = reactor.get(() -> new Core(reactor, settings));
+    Thread hook =
+        new Thread(
+            () ->
+                Pending.finish(reactor, Timer.NEVER, done -> core.exit(shortenLeasesAtExit, done)),
+            "caddylock-exit");
+    unlessExiting(() -> Runtime.getRuntime().addShutdownHook(hook));
+    return new Client(
+        reactor,
+        core,
+        settings.id().name(),
+        () -> {
+          unlessExiting(() -> Runtime.getRuntime().removeShutdownHook(hook));
+          reactor.stop();
+        });
+  }
+
+  @Override
+  public Lock acquire(String key, LockOptions options) throws InterruptedException {
+    return new Handle.Single(reactor, await(checked(key), options));
+  }
+
+  @Override
+  public MultiLock acquireAll(Collection<String> keys, LockOptions options)
+      throws InterruptedException {
+    return new Handle.Several(reactor, await(sorted(keys), options));
+  }
+
+  @Override
+  public CompletableFuture<Lock> acquireAsync(String key, LockOptions options) {
+    List<String> keys = checked(key);
+    Objects.requireNonNull(options, "options");
+    CompletableFuture<Lock> future = new CompletableFuture<>();
+    Outcome<List<Grant>> outcome =
+        (grants, failure) -> reactor.callBack(() -> complete(future, grants, failure));
+    Cancellable running = reactor.get(() -> Acquisition.start(core, keys, options, outcome));
+    future.whenComplete(
+        (lock, failure) -> {
+          if (lock == null) {
+            reactor.run(() -> running.cancel(new CancellationException()));
+          }
+        });
+    return future;
+  }
+
+  @Override
+  public <T, E extends Exception> T withLock(
+      String key, LockOptions options, LockTask<Lock, T, E> task) throws E, InterruptedException {
+    Objects.requireNonNull(task, "task");
+    Handle.Single lock = new Handle.Single(reactor, await(checked(key), options));
+    return Scope.run(lock, lock, task);
+  }
+
+  @Override
+  public <T, E extends Exception> T withLocks(
+      Collection<String> keys, LockOptions options, LockTask<MultiLock, T, E> task)
+      throws E, InterruptedException {
+    Objects.requireNonNull(task, "task");
+    Handle.Several locks = new Handle.Several(reactor, await(sorted(keys), options));
+    return Scope.run(locks, locks, task);
+  }
+
+  @Override
+  public KeyStatus query(String key) throws InterruptedException {
+    Wire.checkKey(key);
+    return Pending.call(reactor, outcome -> Requests.query(core, key, outcome));
+  }
+
+  @Override
+  public Optional<Holder> holder(String key) throws InterruptedException {
+    Wire.checkKey(key);
+    return Optional.ofNullable(
+        Pending.<Holder>call(reactor, outcome -> Requests.holder(core, key, outcome)));
+  }
+
+  @Override
+  public void releaseAfter(String key, long token, Duration delay) {
+    long nanos = Durations.notNegative("delay", delay).toNanos();
+    check(key, token);
+    Pending.finish(
+        reactor,
+        Core.CLEANUP_TIMEOUT,
+        outcome -> Requests.release(core, key, token, nanos, outcome));
+  }
+
+  @Override
+  public void renew(String key, long token, Duration lease) throws InterruptedException {
+    check(key, token);
+    long length = Durations.positive("lease", lease).toNanos();
+    Pending.<Void>call(reactor, outcome -> Requests.renew(core, key, token, length, outcome));
+  }
+
+  @Override
+  public String name() {
+    return name;
+  }
+
+  @Override
+  public void close() {
+    Pending.finish(reactor, Timer.NEVER, core::close);
+    afterClose.run();
+  }
+
+  @Override
+  public String toString() {
+    return "LockClient[" + name + "]";
+  }
+
+  private List<Grant> await(List<String> keys, LockOptions options) throws InterruptedException {
+    Objects.requireNonNull(options, "options");
+    return Pending.call(
+        reactor, outcome -> Acquisition.start(core, keys, options, outcome), this::discard);
+  }
+
+  private void complete(
+      CompletableFuture<Lock> future, List<Grant> grants, RuntimeException failure) {
+    if (failure != null) {
+      future.completeExceptionally(failure);
+    } else if (!future.complete(new Handle.Single(reactor, grants))) {
+      discard(grants);
+    }
+  }
+
+  private void discard(List<Grant> grants) {
+    reactor.run(() -> Grant.discardAll(grants, Core.IGNORE));
+  }
+
+  private static List<String> checked(String key) {
+    Wire.checkKey(key);
+    return List.of(key);
+  }
+
+  private static List<String> sorted(Collection<String> keys) {
+    Set<String> sorted = new TreeSet<>(BYTE_ORDER);
+    for (String key : keys) {
+      Wire.checkKey(key);
+      if (!sorted.add(key)) {
+        throw new IllegalArgumentException(
+            "the key \"" + key + "\" is listed twice; write it once");
+      }
+    }
+    if (sorted.isEmpty()) {
+      throw new IllegalArgumentException("the list of keys is empty; write at least one key");
+    }
+    return List.copyOf(sorted);
+  }
+
+  private static void check(String key, long token) {
+    Wire.checkKey(key);
+    if (token < 0) {
+      throw new IllegalArgumentException(
+          "the token is " + token + "; write the value of Lock.token()");
+    }
+  }
+
+  private static void unlessExiting(Runnable changeHooks) {
+    try {
+      changeHooks.run();
+    } catch (IllegalStateException exiting) {
+      // The hooks are already running, and the client works without its own.
+    }
+  }
+}

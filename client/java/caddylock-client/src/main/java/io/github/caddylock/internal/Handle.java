@@ -1,0 +1,177 @@
+package io.github.caddylock.internal;
+
+import io.github.caddylock.Held;
+import io.github.caddylock.Lock;
+import io.github.caddylock.LockLostException;
+import io.github.caddylock.LockRefusedException;
+import io.github.caddylock.LockUnavailableException;
+import io.github.caddylock.MultiLock;
+import io.github.caddylock.internal.config.Durations;
+import io.github.caddylock.internal.core.Core;
+import io.github.caddylock.internal.core.Gathered;
+import io.github.caddylock.internal.core.Grant;
+import io.github.caddylock.internal.core.Outcome;
+import io.github.caddylock.internal.core.Reactor;
+import io.github.caddylock.internal.core.Timer;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
+
+/** The caller's view of one or more grants. */
+abstract class Handle implements Held {
+  final Reactor reactor;
+  final List<Grant> grants;
+
+  Handle(Reactor reactor, List<Grant> grants) {
+    this.reactor = reactor;
+    this.grants = grants;
+  }
+
+  @Override
+  public boolean isHeld() {
+    return reactor.get(() -> grants.stream().allMatch(Grant::isHeld));
+  }
+
+  @Override
+  public void check() {
+    Pending.finish(
+        reactor,
+        Timer.NEVER,
+        outcome -> {
+          Gathered all = new Gathered(grants.size(), outcome);
+          grants.forEach(grant -> all.accept(null, grant.failure()));
+        });
+  }
+
+  @Override
+  public void onLost(Consumer<? super LockLostException> listener) {
+    Objects.requireNonNull(listener, "listener");
+    onEnd(
+        cause -> {
+          if (cause instanceof LockLostException lost) {
+            reactor.callBack(() -> listener.accept(lost));
+          }
+        });
+  }
+
+  @Override
+  public void release() {
+    Pending.finish(reactor, Core.CLEANUP_TIMEOUT, this::releaseAll);
+  }
+
+  @Override
+  public CompletableFuture<Void> releaseAsync() {
+    CompletableFuture<Void> future = new CompletableFuture<>();
+    Outcome<Void> outcome =
+        (none, failure) ->
+            reactor.callBack(
+                () -> {
+                  if (failure == null) {
+                    future.complete(null);
+                  } else {
+                    future.completeExceptionally(failure);
+                  }
+                });
+    reactor.run(() -> releaseAll(outcome));
+    return future;
+  }
+
+  @Override
+  public void detach() {
+    reactor.run(() -> grants.forEach(Grant::detach));
+  }
+
+  @Override
+  public void close() {
+    try {
+      release();
+    } catch (LockUnavailableException | LockRefusedException failure) {
+      reactor.log(
+          Level.WARNING,
+          "no server has confirmed the release of " + this + ": " + failure.getMessage());
+    }
+  }
+
+  @Override
+  public String toString() {
+    return grants.stream()
+        .map(grant -> grant.key() + "=" + grant.token())
+        .collect(Collectors.joining(", ", "Lock[", "]"));
+  }
+
+  /** Calls the listener once, under the mutex, when a grant is lost or the client closes. */
+  void onEnd(Consumer<RuntimeException> listener) {
+    AtomicBoolean called = new AtomicBoolean();
+    Consumer<Grant> ended =
+        grant -> {
+          if (!called.getAndSet(true)) {
+            listener.accept(grant.failure());
+          }
+        };
+    reactor.run(() -> grants.forEach(grant -> grant.onEnd(() -> ended.accept(grant))));
+  }
+
+  private void releaseAll(Outcome<Void> outcome) {
+    Gathered all = new Gathered(grants.size(), outcome);
+    grants.forEach(grant -> grant.release(all));
+  }
+
+  static final class Single extends Handle implements Lock {
+    private final Grant grant;
+
+    Single(Reactor reactor, List<Grant> one) {
+      super(reactor, one);
+      grant = one.get(0);
+    }
+
+    @Override
+    public String key() {
+      return grant.key();
+    }
+
+    @Override
+    public long token() {
+      return grant.token();
+    }
+
+    @Override
+    public Duration leaseLeft() {
+      return Duration.ofNanos(reactor.get(grant::leaseLeft));
+    }
+
+    @Override
+    public void renew(Duration lease) throws InterruptedException {
+      long length = Durations.positive("lease", lease).toNanos();
+      Pending.<Void>call(reactor, outcome -> grant.renew(length, outcome));
+    }
+  }
+
+  static final class Several extends Handle implements MultiLock {
+    private final List<Lock> locks;
+
+    Several(Reactor reactor, List<Grant> grants) {
+      super(reactor, grants);
+      locks = grants.stream().<Lock>map(grant -> new Single(reactor, List.of(grant))).toList();
+    }
+
+    @Override
+    public List<Lock> locks() {
+      return locks;
+    }
+
+    @Override
+    public long token(String key) {
+      for (Lock lock : locks) {
+        if (lock.key().equals(key)) {
+          return lock.token();
+        }
+      }
+      throw new IllegalArgumentException("the key \"" + key + "\" is not part of " + this);
+    }
+  }
+}

@@ -1,0 +1,34 @@
+package io.github.caddylock.internal.core;
+
+import java.util.function.BiConsumer;
+
+/**
+ * One request on one connection.
+ *
+ * @param op the request's letter, or W for a holder lookup
+ * @param sequence its position among the calls of the connection
+ * @param onEnd receives the reply, or null if none can arrive any more
+ */
+record Call(
+    Connection connection,
+    char op,
+    long tag,
+    String key,
+    long sent,
+    long sequence,
+    BiConsumer<Call, Reply> onEnd) {
+  char letter() {
+    return op == 'W' ? 'K' : op;
+  }
+
+  boolean isAnsweredBy(Reply reply) {
+    return reply.op == letter()
+        && key.equals(reply.key)
+        && (reply.kind == op || "TME".indexOf(reply.kind) >= 0);
+  }
+
+  /** Stops waiting for the reply. */
+  void forget() {
+    connection.forget(this);
+  }
+}

@@ -1,0 +1,278 @@
+package io.github.caddylock.internal.core;
+
+import java.io.IOException;
+import java.net.ProtocolException;
+import java.util.Arrays;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.BiConsumer;
+import java.util.function.Predicate;
+
+/**
+ * A pipelined connection, from its dial to its end. It sends the hello and the pings, and matches
+ * replies to calls.
+ */
+final class Connection implements Transport.Listener {
+  static final String LATE = "timed out waiting for a reply";
+  static final String SUPERSEDED = "the active lock server changed";
+
+  private static final int MAX_HELLOS = 10;
+  private static final int MAX_GIVEN_UP = 1024;
+  private static final int MAX_GRANTS = 1024;
+
+  final Link link;
+  long number;
+  boolean active;
+  long generation;
+
+  /** Whether the server has shown that it knows neither limits nor holder lookups. */
+  boolean tooOld;
+
+  /** The change of the active node for which a replay last started here. */
+  long replayedFor;
+
+  private final Core core;
+  private final Transport transport;
+  private final Map<Long, Call> pending = new LinkedHashMap<>();
+  private final Set<Long> givenUp = new HashSet<>();
+  private final Timer pinger;
+  private final Timer silence;
+
+  /** The tokens delivered last, which tell a duplicate reply from a stray grant. */
+  private final long[] grants = new long[MAX_GRANTS];
+
+  private int nextGrant;
+  private int hellos;
+  private boolean greeted;
+  private boolean draining;
+  private boolean closed;
+  private long sequence;
+
+  /** Replies to the calls up to this one do not show that the server is active again. */
+  private long inactiveThrough;
+
+  /** When the newest answered request was sent. The server decided every later reply after that. */
+  private long lastEcho;
+
+  private long pingTag;
+  private long pingSent;
+
+  Connection(Core core, Link link) {
+    this.core = core;
+    this.link = link;
+    pinger = core.timer(this::ping);
+    silence = core.timer(this::timedOut);
+    silence.after(core.settings.dialTimeout());
+    transport = core.reactor.dial(link.address, this);
+  }
+
+  @Override
+  public void opened() {
+    number = core.nextConnectionNumber();
+    String token = core.settings.accessToken();
+    transport.write(
+        "H " + core.settings.id().text() + " " + number + (token.isEmpty() ? "" : " " + token));
+  }
+
+  @Override
+  public void received(String line) {
+    try {
+      Reply reply = Reply.parse(line);
+      if (reply.isError() && reply.op == 0) {
+        close("error from the server: " + Wire.printable(reply.key));
+      } else if (greeted) {
+        silence.cancel();
+        dispatch(reply);
+      } else if (reply.op == 'H') {
+        helloAnswered(reply);
+      }
+    } catch (ProtocolException malformed) {
+      failed(malformed);
+    }
+  }
+
+  @Override
+  public void failed(Exception cause) {
+    if (closed) {
+      return;
+    }
+    closed = true;
+    pinger.cancel();
+    silence.cancel();
+    transport.close();
+    if (greeted) {
+      // The router comes first, so that the failed calls do not pick this connection again.
+      core.router.disconnected(this, cause);
+      failCalls(call -> true);
+    } else {
+      link.dialFailed(cause);
+    }
+  }
+
+  void close(String reason) {
+    failed(new IOException(reason));
+  }
+
+  /** Sends a request. Its arguments are empty or end with a space. */
+  Call send(char op, long tag, String arguments, String key, BiConsumer<Call, Reply> onEnd) {
+    Call call = new Call(this, op, tag, key, core.now(), ++sequence, onEnd);
+    pending.put(tag, call);
+    transport.write(call.letter() + "#" + Long.toUnsignedString(tag) + " " + arguments + key);
+    return call;
+  }
+
+  /** Sends a release or a cancellation, and ignores its reply. */
+  void post(char op, long target, String key) {
+    transport.write(op + "#" + core.nextTag() + " " + target + " " + key);
+  }
+
+  /** Makes the server ignore requests that are still in transit on other connections. */
+  void giveUp(List<Long> others) {
+    for (long other : others) {
+      if (givenUp.size() == MAX_GIVEN_UP) {
+        givenUp.clear();
+      }
+      if (other != number && givenUp.add(other)) {
+        transport.write("X " + other);
+      }
+    }
+  }
+
+  void forget(Call call) {
+    pending.remove(call.tag());
+    closeSoonIfDrained();
+  }
+
+  /** Closes the connection once no reply is pending. */
+  void drain() {
+    draining = true;
+    closeSoonIfDrained();
+  }
+
+  boolean isClosed() {
+    return closed;
+  }
+
+  boolean isInUse() {
+    return !closed && !draining;
+  }
+
+  boolean hasPending() {
+    return !pending.isEmpty();
+  }
+
+  void markInactive() {
+    active = false;
+    inactiveThrough = sequence;
+  }
+
+  /** Ends the chosen calls without a reply, so that their operations resend them. */
+  void failCalls(Predicate<Call> chosen) {
+    for (Call call : List.copyOf(pending.values())) {
+      if (pending.get(call.tag()) == call && chosen.test(call)) {
+        forget(call);
+        call.onEnd().accept(call, null);
+      }
+    }
+  }
+
+  private void helloAnswered(Reply reply) {
+    if (reply.kind == 'H') {
+      greeted = true;
+      active = reply.active;
+      generation = reply.generation;
+      silence.cancel();
+      pinger.after(core.settings.pingInterval());
+      core.router.connected(this, reply.address);
+    } else if (reply.code.equals("client-in-use") && ++hellos < MAX_HELLOS) {
+      opened(); // A connection with a greater number has overtaken this one.
+    } else {
+      failed(Refusals.of(reply));
+    }
+  }
+
+  private void dispatch(Reply reply) {
+    if (reply.kind == 'P') {
+      if (reply.tag == pingTag) {
+        lastEcho = Math.max(lastEcho, pingSent);
+        pingTag = 0;
+      }
+    } else if (reply.op == 0) {
+      core.router.noticed(this, reply.address, reply.generation);
+    } else {
+      Call call = reply.tag != 0 ? pending.get(reply.tag) : oldestAnsweredBy(reply);
+      if (call == null) {
+        releaseIfStray(reply);
+      } else if (call.isAnsweredBy(reply)) {
+        deliver(call, reply);
+      } else {
+        close("a reply does not match the request with its tag");
+      }
+    }
+  }
+
+  private Call oldestAnsweredBy(Reply reply) {
+    return pending.values().stream().filter(c -> c.isAnsweredBy(reply)).findFirst().orElse(null);
+  }
+
+  private void deliver(Call call, Reply reply) {
+    forget(call);
+    if (reply.kind == 'A') {
+      grants[nextGrant] = reply.token;
+      nextGrant = (nextGrant + 1) % MAX_GRANTS;
+    }
+    lastEcho = Math.max(lastEcho, call.sent());
+    reply.notBefore = lastEcho;
+    // An older standby answers bad-lease itself.
+    if (!active
+        && call.sequence() > inactiveThrough
+        && !reply.isRetryable()
+        && !reply.isBadLease()) {
+      core.router.provedActive(this);
+    }
+    call.onEnd().accept(call, reply);
+  }
+
+  private void releaseIfStray(Reply reply) {
+    if (reply.kind == 'A'
+        && Arrays.stream(grants).noneMatch(token -> token == reply.token)
+        && !core.holds(reply.token)) {
+      post('R', reply.token, reply.key);
+    }
+  }
+
+  /** Leaves a moment for replies that no call waits for, because they may be stray grants. */
+  private void closeSoonIfDrained() {
+    if (draining && !closed && pending.isEmpty()) {
+      pinger.at(Math.min(pinger.due(), core.now() + Timer.SECOND));
+    }
+  }
+
+  private void ping() {
+    if (draining && pending.isEmpty()) {
+      close(SUPERSEDED);
+      return;
+    }
+    core.renewAllIfSuspended();
+    long tag = core.nextTag();
+    if (pingTag == 0) {
+      pingTag = tag;
+      pingSent = core.now();
+    }
+    transport.write("P#" + tag);
+    pinger.after(core.settings.pingInterval());
+    silence.at(Math.min(silence.due(), core.now() + core.settings.pingTimeout()));
+  }
+
+  private void timedOut() {
+    close(
+        greeted
+            ? "the server was silent for "
+                + Wire.time(core.settings.pingTimeout())
+                + " s after a ping"
+            : "no connection within " + Wire.time(core.settings.dialTimeout()) + " s");
+  }
+}

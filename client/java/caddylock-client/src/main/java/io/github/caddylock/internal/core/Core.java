@@ -1,0 +1,181 @@
+package io.github.caddylock.internal.core;
+
+import io.github.caddylock.LockClientClosedException;
+import io.github.caddylock.LockUnavailableException;
+import io.github.caddylock.internal.config.Settings;
+import java.lang.System.Logger.Level;
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+
+/** The shared state and the life cycle of one client. */
+public final class Core {
+  /** How long a caller that has failed or was interrupted waits for its cleanup. */
+  public static final long CLEANUP_TIMEOUT = Timer.SECOND;
+
+  /** The outcome of an operation in the background. */
+  public static final Outcome<Void> IGNORE = (none, failure) -> {};
+
+  private static final long EXIT_LEASE = 2 * Timer.SECOND;
+
+  final Reactor reactor;
+  final Settings settings;
+  final Router router;
+  final Replay replay;
+  final Set<Grant> grants = new LinkedHashSet<>();
+
+  private final Set<Operation> operations = new LinkedHashSet<>();
+  private final List<Outcome<Void>> quietListeners = new ArrayList<>();
+  private final Timer quietCheck;
+  private long lastTag;
+  private long lastConnectionNumber;
+  private long exitingSince = Timer.NEVER;
+  private boolean closing;
+  private boolean closed;
+  private boolean outage;
+
+  /** Creates a client and schedules its first dials. */
+  public Core(Reactor reactor, Settings settings) {
+    this.reactor = reactor;
+    this.settings = settings;
+    quietCheck = timer(this::checkQuiet);
+    replay = new Replay(this);
+    router = new Router(this);
+  }
+
+  /**
+   * Withdraws the acquires, releases the locks and then closes the connections. It may be repeated.
+   */
+  public void close(Outcome<Void> outcome) {
+    if (closed) {
+      outcome.accept(null, null);
+      return;
+    }
+    closing = true;
+    // Waiters go first, so that the releases do not grant them anything.
+    abort(operation -> !operation.isCleanup, LockClientClosedException::new);
+    List.copyOf(grants).forEach(Grant::clientClosed);
+    whenQuiet(
+        (none, ignored) -> {
+          closed = true;
+          abort(operation -> true, router::unavailable);
+          router.close();
+          checkQuiet();
+          outcome.accept(null, null);
+        });
+  }
+
+  /**
+   * Prepares for the end of the JVM. Other threads and shutdown hooks may work until it halts, so
+   * releasing their locks would be unsafe. The client renews them with short leases instead, which
+   * expire soon after the halt.
+   */
+  public void exit(boolean shortenLeases, Outcome<Void> outcome) {
+    if (closed) {
+      outcome.accept(null, null);
+      return;
+    }
+    if (shortenLeases) {
+      exitingSince = now();
+      renewAll();
+    }
+    whenQuiet(outcome);
+  }
+
+  /**
+   * Makes all operations fail as unavailable at once. The fake needs that, because its clock stands
+   * still.
+   */
+  public void stageOutage(boolean on) {
+    if (on) {
+      abort(operation -> operation instanceof Waiter, Core::stagedOutage);
+    }
+    outage = on;
+  }
+
+  long now() {
+    return reactor.now();
+  }
+
+  Timer timer(Runnable action) {
+    return new Timer(reactor, action);
+  }
+
+  long nextTag() {
+    return ++lastTag;
+  }
+
+  long nextConnectionNumber() {
+    return ++lastConnectionNumber;
+  }
+
+  boolean isClosing() {
+    return closing;
+  }
+
+  boolean holds(long token) {
+    return grants.stream().anyMatch(grant -> grant.token() == token);
+  }
+
+  /**
+   * Returns the longest lease to renew with. It grows during the exit, so that a long shutdown
+   * survives a failover.
+   */
+  long leaseCap() {
+    return exitingSince == Timer.NEVER ? Timer.NEVER : EXIT_LEASE + now() - exitingSince;
+  }
+
+  /** Adds an operation, and returns why it must abort, or null. */
+  RuntimeException register(Operation operation) {
+    operations.add(operation);
+    if (closed || (closing && !operation.isCleanup)) {
+      return new LockClientClosedException();
+    }
+    return outage ? stagedOutage() : null;
+  }
+
+  boolean unregister(Operation operation) {
+    if (!quietListeners.isEmpty()) {
+      quietCheck.after(0);
+    }
+    return operations.remove(operation);
+  }
+
+  void renewAllIfSuspended() {
+    if (reactor.wasSuspended()) {
+      reactor.log(
+          Level.WARNING,
+          "this machine was suspended or its clock jumped: renewing all locks to detect lost ones");
+      renewAll();
+    }
+  }
+
+  private void renewAll() {
+    grants.forEach(grant -> grant.lease.renewBy(now()));
+  }
+
+  private static RuntimeException stagedOutage() {
+    return new LockUnavailableException("the test has made the server unreachable", null);
+  }
+
+  private void abort(Predicate<Operation> chosen, Supplier<RuntimeException> cause) {
+    operations.stream().filter(chosen).toList().forEach(operation -> operation.abort(cause.get()));
+  }
+
+  /** Reports when only acquires are left, or when the time for a release has passed. */
+  private void whenQuiet(Outcome<Void> outcome) {
+    quietListeners.add(new Bounded<>(reactor, Release.TIMEOUT, outcome, () -> null));
+    quietCheck.after(0);
+  }
+
+  private void checkQuiet() {
+    if (operations.stream().allMatch(operation -> operation instanceof Waiter)) {
+      while (!quietListeners.isEmpty()) {
+        quietListeners.remove(0).accept(null, null);
+      }
+    }
+  }
+}

@@ -1,0 +1,244 @@
+package io.github.caddylock.internal.core;
+
+import io.github.caddylock.LockOptions;
+import io.github.caddylock.LockRefusedException;
+import java.lang.System.Logger.Level;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * The deadline and the renewals of a grant. Renewals run one at a time, so that the client knows
+ * which one the server applied last.
+ */
+final class Lease {
+  /** The connections on which a renewal may still be in transit. */
+  final List<Long> unansweredConnections = new ArrayList<>();
+
+  private final Core core;
+  private final Grant grant;
+  private final Timer timer;
+
+  /** The running renewal, followed by the queued ones. */
+  private final List<Renewal> renewals = new ArrayList<>();
+
+  private long shortestUnanswered = Timer.NEVER;
+  private long length;
+  private boolean automatic;
+  private boolean guessed;
+  private boolean stopped;
+  private long renewAt;
+
+  /** The end of the at-least time, which every lease must reach. */
+  private long keepUntil;
+
+  /** When the lock counts as lost. Unless guessed, it is never later than at the server. */
+  private long deadline;
+
+  /** The end that the caller asked for. It is after the deadline while the JVM exits. */
+  private long wantedEnd;
+
+  Lease(Core core, Grant grant, LockOptions options) {
+    this.core = core;
+    this.grant = grant;
+    length = options.lease().toNanos();
+    automatic = options.renews();
+    keepUntil = core.now() + options.atLeast().toNanos();
+    timer = core.timer(this::tick);
+  }
+
+  /**
+   * Starts a lease that the server granted between {@code earliest} and now. If that span is long,
+   * the lease is renewed at once. Until then the client guesses that half of it remains.
+   */
+  void begin(long granted, long earliest, boolean mayHaveQueued) {
+    long now = core.now();
+    guessed = mayHaveQueued && now + granted / 2 > earliest + granted;
+    deadline = guessed ? now + granted / 2 : earliest + granted;
+    wantedEnd = now + granted;
+    if (now - earliest > length / 10 || length > core.leaseCap()) {
+      renewAt = now;
+    } else {
+      renewAt = automatic ? earliest + length / 3 : Timer.NEVER;
+    }
+    schedule();
+  }
+
+  boolean isGuessed() {
+    return guessed;
+  }
+
+  long left() {
+    return deadline - core.now();
+  }
+
+  long length() {
+    return length;
+  }
+
+  long keepUntil() {
+    return keepUntil;
+  }
+
+  /** Keeps an earlier key of several alive, even if its options turn renewal off. */
+  void renewUntilAligned() {
+    automatic = true;
+    renewBy(deadline - length / 3 * 2);
+  }
+
+  /** Restarts the lease as if it had been granted together with the last key. */
+  void alignWith(Lease last, Outcome<Void> outcome) {
+    automatic = last.automatic;
+    keepUntil = last.keepUntil;
+    renew(length, outcome);
+  }
+
+  void renewBy(long instant) {
+    renewAt = Math.min(renewAt, instant);
+    schedule();
+  }
+
+  Cancellable renew(long wanted, Outcome<Void> outcome) {
+    if (!grant.isHeld()) {
+      outcome.accept(null, grant.failure());
+      return cause -> {};
+    }
+    Renewal renewal = new Renewal(wanted, outcome);
+    renewals.add(renewal);
+    if (renewals.size() == 1) {
+      renewal.begin();
+    }
+    return renewal;
+  }
+
+  void stop() {
+    stopped = true;
+    timer.cancel();
+    while (!renewals.isEmpty()) {
+      renewals.get(0).cancel(grant.failure());
+    }
+  }
+
+  private void schedule() {
+    if (!stopped) {
+      timer.at(renewals.isEmpty() ? Math.min(renewAt, deadline) : deadline);
+    }
+  }
+
+  private void tick() {
+    if (grant.isHeld()) {
+      boolean keepsItsEnd = !automatic && core.leaseCap() != Timer.NEVER;
+      renew(
+          keepsItsEnd ? Math.max(1, wantedEnd - core.now()) : length,
+          (none, failure) -> retryAfter(failure));
+    }
+  }
+
+  private void retryAfter(RuntimeException failure) {
+    if (failure == null || stopped || core.isClosing()) {
+      return;
+    }
+    core.reactor.log(
+        Level.WARNING,
+        "could not renew the lock on \"" + grant.key() + "\": " + failure.getMessage());
+    long pause = Math.min(Operation.RETRY_INTERVAL, length / 10 + Timer.MILLISECOND);
+    // A refusal is likely to recur.
+    renewAt =
+        core.now()
+            + (failure instanceof LockRefusedException ? Math.max(pause, left() / 10) : pause);
+    schedule();
+  }
+
+  private final class Renewal extends Repeatable implements Cancellable {
+    private final long wanted;
+    private final Outcome<Void> outcome;
+    private long requested;
+    private long oldDeadline;
+    private long firstSent;
+
+    Renewal(long wanted, Outcome<Void> outcome) {
+      super(Lease.this.core, 'K', grant.key());
+      this.wanted = wanted;
+      this.outcome = outcome;
+    }
+
+    void begin() {
+      requested = Math.max(Math.min(wanted, core.leaseCap()), keepUntil - core.now());
+      oldDeadline = deadline;
+      attemptTimeout =
+          Math.max(
+              Timer.MILLISECOND, Math.min(attemptTimeout, Math.min(length, core.leaseCap()) / 6));
+      if (requested > shortestUnanswered) {
+        // A shorter renewal could arrive later and cut the lease unnoticed.
+        toGiveUp = List.copyOf(unansweredConnections);
+      }
+      schedule();
+      start();
+    }
+
+    @Override
+    public void cancel(RuntimeException cause) {
+      abort(cause);
+      if (renewals.remove(this)) { // It was still queued.
+        outcome.accept(null, cause);
+      }
+    }
+
+    @Override
+    String arguments() {
+      return grant.token() + " " + Wire.time(requested) + " ";
+    }
+
+    /** While a server may have executed an attempt, the earlier of the two deadlines applies. */
+    @Override
+    void countAttempt(int delta) {
+      if (attempts == 0) {
+        firstSent = core.now();
+      }
+      super.countAttempt(delta);
+      deadline = attempts == 0 ? oldDeadline : Math.min(oldDeadline, firstSent + requested);
+      schedule();
+    }
+
+    @Override
+    void answered(Call call, Reply reply) {
+      if (!toGiveUp.isEmpty()) {
+        unansweredConnections.clear();
+        shortestUnanswered = Timer.NEVER;
+      }
+      if (reply.isNotHeld()) {
+        grant.lose(Grant.reason(reply.isTaken())); // This cancels all renewals.
+      } else if (reply.isError()) {
+        countAttempt(-1);
+        failed(Refusals.of(reply));
+      } else {
+        length = wanted;
+        deadline = call.sent() + requested;
+        wantedEnd = call.sent() + Math.max(wanted, requested);
+        boolean renewsAgain = automatic || requested < wanted;
+        renewAt = renewsAgain ? call.sent() + Math.min(wanted, core.leaseCap()) / 3 : Timer.NEVER;
+        end(null);
+      }
+    }
+
+    @Override
+    void failed(RuntimeException cause) {
+      if (automatic && deadline < oldDeadline) {
+        renewAt = core.now();
+      }
+      end(cause);
+    }
+
+    private void end(RuntimeException failure) {
+      for (long number : unanswered) {
+        remember(unansweredConnections, number);
+        shortestUnanswered = Math.min(shortestUnanswered, requested);
+      }
+      renewals.remove(this);
+      if (!stopped && !renewals.isEmpty()) {
+        renewals.get(0).begin();
+      }
+      schedule();
+      outcome.accept(null, failure);
+    }
+  }
+}

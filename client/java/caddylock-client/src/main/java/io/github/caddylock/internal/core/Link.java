@@ -1,0 +1,132 @@
+package io.github.caddylock.internal.core;
+
+import java.lang.System.Logger.Level;
+import java.util.Objects;
+
+/** Keeps one connection to an address up. */
+final class Link {
+  /** The time between dials while an operation needs a connection. */
+  static final long URGENT_REDIAL = 200 * Timer.MILLISECOND;
+
+  private static final long REDIAL = 3 * Timer.SECOND;
+
+  final String address;
+
+  /** The connection for new requests, or null while the link is down. */
+  Connection connection;
+
+  /** The last failure of a dial, connection or request, or null. */
+  Exception failure;
+
+  long failedAt = Timer.LONG_AGO;
+  int failedDials;
+
+  private final Core core;
+  private final Timer redial;
+
+  /** The connection whose end causes the next dial. It is null between dials. */
+  private Connection watched;
+
+  private long dialedAt;
+  private long urgentDialAt;
+  private long lastImmediateRedial = Timer.LONG_AGO;
+  private long lastReplacement = Timer.LONG_AGO;
+  private boolean stopped;
+
+  Link(Core core, String address, long firstDial) {
+    this.core = core;
+    this.address = address;
+    urgentDialAt = firstDial;
+    redial = core.timer(this::dial);
+    redial.at(firstDial);
+  }
+
+  /** Dials as soon as allowed, if the link is down. */
+  void hurry() {
+    if (connection == null && watched == null && urgentDialAt < redial.due()) {
+      dialAt(urgentDialAt);
+    }
+  }
+
+  void connected(Connection fresh) {
+    if (connection != null) {
+      connection.drain();
+    }
+    connection = fresh;
+    failure = null;
+    failedDials = 0;
+  }
+
+  /** Dials a successor for a connection that is still open. */
+  void replace(Connection old) {
+    if (watched == old) {
+      lastReplacement = Math.max(core.now(), lastReplacement + URGENT_REDIAL);
+      dialAt(lastReplacement);
+    }
+  }
+
+  /** Redials at once, but only once in each interval, in case the server drops every connection. */
+  void disconnected(Connection ended) {
+    if (watched != ended) {
+      return;
+    }
+    if (core.now() - lastImmediateRedial >= REDIAL) {
+      lastImmediateRedial = core.now();
+      dialAt(lastImmediateRedial);
+    } else {
+      backOff();
+    }
+  }
+
+  void dialFailed(Exception cause) {
+    if (stopped) {
+      return;
+    }
+    if (failure == null || !describe(failure).equals(describe(cause))) {
+      core.reactor.log(
+          Level.INFO, "cannot connect to the lock server " + address + ": " + describe(cause));
+    }
+    failure = cause;
+    failedAt = core.now();
+    failedDials++;
+    backOff();
+    core.router.dialFailed(this);
+  }
+
+  /** Stops dialling. The calls of its connection fail later, when the router has settled. */
+  void stop() {
+    stopped = true;
+    redial.cancel();
+    Connection last = watched;
+    if (last != null && last == connection) {
+      core.timer(() -> last.close(Connection.SUPERSEDED)).after(0);
+    } else if (last != null) {
+      last.close(Connection.SUPERSEDED);
+    }
+    if (connection != null) {
+      connection.drain();
+      connection = null;
+    }
+  }
+
+  static String describe(Exception cause) {
+    return Objects.toString(cause.getMessage(), cause.toString());
+  }
+
+  private void backOff() {
+    dialAt(dialedAt + core.reactor.jitter(REDIAL));
+  }
+
+  private void dialAt(long instant) {
+    watched = null;
+    if (!stopped) {
+      redial.at(instant);
+    }
+  }
+
+  private void dial() {
+    dialedAt = core.now();
+    urgentDialAt = dialedAt + core.reactor.jitter(URGENT_REDIAL);
+    watched = new Connection(core, this);
+  }
+}

@@ -1,0 +1,114 @@
+package io.github.caddylock.internal.core;
+
+import java.lang.System.Logger.Level;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.List;
+import java.util.TreeSet;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Supplier;
+
+/**
+ * The mutex, timers and outside world of the core. One subclass uses the network, another is the
+ * fake.
+ */
+public abstract class Reactor {
+  // A monitor would pin virtual threads before Java 24.
+  private final ReentrantLock mutex = new ReentrantLock();
+  private List<Runnable> deferred;
+
+  final TreeSet<Timer> timers = new TreeSet<>();
+  long timersSet;
+
+  /** Returns the monotonic time, which starts at 0. */
+  public abstract long now();
+
+  /** Starts to connect, and reports the result later. */
+  protected abstract Transport dial(String address, Transport.Listener listener);
+
+  /** Acts on new lines and timers, just before the mutex is released. */
+  protected abstract void settle();
+
+  /** Runs the user's code later, without the mutex. The caller holds the mutex. */
+  public abstract void callBack(Runnable callback);
+
+  /** Logs a message without blocking. */
+  public abstract void log(Level level, String message);
+
+  /** Reports whether the machine has slept since the last call, which stops the monotonic clock. */
+  protected boolean wasSuspended() {
+    return false;
+  }
+
+  /** Returns a duration within 20% of the given one, so that clients do not act in step. */
+  protected long jitter(long duration) {
+    return duration * 4 / 5 + ThreadLocalRandom.current().nextLong(duration * 2 / 5 + 1);
+  }
+
+  /** Runs an action under the mutex. Calls must not nest. */
+  public final void run(Runnable action) {
+    mutex.lock();
+    try {
+      action.run();
+    } finally {
+      unlock();
+    }
+  }
+
+  /** Like {@link #run}, with a result. */
+  public final <T> T get(Supplier<T> action) {
+    mutex.lock();
+    try {
+      return action.get();
+    } finally {
+      unlock();
+    }
+  }
+
+  /** Runs an action on this thread once it has released the mutex. */
+  public final void afterUnlock(Runnable action) {
+    if (deferred == null) {
+      deferred = new ArrayList<>();
+    }
+    deferred.add(action);
+  }
+
+  /** Returns when the next timer is due, or {@link Timer#NEVER}. */
+  protected final long nextTimer() {
+    return timers.isEmpty() ? Timer.NEVER : timers.first().due();
+  }
+
+  /** Fires the timers that are due. */
+  protected final void fireTimers() {
+    while (nextTimer() <= now()) {
+      timers.first().fire();
+    }
+  }
+
+  private void unlock() {
+    try {
+      settle();
+    } finally {
+      List<Runnable> actions = deferred;
+      deferred = null;
+      mutex.unlock();
+      if (actions != null) {
+        runAll(actions.iterator());
+      }
+    }
+  }
+
+  /** Continues after an exception, because the other actions may wake callers. */
+  private static void runAll(Iterator<Runnable> actions) {
+    try {
+      while (actions.hasNext()) {
+        actions.next().run();
+      }
+    } finally {
+      if (actions.hasNext()) {
+        runAll(actions);
+      }
+    }
+  }
+}

@@ -1,0 +1,52 @@
+package io.github.caddylock.internal.core;
+
+import io.github.caddylock.LockException;
+import io.github.caddylock.LockNotHeldException;
+import io.github.caddylock.LockRefusedException;
+
+/** Explains the error codes of the server. */
+final class Refusals {
+  static final String TOO_OLD_FOR_LIMITS =
+      "a server is too old for shared locks and limits; upgrade caddylock on every node";
+  static final String TOO_OLD_FOR_HOLDER =
+      "the server is too old to name a holder; upgrade caddylock on every node";
+  static final String OVER_MAX_LEASE =
+      " exceeds the max_lease of the server or of this client's quota";
+
+  private Refusals() {}
+
+  /** Returns the failure in the reply to a release or renewal, or null. */
+  static LockException forToken(Reply reply, long token) {
+    if (reply.isNotHeld()) {
+      return new LockNotHeldException(reply.key, token, reply.isTaken());
+    }
+    return reply.isError() ? of(reply) : null;
+  }
+
+  static LockRefusedException of(Reply reply) {
+    return of(reply, explain(reply));
+  }
+
+  static LockRefusedException of(Reply reply, String reason) {
+    String subject = reply.op == 'H' ? "the client" : "the request for \"" + reply.key + "\"";
+    return new LockRefusedException(
+        reply.code, "the lock server refused " + subject + ": " + reason);
+  }
+
+  private static String explain(Reply reply) {
+    return switch (reply.code) {
+      case "bad-lease" -> "the lease" + OVER_MAX_LEASE;
+      case "bad-key" -> "the key is longer than the server's max_key_bytes";
+      case "old-peer" -> TOO_OLD_FOR_LIMITS;
+      case "too-many-keys" -> "the key limit of this client or of the server is reached";
+      case "too-many-waiters" -> "the waiter limit of the key, client or server is reached";
+      case "too-many-conns" -> "the connection limit of this client is reached";
+      case "cert-revoked" -> "the client certificate was revoked";
+      case "denied" ->
+          reply.op == 'H'
+              ? "the access token is unknown or has expired"
+              : "its access rules do not allow it";
+      default -> "see the error codes of the protocol";
+    };
+  }
+}

@@ -1,0 +1,74 @@
+package io.github.caddylock.internal.core;
+
+import java.lang.System.Logger.Level;
+
+/** Frees a key, now or at the end of its at-least time. */
+final class Release extends Repeatable {
+  /** How long a caller waits for a release. */
+  static final long TIMEOUT = 5 * Timer.SECOND;
+
+  private final long token;
+  private final long keepUntil;
+  private final Timer patience;
+  private Outcome<Void> outcome;
+
+  /** If {@code keepUntil} is not 0, the request is a last renewal that ends the lease then. */
+  Release(Core core, String key, long token, long keepUntil, Outcome<Void> outcome) {
+    super(core, keepUntil == 0 ? 'R' : 'K', key);
+    this.token = token;
+    this.keepUntil = keepUntil;
+    this.outcome = outcome;
+    isCleanup = true;
+    patience = core.timer(this::dismissCaller);
+  }
+
+  /** Starts the release, which continues in the background while the lease lasts. */
+  void start(long leaseLeft) {
+    searchTimeout = Math.max(TIMEOUT, leaseLeft);
+    patience.after(TIMEOUT);
+    start();
+  }
+
+  @Override
+  long nextTag() {
+    return core.nextTag() + (keepUntil == 0 ? 0 : Wire.FINAL_TAGS);
+  }
+
+  @Override
+  String arguments() {
+    return keepUntil == 0
+        ? token + " "
+        : token + " " + Wire.time(Math.max(1, keepUntil - core.now())) + " ";
+  }
+
+  @Override
+  void answered(Call call, Reply reply) {
+    // An earlier attempt may have released the lock.
+    RuntimeException failure =
+        reply.isNotHeld() && attempts > 1 ? null : Refusals.forToken(reply, token);
+    if (failure == null && keepUntil == 0) {
+      core.replay.released(key, token);
+    }
+    patience.cancel();
+    outcome.accept(null, failure);
+  }
+
+  @Override
+  void failed(RuntimeException cause) {
+    patience.cancel();
+    core.reactor.log(
+        Level.WARNING,
+        "could not release \""
+            + key
+            + "\", so it may stay locked until its lease ends: "
+            + cause.getMessage());
+    outcome.accept(null, cause);
+  }
+
+  private void dismissCaller() {
+    isCleanup = false; // The caller has waited, so closing the client does not wait again.
+    Outcome<Void> caller = outcome;
+    outcome = Core.IGNORE;
+    caller.accept(null, core.router.unavailable());
+  }
+}

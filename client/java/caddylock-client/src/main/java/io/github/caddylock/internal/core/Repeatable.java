@@ -1,0 +1,111 @@
+package io.github.caddylock.internal.core;
+
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * A request that is safe to repeat. After a late attempt it sends another, but still accepts a
+ * reply to the first, because the server may only be slow.
+ */
+abstract class Repeatable extends Operation {
+  private static final int MAX_PENDING = 9;
+
+  /** The connections on which an attempt may still be in transit. */
+  final List<Long> unanswered = new ArrayList<>();
+
+  /** The connections to give up before each attempt. */
+  List<Long> toGiveUp = List.of();
+
+  /** It doubles with each late attempt, to spare a slow server. */
+  long attemptTimeout = Timer.SECOND;
+
+  /** The number of attempts that a server may have executed. */
+  int attempts;
+
+  /** The attempt whose timeout is running, or null. */
+  private Call current;
+
+  private final char op;
+  private final List<Call> pending = new ArrayList<>(1);
+
+  Repeatable(Core core, char op, String key) {
+    super(core, key);
+    this.op = op;
+  }
+
+  /** Returns the arguments for {@link Connection#send}. */
+  abstract String arguments();
+
+  /** Handles the reply that executed or refused the request. */
+  abstract void answered(Call call, Reply reply);
+
+  /** Handles the end without such a reply. */
+  abstract void failed(RuntimeException cause);
+
+  long nextTag() {
+    return core.nextTag();
+  }
+
+  void countAttempt(int delta) {
+    attempts += delta;
+  }
+
+  @Override
+  final long send(Connection connection) {
+    if (pending.size() == MAX_PENDING) {
+      forget(pending.remove(MAX_PENDING - 1));
+    }
+    countAttempt(1);
+    connection.giveUp(toGiveUp);
+    current = connection.send(op, nextTag(), arguments(), key, this::ended);
+    pending.add(current);
+    return attemptTimeout;
+  }
+
+  @Override
+  final void late() {
+    attemptTimeout =
+        Math.max(attemptTimeout, Math.min(2 * attemptTimeout, core.settings.pingTimeout()));
+    Connection slow = current.connection();
+    slow.link.failure = new IOException(Connection.LATE);
+    moveOn(slow);
+  }
+
+  void moveOn(Connection failed) {
+    current = null;
+    retry(failed);
+  }
+
+  @Override
+  final void abort(RuntimeException cause) {
+    if (finish()) {
+      pending.forEach(this::forget);
+      failed(cause);
+    }
+  }
+
+  private void ended(Call call, Reply reply) {
+    pending.removeIf(other -> other == call);
+    if (reply == null) {
+      remember(unanswered, call.connection().number);
+    } else if (reply.isRetryable()) {
+      countAttempt(-1);
+      core.router.turnedAway(call.connection(), reply);
+    } else {
+      finish();
+      pending.forEach(this::forget);
+      answered(call, reply);
+      return;
+    }
+    if (call == current) {
+      current = null;
+      retry(call.connection());
+    }
+  }
+
+  private void forget(Call call) {
+    call.forget();
+    remember(unanswered, call.connection().number);
+  }
+}

@@ -1,0 +1,152 @@
+package io.github.caddylock.internal.core;
+
+import io.github.caddylock.Holder;
+import io.github.caddylock.KeyStatus;
+import java.net.ProtocolException;
+import java.time.Duration;
+
+/** A parsed line from a server. Fields that its kind lacks are zero or empty. */
+final class Reply {
+  final char kind;
+  final long tag;
+
+  /** The letter of the request that this answers, or 0 for a notice or a fatal error. */
+  char op;
+
+  String key = "";
+  String code = "";
+  String address = "";
+  long token;
+  long generation;
+  boolean active;
+  KeyStatus status;
+  Holder holder;
+
+  /** The server decided the reply after this instant. The connection sets it. */
+  long notBefore;
+
+  private final String line;
+  private int position;
+
+  private Reply(String line) {
+    this.line = line;
+    String head = word();
+    require(head.length() == 1 || head.charAt(1) == '#');
+    kind = head.charAt(0);
+    tag = head.length() == 1 ? 0 : Long.parseUnsignedLong(head.substring(2));
+    op = kind == 'T' ? 'A' : kind == 'W' ? 'K' : kind;
+    readFields();
+    if (position < line.length()) {
+      key = line.substring(position);
+    }
+    require(!key.isEmpty() || "ARKCQ".indexOf(op) < 0);
+  }
+
+  static Reply parse(String line) throws ProtocolException {
+    try {
+      return new Reply(line);
+    } catch (IllegalArgumentException malformed) {
+      throw new ProtocolException("malformed reply: \"" + Wire.printable(line) + "\"");
+    }
+  }
+
+  /** Reports whether the request was not executed, but may be elsewhere or later. */
+  boolean isRetryable() {
+    return kind == 'M' || code.equals("not-ready");
+  }
+
+  boolean isError() {
+    return kind == 'E';
+  }
+
+  boolean isNotHeld() {
+    return code.equals("not-held") || isTaken();
+  }
+
+  boolean isTaken() {
+    return code.equals("taken");
+  }
+
+  /** Reports the code with which an older server also answers limits and holder lookups. */
+  boolean isBadLease() {
+    return code.equals("bad-lease");
+  }
+
+  private void readFields() {
+    switch (kind) {
+      case 'A', 'R', 'K', 'C', 'X' -> token = number();
+      case 'Q' -> status = new KeyStatus(number(), Wire.parseTime(word()), (int) number());
+      case 'W' -> readHolder();
+      case 'H' -> readHello();
+      case 'M' -> readMoved();
+      case 'E' -> readError();
+      default -> require(kind == 'T' || kind == 'P');
+    }
+  }
+
+  private void readHolder() {
+    token = number();
+    int holders = (int) number();
+    Duration age = Wire.parseTime(word());
+    String name = Wire.printable(word());
+    holder = holders == 0 ? null : new Holder(name.equals("-") ? "" : name, token, holders, age);
+  }
+
+  private void readHello() {
+    require(word().equals("lock/1"));
+    String role = word();
+    active = role.equals("active");
+    require(active || role.equals("standby"));
+    address = word();
+    generation = number();
+  }
+
+  private void readMoved() {
+    address = word();
+    if (line.indexOf(' ', position) < 0) {
+      op = 0;
+      generation = number();
+    } else {
+      readOp(word());
+    }
+  }
+
+  private void readError() {
+    String first = word();
+    if (first.equals("malformed")) {
+      op = 0;
+    } else {
+      code = Wire.printable(word());
+      readOp(first);
+    }
+  }
+
+  private void readOp(String letter) {
+    require(letter.length() == 1);
+    op = letter.charAt(0);
+    if (op == 'C') {
+      number();
+    }
+  }
+
+  private long number() {
+    String digits = word();
+    require(digits.charAt(0) >= '0');
+    return Long.parseLong(digits);
+  }
+
+  private String word() {
+    int space = line.indexOf(' ', position);
+    int end = space < 0 ? line.length() : space;
+    require(end > position);
+    String word = line.substring(position, end);
+    position = end + 1;
+    return word;
+  }
+
+  private static void require(boolean valid) {
+    if (!valid) {
+      throw new IllegalArgumentException();
+    }
+  }
+}

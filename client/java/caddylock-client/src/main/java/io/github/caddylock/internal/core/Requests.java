@@ -1,0 +1,78 @@
+package io.github.caddylock.internal.core;
+
+import io.github.caddylock.Holder;
+import io.github.caddylock.KeyStatus;
+import io.github.caddylock.LockClientClosedException;
+import java.util.function.Consumer;
+
+/** The requests that name a key and need no {@link Grant}. */
+public final class Requests {
+  private Requests() {}
+
+  /** Asks for the state of a key. */
+  public static Cancellable query(Core core, String key, Outcome<KeyStatus> outcome) {
+    return start(
+        core,
+        'Q',
+        "",
+        key,
+        outcome,
+        reply -> outcome.accept(reply.status, Refusals.forToken(reply, 0)));
+  }
+
+  /** Asks for the holder of a key, which is null for a free key. */
+  public static Cancellable holder(Core core, String key, Outcome<Holder> outcome) {
+    Consumer<Reply> onReply =
+        reply ->
+            outcome.accept(
+                reply.holder,
+                reply.isBadLease()
+                    ? Refusals.of(reply, Refusals.TOO_OLD_FOR_HOLDER)
+                    : Refusals.forToken(reply, 0));
+    return start(core, 'W', "0 who ", key, outcome, onReply);
+  }
+
+  /** Renews by key and token. */
+  public static Cancellable renew(
+      Core core, String key, long token, long lease, Outcome<Void> outcome) {
+    Consumer<Reply> onReply = reply -> outcome.accept(null, Refusals.forToken(reply, token));
+    return start(core, 'K', token + " " + Wire.time(lease) + " ", key, outcome, onReply);
+  }
+
+  /** Releases by key and token, at once or after a delay. */
+  public static void release(Core core, String key, long token, long delay, Outcome<Void> outcome) {
+    if (core.isClosing()) {
+      outcome.accept(null, new LockClientClosedException());
+    } else {
+      new Release(core, key, token, delay == 0 ? 0 : core.now() + delay, outcome).start(0);
+    }
+  }
+
+  private static Cancellable start(
+      Core core,
+      char op,
+      String arguments,
+      String key,
+      Outcome<?> outcome,
+      Consumer<Reply> onReply) {
+    Repeatable request =
+        new Repeatable(core, op, key) {
+          @Override
+          String arguments() {
+            return arguments;
+          }
+
+          @Override
+          void answered(Call call, Reply reply) {
+            onReply.accept(reply);
+          }
+
+          @Override
+          void failed(RuntimeException cause) {
+            outcome.accept(null, cause);
+          }
+        };
+    request.start();
+    return request::abort;
+  }
+}

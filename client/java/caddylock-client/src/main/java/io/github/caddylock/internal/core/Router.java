@@ -1,0 +1,351 @@
+package io.github.caddylock.internal.core;
+
+import io.github.caddylock.LockRefusedException;
+import io.github.caddylock.LockUnavailableException;
+import io.github.caddylock.internal.config.Addresses;
+import java.io.IOException;
+import java.lang.System.Logger.Level;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.StringJoiner;
+import java.util.function.Predicate;
+
+/** Follows the active node, and decides which connections get requests. */
+final class Router {
+  /** How long operations wait for a hinted address before they try the standbys. */
+  private static final long HINT_TIMEOUT = Timer.SECOND;
+
+  private static final int MAX_EXTRA_DIALS = 5;
+
+  /** The operations that have no connection. Any change of the routing wakes them. */
+  final Set<Operation> searching = new LinkedHashSet<>();
+
+  /** The operations that pause between attempts. A new active connection wakes them. */
+  final Set<Operation> pausing = new LinkedHashSet<>();
+
+  final int configuredLinks;
+
+  private final Core core;
+  private final Generations generations;
+  private final List<Link> links = new ArrayList<>();
+  private final Set<Connection> open = new LinkedHashSet<>();
+  private final Timer waker;
+  private final Timer hintExpiry;
+  private List<Connection> usable = List.of();
+
+  /** Acquires take their own turns, because a loop of acquire and release would always pair up. */
+  private long acquireTurn;
+
+  private long otherTurn;
+
+  /** The address that a server last named as active. */
+  private String hinted = "";
+
+  /** The link to an address that only a server has named, or null. */
+  private Link extra;
+
+  private long extraFirstDial = Timer.LONG_AGO;
+
+  Router(Core core) {
+    this.core = core;
+    generations = new Generations(core.reactor);
+    waker = core.timer(this::wake);
+    hintExpiry = core.timer(this::refresh);
+    List<String> addresses = core.settings.addresses();
+    configuredLinks = Math.max(2, addresses.size());
+    for (int i = 0; i < configuredLinks; i++) {
+      links.add(new Link(core, addresses.get(i % addresses.size()), core.now()));
+    }
+  }
+
+  boolean hasUsable() {
+    return !usable.isEmpty();
+  }
+
+  /**
+   * Returns the next usable connection, or null. It returns {@code avoid} only if there is no
+   * other.
+   */
+  Connection pick(Operation operation, Connection avoid) {
+    if (usable.isEmpty()) {
+      return null;
+    }
+    int turn =
+        Math.floorMod(operation instanceof Waiter ? acquireTurn++ : otherTurn++, usable.size());
+    return usable.get(usable.get(turn) == avoid ? (turn + 1) % usable.size() : turn);
+  }
+
+  Connection pickOrDial(Operation operation, Connection avoid) {
+    if (generations.fallBackTo(reachableGeneration())) {
+      refresh();
+    }
+    if (usable.isEmpty()) {
+      links.forEach(Link::hurry);
+    }
+    return pick(operation, avoid);
+  }
+
+  long linksFailedSince(long instant) {
+    return links.stream()
+        .filter(link -> link.connection == null && link.failedAt >= instant)
+        .count();
+  }
+
+  void connected(Connection fresh, String activeAddress) {
+    fresh.link.connected(fresh);
+    open.add(fresh);
+    core.reactor.log(Level.DEBUG, "connected to the lock server " + fresh.link.address);
+    List<Connection> stale = new ArrayList<>();
+    if (fresh.active) {
+      stale.addAll(report(fresh.link.address, fresh.generation));
+      stale.addAll(busy(other -> losesTie(other, fresh)));
+      generations.confirm(fresh.generation);
+      foundActive(fresh);
+    } else if (!activeAddress.equals("?")
+        && !activeAddress.equals("-")
+        && fresh.generation >= generations.newest()) {
+      stale.addAll(report(activeAddress, fresh.generation));
+      hint(activeAddress);
+    }
+    refresh();
+    stale.forEach(connection -> connection.close(Connection.SUPERSEDED));
+  }
+
+  void disconnected(Connection ended, Exception cause) {
+    open.remove(ended);
+    Link link = ended.link;
+    link.disconnected(ended);
+    if (link.connection != ended) {
+      return;
+    }
+    link.connection = null;
+    link.failure = cause;
+    link.failedAt = core.now();
+    dropHint(link.address);
+    generations.seen(ended.generation);
+    refresh();
+    core.reactor.log(
+        Level.INFO,
+        "lost a connection to the lock server " + link.address + ": " + Link.describe(cause));
+  }
+
+  void dialFailed(Link link) {
+    dropHint(link.address);
+    generations.unreachable(link.address);
+    if (link == extra && link.failedDials >= MAX_EXTRA_DIALS) {
+      dropExtra();
+    }
+    refresh();
+  }
+
+  /** Records that a server redirected a request or was not ready. */
+  void turnedAway(Connection connection, Reply reply) {
+    if (reply.isError()) {
+      connection.link.failure = new IOException(reply.code);
+      return;
+    }
+    connection.link.failure =
+        new IOException("not the active node: redirected to " + Wire.printable(reply.address));
+    connection.markInactive();
+    follow(connection, reply.address);
+    refresh();
+  }
+
+  /** Applies a notice that names the active node, or asks for a new connection with "-". */
+  void noticed(Connection connection, String address, long generation) {
+    if (address.equals("-")) {
+      connection.link.replace(connection);
+      return;
+    }
+    boolean namesOther = !address.equals(connection.link.address);
+    if (namesOther) {
+      connection.markInactive();
+    }
+    List<Connection> stale = report(address, generation);
+    if (generation >= generations.newest()) {
+      follow(connection, address);
+    }
+    refresh();
+    // This connection stays open for its remaining replies, but its waiting acquires get none.
+    stale.stream()
+        .filter(other -> other != connection)
+        .forEach(other -> other.close(Connection.SUPERSEDED));
+    if (namesOther || generation != connection.generation) {
+      connection.failCalls(call -> call.op() == 'A');
+    }
+  }
+
+  /** Records that a supposed standby has executed a request. */
+  void provedActive(Connection connection) {
+    connection.active = true;
+    connection.generation = generations.newest();
+    foundActive(connection);
+    refresh();
+  }
+
+  LockUnavailableException unavailable() {
+    Map<String, String> texts = new LinkedHashMap<>();
+    Exception cause = null;
+    for (Link link : links) {
+      if (link.failure == null) {
+        texts.putIfAbsent(
+            link.address, link.connection == null ? "not connected yet" : Connection.LATE);
+      } else {
+        texts.put(link.address, Link.describe(link.failure));
+        cause = cause instanceof LockRefusedException ? cause : link.failure;
+      }
+    }
+    StringJoiner failures = new StringJoiner("; ");
+    texts.forEach((address, text) -> failures.add(address + ": " + text));
+    return new LockUnavailableException(failures.toString(), cause);
+  }
+
+  void close() {
+    usable = List.of();
+    links.forEach(Link::stop);
+    List.copyOf(open).forEach(connection -> connection.close("the client is closed"));
+    waker.cancel();
+    hintExpiry.cancel();
+  }
+
+  /**
+   * Records a generation. If it is new, returns the busy connections to other nodes, which may
+   * never reply.
+   */
+  private List<Connection> report(String address, long generation) {
+    return generations.report(address, generation)
+        ? busy(other -> !other.link.address.equals(address))
+        : List.of();
+  }
+
+  private List<Connection> busy(Predicate<Connection> chosen) {
+    return open.stream().filter(Connection::hasPending).filter(chosen).toList();
+  }
+
+  /**
+   * In a partition two nodes can be active in one generation. Clients agree on the smaller address.
+   */
+  private static boolean losesTie(Connection one, Connection other) {
+    return one.active
+        && one.generation == other.generation
+        && one.link.address.compareTo(other.link.address) > 0;
+  }
+
+  private void foundActive(Connection connection) {
+    core.replay.startIfNeeded(connection);
+    searching.addAll(pausing);
+    pausing.clear();
+  }
+
+  private void follow(Connection connection, String address) {
+    Link link = connection.link;
+    if (!address.equals(link.address)) {
+      hint(address);
+      return;
+    }
+    link.replace(connection);
+    connection.drain();
+    if (link.connection == connection) {
+      link.connection = null;
+    }
+  }
+
+  /** Directs requests to an address that a server named, unless an active node is connected. */
+  private void hint(String address) {
+    if (reachableGeneration() >= generations.newest()) {
+      return;
+    }
+    hinted = address;
+    hintExpiry.cancel();
+    List<Link> known = links.stream().filter(link -> link.address.equals(address)).toList();
+    if (known.stream().anyMatch(link -> link.connection != null)) {
+      return;
+    }
+    if (!known.isEmpty()) {
+      known.forEach(Link::hurry);
+    } else if (Addresses.isDialable(address)) {
+      addExtra(address);
+    } else {
+      generations.unreachable(address);
+      return;
+    }
+    hintExpiry.after(Math.min(HINT_TIMEOUT, core.settings.dialTimeout()));
+  }
+
+  private void dropHint(String address) {
+    if (hinted.equals(address)) {
+      hinted = "";
+      hintExpiry.cancel();
+    }
+  }
+
+  private void addExtra(String address) {
+    dropExtra();
+    // Limit the dial rate, in case a server names many addresses in quick succession.
+    if (extraFirstDial <= core.now()) {
+      extraFirstDial = Math.max(core.now(), extraFirstDial + Link.URGENT_REDIAL);
+    }
+    extra = new Link(core, address, extraFirstDial);
+    links.add(extra);
+  }
+
+  private void dropExtra() {
+    if (extra != null) {
+      links.remove(extra);
+      extra.stop();
+      extra = null;
+    }
+  }
+
+  /** Returns the newest generation among the connected active nodes, or -1. */
+  private long reachableGeneration() {
+    long newest = -1;
+    for (Connection connection : current(c -> c.active)) {
+      newest = Math.max(newest, connection.generation);
+    }
+    return newest;
+  }
+
+  private List<Connection> current(Predicate<Connection> chosen) {
+    List<Connection> found = new ArrayList<>();
+    for (Link link : links) {
+      if (link.connection != null && chosen.test(link.connection)) {
+        found.add(link.connection);
+      }
+    }
+    return found;
+  }
+
+  private void refresh() {
+    usable = best();
+    waker.after(0);
+  }
+
+  /**
+   * Prefers the active node, then the hinted address, then the standbys, because one may have
+   * become active.
+   */
+  private List<Connection> best() {
+    List<Connection> active = current(c -> c.active && c.generation >= generations.newest());
+    if (!active.isEmpty()) {
+      String smallest = Collections.min(active.stream().map(c -> c.link.address).toList());
+      active.removeIf(c -> !c.link.address.equals(smallest));
+      return active;
+    }
+    List<Connection> named = current(c -> !c.active && c.link.address.equals(hinted));
+    return named.isEmpty() && hintExpiry.due() == Timer.NEVER ? current(c -> !c.active) : named;
+  }
+
+  private void wake() {
+    for (Operation operation : List.copyOf(searching)) {
+      if (searching.contains(operation)) {
+        operation.search();
+      }
+    }
+  }
+}

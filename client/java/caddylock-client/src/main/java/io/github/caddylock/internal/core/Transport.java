@@ -1,0 +1,24 @@
+package io.github.caddylock.internal.core;
+
+/** Carries lines to one server. Its methods neither block nor call the listener. */
+public interface Transport {
+  /** Queues a line, given without its LF. */
+  void write(String line);
+
+  /** Stops the dial or closes the connection. The listener hears nothing more. */
+  void close();
+
+  /** Receives the events of a transport, under the reactor's mutex. */
+  interface Listener {
+    /** Reports that lines may now be written. */
+    void opened();
+
+    /** Delivers a line without its ending. */
+    void received(String line);
+
+    /**
+     * Reports that the dial failed or the connection broke. The listener must close the transport.
+     */
+    void failed(Exception cause);
+  }
+}

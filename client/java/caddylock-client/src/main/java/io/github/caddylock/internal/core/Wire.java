@@ -1,0 +1,83 @@
+package io.github.caddylock.internal.core;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.github.caddylock.LockOptions;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** The fields of the lock protocol. */
+public final class Wire {
+  /** The greatest length of a line in bytes, including its LF. */
+  public static final int MAX_LINE = 4096;
+
+  /** Tags from 10^19, unsigned, mark a renewal that stands for a release. */
+  static final long FINAL_TAGS = Long.parseUnsignedLong("10000000000000000000");
+
+  private static final int MAX_KEY = 1024;
+  private static final Pattern TIME = Pattern.compile("(\\d{1,10})(?:\\.(\\d{1,3}))?");
+
+  private Wire() {}
+
+  /** Rejects a key that the protocol cannot carry. */
+  public static void checkKey(String key) {
+    if (Objects.requireNonNull(key, "key").isEmpty()) {
+      throw new IllegalArgumentException("the key is empty; write a name such as reports/daily");
+    }
+    for (int i = 0; i < key.length(); ) {
+      int c = key.codePointAt(i);
+      // An unpaired surrogate would be sent as "?", and lock another key.
+      if (c == 0 || c == '\r' || c == '\n' || Character.getType(c) == Character.SURROGATE) {
+        throw new IllegalArgumentException(
+            "the key contains U+%04X; write it without NUL, CR, LF and unpaired surrogates"
+                .formatted(c));
+      }
+      i += Character.charCount(c);
+    }
+    if (key.length() > MAX_KEY / 3 && key.getBytes(UTF_8).length > MAX_KEY) {
+      throw new IllegalArgumentException(
+          "the key is " + key.getBytes(UTF_8).length + " bytes long; write at most " + MAX_KEY);
+    }
+  }
+
+  /** Formats nanoseconds as seconds, rounded up to the millisecond. */
+  public static String time(long nanos) {
+    long millis = (nanos + Timer.MILLISECOND - 1) / Timer.MILLISECOND;
+    String seconds = Long.toString(millis / 1000);
+    return millis % 1000 == 0
+        ? seconds
+        : seconds + "." + Long.toString(1000 + millis % 1000).substring(1);
+  }
+
+  /** Parses seconds with up to three decimals. */
+  public static Duration parseTime(String text) {
+    Matcher time = TIME.matcher(text);
+    if (!time.matches()) {
+      throw new IllegalArgumentException("not a time: " + text);
+    }
+    String millis = (Objects.toString(time.group(2), "") + "000").substring(0, 3);
+    return Duration.ofMillis(Long.parseLong(time.group(1) + millis));
+  }
+
+  static String waitField(long nanos) {
+    if (nanos == Timer.NEVER) {
+      return "0";
+    }
+    return nanos <= 0 ? "try" : time(nanos);
+  }
+
+  static String limitSuffix(int limit) {
+    return switch (limit) {
+      case 1 -> "";
+      case LockOptions.UNLIMITED -> "/*";
+      default -> "/" + limit;
+    };
+  }
+
+  /** Shortens text from a server and makes it safe for a log. */
+  static String printable(String text) {
+    return text.substring(0, Math.min(text.length(), 200)).replaceAll("\\p{C}", "?");
+  }
+}

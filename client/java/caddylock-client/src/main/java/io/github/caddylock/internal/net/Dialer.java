@@ -1,0 +1,83 @@
+package io.github.caddylock.internal.net;
+
+import io.github.caddylock.internal.config.Addresses;
+import io.github.caddylock.internal.config.Tls;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.SocketAddress;
+import java.net.StandardProtocolFamily;
+import java.net.StandardSocketOptions;
+import java.net.UnixDomainSocketAddress;
+import java.nio.channels.ClosedChannelException;
+import java.nio.channels.SocketChannel;
+import java.util.concurrent.TimeUnit;
+
+/** Opens one connection with blocking calls. Another thread can abort it. */
+final class Dialer {
+  private final String address;
+  private final Tls tls;
+  private final long timeout;
+  private volatile SocketChannel socket;
+  private volatile boolean closed;
+
+  Dialer(String address, Tls tls, long timeout) {
+    this.address = address;
+    this.tls = tls;
+    this.timeout = timeout;
+  }
+
+  /** Returns a connected stream that no longer blocks. */
+  ByteStream dial() throws IOException {
+    if (Addresses.isUnix(address)) {
+      adopt(SocketChannel.open(StandardProtocolFamily.UNIX));
+      socket.connect(UnixDomainSocketAddress.of(Addresses.path(address)));
+    } else {
+      connectTcp();
+    }
+    ByteStream stream =
+        tls == null ? new ByteStream(socket) : TlsStream.handshake(socket, tls.newEngine(address));
+    socket.configureBlocking(false);
+    return stream;
+  }
+
+  void close() {
+    closed = true;
+    try {
+      if (socket != null) {
+        socket.close();
+      }
+    } catch (IOException ignored) {
+      // The descriptor is freed nevertheless.
+    }
+  }
+
+  /** Gives each IP address of the host a share of the timeout, because one may be silent. */
+  private void connectTcp() throws IOException {
+    InetAddress[] candidates = InetAddress.getAllByName(Addresses.host(address));
+    long share = TimeUnit.NANOSECONDS.toMillis(timeout) / candidates.length + 1;
+    for (int i = 0; ; i++) {
+      boolean last = i == candidates.length - 1;
+      adopt(SocketChannel.open());
+      try {
+        socket.setOption(StandardSocketOptions.TCP_NODELAY, true);
+        SocketAddress target = new InetSocketAddress(candidates[i], Addresses.port(address));
+        socket.socket().connect(target, last ? 0 : (int) Math.min(share, Integer.MAX_VALUE));
+        return;
+      } catch (IOException failure) {
+        socket.close();
+        if (last) {
+          throw failure;
+        }
+      }
+    }
+  }
+
+  private void adopt(SocketChannel opened) throws IOException {
+    socket = opened;
+    if (closed) {
+      opened.close();
+      throw new ClosedChannelException();
+    }
+  }
+}

@@ -1,0 +1,105 @@
+package io.github.caddylock.internal.net;
+
+import java.io.EOFException;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.SocketChannel;
+import java.security.GeneralSecurityException;
+import javax.net.ssl.SSLEngine;
+import javax.net.ssl.SSLEngineResult;
+import javax.net.ssl.SSLException;
+
+/** The bytes of a TLS connection. */
+final class TlsStream extends ByteStream {
+  private final SSLEngine engine;
+  private final ByteBuffer nothing = ByteBuffer.allocate(0);
+  private final ByteBuffer incoming;
+  private final ByteBuffer outgoing;
+
+  private TlsStream(SocketChannel socket, SSLEngine engine) {
+    super(socket);
+    this.engine = engine;
+    incoming = ByteBuffer.allocate(engine.getSession().getPacketBufferSize());
+    outgoing = ByteBuffer.allocate(engine.getSession().getPacketBufferSize()).flip();
+  }
+
+  /** Runs the handshake on a blocking socket. */
+  static TlsStream handshake(SocketChannel socket, SSLEngine engine) throws IOException {
+    TlsStream stream = new TlsStream(socket, engine);
+    ByteBuffer unused = ByteBuffer.allocate(READ_BUFFER); // A lock server never speaks first.
+    try {
+      engine.beginHandshake();
+      stream.write(stream.nothing);
+      while (engine.getHandshakeStatus() != SSLEngineResult.HandshakeStatus.NOT_HANDSHAKING) {
+        stream.read(unused);
+      }
+    } catch (IOException failure) {
+      boolean isCertificate = failure.getCause() instanceof GeneralSecurityException;
+      String problem =
+          isCertificate
+              ? "cannot verify the server's TLS certificate: "
+              : "the TLS handshake failed, and the server may not speak TLS: ";
+      throw new IOException(problem + failure.getMessage(), failure);
+    }
+    return stream;
+  }
+
+  @Override
+  void read(ByteBuffer into) throws IOException {
+    super.read(incoming);
+    incoming.flip();
+    try {
+      SSLEngineResult result;
+      do {
+        result = checked(engine.unwrap(incoming, into));
+        write(nothing); // A handshake message or a key update may need an answer.
+      } while (result.bytesConsumed() > 0 && incoming.hasRemaining());
+    } finally {
+      incoming.compact();
+    }
+  }
+
+  @Override
+  boolean write(ByteBuffer from) throws IOException {
+    while (super.write(outgoing)) {
+      if (!from.hasRemaining()
+          && engine.getHandshakeStatus() != SSLEngineResult.HandshakeStatus.NEED_WRAP) {
+        return true;
+      }
+      if (checked(wrap(from)).bytesProduced() == 0) {
+        return !from.hasRemaining();
+      }
+    }
+    return false;
+  }
+
+  @Override
+  void finish() throws IOException {
+    engine.closeOutbound();
+    wrap(nothing);
+    super.write(outgoing);
+  }
+
+  private SSLEngineResult wrap(ByteBuffer from) throws SSLException {
+    try {
+      return engine.wrap(from, outgoing.clear());
+    } finally {
+      outgoing.flip();
+    }
+  }
+
+  private SSLEngineResult checked(SSLEngineResult result) throws IOException {
+    if (result.getStatus() == SSLEngineResult.Status.CLOSED) {
+      throw new EOFException(SERVER_CLOSED);
+    }
+    if (result.getStatus() == SSLEngineResult.Status.BUFFER_OVERFLOW) {
+      throw new SSLException("a TLS record is too large");
+    }
+    for (Runnable task = engine.getDelegatedTask();
+        task != null;
+        task = engine.getDelegatedTask()) {
+      task.run();
+    }
+    return result;
+  }
+}

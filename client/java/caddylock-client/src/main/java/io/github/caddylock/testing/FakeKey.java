@@ -1,0 +1,108 @@
+package io.github.caddylock.testing;
+
+import io.github.caddylock.internal.core.Reactor;
+import io.github.caddylock.internal.core.Timer;
+import io.github.caddylock.internal.core.Wire;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.function.Consumer;
+import java.util.function.LongSupplier;
+
+/** The holders and the queue of one key in the fake. */
+final class FakeKey {
+  /** An acquire. {@code onEnd} receives its token, or 0 after a timeout. */
+  record Request(String id, String clientName, long lease, int limit, Consumer<Long> onEnd) {}
+
+  private record Hold(Request request, long since, Timer expiry) {}
+
+  private final Reactor reactor;
+  private final LongSupplier tokens;
+  private final TreeMap<Long, Hold> holders = new TreeMap<>();
+  private final List<Request> queue = new ArrayList<>();
+
+  FakeKey(Reactor reactor, LongSupplier tokens) {
+    this.reactor = reactor;
+    this.tokens = tokens;
+  }
+
+  void acquire(Request request, long wait) {
+    queue.add(request);
+    grantWaiters();
+    new Timer(reactor, () -> timeOut(request)).after(wait);
+  }
+
+  void cancel(String id) {
+    queue.removeIf(request -> request.id.equals(id));
+    holders.values().removeIf(hold -> hold.request.id.equals(id));
+    grantWaiters();
+  }
+
+  /** Returns the error code for a token that does not hold the key. */
+  Optional<String> refusal(long token) {
+    return holders.containsKey(token)
+        ? Optional.empty()
+        : Optional.of(holders.isEmpty() ? "not-held" : "taken");
+  }
+
+  void renew(long token, long lease) {
+    holders.get(token).expiry.after(lease);
+  }
+
+  void release(long token) {
+    Optional.ofNullable(holders.remove(token)).ifPresent(hold -> hold.expiry.cancel());
+    grantWaiters();
+  }
+
+  void releaseAll() {
+    List.copyOf(holders.keySet()).forEach(this::release);
+  }
+
+  /** Returns the fields of a Q reply. */
+  String status() {
+    long left =
+        holders.values().stream()
+            .mapToLong(hold -> hold.expiry.due() - reactor.now())
+            .max()
+            .orElse(0);
+    return (holders.isEmpty() ? 0 : holders.lastKey()) + " " + Wire.time(left) + " " + queue.size();
+  }
+
+  /** Returns the fields of a W reply. */
+  String oldestHolder() {
+    if (holders.isEmpty()) {
+      return "0 0 0 -";
+    }
+    Hold oldest = holders.firstEntry().getValue();
+    return "%s %s %s %s"
+        .formatted(
+            holders.firstKey(),
+            holders.size(),
+            Wire.time(reactor.now() - oldest.since),
+            oldest.request.clientName);
+  }
+
+  private void timeOut(Request request) {
+    if (queue.remove(request)) {
+      request.onEnd.accept(0L);
+      grantWaiters();
+    }
+  }
+
+  private void grantWaiters() {
+    while (!queue.isEmpty() && admits(queue.get(0))) {
+      Request request = queue.remove(0);
+      long token = tokens.getAsLong();
+      holders.put(
+          token, new Hold(request, reactor.now(), new Timer(reactor, () -> release(token))));
+      renew(token, request.lease);
+      request.onEnd.accept(token);
+    }
+  }
+
+  private boolean admits(Request request) {
+    return holders.size() < request.limit
+        && holders.values().stream().allMatch(hold -> holders.size() < hold.request.limit);
+  }
+}

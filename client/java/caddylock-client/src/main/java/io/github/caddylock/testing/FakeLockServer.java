@@ -1,0 +1,114 @@
+package io.github.caddylock.testing;
+
+import io.github.caddylock.LockClient;
+import io.github.caddylock.LockUnavailableException;
+import io.github.caddylock.internal.Client;
+import io.github.caddylock.internal.config.ClientId;
+import io.github.caddylock.internal.config.Durations;
+import io.github.caddylock.internal.config.Settings;
+import io.github.caddylock.internal.core.Core;
+import io.github.caddylock.internal.core.Transport;
+import io.github.caddylock.internal.core.VirtualReactor;
+import io.github.caddylock.internal.core.Wire;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * A lock server in memory, with a clock that the test moves. Its clients run the real client's code
+ * without sockets or threads. It has no limits or access rules, and is thread-safe.
+ *
+ * <pre>{@code
+ * try (FakeLockServer server = new FakeLockServer()) {
+ *   Lock lock = server.client().acquire("report", LockOptions.defaults().withoutRenewal());
+ *   server.advance(Duration.ofSeconds(30));
+ *   assertFalse(lock.isHeld());
+ * }
+ * }</pre>
+ *
+ * <p>Waits pass only in {@link #advance}, so wait with {@link LockClient#acquireAsync} or on
+ * another thread. Listeners and futures run before the call that causes them returns, on its
+ * thread.
+ */
+public final class FakeLockServer implements AutoCloseable {
+  /** Connections never fail here, and pings would only slow down long advances. */
+  private static final long TIMEOUT = TimeUnit.DAYS.toNanos(1);
+
+  private final Map<String, FakeKey> keys = new HashMap<>();
+  private final Map<Core, LockClient> clients = new LinkedHashMap<>();
+  private final VirtualReactor reactor =
+      new VirtualReactor() {
+        @Override
+        protected Transport dial(String clientName, Transport.Listener listener) {
+          return new FakeSession(this, clientName, listener, FakeLockServer.this::key);
+        }
+      };
+
+  /** As large as real tokens, so that tests notice a conversion to int or double. */
+  private long lastToken = 1L << 60;
+
+  private boolean reachable = true;
+
+  /** Creates a server on which all keys are free. */
+  public FakeLockServer() {}
+
+  /** Returns a new client with the name "test". */
+  public LockClient client() {
+    return client("test");
+  }
+
+  /** Returns a new client. Its name has no host. */
+  public LockClient client(String name) {
+    ClientId id = ClientId.create(name, "");
+    Settings settings =
+        new Settings(List.of(id.name()), id, "", TIMEOUT, TIMEOUT, TIMEOUT, TIMEOUT);
+    return reactor.get(
+        () -> {
+          Core core = new Core(reactor, settings);
+          core.stageOutage(!reachable);
+          clients.put(core, new Client(reactor, core, id.name(), () -> {}));
+          return clients.get(core);
+        });
+  }
+
+  /**
+   * Moves the clock of the server and its clients. Renewals, expiries and timeouts happen in order.
+   */
+  public void advance(Duration time) {
+    reactor.advance(Durations.notNegative("time", time).toNanos());
+  }
+
+  /**
+   * Ends all locks on a key, as an operator can. Each holder learns of the loss at its next renewal
+   * or its release.
+   */
+  public void forceRelease(String key) {
+    Wire.checkKey(key);
+    reactor.run(() -> key(key).releaseAll());
+  }
+
+  /**
+   * Begins or ends an outage. During one, waiting acquires and all requests fail at once with
+   * {@link LockUnavailableException}. Locks are lost when their leases pass.
+   */
+  public void setReachable(boolean reachable) {
+    reactor.run(
+        () -> {
+          this.reachable = reachable;
+          clients.keySet().forEach(core -> core.stageOutage(!reachable));
+        });
+  }
+
+  /** Closes all clients. */
+  @Override
+  public void close() {
+    reactor.get(() -> List.copyOf(clients.values())).forEach(LockClient::close);
+  }
+
+  private FakeKey key(String name) {
+    return keys.computeIfAbsent(name, unused -> new FakeKey(reactor, () -> ++lastToken));
+  }
+}

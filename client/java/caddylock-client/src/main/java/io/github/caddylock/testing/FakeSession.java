@@ -1,0 +1,124 @@
+package io.github.caddylock.testing;
+
+import io.github.caddylock.LockOptions;
+import io.github.caddylock.internal.core.Reactor;
+import io.github.caddylock.internal.core.Timer;
+import io.github.caddylock.internal.core.Transport;
+import io.github.caddylock.internal.core.Wire;
+import java.util.Optional;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.function.Function;
+
+/**
+ * The fake's side of a connection. It understands the requests that this client sends on a healthy
+ * network.
+ */
+final class FakeSession implements Transport {
+  private final Reactor reactor;
+  private final String clientName;
+  private final Listener listener;
+  private final Function<String, FakeKey> keys;
+  private String clientId;
+  private boolean closed;
+
+  FakeSession(
+      Reactor reactor, String clientName, Listener listener, Function<String, FakeKey> keys) {
+    this.reactor = reactor;
+    this.clientName = clientName;
+    this.listener = listener;
+    this.keys = keys;
+    soon(listener::opened);
+  }
+
+  @Override
+  public void write(String line) {
+    soon(() -> serve(line));
+  }
+
+  @Override
+  public void close() {
+    closed = true;
+  }
+
+  private void serve(String line) {
+    switch (line.charAt(0)) {
+      case 'H' -> {
+        clientId = line.split(" ")[1];
+        reply("H lock/1 active - 1");
+      }
+      case 'A' -> acquire(line.split(" ", 4));
+      case 'R' -> withToken(line.split(" ", 3), FakeKey::release);
+      case 'K' -> keep(line.split(" ", 4));
+      case 'C' -> {
+        String[] fields = line.split(" ", 3);
+        keys.apply(fields[2]).cancel(clientId + "#" + fields[1]);
+        reply(line);
+      }
+      case 'Q' -> {
+        String[] fields = line.split(" ", 2);
+        reply(fields[0], keys.apply(fields[1]).status(), fields[1]);
+      }
+      default -> reply(line);
+    }
+  }
+
+  private void acquire(String[] fields) {
+    String[] lease = (fields[1] + "/1").split("/");
+    int limit = lease[1].equals("*") ? LockOptions.UNLIMITED : Integer.parseInt(lease[1]);
+    long wait =
+        switch (fields[2]) {
+          case "try" -> 0;
+          case "0" -> Timer.NEVER;
+          default -> nanos(fields[2]);
+        };
+    Consumer<Long> onEnd =
+        token -> reply(token == 0 ? "T" + tag(fields) : fields[0] + " " + token, fields[3]);
+    keys.apply(fields[3])
+        .acquire(
+            new FakeKey.Request(clientId + tag(fields), clientName, nanos(lease[0]), limit, onEnd),
+            wait);
+  }
+
+  private void keep(String[] fields) {
+    if (fields[2].equals("who")) {
+      reply("W" + tag(fields), keys.apply(fields[3]).oldestHolder(), fields[3]);
+    } else {
+      withToken(fields, (key, token) -> key.renew(token, nanos(fields[2])));
+    }
+  }
+
+  private void withToken(String[] fields, BiConsumer<FakeKey, Long> action) {
+    String name = fields[fields.length - 1];
+    long token = Long.parseLong(fields[1]);
+    Optional<String> refusal = keys.apply(name).refusal(token);
+    if (refusal.isPresent()) {
+      reply("E" + tag(fields), fields[0].substring(0, 1), refusal.get(), name);
+    } else {
+      reply(fields[0], fields[1], name);
+      action.accept(keys.apply(name), token);
+    }
+  }
+
+  private void reply(String... fields) {
+    soon(() -> listener.received(String.join(" ", fields)));
+  }
+
+  private void soon(Runnable action) {
+    Runnable unlessClosed =
+        () -> {
+          if (!closed) {
+            action.run();
+          }
+        };
+    new Timer(reactor, unlessClosed).after(0);
+  }
+
+  private static String tag(String[] fields) {
+    return fields[0].substring(1);
+  }
+
+  private static long nanos(String time) {
+    return Wire.parseTime(time).toNanos();
+  }
+}

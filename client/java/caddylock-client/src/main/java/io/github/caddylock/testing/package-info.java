@@ -1,0 +1,2 @@
+/** A lock server in memory, for tests of code that uses locks. */
+package io.github.caddylock.testing;
