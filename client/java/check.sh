@@ -61,7 +61,7 @@ step_driver() {
 		mkdir -p target
 		scratch=$(mktemp -d "$here/target/driver.XXXXXX")
 		driver_sources | xargs javac -J-XX:TieredStopAtLevel=1 --release 17 -encoding UTF-8 \
-			-Xlint:all -Werror -d "$scratch/classes"
+			-XDstringConcat=inline -Xlint:all -Werror -d "$scratch/classes"
 		jar --create --file "$scratch/driver.jar" --no-compress \
 			--main-class io.github.caddylock.driver.Driver -C "$scratch/classes" .
 		mv "$scratch/driver.jar" "$jar"

@@ -1,0 +1,136 @@
+package io.github.caddylock.driver;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.github.caddylock.Held;
+import io.github.caddylock.Lock;
+import io.github.caddylock.LockClient;
+import io.github.caddylock.LockClientBuilder;
+import io.github.caddylock.LockClientClosedException;
+import io.github.caddylock.LockLostException;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeoutException;
+
+/** Connects the client to the conformance suite. See docs/writing-a-client.md. */
+public final class Driver {
+  /** The error that the body of a scoped form raises on request. */
+  static final class BodyFailure extends Exception {
+    private static final long serialVersionUID = 1;
+  }
+
+  private final Map<String, Thread> calls = new ConcurrentHashMap<>();
+  private final Map<String, CompletableFuture<Boolean>> leaves = new ConcurrentHashMap<>();
+  private final Map<String, Held> locks = new ConcurrentHashMap<>();
+  private volatile LockClient client;
+
+  private Driver() {}
+
+  /** Runs each line of the standard input on a daemon thread. */
+  public static void main(String[] arguments) {
+    Driver driver = new Driver();
+    System.out.println("ready");
+    new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().forEach(driver::start);
+  }
+
+  private void start(String line) {
+    Command command = Command.parse(line);
+    Thread thread = new Thread(() -> System.out.println(command.id() + " " + answer(command)));
+    calls.put(command.id(), thread);
+    leaves.put(command.id(), new CompletableFuture<>());
+    thread.setDaemon(true);
+    thread.start();
+  }
+
+  private String answer(Command command) {
+    try {
+      return "ok" + execute(command);
+    } catch (LockClientClosedException closed) {
+      boolean hadLock = command.has("lock") || locks.containsKey(command.id());
+      return hadLock ? "released" : Answers.of(closed);
+    } catch (Exception failure) {
+      return Answers.of(failure);
+    }
+  }
+
+  private String execute(Command command) throws Exception {
+    String key = command.text("key");
+    String fields = "";
+    switch (command.verb()) {
+      case "open" -> open(command.builder());
+      case "open-env" -> open(LockClient.builder().environment(System.getenv()));
+      case "acquire" -> fields = acquire(command);
+      case "run" -> run(command);
+      case "leave" -> leaves.get(command.text("call")).complete(command.has("fail"));
+      case "cancel" -> calls.get(command.text("call")).interrupt();
+      case "release" -> lock(command).release();
+      case "renew" -> ((Lock) lock(command)).renew(command.time("lease"));
+      case "detach" -> lock(command).detach();
+      case "check" -> {
+        Thread.sleep(command.has("block") ? command.number("block") : 0);
+        lock(command).check();
+      }
+      case "watch" -> {
+        CompletableFuture<LockLostException> loss = new CompletableFuture<>();
+        lock(command).onLost(loss::complete);
+        throw loss.get();
+      }
+      case "release-token" -> client.release(key, command.number("token"));
+      case "renew-token" -> client.renew(key, command.number("token"), command.time("lease"));
+      case "query" -> fields = Answers.of(client.query(key));
+      case "holder" -> fields = Answers.of(client.holder(key));
+      case "close" -> close();
+      default -> throw new UnsupportedOperationException("unknown verb " + command.verb());
+    }
+    return fields;
+  }
+
+  private void open(LockClientBuilder builder) {
+    client = builder.logger(new ErrorLogger()).build();
+  }
+
+  private Held lock(Command command) {
+    return locks.get(command.text("lock"));
+  }
+
+  private String acquire(Command command) throws InterruptedException {
+    Held held =
+        command.has("keys")
+            ? client.acquireAll(command.list("keys"), command.options())
+            : client.acquire(command.text("key"), command.options());
+    locks.put(command.id(), held);
+    return Answers.tokens(held);
+  }
+
+  private void run(Command command) throws Exception {
+    if (command.has("keys")) {
+      client.withLocks(command.list("keys"), command.options(), held -> body(command.id(), held));
+    } else {
+      client.withLock(command.text("key"), command.options(), held -> body(command.id(), held));
+    }
+  }
+
+  private Void body(String id, Held held) throws Exception {
+    locks.put(id, held);
+    System.out.println(id + " entered" + Answers.tokens(held));
+    if (leaves.get(id).get()) {
+      throw new BodyFailure();
+    }
+    return null;
+  }
+
+  private void close() throws InterruptedException, TimeoutException {
+    client.close();
+    for (Thread thread : Thread.getAllStackTraces().keySet()) {
+      if (thread.getName().startsWith("caddylock-")) {
+        thread.join(5000); // On a busy machine, an ending thread can outlast the client's wait.
+        if (thread.isAlive()) {
+          throw new TimeoutException(thread.getName() + " is still running");
+        }
+      }
+    }
+  }
+}
