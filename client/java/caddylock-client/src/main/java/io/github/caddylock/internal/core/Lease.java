@@ -151,6 +151,7 @@ final class Lease {
   private final class Renewal extends Repeatable implements Cancellable {
     private final long wanted;
     private final Outcome<Void> outcome;
+    private long capped;
     private long requested;
     private long oldDeadline;
     private long firstSent;
@@ -162,7 +163,8 @@ final class Lease {
     }
 
     void begin() {
-      requested = Math.max(Math.min(wanted, core.leaseCap()), keepUntil - core.now());
+      capped = Math.min(wanted, core.leaseCap());
+      requested = Math.max(capped, keepUntil - core.now());
       oldDeadline = deadline;
       attemptTimeout =
           Math.max(
@@ -215,7 +217,10 @@ final class Lease {
         deadline = call.sent() + requested;
         wantedEnd = call.sent() + Math.max(wanted, requested);
         boolean renewsAgain = automatic || requested < wanted;
-        renewAt = renewsAgain ? call.sent() + Math.min(wanted, core.leaseCap()) / 3 : Timer.NEVER;
+        renewAt = renewsAgain ? call.sent() + capped / 3 : Timer.NEVER;
+        if (capped > core.leaseCap()) {
+          renewAt = core.now(); // The exit began meanwhile.
+        }
         end(null);
       }
     }

@@ -53,7 +53,8 @@ abstract class Operation {
       abort(obstacle);
       return;
     }
-    Connection connection = preferred != null ? preferred : core.router.pick(this, null);
+    Connection connection =
+        preferred != null && !preferred.isClosed() ? preferred : core.router.pick(this, null);
     if (connection == null) {
       search();
     } else {
