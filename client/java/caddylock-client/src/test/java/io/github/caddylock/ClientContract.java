@@ -1,0 +1,254 @@
+package io.github.caddylock;
+
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofMinutes;
+import static java.time.Duration.ofSeconds;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.function.Executable;
+
+/** The behaviour that the fake shares with a real server. */
+@Timeout(120)
+abstract class ClientContract {
+  static final LockOptions LONG = LockOptions.defaults().withLease(ofMinutes(10));
+
+  LockClient locks;
+  LockClient rival;
+
+  abstract LockClient newClient(String name);
+
+  /** Moves the fake's clock. Real time passes by itself while the test waits. */
+  void pass(Duration time) {}
+
+  @BeforeEach
+  void open() {
+    locks = newClient("mine");
+    rival = newClient("rival");
+  }
+
+  @AfterEach
+  void close() {
+    locks.close();
+    rival.close();
+  }
+
+  void awaitWaiters(String key, int count) throws InterruptedException {
+    while (rival.query(key).waiters() != count) {
+      Thread.sleep(5);
+    }
+  }
+
+  @Test
+  void aReleasePassesTheKeyOnWithAGreaterToken() throws Exception {
+    String key = " größe 🔒 ";
+    Lock first = locks.acquire(key);
+    assertThat(rival.tryAcquire(key)).isEmpty();
+    Future<Lock> second = rival.acquireAsync(key, LONG);
+    awaitWaiters(key, 1);
+    first.releaseAsync().get();
+    first.close();
+    assertThat(second.get().token()).isGreaterThan(first.token());
+    assertThat(first.leaseLeft()).isZero();
+    assertThrows(IllegalStateException.class, first::check);
+  }
+
+  @Test
+  void aWaitTimesOutAndTheHolderCanBeNamed() throws Exception {
+    assertThat(locks.holder("k")).isEmpty();
+    rival.acquire("k");
+    Future<Lock> waiting = locks.acquireAsync("k", LONG.withWait(ofMillis(20)));
+    pass(ofMillis(20));
+    assertThatThrownBy(waiting::get).hasCauseInstanceOf(LockTimeoutException.class);
+    assertThat(locks.holder("k").map(Holder::name)).contains(rival.name());
+  }
+
+  @Test
+  void anExceptionShowsTheCallersStack() {
+    assertThatThrownBy(() -> locks.release("k", 7))
+        .isInstanceOf(LockNotHeldException.class)
+        .hasStackTraceContaining("anExceptionShowsTheCallersStack");
+  }
+
+  @Test
+  void theSmallestLimitAppliesAndAWriterStopsLaterReaders() throws Exception {
+    Lock limited = locks.acquire("k", LONG.withLimit(2));
+    locks.acquire("k", LONG.shared());
+    assertThat(locks.tryAcquire("k", LONG.shared())).isEmpty();
+    limited.release();
+    assertThat(locks.tryAcquire("k", LONG.shared())).isPresent();
+    rival.acquireAsync("k", LONG);
+    awaitWaiters("k", 1);
+    assertThat(locks.tryAcquire("k", LONG.shared())).isEmpty();
+  }
+
+  @Test
+  void severalKeysAreTakenInByteOrderOrNotAtAll() throws Exception {
+    MultiLock both = rival.acquireAll(List.of("🔒", "ｚ"), LONG);
+    assertThat(both.token("ｚ")).isLessThan(both.token("🔒"));
+    assertThrows(
+        LockTimeoutException.class,
+        () -> locks.acquireAll(List.of("ｚ", "a"), LONG.withoutWait().withAtLeast(ofMinutes(10))));
+    assertTrue(rival.acquire("a").isHeld());
+  }
+
+  @Test
+  void aDetachedLockOutlivesItsClientAndObeysItsToken() throws Exception {
+    Lock lock = locks.acquire("k");
+    lock.detach();
+    lock.close();
+    locks.close();
+    rival.renew("k", lock.token(), ofMinutes(10));
+    assertThat(rival.query("k").leaseLeft()).isGreaterThan(ofMinutes(5));
+    assertTrue(assertThrows(LockNotHeldException.class, () -> rival.release("k", 7)).isTaken());
+    rival.releaseAfter("k", lock.token(), ofMinutes(3));
+    assertThat(rival.query("k").leaseLeft()).isBetween(ofMinutes(1), ofMinutes(3));
+    rival.release("k", lock.token());
+    assertFalse(rival.query("k").isHeld());
+  }
+
+  @Test
+  void atLeastOutlastsTheScope() throws Exception {
+    long token = locks.withLock("digest", LONG.withAtLeast(ofMinutes(3)), Lock::token);
+    assertEquals(token, rival.query("digest").token());
+  }
+
+  @Test
+  void aLossInterruptsTheTaskAndLeavesNoInterruptBehind() {
+    LockTask<Lock, Void, RuntimeException> hang =
+        lock -> {
+          pass(ofMillis(100));
+          while (!Thread.currentThread().isInterrupted()) {
+            LockSupport.park();
+          }
+          return null;
+        };
+    LockLostException lost =
+        assertThrows(
+            LockLostException.class,
+            () -> locks.withLock("k", LONG.withAtMost(ofMillis(100)), hang));
+    assertEquals(LockLostException.Reason.HELD_TOO_LONG, lost.reason());
+    assertFalse(Thread.interrupted());
+  }
+
+  @Test
+  void aCheckedExceptionOfTheTaskPassesThrough() throws Exception {
+    LockTask<Lock, Void, IOException> fail =
+        lock -> {
+          throw new IOException();
+        };
+    assertThrows(IOException.class, () -> locks.withLock("k", LONG, fail));
+    assertFalse(rival.query("k").isHeld());
+  }
+
+  @Test
+  void aLossInsideTryWithResourcesDoesNotSuppressItself() {
+    assertThrows(
+        LockLostException.class,
+        () -> {
+          try (Lock lock = locks.acquire("k")) {
+            rival.release("k", lock.token());
+            lock.renew(ofMinutes(1));
+          }
+        });
+  }
+
+  @Test
+  void anInterruptAndAnEndedFutureWithdrawTheirAcquires() throws Exception {
+    rival.acquire("k");
+    FutureTask<Lock> blocked = new FutureTask<>(() -> locks.acquire("k"));
+    Thread thread = new Thread(blocked);
+    thread.start();
+    Future<Lock> cancelled = locks.acquireAsync("k", LONG);
+    CompletableFuture<Lock> timed = locks.acquireAsync("k", LONG);
+    awaitWaiters("k", 3);
+    thread.interrupt();
+    cancelled.cancel(false);
+    timed.orTimeout(0, TimeUnit.SECONDS);
+    assertThatThrownBy(blocked::get).hasCauseInstanceOf(InterruptedException.class);
+    awaitWaiters("k", 0);
+  }
+
+  @Test
+  void anInterruptedThreadStillReleasesAndCloses() throws Exception {
+    Lock lock = locks.acquire("a", LONG);
+    locks.acquire("b", LONG);
+    Thread.currentThread().interrupt();
+    lock.close();
+    locks.close();
+    assertTrue(Thread.interrupted());
+    assertTrue(rival.acquireAll(List.of("a", "b"), LONG).isHeld());
+  }
+
+  @Test
+  void closingEndsLocksWaitersAndLaterCalls() throws Exception {
+    Lock lock = locks.acquire("k");
+    Future<Lock> waiting = locks.acquireAsync("k", LONG);
+    locks.close();
+    assertThrows(LockClientClosedException.class, lock::close);
+    assertThrows(LockClientClosedException.class, () -> locks.query("k"));
+    for (Future<Lock> future : List.of(waiting, locks.acquireAsync("k", LONG))) {
+      assertThatThrownBy(future::get).hasCauseInstanceOf(LockClientClosedException.class);
+    }
+  }
+
+  @Test
+  void aThousandWaitersNeedNoThreads() throws Exception {
+    Lock first = rival.acquire("k");
+    int threads = Thread.activeCount();
+    List<Future<Void>> turns = new ArrayList<>();
+    for (int i = 0; i < 1000; i++) {
+      turns.add(locks.acquireAsync("k", LONG).thenAccept(Lock::close));
+    }
+    awaitWaiters("k", 1000);
+    assertThat(Thread.activeCount()).isLessThan(threads + 10);
+    first.release();
+    for (Future<Void> turn : turns) {
+      turn.get();
+    }
+  }
+
+  @Test
+  void badArgumentsSayWhatToWrite() {
+    List<Executable> calls =
+        List.of(
+            () -> locks.acquire(""),
+            () -> locks.acquireAsync("a\nb", LONG),
+            () -> locks.query("🔒".substring(1)),
+            () -> locks.holder("€".repeat(342)),
+            () -> locks.release("k", -1),
+            () -> locks.acquireAll(List.of(), LONG),
+            () -> locks.acquireAll(List.of("k", "k"), LONG),
+            () -> LONG.withLease(Duration.ZERO),
+            () -> LONG.withWait(Duration.ofNanos(-1)),
+            () -> LONG.withLimit(0),
+            () -> LONG.withAtMost(ofSeconds(1)).withAtLeast(ofSeconds(2)));
+    calls.forEach(
+        call ->
+            assertThat(assertThrows(IllegalArgumentException.class, call))
+                .hasMessageContaining("; write"));
+  }
+
+  @Test
+  void hugeDurationsDoNotOverflow() throws Exception {
+    Duration huge = ofSeconds(Long.MAX_VALUE);
+    assertTrue(locks.acquire("k", LONG.withWait(huge).withAtMost(huge)).isHeld());
+  }
+}

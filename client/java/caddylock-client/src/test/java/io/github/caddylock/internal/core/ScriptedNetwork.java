@@ -1,0 +1,100 @@
+package io.github.caddylock.internal.core;
+
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+
+/** A network in virtual time, on which the test plays the server. It answers only hellos. */
+final class ScriptedNetwork extends VirtualReactor {
+  /** The address and the millisecond of each dial, as "a:1@200". */
+  final List<String> dials = new ArrayList<>();
+
+  /** The requests, without their tags, hellos and pings. */
+  final List<String> requests = new ArrayList<>();
+
+  /** The role, active address and generation of each reachable address. */
+  final Map<String, String> hellos = new HashMap<>();
+
+  final List<Peer> peers = new ArrayList<>();
+  boolean suspended;
+
+  /** Added to the clock without firing timers, as in a pause of the JVM. */
+  long pause;
+
+  private Peer lastPeer;
+  private String lastTag;
+
+  /** Answers the last request. "#" stands for its tag. */
+  void reply(String line) {
+    run(() -> lastPeer.listener.received(line.replace("#", lastTag)));
+  }
+
+  String lastRequest() {
+    return requests.get(requests.size() - 1);
+  }
+
+  void cut(String address) {
+    hellos.remove(address);
+    run(
+        () ->
+            peers.stream()
+                .filter(peer -> peer.address.equals(address))
+                .toList()
+                .forEach(peer -> peer.listener.failed(new IOException("reset"))));
+  }
+
+  @Override
+  public long now() {
+    return super.now() + pause;
+  }
+
+  @Override
+  protected boolean wasSuspended() {
+    boolean result = suspended;
+    suspended = false;
+    return result;
+  }
+
+  @Override
+  protected Transport dial(String address, Transport.Listener listener) {
+    dials.add(address + "@" + now() / Timer.MILLISECOND);
+    new Timer(
+            this,
+            hellos.containsKey(address)
+                ? listener::opened
+                : () -> listener.failed(new IOException("refused")))
+        .after(0);
+    Peer peer = new Peer(address, listener);
+    peers.add(peer);
+    return peer;
+  }
+
+  final class Peer implements Transport {
+    private final String address;
+    private final Listener listener;
+
+    Peer(String address, Listener listener) {
+      this.address = address;
+      this.listener = listener;
+    }
+
+    @Override
+    public void write(String line) {
+      if (line.startsWith("H")) {
+        new Timer(ScriptedNetwork.this, () -> listener.received("H lock/1 " + hellos.get(address)))
+            .after(0);
+      } else if (!line.startsWith("P")) {
+        lastPeer = this;
+        lastTag = line.substring(1, line.indexOf(' '));
+        requests.add(line.replaceFirst("#\\d+", ""));
+      }
+    }
+
+    @Override
+    public void close() {
+      peers.remove(this);
+    }
+  }
+}
