@@ -1,0 +1,128 @@
+"""Validation of the arguments of calls. It runs before anything is sent."""
+
+from collections.abc import Iterable
+from datetime import timedelta
+from itertools import pairwise
+from math import inf
+from typing import TypeAlias, TypedDict
+
+from ._core import wire
+
+Duration: TypeAlias = float | timedelta
+"""A number of seconds, or a timedelta."""
+
+
+class LockOptions(TypedDict, total=False):
+    """The keyword arguments of `lock`, `lock_all`, `acquire` and `acquire_all`."""
+
+    lease: Duration
+    """How long the server keeps the lock without a renewal. The default is 30 seconds."""
+    wait: Duration | None
+    """How long to wait for a held key. 0 tries once. The default, None, waits forever."""
+    renew: bool
+    """False turns off the automatic renewal after each third of the lease."""
+    shared: bool
+    """True tolerates any number of other shared holders, as a reader does."""
+    limit: int | None
+    """The most holders of the key that the lock tolerates, itself included."""
+    at_least: Duration | None
+    """Keeps the key locked for this time after the grant, even after a release or a crash."""
+    at_most: Duration | None
+    """Releases the key this long after the grant. The lock then counts as lost."""
+    holder_lookup: bool
+    """False saves the round trip that names the holder in a `LockTimeout`."""
+
+
+class Terms:
+    """Validated `LockOptions`. Times are seconds, and `limit` is the suffix of the lease field."""
+
+    __slots__ = ("at_least", "at_most", "holder_lookup", "lease", "limit", "renew", "wait")
+
+    def __init__(self, options: LockOptions) -> None:
+        if not options.keys() <= LockOptions.__optional_keys__:
+            unknown = min(options.keys() - LockOptions.__optional_keys__)
+            known = ", ".join(LockOptions.__annotations__)
+            raise TypeError(f"unknown lock option {unknown!r}; use one of {known}")
+        wait, least, most = options.get("wait"), options.get("at_least"), options.get("at_most")
+        self.lease = seconds("lease", options.get("lease", 30))
+        self.wait = inf
+        if wait is not None:
+            self.wait = seconds("wait", wait, zero="0 to try once, None to wait forever")
+        self.at_least = 0.0 if least is None else seconds("at_least", least)
+        self.at_most = inf if most is None else seconds("at_most", most)
+        if self.at_least > self.at_most:
+            raise ValueError(f"at_least ({least}) exceeds at_most ({most}); write a shorter one")
+        self.limit = _limit(_flag("shared", options.get("shared", False)), options.get("limit"))
+        self.renew = _flag("renew", options.get("renew", True))
+        self.holder_lookup = _flag("holder_lookup", options.get("holder_lookup", True))
+
+
+def seconds(name: str, value: object, *, zero: str = "") -> float:
+    """Return a duration within the protocol's range. `zero` allows 0 and explains it."""
+    if isinstance(value, timedelta):
+        value = value.total_seconds()
+    if isinstance(value, bool) or not isinstance(value, (int, float)):
+        raise TypeError(f"{name} is {value!r}; write a number of seconds or a timedelta")
+    if value > 0:
+        return max(wire.MIN_TIME, min(value, wire.MAX_TIME))
+    if zero and value == 0:
+        return 0.0
+    others = f"{zero}, or " if zero else ""
+    raise ValueError(f"{name} is {value!r}; write {others}a positive number of seconds")
+
+
+def _flag(name: str, value: object) -> bool:
+    if value is True or value is False:
+        return value
+    raise TypeError(f"{name} is {value!r}; write True or False")
+
+
+def _limit(shared: bool, limit: object) -> bytes:
+    if limit is None:
+        return b"/*" if shared else b""
+    if shared:
+        raise ValueError("shared=True means that there is no limit; pass either shared or limit")
+    count = _integer("limit", limit, 1, wire.MAX_LIMIT)
+    return b"/%d" % count if count > 1 else b""
+
+
+def _integer(name: str, value: object, low: int, high: int) -> int:
+    if isinstance(value, bool) or not isinstance(value, int):
+        raise TypeError(f"{name} is {value!r}; write an int")
+    if not low <= value <= high:
+        raise ValueError(f"{name} is {value}; write a number from {low} to {high}")
+    return value
+
+
+def check_token(token: object) -> int:
+    """Return a token that the protocol can carry."""
+    return _integer("token", token, 0, 2**64 - 1)
+
+
+def encode_key(key: object) -> bytes:
+    """Return a key as the protocol carries it."""
+    if not isinstance(key, str):
+        raise TypeError(
+            f"the key is {key!r}; write a str, or use lock_all or acquire_all for several keys"
+        )
+    if not key:
+        raise ValueError("the key is empty; write a name such as 'reports/daily'")
+    encoded = key.encode("utf-8", "surrogateescape")
+    if len(encoded) > wire.MAX_KEY:
+        raise ValueError(f"the key is {len(encoded)} bytes long; use at most {wire.MAX_KEY}")
+    if "\0" in key or "\r" in key or "\n" in key:
+        raise ValueError(f"the key {key!r} contains NUL, CR or LF; remove that character")
+    return encoded
+
+
+def encode_keys(keys: Iterable[str]) -> list[bytes]:
+    """Return the keys sorted by their bytes, as the clients of all languages sort them."""
+    if isinstance(keys, (str, bytes)):
+        raise TypeError(f"keys is {keys!r}; write a list, or use lock or acquire for one key")
+    encoded = sorted(map(encode_key, keys))
+    if not encoded:
+        raise ValueError("the list of keys is empty; pass at least one key")
+    for key, following in pairwise(encoded):
+        if key == following:
+            raise ValueError(f"the key {wire.text(key)!r} is listed twice; list it once")
+    return encoded

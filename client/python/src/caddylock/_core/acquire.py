@@ -1,0 +1,240 @@
+"""Acquiring one key or several."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import inf
+from typing import TYPE_CHECKING
+
+from .._errors import TOO_LONG, LockError, LockTimeout, Unavailable
+from . import wire
+from .connection import Attempt, Connection
+from .history import Abandoned
+from .hold import Hold
+from .operation import Group, Operation
+from .queries import Lookup
+from .release import Cancel, ReleaseHold
+from .renewal import Renewal
+from .request import LATE, Request
+
+if TYPE_CHECKING:
+    from .._arguments import Terms
+    from .core import Core
+
+# An acquire that has waited on a connection for this long treats its break as a new outage.
+_STABLE_AFTER = 1.0
+_CLEANUP_TIMEOUT = 1.0  # A failed acquire waits this long for the server to confirm its cleanup.
+
+
+class Acquisition(Operation):
+    """An operation that ends with `holds`, or else holds nothing."""
+
+    terms: Terms
+    owner: object = None
+    holds: tuple[Hold, ...] = ()
+
+    def withdraw(self) -> list[Operation]:
+        """End the operation, even after its success. Return the cleanups to start."""
+        self.end()
+        holds, self.holds = self.holds, ()
+        for hold in holds:
+            hold.keep_until = -inf  # No work has run.
+        return [ReleaseHold(hold) for hold in holds]
+
+    def fail(self, error: LockError) -> None:
+        if self.ended:
+            return
+        cleanups = self.withdraw()
+        patience = 0 if isinstance(error, Unavailable) else _CLEANUP_TIMEOUT
+        Group(self.core, lambda: cleanups, patience).then(lambda: self.report(error))
+
+    def orphan(self) -> None:
+        Group(self.core, self.withdraw).start()
+
+    def _after(self, step: Operation, proceed: Callable[[], object]) -> None:
+        step.then(lambda: self.ended or proceed())
+
+    def _succeed(self) -> None:
+        if self.terms.at_most < inf:
+            for hold in self.holds:
+                hold.release_at = self.core.now + self.terms.at_most
+                hold.schedule()
+        self.finish()
+
+
+class Acquire(Acquisition, Request):
+    """Acquires one key. All attempts have one tag, so the server sees them as one acquire."""
+
+    kind, verb = b"A", "acquire"
+    wait_until: float | None = None
+    _tag = 0
+    _waits = False  # The current attempt may queue.
+    _decided = False  # The final reply has arrived.
+    _last: Connection | None = None  # It carries the current attempt, or carried the grant.
+
+    def __init__(self, core: Core, key: bytes, terms: Terms, provisional: bool = False) -> None:
+        """A provisional key waits for later ones. It is always renewed, and has no bounds yet."""
+        super().__init__(core, key)
+        self.terms = terms
+        self._provisional = provisional
+        self._lease = terms.lease if provisional else max(terms.lease, terms.at_least)
+
+    def new_tag(self) -> int:
+        return self._tag
+
+    def begin(self) -> None:
+        self._tag = self._tag or next(self.core.tags)
+        if self.wait_until is None:
+            self.wait_until = self.core.now + self.terms.wait
+        super().begin()
+
+    def _send(self, connection: Connection) -> None:
+        self._last = connection
+        super()._send(connection)
+
+    def encode(self, tag: int) -> bytes:
+        wait = max(0, (self.wait_until or 0) - self.core.now)
+        self._waits = wait > 0
+        self.attempt_timeout = wait + self.core.settings.ping_timeout
+        lease = wire.time(self._lease)
+        return b"A#%d %b%b %b %b\n" % (tag, lease, self.terms.limit, wire.wait(wait), self.key)
+
+    def wake(self) -> None:
+        if not self._decided:
+            super().wake()
+
+    def late(self, attempt: Attempt) -> None:
+        attempt.connection.close(LATE)  # The server may still answer pings.
+
+    def discount_attempt(self) -> None:
+        self._last = None
+
+    def unanswered(self, attempt: Attempt) -> None:
+        if attempt.sent + _STABLE_AFTER <= self.core.now < self.reply_by:
+            self.search_start, self.failures = inf, 0
+        super().unanswered(attempt)
+        self.give_up, self._last = self.in_transit, None
+
+    def _record(self) -> Abandoned:
+        return Abandoned(self.key, self._tag, self._lease, self.give_up, self._last)
+
+    def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
+        self._decided = True
+        if reply.kind == b"A":
+            self._granted(int(reply.fields[0]), attempt.not_before)
+            return
+        if reply.kind == b"T" and self.give_up:
+            self.core.history.abandon(self._record())
+            self.give_up = ()  # After a refusal, however, an earlier attempt may still wait.
+        self._last = None
+        lookup = Lookup(attempt.connection, self.key)
+        # An older server reads the limit as part of the lease. It does not know "who" either.
+        maybe_old = reply.code == "bad-lease" and self.terms.limit
+        if maybe_old or (reply.kind == b"T" and self.terms.holder_lookup):
+            self._after(lookup, lambda: self.fail(self._denial(reply, lookup)))
+        else:
+            self.fail(self._denial(reply, lookup))
+
+    def _denial(self, reply: wire.Reply, lookup: Lookup) -> LockError:
+        detail = lookup.too_old()
+        if not detail and reply.code == "bad-lease" and self._lease > self.terms.lease:
+            detail = f"at_least {TOO_LONG}"
+        holder = lookup.holder()
+        waited = f"not granted within {self.terms.wait:g} s: " if self.terms.wait else ""
+        message = f"{self.action()}: {waited}{holder or 'the key is held'}"
+        return self.rejection(reply, detail) or LockTimeout(message, wire.text(self.key), holder)
+
+    def _granted(self, token: int, earliest: float) -> None:
+        terms = self.terms
+        hold = Hold(self.core, self.key, token, terms.lease, terms.renew or self._provisional)
+        hold.owner = self.owner
+        if self.give_up:
+            hold.abandoned = self._record()
+        if terms.at_least and not self._provisional:
+            hold.keep_until = self.core.now + terms.at_least
+        self.holds = (hold,)
+        self.give_up, self._last = (), None
+        if hold.start_lease(self._lease, earliest, self._waits):
+            # A process that was paused while it waited must not work beside the next holder.
+            self._after(Renewal(hold), self._confirmed)
+        else:
+            self._succeed()
+
+    def _confirmed(self) -> None:
+        if not self.holds[0].fate_at(self.core.now):
+            self._succeed()
+            return
+        ReleaseHold(self.holds[0]).start()
+        self.holds, self.in_transit, self._tag, self._decided = (), (), 0, False
+        self.search_start, self.failures = inf, 0
+        self.begin()
+
+    def _succeed(self) -> None:
+        if self._provisional:
+            self.finish()
+        else:
+            super()._succeed()
+
+    def withdraw(self) -> list[Operation]:
+        cleanups = super().withdraw()
+        if self.give_up:
+            self.core.history.abandon(self._record())
+        if self.give_up or self._last:
+            cleanups.append(Cancel(self.core, self._record()))
+        self.give_up, self._last = (), None
+        return cleanups
+
+
+class AcquireAll(Acquisition):
+    """Acquires sorted keys one by one, within one wait."""
+
+    _step: Acquire | None = None
+    _wait_until = inf
+
+    def __init__(self, core: Core, keys: list[bytes], terms: Terms) -> None:
+        super().__init__(core)
+        self.terms = terms
+        self._keys = keys
+
+    def begin(self) -> None:
+        if not self._step:
+            self._wait_until = self.core.now + self.terms.wait
+            self._acquire_next()
+
+    def _acquire_next(self) -> None:
+        key = self._keys[len(self.holds)]
+        self._step = step = Acquire(self.core, key, self.terms, provisional=key != self._keys[-1])
+        step.owner, step.wait_until = self.owner, self._wait_until
+        self._after(step, lambda: self._acquired(step))
+
+    def _acquired(self, step: Acquire) -> None:
+        if step.error:
+            self.fail(step.error)
+            return
+        hold = step.holds[0]
+        self.holds, self._step = (*self.holds, hold), None
+        hold.listen(lambda: self.fail(hold.error(hold.fate)))
+        if self.ended:
+            return
+        if len(self.holds) < len(self._keys):
+            self._acquire_next()
+        elif self.terms.at_least or not self.terms.renew:
+            self._align_with(hold)
+        else:
+            self._succeed()
+
+    def _align_with(self, last: Hold) -> None:
+        """Renew the provisional locks as if they had been granted together with the last."""
+        for hold in self.holds:
+            hold.renews, hold.keep_until = last.renews, last.keep_until
+        renewals = [Renewal(hold) for hold in self.holds[:-1]]
+        self._after(Group(self.core, lambda: renewals), lambda: self._aligned(renewals))
+
+    def _aligned(self, renewals: list[Renewal]) -> None:
+        if error := next((renewal.error for renewal in renewals if renewal.error), None):
+            self.fail(error)
+        else:
+            self._succeed()
+
+    def withdraw(self) -> list[Operation]:
+        return super().withdraw() + (self._step.withdraw() if self._step else [])

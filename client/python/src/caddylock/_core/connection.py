@@ -1,0 +1,216 @@
+"""One pipelined connection: its hello, its pings and the matching of replies."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable
+from math import inf
+from typing import TYPE_CHECKING
+
+from .._errors import rejection
+from . import wire
+
+if TYPE_CHECKING:
+    from .link import Link
+    from .request import Request
+
+_MAX_HELLOS = 10
+_MAX_GRANTS = 1024
+_MAX_GIVEN_UP = 1024  # Forgetting an entry only costs a redundant X.
+
+
+class Attempt:
+    """One transmission of a request."""
+
+    __slots__ = ("connection", "epoch", "not_before", "request", "sent", "tag")
+
+    def __init__(self, request: Request, connection: Connection, tag: int, sent: float) -> None:
+        self.request = request
+        self.connection = connection
+        self.tag = tag
+        self.sent = sent
+        self.epoch = connection.epoch
+        self.not_before = sent  # the earliest instant at which the server can have decided
+
+
+class Connection:
+    """The runner dials it, calls `hello` and `receive`, writes `out`, and closes it on `error`."""
+
+    def __init__(self, link: Link) -> None:
+        self.link = link
+        self.core = core = link.core
+        self.address = link.address
+        self.out: list[bytes] = []
+        self.error: Exception | str = ""
+        self.pending: dict[int, Attempt] = {}
+        self.number = 0
+        self.greeted = False
+        self.active = False
+        self.generation = 0
+        # epoch counts the times that the server said that it is not active. Replies to attempts
+        # from an earlier epoch do not show that it is active again.
+        self.epoch = 0
+        self.draining = False  # It gets no new requests, and closes after its last reply.
+        self.replayed_for = 0
+        self.dial_deadline = core.now + core.settings.dial_timeout
+        self._hellos = 0
+        self._partial = b""
+        self._given_up: set[int] = set()
+        self._grants: deque[bytes] = deque(maxlen=_MAX_GRANTS)  # tells duplicates from strays
+        # A server replies in the order of its decisions, so it decided every further reply
+        # after the newest answered request was sent.
+        self._last_echo = -inf
+        self._ping: tuple[int, float] | None = None  # the oldest one without a reply
+        self._next_ping = self._silence_deadline = inf
+        core.connections[self] = core.changed[self] = None
+        core.timers.set(self, self.dial_deadline)
+
+    def write(self, line: bytes) -> None:
+        """Queue a line for the runner."""
+        self.out.append(line)
+        self.core.changed[self] = None
+
+    def hello(self) -> None:
+        """Name the client, once the transport is up."""
+        self._hellos += 1
+        self.number = next(self.core.connection_numbers)
+        line = f"H {self.core.client_id} {self.number} {self.core.settings.access_token}"
+        self.write(line.rstrip().encode() + b"\n")
+
+    def give_up(self, others: Iterable[Connection]) -> None:
+        """Make the server ignore requests that are still in transit on other connections."""
+        if len(self._given_up) >= _MAX_GIVEN_UP:
+            self._given_up.clear()
+        for other in others:
+            if other is not self and other.number not in self._given_up:
+                self._given_up.add(other.number)
+                self.write(b"X %d\n" % other.number)
+
+    def release_blindly(self, key: bytes, token: int) -> None:
+        """Send a release whose reply does not matter."""
+        self.write(b"R#%d %d %b\n" % (next(self.core.tags), token, key))
+
+    def receive(self, data: bytes) -> None:
+        """Process bytes from the server."""
+        self._silence_deadline = inf
+        lines = (self._partial + data).split(b"\n")
+        self._partial = lines.pop()
+        notices: list[tuple[str, int]] = []
+        try:
+            for line in lines:
+                if not self.error:
+                    self._handle_line(line.removesuffix(b"\r"), notices)
+            if len(self._partial) >= wire.MAX_LINE:
+                raise wire.ProtocolError("a line from the server is too long")
+        except wire.ProtocolError as error:
+            self.close(str(error))
+        # Notices come last, because a node sends its remaining replies after them.
+        for address, generation in notices:
+            self.core.router.notice(self, address, generation)
+
+    def _handle_line(self, line: bytes, notices: list[tuple[str, int]]) -> None:
+        if line[:2] == b"M " and (notice := wire.NOTICE.fullmatch(line)):
+            if self.greeted:
+                notices.append((wire.text(notice[1]), int(notice[2])))
+            return
+        reply = wire.Reply(line)
+        if not self.greeted:
+            self._handle_hello(reply)
+        elif attempt := self.pending.get(reply.tag) if reply.tag else self._oldest_match(reply):
+            self._deliver(attempt, reply)
+        elif reply.kind == b"P" and self._ping and reply.tag == self._ping[0]:
+            self._last_echo, self._ping = max(self._last_echo, self._ping[1]), None
+        elif reply.kind == b"A" and reply.fields[0] not in self._grants:
+            if (token := int(reply.fields[0])) not in self.core.holds:
+                self.release_blindly(reply.key, token)
+
+    def _handle_hello(self, reply: wire.Reply) -> None:
+        if reply.kind == b"H":
+            role, address, generation = reply.fields
+            self.greeted, self.active, self.generation = True, role == b"active", int(generation)
+            self._next_ping = self.core.now + self.core.settings.ping_interval
+            self.core.timers.set(self, self._next_ping)
+            self.link.connected(self, wire.text(address))
+        elif reply.code == "client-in-use" and self._hellos < _MAX_HELLOS:
+            self.hello()  # Another connection with a greater number overtook this one.
+        elif reply.code:
+            detail = "the access token is unknown or has expired" if reply.code == "denied" else ""
+            self.close(rejection("connect", reply.code, detail))
+
+    def _oldest_match(self, reply: wire.Reply) -> Attempt | None:
+        for attempt in self.pending.values():
+            if reply.answers(attempt.request.kind, attempt.request.key):
+                return attempt
+        return None
+
+    def _deliver(self, attempt: Attempt, reply: wire.Reply) -> None:
+        request = attempt.request
+        if not reply.answers(request.kind, request.key):
+            raise wire.ProtocolError("a reply does not match the request with its tag")
+        del self.pending[attempt.tag]
+        if reply.kind == b"A":
+            self._grants.append(reply.fields[0])
+        self._last_echo = attempt.not_before = max(self._last_echo, attempt.sent)
+        if not self.active and attempt.epoch == self.epoch:
+            # An older standby answers bad-lease itself if it cannot parse the request.
+            if not reply.retryable and reply.code != "bad-lease":
+                self.core.router.mark_active(self)
+        request.replied(attempt, reply)
+        if self.draining:
+            self.drain()
+
+    def mark_inactive(self) -> None:
+        """Record that the server is not active."""
+        self.active = False
+        self.epoch += 1
+
+    def drain(self) -> None:
+        """Close the connection once no reply is pending."""
+        self.draining = True
+        self.core.timers.set(self, self.core.now)
+
+    def reroute_acquires(self) -> None:
+        """Resend the waiting acquires, which a former active node never answers."""
+        for attempt in list(self.pending.values()):
+            if attempt.request.kind == b"A":
+                del self.pending[attempt.tag]
+                attempt.request.unanswered(attempt)
+
+    def wake(self) -> None:
+        """Ping, or close a connection that is silent or drained."""
+        core, settings = self.core, self.core.settings
+        if self.error:
+            return
+        if not self.greeted:
+            core.timers.set(self, self.dial_deadline)
+            if core.now >= self.dial_deadline:
+                self.close(f"no connection within {settings.dial_timeout:g} s")
+        elif core.now >= self._silence_deadline:
+            self.close(f"the server was silent for {settings.ping_timeout:g} s after a ping")
+        elif self.draining and not self.pending:
+            self.close("the connection was replaced")
+        else:
+            if core.now >= self._next_ping:
+                self._send_ping()
+            core.timers.set(self, min(self._next_ping, self._silence_deadline))
+
+    def _send_ping(self) -> None:
+        core, tag = self.core, next(self.core.tags)
+        self.write(b"P#%d\n" % tag)
+        self._ping = self._ping or (tag, core.now)
+        self._next_ping = core.now + core.settings.ping_interval
+        self._silence_deadline = min(self._silence_deadline, core.now + core.settings.ping_timeout)
+
+    def close(self, error: Exception | str) -> None:
+        """End the connection and fail its pending attempts."""
+        if self not in self.core.connections:
+            return
+        self.error = error
+        self.core.changed[self] = None
+        self.core.timers.clear(self)
+        self.link.disconnected(self)
+        self.core.connections.pop(self, None)
+        self._grants.clear()
+        pending, self.pending = self.pending, {}
+        for attempt in pending.values():
+            attempt.request.unanswered(attempt)

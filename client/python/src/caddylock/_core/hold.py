@@ -1,0 +1,121 @@
+"""The state of a granted lock."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from math import inf
+from typing import TYPE_CHECKING
+
+from .._errors import CLOSED, NOT_HELD, LockError, LockLost, LockReleased, ReleasedByClose
+from . import wire
+from .release import ReleaseHold
+from .renewal import Renewal
+
+if TYPE_CHECKING:
+    from .connection import Connection
+    from .core import Core
+    from .history import Abandoned
+
+LOSSES = {
+    **NOT_HELD,
+    "expired": "the lease ran out before a server confirmed a renewal",
+    "at-most": "it reached the time of at_most",
+    "forked": "it belongs to the parent of this forked process",
+}
+
+
+class Hold:
+    """A lock from its grant to its end. Any thread may call `fate_at` and `listen`."""
+
+    fate = ""  # "released", "detached", "closed" or one of LOSSES. Callers may set it first.
+    releaser: object = None  # the mark of the only release that may send
+    owner: object = None  # keeps the client from being garbage collected
+    abandoned: Abandoned | None = None
+    keep_until = -inf  # Every lease must reach this instant.
+    release_at = inf
+    renewals: tuple[Renewal, ...] = ()  # Only the first is being sent.
+    in_transit: tuple[Connection, ...] = ()  # They may still carry renewals.
+    shortest_in_transit = inf
+
+    def __init__(self, core: Core, key: bytes, token: int, lease: float, renews: bool) -> None:
+        self.core = core
+        self.key = key
+        self.token = token
+        self.lease = lease
+        self.renews = renews
+        self.deadline = self.renew_at = inf
+        self._listeners: list[Callable[[], object]] = []
+
+    def start_lease(self, lease: float, earliest: float, waited: bool) -> bool:
+        """Start a lease that began between earliest and now. Report whether its end is a guess.
+
+        The two are far apart if the acquire waited on a quiet connection. The lock is then renewed
+        at once to learn its deadline, and until then half of the lease is assumed to remain.
+        """
+        now = self.core.now
+        guessed = waited and now - earliest > lease / 2
+        self.deadline = now + lease / 2 if guessed else earliest + lease
+        if now - earliest > self.lease / 10:
+            self.renew_at = now
+        elif self.renews:
+            self.renew_at = earliest + self.lease / 3
+        self.core.holds[self.token] = self
+        self.schedule()
+        return guessed
+
+    def schedule(self) -> None:
+        """Set the timer after a change of any instant."""
+        if not self.fate:
+            renew_at = inf if self.renewals else self.renew_at
+            self.core.timers.set(self, min(renew_at, self.deadline, self.release_at))
+
+    def fate_at(self, now: float) -> str:
+        """Return why the lock is over, or "". It does not rely on timers, which may be starved."""
+        if not self.fate and (now >= self.deadline or now >= self.release_at):
+            self.fate = "expired" if self.deadline < self.release_at else "at-most"
+        return self.fate
+
+    def error(self, fate: str) -> LockError:
+        """Return a new exception for a fate."""
+        key = wire.text(self.key)
+        subject = f"the lock on {key!r} (token {self.token})"
+        if fate in LOSSES:
+            return LockLost(f"{subject} was lost: {LOSSES[fate]}", key, self.token, fate)
+        if fate == "closed":
+            return ReleasedByClose(f"{subject} was released: {CLOSED}")
+        return LockReleased(f"{subject} was already {fate}")
+
+    def taken_away(self) -> bool:
+        """Report whether the lock has ended without its holder asking for that."""
+        return self.fate not in ("", "released", "detached")
+
+    def listen(self, listener: Callable[[], object]) -> None:
+        """Call listener at least once if the lock is taken away."""
+        self._listeners.append(listener)
+        if self.taken_away():
+            listener()
+
+    def wake(self) -> None:
+        """Renew or end the lock, if that is due."""
+        fate = self.fate_at(self.core.now)
+        if fate == "at-most":
+            ReleaseHold(self).start()
+        elif fate:
+            self.end(fate)
+        elif self.core.now >= self.renew_at and not self.renewals:
+            Renewal(self).start()
+        self.schedule()
+
+    def end(self, fate: str) -> None:
+        """End the lock in this client. An earlier fate stays."""
+        self.fate = self.fate or fate
+        self.core.timers.clear(self)
+        if self.core.holds.pop(self.token, None) and self.fate in LOSSES:
+            logging.getLogger("caddylock").warning("%s", self.error(self.fate))
+        for renewal in self.renewals:
+            renewal.finish(self.error(self.fate))
+        listeners, self._listeners = self._listeners, []
+        if listeners and self.taken_away():
+            for listener in listeners:
+                listener()

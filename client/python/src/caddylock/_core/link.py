@@ -1,0 +1,107 @@
+"""Dialling and redialling one address."""
+
+from __future__ import annotations
+
+import logging
+from math import inf
+from typing import TYPE_CHECKING
+
+from .connection import Connection
+from .timers import jitter
+
+if TYPE_CHECKING:
+    from .core import Core
+
+REDIAL_INTERVAL = 3.0
+MIN_REDIAL_INTERVAL = 0.2  # applies while a request needs a connection
+
+_log = logging.getLogger("caddylock")
+
+
+class Link:
+    """Maintains a connection to one address."""
+
+    def __init__(self, core: Core, address: str, first_dial: float) -> None:
+        self.core = core
+        self.address = address
+        self.connection: Connection | None = None
+        self.error: Exception | str = ""
+        self.failed_at = -inf
+        self.failed_dials = 0
+        self._dialling: Connection | None = None
+        self._stopped = self._replacing = False
+        self._last_quick_redial = self._last_replacement = -inf
+        self._dial_at = self._earliest_dial = first_dial
+        core.timers.set(self, first_dial)
+
+    def wake(self) -> None:
+        """Dial, if that is due."""
+        if self._stopped or self._dialling or (self.connection and not self._replacing):
+            return
+        now = self.core.now
+        if now < self._dial_at:
+            self.core.timers.set(self, self._dial_at)
+            return
+        self._dial_at = now + jitter(REDIAL_INTERVAL)
+        self._earliest_dial = now + jitter(MIN_REDIAL_INTERVAL)
+        self._dialling = Connection(self)
+
+    def _schedule(self, at: float) -> None:
+        self._dial_at = at
+        self.core.timers.set(self, at)
+
+    def request_dial(self) -> None:
+        """Dial as soon as allowed, if the link is down."""
+        if not self.connection and self._earliest_dial < self._dial_at:
+            self._schedule(self._earliest_dial)
+
+    def replace(self, connection: Connection, *, keep_using: bool) -> None:
+        """Open a new connection in place of one, at the server's request."""
+        if connection is not self.connection:
+            return
+        if not self._replacing:
+            self._replacing = True
+            at = max(self.core.now, self._last_replacement + jitter(MIN_REDIAL_INTERVAL))
+            self._last_replacement = self._earliest_dial = at
+            self._schedule(at)
+        if not keep_using:
+            self.connection = None
+            connection.drain()
+
+    def connected(self, connection: Connection, active_address: str) -> None:
+        """Adopt a connection whose hello has succeeded."""
+        if self.connection:
+            self.connection.drain()
+        self.connection, self._dialling, self._replacing = connection, None, False
+        self.error, self.failed_dials = "", 0
+        self._dial_at = self._earliest_dial - MIN_REDIAL_INTERVAL + jitter(REDIAL_INTERVAL)
+        _log.debug("connected to %s", self.address)
+        self.core.router.connected(connection, active_address)
+
+    def disconnected(self, connection: Connection) -> None:
+        """Plan the next dial. The first break in a redial interval is redialled at once."""
+        if self._stopped or connection not in (self._dialling, self.connection):
+            return
+        now, repeated = self.core.now, str(self.error) == str(connection.error)
+        self.error, self.failed_at = connection.error, now
+        if connection is self._dialling:
+            self._dialling = None
+            self.failed_dials += 1
+            if not repeated:
+                _log.info("cannot connect to %s: %s", self.address, self.error)
+            self.core.router.dial_failed(self)
+        else:
+            self.connection = None
+            if now - self._last_quick_redial >= REDIAL_INTERVAL:
+                self._dial_at = self._last_quick_redial = now
+            _log.info("connection to %s lost: %s", self.address, self.error)
+            self.core.router.disconnected(connection)
+        self._schedule(self._dial_at)
+
+    def stop(self, reason: str) -> None:
+        """Close the link's connections and stop dialling."""
+        self._stopped = True
+        for connection in (self._dialling, self.connection):
+            if connection:
+                connection.close(reason)
+        self.connection = None

@@ -1,0 +1,54 @@
+"""Questions about a key."""
+
+from .._errors import TOO_OLD
+from .._state import Holder, Status
+from . import wire
+from .connection import Attempt
+from .request import Probe, Request
+
+
+class Query(Request):
+    """Asks for the state of a key."""
+
+    kind, verb = b"Q", "query"
+    status = Status(0, 0, 0)
+
+    def encode(self, tag: int) -> bytes:
+        return b"Q#%d %b\n" % (tag, self.key)
+
+    def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
+        if not reply.code:
+            token, left, waiters = reply.fields
+            self.status = Status(int(token), float(left), int(waiters))
+        super().answered(attempt, reply)
+
+
+class Who(Request):
+    """Asks who holds a key."""
+
+    kind, verb = b"W", "query the holder of"
+    reply: wire.Reply | None = None
+
+    def encode(self, tag: int) -> bytes:
+        return b"K#%d 0 who %b\n" % (tag, self.key)
+
+    def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
+        self.reply = reply
+        self.finish(self.rejection(reply, self.too_old()))
+
+    def too_old(self) -> str:
+        """Return an explanation if the server knows neither this question nor shared locks."""
+        return f"the server {TOO_OLD}" if self.reply and self.reply.code == "bad-lease" else ""
+
+    def holder(self) -> Holder | None:
+        """Return the holder that the server named."""
+        if not self.reply or self.reply.kind != b"W" or self.reply.fields[1] == b"0":
+            return None
+        token, holders, age, name = self.reply.fields
+        return Holder("" if name == b"-" else name.decode(), int(token), int(holders), float(age))
+
+
+class Lookup(Probe, Who):
+    """Asks briefly who holds a key, because the answer only improves an error message."""
+
+    attempt_timeout = 0.5

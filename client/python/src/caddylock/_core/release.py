@@ -1,0 +1,138 @@
+"""Releasing locks and cancelling acquires."""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING
+
+from .._errors import NOT_HELD, LockError
+from . import wire
+from .connection import Attempt
+from .history import Abandoned
+from .request import LATE, Request
+
+if TYPE_CHECKING:
+    from .core import Core
+    from .hold import Hold
+
+RELEASE_TIMEOUT = 5.0
+# By default a server keeps a silent waiter for client_timeout plus reconnect_grace.
+_WAITER_EXPIRY = 20.0
+
+
+class _Cleanup(Request):
+    """A request that frees a key. It may have no caller, so it logs its failure."""
+
+    survives_close = True
+    search_timeout = wire.MAX_TIME  # end_by applies instead
+
+    def fail(self, error: LockError) -> None:
+        logging.getLogger("caddylock").warning(
+            "%r may stay locked until its lease expires: %s", wire.text(self.key), error
+        )
+        self.finish(error)
+
+
+class Release(_Cleanup):
+    """Releases any lock by key and token."""
+
+    kind, verb = b"R", "release"
+
+    def __init__(self, core: Core, key: bytes, token: int) -> None:
+        super().__init__(core, key)
+        self.token = token
+
+    def begin(self) -> None:
+        self.end_by = self.core.now + RELEASE_TIMEOUT
+        super().begin()
+
+    def encode(self, tag: int) -> bytes:
+        return b"R#%d %d %b\n" % (tag, self.token, self.key)
+
+    def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
+        # "Not held" is a success if an earlier attempt may have released the lock.
+        if not reply.code or (reply.code in NOT_HELD and self.attempts > 1):
+            if self.kind == b"R":
+                self.core.history.released(self.key, self.token)
+            self.finish()
+        elif reply.code not in NOT_HELD and (error := self.rejection(reply)):
+            self.fail(error)
+        else:
+            self.finish(self.rejection(reply))
+
+
+class ReleaseHold(Release):
+    """Ends and releases a lock of this client.
+
+    Within the time of at_least it sends a final renewal instead, which ends the lease then.
+    """
+
+    def __init__(self, hold: Hold, fate: str = "released") -> None:
+        super().__init__(hold.core, hold.key, hold.token)
+        self._hold = hold
+        self._fate = fate
+        self._mark = object()  # stands for this release without making a reference cycle
+
+    def begin(self) -> None:
+        hold, now = self._hold, self.core.now
+        fate = hold.fate_at(now)
+        hold.releaser = hold.releaser or self._mark
+        hold.end(self._fate)
+        if hold.releaser is not self._mark or fate == "detached":
+            self.finish(hold.error(hold.fate))
+            return
+        if hold.keep_until > now:
+            self.kind, self.give_up = b"K", hold.in_transit
+            self.prefer = hold.in_transit[-1] if hold.in_transit else None
+        elif hold.abandoned:
+            self.core.history.abandon(hold.abandoned)
+        if fate in NOT_HELD:
+            self.finish(hold.error(fate))
+            return
+        self.report_by = now + RELEASE_TIMEOUT
+        self.end_by = max(self.report_by, hold.deadline)
+        if fate == "expired":  # An unanswered renewal may have extended the lease.
+            self.report_by, self.end_by = now + self.attempt_timeout, now + hold.lease
+        Request.begin(self)
+        if fate and fate != self._fate:
+            self.report(hold.error(fate))
+
+    def overdue(self) -> None:
+        super().overdue()
+        self.survives_close = False  # The caller has waited, so closing does not wait again.
+        if self.core.closing:
+            self.end_by = self.core.now
+
+    def new_tag(self) -> int:
+        return next(self.core.tags) + (0 if self.kind == b"R" else wire.FIRST_FINAL_TAG)
+
+    def encode(self, tag: int) -> bytes:
+        if self.kind == b"R":
+            return super().encode(tag)
+        rest = wire.time(self._hold.keep_until - self.core.now)
+        return b"K#%d %d %b %b\n" % (tag, self.token, rest, self.key)
+
+    def rejection(self, reply: wire.Reply, detail: str = "") -> LockError | None:
+        if reply.code in NOT_HELD:
+            return self._hold.error(reply.code)
+        return super().rejection(reply, detail)
+
+
+class Cancel(_Cleanup):
+    """Removes an acquire from the server, whether it waits there or was granted."""
+
+    kind, verb = b"C", "cancel the acquire of"
+
+    def __init__(self, core: Core, acquire: Abandoned) -> None:
+        super().__init__(core, acquire.key)
+        self._target = acquire.tag
+        self.prefer = acquire.last
+        self.give_up = (*acquire.unanswered, acquire.last) if acquire.last else acquire.unanswered
+        self.end_by = core.now + _WAITER_EXPIRY + acquire.lease
+
+    def encode(self, tag: int) -> bytes:
+        return b"C#%d %d %b\n" % (tag, self._target, self.key)
+
+    def late(self, attempt: Attempt) -> None:
+        self.give_up += (attempt.connection,)
+        attempt.connection.close(LATE)

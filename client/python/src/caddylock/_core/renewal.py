@@ -1,0 +1,117 @@
+"""Renewing leases."""
+
+from __future__ import annotations
+
+import logging
+from math import inf
+from typing import TYPE_CHECKING
+
+from .._errors import NOT_HELD, LockError, Refused
+from . import wire
+from .connection import Attempt
+from .request import MAX_IN_TRANSIT, RETRY_INTERVAL, Request
+
+if TYPE_CHECKING:
+    from .core import Core
+    from .hold import Hold
+
+
+class RenewToken(Request):
+    """Renews any lock by key and token."""
+
+    kind, verb = b"K", "renew"
+
+    def __init__(self, core: Core, key: bytes, token: int, lease: float) -> None:
+        super().__init__(core, key)
+        self.token = token
+        self.lease = lease
+
+    def encode(self, tag: int) -> bytes:
+        return b"K#%d %d %b %b\n" % (tag, self.token, wire.time(self.lease), self.key)
+
+
+class Renewal(RenewToken):
+    """Renews a lock of this client, for a new lease or else for its current one.
+
+    The renewals of one lock run one at a time, so the client knows which the server applied last.
+    """
+
+    _sending = False
+    _old_deadline = inf
+
+    def __init__(self, hold: Hold, lease: float | None = None) -> None:
+        super().__init__(hold.core, hold.key, hold.token, 0)
+        self._hold = hold
+        self._wanted = lease
+
+    def begin(self) -> None:
+        if self not in self._hold.renewals:
+            self._hold.renewals += (self,)
+        self.wake()
+
+    def wake(self) -> None:
+        hold = self._hold
+        if hold.fate_at(self.core.now):
+            hold.wake()
+            self.finish(hold.error(hold.fate))
+        elif self._sending:
+            super().wake()
+        elif hold.renewals[0] is self:
+            self._old_deadline = hold.deadline
+            self.lease = max(self._wanted or hold.lease, hold.keep_until - self.core.now)
+            self.attempt_timeout = max(wire.MIN_TIME, min(self.attempt_timeout, hold.lease / 6))
+            # A shorter renewal that arrived after this one would shorten the lease unnoticed.
+            if self.lease > hold.shortest_in_transit:
+                self.give_up = hold.in_transit
+            self._sending = True
+            super().begin()
+
+    def encode(self, tag: int) -> bytes:
+        # While the server may have executed an attempt, the earlier deadline applies.
+        self._hold.deadline = min(self._hold.deadline, self.core.now + self.lease)
+        self._hold.schedule()
+        return super().encode(tag)
+
+    def discount_attempt(self) -> None:
+        super().discount_attempt()
+        if not self.attempts:
+            self._hold.deadline = self._old_deadline
+
+    def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
+        hold = self._hold
+        if self.give_up:
+            hold.in_transit, hold.shortest_in_transit = (), inf
+        if hold.fate_at(self.core.now):
+            self.wake()
+        elif reply.code in NOT_HELD:
+            hold.end(reply.code)
+        elif error := self.rejection(reply):
+            self.discount_attempt()
+            self.fail(error)
+        else:
+            hold.lease, hold.deadline = self._wanted or hold.lease, attempt.sent + self.lease
+            hold.renew_at = attempt.sent + hold.lease / 3 if hold.renews else inf
+            self.finish()
+
+    def fail(self, error: LockError) -> None:
+        hold, now = self._hold, self.core.now
+        if now >= hold.renew_at:
+            logging.getLogger("caddylock").warning("could not %s", error)
+            pause = min(RETRY_INTERVAL, hold.lease / 10 + wire.MIN_TIME)
+            if isinstance(error, Refused):  # A refusal is likely to recur.
+                pause = max(pause, (hold.deadline - now) / 10)
+            hold.renew_at = now + pause
+        elif hold.renews and hold.deadline < self._old_deadline:
+            hold.renew_at = now
+        self.finish(error)
+
+    def end(self) -> None:
+        super().end()
+        hold = self._hold
+        if self.in_transit:
+            hold.in_transit = (hold.in_transit + self.in_transit)[-MAX_IN_TRANSIT:]
+            hold.shortest_in_transit = min(hold.shortest_in_transit, self.lease)
+        hold.renewals = tuple(other for other in hold.renewals if other is not self)
+        if hold.renewals:
+            self.core.timers.set(hold.renewals[0], self.core.now)
+        hold.schedule()

@@ -1,0 +1,89 @@
+"""The fields and replies of the lock protocol."""
+
+import math
+import re
+from functools import lru_cache
+
+MAX_LINE = 4096
+MAX_KEY = 1024
+MAX_LIMIT = 1_000_000
+MIN_TIME = 0.001
+MAX_TIME = float(2**31)
+# A renewal with a tag from here on says that the holder leaves the lease to expire on purpose.
+FIRST_FINAL_TAG = 10**19
+
+_INTEGER = rb"(\d{1,20})"
+_TIME = rb"(\d+(?:\.\d{1,3})?)"
+_WORD = rb"([!-~]+)"
+_KEY = rb"(.*)"
+
+
+def _line(*fields: bytes) -> re.Pattern[bytes]:
+    return re.compile(b" ".join((rb".(?:#(\d{1,20}))?", *fields)))
+
+
+_REPLIES = {
+    **dict.fromkeys((b"A", b"R", b"K", b"C"), _line(_INTEGER, _KEY)),
+    b"T": _line(_KEY),
+    b"Q": _line(_INTEGER, _TIME, _INTEGER, _KEY),
+    b"W": _line(_INTEGER, _INTEGER, _TIME, _WORD, _KEY),
+    b"E": _line(rb"([A-Z])", _WORD, _KEY),
+    b"M": _line(rb"([^ ]+)", rb"([A-Z])", _KEY),
+    b"H": _line(rb"lock/1", rb"(active|standby)", rb"([^ ]+)", _INTEGER + b"()"),
+    b"X": _line(_INTEGER + b"()"),
+    b"P": re.compile(rb"P(?:#(\d{1,20}))?()"),
+}
+
+NOTICE = re.compile(rb"M ([^ ]+) " + _INTEGER)
+
+
+class ProtocolError(Exception):
+    """The connection cannot be used any further."""
+
+
+class Reply:
+    """A parsed reply. `fields` lie between the tag and the key. `tag` is 0 if there is none."""
+
+    __slots__ = ("code", "fields", "key", "kind", "retryable", "tag")
+
+    def __init__(self, line: bytes) -> None:
+        self.kind = kind = line[:1]
+        found = _REPLIES[kind].fullmatch(line) if kind in _REPLIES else None
+        if found is None or len(line) >= MAX_LINE:
+            raise ProtocolError(f"unexpected line from the server: {line[:200]!r}")
+        groups = found.groups()
+        self.tag = int(groups[0] or 0)
+        self.fields: tuple[bytes, ...] = groups[1:-1]
+        self.key: bytes = groups[-1]
+        self.code = self.fields[1].decode() if kind == b"E" else ""
+        # The server did not execute the request, but another server or a later attempt may.
+        self.retryable = kind == b"M" or self.code == "not-ready"
+
+    def answers(self, kind: bytes, key: bytes) -> bool:
+        """Report whether this fits a request whose success has the given kind and key."""
+        if self.kind == kind or (self.kind == b"T" and kind == b"A"):
+            return self.key == key
+        if self.kind not in (b"E", b"M"):
+            return False
+        op = self.fields[0 if self.code else 1]
+        own_key = self.key.partition(b" ")[2] if op == b"C" else self.key
+        return op == (b"K" if kind == b"W" else kind) and own_key == key
+
+
+@lru_cache(maxsize=64)
+def time(seconds: float) -> bytes:
+    """Format a time, rounded up to a positive number of milliseconds."""
+    milliseconds = max(1, math.ceil(round(seconds * 1000, 3)))
+    return (b"%d.%03d" % divmod(milliseconds, 1000)).rstrip(b"0").rstrip(b".")
+
+
+def wait(seconds: float) -> bytes:
+    """Format the wait of an acquire."""
+    if seconds == math.inf:
+        return b"0"
+    return time(min(seconds, MAX_TIME)) if seconds > 0 else b"try"
+
+
+def text(field: bytes) -> str:
+    """Decode a key or an address without loss."""
+    return field.decode("utf-8", "surrogateescape")

@@ -1,0 +1,105 @@
+"""The exceptions. Their details are optional arguments, so that they survive pickling."""
+
+from ._state import Holder
+
+
+class LockError(Exception):
+    """The base of this package's exceptions. Bad arguments raise ValueError or TypeError."""
+
+
+class LockTimeout(LockError):
+    """The key was not granted within the wait. The acquire holds nothing and has left the queue.
+
+    `holder` held `key` just afterwards. It is None if the key was free by then, or if the server
+    did not tell.
+    """
+
+    def __init__(self, message: str, key: str = "", holder: Holder | None = None) -> None:
+        super().__init__(message)
+        self.key = key
+        self.holder = holder
+
+
+class LockLost(LockError):
+    """The lock on `key` ended before its release, so another holder may have overlapped with it.
+
+    This is a normal event after a long pause or an outage. `reason` is "expired" (by this
+    process's clock), "not-held" or "taken" (reported by the server), "at-most" or "forked".
+    """
+
+    def __init__(self, message: str, key: str = "", token: int = 0, reason: str = "") -> None:
+        super().__init__(message)
+        self.key = key
+        self.token = token
+        self.reason = reason
+
+
+class LockReleased(LockError):
+    """The lock was already released or detached."""
+
+
+class NotHeld(LockError):
+    """The token does not hold the key. `code` is "not-held" if the key is free, else "taken"."""
+
+    def __init__(self, message: str, code: str = "not-held") -> None:
+        super().__init__(message)
+        self.code = code
+
+
+class Refused(LockError):
+    """A limit or an access rule forbids the request. `code` is the protocol's, such as "denied"."""
+
+    def __init__(self, message: str, code: str = "") -> None:
+        super().__init__(message)
+        self.code = code
+
+
+class Unavailable(LockError):
+    """No active server was usable. The message lists the failure of each address."""
+
+
+class ClientClosed(LockError):
+    """The client was closed before or during the call."""
+
+
+class AcquireCancelled(LockError):
+    """A `Cancellation` ended the acquire. It holds nothing."""
+
+
+class ClientRefused(Refused, Unavailable):
+    """No server was usable, and one refused the client itself."""
+
+
+class ReleasedByClose(LockReleased, ClientClosed):
+    """Closing the client released the lock."""
+
+
+CLOSED = "the lock client is closed"
+TOO_OLD = "is too old for this request; upgrade caddylock on every node"
+TOO_LONG = "exceeds the max_lease of the server or of this client's quota"
+
+_REFUSALS = {
+    "bad-lease": f"the lease {TOO_LONG}",
+    "bad-limit": "the limit of holders is invalid",
+    "bad-wait": "the wait is invalid",
+    "bad-key": "the key is invalid or longer than the server's max_key_bytes",
+    "old-peer": f"a node of the cluster {TOO_OLD}",
+    "too-many-keys": "the key limit of this client or of the server is reached",
+    "too-many-waiters": "the waiter limit of the key, of this client or of the server is reached",
+    "too-many-conns": "the connection limit of this client's quota or fair share is reached",
+    "denied": "its access rules do not allow it",
+    "cert-revoked": "the client certificate was revoked",
+}
+
+NOT_HELD = {
+    "not-held": "the lease ran out, or the lock was released",
+    "taken": "another token holds the key",
+}
+
+
+def rejection(action: str, code: str, detail: str = "") -> LockError:
+    """Return the exception for an error code from the server."""
+    if code in NOT_HELD:
+        return NotHeld(f"{action}: {NOT_HELD[code]}", code)
+    detail = detail or _REFUSALS.get(code, "no reason given")
+    return Refused(f"{action}: refused by the lock server: {detail} ({code})", code)

@@ -1,0 +1,41 @@
+"""The server's answers about a key."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Status:
+    """The state of a key. It may have changed already, so use it only for monitoring."""
+
+    token: int
+    """The greatest fencing token among the holders, or 0 if the key is free."""
+    left: float
+    """Their longest remaining lease, in seconds."""
+    waiters: int
+    """The number of acquires that wait for the key."""
+
+
+@dataclass(frozen=True)
+class Holder:
+    """The longest-standing holder of a key. It prints as "held by sync on web3 for 4 min"."""
+
+    name: str
+    """The holder's "name@host", or "". Clients choose their names, so a name proves nothing."""
+    token: int
+    """Its fencing token."""
+    holders: int
+    """The number of holders of the key, including this one."""
+    age: float
+    """The seconds since its grant."""
+
+    def __str__(self) -> str:
+        name = self.name.replace("@", " on ") or "an unnamed client"
+        others = f", and by {self.holders - 1} more" if self.holders > 1 else ""
+        return f"held by {name} for {_format_age(self.age)}{others}"
+
+
+def _format_age(age: float) -> str:
+    for unit, seconds in (("days", 86400), ("h", 3600), ("min", 60)):
+        if age >= 2 * seconds:
+            return f"{int(age / seconds)} {unit}"
+    return f"{int(age)} s" if age >= 1 else "less than 1 s"
