@@ -1,0 +1,60 @@
+"""A client for the caddylock lock server.
+
+    locks = Client(["lock1:7301", "lock2:7301"])
+    with locks.lock("reports/daily", lease=30, wait=60) as lock:
+        write_report(token=lock.token)
+
+`caddylock.aio` has the same API for asyncio, and `caddylock.testing` has a fake server.
+"""
+
+import logging
+
+from ._arguments import Duration, LockOptions
+from ._cancellation import Cancellation
+from ._errors import (
+    AcquireCancelled,
+    ClientClosed,
+    LockError,
+    LockLost,
+    LockReleased,
+    LockTimeout,
+    NotHeld,
+    Refused,
+    Unavailable,
+)
+from ._settings import ClientOptions
+from ._state import Holder, Status
+from ._sync import Client, Lock, MultiLock, Scope, current_lock
+from ._tls import TLS
+
+__version__ = "0.1.0"
+
+__all__ = [
+    "TLS",
+    "AcquireCancelled",
+    "Cancellation",
+    "Client",
+    "ClientClosed",
+    "ClientOptions",
+    "Duration",
+    "Holder",
+    "Lock",
+    "LockError",
+    "LockLost",
+    "LockOptions",
+    "LockReleased",
+    "LockTimeout",
+    "MultiLock",
+    "NotHeld",
+    "Refused",
+    "Scope",
+    "Status",
+    "Unavailable",
+    "current_lock",
+]
+
+logging.getLogger(__name__).addHandler(logging.NullHandler())
+
+# Tracebacks and pickles then show the public names.
+for _error in (LockError, *LockError.__subclasses__()):
+    _error.__module__ = __name__

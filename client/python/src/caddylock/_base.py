@@ -1,0 +1,187 @@
+"""The parts of the public API that never wait, and so are the same with and without asyncio."""
+
+from __future__ import annotations
+
+import os
+import threading
+import weakref
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from ._arguments import Terms
+from ._core import wire
+from ._core.acquire import Acquire, AcquireAll, Acquisition
+from ._core.operation import Group, Operation
+from ._core.release import ReleaseHold
+from ._errors import CLOSED, ClientClosed, LockError, LockLost
+from ._io.runner import Runner
+from ._settings import ClientOptions, Settings, from_environment
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+
+class BaseClient:
+    """Settings, and a runner for each process and event loop that uses them."""
+
+    def __init__(self, addresses: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
+        """Create a client of one server, or of the nodes of one cluster. It connects on first use.
+
+        An address is "host:port", a bare host (port 7301), or "unix/" and the path of a socket.
+        A string may list several, separated by commas. See `ClientOptions` for the options.
+        """
+        self._settings = Settings(addresses, options)
+        self._runners: dict[object, Runner] = {}
+        self._mutexes: dict[int, threading.RLock] = {}  # by process, as a fork may copy a held one
+        self._closed = False
+        weakref.finalize(self, _close_soon, self._runners).atexit = False
+
+    @classmethod
+    def from_env(cls, **options: Unpack[ClientOptions]) -> Self:
+        """Create a client from the variables of the command line. Options override them.
+
+        They are LOCK_ADDR (default 127.0.0.1:7301), LOCK_NAME, LOCK_ACCESS_TOKEN, LOCK_TLS,
+        LOCK_TLS_CA, LOCK_TLS_CERT, LOCK_TLS_KEY and LOCK_TLS_SERVER_NAME.
+        """
+        addresses, merged = from_environment(options)
+        return cls(addresses, **merged)
+
+    @property
+    def name(self) -> str:
+        """The name that others see in a `Holder`, such as "nightly-sync@web3"."""
+        return self._settings.full_name
+
+    def __repr__(self) -> str:
+        return f"<caddylock client {self.name} of {', '.join(self._settings.addresses)}>"
+
+    def _new_runner(self) -> Runner:
+        raise NotImplementedError
+
+    def _mutex(self) -> threading.RLock:
+        return self._mutexes.setdefault(os.getpid(), threading.RLock())
+
+    def _place(self) -> object:
+        """Return the key of the caller's runner."""
+        return None
+
+    def _runner(self) -> Runner:
+        place = self._place()
+        runner = self._runners.get(place)
+        if runner and not self._closed and not runner.forked():
+            return runner
+        with self._mutex():
+            if self._closed:
+                raise ClientClosed(CLOSED)
+            for other, runner in list(self._runners.items()):
+                if runner.forked() or runner.core.closed:
+                    del self._runners[other]
+            if place not in self._runners:
+                self._runners[place] = self._new_runner()
+            return self._runners[place]
+
+    def _begin_close(self) -> list[Runner]:
+        with self._mutex():
+            self._closed = True
+            _close_soon(self._runners)
+            return list(self._runners.values())
+
+    def _prepare(self, keys: list[bytes], terms: Terms) -> tuple[Runner, Acquisition]:
+        runner = self._runner()
+        core = runner.core
+        made = Acquire(core, keys[0], terms) if len(keys) == 1 else AcquireAll(core, keys, terms)
+        made.owner = self
+        return runner, made
+
+
+def _close_soon(runners: dict[object, Runner]) -> None:
+    for runner in list(runners.values()):
+        runner.post(runner.core.close)
+
+
+def raise_failure(operation: Operation) -> None:
+    """Raise the error of an operation, if it has one."""
+    if operation.error:
+        raise operation.error
+
+
+class BaseLock:
+    """One or more granted keys."""
+
+    def __init__(self, runner: Runner, acquisition: Acquisition) -> None:
+        """Only a client creates locks."""
+        raise_failure(acquisition)
+        self._runner = runner
+        self._holds = acquisition.holds
+        self.check()  # The caller may have been kept from running since the grant.
+
+    def __repr__(self) -> str:
+        return f"<caddylock.{type(self).__name__} {self.tokens} {'held' if self.held else 'ended'}>"
+
+    @property
+    def tokens(self) -> dict[str, int]:
+        """The fencing token of each key, in the order of the sorted keys."""
+        return {wire.text(hold.key): hold.token for hold in self._holds}
+
+    @property
+    def held(self) -> bool:
+        """Whether `check` would pass."""
+        return self._problem() is None
+
+    @property
+    def remaining(self) -> float:
+        """The seconds until the lock ends unless it is renewed, or 0 if it has ended."""
+        now = self._runner.clock()
+        return min(min(h.deadline, h.release_at) for h in self._holds) - now if self.held else 0.0
+
+    def check(self) -> None:
+        """Raise `LockLost` or `LockReleased` unless the lock is held.
+
+        This sends nothing. It reads the clock, so it also works when renewals have been starved.
+        """
+        if problem := self._problem():
+            raise problem
+
+    def detach(self) -> None:
+        """Stop renewing without releasing, so that another process can take over by the token."""
+        for hold in self._holds:
+            hold.fate = hold.fate_at(self._runner.clock()) or "detached"
+            self._runner.post(hold.wake)
+
+    def _problem(self) -> LockError | None:
+        self._runner.forked()
+        now = self._runner.clock()
+        ended = [hold for hold in self._holds if hold.fate_at(now)]
+        return _gravest(hold.error(hold.fate) for hold in ended) if ended else None
+
+    def _taken_away(self) -> bool:
+        return not self.held and any(hold.taken_away() for hold in self._holds)
+
+    def _prepare_release(self) -> tuple[Operation, list[ReleaseHold]]:
+        """Return the operation that releases all keys, and its parts for `_check_release`."""
+        if self._runner.forked() or self._runner.core.closed:
+            self.check()
+        parts = [ReleaseHold(hold) for hold in self._holds]
+        return parts[0] if len(parts) == 1 else Group(self._runner.core, lambda: parts), parts
+
+    @staticmethod
+    def _check_release(parts: list[ReleaseHold]) -> None:
+        if errors := [part.error for part in parts if part.error]:
+            raise _gravest(errors)
+
+
+def _gravest(errors: Iterable[LockError]) -> LockError:
+    return max(errors, key=lambda error: isinstance(error, LockLost))
+
+
+class OneKey(BaseLock):
+    """One granted key."""
+
+    @property
+    def key(self) -> str:
+        """The locked key."""
+        return wire.text(self._holds[0].key)
+
+    @property
+    def token(self) -> int:
+        """The fencing token. It exceeds every earlier one. In JSON, send it as a string."""
+        return self._holds[0].token

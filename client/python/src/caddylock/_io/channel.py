@@ -1,0 +1,191 @@
+"""The non-blocking socket of one connection."""
+
+from __future__ import annotations
+
+import os
+import socket
+import ssl
+import threading
+from contextlib import suppress
+from selectors import EVENT_READ, EVENT_WRITE
+from typing import TYPE_CHECKING, Any, cast
+
+from .. import _addresses
+from .._core.connection import Connection
+
+if TYPE_CHECKING:
+    from .engine import Engine
+
+_READ_SIZE = 1 << 16  # more than a TLS record, so that no data stays hidden inside OpenSSL
+_MAX_UNSENT = 64 << 20
+_WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+
+_Target = tuple[int, Any]  # an address family and a socket address
+
+
+class Channel:
+    """Resolves, connects, shakes hands, and then moves bytes."""
+
+    def __init__(self, engine: Engine, connection: Connection) -> None:
+        self._engine = engine
+        self._core = engine.core
+        self._connection = connection
+        self._socket: socket.socket | None = None
+        self.fd = -1
+        self._events = 0
+        self._targets: list[_Target] = []
+        self._connected = self._open = False
+        self._unsent = b""
+
+    def dial(self) -> None:
+        """Start connecting."""
+        address = self._connection.address
+        if not _addresses.is_unix(address):
+            self._start_resolving(*_addresses.split(address))
+        elif family := getattr(socket, "AF_UNIX", None):
+            path = address.removeprefix("unix/")
+            self._connect([(family, "\0" + path[1:] if path.startswith("@") else path)])
+        else:
+            self._connection.close("this system has no Unix sockets")
+
+    def _start_resolving(self, host: str, port: str) -> None:
+        if (ip := _addresses.as_ip(host)) and port.isdecimal() and "%" not in host:
+            family = socket.AF_INET if ip.version == 4 else socket.AF_INET6
+            self._connect([(family, (host, int(port)))])
+            return
+        try:
+            threading.Thread(
+                target=self._resolve, args=(host, port), name="caddylock-dns", daemon=True
+            ).start()
+        except RuntimeError:  # An exiting interpreter starts no threads.
+            self._resolve(host, port)
+
+    def _resolve(self, host: str, port: str) -> None:
+        try:
+            found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        except (OSError, ValueError) as error:
+            reason = f"cannot resolve the host: {error}"
+            self._engine.post(lambda: self._connection.close(reason))
+        else:
+            self._engine.post(lambda: self._connect([(item[0], item[4]) for item in found]))
+
+    def _connect(self, targets: list[_Target]) -> None:
+        self.close()
+        if self._connection.error:
+            return
+        (family, target), *self._targets = targets
+        if self._targets:  # A silent IP address must leave time for the host's other ones.
+            share = (self._connection.dial_deadline - self._core.now) / len(targets)
+            self._core.timers.set(self, self._core.now + share)
+        try:
+            self._socket = sock = socket.socket(family)
+            self.fd = sock.fileno()
+            sock.setblocking(False)
+            if not isinstance(target, str):
+                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            with suppress(BlockingIOError):
+                sock.connect(target)
+            self._watch(EVENT_WRITE)
+        except (OSError, OverflowError, ValueError) as error:
+            self._fail(error)
+
+    def wake(self) -> None:
+        """Move on to the next IP address."""
+        if self._targets:
+            self._connect(self._targets)
+
+    def _watch(self, events: int) -> None:
+        if events != self._events:
+            selector = self._engine.selector
+            (selector.modify if self._events else selector.register)(self.fd, events, self)
+            self._events = events
+
+    def ready(self) -> None:
+        """Continue after the socket has become readable or writable."""
+        if not self._socket or self._connection.error:
+            return
+        if self._unsent:
+            self._core.changed[self._connection] = None
+        try:
+            if not self._open:
+                self._establish(self._socket)
+                return
+            data = self._socket.recv(_READ_SIZE)
+        except _WOULD_BLOCK:
+            return
+        except (OSError, ValueError) as error:
+            self._fail(error)
+            return
+        self._core.now = self._engine.clock()
+        if data:
+            self._connection.receive(data)
+        else:
+            self._fail(ConnectionResetError("the server closed the connection"))
+
+    def _establish(self, sock: socket.socket) -> None:
+        settings = self._core.settings
+        if not self._connected:
+            if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                raise OSError(code, os.strerror(code))
+            self._connected, self._targets = True, []
+            if settings.tls:
+                name = settings.server_name or _addresses.split(self._connection.address)[0]
+                self._socket = sock = settings.tls.wrap_socket(
+                    sock, server_hostname=name or None, do_handshake_on_connect=False
+                )
+        self._watch(EVENT_READ)
+        if settings.tls:
+            try:
+                cast("ssl.SSLSocket", sock).do_handshake()
+            except ssl.SSLWantWriteError:
+                self._watch(EVENT_WRITE)
+                return
+        self._open = True
+        self._connection.hello()
+
+    def flush(self) -> None:
+        """Write the queued lines in one piece."""
+        if not self._socket or not self._open:
+            return
+        data = self._unsent + b"".join(self._connection.out)
+        self._connection.out.clear()
+        try:
+            self._unsent = data[self._socket.send(data) :]
+        except _WOULD_BLOCK:
+            self._unsent = data
+        except OSError as error:
+            self._fail(error)
+        self._watch(EVENT_READ | EVENT_WRITE if self._unsent else EVENT_READ)
+        if len(self._unsent) > _MAX_UNSENT:
+            self._connection.close("the server does not read its requests")
+
+    def _fail(self, error: Exception) -> None:
+        if type(error) is TimeoutError and error.errno is None:
+            raise error  # It comes from the program's signal handler, and not from the socket.
+        if self._targets:
+            self._connect(self._targets)
+        else:
+            self._connection.close(f"{error}{self._likely_cause(error)}")
+
+    def _likely_cause(self, error: Exception) -> str:
+        """Explain the errors that occur if only one side uses TLS."""
+        if not self._connected or self._connection.greeted:
+            return ""
+        if not self._core.settings.tls:
+            return " (no reply: it may expect TLS)"
+        if self._open or isinstance(error, ssl.SSLCertVerificationError):
+            return ""
+        return " (the server may not speak TLS)"
+
+    def close(self) -> None:
+        """Stop watching the socket and close it."""
+        if self._socket:
+            with suppress(KeyError, ValueError):
+                self._engine.selector.unregister(self.fd)
+        self.close_socket()
+
+    def close_socket(self) -> None:
+        """Close only this process's descriptor. A forked child shares the selector's state."""
+        sock, self._socket, self._events = self._socket, None, 0
+        if sock:
+            sock.close()

@@ -1,0 +1,135 @@
+"""An engine inside an asyncio event loop."""
+
+import asyncio
+import contextvars
+import threading
+import weakref
+from contextlib import suppress
+from functools import partial
+from math import inf
+
+from .._core.core import Close
+from .._core.operation import Operation
+from .._core.release import RELEASE_TIMEOUT
+from .._settings import Settings
+from .engine import Engine, Events
+from .runner import Runner
+from .threaded import ThreadEngine
+
+
+class LoopEngine(Engine):
+    """Needs no thread and no task, because the loop watches the descriptor of the selector.
+
+    The sockets are not the loop's transports, so they can release locks after it has closed.
+    """
+
+    def __init__(self, settings: Settings, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(settings)
+        self._loop = loop
+        self._timer: asyncio.TimerHandle | None = None
+        self._timer_due = inf
+        self._context = contextvars.Context()  # Callbacks must not retain a caller's variables.
+        reader = partial(self._poll)  # Only the loop refers to this object.
+        try:
+            self._fd: int = getattr(self.selector, "fileno")()  # noqa: B009
+            self._context.run(loop.add_reader, self._fd, reader)
+        except (AttributeError, NotImplementedError):
+            self._dispose()
+            raise NotImplementedError from None
+        # asyncio has no hook for the end of a loop, but a loop that closes drops its readers.
+        self._on_loop_end = weakref.finalize(reader, self.close)
+        self._on_loop_end.atexit = False
+        self._ring()
+
+    def submit(self, operation: Operation, loop: object = None) -> None:
+        if loop is not self._loop or self._disposed:
+            if not self._loop.is_running():
+                self._finish_if_possible(operation)
+            self.post(operation.start)
+            return
+        self._queue.append(operation.start)
+        if not self._step_requested:  # The requests of one iteration share a write.
+            self._loop.call_soon(self._start_queued, context=self._context)
+            self._step_requested = True
+
+    def _finish_if_possible(self, operation: Operation) -> None:
+        if not (self._disposed or self._loop.is_closed() or isinstance(operation, Close)):
+            raise RuntimeError("the lock belongs to another event loop, which is not running")
+        self.close()
+
+    def _start_queued(self) -> None:
+        if self.core.timers.due <= self.clock():
+            self._poll()
+        else:
+            self._turn(())
+
+    def _poll(self) -> None:
+        if not self._disposed:
+            self._turn(self.selector.select(0))
+
+    def _on_timer(self) -> None:
+        self._timer_due = inf
+        self._poll()
+
+    def _turn(self, events: Events) -> None:
+        if self._disposed:
+            return
+        try:
+            self._step(events)
+        except BaseException:
+            self._ring()  # The next step recovers.
+            raise
+        if self.core.closed:
+            self._leave_loop()
+        elif self.core.timers.due < self._timer_due:
+            if self._timer:
+                self._timer.cancel()
+            self._timer = self._loop.call_later(self._time_to_sleep(), self._on_timer)
+            self._timer_due = self.core.timers.due
+
+    def _leave_loop(self) -> None:
+        self._on_loop_end.detach()
+        if not self._loop.is_closed():
+            if self._timer:
+                self._timer.cancel()
+            self._loop.remove_reader(self._fd)
+        self._dispose()
+
+    def close(self) -> None:
+        if self.forked() or self._disposed:
+            return
+        if self._loop.is_running():  # in a daemon thread, while the interpreter exits
+            done = threading.Event()
+            self.post(lambda: Close(self.core).then(done.set))
+            done.wait(RELEASE_TIMEOUT)
+            return
+        self.post(self.core.close)
+        while not self.core.closed:
+            self._step(self.selector.select(self._time_to_sleep()))
+        self._leave_loop()
+
+
+def new_engine(settings: Settings) -> Engine:
+    """Return an engine for the running loop."""
+    try:
+        return LoopEngine(settings, asyncio.get_running_loop())
+    except NotImplementedError:  # On Windows a loop cannot watch a selector.
+        return ThreadEngine(settings)
+
+
+def start(runner: Runner, operation: Operation) -> asyncio.Future[None]:
+    """Start an operation. Cancelling the returned future does not affect it."""
+    loop, ident = asyncio.get_running_loop(), threading.get_ident()
+    future: asyncio.Future[None] = loop.create_future()
+    operation.on_report = partial(_resolve, future, ident)
+    runner.submit(operation, loop)
+    return future
+
+
+def _resolve(future: asyncio.Future[None], ident: int) -> None:
+    loop = future.get_loop()
+    if threading.get_ident() != ident:
+        with suppress(RuntimeError):  # The loop has closed.
+            loop.call_soon_threadsafe(lambda: _resolve(future, threading.get_ident()))
+    elif not future.done() and not loop.is_closed():
+        future.set_result(None)

@@ -1,0 +1,122 @@
+"""An engine with a background thread."""
+
+import logging
+import select
+import threading
+import time
+from math import inf
+from types import BuiltinFunctionType
+
+from .._core.operation import Operation
+from .._core.request import Request
+from .._settings import Settings
+from .engine import Engine
+
+_DIRECT_WAIT_MS = 10  # A caller then leaves its request to the thread.
+_STAND_BACK = 0.02  # After a direct call, the thread looks at the sockets only this often.
+_PAUSE_AFTER_ERROR = 0.2
+
+
+class ThreadEngine(Engine):
+    """Serves all callers, timers and connections from one daemon thread.
+
+    Handing a request to the thread and back costs more than a round trip on a fast network. A
+    lone caller therefore writes its request and reads the reply itself.
+    """
+
+    def __init__(self, settings: Settings) -> None:
+        super().__init__(settings)
+        self._mutex = threading.Lock()  # guards the core
+        self._entered: set[int] = set()  # the threads that hold the mutex or wait for it
+        self._last_direct = self._asleep_until = -inf
+        # Windows has no poll, and under gevent a switch to the thread is cheaper than its poll.
+        self._may_go_direct = isinstance(getattr(select, "poll", None), BuiltinFunctionType)
+        self._thread = threading.Thread(target=self._serve, name="caddylock", daemon=True)
+        try:
+            self._thread.start()
+        except RuntimeError:
+            self._dispose()
+            raise
+
+    def _serve(self) -> None:
+        while not self.core.closed:
+            try:
+                self._turn()
+            except (Exception, KeyboardInterrupt, SystemExit):  # Under gevent, signals arrive here.
+                if not self._disposed:
+                    logging.getLogger("caddylock").exception("unexpected error: reconnecting")
+                    time.sleep(_PAUSE_AFTER_ERROR)
+                    self._ring()
+        self._dispose()
+
+    def _turn(self) -> None:
+        timeout = 0 if self._queue else self._time_to_sleep()
+        if not self.core.operations and self.clock() < self._last_direct + _STAND_BACK:
+            self._poll(self._bell.fileno(), min(timeout, _STAND_BACK) * 1000)
+            timeout = 0
+        events = self.selector.select(timeout)
+        if self._disposed:  # gevent's threads survive a fork.
+            return
+        self._entered.add(threading.get_ident())
+        with self._mutex:
+            self._step(events)
+            self._asleep_until = self.core.timers.due
+        self._entered.discard(threading.get_ident())
+
+    def _poll(self, fd: int, milliseconds: float) -> None:
+        poller = select.poll()
+        poller.register(fd, select.POLLIN)
+        poller.register(self._bell, select.POLLIN)
+        poller.poll(milliseconds)
+
+    def submit(self, operation: Operation, loop: object = None) -> None:
+        self._queue.append(operation.start)
+        if not self._step_requested or self._disposed:
+            self._step_requested = True
+            self._ring()
+
+    def _would_deadlock(self) -> bool:
+        """Report whether a handler or a finalizer has interrupted this thread's own step."""
+        ident = threading.get_ident()
+        return not self._disposed and (ident in self._entered or ident == self._thread.ident)
+
+    def run(self, operation: Operation) -> None:
+        if self._would_deadlock():
+            self.defer(operation)
+            return
+        busy = self._entered or self._queue or self.core.operations or self.core.closed
+        if not busy and self._may_go_direct and isinstance(operation, Request):
+            ident = threading.get_ident()
+            try:
+                self._entered.add(ident)
+                with self._mutex:
+                    self._run_directly(operation)
+                self._entered.discard(ident)
+            except BaseException:  # A signal could also strike at the start of a finally block.
+                self._entered.discard(ident)
+                raise
+        if not operation.reported:
+            super().run(operation)
+
+    def _run_directly(self, request: Request) -> None:
+        core = self.core
+        if self._mid_step or core.operations or core.closing or not core.router.usable:
+            return
+        self._mid_step = True
+        self._last_direct = core.now = self.clock()
+        request.start()
+        self._flush()
+        if request.current and not request.reported:
+            channel = self._channels[request.current.connection]
+            self._mid_step = False  # Most signals strike during the wait, which harms nothing.
+            self._poll(channel.fd, _DIRECT_WAIT_MS)
+            self._mid_step = True
+            channel.ready()
+        self._mid_step = False
+        if core.timers.due < self._asleep_until or core.changed or core.operations:
+            self._ring()
+
+    def close(self) -> None:
+        self.post(self.core.close)
+        if not self.forked() and not self._would_deadlock() and self._thread.is_alive():
+            self._thread.join()

@@ -1,0 +1,173 @@
+"""A fake lock server for tests. It needs no network, and its time moves only when told to."""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import Callable, Generator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from . import aio
+from ._arguments import Duration, encode_key, seconds
+from ._base import BaseClient
+from ._core.connection import Connection
+from ._core.core import Core
+from ._core.operation import Operation
+from ._fake_table import Table
+from ._io.runner import Runner
+from ._settings import ClientOptions, Settings
+from ._sync import Client
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+__all__ = ["FakeServer"]
+
+_OUTAGE = "the fake server is down"
+_DEFAULTS: ClientOptions = {"ping_interval": 3600}  # Pings would only slow a long advance down.
+
+
+class FakeServer:
+    """An in-memory server for real clients. Any thread may use it.
+
+    It refuses leases above `max_lease`. It has no access rules and no other limits.
+    """
+
+    def __init__(self, *, max_lease: Duration = 86400) -> None:
+        self._table = Table(seconds("max_lease", max_lease))
+        self._cores: list[Core] = []
+        self._mutex = threading.RLock()
+        self._steps: deque[Callable[[], object]] = deque()
+        self._stepping = False
+        self._outages = 0
+
+    def client(self, **options: Unpack[ClientOptions]) -> Client:
+        """Return a new client of this server."""
+        return _Client(self, options)
+
+    def aio_client(self, **options: Unpack[ClientOptions]) -> aio.Client:
+        """Return a new asyncio client of this server."""
+        return _AioClient(self, options)
+
+    def advance(self, duration: Duration) -> None:
+        """Move the clock. Clients renew their locks meanwhile, and leases and waits end."""
+        length = seconds("duration", duration, zero="0")
+        with self._mutex:
+            end = self._table.now + length
+            while self._table.now < end:
+                self._tick(end)
+
+    def lose(self, key: str) -> None:
+        """Take a key away from its holders, which notice at once."""
+        encoded = encode_key(key)
+
+        def evict() -> None:
+            self._table.evict(encoded)
+            for hold in [h for core in self._cores for h in core.holds.values()]:
+                if hold.key == encoded:
+                    hold.end("not-held")
+
+        self._run(evict)
+
+    @contextmanager
+    def outage(self) -> Generator[None, None, None]:
+        """Make the server unreachable inside a `with` block.
+
+        A call that needs a connection moves the clock until it has one or raises `Unavailable`.
+        """
+
+        def disconnect() -> None:
+            self._outages += 1
+            for connection in [c for core in self._cores for c in core.connections]:
+                connection.close(_OUTAGE)
+
+        self._run(disconnect)
+        try:
+            yield
+        finally:
+            with self._mutex:
+                self._outages -= 1
+
+    def _tick(self, limit: float) -> None:
+        due = min(limit, self._table.due(), *(core.timers.due for core in self._cores))
+        self._run(lambda: self._table.move_to(max(due, self._table.now)))
+
+    def _run(self, step: Callable[[], object]) -> None:
+        with self._mutex:
+            self._steps.append(step)
+            if self._stepping:  # A finalizer has interrupted a step.
+                return
+            self._stepping = True
+            try:
+                while self._steps:
+                    self._steps.popleft()()
+                    self._settle()
+            finally:
+                self._stepping = False
+
+    def _settle(self) -> None:
+        table = self._table
+        for core in self._cores:
+            core.now = table.now
+        while table.replies or any(c.changed or c.timers.due <= c.now for c in self._cores):
+            replies, table.replies = table.replies, []
+            for connection, line in replies:
+                connection.receive(line)
+            for core in self._cores:
+                core.timers.fire(core.now)
+                changed, core.changed = core.changed, {}
+                for connection in changed:
+                    self._serve(connection)
+        self._cores = [core for core in self._cores if not core.closed]
+
+    def _serve(self, connection: Connection) -> None:
+        if self._outages or connection.error:
+            connection.close(_OUTAGE)
+            return
+        if not connection.number:
+            connection.hello()
+        lines, connection.out = connection.out, []
+        for line in lines:
+            self._table.execute(connection, line)
+
+
+class _Runner(Runner):
+    def __init__(self, server: FakeServer, settings: Settings) -> None:
+        self._server = server
+        self.clock = lambda: server._table.now
+        self.core = Core(settings, self.clock())
+        self.post(lambda: server._cores.append(self.core))
+
+    def post(self, step: Callable[[], object]) -> None:
+        self._server._run(step)
+
+    def submit(self, operation: Operation, loop: object = None) -> None:
+        with self._server._mutex:
+            self.post(operation.start)
+            while not (operation.reported or self.core.router.usable or self._server._stepping):
+                self._server._tick(self.core.timers.due)
+
+    def run(self, operation: Operation) -> None:
+        with self._server._mutex:
+            if self._server._stepping:
+                self.defer(operation)
+                return
+        super().run(operation)
+
+
+class _Faked(BaseClient):
+    def __init__(self, server: FakeServer, options: ClientOptions) -> None:
+        super().__init__("localhost", **(_DEFAULTS | options))
+        self._server = server
+
+    def _new_runner(self) -> Runner:
+        return _Runner(self._server, self._settings)
+
+
+class _Client(_Faked, Client):
+    pass
+
+
+class _AioClient(_Faked, aio.Client):
+    pass
