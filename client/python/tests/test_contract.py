@@ -1,0 +1,159 @@
+"""Both APIs behave alike, against the real server and against the fake."""
+
+import asyncio
+import inspect
+import pickle
+from datetime import timedelta
+
+import pytest
+
+import caddylock
+from caddylock import (
+    ClientClosed,
+    LockLost,
+    LockReleased,
+    LockTimeout,
+    NotHeld,
+    Refused,
+    Status,
+    aio,
+)
+from caddylock.testing import FakeServer
+from support import LONG, PATIENCE, eventually
+
+
+@pytest.fixture(autouse=True)
+def _patient_lookup(monkeypatch):
+    monkeypatch.setattr("caddylock._core.queries.Lookup.attempt_timeout", PATIENCE)
+
+
+@pytest.fixture(params=["real", "fake"])
+def fake(request):
+    return FakeServer() if request.param == "fake" else None
+
+
+@pytest.fixture
+def rival(fake, request):
+    with fake.client() if fake else caddylock.Client(request.getfixturevalue("address")) as client:
+        yield client
+
+
+@pytest.fixture(params=[caddylock, aio], ids=["threads", "asyncio"])
+def locks(fake, request):
+    if fake:
+        client = (fake.aio_client if request.param is aio else fake.client)(name="job")
+    else:
+        client = request.param.Client(request.getfixturevalue("address"), name="job")
+    yield client
+    asyncio.run(call(client.close))
+
+
+async def call(method, *args, **options):
+    if inspect.iscoroutinefunction(method):
+        return await method(*args, **options)
+    return await asyncio.to_thread(method, *args, **options)
+
+
+async def queue_up(locks, rival, **options):
+    before = rival.query("k").waiters
+    task = asyncio.create_task(call(locks.acquire, "k", **options))
+    await eventually(lambda: rival.query("k").waiters > before)
+    return task
+
+
+async def test_the_life_of_a_lock(locks):
+    key = " naïve \udcff key "
+    lock = await call(locks.acquire, key, lease=timedelta(hours=1))
+    assert (lock.key, lock.held) == (key, True)
+    assert (await call(locks.holder, key)).token == lock.token > 2**53
+    await call(lock.renew, LONG)
+    assert 0 < lock.remaining <= LONG
+    assert 0 < (await call(locks.query, key)).left <= LONG
+    await call(lock.release)
+    assert await call(locks.query, key) == Status(0, 0, 0)
+    assert await call(locks.holder, key) is None
+    assert not lock.lost.is_set()
+    for method in (lock.check, lock.release, lock.renew):
+        with pytest.raises(LockReleased):
+            await call(method)
+
+
+async def test_a_timeout_names_the_holder_and_survives_pickling(locks):
+    await call(locks.acquire, "k")
+    with pytest.raises(LockTimeout, match="acquire 'k': held by job") as caught:
+        await call(locks.acquire, "k", wait=timedelta())
+    assert pickle.loads(pickle.dumps(caught.value)).holder.name == locks.name
+    with pytest.raises(LockTimeout, match="the key is held"):
+        await call(locks.acquire, "k", wait=0, holder_lookup=False)
+
+
+async def test_a_waiting_writer_goes_before_later_readers(locks, rival):
+    reader = rival.acquire("k", shared=True)
+    writer = await queue_up(locks, rival)
+    later = [await queue_up(locks, rival, shared=True) for _ in range(2)]
+    reader.release()
+    await call((await writer).release)
+    tokens = [lock.token for lock in await asyncio.gather(writer, *later)]
+    assert tokens == sorted(tokens)
+
+
+async def test_the_smallest_limit_applies(locks):
+    await call(locks.acquire, "k", limit=2)
+    await call(locks.acquire, "k", limit=5)
+    with pytest.raises(LockTimeout, match="and by 1 more"):
+        await call(locks.acquire, "k", limit=5, wait=0)
+
+
+async def test_several_keys_are_granted_together_or_not_at_all(locks, rival):
+    with rival.lock("b"), pytest.raises(LockTimeout):
+        await call(locks.acquire_all, ["b", "a"], wait=0, at_least=LONG)
+    await eventually(lambda: not rival.holder("a"))
+    both = await call(locks.acquire_all, iter("ba"), at_least=LONG)
+    await call(both.release)
+    assert list(both.tokens.items()) == [(key, rival.query(key).token) for key in "ab"]
+
+
+async def test_a_detached_lock_is_used_by_its_token(locks):
+    lock = await call(locks.acquire, "k")
+    lock.detach()
+    await call(locks.renew, "k", lock.token, LONG)
+    with pytest.raises(NotHeld, match="another token"):
+        await call(locks.release, "k", 1)
+    await call(locks.release, "k", lock.token)
+    with pytest.raises(NotHeld, match="released"):
+        await call(locks.renew, "k", lock.token, 1)
+
+
+async def test_a_renewal_reveals_a_loss(locks, rival):
+    lock = await call(locks.acquire, "k")
+    watcher = asyncio.create_task(call(lock.lost.wait))
+    rival.release("k", lock.token)
+    with pytest.raises(LockLost):
+        await call(lock.renew)
+    assert await watcher
+
+
+async def test_an_expired_lease_passes_the_key_on(locks, rival, fake):
+    first = rival.acquire("k", lease=LONG)
+    waiter = await queue_up(locks, rival)
+    rival.renew("k", first.token, 0.01)
+    if fake:
+        fake.advance(0.01)
+    assert (await waiter).token > first.token
+    with pytest.raises(LockLost, match="another token"):
+        first.release()
+
+
+async def test_an_excessive_lease_is_refused(locks):
+    with pytest.raises(Refused, match="max_lease"):
+        await call(locks.acquire, "k", lease=timedelta.max)
+
+
+async def test_close_leaves_nothing(locks, rival):
+    lock = await call(locks.acquire, "k")
+    waiter = await queue_up(locks, rival)
+    await call(locks.close)
+    assert rival.query("k") == Status(0, 0, 0)
+    for ended in (waiter, call(lock.release), call(locks.query, "k")):
+        with pytest.raises(ClientClosed):
+            await ended

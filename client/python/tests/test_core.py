@@ -1,0 +1,202 @@
+"""The core in virtual time, with the test in the role of the servers."""
+
+import random
+from itertools import pairwise
+
+import pytest
+
+from caddylock import Unavailable
+from caddylock._arguments import Terms
+from caddylock._core import wire
+from caddylock._core.acquire import Acquire
+from caddylock._core.core import Core
+from caddylock._core.release import ReleaseHold
+from caddylock._core.renewal import Renewal
+from caddylock._settings import Settings
+
+
+class Stage:
+    def __init__(self, addresses="a", **options):
+        self.core = Core(Settings(addresses, {"ping_interval": 1000, **options}), 0)
+        self.hellos = {"a:7301": "active - 1", "b:7301": "standby a:7301 1"}
+        self.sent, self.dials = [], []
+        self.advance(0)
+
+    def advance(self, seconds):
+        core, end = self.core, self.core.now + seconds
+        while core.changed or core.timers.due <= end:
+            if core.changed:
+                self.serve(core.changed.popitem()[0])
+            else:
+                core.now = max(core.now, core.timers.due)
+                core.timers.fire(core.now)
+        core.now = end
+
+    def serve(self, connection):
+        if not connection.number and not connection.error:
+            self.dials.append((connection.address, self.core.now))
+            if hello := self.hellos.get(connection.address):
+                connection.hello()
+                connection.out.clear()
+                connection.receive(f"H lock/1 {hello}\n".encode())
+            else:
+                connection.close("refused")
+        self.sent += [(connection, line.decode().strip()) for line in connection.out]
+        connection.out.clear()
+
+    def start(self, operation):
+        operation.start()
+        self.advance(0)
+        return operation
+
+    def acquire(self, **options):
+        return self.start(Acquire(self.core, b"k", Terms(options)))
+
+    def hold(self, **options):
+        acquire = self.acquire(**options)
+        self.reply("A 7 k")
+        return acquire.holds[0]
+
+    def reply(self, line, to=-1):
+        connection, request = self.sent[to]
+        connection.receive(f"{line[0]}{request.split()[0][1:]}{line[1:]}\n".encode())
+        self.advance(0)
+
+    def lines(self):
+        return [line for _, line in self.sent]
+
+
+def test_the_lease_counts_from_before_the_request():
+    stage = Stage()
+    acquire = stage.acquire()
+    stage.advance(2)
+    stage.reply("A 7 k")
+    stage.advance(7.9)
+    assert len(stage.sent) == 1
+    stage.advance(0.1)
+    assert stage.lines()[1:] == ["K#2 7 30 k"]
+    assert acquire.holds[0].fate_at(29.9) == ""
+    assert acquire.holds[0].fate_at(30) == "expired"
+    stage.reply("K 7 k")
+    assert not stage.core.holds, "a late reply revived the lock"
+
+
+def test_an_unconfirmed_grant_starts_over_with_the_remaining_wait():
+    stage = Stage()
+    acquire = stage.acquire(wait=100)
+    stage.advance(40)
+    stage.reply("A 7 k")
+    stage.reply("E K taken k")
+    assert not acquire.reported
+    assert stage.lines() == ["A#1 30 100 k", "K#2 7 30 k", "A#3 30 60 k"]
+
+
+def test_a_shorter_renewal_applies_until_it_is_refused():
+    stage = Stage()
+    hold = stage.hold()
+    stage.start(Renewal(hold, 5))
+    assert hold.deadline == 5
+    stage.reply("E K denied k")
+    assert hold.deadline == 30
+
+
+def test_renewals_run_one_at_a_time():
+    stage = Stage()
+    hold = stage.hold()
+    stage.start(Renewal(hold, 5))
+    stage.start(Renewal(hold, 50))
+    assert stage.lines()[1:] == ["K#2 7 5 k"]
+    stage.reply("K 7 k")
+    assert stage.lines()[2:] == ["K#3 7 50 k"]
+
+
+def test_a_release_outlasts_its_caller_until_the_lease_ends():
+    stage = Stage()
+    release = stage.start(ReleaseHold(stage.hold()))
+    stage.advance(4.9)
+    assert not release.reported
+    stage.advance(0.1)
+    assert isinstance(release.error, Unavailable)
+    stage.advance(24)
+    assert not release.ended
+    stage.advance(1)
+    assert release.ended
+
+
+def test_a_dead_address_is_redialled_about_every_three_seconds():
+    stage = Stage("a,dead")
+    stage.advance(60)
+    times = [at for address, at in stage.dials if address == "dead:7301"]
+    assert len(times) > 15
+    assert all(2.4 <= b - a <= 3.6 for a, b in pairwise(times))
+
+
+def test_an_older_active_node_is_used_only_after_fifteen_seconds():
+    stage = Stage("a,c", unavailable_after=60)
+    stage.hellos["c:7301"] = "active - 2"
+    stage.advance(10)
+    del stage.hellos["c:7301"]
+    stage.core.router.usable[0].close("cut")
+    acquire = stage.acquire()
+    stage.advance(14.9)
+    assert not acquire.current
+    stage.advance(0.4)
+    assert acquire.current.connection.address == "a:7301"
+
+
+def test_a_suspension_renews_even_a_manual_lock():
+    stage = Stage()
+    stage.hold(renew=False)
+    stage.core.renew_all()
+    stage.advance(0)
+    assert stage.lines()[1:] == ["K#2 7 30 k"]
+
+
+@pytest.mark.parametrize("line", ["A x k", "A 7 other", "R 7 k", "E R denied k", "Z", "A" * 5000])
+def test_a_bad_reply_moves_the_acquire_to_another_connection(line):
+    stage = Stage()
+    stage.acquire()
+    stage.reply(line)
+    assert stage.lines()[1:] == [f"X {stage.sent[0][0].number}", "A#1 30 0 k"]
+
+
+@pytest.mark.parametrize(
+    ("seconds", "field"), [(1e-9, b"0.001"), (0.1 + 0.2, b"0.3"), (1.0001, b"1.001"), (100, b"100")]
+)
+def test_times_round_up(seconds, field):
+    assert wire.wait(seconds) == field
+
+
+def disturb(stage, dice, operations):
+    core = stage.core
+    connection = dice.choice([*core.connections, None])
+    hold = dice.choice([*core.holds.values(), None])
+    match dice.randrange(9):
+        case 0:
+            options = dice.choice([{"wait": 0}, {"lease": 2}, {"at_least": 5, "at_most": 9}])
+            operations.append(stage.acquire(**options))
+        case 1 if hold:
+            operations.append(stage.start(dice.choice([ReleaseHold, Renewal])(hold)))
+        case 2 if connection:
+            dice.choice([core.recover, lambda: connection.close("cut")])()
+        case 3 if connection:
+            address = dice.choice([b"-", b"a:7301", b"b:7301", b"c:7301"])
+            connection.receive(b"M %b %d\n" % (address, dice.randrange(3)))
+        case _ if stage.sent:
+            op = stage.sent[-1][1][0]
+            good = [f"{op} {dice.getrandbits(60)} k"] * 4
+            bad = ["T k", f"E {op} taken k", f"E {op} not-ready k", f"M b:7301 {op} k"]
+            stage.reply(dice.choice(good + bad))
+    stage.advance(dice.choice([0, 0, 0.1, 2]))
+
+
+def test_close_answers_every_caller_after_random_faults():
+    for seed in range(200):
+        stage, dice, operations = Stage("a,b"), random.Random(seed), []
+        for _ in range(60):
+            disturb(stage, dice, operations)
+        core = stage.core
+        core.close()
+        stage.advance(5)
+        assert all(operation.reported for operation in operations), seed
+        assert not any([core.operations, core.holds, core.connections, core.router.waiting]), seed

@@ -1,0 +1,66 @@
+"""The manual's code, and the examples with real schedulers whose schedule is sped up."""
+
+import os
+import re
+import signal
+import subprocess
+import sys
+from contextlib import contextmanager, suppress
+
+import pytest
+
+from support import PROJECT, environment, run_program, until
+
+APSCHEDULER = """
+from apscheduler_job import scheduler
+scheduler.reschedule_job("digest", trigger="interval", seconds=0.1)
+scheduler.start()
+"""
+CELERY = """
+from celery_beat import app
+app.conf.broker_url = "filesystem://"
+app.conf.broker_transport_options = {
+    "data_folder_in": ".", "data_folder_out": ".", "polling_interval": 0.1,
+}
+app.conf.beat_schedule["digest"]["schedule"] = 0.2
+app.worker_main(["worker", "--beat", "--pool=prefork", "--concurrency=1", "--without-heartbeat"])
+"""
+
+
+@contextmanager
+def machine(program, address, folder):
+    """Run a scheduler, and yield a function that returns its output."""
+    folder.mkdir()
+    log = folder / "output"
+    with log.open("w") as output:
+        process = subprocess.Popen(
+            [sys.executable, "-c", program],
+            cwd=folder,
+            env=environment(address),
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+        )
+    try:
+        yield log.read_text
+    finally:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+        print(log.read_text())
+
+
+@pytest.mark.parametrize("program", [APSCHEDULER, CELERY], ids=["apscheduler", "celery"])
+def test_two_machines_send_the_digest_once(program, address, tmp_path):
+    with (
+        machine(program, address, tmp_path / "a") as a,
+        machine(program, address, tmp_path / "b") as b,
+    ):
+        until(lambda: "skipping" in a() and "skipping" in b() and "sending the digest" in a() + b())
+    assert (a() + b()).count("sending the digest") == 1
+
+
+def test_the_manual_runs(address):
+    manual = (PROJECT / "../../docs/python-client.md").read_text(encoding="utf-8")
+    output = run_program(address, *re.findall(r"```python\n(.*?)```", manual, re.DOTALL))
+    assert len(re.findall(r"\d{19}\n", output)) == 4

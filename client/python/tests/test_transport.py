@@ -1,0 +1,44 @@
+"""Python's own ways to set up TLS and to resolve names."""
+
+import socket
+import ssl
+
+import pytest
+
+from caddylock import TLS, Client, Unavailable
+from lockserver import lockserver
+
+
+def test_tls_from_files_and_from_a_strict_context(tmp_path):
+    ca, cert, key = (tmp_path / name for name in ("ca.pem", "client.pem", "client.key"))
+    with lockserver("-tls", tmp_path, "-client-auth") as address:
+        context = ssl.create_default_context(cafile=ca)
+        context.verify_flags |= ssl.VERIFY_X509_STRICT
+        context.load_cert_chain(cert, key)
+        for tls in (TLS(ca=ca, cert=cert, key=key), context):
+            with Client(address, tls=tls) as locks:
+                assert locks.acquire("k").held
+        for tls in (True, TLS(context=context, server_name="wrong.test")):
+            with Client(address, tls=tls, unavailable_after=0) as locks:
+                with pytest.raises(Unavailable, match="certificate verify failed"):
+                    locks.acquire("k")
+
+
+def test_every_ip_address_of_a_host_is_tried(address, monkeypatch):
+    with socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        targets = [deaf.getsockname(), ("127.0.0.1", int(address.split(":")[1]))]
+        found = [(socket.AF_INET, 0, 0, "", target) for target in targets]
+        monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: found)
+        with Client("lock.test") as locks:
+            assert locks.acquire("k").held
+
+
+def test_an_unknown_host_is_named(monkeypatch):
+    def fail(*_, **__):
+        raise socket.gaierror("unknown")
+
+    monkeypatch.setattr(socket, "getaddrinfo", fail)
+    with Client("lock.test", unavailable_after=0) as locks:
+        with pytest.raises(Unavailable, match=r"lock\.test:7301: cannot resolve"):
+            locks.query("k")

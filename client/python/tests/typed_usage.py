@@ -1,0 +1,26 @@
+"""The types that users see. Only the type checkers read this file, and mypy checks each ignore."""
+
+from datetime import timedelta
+
+from typing_extensions import assert_type
+
+from caddylock import Client, Holder, MultiLock, aio
+
+
+def threads(locks: Client) -> None:
+    @locks.lock("k", lease=timedelta(minutes=1), wait=None)
+    def job(number: int) -> str:
+        return str(number)
+
+    assert_type(job(1), str)
+    assert_type(locks.holder("k"), Holder | None)
+    with locks.lock_all(["a", "b"]) as both:
+        assert_type(both, MultiLock)
+    job("1")  # type: ignore[arg-type]
+    locks.acquire("k", timeout=1)  # type: ignore[call-arg]
+
+
+async def tasks() -> None:
+    async with aio.Client.from_env() as locks, locks.lock("k") as lock:
+        assert_type(lock.token, int)
+        assert_type(await locks.lock("j")(locks.holder)("k"), Holder | None)

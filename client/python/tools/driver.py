@@ -1,0 +1,133 @@
+"""The common part of the conformance drivers. docs/writing-a-client.md has the protocol."""
+
+import os
+import threading
+import time
+from urllib.parse import quote, unquote_plus
+
+import caddylock
+
+
+class BodyError(Exception):
+    """The body of a scoped lock was told to fail."""
+
+
+OUTCOMES = {
+    BodyError: "failed",
+    ValueError: "invalid",
+    caddylock.LockLost: "lost",
+    caddylock.LockReleased: "released",
+    caddylock.ClientClosed: "closed",
+    caddylock.AcquireCancelled: "cancelled",
+    caddylock.LockTimeout: "timeout",
+    caddylock.NotHeld: "not-held",
+    caddylock.Refused: "refused",
+    caddylock.Unavailable: "unavailable",
+}
+TIMES = {"lease", "wait", "at_least", "at_most", "block"}
+TIMES |= {"ping_interval", "ping_timeout", "dial_timeout", "unavailable_after"}
+
+
+def convert(name, value):
+    if name in TIMES:
+        return int(value) / 1000
+    if name in ("limit", "token"):
+        return int(value)
+    if name in ("renew", "shared", "fail"):
+        return value == "true"
+    if name in ("addr", "keys"):
+        return value.split(",") if value else []
+    return value
+
+
+def parse(line):
+    """Return the ID, the name of the method and the keyword arguments of a command."""
+    call, verb, *words = line.split()
+    fields = {}
+    for word in words:
+        name, _, value = word.partition("=")
+        name = name.replace("-", "_")
+        fields[name] = convert(name, unquote_plus(value))
+    if verb in ("acquire", "run"):
+        fields["call"] = call
+    return call, verb.replace("-", "_"), fields
+
+
+def answer(call, outcome, **fields):
+    words = [call, outcome, *(f"{name}={quote(str(value))}" for name, value in fields.items())]
+    os.write(1, " ".join(words).encode() + b"\n")
+
+
+def answer_result(call, result, outcome="ok"):
+    fields = {"token": 0, "holders": 0, "age": 0}
+    if hasattr(result, "tokens"):
+        fields = {"token": ",".join(map(str, result.tokens.values()))}
+    elif isinstance(result, (caddylock.Status, caddylock.Holder)):
+        fields = {
+            k: round(v * 1000) if k in ("left", "age") else v for k, v in vars(result).items()
+        }
+    answer(call, outcome, **fields)
+
+
+def answer_error(call, error):
+    outcome = next((name for kind, name in OUTCOMES.items() if isinstance(error, kind)), "error")
+    holder = getattr(error, "holder", None)
+    answer(
+        call,
+        outcome,
+        message=error,
+        code=getattr(error, "code", ""),
+        holder=holder.name if holder else "",
+    )
+
+
+def expect_no_thread():
+    if any(thread.name == "caddylock" for thread in threading.enumerate()):
+        raise RuntimeError("the client's thread remains")
+
+
+class Commands:
+    """The commands that only pass their fields on. With asyncio they may return a coroutine."""
+
+    def __init__(self, kind):
+        self.kind = kind
+        self.client = None
+        self.locks = {}
+
+    def open(self, addr=(), **options):
+        tls = {name[4:]: options.pop(name) for name in list(options) if name.startswith("tls_")}
+        self.client = self.kind(addr, tls=caddylock.TLS(**tls) if tls else None, **options)
+        return self.connect()
+
+    def open_env(self):
+        self.client = self.kind.from_env()
+        return self.connect()
+
+    def form(self, name, **fields):
+        """Call the client's method for one key or for several."""
+        return getattr(self.client, name + "_all" if "keys" in fields else name)(**fields)
+
+    def release(self, lock):
+        return self.locks[lock].release()
+
+    def renew(self, lock, lease=None):
+        return self.locks[lock].renew(lease)
+
+    def detach(self, lock):
+        self.locks[lock].detach()
+
+    def check(self, lock, block=0):
+        time.sleep(block)
+        self.locks[lock].check()
+
+    def release_token(self, key, token):
+        return self.client.release(key, token)
+
+    def renew_token(self, key, token, lease):
+        return self.client.renew(key, token, lease)
+
+    def query(self, key):
+        return self.client.query(key)
+
+    def holder(self, key):
+        return self.client.holder(key)

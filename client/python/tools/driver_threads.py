@@ -1,0 +1,59 @@
+"""The conformance driver of caddylock.Client."""
+
+import queue
+import sys
+import threading
+
+import caddylock
+import driver
+
+
+class Commands(driver.Commands):
+    def __init__(self):
+        super().__init__(caddylock.Client)
+        self.cancellations = {}
+        self.endings = {}
+
+    def connect(self):
+        self.client.__enter__()
+
+    def acquire(self, call, **fields):
+        self.locks[call] = self.form("acquire", cancel=self.cancellations[call], **fields)
+        return self.locks[call]
+
+    def run(self, call, **fields):
+        with self.form("lock", cancel=self.cancellations[call], **fields) as self.locks[call]:
+            driver.answer_result(call, self.locks[call], "entered")
+            if error := self.endings[call].get():
+                raise error
+
+    def leave(self, call, fail=False):
+        self.endings[call].put(driver.BodyError() if fail else None)
+
+    def cancel(self, call):
+        self.cancellations[call].cancel()
+        self.endings[call].put(caddylock.AcquireCancelled())
+
+    def watch(self, lock):
+        self.locks[lock].lost.wait()
+        self.check(lock)
+
+    def close(self):
+        self.client.close()
+        driver.expect_no_thread()
+
+    def execute(self, call, verb, fields):
+        try:
+            driver.answer_result(call, getattr(self, verb)(**fields))
+        except Exception as error:
+            driver.answer_error(call, error)
+
+
+# The client outlives the input, so that its exit handler is put to the test.
+commands = Commands()
+print("ready", flush=True)
+for line in sys.stdin:
+    command = driver.parse(line)
+    commands.cancellations[command[0]] = caddylock.Cancellation()
+    commands.endings[command[0]] = queue.SimpleQueue()
+    threading.Thread(target=commands.execute, args=command, daemon=True).start()
