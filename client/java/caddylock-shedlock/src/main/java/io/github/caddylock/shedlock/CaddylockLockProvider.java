@@ -1,0 +1,80 @@
+package io.github.caddylock.shedlock;
+
+import io.github.caddylock.Lock;
+import io.github.caddylock.LockClient;
+import io.github.caddylock.LockException;
+import io.github.caddylock.LockOptions;
+import java.util.Objects;
+import java.util.Optional;
+import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.SimpleLock;
+
+/**
+ * A thread-safe ShedLock provider that keeps its locks on a caddylock server.
+ *
+ * <p>The lease of a lock is its {@code lockAtMostFor}, which must not exceed the server's {@code
+ * max_lease}. Only an unlock frees the key earlier. Closing the client or stopping the JVM does
+ * not, because the task may still be running.
+ *
+ * <p>A failed unlock is logged and not thrown, so that it cannot hide the outcome of the task.
+ */
+public final class CaddylockLockProvider implements ExtensibleLockProvider {
+  /** The text that precedes a lock's name in its key, unless the constructor gets another. */
+  public static final String DEFAULT_KEY_PREFIX = "shedlock/";
+
+  private static final LockOptions UNRENEWED = LockOptions.defaults().withoutRenewal();
+
+  private final LockClient client;
+  private final String keyPrefix;
+
+  /** Creates a provider with the {@link #DEFAULT_KEY_PREFIX}. The caller closes the client. */
+  public CaddylockLockProvider(LockClient client) {
+    this(client, DEFAULT_KEY_PREFIX);
+  }
+
+  /**
+   * Creates a provider whose keys are the prefix, which may be empty, followed by the lock's name.
+   * The caller closes the client.
+   */
+  public CaddylockLockProvider(LockClient client, String keyPrefix) {
+    this.client = Objects.requireNonNull(client, "client");
+    this.keyPrefix = Objects.requireNonNull(keyPrefix, "keyPrefix");
+  }
+
+  /**
+   * Returns the fencing token of the named lock that this thread acquired and has not unlocked. The
+   * token stays the same if the lock is extended or lost, so a resource can reject a late task.
+   *
+   * @throws IllegalStateException if this thread has no such lock
+   */
+  public static long token(String name) {
+    return ThreadTokens.current().find(name);
+  }
+
+  /**
+   * Returns the lock, or nothing if its key is held.
+   *
+   * @throws net.javacrumbs.shedlock.support.LockException if no server is available, the server
+   *     refuses the lock, the client is closed or the thread is interrupted
+   * @throws IllegalArgumentException if {@code lockAtMostFor} is zero or the key is invalid
+   */
+  @Override
+  public Optional<SimpleLock> lock(LockConfiguration config) {
+    LockOptions options = UNRENEWED.withLease(TaskLock.lease(config));
+    try {
+      return client
+          .tryAcquire(keyPrefix + config.getName(), options)
+          .map(lock -> takeOver(lock, config));
+    } catch (LockException | InterruptedException e) {
+      throw Failures.translate("acquire", config, e);
+    }
+  }
+
+  private SimpleLock takeOver(Lock lock, LockConfiguration config) {
+    // The client releases attached locks when it closes, which a container may do during the task.
+    lock.detach();
+    return new TaskLock(
+        client, lock, config, ThreadTokens.current().add(config.getName(), lock.token()));
+  }
+}

@@ -1,0 +1,2 @@
+/** Keeps ShedLock's locks on a caddylock server. */
+package io.github.caddylock.shedlock;
