@@ -34,6 +34,7 @@
 
   <modules>
     <module>caddylock-client</module>
+    <module>caddylock-shedlock</module>
   </modules>
 
   <properties>
@@ -191,6 +192,19 @@
   </build>
 
   <profiles>
+    <!-- These two are profiles, so that installing the libraries needs no Spring or Redisson. -->
+    <profile>
+      <id>example</id>
+      <modules>
+        <module>spring-boot-example</module>
+      </modules>
+    </profile>
+    <profile>
+      <id>bench</id>
+      <modules>
+        <module>benchmark</module>
+      </modules>
+    </profile>
     <!-- Covers all directories from here, including the driver, which is not a module. -->
     <profile>
       <id>lint</id>
