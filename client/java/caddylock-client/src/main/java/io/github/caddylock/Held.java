@@ -45,7 +45,9 @@ public interface Held extends AutoCloseable {
 
   /**
    * Stops renewing without releasing. The server keeps the lock until its lease expires, so another
-   * process can take it over with {@link LockClient#renew}.
+   * process can take it over with {@link LockClient#renew}. While the JVM exits, it first restores
+   * a {@linkplain LockClientBuilder#shortenLeasesAtExit shortened lease}, and can fail like {@link
+   * Lock#renew}.
    */
   void detach();
 

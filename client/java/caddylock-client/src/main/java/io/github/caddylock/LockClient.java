@@ -97,8 +97,9 @@ public interface LockClient extends AutoCloseable {
    * client is closed, it interrupts the task. It clears that interrupt afterwards.
    *
    * @throws LockTimeoutException if the key was not granted, so the task did not run
-   * @throws LockLostException if the lock was lost; an exception of the interrupted task is
-   *     attached as suppressed
+   * @throws LockLostException if the lock was lost. If the task failed after the interrupt, its
+   *     exception is attached as suppressed. If it failed earlier, its own exception is thrown,
+   *     with the loss attached.
    */
   <T, E extends Exception> T withLock(String key, LockOptions options, LockTask<Lock, T, E> task)
       throws E, InterruptedException;

@@ -11,6 +11,7 @@ import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -50,7 +51,7 @@ public final class LockClientBuilder {
    * default is {@code 127.0.0.1:7301}.
    */
   public LockClientBuilder addresses(String... addresses) {
-    return addresses(List.of(addresses));
+    return addresses(Arrays.asList(addresses));
   }
 
   /** Like {@link #addresses(String...)}. */

@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
@@ -40,12 +41,7 @@ abstract class Handle implements Held {
   @Override
   public void check() {
     Pending.finish(
-        reactor,
-        Timer.NEVER,
-        outcome -> {
-          Gathered all = new Gathered(grants.size(), outcome);
-          grants.forEach(grant -> all.accept(null, grant.failure()));
-        });
+        reactor, Timer.NEVER, onAll((grant, done) -> done.accept(null, grant.failure())));
   }
 
   @Override
@@ -61,7 +57,7 @@ abstract class Handle implements Held {
 
   @Override
   public void release() {
-    Pending.finish(reactor, Core.CLEANUP_TIMEOUT, this::releaseAll);
+    Pending.finish(reactor, Core.CLEANUP_TIMEOUT, onAll(Grant::release));
   }
 
   @Override
@@ -77,13 +73,13 @@ abstract class Handle implements Held {
                     future.completeExceptionally(failure);
                   }
                 });
-    reactor.run(() -> releaseAll(outcome));
+    reactor.run(() -> onAll(Grant::release).accept(outcome));
     return future;
   }
 
   @Override
   public void detach() {
-    reactor.run(() -> grants.forEach(Grant::detach));
+    Pending.finish(reactor, Timer.NEVER, onAll(Grant::detach));
   }
 
   @Override
@@ -116,9 +112,11 @@ abstract class Handle implements Held {
     reactor.run(() -> grants.forEach(grant -> grant.onEnd(() -> ended.accept(grant))));
   }
 
-  private void releaseAll(Outcome<Void> outcome) {
-    Gathered all = new Gathered(grants.size(), outcome);
-    grants.forEach(grant -> grant.release(all));
+  private Consumer<Outcome<Void>> onAll(BiConsumer<Grant, Outcome<Void>> action) {
+    return outcome -> {
+      Gathered all = new Gathered(grants.size(), outcome);
+      grants.forEach(grant -> action.accept(grant, all));
+    };
   }
 
   static final class Single extends Handle implements Lock {

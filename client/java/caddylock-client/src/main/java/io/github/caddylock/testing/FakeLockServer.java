@@ -92,7 +92,8 @@ public final class FakeLockServer implements AutoCloseable {
 
   /**
    * Begins or ends an outage. During one, waiting acquires and all requests fail at once with
-   * {@link LockUnavailableException}. Locks are lost when their leases pass.
+   * {@link LockUnavailableException}. Locks are lost when their leases pass. Unlike with a real
+   * server, a failed release is not retried, so its key waits for the lease.
    */
   public void setReachable(boolean reachable) {
     reactor.run(

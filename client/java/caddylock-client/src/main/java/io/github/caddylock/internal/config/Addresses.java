@@ -8,6 +8,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -34,6 +35,7 @@ public final class Addresses {
     }
     List<String> addresses = new ArrayList<>();
     for (String list : lists) {
+      Objects.requireNonNull(list, "an address is null; " + ADVICE);
       for (String part : split(Text.unquote(list))) {
         if (Text.trim(part).isEmpty()) {
           throw new IllegalArgumentException(

@@ -80,7 +80,7 @@ public final class Core {
     }
     if (shortenLeases) {
       exitingSince = now();
-      renewAll();
+      grants.forEach(grant -> grant.lease.shortenForExit());
     }
     whenQuiet(outcome);
   }
@@ -149,12 +149,8 @@ public final class Core {
       reactor.log(
           Level.WARNING,
           "this machine was suspended or its clock jumped: renewing all locks to detect lost ones");
-      renewAll();
+      grants.forEach(grant -> grant.lease.renewBy(now()));
     }
-  }
-
-  private void renewAll() {
-    grants.forEach(grant -> grant.lease.renewBy(now()));
   }
 
   private static RuntimeException stagedOutage() {

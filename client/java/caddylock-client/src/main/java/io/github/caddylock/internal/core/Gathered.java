@@ -2,9 +2,7 @@ package io.github.caddylock.internal.core;
 
 import io.github.caddylock.LockLostException;
 
-/**
- * Joins the outcomes of several releases. It reports the failure that matters most to the caller.
- */
+/** Joins the outcomes of several locks. It reports the failure that matters most to the caller. */
 public final class Gathered implements Outcome<Void> {
   private final Outcome<Void> outcome;
   private int missing;

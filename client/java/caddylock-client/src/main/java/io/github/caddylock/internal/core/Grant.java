@@ -103,9 +103,13 @@ public final class Grant {
     return lease.renew(length, outcome);
   }
 
-  /** Ends the lock without telling the server. */
-  public void detach() {
-    releaseCalled |= end(State.RELEASED);
+  /** Ends the lock without releasing it. */
+  public void detach(Outcome<Void> outcome) {
+    lease.handOver(
+        (none, failure) -> {
+          releaseCalled |= end(State.RELEASED);
+          outcome.accept(null, failure);
+        });
   }
 
   /** Ends and releases the lock. Only the first call can fail. */

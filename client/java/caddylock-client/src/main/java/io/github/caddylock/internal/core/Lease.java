@@ -34,9 +34,6 @@ final class Lease {
   /** When the lock counts as lost. Unless guessed, it is never later than at the server. */
   private long deadline;
 
-  /** The end that the caller asked for. It is after the deadline while the JVM exits. */
-  private long wantedEnd;
-
   Lease(Core core, Grant grant, LockOptions options) {
     this.core = core;
     this.grant = grant;
@@ -54,8 +51,7 @@ final class Lease {
     long now = core.now();
     guessed = mayHaveQueued && now + granted / 2 > earliest + granted;
     deadline = guessed ? now + granted / 2 : earliest + granted;
-    wantedEnd = now + granted;
-    if (now - earliest > length / 10 || length > core.leaseCap()) {
+    if (now - earliest > length / 10 || length > cap()) {
       renewAt = now;
     } else {
       renewAt = automatic ? earliest + length / 3 : Timer.NEVER;
@@ -110,6 +106,30 @@ final class Lease {
     return renewal;
   }
 
+  /**
+   * Returns the longest lease to request. Only a lease that the client renews is safe to shorten.
+   */
+  private long cap() {
+    return automatic ? core.leaseCap() : Timer.NEVER;
+  }
+
+  void shortenForExit() {
+    if (length > cap()) {
+      renewBy(core.now());
+    }
+  }
+
+  /** Ends the automatic renewals, and restores the full lease if the exit may have shortened it. */
+  void handOver(Outcome<Void> outcome) {
+    boolean shortened = cap() != Timer.NEVER;
+    automatic = false;
+    if (shortened && !stopped) {
+      renew(length, outcome);
+    } else {
+      outcome.accept(null, null);
+    }
+  }
+
   void stop() {
     stopped = true;
     timer.cancel();
@@ -126,10 +146,7 @@ final class Lease {
 
   private void tick() {
     if (grant.isHeld()) {
-      boolean keepsItsEnd = !automatic && core.leaseCap() != Timer.NEVER;
-      renew(
-          keepsItsEnd ? Math.max(1, wantedEnd - core.now()) : length,
-          (none, failure) -> retryAfter(failure));
+      renew(length, (none, failure) -> retryAfter(failure));
     }
   }
 
@@ -163,12 +180,11 @@ final class Lease {
     }
 
     void begin() {
-      capped = Math.min(wanted, core.leaseCap());
+      capped = Math.min(wanted, cap());
       requested = Math.max(capped, keepUntil - core.now());
       oldDeadline = deadline;
       attemptTimeout =
-          Math.max(
-              Timer.MILLISECOND, Math.min(attemptTimeout, Math.min(length, core.leaseCap()) / 6));
+          Math.max(Timer.MILLISECOND, Math.min(attemptTimeout, Math.min(length, cap()) / 6));
       if (requested > shortestUnanswered) {
         // A shorter renewal could arrive later and cut the lease unnoticed.
         toGiveUp = List.copyOf(unansweredConnections);
@@ -215,10 +231,8 @@ final class Lease {
       } else {
         length = wanted;
         deadline = call.sent() + requested;
-        wantedEnd = call.sent() + Math.max(wanted, requested);
-        boolean renewsAgain = automatic || requested < wanted;
-        renewAt = renewsAgain ? call.sent() + capped / 3 : Timer.NEVER;
-        if (capped > core.leaseCap()) {
+        renewAt = automatic ? call.sent() + capped / 3 : Timer.NEVER;
+        if (capped > cap()) {
           renewAt = core.now(); // The exit began meanwhile.
         }
         end(null);

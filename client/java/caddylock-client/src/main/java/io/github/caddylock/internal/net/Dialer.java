@@ -9,6 +9,7 @@ import java.net.SocketAddress;
 import java.net.StandardProtocolFamily;
 import java.net.StandardSocketOptions;
 import java.net.UnixDomainSocketAddress;
+import java.net.UnknownHostException;
 import java.nio.channels.ClosedChannelException;
 import java.nio.channels.SocketChannel;
 import java.util.concurrent.TimeUnit;
@@ -54,7 +55,7 @@ final class Dialer {
 
   /** Gives each IP address of the host a share of the timeout, because one may be silent. */
   private void connectTcp() throws IOException {
-    InetAddress[] candidates = InetAddress.getAllByName(Addresses.host(address));
+    InetAddress[] candidates = resolve(Addresses.host(address));
     long share = TimeUnit.NANOSECONDS.toMillis(timeout) / candidates.length + 1;
     for (int i = 0; ; i++) {
       boolean last = i == candidates.length - 1;
@@ -70,6 +71,15 @@ final class Dialer {
           throw failure;
         }
       }
+    }
+  }
+
+  /** The JDK's message for a cached failure is only the name. */
+  private static InetAddress[] resolve(String host) throws IOException {
+    try {
+      return InetAddress.getAllByName(host);
+    } catch (UnknownHostException unknown) {
+      throw new IOException("cannot resolve the host", unknown);
     }
   }
 

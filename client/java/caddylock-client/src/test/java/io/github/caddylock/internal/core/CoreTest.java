@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.caddylock.Lock;
@@ -136,11 +137,29 @@ class CoreTest {
   }
 
   @Test
-  void theExitKeepsTheAtLeastTimeAndTheEndOfAnUnrenewedLock() {
-    Lock lock = grantedAfter(0, DEFAULTS.withoutRenewal().withAtLeast(ofSeconds(9))).join();
-    exitAndConfirmRenewals(29);
-    assertEquals("K 7 9 k", network.requests.get(1));
-    assertEquals(ofSeconds(1), lock.leaseLeft());
+  void theExitKeepsTheAtLeastTime() {
+    grantedAfter(0, DEFAULTS.withAtLeast(ofSeconds(9)));
+    exitAndConfirmRenewals(0);
+    assertEquals("K 7 9 k", network.lastRequest());
+  }
+
+  @Test
+  void theExitLeavesUnrenewedLocksAlone() {
+    grantedAfter(0, DEFAULTS.withoutRenewal());
+    exitAndConfirmRenewals(0);
+    grantedAfter(0, DEFAULTS.withoutRenewal()).join().detach();
+    assertThat(network.requests).containsOnly("A 30 0 k");
+  }
+
+  @Test
+  void aLockDetachedDuringTheExitGetsItsFullLeaseBack() {
+    Lock lock = grantedAfter(0, DEFAULTS).join();
+    exitAndConfirmRenewals(0);
+    network.run(() -> core.grants.iterator().next().detach(Core.IGNORE));
+    network.reply("K# 7 k");
+    network.reply("K# 7 k");
+    assertThat(network.requests).containsExactly("A 30 0 k", "K 7 2 k", "K 7 30 k");
+    assertThrows(IllegalStateException.class, lock::check);
   }
 
   @Test
