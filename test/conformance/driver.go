@@ -54,11 +54,16 @@ func (a answer) String() string {
 	return strings.TrimSuffix(a.outcome+": "+a.fields["message"], ": ")
 }
 
-// startDriver starts a process that inherits no LOCK_* variable, so that it cannot reach the user's
-// own servers.
+// isWithheld reports whether a driver must not inherit a variable. LOCK_* could lead it to the user's
+// own servers. The others slow down every start of Node or Python.
+func isWithheld(variable string) bool {
+	name, _, _ := strings.Cut(variable, "=")
+	return strings.HasPrefix(name, "LOCK_") || name == "NODE_EXTRA_CA_CERTS" || name == "PYTHONDONTWRITEBYTECODE"
+}
+
 func startDriver(name string, command, env []string, log *transcript) (*driver, error) {
 	d := &driver{name: "driver" + name, log: log, cmd: exec.Command(command[0], command[1:]...), exited: make(chan struct{})}
-	d.cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LOCK_") }), env...)
+	d.cmd.Env = append(slices.DeleteFunc(os.Environ(), isWithheld), env...)
 	d.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Signals must reach a driver behind a shell.
 	stdin, input, err := os.Pipe()
 	if err != nil {
