@@ -4,6 +4,7 @@ import logging
 import select
 import threading
 import time
+from contextlib import suppress
 from math import inf
 from types import BuiltinFunctionType
 
@@ -26,7 +27,7 @@ class ThreadEngine(Engine):
 
     def __init__(self, settings: Settings) -> None:
         super().__init__(settings)
-        self._mutex = threading.Lock()  # guards the core
+        self._mutex = threading.RLock()  # guards the core, and only its owner can release it
         self._entered: set[int] = set()  # the threads that hold the mutex or wait for it
         self._last_direct = self._asleep_until = -inf
         # Windows has no poll, and under gevent a switch to the thread is cheaper than its poll.
@@ -93,6 +94,9 @@ class ThreadEngine(Engine):
                     self._run_directly(operation)
                 self._entered.discard(ident)
             except BaseException:  # A signal could also strike at the start of a finally block.
+                # Newer Pythons can run a handler between taking the mutex and entering the block.
+                with suppress(RuntimeError):
+                    self._mutex.release()
                 self._entered.discard(ident)
                 raise
         if not operation.reported:
