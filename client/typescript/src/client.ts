@@ -100,6 +100,7 @@ export class LockClient implements AsyncDisposable {
     let result: unknown;
     this.#session.ref();
     try {
+      lock.check(); // other promise jobs have run since the grant
       result = await callback(lock);
     } catch (error) {
       throw lock.failure && isAbortBy(error, lock.failure) ? lock.failure : error;

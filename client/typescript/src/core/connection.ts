@@ -1,5 +1,6 @@
 import { LockRefusedError } from "../errors.js";
 import { quote } from "../text.js";
+import { ChurnMap } from "./churnmap.js";
 import { Timer } from "./clock.js";
 import type { Link } from "./link.js";
 import type { Receiver, Transport } from "./runtime.js";
@@ -49,7 +50,7 @@ export class Connection implements Receiver {
   generation = 0;
   /** A draining connection gets no new requests, and closes after its last reply. */
   draining = false;
-  readonly pending = new Map<number, Call>();
+  readonly pending = new ChurnMap<number, Call>();
 
   readonly #transport: Transport;
   readonly #timer = new Timer(() => this.#tick());
@@ -196,7 +197,7 @@ export class Connection implements Receiver {
   #handleReply(reply: Reply, now: number): void {
     const call = reply.tag
       ? this.pending.get(reply.tag)
-      : [...this.pending.values()].find(({ request }) => answers(reply, request));
+      : this.pending.values().find(({ request }) => answers(reply, request));
     if (!call) {
       if (reply.kind === "A") this.session.releaseStray(this, reply.key, reply.token);
       return;
@@ -208,7 +209,8 @@ export class Connection implements Receiver {
     if (reply.kind === "A") this.session.recentGrants.add(reply.token);
     call.reply = reply;
     call.received = now;
-    call.notBefore = this.#lastEcho = Math.max(this.#lastEcho, call.sent);
+    this.#lastEcho = Math.max(this.#lastEcho, call.sent);
+    call.notBefore = this.session.runtime.instant ? now : this.#lastEcho;
     this.#finish(call);
     if (isRetryable(reply)) {
       this.session.router.handleRetryable(this, reply);

@@ -11,7 +11,6 @@ import type { Session } from "./session.js";
 export class HeldLock implements Lock {
   readonly key: string;
   readonly mode: LockMode;
-  readonly lease: Lease;
   ended = false;
   /** The error of a lock that ended before its user released it. */
   failure: Error | undefined;
@@ -19,6 +18,7 @@ export class HeldLock implements Lock {
   onEnd: (() => void) | undefined;
 
   readonly #session: Session;
+  readonly #lease: Lease;
   readonly #attempts: Attempts;
   #controller: AbortController | undefined;
   /** Until the acquire has succeeded, a release ignores atLeast, because no work has run. */
@@ -35,10 +35,15 @@ export class HeldLock implements Lock {
   ) {
     this.key = attempts.key;
     this.mode = terms.limit === 1 ? "exclusive" : "shared";
-    this.lease = new Lease(session, this, terms);
+    this.#lease = new Lease(session, this, terms);
     this.#session = session;
     this.#attempts = attempts;
-    session.locks.add(this);
+    session.locks.set(attempts.tag, this);
+  }
+
+  // A public field would lead serializers to the session, which has the access token.
+  get lease(): Lease {
+    return this.#lease;
   }
 
   get name(): string {
@@ -99,7 +104,6 @@ export class HeldLock implements Lock {
     if (this.failure && !this.#reported) this.check();
   }
 
-  /** Keeps the client's state, which has the access token, out of logs. */
   toJSON(): object {
     return { key: this.key, token: this.wireToken, mode: this.mode, held: this.held };
   }
@@ -184,7 +188,7 @@ export class HeldLock implements Lock {
     this.ended = true;
     this.failure = failure;
     this.lease.stop();
-    this.#session.locks.delete(this);
+    this.#session.locks.delete(this.#attempts.tag);
     this.onEnd?.();
     this.#controller?.abort(this.reason);
   }

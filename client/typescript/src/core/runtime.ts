@@ -31,6 +31,8 @@ export interface Hooks {
 /** The outside world of one client. */
 export interface Runtime {
   readonly clock: Clock;
+  /** Whether replies take no time, so that a lease starts exactly when its grant arrives. */
+  readonly instant: boolean;
   dial(address: string, receiver: Receiver): Transport;
   /** Sets whether the client keeps the process running. */
   keepAlive(on: boolean): void;

@@ -2,6 +2,7 @@ import { ClientClosedError } from "../errors.js";
 import type { Settings } from "../input/settings.js";
 import { quote } from "../text.js";
 import type { Logger } from "../types.js";
+import { ChurnMap } from "./churnmap.js";
 import type { Clock } from "./clock.js";
 import type { Connection } from "./connection.js";
 import type { HeldLock } from "./lock.js";
@@ -22,7 +23,8 @@ export class Session implements Hooks {
   readonly clock: Clock;
   readonly router: Router;
   readonly replay = new Replay(this);
-  readonly locks = new Set<HeldLock>();
+  /** The held locks, by the tags of their acquires. */
+  readonly locks = new ChurnMap<number, HeldLock>();
   /** The tokens delivered last. They distinguish a duplicate reply from a stray grant. */
   readonly recentGrants = new Ring<string>(MAX_RECENT_GRANTS);
   /** Each kind of request goes round the connections by itself. */
@@ -103,7 +105,7 @@ export class Session implements Hooks {
   /** Releases a grant that no call waits for, unless it repeats an earlier reply. */
   releaseStray(connection: Connection, key: string, token: string): void {
     if (this.recentGrants.has(token)) return;
-    for (const lock of this.locks) if (lock.wireToken === token) return;
+    for (const lock of this.locks.values()) if (lock.wireToken === token) return;
     connection.post({ op: "R", tag: this.nextTag(), args: token, key });
     this.log("debug", `releasing a grant of ${quote(key)} that no call waits for`);
   }
@@ -111,15 +113,15 @@ export class Session implements Hooks {
   renewIfSuspended(): void {
     if (!this.runtime.wasSuspended() || this.locks.size === 0) return;
     this.log("warn", "this machine was suspended or its clock jumped: renewing all locks");
-    for (const lock of this.locks) lock.lease.renewSoon();
+    for (const lock of this.locks.values()) lock.lease.renewSoon();
   }
 
   recheck(key: string): void {
-    for (const lock of this.locks) if (lock.key === key) lock.lease.renewSoon();
+    for (const lock of this.locks.values()) if (lock.key === key) lock.lease.renewSoon();
   }
 
   beforeExit(): void {
-    for (const lock of this.locks) void lock.discard();
+    for (const lock of this.locks.values()) void lock.discard();
   }
 
   atExit(): void {
@@ -131,7 +133,7 @@ export class Session implements Hooks {
       }
     }
     // There is no time for a retry, so each release goes out on every usable connection.
-    for (const lock of this.locks) {
+    for (const lock of this.locks.values()) {
       const release = lock.newRelease();
       for (const connection of this.router.usable) connection.post(release.request(this.nextTag()));
     }
@@ -149,7 +151,7 @@ export class Session implements Hooks {
     this.state = "closing";
     this.ref();
     this.router.wakeAll();
-    for (const lock of this.locks) void lock.discard(new ClientClosedError());
+    for (const lock of this.locks.values()) void lock.discard(new ClientClosedError());
     if (this.#tasks > 0) {
       const sleeper = new Sleeper(this.clock);
       this.#onIdle = sleeper.wake;

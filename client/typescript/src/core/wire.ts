@@ -124,7 +124,7 @@ export function codeOf(reply: Reply | undefined): string | undefined {
   return reply?.kind === "E" ? reply.code : undefined;
 }
 
-/** Reports whether the request was not executed, but another server or a later attempt may do so. */
+/** Reports whether the request was not executed, but another server or a later attempt may. */
 export function isRetryable(reply: Reply): boolean {
   return reply.kind === "M" || codeOf(reply) === "not-ready";
 }

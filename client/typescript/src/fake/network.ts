@@ -27,6 +27,7 @@ export class VirtualNetwork implements Runtime {
   readonly clock = new VirtualClock();
   readonly peers = new Set<Peer>();
   readonly clients = new Set<Hooks>();
+  instant = true;
   reachable = true;
 
   constructor(private readonly serve: (peer: Peer, line: string) => void) {}

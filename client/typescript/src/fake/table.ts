@@ -18,7 +18,7 @@ interface Claim {
 /** The number of fields between the op and the key. */
 const FIELDS: Record<string, number> = { H: 1, A: 2, K: 2, R: 1, C: 1 };
 
-/** The locks and queues of the fake server. It trusts its requests, because our client sent them. */
+/** The locks and queues of the fake server. It trusts the client's requests to be valid. */
 export class Table {
   /** The claims of each key, in the order of arrival. */
   readonly #claims = new Map<string, Claim[]>();

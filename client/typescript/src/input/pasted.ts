@@ -31,7 +31,7 @@ export function unquote(text: string): string {
   return /^(["']).*\1$/s.test(normalize(trimmed)) ? trim(trimmed.slice(1, -1)) : trimmed;
 }
 
-/** Returns the value of a variable, even if the text is a whole line such as `export NAME=value`. */
+/** Returns the value of a variable, even if the text is a line such as `export NAME=value`. */
 export function pastedValue(name: string, text: string): string {
   const line = new RegExp(
     `^\\s*(?:export\\s+|set\\s+|\\$env:)?${name}(?:[ \\t]*[=:]|[ \\t])(.*)$`,

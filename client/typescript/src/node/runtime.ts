@@ -21,6 +21,7 @@ function atExit(): void {
 /** Connects a client to Node's sockets, timers and process. */
 export class NodeRuntime implements Runtime {
   readonly clock = new NodeClock();
+  readonly instant = false;
   /** The only handle of the client that ever keeps the process running. */
   readonly #anchor = setInterval(() => {}, MAX_DELAY).unref();
   #wallClockLead = Date.now() - this.clock.now();

@@ -2,7 +2,10 @@ import * as timers from "node:timers";
 
 // These are copies, so that the fake timers of a test framework cannot stop the client.
 export const { setTimeout, clearTimeout, setInterval, setImmediate, clearImmediate } = timers;
-export const { nextTick } = process;
+
+/** Jest can replace process.nextTick before this module loads. The replacement has a clock. */
+export const nextTick: (task: () => void) => void =
+  "clock" in process.nextTick ? setImmediate : process.nextTick;
 
 /** Node runs a timer with a longer delay at once. */
 export const MAX_DELAY = 2 ** 31 - 1;
