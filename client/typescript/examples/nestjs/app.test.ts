@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NestFactory } from "@nestjs/core";
+import { SchedulerRegistry } from "@nestjs/schedule";
+import { Test } from "@nestjs/testing";
+import { ClientClosedError, LockClient } from "caddylock";
+import { FakeLockServer } from "caddylock/testing";
+import { AppModule } from "./app.module";
+import { DigestService } from "./digest.service";
+
+// The path is relative to the compiled test.
+const { startServer, until } = require("../../../build/test/support/server.js");
+
+test("NestJS fires in two replicas, and one sends the digest", async (t) => {
+  await using server = await startServer();
+  process.env.LOCK_ADDR = server.address;
+  const send = t.mock.method(DigestService.prototype, "send");
+  const replica = async () => {
+    const app = await NestFactory.createApplicationContext(AppModule, { logger: ["error"] });
+    const locks = app.get(LockClient);
+    const job = app.get(SchedulerRegistry).getCronJob("digest");
+    await job.fireOnTick();
+    await until(() => !job.isCallbackRunning);
+    await app.close();
+    await assert.rejects(locks.query("digest"), ClientClosedError);
+  };
+  await Promise.all([replica(), replica()]);
+  assert.equal(send.mock.callCount(), 1);
+});
+
+test("with the fake, the digest is sent again after a minute", async (t) => {
+  const server = new FakeLockServer();
+  const app = await Test.createTestingModule({ imports: [AppModule] })
+    .overrideProvider(LockClient)
+    .useValue(server.client())
+    .compile();
+  const digest = app.get(DigestService);
+  const send = t.mock.method(digest, "send");
+  await digest.tick();
+  await digest.tick();
+  assert.equal(send.mock.callCount(), 1);
+  await server.advance(60_000);
+  await digest.tick();
+  assert.equal(send.mock.callCount(), 2);
+});

@@ -1,0 +1,71 @@
+// Builds the tarball from a copy of the sources, and uses it in an empty project.
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { test } from "node:test";
+import { startServer, temporaryDirectory } from "./support/server.js";
+
+function run(cwd: string, command: string, LOCK_ADDR = ""): string {
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => !/^(LOCK|NODE_TEST)_/.test(name),
+  );
+  const env = { ...Object.fromEntries(inherited), LOCK_ADDR };
+  const result = spawnSync(command, { cwd, env, shell: true, encoding: "utf8", timeout: 180_000 });
+  assert.equal(result.status, 0, `${command}\n${result.stdout}${result.stderr}`);
+  return result.stdout;
+}
+
+function examples(page: string): string[] {
+  return readFileSync(page, "utf8").match(/(?<=```js\n).*?(?=```)/gs) ?? [];
+}
+
+function install(root: string): string {
+  const [source, project] = [join(root, "source"), join(root, "project")];
+  const filter = (path: string) =>
+    !/^(node_modules|dist|build|\.check\.lock)$/.test(basename(path));
+  cpSync(".", source, { recursive: true, filter });
+  symlinkSync(resolve("node_modules"), join(source, "node_modules"));
+  run(source, "npm pack --pack-destination ..");
+  mkdirSync(project);
+  run(project, "npm init --yes && npm install --offline --no-audit ../caddylock-*.tgz");
+  return project;
+}
+
+test("the tarball works in an empty project", async (t) => {
+  using directory = temporaryDirectory();
+  await using server = await startServer();
+  const project = install(directory.path);
+  const [first = ""] = examples("README.md");
+  const manual = examples("../../docs/typescript-client.md");
+
+  await t.test("it contains only the library", () => {
+    const files = readdirSync(join(project, "node_modules/caddylock")).sort();
+    assert.deepEqual(files, ["LICENSE", "README.md", "dist", "package.json"]);
+  });
+  await t.test("the first example of the README and the manual runs", () => {
+    assert.equal(manual[0], first);
+    writeFileSync(join(project, "first.mjs"), first);
+    assert.match(run(project, "node first.mjs", server.address), /token \d{19}/);
+  });
+  await t.test("the manual's test passes", () => {
+    writeFileSync(
+      join(project, "fake.mjs"),
+      manual.find((code) => code.includes("node:test")) ?? "",
+    );
+    assert.match(run(project, "node fake.mjs"), /pass 1/);
+  });
+  await t.test("the types and the code work from ESM and CommonJS", () => {
+    cpSync("test/consumer/tsconfig.json", join(project, "tsconfig.json"));
+    for (const name of ["use.mts", "use.cts"]) cpSync("test/consumer/use.ts", join(project, name));
+    run(project, "tsc && tsc --noEmit --module preserve");
+    for (const args of ["use.mjs", "use.cjs", "--no-experimental-require-module use.cjs"]) {
+      assert.equal(run(project, `node ${args}`), "bigint true\n");
+    }
+  });
+  await t.test("import and require give the same classes", () => {
+    const same = 'm => console.log(m.LockError === require("caddylock").LockError)';
+    assert.equal(run(project, `node -e 'import("caddylock").then(${same})'`), "true\n");
+  });
+});

@@ -1,0 +1,119 @@
+// Each test runs a small program in a process of its own, against a real server.
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { LockClient } from "../src/index.js";
+import { startServer, temporaryDirectory, until } from "./support/server.js";
+
+const PRELUDE = `
+  import assert from "node:assert/strict";
+  import { LockClient } from "${new URL("../src/index.js", import.meta.url)}";
+  const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+  const locks = LockClient.fromEnv();`;
+
+/** Runs a program, which must end by itself and without a warning. */
+function run(program: string, env: Record<string, string>): void {
+  const { status, stderr } = spawnSync(process.execPath, ["--input-type=module"], {
+    input: PRELUDE + program,
+    env,
+    encoding: "utf8",
+    timeout: 60_000,
+  });
+  assert.deepEqual({ status, stderr }, { status: 0, stderr: "" });
+}
+
+const PROGRAMS = {
+  "an idle client lets the process end": "",
+  "a waiting acquire keeps the process running": `
+    await locks.acquire("k");
+    await assert.rejects(locks.acquire("k", { wait: 100 }), { name: "LockTimeoutError" });`,
+  "a callback that waits only for its lock keeps the process running": `
+    const lead = (lock) => new Promise((resolve) => { lock.signal.onabort = resolve; });
+    await assert.rejects(locks.request("k", { atMost: 100 }, lead), { name: "LockLostError" });`,
+  "a lease that ends while the event loop is blocked is lost at the next look": `
+    const work = (lock) => {
+      lock.renew(10).catch(() => {});
+      block(20);
+      assert.equal(lock.signal.aborted, true);
+    };
+    await assert.rejects(locks.request("k", work), { reason: "expired" });`,
+  "a blocked event loop does not make the server look unavailable": `
+    const call = locks.acquire("k");
+    block(6000);
+    await call;`,
+  "a nextTick that Jest replaced before the import does not stop writes": `
+    const real = process.nextTick;
+    process.nextTick = Object.assign(() => {}, { clock: {} });
+    const { nextTick } = await import("${new URL("../src/node/timers.js?again", import.meta.url)}");
+    process.nextTick = real;
+    await new Promise((resolve) => nextTick(resolve));`,
+  "times above 2^31 ms do not fire at once": `
+    const long = 2 ** 34;
+    const slow = LockClient.fromEnv({ pingInterval: long, dialTimeout: long });
+    const lock = await slow.acquire("k", { atMost: long });
+    const signal = AbortSignal.timeout(100);
+    await assert.rejects(slow.acquire("k", { wait: long, signal }), { name: "TimeoutError" });
+    lock.check();`,
+  "one signal aborts 1,000 waiters without a warning": `
+    await locks.acquire("k");
+    const controller = new AbortController();
+    const wait = () => locks.acquire("k", { signal: controller.signal });
+    const calls = Array.from({ length: 1000 }, () => assert.rejects(wait, { name: "AbortError" }));
+    while ((await locks.query("k")).waiters < 1000);
+    controller.abort();
+    await Promise.all(calls);
+    while ((await locks.query("k")).waiters > 0);`,
+  "many clients cause no warning, and leave nothing after close": `
+    const { createHook } = await import("node:async_hooks");
+    await locks.close();
+    const live = new Set();
+    const init = (id, type) => ["Timeout", "TCPWRAP"].includes(type) && live.add(id);
+    createHook({ init, destroy: (id) => live.delete(id) }).enable();
+    const clients = Array.from({ length: 20 }, () => LockClient.fromEnv({ pingInterval: 1e6 }));
+    await Promise.all(clients.map((client) => client.acquire("k", { mode: "shared" })));
+    assert.ok(live.size > 40);
+    await Promise.all(clients.map((client) => client.close()));
+    assert.equal(process.listenerCount("beforeExit"), 0);
+    while (live.size > 0) await new Promise(setImmediate);`,
+};
+
+for (const [title, program] of Object.entries(PROGRAMS)) {
+  test(title, async () => {
+    await using server = await startServer();
+    run(program, { LOCK_ADDR: server.address });
+  });
+}
+
+const ENDINGS = {
+  "a natural exit": "",
+  "process.exit": "process.exit();",
+  "process.exit with a pending acquire": `locks.acquire("k", { lease }); process.exit();`,
+  "process.exit after an unawaited release": "lock.release(); process.exit();",
+  "process.exit just after a write": `
+    locks.query("k"); locks.query("k");
+    process.nextTick(process.exit);`,
+};
+
+for (const secure of [false, true]) {
+  for (const [title, ending] of Object.entries(ENDINGS)) {
+    // Node holds back a second TLS write until the event loop turns. The manual states this limit.
+    if (secure && title.endsWith("after a write")) continue;
+    test(`${title} releases the locks ${secure ? "with" : "without"} TLS`, async () => {
+      using directory = temporaryDirectory();
+      await using server = await startServer(...(secure ? ["-tls", directory.path] : []));
+      const ca = secure ? `${directory.path}/ca.pem` : "";
+      await using locks = new LockClient(server.address, {
+        tls: secure && { ca: readFileSync(ca) },
+      });
+      const program = `
+        const lease = 600_000;
+        await locks.acquire("kept", { atLeast: lease });
+        const lock = await locks.acquire("k", { lease });`;
+      run(program + ending, { LOCK_ADDR: server.address, LOCK_TLS_CA: ca });
+      await until(async () => (await locks.holder("k")) === null);
+      assert.ok(await locks.holder("kept"));
+    });
+  }
+}
