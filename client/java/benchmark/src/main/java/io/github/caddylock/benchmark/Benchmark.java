@@ -14,10 +14,12 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 
-/** Compares the client with Redisson. {@code BENCH_SECONDS} sets the length of a round. */
+/** Compares the client with Redisson. {@code BENCH_SECONDS} sets the total measuring time. */
 public final class Benchmark {
   private static final int ROUNDS = 5;
   private static final int WARM_UP_ROUNDS = 10;
+  private static final int IDLE_ROUNDS = 2;
+  private static final int TOTAL_ROUNDS = 2 * WARM_UP_ROUNDS + 4 * ROUNDS + 2 * (1 + IDLE_ROUNDS);
   private static final int MANY_CALLERS = 64;
   private static final int WAITERS = 1000;
 
@@ -44,13 +46,13 @@ public final class Benchmark {
   }
 
   private static Duration roundLength() {
-    String text = System.getenv().getOrDefault("BENCH_SECONDS", "1");
+    String text = System.getenv().getOrDefault("BENCH_SECONDS", "45");
     double seconds = text.matches("\\d*\\.?\\d+") ? Double.parseDouble(text) : 0;
     if (seconds < 0.001) {
       throw new IllegalArgumentException(
-          "BENCH_SECONDS is \"" + text + "\"; write a positive number, such as 0.2");
+          "BENCH_SECONDS is \"" + text + "\"; write a positive number, such as 10");
     }
-    return Duration.ofMillis(Math.round(seconds * 1000));
+    return Duration.ofNanos(Math.round(seconds * 1e9 / TOTAL_ROUNDS));
   }
 
   /** Redisson gets more time, because the JVM has much more of its code to compile. */
@@ -116,7 +118,7 @@ public final class Benchmark {
     }
     Thread.sleep(round.toMillis());
     long heap = liveHeapBytes() - heapBefore;
-    Duration idle = round.multipliedBy(2);
+    Duration idle = round.multipliedBy(IDLE_ROUNDS);
     double used = processorMillisDuring(idle);
     for (Future<?> waiter : waiters) {
       if (!waiter.cancel(true)) {
