@@ -66,6 +66,25 @@ for (const keys of ["k", ["j", "k"]]) {
   });
 }
 
+test("a close in an abort listener waits for the close that caused the abort", async (t) => {
+  const closed = t.mock.fn();
+  const { signal } = await locks.acquire("k");
+  signal.addEventListener("abort", () => void locks.close().then(closed));
+  server.disconnect();
+  void locks.close();
+  await server.advance(4999);
+  assert.equal(closed.mock.callCount(), 0);
+  await server.advance(1);
+  assert.equal(closed.mock.callCount(), 1);
+});
+
+test("a close in an abort listener does not hide the loss from release", async () => {
+  const lock = await locks.acquire("k");
+  lock.signal.addEventListener("abort", () => void locks.close());
+  await server.expire("k");
+  await assert.rejects(lock.release(), LockLostError);
+});
+
 test("the callback's own error wins over a loss", async () => {
   const request = locks.request("k", async () => {
     await server.expire("k");

@@ -49,6 +49,12 @@ const PROGRAMS = {
     const { nextTick } = await import("${new URL("../src/node/timers.js?again", import.meta.url)}");
     process.nextTick = real;
     await new Promise((resolve) => nextTick(resolve));`,
+  "an exit listener does not see the released locks as held": `
+    const all = [await locks.acquire("k"), await locks.acquire(["a", "b"])];
+    process.on("exit", () => {
+      for (const lock of all) assert.throws(() => lock.check(), { name: "ClientClosedError" });
+    });
+    process.exit();`,
   "times above 2^31 ms do not fire at once": `
     const long = 2 ** 34;
     const slow = LockClient.fromEnv({ pingInterval: long, dialTimeout: long });
@@ -91,6 +97,17 @@ const ENDINGS = {
   "process.exit": "process.exit();",
   "process.exit with a pending acquire": `locks.acquire("k", { lease }); process.exit();`,
   "process.exit after an unawaited release": "lock.release(); process.exit();",
+  "an abort listener that exits during a release": `
+    lock.signal.onabort = () => process.exit();
+    await lock.release();`,
+  "an abort listener that exits during a close": `
+    lock.signal.onabort = () => process.exit();
+    await locks.close();`,
+  "an abort listener that exits during a detach": `
+    await locks.release("kept", (await locks.holder("kept")).token);
+    const detached = await locks.acquire("kept", { lease });
+    detached.signal.onabort = () => process.exit();
+    detached.detach();`,
   "process.exit just after a write": `
     locks.query("k"); locks.query("k");
     process.nextTick(process.exit);`,

@@ -1,4 +1,10 @@
-import { LockLostError, LockNotHeldError, LockReleasedError, type LossReason } from "../errors.js";
+import {
+  ClientClosedError,
+  LockLostError,
+  LockNotHeldError,
+  LockReleasedError,
+  type LossReason,
+} from "../errors.js";
 import { callSignal, type Terms } from "../input/terms.js";
 import { positiveTime } from "../input/values.js";
 import type { CallOptions, Lock, LockMode } from "../types.js";
@@ -56,6 +62,8 @@ export class HeldLock implements Lock {
 
   // The timer is late after a blocked event loop, so this getter reads the clock itself.
   get held(): boolean {
+    // The exit hook releases locks without ending them, so that it runs no abort listeners.
+    if (!this.ended && this.#session.state === "closed") this.#end(new ClientClosedError());
     if (this.ended) return false;
     const { deadline, endAt } = this.lease;
     if (this.#session.clock.now() < Math.min(deadline, endAt)) return true;
@@ -96,7 +104,9 @@ export class HeldLock implements Lock {
   }
 
   detach(): void {
-    if (this.held) this.#end();
+    if (!this.held) return;
+    this.#session.locks.delete(this.#attempts.tag); // an exit must not release it any more
+    this.#end();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -188,8 +198,9 @@ export class HeldLock implements Lock {
     this.ended = true;
     this.failure = failure;
     this.lease.stop();
-    this.#session.locks.delete(this.#attempts.tag);
     this.onEnd?.();
     this.#controller?.abort(this.reason);
+    // This comes last, so that the exit hook finds the lock if a listener calls process.exit.
+    this.#session.locks.delete(this.#attempts.tag);
   }
 }

@@ -142,16 +142,18 @@ export class Session implements Hooks {
   }
 
   close(): Promise<void> {
-    this.#closed ??= this.#close();
-    return this.#closed;
+    if (this.state === "open") this.#closed = this.#close();
+    // An abort listener of a lock may call close again before that assignment.
+    return this.#closed ?? Promise.resolve().then(() => this.#closed);
   }
 
   async #close(): Promise<void> {
-    if (this.state !== "open") return; // an abort listener of a lock may call close again
     this.state = "closing";
     this.ref();
     this.router.wakeAll();
-    for (const lock of this.locks.values()) void lock.discard(new ClientClosedError());
+    for (const lock of this.locks.values()) {
+      if (lock.held) void lock.discard(new ClientClosedError());
+    }
     if (this.#tasks > 0) {
       const sleeper = new Sleeper(this.clock);
       this.#onIdle = sleeper.wake;
