@@ -25,6 +25,19 @@ def test_threads_share_a_scope(rival):
     assert tokens[::2] == tokens[1::2] == sorted(set(tokens))
 
 
+def test_another_thread_can_leave_a_scope_that_has_waiters(address, rival):
+    with ThreadPoolExecutor(2) as pool, Client(address) as locks:
+        scope = locks.lock("k")
+        first = pool.submit(scope.__enter__).result()
+        second = pool.submit(scope.__enter__)
+        until(lambda: rival.query("k").waiters)
+        scope.__exit__(None, None, None)
+        assert not first.held
+        assert second.result().held
+        scope.__exit__(None, None, None)
+        assert not rival.holder("k")
+
+
 def test_a_decorated_function_sees_its_lock(rival):
     @rival.lock("k")
     def job(key):

@@ -53,8 +53,9 @@ class BaseScope(Generic[L]):
         for visit in visits:
             if visit.visitor == visitor:
                 return visit
-        if len(visits) == 1:  # Frameworks may enter and leave in different threads or tasks.
-            return visits[0]
+        inside = [visit for visit in visits if hasattr(visit, "lock") and not visit.left]
+        if len(inside) == 1:  # Frameworks may enter and leave in different threads or tasks.
+            return inside[0]
         raise RuntimeError("this thread or task has not entered the lock's scope")
 
     def __del__(self) -> None:

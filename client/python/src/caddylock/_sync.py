@@ -134,6 +134,7 @@ class Scope(BaseScope[_L]):
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         visit = self._visit_of(threading.get_ident())
         try:
+            visit.left = True
             visit.lock.__exit__(kind, error, traceback)
         except BaseException:
             visit.release_soon()
