@@ -1,5 +1,6 @@
 """Bad input is rejected with advice, and pasted input is understood."""
 
+import contextlib
 import functools
 from datetime import timedelta
 
@@ -119,7 +120,16 @@ def test_decorators_point_to_the_other_client():
         FakeServer().aio_client().lock("k")(lambda: None)
 
 
-@pytest.mark.parametrize("hidden", [generator, async_generator, coroutine])
+@pytest.mark.parametrize(
+    "hidden",
+    [
+        generator,
+        async_generator,
+        coroutine,
+        contextlib.contextmanager(generator),
+        contextlib.asynccontextmanager(async_generator),
+    ],
+)
 def test_a_wrapper_cannot_hide_a_deferred_body(hidden):
     with pytest.raises(TypeError, match="after the release"):
         FakeServer().client().lock("k")(lambda: hidden())()

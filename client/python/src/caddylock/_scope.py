@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable
+from contextlib import AsyncContextDecorator, ContextDecorator
 from typing import Generic, TypeVar
 
 from ._base import BaseLock
@@ -79,6 +80,8 @@ def is_async(function: object) -> bool:
 
 def reject_deferred(result: object) -> None:
     """Reject the result of a wrapper that hid a coroutine function or a generator."""
+    if isinstance(result, (ContextDecorator, AsyncContextDecorator)):
+        result = getattr(result, "gen", None)  # the generator of a @contextmanager
     if inspect.iscoroutine(result) or inspect.isgenerator(result):
         result.close()
     elif not inspect.isasyncgen(result):
