@@ -105,10 +105,23 @@ async def test_another_loop_can_release(address, rival):
     assert not rival.holder("k")
 
 
-async def test_a_loop_without_readers_gets_a_thread(address, monkeypatch):
-    def add_reader(*_):
-        raise NotImplementedError
+def add_reader(*_):
+    raise NotImplementedError
 
+
+def test_a_loop_without_readers_cleans_up_when_it_closes(address, rival):
+    async def main():
+        asyncio.get_running_loop().add_reader = add_reader
+        return [await aio.Client(address).acquire(key) for key in "ab"]
+
+    before = set(threading.enumerate())
+    for lock in asyncio.run(main()):
+        assert not lock.held
+        assert not rival.holder(lock.key)
+    assert set(threading.enumerate()) <= before
+
+
+async def test_a_loop_without_readers_gets_a_thread(address, monkeypatch):
     monkeypatch.setattr(asyncio.get_running_loop(), "add_reader", add_reader)
     before = set(threading.enumerate())
     async with aio.Client(address) as locks, locks.lock("k"):

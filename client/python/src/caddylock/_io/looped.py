@@ -11,6 +11,7 @@ from math import inf
 from .._core.core import Close
 from .._core.operation import Operation
 from .._core.release import RELEASE_TIMEOUT
+from .._core.wire import MAX_TIME
 from .._settings import Settings
 from .engine import Engine, Events
 from .runner import Runner
@@ -111,10 +112,30 @@ class LoopEngine(Engine):
 
 def new_engine(settings: Settings) -> Engine:
     """Return an engine for the running loop."""
+    loop = asyncio.get_running_loop()
     try:
-        return LoopEngine(settings, asyncio.get_running_loop())
+        return LoopEngine(settings, loop)
     except NotImplementedError:  # On Windows a loop cannot watch a selector.
-        return ThreadEngine(settings)
+        engine = ThreadEngine(settings)
+        _close_with(loop, engine)
+        return engine
+
+
+_thread_engines: dict[asyncio.AbstractEventLoop, weakref.WeakSet[Engine]] = {}
+
+
+def _close_with(loop: asyncio.AbstractEventLoop, engine: Engine) -> None:
+    """Close an engine when the loop closes, which makes the loop drop its timers."""
+    if loop not in _thread_engines:
+        _thread_engines[loop] = weakref.WeakSet()
+        timer = loop.call_later(MAX_TIME, lambda: None, context=contextvars.Context())
+        weakref.finalize(timer, _close_thread_engines, loop).atexit = False
+    _thread_engines[loop].add(engine)
+
+
+def _close_thread_engines(loop: asyncio.AbstractEventLoop) -> None:
+    for engine in list(_thread_engines.pop(loop)):
+        engine.close()
 
 
 def start(runner: Runner, operation: Operation) -> asyncio.Future[None]:
