@@ -54,8 +54,8 @@ func (a answer) String() string {
 	return strings.TrimSuffix(a.outcome+": "+a.fields["message"], ": ")
 }
 
-// isWithheld reports whether a driver must not inherit a variable. LOCK_* could lead it to the user's
-// own servers. The others slow down every start of Node or Python.
+// isWithheld reports whether a driver must not inherit a variable. LOCK_* could lead it to the
+// user's own servers. The others slow down every start of Node or Python.
 func isWithheld(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
 	return strings.HasPrefix(name, "LOCK_") || name == "NODE_EXTRA_CA_CERTS" || name == "PYTHONDONTWRITEBYTECODE"

@@ -11,8 +11,8 @@ import (
 	"github.com/caddylock/caddylock/test/conformance/script"
 )
 
-// expectFailure plays steps, separated by semicolons, and returns the transcript. Some failures take
-// the whole patience, so it begins with little, and allows more if the machine was too slow.
+// expectFailure plays steps, separated by semicolons, and returns the transcript. Some failures
+// take the whole patience, so it begins with little, and allows more if the machine was too slow.
 func expectFailure(t *testing.T, command []string, steps, want string) (transcript string) {
 	t.Helper()
 	scenarios, err := script.Parse("test.txt", "=== test\n"+strings.ReplaceAll(steps, ";", "\n"))

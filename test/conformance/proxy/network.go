@@ -1,6 +1,6 @@
 // Package proxy stands between clients and nodes. It records the lines that pass and causes faults.
 //
-// One mutex guards a whole Network, and is never held during I/O. An event is recorded and its fault
+// One mutex guards a whole Network, but no read or write. An event is recorded and its fault
 // applied in one step, so a test that has seen an event can rely on the fault.
 package proxy
 
