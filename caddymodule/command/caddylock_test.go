@@ -117,6 +117,7 @@ func (in *installation) testResults() {
 	token := in.acquire("held")
 	admin := " --address " + in.admin
 	in.writeExecutable("job", "#!/bin/sh\necho $LOCK_KEY; exit 3\n")
+	in.must(os.WriteFile(filepath.Join(in.dir, "bad"), []byte("too short\n"), 0o600))
 	for args, code := range map[string]int{
 		"ping":                            0,
 		"query free --json":               0,
@@ -135,7 +136,7 @@ func (in *installation) testResults() {
 		"status --follow":                 cli.ExitUsage,
 		"unlock":                          cli.ExitUsage,
 		"failover":                        cli.ExitUsage,
-		"query k --access-token-file job": cli.ExitUsage,
+		"query k --access-token-file bad": cli.ExitUsage,
 		admin + " show -- --free":         cli.ExitNotHeld,
 	} {
 		in.expectSame(code, strings.Fields(args)...)
