@@ -30,6 +30,7 @@ var dependencies = map[string][]string{
 	"replication/sim":        server,
 	"replication/access":     nil,
 	"replication/arrivals":   nil,
+	"replication/journal":    nil,
 	"replication/revocation": nil,
 	"replication/service":    {"lockcore"},
 	"replication/oplog":      {"lockcore"},
@@ -50,7 +51,7 @@ var dependencies = map[string][]string{
 
 // layers orders the parts of a node. A part may import only parts from the rows above its own.
 var layers = [][]string{
-	{"access", "arrivals", "eventloop", "oplog", "revocation", "service"},
+	{"access", "arrivals", "eventloop", "journal", "oplog", "revocation", "service"},
 	{"config", "logline", "role", "stream"},
 	{"env", "peer", "quota"},
 	{"registry", "selfcheck", "shards"},

@@ -1,0 +1,72 @@
+package journal
+
+import (
+	"encoding/binary"
+	"errors"
+)
+
+const (
+	magicPrefix = "caddylock journal "
+	magic       = magicPrefix + "1\n"
+)
+
+// Snapshot is a snapshot that is being written. It may be used concurrently with its [Files], but
+// there can be only one at a time. End it with Commit or Abandon.
+type Snapshot struct {
+	dir   Dir
+	epoch epoch
+	file  File
+	size  int64
+	err   error
+}
+
+// NewSnapshot begins the snapshot of the current epoch. It must reflect all records of earlier
+// epochs. Errors are reported by Finish.
+func (f *Files) NewSnapshot() *Snapshot {
+	s := &Snapshot{dir: f.dir, epoch: f.epoch}
+	if s.file, s.err = f.dir.Open(newSnapshotFile); s.err == nil {
+		s.err = s.file.Truncate(0)
+	}
+	s.write(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32([]byte(magic), s.epoch.seed), s.epoch.number))
+	return s
+}
+
+// Add writes a record from [NewRecord].
+func (s *Snapshot) Add(record []byte) { s.write(s.epoch.frame(record)) }
+
+func (s *Snapshot) write(data []byte) {
+	if s.err == nil {
+		_, s.err = s.file.WriteAt(data, s.size)
+		s.size += int64(len(data))
+	}
+}
+
+// Size returns the bytes written so far.
+func (s *Snapshot) Size() int64 { return s.size }
+
+// Finish waits until the content is on the disk. The previous snapshot is still the valid one.
+func (s *Snapshot) Finish() error {
+	if s.Add(NewRecord(nil)); s.err == nil {
+		s.err = s.file.Sync()
+	}
+	return s.err
+}
+
+// Commit replaces the previous snapshot, after Finish. It abandons the snapshot if anything failed.
+func (s *Snapshot) Commit() error {
+	if s.err == nil {
+		s.err = errors.Join(s.file.Close(), s.dir.Rename(newSnapshotFile, snapshotFile))
+	}
+	if s.err != nil {
+		s.Abandon()
+	}
+	return s.err
+}
+
+// Abandon deletes the unfinished file.
+func (s *Snapshot) Abandon() {
+	if s.file != nil {
+		_ = s.file.Close()
+	}
+	_ = s.dir.Remove(newSnapshotFile) // The next snapshot overwrites it anyway.
+}
