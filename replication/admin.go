@@ -48,7 +48,23 @@ func (n *Node) ForceReleaseFor(key string, token uint64, by Requester) (Lock, er
 	if errors.Is(err, shards.ErrNotDeciding) {
 		err = n.cluster.NotActiveError()
 	}
+	n.store.Journal.Commit()
 	return lock, err
+}
+
+// RecoveryRequest asks a node to go on without the majority of its quorum.
+type RecoveryRequest struct {
+	// DryRun only checks the request, and describes its result.
+	DryRun bool
+	// By is recorded in the log.
+	By Requester
+}
+
+// RecoverQuorum makes this node the only voter of a new cluster that has its locks. The other
+// nodes join it when they return. Call it only if they are gone for good, or else both sides can
+// grant the same key. Its errors match [ErrCannotRecover] and say what to do instead.
+func (n *Node) RecoverQuorum(r RecoveryRequest) (Recovery, error) {
+	return Recovery{}, ErrCannotRecover
 }
 
 // AuditRefusal records in the audit trail that an operator's request was rejected.

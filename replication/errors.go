@@ -29,6 +29,10 @@ var (
 	// ErrHandoffUnsure means that the successor did not confirm the handoff in time.
 	ErrHandoffUnsure = cluster.ErrHandoffUnsure
 
+	// ErrCannotRecover means that the node has no lost majority to recover from, or that another
+	// node is the better one for it.
+	ErrCannotRecover = errors.New("cannot recover the quorum")
+
 	// ErrNotHeld means that the key has no holder.
 	ErrNotHeld = shards.ErrNotHeld
 	// ErrTaken means that the key is held with another token.

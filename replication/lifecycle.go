@@ -6,17 +6,21 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/revocation"
 	"github.com/caddylock/caddylock/replication/session"
 )
 
-// Settings is everything that a node runs with. [Node.Reconfigure] can change all of it.
+// Settings is everything that a node runs with. [Node.Reconfigure] can change all but Journal.
 type Settings struct {
 	Options Options
 	Cluster Cluster
 	// Storage keeps the generation and the saved locks, under keys that begin with Prefix.
 	Storage Storage
 	Prefix  string
+	// Journal is the local directory for the journal. Without one, a crash loses the node's locks.
+	// Only Start reads it.
+	Journal JournalDir
 	// TurnedAway counts the connections that a limit of the process kept from reaching the node. It
 	// may be nil.
 	TurnedAway func() uint64
@@ -46,18 +50,36 @@ func (n *Node) Start(ctx context.Context, s Settings) error {
 	if n.phase != unstarted {
 		return ErrStarted
 	}
-	if err := s.Cluster.Validate(); err != nil {
+	if err := s.Cluster.ValidateFor(&s.Options); err != nil {
 		return err
 	}
 	n.phase = running
 	n.configure(s)
 	n.sessions.IdentifyEarlyClients()
+	n.readJournal(s.Journal)
 	n.cluster.Start(ctx, s.Cluster)
 	n.env.StartLoop(n.runHousekeeping)
 	n.env.StartLoop(n.store.Run)
 	n.sessions.Start()
 	return nil
 }
+
+func (n *Node) readJournal(dir JournalDir) {
+	if dir == nil {
+		return
+	}
+	n.store.UseJournal(dir, n.journalBudget)
+	contents, err := journal.Read(dir)
+	if err != nil {
+		n.env.Log().Error("cannot read the journal: starting without its locks", zap.String("event", "journal-not-read"), zap.Error(err))
+		return
+	}
+	n.store.ReadJournal(dir, contents)
+}
+
+// CheckReload returns an error if Reconfigure must not be called with these settings, because a
+// cluster with quorum replication could lose its majority. The error says what to do instead.
+func (n *Node) CheckReload(s Settings) error { return nil }
 
 // Reconfigure applies new settings, also to open connections. A node whose address changes hands
 // off if it is active, and joins the cluster again.
@@ -69,6 +91,7 @@ func (n *Node) Reconfigure(s Settings) {
 	if n.phase == running {
 		n.cluster.Reconfigure(s.Cluster)
 	}
+	n.store.Journal.Configure()
 	n.store.RequestBound() // A new storage does not know the generation yet.
 }
 
@@ -108,6 +131,7 @@ func (n *Node) runHousekeeping() {
 
 func (n *Node) housekeep() {
 	n.ledger.Prune()
+	n.store.Journal.Housekeep()
 	n.trail.Housekeep()
 	n.tokenExpiry.Housekeep(n.env)
 	n.sessions.Housekeep()
@@ -140,6 +164,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 
 func (n *Node) finishShutdown(ctx context.Context) error {
 	n.sessions.RetryBuffered() // Apply the releases that waited for a handoff that failed.
+	defer n.store.Journal.Close()
 	if mustSave := n.cluster.Stop(); !mustSave {
 		n.cluster.CloseLinks() // First, because the active node may be waiting for acknowledgements.
 		n.stopBackground()

@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/events"
+	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/logship"
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/quota"
@@ -37,6 +38,7 @@ type Node struct {
 	sessions   *session.Server
 	cluster    *cluster.Controller
 
+	journalBudget journal.Budget
 	// turnedAwayEarly is Settings.TurnedAway.
 	turnedAwayEarly atomic.Pointer[func() uint64]
 	// tokenExpiry belongs to housekeeping.
@@ -61,9 +63,10 @@ func NewNodeIn(w World) *Node {
 	n.shards = shards.New(e, n.state, n.ledger)
 	n.sender = logship.NewSender(e, log, n.shards, &n.ledger.Memory)
 	n.reconciler = reconcile.New(e, n.shards, n.trail, n.hub)
-	n.store = store.New(e, n.shards)
+	n.store = store.New(e, n.shards, log)
 	n.sessions = session.NewServer(session.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Sender: n.sender, Trail: n.trail, Denials: n.denials,
+		Journal: n.store.Journal,
 	})
 	n.cluster = cluster.New(cluster.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub,
@@ -72,7 +75,8 @@ func NewNodeIn(w World) *Node {
 		Upgrade:      upgrade.NewGuard(e, n.state, n.shards, w.Old),
 		NewTransport: w.NewTransport, TurnedAway: n.turnedAway,
 	})
-	n.shards.Journal = n.sender
+	n.shards.Journal = (*recorders)(n)
+	n.journalBudget.SmallState = w.SmallJournal
 	n.shards.Observers = append([]shards.Observer{(*observers)(n)}, w.Observers...)
 	n.shards.Tokens.OnNearlyFull = n.store.RequestBound
 	return n

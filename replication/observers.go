@@ -5,6 +5,15 @@ import (
 	"github.com/caddylock/caddylock/replication/shards"
 )
 
+// recorders passes the shards' decisions to the logs that keep them.
+type recorders Node
+
+// Record implements [shards.Journal].
+func (n *recorders) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
+	n.store.Journal.Record(effects)
+	return n.sender.Record(effects, batched)
+}
+
 // observers passes the shards' decisions to the parts that follow them.
 type observers Node
 

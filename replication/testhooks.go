@@ -21,6 +21,8 @@ type World struct {
 	Observers []shards.Observer
 	// LogTail is how many bytes of the replication log are kept; 0 means the default.
 	LogTail int
+	// SmallJournal is [journal.Budget.SmallState], which makes compactions frequent.
+	SmallJournal int64
 	// Old makes the node appear to its peers as a release without shared locks. It refuses shared
 	// acquires, but still decodes shared locks, so that a test can find any that reach it.
 	Old bool
@@ -50,6 +52,7 @@ func (n *Node) Kill() {
 		n.cluster.Stop()
 		n.stopBackground()
 		n.cluster.CloseLinks()
+		n.store.Journal.Close()
 		n.sessions.Close(n.env.Context)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/events"
+	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/quota"
 	"github.com/caddylock/caddylock/replication/registry"
 	"github.com/caddylock/caddylock/replication/session"
@@ -22,6 +23,23 @@ type (
 	Chained   = auth.Chained
 	Gated     = registry.Gated
 )
+
+// The types of the journal.
+type (
+	JournalDir    = journal.Dir
+	JournalMode   = config.JournalMode
+	JournalStatus = store.JournalStatus
+)
+
+// The modes of the journal.
+const (
+	JournalOn    = config.JournalOn
+	JournalFsync = config.JournalFsync
+	JournalOff   = config.JournalOff
+)
+
+// JournalIn returns the directory at a path of the operating system.
+func JournalIn(path string) JournalDir { return journal.OSDir(path) }
 
 // DefaultOptions returns the default of every option.
 func DefaultOptions() Options { return config.DefaultOptions() }
@@ -42,6 +60,8 @@ type (
 	Peer            = cluster.Peer
 	RoleTransitions = cluster.RoleTransitions
 	Durations       = cluster.Durations
+	QuorumStatus    = cluster.QuorumStatus
+	Recovery        = cluster.Recovery
 )
 
 // The types that describe locks.

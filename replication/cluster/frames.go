@@ -41,6 +41,7 @@ func (c *Controller) send(addr string, message role.Message) {
 	if msg.Heartbeat != nil {
 		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
 		msg.StartGeneration, msg.MergesSaved = c.startup.storedGeneration, c.Reconciler.HasHistory()
+		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
 		msg.Settings = c.unsentSettings(l)
 		msg.Abilities = c.Upgrade.Announcement()
 	}
@@ -136,7 +137,7 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 
 func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
 	if msg.Heartbeat != nil {
-		l.gotHeartbeat, l.mergesSaved = true, msg.MergesSaved
+		l.gotHeartbeat, l.mergesSaved, l.mergesJournals = true, msg.MergesSaved, msg.MergesJournals
 		c.Upgrade.Heard(l.Link, msg.Abilities, c.config.Advertise)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
 		c.compareSecrets(l, msg.Heartbeat.SecretMark)

@@ -46,6 +46,7 @@ var controlMessages = []struct {
 	{reconcile.Message{SavedGeneration: 1, Downtime: 2}, `{"Stored":1,"Stopped":2}`},
 	{reconcile.Message{History: &reconcile.HistoryPart{FirstGeneration: 1, MinGeneration: 2, Shard: 3, Age: 4, Decisions: []byte{1, 2}}},
 		`{"Decisions":{"First":1,"Oldest":2,"Shard":3,"For":4,"Decided":"AQI="}}`},
+	{reconcile.Message{MergesJournals: true}, `{"TakesUpJournals":true}`},
 	{reconcile.Message{Preview: true}, `{"Preview":true}`},
 	{reconcile.Message{}, `{}`},
 	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, Settings: map[string]string{"max_lease": "24h0m0s", "access": "m"}},

@@ -25,8 +25,8 @@ type link struct {
 	joinDue bool
 
 	// These come from the peer's heartbeats.
-	gotHeartbeat, mergesSaved, secretDiffers bool
-	settings                                 map[string]string
+	gotHeartbeat, mergesSaved, mergesJournals, secretDiffers bool
+	settings                                                 map[string]string
 
 	sentSettings settingsVersion
 }

@@ -49,6 +49,7 @@ func (c *Controller) promote(generation uint64, planned bool) {
 	if planned {
 		c.Reconciler.InheritHistory()
 	}
+	c.Store.Journal.Begin()
 	c.openTables(!planned)
 	c.Store.RequestBound()
 }
@@ -124,6 +125,8 @@ func (c *Controller) bumpGeneration(generation uint64) {
 func (c *Controller) demote(wasRival bool) {
 	c.State.Set(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
+	c.Store.Journal.Pause()
+	c.startup.mergesJournals = false
 	c.Receiver.Reset(c.Sender.EndLog())
 	c.tables, c.owesGrants = copied, wasRival
 	c.Reconciler.DropHistory()

@@ -28,6 +28,11 @@ type startup struct {
 	// single node leaves that to the store.
 	restored bool
 	savedAt  time.Time
+	// fromJournal reports whether a journal took the place of the state file.
+	fromJournal bool
+	// mergesJournals reports whether this node became active without any other node's copy, and has
+	// been so since. Only then can it be sure that it did not take over from a journal's node.
+	mergesJournals bool
 	// restoredFromPeer reports whether a peer's more complete copy has replaced the tables.
 	restoredFromPeer bool
 	// sentSaved reports whether the active node was sent the saved locks.
@@ -73,9 +78,9 @@ func (c *Controller) restoreAsCopy(saved *store.State) {
 		return
 	}
 	c.Store.Restore(saved)
-	c.startup.restored, c.startup.savedAt = true, saved.Written
+	c.startup.restored, c.startup.savedAt, c.startup.fromJournal = true, saved.Written, saved.FromJournal
 	// SyncingGeneration prevents resuming a log that happens to have the same generation.
-	c.Receiver.Reset(oplog.Position{Generation: saved.Generation, SyncingGeneration: saved.Generation})
+	c.Receiver.Reset(oplog.Position{Generation: saved.Generation, Index: saved.Index, SyncingGeneration: saved.Generation})
 }
 
 // activateAfterStart stores the first generation in the background, and then opens the tables.
@@ -84,7 +89,9 @@ func (c *Controller) activateAfterStart(generation uint64) {
 	if c.hasPeers() && !s.sawActive {
 		c.Reconciler.StartHistory(generation, max(1, s.storedGeneration, c.Sender.Base().Generation))
 	}
+	s.mergesJournals = !s.sawActive && c.Sender.Base().LogID == 0
 	s.neverJoined = false
+	c.Store.Journal.Prepare()
 	c.Env.Go(func() { c.finishActivation(generation, c.Store.Activate(s.ctx, generation, !s.restored)) })
 }
 
@@ -98,6 +105,7 @@ func (c *Controller) finishActivation(generation uint64, savedUsable bool) {
 	}
 	if !savedUsable && s.restored && !s.restoredFromPeer && c.Receiver.Replaced() == [shards.Count]bool{} {
 		c.discardLocks()
+		c.Store.Journal.Begin()
 	}
 	c.step(role.Tick{}) // The node may have been paused since its promotion.
 	if !c.isActive() {
@@ -112,7 +120,7 @@ func (c *Controller) finishActivation(generation uint64, savedUsable bool) {
 
 // sendSavedLocks sends the saved locks to an active node that can merge them.
 func (c *Controller) sendSavedLocks(l *link) {
-	if c.startup.sentSaved = l.mergesSaved; !l.mergesSaved {
+	if c.startup.sentSaved = l.mergesSaved && (l.mergesJournals || !c.startup.fromJournal); !c.startup.sentSaved {
 		return
 	}
 	l.QueueControl(reconcile.Message{SavedGeneration: c.Receiver.Position().Generation, Downtime: max(0, c.Env.Wall().Sub(c.startup.savedAt))})
@@ -134,7 +142,11 @@ func (c *Controller) retireSavedLocks() {
 	c.startup.neverJoined = false
 	generation, sent, self := c.machine.Generation(), c.startup.sentSaved, c.config.Advertise
 	c.Env.Go(func() {
-		if saved := c.Store.Saved(); !sent && saved != nil {
+		switch saved := c.Store.Saved(); {
+		case sent || saved == nil:
+		case saved.FromJournal:
+			c.Env.Log().Info("another node has taken over: its locks replace those of the journal", zap.String("event", "journal-superseded"))
+		default:
 			c.Reconciler.LogLostLocks(self, saved.Held, c.Env.Wall().Sub(saved.Written))
 		}
 		c.Store.Follow(generation)

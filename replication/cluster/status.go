@@ -7,6 +7,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication/logship"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/store"
 	"github.com/caddylock/caddylock/replication/stream"
 )
 
@@ -35,8 +36,38 @@ type Status struct {
 	// StorageError is set while the storage cannot be written. The locks are lost if this node is
 	// the last to stop then.
 	StorageError string
+	Journal      store.JournalStatus
+	// Replication is the mode in force: "async", "sync" or "quorum". Switching says why that is not
+	// the configured one, or is empty.
+	Replication, Switching string
+	// Quorum is nil unless Replication is "quorum".
+	Quorum *QuorumStatus
 	// Moves stays available after the stop.
 	Moves RoleTransitions
+}
+
+// QuorumStatus describes a cluster with quorum replication.
+type QuorumStatus struct {
+	// Term is the Raft term.
+	Term uint64
+	// Voters is the number of nodes that count for a majority, Reachable how many of them this node
+	// reaches, itself included, and Needed the size of a majority.
+	Voters, Reachable, Needed int
+	// Majority reports whether this node knows a leader, or reaches enough voters to elect one.
+	Majority bool
+	// Trouble says why there is no majority, or why the voters differ from the peers list.
+	Trouble string
+}
+
+// Recovery describes the result of going on without a majority.
+type Recovery struct {
+	// Gone lists the voters that are given up.
+	Gone []string
+	// Held and Waiting count the holders and waiters that this node has.
+	Held, Waiting int
+	// LastContact is when this node last heard from a leader or was one, or zero if that was before
+	// its start. It lacks all later decisions, and possibly the last ones before.
+	LastContact time.Time
 }
 
 // Peer is one node in a [Status].
@@ -68,6 +99,8 @@ type Peer struct {
 	// CopyWithheld reports whether it is old and gets no copy until the shared locks have ended.
 	// Trouble says so too.
 	CopyWithheld bool
+	// Voter reports whether it counts for the majority of a quorum.
+	Voter bool
 }
 
 // Status returns the current status.
@@ -80,6 +113,7 @@ func (c *Controller) Status() Status {
 	s := Status{
 		Role: c.machine.Role(), Since: c.transitions.since, Generation: c.machine.Generation(),
 		Active: c.activeAddr(), Position: stream.PositionOf(c.position()), Moves: c.transitions.counts,
+		Journal: c.Store.Journal.Status(), Replication: c.Env.Options().Replication(),
 	}
 	if err := c.Store.Err(); err != nil {
 		s.StorageError = err.Error()

@@ -57,12 +57,16 @@ func (c *Controller) Stop() (mustSave bool) {
 		return false
 	}
 	c.Shards.Suspend()
+	c.Store.Journal.Pause()
 	c.alarm.Stop()
 	c.healing.alarm.Stop()
 	for _, l := range c.sortedLinks() {
 		c.Reconciler.ReportConflicts(&l.merge)
 	}
 	mustSave = c.machine.Following() == "" && !c.startup.neverJoined
+	if !mustSave && !c.startup.neverJoined {
+		c.Store.Journal.Discard() // The stop may come before Store.Follow.
+	}
 	c.finalHeartbeat, c.machine = c.machine.FinalHeartbeat(), nil
 	return mustSave
 }

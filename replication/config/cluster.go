@@ -24,6 +24,20 @@ type Cluster struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }
 
+// MinQuorumPeers is the smallest cluster whose majority outlives a failure.
+const MinQuorumPeers = 3
+
+// ValidateFor is like Validate, and also checks that the cluster suits the replication mode.
+func (c *Cluster) ValidateFor(o *Options) error {
+	if err := c.Validate(); err != nil || !o.Quorum || len(c.Peers) >= MinQuorumPeers {
+		return err
+	}
+	if len(c.Peers) == 2 {
+		return errors.New("replication quorum gains nothing with two nodes, because either failure would stop the service; list a third node in peers, or write 'replication sync'")
+	}
+	return errors.New("replication quorum needs at least three nodes; list them in peers, or write 'journal fsync' for a single node")
+}
+
 // Validate checks the addresses and the secret. Its error says what to correct.
 func (c *Cluster) Validate() error {
 	if len(c.Peers) == 0 {

@@ -3,6 +3,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -52,6 +53,11 @@ type Options struct {
 
 	// Sync delays each reply until every standby in sync has acknowledged the change.
 	Sync bool
+	// Quorum delays each reply until a majority of the nodes has the change on its disks. It takes
+	// effect once all nodes have it.
+	Quorum bool
+	// Journal says how decisions are written to the local disk. With Quorum they are always synced.
+	Journal JournalMode
 	// Heartbeat is the interval between heartbeats to peers.
 	Heartbeat time.Duration
 	// FailureTimeout is how long a peer may be silent before it is declared dead. After a restart
@@ -61,6 +67,35 @@ type Options struct {
 	// active role back.
 	FailbackDelay time.Duration
 }
+
+// Replication returns the name of the replication mode.
+func (o *Options) Replication() string {
+	switch {
+	case o.Quorum:
+		return "quorum"
+	case o.Sync:
+		return "sync"
+	}
+	return "async"
+}
+
+// JournalMode says what a reply waits for.
+type JournalMode uint8
+
+const (
+	// JournalOn hands decisions to the operating system, so they outlive the process.
+	JournalOn JournalMode = iota
+	// JournalFsync waits for the disk, so they outlive a power loss too.
+	JournalFsync
+	// JournalOff writes nothing.
+	JournalOff
+)
+
+// JournalModes are the names of the modes, in the order of their values.
+var JournalModes = []string{"on", "fsync", "off"}
+
+// String returns the mode's name.
+func (m JournalMode) String() string { return JournalModes[m] }
 
 // DefaultOptions returns the default of every option.
 func DefaultOptions() Options {
@@ -123,12 +158,27 @@ func (o Options) Validate() error {
 			return fmt.Errorf("%s is %s; write a duration from %s to %s", c.name, c.value, c.min, c.max)
 		}
 	}
+	if err := o.validateModes(); err != nil {
+		return err
+	}
 	if o.Memory < 0 {
 		return fmt.Errorf("memory is %d bytes; write a number above 0, or 0 for no limit", o.Memory)
 	}
 	if o.FailureTimeout < 2*o.Heartbeat {
 		return fmt.Errorf("failure_timeout is %s, less than two heartbeats of %s; write at least %s, or a shorter heartbeat",
 			o.FailureTimeout, o.Heartbeat, 2*o.Heartbeat)
+	}
+	return nil
+}
+
+func (o *Options) validateModes() error {
+	switch {
+	case o.Journal > JournalOff:
+		return fmt.Errorf("journal is %d; write on, fsync or off", o.Journal)
+	case o.Quorum && o.Sync:
+		return errors.New("replication is both sync and quorum; choose one")
+	case o.Quorum && o.Journal == JournalOff:
+		return errors.New("replication quorum needs the journal, because a node must remember its votes; remove 'journal off'")
 	}
 	return nil
 }

@@ -180,6 +180,18 @@ func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 	}
 }
 
+// AppendEffects appends an entry for each effect that changes a copy, and returns their count.
+func AppendEffects(buf []byte, effects []lockcore.Effect) (out []byte, count int) {
+	var e Entry
+	for i := range effects {
+		if entryOf(&effects[i], &e) {
+			buf = AppendEntry(buf, &e)
+			count++
+		}
+	}
+	return buf, count
+}
+
 // resendable reports whether the client can resend the acquire to another node. Only such waiters
 // are replicated.
 func resendable(e *lockcore.Effect) bool { return e.Owner.Client != "" && e.Acquire != 0 }

@@ -12,7 +12,7 @@ func (o *Outbox) FlushAsync() { o.shared.Env.Go(func() { _ = o.Flush() }) }
 // TryFlush writes once without blocking, and reports whether that was enough. Otherwise a goroutine
 // writes the rest. One write costs less than waking a goroutine.
 func (o *Outbox) TryFlush() (done bool) {
-	if !o.socket.CanTryWrite() || !o.tryLockWrites() {
+	if !o.socket.CanTryWrite() || o.shared.Journal != nil && o.shared.Journal.CommitWaits() || !o.tryLockWrites() {
 		o.FlushAsync() // Another writer may already have looked for more.
 		return false
 	}

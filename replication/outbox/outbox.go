@@ -8,6 +8,7 @@
 //  1. Adding a reply never blocks, so it is safe under a shard's mutex.
 //  2. Replies leave in the order added. One that waits for standbys delays all behind it.
 //  3. The caller that adds to an idle outbox must flush it. So no reply lies there forgotten.
+//  4. No reply leaves before the journal has its decision.
 package outbox
 
 import (
@@ -27,8 +28,18 @@ type Shared struct {
 	Env    *env.Env
 	Memory *quota.Memory
 	Gate   *logship.AckGate
+	// Journal may be nil.
+	Journal Journal
 
 	BytesWritten atomic.Uint64
+}
+
+// Journal keeps decisions across a crash.
+type Journal interface {
+	// Commit returns once all decisions so far are written.
+	Commit()
+	// CommitWaits reports whether Commit would wait for a disk.
+	CommitWaits() bool
 }
 
 // Listener is the connection that owns an outbox. Its methods must not block.
@@ -126,7 +137,15 @@ func (o *Outbox) Size() int {
 }
 
 // take removes the bytes that may be written now, or returns nil. The caller holds writeLock.
-func (o *Outbox) take() (out []byte) {
+func (o *Outbox) take() []byte {
+	out := o.takeQueued()
+	if out != nil && o.shared.Journal != nil {
+		o.shared.Journal.Commit() // A decision is recorded before its reply is added.
+	}
+	return out
+}
+
+func (o *Outbox) takeQueued() (out []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {

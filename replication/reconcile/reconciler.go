@@ -60,6 +60,8 @@ type Message struct {
 	StartGeneration uint64 `json:"Knew,omitempty"`
 	// MergesSaved goes with a heartbeat. It says that the sender is active and has a history.
 	MergesSaved bool `json:"TakesUp,omitempty"`
+	// MergesJournals goes with MergesSaved. It says that the sender has taken over from no node.
+	MergesJournals bool `json:"TakesUpJournals,omitempty"`
 	// SavedGeneration announces that the following grants are saved locks, Downtime old.
 	SavedGeneration uint64        `json:"Stored,omitempty"`
 	Downtime        time.Duration `json:"Stopped,omitempty"`

@@ -31,6 +31,8 @@ type Parts struct {
 	Sender  *logship.Sender
 	Trail   *audit.Trail
 	Denials *audit.Denials
+	// Journal may be nil.
+	Journal outbox.Journal
 }
 
 // Server serves all client connections of a node. Its methods may be called concurrently.
@@ -58,7 +60,7 @@ type Server struct {
 func NewServer(p Parts) *Server {
 	return &Server{
 		Parts: p, Conns: registry.NewConns[*Conn](p.Env, &p.Ledger.Memory), started: make(chan struct{}),
-		outboxes: outbox.Shared{Env: p.Env, Memory: &p.Ledger.Memory, Gate: &p.Sender.Gate},
+		outboxes: outbox.Shared{Env: p.Env, Memory: &p.Ledger.Memory, Gate: &p.Sender.Gate, Journal: p.Journal},
 	}
 }
 

@@ -146,6 +146,9 @@ func (set *Set) HasWaiters(conn Receiver) (found bool) {
 	return found
 }
 
+// Items returns the number of holders and waiters. It takes no mutex.
+func (set *Set) Items() int { return set.ledger.Keys.Used() + set.ledger.Waiters.Used() }
+
 // HasShared reports whether any holder or waiter is shared.
 func (set *Set) HasShared() (found bool) {
 	set.each(func(s *Shard) { found = found || s.Table.Shared() > 0 })

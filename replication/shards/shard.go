@@ -128,6 +128,13 @@ func (s *Shard) With(now lockcore.Instant, f func(t *lockcore.Table, at lockcore
 	f(s.Table, s.latest)
 }
 
+// Replay calls f under the mutex, for a caller that passes the table its own instants.
+func (s *Shard) Replay(f func(t *lockcore.Table)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f(s.Table)
+}
+
 // Defer runs f under the mutex before the next decision. It replaces an earlier f for the same
 // connection. The caller holds the mutex.
 func (s *Shard) Defer(conn Receiver, f func()) {

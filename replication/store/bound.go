@@ -39,11 +39,15 @@ func (s *Store) readBound(ctx context.Context) (uint64, error) {
 
 // writeBound stores a bound and logs a failure. The caller holds mu.
 func (s *Store) writeBound(ctx context.Context, bound uint64) error {
+	s.Journal.noteBounds(bounds{min(s.stored, bound), bound})
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	err := s.storage.Store(ctx, s.prefix+generationFile, strconv.AppendUint(nil, bound, 10))
 	if err != nil {
 		err = fmt.Errorf("storing generation %d: %w", bound, err)
+	} else {
+		s.stored = bound
+		s.Journal.noteBounds(bounds{bound, bound})
 	}
 	s.bound, s.boundErr = bound, err
 	if errors.Is(err, context.Canceled) {
@@ -72,7 +76,13 @@ func (s *Store) RequestBound() {
 	}
 }
 
-func (s *Store) nextBound() uint64 { return max(s.bound, s.shards.Tokens.Generation()+1) }
+// nextBound returns the bound to store. Its callers do store it, so that it voids a stale journal.
+func (s *Store) nextBound() uint64 {
+	if s.staleJournal.Swap(false) {
+		return max(s.bound, s.shards.Tokens.Generation()) + 1
+	}
+	return max(s.bound, s.shards.Tokens.Generation()+1)
+}
 
 func (s *Store) boundOutdated() bool { return s.boundErr != nil || len(s.boundRequested) > 0 }
 

@@ -33,7 +33,7 @@ func (m mapStorage) Load(_ context.Context, key string) ([]byte, error) {
 func newStore(files map[string][]byte) *Store {
 	e, ledger := env.New(env.Real()), new(quota.Ledger)
 	ledger.Configure(e.Options())
-	s := New(e, shards.New(e, service.NewState(), ledger))
+	s := New(e, shards.New(e, service.NewState(), ledger), nil)
 	s.Configure(mapStorage{files: files}, "")
 	return s
 }

@@ -42,6 +42,10 @@ type State struct {
 	Written    time.Time
 	Held       []lockcore.Held
 	Waiting    []lockcore.Waiting
+	// FromJournal reports whether the state comes from a journal instead. Generation and Index are
+	// then its position in the replication log.
+	FromJournal bool
+	Index       uint64
 }
 
 // Encoder builds a state file.
