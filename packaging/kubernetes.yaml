@@ -126,14 +126,14 @@ spec:
           # Restart a process that does not answer.
           livenessProbe:
             exec:
-              command: [caddy, lock, ping]
+              command: [caddylock, ping]
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # A node is ready if it knows the active node. A standby redirects clients there.
           readinessProbe:
             exec:
-              command: [caddy, lock, ping, --ready]
+              command: [caddylock, ping, --ready]
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
