@@ -98,7 +98,6 @@ func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 	h.start()
 	addr := h.listen()
 	flooding, other := nodetest.DialTCP(t, addr), nodetest.NewCaller(t, nodetest.DialTCP(t, addr))
-	_ = flooding.SetReadBuffer(1 << 12)
 	floodErr := make(chan error)
 	go func() { floodErr <- flood(flooding) }()
 	for {
