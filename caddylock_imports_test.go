@@ -54,7 +54,7 @@ var layers = [][]string{
 	{"access", "arrivals", "eventloop", "journal", "oplog", "revocation", "service"},
 	{"config", "logline", "role", "stream"},
 	{"env", "peer", "quota"},
-	{"registry", "selfcheck", "shards"},
+	{"agreement", "registry", "selfcheck", "shards"},
 	{"events", "logship", "store"},
 	{"audit", "outbox"},
 	{"auth", "reconcile", "upgrade"},

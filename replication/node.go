@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/caddylock/caddylock/replication/agreement"
 	"github.com/caddylock/caddylock/replication/audit"
 	"github.com/caddylock/caddylock/replication/auth"
 	"github.com/caddylock/caddylock/replication/cluster"
@@ -72,6 +73,7 @@ func NewNodeIn(w World) *Node {
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub,
 		Sender: n.sender, Receiver: logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),
 		Reconciler: n.reconciler, Store: n.store, Clients: n.sessions,
+		Agreement:    agreement.NewChecker(e),
 		Upgrade:      upgrade.NewGuard(e, n.state, n.shards, w.Old),
 		NewTransport: w.NewTransport, TurnedAway: n.turnedAway,
 	})

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/agreement"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -98,7 +98,7 @@ func TestPeerWithoutAccessRulesIsReported(t *testing.T) {
 		}
 		p := startPair(t, with)
 		defer p.stop()
-		time.Sleep(cluster.SettingsTolerance)
+		time.Sleep(agreement.SettingsTolerance)
 		want := []string{"access rules (this node has none)", "no access rules (it would allow everything)"}
 		for i := range p {
 			if got := p.trouble(i); !strings.Contains(got, want[1-i]) || !p[i].node.Status().Peers[1-i].Differs {
@@ -129,7 +129,7 @@ func TestRollingReloadReportsNoDifference(t *testing.T) {
 		for range 5 {
 			for i := range p {
 				p.configure(t, i, (*Node).Reconfigure, func(_ int, settings *Settings) { settings.Options.MaxLease++ })
-				time.Sleep(cluster.SettingsTolerance * 4 / 5)
+				time.Sleep(agreement.SettingsTolerance * 4 / 5)
 			}
 			p[0].options.MaxLease++
 			p[1].options.MaxLease++
@@ -156,7 +156,7 @@ func TestAccessRulesAreComparedDuringSecretRotation(t *testing.T) {
 			}
 		})
 		defer p.stop()
-		time.Sleep(2 * cluster.SettingsTolerance)
+		time.Sleep(2 * agreement.SettingsTolerance)
 		for i := range p {
 			if got := p.trouble(i); got != "" {
 				t.Errorf("node %d: got trouble %q, want none", i, got)
@@ -166,7 +166,7 @@ func TestAccessRulesAreComparedDuringSecretRotation(t *testing.T) {
 			settings.Options.Access = access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, nil)
 			settings.Cluster.Secrets = secrets
 		})
-		time.Sleep(2 * cluster.SettingsTolerance)
+		time.Sleep(2 * agreement.SettingsTolerance)
 		for i := range p {
 			if got := p.trouble(i); !strings.Contains(got, "it has different access rules") {
 				t.Errorf("node %d: got trouble %q, want the difference in access rules", i, got)
@@ -188,7 +188,7 @@ func TestEveryDifferingSettingIsNamed(t *testing.T) {
 			}
 		})
 		defer p.stop()
-		time.Sleep(2 * cluster.SettingsTolerance)
+		time.Sleep(2 * agreement.SettingsTolerance)
 		got := p.trouble(0)
 		for _, name := range []string{
 			"max_lease", "max_keys", "max_waiters_per_key", "max_waiters", "max_connections", "max_key_bytes", "max_outbox",

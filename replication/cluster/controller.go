@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/agreement"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/events"
@@ -35,6 +36,7 @@ type Parts struct {
 	Reconciler *reconcile.Reconciler
 	Store      *store.Store
 	Upgrade    *upgrade.Guard
+	Agreement  *agreement.Checker
 	Clients    Clients
 	// NewTransport is called when the node first has peers.
 	NewTransport func(LinkEvents) Transport
@@ -67,11 +69,9 @@ type Controller struct {
 	// changed is closed and replaced when the result of leaving may have changed.
 	changed chan struct{}
 
-	config config.Cluster
-	// configVersion counts the reloads.
-	configVersion int
-	transport     Transport
-	links         map[string]*link
+	config    config.Cluster
+	transport Transport
+	links     map[string]*link
 	// dialErrors explain the missing links.
 	dialErrors map[string]error
 	// finalHeartbeat announces a planned stop on links that come up after Stop.
@@ -84,7 +84,6 @@ type Controller struct {
 	healing    healing
 
 	// These only serve the log and the status.
-	mismatches  map[string]*mismatch
 	syncWarning syncWarning
 	transitions transitionLog
 	roleLines   logline.Limiter
@@ -94,7 +93,7 @@ type Controller struct {
 func New(p Parts) *Controller {
 	c := &Controller{
 		Parts: p, changed: make(chan struct{}), links: make(map[string]*link),
-		dialErrors: make(map[string]error), mismatches: make(map[string]*mismatch),
+		dialErrors: make(map[string]error),
 	}
 	c.alarm.Func = c.tick
 	c.startup.activated = make(chan struct{})

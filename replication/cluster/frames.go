@@ -42,14 +42,14 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
 		msg.StartGeneration, msg.MergesSaved = c.startup.storedGeneration, c.Reconciler.HasHistory()
 		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
-		msg.Settings = c.unsentSettings(l)
+		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
 		msg.Abilities = c.Upgrade.Announcement()
 	}
 	l.QueueControl(msg)
 }
 
 func (c *Controller) completeHeartbeat(h role.Heartbeat, to string) *role.Heartbeat {
-	h.SecretMark = c.sign("heartbeat", to, "")
+	h.SecretMark = c.Agreement.SecretMark(to)
 	if c.isActive() {
 		h.Waiting = new(c.Ledger.Waiters.Used())
 	}
@@ -140,8 +140,7 @@ func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
 		l.gotHeartbeat, l.mergesSaved, l.mergesJournals = true, msg.MergesSaved, msg.MergesJournals
 		c.Upgrade.Heard(l.Link, msg.Abilities, c.config.Advertise)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
-		c.compareSecrets(l, msg.Heartbeat.SecretMark)
-		c.compareSettings(l, msg.Settings)
+		c.Agreement.Heard(&l.agreement, msg.Heartbeat.SecretMark, msg.Settings)
 	}
 	if msg.Offer != nil {
 		c.transitions.offeredAt = c.Env.Now()

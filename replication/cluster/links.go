@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/caddylock/caddylock/replication/agreement"
 	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/logship"
 	"github.com/caddylock/caddylock/replication/peer"
@@ -25,10 +26,8 @@ type link struct {
 	joinDue bool
 
 	// These come from the peer's heartbeats.
-	gotHeartbeat, mergesSaved, mergesJournals, secretDiffers bool
-	settings                                                 map[string]string
-
-	sentSettings settingsVersion
+	gotHeartbeat, mergesSaved, mergesJournals bool
+	agreement                                 agreement.Peer
 }
 
 var errSilent = errors.New("timed out waiting for the peer")
@@ -52,7 +51,7 @@ func (c linkEvents) Up(conn logship.Conn) {
 		out.QueueControl(ControlMessage{Message: final, Abilities: c.Upgrade.Announcement()})
 		return
 	}
-	c.links[conn.Addr()] = &link{Link: out, merge: reconcile.Peer{Link: out}}
+	c.links[conn.Addr()] = &link{Link: out, merge: reconcile.Peer{Link: out}, agreement: agreement.Peer{Addr: conn.Addr()}}
 	delete(c.dialErrors, conn.Addr())
 	c.step(role.LinkUp{Peer: conn.Addr()})
 }

@@ -47,7 +47,7 @@ func (c *Controller) Reconfigure(cfg config.Cluster) {
 		c.waitWhile(c.Env.Context, c.Env.Options().FailureTimeout, c.handoffUndecided)
 	}
 	c.config = cfg
-	c.configVersion++
+	c.Agreement.Configure(cfg)
 	clear(c.dialErrors)
 	if mustRejoin {
 		c.rejoin()

@@ -54,6 +54,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster) {
 
 	c.mu.Lock()
 	c.config = cfg
+	c.Agreement.Configure(cfg)
 	c.Sender.Configure(cfg.Peers)
 	c.startup.neverJoined, c.startup.storedGeneration, c.startup.ctx = true, stored, ctx
 	single := !c.hasPeers()

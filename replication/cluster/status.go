@@ -143,15 +143,14 @@ func (c *Controller) peerStatus(addr string) Peer {
 	info, l := c.machine.PeerInfo(addr), c.links[addr]
 	p := Peer{
 		Address: addr, This: addr == c.config.Advertise, Role: info.Role, Linked: l != nil, HeldOff: info.HeldOff,
-		Trouble: c.trouble(addr, info.Trouble), Differs: l != nil && l.secretDiffers,
+		Trouble: c.trouble(addr, info.Trouble),
 	}
 	p.Old = c.Upgrade.Old(addr)
 	if p.CopyWithheld = p.Old && addr != c.activeAddr() && c.Upgrade.Withholding(); p.CopyWithheld {
 		p.Trouble = strings.TrimPrefix(p.Trouble+"; it "+withheldReason+"; upgrade it", "; ")
 	}
-	if m := c.mismatches[addr]; p.Linked && l.settings != nil && m.reported != "" {
-		p.Differs = true
-		p.Trouble = strings.TrimPrefix(p.Trouble+"; it has "+m.reported+"; configure all nodes alike", "; ")
+	if p.Linked {
+		p.Trouble, p.Differs = c.Agreement.Trouble(&l.agreement, p.Trouble)
 	}
 	switch {
 	case p.CopyWithheld:
@@ -178,8 +177,6 @@ func (c *Controller) trouble(addr, fromRole string) string {
 	switch l, memory := c.links[addr], &c.Ledger.Memory; {
 	case l == nil && c.dialErrors[addr] != nil:
 		return c.dialErrors[addr].Error()
-	case l != nil && l.secretDiffers:
-		return "it uses a secret that this node does not know, so the two may fail to reconnect; give both the same secret"
 	case fromRole != "":
 		return fromRole
 	case addr == c.config.Advertise && !c.isActive() && c.Receiver.TooLarge():

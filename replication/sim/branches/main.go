@@ -20,6 +20,7 @@ var scope = []string{
 	// Roles.
 	"replication/role/*.go",
 	"replication/cluster/*.go",
+	"replication/agreement/*.go",
 	"replication/service/*.go",
 	"replication/upgrade/*.go",
 	// Replication.

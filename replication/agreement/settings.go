@@ -1,4 +1,4 @@
-package cluster
+package agreement
 
 import (
 	"cmp"
@@ -37,10 +37,6 @@ func comparedSettings(o *config.Options) []setting {
 		}
 		return strconv.Itoa(limit)
 	}
-	mode := "async"
-	if o.Sync {
-		mode = "sync"
-	}
 	return []setting{
 		{accessSetting, o.Access.Digest()},
 		{"max_lease", o.MaxLease.String()},
@@ -53,7 +49,7 @@ func comparedSettings(o *config.Options) []setting {
 		{"reconnect_grace", o.ReconnectGrace.String()},
 		{"client_timeout", o.ClientTimeout.String()},
 		{"max_connection_age", o.MaxConnectionAge.String()},
-		{"replication", mode},
+		{"replication", o.Replication()},
 		{"crl_file", cmp.Or(o.Revoked.Authorities(), notSet)},
 		{revocationSetting, o.Revoked.Digest()},
 	}
@@ -65,18 +61,18 @@ type settingsVersion struct {
 	options *config.Options
 }
 
-// unsentSettings returns this node's settings, or nil if the peer has them.
-func (c *Controller) unsentSettings(l *link) map[string]string {
-	version := settingsVersion{c.configVersion, c.Env.Options()}
-	if l.sentSettings == version {
+// UnsentSettings returns this node's settings, or nil if the peer has them.
+func (c *Checker) UnsentSettings(p *Peer) map[string]string {
+	version := settingsVersion{c.configVersion, c.env.Options()}
+	if p.sentSettings == version {
 		return nil
 	}
-	l.sentSettings = version
+	p.sentSettings = version
 	settings := make(map[string]string)
 	for _, s := range comparedSettings(version.options) {
 		settings[s.name] = s.value
 	}
-	settings[accessSetting] = c.sign(accessSetting, l.Addr(), settings[accessSetting])
+	settings[accessSetting] = c.sign(accessSetting, p.Addr, settings[accessSetting])
 	return settings
 }
 
@@ -90,40 +86,40 @@ type mismatch struct {
 }
 
 // compareSettings logs whenever the lasting differences to a peer change. received may be nil.
-func (c *Controller) compareSettings(l *link, received map[string]string) {
+func (c *Checker) compareSettings(p *Peer, received map[string]string) {
 	if received != nil {
-		l.settings = received
+		p.settings = received
 	}
-	if l.settings == nil {
+	if p.settings == nil {
 		return // Older nodes send none.
 	}
-	m := c.mismatches[l.Addr()]
+	m := c.mismatches[p.Addr]
 	if m == nil {
 		m = &mismatch{since: make(map[string]lockcore.Instant)}
-		c.mismatches[l.Addr()] = m
+		c.mismatches[p.Addr] = m
 	}
-	differences := c.lastingDifferences(l, m)
+	differences := c.lastingDifferences(p, m)
 	if differences == m.reported {
 		return
 	}
 	if m.reported = differences; differences == "" {
-		c.Env.Log().Info("a peer has the same settings again", zap.String("event", "settings-agree"), zap.String("peer", l.Addr()))
+		c.env.Log().Info("a peer has the same settings again", zap.String("event", "settings-agree"), zap.String("peer", p.Addr))
 		return
 	}
-	c.Env.Log().Warn("a peer has different settings, which apply when it becomes active: configure all nodes alike",
-		zap.String("event", "settings-differ"), zap.String("peer", l.Addr()), zap.String("differences", differences))
+	c.env.Log().Warn("a peer has different settings, which apply when it becomes active: configure all nodes alike",
+		zap.String("event", "settings-differ"), zap.String("peer", p.Addr), zap.String("differences", differences))
 }
 
-func (c *Controller) lastingDifferences(l *link, m *mismatch) string {
+func (c *Checker) lastingDifferences(p *Peer, m *mismatch) string {
 	var lasting []string
-	now := c.Env.Now()
-	for _, own := range comparedSettings(c.Env.Options()) {
+	now := c.env.Now()
+	for _, own := range comparedSettings(c.env.Options()) {
 		tolerance := SettingsTolerance
 		if own.name == revocationSetting {
 			tolerance = RevocationTolerance
 		}
 		since, seen := m.since[own.name]
-		switch difference := c.difference(l, own); {
+		switch difference := c.difference(p, own); {
 		case difference == "":
 			delete(m.since, own.name)
 		case !seen:
@@ -136,16 +132,16 @@ func (c *Controller) lastingDifferences(l *link, m *mismatch) string {
 }
 
 // difference describes the peer's value of a setting. It returns "" if that is equal or unknown.
-func (c *Controller) difference(l *link, own setting) string {
-	theirs, noRules := l.settings[own.name], (*access.Rules)(nil).Digest
+func (c *Checker) difference(p *Peer, own setting) string {
+	theirs, noRules := p.settings[own.name], (*access.Rules)(nil).Digest
 	switch {
 	case theirs == own.value, theirs == "", own.value == "":
 		return ""
 	case own.name != accessSetting:
 		return fmt.Sprintf("a different %s (%.200s there, %s here)", own.name, theirs, own.value)
-	case l.secretDiffers, c.verify(theirs, accessSetting, l.Addr(), own.value):
+	case p.secretDiffers, c.verify(theirs, accessSetting, p.Addr, own.value):
 		return "" // Marks made with an unknown secret cannot be compared.
-	case c.verify(theirs, accessSetting, l.Addr(), noRules()):
+	case c.verify(theirs, accessSetting, p.Addr, noRules()):
 		return "no access rules (it would allow everything)"
 	case own.value == noRules():
 		return "access rules (this node has none)"

@@ -1,4 +1,4 @@
-package cluster
+package agreement
 
 import (
 	"crypto/hmac"
@@ -18,7 +18,7 @@ func mark(secret, purpose, from, to, value string) string {
 }
 
 // sign returns this node's mark of a value for a peer.
-func (c *Controller) sign(purpose, to, value string) string {
+func (c *Checker) sign(purpose, to, value string) string {
 	if len(c.config.Secrets) == 0 {
 		return ""
 	}
@@ -26,21 +26,21 @@ func (c *Controller) sign(purpose, to, value string) string {
 }
 
 // verify reports whether a peer made the mark from this value and one of this node's secrets.
-func (c *Controller) verify(got, purpose, from, value string) bool {
+func (c *Checker) verify(got, purpose, from, value string) bool {
 	return slices.ContainsFunc(c.config.Secrets, func(secret string) bool {
 		return hmac.Equal([]byte(got), []byte(mark(secret, purpose, from, c.config.Advertise, value)))
 	})
 }
 
 // compareSecrets warns about a changed secret while the link still works. Older nodes send no mark.
-func (c *Controller) compareSecrets(l *link, got string) {
-	differs := got != "" && !c.verify(got, "heartbeat", l.Addr(), "")
-	if differs == l.secretDiffers {
+func (c *Checker) compareSecrets(p *Peer, got string) {
+	differs := got != "" && !c.verify(got, "heartbeat", p.Addr, "")
+	if differs == p.secretDiffers {
 		return
 	}
-	if l.secretDiffers = differs; differs {
-		c.Env.Log().Warn("a peer uses an unknown secret: the nodes may fail to reconnect", zap.String("event", "secrets-differ"), zap.String("peer", l.Addr()))
+	if p.secretDiffers = differs; differs {
+		c.env.Log().Warn("a peer uses an unknown secret: the nodes may fail to reconnect", zap.String("event", "secrets-differ"), zap.String("peer", p.Addr))
 	} else {
-		c.Env.Log().Info("a peer uses a known secret again", zap.String("event", "secrets-agree"), zap.String("peer", l.Addr()))
+		c.env.Log().Info("a peer uses a known secret again", zap.String("event", "secrets-agree"), zap.String("peer", p.Addr))
 	}
 }

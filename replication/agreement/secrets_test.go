@@ -1,4 +1,4 @@
-package cluster
+package agreement
 
 import (
 	"testing"
@@ -12,7 +12,7 @@ func TestAccessMarkDependsOnSecretAndPeer(t *testing.T) {
 	marks := make(map[string]bool)
 	for _, secret := range []string{"a secret of this test", "a different secret of this test"} {
 		for _, to := range []string{"a:1", "b:1"} {
-			c := &Controller{config: config.Cluster{Advertise: "a:1", Secrets: []string{secret}}}
+			c := &Checker{config: config.Cluster{Advertise: "a:1", Secrets: []string{secret}}}
 			marks[c.sign(accessSetting, to, "digest")] = true
 		}
 	}
