@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -23,6 +24,7 @@ type Dir struct {
 	failure error
 	broken  bool
 	syncs   int
+	before  atomic.Pointer[func(op, name string)]
 }
 
 // file has the content that a reader sees, and the content that is on the disk.
@@ -45,6 +47,10 @@ func (d *Dir) fail(err error, broken bool) {
 	defer d.mu.Unlock()
 	d.failure, d.broken = err, broken
 }
+
+// Before sets a function that runs before every operation, such as "write", "sync" or "rename". It may
+// block, and may call Fork. nil removes it.
+func (d *Dir) Before(f func(op, name string)) { d.before.Store(&f) }
 
 // LosePower drops the writes that were not synced, except for the sectors that survives selects.
 func (d *Dir) LosePower(survives func() bool) {
@@ -70,6 +76,18 @@ func (d *Dir) Clone() *Dir {
 		clone.Put(name, data)
 	}
 	return clone
+}
+
+// Fork returns a working copy of the directory that can still lose the writes that were not synced.
+func (d *Dir) Fork() *Dir {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	fork := new(Dir)
+	for name, f := range d.files {
+		c := fork.create(name)
+		c.data, c.synced, c.dirtyFrom, c.dirtyTo = bytes.Clone(f.data), bytes.Clone(f.synced), f.dirtyFrom, f.dirtyTo
+	}
+	return fork
 }
 
 // Files returns a copy of every file's content.
@@ -110,6 +128,9 @@ func (d *Dir) create(name string) *file {
 
 // do runs an operation under the mutex, unless a fault prevents it.
 func (d *Dir) do(op, name string, writes bool, run func() error) error {
+	if before := d.before.Load(); before != nil && *before != nil {
+		(*before)(op, name)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	err := d.failure
