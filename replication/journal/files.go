@@ -127,7 +127,7 @@ func (f *Files) Discard() error {
 	if err := f.dir.Remove(snapshotFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, name := range segmentFiles {
+	for _, name := range append(segmentFiles[:], newSnapshotFile) {
 		_ = f.dir.Remove(name) // Without a snapshot they mean nothing.
 	}
 	return nil

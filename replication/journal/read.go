@@ -31,10 +31,27 @@ type Damage struct {
 // DamagedSnapshot returns the damage for a journal whose payloads make no sense to the caller.
 func DamagedSnapshot(cause error) *Damage { return &Damage{snapshotFile, cause} }
 
-// SetAside renames the damaged file, so that an operator can examine it. It returns the new path.
+// SetAside keeps the damaged file under another name, so that an operator can examine it. It returns
+// the new path. A segment is copied, because its valid records count until the next snapshot.
 func (d *Damage) SetAside(dir Dir) (path string, err error) {
 	aside := d.Name + ".unreadable"
-	return dir.Path(aside), dir.Rename(d.Name, aside)
+	if d.Name == snapshotFile {
+		return dir.Path(aside), dir.Rename(d.Name, aside)
+	}
+	return dir.Path(aside), copyFile(dir, d.Name, aside)
+}
+
+func copyFile(dir Dir, from, to string) error {
+	data, err := dir.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	file, err := dir.Open(to)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteAt(data, 0)
+	return errors.Join(err, file.Truncate(int64(len(data))), file.Close())
 }
 
 // Read reads a journal into memory. It ignores a torn record at the end. An error means that a file
@@ -52,7 +69,8 @@ func Read(dir Dir) (Contents, error) {
 		return Contents{Damage: DamagedSnapshot(err)}, nil
 	}
 	c := Contents{Snapshot: snapshot}
-	return c, c.readLog(dir, first)
+	err = c.readLog(dir, first)
+	return c, err
 }
 
 func parseSnapshot(data []byte) (e epoch, payloads [][]byte, err error) {

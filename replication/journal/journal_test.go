@@ -1,0 +1,428 @@
+package journal_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/test/memdisk"
+)
+
+// headerSize is the size of a record without its payload.
+const headerSize = 12
+
+var errDisk = errors.New("the disk is broken")
+
+// writer keeps a list of words in a journal. Its snapshots have all words of earlier epochs.
+type writer struct {
+	tb    testing.TB
+	files *journal.Files
+	words []string
+	// epochStart is the number of words before the current epoch.
+	epochStart int
+}
+
+func newWriter(tb testing.TB, dir journal.Dir, words ...string) *writer {
+	tb.Helper()
+	w := &writer{tb: tb, files: journal.NewFiles(dir), words: words, epochStart: len(words)}
+	tb.Cleanup(w.files.Close)
+	must(tb, w.files.Restart())
+	w.snapshot()
+	return w
+}
+
+func must(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}
+
+func record(word string) []byte { return append(journal.NewRecord(nil), word...) }
+
+func (w *writer) append(words ...string) {
+	w.tb.Helper()
+	for _, word := range words {
+		w.words = append(w.words, word)
+		must(w.tb, w.files.Append(record(word)))
+	}
+}
+
+func (w *writer) rotate() {
+	w.tb.Helper()
+	must(w.tb, w.files.Rotate())
+	w.epochStart = len(w.words)
+}
+
+func (w *writer) snapshot() {
+	w.tb.Helper()
+	s := w.files.NewSnapshot()
+	for _, word := range w.words[:w.epochStart] {
+		s.Add(record(word))
+	}
+	must(w.tb, errors.Join(s.Finish(), s.Commit()))
+}
+
+func read(tb testing.TB, dir journal.Dir) (words []string, damage *journal.Damage) {
+	tb.Helper()
+	c, err := journal.Read(dir)
+	must(tb, err)
+	for _, payload := range slices.Concat(c.Snapshot, c.Log) {
+		words = append(words, string(payload))
+	}
+	return words, c.Damage
+}
+
+func expect(tb testing.TB, dir journal.Dir, want ...string) {
+	tb.Helper()
+	if got, damage := read(tb, dir); damage != nil || !slices.Equal(got, want) {
+		tb.Errorf("got %q with damage %v, want %q", got, damage, want)
+	}
+}
+
+func isPrefix(prefix, all []string) bool {
+	return len(prefix) <= len(all) && slices.Equal(prefix, all[:len(prefix)])
+}
+
+// sampleWords fill the snapshot and both segments, two each.
+var sampleWords = []string{"one", "two", "three", "four", "five", "six"}
+
+func writeSample(tb testing.TB, dir journal.Dir) {
+	w := newWriter(tb, dir, "one", "two")
+	w.append("three", "four")
+	w.rotate()
+	w.append("five", "six")
+}
+
+func sample(tb testing.TB) *memdisk.Dir {
+	dir := new(memdisk.Dir)
+	writeSample(tb, dir)
+	return dir
+}
+
+// edited returns a copy of dir in which one file is changed.
+func edited(dir *memdisk.Dir, name string, edit func([]byte) []byte) *memdisk.Dir {
+	clone := dir.Clone()
+	clone.Put(name, edit(clone.Files()[name]))
+	return clone
+}
+
+func flipped(dir *memdisk.Dir, name string, at int) *memdisk.Dir {
+	return edited(dir, name, func(data []byte) []byte {
+		data[at] ^= 1
+		return data
+	})
+}
+
+func TestJournalOnRealDiskIsPrivateAndCanBeDiscarded(t *testing.T) {
+	t.Parallel()
+	dir := journal.OSDir(filepath.Join(t.TempDir(), "new", "journal"))
+	expect(t, dir)
+	w := newWriter(t, dir, "one")
+	w.append("two")
+	w.rotate()
+	w.append("three")
+	w.snapshot()
+	must(t, errors.Join(w.files.Sync(), w.files.Trim(0)))
+	expect(t, dir, "one", "two", "three")
+	if info, err := os.Stat(dir.Path("segment-0")); err != nil || filepath.Separator == '/' && info.Mode().Perm() != 0o600 {
+		t.Errorf("got %v, %v; want a file that only its owner can read", info, err)
+	}
+	must(t, w.files.Discard())
+	if left, err := os.ReadDir(string(dir)); err != nil || len(left) > 0 {
+		t.Errorf("after Discard: got %v, %v; want no files", left, err)
+	}
+}
+
+// A release that changes the format must add a directory here and keep reading the earlier ones.
+func TestJournalsOfEarlierReleasesStayReadable(t *testing.T) {
+	t.Parallel()
+	expect(t, journal.OSDir("testdata/journal-1"), sampleWords...)
+}
+
+func TestTornRecordIsIgnoredAtEveryLength(t *testing.T) {
+	t.Parallel()
+	dir, start := sample(t), headerSize+len("five")
+	for end := start; end < start+headerSize+len("six"); end++ {
+		expect(t, edited(dir, "segment-1", func(data []byte) []byte { return data[:end] }), sampleWords[:5]...)
+		expect(t, edited(dir, "segment-1", func(data []byte) []byte {
+			copy(data[end:], bytes.Repeat([]byte{^data[end]}, 100))
+			return data
+		}), sampleWords[:5]...)
+	}
+}
+
+func TestFlippedByteIsDamageOrTornRecord(t *testing.T) {
+	t.Parallel()
+	dir := sample(t)
+	lastStart := headerSize + len("five")
+	for name, size := range map[string]int{
+		"snapshot": len(dir.Files()["snapshot"]), "segment-0": 3*headerSize + len("threefour"), "segment-1": lastStart + headerSize + len("six"),
+	} {
+		for at := range size {
+			got, damage := read(t, flipped(dir, name, at))
+			switch {
+			case !isPrefix(got, sampleWords):
+				t.Errorf("%s, byte %d: got %q, which was never written", name, at, got)
+			case name == "segment-1" && at >= lastStart:
+				if damage != nil || len(got) != 5 {
+					t.Errorf("byte %d of the last record: got %q with damage %v, want a torn record", at, got, damage)
+				}
+			case damage == nil || damage.Name != name:
+				t.Errorf("%s, byte %d: got %q with damage %v, want the file to be named", name, at, got, damage)
+			}
+		}
+	}
+}
+
+func TestTruncatedSnapshotIsDamaged(t *testing.T) {
+	t.Parallel()
+	dir := sample(t)
+	for size := range len(dir.Files()["snapshot"]) {
+		if got, damage := read(t, edited(dir, "snapshot", func(data []byte) []byte { return data[:size] })); got != nil || damage == nil {
+			t.Errorf("%d bytes: got %q with damage %v, want only damage", size, got, damage)
+		}
+	}
+}
+
+func TestDamageHasItsCause(t *testing.T) {
+	t.Parallel()
+	for content, want := range map[string]error{
+		"caddylock journal 2\nof another form": journal.ErrLaterRelease,
+		"caddylock journal 12\n":               journal.ErrLaterRelease,
+		"caddylock journal 1\n":                journal.ErrNotJournal,
+		"caddylock journal 1\n12345678":        journal.ErrChecksum,
+		"{}":                                   journal.ErrNotJournal,
+	} {
+		_, damage := read(t, edited(sample(t), "snapshot", func([]byte) []byte { return []byte(content) }))
+		if damage == nil || !errors.Is(damage.Cause, want) {
+			t.Errorf("%q: got damage %v, want %v", content, damage, want)
+		}
+	}
+	dir := sample(t)
+	must(t, dir.Remove("segment-1"))
+	if got, damage := read(t, dir); len(got) != 4 || damage == nil || !errors.Is(damage.Cause, fs.ErrNotExist) {
+		t.Errorf("without a segment: got %q with damage %v", got, damage)
+	}
+}
+
+func TestUnreadableFileIsNotDamage(t *testing.T) {
+	t.Parallel()
+	for _, failing := range []string{"snapshot", "segment-0", "segment-1"} {
+		dir := sample(t)
+		dir.Before(func(_, name string) {
+			if name == failing {
+				dir.FailAll(errDisk)
+			}
+		})
+		if c, err := journal.Read(dir); !errors.Is(err, errDisk) || c.Damage != nil {
+			t.Errorf("%s: got %v with damage %v, want only the disk's error", failing, err, c.Damage)
+		}
+	}
+}
+
+func TestDamagedSnapshotIsMovedAside(t *testing.T) {
+	t.Parallel()
+	dir := flipped(sample(t), "snapshot", 30)
+	want := dir.Files()["snapshot"]
+	_, damage := read(t, dir)
+	if path, err := damage.SetAside(dir); err != nil || !bytes.Equal(dir.Files()[path], want) {
+		t.Errorf("got %q, %v; want the path of the damaged file", path, err)
+	}
+	expect(t, dir)
+}
+
+// The next start may come before a new snapshot does.
+func TestSettingSegmentAsideKeepsItsValidRecords(t *testing.T) {
+	t.Parallel()
+	dir := flipped(sample(t), "segment-0", headerSize+len("three"))
+	want := dir.Files()["segment-0"]
+	dir.Put("segment-0.unreadable", make([]byte, 2*len(want)))
+	for range 2 {
+		got, damage := read(t, dir)
+		if damage == nil || !slices.Equal(got, sampleWords[:3]) {
+			t.Fatalf("got %q with damage %v, want %q and damage", got, damage, sampleWords[:3])
+		}
+		if path, err := damage.SetAside(dir); err != nil || !bytes.Equal(dir.Files()[path], want) {
+			t.Errorf("got %q, %v; want the path of the damaged file", path, err)
+		}
+		must(t, journal.NewFiles(dir).Restart())
+	}
+}
+
+// All words have one length, so the old records begin exactly where the new ones end.
+func TestReusedSegmentsHideTheirOldRecords(t *testing.T) {
+	t.Parallel()
+	dir := new(memdisk.Dir)
+	w := newWriter(t, dir)
+	size := int64(0)
+	for count := 9; count >= 0; count-- {
+		for i := range count {
+			w.append(fmt.Sprint(count, i))
+		}
+		w.rotate()
+		expect(t, dir, w.words...)
+		w.snapshot()
+		expect(t, dir, w.words...)
+		if count < 8 && w.files.Size() != size {
+			t.Errorf("the segments grew from %d to %d bytes", size, w.files.Size())
+		}
+		size = w.files.Size()
+	}
+	newWriter(t, dir).append("new")
+	expect(t, dir, "new")
+}
+
+func TestRestartKeepsOldJournalUntilCommit(t *testing.T) {
+	t.Parallel()
+	dir := sample(t)
+	files := journal.NewFiles(dir)
+	must(t, files.Restart())
+	s := files.NewSnapshot()
+	s.Add(record("new"))
+	must(t, s.Finish())
+	expect(t, dir, sampleWords...)
+	must(t, s.Commit())
+	expect(t, dir, "new")
+}
+
+func TestFailedSnapshotKeepsPreviousOne(t *testing.T) {
+	t.Parallel()
+	for _, failing := range []string{"open", "truncate", "write", "sync", "rename"} {
+		dir := new(memdisk.Dir)
+		w := newWriter(t, dir, "one")
+		w.append("two")
+		w.rotate()
+		dir.Before(func(op, _ string) {
+			if dir.FailAll(nil); op == failing {
+				dir.FailAll(errDisk)
+			}
+		})
+		s := w.files.NewSnapshot()
+		_ = s.Finish()
+		if err := s.Commit(); !errors.Is(err, errDisk) {
+			t.Errorf("failed %s: got %v, want the disk's error", failing, err)
+		}
+		dir.Before(nil)
+		expect(t, dir, "one", "two")
+		if _, left := dir.Files()["snapshot.new"]; left {
+			t.Errorf("failed %s: the unfinished snapshot was left behind", failing)
+		}
+	}
+}
+
+func TestDiscardRemovesUnfinishedSnapshot(t *testing.T) {
+	t.Parallel()
+	dir := sample(t)
+	dir.Put("snapshot.new", []byte("left by a crash"))
+	must(t, journal.NewFiles(dir).Discard())
+	if left := dir.Files(); len(left) > 0 {
+		t.Errorf("got %d files, want none", len(left))
+	}
+}
+
+func TestTrimKeepsCurrentRecords(t *testing.T) {
+	t.Parallel()
+	dir := new(memdisk.Dir)
+	w := newWriter(t, dir)
+	w.append(strings.Repeat("old", 1000))
+	w.rotate()
+	w.append(strings.Repeat("new", 100))
+	w.snapshot()
+	must(t, w.files.Trim(10))
+	files := dir.Files()
+	if got, want := int64(len(files["segment-0"])+len(files["segment-1"])), 10+w.files.Appended(); got != want || w.files.Size() != want {
+		t.Errorf("got %d bytes, reported as %d; want %d", got, w.files.Size(), want)
+	}
+	w.append("more")
+	expect(t, dir, w.words...)
+}
+
+func TestPowerLossAtAnyPointKeepsSyncedRecords(t *testing.T) {
+	t.Parallel()
+	for _, syncsEach := range []bool{true, false} {
+		dir, random := new(memdisk.Dir), rand.New(rand.NewPCG(1, 2))
+		w, synced := newWriter(t, dir), 0
+		dir.Before(func(op, name string) {
+			for try := range 16 {
+				fork := dir.Fork()
+				fork.LosePower(func() bool { return random.IntN(15) < try })
+				if got, damage := read(t, fork); len(got) < synced || !isPrefix(got, w.words) || syncsEach && damage != nil {
+					t.Fatalf("before %s %s: got %d words with damage %v, want the first %d or more", op, name, len(got), damage, synced)
+				}
+			}
+		})
+		sync := func() {
+			if syncsEach {
+				must(t, w.files.Sync())
+				synced = len(w.words)
+			}
+		}
+		for epoch := range 4 {
+			for _, step := range []func(){w.rotate, w.snapshot, func() { must(t, w.files.Trim(300)) }} {
+				w.append(strings.Repeat(fmt.Sprint(epoch, len(w.words)), 30))
+				sync()
+				step()
+				sync()
+			}
+			synced = max(synced, w.epochStart)
+		}
+	}
+}
+
+func TestBudgetFollowsSizeOfState(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t, new(memdisk.Dir))
+	w.append(strings.Repeat("x", 1000-headerSize))
+	for _, c := range []struct {
+		small, snapshot int64
+		items           int
+		due             bool
+		limit           int64
+	}{
+		{small: 0, snapshot: 100, items: 100, limit: 22 << 20},
+		{small: 500, snapshot: 100, items: 100, limit: 1375},
+		{small: 499, snapshot: 100, items: 100, due: true, limit: 1372},
+		{small: 100, snapshot: 4000, items: 200, limit: 11000},
+		{small: 100, snapshot: 4000, items: 50, limit: 5500},
+		{small: 100, snapshot: 4000, items: 49, due: true, limit: 5390},
+	} {
+		b := journal.Budget{SmallState: c.small}
+		b.NoteSnapshot(c.snapshot, 100)
+		if due, limit := b.Due(w.files, c.items), b.SegmentLimit(c.items); due != c.due || limit != c.limit {
+			t.Errorf("%+v: got due %t and limit %d", c, due, limit)
+		}
+	}
+}
+
+// FuzzRead checks that Read withstands any files, and returns only bytes that they contain.
+func FuzzRead(f *testing.F) {
+	files := sample(f).Files()
+	f.Add(files["snapshot"], files["segment-0"][:64], files["segment-1"][:64])
+	f.Add(files["snapshot"], files["segment-0"][1:64], files["segment-0"][:64])
+	f.Add([]byte("caddylock journal 2\n"), []byte{}, []byte{})
+	f.Fuzz(func(t *testing.T, snapshot, even, odd []byte) {
+		dir := new(memdisk.Dir)
+		dir.Put("snapshot", snapshot)
+		dir.Put("segment-0", even)
+		dir.Put("segment-1", odd)
+		words, damage := read(t, dir)
+		for _, word := range words {
+			if word == "" || !bytes.Contains(slices.Concat(snapshot, even, odd), []byte(word)) {
+				t.Errorf("got the record %q, which is in no file", word)
+			}
+		}
+		if damage != nil {
+			_, err := damage.SetAside(dir)
+			must(t, err)
+		}
+	})
+}
