@@ -97,6 +97,8 @@ func FuzzRecords(f *testing.F) {
 	h := lockcore.Held{Key: []byte("k"), Token: 1, Owner: &lockcore.Owner{}, Lease: 1}
 	w := lockcore.Waiting{Key: []byte("k"), Owner: longOwner, Tag: 1, Lease: 1, Left: lockcore.Forever}
 	f.Add(AppendWaiting(AppendHeld(nil, &h), &w))
+	h.Limit, w.Limit = 2, lockcore.Unlimited
+	f.Add(AppendWaiting(AppendHeld(nil, &h), &w))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var written []byte
 		err := ReadRecords(data, new(Owners), func(h *lockcore.Held) error {

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"math"
-
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -30,14 +28,20 @@ func (r *Recorder) Configure() {
 	r.Housekeep()
 }
 
+// maintainSoon runs maintain in the background. Even if the disk hangs, at most one goroutine works
+// and one waits.
 func (r *Recorder) maintainSoon() {
-	if r.recording.Load() && r.maintaining.CompareAndSwap(false, true) {
-		r.env.Go(func() {
-			r.maintaining.Store(false)
-			r.Commit()
-			r.compact()
-		})
+	if r.recording.Load() && r.maintenanceDue.CompareAndSwap(false, true) {
+		r.env.Go(r.maintain)
 	}
+}
+
+func (r *Recorder) maintain() {
+	r.maintainMu.Lock()
+	defer r.maintainMu.Unlock()
+	r.maintenanceDue.Store(false)
+	r.Commit()
+	r.compact()
 }
 
 // checkSize starts a compaction when one is due. The caller holds writeMu.
@@ -66,7 +70,7 @@ func (r *Recorder) startAfterRestart(b bounds) {
 	r.mu.Unlock()
 	if start {
 		r.bounds = b
-		r.restartFiles(run)
+		r.restartFiles(run, true)
 	}
 	r.writeMu.Unlock()
 	r.compact()
@@ -86,7 +90,12 @@ func (r *Recorder) compact() {
 		return recorded
 	})
 	_ = snapshot.Finish() // Commit returns the error.
-	r.commitSnapshot(snapshot, run, items)
+	current, err := r.commitSnapshot(snapshot, run)
+	r.writeMu.Lock()
+	defer r.writeMu.Unlock()
+	if r.compacting = false; current && r.filesRun == run && r.check(err) {
+		r.noteSnapshot(snapshot.Size(), items)
+	}
 }
 
 // beginSnapshot ends the current epoch, unless that has no snapshot yet. It returns nil if no
@@ -111,7 +120,7 @@ func (r *Recorder) beginSnapshot() (snapshot *journal.Snapshot, run uint64) {
 }
 
 func (r *Recorder) rotate() error {
-	err := r.writeBatch(math.MaxUint64)
+	err := r.writeBatch(everything)
 	if err == nil {
 		err = r.files.Rotate()
 	}
@@ -125,23 +134,28 @@ func (r *Recorder) rotate() error {
 	return err
 }
 
-// commitSnapshot drops a snapshot that may include another node's locks.
-func (r *Recorder) commitSnapshot(snapshot *journal.Snapshot, run uint64, items int) {
-	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
-	r.compacting = false
+// commitSnapshot drops a snapshot that may include another node's locks. The commit waits for the disk,
+// so it runs without writeMu.
+func (r *Recorder) commitSnapshot(snapshot *journal.Snapshot, run uint64) (current bool, err error) {
+	r.dirMu.Lock()
+	defer r.dirMu.Unlock()
 	r.mu.Lock()
-	current := r.run == run && r.phase == deciding
+	current = r.run == run && r.phase == deciding
 	r.mu.Unlock()
 	if !current {
 		snapshot.Abandon()
+		return false, nil
+	}
+	return true, snapshot.Commit()
+}
+
+// noteSnapshot frees the space that a committed snapshot has made unnecessary. The caller holds writeMu.
+func (r *Recorder) noteSnapshot(size int64, items int) {
+	r.budget.NoteSnapshot(size, items)
+	if !r.check(r.files.Trim(r.budget.SegmentLimit(items))) {
 		return
 	}
-	r.budget.NoteSnapshot(snapshot.Size(), items)
-	if !r.check(snapshot.Commit()) || !r.check(r.files.Trim(r.budget.SegmentLimit(items))) {
-		return
-	}
-	r.hasSnapshot = true
+	r.hasSnapshot, r.inherited = true, false
 	r.checkSize()
 	if r.lastErr.Swap(nil) != nil {
 		r.env.Log().Info("the journal can be written again", zap.String("event", "journal-resumed"))

@@ -17,6 +17,9 @@ func FuzzState(f *testing.F) {
 	f.Add(whole)
 	f.Add(whole[len(magic) : len(whole)-32])
 	f.Add([]byte{1, 1, endOfRecords})
+	shared := encode(sharedSample())
+	f.Add(shared)
+	f.Add(shared[len(magic) : len(shared)-32])
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if _, err := Decode(data); err == nil {
 			mustReencode(t, data)

@@ -14,13 +14,11 @@ import (
 	"github.com/caddylock/caddylock/replication/shards"
 )
 
-// maxIdleBatch is the largest buffer of entries that is kept for reuse.
-const maxIdleBatch = 1 << 20
-
 // Recorder writes the active node's decisions to the journal. Shards add entries to a batch in
 // memory, and the first goroutine that wants to send a reply writes the batch for all.
 //
-// Its methods may be called concurrently. The lock order is compactMu, writeMu, a shard, mu.
+// Its methods may be called concurrently. The lock order is maintainMu, compactMu, writeMu, dirMu,
+// a shard, mu.
 type Recorder struct {
 	env    *env.Env
 	shards *shards.Set
@@ -33,10 +31,10 @@ type Recorder struct {
 	recording atomic.Bool
 	// overfull reports whether the next write has to wait for a compaction.
 	overfull atomic.Bool
-	// maintaining reports whether a goroutine runs maintain, or soon will.
-	maintaining atomic.Bool
-	lastErr     atomic.Pointer[error]
-	size        atomic.Int64
+	// maintenanceDue reports whether a goroutine waits for maintainMu.
+	maintenanceDue atomic.Bool
+	lastErr        atomic.Pointer[error]
+	size           atomic.Int64
 
 	mu    sync.Mutex
 	phase phase
@@ -58,12 +56,19 @@ type Recorder struct {
 	// filesRun is the run for which the files are open, or 0.
 	filesRun    uint64
 	hasSnapshot bool
-	compacting  bool
-	budget      journal.Budget
-	bounds      bounds
-	spare       []byte
+	// inherited reports whether the files still hold the previous process's journal, which any
+	// record would overwrite.
+	inherited  bool
+	compacting bool
+	budget     journal.Budget
+	bounds     bounds
+	spare      []byte
 
-	compactMu sync.Mutex
+	// dirMu keeps the commit of a snapshot from following the removal of its journal. Replies do not
+	// wait for it.
+	dirMu sync.Mutex
+
+	compactMu, maintainMu sync.Mutex
 }
 
 // phase says whose locks the shards hold.
@@ -85,9 +90,11 @@ func (r *Recorder) Record(effects []lockcore.Effect) {
 		return
 	}
 	r.mu.Lock()
-	var added int
-	r.batch, added = oplog.AppendEffects(r.batch, effects)
-	r.recorded += uint64(added)
+	if r.recording.Load() { // A failed write may have ended the run meanwhile.
+		var added int
+		r.batch, added = oplog.AppendEffects(r.batch, effects)
+		r.recorded += uint64(added)
+	}
 	r.mu.Unlock()
 }
 
@@ -139,126 +146,6 @@ func (r *Recorder) notePosition() {
 	}
 }
 
-// CommitWaits reports whether Commit would wait for the disk, and not only for the system's cache.
-func (r *Recorder) CommitWaits() bool {
-	if r.env.Options().Journal != config.JournalFsync && !r.overfull.Load() {
-		return false
-	}
-	_, behind := r.backlog()
-	return behind
-}
-
-// Commit returns once the decisions so far are in the journal, or the journal has failed. Call it
-// before a reply leaves, and never under a shard's mutex.
-func (r *Recorder) Commit() {
-	if upTo, behind := r.backlog(); behind && !r.write(upTo, false) {
-		r.compact()
-		r.write(upTo, true)
-	}
-}
-
-func (r *Recorder) backlog() (recorded uint64, behind bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.recorded, r.written < r.recorded || r.unopened
-}
-
-// write writes the batch, unless another goroutine has written the entries up to upTo meanwhile. It
-// returns false if a compaction must come first, unless the caller has compacted already.
-func (r *Recorder) write(upTo uint64, compacted bool) (done bool) {
-	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
-	if !r.open() {
-		return true
-	}
-	if !compacted && (r.overfull.Load() || r.syncs() && !r.hasSnapshot) {
-		return false
-	}
-	r.check(r.writeBatch(upTo))
-	return true
-}
-
-func (r *Recorder) syncs() bool { return r.env.Options().Journal == config.JournalFsync }
-
-// open prepares the files for the current run, and reports whether they can be written. The caller
-// holds writeMu.
-func (r *Recorder) open() bool {
-	r.mu.Lock()
-	run, unopened := r.run, r.unopened
-	r.mu.Unlock()
-	if unopened && r.check(r.files.Discard()) {
-		r.restartFiles(run)
-	}
-	return r.filesRun == run && run != 0
-}
-
-func (r *Recorder) restartFiles(run uint64) {
-	if !r.check(r.files.Restart()) {
-		return
-	}
-	r.filesRun, r.hasSnapshot = run, false
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.unopened = r.unopened && r.run != run
-}
-
-// writeBatch is the body of write, for open files.
-func (r *Recorder) writeBatch(upTo uint64) error {
-	batch, recorded := r.takeBatch(upTo)
-	if batch == nil {
-		return nil
-	}
-	err := r.files.Append(batch)
-	if err == nil && r.syncs() {
-		err = r.files.Sync()
-	}
-	if r.spare = batch; cap(batch) > maxIdleBatch {
-		r.spare = nil
-	}
-	if err != nil {
-		return err
-	}
-	r.checkSize()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.written = max(r.written, recorded)
-	return nil
-}
-
-// takeBatch returns the stamped batch and the number of its last entry, or nil if the entries up to
-// upTo are written.
-func (r *Recorder) takeBatch(upTo uint64) (batch []byte, recorded uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.written >= min(upTo, r.recorded) || r.run != r.filesRun {
-		return nil, 0
-	}
-	batch, r.batch = r.batch, newBatch(r.spare)
-	r.stamp().put(batch[batchStampAt:])
-	return batch, r.recorded
-}
-
-// stamp is later than all recorded decisions, so no restored lease ends early. The caller holds mu.
-func (r *Recorder) stamp() stamp {
-	r.notePosition()
-	mono, wall := r.env.Clock()
-	return stamp{lockcore.Instant(mono), wall, r.position}
-}
-
-// noteBounds records the generation bounds under which the journal counts. A wider range is on the
-// disk when it returns, so that the caller may store the new bound.
-func (r *Recorder) noteBounds(b bounds) {
-	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
-	old := r.bounds
-	if r.bounds = b; b == old || !r.open() {
-		return
-	}
-	if r.check(r.files.Append(b.appendTo(journal.NewRecord(nil)))) && b.next > old.next {
-		r.check(r.files.Sync())
-	}
-}
-
 // check reports whether err is nil. Otherwise it voids the journal, which would bring released locks
 // back, and lets the node serve without one. The caller holds writeMu.
 func (r *Recorder) check(err error) bool {
@@ -284,12 +171,22 @@ func (r *Recorder) endRun() {
 
 // discardFiles voids the journal on the disk. The caller holds writeMu.
 func (r *Recorder) discardFiles() {
+	r.forgetFiles()
+	if r.files != nil && r.removeFiles() != nil {
+		r.onStale()
+	}
+}
+
+func (r *Recorder) forgetFiles() {
 	r.filesRun = 0
 	r.overfull.Store(false)
 	r.size.Store(0)
-	if r.files != nil && r.files.Discard() != nil {
-		r.onStale()
-	}
+}
+
+func (r *Recorder) removeFiles() error {
+	r.dirMu.Lock()
+	defer r.dirMu.Unlock()
+	return r.files.Discard()
 }
 
 // discardIf voids the journal if the condition holds. The condition runs under mu.
@@ -331,7 +228,7 @@ func (r *Recorder) Close() {
 	r.endRun()
 	r.phase = closed
 	r.mu.Unlock()
-	if r.filesRun = 0; r.files != nil {
+	if r.forgetFiles(); r.files != nil {
 		r.files.Close()
 	}
 }
