@@ -1,0 +1,350 @@
+package replication
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/store"
+	"github.com/caddylock/caddylock/test/nodetest"
+)
+
+func TestNoReplyLeavesBeforeItsRecord(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []JournalMode{JournalOn, JournalFsync} {
+		h := newJournalHost(t, mode).start()
+		atReply := make(chan image, 1)
+		client, server := nodetest.Pipe()
+		h.serve(spyConn{server, func() {
+			if i := h.image(); mode == JournalFsync {
+				atReply <- i.withoutPower()
+			} else {
+				atReply <- i
+			}
+		}})
+		c := nodetest.NewCaller(t, client)
+		token := c.Acquire("600", "k")
+		(<-atReply).expect(t, "k")
+		c.Call("R " + token + " k")
+		(<-atReply).expect(t)
+
+		other := h.connect()
+		token = other.Acquire("600", "awaited")
+		c.Send("A 600 0 awaited")
+		h.awaitWaiters(1)
+		other.Send("R " + token + " awaited")
+		granted := parseToken(t, nodetest.TokenOf(t, c.Receive()))
+		if got := locksOf((<-atReply).host(t).start().node)["awaited"].Token; got != granted {
+			t.Errorf("journal %s: got token %d, want the waiter's %d", mode, got, granted)
+		}
+	}
+}
+
+func TestUnansweredEndsReachTheJournal(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, JournalOn).start()
+		c := h.connect()
+		c.Acquire("2", "expires")
+		if _, err := h.node.ForceRelease("forced", parseToken(t, c.Acquire("600", "forced"))); err != nil {
+			t.Fatal(err)
+		}
+		h.image().expect(t, "expires")
+		time.Sleep(3500 * time.Millisecond)
+		h.image().expect(t)
+	})
+}
+
+func TestCrashCostsLeasesOnlyTheDowntime(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, JournalOn).start()
+		c := h.connect()
+		c.Acquire("600", "long")
+		c.Acquire("30", "short")
+		token := c.Acquire("30", "renewed")
+		time.Sleep(2 * time.Second)
+		c.Call("K " + token + " 600 renewed")
+		time.Sleep(time.Second)
+		crashed := h.image()
+		h.kill()
+		time.Sleep(97 * time.Second)
+		next := crashed.host(t).start()
+		locks := locksOf(next.node)
+		for key, want := range map[string]time.Duration{
+			"long": 500 * time.Second, "renewed": 502 * time.Second, "short": 2 * h.options.FailureTimeout,
+		} {
+			if got := locks[key].Left; got != want {
+				t.Errorf("%s has %s left, want %s", key, got, want)
+			}
+		}
+		if !next.warned("journal-restored") {
+			t.Errorf("got the warnings %q, want one about the crash", next.warnings())
+		}
+	})
+}
+
+func TestTokensGrowAcrossCrashesWhateverTheClock(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, JournalOn)
+		h.storage.put("generation", "2000000000") // Decades ahead of the clock.
+		var last uint64
+		for round := range 4 {
+			token := parseToken(t, h.start().connect().Acquire("600", fmt.Sprint("k", round)))
+			if token <= last {
+				t.Errorf("start %d: got token %d after %d", round, token, last)
+			}
+			if last, h = token, h.image().host(t); round == 2 {
+				h.storage = newFakeStorage()
+			}
+		}
+	})
+}
+
+func TestWaitersKeepTheirPlacesAcrossCrash(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, JournalOn).start()
+		token := h.connect().Acquire("600", "k")
+		queue := func(h *journalHost, name string) *nodetest.Caller {
+			c := h.connect()
+			c.Call("H " + name + "............ 1")
+			c.Send("A#1 30 0 k")
+			synctest.Wait()
+			return c
+		}
+		queue(h, "anna")
+		queue(h, "bert")
+		time.Sleep(1500 * time.Millisecond) // No reply waits for these records, so housekeeping writes them.
+		next := h.image().host(t).start()
+		queue(next, "bert")
+		anna := queue(next, "anna")
+		next.connect().Call("R " + token + " k")
+		nodetest.TokenOf(t, anna.Receive())
+	})
+}
+
+// crashPoints returns an image for every access to the disk during the start of a node.
+func crashPoints(t *testing.T, from image) (images []image) {
+	h := from.host(t)
+	h.disk.Before(func(string, string) { images = append(images, h.image()) })
+	h.start()
+	h.disk.Before(nil)
+	images = append(images, h.image())
+	h.kill()
+	// The records of the 64 shards are all alike.
+	return append(images[:10:10], images[len(images)-9:]...)
+}
+
+func TestRepeatedCrashesDuringStartLoseNothing(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, JournalFsync).start()
+		h.grantAndRelease()
+		crashed := h.image()
+		h.mustStop()
+		for _, from := range []image{crashed, h.image()} {
+			for n, first := range crashPoints(t, from) {
+				first.expect(t, "held")
+				first.withoutPower().expect(t, "held")
+				if n%4 != 2 {
+					continue
+				}
+				for _, second := range crashPoints(t, first)[10:] {
+					second.expect(t, "held")
+				}
+			}
+		}
+	})
+}
+
+func TestOnlyFsyncWaitsForTheDiskOncePerBatch(t *testing.T) {
+	t.Parallel()
+	for mode, want := range map[JournalMode]int{JournalOn: 0, JournalFsync: 1} {
+		h := newJournalHost(t, mode).start()
+		c, before := h.connect(), h.disk.Syncs()
+		c.Send("A 600 try a", "A 600 try b", "A 600 try c")
+		for range 3 {
+			c.Receive()
+		}
+		c.Call("A 600 try a")
+		if got := h.disk.Syncs() - before; got != want {
+			t.Errorf("journal %s: got %d syncs, want %d", mode, got, want)
+		}
+		h.image().withoutPower().expect(t, []string{"a", "b", "c"}[:3*want]...)
+	}
+}
+
+// A record that is lost before one that is kept would look like damage.
+func TestFsyncLeavesNoRecordUnsynced(t *testing.T) {
+	t.Parallel()
+	now := newJournalHost(t, JournalFsync).start().image()
+	if !bytes.Equal(now.disk.Files()["segment-0"], now.withoutPower().disk.Files()["segment-0"]) {
+		t.Error("the segment has a record that is not on the disk")
+	}
+}
+
+func TestJournalOffKeepsNoFiles(t *testing.T) {
+	t.Parallel()
+	h := newJournalHost(t, JournalOn).start()
+	h.grantAndRelease()
+	off := h.image().host(t)
+	off.options.Journal = JournalOff
+	off.start().connect().Acquire("600", "new")
+	expectKeys(t, off.node, "held", "new")
+	if got := off.node.Status().Journal; got != (JournalStatus{Mode: "off"}) || len(off.disk.Files()) > 0 {
+		t.Errorf("got the status %+v and %d files, want no journal", got, len(off.disk.Files()))
+	}
+	off.image().expect(t)
+}
+
+func TestReloadChangesTheJournalMode(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, JournalOff).start()
+		c := h.connect()
+		var keys []string
+		for i, mode := range []JournalMode{JournalOn, JournalFsync, JournalOff, JournalFsync, JournalOn, JournalOff} {
+			h.setMode(mode)
+			synctest.Wait()
+			keys = append(keys, fmt.Sprint("k", i))
+			c.Acquire("600", keys[i])
+			if got := h.node.Status().Journal; got.Mode != mode.String() || (got.Bytes == 0) != (mode == JournalOff) {
+				t.Errorf("journal %s: got the status %+v", mode, got)
+			}
+			switch mode {
+			case JournalOn:
+				h.image().expect(t, keys...)
+			case JournalFsync:
+				h.image().withoutPower().expect(t, keys...)
+			case JournalOff:
+				h.image().expect(t)
+			}
+		}
+	})
+}
+
+func TestJournalCountsOnlyUnderLastStoredBound(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, JournalOn).start()
+		h.grantAndRelease()
+		before := h.image()
+		h.storage.breakAt("store", "generation", hangs)
+		h.reload() // A reload raises the bound.
+		synctest.Wait()
+		recorded := h.image().withoutPower()
+		h.storage.repair()
+		time.Sleep(store.Timeout + store.RetryInterval + time.Second)
+		after := h.image()
+		if before.storage.get("generation") == after.storage.get("generation") {
+			t.Fatal("the bound has not changed")
+		}
+		recorded.expect(t, "held")
+		image{recorded.disk, after.storage}.expect(t, "held")
+		after.expect(t, "held")
+		for _, outdated := range []image{{before.disk, after.storage}, {after.disk, before.storage}} {
+			next := outdated.host(t).start()
+			if !next.isEmpty() || !next.warned("journal-outdated") {
+				t.Errorf("got the warnings %q, want an empty node that reports an outdated journal", next.warnings())
+			}
+		}
+	})
+}
+
+func TestPlannedStopLeavesStateFileOrJournal(t *testing.T) {
+	t.Parallel()
+	for _, storageFails := range []bool{false, true} {
+		h := newJournalHost(t, JournalOn).start()
+		h.grantAndRelease()
+		if storageFails {
+			h.storage.breakAt("store", "state", fails)
+		}
+		h.mustStop()
+		if kept := len(h.disk.Files()) > 0; kept != storageFails {
+			t.Errorf("storage fails = %t, but journal kept = %t", storageFails, kept)
+		}
+		h.image().withoutPower().expect(t, "held")
+	}
+}
+
+func TestFullDiskCostsNoGrantAndRevivesNoLock(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []JournalMode{JournalOn, JournalFsync} {
+		bubble(t, func(t *testing.T) {
+			h := newJournalHost(t, mode).start()
+			h.connect().Acquire("600", "held")
+			for round := range 2 {
+				c := h.connect()
+				token := c.Acquire("600", "released")
+				h.disk.FailWrites(errBroken)
+				c.Call("R " + token + " released")
+				h.image().expect(t)
+				token = c.Acquire("600", "new")
+				time.Sleep(2 * store.RetryInterval)
+				if got := h.node.Status().Journal; !strings.Contains(got.Error, errBroken.Error()) || !h.warned("journal-failed") {
+					t.Errorf("got the status %+v and the warnings %q, want the disk's error", got, h.warnings())
+				}
+				h.disk.FailWrites(nil)
+				time.Sleep(store.RetryInterval + 2*time.Second)
+				if got := h.node.Status().Journal; got.Error != "" || h.logged("journal-resumed") != round+1 {
+					t.Errorf("after the repair: got the status %+v", got)
+				}
+				h.image().expect(t, "held", "new")
+				h.connect().Call("R " + token + " new")
+			}
+		})
+	}
+}
+
+func TestJournalThatCannotBeRemovedIsVoidedByNewBound(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, JournalOn).start()
+		h.reload() // The bound is now ahead of the tokens.
+		synctest.Wait()
+		c := h.connect()
+		token := c.Acquire("600", "k")
+		h.disk.FailAll(errBroken)
+		c.Call("R " + token + " k")
+		synctest.Wait()
+		h.image().expect(t)
+	})
+}
+
+func TestNodeServesIfJournalCannotBeRead(t *testing.T) {
+	t.Parallel()
+	h := newJournalHost(t, JournalOn)
+	h.disk.FailAll(errBroken)
+	h.start().connect().Acquire("600", "k")
+	if !h.warned("journal-not-read") || h.node.Status().Journal.Error == "" {
+		t.Errorf("got the warnings %q and the status %+v, want the disk's error", h.warnings(), h.node.Status().Journal)
+	}
+}
+
+func TestDamagedJournalFileIsSetAsideAndNamed(t *testing.T) {
+	t.Parallel()
+	h := newJournalHost(t, JournalOn).start()
+	for _, key := range []string{"first", "second", "third"} {
+		h.connect().Acquire("600", key)
+	}
+	for name, kept := range map[string][]string{"snapshot": nil, "segment-0": {"first"}} {
+		next := h.image().host(t)
+		file := next.disk.Files()[name]
+		file[max(40, bytes.Index(file, []byte("second")))] ^= 1
+		next.disk.Put(name, file)
+		expectKeys(t, next.start().node, kept...)
+		named := next.logs.FilterField(zap.String("file", name)).FilterField(zap.String("set_aside_as", name+".unreadable"))
+		if !next.warned("journal-damaged") || named.Len() != 1 || !bytes.Equal(next.disk.Files()[name+".unreadable"], file) {
+			t.Errorf("%s was not set aside and named; got the warnings %q", name, next.warnings())
+		}
+		next.connect().Acquire("600", "new")
+		next.image().expect(t, append(kept, "new")...)
+	}
+}
