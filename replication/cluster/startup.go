@@ -21,7 +21,7 @@ type startup struct {
 	neverJoined bool
 	// sawActive reports whether another node has been active since the start.
 	sawActive bool
-	// storedGeneration is the generation bound found in the storage.
+	// storedGeneration is the generation bound found in the storage, or the journal's generation.
 	storedGeneration uint64
 
 	// restored reports whether the tables were filled from the state file, written at savedAt. A
@@ -80,6 +80,9 @@ func (c *Controller) restoreAsCopy(saved *store.State) {
 	}
 	c.Store.Restore(saved)
 	c.startup.restored, c.startup.savedAt, c.startup.fromJournal = true, saved.Written, saved.FromJournal
+	if saved.FromJournal {
+		c.startup.storedGeneration = saved.Generation // The bound is often ahead, and would void the journal's locks.
+	}
 	// SyncingGeneration prevents resuming a log that happens to have the same generation.
 	c.Receiver.Reset(oplog.Position{Generation: saved.Generation, Index: saved.Index, SyncingGeneration: saved.Generation})
 }
