@@ -24,7 +24,7 @@ const batch = 64
 // BenchmarkPipelinedPairs measures the server's work per acquire and release, without system calls.
 // It corresponds to the end-to-end benchmark with 64 requests in flight. "recorded" adds the
 // replication log but sends nothing, "watched" adds a watcher of other keys, and "ruled" adds
-// access rules.
+// access rules. The "journaled" cases write a journal to a temporary directory.
 func BenchmarkPipelinedPairs(b *testing.B) {
 	b.Run("alone", func(b *testing.B) { benchmarkPipelinedPairs(b, false, nil, nil) })
 	b.Run("recorded", func(b *testing.B) { benchmarkPipelinedPairs(b, true, nil, nil) })
@@ -33,15 +33,21 @@ func BenchmarkPipelinedPairs(b *testing.B) {
 	})
 	b.Run("ruled", func(b *testing.B) {
 		all := access.Grant{Right: access.Acquire, Prefix: true}
-		benchmarkPipelinedPairs(b, false, nil, access.NewRules([]access.Grant{all}, nil))
+		benchmarkPipelinedPairs(b, false, nil, func(s *Settings) { s.Options.Access = access.NewRules([]access.Grant{all}, nil) })
 	})
+	for _, mode := range []JournalMode{JournalOn, JournalFsync} {
+		b.Run("journaled-"+mode.String(), func(b *testing.B) {
+			benchmarkPipelinedPairs(b, false, nil, func(s *Settings) { s.Journal, s.Options.Journal = JournalIn(b.TempDir()), mode })
+		})
+	}
 }
 
-func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*Event) bool, rules *access.Rules) {
-	n := NewNode()
-	options := DefaultOptions()
-	options.Access = rules
-	err := n.Start(context.Background(), Settings{Options: options, Storage: newFakeStorage(), Log: zap.NewNop()})
+func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*Event) bool, change func(*Settings)) {
+	n, settings := NewNode(), Settings{Options: DefaultOptions(), Storage: newFakeStorage(), Log: zap.NewNop()}
+	if change != nil {
+		change(&settings)
+	}
+	err := n.Start(context.Background(), settings)
 	if err != nil {
 		b.Fatal(err)
 	}
