@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
 )
 
 // restartModel tracks which locks must and must not survive a restart of the whole cluster.
@@ -57,6 +58,29 @@ func (w *world) checkNoneRevived(p *process) {
 	for _, key := range inv.keys {
 		for _, held := range inv.held[key] {
 			w.checkNotRevived(p, key, held.token, held.acquire)
+		}
+	}
+}
+
+// checkJournal checks a lone node that has just become active. Unless its disk has lost data, it must
+// have every lock that a client relies on, and none whose release it has confirmed.
+func (w *world) checkJournal(p *process) {
+	h, r := p.host, &w.restartModel
+	if len(w.hosts) > 1 || h.disk.lossy || h.options.Journal == replication.JournalOff {
+		return
+	}
+	inv := takeInventory(p)
+	for i, key := range keyNames {
+		for _, l := range w.holders[i] {
+			ended := r.ended[l.token] || r.cancelled[keyedAcquire{key, acquire{l.c.name, l.tag}}]
+			if l.believedHeld() && !ended && !inv.holders(key).has(l.token) {
+				w.fail("journal-lossless", "%s has lost token %d of %s, on which %s relies", h.name, l.token, key, l.c.name)
+			}
+		}
+		for _, held := range inv.held[key] {
+			if w.confirmedEnds[held.token] {
+				w.fail("no-return", "%s holds %s with token %d again after it confirmed the release", h.name, key, held.token)
+			}
 		}
 	}
 }

@@ -66,6 +66,7 @@ func (w *world) beginTerm(p *process, before, generation uint64) {
 		}
 	}
 	w.checkNoneRevived(p)
+	w.checkJournal(p)
 	if raised {
 		return
 	}

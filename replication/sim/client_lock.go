@@ -78,7 +78,8 @@ func (l *lock) release(then func()) {
 	if c.named() && c.w.chance(0.1) {
 		k = &call{op: wire.OpCancel, key: l.key, target: l.tag}
 	}
-	k.done = func(outcome, *wire.Reply) {
+	k.done = func(o outcome, _ *wire.Reply) {
+		c.w.confirmedEnds[l.token] = o == outcomeDone
 		c.dropLock(l)
 		then()
 	}

@@ -35,9 +35,10 @@ func (w *world) injectProcessFault(f *fault, h, other *host) {
 	case faultOrder, faultJoin, faultLeave:
 		w.changePeers(f, h)
 	case faultDisk:
-		h.disk.broken, w.diskFailed = true, true
+		h.disk.setBroken(true)
+		w.diskFailed = true
 		w.updateGenerationLost()
-		w.after(f.duration, func() { h.disk.broken = false })
+		w.after(f.duration, func() { h.disk.setBroken(false) })
 	}
 }
 

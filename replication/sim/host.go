@@ -114,9 +114,10 @@ func (p *process) world() replication.World {
 			p.transport = &transport{p: p}
 			return p.transport
 		},
-		Observers: []shards.Observer{p},
-		LogTail:   h.w.plan.logTail,
-		Old:       h.old,
+		Observers:    []shards.Observer{p},
+		LogTail:      h.w.plan.logTail,
+		Old:          h.old,
+		SmallJournal: h.w.plan.smallJournal,
 	}
 }
 
@@ -145,6 +146,11 @@ func (p *process) spawn(f func()) {
 
 func (h *host) settings(log *zap.Logger) replication.Settings {
 	s := replication.Settings{Options: h.options, Storage: h.disk, Prefix: "node-", Log: log}
+	if h.old || h.w.plan.noJournal {
+		h.disk.lossy = true
+	} else {
+		s.Journal = h.disk.journal
+	}
 	if h.standalone {
 		return s
 	}
@@ -244,6 +250,8 @@ func (h *host) crash(powerLoss bool) {
 	h.poweredOff = h.poweredOff || powerLoss
 	if powerLoss {
 		h.discardWork()
+		h.disk.losePower(newRNG(h.w.plan.seed ^ uint64(h.w.now)))
+		h.disk.lossy = h.disk.lossy || h.options.Journal != replication.JournalFsync
 	}
 }
 

@@ -62,6 +62,10 @@ type plan struct {
 	uses []keyUse
 	// rollbacks allows nodes to restart with an old release.
 	rollbacks bool
+	// smallJournal makes compactions frequent, unless it is 0.
+	smallJournal int64
+	// noJournal leaves the nodes without a directory for a journal.
+	noJournal bool
 }
 
 // lossless reports whether every lock must survive the plan's faults.
@@ -134,6 +138,9 @@ func newPlan(seed uint64) plan {
 		// A narrow window and a short log make standbys fall behind, which is otherwise rare.
 		p.logTail = 150
 	}
+	on := replication.JournalOn
+	p.options.Journal = pick(r, on, on, replication.JournalFsync, replication.JournalFsync, replication.JournalOff)
+	p.smallJournal = pick[int64](r, 0, 500, 2000)
 	return p
 }
 

@@ -16,6 +16,8 @@ type Options struct {
 	Trace bool
 	// Shared adds readers and semaphores to the workload. Without it, all locks are exclusive.
 	Shared bool
+	// NoJournal runs the nodes without a journal, whose background work shifts the random choices.
+	NoJournal bool
 }
 
 // maxSteps ends a run that is stuck in a loop. No correct run takes this many steps.
@@ -54,6 +56,7 @@ func Run(seed uint64, o Options) (Result, error) {
 
 func runOnce(seed uint64, o Options) (result Result, err error) {
 	p := newPlan(seed)
+	p.noJournal = o.NoJournal
 	if o.Shared {
 		p.share()
 	}
@@ -83,7 +86,7 @@ func (w *world) tracePlan() {
 		p.options.FailureTimeout, p.options.Heartbeat, p.options.FailbackDelay, p.options.ReconnectGrace,
 		p.options.ClientTimeout, p.shortLease, p.longLease, p.longWait)
 	w.tracef("latency %s, bandwidth %.0f, node drift %t, client drift %t", p.latency, p.bandwidth, p.nodeDrift, p.clientDrift)
-	w.tracef("peers %v", w.peers)
+	w.tracef("peers %v, journal %s, small journal %d", w.peers, p.options.Journal, p.smallJournal)
 	for i := range p.faults {
 		w.tracef("planned: %s", &p.faults[i])
 	}

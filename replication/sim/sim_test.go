@@ -86,6 +86,14 @@ func tail(trace []string) string {
 // TestCorpus runs a fixed set of seeds, including those that have found bugs.
 func TestCorpus(t *testing.T) {
 	t.Parallel()
+	for _, seed := range corpus {
+		for _, shared := range []bool{false, true} {
+			var f *Failure
+			if _, err := Run(seed, Options{Shared: shared, NoJournal: true}); errors.As(err, &f) {
+				t.Errorf("without a journal: %v\n%s", f, tail(f.Trace))
+			}
+		}
+	}
 	seeds := corpus
 	runSeeds(t, func() (uint64, bool) {
 		if len(seeds) == 0 {

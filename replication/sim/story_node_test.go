@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/config"
 )
 
 // This file has the story steps that configure, start, stop and disturb nodes.
@@ -85,6 +86,8 @@ func (s *story) setOptions(o *replication.Options, text string) {
 			o.Access = rulesFor(strings.Fields(value))
 		case "replication":
 			o.Sync = value == "sync"
+		case "journal":
+			o.Journal = replication.JournalMode(slices.Index(config.JournalModes, value))
 		default:
 			s.fail("there is no option %q", option)
 		}
@@ -201,7 +204,7 @@ func (s *story) diskIsLost(args []string) {
 }
 
 func (s *story) diskFails(args []string) {
-	s.node(args[0]).disk.broken = args[1] == "fails"
+	s.node(args[0]).disk.setBroken(args[1] == "fails")
 	s.w.diskFailed = true
 }
 

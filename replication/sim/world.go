@@ -23,6 +23,8 @@ type world struct {
 	history      history
 	restartModel restartModel
 	traps        []trap
+	// confirmedEnds holds the tokens whose release a node has confirmed to the client.
+	confirmedEnds map[uint64]bool
 	// onSend and onLog let a story observe frames and log events. They are nil in a seeded run.
 	onSend func(e *linkEnd, frame []byte)
 	onLog  func(h *host, event string)
@@ -63,7 +65,7 @@ func newWorld(p plan, trace bool) *world {
 	w := &world{
 		rand: newRNG(p.seed), plan: p, tracing: trace, hash: p.seed,
 		resources: make([]resource, len(keyNames)), holders: make([][]*lock, len(keyNames)),
-		history: newHistory(), restartModel: newRestartModel(),
+		history: newHistory(), restartModel: newRestartModel(), confirmedEnds: map[uint64]bool{},
 		activeLost: map[string]int{}, interrupted: map[[2]string]bool{},
 	}
 	hosts := p.nodes + p.spares
@@ -174,7 +176,7 @@ func (w *world) heal() {
 	for _, h := range w.hosts {
 		h.powerOn()
 		h.resume()
-		h.disk.broken = false
+		h.disk.setBroken(false)
 		h.peers = w.peers
 		if h.proc != nil && !h.member {
 			h.stop(nil)
