@@ -30,9 +30,7 @@ type peer struct {
 	// synced reports whether the peer follows this node and is in sync.
 	synced      bool
 	syncedSince lockcore.Instant
-	// crashes is how often the peer crashed while active, most recently at crashedAt.
-	crashes   int
-	crashedAt lockcore.Instant
+	crashes     Crashes
 	// heldOffUntil is the end of the peer's hold-off.
 	heldOffUntil lockcore.Instant
 }

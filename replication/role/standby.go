@@ -62,7 +62,7 @@ func (m *Machine) startFollowing(best claim) {
 func (m *Machine) stopFollowing() {
 	p := m.peer(m.following)
 	if p != nil && !m.liveAnywhere(p) && (p.last == nil || !p.last.Stopping) {
-		m.recordCrash(p)
+		p.crashes.Record(m.at.Now)
 		m.note(true, "active-lost", "lost the active node", m.following)
 	}
 	m.following = ""

@@ -49,35 +49,9 @@ func (m *Machine) automaticSuccessor() string {
 	})
 }
 
-const (
-	// crashMemory is how long a crash lengthens the failback delay.
-	crashMemory = 10 * time.Minute
-	// maxFailbackDelay caps the doubling of the failback delay.
-	maxFailbackDelay = 5 * time.Minute
-)
-
-func (m *Machine) recordCrash(p *peer) {
-	if p.crashes > 0 && p.crashedAt.Add(crashMemory) <= m.at.Now {
-		p.crashes = 0
-	}
-	p.crashes++
-	p.crashedAt = m.at.Now
-}
-
-// failbackDelay returns how long the peer must be in sync before it gets the role back. The delay
-// doubles with each recent crash.
+// failbackDelay returns how long the peer must be in sync before it gets the role back.
 func (m *Machine) failbackDelay(p *peer) time.Duration {
-	delay := m.cfg.FailbackDelay
-	if p.crashes == 0 || p.crashedAt.Add(crashMemory) <= m.at.Now {
-		return delay
-	}
-	for range p.crashes {
-		if delay >= maxFailbackDelay {
-			break
-		}
-		delay = min(2*delay, maxFailbackDelay)
-	}
-	return delay
+	return p.crashes.FailbackDelay(m.at.Now, m.cfg.FailbackDelay)
 }
 
 // holdOffs returns the remaining hold-off of each peer that has one.
