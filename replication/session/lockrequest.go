@@ -92,7 +92,7 @@ func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 	}
 	switch {
 	case wrongToken:
-		c.noteWrongToken(at, r)
+		c.noteWrongToken(c.server.Env.Now(), r)
 	case refusal == lockcore.Denied:
 		c.reportDenial(&c.principal, r, audit.DeniedLock, "")
 	case refusal == lockcore.OwnWaiters:

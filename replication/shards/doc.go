@@ -11,7 +11,7 @@
 //  2. Effects are published under the shard's mutex, so log entries, events and replies about one
 //     key are in the order of the decisions.
 //  3. Nothing blocks under a shard's mutex.
-//  4. A table's time never goes back.
+//  4. A table's time never goes back while it decides.
 //  5. Disconnects and rule changes that arrive while a shard may not decide are applied before its
 //     next decision.
 package shards

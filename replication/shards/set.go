@@ -25,6 +25,7 @@ type Set struct {
 	ledger *quota.Ledger
 	shards [Count]Shard
 
+	clock  clock
 	Tokens Tokens
 }
 
@@ -73,7 +74,7 @@ func (set *Set) each(f func(s *Shard)) {
 
 // now advances the table's time to the present. The caller holds the mutex.
 func (s *Shard) now() lockcore.Instant {
-	s.latest = max(s.latest, s.set.env.Now())
+	s.latest = max(s.latest, s.set.Time(s.set.env.Now()))
 	return s.latest
 }
 

@@ -72,7 +72,7 @@ func (s *Shard) Index() int { return s.index }
 // may decide. Either way the caller must call Commit or Unlock.
 func (s *Shard) Lock(now lockcore.Instant) (at lockcore.Instant, mayDecide bool) {
 	s.mu.Lock()
-	s.latest = max(s.latest, now)
+	s.latest = max(s.latest, s.set.Time(now))
 	if !s.set.state.MayDecide(now) {
 		return s.latest, false
 	}
@@ -124,7 +124,7 @@ func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) 
 func (s *Shard) With(now lockcore.Instant, f func(t *lockcore.Table, at lockcore.Instant)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.latest = max(s.latest, now)
+	s.latest = max(s.latest, s.set.Time(now))
 	f(s.Table, s.latest)
 }
 
@@ -179,7 +179,7 @@ func (s *Shard) disconnect(now lockcore.Instant, conn Receiver) (more bool) {
 func (s *Shard) setAlarm() {
 	if due := s.Table.Due(); due < s.alarmAt {
 		s.alarmAt = due
-		s.set.env.SetAlarm(&s.alarm, due.Until(s.set.env.Now()))
+		s.set.env.SetAlarm(&s.alarm, due.Until(s.set.Time(s.set.env.Now())))
 	}
 }
 
