@@ -16,6 +16,8 @@ type Runtime struct {
 	AfterFunc func(d time.Duration, f func()) Timer
 	// Go calls f soon, never on the caller's stack.
 	Go func(f func())
+	// Disk is like Go for work that waits for a disk. If it is nil, Go is used.
+	Disk func(f func())
 	// Simulated reports whether one goroutine drives the node. The node must not block then, and
 	// starts no background loops.
 	Simulated bool
@@ -50,6 +52,15 @@ func (r *Runtime) Now() lockcore.Instant {
 func (r *Runtime) Wall() time.Time {
 	_, wall := r.Clock()
 	return wall
+}
+
+// GoToDisk runs work that waits for a disk in the background.
+func (r *Runtime) GoToDisk(f func()) {
+	if r.Disk != nil {
+		r.Disk(f)
+	} else {
+		r.Go(f)
+	}
 }
 
 // Alarm is a timer that is created when it is first set. It is not safe for concurrent use.

@@ -148,7 +148,8 @@ func LoadShards(set *shards.Set, records [][]byte, owners *oplog.Owners) (marks 
 // Replayer applies encoded entries to shards that [LoadShards] has filled.
 type Replayer struct {
 	Shards *shards.Set
-	Marks  Marks
+	// Marks grow as entries are applied, each under the mutex of its shard.
+	Marks Marks
 	// Entries counts the entries so far, including those that were skipped.
 	Entries uint64
 	Owners  oplog.Owners
@@ -157,14 +158,15 @@ type Replayer struct {
 // Apply applies entries at the given instant, except those that their shard reflects already.
 func (r *Replayer) Apply(at lockcore.Instant, entries []byte) (err error) {
 	var e oplog.Entry
-	apply := func(t *lockcore.Table) { err = e.Apply(at, t) }
+	var shard int
+	apply := func(t *lockcore.Table) { err, r.Marks[shard] = e.Apply(at, t), r.Entries }
 	for len(entries) > 0 && err == nil {
 		if entries, err = oplog.ReadEntry(entries, &e, &r.Owners); err != nil {
 			return err
 		}
 		r.Entries++
-		if s := r.Shards.Of(e.Key); r.Entries > r.Marks[s.Index()] {
-			s.Replay(apply)
+		if shard = r.Shards.Of(e.Key).Index(); r.Entries > r.Marks[shard] {
+			r.Shards.At(shard).Replay(apply)
 		}
 	}
 	return err

@@ -1,0 +1,208 @@
+package raftlog
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/replication/store"
+)
+
+const (
+	// retryInterval is the pause after a failed access to the journal.
+	retryInterval = time.Second
+	// maxIdleRecord is the largest buffer that is kept for the next write.
+	maxIdleRecord = 1 << 20
+)
+
+// disk is the state of the journal. One write is under way at a time, and takes everything that has
+// collected as one record. So a power loss can tear only the last one.
+type disk struct {
+	// files belongs to the write under way, if there is one.
+	files *journal.Files
+	// ioMu is read-locked during background work, so that Close can wait for it.
+	ioMu   sync.RWMutex
+	closed bool
+
+	// pending has the entries for the next write, and responses wait for it.
+	pending, spare entriesRecord
+	mustSync       bool
+	responses      []*pb.Message
+	// inFlight has the responses that wait for the write or the rewrite under way.
+	inFlight []*pb.Message
+	writing  bool
+	// writingSince is the start of the write under way.
+	writingSince lockcore.Instant
+
+	// needsRewrite reports whether appending to the journal would not give the log in memory.
+	needsRewrite bool
+	snapshotting *snapshotJob
+	// snapshotIndex is the last entry that the snapshot on the disk includes.
+	snapshotIndex uint64
+
+	err     error
+	retryAt lockcore.Instant
+	size    int64
+}
+
+func (l *Log) pendingRecord() entriesRecord {
+	if len(l.pending) == 0 {
+		l.pending, l.spare = newEntriesRecord(l.spare), nil
+	}
+	return l.pending
+}
+
+// Flush starts the next write, unless one is under way. Call it after any other method, and whenever
+// the log has progressed.
+func (l *Log) Flush() {
+	switch s := l.snapshotting; {
+	case l.writing, l.closed, l.halted:
+	case s != nil && (!s.addingShards || s.finished && (l.needsRewrite || s.version != l.version)):
+		l.abandonSnapshot()
+	case s != nil && s.finished && l.state.Decisions >= s.decided:
+		l.commitSnapshot()
+	case l.needsRewrite:
+		if s == nil && l.mode == following && l.retryAt <= l.Env.Now() {
+			l.beginRewrite()
+		}
+	case s != nil && (s.rewrites || !s.finished && l.files.Appended() > l.Budget.SegmentLimit(l.Shards.Items())):
+	default:
+		compacts := s == nil && l.mode != unloaded && (l.snapshotIndex < l.memberAddedAt || l.Budget.Due(l.files, l.Shards.Items()))
+		if l.mustSync || compacts {
+			l.writePending(compacts)
+		} else {
+			l.respond(&l.responses)
+		}
+	}
+}
+
+// writePending writes and syncs the pending entries with the hard state.
+func (l *Log) writePending(compacts bool) {
+	record := l.pendingRecord().finish(l.hard)
+	l.inFlight, l.responses, l.pending, l.mustSync = l.responses, nil, nil, false
+	var job *snapshotJob
+	if compacts {
+		job = l.newSnapshotJob()
+	}
+	l.write(func() error {
+		err := l.files.Append(record)
+		if err == nil {
+			err = l.files.Sync()
+		}
+		if err == nil && compacts {
+			err = l.rotate(job)
+		}
+		return err
+	}, func() {
+		if cap(record) <= maxIdleRecord {
+			l.spare = record
+		}
+		l.respond(&l.inFlight)
+		if compacts {
+			l.addShards(job)
+		}
+	})
+}
+
+func (l *Log) respond(responses *[]*pb.Message) {
+	if taken := *responses; len(taken) > 0 {
+		*responses = nil
+		l.Listener.Stored(taken)
+	}
+}
+
+// write runs work with the files in the background. It calls done under the mutex if that succeeds.
+func (l *Log) write(work func() error, done func()) {
+	l.writing, l.writingSince = true, l.Env.Now()
+	l.inBackground(work, func(err error) {
+		l.writing, l.size = false, l.files.Size()+l.Budget.SnapshotBytes()
+		if err != nil {
+			l.fail(err)
+		} else {
+			done()
+		}
+	})
+}
+
+func (l *Log) inBackground(work func() error, done func(error)) {
+	l.Env.GoToDisk(func() {
+		l.ioMu.RLock()
+		var err error
+		if !l.closed {
+			err = work()
+		}
+		l.ioMu.RUnlock()
+		l.Mutex.Lock()
+		defer l.Mutex.Unlock()
+		if !l.closed {
+			done(err)
+			l.Listener.Progressed()
+		}
+	})
+}
+
+// fail holds all responses back until a rewrite has succeeded. After a failed sync, the content of
+// the file is unknown.
+func (l *Log) fail(err error) {
+	l.err, l.needsRewrite, l.retryAt = err, true, l.Env.Now().Add(retryInterval)
+	l.Env.RepeatLog().Error("cannot use the journal: this node does not count for the majority", zap.String("event", "quorum-journal-failed"), zap.Error(err))
+}
+
+func (l *Log) halt(err error) {
+	l.halted = true
+	l.fail(errors.Join(err, errors.New("restart this node")))
+}
+
+// Tick retries failed work, and frees an unused snapshot. Call it regularly.
+func (l *Log) Tick() {
+	now := l.Env.Now()
+	if now.Since(l.outgoing.loadedAt) > l.Env.Options().FailureTimeout {
+		l.outgoing.snapshot = nil
+	}
+	if l.retryAt <= now {
+		l.reload()
+	}
+}
+
+// Err returns why the journal cannot be used, or nil.
+func (l *Log) Err() error { return l.err }
+
+// Writable reports whether new entries go to the journal without waiting for a rewrite.
+func (l *Log) Writable() bool {
+	return !l.needsRewrite && (l.snapshotting == nil || !l.snapshotting.rewrites)
+}
+
+// WritingFor returns how long the write under way has taken, or 0.
+func (l *Log) WritingFor() time.Duration {
+	if !l.writing {
+		return 0
+	}
+	return l.Env.Now().Since(l.writingSince)
+}
+
+// Status describes the journal.
+func (l *Log) Status() store.JournalStatus {
+	status := store.JournalStatus{Mode: config.JournalFsync.String(), Bytes: l.size}
+	if l.err != nil {
+		status.Error = l.err.Error()
+	}
+	return status
+}
+
+// Close waits for the disk and closes the files. Entries that were not synced may be lost, as in a
+// crash. The listener is not called again.
+func (l *Log) Close() {
+	l.ioMu.Lock()
+	defer l.ioMu.Unlock()
+	l.closed = true
+	if s := l.snapshotting; s != nil && s.file != nil {
+		s.file.Abandon()
+	}
+	l.files.Close()
+}

@@ -1,0 +1,156 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/store"
+)
+
+// tableMode says how the tables relate to the applied entries.
+type tableMode uint8
+
+const (
+	// following tables reflect exactly the applied entries, or more committed ones by their marks.
+	following tableMode = iota
+	// leading tables decide, so they reflect each batch before it is proposed.
+	leading
+	// unloaded tables are empty until the snapshot can be read again.
+	unloaded
+)
+
+// Apply applies a committed entry. It reports whether that was a batch, and returns any change of
+// members for Raft.
+func (l *Log) Apply(e *pb.Entry) (wasBatch bool, change *pb.ConfChange) {
+	if e.GetIndex() <= l.state.Index || l.halted {
+		return false, nil // A snapshot has overtaken it.
+	}
+	change, err := l.apply(&l.state, e, l.mode == following)
+	if err != nil {
+		l.halt(fmt.Errorf("applying entry %d: %w", e.GetIndex(), err))
+		return false, nil
+	}
+	if change != nil && change.GetType() == pb.ConfChangeAddLearnerNode {
+		l.memberAddedAt = e.GetIndex()
+	}
+	if l.mode != leading {
+		l.Shards.AdvanceClock(l.state.Time)
+	}
+	return change == nil && len(e.GetData()) > 0, change
+}
+
+// apply advances a state by one entry, and the tables too if asked.
+func (l *Log) apply(s *State, e *pb.Entry, toTables bool) (change *pb.ConfChange, err error) {
+	s.Index, s.Term = e.GetIndex(), e.GetTerm()
+	if e.GetType() != pb.EntryNormal {
+		change = new(pb.ConfChange)
+		if e.GetType() != pb.EntryConfChange || proto.Unmarshal(e.GetData(), change) != nil || change.GetNodeId() == 0 {
+			return nil, errMalformed
+		}
+		s.change(change)
+		return change, nil
+	}
+	if len(e.GetData()) == 0 {
+		return nil, nil
+	}
+	head, decisions, err := readHead(e.GetData(), kindBatch)
+	if err != nil || head[1] > oplog.MaxGeneration {
+		return nil, errMalformed
+	}
+	s.Time, s.Generation = max(s.Time, lockcore.Instant(head[0])), max(s.Generation, head[1])
+	l.replayer.Entries = s.Decisions
+	if s.Decisions += head[2]; toTables {
+		err = l.replayer.Apply(s.Time, decisions)
+	}
+	return nil, err
+}
+
+// Loaded reports whether the tables have the locks.
+func (l *Log) Loaded() bool { return l.mode != unloaded }
+
+// CanLead reports whether the tables reflect the whole log, and the journal takes entries.
+func (l *Log) CanLead() bool { return l.mode == following && l.Writable() && l.state.Index == l.Last() }
+
+// Lead lets the tables run ahead of the log, and their clock run on from the log time.
+func (l *Log) Lead() {
+	l.mode = leading
+	l.Batcher.reset(l.state.Decisions)
+	l.Shards.StartClock()
+}
+
+// Follow undoes Lead for suspended tables. It drops the decisions that are not applied yet. Some of
+// them may still be committed, and are then applied like any other.
+func (l *Log) Follow() {
+	if l.Batcher.decided() == l.state.Decisions {
+		l.mode = following
+		l.setMarks(func(int) uint64 { return l.state.Decisions })
+	} else {
+		l.mode = unloaded
+		l.version++
+		l.Shards.Clear()
+	}
+	l.Batcher.reset(0)
+	l.Shards.StopClock(l.state.Time)
+	l.reload()
+}
+
+func (l *Log) setMarks(mark func(shard int) uint64) {
+	for i := range l.replayer.Marks {
+		l.Shards.At(i).Replay(func(*lockcore.Table) { l.replayer.Marks[i] = mark(i) })
+	}
+}
+
+// reload fills unloaded tables from the snapshot on the disk and the entries in memory.
+func (l *Log) reload() {
+	if l.mode != unloaded || l.halted {
+		return
+	}
+	im, err := l.readImage()
+	if err == nil {
+		err = l.load(&im, l.state.Index)
+	}
+	switch {
+	case errors.Is(err, journal.ErrDamaged), errors.Is(err, errMalformed):
+		l.halt(err)
+	case err != nil:
+		l.fail(err)
+	}
+}
+
+func (l *Log) readImage() (image, error) {
+	records, err := journal.ReadSnapshot(l.Dir)
+	if err != nil {
+		return image{}, err
+	}
+	return readImage(records)
+}
+
+// load replaces the tables and the state by a snapshot and the entries after it, up to an index.
+func (l *Log) load(im *image, upTo uint64) error {
+	l.version++
+	marks, err := store.LoadShards(l.Shards, im.shards, &l.replayer.Owners)
+	l.setMarks(func(shard int) uint64 { return marks[shard] })
+	state := im.state
+	var entries []*pb.Entry
+	if err == nil && upTo > state.Index {
+		entries, err = l.memory.Entries(state.Index+1, upTo+1, math.MaxUint64)
+	}
+	for i := 0; i < len(entries) && err == nil; i++ {
+		_, err = l.apply(&state, entries[i], true)
+	}
+	if err != nil || state.Index != upTo {
+		l.mode = unloaded
+		l.Shards.Clear()
+		return errors.Join(errMalformed, err)
+	}
+	l.state, l.mode = state, following
+	l.Shards.StopClock(state.Time)
+	return nil
+}
