@@ -14,7 +14,9 @@ import (
 const module = "github.com/caddylock/caddylock"
 
 // server has everything that a node may depend on. Caddy is not part of it.
-var server = []string{"lockcore", "replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys"}
+var server = []string{
+	"lockcore", "replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys", "go.etcd.io/raft/v3", "google.golang.org/protobuf",
+}
 
 // dependencies lists the trees that a package may depend on, even indirectly, besides the standard
 // library. It keeps the state machines pure and the client small.
@@ -56,9 +58,11 @@ var layers = [][]string{
 	{"env", "peer", "quota"},
 	{"agreement", "registry", "selfcheck", "shards"},
 	{"events", "logship", "store"},
-	{"audit", "outbox"},
+	{"audit", "outbox", "raftlink", "raftlog"},
 	{"auth", "reconcile", "upgrade"},
 	{"cluster", "session"},
+	{"roster"},
+	{"quorum"},
 	{"replication"},
 }
 

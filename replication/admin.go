@@ -1,8 +1,10 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/caddylock/caddylock/replication/shards"
@@ -23,7 +25,7 @@ type HandoffRequest struct {
 // and [ErrStopped].
 func (n *Node) Handoff(ctx context.Context, h HandoffRequest) (to string, err error) {
 	if err = n.RequestHandoff(h); err == nil {
-		to, err = n.cluster.AwaitHandoff(ctx)
+		to, err = n.engine().AwaitHandoff(ctx)
 	}
 	n.trail.RecordHandoff(h.By, h.To, to, h.Keep, err)
 	return to, err
@@ -31,13 +33,13 @@ func (n *Node) Handoff(ctx context.Context, h HandoffRequest) (to string, err er
 
 // RequestHandoff begins a handoff without waiting for it. Its errors match [ErrNotActive],
 // [ErrNoSuccessor] or [ErrUnderWay].
-func (n *Node) RequestHandoff(h HandoffRequest) error { return n.cluster.RequestHandoff(h.To, h.Keep) }
+func (n *Node) RequestHandoff(h HandoffRequest) error { return n.engine().RequestHandoff(h.To, h.Keep) }
 
 // ForceRelease releases the lock with the given token and returns it. Other holders of the key keep
 // their locks. Its errors match [ErrNotActive], [ErrNotHeld] or [ErrTaken].
 //
 // The former holder finds out only when it renews or releases, so its resource should check fencing
-// tokens. In a cluster, a crash right afterwards can bring the lock back.
+// tokens. In a cluster without a quorum, a crash right afterwards can bring the lock back.
 func (n *Node) ForceRelease(key string, token uint64) (Lock, error) {
 	return n.ForceReleaseFor(key, token, Requester{})
 }
@@ -46,9 +48,12 @@ func (n *Node) ForceRelease(key string, token uint64) (Lock, error) {
 func (n *Node) ForceReleaseFor(key string, token uint64, by Requester) (Lock, error) {
 	lock, err := n.shards.ForceRelease(key, token, by)
 	if errors.Is(err, shards.ErrNotDeciding) {
-		err = n.cluster.NotActiveError()
+		err = n.engine().NotActiveError()
 	}
 	n.store.Journal.Commit()
+	if q := n.quorum.Load(); q != nil && !errors.Is(err, ErrNotActive) && !q.AwaitCommit() {
+		return Lock{}, fmt.Errorf("%w: no majority has confirmed the result; look at the key again", ErrNotActive)
+	}
 	return lock, err
 }
 
@@ -64,7 +69,11 @@ type RecoveryRequest struct {
 // nodes join it when they return. Call it only if they are gone for good, or else both sides can
 // grant the same key. Its errors match [ErrCannotRecover] and say what to do instead.
 func (n *Node) RecoverQuorum(r RecoveryRequest) (Recovery, error) {
-	return Recovery{}, ErrCannotRecover
+	q := n.quorum.Load()
+	if q == nil {
+		return Recovery{}, fmt.Errorf("%w: this node does not run replication quorum", ErrCannotRecover)
+	}
+	return q.Recover(r.DryRun, cmp.Or(r.By.Operator, r.By.User, r.By.Addr))
 }
 
 // AuditRefusal records in the audit trail that an operator's request was rejected.

@@ -31,6 +31,9 @@ type clusterNode struct {
 	node     *Node
 	listener net.Listener
 	serving  sync.WaitGroup
+	// journal is nil unless the test gives the node one. smallJournal is World.SmallJournal.
+	journal      JournalDir
+	smallJournal int64
 	// old is World.Old.
 	old bool
 	// dial connects to peers. If it is nil, the node uses TCP.
@@ -80,7 +83,7 @@ func (n *clusterNode) settings() Settings {
 	if os.Getenv("CLUSTER_LOG") != "" {
 		log = zaptest.NewLogger(n.t, zaptest.Level(zapcore.DebugLevel)).Named(n.addr)
 	}
-	settings := Settings{Options: n.options, Storage: n.storage, Log: log}
+	settings := Settings{Options: n.options, Storage: n.storage, Journal: n.journal, Log: log}
 	if n.peers != nil {
 		settings.Cluster = Cluster{Advertise: n.addr, Peers: n.peers, Secrets: []string{"a secret of this test"}, Dial: n.dial}
 	}
@@ -90,7 +93,7 @@ func (n *clusterNode) settings() Settings {
 func (n *clusterNode) start() {
 	n.t.Helper()
 	world := realWorld()
-	world.Old = n.old
+	world.Old, world.SmallJournal = n.old, n.smallJournal
 	n.node = NewNodeIn(world)
 	n.socks = make(map[net.Conn]struct{})
 	if err := n.node.Start(context.Background(), n.settings()); err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/quorum"
 	"github.com/caddylock/caddylock/replication/registry"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/shards"
@@ -31,7 +32,7 @@ var (
 
 	// ErrCannotRecover means that the node has no lost majority to recover from, or that another
 	// node is the better one for it.
-	ErrCannotRecover = errors.New("cannot recover the quorum")
+	ErrCannotRecover = quorum.ErrCannotRecover
 
 	// ErrNotHeld means that the key has no holder.
 	ErrNotHeld = shards.ErrNotHeld

@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/revocation"
 	"github.com/caddylock/caddylock/replication/session"
 )
@@ -40,7 +39,7 @@ const (
 )
 
 // Start restores the saved locks and joins the cluster. A single node grants locks when Start
-// returns. A failing storage is logged, and is not an error.
+// returns. A failing storage is logged, and is not an error, unless it keeps a quorum from starting.
 func (n *Node) Start(ctx context.Context, s Settings) error {
 	if err := s.Options.Validate(); err != nil {
 		return err
@@ -53,33 +52,21 @@ func (n *Node) Start(ctx context.Context, s Settings) error {
 	if err := s.Cluster.ValidateFor(&s.Options); err != nil {
 		return err
 	}
-	n.phase = running
 	n.configure(s)
+	restored, err := n.prepareEngine(&s)
+	if err != nil {
+		n.shards.Clear()
+		n.shards.StartClock()
+		return err
+	}
+	n.phase = running
 	n.sessions.IdentifyEarlyClients()
-	n.readJournal(s.Journal)
-	n.cluster.Start(ctx, s.Cluster)
+	n.startEngine(ctx, restored)
 	n.env.StartLoop(n.runHousekeeping)
 	n.env.StartLoop(n.store.Run)
 	n.sessions.Start()
 	return nil
 }
-
-func (n *Node) readJournal(dir JournalDir) {
-	if dir == nil {
-		return
-	}
-	n.store.UseJournal(dir, n.journalBudget)
-	contents, err := journal.Read(dir)
-	if err != nil {
-		n.env.Log().Error("cannot read the journal: starting without its locks", zap.String("event", "journal-not-read"), zap.Error(err))
-		return
-	}
-	n.store.ReadJournal(dir, contents)
-}
-
-// CheckReload returns an error if Reconfigure must not be called with these settings, because a
-// cluster with quorum replication could lose its majority. The error says what to do instead.
-func (n *Node) CheckReload(s Settings) error { return nil }
 
 // Reconfigure applies new settings, also to open connections. A node whose address changes hands
 // off if it is active, and joins the cluster again.
@@ -89,7 +76,7 @@ func (n *Node) Reconfigure(s Settings) {
 	n.configure(s)
 	n.sessions.ApplyRules()
 	if n.phase == running {
-		n.cluster.Reconfigure(s.Cluster)
+		n.engine().Reconfigure(s.Cluster)
 	}
 	n.store.Journal.Configure()
 	n.store.RequestBound() // A new storage does not know the generation yet.
@@ -100,6 +87,8 @@ func (n *Node) configure(s Settings) {
 	if s.Options.MaxConnectionAge != old.MaxConnectionAge {
 		n.sessions.ResetConnAges()
 	}
+	n.clusterConfig = s.Cluster
+	s.Options.Sync = s.Options.Sync || s.Options.Quorum
 	s.Options.Access = s.Options.Access.At(n.env.Wall())
 	n.env.SetOptions(s.Options)
 	n.env.SetLog(s.Log)
@@ -138,11 +127,11 @@ func (n *Node) housekeep() {
 }
 
 // BeginShutdown announces a planned stop without waiting. An active node begins to hand off.
-func (n *Node) BeginShutdown() { n.cluster.BeginStop() }
+func (n *Node) BeginShutdown() { n.engine().BeginStop() }
 
 // Leaving reports whether a stopping node still has a handoff to finish, or locks to pass to the
 // active node.
-func (n *Node) Leaving() bool { return n.cluster.Leaving() }
+func (n *Node) Leaving() bool { return n.engine().Leaving() }
 
 // Shutdown stops the node. It hands off, or saves the locks for the next start if no other node has
 // them. Then it writes the pending replies and closes all connections, by force once ctx ends.
@@ -156,8 +145,8 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	defer n.env.FlushLog()
 	defer n.trail.Close()
 	if n.phase == running {
-		n.cluster.BeginStop()
-		n.cluster.AwaitLeaving(ctx)
+		n.engine().BeginStop()
+		n.engine().AwaitLeaving(ctx)
 	}
 	return n.finishShutdown(ctx)
 }
@@ -165,13 +154,13 @@ func (n *Node) Shutdown(ctx context.Context) error {
 func (n *Node) finishShutdown(ctx context.Context) error {
 	n.sessions.RetryBuffered() // Apply the releases that waited for a handoff that failed.
 	defer n.store.Journal.Close()
-	if mustSave := n.cluster.Stop(); !mustSave {
-		n.cluster.CloseLinks() // First, because the active node may be waiting for acknowledgements.
+	if mustSave := n.engine().Stop(); !mustSave {
+		n.engine().CloseLinks() // First, because the active node may be waiting for acknowledgements.
 		n.stopBackground()
 		n.sessions.Close(ctx)
 		return nil
 	}
-	defer n.cluster.CloseLinks()
+	defer n.engine().CloseLinks()
 	n.stopBackground()
 	snapshot := n.store.Snapshot()
 	if n.env.Simulated {

@@ -14,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/logship"
 	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/quorum"
 	"github.com/caddylock/caddylock/replication/quota"
 	"github.com/caddylock/caddylock/replication/reconcile"
 	"github.com/caddylock/caddylock/replication/service"
@@ -39,15 +40,20 @@ type Node struct {
 	sessions   *session.Server
 	cluster    *cluster.Controller
 
+	// quorum is nil unless it runs in place of cluster.
+	quorum atomic.Pointer[quorum.Engine]
+
 	journalBudget journal.Budget
 	// turnedAwayEarly is Settings.TurnedAway.
 	turnedAwayEarly atomic.Pointer[func() uint64]
 	// tokenExpiry belongs to housekeeping.
 	tokenExpiry auth.ExpiryWatch
 
-	// lifecycleMu is held during a start, a reload and a stop.
-	lifecycleMu sync.Mutex
-	phase       phase
+	// lifecycleMu is held during a start, a reload, a change of engine and a stop.
+	lifecycleMu   sync.Mutex
+	phase         phase
+	clusterConfig Cluster
+	journalDir    JournalDir
 }
 
 // NewNode returns a node that has not started. It holds no resources yet.
@@ -67,7 +73,7 @@ func NewNodeIn(w World) *Node {
 	n.store = store.New(e, n.shards, log)
 	n.sessions = session.NewServer(session.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Sender: n.sender, Trail: n.trail, Denials: n.denials,
-		Journal: n.store.Journal,
+		Journal: n.store.Journal, Flush: (*recorders)(n).Flush,
 	})
 	n.cluster = cluster.New(cluster.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub,
@@ -75,8 +81,9 @@ func NewNodeIn(w World) *Node {
 		Reconciler: n.reconciler, Store: n.store, Clients: n.sessions,
 		Agreement:    agreement.NewChecker(e),
 		Upgrade:      upgrade.NewGuard(e, n.state, n.shards, w.Old),
-		NewTransport: w.NewTransport, TurnedAway: n.turnedAway,
+		NewTransport: w.NewTransport, TurnedAway: n.turnedAway, OnEnterQuorum: n.enterQuorum,
 	})
+	n.state.RecheckClock = func() { n.engine().RecheckClock() }
 	n.shards.Journal = (*recorders)(n)
 	n.journalBudget.SmallState = w.SmallJournal
 	n.shards.Observers = append([]shards.Observer{(*observers)(n)}, w.Observers...)
@@ -93,7 +100,7 @@ func NewNodeIn(w World) *Node {
 func (n *Node) Serve(conn net.Conn) error {
 	fromPeer, err := n.sessions.Serve(conn)
 	if fromPeer != nil {
-		return n.cluster.AcceptPeer(conn, fromPeer)
+		return n.engine().AcceptPeer(conn, fromPeer)
 	}
 	return err
 }

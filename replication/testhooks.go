@@ -49,9 +49,9 @@ func (n *Node) Kill() {
 	n.lifecycleMu.Lock()
 	defer n.lifecycleMu.Unlock()
 	if n.phase == running {
-		n.cluster.Stop()
+		n.engine().Stop()
 		n.stopBackground()
-		n.cluster.CloseLinks()
+		n.engine().CloseLinks()
 		n.store.Journal.Close()
 		n.sessions.Close(n.env.Context)
 	}
@@ -76,7 +76,7 @@ func (n *Node) CheckIdle() error {
 	defer n.lifecycleMu.Unlock()
 	err := errors.Join(n.Check(), n.sessions.CheckIdle(), n.shards.CheckIdle(), n.sender.Gate.CheckIdle())
 	if n.phase == stopped {
-		err = errors.Join(err, n.hub.CheckStopped(), n.cluster.CheckStopped(), n.shards.CheckStopped())
+		err = errors.Join(err, n.hub.CheckStopped(), n.engine().CheckStopped(), n.shards.CheckStopped())
 	}
 	return err
 }

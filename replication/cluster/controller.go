@@ -42,6 +42,8 @@ type Parts struct {
 	NewTransport func(LinkEvents) Transport
 	// TurnedAway counts the connections that were evicted or rejected because of a limit.
 	TurnedAway func() uint64
+	// OnEnterQuorum runs on its own goroutine when [Controller.Detach] is likely to succeed.
+	OnEnterQuorum func()
 }
 
 // Clients is the controller's view of the client connections. Package session implements it.
@@ -61,8 +63,10 @@ type Controller struct {
 	recheckPending atomic.Bool
 
 	mu sync.Mutex
-	// machine is nil before Start and after Stop.
+	// machine is nil before Start, after Stop, and between Detach and Attach.
 	machine *role.Machine
+	// stopping reports whether a planned stop has begun, and checksSelf whether the self-check has.
+	stopping, checksSelf bool
 	// pending holds the event being applied, and those that it has caused.
 	pending []role.Event
 	alarm   env.Alarm
@@ -98,7 +102,6 @@ func New(p Parts) *Controller {
 	c.alarm.Func = c.tick
 	c.startup.activated = make(chan struct{})
 	c.healing = healing{rivals: make(map[string]bool), alarm: env.Alarm{Func: c.healingTimedOut}}
-	p.State.RecheckClock = c.recheckClock
 	p.Sender.Listener, p.Receiver.Listener = copyListener{c}, copyListener{c}
 	return c
 }
@@ -197,6 +200,7 @@ func (c *Controller) tick() {
 	c.Sender.DropStalled()
 	c.retryJoin()
 	c.checkSync()
+	c.checkQuorum()
 	c.Receiver.Tick(c.announcedPosition())
 }
 
@@ -204,9 +208,9 @@ func (c *Controller) extendClockLease(from role.Observed) {
 	c.State.ExtendClockLease(from.Now, from.Wall, c.Env.Options().FailureTimeout/2)
 }
 
-// recheckClock runs a tick soon, and then resumes the work that found the clock lease ended. It
+// RecheckClock runs a tick soon, and then resumes the work that found the clock lease ended. It
 // does not block or need mu.
-func (c *Controller) recheckClock() {
+func (c *Controller) RecheckClock() {
 	if !c.recheckPending.CompareAndSwap(false, true) {
 		return
 	}

@@ -19,6 +19,7 @@ type ControlMessage struct {
 	MergeMessage
 	logship.MemoryMessage
 	upgrade.Abilities
+	ModeMessage
 	// Settings goes with the first heartbeat on a link, and the first after each change.
 	Settings map[string]string `json:"Settings,omitempty"`
 }
@@ -43,7 +44,7 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.StartGeneration, msg.MergesSaved = c.startup.storedGeneration, c.Reconciler.HasHistory()
 		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
 		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
-		msg.Abilities = c.Upgrade.Announcement()
+		msg.Abilities, msg.WantsQuorum = c.Upgrade.Announcement(), c.Env.Options().Quorum
 	}
 	l.QueueControl(msg)
 }
@@ -138,6 +139,8 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
 	if msg.Heartbeat != nil {
 		l.gotHeartbeat, l.mergesSaved, l.mergesJournals = true, msg.MergesSaved, msg.MergesJournals
+		l.mode = msg.ModeMessage
+		c.checkQuorum()
 		c.Upgrade.Heard(l.Link, msg.Abilities, c.config.Advertise)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
 		c.Agreement.Heard(&l.agreement, msg.Heartbeat.SecretMark, msg.Settings)

@@ -52,6 +52,7 @@ var controlMessages = []struct {
 	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, Settings: map[string]string{"max_lease": "24h0m0s", "access": "m"}},
 		`{"Heartbeat":{"Role":"","Generation":0,"Seen":0,"Position":{"Generation":0,"Number":0},` +
 			`"Peers":null,"Candidate":false},"Settings":{"access":"m","max_lease":"24h0m0s"}}`},
+	{ModeMessage{WantsQuorum: true, InQuorum: true, QuorumFormed: true}, `{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true}`},
 	{upgrade.Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
 	{logship.MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},
 }

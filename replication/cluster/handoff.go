@@ -29,7 +29,7 @@ func (c *Controller) RequestHandoff(to string, keep time.Duration) error {
 	case c.machine == nil, errors.Is(request.Err, role.ErrNotActive):
 		return c.notActiveError()
 	case errors.Is(request.Err, role.ErrNoSuccessor):
-		return noSuccessorError(c.explainNoSuccessor(to))
+		return NoSuccessorError(c.explainNoSuccessor(to))
 	}
 	return request.Err
 }
@@ -89,11 +89,11 @@ func (c *Controller) notActiveError() error {
 	return role.ErrNotActive
 }
 
-// noSuccessorError matches [role.ErrNoSuccessor] and gives the reason.
-type noSuccessorError string
+// NoSuccessorError matches [role.ErrNoSuccessor] and gives the reason.
+type NoSuccessorError string
 
-func (e noSuccessorError) Error() string      { return string(e) }
-func (noSuccessorError) Is(target error) bool { return target == role.ErrNoSuccessor }
+func (e NoSuccessorError) Error() string      { return string(e) }
+func (NoSuccessorError) Is(target error) bool { return target == role.ErrNoSuccessor }
 
 func (c *Controller) explainNoSuccessor(to string) string {
 	switch {

@@ -27,6 +27,7 @@ type link struct {
 
 	// These come from the peer's heartbeats.
 	gotHeartbeat, mergesSaved, mergesJournals bool
+	mode                                      ModeMessage
 	agreement                                 agreement.Peer
 }
 

@@ -19,6 +19,9 @@ func (c *Controller) startMachine(lastGeneration uint64) {
 	c.step(role.Started{Stored: lastGeneration})
 	if c.transport == nil && c.hasPeers() {
 		c.transport = c.NewTransport(linkEvents{c})
+	}
+	if c.hasPeers() && !c.checksSelf {
+		c.checksSelf = true
 		c.Env.StartLoop(selfcheck.Node{Env: c.Env, Config: c.currentConfig, TurnedAway: c.TurnedAway, SetReachable: c.setReachable}.Run)
 	}
 	c.configureTransport()

@@ -113,8 +113,9 @@ func (c *Controller) Status() Status {
 	s := Status{
 		Role: c.machine.Role(), Since: c.transitions.since, Generation: c.machine.Generation(),
 		Active: c.activeAddr(), Position: stream.PositionOf(c.position()), Moves: c.transitions.counts,
-		Journal: c.Store.Journal.Status(), Replication: c.Env.Options().Replication(),
+		Journal: c.Store.Journal.Status(),
 	}
+	s.Replication, s.Switching = c.describeMode()
 	if err := c.Store.Err(); err != nil {
 		s.StorageError = err.Error()
 	}
@@ -177,6 +178,8 @@ func (c *Controller) trouble(addr, fromRole string) string {
 	switch l, memory := c.links[addr], &c.Ledger.Memory; {
 	case l == nil && c.dialErrors[addr] != nil:
 		return c.dialErrors[addr].Error()
+	case l != nil && l.mode.InQuorum && !c.Env.Options().Quorum:
+		return "it runs replication quorum, so it is no standby of this node; configure all nodes alike"
 	case fromRole != "":
 		return fromRole
 	case addr == c.config.Advertise && !c.isActive() && c.Receiver.TooLarge():

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/caddylock/caddylock/replication/env"
@@ -18,6 +19,7 @@ const maxStopHandoff = time.Second
 func (c *Controller) BeginStop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.stopping = true
 	c.step(role.StopRequested{Within: min(maxStopHandoff, c.Env.Options().FailureTimeout)})
 }
 
@@ -85,11 +87,16 @@ func (c *Controller) CloseLinks() {
 func (c *Controller) CheckStopped() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	links := 0
-	for conn := range c.linksByConn.Range {
-		if _, ok := conn.(*peer.Link); ok { // A simulation need not report the end of its links.
+	return errors.Join(env.CheckNone("links", CountNetworkLinks(&c.linksByConn)), c.alarm.CheckStopped(), c.healing.alarm.CheckStopped())
+}
+
+// CountNetworkLinks counts the keys that are real links. A simulation need not report the end of its
+// own.
+func CountNetworkLinks(conns *sync.Map) (links int) {
+	for conn := range conns.Range {
+		if _, ok := conn.(*peer.Link); ok {
 			links++
 		}
 	}
-	return errors.Join(env.CheckNone("links", links), c.alarm.CheckStopped(), c.healing.alarm.CheckStopped())
+	return links
 }

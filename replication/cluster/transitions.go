@@ -30,7 +30,8 @@ type Durations struct {
 	Total time.Duration
 }
 
-func (d *Durations) add(took time.Duration) {
+// Add counts one event.
+func (d *Durations) Add(took time.Duration) {
 	d.Count++
 	d.Total += took
 }
@@ -72,7 +73,7 @@ func (c *Controller) countTransition(o *role.Output) {
 	case role.Redirect:
 		t.predecessor, t.predecessorInfo = o.Peer, role.PeerInfo{}
 		if t.handoffAt != 0 {
-			t.counts.Handoffs.add(c.Env.Now().Since(t.handoffAt))
+			t.counts.Handoffs.Add(c.Env.Now().Since(t.handoffAt))
 			t.handoffAt = 0
 		}
 	case role.Thaw, role.BumpGeneration:
@@ -85,9 +86,9 @@ func (c *Controller) countTransition(o *role.Output) {
 	case role.Promote:
 		t.failHandoff()
 		if o.Planned {
-			t.counts.Takeovers.add(c.Env.Now().Since(t.offeredAt))
+			t.counts.Takeovers.Add(c.Env.Now().Since(t.offeredAt))
 		} else if t.predecessor != "" {
-			t.counts.Failovers.add(c.Env.Now().Since(t.predecessorInfo.Heard))
+			t.counts.Failovers.Add(c.Env.Now().Since(t.predecessorInfo.Heard))
 			t.counts.Unreceived = logship.Missing(c.Sender.Base(), t.predecessorInfo.Position)
 		}
 		t.since, t.predecessor = c.Env.Wall(), ""

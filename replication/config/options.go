@@ -54,7 +54,7 @@ type Options struct {
 	// Sync delays each reply until every standby in sync has acknowledged the change.
 	Sync bool
 	// Quorum delays each reply until a majority of the nodes has the change on its disks. It takes
-	// effect once all nodes have it.
+	// effect once all nodes have it, and implies Sync until then.
 	Quorum bool
 	// Journal says how decisions are written to the local disk. With Quorum they are always synced.
 	Journal JournalMode
@@ -175,8 +175,6 @@ func (o *Options) validateModes() error {
 	switch {
 	case o.Journal > JournalOff:
 		return fmt.Errorf("journal is %d; write on, fsync or off", o.Journal)
-	case o.Quorum && o.Sync:
-		return errors.New("replication is both sync and quorum; choose one")
 	case o.Quorum && o.Journal == JournalOff:
 		return errors.New("replication quorum needs the journal, because a node must remember its votes; remove 'journal off'")
 	}

@@ -92,6 +92,12 @@ func (s *Sender) EndLog() oplog.Position {
 	return s.Position()
 }
 
+// IndexBase returns the last index that a reply has waited for at the Gate. Call it after EndLog.
+func (s *Sender) IndexBase() uint64 { return s.indexBase }
+
+// SkipTo continues after the indexes that another part has used at the Gate.
+func (s *Sender) SkipTo(index uint64) { s.indexBase = max(s.indexBase, index) }
+
 // Position returns the end of the log.
 func (s *Sender) Position() oplog.Position {
 	generation, last := s.log.End()

@@ -1,6 +1,9 @@
 package outbox
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // IndexUnknown stands for the last entry of a batch of requests that is still being processed.
 const IndexUnknown uint64 = math.MaxUint64
@@ -39,6 +42,18 @@ func (o *Outbox) DelayedBytes() int {
 		return 0
 	}
 	return len(o.buf)
+}
+
+// DropIfDelayed discards all replies, now and later, if one waits for an index that is not
+// acknowledged. It reports whether it did. The caller then ends the connection.
+func (o *Outbox) DropIfDelayed() (dropped bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	acked := o.shared.Gate.Acked()
+	if dropped = slices.ContainsFunc(o.barriers, func(b barrier) bool { return b.index > acked }); dropped {
+		o.state, o.buf, o.barriers = closed, nil, nil
+	}
+	return dropped
 }
 
 // awaitedIndex returns the index of the first barrier, or 0 if there is none or it is unknown.

@@ -76,7 +76,7 @@ func (c *Conn) endBatch() {
 		c.out.AssignIndex(c.batch.lastIndex)
 	}
 	if c.batch.recorded {
-		c.server.Sender.Flush()
+		c.server.Flush()
 	}
 	if c.batch.other != nil {
 		c.batch.other.out.TryFlush()

@@ -38,7 +38,7 @@ func newHarness(t *testing.T) *harness {
 	p.Denials = audit.NewDenials(p.Trail)
 	p.Shards = shards.New(e, p.State, p.Ledger)
 	p.Sender = logship.NewSender(e, new(oplog.Log), p.Shards, &p.Ledger.Memory)
-	p.Shards.Journal = p.Sender
+	p.Shards.Journal, p.Flush = p.Sender, p.Sender.Flush
 	p.Shards.Tokens.Start(1, 0, e.Wall(), 0)
 	p.Sender.StartLog(1, 1, oplog.Position{}, true)
 	p.State.ExtendClockLease(e.Now(), e.Wall(), time.Hour)

@@ -31,6 +31,8 @@ type Parts struct {
 	Sender  *logship.Sender
 	Trail   *audit.Trail
 	Denials *audit.Denials
+	// Flush sends the decisions of a batch of requests to the other nodes.
+	Flush func()
 	// Journal may be nil.
 	Journal outbox.Journal
 }
@@ -119,6 +121,16 @@ func (s *Server) AnnounceActive(addr string, generation uint64) {
 	notice := wire.Reply{Kind: wire.KindMoved, Addr: []byte(addr), Generation: generation}
 	for _, c := range s.Conns.List() {
 		c.notify(&notice)
+	}
+}
+
+// DropDelayed closes the connections whose replies wait for decisions that may never be committed. No
+// shard may decide meanwhile.
+func (s *Server) DropDelayed() {
+	for _, c := range s.Conns.List() {
+		if c.out.DropIfDelayed() {
+			c.Abort()
+		}
 	}
 }
 

@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/service"
+)
+
+// A running node that is configured for quorum replication stays here, with synchronous replication,
+// until all nodes are. Then the active node stops deciding and leaves, and its standbys follow.
+
+// ModeMessage goes with every heartbeat. The JSON names are part of the peer protocol.
+type ModeMessage struct {
+	// WantsQuorum reports whether the sender is configured for quorum replication.
+	WantsQuorum bool `json:"WantsQuorum,omitempty"`
+	// InQuorum reports whether package quorum runs it, and QuorumFormed whether its cluster has
+	// committed anything.
+	InQuorum     bool `json:"InQuorum,omitempty"`
+	QuorumFormed bool `json:"QuorumFormed,omitempty"`
+}
+
+// Switch passes a node between this package and package quorum. The tables keep their content.
+type Switch struct {
+	// Position says how recent the tables are, and no token has a greater Generation.
+	Position   oplog.Position
+	Generation uint64
+	// OwesGrants reports whether the node was active beside the active node of its next mode.
+	OwesGrants bool
+	Moves      RoleTransitions
+}
+
+// notReadyForQuorum returns the peers that are not known to be configured for it.
+func (c *Controller) notReadyForQuorum() []string {
+	return slices.DeleteFunc(c.otherPeers(), func(addr string) bool { return c.links[addr] != nil && c.links[addr].mode.WantsQuorum })
+}
+
+func (c *Controller) mayEnterQuorum() bool {
+	if !c.Env.Options().Quorum || len(c.config.Peers) < config.MinQuorumPeers || c.machine == nil || c.tables == activating || c.stopping {
+		return false
+	}
+	for _, l := range c.links {
+		if l.mode.QuorumFormed || l.mode.InQuorum && l.Addr() == c.transitions.predecessor {
+			return true
+		}
+	}
+	return c.isActive() && len(c.notReadyForQuorum()) == 0
+}
+
+func (c *Controller) checkQuorum() {
+	if c.mayEnterQuorum() {
+		c.Env.Go(c.OnEnterQuorum)
+	}
+}
+
+// Detach stops the controller if the node may enter the quorum, and closes its links.
+func (c *Controller) Detach() (s Switch, ok bool) {
+	c.mu.Lock()
+	if !c.mayEnterQuorum() {
+		c.mu.Unlock()
+		return s, false
+	}
+	for _, l := range c.sortedLinks() {
+		c.removeLink(l)
+	}
+	if c.isActive() {
+		c.demote(false)
+	}
+	c.Receiver.Cancel()
+	s = Switch{Position: c.position(), Generation: max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()), Moves: c.transitions.counts}
+	c.Env.Log().Info("all nodes are configured for replication quorum: switching to it", zap.String("event", "quorum-entered"))
+	c.machine = nil
+	c.alarm.Stop()
+	transport := c.transport
+	c.mu.Unlock()
+	transport.Close()
+	return s, true
+}
+
+// Attach starts the controller on the tables of a node that has left the quorum.
+func (c *Controller) Attach(cfg config.Cluster, s Switch) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.config, c.transport, c.owesGrants, c.transitions.counts = cfg, nil, s.OwesGrants, s.Moves
+	c.startup.neverJoined = false
+	c.Agreement.Configure(cfg)
+	c.Sender.Configure(cfg.Peers)
+	c.Receiver.Reset(s.Position)
+	c.setService(service.Status{Mode: service.Buffering})
+	c.startMachine(s.Generation)
+}
+
+// describeMode returns the mode in force, and why that is not the configured one.
+func (c *Controller) describeMode() (replication, switching string) {
+	if o := c.Env.Options(); !o.Quorum {
+		return o.Replication(), ""
+	}
+	return "sync", strings.TrimSuffix("replication quorum begins once all nodes have it; waiting for "+strings.Join(c.notReadyForQuorum(), ", "), "; waiting for ")
+}

@@ -1,0 +1,197 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/quorum"
+	"github.com/caddylock/caddylock/replication/raftlog"
+	"github.com/caddylock/caddylock/replication/store"
+)
+
+// engine decides which node is active, and replicates the locks. Package cluster has the one for
+// async and sync replication, and package quorum the other. One runs at a time.
+type engine interface {
+	Reconfigure(cfg Cluster)
+	RecheckClock()
+	Status() Status
+	AcceptPeer(conn net.Conn, first []byte) error
+
+	RequestHandoff(to string, keep time.Duration) error
+	AwaitHandoff(ctx context.Context) (active string, err error)
+	NotActiveError() error
+
+	BeginStop()
+	Leaving() bool
+	AwaitLeaving(ctx context.Context)
+	Stop() (mustSave bool)
+	CloseLinks()
+	CheckStopped() error
+}
+
+func (n *Node) engine() engine {
+	if q := n.quorum.Load(); q != nil {
+		return q
+	}
+	return n.cluster
+}
+
+func (n *Node) newQuorum() *quorum.Engine {
+	return quorum.New(quorum.Parts{
+		Parts: n.cluster.Parts, Dir: n.journalDir, Budget: n.journalBudget, DropDelayed: n.sessions.DropDelayed, OnLeave: n.leaveQuorum,
+	})
+}
+
+// prepareEngine reads the journal, and returns the engine to start if that is the quorum's. A node
+// that belongs to a quorum starts there even if it is configured otherwise, because the others may
+// still count on it.
+func (n *Node) prepareEngine(s *Settings) (*quorum.Engine, error) {
+	if n.journalDir = s.Journal; s.Journal == nil {
+		return nil, n.checkQuorumDir(&s.Options)
+	}
+	contents, err := journal.Read(s.Journal)
+	switch {
+	case err != nil && s.Options.Quorum:
+		return nil, fmt.Errorf("replication quorum cannot start without its journal: %w", err)
+	case err != nil:
+		n.env.Log().Error("cannot read the journal: starting without its locks", zap.String("event", "journal-not-read"), zap.Error(err))
+		contents = journal.Contents{}
+	case raftlog.Owns(contents):
+		if q, err := n.restoreQuorum(s, &contents); q != nil || err != nil {
+			return q, err
+		}
+	}
+	if err := n.checkQuorumDir(&s.Options); err != nil {
+		return nil, err
+	}
+	n.store.ReadJournal(s.Journal, contents)
+	return nil, nil
+}
+
+// restoreQuorum returns nil if the log is damaged, and leaves only the damage in contents. The node
+// must not vote by a part of its log.
+func (n *Node) restoreQuorum(s *Settings, contents *journal.Contents) (*quorum.Engine, error) {
+	if contents.Damage == nil {
+		q := n.newQuorum()
+		formed, err := q.Restore(*contents, s.Cluster)
+		switch {
+		case errors.Is(err, quorum.ErrOtherAddress):
+			return nil, err
+		case err == nil && formed:
+			return q, nil
+		case err == nil:
+			return q, n.checkQuorumDir(&s.Options)
+		}
+		contents.Damage = journal.DamagedSnapshot(err)
+		n.shards.StartClock()
+	}
+	contents.Snapshot, contents.Log = nil, nil
+	return nil, nil
+}
+
+func (n *Node) checkQuorumDir(o *Options) error {
+	if !o.Quorum {
+		return nil
+	}
+	if n.journalDir == nil {
+		return errors.New("replication quorum needs a directory for the journal")
+	}
+	if err := journal.Probe(n.journalDir); err != nil {
+		return fmt.Errorf("replication quorum needs a writable data directory: %w", err)
+	}
+	return nil
+}
+
+// startEngine starts the restored quorum, or else the engine that is configured.
+func (n *Node) startEngine(ctx context.Context, restored *quorum.Engine) {
+	if n.journalDir != nil {
+		n.store.UseJournal(n.journalDir, n.journalBudget)
+	}
+	switch {
+	case restored != nil:
+		n.runQuorum(restored)
+		if len(n.clusterConfig.Peers) < 2 {
+			n.leaveQuorumLocked()
+		}
+	case n.env.Options().Quorum:
+		n.beginQuorum(n.loadCopy(ctx))
+	default:
+		n.cluster.Start(ctx, n.clusterConfig)
+	}
+}
+
+// loadCopy fills the tables with the locks that this node had before it was configured for a quorum.
+func (n *Node) loadCopy(ctx context.Context) cluster.Switch {
+	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
+	defer cancel()
+	stored, saved := n.store.Load(ctx)
+	if saved == nil {
+		return cluster.Switch{Generation: stored}
+	}
+	n.store.Restore(saved)
+	return cluster.Switch{Generation: stored, Position: oplog.Position{Generation: saved.Generation, Index: saved.Index}}
+}
+
+func (n *Node) beginQuorum(from cluster.Switch) {
+	q := n.newQuorum()
+	q.Begin(n.clusterConfig, from)
+	n.runQuorum(q)
+}
+
+func (n *Node) runQuorum(q *quorum.Engine) {
+	n.store.Journal.Close()
+	n.quorum.Store(q)
+	q.Start(n.clusterConfig)
+}
+
+func (n *Node) enterQuorum() {
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
+	if from, ok := n.cluster.Detach(); ok {
+		n.beginQuorum(from)
+	}
+}
+
+func (n *Node) leaveQuorum() {
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
+	n.leaveQuorumLocked()
+}
+
+func (n *Node) leaveQuorumLocked() {
+	q := n.quorum.Load()
+	if q == nil {
+		return
+	}
+	from, ok := q.Detach()
+	if !ok {
+		return
+	}
+	q.CloseLinks()
+	n.store.Follow(from.Generation)
+	n.store.Journal.Pause() // The next snapshot, or the next node to follow, removes the quorum's log.
+	n.quorum.Store(nil)
+	n.cluster.Attach(n.clusterConfig, from)
+}
+
+// CheckReload returns an error if Reconfigure must not be called with these settings, because a
+// cluster with quorum replication could lose its majority. The error says what to do instead.
+func (n *Node) CheckReload(s Settings) error {
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
+	if q := n.quorum.Load(); q != nil {
+		return q.CheckReload(s.Cluster, &s.Options)
+	}
+	if n.phase != running || n.env.Options().Quorum {
+		return nil
+	}
+	return n.checkQuorumDir(&s.Options)
+}

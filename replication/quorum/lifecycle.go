@@ -1,0 +1,156 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/replication/raftlog"
+	"github.com/caddylock/caddylock/replication/service"
+)
+
+// ErrOtherAddress means that the journal belongs to a member with another address.
+var ErrOtherAddress = errors.New("the journal belongs to another node of the quorum")
+
+// Restore takes up the log of the previous process, and reports whether its cluster is formed. After
+// an error other than [ErrOtherAddress], the journal is unusable and the caller may call Begin.
+func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := e.Log.Restore(c); err != nil {
+		e.Shards.Clear()
+		return false, err
+	}
+	switch owner := e.Log.Identity().Address; {
+	case owner == cfg.Advertise || len(cfg.Peers) < 2:
+	case e.Log.Formed():
+		e.Shards.Clear()
+		return false, fmt.Errorf("%w: it is %s, and advertise is %s; write the old address again, or delete %s to join as a new node",
+			ErrOtherAddress, owner, cfg.Advertise, e.Dir.Path(""))
+	default:
+		e.Config = cfg
+		e.resetLog(e.newIdentity(), nil)
+	}
+	return e.Log.Formed(), nil
+}
+
+// Begin starts without a log. The tables hold this node's copy of the locks, which may found a cluster.
+func (e *Engine) Begin(cfg config.Cluster, from cluster.Switch) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.Config, e.view.moves = cfg, from.Moves
+	e.Log.Reset(e.newIdentity(), raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position})
+}
+
+// Start joins the cluster. No other part may write the journal or the service state from now on.
+func (e *Engine) Start(cfg config.Cluster) {
+	e.mu.Lock()
+	e.Config, e.running = cfg, true
+	e.Now, e.lastTick, e.lastWall = e.Env.Now(), e.Env.Now(), e.Env.Wall()
+	e.view.since, e.view.leaderlessSince = e.lastWall, e.Now
+	e.committedRound = e.Sender.IndexBase()
+	e.batcher.SkipTo(e.committedRound)
+	e.Sender.Gate.Advance(e.committedRound)
+	e.State.SetSharedAllowed(true) // Every release with this package knows shared locks.
+	e.setService(service.Status{Mode: service.Buffering})
+	e.Agreement.Configure(cfg)
+	e.transport = e.NewTransport(linkEvents{e})
+	e.newRaft()
+	e.mu.Unlock()
+	e.tick()
+}
+
+// Reconfigure applies a configuration that [Engine.CheckReload] has accepted, and the current options.
+func (e *Engine) Reconfigure(cfg config.Cluster) {
+	e.handleChange(func() {
+		e.Config = cfg
+		e.Agreement.Configure(cfg)
+		e.configureTransport()
+		e.view.nextHeartbeat, e.nextRaftTick = e.Now, e.Now
+	})
+}
+
+// BeginStop announces a planned stop. An active node begins to hand off.
+func (e *Engine) BeginStop() { e.handleChange(func() { e.stopping = true }) }
+
+// Leaving reports whether a stopping node still has a handoff to finish.
+func (e *Engine) Leaving() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.leaving()
+}
+
+func (e *Engine) leaving() bool {
+	return e.running && (e.handoffs.current != nil || e.lead != nil && (e.successor() != nil || !e.drained()))
+}
+
+// AwaitLeaving waits a limited time for Leaving to turn false.
+func (e *Engine) AwaitLeaving(ctx context.Context) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.waitWhile(ctx, maxStopHandoff+e.Timeout(), e.leaving)
+}
+
+// waitWhile releases mu while the condition holds, until the timeout or the end of ctx.
+func (e *Engine) waitWhile(ctx context.Context, timeout time.Duration, condition func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for condition() && ctx.Err() == nil {
+		if e.changed == nil {
+			e.changed = make(chan struct{})
+		}
+		changed := e.changed
+		e.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+		e.mu.Lock()
+	}
+}
+
+func (e *Engine) signalChange() {
+	if e.changed != nil {
+		close(e.changed)
+		e.changed = nil
+	}
+}
+
+// Stop ends all decisions. It returns false, because the journal has the locks and none need saving.
+func (e *Engine) Stop() (mustSave bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.State.Mode() != service.Redirecting {
+		e.State.Set(service.Status{Mode: service.Refusing})
+	}
+	if e.lead != nil {
+		e.Shards.Suspend()
+		e.DropDelayed()
+	}
+	e.halt()
+	return false
+}
+
+func (e *Engine) halt() {
+	if e.running {
+		e.running = false
+		e.alarm.Stop()
+		e.Log.Close()
+		e.signalChange()
+	}
+}
+
+// CloseLinks closes the links to all peers, after Stop or Detach.
+func (e *Engine) CloseLinks() { e.transport.Close() }
+
+// CheckStopped verifies that no link or timer is left after CloseLinks.
+func (e *Engine) CheckStopped() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return errors.Join(env.CheckNone("links", cluster.CountNetworkLinks(&e.linksByConn)), e.alarm.CheckStopped())
+}

@@ -1,0 +1,114 @@
+package quorum
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/roster"
+	"github.com/caddylock/caddylock/replication/stream"
+)
+
+// Status returns the current status.
+func (e *Engine) Status() cluster.Status {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	v := &e.view
+	if !e.running {
+		return cluster.Status{Moves: v.moves}
+	}
+	e.Now = max(e.Now, e.Env.Now())
+	s := cluster.Status{
+		Role: v.role, Since: v.since, Generation: v.generation, Active: v.active, IsCopy: e.lead == nil, Moves: v.moves,
+		Position: stream.Position{Generation: e.Log.State().Generation, Number: e.Log.State().Decisions},
+		Journal:  e.Log.Status(), Replication: "quorum", Quorum: e.quorumStatus(),
+	}
+	if err := e.Store.Err(); err != nil {
+		s.StorageError = err.Error()
+	}
+	if p := e.PeerAt(v.active); p != nil {
+		s.Waiting = p.Heartbeat.Waiting
+	}
+	if o, waiting := e.Env.Options(), e.stillWantQuorum(); !o.Quorum && waiting != nil {
+		s.Switching = fmt.Sprintf("replication %s begins once all nodes have it; waiting for %s", o.Replication(), strings.Join(waiting, ", "))
+	}
+	for _, addr := range e.Config.Peers {
+		p := e.peerStatus(addr)
+		s.Peers = append(s.Peers, p)
+		if p.Linked {
+			s.Linked = append(s.Linked, addr)
+		}
+		if e.lead != nil && p.Linked && p.Synced {
+			s.Synced = append(s.Synced, addr)
+		}
+	}
+	return s
+}
+
+func (e *Engine) quorumStatus() *cluster.QuorumStatus {
+	voters := e.Voters()
+	q := &cluster.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.Reachable(voters), Needed: roster.MajorityOf(voters)}
+	if len(voters) == 0 {
+		q.Needed = len(e.Config.Peers)
+	}
+	active := e.PeerAt(e.view.active)
+	q.Majority = q.Reachable >= q.Needed || active != nil && active.Mode.InQuorum
+	if !q.Majority {
+		q.Trouble = e.WhyNoMajority()
+	} else if differing := roster.Difference(roster.AddressesOf(voters), e.Config.Peers); len(differing) > 0 && e.Log.Formed() {
+		q.Trouble = "the voters differ from the peers list in " + strings.Join(differing, ", ")
+	}
+	return q
+}
+
+func (e *Engine) peerStatus(addr string) cluster.Peer {
+	s := cluster.Peer{Address: addr, This: addr == e.Config.Advertise, HeldOff: e.handoffs.heldOff[addr].Until(e.Now)}
+	p, status := e.PeerAt(addr), e.OwnStatus()
+	switch {
+	case p == nil:
+		s.Role = e.view.role
+	case e.Alive(p):
+		s.Role, status = p.Heartbeat.Role, &p.Status
+		s.Trouble = e.Trouble(p)
+	default:
+		status = &p.Status
+		if p.Link == nil && p.DialErr != nil {
+			s.Trouble = p.DialErr.Error()
+		}
+	}
+	if s.Linked = p != nil && p.Link != nil; s.Linked {
+		s.Trouble, s.Differs = e.Agreement.Trouble(&p.Link.Agreement, s.Trouble)
+	}
+	for _, m := range e.Voters() {
+		s.Voter = s.Voter || m.Address == addr && m.Node == cmp.Or(status.Node, m.Node)
+	}
+	e.describeProgress(&s, p, status)
+	return s
+}
+
+// describeProgress fills in how far a node is. p is nil for this node.
+func (e *Engine) describeProgress(s *cluster.Peer, p *roster.Peer, status *roster.Status) {
+	active := e.PeerAt(e.view.active)
+	switch {
+	case s.Role == "" || status.Failing || status.Node == 0:
+	case e.lead != nil && p != nil:
+		s.Synced = s.Voter && e.inSync(p)
+		e.eachProgress(func(node, match uint64, _ bool) {
+			if node == status.Node {
+				s.Missing, s.Measured = e.Log.Last()-min(match, e.Log.Last()), true
+			}
+		})
+		if !s.Synced && p.LastSynced != 0 {
+			s.Behind = e.Now.Since(p.LastSynced)
+		}
+	case e.lead != nil:
+		s.Synced = s.Role == role.Active || s.Role == role.HandingOff
+	case active != nil && active.Mode.InQuorum:
+		s.Synced = s.Voter && status.LastTerm == active.Status.Term
+		if s.Measured = p == nil; s.Measured {
+			s.Missing = active.Status.LastIndex - min(status.LastIndex, active.Status.LastIndex)
+		}
+	}
+}

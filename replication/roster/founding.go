@@ -1,0 +1,55 @@
+package roster
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/caddylock/caddylock/replication/config"
+)
+
+// WhyNotFounded returns "" if all nodes are there and none belongs to a cluster. A majority is not
+// enough, because two nodes that have lost their disks would start over without the locks.
+func (r *Roster) WhyNotFounded() string {
+	if len(r.Config.Peers) < config.MinQuorumPeers {
+		return "peers lists fewer than three nodes"
+	}
+	var reasons []string
+	for _, p := range r.Listed() {
+		switch {
+		case !r.Present(p):
+			reasons = append(reasons, p.Addr+" is unreachable")
+		case p.Mode.QuorumFormed:
+			return "this node has no log, and waits for the majority of " + p.Addr + " to add it"
+		case !p.Mode.InQuorum:
+			reasons = append(reasons, p.Addr+" does not run replication quorum")
+		case !slices.Equal(p.Heartbeat.Peers, r.Config.Peers):
+			reasons = append(reasons, p.Addr+" has another peers list")
+		}
+	}
+	if reasons == nil {
+		return ""
+	}
+	return "the first start needs all nodes: " + strings.Join(reasons, ", ")
+}
+
+// MustFound reports whether no founding has these nodes yet, and this one has the best copy.
+func (r *Roster) MustFound() bool {
+	own := r.OwnStatus()
+	nodes := []uint64{own.Node}
+	for _, p := range r.Listed() {
+		nodes = append(nodes, p.Status.Node)
+	}
+	slices.Sort(nodes)
+	sameNodes := func(founded []uint64) bool { return slices.Equal(slices.Sorted(slices.Values(founded)), nodes) }
+	latest := own
+	for _, p := range r.Listed() {
+		theirs := p.Status.Origin
+		if own.Origin.Before(theirs) || !theirs.Before(own.Origin) && r.Priority(p.Addr) < r.Priority(r.Config.Advertise) {
+			return false
+		}
+		if p.Status.Cluster > latest.Cluster || p.Status.Cluster == latest.Cluster && p.Status.Founded != nil {
+			latest = &p.Status
+		}
+	}
+	return !sameNodes(latest.Founded) && len(slices.Compact(nodes)) == len(r.Config.Peers)
+}
