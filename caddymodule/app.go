@@ -101,6 +101,12 @@ type App struct {
 	// full disk, clients wait. Default: false.
 	Audit bool `json:"audit,omitempty"`
 
+	// How the node records its decisions in Caddy's data directory before it replies. With `on` it
+	// hands them to the operating system, so the locks survive a killed process. With `fsync` it
+	// waits for the disk, so they survive a power loss too. With `off` a crash loses this node's
+	// locks. Quorum replication always waits for the disk, and rejects `off`. Default: `on`.
+	Journal string `json:"journal,omitempty"`
+
 	// The time allowed at shutdown for saving the locks and notifying clients. Connections that are
 	// still open afterwards are closed. From 100ms to 10m. Default: 5s.
 	ShutdownTimeout caddy.Duration `json:"shutdown_timeout,omitempty"`
@@ -130,7 +136,9 @@ type App struct {
 
 	// When the active node replies to a request that changed a lock. With `async` it replies
 	// immediately, so a crash can lose the latest grants. With `sync` it first waits for all
-	// in-sync standbys to acknowledge the change. Default: `async`.
+	// in-sync standbys to acknowledge the change. With `quorum` it waits until a majority of at
+	// least three nodes has the change on disk, so only one side of a partition can grant locks.
+	// Default: `async`.
 	Replication string `json:"replication,omitempty"`
 
 	// The interval between heartbeats, from 5ms to 1m. A node sends them more often if a peer's
@@ -183,6 +191,9 @@ func (a *App) Provision(ctx caddy.Context) error {
 		return err
 	}
 	if s.cluster, err = a.resolveCluster(caddy.NewReplacer()); err != nil {
+		return err
+	}
+	if err := s.cluster.ValidateFor(&s.options); err != nil {
 		return err
 	}
 	if s.cluster.Dial, err = a.peerDialer(ctx); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/replication/config"
 )
 
 func init() {
@@ -31,6 +32,7 @@ var appOptions = []option.Option[App]{
 	option.Block("access", accessOptions, func(a *App) **Access { return &a.Access }),
 	option.List("crl_file", "the path of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
 	option.Flag("audit", func(a *App) *bool { return &a.Audit }),
+	option.Enum("journal", config.JournalModes, func(a *App) *string { return &a.Journal }),
 	option.Duration("shutdown_timeout", "5s", func(a *App) *caddy.Duration { return &a.ShutdownTimeout }),
 	option.Text("advertise", "host:port", "lock-a.example.com:7301", func(a *App) *string { return &a.Advertise }),
 	option.List("peers", "the host:port of every node", "lock-a.example.com:7301 lock-b.example.com:7301", func(a *App) *[]string { return &a.Peers }),
@@ -90,6 +92,7 @@ var peerTLSOptions = []option.Option[PeerTLS]{
 //			}
 //			crl_file            <file...>
 //			audit
+//			journal             on|fsync|off
 //			shutdown_timeout    <duration>
 //
 //			advertise           <host:port>
@@ -101,7 +104,7 @@ var peerTLSOptions = []option.Option[PeerTLS]{
 //				client_auth <cert_file> <key_file> | <automate_name>
 //			}
 //			insecure_peers
-//			replication         async|sync
+//			replication         async|sync|quorum
 //			heartbeat           <duration>
 //			failure_timeout     <duration>
 //			failback_delay      <duration>

@@ -87,7 +87,7 @@ func TestExampleCaddyfilesAreFormatted(t *testing.T) {
 func TestCaddyfileErrors(t *testing.T) {
 	t.Parallel()
 	const (
-		options      = "write one of max_lease, max_keys, max_waiters_per_key, max_waiters, max_connections, max_key_bytes, max_outbox, reconnect_grace, client_timeout, max_connection_age, access, crl_file, audit, shutdown_timeout, advertise, peers, secret, peer_tls, insecure_peers, replication, heartbeat, failure_timeout, failback_delay"
+		options      = "write one of max_lease, max_keys, max_waiters_per_key, max_waiters, max_connections, max_key_bytes, max_outbox, reconnect_grace, client_timeout, max_connection_age, access, crl_file, audit, journal, shutdown_timeout, advertise, peers, secret, peer_tls, insecure_peers, replication, heartbeat, failure_timeout, failback_delay"
 		guardOptions = "write one of handshake_timeout, max_connections"
 	)
 	for _, c := range []struct{ config, want string }{
@@ -95,6 +95,8 @@ func TestCaddyfileErrors(t *testing.T) {
 		{appConfig("max_keys 5\nmax_keys 6"), "lock has the option max_keys twice; write it once"},
 		{appConfig("max_lease"), "lock option max_lease has no value; write a duration above 0, such as 'max_lease 24h'"},
 		{appConfig("max_keys"), "lock option max_keys has no value; write a whole number above 0, such as 'max_keys 10000000'"},
+		{appConfig("journal"), "lock option journal has no value; write on, fsync or off, such as 'journal on'"},
+		{appConfig("journal sync"), "lock option journal cannot be 'sync'; write on, fsync or off, such as 'journal on', or leave it out"},
 		{appConfig("max_lease soon"), "lock option max_lease cannot be 'soon': expected a duration, such as 10s or 1m30s"},
 		{appConfig("max_lease 5"), "lock option max_lease cannot be '5': it needs a unit: write 5s for seconds"},
 		{appConfig("reconnect_grace 0s"), "lock option reconnect_grace cannot be '0s'; write a duration above 0, such as 'reconnect_grace 5s', or leave it out"},

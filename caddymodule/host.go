@@ -84,7 +84,8 @@ func (h *host) Destruct() error {
 // the node again.
 var errExiting = errors.New("caddy is exiting")
 
-// add registers a as the newest running app, and starts or reconfigures the node.
+// add registers a as the newest running app, and starts or reconfigures the node. After an
+// error nothing has changed.
 func (h *host) add(a *App) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -92,6 +93,9 @@ func (h *host) add(a *App) error {
 		return errExiting
 	}
 	if h.fileLock != nil {
+		if err := h.node.Load().CheckReload(h.nodeSettings([]*App{a})); err != nil {
+			return fmt.Errorf("reconfiguring the lock node: %w", err)
+		}
 		h.setApps(append(slices.Clip(h.apps), a))
 		return nil
 	}
@@ -177,10 +181,17 @@ func sameMembership(a, b *replication.Cluster) bool {
 
 // nodeSettings returns the node's settings for the given running apps.
 func (h *host) nodeSettings(apps []*App) replication.Settings {
-	s := &newest(apps).settings
+	s, member := &newest(apps).settings, &clusterApp(apps).settings
+	options := s.options
+	if m := &member.options; m.Quorum != options.Quorum {
+		// A quorum depends on its peers, so its modes wait together with the membership.
+		options.Quorum, options.Sync, options.Journal = m.Quorum, m.Sync, m.Journal
+	}
 	return replication.Settings{
-		Options: s.options,
-		Cluster: clusterApp(apps).settings.cluster,
+		Options: options,
+		Cluster: member.cluster,
+		// With "journal off" too, so that the node takes up an old journal and removes it.
+		Journal: replication.JournalIn(journalDir()),
 		Storage: s.storage,
 		Prefix:  h.prefix,
 		Log:     newest(apps).logQueue.Logger(s.log),

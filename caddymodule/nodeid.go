@@ -22,6 +22,9 @@ func nodeFile(suffix string) string {
 	return filepath.Join(caddy.AppDataDir(), "lock", nodeName+suffix)
 }
 
+// journalDir returns the journal's directory. It is local even if Caddy has another storage.
+func journalDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "journal") }
+
 // lockNodeFile takes the file lock that keeps a second process from running the same node. Caddy
 // would not notice one, because it lets processes share a port. The system releases the lock when
 // the process dies.

@@ -3,15 +3,15 @@ package caddymodule
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
+	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/config"
 )
 
 // settings are an app's validated options, with defaults applied.
@@ -52,8 +52,8 @@ func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
 	o.Heartbeat = cmp.Or(time.Duration(a.Heartbeat), o.Heartbeat)
 	o.FailureTimeout = cmp.Or(time.Duration(a.FailureTimeout), o.FailureTimeout)
 	o.FailbackDelay = cmp.Or(time.Duration(a.FailbackDelay), o.FailbackDelay)
-	var err error
-	if o.Sync, err = isSync(a.Replication); err != nil {
+	err := a.resolveModes(&o)
+	if err != nil {
 		return settings{}, err
 	}
 	if err := o.Validate(); err != nil {
@@ -86,11 +86,14 @@ func resolveTimeout(name string, configured caddy.Duration, fallback time.Durati
 }
 
 // replicationModes are the values of the replication option, with the default first.
-var replicationModes = []string{"async", "sync"}
+var replicationModes = []string{"async", "sync", "quorum"}
 
-func isSync(mode string) (bool, error) {
-	if mode != "" && !slices.Contains(replicationModes, mode) {
-		return false, fmt.Errorf("replication is '%s'; write %s", mode, strings.Join(replicationModes, " or "))
+// resolveModes sets the modes of replication and of the journal.
+func (a *App) resolveModes(o *replication.Options) error {
+	if _, err := option.Choice("replication", a.Replication, replicationModes); err != nil {
+		return err
 	}
-	return mode == "sync", nil
+	journal, err := option.Choice("journal", a.Journal, config.JournalModes)
+	o.Sync, o.Quorum, o.Journal = a.Replication == "sync", a.Replication == "quorum", replication.JournalMode(journal)
+	return err
 }

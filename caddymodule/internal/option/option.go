@@ -1,6 +1,7 @@
 package option
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -94,10 +95,25 @@ func Text[T any](name, kind, example string, field func(*T) *string) Option[T] {
 
 // Enum returns an option that takes one of the given words.
 func Enum[T any](name string, words []string, field func(*T) *string) Option[T] {
-	return single(name, strings.Join(words, " or "), words[0], func(into *T, value string) error {
+	return single(name, alternatives(words), words[0], func(into *T, value string) error {
 		*field(into) = input.Word(value)
 		return invalidUnless(slices.Contains(words, *field(into)))
 	})
+}
+
+// Choice returns the index of an [Enum] option's value, which JSON may have set to any text. An empty
+// value selects the first word.
+func Choice(name, value string, words []string) (int, error) {
+	if i := slices.Index(words, cmp.Or(value, words[0])); i >= 0 {
+		return i, nil
+	}
+	return 0, fmt.Errorf("%s is '%s'; write %s", name, value, alternatives(words))
+}
+
+// alternatives joins two or more words as "a, b or c".
+func alternatives(words []string) string {
+	last := len(words) - 1
+	return strings.Join(words[:last], ", ") + " or " + words[last]
 }
 
 // List returns a repeatable option that takes one or more values.
