@@ -49,8 +49,43 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            {{ $labels.instance }} has no standby in sync, so a crash would lose its locks. Do not
+            {{ $labels.instance }} has no standby in sync, so a crash can lose its locks. Do not
             restart it. Bring another node back; `caddy lock status` shows what is wrong.
+
+      - alert: CaddyLockMajorityLost
+        # A single node that is cut off is no outage, and fires CaddyLockPeerDown.
+        expr: min by (job) (caddy_lock_quorum_majority_lost) == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            No lock server reaches a majority of the voters, so no locks are granted. Start the
+            nodes that are down, or fix the network. If they are gone for good, read
+            `caddy lock recover --help`.
+
+      - alert: CaddyLockNoSpareVoter
+        expr: >-
+          caddy_lock_quorum_reachable_voters == floor(caddy_lock_quorum_voters / 2) + 1
+          and on (job, instance) caddy_lock_role{role="active"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} reaches only the voters that a majority needs, so one more
+            failure stops the service. Do not restart any of them. Bring another node back;
+            `caddy lock status` shows what is wrong.
+
+      - alert: CaddyLockSwitchPending
+        expr: max by (job) (caddy_lock_replication_switching) == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The configured replication mode is not in force, so its guarantees do not apply yet.
+            `caddy lock status` says what the switch is waiting for.
 
       - alert: CaddyLockPeerDown
         expr: caddy_lock_peer_up == 0
@@ -137,8 +172,19 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} cannot write Caddy's data directory. If it is the last node to
-            stop, all locks are lost. Fix this before you restart it; `caddy lock status` shows the
-            error.
+            stop, all locks are lost unless its journal works. Fix this before you restart it;
+            `caddy lock status` shows the error.
+
+      - alert: CaddyLockJournalFails
+        expr: caddy_lock_journal_writable == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot write its journal, so a crash would lose its copy of the
+            locks. Free space in Caddy's data directory, or fix the error that `caddy lock status`
+            shows. The node retries by itself.
 
       - alert: CaddyLockHandoffsFail
         expr: round(increase(caddy_lock_failed_handoffs_total[30m])) > 3

@@ -50,8 +50,16 @@ type Status struct {
 	// Operator is the requester. It is nil for an administrator, which has all rights.
 	Operator *Operator `json:"operator,omitempty"`
 	// StorageError is set while Caddy's storage, usually its data directory, cannot be written. The
-	// locks are then lost if this node is the last to stop.
+	// locks then depend on the journal if this node is the last to stop.
 	StorageError string `json:"storage_error"`
+	// Journal is the zero value in a response from an earlier release.
+	Journal Journal `json:"journal"`
+	// Replication is the mode in force: "async", "sync" or "quorum". Switching says why that is not
+	// the configured mode, or is empty.
+	Replication string `json:"replication"`
+	Switching   string `json:"switching"`
+	// Quorum is nil unless Replication is "quorum".
+	Quorum *Quorum `json:"quorum,omitempty"`
 }
 
 // Peer is a node of the cluster.
@@ -78,6 +86,8 @@ type Peer struct {
 	BlocksShared bool `json:"blocks_shared"`
 	// CopyWithheld reports whether such a peer gets no copy until the shared locks have ended.
 	CopyWithheld bool `json:"copy_withheld"`
+	// Voter reports whether the peer counts for the majority of a quorum.
+	Voter bool `json:"voter"`
 }
 
 // Totals counts the responding node's decisions since its process started.
@@ -140,7 +150,8 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 		},
 		NearLimits: v.nearLimits(), TokenEnds: v.tokenExpiries(time.Now()), Operator: v.describeOperator(),
 		Guesser:      v.guesser(&stats),
-		StorageError: status.StorageError,
+		StorageError: status.StorageError, Journal: journalOf(status.Journal),
+		Replication: status.Replication, Switching: status.Switching, Quorum: quorumOf(status.Quorum),
 	})
 }
 
@@ -177,7 +188,7 @@ func peersOf(list []replication.Peer) []Peer {
 	for i, p := range list {
 		peers[i] = Peer{
 			Address: p.Address, This: p.This, Role: string(p.Role), Linked: p.Linked, Synced: p.Synced,
-			HeldOff: Seconds(p.HeldOff), Error: p.Trouble, BlocksShared: p.Old, CopyWithheld: p.CopyWithheld,
+			HeldOff: Seconds(p.HeldOff), Error: p.Trouble, BlocksShared: p.Old, CopyWithheld: p.CopyWithheld, Voter: p.Voter,
 		}
 		if p.Measured {
 			peers[i].Lag, peers[i].LagTime = new(p.Missing), new(Seconds(p.Behind))

@@ -27,6 +27,9 @@ the longest waits.
 It uses one node's admin endpoint, and shows the peers as that node sees them. Only
 the active node knows the lag of every standby.
 
+The exit code is 0 whenever the node responds, even if it reports a problem. For a
+health check, use "caddy lock ping --ready".
+
 ` + adminExitHelp
 
 const statusExample = `
@@ -99,7 +102,7 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 	}
 	var denied api.Denials
 	_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // Earlier releases lack this endpoint.
-	text := screen.warn(clusterAlert(&state)) + screen.wrap(overview(&state)) + screen.warn(storageWarning(&state)) +
+	text := screen.warn(clusterAlert(&state)) + screen.wrap(overview(&state)) + screen.durabilityWarnings(&state) +
 		screen.limitWarnings(state.NearLimits) + screen.tokenWarnings(state.TokenEnds, time.Now()) +
 		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&state, screen.program))
 	if len(state.Peers) > 0 {
@@ -118,6 +121,7 @@ func overview(s *api.Status) string {
 	if s.Version != "" {
 		text.WriteString(", version " + printable(s.Version))
 	}
+	text.WriteString(modesText(s))
 	fmt.Fprintf(&text, "\n%s held, ", cli.Count(s.Held, "key is", "keys are"))
 	if s.Holders > s.Held {
 		fmt.Fprintf(&text, "%d holders, ", s.Holders)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -11,8 +12,8 @@ import (
 
 // The status page uses the same terms as this file. See statuspage/page/health.js.
 
-// clusterAlert returns the headline for a cluster that has no active node or has unreachable
-// nodes. Otherwise it returns "".
+// clusterAlert returns the headline for a cluster that has no majority, no active node or
+// unreachable nodes. Otherwise it returns "".
 func clusterAlert(s *api.Status) string {
 	unreachable, standbysInSync := 0, 0
 	for _, p := range s.Peers {
@@ -24,7 +25,10 @@ func clusterAlert(s *api.Status) string {
 		}
 	}
 	var alerts []string
-	if len(s.Peers) > 0 && s.Active == "" {
+	switch q := s.Quorum; {
+	case q != nil && !q.Majority:
+		alerts = append(alerts, "no majority, so this node grants no locks")
+	case len(s.Peers) > 0 && s.Active == "":
 		alerts = append(alerts, "no active node")
 	}
 	if unreachable > 0 {
@@ -33,8 +37,11 @@ func clusterAlert(s *api.Status) string {
 			verb = "is"
 		}
 		alerts = append(alerts, fmt.Sprintf("%d of %d nodes %s unreachable", unreachable, len(s.Peers), verb))
-		if s.Active != "" && standbysInSync == 0 {
-			alerts = append(alerts, "locks are lost if the active node crashes")
+		switch q := s.Quorum; {
+		case q != nil && q.Majority && q.Reachable <= q.Needed:
+			alerts = append(alerts, "one more failure stops the service")
+		case q == nil && s.Active != "" && standbysInSync == 0:
+			alerts = append(alerts, "locks can be lost if the active node crashes")
 		}
 	}
 	return strings.Join(alerts, "; ")
@@ -83,6 +90,9 @@ func peerRows(s *api.Status) [][]cell {
 			row[2].text = lagText(*p.Lag, time.Duration(*p.LagTime))
 		}
 		row[3] = peerState(&p)
+		if s.Quorum != nil && !p.Voter {
+			row[3] = cell{row[3].text + ", not a voter yet", cmp.Or(row[3].colour, yellow)}
+		}
 		rows = append(rows, row)
 	}
 	return rows

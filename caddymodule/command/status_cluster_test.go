@@ -16,7 +16,7 @@ func TestClusterAlert(t *testing.T) {
 	inSync := api.Peer{Role: "standby", Linked: true, Synced: true}
 	catchingUp := api.Peer{Role: "standby", Linked: true}
 	down, silent := api.Peer{}, api.Peer{Linked: true, Synced: true}
-	const atRisk = "; locks are lost if the active node crashes"
+	const atRisk = "; locks can be lost if the active node crashes"
 	for name, c := range map[string]struct {
 		active string
 		peers  []api.Peer

@@ -114,13 +114,6 @@ func tokenWarning(expiry *api.TokenExpiry, now time.Time) string {
 	return fmt.Sprintf("an access token of %s expires at %s, in %s; give the client a new one", expiry.Identity, at, formatDuration(expiry.Until.Sub(now)))
 }
 
-func storageWarning(s *api.Status) string {
-	if s.StorageError == "" {
-		return ""
-	}
-	return "cannot write the data directory: locks are lost if this node is the last to stop (" + s.StorageError + ")"
-}
-
 // guesserWarning names a client that guessed fencing tokens, through a bug or on purpose.
 func guesserWarning(s *api.Status, program string) string {
 	if s.Guesser == nil {

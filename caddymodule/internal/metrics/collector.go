@@ -132,7 +132,8 @@ func (s sink) cluster(status *replication.Status) {
 	}
 	s.gauge(metricGeneration, float64(status.Generation))
 	if status.Role != "" {
-		s.flag(metricStorage, status.StorageError == "")
+		s.durability(status)
+		s.quorum(status.Quorum)
 	}
 	for i := range status.Peers {
 		p := &status.Peers[i]
@@ -150,6 +151,27 @@ func (s sink) cluster(status *replication.Status) {
 			s.gauge(metricLagSeconds, p.Behind.Seconds(), p.Address)
 		}
 	}
+}
+
+func (s sink) durability(status *replication.Status) {
+	s.flag(metricStorage, status.StorageError == "")
+	s.flag(metricJournalWritable, status.Journal.Error == "")
+	s.gauge(metricJournalBytes, float64(status.Journal.Bytes))
+	for _, mode := range []string{"async", "sync", "quorum"} {
+		s.flag(metricReplication, status.Replication == mode, mode)
+	}
+	s.flag(metricSwitching, status.Switching != "")
+}
+
+// quorum emits zeros in the other modes, so that a switch leaves no gap in the series.
+func (s sink) quorum(q *replication.QuorumStatus) {
+	if q == nil {
+		q = &replication.QuorumStatus{Majority: true}
+	}
+	s.flag(metricMajorityLost, !q.Majority)
+	s.gauge(metricVoters, float64(q.Voters))
+	s.gauge(metricReachableVoters, float64(q.Reachable))
+	s.gauge(metricTerm, float64(q.Term))
 }
 
 func (s sink) transitions(m *replication.RoleTransitions) {

@@ -20,7 +20,7 @@ var (
 	metricWaiting     = describe("waiting_acquires", "Acquires waiting now. A standby counts only acquires from named clients.")
 	metricLongestWait = describe("longest_wait_seconds", "Age of the oldest waiting acquire.")
 
-	metricStorage     = describe("storage_writable", "Whether the last write to Caddy's storage succeeded. If not, the locks are lost when the last node stops.")
+	metricStorage     = describe("storage_writable", "Whether the last write to Caddy's storage succeeded. If not, only the journal keeps the locks when the last node stops.")
 	metricConnections = describe("connections", "Client connections open now.")
 	metricReceived    = describe("received_bytes_total", "Bytes received from clients.")
 	metricSent        = describe("sent_bytes_total", "Bytes sent to clients.")
@@ -39,6 +39,16 @@ var (
 	metricPeerAgrees = describe("peer_agrees", "Whether a connected peer has the same secret, access rules and client-visible settings as this node.", "peer")
 	metricLagEntries = describe("replication_lag_entries", "Log entries that a standby is behind. The active node reports all standbys, and a standby reports itself.", "peer")
 	metricLagSeconds = describe("replication_lag_seconds", "Upper bound on the time that a standby is behind.", "peer")
+
+	metricJournalWritable = describe("journal_writable", "0 while the journal cannot be written, so that a crash would lose this node's locks. 1 otherwise, even if the node keeps no journal.")
+	metricJournalBytes    = describe("journal_bytes", "Size of the journal's files.")
+
+	metricReplication     = describe("replication_mode", "Replication mode in force: 1 for the current mode, 0 for the others.", "mode")
+	metricSwitching       = describe("replication_switching", "Whether the replication mode in force differs from the configured one.")
+	metricMajorityLost    = describe("quorum_majority_lost", "Whether this node of a quorum knows no active node and reaches too few voters to elect one.")
+	metricVoters          = describe("quorum_voters", "Nodes that count for a majority. 0 without quorum replication.")
+	metricReachableVoters = describe("quorum_reachable_voters", "Voters that this node reaches, including itself. 0 without quorum replication.")
+	metricTerm            = describe("quorum_term", "Raft term, which grows with each election. 0 without quorum replication.")
 
 	metricBlocksShared = describe("peer_blocks_shared", "Whether the peer runs a release without shared locks, so that the cluster refuses them.", "peer")
 	metricCopyWithheld = describe("peer_copy_withheld", "Whether the peer runs a release without shared locks and gets no copy until they have ended.", "peer")

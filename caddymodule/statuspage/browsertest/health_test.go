@@ -20,7 +20,7 @@ func TestPageShowsHandoffAndOutage(t *testing.T) {
 		node.Kill()
 	}
 	p.await("#verdict strong", "2 of 3 nodes are unreachable")
-	p.await("#verdict", "✕", survivor.Addr+" is active.", "locks are lost if the active node crashes",
+	p.await("#verdict", "✕", survivor.Addr+" is active.", "locks can be lost if the active node crashes",
 		others[0].Addr+" is unreachable.", others[1].Addr+" is unreachable.")
 	p.await("#cluster", "unreachable")
 
@@ -48,4 +48,28 @@ func TestPageNamesOlderPeer(t *testing.T) {
 		}`)
 	p.await("#verdict", "!", "Shared locks are refused until "+cluster.Nodes[2].Addr)
 	p.await("#cluster", "no copy, needs an upgrade")
+}
+
+// The test edits the node's responses, to show each state without waiting for it.
+func TestPageShowsJournalAndQuorum(t *testing.T) {
+	cluster := startPages(t)
+	p := open(t, startBrowser(t), cluster.urls[cluster.Active()], desktop)
+	p.await("#source", "journal on · replication ")
+	p.run(`const parse = Response.prototype.json;
+		window.edit = { journal: { mode: "on", error: "disk full" }, replication: "sync", switching: "a peer is down" };
+		Response.prototype.json = async function () {
+			const body = await parse.call(this);
+			body.peers?.forEach((peer, index) => peer.voter = index < 2);
+			return body.peers ? Object.assign(body, window.edit) : body;
+		}`)
+	p.await("#verdict", "!", "a crash would lose this node's locks", "Replication is still sync: a peer is down.")
+
+	p.run(`window.edit = { replication: "quorum", quorum: { voters: 2, reachable: 2, needed: 2, majority: true } }`)
+	p.await("#verdict", "One more failure stops the service.", cluster.Nodes[2].Addr+" is not a voter yet.")
+	p.await("#cluster", "in sync, not a voter yet")
+
+	p.run(`Object.assign(window.edit.quorum, { reachable: 1, majority: false, error: "a voter is down" })`)
+	p.await("#verdict", "✕", "No majority", "1 of 2 voters and needs 2", "Quorum: a voter is down.", "caddy lock recover")
+	p.screenshot("no-majority")
+	p.wantCleanConsole()
 }

@@ -21,7 +21,10 @@ export const roleText = (role) => roleNames[role] ?? role;
 // isUnreachable reports whether a peer has no link, or has gone silent on a link that is still open.
 const isUnreachable = (peer) => !peer.this && (!peer.linked || !peer.role);
 
-export function peerState(peer) {
+// peerState describes a peer. quorum is undefined in the other replication modes.
+export const peerState = (peer, quorum) => copyState(peer) + (quorum && !peer.voter ? ", not a voter yet" : "");
+
+function copyState(peer) {
 	if (isUnreachable(peer)) {
 		return "unreachable";
 	}
@@ -41,17 +44,25 @@ export function peerState(peer) {
 // assessHealth returns a verdict on the cluster as one node sees it: a level (good, warning or bad),
 // a headline and notes. Each note has a plain text, and may have a raw error as its detail.
 export function assessHealth(status) {
-	const { peers } = status;
+	const { peers, quorum } = status;
 	const active = status.role === "active" ? status.node || "This node" : status.active;
-	const problems = [...peers.flatMap(peerProblems), ...upgradeProblems(peers), ...storageProblems(status), ...guesserProblems(status), ...limitProblems(status)];
+	const problems = [
+		...quorumProblems(status), ...peers.flatMap(peerProblems), ...upgradeProblems(peers), ...switchProblems(status),
+		...journalProblems(status), ...storageProblems(status), ...guesserProblems(status), ...limitProblems(status),
+	];
+	if (quorum && !quorum.majority) {
+		const text = `This node reaches ${quorum.reachable} of ${quorum.voters} voters and needs ${quorum.needed}, so it grants no locks.`;
+		const advice = 'Bring the other voters back. If they are gone for good, see "caddy lock recover --help".';
+		return { level: "bad", headline: "No majority", notes: [{ text }, { text: advice }, ...problems] };
+	}
 	if (!active) {
 		const text = `This node is ${roleText(status.role)}. It cannot serve clients until a node is active.`;
 		return { level: "bad", headline: "No active node", notes: [{ text }, ...problems] };
 	}
 	const standbys = peers.filter((peer) => peer.address !== active);
-	const atRisk = standbys.length > 0 && !standbys.some((peer) => peer.synced && !isUnreachable(peer));
+	const atRisk = !quorum && standbys.length > 0 && !standbys.some((peer) => peer.synced && !isUnreachable(peer));
 	if (atRisk) {
-		problems.unshift({ text: "No standby is in sync: locks are lost if the active node crashes." });
+		problems.unshift({ text: "No standby is in sync: locks can be lost if the active node crashes." });
 	}
 	const unreachable = peers.filter(isUnreachable).length;
 	if (unreachable) {
@@ -95,8 +106,29 @@ function upgradeProblems(peers) {
 	return peers.filter((peer) => peer.blocks_shared).map((peer) => ({ text: `Shared locks are refused until ${peer.address} is upgraded or stopped.` }));
 }
 
-function storageProblems({ storage_error: detail }) {
-	return detail ? [{ text: "Cannot write the data directory: locks are lost if this node is the last to stop.", detail }] : [];
+function quorumProblems({ quorum, peers }) {
+	if (!quorum) {
+		return [];
+	}
+	return [
+		quorum.majority && quorum.reachable <= quorum.needed && "One more failure stops the service.",
+		quorum.error && `Quorum: ${quorum.error}.`,
+		...peers.filter((peer) => !peer.voter).map((peer) => `${peer.address} is not a voter yet.`),
+	].filter(Boolean).map((text) => ({ text }));
+}
+
+function switchProblems({ replication, switching }) {
+	return switching ? [{ text: `Replication is still ${replication}: ${switching}.` }] : [];
+}
+
+function journalProblems({ journal, quorum }) {
+	const effect = quorum ? "this node cannot store changes for the majority" : "a crash would lose this node's locks";
+	return journal.error ? [{ text: `Cannot write the journal: ${effect}.`, detail: journal.error }] : [];
+}
+
+function storageProblems({ storage_error: detail, journal }) {
+	const effect = journal.mode === "off" || journal.error ? "locks are lost" : "only the journal keeps the locks";
+	return detail ? [{ text: `Cannot write the data directory: ${effect} if this node is the last to stop.`, detail }] : [];
 }
 
 function guesserProblems({ guesser }) {

@@ -52,12 +52,13 @@ export function showStatus(status) {
 	showNearLimits(status.near_limits);
 	at("#source").replaceChildren(
 		status.node ? `seen from ${status.node}, ${roleText(status.role)}` : "single node",
-		` · up ${duration(status.uptime)} · ${count(status.holders, "lock")} held · ${count(status.connections, "connection")}`);
+		` · up ${duration(status.uptime)} · ${count(status.holders, "lock")} held · ${count(status.connections, "connection")}`,
+		` · journal ${status.journal.mode}`, status.peers.length ? ` · replication ${status.replication}` : "");
 	at("#cluster").hidden = status.peers.length === 0;
 	showRows(at("#cluster tbody"), status.peers, (peer) => peer.address, (peer) => [
 		[nodeLink(peer.address), peer.this ? element("span", { className: "this" }, "this node") : ""],
 		element(peer.role === "active" ? "strong" : "span", {}, roleText(peer.role)),
-		element("span", { title: peer.lag ? `${count(peer.lag, "change")} behind` : "" }, peerState(peer)),
+		element("span", { title: peer.lag ? `${count(peer.lag, "change")} behind` : "" }, peerState(peer, status.quorum)),
 	]);
 	plot(status);
 }

@@ -61,6 +61,11 @@ const healthy = `
 	caddy_lock_expired_leases_total{job="lock", instance="a", awaited="true"} 0x40
 	caddy_lock_refusals_total{job="lock", instance="a", code="not-ready"} 0x40
 	caddy_lock_storage_writable{job="lock", instance="a"} 1x40
+	caddy_lock_journal_writable{job="lock", instance="a"} 1x40
+	caddy_lock_replication_switching{job="lock", instance="a"} 0x40
+	caddy_lock_quorum_majority_lost{job="lock", instance="a"} 0x40
+	caddy_lock_quorum_voters{job="lock", instance="a"} 0x40
+	caddy_lock_quorum_reachable_voters{job="lock", instance="a"} 0x40
 	caddy_lock_refusals_total{job="lock", instance="a", code="denied"} 0x40
 	caddy_lock_refusals_total{job="lock", instance="a", code="taken"} 0+5x40
 `
@@ -125,6 +130,26 @@ var scenarios = map[string]struct {
 	},
 	"the data directory cannot be written": {
 		`caddy_lock_storage_writable{job="lock", instance="a"} 1x20 0x19`, []string{"CaddyLockStorageFails"},
+	},
+	"the journal cannot be written": {
+		`caddy_lock_journal_writable{job="lock", instance="a"} 1x20 0x19`, []string{"CaddyLockJournalFails"},
+	},
+	"a switch of the replication mode hangs": {
+		`caddy_lock_replication_switching{job="lock", instance="a"} 1x40`, []string{"CaddyLockSwitchPending"},
+	},
+	"all three voters are reachable": {
+		`caddy_lock_quorum_voters{job="lock", instance="a"} 3x40
+		caddy_lock_quorum_reachable_voters{job="lock", instance="a"} 3x40`, nil,
+	},
+	"three of four voters are reachable": {
+		`caddy_lock_quorum_voters{job="lock", instance="a"} 4x40
+		caddy_lock_quorum_reachable_voters{job="lock", instance="a"} 3x40`, []string{"CaddyLockNoSpareVoter"},
+	},
+	"a standby is cut off from the majority": {`caddy_lock_quorum_majority_lost{job="lock", instance="b"} 1x40`, nil},
+	"the majority is lost": {
+		`caddy_lock_role{job="lock", instance="a", role="active"} 0x40
+		caddy_lock_quorum_majority_lost{job="lock", instance="a"} 1x40
+		caddy_lock_quorum_majority_lost{job="lock", instance="b"} 1x40`, []string{"CaddyLockNobodyActive", "CaddyLockMajorityLost"},
 	},
 	"handoffs fail": {
 		`caddy_lock_failed_handoffs_total{job="lock", instance="a"} 0+1x40`, []string{"CaddyLockHandoffsFail"},

@@ -1,0 +1,39 @@
+package api
+
+import "github.com/caddylock/caddylock/replication"
+
+// Journal describes the local record of a node's decisions.
+type Journal struct {
+	// Mode is "on", "fsync" or "off".
+	Mode string `json:"mode"`
+	// Bytes is the size of its files. A standby has none, except with quorum replication.
+	Bytes int64 `json:"bytes"`
+	// Error is set while the journal cannot be written.
+	Error string `json:"error"`
+}
+
+func journalOf(j replication.JournalStatus) Journal {
+	return Journal{Mode: j.Mode, Bytes: j.Bytes, Error: j.Error}
+}
+
+// Quorum describes a cluster with quorum replication, as the responding node sees it.
+type Quorum struct {
+	// Term is the Raft term, which grows with each election.
+	Term uint64 `json:"term,string"`
+	// Voters is the number of nodes that count for a majority. Reachable is how many of them the
+	// node reaches, including itself, and Needed is the size of a majority.
+	Voters    int `json:"voters"`
+	Reachable int `json:"reachable"`
+	Needed    int `json:"needed"`
+	// Majority reports whether the node knows an active node, or reaches enough voters to elect one.
+	Majority bool `json:"majority"`
+	// Error says why there is no majority, or why the voters differ from the peers list.
+	Error string `json:"error"`
+}
+
+func quorumOf(q *replication.QuorumStatus) *Quorum {
+	if q == nil {
+		return nil
+	}
+	return &Quorum{Term: q.Term, Voters: q.Voters, Reachable: q.Reachable, Needed: q.Needed, Majority: q.Majority, Error: q.Trouble}
+}

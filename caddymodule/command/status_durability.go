@@ -1,0 +1,70 @@
+package command
+
+import (
+	"fmt"
+
+	"github.com/caddylock/caddylock/caddymodule/api"
+)
+
+// modesText returns a line break and the modes in force. Earlier releases do not report them.
+func modesText(s *api.Status) string {
+	if s.Journal.Mode == "" {
+		return ""
+	}
+	text := "journal " + s.Journal.Mode
+	if len(s.Peers) > 0 {
+		text += ", replication " + s.Replication
+	}
+	if q := s.Quorum; q != nil {
+		text += fmt.Sprintf(": %d of %d voters reachable, %d needed", q.Reachable, q.Voters, q.Needed)
+	}
+	return "\n" + printable(text)
+}
+
+// durabilityWarnings lists the problems of the storage, the journal and the replication mode.
+func (s *screen) durabilityWarnings(state *api.Status) string {
+	return s.warn(quorumWarning(state.Quorum, s.program)) + s.warn(switchWarning(state)) +
+		s.warn(journalWarning(state)) + s.warn(storageWarning(state))
+}
+
+func quorumWarning(q *api.Quorum, program string) string {
+	if q == nil {
+		return ""
+	}
+	if q.Majority {
+		return q.Error
+	}
+	advice := "bring the other voters back, or see '" + program + " recover --help' if they are gone for good"
+	if q.Error == "" {
+		return advice
+	}
+	return q.Error + "; " + advice
+}
+
+func switchWarning(s *api.Status) string {
+	if s.Switching == "" {
+		return ""
+	}
+	return "replication is still " + s.Replication + ": " + s.Switching
+}
+
+func journalWarning(s *api.Status) string {
+	switch {
+	case s.Journal.Error == "":
+		return ""
+	case s.Quorum != nil:
+		return "cannot write the journal: this node cannot store changes for the majority (" + s.Journal.Error + ")"
+	}
+	return "cannot write the journal: a crash would lose this node's locks (" + s.Journal.Error + ")"
+}
+
+func storageWarning(s *api.Status) string {
+	if s.StorageError == "" {
+		return ""
+	}
+	effect := "locks are lost"
+	if j := &s.Journal; j.Mode != "" && j.Mode != "off" && j.Error == "" {
+		effect = "only the journal keeps the locks"
+	}
+	return "cannot write the data directory: " + effect + " if this node is the last to stop (" + s.StorageError + ")"
+}

@@ -1,0 +1,53 @@
+package command
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/caddymodule/api"
+)
+
+func TestStatusShowsJournalAndQuorum(t *testing.T) {
+	t.Parallel()
+	on, failing := api.Journal{Mode: "on"}, api.Journal{Mode: "on", Error: "disk full"}
+	peers := []api.Peer{{Address: "a", This: true, Role: "active", Voter: true}, {Address: "b", Linked: true, Role: "standby", Voter: true}, {Address: "c", Voter: true}}
+	quorum := func(q api.Quorum, peers ...api.Peer) api.Status {
+		return api.Status{Source: api.Source{Active: "a"}, Journal: api.Journal{Mode: "fsync"}, Replication: "quorum", Quorum: &q, Peers: peers}
+	}
+	for name, c := range map[string]struct {
+		status api.Status
+		want   []string
+		not    string
+	}{
+		"earlier release":     {api.Status{StorageError: "x"}, []string{"locks are lost if this node is the last to stop (x)"}, "journal"},
+		"single node":         {api.Status{Journal: on, Replication: "async"}, []string{"\njournal on\n"}, "cannot"},
+		"failing journal":     {api.Status{Journal: failing}, []string{"a crash would lose this node's locks (disk full)"}, "data directory"},
+		"failing storage":     {api.Status{Journal: on, StorageError: "x"}, []string{"only the journal keeps the locks"}, "lost"},
+		"both fail":           {api.Status{Journal: failing, StorageError: "x"}, []string{"locks are lost if"}, "keeps"},
+		"storage, no journal": {api.Status{Journal: api.Journal{Mode: "off"}, StorageError: "x"}, []string{"locks are lost if"}, "keeps"},
+		"pending switch": {
+			api.Status{Journal: on, Replication: "sync", Switching: "c is down", Peers: peers},
+			[]string{"journal on, replication sync\n", "replication is still sync: c is down"}, "voter",
+		},
+		"no spare voter": {
+			quorum(api.Quorum{Voters: 3, Reachable: 2, Needed: 2, Majority: true}, peers...),
+			[]string{"one more failure stops the service", "replication quorum: 2 of 3 voters reachable, 2 needed"}, "lost",
+		},
+		"lost majority": {
+			quorum(api.Quorum{Voters: 3, Reachable: 1, Needed: 2, Error: "b and c are down"}, peers...),
+			[]string{"no majority, so this node grants no locks", "b and c are down; bring", "caddylock recover --help"}, "one more",
+		},
+		"new node": {
+			quorum(api.Quorum{Voters: 3, Reachable: 3, Needed: 2, Majority: true, Error: "d is being added"}, api.Peer{Address: "d", Linked: true, Role: "standby"}),
+			[]string{"d is being added\n", "catching up, not a voter yet"}, "recover",
+		},
+	} {
+		screen := &screen{program: "caddylock"}
+		text := clusterAlert(&c.status) + overview(&c.status) + screen.durabilityWarnings(&c.status) + screen.table(peerRows(&c.status)...)
+		for _, want := range c.want {
+			if !strings.Contains(text, want) || strings.Contains(text, c.not) {
+				t.Errorf("%s: want %q without %q in\n%s", name, want, c.not, text)
+			}
+		}
+	}
+}
