@@ -40,7 +40,7 @@ type OperatorAllowed struct {
 	// Keys that the operator may inspect and force-release.
 	ForceRelease []string `json:"force_release,omitempty"`
 
-	// Whether the operator may start a handoff. Default: false.
+	// Whether the operator may start a handoff, or recover a quorum. Default: false.
 	Handoff bool `json:"handoff,omitempty"`
 }
 

@@ -29,22 +29,26 @@ func init() {
 //	GET    /lock/events        lock activity, as server-sent events
 //	DELETE /lock/keys/{key}    force-releases a lock (active node only)
 //	POST   /lock/handoff       makes another node active (active node only)
+//	POST   /lock/recover       goes on without the lost majority of a quorum
 //
 // A handoff takes two optional parameters, in the query or in a JSON body. `to` is the host:port of
 // the node to make active (default: the best standby). `for` is how long this node postpones
 // failback, such as 30m. The response is `{"active": "host:port"}`.
 //
+// A recovery gives up the other voters, so use it only if they are gone for good. With
+// `?dry_run=true` it changes nothing, and describes the result.
+//
 // See https://github.com/caddylock/caddylock/blob/main/docs/admin-api.md for the other routes.
 type Admin struct {
 	// node looks up the running node for each request. Caddy creates this module for every
 	// configuration, even one without a lock server.
-	node func() (handoffNode, error)
+	node func() (adminNode, error)
 	api  *api.Handler
 }
 
 func newAdmin() *Admin {
 	return &Admin{
-		node: func() (handoffNode, error) { return runningNode() },
+		node: func() (adminNode, error) { return runningNode() },
 		api: api.New(api.Config{
 			Node: RunningNode,
 			Log:  func() *zap.Logger { return caddy.Log().Named("lock") },
@@ -80,6 +84,7 @@ func (*Admin) Provision(ctx caddy.Context) error {
 func (a *Admin) Routes() []caddy.AdminRoute {
 	return []caddy.AdminRoute{
 		{Pattern: "/lock/handoff", Handler: caddy.AdminHandlerFunc(a.handoff)},
+		{Pattern: "/lock/recover", Handler: caddy.AdminHandlerFunc(a.recoverQuorum)},
 		{Pattern: "/lock/", Handler: caddy.AdminHandlerFunc(a.serveAPI)},
 	}
 }

@@ -18,10 +18,13 @@ import (
 	"github.com/caddylock/caddylock/test/ports"
 )
 
-// fakeNode records a handoff request and returns err.
+// fakeNode records a request for a handoff or a recovery, and returns err.
 type fakeNode struct {
 	err error
 	got replication.HandoffRequest
+
+	recoveries []replication.RecoveryRequest
+	recovery   replication.Recovery
 }
 
 func (f *fakeNode) Options() replication.Options { return replication.DefaultOptions() }
@@ -34,11 +37,16 @@ func (f *fakeNode) Handoff(_ context.Context, h replication.HandoffRequest) (str
 	return "lock-b:7301", nil
 }
 
+func (f *fakeNode) RecoverQuorum(r replication.RecoveryRequest) (replication.Recovery, error) {
+	f.recoveries = append(f.recoveries, r)
+	return f.recovery, f.err
+}
+
 // postHandoff sends a handoff request to an Admin for node, and returns the response.
 func postHandoff(t *testing.T, node *fakeNode, query, body string) (status int, answer map[string]string) {
 	t.Helper()
 	a := newAdmin()
-	a.node = func() (handoffNode, error) { return node, nil }
+	a.node = func() (adminNode, error) { return node, nil }
 	w := httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/lock/handoff"+query, strings.NewReader(body))
 	if err := a.handoff(w, r); err != nil {

@@ -1,7 +1,6 @@
 package caddymodule
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,12 +13,6 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// handoffNode is the part of a node that the handoff route uses.
-type handoffNode interface {
-	Options() replication.Options
-	Handoff(ctx context.Context, h replication.HandoffRequest) (to string, err error)
-}
-
 const (
 	// maxHandoffBody limits the request body, in bytes.
 	maxHandoffBody = 4096
@@ -29,27 +22,18 @@ const (
 )
 
 func (a *Admin) handoff(w http.ResponseWriter, r *http.Request) error {
-	if r.Method != http.MethodPost {
-		w.Header().Set("Allow", http.MethodPost)
-		return apiError(http.StatusMethodNotAllowed, fmt.Errorf("the method is %s; use POST", r.Method))
+	if err := requirePost(w, r); err != nil {
+		return err
 	}
 	request, err := parseHandoff(r)
 	if err != nil {
 		return apiError(http.StatusBadRequest, err)
 	}
-	node, err := a.node()
+	node, by, err := a.authorize(r, "start a handoff")
 	if err != nil {
-		return apiError(http.StatusServiceUnavailable, err)
+		return err
 	}
-	operator, err := a.api.OperatorOf(node.Options(), r)
-	if err == nil && !operator.Handoff {
-		err = fmt.Errorf("operator '%s' may not start a handoff; add 'allow handoff' to the operator's block in access", operator.Name)
-	}
-	if err != nil {
-		a.api.LogRefusal(r, err)
-		return apiError(http.StatusForbidden, err)
-	}
-	request.By = a.api.RequesterOf(operator, r)
+	request.By = by
 	active, err := node.Handoff(r.Context(), request)
 	switch {
 	case errors.Is(err, replication.ErrNotActive), errors.Is(err, replication.ErrNoSuccessor),

@@ -108,7 +108,7 @@ func FuzzHandoff(f *testing.F) {
 	f.Fuzz(func(t *testing.T, query, body string) {
 		node := new(fakeNode)
 		a := newAdmin()
-		a.node = func() (handoffNode, error) { return node, nil }
+		a.node = func() (adminNode, error) { return node, nil }
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/lock/handoff", strings.NewReader(body))
 		r.URL.RawQuery = query
 		err := a.handoff(httptest.NewRecorder(), r)

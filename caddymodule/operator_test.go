@@ -83,6 +83,9 @@ func TestRemoteAdminEnforcesOperatorRights(t *testing.T) {
 		{byBen, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%d", own), 403, "no operator has"},
 		{byBen, "POST", "/lock/handoff", 403, "no operator has"},
 		{byChief, "POST", "/lock/handoff", 409, "this one has no peers"},
+		{byAnna, "POST", "/lock/recover?dry_run=true", 403, "may not recover the quorum; add 'allow handoff'"},
+		{byBen, "POST", "/lock/recover", 403, "no operator has"},
+		{byChief, "POST", "/lock/recover", 409, "cannot recover the quorum"},
 		{byAnna, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%d", own), 200, "mine/x"},
 		{byChief, "DELETE", fmt.Sprintf("/lock/keys/?key=others/x&token=%d", others), 200, "others/x"},
 	} {

@@ -1,6 +1,10 @@
 package api
 
-import "github.com/caddylock/caddylock/replication"
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/replication"
+)
 
 // Journal describes the local record of a node's decisions.
 type Journal struct {
@@ -36,4 +40,18 @@ func quorumOf(q *replication.QuorumStatus) *Quorum {
 		return nil
 	}
 	return &Quorum{Term: q.Term, Voters: q.Voters, Reachable: q.Reachable, Needed: q.Needed, Majority: q.Majority, Error: q.Trouble}
+}
+
+// Recovery is the response to POST /lock/recover, which only the admin endpoint serves.
+type Recovery struct {
+	// DryRun reports whether nothing was changed.
+	DryRun bool `json:"dry_run"`
+	// Gone lists the voters that are given up.
+	Gone []string `json:"gone"`
+	// Held and Waiting count the holders and waiters that the node keeps.
+	Held    int `json:"held"`
+	Waiting int `json:"waiting"`
+	// LastContact is when the node last heard from an active node, or was one. It lacks all later
+	// decisions. The time is zero if that was before the node's start.
+	LastContact time.Time `json:"last_contact,omitzero"`
 }

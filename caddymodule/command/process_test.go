@@ -325,7 +325,7 @@ func TestProcessBenchMeasuresAndPrints(t *testing.T) {
 func TestProcessHelpHasExamplesAndExitCodes(t *testing.T) {
 	s := newShell(t)
 	for _, name := range []string{"run", "acquire", "release", "keep", "query", "bench",
-		"status", "ls", "show", "force-release", "events", "handoff"} {
+		"status", "ls", "show", "force-release", "events", "handoff", "recover"} {
 		out, _ := s.want(0, name, "--help")
 		if !strings.Contains(out, "caddy lock "+name) || !strings.Contains(out, "Exit codes") || !strings.Contains(out, "Examples") {
 			t.Errorf("caddy lock %s --help: got %q", name, out)

@@ -36,7 +36,7 @@ func Tree() *cobra.Command {
 func serverCommands(sys *cli.System) []*cobra.Command {
 	return []*cobra.Command{
 		newAccessToken(sys), newStatus(sys), newList(sys), newShow(sys), newForceRelease(sys),
-		newEvents(sys), newDenials(sys), newMay(sys), newHandoff(sys), newDrain(sys),
+		newEvents(sys), newDenials(sys), newMay(sys), newHandoff(sys), newDrain(sys), newRecover(sys),
 	}
 }
 

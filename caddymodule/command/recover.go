@@ -1,0 +1,85 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+const recoverHelp = `Makes one node of a cluster with "replication quorum" go on without its lost
+majority. The node becomes the only voter and keeps the locks that it has. The other
+nodes join it when they return.
+
+Use it only if the other voters are gone for good. If they are alive and only cut off,
+both sides grant locks, and a key can have two holders. Grants that this node never
+received are lost, although their holders may still rely on them.
+
+Without --yes it describes the result, changes nothing and exits with 77.
+
+` + adminExitHelp
+
+const recoverExample = `
+  caddy lock recover
+  caddy lock recover --yes`
+
+func newRecover(sys *cli.System) *cobra.Command {
+	r := &recovery{sys: sys}
+	cmd := sys.Subcommand("recover [flags]", "Makes a node go on without its lost majority", recoverHelp, recoverExample, r.run)
+	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "give up the other voters, instead of describing the result")
+	r.admin = addAdminFlags(cmd, sys)
+	return cmd
+}
+
+type recovery struct {
+	sys   *cli.System
+	admin *adminClient
+	yes   bool
+}
+
+func (r *recovery) run(ctx context.Context, args []string) error {
+	if len(args) > 0 {
+		return cli.UsageErrorf("unexpected argument %q; select the node with --address", args[0])
+	}
+	var result api.Recovery
+	if err := r.admin.do(ctx, http.MethodPost, "/lock/recover", url.Values{"dry_run": {strconv.FormatBool(!r.yes)}}, &result); err != nil {
+		return err
+	}
+	if result.Gone == nil || result.DryRun == r.yes {
+		return r.admin.badResponse(errors.New("it does not describe the requested recovery"))
+	}
+	screen := newScreen(r.sys)
+	if err := screen.print(screen.wrap(recoveryText(&result))); err != nil || r.yes {
+		return err
+	}
+	return cli.ExitErrorf(cli.ExitRefused, "nothing was changed; if those voters are gone for good, run this again with --yes")
+}
+
+func recoveryText(r *api.Recovery) string {
+	heading := "This node is now the only voter."
+	if r.DryRun {
+		heading = "This node would become the only voter."
+	}
+	contact := "before its last start"
+	if !r.LastContact.IsZero() {
+		contact = "at " + r.LastContact.Local().Format(time.DateTime+" MST")
+	}
+	return fmt.Sprintf(`%s
+voters given up: %s
+locks kept: %s, %s
+
+Its last contact with an active node was %s. It lacks all later decisions, and possibly the last ones before. `+
+		`Their holders may believe that they hold those keys until their leases end, while this node grants the keys again.
+
+If the other voters are in fact alive, both sides grant locks, and any key can have two holders.
+`, heading, printable(strings.Join(r.Gone, ", ")), cli.Count(r.Held, "holder", "holders"), cli.Count(r.Waiting, "waiter", "waiters"), contact)
+}
