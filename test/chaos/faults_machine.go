@@ -38,16 +38,21 @@ func fillDisk(bed *testbed, r *rand.Rand) (end func()) {
 	return func() { _ = os.Remove(ballast) }
 }
 
-// remountReadOnly makes a node's disk read-only.
+// remountReadOnly covers a node's disk with a read-only view of itself. The kernel refuses to remount
+// the disk while the journal is open. The open files stay writable, so a journal fails at its next
+// compaction, and cannot be removed then.
 func remountReadOnly(bed *testbed, r *rand.Rand) (end func()) {
 	data := bed.randomNode(r).DataDir()
-	remount := func(flags uintptr) {
-		if err := unix.Mount("", data, "", unix.MS_REMOUNT|flags, ""); err != nil {
-			bed.tb.Errorf("remounting a disk: %v", err)
+	for _, flags := range []uintptr{unix.MS_BIND, unix.MS_BIND | unix.MS_REMOUNT | unix.MS_RDONLY} {
+		if err := unix.Mount(data, data, "", flags, ""); err != nil {
+			bed.tb.Fatalf("covering a disk: %v", err)
 		}
 	}
-	remount(unix.MS_RDONLY)
-	return func() { remount(0) }
+	return func() {
+		if err := unix.Unmount(data, unix.MNT_DETACH); err != nil {
+			bed.tb.Errorf("uncovering a disk: %v", err)
+		}
+	}
 }
 
 // exhaustingConns is the number of connections that use up a node's remaining descriptors.

@@ -82,7 +82,8 @@ func (bed *testbed) configure(n *clustertest.Node, base string) string {
 	return withMutualTLS(n, base)
 }
 
-// mountDisk mounts a small tmpfs as the node's data directory, if we have a mount namespace.
+// mountDisk mounts a small tmpfs as the node's data directory, if we have a mount namespace. It
+// has room for a journal of 64 MiB, so that only a fault fills it.
 func (bed *testbed) mountDisk(n *clustertest.Node) {
 	bed.tb.Helper()
 	if bed.rogueHost == nil {
@@ -92,7 +93,7 @@ func (bed *testbed) mountDisk(n *clustertest.Node) {
 	if err := os.Mkdir(data, 0o700); err != nil {
 		bed.tb.Fatal(err)
 	}
-	if err := unix.Mount("chaos", data, "tmpfs", 0, "size=1m"); err != nil {
+	if err := unix.Mount("chaos", data, "tmpfs", 0, "size=80m"); err != nil {
 		bed.tb.Fatalf("mounting a node's disk: %v", err)
 	}
 	bed.tb.Cleanup(func() { _ = unix.Unmount(data, unix.MNT_DETACH) })
