@@ -113,27 +113,27 @@ func (w *workload) anyCalls(key string) {
 	w.wantOneOf("release", l.Release(ctx), append(over, client.ErrLost)...)
 }
 
-// A crash loses the locks. Calls must still return only documented errors, no token may repeat, and
-// the client must work normally afterwards.
+// Whether or not a crash loses the locks, calls must return only documented errors, no token may
+// repeat, and the client must work normally afterwards.
 func TestProcessClientSurvivesCrashes(t *testing.T) {
 	t.Parallel()
-	h := newHome(t)
-	config := h.config("")
-	p := h.serve(config)
-	c := h.goClient(client.WithUnavailableAfter(time.Second))
-	w := startWorkload(t, c, (*workload).anyCalls)
-	for range 4 {
+	forEachJournal(t, []string{"on", "off"}, func(t *testing.T, h *home, config string) {
+		p := h.serve(config)
+		c := h.goClient(client.WithUnavailableAfter(time.Second))
+		w := startWorkload(t, c, (*workload).anyCalls)
+		for range 4 {
+			w.awaitGrants(100)
+			p.kill()
+			p = h.serve(config)
+		}
 		w.awaitGrants(100)
-		p.kill()
-		p = h.serve(config)
-	}
-	w.awaitGrants(100)
-	w.finish()
-	for i := range workloadKeys {
-		l, err := c.Acquire(t.Context(), fmt.Sprint("key ", i))
-		must(t, err)
-		must(t, l.Release(t.Context()))
-	}
+		w.finish()
+		for i := range workloadKeys {
+			l, err := c.Acquire(t.Context(), fmt.Sprint("key ", i))
+			must(t, err)
+			must(t, l.Release(t.Context()))
+		}
+	})
 }
 
 // lockExclusively acquires key and checks that no other goroutine holds it.
@@ -213,11 +213,11 @@ func TestProcessMaxConnectionAgeIsTransparentToClient(t *testing.T) {
 func TestProcessHolderLearnsOfLossAfterCrash(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
-	p := h.serve(h.config(""))
+	p := h.serve(h.config("journal off"))
 	l, err := h.goClient().Acquire(t.Context(), "k", client.WithLease(time.Hour))
 	must(t, err)
 	p.kill()
-	h.serve(h.config(""))
+	h.serve(h.config("journal off"))
 	if err := l.Keep(t.Context(), time.Hour); !errors.Is(err, client.ErrLost) {
 		t.Errorf("Keep after the crash: got %v, want ErrLost", err)
 	}

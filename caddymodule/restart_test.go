@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -73,7 +74,7 @@ func TestProcessRestartKeepsLocksAndQueues(t *testing.T) {
 func TestProcessCrashKeepsTokenOrder(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
-	config := h.config("")
+	config := h.config("journal off")
 	var last uint64
 	for range 4 {
 		p := h.serve(config)
@@ -88,19 +89,19 @@ func TestProcessCrashKeepsTokenOrder(t *testing.T) {
 
 func TestProcessCrashDoesNotRestoreReleasedLocks(t *testing.T) {
 	t.Parallel()
-	h := newHome(t)
-	config := h.config("")
-	p := h.serve(config)
-	token := connect(t, h.addr).acquire("k", "3600")
-	p.signal(syscall.SIGTERM)
-	p.wantStopped()
+	forEachJournal(t, config.JournalModes, func(t *testing.T, h *home, config string) {
+		p := h.serve(config)
+		token := connect(t, h.addr).acquire("k", "3600")
+		p.signal(syscall.SIGTERM)
+		p.wantStopped()
 
-	p = h.serve(config)
-	connect(t, h.addr).release("k", token)
-	p.kill()
+		p = h.serve(config)
+		connect(t, h.addr).release("k", token)
+		p.kill()
 
-	h.serve(config)
-	connect(t, h.addr).wantHeld("k", 0)
+		h.serve(config)
+		connect(t, h.addr).wantHeld("k", 0)
+	})
 }
 
 func TestProcessCannotShareDataDirectory(t *testing.T) {

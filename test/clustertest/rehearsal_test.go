@@ -159,8 +159,18 @@ func TestProcessBenchWaitsForLoneNode(t *testing.T) {
 	wantNoBenchLocks(t, n)
 }
 
-func TestProcessBenchReportsCrashesOfLoneNode(t *testing.T) {
+func TestProcessBenchReportsLockKeptByJournal(t *testing.T) {
 	cluster := Start(t, Config{Size: 1})
+	n := cluster.Nodes[0]
+	r := rehearse(t, cluster, "2x8")
+	n.Kill()
+	n.Start()
+	r.awaitResumed(1)
+	r.stop(interruption{n.Addr, n.Addr, "disconnected", "kept"})
+}
+
+func TestProcessBenchReportsCrashesOfLoneNode(t *testing.T) {
+	cluster := Start(t, Config{Size: 1, Options: "journal off"})
 	n := cluster.Nodes[0]
 	r := rehearse(t, cluster, "2x8")
 	n.Kill()

@@ -103,6 +103,12 @@ func TestRecordedStateIsRestored(t *testing.T) {
 		if got := locksOf(t, node); got != string(want) {
 			t.Errorf("restored from %s: got\n%swant\n%s", folder, got, want)
 		}
+		node.Kill()
+		node.Start()
+		cluster.AwaitInSync()
+		if got := locksOf(t, node); got != string(want) {
+			t.Errorf("restored from %s, and then from the journal: got\n%swant\n%s", folder, got, want)
+		}
 	}
 }
 

@@ -43,6 +43,17 @@ func TestUpgradeAndRemovalKeepLocks(t *testing.T) {
 	}
 }
 
+// The unit's sandbox must let the service write its journal.
+func TestKilledServiceKeepsLocks(t *testing.T) {
+	m := boot(t)
+	m.run(installNew)
+	stillHeld := m.hold()
+	m.run("systemctl kill --signal KILL caddylock")
+	m.await("journalctl --unit caddylock | grep journal-restored")
+	m.await("caddylock ping")
+	m.run(stillHeld)
+}
+
 func TestPurgeKeepsData(t *testing.T) {
 	m := boot(t)
 	m.run(installNew)

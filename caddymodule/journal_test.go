@@ -1,0 +1,174 @@
+package caddymodule
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// forEachJournal runs a test for each mode, with a new home and its configuration.
+func forEachJournal(t *testing.T, modes []string, test func(t *testing.T, h *home, config string)) {
+	for _, mode := range modes {
+		t.Run("journal "+mode, func(t *testing.T) {
+			t.Parallel()
+			h := newHome(t)
+			test(t, h, h.config("reconnect_grace 1m\njournal "+mode))
+		})
+	}
+}
+
+// journal returns the path of the journal's directory.
+func (h *home) journal() string { return filepath.Join(h.dir, "caddy/lock/journal") }
+
+// awaitJournal waits until a journal exists, or until there is none.
+func (h *home) awaitJournal(want bool) {
+	h.t.Helper()
+	eventually(h.t, func() error {
+		if _, err := os.Stat(filepath.Join(h.journal(), "snapshot")); (err == nil) != want {
+			return fmt.Errorf("the journal exists: got %t, want %t", err == nil, want)
+		}
+		return nil
+	})
+}
+
+// setJournal reloads the running process with another mode.
+func (h *home) setJournal(mode string) {
+	h.t.Helper()
+	path := h.write(h.config("journal " + mode))
+	if out, err := h.caddy("reload", "--config", path, "--adapter", "caddyfile", "--address", h.admin()).CombinedOutput(); err != nil {
+		h.t.Fatalf("caddy reload: %v\n%s", err, out)
+	}
+}
+
+func (p *process) awaitEvent(event string) {
+	p.t.Helper()
+	eventually(p.t, func() error {
+		if !strings.Contains(p.output(), `"event":"`+event+`"`) {
+			return fmt.Errorf("the log has no %s", event)
+		}
+		return nil
+	})
+}
+
+func TestProcessCrashKeepsLocksAndQueues(t *testing.T) {
+	t.Parallel()
+	forEachJournal(t, []string{"on", "fsync"}, func(t *testing.T, h *home, config string) {
+		p := h.serve(config)
+		token := connect(t, h.addr).acquire("k", "3600")
+		waiter := connect(t, h.addr)
+		waiter.greet(waiterID, 1)
+		waiter.send("A#5 60 0 k")
+		waiter.expect("P", "P") // now it is in the queue
+		p.kill()
+		h.serve(config).kill() // A second crash must lose nothing either.
+
+		h.serve(config).awaitEvent("journal-restored")
+		newcomer := connect(t, h.addr)
+		newcomer.wantHeld("k", token)
+		newcomer.send("A 60 0 k")
+		newcomer.expect("P", "P")
+		waiter = connect(t, h.addr)
+		waiter.greet(waiterID, 2)
+		waiter.expect("X 1", "X 1")
+		waiter.send("A#5 60 0 k")
+		waiter.expect("P", "P")
+		connect(t, h.addr).release("k", token)
+		next := waiter.granted(waiter.receive(), "k")
+		if next <= token {
+			t.Errorf("after token %d: got %d, want a greater one", token, next)
+		}
+		waiter.release("k", next)
+		newcomer.granted(newcomer.receive(), "k")
+	})
+}
+
+func TestProcessJournalOffTakesUpAnOldJournalOnce(t *testing.T) {
+	t.Parallel()
+	h := newHome(t)
+	p := h.serve(h.config(""))
+	token := connect(t, h.addr).acquire("k", "3600")
+	p.kill()
+
+	p = h.serve(h.config("journal off"))
+	connect(t, h.addr).wantHeld("k", token)
+	h.awaitJournal(false)
+	p.kill()
+
+	h.serve(h.config("journal off"))
+	connect(t, h.addr).wantHeld("k", 0)
+}
+
+func TestProcessReloadChangesTheJournal(t *testing.T) {
+	t.Parallel()
+	for _, change := range []string{"on fsync", "on off", "fsync on", "fsync off", "off on", "off fsync"} {
+		t.Run(change, func(t *testing.T) {
+			t.Parallel()
+			from, to, _ := strings.Cut(change, " ")
+			h := newHome(t)
+			p := h.serve(h.config("journal " + from))
+			s := connect(t, h.addr)
+			before, released := s.acquire("before", "3600"), s.acquire("released", "3600")
+			h.setJournal(to)
+			h.awaitJournal(to != "off")
+			s.release("released", released)
+			after := s.acquire("after", "3600")
+			s.wantHeld("before", before)
+			p.kill()
+
+			if to == "off" {
+				before, after = 0, 0
+			}
+			h.serve(h.config(""))
+			s = connect(t, h.addr)
+			s.wantHeld("before", before)
+			s.wantHeld("after", after)
+			s.wantHeld("released", 0)
+		})
+	}
+}
+
+func TestProcessPlannedStopReplacesTheJournal(t *testing.T) {
+	t.Parallel()
+	h := newHome(t)
+	p := h.serve(h.config(""))
+	token := connect(t, h.addr).acquire("k", "3600")
+	p.signal(syscall.SIGTERM)
+	p.wantStopped()
+	h.awaitJournal(false)
+
+	h.serve(h.config("")).awaitEvent("state-restored")
+	connect(t, h.addr).wantHeld("k", token)
+}
+
+func TestProcessServesWhileTheJournalFails(t *testing.T) {
+	t.Parallel()
+	h, admin := newHome(t), ports.Free(t)
+	// A file in the directory's place stops root too, unlike permissions.
+	must(t, os.MkdirAll(filepath.Dir(h.journal()), 0o700))
+	must(t, os.WriteFile(h.journal(), nil, 0o600))
+	config := withAdmin(h.addr, admin, "")
+	p := h.serve(config)
+	token := connect(t, h.addr).acquire("k", "3600")
+	p.awaitEvent("journal-failed")
+	if _, body := request(t, http.MethodGet, "http://"+admin+"/lock/status"); !strings.Contains(body, `"journal":{"mode":"on","bytes":0,"error":"`) || !strings.Contains(body, h.journal()) {
+		t.Errorf("the status does not name the journal's error: %s", body)
+	}
+	if got := scrape(t, admin)["caddy_lock_journal_writable"]; got != "0" {
+		t.Errorf("caddy_lock_journal_writable is %q, want 0", got)
+	}
+
+	must(t, os.Remove(h.journal()))
+	p.awaitEvent("journal-resumed")
+	if got := scrape(t, admin); got["caddy_lock_journal_writable"] != "1" || got["caddy_lock_journal_bytes"] == "0" {
+		t.Errorf("after the repair: got %v, want a writable journal with a size", got)
+	}
+	p.kill()
+	h.serve(config)
+	connect(t, h.addr).wantHeld("k", token)
+}
