@@ -35,7 +35,7 @@ COPY --from=build /licenses /usr/share/doc/caddylock
 COPY packaging/Caddyfile /etc/caddy/Caddyfile
 COPY --from=build --chown=nonroot:nonroot /data /data
 
-# The data directory holds the token generation and, while the server is stopped, the saved locks.
+# The data directory holds the token generation, the journal and the saved locks.
 ENV XDG_DATA_HOME=/data XDG_CONFIG_HOME=/data
 VOLUME /data
 EXPOSE 7301

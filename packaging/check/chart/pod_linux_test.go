@@ -155,6 +155,12 @@ func (p *pod) stop() int {
 	return p.process.ProcessState.ExitCode()
 }
 
+// kill ends the container as an exhausted memory limit does.
+func (p *pod) kill() {
+	must(p.t, p.process.Process.Kill())
+	_ = p.process.Wait()
+}
+
 func (p *pod) probes() []*core.Probe {
 	c := p.container()
 	return slices.DeleteFunc([]*core.Probe{c.StartupProbe, c.LivenessProbe, c.ReadinessProbe}, func(p *core.Probe) bool { return p == nil })

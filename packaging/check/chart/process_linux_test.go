@@ -55,6 +55,17 @@ func TestProcessServesMetricsAndAppliesRules(t *testing.T) {
 	}
 }
 
+// The journal must be writable for the image's user, on a read-only root.
+func TestProcessKilledServerKeepsLocks(t *testing.T) {
+	c := startCluster(t, render(t, "--set=replicas=1"))
+	p := c.servers[0]
+	token := p.run("caddylock", "acquire", "hello", "--lease=10m")
+	p.kill()
+	p.start()
+	c.awaitReady()
+	p.run("caddylock", "release", "hello", token)
+}
+
 func TestProcessScalesWithoutRestarts(t *testing.T) {
 	c := startCluster(t, render(t, "--set=replicas=1"))
 	first := c.servers[0]

@@ -52,6 +52,29 @@ func TestImageReference(t *testing.T) {
 	}
 }
 
+func TestModesReachTheCaddyfile(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]string{
+		"replication=quorum": "replication quorum", "config.lock=replication sync": "replication sync",
+		"journal=fsync": "journal fsync", "journal=off": "journal off", "journal=true": "journal on", "journal=false": "journal off",
+	} {
+		manifest, err := template(t, "--set="+value)
+		must(t, err)
+		if !strings.Contains(manifest, "\t"+want+"\n") {
+			t.Errorf("%s: the Caddyfile has no line %q", value, want)
+		}
+	}
+}
+
+func TestQuorumPodsCanFindEachOtherBeforeAnyIsReady(t *testing.T) {
+	t.Parallel()
+	o := render(t, "--set=replication=quorum")
+	wantAll(t, map[string]bool{
+		"pods that start together":          o.nodes.Spec.PodManagementPolicy == "Parallel",
+		"names for pods that are not ready": o.services[1].Name == o.nodes.Spec.ServiceName && o.services[1].Spec.PublishNotReadyAddresses,
+	})
+}
+
 func TestOwnSecretMakesRenderingRepeatable(t *testing.T) {
 	t.Parallel()
 	if first, second := render(t, full), render(t, full); !reflect.DeepEqual(first, second) {
@@ -65,6 +88,8 @@ func TestPodsRestartOnlyForTheirConfiguration(t *testing.T) {
 	for value, want := range map[string]bool{
 		"config.lock=max_lease 1h":    true,
 		"config.access=allow query *": true,
+		"replication=quorum":          true,
+		"journal=fsync":               true,
 		"replicas=5":                  false,
 		"networkPolicy.enabled=false": false,
 	} {
@@ -77,26 +102,33 @@ func TestPodsRestartOnlyForTheirConfiguration(t *testing.T) {
 func TestBadValuesAreExplained(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]string{
-		"replicaCount=1":                      "replicaCount",
-		"tls.enable=true":                     "enable",
-		"replicas=three":                      "integer",
-		"replicas=0":                          "1 to 16 servers",
-		"replicas=17":                         "1 to 16 servers",
-		"fullnameOverride=a.b":                "Set fullnameOverride",
-		"image.repository=a:1":                "Move its tag",
-		"image.tag=":                          "Set image.tag or image.digest",
-		"image.digest=abc":                    "64 hexadecimal digits",
-		"secret.keys={a}":                     "only to your own Secret",
-		"tls.enabled=true":                    "TLS needs a certificate",
-		"tls.existingSecret=a":                "Set tls.enabled=true",
-		"tls.clientAuth=require_and_verify":   "Set tls.enabled=true",
-		"config.failbackDelay=soon":           "Write a duration",
-		"config.lock=peers a:1":               "Use the value replicas",
-		"config.access=access {":              "holds only the rules",
-		"persistence.size=1GB":                "Write a size",
-		"metrics.port=7301":                   "Choose another port",
-		"metrics.prometheusRule.enabled=true": "Set metrics.podMonitor.enabled=true",
-		"podLabels.caddylock/transport=a":     "Use another label",
+		"replicaCount=1":                "replicaCount",
+		"tls.enable=true":               "enable",
+		"replicas=three":                "integer",
+		"replicas=0":                    "1 to 16 servers",
+		"replicas=17":                   "1 to 16 servers",
+		"replication=raft":              "quorum",
+		"journal=always":                "fsync",
+		"replication=quorum,replicas=2": "at least 3 servers",
+		"config.lock=replication quorum,replicas=1":    "at least 3 servers",
+		"replication=quorum,persistence.enabled=false": "Set persistence.enabled=true",
+		"replication=quorum,journal=false":             "needs the journal",
+		"journal=off,config.lock=journal on":           "Remove it from config.lock",
+		"fullnameOverride=a.b":                         "Set fullnameOverride",
+		"image.repository=a:1":                         "Move its tag",
+		"image.tag=":                                   "Set image.tag or image.digest",
+		"image.digest=abc":                             "64 hexadecimal digits",
+		"secret.keys={a}":                              "only to your own Secret",
+		"tls.enabled=true":                             "TLS needs a certificate",
+		"tls.existingSecret=a":                         "Set tls.enabled=true",
+		"tls.clientAuth=require_and_verify":            "Set tls.enabled=true",
+		"config.failbackDelay=soon":                    "Write a duration",
+		"config.lock=peers a:1":                        "Use the value replicas",
+		"config.access=access {":                       "holds only the rules",
+		"persistence.size=1GB":                         "Write a size",
+		"metrics.port=7301":                            "Choose another port",
+		"metrics.prometheusRule.enabled=true":          "Set metrics.podMonitor.enabled=true",
+		"podLabels.caddylock/transport=a":              "Use another label",
 	} {
 		wantRejected(t, want, "--set="+value)
 	}

@@ -4,6 +4,13 @@
 # Change it here and not with "kubectl scale", because the servers must list each other.
 replicas: 3
 
+# What a reply waits for: async, sync or quorum. Empty means async. quorum needs at least 3 replicas
+# and persistence.
+replication: ""
+
+# How a server records its decisions in its volume: on, fsync or off. Empty means on.
+journal: ""
+
 # The image that packaging/Dockerfile builds.
 image:
   repository: caddylock
@@ -41,7 +48,7 @@ config:
   # How long a restarted server stays a standby. It has a new IP address, and the clients' DNS may
   # lag behind.
   failbackDelay: 30s
-  # More lines for the "lock" block, such as "replication sync".
+  # More lines for the "lock" block, such as "max_lease 1h".
   lock: ""
   # The contents of the "access" block. Without rules, every client may use every key.
   access: ""
@@ -55,7 +62,7 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# A volume for each server, which keeps the locks and the token generation while all are stopped.
+# A volume for each server, which keeps its journal, the saved locks and the token generation.
 # Kubernetes does not allow changing these values in an existing StatefulSet.
 persistence:
   enabled: true

@@ -3,6 +3,11 @@
 {{ regexReplaceAll "(?m)^(.)" (trim (last .)) (print (repeat (first .) "\t") "${1}") }}
 {{- end }}
 
+{{/* The journal's mode, or nothing. YAML reads an unquoted on or off as a boolean. */}}
+{{- define "caddylock.journal" }}
+{{- if kindIs "bool" .Values.journal }}{{ ternary "on" "off" .Values.journal }}{{ else }}{{ .Values.journal | default "" }}{{ end }}
+{{- end }}
+
 {{- define "caddylock.caddyfile" -}}
 {{ $tls := .Values.tls -}}
 {
@@ -25,6 +30,12 @@
 		insecure_peers
 		{{- end }}
 		failback_delay {{ .Values.config.failbackDelay }}
+		{{- with .Values.replication }}
+		replication {{ . }}
+		{{- end }}
+		{{- with include "caddylock.journal" . }}
+		journal {{ . }}
+		{{- end }}
 		{{- with .Values.config.lock }}{{ include "caddylock.indent" (list 2 .) }}{{ end }}
 		{{- with .Values.config.access }}
 		access {

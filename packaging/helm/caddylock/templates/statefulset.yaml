@@ -9,7 +9,7 @@ metadata:
 spec:
   serviceName: {{ include "caddylock.name" . }}-nodes
   replicas: {{ .Values.replicas }}
-  # After a full stop, any of the pods may have the saved locks.
+  # After a full stop, any of the pods may have the saved locks. A new quorum needs all of them.
   podManagementPolicy: Parallel
   minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:

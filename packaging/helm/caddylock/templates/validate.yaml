@@ -7,6 +7,23 @@
   {{- fail (printf "replicas is %v, but a cluster has 1 to 16 servers." .Values.replicas) }}
 {{- end }}
 
+{{- $journal := include "caddylock.journal" . }}
+{{- $lock := toString .Values.config.lock }}
+{{- range $option, $value := dict "replication" .Values.replication "journal" $journal }}
+  {{- if and $value (regexMatch (printf "(?m)^\\s*%s\\s" $option) $lock) }}
+    {{- fail (printf "config.lock contains %s, and so do the values. Remove it from config.lock." $option) }}
+  {{- end }}
+{{- end }}
+{{- if or (eq (toString .Values.replication) "quorum") (regexMatch "(?m)^\\s*replication\\s+\"?quorum" $lock) }}
+  {{- if lt (int .Values.replicas) 3 }}
+    {{- fail (printf "replicas is %v, but a quorum needs at least 3 servers to outlive a failure. Raise replicas, or set replication=sync." .Values.replicas) }}
+  {{- else if not .Values.persistence.enabled }}
+    {{- fail "The servers of a quorum must remember their votes. Set persistence.enabled=true." }}
+  {{- else if eq $journal "off" }}
+    {{- fail "A quorum needs the journal. Remove the value journal." }}
+  {{- end }}
+{{- end }}
+
 {{- with .Values.image }}
   {{- if regexMatch "[:@][^/]*$" .repository }}
     {{- fail (printf "image.repository is %q. Move its tag to image.tag, or its digest to image.digest." .repository) }}
