@@ -16,6 +16,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/caddylock/caddylock/replication"
 )
 
 // newApp is an app with default options, outside of Caddy.
@@ -159,6 +161,7 @@ func TestHostRestartsAfterFailedSave(t *testing.T) {
 	reused := newHost()
 	for _, h := range []*host{newHost(), reused, reused, newHost()} {
 		app := newApp(t, h)
+		app.settings.options.Journal = replication.JournalOff
 		must(t, h.add(app))
 		s := dialHost(t, h)
 		s.acquire("k", "3600")
@@ -170,6 +173,22 @@ func TestHostRestartsAfterFailedSave(t *testing.T) {
 			t.Fatalf("stopping with a full disk: %v, want %v", err, errDiskFull)
 		}
 	}
+}
+
+func TestJournalKeepsLocksAfterFailedSave(t *testing.T) {
+	freshDirs(t)
+	h := newHost()
+	app := newApp(t, h)
+	storage := app.settings.storage.(*memoryStorage)
+	must(t, h.add(app))
+	token := dialHost(t, h).acquire("k", "3600")
+	storage.full.Store(true)
+	must(t, h.remove(app))
+
+	storage.full.Store(false)
+	must(t, h.add(app))
+	dialHost(t, h).wantHeld("k", token)
+	must(t, h.remove(app))
 }
 
 func TestHostRecoversFromFailedStarts(t *testing.T) {
