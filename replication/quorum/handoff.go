@@ -51,11 +51,7 @@ func (h *handoffs) deadline() lockcore.Instant {
 
 func (e *Engine) evaluateHandoff() {
 	for _, p := range e.Peers {
-		if e.inSync(p) {
-			p.SyncedSince, p.LastSynced = cmp.Or(p.SyncedSince, e.Now, 1), e.Now
-		} else {
-			p.SyncedSince = 0
-		}
+		e.noteSync(p)
 	}
 	switch h := e.handoffs.current; {
 	case h == nil:
@@ -72,6 +68,18 @@ func (e *Engine) evaluateHandoff() {
 		h.transferred = true
 		e.raft.TransferLeader(h.to.Status.Node)
 	}
+}
+
+// noteSync logs a standby that has caught up, unless it lagged only for a moment.
+func (e *Engine) noteSync(p *roster.Peer) {
+	if !e.inSync(p) {
+		p.SyncedSince = 0
+		return
+	}
+	if p.LastSynced == 0 || e.Now.Since(p.LastSynced) > e.Timeout() {
+		e.Env.Log().Info("a standby is in sync", zap.String("event", "standby-synced"), zap.String("peer", p.Addr))
+	}
+	p.SyncedSince, p.LastSynced = cmp.Or(p.SyncedSince, e.Now, 1), e.Now
 }
 
 // dueSuccessor returns the peer that should be active instead of this node, or nil.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -119,22 +120,26 @@ func startCaddylock(ctx context.Context, s *service) error {
 }
 
 func (s *service) startNode(i int, site string, addrs []string) error {
-	var options, handler, sites string
+	options := "journal " + cmp.Or(s.journal, "on") + "\n"
+	var handler, sites string
 	if len(addrs) > 1 {
 		mode := "async"
-		if s.sync {
+		if s.quorum {
+			mode = "quorum"
+		} else if s.sync {
 			mode = "sync"
 		}
-		options = fmt.Sprintf(clusterOptions, addrs[i], strings.Join(addrs, " "), mode)
+		options += fmt.Sprintf(clusterOptions, addrs[i], strings.Join(addrs, " "), mode)
 	}
 	if s.certificate != nil {
 		handler = "tls"
 		sites = fmt.Sprintf(certificateSite, site, s.certificate.certFile, s.certificate.keyFile)
 	}
-	home := filepath.Join(s.dir, fmt.Sprint("node", i))
-	if err := os.Mkdir(home, 0o700); err != nil {
+	home, err := os.MkdirTemp(cmp.Or(s.dataDir, s.dir), "caddylock")
+	if err != nil {
 		return err
 	}
+	s.data = append(s.data, home)
 	config := filepath.Join(home, "Caddyfile")
 	if err := os.WriteFile(config, fmt.Appendf(nil, caddyfile, options, addrs[i], handler, sites), 0o600); err != nil {
 		return err

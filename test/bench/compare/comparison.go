@@ -50,5 +50,20 @@ func comparisons(cert *certificate) []comparison {
 			{"sync/1x1", "2 synchronous standbys, 1 connection, 1 request in flight", ""},
 			{"sync/8x64", "2 synchronous standbys, 8 connections, 64 requests in flight on each", ""},
 		},
+	}, {
+		kinds: []kind{journalOffKind, caddylockKind, journalFsyncKind, redisWithoutSyncKind, persistentRedisKind, redisWithSyncKind},
+		scenarios: []scenario{
+			{"journal/1x1", "With a journal, 1 connection, 1 request in flight", ""},
+			{"journal/64x1", "With a journal, 64 connections, 1 request in flight on each", ""},
+			{"journal/8x64", "With a journal, 8 connections, 64 requests in flight on each", ""},
+		},
+	}, {
+		setting: setting{standbys: 2, sync: true},
+		kinds:   []kind{quorumKind, quorumInMemoryKind, caddylockKind, etcdKind},
+		scenarios: []scenario{
+			{"quorum/1x1", "A quorum of 3 beside sync, 1 connection, 1 request in flight", ""},
+			{"quorum/64x1", "A quorum of 3 beside sync, 64 connections, 1 request in flight on each", ""},
+			{"quorum/8x64", "A quorum of 3 beside sync, 8 connections, 64 requests in flight on each", ""},
+		},
 	}}
 }

@@ -17,6 +17,10 @@
 //	tls/64x1, tls/8x64            with TLS 1.3
 //	async/1x1, async/8x64         with two asynchronous standbys
 //	sync/1x1, sync/8x64           with two synchronous standbys
+//	journal/1x1, journal/64x1, journal/8x64
+//	                              the settings of the journal, and of Redis's append-only file
+//	quorum/1x1, quorum/64x1, quorum/8x64
+//	                              replication quorum on the disk and on a tmpfs, sync, and etcd
 //	grow/connections, grow/waiters, grow/locks, grow/bytes, grow/cores
 //	                              the cost of a pair as one parameter grows
 //	tail                          latency percentiles at a fixed rate
@@ -40,7 +44,7 @@
 //
 //   - caddylock's client has its default options, including automatic renewal.
 //   - bsm/redislock runs on go-redis with a connection for every caller, and again with go-redis's
-//     experimental AutoPipeline. Redis has no persistence, like a single caddylock node.
+//     experimental AutoPipeline. Redis has no persistence, while caddylock has its default journal.
 //   - etcd's concurrency.Mutex uses one session. etcd always writes to disk before it replies, which
 //     accounts for most of its time.
 //

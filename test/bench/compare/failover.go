@@ -30,6 +30,7 @@ type disruption func(ctx context.Context, s *service) error
 func clusters() []cluster {
 	return []cluster{
 		{library{caddylockKind, caddylockClient}, stopActive},
+		{library{quorumKind, caddylockClient}, stopActive},
 		{library{sentinelKind, sentinelClient}, sentinelFailover},
 		{library{etcdKind, etcdMutexes}, stopActive},
 	}

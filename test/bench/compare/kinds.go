@@ -45,7 +45,13 @@ var (
 	}
 	persistentRedisKind = kind{
 		name: "Redis, appendfsync everysec", color: color.RGBA{0xd9, 0x7a, 0x06, 0xff},
-		program: redisProgram, debian: "redis-server", start: startPersistentRedis,
+		program: redisProgram, debian: "redis-server", start: startPersistentRedis("everysec"),
+	}
+	redisWithoutSyncKind = kind{
+		name: "Redis, appendfsync no", program: redisProgram, debian: "redis-server", start: startPersistentRedis("no"),
+	}
+	redisWithSyncKind = kind{
+		name: "Redis, appendfsync always", program: redisProgram, debian: "redis-server", start: startPersistentRedis("always"),
 	}
 	sentinelKind = kind{
 		name: "Redis Sentinel", program: redisProgram, debian: "redis-server", start: startRedisWithSentinels,
@@ -55,6 +61,22 @@ var (
 		program: etcdProgram, debian: "etcd-server", start: startEtcd,
 	}
 )
+
+// The other configurations of caddylock.
+var (
+	journalOffKind   = caddylockWith("journal off", func(s *service) { s.journal = "off" })
+	journalFsyncKind = caddylockWith("journal fsync", func(s *service) { s.journal = "fsync" })
+	quorumKind       = caddylockWith("quorum", func(s *service) { s.quorum = true })
+	// The data of quorumInMemoryKind is on a tmpfs, where fdatasync costs nothing.
+	quorumInMemoryKind = caddylockWith("quorum on tmpfs", func(s *service) { s.quorum, s.dataDir = true, "/dev/shm" })
+)
+
+func caddylockWith(name string, configure func(*service)) kind {
+	return kind{name: caddylockKind.name + ", " + name, start: func(ctx context.Context, s *service) error {
+		configure(s)
+		return startCaddylock(ctx, s)
+	}}
+}
 
 // closestWorkload returns w, or the closest workload that the kind supports.
 func (k kind) closestWorkload(w load.Workload) load.Workload {

@@ -32,7 +32,7 @@ var rowOfCaddylock = regexp.MustCompile(`(?m)^\| ` + caddylockKind.name + ` +\|`
 func TestEverythingIsMeasured(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{
-		"library/1", "library/64", "1x1", "8x64", "contended64", "tls/8x64", "async/8x64", "sync/8x64",
+		"library/1", "library/64", "1x1", "8x64", "contended64", "tls/8x64", "async/8x64", "sync/8x64", "journal/8x64", "quorum/8x64",
 		"grow/connections", "grow/waiters", "grow/locks", "grow/bytes", "grow/cores", "tail", "held", "crash", "handoff",
 	} {
 		t.Run(name, func(t *testing.T) {

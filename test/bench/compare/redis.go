@@ -17,14 +17,16 @@ import (
 
 const redisProgram = "redis-server"
 
-// startRedis starts Redis without persistence, which matches a single caddylock node.
+// startRedis starts Redis without persistence, which is its fastest setting.
 func startRedis(ctx context.Context, s *service) error {
 	return startRedisWith(ctx, s, "--save", "", "--appendonly", "no")
 }
 
-// startPersistentRedis starts Redis with an append-only file that is synced every second.
-func startPersistentRedis(ctx context.Context, s *service) error {
-	return startRedisWith(ctx, s, "--save", "", "--appendonly", "yes", "--appendfsync", "everysec")
+// startPersistentRedis starts Redis with an append-only file and the given value of appendfsync.
+func startPersistentRedis(fsync string) func(context.Context, *service) error {
+	return func(ctx context.Context, s *service) error {
+		return startRedisWith(ctx, s, "--save", "", "--appendonly", "yes", "--appendfsync", fsync)
+	}
 }
 
 func startRedisWith(ctx context.Context, s *service, options ...string) error {

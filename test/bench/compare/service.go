@@ -38,6 +38,9 @@ type dialer func(ctx context.Context, w load.Workload) (net.Conn, error)
 type service struct {
 	setting
 	dir string
+	// journal and quorum configure caddylock. dataDir replaces dir as the parent of its data.
+	journal, dataDir string
+	quorum           bool
 	// cpuList is the argument for taskset, or "" for all cores.
 	cpuList string
 	// addrs holds the addresses that clients connect to.
@@ -47,6 +50,8 @@ type service struct {
 	dial      dialer
 	// readGrant is for load.Config.
 	readGrant func(text []byte) (token []byte, ok bool)
+	// data holds the nodes' data directories.
+	data []string
 	// closers close the service's clients.
 	closers []func()
 }
@@ -94,6 +99,9 @@ func (s *service) close() {
 	}
 	for _, p := range s.processes {
 		p.kill()
+	}
+	for _, dir := range s.data {
+		_ = os.RemoveAll(dir)
 	}
 }
 
