@@ -64,8 +64,8 @@ type Engine struct {
 	probing bool
 
 	// unsettled reports whether evaluate must run for the current event.
-	unsettled bool
-	alarm     env.Alarm
+	unsettled         bool
+	alarm, roundAlarm env.Alarm
 	// lastTick and lastWall are the clock readings from which a pause is measured.
 	lastTick, nextRaftTick lockcore.Instant
 	lastWall               time.Time
@@ -84,7 +84,7 @@ type Engine struct {
 // New returns an engine that needs Restore or Begin, and then Start.
 func New(p Parts) *Engine {
 	e := &Engine{Parts: p, Roster: roster.Roster{Options: p.Env.Options}}
-	e.alarm.Func = e.tick
+	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush
 	e.Log = raftlog.New(raftlog.Parts{
 		Env: p.Env, Shards: p.Shards, Batcher: &e.batcher, Dir: p.Dir, Budget: p.Budget, Mutex: &e.mu, Listener: logListener{e},
 	})
@@ -109,7 +109,7 @@ func (e *Engine) newRaft() {
 // the engine is running.
 func (e *Engine) handle(event func()) (running bool) {
 	e.mu.Lock()
-	defer e.mu.Unlock()
+	defer e.Log.Unlock()
 	if !e.running {
 		return false
 	}

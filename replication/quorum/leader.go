@@ -17,12 +17,23 @@ import (
 // from the last committed instant, so a failover can lengthen a lease by this much more.
 const timeStep = time.Second
 
+// Above smallRound concurrent requests, a round waits up to roundDelay for most of them. Its messages
+// and syncs cost more than a hundred decisions.
+const (
+	smallRound = 128
+	roundDelay = time.Millisecond
+)
+
 // leadership is the time in which this node's tables run ahead of the log.
 type leadership struct {
 	term uint64
 	// serving reports whether the first round is committed, and with it the generation.
 	serving bool
 	round   round
+	// expected estimates the number of concurrent requests. The next round waits for them until
+	// delayedUntil, which is 0 unless it does.
+	expected     int
+	delayedUntil lockcore.Instant
 	// lastRoundAt is when the last round began.
 	lastRoundAt lockcore.Instant
 	// appliedAtTick and appliedAtLastTick are the applied index at the last two ticks. A follower is
@@ -34,7 +45,8 @@ type leadership struct {
 
 // round is the round in flight.
 type round struct {
-	number uint64
+	number   uint64
+	requests int
 	// uncommitted counts its batches that are not applied yet. It is 0 between two rounds.
 	uncommitted int
 	// doubted reports whether the process was paused meanwhile. The followers' answers may then be
@@ -65,11 +77,11 @@ func (e *Engine) Flush() {
 // proposeRound reports whether it has begun a round.
 func (e *Engine) proposeRound() bool {
 	l := e.lead
-	if l == nil || l.round.uncommitted > 0 || e.handoffs.transferring() || !e.batcher.Due() {
+	if l == nil || l.round.uncommitted > 0 || e.handoffs.transferring() || !e.batcher.Due() || e.delaysRound() {
 		return false
 	}
 	e.roundInFlight.Store(true)
-	l.round, l.lastRoundAt = round{}, e.Now
+	l.round, l.lastRoundAt, l.delayedUntil = round{requests: e.batcher.Requests()}, e.Now, 0
 	var err error
 	l.round.number = e.batcher.Take(func() (lockcore.Instant, uint64) {
 		return e.Shards.Time(e.Env.Now()), e.Shards.Tokens.Generation()
@@ -84,6 +96,19 @@ func (e *Engine) proposeRound() bool {
 	return true
 }
 
+// delaysRound reports whether the round should wait for more requests.
+func (e *Engine) delaysRound() bool {
+	l := e.lead
+	if l.expected <= smallRound || e.batcher.Requests() >= l.expected/4*3 {
+		return false
+	}
+	if l.delayedUntil == 0 {
+		l.delayedUntil = e.Now.Add(roundDelay)
+		e.Env.SetAlarm(&e.roundAlarm, roundDelay)
+	}
+	return e.Now < l.delayedUntil
+}
+
 // batchCommitted counts one of this leader's batches.
 func (e *Engine) batchCommitted() {
 	l := e.lead
@@ -91,6 +116,7 @@ func (e *Engine) batchCommitted() {
 		return
 	}
 	e.roundInFlight.Store(false)
+	l.expected = l.round.requests + e.batcher.Requests()
 	e.unsettled = e.unsettled || e.State.Mode() != service.Deciding || e.stopping
 	if l.round.doubted {
 		e.batcher.RequestRound()

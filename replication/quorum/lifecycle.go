@@ -140,6 +140,7 @@ func (e *Engine) halt() {
 	if e.running {
 		e.running = false
 		e.alarm.Stop()
+		e.roundAlarm.Stop()
 		e.Log.Close()
 		e.signalChange()
 	}
@@ -152,5 +153,5 @@ func (e *Engine) CloseLinks() { e.transport.Close() }
 func (e *Engine) CheckStopped() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return errors.Join(env.CheckNone("links", cluster.CountNetworkLinks(&e.linksByConn)), e.alarm.CheckStopped())
+	return errors.Join(env.CheckNone("links", cluster.CountNetworkLinks(&e.linksByConn)), e.alarm.CheckStopped(), e.roundAlarm.CheckStopped())
 }

@@ -20,10 +20,14 @@ type Batcher struct {
 	// round numbers the round that is being collected. due reports whether anything waits for it.
 	round uint64
 	due   bool
+	// calls counts the calls of Record that wait for it.
+	calls int
 	// batches has at least one element while the tables lead. The last one is open.
 	batches []batch
 	// decisions counts the decisions since the founding, including those that are not committed.
 	decisions uint64
+	// spare belongs to Take, whose calls must not overlap.
+	spare []byte
 }
 
 type batch struct {
@@ -47,7 +51,10 @@ func (b *Batcher) Record(effects []lockcore.Effect) (round uint64, waits bool) {
 		b.decisions += uint64(added)
 		waits = waits || added > 0 || slices.ContainsFunc(part, func(e lockcore.Effect) bool { return e.Conn != nil })
 	}
-	b.due = b.due || waits
+	if waits {
+		b.due = true
+		b.calls++
+	}
 	return b.round, waits
 }
 
@@ -64,6 +71,13 @@ func (b *Batcher) Due() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.due
+}
+
+// Requests returns about how many requests wait for the current round.
+func (b *Batcher) Requests() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.calls
 }
 
 // Round returns the number of the current round.
@@ -85,14 +99,15 @@ func (b *Batcher) SkipTo(round uint64) {
 func (b *Batcher) Take(stamp func() (at lockcore.Instant, generation uint64), propose func(data []byte)) (round uint64) {
 	b.mu.Lock()
 	taken := b.batches
-	round, b.round, b.due = b.round, b.round+1, false
-	b.batches = []batch{{data: make([]byte, headSize, min(maxBatch, len(taken[0].data)*3/2+128))}}
+	round, b.round, b.due, b.calls = b.round, b.round+1, false, 0
+	b.batches = []batch{{data: append(b.spare[:0], make([]byte, headSize)...)}}
 	b.mu.Unlock()
 	at, generation := stamp()
 	for _, one := range taken {
 		putHead(one.data, kindBatch, uint64(at), generation, one.decisions)
 		propose(one.data)
 	}
+	b.spare = taken[0].data
 	return round
 }
 

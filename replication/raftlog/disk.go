@@ -17,6 +17,8 @@ import (
 const (
 	// retryInterval is the pause after a failed access to the journal.
 	retryInterval = time.Second
+	// quickWrite is the time up to which a write and its sync cost about as much as waking a goroutine.
+	quickWrite = 50 * time.Microsecond
 	// maxIdleRecord is the largest buffer that is kept for the next write.
 	maxIdleRecord = 1 << 20
 )
@@ -39,6 +41,11 @@ type disk struct {
 	writing  bool
 	// writingSince is the start of the write under way.
 	writingSince lockcore.Instant
+
+	// quick reports whether the last write took at most quickWrite. The next one then waits in
+	// quickWork for the goroutine that caused it.
+	quick     bool
+	quickWork func()
 
 	// needsRewrite reports whether appending to the journal would not give the log in memory.
 	needsRewrite bool
@@ -90,7 +97,9 @@ func (l *Log) writePending(compacts bool) {
 	if compacts {
 		job = l.newSnapshotJob()
 	}
-	l.write(func() error {
+	var took time.Duration
+	run := l.newWrite(func() error {
+		defer func(began lockcore.Instant) { took = l.Env.Now().Since(began) }(l.Env.Now())
 		err := l.files.Append(record)
 		if err == nil {
 			err = l.files.Sync()
@@ -100,7 +109,7 @@ func (l *Log) writePending(compacts bool) {
 		}
 		return err
 	}, func() {
-		if cap(record) <= maxIdleRecord {
+		if l.quick = took <= quickWrite && !l.Env.Simulated; cap(record) <= maxIdleRecord {
 			l.spare = record
 		}
 		l.respond(&l.inFlight)
@@ -108,6 +117,25 @@ func (l *Log) writePending(compacts bool) {
 			l.addShards(job)
 		}
 	})
+	if l.quick && !compacts {
+		l.quickWork = run
+	} else {
+		l.Env.GoToDisk(run)
+	}
+}
+
+// Unlock releases the mutex, and then does the write that is too quick for a goroutine of its own.
+// Use it after Flush.
+func (l *Log) Unlock() {
+	run := l.takeQuickWork()
+	if l.Mutex.Unlock(); run != nil {
+		run()
+	}
+}
+
+func (l *Log) takeQuickWork() (run func()) {
+	run, l.quickWork = l.quickWork, nil
+	return run
 }
 
 func (l *Log) respond(responses *[]*pb.Message) {
@@ -118,9 +146,11 @@ func (l *Log) respond(responses *[]*pb.Message) {
 }
 
 // write runs work with the files in the background. It calls done under the mutex if that succeeds.
-func (l *Log) write(work func() error, done func()) {
+func (l *Log) write(work func() error, done func()) { l.Env.GoToDisk(l.newWrite(work, done)) }
+
+func (l *Log) newWrite(work func() error, done func()) (run func()) {
 	l.writing, l.writingSince = true, l.Env.Now()
-	l.inBackground(work, func(err error) {
+	return l.newWork(work, func(err error) {
 		l.writing, l.size = false, l.files.Size()+l.Budget.SnapshotBytes()
 		if err != nil {
 			l.fail(err)
@@ -131,7 +161,12 @@ func (l *Log) write(work func() error, done func()) {
 }
 
 func (l *Log) inBackground(work func() error, done func(error)) {
-	l.Env.GoToDisk(func() {
+	l.Env.GoToDisk(l.newWork(work, done))
+}
+
+// newWork returns a function that runs work without the mutex, and done with it.
+func (l *Log) newWork(work func() error, done func(error)) (run func()) {
+	return func() {
 		l.ioMu.RLock()
 		var err error
 		if !l.closed {
@@ -140,11 +175,15 @@ func (l *Log) inBackground(work func() error, done func(error)) {
 		l.ioMu.RUnlock()
 		l.Mutex.Lock()
 		defer l.Mutex.Unlock()
-		if !l.closed {
-			done(err)
-			l.Listener.Progressed()
+		if l.closed {
+			return
 		}
-	})
+		done(err)
+		l.Listener.Progressed()
+		if next := l.takeQuickWork(); next != nil {
+			l.Env.GoToDisk(next) // The caller has other work, and a busy log would never let it return.
+		}
+	}
 }
 
 // fail holds all responses back until a rewrite has succeeded. After a failed sync, the content of
