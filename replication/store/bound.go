@@ -55,7 +55,7 @@ func (s *Store) writeBound(ctx context.Context, bound uint64) error {
 	}
 	s.lastErr.Store(&err)
 	if err != nil {
-		s.env.RepeatLog().Warn("cannot write the data directory: locks will not survive a restart", zap.String("event", "generation-not-stored"), zap.Error(err))
+		s.env.RepeatLog().Warn("cannot write the data directory: only the journal can keep the locks over a restart", zap.String("event", "generation-not-stored"), zap.Error(err))
 	}
 	return err
 }
