@@ -29,7 +29,7 @@ var dependencies = map[string][]string{
 	"client/locktest":        append([]string{"client"}, server...),
 	"client/fence":           nil,
 	"replication":            server,
-	"replication/sim":        server,
+	"replication/sim":        append([]string{"test/memdisk"}, server...),
 	"replication/access":     nil,
 	"replication/arrivals":   nil,
 	"replication/journal":    nil,

@@ -63,7 +63,7 @@ func (p *Peer) ClaimsActive() bool {
 	return p.Heartbeat.Role == role.Active || p.Heartbeat.Role == role.HandingOff
 }
 
-// OwnStatus goes with every heartbeat. The JSON names are part of the peer protocol.
+// Status goes with every heartbeat. The JSON names are part of the peer protocol.
 type Status struct {
 	Cluster uint64 `json:"Cluster"`
 	Node    uint64 `json:"Node"`
