@@ -24,6 +24,7 @@ var (
 	flagSeed     = flag.Uint64("chaos.seed", 0, "run only the round with this seed")
 	flagFrom     = flag.Uint64("chaos.from", 1, "the first seed")
 	flagClock    = flag.Bool("chaos.clock", false, "also shift wall clocks, with a patched caddy")
+	flagQuorum   = flag.Bool("chaos.quorum", false, "run every round with replication quorum")
 	flagMutant   = flag.String("chaos.mutant", "", "build caddy with the mutant of replication/mutants whose title contains this text")
 	flagLoopback = flag.Bool("chaos.loopback", false, "run on the loopback, without the faults that need network namespaces")
 )
@@ -65,16 +66,18 @@ func TestChaos(t *testing.T) {
 	} else if *flagClock {
 		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("testdata", "clock.txt"), ""))
 	}
-	bed := newTestbed(t, network)
-	first := bed.idleUsage()
+	beds := make(map[int]*testbed) // by size
 	found := newFindings()
 	for seed, began := *flagFrom, time.Now(); ; seed++ {
 		if *flagSeed != 0 {
 			seed = *flagSeed
 		}
-		p := newPlan(seed, possible)
+		p := newPlan(seed, possible, *flagQuorum)
 		t.Log(p)
-		if err := bed.round(p, found); err != nil {
+		if beds[p.size] == nil {
+			beds[p.size] = newTestbed(t, network, p.size, p.replication)
+		}
+		if err := beds[p.size].round(p, found); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 		if found.rounds%summaryEvery == 0 {
@@ -84,7 +87,9 @@ func TestChaos(t *testing.T) {
 			break
 		}
 	}
-	bed.awaitIdle(first)
+	for _, bed := range beds {
+		bed.awaitIdle()
+	}
 	t.Log(found)
 }
 

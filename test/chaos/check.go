@@ -8,10 +8,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/caddylock/caddylock/test/workload"
 )
 
-// check checks the history of a round. recovered is when the cluster was back in sync.
-func (c *callers) check(h harm, recovered instant, found *findings) error {
+// check checks the history of a round. recovered is when the cluster was back in sync, and seen
+// holds the tokens of its earlier rounds.
+func (c *callers) check(h harm, recovered instant, seen workload.Tokens, found *findings) error {
 	if len(c.failed) > 0 {
 		return fmt.Errorf("%d calls failed, the first: %w", len(c.failed), c.failed[0])
 	}
@@ -29,7 +32,7 @@ func (c *callers) check(h harm, recovered instant, found *findings) error {
 	orderedPairs, fifoErr := c.traffic.checkFIFO()
 	found.orderedPairs += orderedPairs
 	if err := cmp.Or(
-		c.checkUpdates(), checkUnique(found.tokens, all), fifoErr, c.traffic.checkRenewals(all),
+		c.checkUpdates(), checkUnique(seen, all), fifoErr, c.traffic.checkRenewals(all),
 		checkTokens(h, recovered, all), found.checkLosses(h, all),
 	); err != nil {
 		return err
@@ -60,7 +63,7 @@ func checkTokens(h harm, recovered instant, all []*attempt) error {
 // checkKey checks that a key keeps its limits across terms, or within each term if grants may
 // have been lost.
 func checkKey(h harm, attempts []*attempt) error {
-	if h == harmless {
+	if h.keepsGrants() {
 		return checkHolders(attempts)
 	}
 	for _, term := range byTerm(attempts) {
@@ -71,7 +74,8 @@ func checkKey(h harm, attempts []*attempt) error {
 	return nil
 }
 
-// checkLosses counts lost locks. A harmless round must have none.
+// checkLosses counts lost locks. A harmless round must have none. If the round keeps grants, a
+// lock may be lost only after its lease has ended.
 func (f *findings) checkLosses(h harm, all []*attempt) error {
 	for _, a := range all {
 		if (a.outcome != lost || a.overruns) && !a.unanswered {
@@ -81,16 +85,19 @@ func (f *findings) checkLosses(h harm, all []*attempt) error {
 		if h == harmless {
 			return fmt.Errorf("a lock or its release was lost: %s", a)
 		}
+		if h.keepsGrants() && a.outcome == lost && a.releaseEnd < a.deadline {
+			return fmt.Errorf("a lock was lost before its lease ended: %s", a)
+		}
 	}
 	return nil
 }
 
 // checkOverlaps records for how long a key had too many holders. An overlap is a violation in a
-// harmless round, between locks acquired after the recovery, and more than a lease after it.
+// round that keeps grants, between locks acquired after the recovery, and more than a lease after it.
 func (f *findings) checkOverlaps(h harm, recovered instant, attempts []*attempt) error {
 	for _, o := range overlaps(attempts) {
 		f.longestOverlap[h] = max(f.longestOverlap[h], o.duration)
-		if h == harmless || o.first.acquireStart > recovered || o.second.heldFrom+o.duration > recovered+defaultLease {
+		if h.keepsGrants() || o.first.acquireStart > recovered || o.second.heldFrom+o.duration > recovered+defaultLease {
 			return errors.New(o.String())
 		}
 	}

@@ -108,8 +108,8 @@ func TestCheckLossWhileAcquiring(t *testing.T) {
 	t.Parallel()
 	c := &callers{traffic: newTraffic(nil)}
 	c.lostWhileAcquiring.Add(1)
-	wantViolation(t, "without a fault", c.check(harmless, 0, newFindings()), true)
-	wantViolation(t, "after a crash", c.check(losesGrants, 0, newFindings()), false)
+	wantViolation(t, "without a fault", c.check(harmless, 0, nil, newFindings()), true)
+	wantViolation(t, "after a crash", c.check(losesGrants, 0, nil, newFindings()), false)
 }
 
 func TestCheckTokenOrder(t *testing.T) {
@@ -285,7 +285,7 @@ func TestProcessGrowthIsDetected(t *testing.T) {
 func TestPlanIsDeterministic(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
-		if a, b := newPlan(seed, faults).String(), newPlan(seed, faults).String(); a != b {
+		if a, b := newPlan(seed, faults, false).String(), newPlan(seed, faults, false).String(); a != b {
 			t.Fatalf("one seed gave two plans:\n%s\n%s", a, b)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // faults lists all faults. Changing their order changes the plan of every seed.
-var faults = slices.Concat(processFaults, networkFaults, machineFaults, configurationFaults, clientFaults)
+var faults = slices.Concat(processFaults, networkFaults, machineFaults, configurationFaults, clientFaults, quorumFaults)
 
 const (
 	moment = 100 * time.Millisecond
@@ -28,7 +28,7 @@ var processFaults = []*fault{
 	{name: "the active node is killed", harm: harmlessInSync, longest: 3 * second, begin: kill((*testbed).active)},
 	{name: "a standby is killed", harm: harmlessAlone, longest: 3 * second, begin: kill((*testbed).standby)},
 	{name: "the active node and a standby are killed", harm: losesGrants, longest: 3 * second, begin: kill((*testbed).active, (*testbed).standby)},
-	{name: "all nodes are killed", harm: losesGrants, longest: 2 * second, begin: kill((*testbed).active, (*testbed).standby, (*testbed).standby)},
+	{name: "all nodes are killed", harm: losesGrants, longest: 2 * second, begin: killAll},
 	{name: "a node is killed while it hands off", harm: losesGrants, longest: 2 * second, begin: killInHandoff((*testbed).active)},
 	{name: "a node is killed while the active one hands off", harm: losesGrants, longest: 2 * second, begin: killInHandoff((*testbed).standby)},
 	{name: "the active node is paused for less than a lease", harm: twoActives, shortest: moment, longest: 4 * second, begin: pause((*testbed).active)},
@@ -80,6 +80,18 @@ func kill(pickers ...nodePicker) injector {
 		}
 		return func() { startStopped(killed) }
 	}
+}
+
+func killAll(bed *testbed, _ *rand.Rand) (end func()) { return killNodes(bed.cluster.Nodes) }
+
+// killNodes kills the nodes that are running, and starts all of them when the fault ends.
+func killNodes(nodes []*clustertest.Node) (end func()) {
+	for _, n := range nodes {
+		if n.Running() {
+			n.Kill()
+		}
+	}
+	return func() { startStopped(nodes) }
 }
 
 func startStopped(nodes []*clustertest.Node) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strconv"
 	"time"
 
@@ -23,8 +22,9 @@ var machineFaults = []*fault{
 
 // fillDisk writes to a node's disk until it is full.
 func fillDisk(bed *testbed, r *rand.Rand) (end func()) {
-	ballast := filepath.Join(bed.randomNode(r).DataDir(), "ballast")
-	file, err := os.Create(ballast)
+	const ballast = "ballast"
+	disk := bed.disks[bed.randomNode(r)]
+	file, err := disk.Create(ballast)
 	if err != nil {
 		bed.tb.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func fillDisk(bed *testbed, r *rand.Rand) (end func()) {
 	if !errors.Is(err, unix.ENOSPC) {
 		bed.tb.Fatal(err)
 	}
-	return func() { _ = os.Remove(ballast) }
+	return func() { _ = disk.Remove(ballast) }
 }
 
 // remountReadOnly covers a node's disk with a read-only view of itself. The kernel refuses to remount

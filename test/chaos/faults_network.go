@@ -73,7 +73,7 @@ func block(routes []route) (end func()) {
 func splitNetwork(bed *testbed, r *rand.Rand) (end func()) {
 	nodes, clients := bed.nodeHosts(), bed.clients[:]
 	r.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	return block(bothWays(slices.Concat(nodes[:1], clients[:1]), slices.Concat(nodes[1:], clients[1:])))
+	return block(bothWays(slices.Concat(nodes[:bed.minority()], clients[:1]), slices.Concat(nodes[bed.minority():], clients[1:])))
 }
 
 // flap repeatedly isolates a node and reconnects it.

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/caddylock/caddylock/test/workload"
 )
 
 // findings accumulates the results of all rounds.
@@ -22,7 +20,8 @@ type findings struct {
 	// beside counts the shared locks that joined other holders, and filled those that took the last
 	// place. together counts the keys that AcquireAll acquired.
 	beside, filled, together int
-	faults                   map[string]int
+	// faults counts the faults by name, and clusters the rounds by size and mode.
+	faults, clusters map[string]int
 	// lost counts the locks that ended before their release. longestOverlap is the longest time
 	// for which a key had too many holders. Both are indexed by the harm of the round.
 	lost           [twoActives + 1]int
@@ -31,16 +30,16 @@ type findings struct {
 	// served every client.
 	recovery time.Duration
 	// idle is the longest time that the nodes took to free their clients' resources.
-	idle   time.Duration
-	tokens workload.Tokens
+	idle time.Duration
 }
 
 func newFindings() *findings {
-	return &findings{faults: make(map[string]int), tokens: make(workload.Tokens)}
+	return &findings{faults: make(map[string]int), clusters: make(map[string]int)}
 }
 
 func (f *findings) count(p *plan, c *callers) {
 	f.rounds++
+	f.clusters[fmt.Sprintf("%d nodes, %s", p.size, p.replication)]++
 	f.calls += len(c.attempts)
 	for _, a := range p.faults {
 		f.faults[a.name]++
@@ -70,14 +69,18 @@ func (f *findings) String() string {
 	fmt.Fprintf(&b, "after the faults the cluster was in sync and served every client within %s\n\n", f.recovery.Round(time.Millisecond))
 	fmt.Fprintf(&b, "after a round the nodes were idle within %s\n\n", f.idle.Round(time.Millisecond))
 	if f.stalled > 0 {
-		fmt.Fprintf(&b, "%d rounds were checked as if two nodes were active, because the machine starved a node of CPU\n\n", f.stalled)
+		fmt.Fprintf(&b, "%d rounds were checked as if a node had been paused, because it logged a pause\n\n", f.stalled)
 	}
-	b.WriteString("| fault | times |\n|---|---|\n")
+	b.WriteString("| cluster | rounds |\n|---|---|\n")
+	for _, name := range slices.Sorted(maps.Keys(f.clusters)) {
+		fmt.Fprintf(&b, "| %s | %d |\n", name, f.clusters[name])
+	}
+	b.WriteString("\n| fault | times |\n|---|---|\n")
 	for _, name := range slices.Sorted(maps.Keys(f.faults)) {
 		fmt.Fprintf(&b, "| %s | %d |\n", name, f.faults[name])
 	}
 	b.WriteString("\n| worst allowed effect | locks lost | longest time with too many holders of a key |\n|---|---|---|\n")
-	for h, name := range []string{harmless: "none", losesGrants: "recent grants lost", twoActives: "two active nodes"} {
+	for h, name := range []string{harmless: "none", expiresLeases: "leases not renewed in time", losesGrants: "recent grants lost", twoActives: "two active nodes"} {
 		if name == "" {
 			continue
 		}

@@ -19,13 +19,19 @@ const (
 	harmless harm = iota
 	// A harmlessAlone fault loses no lock unless it overlaps another fault.
 	harmlessAlone
-	// A harmlessInSync fault is harmlessAlone, but only with "replication sync".
+	// A harmlessInSync fault is harmlessAlone, but not with "replication async".
 	harmlessInSync
+	// An expiresLeases fault may keep a holder from renewing its lease. No fault does more harm to a
+	// quorum.
+	expiresLeases
 	// A losesGrants fault may lose the most recent grants.
 	losesGrants
 	// A twoActives fault may leave two nodes active at once.
 	twoActives
 )
+
+// keepsGrants reports whether every lease stays valid until its end, whichever node is active.
+func (h harm) keepsGrants() bool { return h <= expiresLeases }
 
 // fault is a failure or an operator's action.
 type fault struct {
@@ -37,8 +43,11 @@ type fault struct {
 	planned bool
 	// needsNamespaces reports whether the fault is impossible with -chaos.loopback.
 	needsNamespaces bool
-	// A round never combines shiftsClock with breaksDisk. It is a known limit that tokens go back
-	// if the clock is set back while the disk cannot be written.
+	// quorumOnly reports whether the fault is for quorum rounds, and once whether a round may have
+	// it only once.
+	quorumOnly, once bool
+	// Only a quorum round combines shiftsClock with breaksDisk. It is a known limit of the other
+	// modes that tokens go back if the clock is set back while the disk cannot be written.
 	shiftsClock, breaksDisk bool
 	begin                   injector
 }
@@ -56,10 +65,13 @@ type scheduledFault struct {
 // plan is the schedule of one round.
 type plan struct {
 	seed uint64
+	// replication is the mode of the cluster, and size the number of its nodes.
+	replication string
+	size        int
 	// If oneByOne is set, the cluster gets back in sync before each fault. Otherwise faults
 	// overlap.
-	oneByOne, sync bool
-	faults         []scheduledFault
+	oneByOne bool
+	faults   []scheduledFault
 }
 
 const (
@@ -67,22 +79,26 @@ const (
 	window = 8 * time.Second
 	// minFaults and maxFaults bound the number of faults in a round.
 	minFaults, maxFaults = 2, 5
+	// One in quorumEvery seeds is a quorum round.
+	quorumEvery = 3
 )
 
-// newPlan derives a plan from a seed, deterministically.
-func newPlan(seed uint64, faults []*fault) *plan {
+// newPlan derives a plan from a seed, deterministically. The mode and the size take turns, so that
+// a short run has them all.
+func newPlan(seed uint64, faults []*fault, onlyQuorum bool) *plan {
 	r := rand.New(rand.NewPCG(seed, 0))
-	p := &plan{seed: seed, oneByOne: r.IntN(5) < 2, sync: r.IntN(2) == 0}
-	var possible []*fault
-	for _, f := range faults {
-		if p.oneByOne && (f.harm <= harmlessAlone || f.harm == harmlessInSync && p.sync) || !p.oneByOne && !f.planned {
-			possible = append(possible, f)
-		}
+	p := &plan{seed: seed, size: 3, oneByOne: r.IntN(5) < 2, replication: []string{"sync", "async"}[r.IntN(2)]}
+	if onlyQuorum || seed%quorumEvery == quorumEvery-1 {
+		p.replication, p.size = "quorum", []int{3, 5}[seed%2]
 	}
 	clock := r.IntN(2) == 0
-	possible = slices.DeleteFunc(possible, func(f *fault) bool { return f.shiftsClock && !clock || f.breaksDisk && clock })
+	possible := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool { return !p.allows(f, clock) })
 	for range minFaults + r.IntN(maxFaults-minFaults+1) {
-		f := possible[r.IntN(len(possible))]
+		i := r.IntN(len(possible))
+		f := possible[i]
+		if f.once {
+			possible = slices.Delete(possible, i, i+1)
+		}
 		p.faults = append(p.faults, scheduledFault{
 			fault: f, at: time.Duration(r.Int64N(int64(window))), seed: r.Uint64(),
 			duration: f.shortest + time.Duration(r.Int64N(int64(f.longest-f.shortest)+1)),
@@ -91,10 +107,34 @@ func newPlan(seed uint64, faults []*fault) *plan {
 	return p
 }
 
-// harm returns the worst effect of the whole plan: harmless, losesGrants or twoActives.
+func (p *plan) quorum() bool { return p.replication == "quorum" }
+
+// allows reports whether the round may have a fault. clock chooses between clock and disk faults.
+func (p *plan) allows(f *fault, clock bool) bool {
+	switch {
+	case !p.quorum() && (f.quorumOnly || f.shiftsClock && !clock || f.breaksDisk && clock):
+		return false
+	case p.oneByOne:
+		return f.harm <= harmlessAlone || f.harm == harmlessInSync && p.replication != "async"
+	}
+	return !f.planned
+}
+
+// worstHarm returns the effect that no fault may exceed in the plan's mode.
+func (p *plan) worstHarm() harm {
+	if p.quorum() {
+		return expiresLeases
+	}
+	return twoActives
+}
+
+// harm returns the worst effect of the whole plan: harmless, expiresLeases, losesGrants or twoActives.
 func (p *plan) harm() harm {
 	if p.oneByOne {
 		return harmless
+	}
+	if p.quorum() {
+		return p.worstHarm() // Even disk faults stop the service if they overlap.
 	}
 	worst := harmless
 	for _, f := range p.faults {
@@ -108,7 +148,7 @@ func (p *plan) harm() harm {
 
 func (p *plan) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d, replication %s", p.seed, map[bool]string{true: "sync", false: "async"}[p.sync])
+	fmt.Fprintf(&b, "seed %d, %d nodes, replication %s", p.seed, p.size, p.replication)
 	if p.oneByOne {
 		b.WriteString(", one by one")
 	}

@@ -68,8 +68,9 @@ func (bed *testbed) idleUsage() (peak usage) {
 }
 
 // awaitIdle waits until the nodes' usage is back at its initial level.
-func (bed *testbed) awaitIdle(first usage) {
+func (bed *testbed) awaitIdle() {
 	bed.tb.Helper()
+	first := bed.firstUsage
 	clustertest.Eventually(bed.tb, func() error { return bed.idleUsage().checkAgainst(first) })
 	bed.tb.Logf("idle usage: %+v at first, %+v now", first, bed.idleUsage())
 }

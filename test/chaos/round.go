@@ -17,8 +17,8 @@ import (
 func (bed *testbed) round(p *plan, found *findings) error {
 	bed.tb.Helper()
 	bed.seed = p.seed
-	bed.setReplication(p.sync)
-	bed.cluster.AwaitInSync()
+	bed.setReplication(p.replication)
+	bed.cluster.AwaitReplication(p.replication)
 	stalls := bed.stalls()
 	callers, err := startCallers(p.seed, bed.cluster.Addrs(), bed.dialAs)
 	if err != nil {
@@ -30,7 +30,7 @@ func (bed *testbed) round(p *plan, found *findings) error {
 	}
 	p.play(bed)
 	faultsEnded := callers.now()
-	startStopped(bed.cluster.Nodes) // A node that started on a full disk may have exited.
+	bed.startAll()
 	bed.cluster.AwaitInSync()
 	recovered := callers.now()
 	err = callers.awaitGrants()
@@ -41,11 +41,11 @@ func (bed *testbed) round(p *plan, found *findings) error {
 	}
 	found.count(p, callers)
 	harm := p.harm()
-	if harm < twoActives && bed.stalls() > stalls {
-		harm = twoActives
+	if harm < p.worstHarm() && bed.stalls() > stalls {
+		harm = p.worstHarm()
 		found.stalled++
 	}
-	if err := cmp.Or(bed.checkReleased(harm), callers.check(harm, recovered, found)); err != nil {
+	if err := cmp.Or(bed.checkReleased(harm), callers.check(harm, recovered, bed.tokens, found)); err != nil {
 		return err
 	}
 	checked := time.Now()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/testca"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
 // options configures all nodes. The times are short so that a round sees many role changes.
@@ -38,13 +39,22 @@ type testbed struct {
 	rogueHost *clustertest.Host
 	trusted   []*testca.CA // The first issues the initial certificates.
 	tls       *tls.Config
-	sync      bool   // whether replication is synchronous
-	seed      uint64 // the seed of the current round
+	// disks holds the data directories. They stay writable through it while a fault covers them.
+	disks map[*clustertest.Node]*os.Root
+	// tokens holds all tokens that the cluster has granted.
+	tokens workload.Tokens
+	// firstUsage is the usage of the idle nodes before the first round.
+	firstUsage  usage
+	replication string // the configured mode
+	seed        uint64 // the seed of the current round
 }
 
-func newTestbed(tb testing.TB, network *clustertest.Network) *testbed {
+func newTestbed(tb testing.TB, network *clustertest.Network, size int, replication string) *testbed {
 	tb.Helper()
-	bed := &testbed{tb: tb, trusted: []*testca.CA{testca.New(), testca.New()}}
+	bed := &testbed{
+		tb: tb, trusted: []*testca.CA{testca.New(), testca.New()}, replication: replication,
+		disks: make(map[*clustertest.Node]*os.Root), tokens: make(workload.Tokens),
+	}
 	bed.tls = &tls.Config{
 		RootCAs:      testca.Pool(bed.trusted...),
 		Certificates: []tls.Certificate{bed.trusted[0].Issue("127.0.0.1")},
@@ -56,13 +66,14 @@ func newTestbed(tb testing.TB, network *clustertest.Network) *testbed {
 		bed.rogueHost = network.NewHost()
 	}
 	bed.cluster = clustertest.Start(tb, clustertest.Config{
-		Options: options, Network: network, Configure: bed.configure,
+		Size: size, Options: options, Network: network, Configure: bed.configure,
 		Dial: func(addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
 			return bed.dial(ctx, nil, addr)
 		},
 	})
+	bed.firstUsage = bed.idleUsage()
 	return bed
 }
 
@@ -74,29 +85,31 @@ func (bed *testbed) configure(n *clustertest.Node, base string) string {
 			bed.tb.Fatal(err)
 		}
 		bed.issueCertificate(n, bed.trusted[0])
-		bed.mountDisk(n)
+		bed.createDisk(n)
 	}
-	if bed.sync {
-		base = strings.Replace(base, "replication async", "replication sync", 1)
-	}
-	return withMutualTLS(n, base)
+	return withMutualTLS(n, strings.Replace(base, "replication async", "replication "+bed.replication, 1))
 }
 
-// mountDisk mounts a small tmpfs as the node's data directory, if we have a mount namespace. It
-// has room for a journal of 64 MiB, so that only a fault fills it.
-func (bed *testbed) mountDisk(n *clustertest.Node) {
+// createDisk creates the node's data directory. If we have a mount namespace, that is a small tmpfs
+// with room for a journal of 64 MiB, so that only a fault fills it.
+func (bed *testbed) createDisk(n *clustertest.Node) {
 	bed.tb.Helper()
-	if bed.rogueHost == nil {
-		return
-	}
 	data := n.DataDir()
 	if err := os.Mkdir(data, 0o700); err != nil {
 		bed.tb.Fatal(err)
 	}
-	if err := unix.Mount("chaos", data, "tmpfs", 0, "size=80m"); err != nil {
-		bed.tb.Fatalf("mounting a node's disk: %v", err)
+	if bed.rogueHost != nil {
+		if err := unix.Mount("chaos", data, "tmpfs", 0, "size=80m"); err != nil {
+			bed.tb.Fatalf("mounting a node's disk: %v", err)
+		}
+		bed.tb.Cleanup(func() { _ = unix.Unmount(data, unix.MNT_DETACH) })
 	}
-	bed.tb.Cleanup(func() { _ = unix.Unmount(data, unix.MNT_DETACH) })
+	disk, err := os.OpenRoot(data)
+	if err != nil {
+		bed.tb.Fatal(err)
+	}
+	bed.disks[n] = disk
+	bed.tb.Cleanup(func() { _ = disk.Close() })
 }
 
 // dial opens a TLS connection from a host, or from this process's namespace if from is nil.
@@ -135,19 +148,34 @@ func (bed *testbed) reload(timeout time.Duration, n *clustertest.Node) error {
 	return load(timeout, n, string(text))
 }
 
-// setReplication switches all nodes to synchronous or asynchronous replication.
-func (bed *testbed) setReplication(sync bool) {
+// setReplication switches all nodes to a replication mode.
+func (bed *testbed) setReplication(mode string) {
 	bed.tb.Helper()
-	if bed.sync == sync {
+	if bed.replication == mode {
 		return
 	}
-	bed.sync = sync
+	bed.replication = mode
 	for _, n := range bed.cluster.Nodes {
 		n.Write(bed.cluster.Config(n, bed.cluster.Addrs()...))
 		if err := bed.reload(clustertest.Timeout, n); err != nil {
 			bed.tb.Fatal(err)
 		}
 	}
+}
+
+// startAll starts the stopped nodes, and waits until all answer. A node that started on a broken
+// disk may have exited, or may be about to.
+func (bed *testbed) startAll() {
+	bed.tb.Helper()
+	clustertest.Eventually(bed.tb, func() error {
+		startStopped(bed.cluster.Nodes)
+		for _, n := range bed.cluster.Nodes {
+			if _, err := n.AdminRequest(adminTimeout, http.MethodGet, "/lock/status", ""); err != nil {
+				return fmt.Errorf("%s: %w", n.Addr, err)
+			}
+		}
+		return nil
+	})
 }
 
 // stalls counts the pauses and failed self-checks in the nodes' logs. A busy machine causes them
