@@ -26,6 +26,8 @@ func clusterAlert(s *api.Status) string {
 	}
 	var alerts []string
 	switch q := s.Quorum; {
+	case q != nil && !q.Majority && !hasJoined(q):
+		alerts = append(alerts, "not in a quorum yet, so this node grants no locks")
 	case q != nil && !q.Majority:
 		alerts = append(alerts, "no majority, so this node grants no locks")
 	case len(s.Peers) > 0 && s.Active == "":
@@ -38,7 +40,7 @@ func clusterAlert(s *api.Status) string {
 		}
 		alerts = append(alerts, fmt.Sprintf("%d of %d nodes %s unreachable", unreachable, len(s.Peers), verb))
 		switch q := s.Quorum; {
-		case q != nil && q.Majority && q.Reachable <= q.Needed:
+		case q != nil && hasJoined(q) && q.Majority && q.Reachable <= q.Needed:
 			alerts = append(alerts, "one more failure stops the service")
 		case q == nil && s.Active != "" && standbysInSync == 0:
 			alerts = append(alerts, "locks can be lost if the active node crashes")
@@ -89,13 +91,29 @@ func peerRows(s *api.Status) [][]cell {
 		if p.Lag != nil && p.LagTime != nil {
 			row[2].text = lagText(*p.Lag, time.Duration(*p.LagTime))
 		}
-		row[3] = peerState(&p)
-		if s.Quorum != nil && !p.Voter {
-			row[3] = cell{row[3].text + ", not a voter yet", cmp.Or(row[3].colour, yellow)}
+		if row[3] = peerState(&p); s.Quorum != nil {
+			row[3] = quorumPeerState(s, &p)
 		}
 		rows = append(rows, row)
 	}
 	return rows
+}
+
+// quorumPeerState is like peerState for a node of a quorum. It leaves out what the responding node
+// cannot know.
+func quorumPeerState(s *api.Status, p *api.Peer) cell {
+	state, known := peerState(p), p.This || hasJoined(s.Quorum)
+	switch {
+	case isUnreachable(p) || p.Role == "active":
+	case s.Active == "" || p.This && !s.Quorum.Majority:
+		state = cell{"waiting for the quorum", yellow}
+	case !known:
+		state = cell{"reachable", plain}
+	}
+	if known && !p.Voter {
+		return cell{state.text + ", not a voter yet", cmp.Or(state.colour, yellow)}
+	}
+	return state
 }
 
 func peerState(p *api.Peer) cell {

@@ -15,11 +15,14 @@ func modesText(s *api.Status) string {
 	if len(s.Peers) > 0 {
 		text += ", replication " + s.Replication
 	}
-	if q := s.Quorum; q != nil {
+	if q := s.Quorum; q != nil && hasJoined(q) {
 		text += fmt.Sprintf(": %d of %d voters reachable, %d needed", q.Reachable, q.Voters, q.Needed)
 	}
 	return "\n" + printable(text)
 }
+
+// hasJoined reports whether the node has the quorum's log. Until then it knows no voters.
+func hasJoined(q *api.Quorum) bool { return q.Voters > 0 }
 
 // durabilityWarnings lists the problems of the storage, the journal and the replication mode.
 func (s *screen) durabilityWarnings(state *api.Status) string {
@@ -31,7 +34,7 @@ func quorumWarning(q *api.Quorum, program string) string {
 	if q == nil {
 		return ""
 	}
-	if q.Majority {
+	if q.Majority || !hasJoined(q) {
 		return q.Error
 	}
 	advice := "bring the other voters back, or see '" + program + " recover --help' if they are gone for good"

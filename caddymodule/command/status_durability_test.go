@@ -37,6 +37,18 @@ func TestStatusShowsJournalAndQuorum(t *testing.T) {
 			quorum(api.Quorum{Voters: 3, Reachable: 1, Needed: 2, Error: "b and c are down"}, peers...),
 			[]string{"no majority, so this node grants no locks", "b and c are down; bring", "caddylock recover --help"}, "one more",
 		},
+		"no node to catch up with": {
+			api.Status{Quorum: &api.Quorum{Voters: 3, Reachable: 1, Needed: 2}, Peers: peers[1:]},
+			[]string{"waiting for the quorum"}, "catching up",
+		},
+		"first start": {
+			quorum(api.Quorum{Needed: 3, Error: "the first start needs all nodes"}, peers...),
+			[]string{"not in a quorum yet", "replication quorum\n", "the first start needs all nodes\n"}, "recover",
+		},
+		"joining node": {
+			quorum(api.Quorum{Needed: 3, Majority: true}, api.Peer{Address: "a", Linked: true, Role: "active"}, api.Peer{Address: "b", Linked: true, Role: "standby"}),
+			[]string{"serving clients", "reachable"}, "voter",
+		},
 		"new node": {
 			quorum(api.Quorum{Voters: 3, Reachable: 3, Needed: 2, Majority: true, Error: "d is being added"}, api.Peer{Address: "d", Linked: true, Role: "standby"}),
 			[]string{"d is being added\n", "catching up, not a voter yet"}, "recover",
