@@ -18,7 +18,8 @@ import (
 
 const recoverHelp = `Makes one node of a cluster with "replication quorum" go on without its lost
 majority. The node becomes the only voter and keeps the locks that it has. The other
-nodes join it when they return.
+nodes join it when they return. Start them one at a time, or delete their journals
+first: together they are still a majority of the old quorum.
 
 Use it only if the other voters are gone for good. If they are alive and only cut off,
 both sides grant locks, and a key can have two holders. Grants that this node never
