@@ -3,8 +3,9 @@
 //
 //	go test -v -timeout 0 ./test/chaos -args -chaos.for 40m -chaos.clock   # seeds 1, 2, …
 //	go test -v ./test/chaos -args -chaos.seed 17 -chaos.clock              # replay one round
+//	go test -v ./test/chaos -args -chaos.for 5m -chaos.quorum              # only quorum rounds
 //
-// Three nodes, the clients and a few misbehaving clients run in separate network namespaces and
+// The nodes, the clients and a few misbehaving clients run in separate network namespaces and
 // use mutual TLS. That needs Linux, the ip command (iproute2) and permission to create namespaces.
 // The flag -chaos.loopback runs only the faults that need no namespaces.
 //
@@ -14,6 +15,9 @@
 // A run consists of rounds. A round's seed determines which faults occur, when and for how long,
 // and whether they overlap. After the faults, the cluster must get back in sync and serve every
 // client. Then the history is checked.
+//
+// Every third round runs "replication quorum", on three and five nodes in turn. The other rounds run
+// "async" or "sync" on three nodes. A cluster lasts for the whole run, and changes its mode by reloads.
 //
 // # Checks
 //
@@ -37,4 +41,8 @@
 //     buffered requests, descriptors and goroutines.
 //   - After the last round, the processes use about as many descriptors and goroutines, and as
 //     much memory, as at the start.
+//
+// No fault relaxes these checks in a quorum round: limits and the order of tokens hold across all
+// terms, and callers never overlap. A holder may lose its lock only after its lease has ended,
+// because an outage kept it from renewing.
 package chaos
