@@ -1,0 +1,79 @@
+package compat
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/clustertest"
+)
+
+// writeMode replaces the replication mode in a node's Caddyfile.
+func writeMode(cluster *clustertest.Cluster, node *clustertest.Node, from, to string) {
+	node.Write(strings.Replace(cluster.Config(node, cluster.Addrs()...), "replication "+from, "replication "+to, 1))
+}
+
+// awaitInStatus waits until the JSON of a node's status has the text.
+func awaitInStatus(t *testing.T, node *clustertest.Node, text string) {
+	t.Helper()
+	clustertest.Eventually(t, func() error {
+		status, err := node.AdminRequest(clustertest.Timeout, http.MethodGet, "/lock/status", "")
+		if err == nil && !strings.Contains(status, text) {
+			err = fmt.Errorf("%q is missing in the status of %s: %s", text, node.Addr, status)
+		}
+		return err
+	})
+}
+
+// The cluster keeps its mode until the last node is upgraded, whichever node is active.
+func TestRollingSwitchToQuorumWaitsForAnEarlierNode(t *testing.T) {
+	t.Parallel()
+	cluster := clustertest.Start(t, clustertest.Config{
+		Binaries: []string{earlierProgram(t)}, Options: "replication sync\nfailback_delay 1h",
+	})
+	clients := startMixedCallers(t, cluster)
+	old := cluster.Nodes[0]
+	for _, node := range cluster.Others(old) {
+		writeMode(cluster, node, "sync", "quorum")
+		node.Reload()
+	}
+	for range 2 {
+		awaitInStatus(t, cluster.Nodes[1], "waiting for "+old.Addr+`"`)
+		clients.awaitGrants()
+		cluster.Active().HandOff()
+		cluster.AwaitInSync()
+	}
+	writeMode(cluster, old, "sync", "quorum")
+	replace(cluster, old, "")
+	cluster.AwaitReplication("quorum")
+	clients.awaitGrants()
+	clients.wantFlawless()
+}
+
+// The first node of the list is rolled back. It would take the active role from any other cluster.
+func TestRollingEarlierNodeRedirectsToAQuorum(t *testing.T) {
+	t.Parallel()
+	program := earlierProgram(t)
+	cluster := clustertest.Start(t, clustertest.Config{Options: "replication quorum\nfailback_delay 1ms"})
+	old := cluster.Nodes[0]
+	old.Stop()
+	logged := len(old.Log())
+	old.Binary = program
+	writeMode(cluster, old, "quorum", "sync")
+	old.Start()
+	cluster.AwaitActive(cluster.Nodes[1])
+	awaitInStatus(t, cluster.Nodes[1], "it does not run replication quorum")
+	// These clients learn the other addresses from the earlier node.
+	clients := mixedCallers{t, clustertest.Call(t, old.Addr), startEarlierCallers(t, []string{old.Addr})}
+	clients.wantFlawless()
+
+	// Not even a quorum without a majority lets it take over.
+	cluster.Nodes[1].Kill()
+	awaitInStatus(t, cluster.Nodes[2], `"majority":false`)
+	cluster.Nodes[1].Start()
+	cluster.Active()
+	if strings.Contains(old.Log()[logged:], `"event":"became-active"`) {
+		t.Error("the earlier node became active beside the quorum")
+	}
+}
