@@ -53,16 +53,14 @@ func (e *Engine) sendHeartbeats() {
 
 func (e *Engine) sendHeartbeat(p *roster.Peer, answers uint64) {
 	h := &role.Heartbeat{
-		Role: e.view.role, Active: e.view.active, Peers: e.Config.Peers, Timeout: e.Timeout(), Stopping: e.stopping,
+		Role: e.view.role, Peers: e.Config.Peers, Timeout: e.Timeout(), Stopping: e.stopping,
 		SecretMark: e.Agreement.SecretMark(p.Addr), Answers: answers,
 	}
 	if e.Log.Formed() {
 		h.Generation, h.Seen = e.view.generation, e.view.generation
-		if h.Active == "" {
-			h.Active = e.Config.Advertise // This holds back a node that does not vote.
-		}
-	} else {
-		h.Active = ""
+		// This holds back a node that does not vote. The leader's address would not, because that node
+		// may notice the leader's death before this one does.
+		h.Active = e.Config.Advertise
 	}
 	if e.lead != nil {
 		h.Waiting, h.HeldOff = new(e.Ledger.Waiters.Used()), e.holdOffs()
