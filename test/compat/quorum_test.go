@@ -1,9 +1,13 @@
+//go:build unix
+
 package compat
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
@@ -68,12 +72,21 @@ func TestRollingEarlierNodeRedirectsToAQuorum(t *testing.T) {
 	clients := mixedCallers{t, clustertest.Call(t, old.Addr), startEarlierCallers(t, []string{old.Addr})}
 	clients.wantFlawless()
 
-	// Not even a quorum without a majority lets it take over.
-	cluster.Nodes[1].Kill()
-	awaitInStatus(t, cluster.Nodes[2], `"majority":false`)
-	cluster.Nodes[1].Start()
+	// It must not take over even if it notices the leader's death before the other voter does.
+	leader, follower := cluster.Nodes[1], cluster.Nodes[2]
+	follower.Signal(syscall.SIGSTOP)
+	leader.Kill()
+	clustertest.Eventually(t, func() error {
+		if !strings.Contains(old.Log()[logged:], "the active node is lost") {
+			return errors.New("the earlier node has not noticed the leader's death")
+		}
+		return nil
+	})
+	follower.Signal(syscall.SIGCONT)
+	awaitInStatus(t, follower, `"majority":false`)
+	leader.Start()
 	cluster.Active()
-	if strings.Contains(old.Log()[logged:], `"event":"became-active"`) {
+	if strings.Contains(old.Log()[logged:], "this node is active") {
 		t.Error("the earlier node became active beside the quorum")
 	}
 }
