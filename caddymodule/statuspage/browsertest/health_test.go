@@ -71,5 +71,9 @@ func TestPageShowsJournalAndQuorum(t *testing.T) {
 	p.run(`Object.assign(window.edit.quorum, { reachable: 1, majority: false, error: "a voter is down" })`)
 	p.await("#verdict", "✕", "No majority", "1 of 2 voters and needs 2", "Quorum: a voter is down.", "caddy lock recover")
 	p.screenshot("no-majority")
+
+	p.run(`window.edit = { active: "", quorum: { voters: 0, reachable: 0, needed: 3, majority: false, error: "the first start needs all nodes" } }`)
+	p.await("#verdict", "Not in a quorum yet", "the first start needs all nodes")
+	p.await("#cluster", "waiting for the quorum")
 	p.wantCleanConsole()
 }

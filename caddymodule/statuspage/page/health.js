@@ -21,8 +21,24 @@ export const roleText = (role) => roleNames[role] ?? role;
 // isUnreachable reports whether a peer has no link, or has gone silent on a link that is still open.
 const isUnreachable = (peer) => !peer.this && (!peer.linked || !peer.role);
 
-// peerState describes a peer. quorum is undefined in the other replication modes.
-export const peerState = (peer, quorum) => copyState(peer) + (quorum && !peer.voter ? ", not a voter yet" : "");
+// hasJoined reports whether the node has the quorum's log. Until then it knows no voters.
+const hasJoined = (quorum) => quorum.voters > 0;
+
+// peerState describes a peer. It leaves out what a node cannot know before it has joined its quorum.
+export function peerState(peer, { quorum, active }) {
+	if (!quorum) {
+		return copyState(peer);
+	}
+	const known = peer.this || hasJoined(quorum);
+	const vote = known && !peer.voter ? ", not a voter yet" : "";
+	if (isUnreachable(peer) || peer.role === "active") {
+		return copyState(peer) + vote;
+	}
+	if (!active || (peer.this && !quorum.majority)) {
+		return `waiting for the quorum${vote}`;
+	}
+	return known ? copyState(peer) + vote : "reachable";
+}
 
 function copyState(peer) {
 	if (isUnreachable(peer)) {
@@ -47,9 +63,12 @@ export function assessHealth(status) {
 	const { peers, quorum } = status;
 	const active = status.role === "active" ? status.node || "This node" : status.active;
 	const problems = [
-		...quorumProblems(status), ...peers.flatMap(peerProblems), ...upgradeProblems(peers), ...switchProblems(status),
+		...quorumProblems(status), ...peers.flatMap((peer) => peerProblems(peer, status)), ...upgradeProblems(peers), ...switchProblems(status),
 		...journalProblems(status), ...storageProblems(status), ...guesserProblems(status), ...limitProblems(status),
 	];
+	if (quorum && !quorum.majority && !hasJoined(quorum)) {
+		return { level: "bad", headline: "Not in a quorum yet", notes: [{ text: "This node grants no locks." }, ...problems] };
+	}
 	if (quorum && !quorum.majority) {
 		const text = `This node reaches ${quorum.reachable} of ${quorum.voters} voters and needs ${quorum.needed}, so it grants no locks.`;
 		const advice = 'Bring the other voters back. If they are gone for good, see "caddy lock recover --help".';
@@ -92,14 +111,14 @@ function healthyText(standbys) {
 	}
 }
 
-function peerProblems(peer) {
+function peerProblems(peer, status) {
 	if (isUnreachable(peer)) {
 		return [{ text: `${peer.address} is unreachable.`, detail: peer.error }];
 	}
 	if (peer.error) { // For a reachable peer this is already a plain statement.
 		return [{ text: `${peer.address}: ${peer.error}.` }];
 	}
-	return peer.synced ? [] : [{ text: `${peer.address} is catching up.` }];
+	return peerState(peer, status).startsWith("catching up") ? [{ text: `${peer.address} is catching up.` }] : [];
 }
 
 function upgradeProblems(peers) {
@@ -110,10 +129,11 @@ function quorumProblems({ quorum, peers }) {
 	if (!quorum) {
 		return [];
 	}
+	const joined = hasJoined(quorum);
 	return [
-		quorum.majority && quorum.reachable <= quorum.needed && "One more failure stops the service.",
+		joined && quorum.majority && quorum.reachable <= quorum.needed && "One more failure stops the service.",
 		quorum.error && `Quorum: ${quorum.error}.`,
-		...peers.filter((peer) => !peer.voter).map((peer) => `${peer.address} is not a voter yet.`),
+		...peers.filter((peer) => !peer.voter && (joined || peer.this)).map((peer) => `${peer.address} is not a voter yet.`),
 	].filter(Boolean).map((text) => ({ text }));
 }
 

@@ -58,7 +58,7 @@ export function showStatus(status) {
 	showRows(at("#cluster tbody"), status.peers, (peer) => peer.address, (peer) => [
 		[nodeLink(peer.address), peer.this ? element("span", { className: "this" }, "this node") : ""],
 		element(peer.role === "active" ? "strong" : "span", {}, roleText(peer.role)),
-		element("span", { title: peer.lag ? `${count(peer.lag, "change")} behind` : "" }, peerState(peer, status.quorum)),
+		element("span", { title: peer.lag ? `${count(peer.lag, "change")} behind` : "" }, peerState(peer, status)),
 	]);
 	plot(status);
 }
