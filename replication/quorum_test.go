@@ -108,6 +108,22 @@ func TestRunningClusterSwitchesBetweenModes(t *testing.T) {
 	}
 }
 
+// A rolling update waits for each restarted node, and relies on it while the next one is down.
+func TestNodeRestartedIntoQuorumKeepsACopyUntilTheSwitch(t *testing.T) {
+	t.Parallel()
+	nodes := startAll(t, newJournaledCluster(t, 3, nil))
+	h := holdLocks(t, nodes, 5)
+	for _, n := range slices.Backward(nodes) {
+		n.stop()
+		h.acquire()
+		n.options.Quorum = true
+		n.start()
+		awaitSettled(t, nodes[0], nodes[1:]...)
+		h.expectHeldAt(n)
+	}
+	nodes[0].awaitVoters(3)
+}
+
 func TestReloadsAddAndRemoveVoters(t *testing.T) {
 	t.Parallel()
 	nodes := newJournaledCluster(t, 4, withQuorum)

@@ -30,8 +30,10 @@ func (e *Engine) allWantOut() bool {
 
 func (e *Engine) mayLeave() bool {
 	switch {
-	case e.Env.Options().Quorum || e.stopping:
+	case e.stopping:
 		return false
+	case e.Env.Options().Quorum:
+		return e.Log.Identity().Cluster == 0 && e.OtherModeGoesOn()
 	case !e.Log.Formed() || len(e.Config.Peers) < 2:
 		return true
 	case e.lead != nil:

@@ -32,6 +32,21 @@ func (r *Roster) WhyNotFounded() string {
 	return "the first start needs all nodes: " + strings.Join(reasons, ", ")
 }
 
+// OtherModeGoesOn reports whether a node is active in another mode, and cannot switch to a quorum
+// yet. A node that was restarted with replication quorum then serves better as its standby.
+func (r *Roster) OtherModeGoesOn() bool {
+	var active, unwilling bool
+	for _, p := range r.Peers {
+		if p.Mode.QuorumFormed {
+			return false
+		}
+		if r.Present(p) && !p.Mode.InQuorum && slices.Contains(r.Config.Peers, p.Addr) {
+			active, unwilling = active || p.ClaimsActive(), unwilling || !p.Mode.WantsQuorum
+		}
+	}
+	return active && unwilling
+}
+
 // MustFound reports whether no founding has these nodes yet, and this one has the best copy.
 func (r *Roster) MustFound() bool {
 	own := r.OwnStatus()

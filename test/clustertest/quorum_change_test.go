@@ -17,15 +17,12 @@ func (c *Cluster) writeMode(n *Node, mode string) {
 
 func TestProcessesSwitchToQuorumAndBack(t *testing.T) {
 	t.Parallel()
-	for name, apply := range map[string]func(c *Cluster, n *Node, mode string){
-		"by reloads": func(_ *Cluster, n *Node, _ string) { n.Reload() },
-		"by restarts": func(c *Cluster, n *Node, mode string) {
+	for name, apply := range map[string]func(c *Cluster, n *Node){
+		"by reloads": func(_ *Cluster, n *Node) { n.Reload() },
+		"by restarts": func(c *Cluster, n *Node) {
 			n.Stop()
 			n.Start()
-			// A node that starts with replication quorum gets no copy until the quorum is founded.
-			if c.Active(); mode != "quorum" {
-				c.AwaitInSync()
-			}
+			c.AwaitInSync()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -35,7 +32,7 @@ func TestProcessesSwitchToQuorumAndBack(t *testing.T) {
 			for _, mode := range []string{"quorum", "sync"} {
 				for _, n := range cluster.Nodes {
 					cluster.writeMode(n, mode)
-					apply(cluster, n, mode)
+					apply(cluster, n)
 				}
 				cluster.AwaitReplication(mode)
 				callers.AwaitGrants()
