@@ -168,14 +168,18 @@ func (e *Engine) handleReady(rd raft.Ready) {
 	if e.lead != nil && (e.soft.RaftState != raft.StateLeader || e.term != e.lead.term) {
 		e.endLeadership() // First, because the next entries may be another leader's.
 	}
+	var voteRequests []*pb.Message
 	for _, m := range rd.Messages {
-		switch m.GetTo() {
-		case raft.LocalAppendThread:
+		switch {
+		case m.GetType() == pb.MsgVote: // It waits for the write of its term, which follows it in rd.
+			voteRequests = append(voteRequests, m)
+		case m.GetTo() == raft.LocalAppendThread:
+			m.Responses = append(m.Responses, voteRequests...)
 			e.Log.Append(m)
 			if m.GetSnapshot() != nil {
 				e.membersChanged()
 			}
-		case raft.LocalApplyThread:
+		case m.GetTo() == raft.LocalApplyThread:
 			e.apply(m.GetEntries())
 			e.route(m.GetResponses())
 		default:
