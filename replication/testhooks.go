@@ -7,6 +7,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/raftlog"
 	"github.com/caddylock/caddylock/replication/session"
 	"github.com/caddylock/caddylock/replication/shards"
 )
@@ -79,4 +80,12 @@ func (n *Node) CheckIdle() error {
 		err = errors.Join(err, n.hub.CheckStopped(), n.engine().CheckStopped(), n.shards.CheckStopped())
 	}
 	return err
+}
+
+// QuorumPosition says what the tables of a quorum's node reflect. It is zero in the other modes.
+func (n *Node) QuorumPosition() raftlog.Position {
+	if q := n.quorum.Load(); q != nil {
+		return q.Position()
+	}
+	return raftlog.Position{}
 }

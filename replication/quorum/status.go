@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/raftlog"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/roster"
 	"github.com/caddylock/caddylock/replication/stream"
@@ -111,4 +112,11 @@ func (e *Engine) describeProgress(s *cluster.Peer, p *roster.Peer, status *roste
 			s.Missing = active.Status.LastIndex - min(status.LastIndex, active.Status.LastIndex)
 		}
 	}
+}
+
+// Position is for the simulator.
+func (e *Engine) Position() raftlog.Position {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.Log.Position()
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -70,6 +71,19 @@ func (l *Log) apply(s *State, e *pb.Entry, toTables bool) (change *pb.ConfChange
 		err = l.replayer.Apply(s.Time, decisions)
 	}
 	return nil, err
+}
+
+// Position says what the tables reflect, so that tests can compare them.
+type Position struct {
+	Cluster, Term, Decisions uint64
+	// Exact reports whether the tables have the applied decisions of a formed cluster, and no others.
+	Exact bool
+}
+
+// Position returns the position of the tables.
+func (l *Log) Position() Position {
+	reflected := max(l.Batcher.decided(), slices.Max(l.replayer.Marks[:]))
+	return Position{l.identity.Cluster, l.hard.term, l.state.Decisions, l.Formed() && l.Loaded() && reflected <= l.state.Decisions}
 }
 
 // Loaded reports whether the tables have the locks.

@@ -125,7 +125,12 @@ func (w *world) checkPeriodically() {
 				}
 			}
 		}
-		w.compareCopies()
+		if w.quorum != nil {
+			w.compareQuorumTables()
+			w.noteWhole()
+		} else {
+			w.compareCopies()
+		}
 		w.checkPeriodically()
 	})
 }

@@ -11,6 +11,9 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 	if isBulk(e.Key) {
 		return
 	}
+	if w.quorum != nil {
+		w.expectReply(p, e)
+	}
 	w.restartModel.noteCancel(e)
 	if e.Echo || e.Kind == lockcore.Queried || e.Kind == lockcore.Identified || e.Kind == lockcore.Cancelled {
 		return
@@ -19,7 +22,7 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 	if e.Kind == lockcore.Refused && !slices.Contains(keyNames, string(e.Key)) {
 		return // The client closed its connection in the middle of the key.
 	}
-	if p.pauseUnnoticed {
+	if p.pauseUnnoticed && w.quorum == nil {
 		w.fail("one-active", "%s decides after a pause without verifying that it is still active", p.host.name)
 	}
 	key := w.keyIndex(e.Key)
@@ -30,6 +33,10 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 		}
 		w.tracef("%s decides: %s %s token %d, %s#%d, lease %s wait %s limit %d", p.host.name, effectNames[e.Kind], e.Key, e.Token,
 			client, e.Acquire, e.Lease, e.Wait, e.Limit)
+	}
+	if w.quorum != nil {
+		w.decidedInQuorum(p, key, e)
+		return
 	}
 	w.restartModel.noteEnd(e)
 	merged := false

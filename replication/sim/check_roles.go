@@ -11,6 +11,10 @@ import (
 
 // afterStep detects a change of role or generation, and begins or ends the node's term.
 func (w *world) afterStep(p *process) {
+	if w.quorum != nil {
+		w.afterQuorumStep(p)
+		return
+	}
 	if !p.logged || p.dead {
 		return
 	}
@@ -108,6 +112,9 @@ func (w *world) unsettled() string {
 	}
 	if st := w.hostAt(w.peers[0]).proc.node.Status(); len(st.Synced) != len(w.peers)-1 {
 		return fmt.Sprintf("only %v are in sync", st.Synced)
+	}
+	if w.quorum != nil {
+		return w.notWhole()
 	}
 	return ""
 }

@@ -79,6 +79,9 @@ func (k *call) append(out []byte) []byte {
 func (c *client) send(k *call) {
 	k.sock, k.sentAt = c.sock, c.mono()
 	k.buffered = false
+	if q := c.w.quorum; q != nil {
+		q.replies.requested(k, c.w.now)
+	}
 	out := k.append(nil)
 	if c.w.tracing {
 		c.w.tracef("%s > %s: %s", c.name, c.sock.host.name, out[:len(out)-1])

@@ -44,6 +44,7 @@ func (c *client) startJob() {
 		c.endJob()
 	})
 	c.maybeDisrupt(k)
+	c.maybeQuery()
 }
 
 func (c *client) endJob() {

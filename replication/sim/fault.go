@@ -161,6 +161,7 @@ func (w *world) inject(f *fault) {
 	w.tracef("fault: %s (%s, %s)", f, h.name, other.name)
 	w.faultCounts[f.kind]++
 	switch {
+	case w.quorum != nil && w.injectQuorumFault(f, h):
 	case f.kind < faultPause:
 		w.injectProcessFault(f, h, other)
 	case f.kind < faultPartitionOneWay:

@@ -238,6 +238,7 @@ func (w *world) injectClockFault(f *fault, h *host) {
 		if p == nil || h.paused || h.poweredOff {
 			return
 		}
+		p.wasFlushing = p.goroutines > p.diskJobs
 		h.pause(f.kind == faultSuspend)
 		w.after(f.duration, func() {
 			if h.proc == p {

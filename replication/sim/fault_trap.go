@@ -37,6 +37,13 @@ const (
 	targetHeartbeat
 	targetReleases
 	targetClaims
+	// The remaining targets are Raft messages, in the order of raftTargets.
+	targetVoteRequest
+	targetVote
+	targetTransfer
+	targetAppend
+	targetAppended
+	targetRaftSnapshot
 )
 
 // framePrefixes holds the first bytes of each target's frames.
@@ -59,6 +66,10 @@ var framePrefixes = [...][]byte{
 }
 
 func (t target) matches(frame []byte) bool {
+	if t >= targetVoteRequest {
+		_, m := readRaft(frame)
+		return m != nil && m.GetType() == raftTargets[t-targetVoteRequest]
+	}
 	if !bytes.HasPrefix(frame, framePrefixes[t]) {
 		return false
 	}
@@ -100,6 +111,8 @@ const (
 	crashReceiver
 	pauseReceiver
 	numActions
+	// cutSendersPower occurs only in quorum runs.
+	cutSendersPower
 )
 
 // planTrap returns a random trap that the class allows.
@@ -126,7 +139,7 @@ func (w *world) fireTrap(e *linkEnd, frame []byte) {
 		}
 		w.traps = slices.Delete(w.traps, i, i+1)
 		from, to := e.slot.t.p.host, e.other.slot.t.p.host
-		w.tracef("trap: %+v at %q from %s to %s", s, framePrefixes[s.target], from.name, to.name)
+		w.tracef("trap: %+v at %.60q from %s to %s", s, frameText(frame), from.name, to.name)
 		hit := func() { w.applyTrap(s, e, from, to) }
 		switch s.timing {
 		case insteadOfFrame:
@@ -159,6 +172,8 @@ func (w *world) applyTrap(s trap, e *linkEnd, from, to *host) {
 	case crashReceiver:
 		to.crash(false)
 		w.restart(to, s.duration)
+	case cutSendersPower:
+		w.cutPower(from, s.duration)
 	case pauseReceiver:
 		w.injectClockFault(&fault{kind: faultPause, duration: s.duration}, to)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
@@ -13,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/raftlog"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/shards"
 )
@@ -40,6 +42,9 @@ type host struct {
 	standalone bool
 	// old reports whether the node acts like a release without shared locks.
 	old bool
+	// diskBusyUntil delays the disk work of a quorum's node, and tear waits for that work.
+	diskBusyUntil time.Duration
+	tear          *tear
 }
 
 // process is one run of a node, from its start to its stop or crash.
@@ -79,6 +84,17 @@ type process struct {
 	nextDelay time.Duration
 	// closing receives a value for each connection that the node interrupts during shutdown.
 	closing chan struct{}
+
+	// The remaining fields belong to quorum runs. position is from when the node last began to decide.
+	position raftlog.Position
+	// resumedAt is the end of its last pause that must hold back its replies.
+	resumedAt time.Duration
+	// wasFlushing reports whether committed replies may have been on their way out when the pause
+	// began, which no node can take back. diskJobs counts the disk work among its goroutines.
+	wasFlushing bool
+	diskJobs    int
+	// muted drops the replies of a step during which the power failed.
+	muted bool
 }
 
 // call runs f, which calls into the node, as one step. It then checks the node's new state.
@@ -105,6 +121,7 @@ func (p *process) world() replication.World {
 			return t
 		},
 		Go:        p.spawn,
+		Disk:      p.toDisk,
 		Simulated: true,
 	}
 	return replication.World{
@@ -174,7 +191,10 @@ func (h *host) boot() {
 	p.log = h.w.logger(p)
 	p.node = replication.NewNodeIn(p.world())
 	p.call(func() {
-		if err := p.node.Start(context.Background(), h.settings(p.log)); err != nil {
+		switch err := p.node.Start(context.Background(), h.settings(p.log)); {
+		case h.w.quorum != nil && (errors.Is(err, errBroken) || errors.Is(err, syscall.ENOSPC)):
+			p.failStart(err)
+		case err != nil:
 			h.w.fail("start", "%s: %v", h.name, err)
 		}
 	})
@@ -199,13 +219,16 @@ func (h *host) resume() {
 	if h.proc != nil && h.paused && h.mono()-h.pausedAt > h.options.FailureTimeout {
 		h.proc.pauseUnnoticed = true
 	}
+	if p := h.proc; p != nil && h.paused && h.w.now-h.pausedSince > h.options.FailureTimeout*2/3 && !p.wasFlushing {
+		p.resumedAt = h.w.now
+	}
 	h.machine.resume()
 }
 
 // reconfigure reloads the node with the host's current configuration.
 func (h *host) reconfigure() {
 	if p := h.proc; p != nil && !p.stopping {
-		h.do(p.task(func() { p.node.Reconfigure(h.settings(p.log)) }))
+		h.do(p.task(p.reloadChecked))
 	}
 }
 

@@ -155,6 +155,9 @@ func frameText(frame []byte) string {
 	if oplog.Kind(frame[0]) == oplog.Control {
 		return string(frame[:min(len(frame), 1000)])
 	}
+	if _, m := readRaft(frame); m != nil {
+		return raftText(m)
+	}
 	return fmt.Sprintf("%c %x (%d bytes)", frame[0], frame[1:min(len(frame), 24)], len(frame))
 }
 

@@ -24,8 +24,10 @@ type machine struct {
 	paused, suspended, poweredOff bool
 	// pausedAt is when the last pause began, by the machine's clock.
 	pausedAt time.Duration
-	backlog  []task
-	timers   []*timer
+	// pausedSince is the same in virtual time.
+	pausedSince time.Duration
+	backlog     []task
+	timers      []*timer
 }
 
 func (m *machine) computer() *machine { return m }
@@ -88,7 +90,7 @@ func (m *machine) soon(f func()) {
 // pause freezes the process. If suspend is set, it also stops the monotonic clock.
 func (m *machine) pause(suspend bool) {
 	if !m.paused {
-		m.paused, m.pausedAt = true, m.mono()
+		m.paused, m.pausedAt, m.pausedSince = true, m.mono(), m.w.now
 	}
 	if suspend && !m.suspended {
 		m.base, m.since = m.mono(), m.w.now

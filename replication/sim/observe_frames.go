@@ -32,6 +32,9 @@ func (w *world) observeSend(e *linkEnd, frame []byte) {
 	case oplog.Control:
 		w.trackHandoff(e, frame, false)
 	}
+	if w.quorum != nil {
+		w.checkRaftFrame(e.slot.t.p, frame)
+	}
 	if w.onSend != nil {
 		w.onSend(e, frame)
 	}

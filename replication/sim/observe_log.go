@@ -71,6 +71,12 @@ var countedEvents = map[string]sometimes{
 	"generation-raised":        sometimesRaised,
 	"peers-lists-differ":       sometimesListsDiffer,
 	"copy-withheld":            sometimesCopyWithheld,
+	"quorum-stepped-down":      sometimesLeaderSteppedDown,
+	"quorum-journal-failed":    sometimesJournalFailed,
+	"quorum-lost":              sometimesMajorityLost,
+	"quorum-rejoined":          sometimesRejoined,
+	"member-promoted":          sometimesMemberPromoted,
+	"member-removed":           sometimesMemberRemoved,
 }
 
 // observeLog is called for every line that a node logs.

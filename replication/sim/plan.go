@@ -66,6 +66,10 @@ type plan struct {
 	smallJournal int64
 	// noJournal leaves the nodes without a directory for a journal.
 	noJournal bool
+	// diskLatency is the longest time that a quorum's disk work takes without a fault.
+	diskLatency time.Duration
+	// faultsAtStart lets the faults of a quorum run begin before the cluster is founded.
+	faultsAtStart bool
 }
 
 // lossless reports whether every lock must survive the plan's faults.

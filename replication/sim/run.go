@@ -18,6 +18,10 @@ type Options struct {
 	Shared bool
 	// NoJournal runs the nodes without a journal, whose background work shifts the random choices.
 	NoJournal bool
+	// Quorum selects the seed's run with quorum replication, which ignores Shared and NoJournal.
+	Quorum bool
+	// CheckHistory returns an error if the history of a key in a quorum run is not linearizable. It may be nil.
+	CheckHistory func([]Operation) error
 }
 
 // maxSteps ends a run that is stuck in a loop. No correct run takes this many steps.
@@ -28,8 +32,8 @@ type Failure struct {
 	Seed  uint64
 	Class string
 	Err   error
-	// Shared is the value of [Options.Shared] in the run.
-	Shared bool
+	// Shared and Quorum are the values of the run's [Options].
+	Shared, Quorum bool
 	// Trace lists the events that led to the failure.
 	Trace []string
 }
@@ -49,18 +53,26 @@ func Run(seed uint64, o Options) (Result, error) {
 	o.Trace = true
 	again, failed := runOnce(seed, o)
 	if failed == nil || failed.Error() != err.Error() {
-		return result, &Failure{Seed: seed, Shared: o.Shared, Err: fmt.Errorf("not reproducible (the second run returned %v): %w", failed, err), Trace: again.Trace}
+		return result, &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Err: fmt.Errorf("not reproducible (the second run returned %v): %w", failed, err), Trace: again.Trace}
 	}
 	return again, failed
 }
 
-func runOnce(seed uint64, o Options) (result Result, err error) {
+func (o *Options) plan(seed uint64) plan {
+	if o.Quorum {
+		return newQuorumPlan(seed)
+	}
 	p := newPlan(seed)
 	p.noJournal = o.NoJournal
 	if o.Shared {
 		p.share()
 	}
-	w := newWorld(p, o.Trace)
+	return p
+}
+
+func runOnce(seed uint64, o Options) (result Result, err error) {
+	w := newWorld(o.plan(seed), o.Trace)
+	w.checkHistory = o.CheckHistory
 	defer func() {
 		if r := recover(); r != nil {
 			w.fail("panic", "%v\n%s", r, debug.Stack())
@@ -70,7 +82,7 @@ func runOnce(seed uint64, o Options) (result Result, err error) {
 			Virtual: w.now.Seconds(), Trace: w.trace,
 		}
 		if w.failure != nil {
-			err = &Failure{Seed: seed, Shared: o.Shared, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}
+			err = &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}
 		}
 	}()
 	w.tracePlan()
@@ -95,10 +107,15 @@ func (w *world) tracePlan() {
 // run starts the cluster, injects the faults, repairs them, and checks that the cluster recovers.
 func (w *world) run() {
 	w.boot()
-	if w.plan.class != wild {
-		w.settle("start")
+	if w.quorum != nil {
+		defer w.checkReplies()
+		w.runQuorumFaults()
+	} else {
+		if w.plan.class != wild {
+			w.settle("start")
+		}
+		w.runFor(w.startupTime() + w.plan.length - w.now)
 	}
-	w.runFor(w.startupTime() + w.plan.length - w.now)
 	if w.failure != nil {
 		return
 	}
@@ -199,7 +216,7 @@ func (w *world) windDown() {
 		}
 		return ""
 	})
-	if w.failure == nil && w.plan.lossless() {
+	if w.failure == nil && (w.plan.lossless() || w.plan.class == quorumWild) {
 		w.checkNoOrphans()
 	}
 }
@@ -207,7 +224,7 @@ func (w *world) windDown() {
 // ignoreTime returns how long clients may ignore the active node. They may have seen a greater
 // generation from an earlier active node that its peers never learned of.
 func (w *world) ignoreTime() time.Duration {
-	if w.plan.lossless() {
+	if w.plan.lossless() || w.plan.class == quorumWild {
 		return 0
 	}
 	return generationMemory

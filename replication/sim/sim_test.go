@@ -18,6 +18,7 @@ var (
 	flagFor      = flag.Duration("sim.for", 0, "how long to run fresh seeds")
 	flagSeed     = flag.Uint64("sim.seed", 0, "run only this seed and print its trace")
 	flagShared   = flag.Bool("sim.shared", false, "with -sim.seed, run the workload with shared locks")
+	flagQuorum   = flag.Bool("sim.quorum", false, "run or replay only the runs with quorum replication")
 	flagFrom     = flag.Uint64("sim.from", 0, "first fresh seed (default: derived from the clock)")
 	flagClass    = flag.String("sim.class", "", "run only fresh seeds of this class, such as restarts")
 	flagFailures = flag.Int("sim.failures", 1, "stop after this many failures")
@@ -25,7 +26,7 @@ var (
 )
 
 // runSeeds runs seeds on all cores until next returns false or too many have failed.
-func runSeeds(t *testing.T, next func() (seed uint64, ok bool)) {
+func runSeeds(t *testing.T, runs []Options, next func() (seed uint64, ok bool)) {
 	t.Helper()
 	var (
 		mu     sync.Mutex
@@ -45,7 +46,7 @@ func runSeeds(t *testing.T, next func() (seed uint64, ok bool)) {
 				if !ok {
 					return
 				}
-				result, err := runBoth(seed)
+				result, err := runAll(seed, runs)
 				mu.Lock()
 				ran++
 				sum.Add(&result)
@@ -61,19 +62,29 @@ func runSeeds(t *testing.T, next func() (seed uint64, ok bool)) {
 	work.Wait()
 	t.Logf("%d seeds in %s: %s", ran, time.Since(began).Round(time.Millisecond), sum.Table())
 	for _, f := range failed {
-		t.Errorf("%v\nreplay: go test ./replication/sim -run Fresh -sim.seed %d -sim.shared=%t\n%s", f, f.Seed, f.Shared, tail(f.Trace))
+		t.Errorf("%v\nreplay: go test ./replication/sim -run Fresh -sim.seed %d -sim.shared=%t -sim.quorum=%t\n%s", f, f.Seed, f.Shared, f.Quorum, tail(f.Trace))
 	}
 }
 
-// runBoth runs a seed with exclusive locks, and then with holders of all kinds.
-func runBoth(seed uint64) (Result, error) {
-	sum, err := Run(seed, Options{})
-	if err != nil {
-		return sum, err
+// runAll runs a seed with each of the options, until a run fails.
+func runAll(seed uint64, runs []Options) (sum Result, err error) {
+	for i := 0; i < len(runs) && err == nil; i++ {
+		var result Result
+		result, err = Run(seed, runs[i])
+		sum.Add(&result)
 	}
-	shared, err := Run(seed, Options{Shared: true})
-	sum.Add(&shared)
 	return sum, err
+}
+
+// freshRuns returns the runs of a fresh seed that the flags select.
+func freshRuns() []Options {
+	switch {
+	case *flagQuorum || strings.HasPrefix(*flagClass, string(quorumWild)):
+		return []Options{quorumRun}
+	case *flagClass != "":
+		return []Options{{}, {Shared: true}}
+	}
+	return []Options{{}, {Shared: true}, quorumRun}
 }
 
 func tail(trace []string) string {
@@ -95,7 +106,7 @@ func TestCorpus(t *testing.T) {
 		}
 	}
 	seeds := corpus
-	runSeeds(t, func() (uint64, bool) {
+	runSeeds(t, []Options{{}, {Shared: true}}, func() (uint64, bool) {
 		if len(seeds) == 0 {
 			return 0, false
 		}
@@ -131,12 +142,13 @@ func TestFreshSeeds(t *testing.T) {
 	t.Logf("the first seed is %d", from)
 	deadline := time.Now().Add(limit)
 	started := uint64(0)
-	runSeeds(t, func() (uint64, bool) {
+	runs := freshRuns()
+	runSeeds(t, runs, func() (uint64, bool) {
 		if time.Now().After(deadline) || *flagSeeds != 0 && started >= *flagSeeds {
 			return 0, false
 		}
 		started++
-		for *flagClass != "" && string(newPlan(from).class) != *flagClass {
+		for *flagClass != "" && string(runs[0].plan(from).class) != *flagClass {
 			from++
 		}
 		from++
@@ -146,7 +158,7 @@ func TestFreshSeeds(t *testing.T) {
 
 // replay runs one seed and prints its whole trace.
 func replay(t *testing.T, seed uint64) {
-	result, err := Run(seed, Options{Trace: true, Shared: *flagShared})
+	result, err := Run(seed, Options{Trace: true, Shared: *flagShared, Quorum: *flagQuorum, CheckHistory: linearizable})
 	for _, line := range result.Trace {
 		fmt.Fprintln(os.Stdout, line)
 	}

@@ -29,6 +29,8 @@ type socket struct {
 	endedAt time.Duration
 	// clientClosed is set once the client has stopped using the connection.
 	clientClosed bool
+	// unanswered lists the decisions of a quorum run whose replies the node has not written.
+	unanswered []unanswered
 
 	// The remaining fields belong to the client.
 	helloDone bool
@@ -235,6 +237,12 @@ func (s *socket) Read(b []byte) (int, error) { return s.input.Read(b) }
 func (s *socket) Write(b []byte) (int, error) {
 	if s.closed && s.conn == nil {
 		return 0, net.ErrClosed
+	}
+	if s.proc.muted {
+		return len(b), nil
+	}
+	if s.w.quorum != nil {
+		s.w.checkWritten(s, b)
 	}
 	data := bytes.Clone(b)
 	s.toClient.put(len(data), func() { s.client.receive(s, data) })

@@ -63,6 +63,27 @@ const (
 	sometimesCopyWithheld
 	sometimesMergedBeside
 	sometimesMergeDisplacedShared
+	// The remaining situations belong to quorum runs.
+	sometimesElected
+	sometimesElectedWithWaiters
+	sometimesLeaderSteppedDown
+	sometimesRaftSnapshot
+	sometimesQuorumTablesCompared
+	sometimesWriteTorn
+	sometimesAllLostPower
+	sometimesDiskLost
+	sometimesDiskDamaged
+	sometimesJournalFailed
+	sometimesStartRefused
+	sometimesReloadRefused
+	sometimesMemberPromoted
+	sometimesMemberRemoved
+	sometimesMajorityLost
+	sometimesRecovered
+	sometimesRejoined
+	sometimesSwitchedByReloads
+	sometimesSwitchedByRestarts
+	sometimesSwitchedByStop
 	numSometimes
 )
 
@@ -120,6 +141,26 @@ var sometimesNames = [numSometimes]string{
 	sometimesCopyWithheld:               "copy withheld from an old node",
 	sometimesMergedBeside:               "merge: holders of both sides stay",
 	sometimesMergeDisplacedShared:       "merge: shared holder displaced",
+	sometimesElected:                    "quorum: leader elected",
+	sometimesElectedWithWaiters:         "quorum: leader elected with waiters",
+	sometimesLeaderSteppedDown:          "quorum: leader stepped down",
+	sometimesRaftSnapshot:               "quorum: snapshot sent",
+	sometimesQuorumTablesCompared:       "quorum: tables compared",
+	sometimesWriteTorn:                  "quorum: power lost during a write",
+	sometimesAllLostPower:               "quorum: all nodes lost power",
+	sometimesDiskLost:                   "quorum: disk lost",
+	sometimesDiskDamaged:                "quorum: disk damaged",
+	sometimesJournalFailed:              "quorum: journal failed",
+	sometimesStartRefused:               "quorum: start refused for the journal",
+	sometimesReloadRefused:              "quorum: reload refused",
+	sometimesMemberPromoted:             "quorum: learner became a voter",
+	sometimesMemberRemoved:              "quorum: member removed",
+	sometimesMajorityLost:               "quorum: majority lost",
+	sometimesRecovered:                  "quorum: recovered by an operator",
+	sometimesRejoined:                   "quorum: log discarded for a later cluster",
+	sometimesSwitchedByReloads:          "quorum: mode switched by reloads",
+	sometimesSwitchedByRestarts:         "quorum: mode switched by restarts",
+	sometimesSwitchedByStop:             "quorum: mode switched by a stop of all",
 }
 
 // count records that a rare situation has occurred.

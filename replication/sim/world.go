@@ -23,6 +23,9 @@ type world struct {
 	history      history
 	restartModel restartModel
 	traps        []trap
+	// quorum is nil unless this is a quorum run. checkHistory is [Options.CheckHistory].
+	quorum       *quorumModel
+	checkHistory func([]Operation) error
 	// confirmedEnds holds the tokens whose release a node has confirmed to the client.
 	confirmedEnds map[uint64]bool
 	// onSend and onLog let a story observe frames and log events. They are nil in a seeded run.
@@ -67,6 +70,9 @@ func newWorld(p plan, trace bool) *world {
 		resources: make([]resource, len(keyNames)), holders: make([][]*lock, len(keyNames)),
 		history: newHistory(), restartModel: newRestartModel(), confirmedEnds: map[uint64]bool{},
 		activeLost: map[string]int{}, interrupted: map[[2]string]bool{},
+	}
+	if p.quorum() {
+		w.quorum = newQuorumModel()
 	}
 	hosts := p.nodes + p.spares
 	w.net = newNetwork(hosts + p.clients)
@@ -156,7 +162,7 @@ func (w *world) updateGenerationLost() {
 // startupTime returns the delay before the first fault. Plans that allow only one active node need
 // time for all nodes to link.
 func (w *world) startupTime() time.Duration {
-	if w.plan.class == wild {
+	if w.plan.class == wild || w.plan.faultsAtStart {
 		return 0
 	}
 	return 8*w.plan.options.FailureTimeout + 2*w.plan.options.FailbackDelay
