@@ -111,8 +111,9 @@ const (
 	crashReceiver
 	pauseReceiver
 	numActions
-	// cutSendersPower occurs only in quorum runs.
+	// The remaining actions occur only in quorum runs.
 	cutSendersPower
+	pauseSender
 )
 
 // planTrap returns a random trap that the class allows.
@@ -174,6 +175,8 @@ func (w *world) applyTrap(s trap, e *linkEnd, from, to *host) {
 		w.restart(to, s.duration)
 	case cutSendersPower:
 		w.cutPower(from, s.duration)
+	case pauseSender:
+		w.injectClockFault(&fault{kind: faultPause, duration: s.duration}, from)
 	case pauseReceiver:
 		w.injectClockFault(&fault{kind: faultPause, duration: s.duration}, to)
 	}

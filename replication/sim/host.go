@@ -45,6 +45,8 @@ type host struct {
 	// diskBusyUntil delays the disk work of a quorum's node, and tear waits for that work.
 	diskBusyUntil time.Duration
 	tear          *tear
+	// damaged reports whether the journal was damaged under the running node.
+	damaged bool
 }
 
 // process is one run of a node, from its start to its stop or crash.

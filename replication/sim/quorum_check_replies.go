@@ -211,7 +211,7 @@ func (h *replyHistory) of(key int) []Operation {
 // checkReplies passes the history of each key to [Options.CheckHistory].
 func (w *world) checkReplies() {
 	for key, name := range keyNames {
-		if w.checkHistory == nil || w.failure != nil || w.quorum.split {
+		if w.checkHistory == nil || w.failure != nil || w.quorum.unsafe {
 			return
 		}
 		if err := w.checkHistory(w.quorum.replies.of(key)); err != nil {

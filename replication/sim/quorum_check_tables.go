@@ -21,7 +21,7 @@ func (w *world) afterQuorumStep(p *process) {
 	p.term = newTerm(p, st.Generation)
 	p.host.newTimer(time.Millisecond, func() { p.call(p.node.Housekeep) })
 	p.position = p.node.QuorumPosition()
-	if st.Generation != p.generation && !w.quorum.split && !w.quorum.deposedBefore(p.position.Cluster, p.position.Term, w.now) {
+	if st.Generation != p.generation && !w.quorum.unsafe && !w.quorum.deposedBefore(p.position.Cluster, p.position.Term, w.now) {
 		w.checkInherited(p)
 	}
 	p.generation = st.Generation

@@ -27,6 +27,11 @@ func (w *world) injectQuorumFault(f *fault, h *host) (done bool) {
 	case f.kind == faultDisk && f.variant&1 != 0:
 		h.disk.journal.FailWrites(syscall.ENOSPC)
 		w.after(f.duration, func() { h.disk.setBroken(false) })
+	case f.kind == faultDisk && f.variant&6 == 0 && q.spareDisks > 0:
+		if h.damageSnapshot(f.variant) {
+			q.spareDisks, q.wholeChecks, h.damaged = q.spareDisks-1, 0, true
+			w.after(f.duration, h.restartIfDamaged)
+		}
 	case f.kind == faultStall:
 		h.diskBusyUntil = max(h.diskBusyUntil, w.now+f.duration)
 	case f.kind == faultJoin, f.kind == faultLeave:
@@ -52,16 +57,33 @@ func (w *world) maybeLoseDisk(f *fault, h *host) {
 		return
 	}
 	q.spareDisks, q.wholeChecks = q.spareDisks-1, 0
-	if snapshot := h.disk.journal.Files()["snapshot"]; f.variant%4 == 1 && len(snapshot) > 0 {
-		w.tracef("%s has a damaged disk", h.name)
-		w.count(sometimesDiskDamaged)
-		snapshot[f.variant%len(snapshot)] ^= 0x40
-		h.disk.journal.Put("snapshot", snapshot)
-		return
+	if f.variant%4 == 0 || !h.damageSnapshot(f.variant) {
+		w.tracef("%s loses its disk", h.name)
+		w.count(sometimesDiskLost)
+		h.disk.wipe()
 	}
-	w.tracef("%s loses its disk", h.name)
-	w.count(sometimesDiskLost)
-	h.disk.wipe()
+}
+
+// damageSnapshot flips a bit in the journal's snapshot, and reports whether there is one.
+func (h *host) damageSnapshot(at int) bool {
+	snapshot := h.disk.journal.Files()["snapshot"]
+	if len(snapshot) == 0 {
+		return false
+	}
+	h.w.tracef("%s has a damaged disk", h.name)
+	h.w.count(sometimesDiskDamaged)
+	snapshot[at%len(snapshot)] ^= 0x40
+	h.disk.journal.Put("snapshot", snapshot)
+	return true
+}
+
+// restartIfDamaged does what a node that cannot read its snapshot asks of the operator.
+func (h *host) restartIfDamaged() {
+	if h.damaged {
+		h.damaged, h.w.quorum.wholeChecks = false, 0
+		h.crash(false)
+		h.w.restart(h, 0)
+	}
 }
 
 // cutPower leaves a host without power for d.
@@ -80,9 +102,17 @@ type tear struct {
 
 // toDisk runs a node's disk work after the disk's latency.
 func (p *process) toDisk(work func()) {
-	h, w := p.host, p.host.w
 	p.goroutines, p.diskJobs = p.goroutines+1, p.diskJobs+1
-	w.after(max(0, h.diskBusyUntil-w.now)+w.between(w.plan.diskLatency/4, w.plan.diskLatency), func() {
+	p.awaitDisk(work)
+}
+
+func (p *process) awaitDisk(work func()) {
+	h, w := p.host, p.host.w
+	w.after(w.between(w.plan.diskLatency/4, w.plan.diskLatency), func() {
+		if h.diskBusyUntil > w.now && !w.healed {
+			w.after(10*time.Millisecond, func() { p.awaitDisk(work) })
+			return
+		}
 		h.do(p.task(func() {
 			p.goroutines, p.diskJobs = p.goroutines-1, p.diskJobs-1
 			if h.tear == nil || w.healed {

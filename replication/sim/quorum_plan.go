@@ -15,19 +15,22 @@ const (
 	quorumWild class = "quorum"
 	// quorumSwitch plans change the mode of replication several times, with the same guarantees.
 	quorumSwitch class = "quorum switch"
+	// quorumRoughSwitch plans do so amid crashes and partitions, which the other modes do not survive
+	// without loss. The cluster must still settle in the last mode.
+	quorumRoughSwitch class = "quorum rough switch"
 	// quorumRecovery plans also lose a majority of the nodes, and an operator recovers the rest.
 	quorumRecovery class = "quorum recovery"
 )
 
 // quorum reports whether the plan is for a quorum run.
 func (p *plan) quorum() bool {
-	return p.class == quorumWild || p.class == quorumSwitch || p.class == quorumRecovery
+	return p.class == quorumWild || p.class == quorumSwitch || p.class == quorumRoughSwitch || p.class == quorumRecovery
 }
 
 // newQuorumPlan keeps the timing and the clients of a seed's plan, and replaces the cluster and the faults.
 func newQuorumPlan(seed uint64) plan {
 	p, r := newPlan(seed), newRNG(seed^0x71756f72756d)
-	p.class = pick(r, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumSwitch, quorumRecovery)
+	p.class = pick(r, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumSwitch, quorumRoughSwitch, quorumRecovery)
 	if r.chance(0.6) {
 		p.share()
 	}
@@ -38,9 +41,13 @@ func newQuorumPlan(seed uint64) plan {
 	p.faultsAtStart = r.chance(0.25)
 	p.options.Quorum, p.options.Journal = true, pick(r, replication.JournalOn, replication.JournalFsync)
 	kinds := append(kindsOf(wild), faultCrash, faultPowerLoss, faultPause, faultJoin, faultLeave)
-	if p.class == quorumSwitch {
+	switch p.class {
+	case quorumSwitch:
 		p.options.Quorum, p.spares, p.logTail, p.nodeDrift, p.faultsAtStart = r.chance(0.3), 0, 0, false, false
 		kinds = []faultKind{faultHandoff, faultBreakClients}
+	case quorumRoughSwitch:
+		p.options.Quorum, p.spares = r.chance(0.5), 0
+		kinds = slices.DeleteFunc(kinds, func(k faultKind) bool { return k == faultJoin || k == faultLeave })
 	}
 	p.faults = planQuorumFaults(r, &p, kinds)
 	return p
@@ -53,7 +60,7 @@ func planQuorumFaults(r rng, p *plan, kinds []faultKind) (faults []fault) {
 		return nil
 	}
 	ft, at := p.options.FailureTimeout, time.Duration(0)
-	for range 1 + r.IntN(16) {
+	for range 4 + r.IntN(36) {
 		if at += r.between(0, ft); at >= p.length || r.chance(0.6) {
 			at = time.Duration(r.Float64() * float64(p.length))
 		}
@@ -63,7 +70,7 @@ func planQuorumFaults(r rng, p *plan, kinds []faultKind) (faults []fault) {
 		}
 		f.trap = trap{
 			target: targetVoteRequest + target(r.IntN(len(raftTargets))), timing: timing(r.IntN(int(numTimings))),
-			action: pick(r, resetLink, partitionLink, crashSender, crashReceiver, pauseReceiver, pauseReceiver, cutSendersPower), duration: f.duration,
+			action: pick(r, resetLink, partitionLink, crashSender, crashReceiver, pauseReceiver, pauseSender, cutSendersPower), duration: f.duration,
 		}
 		faults = append(faults, f)
 	}

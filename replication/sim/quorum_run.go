@@ -21,25 +21,36 @@ type quorumModel struct {
 	// spareDisks is how many more disks may be lost. wholeChecks counts the consecutive checks at
 	// which all nodes knew each other as voters.
 	spareDisks, wholeChecks int
-	// split is set once a majority that was given up may return, which voids the guarantees.
-	split bool
+	// unsafe is set if keys may have two holders: in a rough switch, and once a majority that was
+	// given up may return.
+	unsafe bool
 }
 
-func newQuorumModel() *quorumModel {
-	return &quorumModel{replies: newReplyHistory(), tables: map[[2]uint64]*inventory{}, stored: map[[2]uint64]bool{}, spareDisks: 1}
+func newQuorumModel(c class) *quorumModel {
+	return &quorumModel{
+		replies: newReplyHistory(), tables: map[[2]uint64]*inventory{}, stored: map[[2]uint64]bool{},
+		spareDisks: 1, unsafe: c == quorumRoughSwitch,
+	}
 }
 
 // runQuorumFaults is the phase with faults of a quorum run.
 func (w *world) runQuorumFaults() {
-	if !w.plan.faultsAtStart {
-		w.settle("start")
-	}
 	end := w.startupTime() + w.plan.length
 	switch w.plan.class {
 	case quorumSwitch:
 		for range 3 {
 			w.runFor(w.between(0, w.plan.length/2))
 			w.switchMode()
+		}
+	case quorumRoughSwitch:
+		for range 1 + w.rand.IntN(3) {
+			w.runFor(w.between(0, max(0, end-w.now)))
+			quorum := !w.hosts[0].options.Quorum
+			for _, i := range w.rand.Perm(len(w.hosts)) {
+				w.hosts[i].options.Quorum = quorum
+				w.hosts[i].reconfigure()
+				w.runFor(w.rand.between(0, w.plan.options.FailureTimeout))
+			}
 		}
 	case quorumRecovery:
 		w.runFor(w.between(0, max(0, end-w.now)))
@@ -75,7 +86,7 @@ func (w *world) notWhole() string {
 // noteWhole allows further lost disks and changes of members once the cluster has absorbed the last ones.
 func (w *world) noteWhole() {
 	q := w.quorum
-	if q.wholeChecks++; w.notWhole() != "" || slices.ContainsFunc(w.hosts, func(h *host) bool { return h.paused || h.diskBusyUntil > w.now }) {
+	if q.wholeChecks++; w.notWhole() != "" || slices.ContainsFunc(w.hosts, func(h *host) bool { return h.paused || h.damaged || h.diskBusyUntil > w.now }) {
 		q.wholeChecks = 0
 	}
 	if q.wholeChecks > 2 {
@@ -134,17 +145,19 @@ func (w *world) stopAndWait(hosts ...*host) {
 // ones after the recovery.
 func (w *world) loseMajority() {
 	q := w.quorum
-	if q.wholeChecks <= 2 {
-		return
+	for end := w.startupTime() + w.plan.length; q.wholeChecks <= 2; w.runFor(w.plan.options.Heartbeat) {
+		if w.now > end || w.failure != nil {
+			return
+		}
 	}
 	w.checkReplies()
-	q.split, q.spareDisks, q.wholeChecks = w.chance(0.3), 0, 0
-	w.tracef("a majority is lost (it keeps its disks: %t)", q.split)
+	q.unsafe, q.spareDisks, q.wholeChecks = w.chance(0.3), 0, 0
+	w.tracef("a majority is lost (it keeps its disks: %t)", q.unsafe)
 	var lost []*host
 	for _, i := range w.rand.Perm(len(w.peers))[:(len(w.peers)+1)/2] {
 		h := w.hostAt(w.peers[i])
 		h.crash(false)
-		if lost = append(lost, h); !q.split {
+		if lost = append(lost, h); !q.unsafe {
 			h.disk.wipe()
 			w.restart(h, w.between(0, 4*w.plan.options.FailureTimeout))
 		}
@@ -155,7 +168,7 @@ func (w *world) loseMajority() {
 // recoverQuorum asks one node after the other to recover, as an operator would, until one does.
 func (w *world) recoverQuorum(lost []*host) {
 	w.after(w.between(0, w.plan.options.FailureTimeout), func() {
-		if w.quorum.split && w.healed {
+		if w.quorum.unsafe && w.healed {
 			return
 		}
 		h, recovered := w.hostAt(pick(w.rand, w.peers...)), false

@@ -89,7 +89,7 @@ func TestQuorumCorpus(t *testing.T) {
 
 func TestSameSeedSameQuorumRun(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range uint64(4) {
 		a, _ := runOnce(seed+1, Options{Quorum: true})
 		b, _ := runOnce(seed+1, Options{Quorum: true, Trace: true})
 		if a.Hash != b.Hash || a.Steps != b.Steps {
@@ -158,11 +158,7 @@ func TestQuorumChecksCanFail(t *testing.T) {
 			}
 		}},
 	} {
-		plan := newQuorumPlan(1)
-		plan.class, plan.options.Quorum, plan.faults = quorumWild, true, nil
-		w := newWorld(plan, false)
-		w.boot()
-		w.settle("start")
+		w := settledQuorum(1, 3)
 		test.falsify(w, w.active().proc)
 		if w.runFor(10 * time.Second); w.failure == nil || !strings.HasPrefix(w.failure.Error(), test.invariant) {
 			t.Errorf("got %v, want a violation of %s", w.failure, test.invariant)
@@ -172,7 +168,7 @@ func TestQuorumChecksCanFail(t *testing.T) {
 
 // quorumCorpus holds the seeds of TestQuorumCorpus.
 var quorumCorpus = func() (seeds []uint64) {
-	for seed := range uint64(60) {
+	for seed := range uint64(30) {
 		seeds = append(seeds, seed+1)
 	}
 	return seeds

@@ -72,7 +72,7 @@ func newWorld(p plan, trace bool) *world {
 		activeLost: map[string]int{}, interrupted: map[[2]string]bool{},
 	}
 	if p.quorum() {
-		w.quorum = newQuorumModel()
+		w.quorum = newQuorumModel(p.class)
 	}
 	hosts := p.nodes + p.spares
 	w.net = newNetwork(hosts + p.clients)
@@ -165,6 +165,9 @@ func (w *world) startupTime() time.Duration {
 	if w.plan.class == wild || w.plan.faultsAtStart {
 		return 0
 	}
+	if w.quorum != nil {
+		return 2 * w.plan.options.FailureTimeout
+	}
 	return 8*w.plan.options.FailureTimeout + 2*w.plan.options.FailbackDelay
 }
 
@@ -183,6 +186,7 @@ func (w *world) heal() {
 		h.powerOn()
 		h.resume()
 		h.disk.setBroken(false)
+		h.restartIfDamaged()
 		h.peers = w.peers
 		if h.proc != nil && !h.member {
 			h.stop(nil)
