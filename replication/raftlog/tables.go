@@ -38,8 +38,11 @@ func (l *Log) Apply(e *pb.Entry) (wasBatch bool, change *pb.ConfChange) {
 		l.halt(fmt.Errorf("applying entry %d: %w", e.GetIndex(), err))
 		return false, nil
 	}
-	if change != nil && change.GetType() == pb.ConfChangeAddLearnerNode {
-		l.memberAddedAt = e.GetIndex()
+	if change != nil {
+		l.mustSync = true // Without the commit index, a restart would return to the earlier voters.
+		if change.GetType() == pb.ConfChangeAddLearnerNode {
+			l.memberAddedAt = e.GetIndex()
+		}
 	}
 	if l.mode != leading {
 		l.Shards.AdvanceClock(l.state.Time)
