@@ -20,8 +20,8 @@ const (
 	workloads
 )
 
-// testOf names the simulator's test for each workload.
-var testOf = [workloads]string{stories: "TestStories", seeds: "TestCorpus"}
+// testOf matches the simulator's tests for each workload.
+var testOf = [workloads]string{stories: "TestStories", seeds: "Test(Quorum)?Corpus"}
 
 // count is how often each workload ran a piece of code.
 type count [workloads]int64
@@ -100,7 +100,7 @@ func measure(files []string) (_ profile, err error) {
 // runTest returns the coverage profile of one test. The counters are not atomic, so the test runs
 // one simulation at a time.
 func runTest(binary, test string) ([]byte, error) {
-	out := binary + "." + test
+	out := fmt.Sprintf("%s.%x", binary, test)
 	err := execute(simulator, binary, "-test.run=^"+test+"$", "-test.cpu=1", "-test.parallel=1", "-test.timeout=10m", "-test.coverprofile="+out)
 	if err != nil {
 		return nil, err
