@@ -13,6 +13,7 @@ import (
 
 // A node that is configured for another mode stays in its quorum until all nodes are. Then the leader
 // commits its last decisions and leaves, and the others follow when they hear it in the new mode.
+// Without a majority there is no leader to wait for.
 
 // stillWantQuorum returns the peers that are not known to be configured for another mode.
 func (e *Engine) stillWantQuorum() (addrs []string) {
@@ -39,9 +40,25 @@ func (e *Engine) mayLeave() bool {
 	case e.lead != nil:
 		return e.lead.serving && e.handoffs.current == nil && e.allWantOut() && e.State.Mode() == service.Frozen && e.drained()
 	}
-	return e.view.active == "" && slices.ContainsFunc(e.Peers, func(p *roster.Peer) bool {
-		return e.Present(p) && !p.Mode.InQuorum && max(p.Heartbeat.Generation, p.Heartbeat.Seen) > e.view.generation
-	})
+	return e.view.active == "" && (e.leaderHasLeft() || e.allWantOut() && !e.ReachesMajority(e.Voters()))
+}
+
+// leaderHasLeft reports whether a node in another mode knows a generation that no node of the quorum
+// has. A node that has merely lost its log knows the quorum's generations from their heartbeats.
+func (e *Engine) leaderHasLeft() bool {
+	inside, outside := e.view.generation, uint64(0)
+	for _, p := range e.Peers {
+		switch {
+		case !e.Present(p):
+		case !p.Mode.InQuorum:
+			outside = max(outside, p.Heartbeat.Generation, p.Heartbeat.Seen)
+		case p.Mode.WantsQuorum && p.Mode.QuorumFormed:
+			return false
+		default:
+			inside = max(inside, p.Heartbeat.Generation)
+		}
+	}
+	return outside > inside
 }
 
 func (e *Engine) evaluateLeaving() {
