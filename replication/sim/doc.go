@@ -1,9 +1,9 @@
 // Package sim is a deterministic simulator for whole clusters and their clients.
 //
 // The nodes are real. The simulator replaces only their sockets, clocks, goroutines and disks, and
-// runs everything as events in virtual time. Each seed runs twice, with exclusive locks and with
-// holders of all kinds (-sim.shared). A run depends on nothing else, so any failure can be
-// replayed:
+// runs everything as events in virtual time. Each seed runs three times: with exclusive locks, with
+// holders of all kinds (-sim.shared), and with quorum replication (-sim.quorum). A run depends on
+// nothing else, so any failure can be replayed:
 //
 //	go test ./replication/sim -run Fresh -args -sim.for 1m   # try new seeds
 //	go test ./replication/sim -run Fresh -args -sim.seed 17  # replay one, with its trace
@@ -67,6 +67,15 @@
 //	observe_frames.go      passes frames to the checks
 //	sometimes.go           counts the rare situations that runs reach
 //
+// A quorum run shares the environment and the clients, and is judged by the replies that nodes write:
+//
+//	quorum_plan.go           its classes and faults
+//	quorum_run.go            switches of mode, and recoveries
+//	quorum_fault.go          slow, torn, full, damaged and lost disks
+//	quorum_check_replies.go  the history of each key, which the tests pass to Porcupine
+//	quorum_check_raft.go     one leader in a term, and nothing is sent before it is synced
+//	quorum_check_tables.go   all nodes have the same tables, and a new leader has every lock
+//
 // The files story_*_test.go interpret the stories. The command in branches reports which cluster
 // code the simulator reaches.
 //
@@ -79,5 +88,5 @@
 //  3. Tracing does not change a run.
 //
 // Adding or removing a random draw changes the run of every seed, including the regression seeds
-// of TestCorpus.
+// of TestCorpus and TestQuorumCorpus.
 package sim

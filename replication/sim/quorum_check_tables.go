@@ -8,11 +8,14 @@ import (
 
 // afterQuorumStep begins or ends the model of a node's decisions.
 func (w *world) afterQuorumStep(p *process) {
-	if p.dead || p.node.Serving() == p.serving {
+	if p.dead || p.node.Serving() == p.serving && !p.logged {
 		return
 	}
-	p.serving, p.term = !p.serving, nil
 	st := p.node.Status()
+	if p.logged = false; p.node.Serving() == p.serving && (!p.serving || st.Generation == p.generation) {
+		return
+	}
+	p.serving, p.term = p.node.Serving(), nil
 	w.mix(uint64(len(st.Role)), st.Generation)
 	w.tracef("%s is %s, generation %d, serving %t", p.host.name, st.Role, st.Generation, p.serving)
 	if !p.serving {
@@ -53,8 +56,9 @@ func (w *world) checkInherited(p *process) {
 
 // decidedInQuorum records a decision, which may never be committed. It must still fit the node's own tables.
 func (w *world) decidedInQuorum(p *process, key int, e *lockcore.Effect) {
-	first := true
-	if e.Kind == lockcore.Granted {
+	_, known := w.history.issued[e.Token]
+	first := !known || p.merging != e.Token
+	if e.Kind == lockcore.Granted && first {
 		var err error
 		if first, err = w.history.issue(e.Token, grant{p: p, term: p.term, key: key, holder: granteeOf(e), at: w.now}, false); err != nil {
 			w.failErr(err)

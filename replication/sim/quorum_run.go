@@ -24,6 +24,8 @@ type quorumModel struct {
 	// unsafe is set if keys may have two holders: in a rough switch, and once a majority that was
 	// given up may return.
 	unsafe bool
+	// settled is set once the cluster has settled after the faults, so that the operator stops.
+	settled bool
 }
 
 func newQuorumModel(c class) *quorumModel {
@@ -52,6 +54,8 @@ func (w *world) runQuorumFaults() {
 				w.runFor(w.rand.between(0, w.plan.options.FailureTimeout))
 			}
 		}
+		// Nodes that have left a quorum return as new ones, so a switch back may find no majority.
+		w.after(max(0, end-w.now)+6*w.plan.options.FailureTimeout, func() { w.recoverQuorum(nil) })
 	case quorumRecovery:
 		w.runFor(w.between(0, max(0, end-w.now)))
 		w.loseMajority()
@@ -168,7 +172,7 @@ func (w *world) loseMajority() {
 // recoverQuorum asks one node after the other to recover, as an operator would, until one does.
 func (w *world) recoverQuorum(lost []*host) {
 	w.after(w.between(0, w.plan.options.FailureTimeout), func() {
-		if w.quorum.unsafe && w.healed {
+		if w.quorum.settled || w.quorum.unsafe && w.healed && w.active() != nil {
 			return
 		}
 		h, recovered := w.hostAt(pick(w.rand, w.peers...)), false

@@ -3,6 +3,8 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 // These tests script situations of a quorum that random faults rarely reach. All checks of a quorum run apply.
@@ -103,4 +105,21 @@ func TestLeaderIsPausedBeforeItReadsAcknowledgements(t *testing.T) {
 		w.runFor(5 * ft)
 		finishScenario(t, w)
 	}
+}
+
+// The leader still hears its peers for a while, so it does not know of its successor.
+func TestDeposedLeaderAnswersNoQuery(t *testing.T) {
+	t.Parallel()
+	w := settledQuorum(1, 1)
+	ft := w.plan.options.FailureTimeout
+	w.runFor(ft)
+	w.windDown()
+	c := w.newClient(0)
+	c.tagged, c.target = true, 0
+	w.injectNetworkFault(&fault{kind: faultIsolatePeers, duration: 3 * ft}, w.hosts[0], nil)
+	for range 30 {
+		c.start(&call{op: wire.OpQuery})
+		w.runFor(ft / 10)
+	}
+	finishScenario(t, w)
 }

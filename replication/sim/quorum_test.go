@@ -171,5 +171,9 @@ var quorumCorpus = func() (seeds []uint64) {
 	for seed := range uint64(30) {
 		seeds = append(seeds, seed+1)
 	}
-	return seeds
+	return append(seeds,
+		// A node was started while its disk was broken.
+		74,
+		// All nodes were configured to leave, but half of them had no leader to follow out.
+		1087)
 }()

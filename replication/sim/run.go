@@ -123,6 +123,9 @@ func (w *world) run() {
 	// Let resumed nodes process their backlog, which may include a handoff request.
 	w.runFor(10 * time.Millisecond)
 	w.settle("after the faults")
+	if w.quorum != nil {
+		w.quorum.settled = true
+	}
 	w.checkRestored()
 	w.runFor(2 * w.plan.options.FailureTimeout)
 	if why := w.wrongRoles(); why != "" && w.failure == nil {
