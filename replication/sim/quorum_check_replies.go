@@ -153,9 +153,13 @@ func (w *world) checkWritten(s *socket, data []byte) {
 }
 
 // checkNotDeposed checks that no successor was elected before the decision, or before the node's last pause ended.
+// A reply must not outlive its term either.
 func (w *world) checkNotDeposed(p *process, d *unanswered, line []byte) {
 	if w.quorum.deposedBefore(d.cluster, d.term, max(d.at, p.resumedAt)) {
 		w.fail("one-lease", "%s writes %q, although it was deposed before the request or during its pause", p.host.name, line)
+	}
+	if d.cluster == p.position.Cluster && d.term < p.position.Term && !p.wasFlushing {
+		w.fail("one-lease", "%s writes %q in term %d, but decided it in term %d", p.host.name, line, p.position.Term, d.term)
 	}
 }
 

@@ -123,3 +123,18 @@ func TestDeposedLeaderAnswersNoQuery(t *testing.T) {
 	}
 	finishScenario(t, w)
 }
+
+// The clients are still connected when the gate opens for the rounds of the next term.
+func TestLeaderIsElectedAgainWhileClientsWait(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(3) {
+		w := settledQuorum(seed+1, 6)
+		ft := w.plan.options.FailureTimeout
+		w.runFor(ft)
+		for _, h := range w.hosts[1:] {
+			h.pause(false)
+		}
+		w.runFor(ft * 5 / 4)
+		finishScenario(t, w)
+	}
+}
