@@ -12,7 +12,7 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 		return
 	}
 	if w.quorum != nil {
-		w.expectReply(p, e)
+		defer w.expectReply(p, e) // The reply follows the grant in the history.
 	}
 	w.restartModel.noteCancel(e)
 	if e.Echo || e.Kind == lockcore.Queried || e.Kind == lockcore.Identified || e.Kind == lockcore.Cancelled {

@@ -78,7 +78,7 @@ func (q *quorumModel) deposedBefore(cluster, term uint64, at time.Duration) bool
 
 // checkStored checks that the term, vote or entry in a message would survive a power loss.
 func (w *world) checkStored(p *process, cluster uint64, m *pb.Message) {
-	if m.GetReject() {
+	if m.GetReject() || p.host.damaged {
 		return
 	}
 	s, id := readSynced(p.host.disk.journal), [2]uint64{cluster, m.GetFrom()}

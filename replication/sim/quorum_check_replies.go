@@ -51,6 +51,14 @@ type replyHistory struct {
 	byToken map[uint64]*lease
 	// cancelled holds when each acquire was first cancelled.
 	cancelled map[acquire]time.Duration
+	lastStamp time.Duration
+}
+
+// stamp returns a unique time for an event, and leaves a nanosecond free after it. The checker tries
+// operations in the order of their calls, and needs exponential time to sort out many equal ones.
+func (h *replyHistory) stamp(now time.Duration) time.Duration {
+	h.lastStamp = max(h.lastStamp+2, now)
+	return h.lastStamp
 }
 
 // lease is a grant and what its client was promised.
@@ -72,13 +80,12 @@ func newReplyHistory() replyHistory {
 
 // forget starts a new history, because a recovery may lose or revive the locks so far.
 func (h *replyHistory) forget() {
-	cancelled := h.cancelled
-	*h = newReplyHistory()
-	h.cancelled = cancelled
+	h.operations, h.leases = make([][]Operation, len(keyNames)), nil
+	clear(h.byToken)
 }
 
 func (h *replyHistory) decided(key int, by holder, now time.Duration) {
-	l := &lease{key: key, holder: by, decidedAt: now, until: now, givenUpAt: never}
+	l := &lease{key: key, holder: by, decidedAt: h.stamp(now), until: now, givenUpAt: never}
 	if _, ok := h.cancelled[by.acquire]; ok {
 		l.givenUpAt = now
 	}
@@ -125,7 +132,8 @@ func (w *world) expectReply(p *process, e *lockcore.Effect) {
 	}
 	for _, s := range slices.Backward(p.sockets) {
 		if e.Conn == lockcore.Conn(s.conn) {
-			s.unanswered = append(s.unanswered, unanswered{kind, key, e.Tag, e.Token, w.promised(e.Lease), w.now, p.position.Cluster, p.position.Term})
+			at := w.quorum.replies.stamp(w.now)
+			s.unanswered = append(s.unanswered, unanswered{kind, key, e.Tag, e.Token, w.promised(e.Lease), at, p.position.Cluster, p.position.Term})
 			return
 		}
 	}
@@ -144,10 +152,13 @@ func (w *world) checkWritten(s *socket, data []byte) {
 		})
 		if i >= 0 {
 			w.checkNotDeposed(s.proc, &s.unanswered[i], line)
-			w.quorum.replies.answered(&s.unanswered[i], &r, w.now)
+			w.quorum.replies.answered(&s.unanswered[i], &r, w.quorum.replies.stamp(w.now))
 			s.unanswered = slices.Delete(s.unanswered, i, i+1)
 		} else if r.Token != 0 {
 			w.fail("protocol", "%s writes %q without a decision", s.host.name, line)
+		} else if c, ok := s.client.(*client); ok && r.Kind == wire.KindTimeout {
+			// A node without a leader cannot know that a resent acquire was granted. Its lease expires.
+			c.unanswered = append(c.unanswered, r.Tag)
 		}
 	}
 }
@@ -206,7 +217,7 @@ func (h *replyHistory) of(key int) []Operation {
 	for _, l := range h.leases {
 		if l.key == key && l.told && !released[l.token] {
 			// An end before the last use cannot be linearized anyway, so spare the checker the attempt.
-			operations = append(operations, Operation{Kind: MayEnd, Token: l.token, Call: max(l.mayEndAt(), lastHeld[l.token]), Return: never})
+			operations = append(operations, Operation{Kind: MayEnd, Token: l.token, Call: max(l.mayEndAt(), lastHeld[l.token]+1), Return: never})
 		}
 	}
 	return operations

@@ -39,7 +39,7 @@ func (w *world) checkInherited(p *process) {
 		}
 	}
 	e := w.quorum.election(p.position.Cluster, p.position.Term)
-	if e == nil {
+	if e == nil || w.plan.class == quorumRecovery { // A sole voter leads without sending anything.
 		return
 	}
 	waiters := false

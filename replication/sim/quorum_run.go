@@ -200,6 +200,7 @@ func (w *world) recoverQuorum(lost []*host) {
 func (w *world) awaitRecovery(p *process, lost []*host) {
 	switch {
 	case p.dead:
+		w.quorum.unsafe = true // The first recovery may have reached the disk after all.
 		w.recoverQuorum(lost)
 	case !p.serving:
 		w.after(time.Millisecond, func() { w.awaitRecovery(p, lost) })

@@ -175,5 +175,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// A node was started while its disk was broken.
 		74,
 		// All nodes were configured to leave, but half of them had no leader to follow out.
-		1087)
+		1087,
+		// Many decisions at one instant made the search for their order explode.
+		30054)
 }()
