@@ -188,7 +188,7 @@ type fakeConn struct {
 
 func (t fakeConn) send(at instant, r wire.Request) {
 	*t.at = at
-	t.request(&r)
+	t.request(&r, at)
 }
 
 func (t fakeConn) receive(at instant, r wire.Reply) {
@@ -238,12 +238,14 @@ func TestCheckFIFO(t *testing.T) {
 
 func TestCheckRenewals(t *testing.T) {
 	t.Parallel()
-	all, a, _ := newFakeConns()
+	all, a, b := newFakeConns()
 	ended := []*attempt{held(7, 10, 20)}
 	keep := wire.Request{Op: wire.OpKeep, Tag: 1, Token: 7, Key: []byte("k")}
 	a.send(15, keep)
 	a.send(22, keep)
 	wantViolation(t, "one renewal in flight", all.checkRenewals(ended), false)
+	b.send(23, keep)
+	wantViolation(t, "another attempt on another connection", all.checkRenewals(ended), false)
 	a.send(23, keep)
 	wantViolation(t, "one more", all.checkRenewals(ended), true)
 }

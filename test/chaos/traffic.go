@@ -19,11 +19,17 @@ type traffic struct {
 
 	mu       sync.Mutex
 	acquires map[acquireID]*wireAcquire
-	// renewals holds, by token, when each renewal was sent.
-	renewals map[uint64][]instant
+	// renewals holds, by token, the writes that had a renewal.
+	renewals map[uint64][]write
 	// renewedAtGranter holds, by token, the send time of the last renewal that the granting node
 	// itself confirmed.
 	renewedAtGranter map[uint64]instant
+}
+
+// write is one call of a connection's Write.
+type write struct {
+	conn *conn
+	at   instant
 }
 
 // acquireID identifies an acquire across connections.
@@ -45,7 +51,7 @@ type wireAcquire struct {
 }
 
 func newTraffic(now func() instant) *traffic {
-	return &traffic{now: now, acquires: make(map[acquireID]*wireAcquire), renewals: make(map[uint64][]instant), renewedAtGranter: make(map[uint64]instant)}
+	return &traffic{now: now, acquires: make(map[acquireID]*wireAcquire), renewals: make(map[uint64][]write), renewedAtGranter: make(map[uint64]instant)}
 }
 
 // conn is a client connection whose lines are recorded.
@@ -77,17 +83,18 @@ func (tr *traffic) observe(c net.Conn, client int, nodeIndex uint64) net.Conn {
 // Write records the requests before it sends them. The client writes whole lines.
 func (c *conn) Write(b []byte) (int, error) {
 	c.traffic.mu.Lock()
+	now := c.traffic.now()
 	for line := range bytes.Lines(b) {
 		var r wire.Request
 		if wire.ParseRequest(bytes.TrimSuffix(line, []byte("\n")), &r) == nil {
-			c.request(&r)
+			c.request(&r, now)
 		}
 	}
 	c.traffic.mu.Unlock()
 	return c.Conn.Write(b)
 }
 
-func (c *conn) request(r *wire.Request) {
+func (c *conn) request(r *wire.Request, now instant) {
 	c.sent++
 	if r.Tag != 0 {
 		c.seqs[r.Tag] = c.sent
@@ -100,11 +107,11 @@ func (c *conn) request(r *wire.Request) {
 			a = &wireAcquire{key: string(r.Key)}
 			c.traffic.acquires[id] = a
 		}
-		a.sent, a.tries = c.traffic.now(), a.tries+1
+		a.sent, a.tries = now, a.tries+1
 		c.unread = append(c.unread, unread{a, c.sent})
 	case wire.OpKeep:
-		c.renewalsSent[r.Tag] = c.traffic.now()
-		c.traffic.renewals[r.Token] = append(c.traffic.renewals[r.Token], c.renewalsSent[r.Tag])
+		c.renewalsSent[r.Tag] = now
+		c.traffic.renewals[r.Token] = append(c.traffic.renewals[r.Token], write{c, now})
 	}
 }
 
@@ -199,19 +206,19 @@ func (tr *traffic) checkFIFO() (orderedPairs int, err error) {
 }
 
 // checkRenewals checks that clients stop renewing a lock once it has ended. It allows one late
-// renewal, which may have been in flight.
+// write on each connection, because the attempts of a slow renewal may have been queued already.
 func (tr *traffic) checkRenewals(attempts []*attempt) error {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	for _, a := range attempts {
-		late := 0
-		for _, at := range tr.renewals[a.token] {
-			if at > max(a.heldUntil, a.releaseEnd) {
-				late++
+		end, firstLate := max(a.heldUntil, a.releaseEnd), map[*conn]instant{}
+		for _, w := range tr.renewals[a.token] {
+			if first, ok := firstLate[w.conn]; ok && w.at != first {
+				return fmt.Errorf("%s; it was still renewed at %s and at %s", a, first, w.at)
 			}
-		}
-		if late > 1 {
-			return fmt.Errorf("%s with token %d was renewed %d times after its end at %s", a.key, a.token, late, max(a.heldUntil, a.releaseEnd))
+			if w.at > end {
+				firstLate[w.conn] = w.at
+			}
 		}
 	}
 	return nil
