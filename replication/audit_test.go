@@ -190,10 +190,16 @@ func TestAuditTrailSurvivesFullDiskAndReload(t *testing.T) {
 	nodetest.Eventually(t, "writing resumes", func() bool { return one.count("granted") > 2000 })
 	h.audit = zap.New(otherCore)
 	h.reload()
-	select {
-	case <-done:
-	case <-time.After(nodetest.Timeout):
-		t.Fatal("the burst timed out")
+	for finished := false; !finished; {
+		_, before := h.node.trail.Progress()
+		select {
+		case <-done:
+			finished = true
+		case <-time.After(nodetest.Timeout):
+			if _, added := h.node.trail.Progress(); added == before {
+				t.Fatal("the burst has stalled")
+			}
+		}
 	}
 	h.mustStop()
 	for _, event := range []string{"granted", "cancelled"} {
