@@ -177,5 +177,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// All nodes were configured to leave, but half of them had no leader to follow out.
 		1087,
 		// Many decisions at one instant made the search for their order explode.
-		30054)
+		30054,
+		// A leader resumed as the faults were repaired, and stepped down a moment later.
+		1798227669313561233)
 }()

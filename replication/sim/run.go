@@ -122,6 +122,10 @@ func (w *world) run() {
 	w.heal()
 	// Let resumed nodes process their backlog, which may include a handoff request.
 	w.runFor(10 * time.Millisecond)
+	if w.quorum != nil {
+		// Raft counts its followers once per timeout, so a resumed leader may still step down.
+		w.runFor(w.plan.options.FailureTimeout)
+	}
 	w.settle("after the faults")
 	if w.quorum != nil {
 		w.quorum.settled = true
