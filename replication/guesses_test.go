@@ -168,22 +168,28 @@ func TestRepeatedlyLostLockIsNotAGuess(t *testing.T) {
 // for one key.
 func TestResentReleasesAreNotGuesses(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	c := h.connect()
-	var releases []string
-	for range 2000 {
-		line := fmt.Sprintf("R %s hot", c.Acquire("60", "hot"))
-		c.Expect(line, line)
-		releases = append([]string{line}, releases...)
+	for _, heldBefore := range []bool{false, true} {
+		h := startedHost(t)
+		c := h.connect()
+		var releases []string
+		for range 2000 {
+			line := fmt.Sprintf("R %s hot", c.Acquire("60", "hot"))
+			c.Expect(line, line)
+			releases = append([]string{line}, releases...)
+		}
+		if heldBefore { // Then the old tokens have the holder's generation, and look like guesses.
+			c.Acquire("60", "hot")
+		}
+		h.mustStop()
+		h.start()
+		if c = h.connect(); !heldBefore {
+			c.Acquire("60", "hot")
+		}
+		for _, line := range releases {
+			c.Expect(line, "E R taken hot")
+		}
+		c.Expect("P", "P")
 	}
-	h.mustStop()
-	h.start()
-	c = h.connect()
-	c.Acquire("60", "hot")
-	for _, line := range releases {
-		c.Expect(line, "E R taken hot")
-	}
-	c.Expect("P", "P")
 }
 
 func TestBufferedGuessesAreCounted(t *testing.T) {
