@@ -24,8 +24,10 @@ import (
 // accessToken authenticates the identity "known".
 const accessToken = "compat-compat-compat-compat"
 
-// options configures the cluster under test.
-var options = fmt.Sprintf(`access {
+// options configures the cluster under test. The waiters of seedLocks send no pings, and must outlast
+// a slow run.
+var options = fmt.Sprintf(`client_timeout 10m
+access {
 	allow acquire *
 	allow query *
 	client known {
