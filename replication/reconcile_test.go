@@ -26,28 +26,21 @@ func grantedElsewhere(h *host) lockcore.Held {
 // A holder from the other active node must be able to renew, and its key must not be granted again.
 func TestClientsWaitForRivalGrants(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	other := withRival(t, h)
-	generation := h.node.Status().Generation
-	held := lockcore.Held{
-		Key: []byte("k"), Token: lockcore.Token(generation-2, 1, 1), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour,
-	}
+	bubble(t, func(t *testing.T) {
+		h := patientHost(t)
+		other := withRival(t, h)
+		generation := h.node.Status().Generation
+		held := lockcore.Held{
+			Key: []byte("k"), Token: lockcore.Token(generation-2, 1, 1), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour,
+		}
 
-	addr := h.listen()
-	holder, newcomer := nodetest.NewCaller(t, nodetest.DialTCP(t, addr)), nodetest.NewCaller(t, nodetest.DialTCP(t, addr))
-	holder.Send(fmt.Sprintf("K %d 60 k", held.Token))
-	newcomer.Send("A 60 try k")
-	for _, c := range []*nodetest.Caller{holder, newcomer} {
-		c.Expect("P", "P") // The earlier request has been read.
-	}
-	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
-	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{Generation: generation}))
-	if got, want := holder.Receive(), fmt.Sprintf("K %d k", held.Token); got != want {
-		t.Errorf("holder: got %q, want %q", got, want)
-	}
-	if got := newcomer.Receive(); got != "T k" {
-		t.Errorf("newcomer: got %q, want T", got)
-	}
+		holder, newcomer := h.connectAsync(), h.connectAsync()
+		holder.send(fmt.Sprintf("K %d 60 k", held.Token), "P").expect(t, "P")
+		newcomer.send("A 60 try k", "P").expect(t, "P")
+		other.sendGrants(t, h, held)
+		holder.expect(t, fmt.Sprintf("K %d k", held.Token))
+		newcomer.expect(t, "T k")
+	})
 }
 
 // The other active node may be gone again.
