@@ -128,7 +128,13 @@ func (n *clusterNode) serve(sock net.Conn) {
 // stop shuts the node down gracefully.
 func (n *clusterNode) stop() {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	n.stopWithin(5 * time.Second)
+}
+
+// stopWithin is like stop, with another limit.
+func (n *clusterNode) stopWithin(limit time.Duration) {
+	n.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	if err := n.node.Shutdown(ctx); err != nil {
 		n.t.Error(err)

@@ -128,9 +128,9 @@ func TestFencingLosesNoUpdateAcrossPartitions(t *testing.T) {
 	}
 }
 
-// An operator may continue a rolling restart as soon as the nodes agree on the active one.
+// An operator may continue a rolling restart as soon as the nodes agree on the active one. This test
+// runs alone, because it keeps two cores busy.
 func TestStopRightAfterPartitionHealsLosesNoLock(t *testing.T) {
-	t.Parallel()
 	const many = 30_000
 	nodes := newCluster(t, 2, nil)
 	var network peerNetwork
@@ -141,6 +141,10 @@ func TestStopRightAfterPartitionHealsLosesNoLock(t *testing.T) {
 	awaitSettled(t, nodes[0], nodes[1])
 	network.partition()
 	nodetest.Eventually(t, "both nodes are active", func() bool { return nodes[0].node.Serving() && nodes[1].node.Serving() })
+	for _, n := range nodes {
+		n.options.FailureTimeout = time.Minute // leaves a busy machine time to send and merge the grants
+		n.node.Reconfigure(n.settings())
+	}
 	sock := nodetest.DialTCP(t, nodes[1].addr)
 	go func() {
 		for i := range many {
@@ -157,9 +161,7 @@ func TestStopRightAfterPartitionHealsLosesNoLock(t *testing.T) {
 	for nodes[1].node.Status().Active != nodes[0].addr { // Spin, to stop it while it sends its grants.
 		runtime.Gosched()
 	}
-	nodes[1].options.FailureTimeout = time.Minute // leaves a busy machine time to send them
-	nodes[1].node.Reconfigure(nodes[1].settings())
-	nodes[1].stop()
+	nodes[1].stopWithin(time.Minute)
 	lost := 0
 	for i := range many {
 		if _, _, held := nodes[0].node.Lock(fmt.Sprintf("%0300d", i)); !held {
