@@ -10,8 +10,8 @@ import (
 var raceDetector bool
 
 // bubble runs a test in virtual time. The race detector crashes when two cores run the timers of
-// one bubble, while event loops need two cores. With the race detector the package is therefore
-// tested twice, once with -cpu 1.
+// one bubble, while event loops need two cores. With the race detector the test therefore skips
+// itself on several cores, and .ci/race runs it again with -cpu 1.
 func bubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	if raceDetector && runtime.GOMAXPROCS(0) > 1 {
