@@ -69,22 +69,7 @@ func TestProcessCrashKeepsLocksAndQueues(t *testing.T) {
 		h.serve(config).kill() // A second crash must lose nothing either.
 
 		h.serve(config).awaitEvent("journal-restored")
-		newcomer := connect(t, h.addr)
-		newcomer.wantHeld("k", token)
-		newcomer.send("A 60 0 k")
-		newcomer.expect("P", "P")
-		waiter = connect(t, h.addr)
-		waiter.greet(waiterID, 2)
-		waiter.expect("X 1", "X 1")
-		waiter.send("A#5 60 0 k")
-		waiter.expect("P", "P")
-		connect(t, h.addr).release("k", token)
-		next := waiter.granted(waiter.receive(), "k")
-		if next <= token {
-			t.Errorf("after token %d: got %d, want a greater one", token, next)
-		}
-		waiter.release("k", next)
-		newcomer.granted(newcomer.receive(), "k")
+		h.wantHolderAndWaiter(token)
 	})
 }
 

@@ -51,24 +51,32 @@ func TestProcessRestartKeepsLocksAndQueues(t *testing.T) {
 			p.wantStopped()
 
 			h.serve(config)
-			newcomer := connect(t, h.addr)
-			newcomer.wantHeld("k", token)
-			newcomer.send("A 60 0 k")
-			newcomer.expect("P", "P") // now it is in the queue
-			waiter = connect(t, h.addr)
-			waiter.greet(waiterID, 2)
-			waiter.expect("X 1", "X 1")
-			waiter.send("A#5 60 0 k")
-			waiter.expect("P", "P")
-			connect(t, h.addr).release("k", token)
-			next := waiter.granted(waiter.receive(), "k")
-			if next <= token {
-				t.Errorf("after token %d: got %d, want a greater one", token, next)
-			}
-			waiter.release("k", next)
-			newcomer.granted(newcomer.receive(), "k")
+			h.wantHolderAndWaiter(token)
 		})
 	}
+}
+
+// wantHolderAndWaiter checks that the token holds "k", and that the acquire with tag 5 of waiterID is
+// still first in its queue.
+func (h *home) wantHolderAndWaiter(token uint64) {
+	t := h.t
+	t.Helper()
+	newcomer := connect(t, h.addr)
+	newcomer.wantHeld("k", token)
+	newcomer.send("A 60 0 k")
+	newcomer.expect("P", "P") // now it is in the queue
+	waiter := connect(t, h.addr)
+	waiter.greet(waiterID, 2)
+	waiter.expect("X 1", "X 1")
+	waiter.send("A#5 60 0 k")
+	waiter.expect("P", "P")
+	connect(t, h.addr).release("k", token)
+	next := waiter.granted(waiter.receive(), "k")
+	if next <= token {
+		t.Errorf("after token %d: got %d, want a greater one", token, next)
+	}
+	waiter.release("k", next)
+	newcomer.granted(newcomer.receive(), "k")
 }
 
 func TestProcessCrashKeepsTokenOrder(t *testing.T) {
