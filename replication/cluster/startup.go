@@ -149,7 +149,7 @@ func (c *Controller) retireSavedLocks() {
 		switch saved := c.Store.Saved(); {
 		case sent || saved == nil:
 		case saved.FromJournal:
-			c.Env.Log().Info("another node has taken over: its locks replace those of the journal", zap.String("event", "journal-superseded"))
+			c.Env.Log().Info("another node has taken over: its locks replace the journal", zap.String("event", "journal-superseded"))
 		default:
 			c.Reconciler.LogLostLocks(self, saved.Held, c.Env.Wall().Sub(saved.Written))
 		}

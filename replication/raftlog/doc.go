@@ -25,5 +25,5 @@
 //  3. A snapshot becomes valid only once all decisions that it reflects are committed.
 //  4. A node that forgets any part of its log never uses its ID in that cluster again.
 //
-// The caller holds [Parts.Mutex] for all methods, except those of [Batcher].
+// The caller holds [Parts.Mutex] for every method. Only a [Batcher] does not need it.
 package raftlog

@@ -120,7 +120,7 @@ func appendShard(buf []byte, image ShardImage, t *lockcore.Table) []byte {
 // Marks has the number of entries that each shard reflects.
 type Marks [shards.Count]uint64
 
-// LoadShards replaces all shards by the records that [AddShards] wrote. Their times stay those of
+// LoadShards replaces all shards by the records that [AddShards] wrote. Their times still refer to
 // the writer's clock.
 func LoadShards(set *shards.Set, records [][]byte, owners *oplog.Owners) (marks Marks, err error) {
 	if len(records) != shards.Count {
