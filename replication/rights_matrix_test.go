@@ -222,10 +222,16 @@ func (m *matrix) enqueue(n *clusterNode) {
 	}
 }
 
+// patientWith sets the rules, and a failure timeout so long that a slow machine causes neither a
+// failover nor buffered requests.
+func patientWith(rules *access.Rules) func(*Options) {
+	return func(o *Options) { o.Access, o.FailureTimeout = rules, 20*time.Second }
+}
+
 func TestRightsMatrixOnSingleNode(t *testing.T) {
 	m := newMatrix(t)
 	m.strict = true
-	n := startCluster(t, 1, func(o *Options) { o.Access = strictRules() })[0]
+	n := startCluster(t, 1, patientWith(strictRules()))[0]
 	m.connect(n)
 	m.acquireLocks(n)
 	m.askAll()
@@ -233,7 +239,7 @@ func TestRightsMatrixOnSingleNode(t *testing.T) {
 
 func TestRightsMatrixAfterReload(t *testing.T) {
 	m := newMatrix(t)
-	n := startCluster(t, 1, func(o *Options) { o.Access = openRules() })[0]
+	n := startCluster(t, 1, patientWith(openRules()))[0]
 	m.acquireLocks(n)
 	m.enqueue(n)
 	reload(n, strictRules())
@@ -247,7 +253,7 @@ func TestRightsMatrixAfterReload(t *testing.T) {
 
 func TestRightsMatrixAfterRestart(t *testing.T) {
 	m := newMatrix(t)
-	n := startCluster(t, 1, func(o *Options) { o.Access = openRules() })[0]
+	n := startCluster(t, 1, patientWith(openRules()))[0]
 	m.acquireLocks(n)
 	m.enqueue(n)
 	n.stop()
@@ -262,10 +268,7 @@ func TestRightsMatrixAfterRestart(t *testing.T) {
 // twoNodes starts an active node with the open rules and a standby with the strict ones.
 func (m *matrix) twoNodes() (active, standby *clusterNode) {
 	m.t.Helper()
-	nodes := newCluster(m.t, 2, func(o *Options) {
-		// A slow machine must not cause a failover.
-		o.Access, o.FailureTimeout = openRules(), 20*time.Second
-	})
+	nodes := newCluster(m.t, 2, patientWith(openRules()))
 	nodes[1].options.Access = strictRules()
 	nodes[0].start()
 	nodes[1].start()
