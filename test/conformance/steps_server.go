@@ -43,6 +43,7 @@ func parseSetup(args []string) (s setup, err error) {
 	s.options = replication.DefaultOptions()
 	o := &s.options
 	o.Sync, o.FailbackDelay = true, time.Hour
+	o.FailureTimeout = 20 * time.Second // A busy machine must not cause a failover.
 	flags := flag.NewFlagSet("server", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.IntVar(&s.nodes, "nodes", 1, "")
