@@ -60,7 +60,8 @@ type Engine struct {
 	// outgoing messages and committedRound take effect at the end of advance.
 	outgoing       []*pb.Message
 	committedRound uint64
-	// probing reports whether an append without entries may be looking for a lost one.
+	// probing reports whether the current event is an answered heartbeat, which makes Raft look for
+	// lost appends.
 	probing bool
 
 	// unsettled reports whether evaluate must run for the current event.

@@ -21,8 +21,10 @@ var errSilent = errors.New("timed out waiting for the peer")
 // sendOutgoing sends Raft's messages. Raft expects a network that loses some.
 func (e *Engine) sendOutgoing() {
 	for i := 0; i < len(e.outgoing); i++ {
-		if m := e.outgoing[i]; !e.needless(m) {
+		if m := e.outgoing[i]; m.GetType() != pb.MsgApp {
 			e.sendRaft(m)
+		} else {
+			e.sendAppend(m)
 		}
 	}
 	clear(e.outgoing)
@@ -34,13 +36,24 @@ func (e *Engine) sendOutgoing() {
 	}
 }
 
-// needless reports whether a message only announces the commit index. The next round or heartbeat
-// does that too, which halves the messages of a round.
-func (e *Engine) needless(m *pb.Message) (needless bool) {
-	if m.GetType() == pb.MsgApp && len(m.GetEntries()) == 0 && !e.probing && e.lead != nil && e.lead.serving {
-		e.eachProgress(func(node, _ uint64, streaming bool) { needless = needless || node == m.GetTo() && streaming })
+// sendAppend sends an append, without the parts that the follower does not need.
+func (e *Engine) sendAppend(m *pb.Message) {
+	switch {
+	case e.probing && !e.streamsTo(m.GetTo()):
+		// Raft repeats a probe for each answered heartbeat. With their entries, the repeats can fill a
+		// slow link faster than it drains. An empty probe finds the end of the follower's log as well.
+		m.Entries = nil
+	case !e.probing && len(m.GetEntries()) == 0 && e.lead != nil && e.lead.serving && e.streamsTo(m.GetTo()):
+		// It only announces the commit index. The next round or heartbeat does that too, which halves
+		// the messages of a round.
+		return
 	}
-	return needless
+	e.sendRaft(m)
+}
+
+func (e *Engine) streamsTo(follower uint64) (streams bool) {
+	e.eachProgress(func(node, _ uint64, streaming bool) { streams = streams || node == follower && streaming })
+	return streams
 }
 
 func (e *Engine) sendRaft(m *pb.Message) {

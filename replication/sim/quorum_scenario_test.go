@@ -138,3 +138,17 @@ func TestLeaderIsElectedAgainWhileClientsWait(t *testing.T) {
 		finishScenario(t, w)
 	}
 }
+
+// The backlog needs several heartbeats to cross the link, and each of them makes Raft probe again.
+func TestFollowerCatchesUpOverSlowLink(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(8) {
+		w := settledQuorum(seed+1, 6)
+		ft := w.plan.options.FailureTimeout
+		w.net.bandwidth = 4000 / ft.Seconds()
+		w.hosts[2].crash(false)
+		w.runFor(20 * ft)
+		w.hosts[2].boot()
+		finishScenario(t, w)
+	}
+}

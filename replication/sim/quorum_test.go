@@ -179,5 +179,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// Many decisions at one instant made the search for their order explode.
 		30054,
 		// A leader resumed as the faults were repaired, and stepped down a moment later.
-		1798227669313561233)
+		1798227669313561233,
+		// Repeated probes filled a slow link, and the follower never caught up.
+		7002499)
 }()
