@@ -89,6 +89,32 @@ func TestCrashCostsLeasesOnlyTheDowntime(t *testing.T) {
 	})
 }
 
+// The tables of a node that has left a quorum keep the quorum's time. The snapshot and the batches
+// of its journal must both use that time.
+func TestCrashAfterLeavingQuorumKeepsLeases(t *testing.T) {
+	t.Parallel()
+	for _, ahead := range []time.Duration{time.Hour, -5 * time.Minute} {
+		bubbleRun(t, ahead.String(), func(t *testing.T) {
+			h := newJournalHost(t, JournalOff)
+			h.tablesAhead = ahead
+			c := h.start().connect()
+			c.Acquire("600", "in the snapshot")
+			h.options.Journal = JournalOn
+			h.node.Reconfigure(h.settings())
+			synctest.Wait()
+			c.Acquire("600", "in a batch")
+			crashed := h.image()
+			h.kill()
+			locks := locksOf(crashed.host(t).start().node)
+			for _, key := range []string{"in the snapshot", "in a batch"} {
+				if got := locks[key].Left; got != 10*time.Minute {
+					t.Errorf("the lock %s has %s left, want 10m", key, got)
+				}
+			}
+		})
+	}
+}
+
 func TestTokensGrowAcrossCrashesWhateverTheClock(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/test/memdisk"
@@ -16,6 +17,8 @@ type journalHost struct {
 	disk *memdisk.Dir
 	// small is World.SmallJournal.
 	small int64
+	// tablesAhead is how far the tables' clock is ahead of the node's, as after leaving a quorum.
+	tablesAhead time.Duration
 }
 
 func newJournalHost(tb testing.TB, mode JournalMode) *journalHost {
@@ -29,6 +32,10 @@ func (h *journalHost) start() *journalHost {
 	world, settings := realWorld(), h.settings()
 	world.SmallJournal, settings.Journal = h.small, h.disk
 	h.replaceNode(world)
+	if h.tablesAhead != 0 {
+		h.node.shards.StopClock(h.node.env.Now() + lockcore.Instant(h.tablesAhead))
+		h.node.shards.StartClock()
+	}
 	if err := h.node.Start(context.Background(), settings); err != nil {
 		h.tb.Fatalf("starting the node: %v", err)
 	}

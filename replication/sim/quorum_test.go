@@ -181,5 +181,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// A leader resumed as the faults were repaired, and stepped down a moment later.
 		1798227669313561233,
 		// Repeated probes filled a slow link, and the follower never caught up.
-		7002499)
+		7002499,
+		// A node crashed after it had left the quorum, and restored its leases by the wrong clock.
+		7011722)
 }()

@@ -117,7 +117,7 @@ func (r *Recorder) takeBatch(upTo uint64) (batch []byte, recorded uint64) {
 func (r *Recorder) stamp() stamp {
 	r.notePosition()
 	mono, wall := r.env.Clock()
-	return stamp{lockcore.Instant(mono), wall, r.position}
+	return stamp{r.shards.Time(lockcore.Instant(mono)), wall, r.position}
 }
 
 // noteBounds records the generation bounds under which the journal counts. A wider range is on the

@@ -49,7 +49,7 @@ func appendNumbers(buf []byte, values ...uint64) []byte {
 	return buf
 }
 
-// stamp says when a record was written. The monotonic clock orders the records of one process, and
+// stamp says when a record was written. The tables' clock orders the records of one process, and
 // the wall clock measures the time until the next one.
 type stamp struct {
 	at       lockcore.Instant
