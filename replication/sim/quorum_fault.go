@@ -11,6 +11,9 @@ import (
 // injectQuorumFault reports whether it has dealt with the fault. The other kinds are the same in all runs.
 func (w *world) injectQuorumFault(f *fault, h *host) (done bool) {
 	q := w.quorum
+	if f.kind == faultDisk && len(q.tables) == 0 {
+		q.spareDisks = 0 // A node that could not store its identity restarts as if it had lost its disk.
+	}
 	switch {
 	case f.kind == faultPowerLoss && f.variant&16 != 0:
 		h.tear = &tear{operations: f.variant >> 5 % 6, duration: f.duration}

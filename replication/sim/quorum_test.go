@@ -183,5 +183,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// Repeated probes filled a slow link, and the follower never caught up.
 		7002499,
 		// A node crashed after it had left the quorum, and restored its leases by the wrong clock.
-		7011722)
+		7011722,
+		// One node never stored its identity, and then another lost its disk.
+		7019120)
 }()
