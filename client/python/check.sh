@@ -42,6 +42,18 @@ lint)
 	"$bin/mypy"
 	"$bin/pyright" --pythonpath "$bin/python"
 	;;
+api)
+	set -- ../../test/compat/testdata/*/python/api.txt
+	[ -s "$1" ] || { echo "found no record at $1" >&2 && exit 1; }
+	environment lint
+	"$bin/python" tools/api.py check src "$@"
+	;;
+record)
+	: "${3:?usage: $0 record SOURCE DEST}"
+	environment lint
+	mkdir -p "$3"
+	"$bin/python" tools/api.py record "$2/client/python/src" >"$3/api.txt"
+	;;
 driver)
 	"$python" -m compileall -q src tools >&2
 	program=$("$python" -c 'import sys; print(sys.executable)')
@@ -60,7 +72,7 @@ bench)
 	PYTHONPATH=$PWD/src "$bin/python" tools/bench.py
 	;;
 *)
-	echo "usage: $0 tools|test|lint|driver|package|bench" >&2
+	echo "usage: $0 tools|test|lint|api|record SOURCE DEST|driver|package|bench" >&2
 	exit 2
 	;;
 esac
