@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -74,9 +75,9 @@ func Call(tb testing.TB, addrs ...string) *Callers {
 	tb.Cleanup(stop)
 	for i := range numClients {
 		c.clients[i] = NewClient(tb, workload.Rotate(addrs, i)...)
-		// The callers of commit 034df0c hold keys under "kept/", and may share the cluster.
+		// The callers of an earlier release may share the cluster, from another process.
 		for k := range heldPerClient {
-			c.running.Go(func() { caller{c, i}.hold(ctx, fmt.Sprintf("held/%d/%d", i, k)) })
+			c.running.Go(func() { caller{c, i}.hold(ctx, fmt.Sprintf("held/%d/%d/%d", os.Getpid(), i, k)) })
 		}
 		for k := range contendersPerClient {
 			c.running.Go(func() { caller{c, i}.contend(ctx, k%numContendedKeys) })

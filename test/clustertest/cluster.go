@@ -16,6 +16,8 @@ import (
 type Config struct {
 	// Size is the number of nodes. The default is 3.
 	Size int
+	// Addrs, if not nil, has the loopback address of each node. The default is free ports.
+	Addrs []string
 	// Binaries sets [Node.Binary] for the first nodes, in order.
 	Binaries []string
 	// Options holds lines for the lock block of the Caddyfile. Unless they set failure_timeout, it
@@ -59,10 +61,13 @@ func Start(tb testing.TB, config Config) *Cluster {
 	if config.Dial == nil {
 		config.Dial = func(addr string) (net.Conn, error) { return net.DialTimeout("tcp", addr, time.Second) }
 	}
-	for range cmp.Or(config.Size, defaultSize) {
-		if config.Network != nil {
+	for i := range cmp.Or(config.Size, defaultSize) {
+		switch {
+		case config.Network != nil:
 			c.Nodes = append(c.Nodes, config.Network.newNode(tb))
-		} else {
+		case config.Addrs != nil:
+			c.Nodes = append(c.Nodes, newNode(tb, config.Addrs[i]))
+		default:
 			c.Nodes = append(c.Nodes, newNode(tb, ports.Free(tb)))
 		}
 	}

@@ -28,7 +28,7 @@ func randomRules(r *rand.Rand) string {
 	return lines.String()
 }
 
-// accessOptions returns a random access block in the syntax of the earlier commit.
+// accessOptions returns a random access block in the syntax of the first release.
 func accessOptions(seed uint64) string {
 	r := rand.New(rand.NewPCG(seed, 0))
 	var block strings.Builder
@@ -67,10 +67,14 @@ func transcript(t *testing.T, n *clustertest.Node, token string) (all []string) 
 	return all
 }
 
-// Access rules written for the earlier commit still allow and deny the same requests.
+// Access rules written for an earlier commit still allow and deny the same requests.
 func TestRollingOldAccessRulesKeepTheirMeaning(t *testing.T) {
 	t.Parallel()
-	program := earlierProgram(t)
+	eachRelease(t, compareRules)
+}
+
+func compareRules(t *testing.T, r *release) {
+	program := r.program(t)
 	for seed := range uint64(3) {
 		var transcripts [2][][]string
 		for i, binary := range []string{program, ""} {

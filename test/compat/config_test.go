@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -17,11 +16,7 @@ import (
 
 // Each file holds a Caddyfile and the JSON that it adapted to at its commit.
 func TestOldConfigurationsKeepTheirMeaning(t *testing.T) {
-	files, err := filepath.Glob("testdata/*/adapt/*")
-	if err != nil || len(files) == 0 {
-		t.Fatal("there are no configurations", err)
-	}
-	for _, name := range files {
+	for _, name := range recorded(t, "adapt/*") {
 		file, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

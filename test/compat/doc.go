@@ -1,13 +1,17 @@
-// Package compat tests that programs, configurations and nodes of earlier commits keep working.
+// Package compat tests that the programs, configurations, stored data and nodes of earlier releases
+// keep working. Each release has a directory in testdata:
 //
-//   - go_*_test.go and config_*_test.go use every exported name of a commit, so they fail to
-//     compile if one is removed. .ci/tools/offered generates them.
-//   - testdata/*/offered.txt lists the features of the commit's program: commands, flags, exit
-//     codes, environment variables, routes, JSON fields, metrics and protocol replies.
-//   - testdata/*/adapt holds the commit's Caddyfiles and the JSON that they adapt to.
-//   - testdata/*/state is the data directory of a stopped node, and locks.txt lists its locks.
-//   - The TestRolling tests build an earlier program from the Git history and run it with the
-//     current one, as nodes of one cluster and as client and server.
+//   - api.go.txt declares its Go API, and apidiff compares the current API with it.
+//   - python, typescript and java have the APIs of these clients, for the step api of each
+//     client's check.sh.
+//   - offered.txt lists the features of its program: commands, flags, exit codes, environment
+//     variables, routes, JSON fields, metrics and protocol replies.
+//   - adapt holds its Caddyfiles and the JSON that they adapt to.
+//   - state, journal and quorum are the data directories of a stopped node, of a killed node, and of
+//     a killed quorum. The files *locks.txt list their locks.
+//
+// The TestRolling tests build each release from the Git history and run it with the current
+// program, as nodes of one cluster and as client and server.
 //
 // Never change or remove recorded files. To add the files of a release, run
 //

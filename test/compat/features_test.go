@@ -121,8 +121,10 @@ func (f features) addMetrics(text string) {
 var record = flag.String("compat.record", "", "record into this directory of testdata instead of checking")
 
 func TestProcessKeepsRecordedFeatures(t *testing.T) {
+	t.Parallel()
 	p := probe(t)
 	p.events()
+	p.quorum()
 	if *record != "" {
 		text := strings.Join(slices.Sorted(maps.Keys(p.found)), "\n") + "\n"
 		if err := os.WriteFile(filepath.Join("testdata", *record, "offered.txt"), []byte(text), 0o600); err != nil {
@@ -130,11 +132,7 @@ func TestProcessKeepsRecordedFeatures(t *testing.T) {
 		}
 		return
 	}
-	lists, err := filepath.Glob("testdata/*/offered.txt")
-	if err != nil || len(lists) == 0 {
-		t.Fatal("there are no lists", err)
-	}
-	for _, list := range lists {
+	for _, list := range recorded(t, "offered.txt") {
 		text, err := os.ReadFile(list)
 		if err != nil {
 			t.Fatal(err)

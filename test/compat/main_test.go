@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"os"
 	"testing"
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
@@ -19,9 +18,5 @@ func TestMain(m *testing.M) {
 		caddycmd.Main()
 		return
 	}
-	code := leaks.Run(m)
-	if build.dir != "" {
-		_ = os.RemoveAll(build.dir)
-	}
-	os.Exit(code)
+	leaks.Main(m)
 }

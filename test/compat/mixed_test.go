@@ -1,37 +1,12 @@
 package compat
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
 )
-
-// mixedCallers runs clients of the current and of the earlier commit.
-type mixedCallers struct {
-	t       *testing.T
-	current *clustertest.Callers
-	earlier *earlierCallers
-}
-
-func startMixedCallers(t *testing.T, cluster *clustertest.Cluster) mixedCallers {
-	t.Helper()
-	return mixedCallers{t, clustertest.Call(t, cluster.Addrs()...), startEarlierCallers(t, cluster.Addrs())}
-}
-
-func (m mixedCallers) awaitGrants() {
-	m.t.Helper()
-	m.current.AwaitGrants()
-	m.earlier.AwaitGrants()
-}
-
-func (m mixedCallers) wantFlawless() {
-	m.t.Helper()
-	m.earlier.wantFlawless()
-	if r := m.current.Stop(); len(r.Failed)+len(r.Lost)+r.Overlaps+r.Stale > 0 {
-		m.t.Errorf("current clients: got report %+v, want no anomaly", r)
-	}
-}
 
 // replace restarts a node with another program. The empty string selects the current one.
 func replace(cluster *clustertest.Cluster, node *clustertest.Node, program string) {
@@ -42,69 +17,100 @@ func replace(cluster *clustertest.Cluster, node *clustertest.Node, program strin
 // The cluster is upgraded node by node, and then one node is rolled back.
 func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 	t.Parallel()
-	program := earlierProgram(t)
-	cluster := clustertest.Start(t, clustertest.Config{Options: "failback_delay 500ms", Binaries: []string{program, program, program}})
-	clients := startMixedCallers(t, cluster)
-	for _, node := range cluster.Nodes {
-		replace(cluster, node, "")
+	eachMode(t, func(t *testing.T, r *release, mode string) {
+		program := r.program(t)
+		cluster := clustertest.Start(t, clustertest.Config{
+			Options: "failback_delay 100ms\nreplication " + mode, Binaries: []string{program, program, program},
+		})
+		clients := startMixedCallers(t, program, cluster.Addrs()...)
+		var shared []heldLock
+		if r.sharedLocks {
+			shared = holdLocks(t, cluster.Active())
+		}
+		for _, node := range cluster.Nodes {
+			replace(cluster, node, "")
+			clients.awaitGrants()
+		}
+		replace(cluster, cluster.Nodes[0], program)
 		clients.awaitGrants()
-	}
-	replace(cluster, cluster.Nodes[0], program)
-	clients.awaitGrants()
-	clients.wantFlawless()
+		cluster.AwaitActive(cluster.Nodes[0])
+		wantHeld(t, cluster.Nodes[0], shared...)
+		clients.wantFlawless()
+	})
 }
 
 // An old and a new node hand off to each other. Then each crashes, as standby and as active node.
 func TestRollingMixedClusterHandsOffAndFailsOver(t *testing.T) {
 	t.Parallel()
-	program := earlierProgram(t)
-	cluster := clustertest.Start(t, clustertest.Config{
-		Size: 2, Binaries: []string{program}, Options: "replication sync\nfailback_delay 1h",
+	eachMode(t, func(t *testing.T, r *release, mode string) {
+		config := clustertest.Config{Size: 2, Binaries: []string{r.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
+		if mode == "quorum" {
+			config.Size = 3
+		}
+		cluster := clustertest.Start(t, config)
+		clients := startMixedCallers(t, r.program(t), cluster.Addrs()...)
+		old, current := cluster.Nodes[0], cluster.Nodes[1]
+		activate(t, cluster, old)
+		for _, next := range []*clustertest.Node{current, old} {
+			activate(t, cluster, next)
+			clients.awaitGrants()
+		}
+		if mode != "async" { // That mode may lose grants in a failover.
+			crashBoth(t, cluster, clients, current, old)
+			crashBoth(t, cluster, clients, old, current)
+		}
+		clients.wantFlawless()
 	})
-	clients := startMixedCallers(t, cluster)
-	for range 2 {
-		active := cluster.Active()
-		standby := cluster.Others(active)[0]
-		active.HandOff()
-		cluster.AwaitActive(standby)
+}
+
+// crashBoth kills and restarts one node as a standby, and then another as the active node.
+func crashBoth(t *testing.T, cluster *clustertest.Cluster, clients mixedCallers, standby, active *clustertest.Node) {
+	t.Helper()
+	activate(t, cluster, active)
+	for _, node := range []*clustertest.Node{standby, active} {
+		node.Kill()
 		clients.awaitGrants()
+		node.Start()
 		cluster.AwaitInSync()
 	}
-	for range 2 {
-		active := cluster.Active()
-		for _, node := range []*clustertest.Node{cluster.Others(active)[0], active} {
-			node.Kill()
-			clients.awaitGrants()
-			node.Start()
-			cluster.AwaitInSync()
+}
+
+// activate hands off to a node, unless it is active already.
+func activate(t *testing.T, cluster *clustertest.Cluster, node *clustertest.Node) {
+	t.Helper()
+	cluster.AwaitInSync()
+	if active := cluster.Active(); active != node {
+		if _, err := active.AdminRequest(clustertest.Timeout, http.MethodPost, "/lock/handoff?to="+node.Addr, ""); err != nil {
+			t.Fatal(err)
 		}
+		cluster.AwaitActive(node)
+		cluster.AwaitInSync()
 	}
-	clients.wantFlawless()
 }
 
 // The command line of either commit works with a server of the other.
 func TestRollingCommandLineWorksAcrossCommits(t *testing.T) {
 	t.Parallel()
-	program := earlierProgram(t)
-	for name, programs := range map[string]struct{ server, cli string }{
-		"earlier server": {program, ""}, "earlier command line": {"", program},
+	eachRelease(t, func(t *testing.T, r *release) {
+		t.Run("earlier server", func(t *testing.T) { runCommands(t, r.program(t), "") })
+		t.Run("earlier command line", func(t *testing.T) { runCommands(t, "", r.program(t)) })
+	})
+}
+
+func runCommands(t *testing.T, server, cli string) {
+	node := clustertest.Start(t, singleNode(server)).Nodes[0]
+	seedLocks(t, node)
+	cliNode := *node
+	cliNode.Binary = cli
+	p := &prober{t: t, active: &cliNode}
+	for _, c := range []struct{ args, want string }{
+		{"status", "2 keys are held"}, {"status --json", `"held":2`}, {"ls", "held"}, {"ls --waiting --json", `"key":"held"`},
+		{"show held", "holder.........."}, {"show held --json", "waiter.........."}, {"query held", "held"},
+		{"ping --ready", ""}, {"acquire free --lease 1ms", ""}, {"run free -- echo done", "done"},
+		{"bench --workload 1x1 --duration 10ms", ""}, {"force-release held --yes", "held"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			node := clustertest.Start(t, singleNode(programs.server)).Nodes[0]
-			seedLocks(t, node)
-			cliNode := *node
-			cliNode.Binary = programs.cli
-			p := &prober{t: t, active: &cliNode}
-			for _, c := range []struct{ args, want string }{
-				{"status", "2 keys are held"}, {"status --json", `"held":2`}, {"ls", "held"}, {"ls --waiting --json", `"key":"held"`},
-				{"show held", "holder.........."}, {"show held --json", "waiter.........."}, {"query held", "held"},
-				{"ping --ready", ""}, {"acquire free --lease 1ms", ""}, {"run free -- echo done", "done"},
-				{"bench --workload 1x1 --duration 10ms", ""}, {"force-release held --yes", "held"},
-			} {
-				if out, err := p.lock(c.args).CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
-					t.Errorf("caddy lock %s: got %q (%v), want %q", c.args, out, err, c.want)
-				}
-			}
-		})
+		if out, err := p.lock(c.args).CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
+			t.Errorf("caddy lock %s: got %q (%v), want %q", c.args, out, err, c.want)
+		}
 	}
 }

@@ -1,13 +1,11 @@
 package compat
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -61,6 +59,7 @@ func probe(t *testing.T) *prober {
 	p.modules()
 	p.protocol()
 	seedLocks(t, p.active)
+	seedSharedLocks(t, p.active)
 	p.commands()
 	p.exitCodes()
 	p.routes()
@@ -86,40 +85,7 @@ func (p *prober) modules() {
 	}
 }
 
-// lineConn is a raw protocol connection.
-type lineConn struct {
-	t    *testing.T
-	conn net.Conn
-	in   *bufio.Reader
-}
-
 func (p *prober) dial() *lineConn { return dial(p.t, p.active) }
-
-func dial(t *testing.T, n *clustertest.Node) *lineConn {
-	t.Helper()
-	conn, err := net.Dial("tcp", n.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(clustertest.Timeout))
-	return &lineConn{t, conn, bufio.NewReader(conn)}
-}
-
-func (c *lineConn) send(line string) {
-	if _, err := fmt.Fprintf(c.conn, "%s\n", line); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-func (c *lineConn) ask(line string) string {
-	c.send(line)
-	reply, err := c.in.ReadString('\n')
-	if err != nil {
-		c.t.Fatalf("reply to %s: got %q, %v", line, reply, err)
-	}
-	return strings.TrimSuffix(reply, "\n")
-}
 
 // varying matches tokens and durations, which differ between runs.
 var varying = regexp.MustCompile(`\b[0-9]{10,}\b|\b[0-9]+\.[0-9]+\b`)
@@ -135,6 +101,7 @@ func (p *prober) protocol() {
 		{"H compat.......... 1", "A 30 0 free", "H compat.......... 3", "X 2", "K 1 30 free", "R 1 free"},
 		{"H compat.......... 4 " + accessToken},
 		{"H compat.......... 5 not-known-not-known-not-known"},
+		{"A 30/2 0 two", "A 30/* try two", "A 30/* try two", "A 30 try two", "A 30/0 0 two", "A 30/x 0 two", "K 0 who nobody"},
 	} {
 		c, token := p.dial(), ""
 		for _, line := range conversation {
@@ -146,36 +113,25 @@ func (p *prober) protocol() {
 			p.found.add("protocol %s | %s", line, strings.Replace(reply, "Q … 30 ", "Q … … ", 1))
 		}
 	}
+	named := p.dial()
+	named.ask("H who.host.aaaaaaaaaaaaaaaaaaaaaa 1")
+	named.ask("A#1 600 0 named")
+	if reply := strings.Fields(named.ask("K#2 0 who named")); len(reply) == 6 {
+		reply[1], reply[3] = "…", "…"
+		p.found.add("protocol K#2 0 who named | %s", strings.Join(reply, " "))
+	}
 	if reply := p.dial().ask("nonsense"); strings.HasPrefix(reply, "E malformed ") {
 		p.found.add("protocol nonsense | E malformed")
 	}
 }
 
-// seedLocks acquires the key "held" as a known identity and queues two waiters for it. It also
-// acquires a key that is not valid UTF-8.
-func seedLocks(t *testing.T, n *clustertest.Node) {
-	t.Helper()
-	holder, waiter, plain := dial(t, n), dial(t, n), dial(t, n)
-	holder.ask("H holder.......... 1 " + accessToken)
-	holder.ask("A#1 600 0 held")
-	holder.ask("A#2 600 0 \xff")
-	waiter.ask("H waiter.......... 1")
-	waiter.send("A#1 600 2000000000 held") // The recorded wait must last for years.
-	plain.send("A 600 0 held")
-	clustertest.Eventually(t, func() error {
-		if status := dial(t, n).ask("Q held"); !strings.HasSuffix(status, " 2 held") {
-			return fmt.Errorf("got %q, want two waiters", status)
-		}
-		return nil
-	})
-}
-
 // commands records the JSON output of the commands, and the environment that run sets.
 func (p *prober) commands() {
-	for name, args := range map[string]string{
-		"acquire": "acquire free --lease 1ms", "query": "query held", "bench": "bench --workload 1x1 --duration 10ms",
-		"status": "status", "ls": "ls", "show": "show held",
+	for _, args := range []string{
+		"acquire free --lease 1ms", "acquire one --and other --limit 2", "query held", "query pool/a",
+		"bench --workload 1x1 --duration 10ms", "status", "ls", "show held", "show pool/a", "denials", "may known acquire held",
 	} {
+		name, _, _ := strings.Cut(args, " ")
 		cmd := p.lock(args + " --json")
 		var stderr bytes.Buffer
 		cmd.Stderr = &stderr
@@ -187,11 +143,11 @@ func (p *prober) commands() {
 			p.found.addJSON(p.t, "caddy lock "+name+" --json:", line)
 		}
 	}
-	out, err := p.lock("run free --try -- env").Output()
+	out, err := p.lock("run free --and spare --wait 1m -- env").Output()
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	for _, variable := range regexp.MustCompile(`(?m)^LOCK_(KEY|TOKEN)=`).FindAllString(string(out), -1) {
+	for _, variable := range regexp.MustCompile(`(?m)^LOCK_(KEY|TOKEN)(_2)?=`).FindAllString(string(out), -1) {
 		p.found.add("caddy lock run gives its command %s", variable)
 	}
 }
@@ -199,7 +155,7 @@ func (p *prober) commands() {
 // lock returns a "caddy lock" command that talks to the active node.
 func (p *prober) lock(args string) *exec.Cmd {
 	fields := append([]string{"lock"}, strings.Fields(args)...)
-	if slices.Contains([]string{"status", "ls", "show", "force-release"}, fields[1]) {
+	if slices.Contains([]string{"status", "ls", "show", "force-release", "denials", "may"}, fields[1]) {
 		fields = append(fields, "--address", p.active.Admin())
 	}
 	cmd := p.active.Command(fields...)
@@ -216,6 +172,8 @@ func (p *prober) exitCodes() {
 		"query", "run held --try -- true", "run held --wait 1ms -- true", "acquire held --try", "acquire free --lease 9999h",
 		"release free 1", "keep free 1", "release held 1", "run free -- /does/not/exist", "run free -- " + plain, "run free -- false",
 		"ping", "ping --ready", "query free --unavailable-after 1ms --addr unix//does/not/exist",
+		"run held --try --conflict-exit-code 9 -- true", "run pool/a --limit 2 --try -- true", "run pool/b --shared --try -- true",
+		"run free --at-most 1ms -- sleep 60", "may known acquire held", "may known release held --holder other",
 	} {
 		p.found.add("caddy lock %s: exit code %d", strings.Replace(args, plain, "FILE", 1), p.exitCode(p.lock(args)))
 	}
@@ -244,6 +202,7 @@ func (p *prober) routes() {
 	p.page()
 	holder := strings.Fields(p.dial().ask("Q held"))
 	p.request(p.active, http.MethodDelete, "/lock/keys/held?token=", holder[1])
+	p.request(p.active, http.MethodDelete, "/lock/keys/pool%2Fb?through=", strings.Fields(p.dial().ask("Q pool/b"))[1])
 	p.request(p.active, http.MethodPost, "/lock/handoff?for=1m&to=", p.standby.Addr)
 	p.active, p.standby = p.standby, p.active
 }
@@ -254,20 +213,46 @@ func (p *prober) readOnlyRoutes() {
 		for _, route := range []string{
 			"/lock/status", "/lock/keys", "/lock/keys?prefix=he&limit=1&held=true&waiting=true", "/lock/keys?limit=1",
 			"/lock/keys/held", "/lock/keys/?key=held", "/lock/contended", "/lock/contended?limit=1",
+			"/lock/keys/?key=pool/a&limit=1", "/lock/browse", "/lock/browse?delimiter=/&prefix=&limit=4", "/lock/browse?limit=1",
+			"/lock/usages", "/lock/denials", "/lock/denials?limit=1", "/lock/may?identity=known&op=release&key=held&holder=known",
 		} {
 			p.request(n, http.MethodGet, route, "")
 		}
-		metrics, err := n.AdminRequest(clustertest.Timeout, http.MethodGet, "/metrics", "")
-		if err != nil {
-			p.t.Fatal(err)
-		}
-		p.found.addMetrics(metrics)
+		p.metrics(n)
 	}
+}
+
+func (p *prober) metrics(n *clustertest.Node) {
+	metrics, err := n.AdminRequest(clustertest.Timeout, http.MethodGet, "/metrics", "")
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.found.addMetrics(metrics)
+}
+
+// quorum records the status and the metrics of a quorum, through the loss of its majority and a
+// recovery.
+func (p *prober) quorum() {
+	cluster := clustertest.Start(p.t, clustertest.Config{Options: "replication quorum"})
+	last := cluster.Active()
+	look := func(after string) {
+		awaitInStatus(p.t, last, after)
+		p.request(last, http.MethodGet, "/lock/status", "")
+		p.metrics(last)
+	}
+	look(`"majority":true`)
+	for _, n := range cluster.Others(last) {
+		n.Kill()
+	}
+	look(`"majority":false`)
+	p.request(last, http.MethodPost, "/lock/recover?dry_run=true", "")
+	p.request(last, http.MethodPost, "/lock/recover", "")
+	look(`"majority":true`)
 }
 
 // page records the responses of the status page.
 func (p *prober) page() {
-	for _, route := range []string{"/", "/status", "/keys", "/keys/held", "/contended"} {
+	for _, route := range []string{"/", "/status", "/keys", "/keys/held", "/contended", "/browse", "/usages", "/denials", "/links"} {
 		response, err := http.Get("http://" + p.site + route)
 		if err != nil {
 			p.t.Fatal(err)

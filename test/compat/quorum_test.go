@@ -34,9 +34,9 @@ func awaitInStatus(t *testing.T, node *clustertest.Node, text string) {
 func TestRollingSwitchToQuorumWaitsForAnEarlierNode(t *testing.T) {
 	t.Parallel()
 	cluster := clustertest.Start(t, clustertest.Config{
-		Binaries: []string{earlierProgram(t)}, Options: "replication sync\nfailback_delay 1h",
+		Binaries: []string{firstRelease.program(t)}, Options: "replication sync\nfailback_delay 1h",
 	})
-	clients := startMixedCallers(t, cluster)
+	clients := startMixedCallers(t, firstRelease.program(t), cluster.Addrs()...)
 	old := cluster.Nodes[0]
 	for _, node := range cluster.Others(old) {
 		writeMode(cluster, node, "sync", "quorum")
@@ -58,7 +58,7 @@ func TestRollingSwitchToQuorumWaitsForAnEarlierNode(t *testing.T) {
 // The first node of the list is rolled back. It would take the active role from any other cluster.
 func TestRollingEarlierNodeRedirectsToAQuorum(t *testing.T) {
 	t.Parallel()
-	program := earlierProgram(t)
+	program := firstRelease.program(t)
 	cluster := clustertest.Start(t, clustertest.Config{Options: "replication quorum\nfailback_delay 1ms"})
 	old := cluster.Nodes[0]
 	old.Stop()
@@ -69,7 +69,7 @@ func TestRollingEarlierNodeRedirectsToAQuorum(t *testing.T) {
 	cluster.AwaitActive(cluster.Nodes[1])
 	awaitInStatus(t, cluster.Nodes[1], "it does not run replication quorum")
 	// These clients learn the other addresses from the earlier node.
-	clients := mixedCallers{t, clustertest.Call(t, old.Addr), startEarlierCallers(t, []string{old.Addr})}
+	clients := startMixedCallers(t, program, old.Addr)
 	clients.wantFlawless()
 
 	// It must not take over even if it notices the leader's death before the other voter does.

@@ -46,7 +46,7 @@ func wantHeld(t *testing.T, n *clustertest.Node, locks ...heldLock) {
 // holdLocks. The second node is active.
 func rolledBack(t *testing.T, size int, options string) (*clustertest.Cluster, []heldLock) {
 	t.Helper()
-	program := earlierProgram(t)
+	program := firstRelease.program(t)
 	cluster := clustertest.Start(t, clustertest.Config{Size: size, Options: "replication sync\nfailback_delay 100ms\n" + options})
 	old, active := cluster.Nodes[0], cluster.Nodes[1]
 	old.Stop()
@@ -80,7 +80,7 @@ func awaitWithheld(t *testing.T, cluster *clustertest.Cluster, active *clusterte
 func TestRollingUpgradeEnablesSharedLocks(t *testing.T) {
 	t.Parallel()
 	cluster := clustertest.Start(t, clustertest.Config{
-		Size: 2, Binaries: []string{"", earlierProgram(t)}, Options: "replication sync\nfailback_delay 100ms",
+		Size: 2, Binaries: []string{"", firstRelease.program(t)}, Options: "replication sync\nfailback_delay 100ms",
 	})
 	first, second := cluster.Nodes[0], cluster.Nodes[1]
 	cluster.AwaitActive(first)
@@ -131,7 +131,7 @@ func TestRollingEarlierRivalKeepsOneHolderOfEachKey(t *testing.T) {
 
 func TestRollingBackSetsAsideStateWithSharedLocks(t *testing.T) {
 	t.Parallel()
-	program := earlierProgram(t)
+	program := firstRelease.program(t)
 	cluster := clustertest.Start(t, clustertest.Config{Size: 1})
 	node := cluster.Nodes[0]
 	locks := holdLocks(t, node)

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -13,19 +11,37 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// A single node restores its saved locks across an upgrade and a downgrade.
+// A single node restores its locks across an upgrade and a downgrade: from the state file after a
+// stop, and from the journal after a crash.
 func TestRollingStateFileWorksAcrossCommits(t *testing.T) {
 	t.Parallel()
-	program := earlierProgram(t)
-	cluster := clustertest.Start(t, singleNode(program))
-	node := cluster.Nodes[0]
-	seedLocks(t, node)
-	want := locksOf(t, node)
-	for _, next := range []string{"", program, ""} {
-		replace(cluster, node, next)
-		if got := locksOf(t, node); got != want {
-			t.Errorf("after the program was replaced: got\n%swant\n%s", got, want)
+	eachRelease(t, func(t *testing.T, r *release) {
+		program := r.program(t)
+		cluster := clustertest.Start(t, singleNode(program))
+		node := cluster.Nodes[0]
+		seedLocks(t, node)
+		ends := []func(){node.Stop}
+		if r != firstRelease {
+			seedSharedLocks(t, node)
+			ends = append(ends, node.Kill)
 		}
+		want := locksOf(t, node)
+		for _, end := range ends {
+			for _, next := range []string{"", program, "", program} {
+				end()
+				node.Binary = next
+				node.Start()
+				wantLocks(t, cluster, "after the program was replaced", want)
+			}
+		}
+	})
+}
+
+func wantLocks(t *testing.T, cluster *clustertest.Cluster, when, want string) {
+	t.Helper()
+	cluster.AwaitInSync()
+	if got := locksOf(t, cluster.Active()); got != want {
+		t.Errorf("%s: got\n%swant\n%s", when, got, want)
 	}
 }
 
@@ -34,7 +50,22 @@ func singleNode(program string) clustertest.Config {
 	return clustertest.Config{Size: 1, Binaries: []string{program}, Options: "reconnect_grace 1h\nfailure_timeout 1m\n" + options}
 }
 
-// locksOf lists the state that survives a restart: each lock's token, holder and named waiters.
+// member is a holder or a waiter in the admin API.
+type member struct {
+	Token, Client, Kind string
+	Holder              struct{ Client string }
+	MaxHolders          int `json:"max_holders"`
+}
+
+// limit describes a shared holder or waiter. It is empty for an exclusive one.
+func (m member) limit() string {
+	if m.Kind == "" || m.Kind == "exclusive" {
+		return ""
+	}
+	return fmt.Sprintf(" (%s %d)", m.Kind, m.MaxHolders)
+}
+
+// locksOf lists the state that survives a restart: each lock's tokens, holders and named waiters.
 func locksOf(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
 	var page struct{ Keys []struct{ Key string } }
@@ -42,9 +73,9 @@ func locksOf(t *testing.T, n *clustertest.Node) string {
 	var list []string
 	for _, k := range page.Keys {
 		var lock struct {
-			Token  string
-			Holder struct{ Client, Identity string }
-			Queue  []struct{ Client string }
+			Token        string
+			Holder       struct{ Client, Identity string }
+			Holds, Queue []member
 		}
 		if strings.ContainsRune(k.Key, '\uFFFD') {
 			k.Key = "\xff"
@@ -53,7 +84,12 @@ func locksOf(t *testing.T, n *clustertest.Node) string {
 		line := fmt.Sprintf("%q: token %s, holder %s %s, waiting", k.Key, lock.Token, lock.Holder.Client, lock.Holder.Identity)
 		for _, waiter := range lock.Queue {
 			if waiter.Client != "" {
-				line += " " + waiter.Client
+				line += " " + waiter.Client + waiter.limit()
+			}
+		}
+		for _, hold := range lock.Holds {
+			if hold.limit() != "" {
+				line += fmt.Sprintf(", shared by %s %s%s", hold.Token, hold.Holder.Client, hold.limit())
 			}
 		}
 		list = append(list, line+"\n")
@@ -70,60 +106,5 @@ func getJSON(t *testing.T, n *clustertest.Node, route string, into any) {
 	}
 	if err != nil {
 		t.Fatalf("%s: %v", route, err)
-	}
-}
-
-// Each state directory is the data directory of a stopped node. locks.txt lists its locks.
-func TestRecordedStateIsRestored(t *testing.T) {
-	cluster := clustertest.Start(t, singleNode(""))
-	node := cluster.Nodes[0]
-	if *record != "" {
-		seedLocks(t, node)
-		recordState(t, node)
-		return
-	}
-	folders, err := filepath.Glob("testdata/*/state")
-	if err != nil || len(folders) == 0 {
-		t.Fatal("there are no recorded state directories", err)
-	}
-	for _, folder := range folders {
-		want, err := os.ReadFile(filepath.Join(filepath.Dir(folder), "locks.txt"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		node.Stop()
-		if err := os.RemoveAll(node.DataDir()); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.CopyFS(node.DataDir(), os.DirFS(folder)); err != nil {
-			t.Fatal(err)
-		}
-		node.Start()
-		cluster.AwaitInSync()
-		if got := locksOf(t, node); got != string(want) {
-			t.Errorf("restored from %s: got\n%swant\n%s", folder, got, want)
-		}
-		node.Kill()
-		node.Start()
-		cluster.AwaitInSync()
-		if got := locksOf(t, node); got != string(want) {
-			t.Errorf("restored from %s, and then from the journal: got\n%swant\n%s", folder, got, want)
-		}
-	}
-}
-
-func recordState(t *testing.T, node *clustertest.Node) {
-	locks := locksOf(t, node)
-	node.Stop()
-	folder := filepath.Join("testdata", *record, "state")
-	err := os.RemoveAll(folder)
-	if err == nil {
-		err = os.CopyFS(folder, os.DirFS(node.DataDir()))
-	}
-	if err == nil {
-		err = os.WriteFile(filepath.Join("testdata", *record, "locks.txt"), []byte(locks), 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
 	}
 }

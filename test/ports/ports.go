@@ -11,13 +11,19 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // The ports, and the markers above them, are below the range from which systems choose.
 const (
 	first = 10_000
 	count = 10_000
+	// The last ports of the range belong to Fixed.
+	fixed = 3
 )
+
+// fixedTimeout is how long Fixed waits for other tests to give up its ports.
+const fixedTimeout = 3 * time.Minute
 
 // next cycles through the ports, so that a late client of one test does not reach the server of the
 // next test.
@@ -31,13 +37,30 @@ func Free(tb testing.TB) string {
 	tb.Helper()
 	var err error
 	for range count {
-		port := first + next.Add(1)%count
+		port := first + next.Add(1)%(count-fixed)
 		if err = reserve(tb, port); err == nil {
 			return address(port)
 		}
 	}
 	tb.Fatalf("no port is free: %v", err)
 	return ""
+}
+
+// Fixed returns the same three addresses in every run, for stored data that names its nodes. It
+// waits until no other test has them.
+func Fixed(tb testing.TB) (addrs []string) {
+	tb.Helper()
+	deadline := time.Now().Add(fixedTimeout)
+	for port := uint32(first + count - fixed); port < first+count; port++ {
+		for err := reserve(tb, port); err != nil; err = reserve(tb, port) {
+			if time.Now().After(deadline) {
+				tb.Fatalf("port %d stays in use: %v", port, err)
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+		addrs = append(addrs, address(port))
+	}
+	return addrs
 }
 
 // reserve binds the port's marker, a UDP socket that the system also frees after a crash.

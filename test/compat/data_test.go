@@ -1,0 +1,111 @@
+package compat
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// sample is a kind of stored data that each release records.
+type sample struct {
+	// dir has the data directory of the node, or a numbered one for each node of a quorum.
+	dir string
+	// list names the file that lists the locks.
+	list string
+	// end ends a node so that it leaves this kind of data.
+	end    func(*clustertest.Node)
+	quorum bool
+}
+
+var samples = []sample{
+	{dir: "state", list: "locks.txt", end: (*clustertest.Node).Stop},
+	{dir: "journal", list: "journal-locks.txt", end: (*clustertest.Node).Kill},
+	{dir: "quorum", list: "quorum-locks.txt", end: (*clustertest.Node).Kill, quorum: true},
+}
+
+func TestRecordedDataIsRestored(t *testing.T) {
+	t.Parallel()
+	for _, s := range samples {
+		if *record != "" {
+			t.Run(s.dir, func(t *testing.T) { s.record(t, filepath.Join("testdata", *record)) })
+			continue
+		}
+		for _, dir := range recorded(t, s.dir) {
+			t.Run(dir, func(t *testing.T) { s.restore(t, filepath.Dir(dir)) })
+		}
+	}
+}
+
+func (s sample) start(t *testing.T) *clustertest.Cluster {
+	config := singleNode("")
+	if s.quorum {
+		// A quorum's log names the addresses of its members.
+		config.Size, config.Addrs = 3, ports.Fixed(t)
+		config.Options += "\nreplication quorum\nfailback_delay 1h"
+	}
+	return clustertest.Start(t, config)
+}
+
+func (s sample) dataOf(release string, node int) string {
+	if s.quorum {
+		return filepath.Join(release, s.dir, strconv.Itoa(node+1))
+	}
+	return filepath.Join(release, s.dir)
+}
+
+// record stores data with a history: a restart puts the first locks into a snapshot, and the later
+// ones follow as records, among them a release and a renewal.
+func (s sample) record(t *testing.T, release string) {
+	cluster := s.start(t)
+	seedLocks(t, cluster.Active())
+	restartAll(cluster, (*clustertest.Node).Stop, func(int, *clustertest.Node) {})
+	active := cluster.Active()
+	seedSharedLocks(t, active)
+	c := dial(t, active)
+	c.ask("R " + nodetest.TokenOf(t, c.ask("A 600 0 released")) + " released")
+	c.ask("K " + nodetest.TokenOf(t, c.ask("A 60 0 renewed")) + " 600 renewed")
+	if err := os.WriteFile(filepath.Join(release, s.list), []byte(locksOf(t, active)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	restartAll(cluster, s.end, func(i int, node *clustertest.Node) { replaceDir(t, s.dataOf(release, i), node.DataDir()) })
+}
+
+func (s sample) restore(t *testing.T, release string) {
+	want, err := os.ReadFile(filepath.Join(release, s.list))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster := s.start(t)
+	restartAll(cluster, (*clustertest.Node).Kill, func(i int, node *clustertest.Node) { replaceDir(t, node.DataDir(), s.dataOf(release, i)) })
+	wantLocks(t, cluster, "restored", string(want))
+	restartAll(cluster, (*clustertest.Node).Kill, func(int, *clustertest.Node) {})
+	wantLocks(t, cluster, "restored, and then restored after a crash", string(want))
+}
+
+// restartAll ends all nodes, calls meanwhile for each, and starts them again.
+func restartAll(cluster *clustertest.Cluster, end func(*clustertest.Node), meanwhile func(i int, node *clustertest.Node)) {
+	for _, node := range cluster.Nodes {
+		end(node)
+	}
+	for i, node := range cluster.Nodes {
+		meanwhile(i, node)
+		node.Start()
+	}
+	cluster.AwaitInSync()
+}
+
+func replaceDir(t *testing.T, dir, from string) {
+	t.Helper()
+	err := os.RemoveAll(dir)
+	if err == nil {
+		err = os.CopyFS(dir, os.DirFS(from))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
