@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs one check of the TypeScript client: tools, test, lint, driver, package or bench.
+# Runs one check of the TypeScript client: tools, test, lint, api, record, driver, package or bench.
 set -eu
 cd "$(dirname "$0")"
 PATH=$PWD/node_modules/.bin:$PATH
@@ -75,6 +75,25 @@ lint)
 	tsc -p examples/nestjs --noEmit
 	biome ci --error-on-warnings --colors=off
 	;;
+api)
+	prepare .
+	for record in ../../test/compat/testdata/*/typescript; do
+		[ -d "$record" ] || { echo "found no record at $record" >&2 && exit 1; }
+		uses=build/api-$(basename "$(dirname "$record")").ts
+		node build/test/api.js check "$record" >"$uses"
+		tsc --ignoreConfig --noEmit --pretty --strict --exactOptionalPropertyTypes --skipLibCheck \
+			--target es2022 --module nodenext --types node "$uses"
+	done
+	;;
+record)
+	: "${3:?usage: check.sh record SOURCE DEST}"
+	prepare .
+	rm -rf build/declarations
+	tsc -p "$2/client/typescript/src" --typeRoots node_modules/@types \
+		--emitDeclarationOnly --removeComments --outDir build/declarations
+	mkdir -p "$3"
+	node build/test/api.js record "$2/client/typescript/package.json" build/declarations "$3"
+	;;
 driver)
 	prepare .
 	printf 'typescript\t%s\t%s\n' "$(node -p process.execPath)" "$PWD/build/driver/main.js"
@@ -90,7 +109,7 @@ bench)
 	node bench/main.js
 	;;
 *)
-	echo "usage: check.sh tools|test|lint|driver|package|bench" >&2
+	echo "usage: check.sh tools|test|lint|api|record SOURCE DEST|driver|package|bench" >&2
 	exit 2
 	;;
 esac
