@@ -48,6 +48,58 @@ step_lint() {
 	maven -Pexample,bench compile "$@"
 }
 
+# describe_api DIRECTORY compiles the libraries, and puts their public classes in $scratch/api.jar.
+# $scratch/names.txt gets what japicmp ignores: modules, exports, constants and type arguments.
+describe_api() {
+	tools=$here/target/api-tools-$(cksum <pom.xml | tr ' ' -)
+	scratch=$(mktemp -d)
+	if [ ! -d "$tools" ]; then
+		maven --quiet --non-recursive -Papi dependency:copy-dependencies \
+			-DincludeScope=runtime -DoutputDirectory="$tools.$$"
+		mv "$tools.$$" "$tools"
+	fi
+	cd "$1"
+	find caddylock-*/src/main -name '*.java' ! -name module-info.java -exec \
+		javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC --release 17 -encoding UTF-8 -proc:none \
+		-g:none -cp "$tools/*" -d "$scratch/classes" {} +
+	grep -hE '^ *(module|exports) |<Automatic-Module-Name>' caddylock-*/pom.xml \
+		caddylock-*/src/main/java/module-info.java >"$scratch/lines"
+	cd "$scratch/classes"
+	find . -name internal -prune -o -name '*.class' -exec \
+		javap -J-XX:TieredStopAtLevel=1 -protected -constants {} + >../members
+	sed -nE 's/^public [a-z -]*(class|interface) ([^ <]*).*/\2/p' ../members | tr . / |
+		sed 's/$/.class/' | LC_ALL=C sort >../public
+	jar --create --file ../api.jar --no-manifest --date 2026-01-01T00:00:00Z @../public
+	awk '
+		/^[^ ]/ { owner = /^public/ && match($0, /io[.][^ <]*/) ? substr($0, RSTART, RLENGTH) : "" }
+		{ $1 = $1 }
+		FILENAME ~ /lines/ { print }
+		owner && / = |</ { sub(/^public (abstract |default )?/, ""); print owner ": " $0 }
+	' ../lines ../members | LC_ALL=C sort >../names.txt
+	cd "$here"
+}
+
+step_api() {
+	describe_api "$here"
+	for record in ../../test/compat/testdata/*/java; do
+		[ -s "$record/names.txt" ] || fail "found no record at $record"
+		java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$tools/*" japicmp.JApiCmp \
+			--old "$record/api.jar" --new "$scratch/api.jar" --only-modified \
+			--error-on-binary-incompatibility --error-on-source-incompatibility >"$scratch/report" ||
+			fail "$(cat "$scratch/report")"
+		if grep -vxFf "$scratch/names.txt" "$record/names.txt" >&2; then
+			fail "these lines of $record/names.txt no longer hold"
+		fi
+	done
+}
+
+step_record() {
+	[ $# -eq 2 ] || fail 'usage: check.sh record SOURCE DEST'
+	describe_api "$1/client/java"
+	mkdir -p "$2"
+	cp "$scratch/api.jar" "$scratch/names.txt" "$2"
+}
+
 driver_sources() {
 	find caddylock-client/src/main conformance-driver/src/main \
 		-name '*.java' ! -name module-info.java | sort
@@ -134,9 +186,9 @@ step_bench() {
 
 step=${1:-}
 case $step in
-tools | test | format | lint | driver | package | bench)
+tools | test | format | lint | api | record | driver | package | bench)
 	shift
 	"step_$step" "$@"
 	;;
-*) fail 'usage: check.sh tools|test|format|lint|driver|package|bench [MAVEN-ARGUMENT...]' ;;
+*) fail 'usage: check.sh tools|test|format|lint|api|record|driver|package|bench [MAVEN-ARGUMENT...]' ;;
 esac

@@ -42,6 +42,8 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- A fixed time makes the jars reproducible. -->
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
+    <!-- The Spring Boot example tests the provider with ShedLock 7. -->
+    <shedlock.version>6.6.1</shedlock.version>
   </properties>
 
   <dependencyManagement>
@@ -204,6 +206,22 @@
       <modules>
         <module>benchmark</module>
       </modules>
+    </profile>
+    <!-- The class path of "check.sh api" and "check.sh record". -->
+    <profile>
+      <id>api</id>
+      <dependencies>
+        <dependency>
+          <groupId>com.github.siom79.japicmp</groupId>
+          <artifactId>japicmp</artifactId>
+          <version>0.27.0</version>
+        </dependency>
+        <dependency>
+          <groupId>net.javacrumbs.shedlock</groupId>
+          <artifactId>shedlock-core</artifactId>
+          <version>${shedlock.version}</version>
+        </dependency>
+      </dependencies>
     </profile>
     <!-- Covers all directories from here, including the driver, which is not a module. -->
     <profile>

@@ -14,11 +14,6 @@
   <name>caddylock for ShedLock</name>
   <description>A ShedLock provider that keeps its locks on a caddylock server.</description>
 
-  <properties>
-    <!-- The Spring Boot example tests the provider with ShedLock 7. -->
-    <shedlock.version>6.6.1</shedlock.version>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>io.github.caddylock</groupId>
