@@ -4,5 +4,5 @@
 //	scenario ─► play ─► driver process ◄─► proxy ◄─► node ◄─► node
 //	              └───► rival ◄───────────────────────┘
 //
-// A play is one scenario with one client. Plays share nothing, so many run at once.
+// A play is one scenario with one client. Plays that run at once share nothing.
 package conformance

@@ -14,17 +14,19 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
 
 // driver is a running driver process.
 type driver struct {
-	name  string
-	log   *transcript
-	cmd   *exec.Cmd
-	input *os.File
-	lacks []string
+	// role changes when the process goes on to another scenario.
+	role      atomic.Pointer[role]
+	cmd       *exec.Cmd
+	input     *os.File
+	lacks     []string
+	scenarios int
 	// open reports whether it has an open client, and dismissed whether a step has ended it.
 	open, dismissed bool
 
@@ -35,6 +37,37 @@ type driver struct {
 	stderr     mailbox[string]
 	// exited is closed when the process has ended and all its output is read.
 	exited chan struct{}
+}
+
+// role is the part of a driver in one scenario.
+type role struct {
+	name string
+	log  *transcript
+	// prefix keeps the IDs of commands apart from the process's earlier scenarios.
+	prefix string
+}
+
+func (d *driver) String() string { return d.role.Load().name }
+
+func (d *driver) logf(format string, args ...any) {
+	d.role.Load().log.addf("%s "+format, append([]any{d}, args...)...)
+}
+
+// cast gives the driver its role in a scenario.
+func (d *driver) cast(name string, log *transcript) {
+	next := &role{name: "driver" + name, log: log}
+	if d.scenarios++; d.scenarios > 1 {
+		next.prefix = fmt.Sprintf("s%d.", d.scenarios)
+	}
+	d.role.Store(next)
+}
+
+// isIdle reports whether the driver has answered all its commands.
+func (d *driver) isIdle() bool {
+	for range d.calls.Range {
+		return false
+	}
+	return true
 }
 
 // call is a command that was sent.
@@ -62,7 +95,8 @@ func isWithheld(variable string) bool {
 }
 
 func startDriver(name string, command, env []string, log *transcript) (*driver, error) {
-	d := &driver{name: "driver" + name, log: log, cmd: exec.Command(command[0], command[1:]...), exited: make(chan struct{})}
+	d := &driver{cmd: exec.Command(command[0], command[1:]...), exited: make(chan struct{})}
+	d.cast(name, log)
 	d.cmd.Env = append(slices.DeleteFunc(os.Environ(), isWithheld), env...)
 	d.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Signals must reach a driver behind a shell.
 	stdin, input, err := os.Pipe()
@@ -86,7 +120,7 @@ func startDriver(name string, command, env []string, log *transcript) (*driver, 
 		reading.Go(func() { d.readErrors(stderr) })
 		reading.Wait()
 		_ = d.cmd.Wait() // ProcessState has the status.
-		log.addf("%s ended: %s", d.name, d.cmd.ProcessState)
+		d.logf("ended: %s", d.cmd.ProcessState)
 	}()
 	return d, nil
 }
@@ -94,21 +128,21 @@ func startDriver(name string, command, env []string, log *transcript) (*driver, 
 func (d *driver) readAnswers(stdout io.Reader) {
 	lines := bufio.NewScanner(stdout)
 	for first := true; lines.Scan(); first = false {
-		d.log.addf("%s < %s", d.name, lines.Text())
+		d.logf("< %s", lines.Text())
 		if first {
 			d.greeting.put(lines.Text())
 		} else if err := d.deliver(lines.Text()); err != nil {
-			d.violations.put(fmt.Errorf("%s printed %q: %w", d.name, lines.Text(), err))
+			d.violations.put(fmt.Errorf("%s printed %q: %w", d, lines.Text(), err))
 		}
 	}
 	if err := lines.Err(); err != nil {
-		d.violations.put(fmt.Errorf("reading from %s: %w", d.name, err))
+		d.violations.put(fmt.Errorf("reading from %s: %w", d, err))
 	}
 }
 
 func (d *driver) readErrors(stderr io.Reader) {
 	for lines := bufio.NewScanner(stderr); lines.Scan(); {
-		d.log.addf("%s stderr: %s", d.name, lines.Text())
+		d.logf("stderr: %s", lines.Text())
 		// A JVM announces options from the environment, and cannot be told not to.
 		if !strings.HasPrefix(strings.TrimPrefix(lines.Text(), "NOTE: "), "Picked up ") {
 			d.stderr.put(lines.Text())
@@ -133,7 +167,7 @@ func (d *driver) deliver(line string) (err error) {
 		return errors.New("this outcome needs a message")
 	}
 	if a.outcome != "entered" {
-		d.calls.Delete(c.id)
+		d.calls.Delete(words[0])
 	}
 	a.fields["took"] = strconv.FormatInt(time.Since(c.sent).Milliseconds(), 10)
 	c.answers.put(a)
@@ -142,12 +176,14 @@ func (d *driver) deliver(line string) (err error) {
 
 func (d *driver) send(id, verb string, fields []string, patience time.Duration) (*call, error) {
 	c := &call{id: id, verb: verb, driver: d, sent: time.Now()}
-	d.calls.Store(id, c)
-	line := strings.Join(append([]string{id, verb}, fields...), " ")
-	d.log.addf("%s > %s", d.name, line)
+	prefix := d.role.Load().prefix
+	d.calls.Store(prefix+id, c)
+	line := strings.Join(append([]string{prefix + id, verb}, fields...), " ")
+	line = strings.NewReplacer(" call=", " call="+prefix, " lock=", " lock="+prefix).Replace(line)
+	d.logf("> %s", line)
 	_ = d.input.SetWriteDeadline(c.sent.Add(patience)) // The write reports a closed pipe.
 	if _, err := d.input.WriteString(line + "\n"); err != nil {
-		return nil, fmt.Errorf("%s does not read its input: %w", d.name, err)
+		return nil, fmt.Errorf("%s does not read its input: %w", d, err)
 	}
 	return c, nil
 }
@@ -164,7 +200,7 @@ func (d *driver) hasExited() bool {
 // checkAlive returns an error if it is pointless to wait for the driver.
 func (d *driver) checkAlive() error {
 	if !d.dismissed && d.hasExited() {
-		return errors.Join(fmt.Errorf("%s ended too early: %s", d.name, d.cmd.ProcessState), d.checkOutput())
+		return errors.Join(fmt.Errorf("%s ended too early: %s", d, d.cmd.ProcessState), d.checkOutput())
 	}
 	violation, _ := d.violations.take()
 	return violation
@@ -172,7 +208,7 @@ func (d *driver) checkAlive() error {
 
 func (d *driver) checkOutput() error {
 	if line, ok := d.stderr.take(); ok {
-		return fmt.Errorf("%s wrote to standard error: %s", d.name, line)
+		return fmt.Errorf("%s wrote to standard error: %s", d, line)
 	}
 	violation, _ := d.violations.take()
 	return violation
@@ -180,7 +216,7 @@ func (d *driver) checkOutput() error {
 
 func (d *driver) signal(signal syscall.Signal) error {
 	if d.hasExited() { // Another process may have its ID by now.
-		return fmt.Errorf("%s has ended", d.name)
+		return fmt.Errorf("%s has ended", d)
 	}
 	return syscall.Kill(-d.cmd.Process.Pid, signal)
 }

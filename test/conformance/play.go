@@ -49,8 +49,10 @@ func (e LacksError) Error() string { return "lacks " + string(e) }
 
 // play is the state of one scenario with one client. Only its own goroutine runs steps.
 type play struct {
-	t        testing.TB
-	command  []string
+	t      testing.TB
+	supply *Drivers
+	// shares reports whether the drivers come from earlier scenarios and go on to later ones.
+	shares   bool
 	patience time.Duration
 	log      *transcript
 	vars     script.Vars
@@ -73,11 +75,12 @@ type play struct {
 	matched map[int]bool
 }
 
-// Play plays a scenario to the driver that command starts, and returns the transcript. A step waits
-// for at most patience. Play uses t only to reserve ports.
-func Play(t testing.TB, scenario script.Scenario, command []string, patience time.Duration) (string, error) {
+// Play plays a scenario to a client's drivers, and returns the transcript. A step waits for at most
+// patience. Play uses t only to reserve ports.
+func Play(t testing.TB, scenario script.Scenario, drivers *Drivers, patience time.Duration) (string, error) {
 	p := &play{
-		t: t, command: command, patience: patience, log: &transcript{start: time.Now()}, vars: script.Vars{},
+		t: t, supply: drivers, shares: drivers.mayShare(scenario.Steps), patience: patience,
+		log: &transcript{start: time.Now()}, vars: script.Vars{},
 		drivers: map[string]*driver{}, envs: map[string][]string{}, calls: map[string]*call{}, matched: map[int]bool{},
 	}
 	p.network.Fault, p.network.Logf = p.faults.choose, p.log.addf
@@ -130,8 +133,6 @@ func (p *play) do(s step) (err error) {
 // startDrivers starts the drivers before the scenario's leases begin to run. A driver that gets
 // variables has to start later, with its first command.
 func (p *play) startDrivers(steps []step) error {
-	starting <- struct{}{}
-	defer func() { <-starting }()
 	for _, s := range steps {
 		if slices.ContainsFunc(steps, func(e step) bool { return e.Verb == "env" && e.Driver == s.Driver }) {
 			continue
@@ -163,12 +164,21 @@ func (p *play) finish() error {
 		return nil
 	})
 	for _, d := range p.drivers {
-		if err == nil && !d.dismissed {
+		if err == nil && !d.dismissed && !(p.shares && d.isIdle()) {
 			err = p.dismiss(d)
 		}
 		err = errors.Join(err, d.checkOutput())
 	}
-	return errors.Join(err, checkRequests(p.network.Events()))
+	if err = errors.Join(err, checkRequests(p.network.Events())); err != nil {
+		return err
+	}
+	for name, d := range p.drivers {
+		if !d.dismissed {
+			delete(p.drivers, name)
+			p.supply.put(d)
+		}
+	}
+	return nil
 }
 
 func (p *play) cleanUp() {

@@ -20,7 +20,7 @@ func expectFailure(t *testing.T, command []string, steps, want string) (transcri
 		t.Fatal(err)
 	}
 	for _, limit := range []time.Duration{200 * time.Millisecond, 2 * time.Second, *patience} {
-		if transcript, err = Play(t, scenarios[0], command, limit); err == nil {
+		if transcript, err = Play(t, scenarios[0], &Drivers{Command: command}, limit); err == nil {
 			break
 		}
 		if strings.Contains(err.Error(), want) {
@@ -93,6 +93,24 @@ func TestFaultyDriversFail(t *testing.T) {
 			t.Parallel()
 			expectFailure(t, []string{"sh", "-c", test.driver}, test.steps, test.want)
 		})
+	}
+}
+
+func TestReusedDriverMustStillExitCleanly(t *testing.T) {
+	t.Parallel()
+	scenarios, err := script.Parse("test.txt", "=== test\na: query -> ok")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const countsCommands = "echo ready; n=0; while read -r id _; do echo $id ok; n=$((n+1)); done; exit $n"
+	drivers := &Drivers{Command: []string{"sh", "-c", countsCommands}, Reuse: true}
+	for range 3 {
+		if transcript, err := Play(t, scenarios[0], drivers, *patience); err != nil {
+			t.Errorf("%v\n%s", err, transcript)
+		}
+	}
+	if err := drivers.Close(*patience); err == nil || !strings.Contains(err.Error(), "exit status 3") {
+		t.Errorf("got %v, want the exit status 3 of one process", err)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddylock/caddylock/test/conformance/godriver"
 	"github.com/caddylock/caddylock/test/conformance/script"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/languages"
 	"github.com/caddylock/caddylock/test/leaks"
 )
@@ -23,7 +24,8 @@ var (
 	customDriver   = flag.String("driver", "", "shell `command` of a driver to test instead of the official clients")
 	update         = flag.Bool("update", false, "write the results to "+tableFile)
 	showTranscript = flag.Bool("transcript", false, "with -v, print the transcripts of passing scenarios too")
-	overlap        = flag.Int("overlap", 32, "`number` of scenarios that run at once")
+	overlap        = flag.Int("overlap", 12, "`number` of scenarios that each client plays at once")
+	fresh          = flag.Bool("fresh", effort.Of(false, true), "start a new process for each scenario, as with -driver")
 	patience       = flag.Duration("patience", 30*time.Second, "longest wait of a step")
 )
 
@@ -42,7 +44,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestScenarios(t *testing.T) {
-	s := &suite{scenarios: loadScenarios(t), slots: make(chan struct{}, max(*overlap, 1)), results: results{}}
+	s := &suite{scenarios: loadScenarios(t), results: results{}}
 	if *customDriver != "" {
 		t.Run("custom", func(t *testing.T) { s.playAll(t, "custom", []string{"sh", "-c", *customDriver}) })
 		return
@@ -71,7 +73,6 @@ func TestScenarios(t *testing.T) {
 // many as there are processors.
 type suite struct {
 	scenarios []script.Scenario
-	slots     chan struct{}
 	// building keeps two builds out of one directory.
 	building sync.Mutex
 
@@ -98,24 +99,29 @@ func (s *suite) build(t *testing.T, client string) []string {
 }
 
 func (s *suite) playAll(t *testing.T, client string, command []string) {
+	drivers := &Drivers{Command: command, Reuse: !*fresh && *customDriver == ""}
 	// A driver that cannot start would fail every scenario, and slowly.
 	start := script.Scenario{File: "start", Steps: []step{{Line: 1, Text: "exit", Verb: "exit"}}}
-	if transcript, err := Play(t, start, command, *patience); err != nil {
+	if transcript, err := Play(t, start, drivers, *patience); err != nil {
 		t.Fatalf("%q does not start and exit: %v\n\n%s", command, err, transcript)
 	}
 	var plays sync.WaitGroup
+	slots := make(chan struct{}, max(*overlap, 1))
 	for _, scenario := range s.scenarios {
-		s.slots <- struct{}{}
+		slots <- struct{}{}
 		plays.Go(func() {
-			defer func() { <-s.slots }()
-			t.Run(topic(scenario)+"/"+scenario.Title, func(t *testing.T) { s.play(t, client, command, scenario) })
+			defer func() { <-slots }()
+			t.Run(topic(scenario)+"/"+scenario.Title, func(t *testing.T) { s.play(t, client, drivers, scenario) })
 		})
 	}
 	plays.Wait()
+	if err := drivers.Close(*patience); err != nil {
+		t.Errorf("after the last scenario: %v\nRun with -fresh to find the scenario.", err)
+	}
 }
 
-func (s *suite) play(t *testing.T, client string, command []string, scenario script.Scenario) {
-	transcript, err := Play(t, scenario, command, *patience)
+func (s *suite) play(t *testing.T, client string, drivers *Drivers, scenario script.Scenario) {
+	transcript, err := Play(t, scenario, drivers, *patience)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if lacks, ok := errors.AsType[LacksError](err); ok {

@@ -28,18 +28,27 @@ func (p *play) driver(name string) (*driver, error) {
 	if d := p.drivers[name]; d != nil {
 		return d, nil
 	}
-	d, err := startDriver(name, p.command, append([]string{"LOCK_ADDR=" + p.vars["addrs"]}, p.envs[name]...), p.log)
+	if p.shares {
+		if d := p.supply.take(); d != nil {
+			d.cast(name, p.log)
+			p.drivers[name] = d
+			return d, nil
+		}
+	}
+	starting <- struct{}{}
+	defer func() { <-starting }()
+	d, err := startDriver(name, p.supply.Command, append([]string{"LOCK_ADDR=" + p.vars["addrs"]}, p.envs[name]...), p.log)
 	if err != nil {
 		return nil, fmt.Errorf("starting the driver: %w", err)
 	}
 	p.drivers[name] = d
-	line, err := d.greeting.await(p, fmt.Errorf(`%s did not print and flush "ready"`, d.name))
+	line, err := d.greeting.await(p, fmt.Errorf(`%s did not print and flush "ready"`, d))
 	if err != nil {
 		return nil, err
 	}
 	word, lacks, _ := strings.Cut(line, " lacks=")
 	if word != "ready" {
-		return nil, fmt.Errorf(`%s began with %q, want "ready"`, d.name, line)
+		return nil, fmt.Errorf(`%s began with %q, want "ready"`, d, line)
 	}
 	d.lacks = strings.Split(lacks, ",")
 	return d, nil
@@ -180,12 +189,12 @@ func (p *play) dismiss(d *driver) error {
 	d.dismissed = true
 	err := p.poll(func() error {
 		if !d.hasExited() {
-			return fmt.Errorf("%s did not exit at the end of its input", d.name)
+			return fmt.Errorf("%s did not exit at the end of its input", d)
 		}
 		return nil
 	})
 	if err == nil && !d.cmd.ProcessState.Success() {
-		return fmt.Errorf("%s ended with %s", d.name, d.cmd.ProcessState)
+		return fmt.Errorf("%s ended with %s", d, d.cmd.ProcessState)
 	}
 	return err
 }

@@ -1,0 +1,28 @@
+// Package effort keeps "go test ./..." within minutes on two cores, and gives the release checks
+// the rest. It uses the standard library only, because the client's tests import it.
+package effort
+
+import (
+	"flag"
+	"os"
+	"runtime"
+	"strconv"
+)
+
+// Of returns the size of a randomized test: its number of seeds, or its duration. That is full if
+// CADDYLOCK_FULL_TESTS is 1, and quick otherwise. The full size must include the quick one.
+func Of[T any](quick, full T) T {
+	if os.Getenv("CADDYLOCK_FULL_TESTS") == "1" {
+		return full
+	}
+	return quick
+}
+
+// minParallel keeps two cores busy with tests that mostly wait.
+const minParallel = 8
+
+// RaiseParallelism raises the default of -parallel on machines with few cores. TestMain calls it in
+// packages whose tests mostly wait for timeouts or for other processes.
+func RaiseParallelism() {
+	_ = flag.Set("test.parallel", strconv.Itoa(max(minParallel, runtime.GOMAXPROCS(0))))
+}
