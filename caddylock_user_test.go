@@ -29,7 +29,9 @@ type user struct {
 func newUser(t *testing.T, program string) *user {
 	t.Helper()
 	u := &user{t: t, dir: t.TempDir(), env: append(os.Environ(),
-		"GOENV=off", "GOWORK=off", "GOTOOLCHAIN=local", "GOFLAGS=-modcacherw -buildvcs=false",
+		"GOENV=off", "GOWORK=off", "GOTOOLCHAIN=local",
+		// Other build flags than the test's own would compile the standard library again.
+		"GOFLAGS="+os.Getenv("GOFLAGS")+" -modcacherw -buildvcs=false",
 		"GOSUMDB=off", "GOPRIVATE=", "GONOPROXY=none", "GOVCS=*:off",
 		"GOMODCACHE="+t.TempDir(), "GOPROXY=file://"+filepath.ToSlash(localProxy(t)),
 	)}

@@ -8,6 +8,7 @@ import (
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // asCaddy is the environment variable that makes this test binary run as caddy.
@@ -36,6 +37,6 @@ func runTests(m *testing.M) int {
 	defer func() { _ = os.RemoveAll(dir) }()
 	useDirs(dir, os.Setenv)
 	scratch = dir
-	clustertest.RaiseParallelism()
+	effort.RaiseParallelism()
 	return m.Run()
 }

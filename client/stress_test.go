@@ -13,6 +13,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 var stressSeed = flag.Uint64("stress.seed", 0, "seed of TestRandomFaultsKeepExclusionAndLeakNothing; 0 picks random seeds")
@@ -173,7 +174,7 @@ func TestRandomFaultsKeepExclusionAndLeakNothing(t *testing.T) {
 	case testing.Short():
 		seeds = []uint64{2}
 	default:
-		seeds = []uint64{rand.Uint64(), rand.Uint64(), rand.Uint64()}
+		seeds = []uint64{rand.Uint64(), rand.Uint64(), rand.Uint64()}[:effort.Of(1, 3)]
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runStress(t, seed) })

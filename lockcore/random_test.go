@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"runtime/debug"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "replay the one random history of this seed and print its steps")
@@ -38,7 +40,7 @@ func TestLargeTableMatchesModel(t *testing.T) {
 	})
 }
 
-// replayAll runs random histories, fewer with -short or the race detector. A failure names its
+// replayAll runs random histories, all of them only in a full run. A failure names its
 // seed, and -seed prints that history.
 func replayAll(t *testing.T, histories uint64, run func(*history) error) {
 	switch {
@@ -53,6 +55,8 @@ func replayAll(t *testing.T, histories uint64, run func(*history) error) {
 		histories /= 80
 	case raceEnabled:
 		histories /= 16
+	default:
+		histories /= effort.Of[uint64](8, 1)
 	}
 	const shards = 8
 	name := t.Name()

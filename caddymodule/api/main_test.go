@@ -3,11 +3,11 @@ package api
 import (
 	"testing"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
 func TestMain(m *testing.M) {
-	clustertest.RaiseParallelism()
+	effort.RaiseParallelism()
 	leaks.Main(m)
 }

@@ -33,8 +33,8 @@ func TestAdminErrorsMapToExitCodes(t *testing.T) {
 	}
 }
 
+// This test runs alone. A process that another test forks keeps a closed listener open until its exec.
 func TestDefaultAdminPrefersServiceSocket(t *testing.T) {
-	t.Parallel()
 	dir, err := os.MkdirTemp("", "lock") // a name short enough for a socket
 	if err != nil {
 		t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 
 	_ "github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/leaks"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -39,7 +40,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	restoreSignalsForChildren()
-	clustertest.RaiseParallelism()
+	effort.RaiseParallelism()
 	leaks.Main(m)
 }
 
@@ -99,7 +100,8 @@ func (s *shell) caddy(args ...string) *exec.Cmd {
 	cmd := exec.Command(binary, args...)
 	cmd.Args[0] = "caddy"
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), asCaddy+"=1", "LOCK_ADDR="+s.addr,
+	// With the default GOGC, a short-lived caddy spends a fifth of its time on collections.
+	cmd.Env = append(os.Environ(), asCaddy+"=1", "GOGC=400", "LOCK_ADDR="+s.addr,
 		"HOME="+s.dir, "XDG_DATA_HOME="+s.dir, "XDG_CONFIG_HOME="+s.dir)
 	return cmd
 }

@@ -4,6 +4,8 @@ set -eu
 cd "$(dirname "$0")"
 python=${PYTHON:-python3}
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PYRIGHT_PYTHON_IGNORE_WARNINGS=1
+# The tests start many interpreters, and each would compile all its imports again.
+unset PYTHONDONTWRITEBYTECODE
 
 # Sets $bin to the programs of a virtual environment with the requirements of a step.
 environment() {

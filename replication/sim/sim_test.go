@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 var (
@@ -122,14 +124,12 @@ func TestFreshSeeds(t *testing.T) {
 		replay(t, *flagSeed)
 		return
 	}
-	limit := 5 * time.Second
+	limit := effort.Of(time.Second, 5*time.Second)
 	switch {
 	case *flagFor != 0:
 		limit = *flagFor
 	case *flagSeeds != 0:
 		limit = 24 * time.Hour
-	case testing.Short():
-		limit = 2 * time.Second
 	}
 	// Without flags the seeds are fixed, so a failure points to a code change.
 	from := uint64(5_000_000_000)
@@ -170,11 +170,7 @@ func replay(t *testing.T, seed uint64) {
 // TestSameSeedSameTrace checks determinism, without which a failure could not be replayed.
 func TestSameSeedSameTrace(t *testing.T) {
 	t.Parallel()
-	count := uint64(40)
-	if testing.Short() {
-		count = 8
-	}
-	for seed := range count {
+	for seed := range effort.Of[uint64](8, 40) {
 		a, err := runOnce(seed+1, Options{Shared: seed%2 == 1})
 		b, again := runOnce(seed+1, Options{Shared: seed%2 == 1, Trace: true})
 		if a.Hash != b.Hash || a.Steps != b.Steps || fmt.Sprint(err) != fmt.Sprint(again) {
@@ -185,7 +181,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 
 // corpus holds the seeds of TestCorpus.
 var corpus = func() (seeds []uint64) {
-	for seed := range uint64(60) {
+	for seed := range effort.Of[uint64](6, 60) {
 		seeds = append(seeds, seed+1)
 	}
 	return append(seeds,

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	flagFor      = flag.Duration("chaos.for", 0, "how long to run (default: two rounds)")
+	flagFor      = flag.Duration("chaos.for", 0, "how long to run (default: one round)")
 	flagSeed     = flag.Uint64("chaos.seed", 0, "run only the round with this seed")
 	flagFrom     = flag.Uint64("chaos.from", 1, "the first seed")
 	flagClock    = flag.Bool("chaos.clock", false, "also shift wall clocks, with a patched caddy")
@@ -38,16 +38,12 @@ func TestMain(m *testing.M) {
 	leaks.Main(m)
 }
 
-const (
-	// defaultRounds is the number of rounds without flags.
-	defaultRounds = 2
-	// summaryEvery is the number of rounds between two printed summaries.
-	summaryEvery = 25
-)
+// summaryEvery is the number of rounds between two printed summaries.
+const summaryEvery = 25
 
 func TestChaos(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes half a minute")
+		t.Skip("takes a quarter of a minute")
 	}
 	var network *clustertest.Network
 	if !*flagLoopback {
@@ -83,7 +79,7 @@ func TestChaos(t *testing.T) {
 		if found.rounds%summaryEvery == 0 {
 			t.Log(found)
 		}
-		if *flagSeed != 0 || *flagFor == 0 && found.rounds == defaultRounds || *flagFor != 0 && time.Since(began) > *flagFor {
+		if *flagSeed != 0 || time.Since(began) > *flagFor {
 			break
 		}
 	}

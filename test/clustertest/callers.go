@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/workload"
 )
 
@@ -22,11 +23,13 @@ const (
 	numContendedKeys    = 4
 	// heldPerClient is the number of locks that each client holds until it is stopped.
 	heldPerClient = 4
-	// workTime is how long a contender holds its key.
-	workTime = 2 * time.Millisecond
 	// lease bounds how long a key stays locked if its release is lost.
 	lease = 10 * time.Second
 )
+
+// workTime is how long a contender holds its key. The callers of one cluster take most of a core
+// at the pace of a full run.
+var workTime = effort.Of(10*time.Millisecond, 2*time.Millisecond)
 
 // Callers is a set of Go clients that use a cluster and check its replies until they are stopped.
 type Callers struct {
@@ -99,8 +102,9 @@ func NewClient(tb testing.TB, addrs ...string) *client.Client {
 	return locks
 }
 
-// enoughGrants is the number of grants that shows that a client is being served.
-const enoughGrants = 100
+// enoughGrants is the number of grants that shows that a client is being served. It is well above
+// the number of its acquires that can be in flight.
+const enoughGrants = 4 * contendersPerClient
 
 // AwaitGrants waits until every client has received enoughGrants more grants.
 func (c *Callers) AwaitGrants() {

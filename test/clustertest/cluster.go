@@ -120,11 +120,14 @@ func (c *Cluster) caddyfile(n *Node, options string) string {
 // Eventually polls check until it returns nil, and fails the test after [Timeout].
 func Eventually(tb testing.TB, check func() error) {
 	tb.Helper()
+	// A check often asks every node, so frequent ones would slow down what they wait for.
+	const longestPause = 40 * time.Millisecond
 	var err error
-	for end := time.Now().Add(Timeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end, pause := time.Now().Add(Timeout), 5*time.Millisecond; time.Now().Before(end); pause = min(2*pause, longestPause) {
 		if err = check(); err == nil {
 			return
 		}
+		time.Sleep(pause)
 	}
 	tb.Fatal(err)
 }

@@ -7,6 +7,7 @@ import (
 )
 
 func TestProcessDrainWaitsForAStandby(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{})
 	active := cluster.Active()
 	for _, node := range cluster.Others(active) {

@@ -8,6 +8,7 @@ import (
 	_ "github.com/caddyserver/caddy/v2/modules/metrics" // the admin endpoint's /metrics
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
@@ -17,5 +18,6 @@ func TestMain(m *testing.M) {
 		caddycmd.Main()
 		return
 	}
+	effort.RaiseParallelism()
 	leaks.Main(m)
 }

@@ -62,6 +62,7 @@ func readFile(t *testing.T, path string) string {
 
 // The manual, the alert rules and the dashboard must match the metrics that a node exports.
 func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
+	t.Parallel()
 	// An identity has metrics if it has a lock and a quota.
 	cluster := Start(t, Config{Options: `access {
 		allow acquire *

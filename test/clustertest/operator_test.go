@@ -56,6 +56,7 @@ func (n *Node) events(args ...string) (printed func() string) {
 
 // An operator finds a stuck lock and releases it by force, without disturbing other clients.
 func TestProcessOperatorInspectsAndForceReleases(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
 	callers.AwaitGrants()

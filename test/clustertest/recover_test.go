@@ -21,6 +21,7 @@ func (n *Node) awaitPrinted(t *testing.T, command string, parts ...string) {
 }
 
 func TestProcessOperatorRecoversLostMajority(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{Options: "replication quorum"})
 	survivor := cluster.Active()
 	others := cluster.Others(survivor)

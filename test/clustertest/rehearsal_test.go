@@ -105,8 +105,10 @@ func wantNoBenchLocks(t *testing.T, active *Node) {
 }
 
 func TestProcessBenchFollowsActiveNode(t *testing.T) {
+	t.Parallel()
 	for _, workload := range []string{"2x8", "contended3x2"} {
 		t.Run(workload, func(t *testing.T) {
+			t.Parallel()
 			cluster := Start(t, Config{Options: "failback_delay 100ms"})
 			a, b, c := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
 			cluster.AwaitActive(a)
@@ -133,6 +135,7 @@ func TestProcessBenchFollowsActiveNode(t *testing.T) {
 }
 
 func TestProcessBenchLeavesFrozenNode(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{Size: 2, Options: "failure_timeout 3s\nfailback_delay 100ms"})
 	a, b := cluster.Nodes[0], cluster.Nodes[1]
 	cluster.AwaitActive(a)
@@ -146,6 +149,7 @@ func TestProcessBenchLeavesFrozenNode(t *testing.T) {
 }
 
 func TestProcessBenchWaitsForLoneNode(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{Size: 1})
 	n := cluster.Nodes[0]
 	r := rehearse(t, cluster, "2x8")
@@ -160,6 +164,7 @@ func TestProcessBenchWaitsForLoneNode(t *testing.T) {
 }
 
 func TestProcessBenchReportsLockKeptByJournal(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{Size: 1})
 	n := cluster.Nodes[0]
 	r := rehearse(t, cluster, "2x8")
@@ -170,6 +175,7 @@ func TestProcessBenchReportsLockKeptByJournal(t *testing.T) {
 }
 
 func TestProcessBenchReportsCrashesOfLoneNode(t *testing.T) {
+	t.Parallel()
 	cluster := Start(t, Config{Size: 1, Options: "journal off"})
 	n := cluster.Nodes[0]
 	r := rehearse(t, cluster, "2x8")

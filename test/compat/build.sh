@@ -11,6 +11,16 @@ source=$PWD/build/$commit
 next=$source.$$
 trap 'rm -rf "$next"' EXIT
 
+# Commit 034df0c has the package at another path.
+package=./test/clustertest
+git -C ../.. cat-file -e "$commit:$package" 2>/dev/null || package=./caddymodule/clustertest
+
+# replace FILE writes standard input to a file of that package, without disturbing another build.
+replace() {
+	cat >"$next"
+	mv "$next" "$source/$package/$1"
+}
+
 if [ ! -f "$source/go.mod" ]; then
 	mkdir -p "$next/$commit"
 	git -C ../.. archive -o "$next/source.tar" "$commit"
@@ -18,14 +28,9 @@ if [ ! -f "$source/go.mod" ]; then
 	mv "$next/$commit" build 2>/dev/null || [ -f "$source/go.mod" ]
 	rm -r "$next"
 fi
-
-# Commit 034df0c has the package at another path.
-package=./test/clustertest
-[ -d "$source/$package" ] || package=./caddymodule/clustertest
-if ! cmp -s testdata/callers_test.go "$source/$package/compat_test.go"; then
-	cp testdata/callers_test.go "$next"
-	mv "$next" "$source/$package/compat_test.go"
-fi
+replace compat_test.go <testdata/callers_test.go
+# The first two releases wait for three times as many grants as the current callers.
+git -C ../.. show "$commit:$package/callers.go" | sed -E 's/^(const enough[A-Za-z]*) = 100$/\1 = 32/' | replace callers.go
 
 # Go skips the linker if the output is up to date.
 [ ! -f "$source/caddy.test" ] || cp "$source/caddy.test" "$next"

@@ -58,12 +58,13 @@ func (c *earlierCallers) awaitGranted() {
 	}
 }
 
-// AwaitGrants waits until every client has received more grants.
-func (c *earlierCallers) AwaitGrants() {
+// awaitGrants waits until every client has received more grants. It calls meanwhile while it waits.
+func (c *earlierCallers) awaitGrants(meanwhile func()) {
 	c.t.Helper()
 	if _, err := io.WriteString(c.stdin, "\n"); err != nil {
 		c.t.Fatal(err)
 	}
+	meanwhile()
 	c.awaitGranted()
 }
 
@@ -91,8 +92,7 @@ func startMixedCallers(t *testing.T, program string, addrs ...string) mixedCalle
 
 func (m mixedCallers) awaitGrants() {
 	m.t.Helper()
-	m.current.AwaitGrants()
-	m.earlier.AwaitGrants()
+	m.earlier.awaitGrants(m.current.AwaitGrants)
 }
 
 func (m mixedCallers) wantFlawless() {

@@ -9,6 +9,7 @@ import (
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
@@ -18,5 +19,6 @@ func TestMain(m *testing.M) {
 		caddycmd.Main()
 		return
 	}
+	effort.RaiseParallelism()
 	leaks.Main(m)
 }
