@@ -47,9 +47,6 @@ func grantAll(sock net.Conn) {
 
 // This test counts allocations, so it must not run in parallel.
 func TestAcquireAndReleaseAllocateOnlyTheLock(t *testing.T) {
-	if testing.Short() {
-		t.Skip("mutation testing builds the short tests without inlining, which adds allocations")
-	}
 	c, err := newClient(t, []string{nodeA}, client.WithDialer(func(context.Context, string, string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go grantAll(theirs)
