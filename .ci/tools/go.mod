@@ -54,6 +54,7 @@ require (
 )
 
 tool (
+	github.com/caddylock/caddylock/.ci/tools/lint
 	github.com/go-gremlins/gremlins/cmd/gremlins
 	github.com/google/go-licenses/v2
 	golang.org/x/perf/cmd/benchstat

@@ -16,14 +16,13 @@ func TestMutantsAreCaught(t *testing.T) {
 		t.Skip("takes minutes; enable it with -mutants.run")
 	}
 	mutants, tab := load(t), readTable(t)
-	chosen := selected(t, mutants)
-	if !t.Run("Tests pass without a fault", func(t *testing.T) { checkBaseline(t, tab, chosen) }) {
+	if !t.Run("Tests pass without a fault", func(t *testing.T) { checkBaseline(t, tab, mutants) }) {
 		return // A failing test would prove nothing about a mutant.
 	}
 	if *flagUpdate {
 		t.Cleanup(func() { tab.write(t, mutants) })
 	}
-	for _, m := range chosen {
+	for _, m := range mutants {
 		t.Run(m.Sentence, func(t *testing.T) {
 			t.Parallel()
 			r := newRunner(t, m)

@@ -54,7 +54,7 @@ func (r *runner) build(pkg string) string {
 func (r *runner) run(pkg string, args ...string) string {
 	r.t.Helper()
 	cmd := exec.Command(r.build(pkg), slices.Concat([]string{"-test.timeout=5m"}, packageFlags[pkg], args)...)
-	cmd.Dir = filepath.Join(root, pkg)
+	cmd.Dir, cmd.Env = filepath.Join(root, pkg), append(os.Environ(), "CADDYLOCK_FULL_TESTS=1")
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	switch {

@@ -1,7 +1,7 @@
 // Package packages tests the files that packaging/release.sh builds. Each test boots its own Debian
 // system with systemd and without a network, and uses the packages as an administrator would.
 //
-// The tests need root and are skipped without their flags. .ci/packages prepares and runs them. To
+// The tests need root and are skipped without their flags. ".ci/release packages" runs them. To
 // repeat a test without building everything again, with OLD as the dist/ of an earlier commit:
 //
 //	root=$(mktemp -d)/debian

@@ -40,7 +40,7 @@ func boot(t *testing.T) *machine {
 func start(t *testing.T, args ...string) *machine {
 	t.Helper()
 	if *root == "" || *newDist == "" || *oldDist == "" {
-		t.Skip("needs -root, -new and -old; run .ci/packages")
+		t.Skip("needs -root, -new and -old; run .ci/release packages")
 	}
 	t.Parallel()
 	source, err := filepath.Abs("../..")
