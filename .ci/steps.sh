@@ -37,6 +37,9 @@ each_client() {
 	done
 }
 
+# side_modules prints the directories of the other Go modules.
+side_modules() { git ls-files '*/go.mod' ':!*/testdata/*' | xargs -n 1 dirname; }
+
 # tool NAME prints the path of a tool that .ci/tools pins. Go's build cache keeps the program.
 tool() { go -C .ci/tools tool -n "$1"; }
 
@@ -47,12 +50,12 @@ build_caddy() {
 }
 
 # not_checked TEXT reports something that this machine cannot check. The summary repeats it.
-not_checked() { echo "NOT CHECKED: $*" | tee -a "$scratch/not-checked"; }
+not_checked() { echo "NOT CHECKED: $*" | tee -a "$CI_NOT_CHECKED"; }
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 export -f not_checked
-export scratch
+export CI_NOT_CHECKED=$scratch/not-checked
 times='' failed=''
 
 # run_step NAME runs a step and notes its time. A failure does not stop the later steps.
@@ -86,6 +89,6 @@ check_names() {
 # finish prints the time of each step, and fails if a step has failed.
 finish() {
 	printf '\n%s%-16s %5d s\n' "$times" total "$SECONDS"
-	cat "$scratch/not-checked" 2>/dev/null || true
+	cat "$CI_NOT_CHECKED" 2>/dev/null || true
 	[ -z "$failed" ] || { echo "FAILED. To repeat: $0$failed" && exit 1; }
 }

@@ -17,7 +17,7 @@ func replace(cluster *clustertest.Cluster, node *clustertest.Node, program strin
 // The cluster is upgraded node by node, and then one node is rolled back.
 func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 	t.Parallel()
-	eachMode(t, func(t *testing.T, r *release, mode string) {
+	eachMode(t, []string{"async", "quorum"}, func(t *testing.T, r *release, mode string) {
 		program := r.program(t)
 		cluster := clustertest.Start(t, clustertest.Config{
 			Options: "failback_delay 100ms\nreplication " + mode, Binaries: []string{program, program, program},
@@ -42,7 +42,7 @@ func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 // An old and a new node hand off to each other. Then each crashes, as standby and as active node.
 func TestRollingMixedClusterHandsOffAndFailsOver(t *testing.T) {
 	t.Parallel()
-	eachMode(t, func(t *testing.T, r *release, mode string) {
+	eachMode(t, []string{"sync"}, func(t *testing.T, r *release, mode string) {
 		config := clustertest.Config{Size: 2, Binaries: []string{r.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
 		if mode == "quorum" {
 			config.Size = 3

@@ -3,9 +3,12 @@ package compat
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // release is a commit whose nodes and clients must work with the current ones.
@@ -40,10 +43,14 @@ func eachRelease(t *testing.T, test func(t *testing.T, r *release)) {
 	}
 }
 
-// eachMode runs a parallel subtest for each replication mode of each release.
-func eachMode(t *testing.T, test func(t *testing.T, r *release, mode string)) {
+// eachMode runs a parallel subtest for each replication mode of each release. Only a full run has
+// other modes than the quick ones.
+func eachMode(t *testing.T, quick []string, test func(t *testing.T, r *release, mode string)) {
 	eachRelease(t, func(t *testing.T, r *release) {
-		for _, mode := range r.modes {
+		for _, mode := range effort.Of(quick, r.modes) {
+			if !slices.Contains(r.modes, mode) {
+				continue
+			}
 			t.Run(mode, func(t *testing.T) {
 				t.Parallel()
 				test(t, r, mode)

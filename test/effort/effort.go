@@ -9,8 +9,8 @@ import (
 	"strconv"
 )
 
-// Of returns the size of a randomized test: its number of seeds, or its duration. That is full if
-// CADDYLOCK_FULL_TESTS is 1, and quick otherwise. The full size must include the quick one.
+// Of returns the size of a test, such as its number of seeds or its duration. That is full if
+// CADDYLOCK_FULL_TESTS is 1, and quick otherwise. A full run must check all that a quick one does.
 func Of[T any](quick, full T) T {
 	if os.Getenv("CADDYLOCK_FULL_TESTS") == "1" {
 		return full
