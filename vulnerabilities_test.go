@@ -44,7 +44,7 @@ func TestFixableVulnerabilityFailsScan(t *testing.T) {
 		{"in a module", ofModule, "", false, "GO-2"},
 		{"without a fix", unfixed, "", true, "GO-3"},
 		{"one of two has a fix", unfixed + `\n\n` + ofGo, "", false, "GO-1"},
-		{"none in the copy", offline, clean, true, ""},
+		{"none in the copy", offline, clean, true, "NOT CHECKED: vulnerabilities of the last weeks"},
 		{"one in the copy", offline, ofGo, false, "GO-1"},
 		{"no database", offline, "", false, "could not scan for known vulnerabilities: govulncheck: fetching"},
 		{"a copy that cannot be read", offline, "govulncheck: broken", false, "could not scan for known vulnerabilities: govulncheck: broken"},

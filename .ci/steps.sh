@@ -75,13 +75,18 @@ run_step() {
 	printf '== %s: %s after %d s\n' "$1" "$result" "$((SECONDS - began))"
 }
 
-# check_names KNOWN NAME... exits unless every name is among the words of KNOWN.
+# check_names KNOWN NAME... exits unless every name is among the words of KNOWN. For --help, it prints
+# the script's first comment.
 check_names() {
 	local known=$1 name
 	shift
 	for name; do
 		[[ " $known " != *" $name "* || $name == *" "* ]] || continue
-		echo "$0: '$name' is not a step; name any of these, or none for all: $known" >&2
+		if [[ $name == -h || $name == --help ]]; then
+			sed -n '2,/^[^#]/s/^# \{0,1\}//p' ".ci/${0##*/}"
+			printf '\nSteps: %s\n' "$known" && exit
+		fi
+		echo "$0 has no step '$name'. Its steps are: $known. docs/testing.md lists the steps of both scripts." >&2
 		exit 2
 	done
 }
