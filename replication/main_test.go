@@ -5,14 +5,10 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
-func TestMain(m *testing.M) {
-	effort.RaiseParallelism()
-	leaks.Main(m)
-}
+func TestMain(m *testing.M) { leaks.Main(m) }
 
 // These repeat unexported constants whose effects the tests observe.
 const (

@@ -97,6 +97,7 @@ func TestFencingLosesNoUpdateAcrossPartitions(t *testing.T) {
 	var resource fenced
 	var grants atomic.Int64
 	var over atomic.Bool
+	defer over.Store(true) // After a failure, the workers would spin on their closed clients.
 	var working sync.WaitGroup
 	for range 6 {
 		c := newLockClient(t, nodes)

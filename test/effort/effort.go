@@ -22,7 +22,8 @@ func Of[T any](quick, full T) T {
 const minParallel = 8
 
 // RaiseParallelism raises the default of -parallel on machines with few cores. TestMain calls it in
-// packages whose tests mostly wait for timeouts or for other processes.
+// packages whose tests mostly wait for timeouts or for other processes. It does not suit a package that
+// runs clusters in its own process, because busy tests would delay their heartbeats.
 func RaiseParallelism() {
 	_ = flag.Set("test.parallel", strconv.Itoa(max(minParallel, runtime.GOMAXPROCS(0))))
 }
