@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -46,7 +45,7 @@ func stressTime() time.Duration {
 	if testing.Short() {
 		return 500 * time.Millisecond
 	}
-	return effort.Of(time.Second, 4*time.Second)
+	return 4 * time.Second
 }
 
 // stress is the state that the stress clients share.
