@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // quorumRun selects the quorum run of a seed. Only tests may depend on Porcupine.
@@ -69,7 +70,7 @@ func linearizable(history []Operation) error {
 	return nil
 }
 
-// TestQuorumCorpus runs fixed seeds, and checks that they reach every rare situation of a quorum.
+// TestQuorumCorpus runs fixed seeds. A full run has enough to reach every rare situation of a quorum.
 func TestQuorumCorpus(t *testing.T) {
 	t.Parallel()
 	var sum Result
@@ -79,6 +80,9 @@ func TestQuorumCorpus(t *testing.T) {
 			t.Fatalf("%v\n%s", f, tail(f.Trace))
 		}
 		sum.Add(&result)
+	}
+	if isQuick := effort.Of(true, false); isQuick {
+		return
 	}
 	for s := sometimesElected; s < numSometimes; s++ {
 		if sum.Sometimes[s] == 0 {
@@ -168,7 +172,7 @@ func TestQuorumChecksCanFail(t *testing.T) {
 
 // quorumCorpus holds the seeds of TestQuorumCorpus.
 var quorumCorpus = func() (seeds []uint64) {
-	for seed := range uint64(30) {
+	for seed := range effort.Of[uint64](3, 30) {
 		seeds = append(seeds, seed+1)
 	}
 	return append(seeds,

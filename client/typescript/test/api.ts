@@ -11,7 +11,7 @@ const nameOf = (declaration: string): string =>
   /(?:class|interface|type|function|const) (\w+)/.exec(declaration)?.[1] ?? "";
 const statements = (text: string): string[] => text.trim().split(/\n(?=\w)/);
 
-/** Returns the declarations that a file exports, including those of other files. */
+/** Returns the declarations that a file exports, also from other files. */
 function exported(file: string): string[] {
   return statements(read(file)).flatMap((statement) => {
     const [, names, from] = /^export (?:type )?(\*|\{.*\}) from "(.*)\.js"/.exec(statement) ?? [];
