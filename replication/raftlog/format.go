@@ -66,7 +66,12 @@ type State struct {
 	Members   []Member `json:"members"`
 	// Origin is the position of the copy with which the tables began.
 	Origin oplog.Position `json:"origin"`
+	// Ended reports whether the quorum has committed its end, after which no leader decides.
+	Ended bool `json:"ended,omitempty"`
 }
+
+// EndID is no node's ID, because those are odd. The change that removes it ends the quorum.
+const EndID = 2
 
 func (s *State) metadata() *pb.SnapshotMetadata {
 	conf := new(pb.ConfState)
@@ -82,6 +87,7 @@ func (s *State) metadata() *pb.SnapshotMetadata {
 
 // change replaces Members, because snapshots share the old slice.
 func (s *State) change(c *pb.ConfChange) {
+	s.Ended = s.Ended || c.GetNodeId() == EndID && c.GetType() == pb.ConfChangeRemoveNode
 	s.Members = slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.Node == c.GetNodeId() })
 	if c.GetType() != pb.ConfChangeRemoveNode {
 		s.Members = append(s.Members, Member{c.GetNodeId(), string(c.GetContext()), c.GetType() == pb.ConfChangeAddNode})

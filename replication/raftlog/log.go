@@ -100,7 +100,7 @@ func (l *Log) restoreEntry(e *pb.Entry) error {
 
 // Reset begins an empty log. The tables keep their content, which the given state describes.
 func (l *Log) Reset(id Identity, s State) {
-	s.Index, s.Term, s.Decisions = 0, 0, 0
+	s.Index, s.Term, s.Decisions, s.Ended = 0, 0, 0, false
 	if len(s.Members) > 0 {
 		s.Index, s.Term = foundingIndex, 1
 	}
