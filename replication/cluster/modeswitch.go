@@ -22,6 +22,28 @@ type ModeMessage struct {
 	// committed anything.
 	InQuorum     bool `json:"InQuorum,omitempty"`
 	QuorumFormed bool `json:"QuorumFormed,omitempty"`
+	// Quorum is the ID of the sender's quorum, and EndedQuorum that of the last one whose end it knows.
+	Quorum      uint64 `json:"Quorum,omitempty"`
+	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
+}
+
+func (c *Controller) modeMessage() ModeMessage {
+	return ModeMessage{WantsQuorum: c.Env.Options().Quorum, EndedQuorum: c.startup.endedQuorum}
+}
+
+// SetEndedQuorum names the last quorum that this node has left. Heartbeats pass the ID on to the
+// members that missed its end.
+func (c *Controller) SetEndedQuorum(id uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.startup.endedQuorum = id
+}
+
+// EndedQuorum returns the ID from SetEndedQuorum, or 0.
+func (c *Controller) EndedQuorum() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.startup.endedQuorum
 }
 
 // Switch passes a node between this package and package quorum. The tables keep their content.
@@ -44,7 +66,8 @@ func (c *Controller) mayEnterQuorum() bool {
 		return false
 	}
 	for _, l := range c.links {
-		if l.mode.QuorumFormed || l.mode.InQuorum && l.Addr() == c.transitions.predecessor {
+		ended := l.mode.Quorum != 0 && l.mode.Quorum == c.startup.endedQuorum
+		if l.mode.QuorumFormed && !ended || l.mode.InQuorum && l.Addr() == c.transitions.predecessor {
 			return true
 		}
 	}

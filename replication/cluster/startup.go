@@ -23,6 +23,8 @@ type startup struct {
 	sawActive bool
 	// storedGeneration is the generation bound found in the storage, or the journal's generation.
 	storedGeneration uint64
+	// endedQuorum is the ID of the last quorum that this node has left, or 0.
+	endedQuorum uint64
 
 	// restored reports whether the tables were filled from the state file, written at savedAt. A
 	// single node leaves that to the store.
