@@ -44,7 +44,7 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.StartGeneration, msg.MergesSaved = c.startup.storedGeneration, c.Reconciler.HasHistory()
 		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
 		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
-		msg.Abilities, msg.WantsQuorum = c.Upgrade.Announcement(), c.Env.Options().Quorum
+		msg.Abilities, msg.ModeMessage = c.Upgrade.Announcement(), c.modeMessage()
 	}
 	l.QueueControl(msg)
 }
