@@ -55,12 +55,16 @@ func TestProcessPingDistinguishesAliveFromReady(t *testing.T) {
 		state        string
 		alive, ready int
 	}{
-		"H lock/1 active - 7\nP\n":            {" active", 0, 0},
-		"H lock/1 standby lock-a:7301 7\nP\n": {" standby active=lock-a:7301", 0, 0},
-		"H lock/1 standby ? 7\nP\n":           {" not-ready", 0, cli.ExitUnavailable},
-		"E malformed too many connections\n":  {" not-ready", 0, cli.ExitUnavailable},
-		"HTTP/1.1 400 Bad Request\r\n":        {"", cli.ExitUnavailable, cli.ExitUnavailable},
-		"H lock/1 active - 7\n":               {"", cli.ExitUnavailable, cli.ExitUnavailable},
+		"H lock/1 active - 7\nP\n":                       {" active", 0, 0},
+		"H lock/1 standby lock-a:7301 7\nP\n":            {" standby active=lock-a:7301", 0, 0},
+		"H lock/1 standby a:1 7\nP#1\nP\n":               {" standby active=a:1", 0, 0},
+		"H lock/1 standby a:1 7\nE#1 K not-ready -\nP\n": {" standby active=a:1", 0, cli.ExitUnavailable},
+		"H lock/1 standby a:1 7\nE#1 K bad-lease -\nP\n": {" standby active=a:1", 0, 0},
+		"H lock/1 active - 7\nM a:1 8\nP\n":              {" active", 0, 0},
+		"H lock/1 standby ? 7\nP\n":                      {" not-ready", 0, cli.ExitUnavailable},
+		"E malformed too many connections\n":             {" not-ready", 0, cli.ExitUnavailable},
+		"HTTP/1.1 400 Bad Request\r\n":                   {"", cli.ExitUnavailable, cli.ExitUnavailable},
+		"H lock/1 active - 7\n":                          {"", cli.ExitUnavailable, cli.ExitUnavailable},
 	} {
 		addr := fixedServer(t, reply)
 		args := []string{"ping", "--addr", addr, "--unavailable-after", testTimeout.String()}

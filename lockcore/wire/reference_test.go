@@ -101,6 +101,10 @@ func refRefuse(r Request, lease, wait string) (Request, error) {
 		r.Op = OpWho
 		return r, nil
 	}
+	if r.Op == OpKeep && r.Token == 0 && lease == "ready" {
+		r.Op = OpReady
+		return r, nil
+	}
 	limit := "1"
 	if parts := strings.SplitN(lease, "/", 2); r.Op == OpAcquire && len(parts) == 2 {
 		lease, limit = parts[0], parts[1]

@@ -127,6 +127,10 @@ func (s *scanner) keep(r *Request) error {
 		r.Op = OpWho
 		return nil
 	}
+	if token == 0 && string(lease) == readyWord {
+		r.Op = OpReady
+		return nil
+	}
 	if r.Lease = parseTime(lease); r.Lease < time.Millisecond {
 		return CodeBadLease
 	}
@@ -255,6 +259,8 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		dst = appendNumber(dst, r.Target)
 	case OpWho:
 		dst = append(dst, " 0 "+whoWord...)
+	case OpReady:
+		dst = append(dst, " 0 "+readyWord...)
 	}
 	return appendLast(dst, r.Key)
 }

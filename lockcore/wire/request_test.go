@@ -40,6 +40,7 @@ var requests = []struct {
 	{"A 30/* 0 k", Request{Op: OpAcquire, Limit: Unlimited, Lease: 30 * time.Second, Wait: Forever, Key: []byte("k")}},
 	{"A#1 0.001/2 try k", Request{Op: OpAcquire, Tag: 1, Limit: 2, Lease: time.Millisecond, Key: []byte("k")}},
 	{"A 1/1000000 try a/5", Request{Op: OpAcquire, Limit: MaxLimit, Lease: time.Second, Key: []byte("a/5")}},
+	{"K#2 0 ready -", Request{Op: OpReady, Tag: 2, Key: []byte("-")}},
 	{"K 0 who k", Request{Op: OpWho, Key: []byte("k")}},
 	{"K#8 0 who orders/42", Request{Op: OpWho, Tag: 8, Key: []byte("orders/42")}},
 	{"P", Request{Op: OpPing}},

@@ -32,7 +32,7 @@ const (
 	Forever time.Duration = math.MaxInt64
 )
 
-// Op is the type of a request. Except for OpWho, it is the first letter of the line.
+// Op is the type of a request. Except for OpWho and OpReady, it is the first letter of the line.
 type Op byte
 
 // The requests.
@@ -48,14 +48,20 @@ const (
 	// OpWho asks who holds a key. Its line is "K 0 who <key>", which a server that does not know it
 	// refuses without closing the connection. A parsed M or E that answers it has OpKeep.
 	OpWho Op = 'W'
+	// OpReady asks whether the server is active or in sync. Its line is "K 0 ready <key>", for the
+	// same reason. The key is ignored.
+	OpReady Op = 'Y'
 )
 
-// whoWord takes the place of the lease in the line of OpWho.
-const whoWord = "who"
+// These words take the place of the lease in the lines of OpWho and OpReady.
+const (
+	whoWord   = "who"
+	readyWord = "ready"
+)
 
 // Letter returns the letter that begins the op's line, and that names the op in M and E.
 func (o Op) Letter() byte {
-	if o == OpWho {
+	if o == OpWho || o == OpReady {
 		return byte(OpKeep)
 	}
 	return byte(o)
@@ -74,7 +80,7 @@ func (o Op) Name() string { return opNames[o] }
 
 var opNames = map[Op]string{
 	OpHello: "hello", OpGiveUp: "give-up", OpAcquire: "acquire", OpRelease: "release", OpKeep: "keep", OpCancel: "cancel",
-	OpQuery: "query", OpPing: "ping", OpWho: "who",
+	OpQuery: "query", OpPing: "ping", OpWho: "who", OpReady: "ready",
 }
 
 // hasKey reports whether the op's last field is a key.

@@ -128,6 +128,7 @@ func (c *Controller) step(event role.Event) {
 			c.countTransition(&outputs[i])
 		}
 	}
+	c.State.SetInSync(c.Receiver.Follows(c.machine.Following()))
 	if c.machine.Role() != oldRole || c.machine.Following() != oldActive {
 		c.Hub.Publish(events.Event{Kind: events.RoleChanged, Role: c.machine.Role(), Active: c.activeAddr(), Generation: c.machine.Generation()})
 		c.signalChange()

@@ -61,6 +61,7 @@ type State struct {
 	RecheckClock func()
 
 	status        atomic.Pointer[Status]
+	inSync        atomic.Bool
 	healing       atomic.Bool
 	sharedRefused atomic.Bool
 	// The clock lease holds until the monotonic instant leaseUntil, while the wall clock stays
@@ -95,6 +96,15 @@ func (s *State) Status() Status { return *s.status.Load() }
 
 // Set changes the mode.
 func (s *State) Set(status Status) { s.status.Store(&status) }
+
+// Ready reports whether this node is active, or a standby in sync. Another node may stop then.
+func (s *State) Ready() bool {
+	mode := s.Mode()
+	return mode == Deciding || mode == Frozen || mode == Redirecting && s.inSync.Load()
+}
+
+// SetInSync changes the result of Ready for a node that redirects.
+func (s *State) SetInSync(inSync bool) { s.inSync.Store(inSync) }
 
 // Healing reports whether clients must wait for the grants of another node that was active during
 // a partition. The tables still decide, because they have to merge those grants.

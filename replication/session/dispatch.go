@@ -53,6 +53,8 @@ func (c *Conn) dispatch(now lockcore.Instant, line []byte) bool {
 			code = cmp.Or(c.checkLimits(&r), code) // Name the first invalid field.
 		}
 		c.refuse(&r, code)
+	case r.Op == wire.OpReady:
+		c.answerReady(&r, c.server.State.Ready())
 	case r.Op == wire.OpGiveUp:
 		return c.giveUp(now, &r)
 	default:
@@ -88,6 +90,15 @@ func (c *Conn) hello(now lockcore.Instant, r *wire.Request) bool {
 		c.out.Add(c.server.helloReply(r.Tag))
 	}
 	return true
+}
+
+// answerReady answers a readiness probe.
+func (c *Conn) answerReady(r *wire.Request, ready bool) {
+	reply := wire.Reply{Kind: wire.KindPong, Tag: r.Tag}
+	if !ready { // This is an answer, so it does not count as a refusal.
+		reply = wire.Reply{Kind: wire.KindError, Tag: r.Tag, Op: r.Op, Code: wire.CodeNotReady, Key: r.Key}
+	}
+	c.out.Add(&reply)
 }
 
 // register attaches the connection to a named client. It reports false for a used number.

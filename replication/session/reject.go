@@ -87,6 +87,8 @@ func (c *Conn) rejectRequest(r *wire.Request) {
 	switch status := c.server.State.Status(); {
 	case r.Op == wire.OpPing:
 		c.out.Add(&wire.Reply{Kind: wire.KindPong, Tag: r.Tag})
+	case r.Op == wire.OpReady:
+		c.answerReady(r, status.Mode == service.Redirecting && c.server.State.Ready())
 	case status.Mode == service.Redirecting && r.Op != wire.OpGiveUp && r.Op != wire.OpHello:
 		c.redirect(r, status.Active)
 	default:

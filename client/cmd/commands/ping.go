@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -27,7 +28,8 @@ It also serves as a health check:
   caddy lock ping           liveness: passes even while the server starts, stops
                             or has too many connections
   caddy lock ping --ready   readiness: passes on the active node, and on a standby
-                            that can redirect clients to it
+                            that is in sync with it. In a quorum, the standby
+                            must also be a voter
 
 Exit codes:
   0   all servers passed
@@ -44,7 +46,7 @@ const pingExample = `
 func newPing(sys *cli.System) *cobra.Command {
 	p := &ping{sys: sys}
 	cmd := sys.Subcommand("ping [flags]", "Checks that lock servers respond, and prints their roles", pingHelp, pingExample, p.run)
-	cmd.Flags().BoolVar(&p.ready, "ready", false, "also fail if a server can neither serve nor redirect clients")
+	cmd.Flags().BoolVar(&p.ready, "ready", false, "also fail unless a server is active or in sync")
 	p.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }
@@ -81,8 +83,8 @@ func (p *ping) run(ctx context.Context, args []string) error {
 		if err := p.sys.Print(fmt.Sprintln(addr, states[i])); err != nil {
 			return err
 		}
-		if p.ready && !states[i].ready() {
-			failures[i] = fmt.Errorf("%s is not ready", addr)
+		if p.ready {
+			failures[i] = states[i].checkReady(addr)
 		}
 	}
 	p.warnIfSeveralActive(addrs, states)
@@ -112,11 +114,21 @@ type serverState struct {
 	role wire.Role
 	// active is the address of the active node, if this one is a standby.
 	active string
+	// behind reports whether the server said that it is not in sync.
+	behind bool
 	// remote is the resolved address. It detects two names for the same server.
 	remote string
 }
 
-func (s serverState) ready() bool { return s.role != 0 }
+func (s serverState) checkReady(addr string) error {
+	switch {
+	case s.role == 0:
+		return fmt.Errorf("%s is not ready", addr)
+	case s.behind:
+		return fmt.Errorf("%s is not ready: it is not in sync, or not a voter of its quorum; see 'caddy lock status' if that lasts", addr)
+	}
+	return nil
+}
 
 func (s serverState) String() string {
 	switch s.role {
@@ -148,7 +160,11 @@ func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (s
 	p.connection.logger().Debug("connected to a lock server", "addr", addr, "remote", conn.RemoteAddr())
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if _, err := fmt.Fprintf(conn, "H %s 1\nP\n", rand.Text()); err != nil {
+	requests := "H " + rand.Text() + " 1\n"
+	if p.ready {
+		requests += "K#1 0 ready -\n"
+	}
+	if _, err := io.WriteString(conn, requests+"P\n"); err != nil {
 		return serverState{}, fmt.Errorf("sending the ping: %w", err)
 	}
 	state, err := readState(bufio.NewReaderSize(conn, wire.MaxLine))
@@ -167,10 +183,10 @@ func dialOne(ctx context.Context, addr string, config *tls.Config) (net.Conn, er
 	return (&tls.Dialer{Config: config}).DialContext(ctx, network, address)
 }
 
-// readState reads the replies to H and P. A server that is not accepting clients sends an error
-// instead and closes the connection.
+// readState reads the replies up to the one to P. A server that is not accepting clients sends an
+// error instead and closes the connection.
 func readState(lines *bufio.Reader) (state serverState, err error) {
-	for _, want := range []wire.Kind{wire.KindHello, wire.KindPong} {
+	for want := wire.KindHello; ; {
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
 			return serverState{}, err
@@ -180,13 +196,20 @@ func readState(lines *bufio.Reader) (state serverState, err error) {
 			return serverState{}, err
 		}
 		switch {
+		case r.Tag != 0:
+			// An earlier release does not know the question, and answers bad-lease or M.
+			state.behind = r.Code == wire.CodeNotReady
+		case r.Kind == wire.KindMoved && r.Op == 0: // A notice may come at any time.
 		case r.Kind == wire.KindError:
 			return serverState{}, nil
 		case r.Kind != want:
 			return serverState{}, fmt.Errorf("unexpected reply: got %q, want %c", line, want)
-		case want == wire.KindHello && (r.Role == wire.RoleActive || string(r.Active) != "?"):
-			state = serverState{role: r.Role, active: string(r.Active)}
+		case want == wire.KindPong:
+			return state, nil
+		default:
+			if want = wire.KindPong; r.Role == wire.RoleActive || string(r.Active) != "?" {
+				state = serverState{role: r.Role, active: string(r.Active)}
+			}
 		}
 	}
-	return state, nil
 }

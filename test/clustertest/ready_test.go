@@ -1,0 +1,58 @@
+package clustertest
+
+import (
+	"encoding/json"
+	"net/http"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/caddymodule/api"
+)
+
+func TestProcessEmptyNodeIsReadyOnlyInSync(t *testing.T) {
+	for _, mode := range []string{"sync", "quorum"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			cluster := Start(t, Config{Options: "failback_delay 1h\nreplication " + mode})
+			mustHold(t, "held", cluster.Addrs()...)
+			for _, n := range cluster.Nodes {
+				n.awaitReady()
+			}
+			n := cluster.Others(cluster.Active())[0]
+			n.Kill()
+			if err := os.RemoveAll(n.DataDir()); err != nil {
+				t.Fatal(err)
+			}
+			n.Start()
+			n.awaitReady()
+			answer, err := n.AdminRequest(Timeout, http.MethodGet, "/lock/status", "")
+			var status api.Status
+			if err != nil || json.Unmarshal([]byte(answer), &status) != nil {
+				t.Fatalf("got the status %q and the error %v", answer, err)
+			}
+			for _, p := range status.Peers {
+				if p.This && (status.Held != 1 || !p.Synced || p.Voter != (mode == "quorum")) {
+					t.Errorf("a ready node has %d locks and the status %+v", status.Held, p)
+				}
+			}
+			if out, err := n.Command("lock", "ping", "--ready", "--addr", n.Addr).CombinedOutput(); err != nil {
+				t.Errorf("ping --ready: %v\n%s", err, out)
+			}
+		})
+	}
+}
+
+// awaitReady asks more often than [Eventually], so that it notices an answer that comes too early.
+func (n *Node) awaitReady() {
+	n.tb.Helper()
+	for deadline := time.Now().Add(Timeout); ; time.Sleep(2 * time.Millisecond) {
+		reply, err := n.ask(Timeout, "K 0 ready -")
+		if reply == "P\n" {
+			return
+		}
+		if time.Now().After(deadline) {
+			n.tb.Fatalf("%s is not ready: got %q and the error %v", n.Addr, reply, err)
+		}
+	}
+}
