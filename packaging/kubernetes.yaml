@@ -73,7 +73,7 @@ spec:
   # Start all pods at once. After a full stop, the node that stopped last has the saved locks, and
   # that may be any of them.
   podManagementPolicy: Parallel
-  # Gives a restarted node time to get in sync before an update replaces the next one.
+  # The pause between two nodes in an update. Kubernetes up to 1.33 ignores it.
   minReadySeconds: 15
   selector:
     matchLabels:
@@ -130,7 +130,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # A node is ready if it knows the active node. A standby redirects clients there.
+          # A node is ready if it is active, or a standby in sync.
           readinessProbe:
             exec:
               command: [caddylock, ping, --ready]

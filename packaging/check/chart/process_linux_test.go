@@ -36,6 +36,58 @@ func TestProcessLockSurvivesRollingUpdate(t *testing.T) {
 	})
 }
 
+// The update continues as soon as a pod is ready, and each pod returns with an empty volume.
+func TestProcessQuorumSurvivesUpdateWithoutPauses(t *testing.T) {
+	c := startCluster(t, render(t, "--set=replication=quorum"))
+	token := c.servers[0].run("caddylock", "acquire", "hello", "--lease=10m")
+	for i, old := range slices.Backward(c.servers) {
+		old.kill()
+		p := c.newPod(old.host, old.name, old.spec)
+		c.servers[i] = p
+		p.start()
+		for p.probe(p.container().ReadinessProbe) != nil {
+			must(t, c.ctx.Err())
+		}
+	}
+	c.servers[0].run("caddylock", "release", "hello", token)
+}
+
+func TestProcessDeletedPodWaitsForFailedVoter(t *testing.T) {
+	c := startCluster(t, render(t, "--set=replication=quorum"))
+	failed, deleted := c.servers[1], c.servers[2]
+	failed.kill()
+	hook := deleted.container().Lifecycle.PreStop.Exec.Command
+	c.await(func() error {
+		_, err := deleted.output(deleted.command(append(slices.Clone(hook), "--wait=1ms")...))
+		if !strings.Contains(fmt.Sprint(err), "would lose its majority") {
+			return fmt.Errorf("the hook ended with %v, want it to wait for %s", err, failed.name)
+		}
+		return nil
+	})
+	failed.start()
+	deleted.stop()
+	failed.run("caddylock", "acquire", "hello")
+}
+
+// Each pod must get ready although the cluster switches only after the last one.
+func TestProcessRollingUpdateSwitchesModes(t *testing.T) {
+	c := startCluster(t, render(t))
+	token := c.servers[0].run("caddylock", "acquire", "hello", "--lease=10m")
+	for _, mode := range []string{"quorum", "sync"} {
+		c.objects = render(t, "--set=replication="+mode)
+		for _, p := range slices.Backward(c.servers) {
+			p.container().Lifecycle = nil // The last pod's hook would only time out.
+			p.stop()
+			for _, m := range p.container().VolumeMounts {
+				p.mount(m)
+			}
+			p.start()
+			c.awaitReady()
+		}
+		c.servers[0].run("caddylock", "keep", "hello", token, "--lease=10m")
+	}
+}
+
 func TestProcessServesMetricsAndAppliesRules(t *testing.T) {
 	c := startCluster(t, render(t, full))
 	endpoint := c.monitor.Spec.PodMetricsEndpoints[0]

@@ -138,11 +138,14 @@ podLabels: {}
 podAnnotations: {}
 statefulSetAnnotations: {}
 
-# The time that a restarted server has to get in sync before an update replaces the next one.
-# Raise it if you have millions of locks.
+# How long a restarted server must be in sync before an update replaces the next one. Kubernetes up
+# to 1.33 ignores that, so there the readiness probe starts this much later. A single server needs 0.
 minReadySeconds: 15
-# A stopping server waits up to half of this time for a standby that can take over.
+# A stopping server waits up to half of this time until the others can serve without it.
 terminationGracePeriodSeconds: 60
+# Kubernetes up to 1.36 updates a healthy server while another is down, so Helm rejects an upgrade
+# then. Set this for one upgrade if that upgrade is the repair.
+upgradeWhileDegraded: false
 
 # The timing of the probes.
 probes:

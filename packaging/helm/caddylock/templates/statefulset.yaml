@@ -86,7 +86,14 @@ spec:
           readinessProbe:
             exec:
               command: [caddylock, ping, --ready, --addr, "127.0.0.1:7301"]
-            {{- toYaml .Values.probes.readiness | nindent 12 }}
+            {{- $readiness := deepCopy .Values.probes.readiness }}
+            {{- if semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version }}
+            # This Kubernetes ignores minReadySeconds when it updates parallel pods.
+            {{- $_ := set $readiness "initialDelaySeconds" (max .Values.minReadySeconds ($readiness.initialDelaySeconds | default 0)) }}
+            {{- end }}
+            {{- toYaml $readiness | nindent 12 }}
+          # An update may delete this pod while another is down. drain keeps it serving until the
+          # others can do without it.
           lifecycle:
             preStop:
               exec:

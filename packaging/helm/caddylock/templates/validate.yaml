@@ -46,9 +46,27 @@
   {{- end }}
 {{- end }}
 {{- $transport := include "caddylock.transport" . }}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "selector" "matchLabels" "caddylock/transport" $transport }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $running := $set | dig "spec" "selector" "matchLabels" "caddylock/transport" $transport }}
 {{- if ne $running $transport }}
   {{- fail (printf "A rolling update from %s to %s would leave two servers active, because old and new pods cannot connect. Stop them first with 'kubectl --namespace %s delete statefulset %s --cascade=foreground', which keeps their volumes." $running $transport .Release.Namespace $name) }}
+{{- end }}
+
+{{- /* An update begins with the last pod, and waits only for the pods that it has replaced. */}}
+{{- if and (semverCompare "<1.37.0-0" .Capabilities.KubeVersion.Version) (not .Values.upgradeWhileDegraded) }}
+  {{- $down := "" }}
+  {{- range $i := until (min .Values.replicas ($set | dig "spec" "replicas" 0) | int) }}
+    {{- $pod := print $name "-" $i }}
+    {{- $ready := false }}
+    {{- range lookup "v1" "Pod" $.Release.Namespace $pod | dig "status" "conditions" list }}
+      {{- $ready = or $ready (and (eq .type "Ready") (eq .status "True")) }}
+    {{- end }}
+    {{- if not $ready }}
+      {{- $down = $pod }}
+    {{- else if $down }}
+      {{- fail (printf "%s is not ready, and this Kubernetes would restart %s without waiting for it. Bring %s back first. If this upgrade is the repair, set upgradeWhileDegraded=true." $down $pod $down) }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 
 {{- range $key, $value := dict "config.failbackDelay" .Values.config.failbackDelay "metrics.podMonitor.interval" .Values.metrics.podMonitor.interval }}
