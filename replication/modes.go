@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -45,9 +46,28 @@ func (n *Node) engine() engine {
 }
 
 func (n *Node) newQuorum() *quorum.Engine {
-	return quorum.New(quorum.Parts{
+	q := quorum.New(quorum.Parts{
 		Parts: n.cluster.Parts, Dir: n.journalDir, Budget: n.journalBudget, DropDelayed: n.sessions.DropDelayed, OnLeave: n.leaveQuorum,
 	})
+	q.SetEndedQuorum(n.cluster.EndedQuorum())
+	return q
+}
+
+// endedQuorumNote names the note with the ID of the last quorum that this node has left. Without it,
+// a member that missed the end could not tell this node from one that has lost its disk.
+const endedQuorumNote = "ended-quorum"
+
+func (n *Node) recallEndedQuorum() {
+	if note := journal.ReadNote(n.journalDir, endedQuorumNote); len(note) == 8 {
+		n.cluster.SetEndedQuorum(binary.LittleEndian.Uint64(note))
+	}
+}
+
+func (n *Node) rememberEndedQuorum(id uint64) {
+	n.cluster.SetEndedQuorum(id)
+	if err := journal.WriteNote(n.journalDir, endedQuorumNote, binary.LittleEndian.AppendUint64(nil, id)); err != nil {
+		n.env.Log().Warn("cannot record the end of the quorum: a node that missed it may need a recovery", zap.String("event", "quorum-end-not-stored"), zap.Error(err))
+	}
 }
 
 // prepareEngine reads the journal, and returns the engine to start if that is the quorum's. A node
@@ -57,6 +77,7 @@ func (n *Node) prepareEngine(s *Settings) (*quorum.Engine, error) {
 	if n.journalDir = s.Journal; s.Journal == nil {
 		return nil, n.checkQuorumDir(&s.Options)
 	}
+	n.recallEndedQuorum()
 	contents, err := journal.Read(s.Journal)
 	switch {
 	case err != nil && s.Options.Quorum:
@@ -83,8 +104,6 @@ func (n *Node) restoreQuorum(s *Settings, contents *journal.Contents) (*quorum.E
 		q := n.newQuorum()
 		formed, err := q.Restore(*contents, s.Cluster)
 		switch {
-		case errors.Is(err, quorum.ErrOtherAddress):
-			return nil, err
 		case err == nil && formed:
 			return q, nil
 		case err == nil:
@@ -176,7 +195,14 @@ func (n *Node) leaveQuorumLocked() {
 		return
 	}
 	q.CloseLinks()
+	if from.EndedQuorum != 0 {
+		n.rememberEndedQuorum(from.EndedQuorum)
+	}
 	n.store.Follow(from.Generation)
+	if from.EndedQuorum != 0 && n.env.Options().Quorum {
+		n.beginQuorum(from) // The switch was taken back, so this node waits for the next quorum.
+		return
+	}
 	n.store.Journal.Pause() // The next snapshot, or the next node to follow, removes the quorum's log.
 	n.quorum.Store(nil)
 	n.cluster.Attach(n.clusterConfig, from)

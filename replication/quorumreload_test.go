@@ -19,7 +19,7 @@ func TestQuorumRefusesReloadsThatEndangerIt(t *testing.T) {
 	for want, change := range map[string]func(*Settings){
 		"could grant the same keys alone":  func(s *Settings) { s.Cluster.Peers, s.Options.Quorum = nil, false },
 		"to change its address":            func(s *Settings) { s.Cluster.Advertise = all[1] },
-		"add or remove one node":           func(s *Settings) { s.Cluster.Peers = append(all[:3:3], "127.0.0.1:1") },
+		"only 1 of the remaining 2 voters": func(s *Settings) { s.Cluster.Peers = []string{all[0], all[2], "127.0.0.1:1"} },
 		"only 1 of the remaining 3 voters": func(s *Settings) { s.Cluster.Peers = slices.Delete(slices.Clone(all), 1, 2) },
 	} {
 		s := n.settings()

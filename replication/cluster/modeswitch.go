@@ -53,7 +53,9 @@ type Switch struct {
 	Generation uint64
 	// OwesGrants reports whether the node was active beside the active node of its next mode.
 	OwesGrants bool
-	Moves      RoleTransitions
+	// EndedQuorum is the ID of the quorum that the node leaves, or 0 if it belonged to none.
+	EndedQuorum uint64
+	Moves       RoleTransitions
 }
 
 // notReadyForQuorum returns the peers that are not known to be configured for it.

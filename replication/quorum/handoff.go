@@ -90,7 +90,10 @@ func (e *Engine) dueSuccessor() *roster.Peer {
 	if e.stopping {
 		return e.successor()
 	}
-	for _, p := range e.Listed() {
+	for _, p := range e.ByPriority() {
+		if e.Replaces(p) && e.obstacle(p) == "" && e.handoffs.notBefore <= e.Now {
+			return p
+		}
 		delay := p.Crashes.FailbackDelay(e.Now, e.Env.Options().FailbackDelay)
 		if e.Priority(p.Addr) < e.Priority(e.Config.Advertise) && e.obstacle(p) == "" && e.Now.Since(p.SyncedSince) >= delay &&
 			max(e.handoffs.notBefore, e.handoffs.heldOff[p.Addr]) <= e.Now && slices.Equal(p.Heartbeat.Peers, e.Config.Peers) {

@@ -29,7 +29,14 @@ type announced struct {
 }
 
 func (e *Engine) modeMessage() cluster.ModeMessage {
-	return cluster.ModeMessage{WantsQuorum: e.Env.Options().Quorum, InQuorum: true, QuorumFormed: e.Log.Formed()}
+	m := cluster.ModeMessage{
+		WantsQuorum: e.Env.Options().Quorum, InQuorum: true, QuorumFormed: e.Log.Formed(),
+		Quorum: e.Log.Identity().Cluster, EndedQuorum: e.view.endedQuorum,
+	}
+	if e.ended() {
+		m.EndedQuorum = m.Quorum
+	}
+	return m
 }
 
 // sendHeartbeats sends heartbeats when they are due, and at once when their content has changed.
@@ -58,8 +65,10 @@ func (e *Engine) sendHeartbeat(p *roster.Peer, answers uint64) {
 	}
 	if e.Log.Formed() {
 		h.Generation, h.Seen = e.view.generation, e.view.generation
+	}
+	if e.Log.Formed() || e.mayLeave() {
 		// This holds back a node that does not vote. The leader's address would not, because that node
-		// may notice the leader's death before this one does.
+		// may notice the leader's death before this one does. A node that leaves may have the best copy.
 		h.Active = e.Config.Advertise
 	}
 	if e.lead != nil {
@@ -87,6 +96,9 @@ func (e *Engine) receiveControl(p *roster.Peer, msg *message) {
 	p.Heartbeat, p.Mode, p.Status, p.Dead, p.Link.Greeted = h, msg.ModeMessage, roster.Status{}, false, true
 	if p.Mode.InQuorum = msg.Raft != nil; p.Mode.InQuorum {
 		p.Status = *msg.Raft
+	}
+	if own := e.Log.Identity().Cluster; own != 0 && own == p.Mode.EndedQuorum {
+		e.view.endedQuorum = own
 	}
 	e.Agreement.Heard(&p.Link.Agreement, h.SecretMark, msg.Settings)
 	if p.Addr == e.view.active && p.ClaimsActive() {

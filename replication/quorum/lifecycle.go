@@ -3,7 +3,6 @@ package quorum
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/caddylock/caddylock/replication/cluster"
@@ -14,11 +13,8 @@ import (
 	"github.com/caddylock/caddylock/replication/service"
 )
 
-// ErrOtherAddress means that the journal belongs to a member with another address.
-var ErrOtherAddress = errors.New("the journal belongs to another node of the quorum")
-
 // Restore takes up the log of the previous process, and reports whether its cluster is formed. After
-// an error other than [ErrOtherAddress], the journal is unusable and the caller may call Begin.
+// an error, the journal is unusable and the caller may call Begin.
 func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -26,14 +22,7 @@ func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, e
 		e.Shards.Clear()
 		return false, err
 	}
-	switch owner := e.Log.Identity().Address; {
-	case owner == cfg.Advertise || len(cfg.Peers) < 2:
-	case e.Log.Formed():
-		e.Shards.Clear()
-		return false, fmt.Errorf("%w: it is %s, and advertise is %s; write the old address again, or delete %s to join as a new node",
-			ErrOtherAddress, owner, cfg.Advertise, e.Dir.Path(""))
-	default:
-		e.Config = cfg
+	if e.Configure(cfg); e.Moved() && !e.Log.Formed() {
 		e.resetLog(e.newIdentity(), nil)
 	}
 	return e.Log.Formed(), nil
@@ -50,7 +39,8 @@ func (e *Engine) Begin(cfg config.Cluster, from cluster.Switch) {
 // Start joins the cluster. No other part may write the journal or the service state from now on.
 func (e *Engine) Start(cfg config.Cluster) {
 	e.mu.Lock()
-	e.Config, e.running = cfg, true
+	e.Configure(cfg)
+	e.running = true
 	e.Now, e.lastTick, e.lastWall = e.Env.Now(), e.Env.Now(), e.Env.Wall()
 	e.view.since, e.view.leaderlessSince = e.lastWall, e.Now
 	e.committedRound = e.Sender.IndexBase()
@@ -68,10 +58,10 @@ func (e *Engine) Start(cfg config.Cluster) {
 // Reconfigure applies a configuration that [Engine.CheckReload] has accepted, and the current options.
 func (e *Engine) Reconfigure(cfg config.Cluster) {
 	e.handleChange(func() {
-		e.Config = cfg
+		e.Configure(cfg)
 		e.Agreement.Configure(cfg)
 		e.configureTransport()
-		e.view.nextHeartbeat, e.nextRaftTick = e.Now, e.Now
+		e.view.nextHeartbeat, e.nextRaftTick = e.Now, min(e.nextRaftTick, e.Now.Add(e.Timeout()/ticksPerTimeout))
 	})
 }
 

@@ -14,8 +14,8 @@ import (
 // configureTransport keeps links to the listed nodes, and to the members that are not listed.
 func (e *Engine) configureTransport() {
 	addrs := slices.Clone(e.Config.Peers)
-	for _, m := range e.Log.State().Members {
-		addrs = append(addrs, m.Address)
+	if !e.Moved() && len(e.Config.Secrets) > 0 {
+		addrs = append(addrs, roster.AddressesOf(e.Log.State().Members)...)
 	}
 	slices.Sort(addrs)
 	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == e.Config.Advertise })

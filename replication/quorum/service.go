@@ -34,6 +34,12 @@ type view struct {
 	moves    cluster.RoleTransitions
 	// outage is the last reason that was logged for the lack of an active node.
 	outage string
+	ready  readiness
+
+	// endedQuorum is the ID of the last quorum whose end this node has heard of, or that it has left.
+	endedQuorum uint64
+	// endProposedBy is the leadership that has proposed the end of this one.
+	endProposedBy *leadership
 
 	announced     announced
 	failing       bool
@@ -80,6 +86,7 @@ func (e *Engine) evaluateService() {
 	if v.role != before.role || v.active != before.active {
 		e.Hub.Publish(events.Event{Kind: events.RoleChanged, Role: v.role, Active: v.active, Generation: v.generation})
 	}
+	v.ready.evaluate(e)
 	e.logOutage()
 }
 
@@ -94,7 +101,7 @@ func (e *Engine) serveAsLeader() {
 	default:
 		v.role = role.Active
 	}
-	frozen := e.handoffs.current != nil || e.allWantOut()
+	frozen := e.handoffs.current != nil || e.ending()
 	if frozen && e.setService(service.Status{Mode: service.Frozen}) {
 		e.Shards.Suspend()
 	}
@@ -172,7 +179,7 @@ func (e *Engine) logOutage() {
 		v.outage = ""
 		e.Env.Log().Info("the quorum has a majority", zap.String("event", "quorum-reached"))
 	}
-	if v.active != "" || e.stopping || e.Now.Since(v.leaderlessSince) < e.Timeout() {
+	if v.active != "" || e.stopping || e.Now.Since(v.leaderlessSince) < e.Timeout() && e.Contradiction() == "" {
 		return
 	}
 	why := e.WhyNoMajority()

@@ -3,6 +3,7 @@ package quorum
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/caddylock/caddylock/replication/cluster"
@@ -32,10 +33,12 @@ func (e *Engine) Status() cluster.Status {
 	if p := e.PeerAt(v.active); p != nil {
 		s.Waiting = p.Heartbeat.Waiting
 	}
-	if o, waiting := e.Env.Options(), e.stillWantQuorum(); !o.Quorum && waiting != nil {
-		s.Switching = fmt.Sprintf("replication %s begins once all nodes have it; waiting for %s", o.Replication(), strings.Join(waiting, ", "))
+	s.Switching = e.whyNotSwitched()
+	addrs := slices.Clone(e.Config.Peers)
+	for _, p := range e.ByPriority()[len(e.Listed()):] {
+		addrs = append(addrs, p.Addr)
 	}
-	for _, addr := range e.Config.Peers {
+	for _, addr := range addrs {
 		p := e.peerStatus(addr)
 		s.Peers = append(s.Peers, p)
 		if p.Linked {
@@ -48,6 +51,18 @@ func (e *Engine) Status() cluster.Status {
 	return s
 }
 
+// whyNotSwitched returns "" unless this node is configured for another mode, and waits for a peer.
+func (e *Engine) whyNotSwitched() string {
+	switch o, waiting := e.Env.Options(), e.stillWantQuorum(); {
+	case o.Quorum || e.Contradiction() != "":
+	case waiting != nil:
+		return fmt.Sprintf("replication %s begins once all nodes have it; waiting for %s", o.Replication(), strings.Join(waiting, ", "))
+	case e.lead != nil && e.lagging() != nil:
+		return fmt.Sprintf("replication %s begins once all nodes are in sync; waiting for %s", o.Replication(), strings.Join(e.lagging(), ", "))
+	}
+	return ""
+}
+
 func (e *Engine) quorumStatus() *cluster.QuorumStatus {
 	voters := e.Voters()
 	q := &cluster.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.Reachable(voters), Needed: roster.MajorityOf(voters)}
@@ -55,9 +70,9 @@ func (e *Engine) quorumStatus() *cluster.QuorumStatus {
 		q.Needed = len(e.Config.Peers)
 	}
 	active := e.PeerAt(e.view.active)
-	q.Majority = q.Reachable >= q.Needed || active != nil && active.Mode.InQuorum
-	if !q.Majority {
-		q.Trouble = e.WhyNoMajority()
+	q.Majority = q.Reachable >= q.Needed && !e.Moved() || active != nil && active.Mode.InQuorum
+	if !q.Majority || e.Contradiction() != "" {
+		q.Trouble = cmp.Or(e.Contradiction(), e.WhyNoMajority())
 	} else if differing := roster.Difference(roster.AddressesOf(voters), e.Config.Peers); len(differing) > 0 && e.Log.Formed() {
 		q.Trouble = "the voters differ from the peers list in " + strings.Join(differing, ", ")
 	}

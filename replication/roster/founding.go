@@ -32,8 +32,9 @@ func (r *Roster) WhyNotFounded() string {
 	return "the first start needs all nodes: " + strings.Join(reasons, ", ")
 }
 
-// OtherModeGoesOn reports whether a node is active in another mode, and cannot switch to a quorum
-// yet. A node that was restarted with replication quorum then serves better as its standby.
+// OtherModeGoesOn reports whether a node runs another mode, and cannot switch to a quorum yet. A node
+// that was restarted with replication quorum then serves better in that mode: as the standby of an
+// active node, or because the next one needs its copy.
 func (r *Roster) OtherModeGoesOn() bool {
 	var active, unwilling bool
 	for _, p := range r.Peers {
@@ -44,7 +45,7 @@ func (r *Roster) OtherModeGoesOn() bool {
 			active, unwilling = active || p.ClaimsActive(), unwilling || !p.Mode.WantsQuorum
 		}
 	}
-	return active && unwilling
+	return unwilling && (active || r.Log.State().Origin.Generation != 0)
 }
 
 // MustFound reports whether no founding has these nodes yet, and this one has the best copy.

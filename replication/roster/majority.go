@@ -29,7 +29,7 @@ func MajorityOf(voters []raftlog.Member) int { return len(voters)/2 + 1 }
 // Reachable counts the given voters that are alive and can write their journals.
 func (r *Roster) Reachable(voters []raftlog.Member) (count int) {
 	for _, m := range voters {
-		if p := r.PeerWithID(m.Node); m.Node == r.Log.Identity().Node && !r.Failing() || r.Alive(p) && !p.Status.Failing {
+		if p := r.PeerWithID(m.Node); m.Node == r.Log.Identity().Node && !r.Failing() && !r.Moved() || r.Alive(p) && !p.Status.Failing {
 			count++
 		}
 	}
@@ -39,6 +39,17 @@ func (r *Roster) Reachable(voters []raftlog.Member) (count int) {
 // ReachesMajority reports whether a majority of the given voters is reachable.
 func (r *Roster) ReachesMajority(voters []raftlog.Member) bool {
 	return r.Reachable(voters) >= MajorityOf(voters)
+}
+
+// Abandoned reports whether the quorum can have no majority again, because other nodes answer at the
+// addresses of too many voters.
+func (r *Roster) Abandoned() bool {
+	voters := r.Voters()
+	left := slices.DeleteFunc(slices.Clone(voters), func(m raftlog.Member) bool {
+		p := r.PeerAt(m.Address)
+		return r.Present(p) && p.Status.Node != m.Node
+	})
+	return len(left) < MajorityOf(voters)
 }
 
 // MissingVoters returns the addresses of the other voters that do not count for a majority now.
@@ -56,10 +67,12 @@ func (r *Roster) MissingVoters() (addrs []string) {
 func (r *Roster) WhyNoMajority() string {
 	voters := r.Voters()
 	switch {
+	case r.Log.Formed() && r.ReachesMajority(voters) && !r.Moved():
+		return ""
+	case r.Contradiction() != "":
+		return r.Contradiction()
 	case !r.Log.Formed():
 		return r.WhyNotFounded()
-	case r.ReachesMajority(voters):
-		return ""
 	}
 	missing := r.MissingVoters()
 	if r.Failing() {
@@ -81,7 +94,7 @@ func (r *Roster) CompareLogs(p *Peer) int {
 // campaign, and a majority is without a leader. Call it only while this node knows none.
 func (r *Roster) Rank() (rank int, possible bool) {
 	self := r.Member(r.Log.Identity().Node)
-	if self == nil || !self.Voter || !r.Log.Writable() || r.Failing() {
+	if self == nil || !self.Voter || !r.Log.Writable() || r.Failing() || r.Moved() {
 		return 0, false
 	}
 	leaderless := 1
@@ -91,9 +104,18 @@ func (r *Roster) Rank() (rank int, possible bool) {
 			continue
 		}
 		leaderless++
-		if !p.Heartbeat.Stopping && !p.Status.Failing && cmp.Or(r.CompareLogs(p), r.Priority(self.Address)-r.Priority(p.Addr)) > 0 {
+		if !p.Heartbeat.Stopping && !p.Status.Failing && cmp.Or(r.CompareLogs(p), r.comparePriority(p)) > 0 {
 			rank++
 		}
 	}
 	return rank, leaderless >= MajorityOf(r.Voters())
+}
+
+// comparePriority returns a positive number if the peer precedes this node. With different lists each
+// may come first in its own, so the addresses decide.
+func (r *Roster) comparePriority(p *Peer) int {
+	if !slices.Equal(p.Heartbeat.Peers, r.Config.Peers) {
+		return cmp.Compare(r.Config.Advertise, p.Addr)
+	}
+	return r.Priority(r.Config.Advertise) - r.Priority(p.Addr)
 }

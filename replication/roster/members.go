@@ -1,10 +1,7 @@
 package roster
 
 import (
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -12,30 +9,44 @@ import (
 	"github.com/caddylock/caddylock/replication/raftlog"
 )
 
-// NextChange returns the zero member if there is nothing to do. Nodes are added before others are
-// removed, so that the cluster never has fewer voters than it must.
+// NextChange returns the next step from the members towards the peers list, or the zero member if
+// there is none.
 func (r *Roster) NextChange(inSync func(*Peer) bool) (pb.ConfChangeType, raftlog.Member) {
-	members, agreed := r.Log.State().Members, r.listAgreed()
-	for _, m := range members {
+	for _, m := range r.Log.State().Members {
 		if p := r.PeerAt(m.Address); r.mayJoin(p) && p.Status.Node != m.Node {
 			return pb.ConfChangeRemoveNode, m // Its successor at the address shows that it is gone.
 		}
 	}
+	if !r.ListAgreed() {
+		return 0, raftlog.Member{}
+	}
 	for _, p := range r.Listed() {
 		switch m := r.Member(p.Status.Node); {
-		case !agreed || !r.mayJoin(p):
-		case m == nil:
+		case !r.mayJoin(p):
+		case m == nil && p.Status.Members == nil: // A removed node first takes a new ID.
 			return pb.ConfChangeAddLearnerNode, raftlog.Member{Node: p.Status.Node, Address: p.Addr}
-		case !m.Voter && inSync(p):
+		case m != nil && !m.Voter && inSync(p):
 			return pb.ConfChangeAddNode, *m
 		}
 	}
-	for _, m := range members {
-		if agreed && !slices.Contains(r.Config.Peers, m.Address) && (!m.Voter || r.ReachesMajority(r.votersWithout(m.Address))) {
-			return pb.ConfChangeRemoveNode, m
+	return pb.ConfChangeRemoveNode, r.nextToRemove()
+}
+
+// nextToRemove returns an unlisted member, or the zero member. A reachable voter goes last, and only
+// once all listed nodes vote, so that no step leaves the quorum weaker than it must.
+func (r *Roster) nextToRemove() (next raftlog.Member) {
+	voters := r.Voters()
+	allVote := !slices.ContainsFunc(r.Config.Peers, func(addr string) bool { return !slices.Contains(AddressesOf(voters), addr) })
+	for _, m := range r.Log.State().Members {
+		switch {
+		case slices.Contains(r.Config.Peers, m.Address):
+		case !m.Voter || r.Reachable([]raftlog.Member{m}) == 0:
+			return m
+		case allVote && r.ReachesMajority(slices.DeleteFunc(r.Voters(), func(v raftlog.Member) bool { return v == m })):
+			next = m
 		}
 	}
-	return 0, raftlog.Member{}
+	return next
 }
 
 // mayJoin reports whether a peer is there, and belongs to no other cluster.
@@ -43,20 +54,32 @@ func (r *Roster) mayJoin(p *Peer) bool {
 	return r.Present(p) && p.Mode.InQuorum && p.Status.Node != 0 && (p.Status.Cluster == 0 || p.Status.Cluster == r.Log.Identity().Cluster)
 }
 
-// listAgreed reports whether a majority lists the same nodes as this one. Otherwise two leaders could
-// undo each other's changes.
-func (r *Roster) listAgreed() bool {
-	voters, agreeing := r.Voters(), 1
+// ListAgreed reports whether the members should follow this node's peers list. A majority of the
+// voters must have it, or else one node's mistake could remove voters, and two leaders could undo each
+// other's changes. A node cannot have a list that omits it, so all nodes of the list are enough too.
+func (r *Roster) ListAgreed() bool {
+	voters, agreeing := r.Voters(), 0
 	for _, m := range voters {
-		if p := r.PeerWithID(m.Node); r.Alive(p) && len(Difference(p.Heartbeat.Peers, r.Config.Peers)) == 0 {
+		if m.Node == r.Log.Identity().Node || r.HasSameList(r.PeerWithID(m.Node)) {
 			agreeing++
 		}
 	}
-	return agreeing >= MajorityOf(voters)
+	return agreeing >= MajorityOf(voters) || r.listUnanimous()
 }
 
-func (r *Roster) votersWithout(addr string) []raftlog.Member {
-	return slices.DeleteFunc(r.Voters(), func(m raftlog.Member) bool { return m.Address == addr })
+func (r *Roster) listUnanimous() bool {
+	return len(r.Config.Peers) >= config.MinQuorumPeers && !slices.ContainsFunc(r.Listed(), func(p *Peer) bool { return !r.HasSameList(p) })
+}
+
+// HasSameList reports whether a peer is alive, and lists the same nodes as this one.
+func (r *Roster) HasSameList(p *Peer) bool {
+	return r.Alive(p) && len(Difference(p.Heartbeat.Peers, r.Config.Peers)) == 0
+}
+
+// Replaces reports whether a peer has an agreed list that omits this node. Only a node with that list
+// can change the members, so it should lead.
+func (r *Roster) Replaces(p *Peer) bool {
+	return r.Present(p) && p.Status.ListAgreed && !slices.Contains(p.Heartbeat.Peers, r.Config.Advertise) && !r.listUnanimous()
 }
 
 // Difference returns the addresses that only one of the lists has.
@@ -70,29 +93,4 @@ func AddressesOf(members []raftlog.Member) (addrs []string) {
 		addrs = append(addrs, m.Address)
 	}
 	return addrs
-}
-
-// CheckConfig returns an error if the node cannot go on with a configuration.
-func (r *Roster) CheckConfig(cfg config.Cluster, o *config.Options) error {
-	switch {
-	case !r.Log.Formed() && !o.Quorum:
-		return nil
-	case len(cfg.Peers) < 2:
-		return errors.New("this node belongs to a quorum, and could grant the same keys alone; first change replication on all nodes, then remove the peers")
-	case cfg.Advertise != r.Config.Advertise:
-		return fmt.Errorf("this node belongs to a quorum as %s; to change its address, add it as a new node and remove the old one", r.Config.Advertise)
-	case !r.Log.Formed() || len(Difference(cfg.Peers, AddressesOf(r.Log.State().Members))) == 0:
-		return nil
-	}
-	changed := Difference(r.Config.Peers, cfg.Peers)
-	if len(changed) > 1 {
-		return fmt.Errorf("peers changes %d nodes at once (%s); with replication quorum, add or remove one node per reload",
-			len(changed), strings.Join(changed, ", "))
-	}
-	rest := slices.DeleteFunc(r.Voters(), func(m raftlog.Member) bool { return !slices.Contains(cfg.Peers, m.Address) })
-	if len(changed) == 1 && len(rest) < len(r.Voters()) && !r.ReachesMajority(rest) {
-		return fmt.Errorf("this peers list would lose the majority: only %d of the remaining %d voters are reachable; bring back or remove %s first",
-			r.Reachable(rest), len(rest), strings.Join(r.MissingVoters(), ", "))
-	}
-	return nil
 }

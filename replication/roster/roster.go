@@ -66,8 +66,9 @@ func (p *Peer) ClaimsActive() bool {
 // Status goes with every heartbeat. The JSON names are part of the peer protocol.
 type Status struct {
 	Cluster uint64 `json:"Cluster"`
-	Node    uint64 `json:"Node"`
-	Term    uint64 `json:"Term"`
+	// Node is 0 while the sender must not use its ID.
+	Node uint64 `json:"Node"`
+	Term uint64 `json:"Term"`
 	// Leader is the ID of the node that the sender takes for the leader, or 0.
 	Leader uint64 `json:"Leader"`
 	// LastIndex and LastTerm identify its last entry.
@@ -83,6 +84,10 @@ type Status struct {
 	// are sent only until the cluster is formed.
 	Origin  oplog.Position `json:"Origin,omitzero"`
 	Founded []uint64       `json:"Founded,omitempty"`
+	// Members are the IDs of the members that it knows, once the cluster is formed. ListAgreed is its
+	// [Roster.ListAgreed]. Earlier releases send neither.
+	Members    []uint64 `json:"Members,omitempty"`
+	ListAgreed bool     `json:"ListAgreed,omitempty"`
 }
 
 // OwnStatus describes this node's log. The caller adds what Raft and the ledger know.
@@ -92,11 +97,17 @@ func (r *Roster) OwnStatus() *Status {
 		Cluster: id.Cluster, Node: id.Node, LastIndex: r.Log.Last(), LastTerm: r.Log.LastTerm(),
 		Generation: state.Generation, Failing: r.Failing(),
 	}
-	if !r.Log.Formed() {
-		s.Origin = state.Origin
-		for _, m := range state.Members {
-			s.Founded = append(s.Founded, m.Node)
-		}
+	var members []uint64
+	for _, m := range state.Members {
+		members = append(members, m.Node)
+	}
+	switch {
+	case r.Moved():
+		s.Node = 0
+	case r.Log.Formed():
+		s.Members, s.ListAgreed = members, r.ListAgreed()
+	default:
+		s.Origin, s.Founded = state.Origin, members
 	}
 	return s
 }
@@ -142,6 +153,11 @@ func (r *Roster) Listed() (peers []*Peer) {
 	return peers
 }
 
+// ByPriority returns all peers, with the unlisted members last.
+func (r *Roster) ByPriority() []*Peer {
+	return slices.SortedStableFunc(slices.Values(r.Peers), func(a, b *Peer) int { return r.Priority(a.Addr) - r.Priority(b.Addr) })
+}
+
 // Priority returns a node's place in the peers list. Unlisted nodes come last.
 func (r *Roster) Priority(addr string) int {
 	if i := slices.Index(r.Config.Peers, addr); i >= 0 {
@@ -171,6 +187,8 @@ func (r *Roster) Trouble(p *Peer) string {
 		return "it grants locks outside the quorum, so keys can have two holders; stop it, and give it 'replication quorum'"
 	case !p.Mode.InQuorum && r.Log.Formed():
 		return "it does not run replication quorum, so it does not vote and could become active alone; give it 'replication quorum'"
+	case p.Mode.InQuorum && p.Status.Node == 0:
+		return "its log belongs to another address, so it does not vote"
 	case p.Status.Failing:
 		return "it cannot write its journal, so it does not count for the majority"
 	case !slices.Equal(p.Heartbeat.Peers, r.Config.Peers):

@@ -85,7 +85,6 @@ func TestProcessesReplaceANodeOfAQuorum(t *testing.T) {
 	added.dial = old.dial
 	all := append(cluster.Addrs(), added.Addr)
 	callers := Call(t, all...)
-	cluster.wantPeersRefused(cluster.Nodes[1], "add or remove one node per reload", all[1:]...)
 
 	cluster.reloadPeers(all...)
 	old.wantStatus("3 of 3 voters reachable", added.Addr+" is unreachable")
