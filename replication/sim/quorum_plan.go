@@ -16,21 +16,24 @@ const (
 	// quorumSwitch plans change the mode of replication several times, with the same guarantees.
 	quorumSwitch class = "quorum switch"
 	// quorumRoughSwitch plans do so amid crashes and partitions, which the other modes do not survive
-	// without loss. The cluster must still settle in the last mode.
+	// without loss. The guarantees hold while a quorum is in force, and the cluster must settle in the
+	// last mode by itself.
 	quorumRoughSwitch class = "quorum rough switch"
 	// quorumRecovery plans also lose a majority of the nodes, and an operator recovers the rest.
 	quorumRecovery class = "quorum recovery"
+	// quorumMistakes plans also start nodes with wrong configurations, which must cost no guarantee.
+	quorumMistakes class = "quorum mistakes"
 )
 
 // quorum reports whether the plan is for a quorum run.
 func (p *plan) quorum() bool {
-	return p.class == quorumWild || p.class == quorumSwitch || p.class == quorumRoughSwitch || p.class == quorumRecovery
+	return slices.Contains([]class{quorumWild, quorumSwitch, quorumRoughSwitch, quorumRecovery, quorumMistakes}, p.class)
 }
 
 // newQuorumPlan keeps the timing and the clients of a seed's plan, and replaces the cluster and the faults.
 func newQuorumPlan(seed uint64) plan {
 	p, r := newPlan(seed), newRNG(seed^0x71756f72756d)
-	p.class = pick(r, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumSwitch, quorumRoughSwitch, quorumRecovery)
+	p.class = pick(r, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumWild, quorumMistakes, quorumSwitch, quorumRoughSwitch, quorumRecovery)
 	if r.chance(0.6) {
 		p.share()
 	}

@@ -21,11 +21,14 @@ type quorumModel struct {
 	// spareDisks is how many more disks may be lost. wholeChecks counts the consecutive checks at
 	// which all nodes knew each other as voters.
 	spareDisks, wholeChecks int
-	// unsafe is set if keys may have two holders: in a rough switch, and once a majority that was
-	// given up may return.
+	// unsafe is set while keys may have two holders: in a rough switch while no quorum is in force, and
+	// once a majority that was given up may return at once.
 	unsafe bool
-	// settled is set once the cluster has settled after the faults, so that the operator stops.
-	settled bool
+	// mistaken is set while a host has a wrong configuration.
+	mistaken bool
+	switches roughSwitches
+	// recoveredFrom is the cluster that the last recovery has given up.
+	recoveredFrom uint64
 }
 
 func newQuorumModel(c class) *quorumModel {
@@ -45,20 +48,21 @@ func (w *world) runQuorumFaults() {
 			w.switchMode()
 		}
 	case quorumRoughSwitch:
+		w.onLog = w.watchRoughSwitch
 		for range 1 + w.rand.IntN(3) {
 			w.runFor(w.between(0, max(0, end-w.now)))
-			quorum := !w.hosts[0].options.Quorum
-			for _, i := range w.rand.Perm(len(w.hosts)) {
-				w.hosts[i].options.Quorum = quorum
-				w.hosts[i].reconfigure()
-				w.runFor(w.rand.between(0, w.plan.options.FailureTimeout))
+			w.switchRoughly()
+		}
+	case quorumRecovery:
+		for range 1 + w.rand.IntN(2) {
+			if w.runFor(w.rand.between(0, max(0, end-w.now))); w.awaitWhole(end) && !w.quorum.unsafe {
+				w.loseMajority()
 			}
 		}
-		// Nodes that have left a quorum return as new ones, so a switch back may find no majority.
-		w.after(max(0, end-w.now)+6*w.plan.options.FailureTimeout, func() { w.recoverQuorum(nil) })
-	case quorumRecovery:
-		w.runFor(w.between(0, max(0, end-w.now)))
-		w.loseMajority()
+	case quorumMistakes:
+		for w.now < end && w.awaitWhole(end) {
+			w.makeMistakes()
+		}
 	}
 	w.runFor(max(0, end-w.now))
 }
@@ -90,47 +94,27 @@ func (w *world) notWhole() string {
 // noteWhole allows further lost disks and changes of members once the cluster has absorbed the last ones.
 func (w *world) noteWhole() {
 	q := w.quorum
-	if q.wholeChecks++; w.notWhole() != "" || slices.ContainsFunc(w.hosts, func(h *host) bool { return h.paused || h.damaged || h.diskBusyUntil > w.now }) {
+	if q.wholeChecks++; q.mistaken || w.notWhole() != "" || slices.ContainsFunc(w.hosts, func(h *host) bool { return h.paused || h.damaged || h.diskBusyUntil > w.now }) {
 		q.wholeChecks = 0
 	}
 	if q.wholeChecks > 2 {
 		q.spareDisks = (len(w.peers) - 1) / 2
 	}
+	if w.plan.class == quorumRoughSwitch {
+		w.checkRoughSwitch()
+	}
 }
 
-// switchMode moves all nodes into or out of quorum replication, in one of the documented ways.
-func (w *world) switchMode() {
-	if w.settle("before the switch"); w.failure != nil {
-		return
-	}
-	quorum, sync := !w.hosts[0].options.Quorum, w.chance(0.5)
-	way := pick(w.rand, sometimesSwitchedByReloads, sometimesSwitchedByRestarts, sometimesSwitchedByStop)
-	w.tracef("%s: quorum %t, sync %t", sometimesNames[way], quorum, sync)
-	ft := w.plan.options.FailureTimeout
-	for _, i := range w.rand.Perm(len(w.hosts)) {
-		h := w.hosts[i]
-		h.options.Quorum, h.options.Sync = quorum, sync && !quorum
-		switch way {
-		case sometimesSwitchedByReloads:
-			h.reconfigure()
-			w.runFor(w.between(0, ft))
-		case sometimesSwitchedByRestarts:
-			w.stopAndWait(h)
-			w.runFor(w.between(0, ft))
-			h.boot()
-			w.runFor(4 * ft)
-		default:
-			h.stop(nil)
+// awaitWhole reports whether the cluster became whole in time. No disk is lost until it is whole again.
+func (w *world) awaitWhole(until time.Duration) bool {
+	q := w.quorum
+	for ; q.wholeChecks <= 2 || q.spareDisks == 0; w.runFor(w.plan.options.Heartbeat) {
+		if w.now > until || w.failure != nil {
+			return false
 		}
 	}
-	if way == sometimesSwitchedByStop {
-		w.stopAndWait(w.hosts...)
-		for _, h := range w.hosts {
-			w.restart(h, w.between(0, 2*ft))
-		}
-	}
-	w.count(way)
-	w.settle("after the switch")
+	q.spareDisks, q.wholeChecks = 0, 0
+	return w.failure == nil
 }
 
 func (w *world) stopAndWait(hosts ...*host) {
@@ -143,66 +127,4 @@ func (w *world) stopAndWait(hosts ...*host) {
 		}
 		return ""
 	})
-}
-
-// loseMajority crashes a majority of the nodes. They return with empty disks, or else with their old
-// ones after the recovery.
-func (w *world) loseMajority() {
-	q := w.quorum
-	for end := w.startupTime() + w.plan.length; q.wholeChecks <= 2; w.runFor(w.plan.options.Heartbeat) {
-		if w.now > end || w.failure != nil {
-			return
-		}
-	}
-	w.checkReplies()
-	q.unsafe, q.spareDisks, q.wholeChecks = w.chance(0.3), 0, 0
-	w.tracef("a majority is lost (it keeps its disks: %t)", q.unsafe)
-	var lost []*host
-	for _, i := range w.rand.Perm(len(w.peers))[:(len(w.peers)+1)/2] {
-		h := w.hostAt(w.peers[i])
-		h.crash(false)
-		if lost = append(lost, h); !q.unsafe {
-			h.disk.wipe()
-			w.restart(h, w.between(0, 4*w.plan.options.FailureTimeout))
-		}
-	}
-	w.recoverQuorum(lost)
-}
-
-// recoverQuorum asks one node after the other to recover, as an operator would, until one does.
-func (w *world) recoverQuorum(lost []*host) {
-	w.after(w.between(0, w.plan.options.FailureTimeout), func() {
-		if w.quorum.settled || w.quorum.unsafe && w.healed && w.active() != nil {
-			return
-		}
-		h, recovered := w.hostAt(pick(w.rand, w.peers...)), false
-		if p := h.proc; p != nil && !p.stopping && !h.paused {
-			p.call(func() {
-				_, err := p.node.RecoverQuorum(replication.RecoveryRequest{})
-				w.tracef("%s is asked to recover: %v", h.name, err)
-				recovered = err == nil
-			})
-		}
-		if !recovered {
-			w.recoverQuorum(lost)
-			return
-		}
-		w.count(sometimesRecovered)
-		w.quorum.replies.forget()
-		for _, h := range lost {
-			w.restart(h, w.between(0, 4*w.plan.options.FailureTimeout))
-		}
-		// The operator repeats a recovery that a crash has undone.
-		w.awaitRecovery(h.proc, lost)
-	})
-}
-
-func (w *world) awaitRecovery(p *process, lost []*host) {
-	switch {
-	case p.dead:
-		w.quorum.unsafe = true // The first recovery may have reached the disk after all.
-		w.recoverQuorum(lost)
-	case !p.serving:
-		w.after(time.Millisecond, func() { w.awaitRecovery(p, lost) })
-	}
 }

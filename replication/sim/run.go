@@ -127,9 +127,6 @@ func (w *world) run() {
 		w.runFor(w.plan.options.FailureTimeout)
 	}
 	w.settle("after the faults")
-	if w.quorum != nil {
-		w.quorum.settled = true
-	}
 	w.checkRestored()
 	w.runFor(2 * w.plan.options.FailureTimeout)
 	if why := w.wrongRoles(); why != "" && w.failure == nil {
