@@ -57,9 +57,7 @@ func TestChaos(t *testing.T) {
 		}
 	}
 	possible := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool { return f.shiftsClock && !*flagClock || f.needsNamespaces && *flagLoopback })
-	if *flagMutant != "" {
-		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("..", "..", "replication", "mutants", "mutants.txt"), *flagMutant))
-	} else if *flagClock {
+	if useMutant(t); *flagMutant == "" && *flagClock {
 		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("testdata", "clock.txt"), ""))
 	}
 	beds := make(map[int]*testbed) // by size
@@ -87,6 +85,14 @@ func TestChaos(t *testing.T) {
 		bed.awaitIdle()
 	}
 	t.Log(found)
+}
+
+// useMutant makes the nodes run the mutant that -chaos.mutant names, if any.
+func useMutant(t *testing.T) {
+	t.Helper()
+	if *flagMutant != "" {
+		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("..", "..", "replication", "mutants", "mutants.txt"), *flagMutant))
+	}
 }
 
 // build builds a caddy with the first patch in list whose title contains words.

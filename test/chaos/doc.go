@@ -19,6 +19,8 @@
 // Every third round runs "replication quorum", on three and five nodes in turn. The other rounds run
 // "async" or "sync" on three nodes. A cluster lasts for the whole run, and changes its mode by reloads.
 //
+// TestChaosPowerCuts has rounds of its own, in which real file systems lose power. It needs root.
+//
 // # Checks
 //
 // A term is a period in which one node is active with one generation.

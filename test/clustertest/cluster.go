@@ -51,6 +51,18 @@ type Cluster struct {
 // cleanup at the latest; see [Cluster.AwaitIdle].
 func Start(tb testing.TB, config Config) *Cluster {
 	tb.Helper()
+	c := New(tb, config)
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	c.AwaitInSync()
+	tb.Cleanup(c.AwaitIdle)
+	return c
+}
+
+// New returns a cluster whose nodes are configured, but have not started.
+func New(tb testing.TB, config Config) *Cluster {
+	tb.Helper()
 	c := &Cluster{tb: tb, options: config.Options, configure: config.Configure}
 	if !strings.Contains(c.options, "failure_timeout") {
 		c.options += "\n" + defaultOptions
@@ -77,10 +89,7 @@ func Start(tb testing.TB, config Config) *Cluster {
 		}
 		n.dial = config.Dial
 		n.Write(c.Config(n, c.Addrs()...))
-		n.Start()
 	}
-	c.AwaitInSync()
-	tb.Cleanup(c.AwaitIdle)
 	return c
 }
 

@@ -70,9 +70,11 @@ const logTailBytes = 1 << 16
 
 // cleanUp kills the process, and prints the end of its log if the test failed.
 func (n *Node) cleanUp() {
-	if n.cmd != nil {
+	if n.Running() {
 		_ = n.cmd.Process.Kill()
-		<-n.exited
+		if !n.waitForExit() {
+			n.tb.Errorf("%s did not exit after SIGKILL", n.Addr)
+		}
 	}
 	if n.tb.Failed() {
 		log := n.Log()
@@ -95,7 +97,7 @@ func (n *Node) Pid() int { return n.cmd.Process.Pid }
 // Log returns the output of all the node's processes so far.
 func (n *Node) Log() string {
 	text, err := os.ReadFile(n.Path("log"))
-	if err != nil {
+	if err != nil && n.cmd != nil {
 		n.tb.Error(err)
 	}
 	return string(text)
@@ -192,6 +194,12 @@ func (n *Node) Admin() string { return "unix/" + n.Path("admin") }
 // Start starts the process. It does not wait until it answers.
 func (n *Node) Start() {
 	n.tb.Helper()
+	n.start(n.probe.Attach)
+}
+
+// start is Start with a function that completes the command.
+func (n *Node) start(prepare func(*exec.Cmd)) {
+	n.tb.Helper()
 	log, err := os.OpenFile(n.Path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		n.tb.Fatal(err)
@@ -199,7 +207,7 @@ func (n *Node) Start() {
 	defer func() { _ = log.Close() }()
 	n.cmd = n.Command("run", "--config", n.Path("Caddyfile"), "--adapter", "caddyfile")
 	n.cmd.Stdout, n.cmd.Stderr = log, log
-	n.probe.Attach(n.cmd)
+	prepare(n.cmd)
 	if n.host != nil {
 		err = n.host.start(n.cmd)
 	} else {
@@ -218,7 +226,7 @@ func (n *Node) Start() {
 
 // Running reports whether the process is running.
 func (n *Node) Running() bool {
-	if n.cmd == nil {
+	if n.exited == nil {
 		return false
 	}
 	select {
@@ -237,12 +245,20 @@ func (n *Node) Signal(sig syscall.Signal) {
 	}
 }
 
+// waitForExit reports whether the process has exited within [Timeout].
+func (n *Node) waitForExit() bool {
+	select {
+	case <-n.exited:
+		return true
+	case <-time.After(Timeout):
+		return false
+	}
+}
+
 // AwaitExit waits for the process to exit, and checks that its exit code is 0.
 func (n *Node) AwaitExit() {
 	n.tb.Helper()
-	select {
-	case <-n.exited:
-	case <-time.After(Timeout):
+	if !n.waitForExit() {
 		n.tb.Fatalf("%s did not exit", n.Addr)
 	}
 	if state := n.cmd.ProcessState; !state.Success() {
@@ -261,7 +277,17 @@ func (n *Node) Stop() {
 func (n *Node) Kill() {
 	n.tb.Helper()
 	n.Signal(syscall.SIGKILL)
-	<-n.exited
+	n.KillAnd(func() {})
+}
+
+// KillAnd is like Kill, but calls meanwhile before it waits. The process may have exited before.
+func (n *Node) KillAnd(meanwhile func()) {
+	n.tb.Helper()
+	_ = n.cmd.Process.Kill()
+	meanwhile()
+	if !n.waitForExit() {
+		n.tb.Fatalf("%s did not exit after SIGKILL", n.Addr)
+	}
 }
 
 // Run runs a caddy subcommand, such as stop, against the node's admin endpoint.

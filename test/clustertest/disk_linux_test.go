@@ -1,0 +1,229 @@
+package clustertest
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/realdisk"
+)
+
+// startOnDisk starts a single node whose data directory is a file system of its own.
+func startOnDisk(t *testing.T, options string) (*Node, *realdisk.Disk) {
+	t.Helper()
+	n := New(t, Config{Size: 1, Options: options}).Nodes[0]
+	disk := realdisk.Mount(t, n.DataDir())
+	n.Start()
+	n.wantLogged("serving initial configuration")
+	return n, disk
+}
+
+// awaitToken repeats a request until the reply has the same letter, and returns its token.
+func (n *Node) awaitToken(request string) (token uint64) {
+	n.tb.Helper()
+	Eventually(n.tb, func() error {
+		if !n.Running() {
+			n.tb.Fatalf("%s has exited", n.Addr)
+		}
+		reply, err := n.ask(Timeout, request)
+		if _, bad := fmt.Sscanf(reply, request[:1]+" %d", &token); bad != nil {
+			return fmt.Errorf("%s: got %q and the error %v", request, reply, err)
+		}
+		return nil
+	})
+	return token
+}
+
+// send sends requests on a connection that stays open until the test ends.
+func (n *Node) send(requests string) net.Conn {
+	n.tb.Helper()
+	conn, err := n.dial(n.Addr)
+	if err == nil {
+		n.tb.Cleanup(func() { _ = conn.Close() })
+		_, err = fmt.Fprintln(conn, requests)
+	}
+	if err != nil {
+		n.tb.Fatal(err)
+	}
+	return conn
+}
+
+func TestProcessFrozenDiskIsReported(t *testing.T) {
+	for _, journal := range effort.Of([]string{"on"}, []string{"on", "fsync"}) {
+		t.Run(journal, func(t *testing.T) {
+			t.Parallel()
+			n, disk := startOnDisk(t, "failure_timeout 2s\njournal "+journal)
+			token := n.awaitToken("A 600 try held")
+			thaw := disk.Freeze()
+			for i := range 8 { // They reach every event loop.
+				n.send(fmt.Sprint("A 600 try blocked/", i))
+			}
+			wantPong := func() {
+				if reply, err := n.ask(Timeout, "P"); reply != "P\n" {
+					t.Fatalf("got %q and the error %v, want P", reply, err)
+				}
+			}
+			wantPong()
+			n.wantLogged(`"event":"disk-stalled"`)
+			wantPong()
+			n.wantStatus("disk")
+			Eventually(t, func() error { return containsAll(n.metrics(), "caddy_lock_disk_stalled 1") })
+
+			thaw()
+			Eventually(t, func() error { return containsAll(n.metrics(), "caddy_lock_disk_stalled 0") })
+			after := n.awaitToken("A 600 try after")
+			n.Kill()
+			n.Start()
+			if n.awaitToken("Q held") != token || n.awaitToken("Q after") != after {
+				t.Error("a lock from before or after the freeze is lost")
+			}
+		})
+	}
+}
+
+func TestProcessStopOnFrozenDiskKeepsItsTimeout(t *testing.T) {
+	const shutdownTimeout, slack = time.Second, 3 * time.Second
+	for _, journal := range effort.Of([]string{"off"}, []string{"off", "on", "fsync"}) {
+		t.Run(journal, func(t *testing.T) {
+			t.Parallel()
+			n, disk := startOnDisk(t, fmt.Sprintf("journal %s\nshutdown_timeout %s", journal, shutdownTimeout))
+			n.awaitToken("A 600 try held")
+			disk.Freeze()
+			n.send("A 600 try blocked")
+			began := time.Now()
+			n.Signal(syscall.SIGTERM)
+			Eventually(t, n.checkEnded)
+			if took := time.Since(began); took > shutdownTimeout+slack {
+				t.Errorf("the stop took %s, want %s", took, shutdownTimeout)
+			}
+		})
+	}
+}
+
+// checkEnded returns an error if the process still runs its own code. The kernel keeps a process
+// after its exit while one of its threads is blocked in a write.
+func (n *Node) checkEnded() error {
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.Pid()))
+	for _, path := range threads {
+		if stat, _ := os.ReadFile(path); len(stat) > 0 && !deadOrBlocked.Match(stat) {
+			return fmt.Errorf("%s has not stopped: %.40s", n.Addr, stat)
+		}
+	}
+	return err
+}
+
+var deadOrBlocked = regexp.MustCompile(`\) [DXZ] `)
+
+func TestProcessReleasedLockDoesNotReturnFromReadOnlyDisk(t *testing.T) {
+	for _, journal := range effort.Of([]string{"on"}, []string{"on", "fsync"}) {
+		t.Run(journal, func(t *testing.T) {
+			t.Parallel()
+			n, disk := startOnDisk(t, "failure_timeout 2s\njournal "+journal)
+			old := n.awaitToken("A 600 try key")
+			disk.TurnReadOnly()
+			// The node may refuse or delay both requests.
+			conn := n.send(fmt.Sprintf("R %d key\nA 600 1 key", old))
+			_ = conn.SetDeadline(time.Now().Add(effort.Of(2*time.Second, 15*time.Second)))
+			var newer uint64
+			for replies, count := bufio.NewScanner(conn), 0; count < 2 && replies.Scan(); count++ {
+				t.Log(replies.Text())
+				_, _ = fmt.Sscanf(replies.Text(), "A %d", &newer)
+			}
+			n.Kill()
+			disk.Reboot()
+			n.Start()
+			n.awaitReady()
+			if reply, err := n.ask(Timeout, fmt.Sprintf("K %d 600 key", old)); err != nil || newer != 0 && reply[0] == 'K' {
+				t.Errorf("renewing the released lock after the grant of %d: got %q and the error %v", newer, reply, err)
+			}
+		})
+	}
+}
+
+// nobody is the ID of a user without rights.
+const nobody = 65534
+
+func TestProcessDataOfRootStopsTheStart(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("running a node as another user needs root")
+	}
+	type setup struct {
+		journal string
+		killed  bool
+		// ownsDirs reports whether the user owns the directories, as after an earlier run of its own.
+		ownsDirs bool
+	}
+	quick := []setup{{"on", true, true}}
+	for _, s := range effort.Of(quick, append(quick, setup{"on", true, false}, setup{"on", false, true}, setup{"fsync", true, true}, setup{"off", false, true}, setup{"off", false, false})) {
+		t.Run(fmt.Sprintf("%+v", s), func(t *testing.T) {
+			t.Parallel()
+			n := Start(t, Config{Size: 1, Options: "journal " + s.journal}).Nodes[0]
+			token := n.awaitToken("A 600 try held")
+			if s.killed {
+				n.Kill()
+			} else {
+				n.Stop()
+			}
+			data := filepath.Join(n.DataDir(), "lock")
+			n.giveToNobody(func(path string, isDir bool) bool { return !strings.HasPrefix(path, data) || isDir && s.ownsDirs })
+			logged := len(n.Log())
+			n.startAsNobody()
+			Eventually(t, func() error {
+				if reply, _ := n.ask(time.Second, "Q held"); strings.HasPrefix(reply, "Q ") {
+					t.Fatalf("the node serves without its data: %s", reply)
+				}
+				if n.Running() {
+					return errors.New("the node runs without its data")
+				}
+				return nil
+			})
+			if err := containsAll(n.Log()[logged:], data, "root"); err != nil || n.cmd.ProcessState.Success() {
+				t.Errorf("got %s, want an error that names the file and its owner: %v", n.cmd.ProcessState, err)
+			}
+
+			n.giveToNobody(func(string, bool) bool { return true })
+			n.startAsNobody()
+			if got := n.awaitToken("Q held"); got != token {
+				t.Errorf("after the repair, got the token %d, want %d", got, token)
+			}
+		})
+	}
+}
+
+// giveToNobody changes the owner of the chosen files in the node's home directory.
+func (n *Node) giveToNobody(chosen func(path string, isDir bool) bool) {
+	n.tb.Helper()
+	if err := filepath.WalkDir(n.dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !chosen(path, entry.IsDir()) {
+			return err
+		}
+		return os.Lchown(path, nobody, nobody)
+	}); err != nil {
+		n.tb.Fatal(err)
+	}
+}
+
+func (n *Node) startAsNobody() {
+	n.tb.Helper()
+	n.start(func(cmd *exec.Cmd) {
+		// Only root may enter the directory of a test binary.
+		program, err := os.Open(cmd.Path)
+		if err != nil {
+			n.tb.Fatal(err)
+		}
+		n.tb.Cleanup(func() { _ = program.Close() })
+		cmd.Path, cmd.ExtraFiles, cmd.Dir = "/proc/self/fd/3", []*os.File{program}, n.dir
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	})
+}
