@@ -29,6 +29,7 @@ func init() {
 //	GET    /lock/events        lock activity, as server-sent events
 //	DELETE /lock/keys/{key}    force-releases a lock (active node only)
 //	POST   /lock/handoff       makes another node active (active node only)
+//	POST   /lock/drain         like a handoff, but a standby accepts it too
 //	POST   /lock/recover       goes on without the lost majority of a quorum
 //
 // A handoff takes two optional parameters, in the query or in a JSON body. `to` is the host:port of
@@ -84,6 +85,7 @@ func (*Admin) Provision(ctx caddy.Context) error {
 func (a *Admin) Routes() []caddy.AdminRoute {
 	return []caddy.AdminRoute{
 		{Pattern: "/lock/handoff", Handler: caddy.AdminHandlerFunc(a.handoff)},
+		{Pattern: "/lock/drain", Handler: caddy.AdminHandlerFunc(a.drain)},
 		{Pattern: "/lock/recover", Handler: caddy.AdminHandlerFunc(a.recoverQuorum)},
 		{Pattern: "/lock/", Handler: caddy.AdminHandlerFunc(a.serveAPI)},
 	}

@@ -37,6 +37,10 @@ func (f *fakeNode) Handoff(_ context.Context, h replication.HandoffRequest) (str
 	return "lock-b:7301", nil
 }
 
+func (*fakeNode) Drain(context.Context, replication.HandoffRequest) (string, error) {
+	return "", errors.ErrUnsupported
+}
+
 func (f *fakeNode) RecoverQuorum(r replication.RecoveryRequest) (replication.Recovery, error) {
 	f.recoveries = append(f.recoveries, r)
 	return f.recovery, f.err

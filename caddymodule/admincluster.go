@@ -8,10 +8,11 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// adminNode is the part of a node that the routes for a handoff and a recovery use.
+// adminNode is the part of a node that the routes for a handoff, a drain and a recovery use.
 type adminNode interface {
 	Options() replication.Options
 	Handoff(ctx context.Context, h replication.HandoffRequest) (to string, err error)
+	Drain(ctx context.Context, h replication.HandoffRequest) (active string, err error)
 	RecoverQuorum(r replication.RecoveryRequest) (replication.Recovery, error)
 }
 

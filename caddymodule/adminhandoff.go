@@ -1,6 +1,7 @@
 package caddymodule
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,15 @@ const (
 )
 
 func (a *Admin) handoff(w http.ResponseWriter, r *http.Request) error {
+	return a.moveRole(w, r, adminNode.Handoff)
+}
+
+func (a *Admin) drain(w http.ResponseWriter, r *http.Request) error {
+	return a.moveRole(w, r, adminNode.Drain)
+}
+
+// moveRole serves a handoff or a drain, which have the same parameters and responses.
+func (a *Admin) moveRole(w http.ResponseWriter, r *http.Request, move func(adminNode, context.Context, replication.HandoffRequest) (string, error)) error {
 	if err := requirePost(w, r); err != nil {
 		return err
 	}
@@ -34,7 +44,7 @@ func (a *Admin) handoff(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	request.By = by
-	active, err := node.Handoff(r.Context(), request)
+	active, err := move(node, r.Context(), request)
 	switch {
 	case errors.Is(err, replication.ErrNotActive), errors.Is(err, replication.ErrNoSuccessor),
 		errors.Is(err, replication.ErrUnderWay), errors.Is(err, replication.ErrHandoffFailed):

@@ -84,6 +84,7 @@ func TestRemoteAdminEnforcesOperatorRights(t *testing.T) {
 		{byBen, "POST", "/lock/handoff", 403, "no operator has"},
 		{byChief, "POST", "/lock/handoff", 409, "this one has no peers"},
 		{byAnna, "POST", "/lock/recover?dry_run=true", 403, "may not recover the quorum; add 'allow handoff'"},
+		{byAnna, "POST", "/lock/drain", 403, "add 'allow handoff'"},
 		{byBen, "POST", "/lock/recover", 403, "no operator has"},
 		{byChief, "POST", "/lock/recover", 409, "cannot recover the quorum"},
 		{byAnna, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%d", own), 200, "mine/x"},

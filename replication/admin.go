@@ -35,6 +35,17 @@ func (n *Node) Handoff(ctx context.Context, h HandoffRequest) (to string, err er
 // [ErrNoSuccessor] or [ErrUnderWay].
 func (n *Node) RequestHandoff(h HandoffRequest) error { return n.engine().RequestHandoff(h.To, h.Keep) }
 
+// Drain keeps the active role from this node for h.Keep, and returns the address of the active node.
+// Unless this node is a standby, it is like Handoff. The node still takes over in a failover, or if
+// no other node can, and then hands the role on.
+func (n *Node) Drain(ctx context.Context, h HandoffRequest) (active string, err error) {
+	if active = n.engine().DrainStandby(h.Keep); active == "" {
+		return n.Handoff(ctx, h)
+	}
+	n.trail.RecordHandoff(h.By, h.To, active, h.Keep, nil)
+	return active, nil
+}
+
 // ForceRelease releases the lock with the given token and returns it. Other holders of the key keep
 // their locks. Its errors match [ErrNotActive], [ErrNotHeld] or [ErrTaken].
 //

@@ -28,6 +28,7 @@ type engine interface {
 
 	RequestHandoff(to string, keep time.Duration) error
 	AwaitHandoff(ctx context.Context) (active string, err error)
+	DrainStandby(keep time.Duration) (active string)
 	NotActiveError() error
 
 	BeginStop()

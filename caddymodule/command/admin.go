@@ -171,6 +171,8 @@ var httpErrorPattern = regexp.MustCompile(`(?s)^caddy responded with error: HTTP
 // not change.
 const noSuchPath = "there is nothing at this path"
 
+var errEarlierRelease = errors.New("runs an earlier release without this command; restart it with this release")
+
 // explain converts a failed request's error to a message with an exit code.
 func (a *adminClient) explain(err error) error {
 	parts := httpErrorPattern.FindStringSubmatch(err.Error())
@@ -204,7 +206,7 @@ func (a *adminClient) explain(err error) error {
 			return cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s does not include the lock plugin", a.address)
 		}
 		if strings.HasPrefix(body.Error, noSuchPath) {
-			return cli.ExitErrorf(cli.ExitOther, "caddy at %s runs an earlier release without this command; restart it with this release", a.address)
+			return cli.ExitErrorf(cli.ExitOther, "caddy at %s %w", a.address, errEarlierRelease)
 		}
 		code = cli.ExitNotHeld
 	}

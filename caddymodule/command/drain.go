@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,7 +22,12 @@ const (
 
 const drainHelp = `Prepares a node for being stopped, and returns once it is a standby. An active node
 waits for a standby to be in sync and then hands off, as with "caddy lock handoff".
+In a quorum, it first waits until the other voters in sync are a majority.
 A single node is always ready, because it restores its locks at the next start.
+
+For the time of --for, the node takes the active role only in a failover or if no
+other node can, and then hands it on. That outlasts a restart of any one node.
+Without --for, an earlier and longer drain stays. --for 1ms ends a drain.
 
 A node also hands off when it is stopped, but then it waits only briefly for a
 standby that is catching up. Use drain in rolling restarts and container stop hooks.
@@ -38,13 +44,15 @@ func newDrain(sys *cli.System) *cobra.Command {
 	flags := cmd.Flags()
 	flags.Var(&cli.DurationValue{Value: &d.holdOff, Minimum: time.Millisecond}, "for", "how long to suspend failback to this node")
 	flags.Var(&cli.DurationValue{Value: &d.wait}, "wait", "how long to wait for a standby that can take over")
-	d.admin = addAdminFlags(cmd, sys)
+	d.admin, d.hasFor = addAdminFlags(cmd, sys), func() bool { return flags.Changed("for") }
 	return cmd
 }
 
 type drain struct {
 	handoff
 	wait time.Duration
+	// hasFor reports whether the operator has given --for.
+	hasFor func() bool
 }
 
 func (d *drain) run(ctx context.Context, args []string) error {
@@ -74,14 +82,28 @@ func (d *drain) try(ctx context.Context) (message string, err error) {
 	if state.Node == "" {
 		return "this node has no peers; it restores its locks at the next start", nil
 	}
-	active := state.Active
+	if err := checkMajorityWithout(&state); err != nil {
+		return "", err
+	}
+	for _, p := range state.Peers {
+		if p.This && !d.hasFor() {
+			d.holdOff = max(d.holdOff, time.Duration(p.HeldOff).Truncate(time.Second))
+		}
+	}
+	var active string
 	switch {
 	case state.Role == "starting":
 		return "", cli.ExitErrorf(cli.ExitRefused, "%s has not joined the cluster yet; see '%s status'", state.Node, d.sys.Name)
-	case state.Role != "standby" || active == "":
-		if active, err = d.request(ctx); err != nil {
-			return "", err
+	case state.Role != "standby" || state.Active == "":
+		active, err = d.request(ctx, "/lock/handoff")
+	default:
+		// An upgrade drains the running release with the new binary.
+		if active, err = d.request(ctx, "/lock/drain"); errors.Is(err, errEarlierRelease) && !d.hasFor() {
+			active, err = state.Active, nil
 		}
+	}
+	if err != nil {
+		return "", err
 	}
 	return printable(active) + " is active", nil
 }

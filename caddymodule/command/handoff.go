@@ -54,15 +54,15 @@ func (h *handoff) run(ctx context.Context, args []string) error {
 		}
 		h.to = to
 	}
-	active, err := h.request(ctx)
+	active, err := h.request(ctx, "/lock/handoff")
 	if err != nil {
 		return err
 	}
 	return h.sys.Print(printable(active) + " is active now\n")
 }
 
-// request performs the handoff and returns the address of the new active node.
-func (h *handoff) request(ctx context.Context) (active string, err error) {
+// request posts to the route for a handoff or a drain, and returns the address of the active node.
+func (h *handoff) request(ctx context.Context, path string) (active string, err error) {
 	query := make(url.Values)
 	if h.to != "" {
 		query.Set("to", h.to)
@@ -73,7 +73,7 @@ func (h *handoff) request(ctx context.Context) (active string, err error) {
 	var answer struct {
 		Active string `json:"active"`
 	}
-	if err := h.admin.do(ctx, http.MethodPost, "/lock/handoff", query, &answer); err != nil {
+	if err := h.admin.do(ctx, http.MethodPost, path, query, &answer); err != nil {
 		return "", err
 	}
 	if answer.Active == "" {

@@ -34,6 +34,18 @@ func (c *Controller) RequestHandoff(to string, keep time.Duration) error {
 	return request.Err
 }
 
+// DrainStandby keeps the active role from this node for keep, and returns the active node. It does
+// nothing and returns "" unless this node follows one.
+func (c *Controller) DrainStandby(keep time.Duration) (active string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.machine != nil && c.machine.Following() != "" {
+		active = c.machine.Following()
+		c.step(role.Drained{For: keep})
+	}
+	return active
+}
+
 // AwaitHandoff waits for the result of a handoff, and returns the new active node.
 func (c *Controller) AwaitHandoff(ctx context.Context) (active string, err error) {
 	c.mu.Lock()

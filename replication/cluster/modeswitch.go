@@ -3,11 +3,13 @@ package cluster
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/service"
 )
 
@@ -55,7 +57,9 @@ type Switch struct {
 	OwesGrants bool
 	// EndedQuorum is the ID of the quorum that the node leaves, or 0 if it belonged to none.
 	EndedQuorum uint64
-	Moves       RoleTransitions
+	// HeldOff is the rest of the node's own hold-off.
+	HeldOff time.Duration
+	Moves   RoleTransitions
 }
 
 // notReadyForQuorum returns the peers that are not known to be configured for it.
@@ -97,6 +101,7 @@ func (c *Controller) Detach() (s Switch, ok bool) {
 	}
 	c.Receiver.Cancel()
 	s = Switch{Position: c.position(), Generation: max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()), Moves: c.transitions.counts}
+	s.HeldOff = c.machine.PeerInfo(c.config.Advertise).HeldOff
 	c.Env.Log().Info("all nodes are configured for replication quorum: switching to it", zap.String("event", "quorum-entered"))
 	c.machine = nil
 	c.alarm.Stop()
@@ -116,7 +121,9 @@ func (c *Controller) Attach(cfg config.Cluster, s Switch) {
 	c.Sender.Configure(cfg.Peers)
 	c.Receiver.Reset(s.Position)
 	c.setService(service.Status{Mode: service.Buffering})
-	c.startMachine(s.Generation)
+	if c.startMachine(s.Generation); s.HeldOff > 0 {
+		c.step(role.Drained{For: s.HeldOff})
+	}
 }
 
 // describeMode returns the mode in force, and why that is not the configured one.

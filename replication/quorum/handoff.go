@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -27,8 +26,7 @@ type handoffs struct {
 	current *handoff
 	// notBefore delays the next failback after a failed handoff.
 	notBefore lockcore.Instant
-	// heldOff says until when an operator keeps the role from failing back to a node.
-	heldOff map[string]lockcore.Instant
+	holdOffs  role.HoldOffs
 }
 
 // handoff freezes the tables, waits until all replies have left, and then transfers the leadership.
@@ -38,6 +36,9 @@ type handoff struct {
 	// from is the leadership that ends. transferred reports whether Raft was asked to transfer it.
 	from        *leadership
 	transferred bool
+	// chosen is the result of [role.Chooses]. heldOffBefore is the end of this node's earlier hold-off.
+	chosen        bool
+	heldOffBefore lockcore.Instant
 }
 
 func (h *handoffs) transferring() bool { return h.current != nil && h.current.transferred }
@@ -95,8 +96,9 @@ func (e *Engine) dueSuccessor() *roster.Peer {
 			return p
 		}
 		delay := p.Crashes.FailbackDelay(e.Now, e.Env.Options().FailbackDelay)
-		if e.Priority(p.Addr) < e.Priority(e.Config.Advertise) && e.obstacle(p) == "" && e.Now.Since(p.SyncedSince) >= delay &&
-			max(e.handoffs.notBefore, e.handoffs.heldOff[p.Addr]) <= e.Now && slices.Equal(p.Heartbeat.Peers, e.Config.Peers) {
+		precedes := !e.heldOff(p.Addr) && (e.Priority(p.Addr) < e.Priority(e.Config.Advertise) || e.heldOff(e.Config.Advertise))
+		if precedes && e.obstacle(p) == "" && e.Now.Since(p.SyncedSince) >= delay && e.handoffs.notBefore <= e.Now &&
+			slices.Equal(p.Heartbeat.Peers, e.Config.Peers) {
 			return p
 		}
 	}
@@ -106,7 +108,7 @@ func (e *Engine) dueSuccessor() *roster.Peer {
 // successor returns the best peer that can take over, or nil. It prefers one that is not held off.
 func (e *Engine) successor() (best *roster.Peer) {
 	for _, p := range e.Listed() {
-		if e.obstacle(p) == "" && (best == nil || e.handoffs.heldOff[best.Addr] > e.Now && e.handoffs.heldOff[p.Addr] <= e.Now) {
+		if e.obstacle(p) == "" && (best == nil || e.heldOff(best.Addr) && !e.heldOff(p.Addr)) {
 			best = p
 		}
 	}
@@ -135,7 +137,7 @@ func (e *Engine) beginHandoff(to *roster.Peer) {
 	if e.stopping {
 		limit = min(limit, maxStopHandoff)
 	}
-	e.handoffs.current = &handoff{to: to, began: e.Now, deadline: e.Now.Add(limit), from: e.lead}
+	e.handoffs.current = &handoff{to: to, began: e.Now, deadline: e.Now.Add(limit), from: e.lead, heldOffBefore: e.handoffs.holdOffs.Until(e.Config.Advertise)}
 	e.Env.Log().Info("handing off", zap.String("event", "handoff-started"), zap.String("peer", to.Addr))
 	e.evaluateService() // The tables must be frozen before they count as drained.
 	e.unsettled = true
@@ -147,34 +149,29 @@ func (e *Engine) failHandoff() {
 	e.view.moves.FailedHandoffs++
 	if e.lead != nil {
 		e.raft.TransferLeader(e.Log.Identity().Node) // This cancels the transfer.
-		delete(e.handoffs.heldOff, e.Config.Advertise)
+		e.holdOff(h.heldOffBefore.Until(e.Now))
 		e.Env.Log().Warn("handoff failed: this node stays active", zap.String("event", "handoff-failed"), zap.String("peer", h.to.Addr))
 	}
 }
 
-// holdOffs returns the remaining hold-offs for the active node's heartbeat.
-func (e *Engine) holdOffs() map[string]time.Duration {
-	maps.DeleteFunc(e.handoffs.heldOff, func(_ string, until lockcore.Instant) bool { return until <= e.Now })
-	remaining := make(map[string]time.Duration)
-	for addr, until := range e.handoffs.heldOff {
-		remaining[addr] = until.Until(e.Now)
-	}
-	return remaining
+func (e *Engine) heldOff(addr string) bool { return e.handoffs.holdOffs.Until(addr) > e.Now }
+
+// holdOff replaces this node's hold-off, and announces it at once.
+func (e *Engine) holdOff(d time.Duration) {
+	e.handoffs.holdOffs.Set(e.Config.Advertise, e.Now, d)
+	e.view.nextHeartbeat = e.Now
 }
 
-// adoptHoldOffs takes the active node's hold-offs, so that they outlive its leadership.
-func (e *Engine) adoptHoldOffs(h *role.Heartbeat) {
-	clear(e.handoffs.heldOff)
-	for addr, remaining := range h.HeldOff {
-		e.holdOff(addr, remaining)
-	}
-}
-
-func (e *Engine) holdOff(addr string, d time.Duration) {
-	if e.handoffs.heldOff == nil {
-		e.handoffs.heldOff = make(map[string]lockcore.Instant)
-	}
-	e.handoffs.heldOff[addr] = e.Now.Add(d)
+// DrainStandby keeps the active role from this node for keep, and returns the active node. It does
+// nothing and returns "" unless this node follows one.
+func (e *Engine) DrainStandby(keep time.Duration) (active string) {
+	e.handleChange(func() {
+		if e.lead == nil && e.view.active != "" {
+			active = e.view.active
+			e.holdOff(keep)
+		}
+	})
+	return active
 }
 
 // RequestHandoff begins a handoff to the given node, or to the best standby if to is empty. This
@@ -190,8 +187,10 @@ func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
 			err = e.notActiveError()
 		default:
 			if successor, err = e.chooseSuccessor(to); err == nil {
-				e.holdOff(e.Config.Advertise, keep)
 				e.beginHandoff(successor)
+				if e.handoffs.current.chosen = role.Chooses(to, keep); keep > 0 {
+					e.holdOff(keep)
+				}
 			}
 		}
 	})

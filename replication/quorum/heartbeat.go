@@ -61,7 +61,7 @@ func (e *Engine) sendHeartbeats() {
 func (e *Engine) sendHeartbeat(p *roster.Peer, answers uint64) {
 	h := &role.Heartbeat{
 		Role: e.view.role, Peers: e.Config.Peers, Timeout: e.Timeout(), Stopping: e.stopping,
-		SecretMark: e.Agreement.SecretMark(p.Addr), Answers: answers,
+		SecretMark: e.Agreement.SecretMark(p.Addr), Answers: answers, HeldOff: e.handoffs.holdOffs.Announce(e.Now, e.lead != nil),
 	}
 	if e.Log.Formed() {
 		h.Generation, h.Seen = e.view.generation, e.view.generation
@@ -72,7 +72,10 @@ func (e *Engine) sendHeartbeat(p *roster.Peer, answers uint64) {
 		h.Active = e.Config.Advertise
 	}
 	if e.lead != nil {
-		h.Waiting, h.HeldOff = new(e.Ledger.Waiters.Used()), e.holdOffs()
+		h.Waiting = new(e.Ledger.Waiters.Used())
+	}
+	if current := e.handoffs.current; current != nil && current.chosen {
+		h.Chosen = current.to.Addr
 	}
 	msg := &message{Raft: e.OwnStatus()}
 	msg.Raft.Term, msg.Raft.Leader, msg.Raft.Memory = e.term, e.soft.Lead, e.Ledger.Memory.CopyLimit()
@@ -101,7 +104,5 @@ func (e *Engine) receiveControl(p *roster.Peer, msg *message) {
 		e.view.endedQuorum = own
 	}
 	e.Agreement.Heard(&p.Link.Agreement, h.SecretMark, msg.Settings)
-	if p.Addr == e.view.active && p.ClaimsActive() {
-		e.adoptHoldOffs(h)
-	}
+	e.handoffs.holdOffs.Hear(p.Addr, h, e.Now, p.Addr == e.view.active && p.ClaimsActive())
 }

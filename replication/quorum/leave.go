@@ -124,6 +124,7 @@ func (e *Engine) Detach() (s cluster.Switch, ok bool) {
 	e.Sender.SkipTo(e.batcher.Round())
 	state := e.Log.State()
 	s.Generation, s.Moves, s.Position = max(state.Generation, e.view.generation)+1, e.view.moves, state.Origin
+	s.HeldOff = e.handoffs.holdOffs.Left(e.Config.Advertise, e.Env.Now())
 	if s.EndedQuorum = e.Log.Identity().Cluster; formed {
 		s.Position = oplog.Position{Generation: state.Generation, Index: state.Decisions}
 		e.Env.Log().Warn("left the quorum: a partition can give a key two holders again", zap.String("event", "quorum-left"),

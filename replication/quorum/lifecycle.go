@@ -33,6 +33,9 @@ func (e *Engine) Begin(cfg config.Cluster, from cluster.Switch) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.Config, e.view.moves = cfg, from.Moves
+	if from.HeldOff > 0 {
+		e.handoffs.holdOffs.Set(cfg.Advertise, e.Env.Now(), from.HeldOff)
+	}
 	e.Log.Reset(e.newIdentity(), raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position})
 }
 
@@ -40,7 +43,7 @@ func (e *Engine) Begin(cfg config.Cluster, from cluster.Switch) {
 func (e *Engine) Start(cfg config.Cluster) {
 	e.mu.Lock()
 	e.Configure(cfg)
-	e.running = true
+	e.running, e.handoffs.holdOffs.Self = true, e.Config.Advertise
 	e.Now, e.lastTick, e.lastWall = e.Env.Now(), e.Env.Now(), e.Env.Wall()
 	e.view.since, e.view.leaderlessSince = e.lastWall, e.Now
 	e.committedRound = e.Sender.IndexBase()
@@ -59,6 +62,7 @@ func (e *Engine) Start(cfg config.Cluster) {
 func (e *Engine) Reconfigure(cfg config.Cluster) {
 	e.handleChange(func() {
 		e.Configure(cfg)
+		e.handoffs.holdOffs.Self = e.Config.Advertise
 		e.Agreement.Configure(cfg)
 		e.configureTransport()
 		e.view.nextHeartbeat, e.nextRaftTick = e.Now, min(e.nextRaftTick, e.Now.Add(e.Timeout()/ticksPerTimeout))

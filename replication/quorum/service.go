@@ -121,7 +121,6 @@ func (e *Engine) becomeActive() {
 		v.moves.Failovers.Add(e.Now.Since(v.predecessor.Heard))
 	}
 	v.active, v.predecessor, v.handedAt = e.Config.Advertise, nil, 0
-	delete(e.handoffs.heldOff, v.active)
 	generation := e.Shards.Tokens.Generation()
 	e.Clients.AnnounceActive(v.active, generation)
 	e.Env.Log().Info("this node is active", zap.String("event", "became-active"), zap.String("node", v.active), zap.Uint64("generation", generation))

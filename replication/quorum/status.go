@@ -80,7 +80,7 @@ func (e *Engine) quorumStatus() *cluster.QuorumStatus {
 }
 
 func (e *Engine) peerStatus(addr string) cluster.Peer {
-	s := cluster.Peer{Address: addr, This: addr == e.Config.Advertise, HeldOff: e.handoffs.heldOff[addr].Until(e.Now)}
+	s := cluster.Peer{Address: addr, This: addr == e.Config.Advertise, HeldOff: e.handoffs.holdOffs.Left(addr, e.Now)}
 	p, status := e.PeerAt(addr), e.OwnStatus()
 	switch {
 	case p == nil:

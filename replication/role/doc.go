@@ -17,7 +17,7 @@
 //     followers.
 //   - A rival is a second active node, usually after a partition.
 //   - A generation numbers a period in which one node is active, like a term in Raft.
-//   - A hold-off is the time after an operator's handoff in which the role does not fail back.
+//   - A hold-off is the time for which an operator keeps the active role from a node.
 //
 // # Roles
 //

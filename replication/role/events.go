@@ -49,6 +49,8 @@ type (
 	}
 	// SelfChecked says whether clients can reach this node.
 	SelfChecked struct{ Reachable bool }
+	// Drained replaces this node's hold-off.
+	Drained struct{ For time.Duration }
 	// HandoffRequested passes the active role to a standby in sync, or to the best one if To is
 	// empty. This node does not take the role back for Keep. Pass a pointer: Step sets Err if the
 	// handoff cannot begin.
@@ -174,5 +176,7 @@ func (e SelfChecked) apply(m *Machine) {
 		}
 	}
 }
+
+func (e Drained) apply(m *Machine) { m.holdOffs.Set(m.cfg.Self, m.at.Now, e.For) }
 
 func (e *HandoffRequested) apply(m *Machine) { e.Err = m.requestHandoff(e.To, e.Keep) }

@@ -1,6 +1,7 @@
 package role
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -16,6 +17,9 @@ import (
 type handoff struct {
 	to string
 	id uint64
+	// keep is the hold-off that an operator has asked for. chosen is the result of [Chooses].
+	keep   time.Duration
+	chosen bool
 	// deadline is when the handoff fails, or when the fenced node stops waiting.
 	deadline lockcore.Instant
 	// notBefore is the earliest start of the next automatic handoff.
@@ -46,17 +50,18 @@ func (m *Machine) requestHandoff(to string, keep time.Duration) error {
 		return ErrNoSuccessor
 	}
 	m.beginHandoff(best, m.cfg.FailureTimeout, keep)
+	m.handoff.chosen = Chooses(to, keep)
 	return nil
 }
 
 // beginHandoff is step 1.
 func (m *Machine) beginHandoff(to string, within time.Duration, keep time.Duration) {
 	m.round++
-	m.handoff = handoff{to: to, id: m.round, deadline: m.after(within)}
+	m.handoff = handoff{to: to, id: m.round, keep: keep, deadline: m.after(within)}
 	m.role = HandingOff
 	m.note(false, "handoff-started", "handing off", to)
 	m.emit(Output{Kind: Freeze})
-	m.send(to, Message{Offer: &Offer{ID: m.handoff.id, Generation: m.generation, Keep: keep}})
+	m.send(to, Message{Offer: &Offer{ID: m.handoff.id, Generation: m.generation, Keep: cmp.Or(keep, m.holdOffs.Left(m.cfg.Self, m.at.Now))}})
 }
 
 // evaluateHandingOff abandons a handoff that cannot succeed. Before TakeOver is sent, the node can
@@ -81,6 +86,9 @@ func (m *Machine) evaluateHandingOff() {
 func (m *Machine) receiveReady(p *peer, id uint64) {
 	if m.role != HandingOff || p.addr != m.handoff.to || id != m.handoff.id {
 		return
+	}
+	if m.handoff.keep > 0 {
+		m.holdOffs.Set(m.cfg.Self, m.at.Now, m.handoff.keep)
 	}
 	m.send(p.addr, Message{TakeOver: id})
 	m.note(false, "handoff-done", "handed off", p.addr)
@@ -109,10 +117,7 @@ func (m *Machine) receiveOffer(p *peer, o *Offer) {
 		return
 	}
 	m.offered, m.ready = o, false
-	p.heldOffUntil = 0
-	if o.Keep > 0 {
-		p.heldOffUntil = m.after(o.Keep)
-	}
+	m.holdOffs.Set(p.addr, m.at.Now, o.Keep)
 }
 
 // answerOffer is step 2.

@@ -13,7 +13,8 @@ import (
 // changed.
 func (m *Machine) sendHeartbeats() {
 	h, interval := m.heartbeat(), m.heartbeatInterval()
-	summary := fmt.Sprint(h.Role, h.Generation, h.Active, h.Hears, h.Peers, h.Candidate, h.Stopping, h.Unreachable, h.Precedence, h.Timeout, interval)
+	summary := fmt.Sprint(h.Role, h.Generation, h.Active, h.Hears, h.Peers, h.Candidate, h.Stopping, h.Unreachable, h.Precedence, h.Timeout, interval,
+		m.holdOffs.Until(m.cfg.Self))
 	if summary == m.lastSent && m.at.Now < m.nextHeartbeat {
 		return
 	}
@@ -56,14 +57,9 @@ func (m *Machine) receiveHeartbeat(p *peer, h *Heartbeat) {
 	}
 	p.dead = false
 	p.last = h
-	if h.Role == Active {
-		p.heldOffUntil = 0 // The peer is active again, which ends its hold-off.
-	}
 	m.delisted = false
 	m.seen = max(m.seen, h.Generation, h.Seen)
-	if p.addr == m.following {
-		m.adoptHoldOffs(p)
-	}
+	m.holdOffs.Hear(p.addr, h, m.at.Now, p.addr == m.following)
 	if h.Answers != 0 && h.Answers == p.asked {
 		p.answered = h.Answers
 	}
@@ -118,10 +114,13 @@ func (m *Machine) heartbeat() *Heartbeat {
 	h := &Heartbeat{
 		Role: m.role, Generation: m.generation, Seen: m.seen, Active: m.following, Position: m.at.Copy,
 		Peers: m.cfg.Peers, Candidate: m.candidate(), Stopping: m.stopping, Unreachable: m.unreachable,
-		Precedence: m.at.Precedence,
+		Precedence: m.at.Precedence, HeldOff: m.holdOffs.Announce(m.at.Now, m.role.leads()),
 	}
 	if m.role.leads() {
-		h.Active, h.HeldOff = m.cfg.Self, m.holdOffs()
+		h.Active = m.cfg.Self
+	}
+	if m.role == HandingOff && m.handoff.chosen {
+		h.Chosen = m.handoff.to
 	}
 	if m.cfg.FailureTimeout < assumedTimeout {
 		h.Timeout = m.cfg.FailureTimeout

@@ -80,7 +80,8 @@ type Machine struct {
 	// outbidAt is when this node last bumped its generation because it was outdated.
 	outbidAt lockcore.Instant
 
-	handoff handoff
+	handoff  handoff
+	holdOffs HoldOffs
 	// offered is the pending offer from the active node. ready reports whether Ready was sent.
 	offered *Offer
 	ready   bool
@@ -90,7 +91,7 @@ type Machine struct {
 
 // New returns a machine that has not been started.
 func New(cfg Config) *Machine {
-	m := &Machine{role: Starting}
+	m := &Machine{role: Starting, holdOffs: HoldOffs{Self: cfg.Self}}
 	m.setConfig(cfg)
 	return m
 }

@@ -72,9 +72,10 @@ type Heartbeat struct {
 	Unreachable bool `json:"Unreachable,omitempty"`
 	// Precedence reports whether the sender ranks before all candidates that lack it.
 	Precedence bool `json:"Precedence,omitempty"`
-	// HeldOff is the remaining hold-off of each node that has one. The active node sends it, so
-	// that hold-offs survive a change of the active node.
+	// HeldOff has the remaining hold-offs that the sender announces. See [HoldOffs].
 	HeldOff map[string]time.Duration `json:"HeldOff,omitempty"`
+	// Chosen is the successor in a handoff that ends the successor's hold-off.
+	Chosen string `json:"Chosen,omitempty"`
 	// Waiting is the number of waiters on the active node. Standbys know only the resendable ones.
 	// The caller fills it in.
 	Waiting *int `json:"Waiting,omitempty"`

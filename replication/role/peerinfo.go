@@ -27,17 +27,14 @@ type PeerInfo struct {
 func (m *Machine) PeerInfo(addr string) PeerInfo {
 	if addr == m.cfg.Self {
 		return PeerInfo{
-			Role: m.role, Position: m.at.Copy, Heard: m.at.Now, HeldOff: m.selfHeldOff(), Trouble: selfCheckTrouble(m.unreachable),
+			Role: m.role, Position: m.at.Copy, Heard: m.at.Now, HeldOff: m.holdOffs.Left(addr, m.at.Now), Trouble: selfCheckTrouble(m.unreachable),
 		}
 	}
 	p := m.peer(addr)
 	if p == nil {
 		return PeerInfo{}
 	}
-	info := PeerInfo{Heard: p.silentSince}
-	if p.heldOffUntil > m.at.Now {
-		info.HeldOff = p.heldOffUntil.Until(m.at.Now)
-	}
+	info := PeerInfo{Heard: p.silentSince, HeldOff: m.holdOffs.Left(addr, m.at.Now)}
 	if p.last != nil {
 		info.Position = p.last.Position
 	}
@@ -54,15 +51,6 @@ func (m *Machine) PeerInfo(addr string) PeerInfo {
 func (m *Machine) Live(addr string) bool {
 	p := m.peer(addr)
 	return p != nil && m.live(p)
-}
-
-// selfHeldOff returns this node's remaining hold-off, as announced by the active node.
-func (m *Machine) selfHeldOff() time.Duration {
-	active := m.peer(m.following)
-	if active == nil || active.last == nil {
-		return 0
-	}
-	return max(0, active.last.HeldOff[m.cfg.Self]-m.at.Now.Since(active.silentSince))
 }
 
 func selfCheckTrouble(unreachable bool) string {

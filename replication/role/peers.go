@@ -31,8 +31,6 @@ type peer struct {
 	synced      bool
 	syncedSince lockcore.Instant
 	crashes     Crashes
-	// heldOffUntil is the end of the peer's hold-off.
-	heldOffUntil lockcore.Instant
 }
 
 func (m *Machine) peer(addr string) *peer {
@@ -198,7 +196,7 @@ func (m *Machine) peerDue(p *peer) lockcore.Instant {
 	}
 	if p.synced {
 		consider(p.syncedSince, m.failbackDelay(p))
-		consider(p.heldOffUntil, 0)
+		consider(m.holdOffs.Until(p.addr), 0)
 	}
 	return due
 }

@@ -8,7 +8,7 @@ import (
 // Successor returns the standby that a handoff would choose now, or "" if none is in sync. It
 // prefers standbys that clients can reach, then standbys that are not held off, then priority.
 func (m *Machine) Successor() string {
-	best := m.bestStandby(func(p *peer) bool { return !p.last.Unreachable && p.heldOffUntil <= m.at.Now })
+	best := m.bestStandby(func(p *peer) bool { return !p.last.Unreachable && !m.heldOff(p.addr) })
 	if best == "" {
 		best = m.bestStandby(func(p *peer) bool { return !p.last.Unreachable })
 	}
@@ -31,7 +31,7 @@ func (m *Machine) bestStandby(fits func(*peer) bool) string {
 
 // automaticSuccessor returns the standby to hand off to without an operator's request, or "". The
 // node hands off when it is stopping, is not on the list or cannot be reached by clients, and when
-// the failback delay of a standby of higher priority has passed.
+// the failback delay of a standby of higher priority has passed. A node that is held off ranks last.
 func (m *Machine) automaticSuccessor() string {
 	switch {
 	case m.handoff.notBefore > m.at.Now:
@@ -44,8 +44,8 @@ func (m *Machine) automaticSuccessor() string {
 	return m.bestStandby(func(p *peer) bool {
 		// A peer with a different list might hand the role straight back.
 		return slices.Equal(p.last.Peers, m.cfg.Peers) &&
-			!p.last.Unreachable && m.higherPriority(p.addr, m.cfg.Self) &&
-			p.syncedSince.Add(m.failbackDelay(p)) <= m.at.Now && p.heldOffUntil <= m.at.Now
+			!p.last.Unreachable && (m.higherPriority(p.addr, m.cfg.Self) || m.heldOff(m.cfg.Self)) &&
+			p.syncedSince.Add(m.failbackDelay(p)) <= m.at.Now && !m.heldOff(p.addr)
 	})
 }
 
@@ -54,25 +54,4 @@ func (m *Machine) failbackDelay(p *peer) time.Duration {
 	return p.crashes.FailbackDelay(m.at.Now, m.cfg.FailbackDelay)
 }
 
-// holdOffs returns the remaining hold-off of each peer that has one.
-func (m *Machine) holdOffs() map[string]time.Duration {
-	var all map[string]time.Duration
-	for _, p := range m.peers {
-		if p.heldOffUntil > m.at.Now {
-			if all == nil {
-				all = make(map[string]time.Duration)
-			}
-			all[p.addr] = p.heldOffUntil.Until(m.at.Now)
-		}
-	}
-	return all
-}
-
-// adoptHoldOffs copies the other peers' hold-offs from the active node's heartbeat.
-func (m *Machine) adoptHoldOffs(active *peer) {
-	for _, p := range m.peers {
-		if p != active {
-			p.heldOffUntil = m.after(active.last.HeldOff[p.addr])
-		}
-	}
-}
+func (m *Machine) heldOff(addr string) bool { return m.holdOffs.Until(addr) > m.at.Now }

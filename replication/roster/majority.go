@@ -100,11 +100,11 @@ func (r *Roster) Rank() (rank int, possible bool) {
 	leaderless := 1
 	for _, m := range r.Log.State().Members {
 		p := r.PeerWithID(m.Node)
-		if !m.Voter || !r.Present(p) || p.Status.Leader != 0 && p.Status.Cluster == r.Log.Identity().Cluster {
+		if !m.Voter || !r.Present(p) || p.Status.Failing || p.Status.Leader != 0 && p.Status.Cluster == r.Log.Identity().Cluster {
 			continue
 		}
 		leaderless++
-		if !p.Heartbeat.Stopping && !p.Status.Failing && cmp.Or(r.CompareLogs(p), r.comparePriority(p)) > 0 {
+		if !p.Heartbeat.Stopping && cmp.Or(r.CompareLogs(p), r.comparePriority(p)) > 0 {
 			rank++
 		}
 	}
