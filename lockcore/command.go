@@ -6,6 +6,12 @@ import "time"
 // table keeps it while an acquire waits for its reply, and returns it in effects.
 type Conn any
 
+// Mover is a [Conn] that knows whether its client is about to resend its acquires on another one.
+type Mover interface {
+	// Moving reports whether the waiters of the closed connection are awaited instead of skipped.
+	Moving() bool
+}
+
 // Owner identifies the client that made an acquire. It must not change after it is passed to a
 // table.
 type Owner struct {

@@ -19,6 +19,8 @@
 //     same waiter or holder, and the client can cancel it.
 //   - A waiter is an acquire in a key's queue. A resendable waiter that loses its last connection is
 //     disconnected. It keeps its place for a grace period, but is skipped until it is resent.
+//   - A disconnected waiter is awaited instead of skipped if maintenance has taken its connection. No
+//     later acquire passes it, so it can block its key for the grace period.
 //
 // # The life of a key
 //
@@ -29,8 +31,8 @@
 //	     release or expiry       release or expiry grants the key
 //	                             to the first connected waiter
 //
-// A shared acquire joins the holders if there is room and no connected waiter. Whenever a holder or
-// waiter leaves, connected waiters are granted in order until one has no room.
+// A shared acquire joins the holders if there is room and no connected or awaited waiter. Whenever a
+// holder or waiter leaves, connected waiters are granted in order until one has no room or is awaited.
 //
 // # Standby tables
 //
@@ -44,9 +46,10 @@
 //
 //  1. token-monotonic: successive grants of a key have growing tokens.
 //  2. one-holder: an exclusive holder is alone, and shared holders exceed none of their limits.
-//  3. fifo: connected waiters are granted in the order of their arrival.
+//  3. fifo: no acquire is granted before an earlier waiter that is connected or awaited.
 //  4. no-leak: an acquire has exactly one outcome: granted, timed out, cancelled, refused,
 //     redirected or abandoned. Unless it is granted, nothing stays held or queued for it. The table
 //     keeps only a fixed number of unused keys.
-//  5. no-stall: a key has no room for its first connected waiter, unless the table is due at once.
+//  5. no-stall: a key has no room for its first connected waiter, unless that is behind an awaited
+//     one or the table is due at once.
 package lockcore

@@ -126,8 +126,8 @@ type Effect struct {
 	// Age is how long the acquire was queued (Granted, TimedOut) or the key was held (Released,
 	// Expired, Identified).
 	Age time.Duration
-	// Waiters is the number of waiters (Queried), or of connected waiters before the next grant
-	// (Expired).
+	// Waiters is the number of waiters (Queried), or of connected and awaited ones before the next
+	// grant (Expired).
 	Waiters int
 	// Lost is the losing lock (Conflicted). Only its Key, Token, Owner, Tag and Limit are set.
 	Lost *Held

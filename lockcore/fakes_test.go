@@ -77,9 +77,12 @@ func (a *fakeAccount) check() {
 
 // testConn is a connection and its client.
 type testConn struct {
-	name  string
-	owner *Owner
+	name   string
+	owner  *Owner
+	moving bool
 }
+
+func (c *testConn) Moving() bool { return c.moving }
 
 // dial returns a connection of a client whose ID is also its identity. The client "" is unnamed.
 func dial(client, name string) *testConn {

@@ -81,7 +81,7 @@ func (t *Table) FollowQueue(now Instant, w *Waiting) error {
 	if waiting == nil {
 		waiting = t.restoreWaiter(now, l, w, endlessGrace)
 	}
-	waiting.lease, waiting.waitEnd = w.Lease, now.Add(w.Left)
+	waiting.lease, waiting.waitEnd, waiting.graceEnd = w.Lease, now.Add(w.Left), endlessGrace
 	t.setWaitDeadline(waiting)
 	return nil
 }
@@ -123,10 +123,24 @@ func (t *Table) Clear() {
 	*t = *NewTable(t.tokens, t.quota, limits)
 }
 
-// Promote prepares a standby's table for commands. Every waiter gets a grace period to reconnect.
+// Promote prepares a standby's table for commands. Every waiter gets a grace period to reconnect, and
+// is skipped meanwhile.
 func (t *Table) Promote(now Instant) {
 	for _, w := range t.allWaiters() {
 		w.graceEnd = t.graceEnd(now)
+		t.setWaitDeadline(w)
+	}
+}
+
+// PromoteInOrder is like Promote, but the waiters are awaited. A waiter that was already disconnected
+// at [Table.Demote], and has not been resent since, gets no new grace period. So a dead one cannot
+// block its key through a series of handoffs.
+func (t *Table) PromoteInOrder(now Instant) {
+	for _, w := range t.allWaiters() {
+		if !t.demoted || w.graceEnd > t.graceEnd(now) {
+			w.graceEnd = t.graceEnd(now)
+		}
+		t.queue(t.lockOf(w)).putInLine(w)
 		t.setWaitDeadline(w)
 	}
 }
@@ -154,7 +168,7 @@ func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Durati
 // end with Redirected.
 func (t *Table) Demote(now Instant) []Effect {
 	t.resetEffects()
-	t.unblocked = nil
+	t.unblocked, t.demoted = nil, true
 	for _, w := range t.allWaiters() {
 		if !resendable(w.owner, w.tag) {
 			t.reply(w, Effect{
@@ -167,10 +181,8 @@ func (t *Table) Demote(now Instant) []Effect {
 		for w.targets != nil {
 			t.dropTarget(w.targets)
 		}
-		if !w.disconnected() {
-			t.queue(t.lockOf(w)).disconnect(w)
-		}
-		w.graceEnd = endlessGrace
+		t.queue(t.lockOf(w)).skip(w)
+		w.graceEnd = min(w.graceEnd, endlessGrace)
 		t.setWaitDeadline(w)
 	}
 	return t.effects

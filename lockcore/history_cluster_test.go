@@ -175,10 +175,15 @@ func (h *history) depart() error {
 }
 
 func (h *history) promote() error {
-	h.logf("promoted")
+	inOrder := h.choose.IntN(2) == 0
+	h.logf("promoted, in order: %t", inOrder)
 	h.standby = false
-	h.table.Promote(h.now)
-	h.model.promote(h.now)
+	if inOrder {
+		h.table.PromoteInOrder(h.now)
+	} else {
+		h.table.Promote(h.now)
+	}
+	h.model.promote(h.now, inOrder)
 	return h.compareState(nil, nil)
 }
 

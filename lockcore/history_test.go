@@ -71,6 +71,7 @@ func (h *history) redial(i int) {
 	h.dialled++
 	client := []string{"ann", "ann", "bob", "bob", "cat", ""}[i]
 	h.conns[i] = dialAs([]string{"blue", "blue", "red", "red", "", ""}[i], client, fmt.Sprintf("conn%d.%d", i, h.dialled))
+	h.conns[i].moving = h.dialled%3 == 0
 }
 
 // someRights returns nil, as on a node without access rules, or rights over one identity.
@@ -235,7 +236,7 @@ func (h *history) query() error {
 
 func (h *history) disconnect(i int) error {
 	l := h.conns[i]
-	h.logf("%s disconnects", l.name)
+	h.logf("%s disconnects, moving: %t", l.name, l.moving)
 	h.trace.disconnect(l)
 	h.redial(i)
 	return h.compare(h.table.Disconnect(h.now, l), h.model.disconnect(h.now, l))
@@ -253,7 +254,7 @@ func (h *history) changeLimits() error {
 // compare checks the invariants after a step, and compares the table with the model.
 func (h *history) compare(got, want []Effect) error {
 	h.logEffects(got)
-	if err := h.trace.done(got, h.table.Due() < 0); err != nil {
+	if err := h.trace.done(got, h.table.Due() < 0, h.model.awaits); err != nil {
 		return fmt.Errorf("%w\n after %s", err, formatEffects(got))
 	}
 	return h.compareWithModel(got, want)
@@ -357,7 +358,7 @@ func sameHeld(a, b Held) bool {
 
 func sameWaiting(a, b Waiting) bool {
 	return bytes.Equal(a.Key, b.Key) && a.Owner == b.Owner && a.Tag == b.Tag &&
-		a.Lease == b.Lease && a.Left == b.Left && a.Age == b.Age && a.Away == b.Away && a.Limit == b.Limit
+		a.Lease == b.Lease && a.Left == b.Left && a.Age == b.Age && a.Away == b.Away && a.Awaited == b.Awaited && a.Limit == b.Limit
 }
 
 // drain closes all connections, releases all locks and ends every grace period. It then checks that

@@ -124,13 +124,13 @@ func (t *Table) ScanKeys(from Place, visit func(key []byte, held bool, waiters i
 	return next
 }
 
-// describeCost returns the work that describe does. It walks the disconnected waiters, which on a
+// describeCost returns the work that describe does. It walks the skipped waiters, which on a
 // standby are all of them.
 func (t *Table) describeCost(l *lock) int {
 	if !l.hasWaiters() {
 		return 1
 	}
-	return 1 + t.queue(l).disconnected
+	return 1 + t.queue(l).skipped
 }
 
 // scan returns the wanted locks of about scanBudget slots, in hash order from first. It reads the

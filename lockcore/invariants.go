@@ -101,37 +101,33 @@ func (c *checker) queue(key string, l *lock) {
 	c.assert(q.lock == l, "no-leak: %q is not listed as waited for", key)
 	c.assert(q.size() > 0, "no-leak: %q has an empty queue", key)
 	c.assert(c.t.nextInTurn(l) == nil || slices.Contains(c.t.unblocked, key), "no-stall: %q has room for its first connected waiter", key)
-	connected, arrival := 0, uint64(0)
+	inLine, arrival := 0, uint64(0)
 	for w := q.first; w != nil; w = w.next {
 		c.assert(w.arrival > arrival, "fifo: %q is out of order", key)
 		c.assert(w.next != nil || q.last == w, "fifo: the last waiter for %q is not the last", key)
 		c.assert(w.reconnectedPlace == unplaced, "fifo: a waiter for %q is queued twice", key)
 		arrival = w.arrival
-		connected++
-		c.connected(l, w)
+		inLine++
+		c.waiter(l, w)
 	}
 	for i := range q.reconnected.heap {
 		w := q.reconnected.heap[i].item
 		c.assert(w.reconnectedPlace == int32(i), "fifo: a reconnected waiter for %q is in the wrong place", key)
-		connected++
-		c.connected(l, w)
-	}
-	disconnected := 0
-	for w := q.firstDisconnected; w != nil; w = w.next {
-		c.assert(w.disconnected() && w.targets == nil, "no-leak: a disconnected waiter for %q has a connection", key)
-		disconnected++
+		inLine++
 		c.waiter(l, w)
 	}
-	c.assert(connected == q.connected() && disconnected == q.disconnected, "no-leak: %q miscounts its waiters", key)
-}
-
-func (c *checker) connected(l *lock, w *waiter) {
-	c.assert(!w.disconnected() && w.targets != nil, "no-leak: a connected waiter for %q has no connection", c.t.key(l))
-	c.waiter(l, w)
+	skipped := 0
+	for w := q.firstSkipped; w != nil; w = w.next {
+		c.assert(w.skipped() && w.disconnected(), "fifo: a connected waiter for %q is skipped", key)
+		skipped++
+		c.waiter(l, w)
+	}
+	c.assert(inLine == q.inLine() && skipped == q.skipped, "no-leak: %q miscounts its waiters", key)
 }
 
 func (c *checker) waiter(l *lock, w *waiter) {
 	c.waiting++
+	c.assert(w.disconnected() == (w.targets == nil), "no-leak: a waiter for %q is wrong about its connections", c.t.key(l))
 	if w.limit.Shared() {
 		c.sharedWaiters++
 	}

@@ -33,7 +33,7 @@ func newSpecimen(t *testing.T) *specimen {
 	check(t, s)
 	s.held, s.free, s.unused = s.locks.find([]byte("held")), s.locks.find([]byte("free")), s.locks.find([]byte("unused"))
 	s.q = s.queue(s.held)
-	s.first, s.last, s.reconnected, s.disconnected = s.q.first, s.q.last, s.q.reconnected.first().item, s.q.firstDisconnected
+	s.first, s.last, s.reconnected, s.disconnected = s.q.first, s.q.last, s.q.reconnected.first().item, s.q.firstSkipped
 	return s
 }
 
@@ -68,9 +68,9 @@ var damages = []struct {
 	{"is not the last", func(s *specimen) { s.q.last = s.first }},
 	{"queued twice", func(s *specimen) { s.first.reconnectedPlace = 0 }},
 	{"wrong place", func(s *specimen) { s.reconnected.reconnectedPlace++ }},
-	{"has a connection", func(s *specimen) { s.disconnected.targets = s.first.targets }},
-	{"miscounts its waiters", func(s *specimen) { s.q.disconnected++ }},
-	{"has no connection", func(s *specimen) { s.first.targets = nil }},
+	{"wrong about its connections", func(s *specimen) { s.disconnected.targets = s.first.targets }},
+	{"miscounts its waiters", func(s *specimen) { s.q.skipped++ }},
+	{"wrong about its connections", func(s *specimen) { s.first.targets = nil }},
 	{"wrong queue", func(s *specimen) { s.first.lock = s.free.id }},
 	{"is not indexed", func(s *specimen) { s.first.tag = 99 }},
 	{"will not end", func(s *specimen) { s.first.place = s.last.place }},

@@ -100,11 +100,11 @@ func (t *Table) waitersFor(l *lock) int {
 	return t.queue(l).size()
 }
 
-func (t *Table) connectedWaiters(l *lock) int {
+func (t *Table) waitersInLine(l *lock) int {
 	if !l.hasWaiters() {
 		return 0
 	}
-	return t.queue(l).connected()
+	return t.queue(l).inLine()
 }
 
 // acquireNew grants a key that is not in the table.
@@ -120,7 +120,7 @@ func (t *Table) acquireNew(now Instant, a *Acquire) {
 	t.grantTo(now, t.addLock(a.Key), a)
 }
 
-// acquireNow grants a key that has room and no connected waiter.
+// acquireNow grants a key that has room and no waiter in line.
 func (t *Table) acquireNow(now Instant, l *lock, a *Acquire) {
 	if reason := t.takeKey(a.Owner, a.Key, a.Limit, !l.held() && l.hasWaiters()); reason != 0 {
 		t.emit(refuse(a, reason))
@@ -132,7 +132,7 @@ func (t *Table) acquireNow(now Instant, l *lock, a *Acquire) {
 	t.grantTo(now, l, a)
 }
 
-// acquireHeld queues for a key that has no room, or has connected waiters.
+// acquireHeld queues for a key that has no room, or has waiters in line.
 func (t *Table) acquireHeld(now Instant, l *lock, a *Acquire) {
 	switch {
 	case a.Wait <= 0:
@@ -199,7 +199,7 @@ func (t *Table) expire(now Instant, holder *lock) {
 		l = t.lockOfShare(holder)
 	}
 	e := t.emitAbout(Expired, holder)
-	e.Waiters, e.Age = t.connectedWaiters(l), now.Since(holder.granted)
+	e.Waiters, e.Age = t.waitersInLine(l), now.Since(holder.granted)
 	t.free(l, holder, byExpiry)
 	t.grantNext(now, l)
 }

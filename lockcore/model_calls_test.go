@@ -9,8 +9,8 @@ func (m *model) acquire(now Instant, a *Acquire) []Effect {
 	m.tick(now)
 	key := string(a.Key)
 	same := m.find(key, a.Owner, a.Tag)
-	waiting, connected := m.waiting(key)
-	inTurn := connected == 0 && m.hasRoom(key, a.Limit)
+	waiting, inLine := m.waiting(key)
+	inTurn := inLine == 0 && m.hasRoom(key, a.Limit)
 	refused := Effect{Kind: Refused, Op: OpAcquire, Conn: a.Conn, Tag: a.Tag, Acquire: a.Tag, Key: a.Key, Limit: reported(a.Limit)}
 	switch {
 	case same == nil && a.ResendOnly:
@@ -64,7 +64,8 @@ func (m *model) resumeWaiter(now Instant, waiter *modelAcquire, a *Acquire) {
 	switch {
 	case m.inTurn(waiter.key) == waiter:
 		waiter.lease = a.Lease
-		m.grantNext(now, waiter.key)
+		m.grantOrRefuse(now, waiter)
+		m.noteUnblocked(waiter.key)
 	case a.Wait == 0:
 		m.timeOut(now, waiter)
 	default:
@@ -186,6 +187,7 @@ func (m *model) dropConn(now Instant, conn Conn) []Effect {
 			m.drop(a)
 		} else {
 			m.setGrace(now, a)
+			a.awaited = conn.(Mover).Moving()
 		}
 		m.noteUnblocked(a.key)
 	}
@@ -221,7 +223,7 @@ func (m *model) snapshot(now Instant) (held []Held, waiting []Waiting) {
 		if a.waits() {
 			waiting = append(waiting, Waiting{
 				Key: []byte(a.key), Owner: a.owner, Tag: a.tag, Lease: a.lease,
-				Left: left(now, a.end), Age: age, Away: a.disconnected(), Limit: a.limit,
+				Left: left(now, a.end), Age: age, Away: a.disconnected(), Awaited: a.disconnected() && a.awaited, Limit: a.limit,
 			})
 		} else {
 			held = append(held, Held{

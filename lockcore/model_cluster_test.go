@@ -41,7 +41,7 @@ func (m *model) followQueue(now Instant, v *Waiting) {
 		a.limit = reported(v.Limit)
 		m.all = append(m.all, a)
 	}
-	a.lease = v.Lease
+	a.lease, a.graceEnd = v.Lease, Never-1
 	m.setDeadline(a, after(now, v.Left))
 }
 
@@ -52,12 +52,12 @@ func (m *model) followLeave(key string, owner *Owner, tag uint64) {
 }
 
 func (m *model) clear() {
-	m.all, m.releasedShares, m.unblocked = nil, nil, nil
+	m.all, m.releasedShares, m.unblocked, m.demoted = nil, nil, nil, false
 	m.lastTokens, m.barriers = make(map[string]uint64), make(map[string]uint64)
 }
 
 func (m *model) demote(now Instant) []Effect {
-	m.out, m.unblocked = nil, nil
+	m.out, m.unblocked, m.demoted = nil, nil, true
 	for _, a := range slices.Clone(m.all) {
 		switch {
 		case !a.waits():
@@ -67,17 +67,22 @@ func (m *model) demote(now Instant) []Effect {
 				Lease: a.lease, Wait: left(now, a.end),
 			})
 			m.drop(a)
+		case a.disconnected():
+			a.awaited = false
 		default:
-			a.targets, a.graceEnd = nil, Never-1
+			a.targets, a.graceEnd, a.awaited = nil, Never-1, false
 		}
 	}
 	return m.out
 }
 
-func (m *model) promote(now Instant) {
+func (m *model) promote(now Instant, inOrder bool) {
 	for _, a := range m.all {
-		if a.waits() {
+		if before := a.graceEnd; a.waits() {
 			m.setGrace(now, a)
+			if a.awaited = inOrder; inOrder && m.demoted {
+				a.graceEnd = min(a.graceEnd, before)
+			}
 		}
 	}
 }

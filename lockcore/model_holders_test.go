@@ -46,10 +46,10 @@ func (m *model) hasRoom(key string, limit Limit) bool {
 	return tolerant(limits)
 }
 
-// inTurn returns the first connected waiter if it has room, or nil.
+// inTurn returns the first waiter in line if it is connected and has room, or nil.
 func (m *model) inTurn(key string) *modelAcquire {
-	at := slices.IndexFunc(m.all, func(a *modelAcquire) bool { return a.key == key && a.waits() && !a.disconnected() })
-	if at < 0 || !m.hasRoom(key, m.all[at].limit) {
+	at := slices.IndexFunc(m.all, func(a *modelAcquire) bool { return a.key == key && a.inLine() })
+	if at < 0 || m.all[at].disconnected() || !m.hasRoom(key, m.all[at].limit) {
 		return nil
 	}
 	return m.all[at]
@@ -57,14 +57,18 @@ func (m *model) inTurn(key string) *modelAcquire {
 
 func (m *model) grantNext(now Instant, key string) {
 	for a := m.inTurn(key); a != nil; a = m.inTurn(key) {
-		switch {
-		case !m.mayHold(a.owner):
-			m.refuse(a, OwnKeys)
-		case m.holders(key) != nil && m.keys() >= m.maxKeys:
-			m.refuse(a, TooManyKeys)
-		default:
-			m.grant(now, a)
-		}
+		m.grantOrRefuse(now, a)
+	}
+}
+
+func (m *model) grantOrRefuse(now Instant, a *modelAcquire) {
+	switch {
+	case !m.mayHold(a.owner):
+		m.refuse(a, OwnKeys)
+	case m.holders(a.key) != nil && m.keys() >= m.maxKeys:
+		m.refuse(a, TooManyKeys)
+	default:
+		m.grant(now, a)
 	}
 }
 

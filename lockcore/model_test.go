@@ -20,6 +20,7 @@ type model struct {
 	releasedShares       []*modelAcquire
 	// unblocked lists the keys to grant at the next tick.
 	unblocked []string
+	demoted   bool
 	// sets and targets are sequence numbers for deadlines and reply targets.
 	sets, targets int
 	// all holds the acquires that wait or hold, nothing else.
@@ -41,6 +42,7 @@ type modelAcquire struct {
 	end Instant
 	// graceEnd applies only while it is disconnected.
 	graceEnd Instant
+	awaited  bool
 	// set is the sequence number of its deadline.
 	set     int
 	targets []modelTarget
@@ -53,6 +55,7 @@ type modelTarget struct {
 
 func (a *modelAcquire) waits() bool        { return a.token == 0 }
 func (a *modelAcquire) disconnected() bool { return a.waits() && len(a.targets) == 0 }
+func (a *modelAcquire) inLine() bool       { return a.waits() && (!a.disconnected() || a.awaited) }
 
 func (a *modelAcquire) is(owner *Owner, tag uint64) bool {
 	return tag != 0 && a.tag == tag && owner.Client != "" && a.owner.Client == owner.Client && a.owner.Identity == owner.Identity
@@ -96,16 +99,20 @@ func (m *model) drop(a *modelAcquire) {
 	m.all = slices.DeleteFunc(m.all, func(b *modelAcquire) bool { return a == b })
 }
 
-func (m *model) waiting(key string) (waiting, connected int) {
+func (m *model) waiting(key string) (waiting, inLine int) {
 	for _, a := range m.all {
 		if a.key == key && a.waits() {
 			waiting++
-			if !a.disconnected() {
-				connected++
+			if a.inLine() {
+				inLine++
 			}
 		}
 	}
-	return waiting, connected
+	return waiting, inLine
+}
+
+func (m *model) awaits(key string) bool {
+	return slices.ContainsFunc(m.all, func(a *modelAcquire) bool { return a.key == key && a.disconnected() && a.awaited })
 }
 
 // find returns the resendable acquire with this client and tag, or nil.
@@ -220,6 +227,7 @@ func (m *model) expire(now Instant, a *modelAcquire) {
 		e.Kind = Abandoned
 		m.emit(e)
 		m.drop(a)
+		m.noteUnblocked(a.key)
 	default:
 		m.timeOut(now, a)
 	}

@@ -7,28 +7,28 @@ import (
 
 // queue holds the waiters for one key, in three groups.
 type queue struct {
-	// Waiters that were never disconnected form a list in order of arrival, so that adding one and
+	// Waiters that were never skipped form a list in order of arrival, so that adding one and
 	// granting to the first take O(1).
 	first, last *waiter
 	linked      int
 
-	// Waiters reconnect in any order, and after a failover all at once, so they form a heap. It is
-	// ordered by arrival, with every instant set to 0.
+	// Skipped waiters reconnect in any order, and after a failover all at once, so they form a heap.
+	// It is ordered by arrival, with every instant set to 0.
 	reconnected deadlines[*waiter]
 
-	// Disconnected waiters form a separate, unordered list, so that skipping them costs nothing.
-	firstDisconnected *waiter
-	disconnected      int
+	// Skipped waiters form a separate, unordered list, so that skipping them costs nothing.
+	firstSkipped *waiter
+	skipped      int
 
 	lock *lock
 }
 
-// connected returns the number of waiters that can be granted the key.
-func (q *queue) connected() int { return q.linked + len(q.reconnected.heap) }
+// inLine returns the number of waiters that no later acquire may pass. They are connected or awaited.
+func (q *queue) inLine() int { return q.linked + len(q.reconnected.heap) }
 
-func (q *queue) size() int { return q.connected() + q.disconnected }
+func (q *queue) size() int { return q.inLine() + q.skipped }
 
-// front returns the first connected waiter, or nil.
+// front returns the first waiter in line, or nil.
 func (q *queue) front() *waiter {
 	resumed := q.reconnected.first()
 	if resumed == nil || q.first != nil && q.first.arrival < resumed.seq {
@@ -49,37 +49,38 @@ func (q *queue) append(w *waiter) {
 	q.linked++
 }
 
-// disconnect moves a waiter to the disconnected list. The caller sets its graceEnd.
-func (q *queue) disconnect(w *waiter) {
-	q.removeConnected(w)
-	q.addDisconnected(w)
+// skip takes a waiter out of the line. The caller sets its graceEnd.
+func (q *queue) skip(w *waiter) {
+	q.remove(w)
+	q.addSkipped(w)
 }
 
-func (q *queue) addDisconnected(w *waiter) {
-	w.prev, w.next = nil, q.firstDisconnected
+func (q *queue) addSkipped(w *waiter) {
+	w.prev, w.next, w.reconnectedPlace = nil, q.firstSkipped, outOfLine
 	if w.next != nil {
 		w.next.prev = w
 	}
-	q.firstDisconnected = w
-	q.disconnected++
+	q.firstSkipped = w
+	q.skipped++
 }
 
-// reconnect returns a disconnected waiter to its original place in the queue.
-func (q *queue) reconnect(w *waiter) {
-	q.removeDisconnected(w)
-	w.graceEnd = Never
-	q.reconnected.set(w, unplaced, 0, w.arrival)
-}
-
-func (q *queue) remove(w *waiter) {
-	if w.disconnected() {
-		q.removeDisconnected(w)
-	} else {
-		q.removeConnected(w)
+// putInLine returns a waiter to its original place in the line, if it is skipped.
+func (q *queue) putInLine(w *waiter) {
+	if w.skipped() {
+		q.removeSkipped(w)
+		q.reconnected.set(w, unplaced, 0, w.arrival)
 	}
 }
 
-func (q *queue) removeConnected(w *waiter) {
+func (q *queue) remove(w *waiter) {
+	if w.skipped() {
+		q.removeSkipped(w)
+	} else {
+		q.removeFromLine(w)
+	}
+}
+
+func (q *queue) removeFromLine(w *waiter) {
 	if w.reconnectedPlace != unplaced {
 		q.reconnected.remove(w.reconnectedPlace)
 		return
@@ -91,9 +92,9 @@ func (q *queue) removeConnected(w *waiter) {
 	q.linked--
 }
 
-func (q *queue) removeDisconnected(w *waiter) {
-	w.unlink(&q.firstDisconnected)
-	q.disconnected--
+func (q *queue) removeSkipped(w *waiter) {
+	w.unlink(&q.firstSkipped)
+	q.skipped--
 }
 
 func (w *waiter) unlink(first **waiter) {
@@ -113,14 +114,14 @@ func (q *queue) inOrder() []*waiter { return q.head(q.size()) }
 
 // head is like inOrder but returns only the first n.
 func (q *queue) head(n int) []*waiter {
-	all := make([]*waiter, 0, min(n, q.linked)+len(q.reconnected.heap)+q.disconnected)
+	all := make([]*waiter, 0, min(n, q.linked)+len(q.reconnected.heap)+q.skipped)
 	for w := q.first; w != nil && len(all) < n; w = w.next {
 		all = append(all, w)
 	}
 	for _, resumed := range q.reconnected.heap {
 		all = append(all, resumed.item)
 	}
-	for w := q.firstDisconnected; w != nil; w = w.next {
+	for w := q.firstSkipped; w != nil; w = w.next {
 		all = append(all, w)
 	}
 	slices.SortFunc(all, byArrival)
@@ -135,7 +136,7 @@ func (q *queue) since() Instant {
 	if w := q.front(); w != nil {
 		first = w.queued
 	}
-	for w := q.firstDisconnected; w != nil; w = w.next {
+	for w := q.firstSkipped; w != nil; w = w.next {
 		first = min(first, w.queued)
 	}
 	return first

@@ -31,8 +31,8 @@ type Waiting struct {
 	// Lease is the requested lease, Left the remaining wait or Forever, and Age the time in the
 	// queue.
 	Lease, Left, Age time.Duration
-	// Away reports whether the waiter is disconnected.
-	Away bool
+	// Away reports whether the waiter is disconnected, and Awaited whether it blocks later ones anyway.
+	Away, Awaited bool
 	// Limit is the most holders that the acquire tolerates.
 	Limit Limit
 }
@@ -126,6 +126,7 @@ func (t *Table) describeWaiter(now Instant, w *waiter) Waiting {
 	return Waiting{
 		Key: t.key(t.lockOf(w)), Owner: w.owner, Tag: w.tag, Lease: w.lease, Limit: w.limit,
 		Left: w.waitEnd.Until(now), Age: now.Since(w.queued), Away: w.disconnected(),
+		Awaited: w.disconnected() && !w.skipped(),
 	}
 }
 
@@ -167,6 +168,6 @@ func (t *Table) restoreWaiter(now Instant, l *lock, w *Waiting, graceEnd Instant
 	t.forceWaiter(w.Owner)
 	restored := t.addWaiter(now, l, w.Owner, w.Tag, w.Limit)
 	restored.queued, restored.graceEnd = now-Instant(w.Age), graceEnd
-	t.queue(l).addDisconnected(restored)
+	t.queue(l).addSkipped(restored)
 	return restored
 }

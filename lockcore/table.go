@@ -65,6 +65,8 @@ type Table struct {
 	queues  []*queue
 	// sharedWaiters is the number of waiters that are not exclusive.
 	sharedWaiters int
+	// demoted reports whether this table decided before it became a standby's.
+	demoted bool
 	// unblocked lists the keys that the next command or tick must grant to their waiters.
 	unblocked []string
 
@@ -166,7 +168,7 @@ func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 		t.acquireNow(now, l, a)
 	} else if holder := t.holderByAcquire(l, a.Owner, a.Tag); holder != nil {
 		t.regrant(now, holder, a)
-	} else if t.hasRoom(l, a.Limit) && t.connectedWaiters(l) == 0 {
+	} else if t.hasRoom(l, a.Limit) && t.waitersInLine(l) == 0 {
 		t.acquireNow(now, l, a)
 	} else {
 		t.acquireHeld(now, l, a)
@@ -252,7 +254,8 @@ func (t *Table) identify(now Instant, q *Query) {
 }
 
 // Disconnect removes a closed connection from its waiters. A waiter with no other connection starts
-// its grace period if it is resendable, and ends otherwise. Holders keep their locks.
+// its grace period if it is resendable, and ends otherwise. It is skipped meanwhile, unless conn is a
+// [Mover] that is moving. Holders keep their locks.
 //
 // One call handles at most 1,000 waiters, so that it cannot block other clients for long. Repeat it
 // until [Table.Waits] is false. The last call grants keys to the waiters that this unblocks.
@@ -277,6 +280,8 @@ func (t *Table) Departed(now Instant, conn Conn) []Effect {
 }
 
 func (t *Table) disconnect(now Instant, conn Conn) {
+	mover, ok := conn.(Mover)
+	awaited := ok && mover.Moving()
 	for range waiterBatch {
 		rt := t.targets.m[conn]
 		if rt == nil {
@@ -286,7 +291,7 @@ func (t *Table) disconnect(now Instant, conn Conn) {
 		t.dropTarget(rt)
 		if w.targets == nil {
 			l := t.lockOf(w)
-			t.disconnectWaiter(now, w)
+			t.disconnectWaiter(now, w, awaited)
 			t.noteUnblocked(l)
 		}
 	}

@@ -182,8 +182,8 @@ func TestDisconnectWorksInBatches(t *testing.T) {
 		table.Disconnect(1, waiter)
 		check(t, table)
 	}
-	if calls != 4 || table.queue(table.locks.find([]byte("k"))).disconnected != many {
-		t.Errorf("%d calls disconnected %d waiters, want 4 calls for all", calls, table.queue(table.locks.find([]byte("k"))).disconnected)
+	if calls != 4 || table.queue(table.locks.find([]byte("k"))).skipped != many {
+		t.Errorf("%d calls disconnected %d waiters, want 4 calls for all", calls, table.queue(table.locks.find([]byte("k"))).skipped)
 	}
 }
 

@@ -83,8 +83,8 @@ func (r *trace) restart(all []*modelAcquire) {
 }
 
 // done processes the effects of a call and checks the remaining acquires. A table that is due at
-// once may still owe grants.
-func (r *trace) done(effects []Effect, due bool) error {
+// once may still owe grants, and so may a key with an awaited waiter.
+func (r *trace) done(effects []Effect, due bool, awaits func(key string) bool) error {
 	for i := range effects {
 		r.effect(&effects[i])
 		if a := r.withdrawn; a != nil && (i+1 == len(effects) || effects[i+1].Kind != Refused) {
@@ -98,7 +98,7 @@ func (r *trace) done(effects []Effect, due bool) error {
 	}
 	r.open = slices.DeleteFunc(r.open, func(a *tracedAcquire) bool { return a.end != 0 })
 	for _, a := range r.open {
-		r.assert(due || len(a.conns) == 0 || !r.hasRoom(a) || r.ahead(a) != nil, "no-stall: %v waits although it has room", a)
+		r.assert(due || awaits(a.key) || len(a.conns) == 0 || !r.hasRoom(a) || r.ahead(a) != nil, "no-stall: %v waits although it has room", a)
 	}
 	r.current, r.closing = nil, nil
 	return r.err

@@ -5,19 +5,19 @@ package lockcore
 // merge may bring more holders. So the table notes the key and is due at once. The next command or
 // tick grants the key first, and no newcomer can overtake.
 
-// nextInTurn returns the first connected waiter if the lock has room for it, and otherwise nil.
+// nextInTurn returns the first waiter in line if it is connected and has room, and otherwise nil.
 func (t *Table) nextInTurn(l *lock) *waiter {
 	if !l.hasWaiters() {
 		return nil
 	}
-	if w := t.queue(l).front(); w != nil && t.hasRoom(l, w.limit) {
+	if w := t.queue(l).front(); w != nil && !w.disconnected() && t.hasRoom(l, w.limit) {
 		return w
 	}
 	return nil
 }
 
-// grantWaiters grants the lock to connected waiters, in order, until one has no room. Waiters that
-// would exceed a quota are rejected on the way.
+// grantWaiters grants the lock to connected waiters, in order, until one has no room or is awaited.
+// Waiters that would exceed a quota are rejected on the way.
 func (t *Table) grantWaiters(now Instant, l *lock) {
 	for w := t.nextInTurn(l); w != nil; w = t.nextInTurn(l) {
 		t.grantWaiter(now, w)

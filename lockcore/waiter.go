@@ -3,7 +3,7 @@ package lockcore
 import "time"
 
 // waiter is a queued acquire. It is connected while it has at least one reply target. A
-// disconnected waiter keeps its place, is skipped, and ends with its grace period.
+// disconnected waiter keeps its place, is skipped or awaited, and ends with its grace period.
 type waiter struct {
 	// lock is an ID and not a pointer, which leaves room for the limit.
 	lock  uint32
@@ -32,6 +32,11 @@ func (w *waiter) setPlace(place int32)            { w.place = place }
 func (w *waiter) setReconnectedPlace(place int32) { w.reconnectedPlace = place }
 
 func (w *waiter) disconnected() bool { return w.graceEnd != Never }
+
+// outOfLine is the reconnectedPlace of a skipped waiter, because waiter has no room for flags.
+const outOfLine int32 = -2
+
+func (w *waiter) skipped() bool { return w.reconnectedPlace == outOfLine }
 
 func (t *Table) lockOf(w *waiter) *lock { return t.locks.at(w.lock) }
 
@@ -105,13 +110,13 @@ func (t *Table) resumeWaiter(now Instant, w *waiter, a *Acquire) {
 	l := t.lockOf(w)
 	t.addTarget(w, a.Conn)
 	w.owner = a.Owner
-	if w.disconnected() {
-		t.queue(l).reconnect(w)
-	}
+	w.graceEnd = Never
+	t.queue(l).putInLine(w)
 	switch {
 	case t.nextInTurn(l) == w:
 		w.lease = a.Lease
 		t.grantWaiter(now, w)
+		t.noteUnblocked(l) // Others may have waited for its return.
 	case a.Wait <= 0:
 		t.timeOut(now, w)
 	default:
@@ -145,9 +150,11 @@ func (t *Table) refuseWaiter(w *waiter, reason Refusal) {
 func (t *Table) expireWaiter(now Instant, w *waiter) {
 	if w.waitEnd <= w.graceEnd {
 		t.timeOut(now, w)
-	} else {
-		t.abandon(w)
+		return
 	}
+	l := t.lockOf(w)
+	t.abandon(w)
+	t.noteUnblocked(l)
 }
 
 func (t *Table) timeOut(now Instant, w *waiter) {
@@ -166,12 +173,14 @@ func (t *Table) abandon(w *waiter) {
 }
 
 // disconnectWaiter handles a waiter that has lost its last connection.
-func (t *Table) disconnectWaiter(now Instant, w *waiter) {
+func (t *Table) disconnectWaiter(now Instant, w *waiter, awaited bool) {
 	if !resendable(w.owner, w.tag) || t.limits.Grace <= 0 {
 		t.abandon(w)
 		return
 	}
-	t.queue(t.lockOf(w)).disconnect(w)
+	if !awaited {
+		t.queue(t.lockOf(w)).skip(w)
+	}
 	w.graceEnd = t.graceEnd(now)
 	t.setWaitDeadline(w)
 }

@@ -80,7 +80,11 @@ func hashName(addr string) uint64 {
 func (c *Controller) openTables(afterOutage bool) {
 	c.State.Set(service.Status{Mode: service.Frozen}) // Requests wait while large tables are prepared.
 	c.tables = promoted
-	c.Shards.Promote()
+	if tookOverLog := c.Sender.Base().LogID != 0; afterOutage && tookOverLog && !c.Env.Options().Sync {
+		c.Shards.PromoteIncomplete()
+	} else {
+		c.Shards.Promote()
+	}
 	c.resume(afterOutage)
 	c.announceActive()
 }

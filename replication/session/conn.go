@@ -35,6 +35,8 @@ type Conn struct {
 	gotRequest atomic.Bool
 	// mayHaveWaiters saves housekeeping a visit to all shards.
 	mayHaveWaiters atomic.Bool
+	// movingUntil ends the time in which the client is expected to replace this connection.
+	movingUntil atomic.Int64
 
 	// These belong to the handler.
 	in    inbox
@@ -87,6 +89,15 @@ func (c *Conn) Owner() *lockcore.Owner { return c.owner.Load() }
 func (c *Conn) setOwner(clientID, identity string) {
 	c.owner.Store(&lockcore.Owner{Client: clientID, Identity: identity, Addr: c.addr, Account: c.server.Ledger.Of(identity)})
 }
+
+// expectMove notes that the client is about to resend its waiting acquires on another connection.
+// Later acquires must not pass them if this one closes first.
+func (c *Conn) expectMove() {
+	c.movingUntil.Store(int64(c.server.Env.Now().Add(c.options().ReconnectGrace)))
+}
+
+// Moving implements [lockcore.Mover].
+func (c *Conn) Moving() bool { return int64(c.server.Env.Now()) < c.movingUntil.Load() }
 
 // LastRead implements [registry.Conn].
 func (c *Conn) LastRead() lockcore.Instant { return lockcore.Instant(c.lastRead.Load()) }

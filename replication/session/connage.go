@@ -35,9 +35,11 @@ func (c *Conn) replaceIfOld(now lockcore.Instant, wall time.Time) {
 		if a.exceeds(now, lockcore.Instant(s.agesSince.Load()), o.MaxConnectionAge) || c.principal.CertificateExpired(wall) {
 			a.askedAt = now
 			s.Conns.MarkClosing(&c.entry)
+			c.expectMove()
 			c.notify(&wire.Reply{Kind: wire.KindMoved, Addr: []byte("-"), Generation: s.helloReply(0).Generation})
 		}
 	case a.askedAt.Add(o.ClientTimeout) <= now:
+		c.expectMove()
 		c.drain()
 	case max(a.askedAt, c.LastRead()).Add(HousekeepingInterval) <= now && c.bufferedBytes() == 0 && !c.hasWaiters():
 		c.drain()

@@ -120,6 +120,7 @@ func (s *Server) Open(socket net.Conn) (*Conn, error) {
 func (s *Server) AnnounceActive(addr string, generation uint64) {
 	notice := wire.Reply{Kind: wire.KindMoved, Addr: []byte(addr), Generation: generation}
 	for _, c := range s.Conns.List() {
+		c.expectMove()
 		c.notify(&notice)
 	}
 }

@@ -101,10 +101,16 @@ func (set *Set) Resume() {
 	})
 }
 
-// Promote turns the read-only copies into tables that can decide.
-func (set *Set) Promote() {
+// Promote turns the read-only copies into tables that can decide, and that await their waiters.
+func (set *Set) Promote() { set.promote((*lockcore.Table).PromoteInOrder) }
+
+// PromoteIncomplete is like Promote for copies that may lack the last decisions. It awaits no waiter,
+// because one that was granted in such a decision never returns.
+func (set *Set) PromoteIncomplete() { set.promote((*lockcore.Table).Promote) }
+
+func (set *Set) promote(promote func(*lockcore.Table, lockcore.Instant)) {
 	set.each(func(s *Shard) {
-		s.Table.Promote(s.now())
+		promote(s.Table, s.now())
 		s.closedConns = nil
 		s.planned = nil
 	})

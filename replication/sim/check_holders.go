@@ -105,10 +105,11 @@ func (w *world) checkTables(p *process) {
 // its timer.
 const grantDelay = 10 * time.Millisecond
 
-// nextInTurn returns the first connected waiter if the key has room for it, and otherwise nil.
+// nextInTurn returns the first connected waiter if the key has room for it and no awaited waiter is
+// ahead, and otherwise nil.
 func (k *keyState) nextInTurn() *waiter {
-	i := slices.IndexFunc(k.queue, func(a *waiter) bool { return !a.disconnected })
-	if i < 0 || !k.held.with(holder{limit: k.queue[i].limit}).tolerant() {
+	i := slices.IndexFunc(k.queue, func(a *waiter) bool { return !a.disconnected || a.awaited })
+	if i < 0 || k.queue[i].awaited || !k.held.with(holder{limit: k.queue[i].limit}).tolerant() {
 		return nil
 	}
 	return k.queue[i]

@@ -74,7 +74,11 @@ func (w *world) beginTerm(p *process, before, generation uint64) {
 	if raised {
 		return
 	}
-	if h := w.takeHandoffTo(p, before); h != nil {
+	h := w.takeHandoffTo(p, before)
+	if h != nil || len(w.hosts) == 1 || p.host.options.Sync {
+		p.term.awaitWaiters()
+	}
+	if h != nil {
 		w.checkHandoff(h, p)
 		return
 	}

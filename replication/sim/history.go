@@ -121,6 +121,8 @@ type waiter struct {
 	sockets []*socket
 	// disconnected is set if the waiter began the term disconnected and has not been resent.
 	disconnected bool
+	// awaited is set if later acquires must not pass such a waiter.
+	awaited bool
 	// socketUnknown is set if the model cannot tell which connection carried the acquire.
 	socketUnknown bool
 }
@@ -142,6 +144,15 @@ func newTerm(p *process, generation uint64) *term {
 	return &term{p: p, generation: generation, since: p.host.w.now, keys: readKeys(p)}
 }
 
+// awaitWaiters notes that the term must keep the order of the queues that it has inherited.
+func (t *term) awaitWaiters() {
+	for i := range t.keys {
+		for _, a := range t.keys[i].queue {
+			a.awaited = a.disconnected
+		}
+	}
+}
+
 // readKeys returns the state of every key in a node's tables.
 func readKeys(p *process) []keyState {
 	keys := make([]keyState, len(keyNames))
@@ -159,7 +170,7 @@ func readKeys(p *process) []keyState {
 			return
 		}
 		k := &keys[p.host.w.keyIndex(a.Key)]
-		k.queue = append(k.queue, &waiter{owner: a.Owner, tag: a.Tag, limit: a.Limit, disconnected: a.Away, socketUnknown: !a.Away})
+		k.queue = append(k.queue, &waiter{owner: a.Owner, tag: a.Tag, limit: a.Limit, disconnected: a.Away, awaited: a.Awaited, socketUnknown: !a.Away})
 	})
 	return keys
 }
@@ -218,7 +229,7 @@ func (k *keyState) queued(e *lockcore.Effect, from *socket) {
 		i = len(k.queue) - 1
 	}
 	a := k.queue[i]
-	a.disconnected = false
+	a.disconnected, a.awaited = false, false
 	if from == nil {
 		a.socketUnknown = true
 		return
@@ -240,7 +251,7 @@ func (k *keyState) merged(key int, e *lockcore.Effect) error {
 	return k.held.check(key)
 }
 
-// granted checks that the key had room and that no connected waiter was ahead in the queue.
+// granted checks that the key had room and that no connected or awaited waiter was ahead in the queue.
 func (t *term) granted(k *keyState, key int, e *lockcore.Effect, now time.Duration) error {
 	k.held = k.held.with(granteeOf(e))
 	if err := k.held.check(key); err != nil {
@@ -255,7 +266,7 @@ func (t *term) granted(k *keyState, key int, e *lockcore.Effect, now time.Durati
 		before = k.queue[:at]
 	}
 	for _, a := range before {
-		if a.connected() && !t.p.inHousekeeping {
+		if a.awaited || a.connected() && !t.p.inHousekeeping {
 			return fmt.Errorf("fifo: %s is granted to %s#%d before %s#%d, which waits", keyNames[key],
 				e.Owner.Client, e.Acquire, a.owner.Client, a.tag)
 		}

@@ -22,6 +22,9 @@ func (w *world) afterQuorumStep(p *process) {
 		return
 	}
 	p.term = newTerm(p, st.Generation)
+	if st.Quorum != nil && st.Generation != p.generation {
+		p.term.awaitWaiters()
+	}
 	p.host.newTimer(time.Millisecond, func() { p.call(p.node.Housekeep) })
 	p.position = p.node.QuorumPosition()
 	if st.Generation != p.generation && !w.quorum.unsafe && !w.quorum.deposedBefore(p.position.Cluster, p.position.Term, w.now) {
