@@ -59,7 +59,7 @@ func TestFailedHandoffProcessesBufferedRequestsAtOnce(t *testing.T) {
 	})
 }
 
-func TestBufferedAcquiresTimeOutIndividually(t *testing.T) {
+func TestBufferedAcquiresEndIndividuallyWithTheirWaits(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := patientHost(t)
@@ -72,7 +72,7 @@ func TestBufferedAcquiresTimeOutIndividually(t *testing.T) {
 				time.Sleep(time.Second - time.Millisecond)
 				c.expect(t)
 				time.Sleep(time.Millisecond)
-				c.expect(t, "T "+key)
+				c.expect(t, "E A not-ready "+key)
 				h.check()
 			}
 		}

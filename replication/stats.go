@@ -45,7 +45,6 @@ func (n *Node) Stats() Stats {
 		Held: tables.Held, Waiting: tables.Waiting, Contended: tables.Contended, LongestWait: tables.LongestWait,
 		Holders: tables.Holders, Connections: n.sessions.Conns.Count(), Memory: n.Memory(),
 	}
-	s.TimedOut += traffic.Timeouts
 	for reason, count := range tables.Refused {
 		if count > 0 {
 			s.Refused[outbox.CodeOf(lockcore.Refusal(reason))] += count

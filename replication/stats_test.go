@@ -76,7 +76,7 @@ func TestStatsCountClientsThatDoNotRead(t *testing.T) {
 	})
 }
 
-func TestStatsCountBufferedTimeouts(t *testing.T) {
+func TestStatsCountABufferedAcquireAsRejected(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := startedHost(t)
@@ -85,8 +85,8 @@ func TestStatsCountBufferedTimeouts(t *testing.T) {
 		c.write("A 60 1 k\n")
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		if got, s := c.take(), h.node.Stats(); !slices.Equal(got, []string{"T k"}) || s.TimedOut != 1 {
-			t.Errorf("got replies %q and %d timeouts, want one of each", got, s.TimedOut)
+		if got, s := c.take(), h.node.Stats(); !slices.Equal(got, []string{"E A not-ready k"}) || s.TimedOut != 0 || s.Refused["not-ready"] != 1 {
+			t.Errorf("got replies %q, %d timeouts and the rejections %v, want one not-ready", got, s.TimedOut, s.Refused)
 		}
 	})
 }

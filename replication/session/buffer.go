@@ -46,7 +46,7 @@ func (b *bufferedRequest) request() *wire.Request {
 // size estimates the memory of the struct and its key.
 func (b *bufferedRequest) size() int { return 80 + len(b.key) }
 
-// waitEnd returns when an acquire times out, counted from its arrival.
+// waitEnd returns when the wait of an acquire ends, counted from its arrival.
 func (b *bufferedRequest) waitEnd() lockcore.Instant {
 	if b.op != wire.OpAcquire || b.wait == wire.Try || b.wait == wire.Forever {
 		return lockcore.Never
@@ -169,19 +169,17 @@ func (c *Conn) processBuffered(now lockcore.Instant) {
 	c.setBuffered(nil)
 }
 
+// tryAnswerBuffered turns an acquire whose wait has ended into a try. Only a table may answer with a
+// timeout, because an earlier copy of the acquire may hold the key.
 func (c *Conn) tryAnswerBuffered(now lockcore.Instant, b *bufferedRequest) bool {
 	r := b.request()
-	switch end := b.waitEnd(); {
-	case end <= now:
-		c.timeOut(b)
-		return true
-	case end != lockcore.Never:
+	if end := b.waitEnd(); end != lockcore.Never {
 		r.Wait = end.Until(now)
 	}
 	return c.tryAnswer(now, r)
 }
 
-// expireBuffered answers the requests whose deadline has passed.
+// expireBuffered rejects the requests whose deadline has passed.
 func (c *Conn) expireBuffered(now lockcore.Instant) {
 	next, paused := lockcore.Never, false
 	c.setBuffered(slices.DeleteFunc(c.buffer.requests, func(b bufferedRequest) bool {
@@ -193,11 +191,8 @@ func (c *Conn) expireBuffered(now lockcore.Instant) {
 		case deadline > now:
 			next = min(next, deadline)
 			return false
-		case b.waitEnd() <= now:
-			c.timeOut(&b)
-		default:
-			c.refuse(b.request(), wire.CodeNotReady)
 		}
+		c.refuse(b.request(), wire.CodeNotReady)
 		return true
 	}))
 	if next != lockcore.Never {
@@ -207,8 +202,3 @@ func (c *Conn) expireBuffered(now lockcore.Instant) {
 
 // outboxHalfFull reports whether more replies would risk disconnecting the client.
 func (c *Conn) outboxHalfFull() bool { return c.out.Size() > c.options().MaxOutbox/2 }
-
-func (c *Conn) timeOut(b *bufferedRequest) {
-	c.server.counters.timeouts.Add(1)
-	c.out.Add(&wire.Reply{Kind: wire.KindTimeout, Tag: b.tag, Key: b.key})
-}

@@ -130,9 +130,24 @@ func TestRequestBufferedWithStaleTimeExpires(t *testing.T) {
 		conn.addBuffered(now, &wire.Request{Op: wire.OpAcquire, Lease: 30 * time.Second, Wait: 10 * time.Millisecond, Key: []byte("k")})
 		now = conn.buffer.alarmAt - 1
 		conn.requestMu.Unlock()
-		if got := c.Receive(); got != "T k" {
-			t.Errorf("got %q, want T", got)
+		if got := c.Receive(); got != "E A not-ready k" {
+			t.Errorf("got %q, want not-ready", got)
 		}
+	}
+}
+
+func TestResentAcquireWhoseWaitEndedInTheBufferGetsItsGrant(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	c, conn := h.serve(nodetest.Pipe())
+	c.Call("H anna............ 1")
+	granted := c.Call("A#1 30 0 k")
+
+	conn.requestMu.Lock()
+	conn.addBuffered(h.Env.Now().Add(-time.Second), &wire.Request{Op: wire.OpAcquire, Tag: 1, Lease: 30 * time.Second, Wait: time.Millisecond, Key: []byte("k")})
+	conn.requestMu.Unlock()
+	if got := c.Receive(); got != granted {
+		t.Errorf("got %q, want %q", got, granted)
 	}
 }
 

@@ -14,8 +14,6 @@ import (
 type Stats struct {
 	BytesIn, BytesOut uint64
 	Refused           map[wire.Code]uint64
-	// Timeouts counts the acquires that timed out while they were buffered.
-	Timeouts uint64
 	// Overflows and Guessers count the clients disconnected for unread replies and for Guesses.
 	Overflows, Guessers, Guesses uint64
 	LastGuesser                  *Guesser
@@ -28,8 +26,8 @@ type Guesser struct {
 }
 
 type counters struct {
-	bytesRead, timeouts, overflows, guesses, guessers atomic.Uint64
-	lastGuesser                                       atomic.Pointer[Guesser]
+	bytesRead, overflows, guesses, guessers atomic.Uint64
+	lastGuesser                             atomic.Pointer[Guesser]
 
 	mu      sync.Mutex
 	refused map[wire.Code]uint64
@@ -51,7 +49,7 @@ func (s *Server) Stats() Stats {
 	defer c.mu.Unlock()
 	return Stats{
 		BytesIn: c.bytesRead.Load(), BytesOut: s.outboxes.BytesWritten.Load(), Refused: maps.Collect(maps.All(c.refused)),
-		Timeouts: c.timeouts.Load(), Overflows: c.overflows.Load(),
-		Guessers: c.guessers.Load(), Guesses: c.guesses.Load(), LastGuesser: c.lastGuesser.Load(),
+		Overflows: c.overflows.Load(),
+		Guessers:  c.guessers.Load(), Guesses: c.guesses.Load(), LastGuesser: c.lastGuesser.Load(),
 	}
 }
