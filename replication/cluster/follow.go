@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/logship"
@@ -29,9 +31,12 @@ func (c *Controller) join(addr string, generation uint64) {
 	switch {
 	case l == nil:
 		return
-	case c.owesGrants && !l.gotHeartbeat && c.Shards.HasShared():
+	case !l.gotHeartbeat && (c.healing.unmerged != nil || c.owesGrants && c.Shards.HasShared()):
 		l.joinDue = true // The heartbeat says whether the peer reads shared locks.
 		return
+	}
+	c.sendUnmerged(l)
+	switch {
 	case c.owesGrants:
 		c.Reconciler.PreviewTombstones(&l.merge)
 		c.sendGrants(l)
@@ -89,6 +94,7 @@ func (c copyListener) LinkTo(addr string) *logship.Link {
 func (c copyListener) CopyAdvanced(first bool) {
 	if first {
 		c.retireSavedLocks()
+		c.retireUnmerged()
 		c.owesGrants = false
 		c.signalChange()
 	}
@@ -100,6 +106,7 @@ func (c copyListener) CopyAdvanced(first bool) {
 func (c copyListener) CopyDiscarded() {
 	c.discardLocks()
 	c.retireSavedLocks() // The active node has received them, and they must not return weeks later.
+	c.retireUnmerged()
 }
 
 func (c copyListener) FetchEnded(addr string, complete bool) {
@@ -108,6 +115,7 @@ func (c copyListener) FetchEnded(addr string, complete bool) {
 }
 
 func (c copyListener) FollowerInSync(addr string) {
+	c.healing.merging = slices.DeleteFunc(c.healing.merging, func(rival string) bool { return rival == addr })
 	c.Reconciler.PeerReturned(addr, c.otherPeers())
 	c.step(role.SyncChanged{Peer: addr, InSync: true})
 }

@@ -97,6 +97,9 @@ func (c *Controller) handleFrame(l *link, kind oplog.Kind, body []byte) error {
 		}
 		return err
 	case oplog.Grants:
+		if c.isActive() && !l.merge.SendsSaved() {
+			c.healing.noteMerging(l.Addr()) // It may have stepped down before its first heartbeat.
+		}
 		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeGrants(&l.merge, body) })
 	case oplog.Begin, oplog.Entries, oplog.Snapshot, oplog.End:
 		return c.Receiver.HandleFrame(l.Link, kind, body)

@@ -13,6 +13,9 @@ import (
 
 // startMachine starts a new role machine under the current address.
 func (c *Controller) startMachine(lastGeneration uint64) {
+	if c.machine == nil && c.startup.neverJoined {
+		c.loadUnmerged()
+	}
 	c.machine = role.New(c.roleConfig())
 	c.transitions.since, c.transitions.predecessor = c.Env.Wall(), ""
 	c.extendClockLease(c.observe())

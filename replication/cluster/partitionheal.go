@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/store"
 )
 
 // MaxHealing bounds the time for which clients wait for a rival's grants. The rival may have
@@ -18,6 +19,16 @@ type healing struct {
 	// rivals maps each recent rival to whether its grants are still awaited.
 	rivals map[string]bool
 	alarm  env.Alarm
+	// merging lists the former rivals that have not been in sync since, while this node is active.
+	merging []string
+	// unmerged has the locks that the last stop kept from a merge, or is nil.
+	unmerged *store.State
+}
+
+func (h *healing) noteMerging(addr string) {
+	if !slices.Contains(h.merging, addr) {
+		h.merging = append(h.merging, addr)
+	}
 }
 
 // awaitRivalGrants makes the clients wait when the role machine has found a new rival. It must run
@@ -28,6 +39,7 @@ func (c *Controller) awaitRivalGrants() {
 	for _, addr := range current {
 		if _, known := h.rivals[addr]; !known {
 			h.rivals[addr] = true
+			h.noteMerging(addr)
 			c.Reconciler.DropHistory()
 			c.State.SetHealing(true)
 			c.Env.SetAlarm(&h.alarm, MaxHealing)

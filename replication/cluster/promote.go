@@ -95,6 +95,7 @@ func (c *Controller) resume(afterOutage bool) {
 	if afterOutage {
 		c.Shards.ProlongLeases()
 	}
+	c.mergeUnmerged()
 	c.setService(service.Status{Mode: service.Deciding})
 	c.Shards.Resume()
 }
@@ -132,7 +133,7 @@ func (c *Controller) demote(wasRival bool) {
 	c.Store.Journal.Pause()
 	c.startup.mergesJournals = false
 	c.Receiver.Reset(c.Sender.EndLog())
-	c.tables, c.owesGrants = copied, wasRival
+	c.tables, c.owesGrants, c.healing.merging = copied, wasRival, nil
 	c.Reconciler.DropHistory()
 	if dequeued := c.Shards.Demote(); len(dequeued) > 0 {
 		c.Env.Go(func() { c.Clients.Requeue(dequeued) })

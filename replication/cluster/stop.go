@@ -65,6 +65,9 @@ func (c *Controller) Stop() (mustSave bool) {
 	for _, l := range c.sortedLinks() {
 		c.Reconciler.ReportConflicts(&l.merge)
 	}
+	if c.stopping && c.hasUnmerged() {
+		c.Store.SaveUnmerged()
+	}
 	mustSave = c.machine.Following() == "" && !c.startup.neverJoined
 	if !mustSave && !c.startup.neverJoined {
 		c.Store.Journal.Discard() // The stop may come before Store.Follow.

@@ -3,6 +3,8 @@
 //	partition heals:   rival ─── its grants, then its tombstones ──► active node
 //	cluster restarts:  latecomer ─── the locks that it had saved ──► active node
 //
+// A node that is stopped before such a heal is complete sends or merges its grants at its next start.
+//
 // # Vocabulary
 //
 //   - rival: a node that was active at the same time as this one.

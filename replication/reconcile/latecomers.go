@@ -26,6 +26,9 @@ func (p *Peer) BeginSaved(msg *Message) {
 	p.saved.generation, p.saved.downtime = msg.SavedGeneration, msg.Downtime
 }
 
+// SendsSaved reports whether the peer's grants are saved locks.
+func (p *Peer) SendsSaved() bool { return p.saved != nil }
+
 // EndSaved logs the result of merging the peer's saved locks, if it sent any.
 func (r *Reconciler) EndSaved(p *Peer) {
 	if p.saved == nil {
