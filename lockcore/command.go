@@ -79,6 +79,8 @@ type Keep struct {
 	Identity string
 	Rights   Rights
 	Key      []byte
+	// Final says that the holder is done, and leaves the lock to expire. See [IsFinal].
+	Final bool
 }
 
 // Cancel ends the owner's acquire with the tag Target, whether it waits or holds the key.

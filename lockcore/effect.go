@@ -119,7 +119,7 @@ type Effect struct {
 	Term time.Duration
 	// Waited reports whether the acquire was queued (TimedOut).
 	Waited bool
-	// Planned marks an Expired whose holder had announced it. The table never sets it.
+	// Planned marks an Expired whose holder had announced it with [Keep.Final].
 	Planned bool
 	// Holders is the number of holders (Identified).
 	Holders int32

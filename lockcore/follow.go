@@ -33,7 +33,7 @@ func (t *Table) FollowGrant(now Instant, h *Held) error {
 func (t *Table) restoreHolder(now Instant, l *lock, h *Held) *lock {
 	t.forceKey(l, h)
 	holder := t.addHolder(l, h.Owner, h.Tag, h.Token, h.Limit, now.Add(h.Left))
-	holder.lease, holder.granted = h.Lease, now-Instant(h.Age)
+	holder.lease, holder.granted = h.Lease, t.ageTime(now)-Instant(h.Age)
 	return holder
 }
 
@@ -143,25 +143,6 @@ func (t *Table) PromoteInOrder(now Instant) {
 		t.queue(t.lockOf(w)).putInLine(w)
 		t.setWaitDeadline(w)
 	}
-}
-
-// Prolong extends every lease to at least floor(full length) from now. Call it after a time in
-// which holders could not renew. It returns Kept effects without a connection.
-func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Duration) []Effect {
-	t.resetEffects()
-	short := make([]*lock, 0, len(t.leases.heap))
-	for i := range t.leases.heap {
-		d := &t.leases.heap[i]
-		if l := t.locks.at(d.item); d.at < now.Add(floor(l.lease)) {
-			short = append(short, l)
-		}
-	}
-	for _, l := range short {
-		left := floor(l.lease)
-		t.setLeaseEnd(l, now.Add(left))
-		t.emit(Effect{Kind: Kept, Key: t.key(l), Token: l.token, Lease: left, Term: l.lease, Limit: t.limitOf(l)})
-	}
-	return t.effects
 }
 
 // Demote turns the table into a standby's. Resendable waiters become disconnected, and the others

@@ -70,7 +70,7 @@ func (t *Table) describe(now Instant, l *lock) Seen {
 		s.Held, s.Holders = t.describeHolder(now, t.holderByToken(l, l.token)), t.holderCount(l)
 	}
 	if l.hasWaiters() {
-		s.Waiters, s.Waited = t.queue(l).size(), now.Since(t.queue(l).since())
+		s.Waiters, s.Waited = t.queue(l).size(), t.ageTime(now).Since(t.queue(l).since())
 	}
 	return s
 }

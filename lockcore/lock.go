@@ -186,7 +186,7 @@ func (t *Table) grantTo(now Instant, l *lock, a *Acquire) {
 // lease starts now, however long the acquire waited. The caller has already charged the key.
 func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.Duration, limit Limit) *Effect {
 	holder := t.addHolder(l, owner, tag, t.tokens.Next(), limit, now.Add(lease))
-	holder.lease, holder.granted = lease, now
+	holder.lease, holder.granted = lease, t.ageTime(now)
 	e := t.emitAbout(Granted, holder)
 	e.Tag, e.Lease, e.Term = tag, lease, lease
 	return e
@@ -199,7 +199,8 @@ func (t *Table) expire(now Instant, holder *lock) {
 		l = t.lockOfShare(holder)
 	}
 	e := t.emitAbout(Expired, holder)
-	e.Waiters, e.Age = t.waitersInLine(l), now.Since(holder.granted)
+	e.Waiters, e.Age = t.waitersInLine(l), t.ageTime(now).Since(holder.granted)
+	e.Planned = IsFinal(holder.lease)
 	t.free(l, holder, byExpiry)
 	t.grantNext(now, l)
 }
@@ -207,7 +208,7 @@ func (t *Table) expire(now Instant, holder *lock) {
 // release removes a holder and grants the lock to the next waiters. conn may be nil.
 func (t *Table) release(now Instant, l, holder *lock, conn Conn, tag uint64) {
 	e := t.emitAbout(Released, holder)
-	e.Conn, e.Tag, e.Age = conn, tag, now.Since(holder.granted)
+	e.Conn, e.Tag, e.Age = conn, tag, t.ageTime(now).Since(holder.granted)
 	t.free(l, holder, byRelease)
 	t.grantNext(now, l)
 }

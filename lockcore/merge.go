@@ -53,7 +53,7 @@ func (t *Table) MergeRelease(now Instant, key []byte, token uint64) []Effect {
 	t.fireDeadlines(now, false)
 	l := t.locks.find(key)
 	if holder := t.holderByToken(l, token); holder != nil {
-		t.emitAbout(Released, holder).Age = now.Since(holder.granted)
+		t.emitAbout(Released, holder).Age = t.ageTime(now).Since(holder.granted)
 		t.free(l, holder, byRelease)
 		t.idleIfUnused(l)
 		t.noteUnblocked(l)

@@ -109,7 +109,7 @@ func (t *Table) prefetch(leases []deadline[uint32]) (sum int) {
 func (t *Table) describeHolder(now Instant, l *lock) Held {
 	return Held{
 		Key: t.key(l), Token: l.token, Owner: t.locks.owner(l), Tag: l.tag, Limit: t.limitOf(l),
-		Lease: l.lease, Left: t.leaseEnd(l).Until(now), Age: now.Since(l.granted),
+		Lease: l.lease, Left: t.leaseEnd(l).Until(now), Age: t.ageTime(now).Since(l.granted),
 	}
 }
 
@@ -125,7 +125,7 @@ func (t *Table) snapshotQueue(now Instant, l *lock, waiting func(*Waiting)) {
 func (t *Table) describeWaiter(now Instant, w *waiter) Waiting {
 	return Waiting{
 		Key: t.key(t.lockOf(w)), Owner: w.owner, Tag: w.tag, Lease: w.lease, Limit: w.limit,
-		Left: w.waitEnd.Until(now), Age: now.Since(w.queued), Away: w.disconnected(),
+		Left: w.waitEnd.Until(now), Age: t.ageTime(now).Since(w.queued), Away: w.disconnected(),
 		Awaited: w.disconnected() && !w.skipped(),
 	}
 }
@@ -167,7 +167,7 @@ func (t *Table) RestoreWaiting(now Instant, w *Waiting) error {
 func (t *Table) restoreWaiter(now Instant, l *lock, w *Waiting, graceEnd Instant) *waiter {
 	t.forceWaiter(w.Owner)
 	restored := t.addWaiter(now, l, w.Owner, w.Tag, w.Limit)
-	restored.queued, restored.graceEnd = now-Instant(w.Age), graceEnd
+	restored.queued, restored.graceEnd = t.ageTime(now)-Instant(w.Age), graceEnd
 	t.queue(l).addSkipped(restored)
 	return restored
 }

@@ -58,6 +58,8 @@ type Table struct {
 	waits  deadlines[*waiter]
 	// deadlineSeq numbers deadlines, so that equal ones fire in the order in which they were set.
 	deadlineSeq uint64
+	// outages is the sum of [Table.AddOutage].
+	outages Instant
 	// arrivals numbers waiters, and so defines the FIFO order.
 	arrivals uint64
 	// waiters is the total number of waiters. queues holds their queues, in no order.
@@ -164,7 +166,7 @@ func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 		t.acquireNew(now, a)
 	} else if w := t.findWaiter(l, a.Owner, a.Tag); w != nil {
 		t.resumeWaiter(now, w, a)
-	} else if !l.held() {
+	} else if l.unused() {
 		t.acquireNow(now, l, a)
 	} else if holder := t.holderByAcquire(l, a.Owner, a.Tag); holder != nil {
 		t.regrant(now, holder, a)
@@ -198,11 +200,13 @@ func (t *Table) Keep(now Instant, k *Keep) []Effect {
 		t.emit(Effect{Kind: Refused, Op: OpKeep, Refusal: why, Conn: k.Conn, Tag: k.Tag, Key: k.Key, Token: k.Token})
 		return t.effects
 	}
-	holder.lease = k.Lease
+	if holder.lease = k.Lease; k.Final {
+		holder.lease = markFinal(k.Lease)
+	}
 	t.setLeaseEnd(holder, now.Add(k.Lease))
 	limit := t.limitOf(holder)
 	t.emit(Effect{
-		Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: t.key(l), Token: k.Token, Lease: k.Lease, Term: k.Lease, Limit: limit,
+		Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: t.key(l), Token: k.Token, Lease: k.Lease, Term: holder.lease, Limit: limit,
 	})
 	return t.effects
 }

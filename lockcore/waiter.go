@@ -72,7 +72,7 @@ func (t *Table) addWaiter(now Instant, l *lock, owner *Owner, tag uint64, limit 
 	w := t.freeWaiters.get()
 	t.arrivals++
 	w.lock, w.owner, w.tag, w.limit = l.id, owner, tag, limit.normal()
-	w.arrival, w.queued = t.arrivals, now
+	w.arrival, w.queued = t.arrivals, t.ageTime(now)
 	w.waitEnd, w.graceEnd = Never, Never
 	w.place, w.reconnectedPlace = unplaced, unplaced
 	if !l.hasWaiters() {
@@ -133,7 +133,7 @@ func (t *Table) grantWaiter(now Instant, w *waiter) {
 		return
 	}
 	grant := t.hold(now, l, w.owner, w.tag, w.lease, w.limit)
-	grant.Age = now.Since(w.queued)
+	grant.Age = t.ageTime(now).Since(w.queued)
 	t.address(w)
 	t.dequeue(w)
 }
@@ -161,7 +161,7 @@ func (t *Table) timeOut(now Instant, w *waiter) {
 	l := t.lockOf(w)
 	t.reply(w, Effect{
 		Kind: TimedOut, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(l), Limit: w.limit,
-		Waited: true, Age: now.Since(w.queued),
+		Waited: true, Age: t.ageTime(now).Since(w.queued),
 	})
 	t.dequeue(w)
 	t.noteUnblocked(l)

@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/revocation"
@@ -182,7 +183,11 @@ func (o *Options) validateModes() error {
 }
 
 // LeaseFloor returns the least time left on a lease after an outage, so that its holder can renew
-// it. It never exceeds the full lease, because a dead holder's lock must still expire.
+// it. It never exceeds the full lease, because a dead holder's lock must still expire. A final
+// lease has no floor, because its holder is done.
 func (o *Options) LeaseFloor(lease time.Duration) time.Duration {
+	if lockcore.IsFinal(lease) {
+		return 0
+	}
 	return min(lease, 2*o.FailureTimeout)
 }

@@ -204,6 +204,9 @@ func (e *Entry) Apply(now lockcore.Instant, t *lockcore.Table) error {
 			Key: e.Key, Token: e.Token, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining, Limit: e.Limit,
 		})
 	case Kept:
+		if e.isClock() {
+			t.AddOutage(e.Remaining)
+		}
 		return t.FollowKeep(now, e.Key, e.Token, e.Lease, e.Remaining)
 	case Released:
 		t.FollowRelease(e.Key, e.Token)

@@ -37,7 +37,7 @@ func (set *Set) Browse(ctx context.Context, l Listing, delimiter string) (Direct
 	b := browser{listing: l, delimiter: []byte(delimiter)}
 	for i := range set.shards {
 		for cursor := lockcore.Place(0); cursor < lockcore.End; {
-			set.shards[i].With(set.env.Now(), func(t *lockcore.Table, at lockcore.Instant) { cursor = b.read(t, at, cursor) })
+			set.shards[i].read(func(t *lockcore.Table, at lockcore.Instant) { cursor = b.read(t, at, cursor) })
 			if err := ctx.Err(); err != nil {
 				return Directory{}, err
 			}

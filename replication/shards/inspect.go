@@ -44,7 +44,7 @@ type Waiter struct {
 	// Lease is the requested lease. Left is the remaining wait, or [lockcore.Forever]. Age is how
 	// long the acquire has waited, or how long a standby has known of it.
 	Lease, Left, Age time.Duration
-	// Away reports whether the waiter is disconnected. It is skipped until its client returns.
+	// Away reports whether the waiter is disconnected. It is not granted until its client returns.
 	Away bool
 	// Limit is how many holders the acquire tolerates.
 	Limit lockcore.Limit
@@ -55,14 +55,14 @@ const maxListedWaiters = 1000
 
 // Inspect returns a key's lock and the head of its queue. It reports whether the key is in use.
 func (set *Set) Inspect(key string) (lock Lock, queue []Waiter, ok bool) {
-	s := set.Of([]byte(key))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	seen, waiting, ok := s.Table.Look(s.now(), []byte(key), maxListedWaiters)
-	for _, w := range waiting {
-		queue = append(queue, Waiter{Owner: w.Owner.Named(), Lease: w.Lease, Left: w.Left, Age: w.Age, Away: w.Away, Limit: w.Limit})
-	}
-	return lockOf(&seen), queue, ok
+	set.Of([]byte(key)).read(func(t *lockcore.Table, at lockcore.Instant) {
+		seen, waiting, found := t.Look(at, []byte(key), maxListedWaiters)
+		for _, w := range waiting {
+			queue = append(queue, Waiter{Owner: w.Owner.Named(), Lease: w.Lease, Left: w.Left, Age: w.Age, Away: w.Away, Limit: w.Limit})
+		}
+		lock, ok = lockOf(&seen), found
+	})
+	return lock, queue, ok
 }
 
 // MaxListedHolders bounds the time for which Holders blocks a shard.
@@ -81,7 +81,7 @@ type HolderPage struct {
 // Holders returns up to limit holders of a key whose tokens are greater than after.
 func (set *Set) Holders(key string, after uint64, limit int) (page HolderPage) {
 	limit = min(limit, MaxListedHolders)
-	set.Of([]byte(key)).With(set.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
+	set.Of([]byte(key)).read(func(t *lockcore.Table, at lockcore.Instant) {
 		seen, _, _ := t.Look(at, []byte(key), 0)
 		page.Newest = lockOf(&seen)
 		for _, seen.Held = range t.HoldersAfter(at, []byte(key), after, limit) {
@@ -144,7 +144,7 @@ func (set *Set) List(ctx context.Context, l Listing) (locks []Lock, more bool, e
 			}
 		}
 		for cursor < lockcore.End {
-			s.With(set.env.Now(), func(t *lockcore.Table, at lockcore.Instant) { cursor = t.Scan(at, cursor, l.matches, collect) })
+			s.read(func(t *lockcore.Table, at lockcore.Instant) { cursor = t.Scan(at, cursor, l.matches, collect) })
 			if err := ctx.Err(); err != nil {
 				return nil, false, err
 			}
@@ -185,9 +185,7 @@ func (set *Set) visitContended(visit func(*lockcore.Seen)) {
 	for i := range set.shards {
 		s := &set.shards[i]
 		for cursor, more := -1, true; more; more = cursor >= 0 {
-			s.mu.Lock()
-			cursor = s.Table.Contended(s.now(), cursor, visit)
-			s.mu.Unlock()
+			s.read(func(t *lockcore.Table, at lockcore.Instant) { cursor = t.Contended(at, cursor, visit) })
 		}
 	}
 }

@@ -112,7 +112,6 @@ func (set *Set) promote(promote func(*lockcore.Table, lockcore.Instant)) {
 	set.each(func(s *Shard) {
 		promote(s.Table, s.now())
 		s.closedConns = nil
-		s.planned = nil
 	})
 }
 

@@ -58,7 +58,6 @@ type Shard struct {
 	tally   Tally
 	// expiries are logged by the next Commit.
 	expiries []Lock
-	planned  plannedExpiries
 
 	// closedConns and deferred wait for the next decision.
 	closedConns []Receiver
@@ -100,9 +99,6 @@ func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
 // Publish records, counts and answers the effects, and keeps the mutex for another decision.
 func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) {
 	index, recorded := s.set.Journal.Record(effects, cause.Requester != nil)
-	for i := range effects {
-		s.planned.follow(&effects[i])
-	}
 	for _, o := range s.set.Observers {
 		o.Observe(s.index, effects, cause)
 	}

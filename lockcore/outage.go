@@ -1,0 +1,58 @@
+package lockcore
+
+import "time"
+
+// A final lease is one that its holder will not renew. Its full length is one nanosecond above a
+// whole number of milliseconds, which no client can ask for. So every log and snapshot carries the
+// mark, and a release that does not know it sees an ordinary lease.
+
+func markFinal(lease time.Duration) time.Duration {
+	return max(time.Millisecond, lease.Truncate(time.Millisecond)) + 1
+}
+
+// IsFinal reports whether the full length of a lease comes from a renewal with [Keep.Final].
+func IsFinal(lease time.Duration) bool {
+	return lease > time.Millisecond && lease%time.Millisecond == 1
+}
+
+// ageTime returns the time by which ages are measured. It includes the outages.
+func (t *Table) ageTime(now Instant) Instant { return now + t.outages }
+
+// AddOutage notes that d has passed while the table's time stood still. Holders and waiters become
+// that much older. No deadline moves.
+func (t *Table) AddOutage(d time.Duration) { t.outages += Instant(d) }
+
+// ShortenFinal lets every final lease end d earlier. Call it after the table's time stood still for
+// d. It returns Kept effects without a connection.
+func (t *Table) ShortenFinal(now Instant, d time.Duration) []Effect {
+	return t.moveLeases(now, func(lease, left time.Duration) time.Duration {
+		if IsFinal(lease) {
+			return max(0, left-d)
+		}
+		return left
+	})
+}
+
+// Prolong extends every lease to at least floor(full length) from now. Call it after a time in
+// which holders could not renew. It returns Kept effects without a connection.
+func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Duration) []Effect {
+	return t.moveLeases(now, func(lease, left time.Duration) time.Duration { return max(left, floor(lease)) })
+}
+
+// moveLeases gives each lease the remaining time that change returns.
+func (t *Table) moveLeases(now Instant, change func(lease, left time.Duration) time.Duration) []Effect {
+	t.resetEffects()
+	var moved []*lock
+	for i := range t.leases.heap {
+		d := &t.leases.heap[i]
+		if l, left := t.locks.at(d.item), d.at.Until(now); now.Add(change(l.lease, left)) != now.Add(left) {
+			moved = append(moved, l)
+		}
+	}
+	for _, l := range moved {
+		left := change(l.lease, t.leaseEnd(l).Until(now))
+		t.setLeaseEnd(l, now.Add(left))
+		t.emit(Effect{Kind: Kept, Key: t.key(l), Token: l.token, Lease: left, Term: l.lease, Limit: t.limitOf(l)})
+	}
+	return t.effects
+}
