@@ -64,6 +64,7 @@ func NewNode() *Node {
 // NewNodeIn is NewNode for the simulator.
 func NewNodeIn(w World) *Node {
 	e, log := env.New(w.Runtime), &oplog.Log{Tail: w.LogTail}
+	e.Sizes = w.Sizes
 	n := &Node{env: e, state: service.NewState(), ledger: new(quota.Ledger), hub: events.NewHub(e), trail: audit.NewTrail(e)}
 	n.ledger.Configure(e.Options())
 	n.denials = audit.NewDenials(n.trail)

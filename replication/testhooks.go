@@ -24,6 +24,8 @@ type World struct {
 	LogTail int
 	// SmallJournal is [journal.Budget.SmallState], which makes compactions frequent.
 	SmallJournal int64
+	// Sizes replace the other thresholds.
+	Sizes env.Sizes
 	// Old makes the node appear to its peers as a release without shared locks. It refuses shared
 	// acquires, but still decodes shared locks, so that a test can find any that reach it.
 	Old bool

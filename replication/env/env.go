@@ -20,6 +20,8 @@ var ErrStopped = errors.New("the lock node has been shut down")
 // Env is shared by all parts of one node. Its methods may be called concurrently.
 type Env struct {
 	Runtime
+	// Sizes do not change once the node is built.
+	Sizes Sizes
 	// Context is cancelled when the node stops.
 	Context context.Context
 

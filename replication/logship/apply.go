@@ -20,8 +20,12 @@ type transfer struct {
 	loadedShards int
 	// consistentAt is the index from which all shards show the same instant.
 	consistentAt uint64
-	// records collects the chunks of the shard being loaded.
+	// records collects the chunks of the shard being loaded. partial is the head of its last chunk, or
+	// nil between two shards.
 	records []byte
+	partial *oplog.SnapshotFrame
+	// overtaking has that shard's entries that arrived between its chunks. Earlier releases send such.
+	overtaking []byte
 
 	lastAck   oplog.AckFrame
 	lastAckAt lockcore.Instant
@@ -105,7 +109,11 @@ func (r *Receiver) applyEntries(f oplog.EntriesFrame) error {
 			return err
 		}
 		r.index++
-		r.log.AppendRaw(raw[:len(raw)-len(rest)])
+		encoded := raw[:len(raw)-len(rest)]
+		r.log.AppendRaw(encoded)
+		if p := r.partial; p != nil && r.index > p.Index && r.shards.Of(e.Key).Index() == p.Shard {
+			r.overtaking = append(r.overtaking, encoded...)
+		}
 		if err := r.applyEntry(now, &e); err != nil {
 			return err
 		}
@@ -127,10 +135,11 @@ func (r *Receiver) applyEntry(now lockcore.Instant, e *oplog.Entry) (err error) 
 // applySnapshot collects the chunks of a shard, and replaces the shard after the last one.
 func (r *Receiver) applySnapshot(f oplog.SnapshotFrame) (err error) {
 	if f.First {
-		r.records = r.records[:0]
+		r.records, r.overtaking = r.records[:0], nil
 	}
 	r.records = append(r.records, f.Records...)
-	if !f.Last {
+	if r.partial = nil; !f.Last {
+		r.partial = &oplog.SnapshotFrame{Shard: f.Shard, Index: f.Index}
 		return nil
 	}
 	r.shards.At(f.Shard).With(r.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
@@ -139,6 +148,13 @@ func (r *Receiver) applySnapshot(f oplog.SnapshotFrame) (err error) {
 			r.shards.Tokens.Observe(h.Token)
 			return t.RestoreHeld(at, h)
 		}, func(w *lockcore.Waiting) error { return t.FollowQueue(at, w) })
+		for len(r.overtaking) > 0 && err == nil {
+			var e oplog.Entry
+			if r.overtaking, err = oplog.ReadEntry(r.overtaking, &e, &r.owners); err == nil {
+				r.shards.Tokens.Observe(e.Token)
+				err = e.Apply(at, t)
+			}
+		}
 	})
 	if err != nil {
 		return err

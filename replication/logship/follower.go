@@ -1,6 +1,7 @@
 package logship
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 
@@ -81,13 +82,14 @@ func (s *Sender) Pull(l *Link, buf []byte, limit int) []byte {
 }
 
 // appendFrame appends the follower's next frame, if there is one. Entries go before snapshots,
-// because the log keeps them only for a while.
+// because the log keeps them only for a while. They do not come between the chunks of one shard,
+// because a standby of an earlier release would skip them.
 func (s *Sender) appendFrame(f *follower, buf []byte, limit int) (out []byte, err error) {
 	start := len(buf)
 	if f.inFlight != 0 || f.is(fetchDone) || f.failed {
 		return buf, nil
 	}
-	if !f.snapshotsOnly {
+	if !f.snapshotsOnly && f.chunks.Empty() {
 		if buf, err = s.appendEntries(f, buf, limit); err != nil || len(buf) > start {
 			return buf, err
 		}
@@ -133,7 +135,7 @@ func (s *Sender) appendSnapshotChunk(f *follower, buf []byte) (out []byte, err e
 			if f.fetch {
 				head.Index = f.start.Index
 			}
-			f.chunks.addSnapshot(head, t, at)
+			f.chunks.addSnapshot(head, t, at, cmp.Or(s.env.Sizes.Chunk, ChunkSize))
 		})
 		if err != nil {
 			return buf, err

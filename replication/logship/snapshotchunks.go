@@ -40,12 +40,12 @@ func (c *Chunks) Pop() []byte {
 // Empty reports whether no chunk is queued.
 func (c *Chunks) Empty() bool { return len(c.unsent) == 0 }
 
-// addSnapshot encodes a table as one or more snapshot frames.
-func (c *Chunks) addSnapshot(head oplog.SnapshotFrame, t *lockcore.Table, now lockcore.Instant) {
+// addSnapshot encodes a table as snapshot frames of about size bytes.
+func (c *Chunks) addSnapshot(head oplog.SnapshotFrame, t *lockcore.Table, now lockcore.Instant, size int) {
 	head.First = true
 	chunk := oplog.AppendSnapshotHead(c.Buffer(), &head)
 	splitIfFull := func() {
-		if len(chunk) >= ChunkSize {
+		if len(chunk) >= size {
 			c.Push(chunk)
 			head.First = false
 			chunk = oplog.AppendSnapshotHead(c.Buffer(), &head)
