@@ -1,8 +1,7 @@
 package quorum
 
 import (
-	"io"
-	"log"
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/replication/logship"
 	"github.com/caddylock/caddylock/replication/raftlog"
 	"github.com/caddylock/caddylock/replication/roster"
 )
@@ -22,9 +22,12 @@ import (
 const (
 	// ticksPerTimeout is how often a leader sends Raft heartbeats within the failure timeout.
 	ticksPerTimeout = 8
-	// maxMessage and maxInFlight bound the entries in one message, and on their way to one follower.
-	maxMessage  = 1 << 20
+	// maxMessage bounds the entries in one message, unless there is only one. It is small because Raft
+	// repeats a probe for each answered heartbeat, and large repeats fill a slow link faster than it drains.
+	maxMessage = 512
+	// maxInFlight bounds the entries on their way to one follower, and maxApplying those applied at once.
 	maxInFlight = 16 << 20
+	maxApplying = 1 << 20
 )
 
 // Parts are the parts of a node that the engine drives.
@@ -54,15 +57,19 @@ type Engine struct {
 	running, stopping bool
 	transport         cluster.Transport
 
-	raft *raft.RawNode
-	soft raft.SoftState
-	term uint64
+	raft       *raft.RawNode
+	raftLogger raftLogger
+	soft       raft.SoftState
+	term       uint64
 	// outgoing messages and committedRound take effect at the end of advance.
 	outgoing       []*pb.Message
 	committedRound uint64
 	// probing reports whether the current event is an answered heartbeat, which makes Raft look for
 	// lost appends.
 	probing bool
+	// departures are the snapshots that this node sends. arrival is nil unless it receives one.
+	departures map[logship.Conn]*departure
+	arrival    *arrival
 
 	// unsettled reports whether evaluate must run for the current event.
 	unsettled         bool
@@ -84,7 +91,8 @@ type Engine struct {
 
 // New returns an engine that needs Restore or Begin, and then Start.
 func New(p Parts) *Engine {
-	e := &Engine{Parts: p, Roster: roster.Roster{Options: p.Env.Options}}
+	e := &Engine{Parts: p, Roster: roster.Roster{Options: p.Env.Options}, departures: make(map[logship.Conn]*departure)}
+	e.raftLogger.env, e.batcher.MaxBatch = p.Env, p.Env.Sizes.Batch
 	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush
 	e.Log = raftlog.New(raftlog.Parts{
 		Env: p.Env, Shards: p.Shards, Batcher: &e.batcher, Dir: p.Dir, Budget: p.Budget, Mutex: &e.mu, Listener: logListener{e},
@@ -92,18 +100,24 @@ func New(p Parts) *Engine {
 	return e
 }
 
-// newRaft starts a Raft node on the log as it is.
+// newRaft starts a Raft node on a log that was restored or reset.
 func (e *Engine) newRaft() {
+	e.outgoing, e.election = nil, election{}
+	e.restartRaft()
+	e.configureTransport()
+}
+
+// restartRaft replaces the Raft node by a follower with the same log, term and vote.
+func (e *Engine) restartRaft() {
 	e.raft, _ = raft.NewRawNode(&raft.Config{ // It returns no errors.
 		ID: e.Log.Identity().Node, Storage: e.Log.Storage(), Applied: e.Log.State().Index,
 		ElectionTick: ticksPerTimeout, HeartbeatTick: 1, CheckQuorum: true, PreVote: true,
-		MaxSizePerMsg: maxMessage, MaxInflightMsgs: 1024, MaxInflightBytes: maxInFlight,
-		AsyncStorageWrites: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
-		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+		MaxSizePerMsg: maxMessage, MaxInflightMsgs: 1024, MaxInflightBytes: uint64(cmp.Or(e.Env.Sizes.InFlight, maxInFlight)),
+		MaxCommittedSizePerReady: maxApplying,
+		AsyncStorageWrites:       true, DisableProposalForwarding: true, StepDownOnRemoval: true,
+		Logger: &e.raftLogger,
 	})
-	e.soft, e.term, e.outgoing = raft.SoftState{}, e.raft.BasicStatus().GetTerm(), nil
-	e.election, e.unsettled = election{}, true
-	e.configureTransport()
+	e.soft, e.term, e.unsettled = raft.SoftState{}, e.raft.BasicStatus().GetTerm(), true
 }
 
 // handle runs an event under the mutex, and then everything that follows from it. It reports whether
@@ -219,13 +233,17 @@ func (e *Engine) route(responses []*pb.Message) {
 // evaluate makes the transitions that the current state calls for.
 func (e *Engine) evaluate() {
 	e.evaluatePeers()
-	e.evaluateCluster()
+	if e.evaluateArrival(); e.arrival == nil { // A founding needs the node's own locks.
+		e.evaluateCluster()
+	}
 	e.evaluateLeadership()
 	e.evaluateElection()
 	e.evaluateHandoff()
 	e.evaluateMembers()
 	e.evaluateService()
-	e.evaluateLeaving()
+	if e.arrival == nil { // So does the next mode.
+		e.evaluateLeaving()
+	}
 	e.signalChange()
 }
 
@@ -269,11 +287,14 @@ func (e *Engine) observeClocks() {
 	}
 	e.Env.Log().Warn("this node was paused", zap.String("event", "paused"), zap.String("node", e.Config.Advertise),
 		zap.String("detail", "for "+gap.Round(time.Millisecond).String()))
-	e.lastTick, e.lastWall, e.nextRaftTick, e.unsettled = e.Now, wall, e.Now, true
+	e.lastTick, e.lastWall, e.unsettled = e.Now, wall, true
 	for _, p := range e.Peers {
 		if !p.Dead {
 			p.Heard = e.Now
 		}
+	}
+	if e.arrival != nil {
+		e.arrival.heard = e.Now
 	}
 	if e.lead != nil {
 		e.lead.round.doubted = true
@@ -301,9 +322,6 @@ func (e *Engine) RecheckClock() {
 type logListener struct{ *Engine }
 
 func (e logListener) Stored(responses []*pb.Message) { e.route(responses) }
-
-// SnapshotLoaded sends heartbeats early, because Raft asks for the snapshot when they are answered.
-func (e logListener) SnapshotLoaded() { e.tickLeader() }
 
 func (e logListener) Progressed() {
 	e.observeClocks()

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -99,7 +100,7 @@ func (e *Engine) proposeRound() bool {
 // delaysRound reports whether the round should wait for more requests.
 func (e *Engine) delaysRound() bool {
 	l := e.lead
-	if l.expected <= smallRound || e.batcher.Requests() >= l.expected/4*3 {
+	if l.expected <= cmp.Or(e.Env.Sizes.Round, smallRound) || e.batcher.Requests() >= l.expected/4*3 {
 		return false
 	}
 	if l.delayedUntil == 0 {
@@ -193,20 +194,13 @@ func (e *Engine) endLeadership() {
 	e.Log.Follow()
 }
 
-// resign makes Raft step down. The library does that when no follower answers for a timeout, so this
-// lets the time pass, and drops the heartbeats. A sole voter stays leader, but does not decide.
+// resign makes this node a follower. The library has no call for that, but a Raft node may restart
+// from its log at any time.
 func (e *Engine) resign() {
 	if e.lead != nil {
 		e.endLeadership()
 	}
-	for i := 0; i < 2*ticksPerTimeout && e.raft.BasicStatus().RaftState == raft.StateLeader; i++ {
-		e.raft.Tick()
-	}
-	sent := len(e.outgoing)
-	for e.raft.HasReady() {
-		e.handleReady(e.raft.Ready())
-	}
-	e.outgoing = e.outgoing[:sent]
+	e.restartRaft()
 }
 
 // tickLeader sends Raft's heartbeats, and commits the time.

@@ -18,13 +18,15 @@ import (
 
 var errSilent = errors.New("timed out waiting for the peer")
 
-// sendOutgoing sends Raft's messages. Raft expects a network that loses some.
+// sendOutgoing sends Raft's messages.
 func (e *Engine) sendOutgoing() {
-	for i := 0; i < len(e.outgoing); i++ {
-		if m := e.outgoing[i]; m.GetType() != pb.MsgApp {
-			e.sendRaft(m)
-		} else {
-			e.sendAppend(m)
+	for _, m := range e.outgoing {
+		switch p := e.PeerWithID(m.GetTo()); {
+		case m.GetType() == pb.MsgSnap:
+			e.sendSnapshot(p, m)
+		case e.onlyAnnouncesCommit(m):
+		case p == nil || !p.Greeted() || p.Link.QueueRaft(e.Log.Identity().Cluster, m) != nil:
+			e.raft.ReportUnreachable(m.GetTo())
 		}
 	}
 	clear(e.outgoing)
@@ -36,37 +38,12 @@ func (e *Engine) sendOutgoing() {
 	}
 }
 
-// sendAppend sends an append, without the parts that the follower does not need.
-func (e *Engine) sendAppend(m *pb.Message) {
-	switch {
-	case e.probing && !e.streamsTo(m.GetTo()):
-		// Raft repeats a probe for each answered heartbeat. With their entries, the repeats can fill a
-		// slow link faster than it drains. An empty probe finds the end of the follower's log as well.
-		m.Entries = nil
-	case !e.probing && len(m.GetEntries()) == 0 && e.lead != nil && e.lead.serving && e.streamsTo(m.GetTo()):
-		// It only announces the commit index. The next round or heartbeat does that too, which halves
-		// the messages of a round.
-		return
+// onlyAnnouncesCommit reports whether a message says nothing that the next round or heartbeat will not.
+func (e *Engine) onlyAnnouncesCommit(m *pb.Message) (only bool) {
+	if m.GetType() == pb.MsgApp && len(m.GetEntries()) == 0 && !e.probing && e.lead != nil && e.lead.serving {
+		e.eachProgress(func(node, _ uint64, streaming bool) { only = only || node == m.GetTo() && streaming })
 	}
-	e.sendRaft(m)
-}
-
-func (e *Engine) streamsTo(follower uint64) (streams bool) {
-	e.eachProgress(func(node, _ uint64, streaming bool) { streams = streams || node == follower && streaming })
-	return streams
-}
-
-func (e *Engine) sendRaft(m *pb.Message) {
-	p := e.PeerWithID(m.GetTo())
-	sent := p != nil && p.Greeted() && p.Link.QueueRaft(e.Log.Identity().Cluster, m) == nil
-	switch {
-	case m.GetType() == pb.MsgSnap && sent:
-		e.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFinish) // The next append follows it on the link.
-	case m.GetType() == pb.MsgSnap:
-		e.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
-	case m.GetType() == pb.MsgApp && !sent:
-		e.raft.ReportUnreachable(m.GetTo())
-	}
+	return only
 }
 
 // linkEvents implements [cluster.LinkEvents].
@@ -79,7 +56,7 @@ func (e linkEvents) Up(conn logship.Conn) {
 			conn.Close(logship.ErrReconfigured)
 			return
 		}
-		p.Link = &raftlink.Link{Conn: conn, Agreement: agreement.Peer{Addr: p.Addr}}
+		p.Link = &raftlink.Link{Conn: conn, Agreement: agreement.Peer{Addr: p.Addr}, Part: e.Env.Sizes.Part}
 		p.Heard, p.Refused, p.DialErr = e.Now, false, nil
 		e.linksByConn.Store(conn, p.Link)
 		e.sendHeartbeat(p, 0)
@@ -89,19 +66,37 @@ func (e linkEvents) Up(conn logship.Conn) {
 	}
 }
 
+// Frame ignores the frames of package logship, which a peer with another mode may send.
 func (e linkEvents) Frame(conn logship.Conn, frame []byte) (err error) {
+	var r raftlink.Received
+	var snapshot *arrival
 	e.handle(func() {
-		if p := e.peerOn(conn); p != nil {
-			p.Heard = e.Now
-			err = e.receive(p, frame)
+		p := e.peerOn(conn)
+		if p == nil {
+			return
+		}
+		if p.Heard = e.Now; oplog.Kind(frame[0]) == oplog.Control {
+			err = e.receiveControlFrame(p, frame)
+			return
+		}
+		switch r, err = p.Link.Receive(frame); {
+		case r.Message == nil:
+		case r.Message.GetType() == pb.MsgSnap:
+			snapshot = e.admitSnapshot(p, r)
+		default:
+			e.receiveRaft(p, r)
 		}
 	})
+	if snapshot != nil {
+		return e.loadSnapshot(snapshot, r)
+	}
 	return err
 }
 
 func (e linkEvents) Down(conn logship.Conn, _ error) {
 	e.linksByConn.Delete(conn)
 	e.handleChange(func() {
+		e.endDeparture(conn, raft.SnapshotFailure)
 		if p := e.peerOn(conn); p != nil {
 			e.dropLink(p)
 		}
@@ -135,30 +130,32 @@ func (e *Engine) dropLink(p *roster.Peer) {
 	e.raft.ReportUnreachable(p.Status.Node)
 }
 
-// receive ignores the frames of package logship, which a peer with another mode may send.
-func (e *Engine) receive(p *roster.Peer, frame []byte) error {
-	if oplog.Kind(frame[0]) == oplog.Control {
-		var msg message
-		err := oplog.ReadControl(frame[1:], &msg)
-		if err == nil {
-			e.receiveControl(p, &msg)
-		}
-		return err
-	}
-	cluster, m, err := p.Link.Receive(frame)
-	if m != nil {
-		e.receiveRaft(p, cluster, m)
+func (e *Engine) receiveControlFrame(p *roster.Peer, frame []byte) error {
+	var msg message
+	err := oplog.ReadControl(frame[1:], &msg)
+	if err == nil {
+		e.receiveControl(p, &msg)
 	}
 	return err
 }
 
-func (e *Engine) receiveRaft(p *roster.Peer, cluster uint64, m *pb.Message) {
-	if !p.Greeted() || m.GetFrom() != p.Status.Node || m.GetTo() != e.Log.Identity().Node || !e.accepts(cluster) {
-		return
+// admits reports whether a Raft message is from the peer, for this node, and of this node's cluster.
+func (e *Engine) admits(p *roster.Peer, r raftlink.Received) bool {
+	if !p.Greeted() || r.Message.GetFrom() != p.Status.Node || r.Message.GetTo() != e.Log.Identity().Node {
+		return false
 	}
-	switch {
+	if r.Cluster > e.Log.Identity().Cluster {
+		e.endArrival() // The node may join that cluster, with its own locks.
+	}
+	return e.accepts(r.Cluster)
+}
+
+func (e *Engine) receiveRaft(p *roster.Peer, r raftlink.Received) {
+	switch m := r.Message; {
+	case !e.admits(p, r):
 	case e.Log.Err() != nil: // Entries would pile up in memory.
 	case m.GetType() == pb.MsgHeartbeat && m.GetCommit() > e.Log.Last():
+		e.endArrival()
 		e.rejoin("its log lacks entries that it had confirmed, as after restoring a backup")
 	default:
 		e.probing = m.GetType() == pb.MsgHeartbeatResp

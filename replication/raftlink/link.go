@@ -2,6 +2,7 @@
 package raftlink
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"sync"
@@ -21,7 +22,8 @@ const (
 	framePart = 'r'
 	frameLast = 'R'
 
-	partSize = 128 << 10
+	clusterSize = 8
+	partSize    = 128 << 10
 	// maxAssembled is the limit of the library's encoding.
 	maxAssembled = 2 << 30
 	// maxIdleBuffer is the largest buffer that is kept for reuse.
@@ -32,10 +34,15 @@ const (
 type Link struct {
 	logship.Conn
 	Agreement agreement.Peer
+	// Part replaces partSize, unless it is 0.
+	Part int
 	// Greeted reports whether a heartbeat has arrived on it.
 	Greeted bool
 	// parts collects an incoming message, and encoded is the buffer for an outgoing one.
 	parts, encoded []byte
+	// sending and receiving are nil unless a snapshot is under way.
+	sending   *outgoingSnapshot
+	receiving *incomingSnapshot
 	// unsent reports whether the connection must be told of new frames.
 	unsent bool
 
@@ -43,7 +50,12 @@ type Link struct {
 	// queued[pulled:] are the frames that the connection has not pulled yet.
 	queued []byte
 	pulled int
+	// drained is called once no frame is queued. It may be nil.
+	drained func()
 }
+
+// PartSize returns the most bytes of a Raft message that one frame carries.
+func (l *Link) PartSize() int { return cmp.Or(l.Part, partSize) }
 
 // QueueControl adds a JSON control message.
 func (l *Link) QueueControl(msg any) {
@@ -52,26 +64,40 @@ func (l *Link) QueueControl(msg any) {
 	l.queued, l.unsent = peer.EndFrame(oplog.AppendControl(peer.BeginFrame(l.queued), msg), len(l.queued)), true
 }
 
-// QueueRaft adds a Raft message of the given cluster.
+// QueueRaft adds a Raft message of the given cluster. A snapshot needs BeginSnapshot instead.
 func (l *Link) QueueRaft(cluster uint64, m *pb.Message) error {
-	data, err := proto.MarshalOptions{}.MarshalAppend(binary.BigEndian.AppendUint64(l.encoded[:0], cluster), m)
+	data, err := encode(l.encoded[:0], cluster, m)
 	if err != nil {
 		return err
 	}
 	if cap(data) <= maxIdleBuffer {
 		l.encoded = data
 	}
+	if s := l.sending; s != nil {
+		s.behind = l.appendFrames(s.behind, data, frameLast)
+		return nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.unsent = true; len(data) > 0; {
-		size, kind := len(data), byte(frameLast)
-		if size > partSize {
-			size, kind = partSize, framePart
+	l.queued, l.unsent = l.appendFrames(l.queued, data, frameLast), true
+	return nil
+}
+
+func encode(buf []byte, cluster uint64, m *pb.Message) ([]byte, error) {
+	return proto.MarshalOptions{}.MarshalAppend(binary.BigEndian.AppendUint64(buf, cluster), m)
+}
+
+// appendFrames cuts data into frames. The last one has the given kind.
+func (l *Link) appendFrames(buf, data []byte, last byte) []byte {
+	for len(data) > 0 {
+		size, kind := len(data), last
+		if size > l.PartSize() {
+			size, kind = l.PartSize(), framePart
 		}
-		l.queued = peer.EndFrame(append(append(peer.BeginFrame(l.queued), kind), data[:size]...), len(l.queued))
+		buf = peer.EndFrame(append(append(peer.BeginFrame(buf), kind), data[:size]...), len(buf))
 		data = data[size:]
 	}
-	return nil
+	return buf
 }
 
 // Pull moves about limit bytes of whole frames to buf.
@@ -83,6 +109,10 @@ func (l *Link) Pull(buf []byte, limit int) []byte {
 		l.pulled += 4 + int(binary.BigEndian.Uint32(l.queued[l.pulled:]))
 	}
 	buf = append(buf, l.queued[start:l.pulled]...)
+	if l.drained != nil && l.pulled == len(l.queued) {
+		l.drained()
+		l.drained = nil
+	}
 	if rest := l.queued[l.pulled:]; len(rest) <= l.pulled {
 		if cap(l.queued) > maxIdleBuffer {
 			l.queued = nil
@@ -92,7 +122,8 @@ func (l *Link) Pull(buf []byte, limit int) []byte {
 	return buf
 }
 
-// isPeerMessage reports whether a node ever sends a message of this shape.
+// isPeerMessage reports whether a node ever sends a message of this shape. A snapshot never
+// arrives as a whole.
 func isPeerMessage(m *pb.Message) bool {
 	for i, entry := range m.GetEntries() {
 		if entry.GetIndex() != m.GetIndex()+1+uint64(i) {
@@ -101,7 +132,7 @@ func isPeerMessage(m *pb.Message) bool {
 	}
 	switch m.GetType() {
 	case pb.MsgApp, pb.MsgAppResp, pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp,
-		pb.MsgSnap, pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgTimeoutNow:
+		pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgTimeoutNow:
 		return m.GetTerm() != 0 && len(m.GetResponses()) == 0
 	}
 	return false
@@ -115,24 +146,42 @@ func (l *Link) Flush() {
 	}
 }
 
+// Received is a Raft message, or a part of a snapshot.
+type Received struct {
+	Cluster uint64
+	// Message lacks the snapshot if it is a [pb.MsgSnap]. All parts have the same one.
+	Message *pb.Message
+	// Data are the next bytes of the snapshot's data, and are valid as long as the frame. First and
+	// Last report whether the snapshot begins and ends with this part.
+	Data        []byte
+	First, Last bool
+}
+
 // Receive decodes a frame. It returns no message for a frame of another kind, or for any part of a
-// message but the last.
-func (l *Link) Receive(frame []byte) (cluster uint64, m *pb.Message, err error) {
+// message but the last. Only a snapshot is returned part by part.
+func (l *Link) Receive(frame []byte) (Received, error) {
 	kind, data := frame[0], frame[1:]
 	switch {
 	case kind != framePart && kind != frameLast:
-		return 0, nil, nil
+		return Received{}, nil
+	case l.receiving != nil:
+		return l.receiveSnapshot(data, false, kind == frameLast)
 	case int64(len(l.parts)+len(data)) > maxAssembled:
-		return 0, nil, fmt.Errorf("%w: a Raft message is too long", oplog.ErrMalformed)
-	case kind == framePart:
-		l.parts = append(l.parts, data...)
-		return 0, nil, nil
-	case l.parts != nil:
+		return Received{}, fmt.Errorf("%w: a Raft message is too long", oplog.ErrMalformed)
+	case kind == framePart || l.parts != nil:
 		data, l.parts = append(l.parts, data...), nil
 	}
-	m = new(pb.Message)
-	if len(data) < 8 || proto.Unmarshal(data[8:], m) != nil || !isPeerMessage(m) {
-		return 0, nil, fmt.Errorf("%w: invalid Raft message", oplog.ErrMalformed)
+	if s, rest := cutSnapshotHead(data); s != nil {
+		l.receiving = s
+		return l.receiveSnapshot(rest, true, kind == frameLast)
 	}
-	return binary.BigEndian.Uint64(data), m, nil
+	if kind == framePart {
+		l.parts = data
+		return Received{}, nil
+	}
+	m := new(pb.Message)
+	if len(data) < clusterSize || proto.Unmarshal(data[clusterSize:], m) != nil || !isPeerMessage(m) {
+		return Received{}, fmt.Errorf("%w: invalid Raft message", oplog.ErrMalformed)
+	}
+	return Received{Cluster: binary.BigEndian.Uint64(data), Message: m}, nil
 }

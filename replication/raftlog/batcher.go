@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -16,6 +17,9 @@ const maxBatch = 256 << 10
 //
 // Its methods may be called concurrently, also under a shard's mutex.
 type Batcher struct {
+	// MaxBatch replaces maxBatch, unless it is 0.
+	MaxBatch int
+
 	mu sync.Mutex
 	// round numbers the round that is being collected. due reports whether anything waits for it.
 	round uint64
@@ -26,8 +30,6 @@ type Batcher struct {
 	batches []batch
 	// decisions counts the decisions since the founding, including those that are not committed.
 	decisions uint64
-	// spare belongs to Take, whose calls must not overlap.
-	spare []byte
 }
 
 type batch struct {
@@ -41,7 +43,7 @@ func (b *Batcher) Record(effects []lockcore.Effect) (round uint64, waits bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for part := range slices.Chunk(effects, 1024) {
-		if len(b.batches[len(b.batches)-1].data) >= maxBatch {
+		if len(b.batches[len(b.batches)-1].data) >= cmp.Or(b.MaxBatch, maxBatch) {
 			b.batches = append(b.batches, batch{data: make([]byte, headSize)})
 		}
 		open := &b.batches[len(b.batches)-1]
@@ -94,20 +96,19 @@ func (b *Batcher) SkipTo(round uint64) {
 	b.round = max(b.round, round+1)
 }
 
-// Take ends the current round, and passes the data of its entries to propose, which must not keep
-// them. stamp is called after the round's last decision, so no lease of a follower ends early.
+// Take ends the current round, and passes the data of its entries to propose, which owns them from
+// then on. stamp is called after the round's last decision, so no lease of a follower ends early.
 func (b *Batcher) Take(stamp func() (at lockcore.Instant, generation uint64), propose func(data []byte)) (round uint64) {
 	b.mu.Lock()
 	taken := b.batches
 	round, b.round, b.due, b.calls = b.round, b.round+1, false, 0
-	b.batches = []batch{{data: append(b.spare[:0], make([]byte, headSize)...)}}
+	b.batches = []batch{{data: make([]byte, headSize, len(taken[0].data))}}
 	b.mu.Unlock()
 	at, generation := stamp()
 	for _, one := range taken {
 		putHead(one.data, kindBatch, uint64(at), generation, one.decisions)
 		propose(one.data)
 	}
-	b.spare = taken[0].data
 	return round
 }
 

@@ -50,8 +50,10 @@ type disk struct {
 	// needsRewrite reports whether appending to the journal would not give the log in memory.
 	needsRewrite bool
 	snapshotting *snapshotJob
-	// snapshotIndex is the last entry that the snapshot on the disk includes.
-	snapshotIndex uint64
+	// snapshotState is the state in the snapshot on the disk.
+	snapshotState State
+	// entryBytes estimates the memory of the entries since the last snapshot began.
+	entryBytes int64
 
 	err     error
 	retryAt lockcore.Instant
@@ -80,7 +82,7 @@ func (l *Log) Flush() {
 		}
 	case s != nil && (s.rewrites || !s.finished && l.files.Appended() > l.Budget.SegmentLimit(l.Shards.Items())):
 	default:
-		compacts := s == nil && l.mode != unloaded && (l.snapshotIndex < l.memberAddedAt || l.Budget.Due(l.files, l.Shards.Items()))
+		compacts := s == nil && l.mode != unloaded && l.compactionDue()
 		if l.mustSync || compacts {
 			l.writePending(compacts)
 		} else {
@@ -198,13 +200,9 @@ func (l *Log) halt(err error) {
 	l.fail(errors.Join(err, errors.New("restart this node")))
 }
 
-// Tick retries failed work, and frees an unused snapshot. Call it regularly.
+// Tick retries failed work. Call it regularly.
 func (l *Log) Tick() {
-	now := l.Env.Now()
-	if now.Since(l.outgoing.loadedAt) > l.Env.Options().FailureTimeout {
-		l.outgoing.snapshot = nil
-	}
-	if l.retryAt <= now {
+	if l.retryAt <= l.Env.Now() {
 		l.reload()
 	}
 }
@@ -243,5 +241,9 @@ func (l *Log) Close() {
 	if s := l.snapshotting; s != nil && s.file != nil {
 		s.file.Abandon()
 	}
+	for _, o := range l.outgoing {
+		o.closeFile()
+	}
+	l.dropIncoming()
 	l.files.Close()
 }

@@ -21,9 +21,10 @@
 //
 //  1. No response of Raft leaves before the entries, the term and the vote before it are synced.
 //  2. Tables that do not lead reflect only committed decisions. A leader that steps down ahead of
-//     the log loads its tables again.
+//     the log loads its tables again, and so does a follower whose snapshot does not arrive whole.
 //  3. A snapshot becomes valid only once all decisions that it reflects are committed.
 //  4. A node that forgets any part of its log never uses its ID in that cluster again.
 //
-// The caller holds [Parts.Mutex] for every method. Only a [Batcher] does not need it.
+// The caller holds [Parts.Mutex] for every method. Only a [Batcher] and an [Incoming] do not
+// need it.
 package raftlog

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"io"
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -175,20 +176,45 @@ func readEntries(record []byte, add func(*pb.Entry) error) (hardState, error) {
 	return hardState{head[0], head[1], head[2]}, err
 }
 
-// image is a decoded snapshot.
-type image struct {
+// snapshotHead is the records of a snapshot before its shards.
+type snapshotHead struct {
 	identity Identity
 	state    State
-	entries  []byte
-	shards   [][]byte
+	// entries is valid until the next record is read.
+	entries []byte
 }
 
-func readImage(records [][]byte) (im image, err error) {
-	if len(records) < 3 {
-		return im, errMalformed
+// records returns one record of a snapshot after the other, and then [io.EOF].
+type records func() ([]byte, error)
+
+func recordsOf(all [][]byte) records {
+	return func() (record []byte, err error) {
+		if len(all) == 0 {
+			return nil, io.EOF
+		}
+		record, all = all[0], all[1:]
+		return record, nil
 	}
-	im.entries, im.shards = records[2], records[3:]
-	return im, errors.Join(readJSON(records[0], kindIdentity, &im.identity), im.state.read(records[1]))
+}
+
+func readSnapshotHead(next records) (head snapshotHead, err error) {
+	record, err := next()
+	if err == nil {
+		err = readJSON(record, kindIdentity, &head.identity)
+	}
+	if err == nil {
+		record, err = next()
+	}
+	if err == nil {
+		err = head.state.read(record)
+	}
+	if err == nil {
+		head.entries, err = next()
+	}
+	if errors.Is(err, io.EOF) {
+		err = errMalformed
+	}
+	return head, err
 }
 
 func (s *State) read(record []byte) error {
@@ -206,30 +232,4 @@ func (s *State) read(record []byte) error {
 		return errMalformed
 	}
 	return nil
-}
-
-// forPeer returns the data of a Raft snapshot: the state and the shards, each after its length.
-func (im *image) forPeer() (data []byte) {
-	records, size := append([][]byte{jsonRecord(kindState, im.state)[entriesHeadAt:]}, im.shards...), 0
-	for _, record := range records {
-		size += 4 + len(record)
-	}
-	data = make([]byte, 0, size)
-	for _, record := range records {
-		data = append(binary.LittleEndian.AppendUint32(data, uint32(len(record))), record...)
-	}
-	return data
-}
-
-func imageFromPeer(data []byte) (im image, err error) {
-	var records [][]byte
-	for len(data) >= 4 && uint64(binary.LittleEndian.Uint32(data)) <= uint64(len(data)-4) {
-		end := 4 + int(binary.LittleEndian.Uint32(data))
-		records, data = append(records, data[4:end]), data[end:]
-	}
-	if len(data) > 0 || len(records) == 0 {
-		return im, errMalformed
-	}
-	im.shards = records[1:]
-	return im, im.state.read(records[0])
 }

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"reflect"
@@ -154,18 +155,80 @@ func TestInvalidLogIsRefused(t *testing.T) {
 	}
 }
 
-func TestSnapshotForPeerRoundTrip(t *testing.T) {
+// peerData returns the sample's snapshot as every release sends it.
+func peerData(tb testing.TB) (data []byte) {
+	records := readSample(tb).Snapshot
+	for _, record := range append(records[1:2:2], records[3:]...) {
+		data = append(binary.LittleEndian.AppendUint32(data, uint32(len(record))), record...)
+	}
+	return data
+}
+
+func TestSnapshotForPeerIsReadInPieces(t *testing.T) {
 	t.Parallel()
-	sent, err := readImage(readSample(t).Snapshot)
-	if err != nil {
-		t.Fatal(err)
+	l := newLog()
+	l.Dir, l.identity = journal.OSDir("testdata/quorum-1"), Identity{5, 11, "a:1"}
+	at := func(index uint64) *Outgoing {
+		o := l.NewOutgoing(&pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: new(index)}})
+		t.Cleanup(o.Close)
+		return o
 	}
-	data := sent.forPeer()
-	if got, err := imageFromPeer(data); err != nil || !reflect.DeepEqual(got, image{state: sent.state, shards: sent.shards}) {
-		t.Errorf("got %+v, %v; want the state and the shards", got.state, err)
+	want, o := peerData(t), at(3)
+	var got []byte
+	for len(got) < len(want) {
+		err := o.readPiece(100)
+		if got = append(got, o.piece...); err != nil || len(o.piece) > 500 || o.bytes != int64(len(want)-len(got)) {
+			t.Fatalf("after %d of %d bytes: got a piece of %d, %d left, and the error %v", len(got), len(want), len(o.piece), o.bytes, err)
+		}
 	}
-	if _, err := imageFromPeer(data[:len(data)-1]); err == nil {
-		t.Error("a truncated snapshot was accepted")
+	if !bytes.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if err := at(2).readPiece(100); !errors.Is(err, errReplaced) {
+		t.Errorf("another snapshot than Raft's: got %v, want errReplaced", err)
+	}
+}
+
+func TestSnapshotFromPeerIsAcceptedOnlyWhole(t *testing.T) {
+	t.Parallel()
+	receive := func(data []byte) (*Log, error) {
+		l := newLog()
+		in := l.BeginIncoming()
+		for piece := range slices.Chunk(data, 7) {
+			if err := in.Add(piece); err != nil {
+				return l, err
+			}
+		}
+		_, err := in.Finish()
+		return l, err
+	}
+	whole := peerData(t)
+	l, err := receive(whole)
+	if err != nil || l.Shards.Items() != 1 {
+		t.Errorf("got %d locks and the error %v, want 1", l.Shards.Items(), err)
+	}
+	last := len(whole) - lengthSize - len(readSample(t).Snapshot[2+shards.Count])
+	for name, data := range map[string][]byte{
+		"nothing": nil, "a byte less": whole[:len(whole)-1], "a shard less": whole[:last], "a shard more": slices.Concat(whole, whole[last:]),
+	} {
+		if _, err := receive(data); !errors.Is(err, errMalformed) {
+			t.Errorf("%s: got %v, want errMalformed", name, err)
+		}
+	}
+}
+
+func TestProposedBatchIsNotWrittenAgain(t *testing.T) {
+	t.Parallel()
+	var b Batcher
+	b.reset(0)
+	var proposed, copies [][]byte
+	for round := range uint64(3) {
+		b.Take(func() (lockcore.Instant, uint64) { return 1, round }, func(data []byte) {
+			proposed, copies = append(proposed, data), append(copies, bytes.Clone(data))
+		})
+	}
+	if !reflect.DeepEqual(proposed, copies) {
+		t.Errorf("the batches changed from %q to %q", copies, proposed)
 	}
 }
 

@@ -2,14 +2,12 @@ package raftlog
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"sync"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/shards"
@@ -32,8 +30,6 @@ type Parts struct {
 type Listener interface {
 	// Stored returns the responses of a message that was passed to [Log.Append].
 	Stored(responses []*pb.Message)
-	// SnapshotLoaded says that Raft can now have the snapshot that it asked for.
-	SnapshotLoaded()
 	// Progressed ends each report of the background work.
 	Progressed()
 	// Slowest returns the last entry of the follower that lags the most.
@@ -62,7 +58,9 @@ type Log struct {
 	halted bool
 
 	disk
-	outgoing outgoing
+	// outgoing are the snapshots that are being sent. incoming is nil unless one is arriving.
+	outgoing []*Outgoing
+	incoming *Incoming
 }
 
 // New returns a log that needs Restore or Reset.
@@ -74,21 +72,22 @@ func New(p Parts) *Log {
 
 // Restore takes up a journal that [Owns] accepts. After an error the log needs Reset.
 func (l *Log) Restore(c journal.Contents) error {
-	im, err := readImage(c.Snapshot)
+	next := recordsOf(c.Snapshot)
+	head, err := readSnapshotHead(next)
 	if err != nil {
 		return err
 	}
-	l.begin(im.identity, im.state)
-	for _, record := range append([][]byte{im.entries}, c.Log...) {
+	l.begin(head.identity, head.state)
+	for _, record := range append([][]byte{head.entries}, c.Log...) {
 		if l.hard, err = readEntries(record, l.restoreEntry); err != nil {
 			return err
 		}
 	}
-	if l.hard.commit = max(l.hard.commit, im.state.Index); l.hard.commit > l.Last() || im.identity.Node == 0 {
+	if l.hard.commit = max(l.hard.commit, head.state.Index); l.hard.commit > l.Last() || head.identity.Node == 0 {
 		return errMalformed
 	}
 	l.memberAddedAt = l.hard.commit
-	return l.load(&im, l.hard.commit)
+	return l.load(head.state, next, l.hard.commit)
 }
 
 func (l *Log) restoreEntry(e *pb.Entry) error {
@@ -112,7 +111,8 @@ func (l *Log) Reset(id Identity, s State) {
 
 func (l *Log) begin(id Identity, s State) {
 	l.identity, l.state, l.hard = id, s, hardState{term: s.Term, commit: s.Index}
-	l.memory, l.memberAddedAt, l.outgoing.snapshot = raft.NewMemoryStorage(), 0, nil
+	l.memory, l.memberAddedAt = raft.NewMemoryStorage(), 0
+	l.dropIncoming()
 	if s.Index > 0 {
 		_ = l.memory.ApplySnapshot(&pb.Snapshot{Metadata: s.metadata()}) // It fails only for an older one.
 	}
@@ -173,21 +173,11 @@ func (l *Log) Append(m *pb.Message) {
 	if entries := m.GetEntries(); len(entries) > 0 {
 		_ = l.memory.Append(entries) // It returns no errors.
 		l.pending, l.mustSync = l.pendingRecord().with(entries), true
+		for _, e := range entries {
+			l.entryBytes += entryOverhead + int64(len(e.GetData()))
+		}
 	}
 	l.responses = append(l.responses, m.GetResponses()...)
-}
-
-// install replaces the log and the tables by the leader's snapshot.
-func (l *Log) install(s *pb.Snapshot) {
-	l.needsRewrite = true
-	im, err := imageFromPeer(s.GetData())
-	err = errors.Join(err, l.memory.ApplySnapshot(&pb.Snapshot{Metadata: s.GetMetadata()}))
-	if err == nil {
-		err = l.load(&im, s.GetMetadata().GetIndex())
-	}
-	if err != nil {
-		l.halt(fmt.Errorf("loading the leader's snapshot: %w", err))
-	}
 }
 
 // Storage returns the log for a new Raft node, which starts after [Log.State].
@@ -204,42 +194,3 @@ func (s storage) InitialState() (*pb.HardState, *pb.ConfState, error) {
 }
 
 func (s storage) Snapshot() (*pb.Snapshot, error) { return s.log.snapshotForPeer() }
-
-// outgoing is the snapshot for followers. It is read in the background, and dropped when unused.
-type outgoing struct {
-	snapshot *pb.Snapshot
-	loading  bool
-	loadedAt lockcore.Instant
-}
-
-func (l *Log) snapshotForPeer() (*pb.Snapshot, error) {
-	o := &l.outgoing
-	first, _ := l.memory.FirstIndex()
-	oldest := max(first-1, l.memberAddedAt, foundingIndex)
-	if o.snapshot.GetMetadata().GetIndex() >= oldest {
-		return o.snapshot, nil
-	}
-	if o.snapshot = nil; !o.loading && l.snapshotIndex >= oldest {
-		o.loading = true
-		l.loadForPeer()
-	}
-	return nil, raft.ErrSnapshotTemporarilyUnavailable
-}
-
-func (l *Log) loadForPeer() {
-	var snapshot *pb.Snapshot
-	version := l.version
-	l.inBackground(func() error {
-		im, err := l.readImage()
-		snapshot = &pb.Snapshot{Metadata: im.state.metadata(), Data: im.forPeer()}
-		return err
-	}, func(err error) {
-		l.outgoing = outgoing{loadedAt: l.Env.Now()}
-		if err != nil {
-			l.fail(err)
-		} else if version == l.version {
-			l.outgoing.snapshot = snapshot
-			l.Listener.SnapshotLoaded()
-		}
-	})
-}

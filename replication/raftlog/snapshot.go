@@ -7,16 +7,32 @@ import (
 	"github.com/caddylock/caddylock/replication/store"
 )
 
+// The entries since the last snapshot may take 1/entriesDivisor of the memory for locks, or minEntryBytes.
+// A follower that lags can double that. Each needs entryOverhead bytes beside its data.
+const (
+	entriesDivisor = 6
+	minEntryBytes  = 1 << 20
+	entryOverhead  = 160
+)
+
+// compactionDue reports whether a new member, the disk or the memory needs a new snapshot.
+func (l *Log) compactionDue() bool {
+	memory := l.Env.Options().Memory
+	return l.snapshotState.Index < l.memberAddedAt || l.Budget.Due(l.files, l.Shards.Items()) ||
+		memory > 0 && l.entryBytes > max(memory/entriesDivisor, minEntryBytes)
+}
+
 // snapshotJob is a snapshot on its way to the disk. It goes through these steps:
 //
 //	begin a new epoch ─► add the shards ─► wait for their decisions to be committed ─► commit
 type snapshotJob struct {
 	// rewrites reports whether the new epoch lacks a predecessor, so that entries have to wait.
 	rewrites bool
-	// index, version and head describe the log when the epoch began.
-	index, version uint64
-	head           [][]byte
-	file           *journal.Snapshot
+	// state, version and head describe the log when the epoch began.
+	state   State
+	version uint64
+	head    [][]byte
+	file    *journal.Snapshot
 
 	// addingShards reports whether the second step has begun, and finished whether it is over.
 	addingShards, finished bool
@@ -28,8 +44,9 @@ type snapshotJob struct {
 // newSnapshotJob captures the log in memory. The caller writes no later entry to the current epoch.
 func (l *Log) newSnapshotJob() *snapshotJob {
 	entries := newEntriesRecord(nil).with(l.entriesAfter(l.state.Index)).finish(l.hard)
+	l.entryBytes = 0
 	l.snapshotting = &snapshotJob{
-		index: l.state.Index, version: l.version,
+		state: l.state, version: l.version,
 		head: [][]byte{jsonRecord(kindIdentity, l.identity), jsonRecord(kindState, l.state), entries},
 	}
 	return l.snapshotting
@@ -110,8 +127,8 @@ func (l *Log) commitSnapshot() {
 			return // The log in memory may be another one by now.
 		}
 		// Keep entries for a follower that lags, but not beyond the previous snapshot.
-		_ = l.memory.Compact(min(job.index, max(l.snapshotIndex, l.Listener.Slowest()))) // It fails if they are gone already.
-		if l.snapshotIndex = job.index; job.rewrites {
+		_ = l.memory.Compact(min(job.state.Index, max(l.snapshotState.Index, l.Listener.Slowest()))) // It fails if they are gone already.
+		if l.snapshotState = job.state; job.rewrites {
 			l.rewritten()
 		}
 	})

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/shards"
 	"github.com/caddylock/caddylock/replication/store"
 )
 
@@ -23,7 +25,7 @@ const (
 	following tableMode = iota
 	// leading tables decide, so they reflect each batch before it is proposed.
 	leading
-	// unloaded tables are empty until the snapshot can be read again.
+	// unloaded tables are empty until the snapshot can be read again, or are being filled by an [Incoming].
 	unloaded
 )
 
@@ -109,9 +111,7 @@ func (l *Log) Follow() {
 		l.mode = following
 		l.setMarks(func(int) uint64 { return l.state.Decisions })
 	} else {
-		l.mode = unloaded
-		l.version++
-		l.Shards.Clear()
+		l.unload()
 	}
 	l.Batcher.reset(0)
 	l.Shards.StopClock(l.state.Time)
@@ -124,16 +124,18 @@ func (l *Log) setMarks(mark func(shard int) uint64) {
 	}
 }
 
+func (l *Log) unload() {
+	l.mode = unloaded
+	l.version++
+	l.Shards.Clear()
+}
+
 // reload fills unloaded tables from the snapshot on the disk and the entries in memory.
 func (l *Log) reload() {
-	if l.mode != unloaded || l.halted {
+	if l.mode != unloaded || l.halted || l.incoming != nil {
 		return
 	}
-	im, err := l.readImage()
-	if err == nil {
-		err = l.load(&im, l.state.Index)
-	}
-	switch {
+	switch err := l.loadFromDisk(); {
 	case errors.Is(err, journal.ErrDamaged), errors.Is(err, errMalformed):
 		l.halt(err)
 	case err != nil:
@@ -141,33 +143,73 @@ func (l *Log) reload() {
 	}
 }
 
-func (l *Log) readImage() (image, error) {
-	records, err := journal.ReadSnapshot(l.Dir)
+func (l *Log) loadFromDisk() error {
+	file, err := journal.OpenSnapshot(l.Dir)
 	if err != nil {
-		return image{}, err
+		return err
 	}
-	return readImage(records)
+	defer file.Close()
+	head, err := readSnapshotHead(file.Next)
+	if err != nil {
+		return err
+	}
+	return l.load(head.state, file.Next, l.state.Index)
 }
 
 // load replaces the tables and the state by a snapshot and the entries after it, up to an index.
-func (l *Log) load(im *image, upTo uint64) error {
-	l.version++
-	marks, err := store.LoadShards(l.Shards, im.shards, &l.replayer.Owners)
-	l.setMarks(func(shard int) uint64 { return marks[shard] })
-	state := im.state
+func (l *Log) load(state State, next records, upTo uint64) (err error) {
+	l.unload()
+	loaded := &loader{set: l.Shards}
+	for err == nil {
+		var record []byte
+		if record, err = next(); err == nil {
+			err = loaded.add(record)
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		l.unload()
+		return err
+	}
+	return l.follow(loaded, state, upTo)
+}
+
+// follow takes up the tables that a loader has filled, and applies the entries after their state.
+func (l *Log) follow(loaded *loader, state State, upTo uint64) (err error) {
+	l.setMarks(func(shard int) uint64 { return loaded.marks[shard] })
+	l.replayer.Owners = loaded.owners
 	var entries []*pb.Entry
-	if err == nil && upTo > state.Index {
+	if upTo > state.Index {
 		entries, err = l.memory.Entries(state.Index+1, upTo+1, math.MaxUint64)
 	}
 	for i := 0; i < len(entries) && err == nil; i++ {
 		_, err = l.apply(&state, entries[i], true)
 	}
-	if err != nil || state.Index != upTo {
-		l.mode = unloaded
-		l.Shards.Clear()
+	if err != nil || !loaded.complete() || state.Index != upTo {
+		l.unload()
 		return errors.Join(errMalformed, err)
 	}
 	l.state, l.mode = state, following
 	l.Shards.StopClock(state.Time)
 	return nil
 }
+
+// loader fills empty tables with the shards of a snapshot.
+type loader struct {
+	set    *shards.Set
+	next   int
+	marks  store.Marks
+	owners oplog.Owners
+}
+
+func (d *loader) add(record []byte) (err error) {
+	if d.complete() {
+		return errMalformed
+	}
+	if d.marks[d.next], err = store.LoadShard(d.set.At(d.next), record, &d.owners); err != nil {
+		return errors.Join(errMalformed, err)
+	}
+	d.next++
+	return nil
+}
+
+func (d *loader) complete() bool { return d.next == shards.Count }

@@ -65,11 +65,15 @@ var framePrefixes = [...][]byte{
 	targetClaims:    append([]byte{byte(oplog.Control)}, `{"Claimed"`...),
 }
 
-func (t target) matches(frame []byte) bool {
+// matchesOn is like matches for the frame that a link is sending, which may be part of a Raft message.
+func (t target) matchesOn(e *linkEnd, frame []byte) bool {
 	if t >= targetVoteRequest {
-		_, m := readRaft(frame)
-		return m != nil && m.GetType() == raftTargets[t-targetVoteRequest]
+		return e.message != nil && e.message.GetType() == raftTargets[t-targetVoteRequest]
 	}
+	return t.matches(frame)
+}
+
+func (t target) matches(frame []byte) bool {
 	if !bytes.HasPrefix(frame, framePrefixes[t]) {
 		return false
 	}
@@ -135,12 +139,12 @@ func planTrap(r rng, c class) trap {
 // fireTrap fires and removes the first trap that matches a frame.
 func (w *world) fireTrap(e *linkEnd, frame []byte) {
 	for i, s := range w.traps {
-		if !s.target.matches(frame) {
+		if !s.target.matchesOn(e, frame) {
 			continue
 		}
 		w.traps = slices.Delete(w.traps, i, i+1)
 		from, to := e.slot.t.p.host, e.other.slot.t.p.host
-		w.tracef("trap: %+v at %.60q from %s to %s", s, frameText(frame), from.name, to.name)
+		w.tracef("trap: %+v at %.60q from %s to %s", s, e.frameText(frame), from.name, to.name)
 		hit := func() { w.applyTrap(s, e, from, to) }
 		switch s.timing {
 		case insteadOfFrame:

@@ -126,8 +126,13 @@ func (p *process) world() replication.World {
 		Disk:      p.toDisk,
 		Simulated: true,
 	}
+	sizes := h.w.plan.sizes
+	if h.w.plan.noJournal {
+		sizes = env.Sizes{} // These runs replay regression seeds, and more frames would shift their random choices.
+	}
 	return replication.World{
 		Runtime: runtime,
+		Sizes:   sizes,
 		NewTransport: func(events cluster.LinkEvents) cluster.Transport {
 			p.events = events
 			p.transport = &transport{p: p}

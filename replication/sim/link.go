@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/raftlink"
 )
 
 // linkState is the state of one end of a link.
@@ -40,6 +43,10 @@ type linkEnd struct {
 	upSince       time.Duration
 	// progress records the replication frames seen on the link.
 	progress copyProgress
+	// decoder reads the frames that this end sends. message is the Raft message of the last one, or nil.
+	decoder raftlink.Link
+	cluster uint64
+	message *pb.Message
 }
 
 // newLink returns both ends of a pending link.
@@ -136,8 +143,9 @@ func (e *linkEnd) send(frame []byte) {
 	}
 	size := len(frame) + 4
 	e.inFlight += size
+	e.cluster, e.message = e.readRaft(frame)
 	if e.w.tracing {
-		e.w.tracef("%s sends %s: %s", e.slot.t.p.host.name, e.slot.addr, frameText(frame))
+		e.w.tracef("%s sends %s: %s", e.slot.t.p.host.name, e.slot.addr, e.frameText(frame))
 	}
 	e.w.observeSend(e, frame)
 	e.out.put(size, func() {
@@ -150,13 +158,13 @@ func (e *linkEnd) send(frame []byte) {
 	})
 }
 
-// frameText formats a frame for the trace.
-func frameText(frame []byte) string {
+// frameText formats the frame that is being sent for the trace.
+func (e *linkEnd) frameText(frame []byte) string {
 	if oplog.Kind(frame[0]) == oplog.Control {
 		return string(frame[:min(len(frame), 1000)])
 	}
-	if _, m := readRaft(frame); m != nil {
-		return raftText(m)
+	if e.message != nil {
+		return raftText(e.message)
 	}
 	return fmt.Sprintf("%c %x (%d bytes)", frame[0], frame[1:min(len(frame), 24)], len(frame))
 }

@@ -33,7 +33,7 @@ func (w *world) observeSend(e *linkEnd, frame []byte) {
 		w.trackHandoff(e, frame, false)
 	}
 	if w.quorum != nil {
-		w.checkRaftFrame(e.slot.t.p, frame)
+		w.checkRaftMessage(e.slot.t.p, e.cluster, e.message)
 	}
 	if w.onSend != nil {
 		w.onSend(e, frame)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/env"
 )
 
 // class selects the faults that a plan may contain, and so the guarantees that can be checked.
@@ -64,6 +65,8 @@ type plan struct {
 	rollbacks bool
 	// smallJournal makes compactions frequent, unless it is 0.
 	smallJournal int64
+	// sizes make nodes split their work although it is small.
+	sizes env.Sizes
 	// noJournal leaves the nodes without a directory for a journal.
 	noJournal bool
 	// diskLatency is the longest time that a quorum's disk work takes without a fault.
@@ -145,7 +148,16 @@ func newPlan(seed uint64) plan {
 	on := replication.JournalOn
 	p.options.Journal = pick(r, on, on, replication.JournalFsync, replication.JournalFsync, replication.JournalOff)
 	p.smallJournal = pick[int64](r, 0, 500, 2000)
+	p.sizes = planSizes(newRNG(seed ^ 0x73697a6573))
 	return p
+}
+
+// planSizes leaves each threshold at its default in some runs.
+func planSizes(r rng) env.Sizes {
+	return env.Sizes{
+		Chunk: pick(r, 0, 1, 150), Batch: pick(r, 0, 30, 30, 150), Part: pick(r, 0, 0, 100, 600),
+		InFlight: pick(r, 0, 0, 600, 2000), Round: pick(r, 0, 1, 3),
+	}
 }
 
 func planOptions(r rng, c class) replication.Options {

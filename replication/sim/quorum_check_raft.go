@@ -10,7 +10,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/caddylock/caddylock/replication/journal"
-	"github.com/caddylock/caddylock/replication/raftlink"
 	"github.com/caddylock/caddylock/replication/raftlog"
 	"github.com/caddylock/caddylock/test/memdisk"
 )
@@ -18,10 +17,14 @@ import (
 // raftTargets holds the types of message for the traps' targets, from targetVoteRequest on.
 var raftTargets = [...]pb.MessageType{pb.MsgVote, pb.MsgVoteResp, pb.MsgTimeoutNow, pb.MsgApp, pb.MsgAppResp, pb.MsgSnap}
 
-// readRaft returns the Raft message in a frame, or nil. No run has a message of several frames.
-func readRaft(frame []byte) (cluster uint64, m *pb.Message) {
-	cluster, m, _ = new(raftlink.Link).Receive(frame)
-	return cluster, m
+// readRaft returns the Raft message that a frame completes, the snapshot that it begins, or nil. It
+// must see every frame that the link sends.
+func (e *linkEnd) readRaft(frame []byte) (cluster uint64, m *pb.Message) {
+	r, _ := e.decoder.Receive(frame) // The receiving node reports errors.
+	if r.Message.GetType() == pb.MsgSnap && !r.First {
+		return 0, nil
+	}
+	return r.Cluster, r.Message
 }
 
 func raftText(m *pb.Message) string {
@@ -36,9 +39,8 @@ type election struct {
 	at            time.Duration
 }
 
-// checkRaftFrame checks a frame that p sends.
-func (w *world) checkRaftFrame(p *process, frame []byte) {
-	cluster, m := readRaft(frame)
+// checkRaftMessage checks a message that p sends. m may be nil.
+func (w *world) checkRaftMessage(p *process, cluster uint64, m *pb.Message) {
 	if m == nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/env"
 )
 
 // These tests script situations of a quorum that random faults rarely reach. All checks of a quorum run apply.
@@ -12,6 +13,7 @@ import (
 // settledQuorum returns a cluster of three nodes without faults.
 func settledQuorum(seed uint64, clients int) *world {
 	p := newQuorumPlan(seed)
+	p.sizes = env.Sizes{}
 	p.class, p.options.Quorum, p.faults, p.nodes, p.spares, p.clients = quorumWild, true, nil, 3, 0, clients
 	p.smallJournal, p.thinkTime = 500, 50*time.Millisecond
 	w := newWorld(p, true)
