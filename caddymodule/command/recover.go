@@ -21,6 +21,10 @@ majority. The node becomes the only voter and keeps the locks that it has. The o
 nodes join it when they return. Start them one at a time, or delete their journals
 first: together they are still a majority of the old quorum.
 
+It also serves a node whose configuration contradicts its log. After all addresses
+have changed, start all nodes and recover one. A node that is configured without
+peers goes on as a single node.
+
 Use it only if the other voters are gone for good. If they are alive and only cut off,
 both sides grant locks, and a key can have two holders. Grants that this node never
 received are lost, although their holders may still rely on them.

@@ -29,7 +29,9 @@ func TestProcessDrainWaitsForAStandby(t *testing.T) {
 	if cluster.Active() == active {
 		t.Error("the drained node is still active")
 	}
-	active.Run("lock", "drain") // Draining a standby succeeds at once.
+	active.Run("lock", "drain", "--for", "2h")
+	active.Run("lock", "drain") // It does not shorten the last one.
+	cluster.Active().wantStatus("no failback for 1h")
 	callers.AwaitGrants()
 	callers.Stop().wantFlawless(t)
 }

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -41,4 +42,28 @@ func TestProcessOperatorRecoversLostMajority(t *testing.T) {
 	survivor.Run("lock", "recover", "--yes")
 	survivor.awaitPrinted(t, "status", survivor.Addr+" is active", "1 of 1 voters")
 	survivor.awaitPrinted(t, "ls", "kept/key")
+}
+
+var lockBlock = regexp.MustCompile(`(?s)\tlock \{.*?\}`)
+
+func TestProcessWithoutItsLockBlockServesOnlyAfterRecovery(t *testing.T) {
+	t.Parallel()
+	cluster := Start(t, Config{Options: quorumOptions})
+	n := cluster.Active()
+	held := mustHold(t, "held", n.Addr)
+	for _, node := range cluster.Nodes {
+		node.Kill()
+	}
+	n.Write(lockBlock.ReplaceAllString(cluster.Config(n), ""))
+	n.Start()
+	n.wantStatus("this node grants no locks", "its configuration lists no peers")
+	n.wantLogged("its configuration lists no peers")
+	n.Reload()
+
+	n.Run("lock", "recover", "--yes")
+	n.wantStatus("single node")
+	wantStillHeld(t, held)
+	if next := mustHold(t, "next", n.Addr); next.Token() <= held.Token() {
+		t.Errorf("got token %d after %d", next.Token(), held.Token())
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // writeMode replaces the replication mode in a node's Caddyfile.
@@ -88,5 +89,27 @@ func TestRollingEarlierNodeRedirectsToAQuorum(t *testing.T) {
 	cluster.Active()
 	if strings.Contains(old.Log()[logged:], "this node is active") {
 		t.Error("the earlier node became active beside the quorum")
+	}
+}
+
+// The earlier release leaves a quorum without committing its end, and ignores the end that this one commits.
+func TestRollingMixedQuorumSwitchesToSync(t *testing.T) {
+	t.Parallel()
+	program := releases[1].program(t)
+	mixes := [][]string{{program, "", ""}, {"", program, program}}
+	for i, binaries := range effort.Of(mixes[:1], mixes) {
+		t.Run([]string{"the earlier release leads", "this release leads"}[i], func(t *testing.T) {
+			t.Parallel()
+			cluster := clustertest.Start(t, clustertest.Config{Binaries: binaries, Options: "replication quorum\nfailback_delay 1ms"})
+			cluster.AwaitActive(cluster.Nodes[0])
+			clients := startMixedCallers(t, program, cluster.Addrs()...)
+			for _, node := range cluster.Nodes {
+				writeMode(cluster, node, "quorum", "sync")
+				node.Reload()
+			}
+			cluster.AwaitReplication("sync")
+			clients.awaitGrants()
+			clients.wantFlawless()
+		})
 	}
 }
