@@ -202,6 +202,7 @@ func (l *Log) halt(err error) {
 
 // Tick retries failed work. Call it regularly.
 func (l *Log) Tick() {
+	l.checkWallClock()
 	if l.retryAt <= l.Env.Now() {
 		l.reload()
 	}

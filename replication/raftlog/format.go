@@ -60,6 +60,8 @@ type State struct {
 	Term  uint64 `json:"term"`
 	// Time is the log time.
 	Time lockcore.Instant `json:"time"`
+	// Epoch is the wall time at which the log time would have been zero, in Unix nanoseconds, or 0.
+	Epoch int64 `json:"epoch,omitempty"`
 	// Generation is the greatest one of any token.
 	Generation uint64 `json:"generation"`
 	// Decisions counts the decisions since the founding.

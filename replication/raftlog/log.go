@@ -50,6 +50,7 @@ type Log struct {
 	state    State
 	mode     tableMode
 	replayer store.Replayer
+	realTime realTime
 	// version counts how often the tables were replaced.
 	version uint64
 	// memberAddedAt is the entry that added the last learner, which needs a snapshot that lists it.

@@ -46,10 +46,10 @@ func (l *Log) Apply(e *pb.Entry) (wasBatch bool, change *pb.ConfChange) {
 			l.memberAddedAt = e.GetIndex()
 		}
 	}
-	if l.mode != leading {
-		l.Shards.AdvanceClock(l.state.Time)
+	if wasBatch = change == nil && len(e.GetData()) > 0; wasBatch {
+		l.followTime(e.GetTerm() == l.hard.term)
 	}
-	return change == nil && len(e.GetData()) > 0, change
+	return wasBatch, change
 }
 
 // apply advances a state by one entry, and the tables too if asked.
@@ -70,6 +70,7 @@ func (l *Log) apply(s *State, e *pb.Entry, toTables bool) (change *pb.ConfChange
 	if err != nil || head[1] > oplog.MaxGeneration {
 		return nil, errMalformed
 	}
+	s.noteEpoch(head[1], decisions)
 	s.Time, s.Generation = max(s.Time, lockcore.Instant(head[0])), max(s.Generation, head[1])
 	l.replayer.Entries = s.Decisions
 	if s.Decisions += head[2]; toTables {
@@ -101,7 +102,8 @@ func (l *Log) CanLead() bool { return l.mode == following && l.Writable() && l.s
 func (l *Log) Lead() {
 	l.mode = leading
 	l.Batcher.reset(l.state.Decisions)
-	l.Shards.StartClock()
+	l.Shards.LeadClock()
+	l.realTime.recorded = l.Shards.RecordEpoch()
 }
 
 // Follow undoes Lead for suspended tables. It drops the decisions that are not applied yet. Some of
@@ -190,6 +192,7 @@ func (l *Log) follow(loaded *loader, state State, upTo uint64) (err error) {
 	}
 	l.state, l.mode = state, following
 	l.Shards.StopClock(state.Time)
+	l.followTime(false)
 	return nil
 }
 
