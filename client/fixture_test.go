@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // Addresses of the fake nodes.
@@ -41,6 +42,7 @@ type fixture struct {
 func simulate(t *testing.T, addrs []string, script func(t *testing.T, fx *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
+		watchdog.Watch(t)
 		net := newFakeNet()
 		fx := &fixture{t: t, fakeNet: net, cluster: newCluster(t, net, addrs...)}
 		defer fx.tearDown()
@@ -82,6 +84,7 @@ func checkLeftovers(t *testing.T, of interface{ Leftovers() []string }) {
 
 // newClient is client.New for tests. It closes and checks the client when the test ends.
 func newClient(t *testing.T, addrs []string, opts ...client.Option) (*client.Client, error) {
+	watchdog.Watch(t)
 	c, err := client.New(addrs, opts...)
 	if err == nil {
 		t.Cleanup(func() {

@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"testing"
 	"testing/synctest"
+
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // raceDetector reports whether the tests were built with the race detector.
@@ -17,7 +19,10 @@ func bubble(t *testing.T, test func(t *testing.T)) {
 	if raceDetector && runtime.GOMAXPROCS(0) > 1 {
 		t.Skip("with the race detector this needs -cpu 1: https://github.com/golang/go/issues/78156")
 	}
-	synctest.Test(t, test)
+	synctest.Test(t, func(t *testing.T) {
+		watchdog.Watch(t)
+		test(t)
+	})
 }
 
 // bubbleRun runs a subtest in virtual time.

@@ -19,6 +19,7 @@ import (
 	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // stopTime is how long a test gives a node to shut down.
@@ -42,6 +43,7 @@ type host struct {
 // newHost returns a host whose node is not started yet. At the end of the test the node is killed
 // and checked for leaks.
 func newHost(tb testing.TB) *host {
+	watchdog.Watch(tb)
 	core, logs := observer.New(zapcore.InfoLevel)
 	h := &host{
 		tb: tb, options: DefaultOptions(), storage: newFakeStorage(), logs: logs, log: zap.New(core),
@@ -78,7 +80,7 @@ func (h *host) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	err := h.node.Shutdown(ctx)
-	h.served.Wait()
+	h.awaitServed()
 	return err
 }
 
@@ -99,7 +101,11 @@ func (h *host) kill() {
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
 	_ = h.node.Shutdown(over) // Kill ignores a node that was not started.
-	h.served.Wait()
+	h.awaitServed()
+}
+
+func (h *host) awaitServed() {
+	nodetest.Await(h.tb, "the node has closed its connections", h.served.Wait)
 }
 
 // cleanup runs after the clients have hung up. It first waits for the node to close their

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // serverDelay is the fake server's delay per read. It makes virtual time advance.
@@ -51,6 +53,7 @@ type serverConn struct {
 // newServer returns a server that ends with the test, once all of its connections
 // are closed. In a bubble, one that is left open fails the test.
 func newServer(t *testing.T) *server {
+	watchdog.Watch(t)
 	s := &server{
 		generation: 1,
 		holders:    map[string]uint64{},

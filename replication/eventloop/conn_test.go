@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/nettest"
 
 	"github.com/caddylock/caddylock/replication/eventloop"
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // patience bounds the wait for an event that must happen.
@@ -51,6 +52,7 @@ func move(t *testing.T, here net.Conn) eventloop.Conn {
 // pair returns both ends of a connection. The first is in an event loop.
 func pair(t *testing.T) (here eventloop.Conn, there net.Conn) {
 	t.Helper()
+	watchdog.Watch(t)
 	conn, there, err := connect("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -283,6 +285,7 @@ func TestConcurrentClosesEndServeAndWrite(t *testing.T) {
 	here, there := pair(t)
 	var running sync.WaitGroup
 	defer running.Wait()
+	defer func() { _ = here.Close() }()
 	served := make(chan struct{})
 	running.Go(func() {
 		here.Serve(func() (more bool) {

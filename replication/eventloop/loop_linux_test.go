@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // tcpPair returns both ends of a loopback connection.
@@ -33,6 +35,7 @@ func tcpPair(t *testing.T) (here, there net.Conn) {
 // movedPair is like tcpPair, but the first end is in an event loop.
 func movedPair(t *testing.T) (here Conn, there net.Conn) {
 	t.Helper()
+	watchdog.Watch(t)
 	conn, there := tcpPair(t)
 	if here = Move(conn); here == nil {
 		t.Skip("this machine has one core, so there are no event loops")

@@ -19,6 +19,7 @@ import (
 	"github.com/caddylock/caddylock/replication/shards"
 	"github.com/caddylock/caddylock/test/leaks"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -32,6 +33,7 @@ type harness struct {
 
 // newHarness returns a server that decides. It is checked for leaks at the end of the test.
 func newHarness(t *testing.T) *harness {
+	watchdog.Watch(t)
 	e := env.New(env.Real())
 	p := Parts{Env: e, State: service.NewState(), Ledger: new(quota.Ledger), Trail: audit.NewTrail(e)}
 	p.Ledger.Configure(e.Options())
@@ -47,7 +49,7 @@ func newHarness(t *testing.T) *harness {
 	h.Start()
 	t.Cleanup(func() {
 		h.awaitConns(0)
-		h.served.Wait()
+		nodetest.Await(t, "the sessions have ended", h.served.Wait)
 		h.freeze()
 		h.check()
 		if err := errors.Join(h.CheckIdle(), h.Shards.CheckIdle(), h.Sender.Gate.CheckIdle()); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/ports"
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // Config describes a cluster. The zero value is three nodes on the loopback interface.
@@ -63,6 +64,7 @@ func Start(tb testing.TB, config Config) *Cluster {
 // New returns a cluster whose nodes are configured, but have not started.
 func New(tb testing.TB, config Config) *Cluster {
 	tb.Helper()
+	watchdog.FailFast(tb)
 	c := &Cluster{tb: tb, options: config.Options, configure: config.Configure}
 	if !strings.Contains(c.options, "failure_timeout") {
 		c.options += "\n" + defaultOptions

@@ -107,6 +107,7 @@ func TestProcessStopOnFrozenDiskKeepsItsTimeout(t *testing.T) {
 			if took := time.Since(began); took > shutdownTimeout+slack {
 				t.Errorf("the stop took %s, want %s", took, shutdownTimeout)
 			}
+			t.Log("TMP running:", func() bool { time.Sleep(time.Second); return n.Running() }())
 		})
 	}
 }
@@ -161,14 +162,23 @@ func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 	type setup struct {
 		journal string
 		killed  bool
-		// ownsDirs reports whether the user owns the directories, as after an earlier run of its own.
-		ownsDirs bool
+		// userFirst reports whether the user has run the node before root did.
+		userFirst bool
 	}
 	quick := []setup{{"on", true, true}}
-	for _, s := range effort.Of(quick, append(quick, setup{"on", true, false}, setup{"on", false, true}, setup{"fsync", true, true}, setup{"off", false, true}, setup{"off", false, false})) {
+	full := append(quick, []setup{{"on", true, false}, {"on", false, true}, {"fsync", true, true}, {"off", false, true}, {"off", false, false}}...)
+	for _, s := range effort.Of(quick, full) {
 		t.Run(fmt.Sprintf("%+v", s), func(t *testing.T) {
 			t.Parallel()
-			n := Start(t, Config{Size: 1, Options: "journal " + s.journal}).Nodes[0]
+			n := New(t, Config{Size: 1, Options: "journal " + s.journal}).Nodes[0]
+			if s.userFirst {
+				n.giveToNobody("")
+				n.startAsNobody()
+				n.awaitToken("A 600 try first")
+				n.wantLogged("serving initial configuration")
+				n.Stop()
+			}
+			n.Start()
 			token := n.awaitToken("A 600 try held")
 			if s.killed {
 				n.Kill()
@@ -176,7 +186,7 @@ func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 				n.Stop()
 			}
 			data := filepath.Join(n.DataDir(), "lock")
-			n.giveToNobody(func(path string, isDir bool) bool { return !strings.HasPrefix(path, data) || isDir && s.ownsDirs })
+			n.giveToNobody(data)
 			logged := len(n.Log())
 			n.startAsNobody()
 			Eventually(t, func() error {
@@ -192,7 +202,7 @@ func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 				t.Errorf("got %s, want an error that names the file and its owner: %v", n.cmd.ProcessState, err)
 			}
 
-			n.giveToNobody(func(string, bool) bool { return true })
+			n.giveToNobody("")
 			n.startAsNobody()
 			if got := n.awaitToken("Q held"); got != token {
 				t.Errorf("after the repair, got the token %d, want %d", got, token)
@@ -201,12 +211,15 @@ func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 	}
 }
 
-// giveToNobody changes the owner of the chosen files in the node's home directory.
-func (n *Node) giveToNobody(chosen func(path string, isDir bool) bool) {
+// giveToNobody changes the owner of the node's home directory, except for the directory skip.
+func (n *Node) giveToNobody(skip string) {
 	n.tb.Helper()
-	if err := filepath.WalkDir(n.dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !chosen(path, entry.IsDir()) {
+	if err := filepath.WalkDir(n.dir, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil {
 			return err
+		}
+		if path == skip {
+			return fs.SkipDir
 		}
 		return os.Lchown(path, nobody, nobody)
 	}); err != nil {

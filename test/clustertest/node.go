@@ -165,8 +165,16 @@ func (n *Node) hasLoggedInSync(other *Node) bool {
 	return last("standby-synced"+peer) > max(last("became-active"), last("peer-stopped"+peer), last("peer-dead"+peer))
 }
 
-// Command returns a command that runs the node's program in the node's environment.
+// Command returns a command that runs the node's program in the node's environment. It is killed if
+// it runs much longer than [Timeout].
 func (n *Node) Command(args ...string) *exec.Cmd {
+	n.tb.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*Timeout)
+	n.tb.Cleanup(cancel)
+	return n.command(ctx, args...)
+}
+
+func (n *Node) command(ctx context.Context, args ...string) *exec.Cmd {
 	n.tb.Helper()
 	binary := cmp.Or(n.Binary, os.Getenv("CADDYLOCK_BINARY"))
 	if binary == "" {
@@ -175,7 +183,7 @@ func (n *Node) Command(args ...string) *exec.Cmd {
 			n.tb.Fatal(err)
 		}
 	}
-	cmd := exec.Command(binary, args...)
+	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Env = append(os.Environ(), asCaddyVariable+"=1", "HOME="+n.dir, "XDG_DATA_HOME="+n.dir, "XDG_CONFIG_HOME="+n.dir)
 	return cmd
 }
@@ -205,7 +213,7 @@ func (n *Node) start(prepare func(*exec.Cmd)) {
 		n.tb.Fatal(err)
 	}
 	defer func() { _ = log.Close() }()
-	n.cmd = n.Command("run", "--config", n.Path("Caddyfile"), "--adapter", "caddyfile")
+	n.cmd = n.command(context.Background(), "run", "--config", n.Path("Caddyfile"), "--adapter", "caddyfile")
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	prepare(n.cmd)
 	if n.host != nil {

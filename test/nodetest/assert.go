@@ -19,6 +19,22 @@ func Eventually(tb testing.TB, what string, is func() bool) {
 	}
 }
 
+// Await calls wait, and fails the test if it does not return in time. The test goes on then, so that
+// a cleanup can finish.
+func Await(tb testing.TB, what string, wait func()) {
+	tb.Helper()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		wait()
+	}()
+	select {
+	case <-done:
+	case <-time.After(Timeout):
+		tb.Errorf("timed out after %s waiting until %s", Timeout, what)
+	}
+}
+
 // ExpectLeakFound verifies that check passes at first, and reports want after leak has run.
 func ExpectLeakFound(tb testing.TB, check func() error, leak func(), want string) {
 	tb.Helper()

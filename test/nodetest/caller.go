@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Caller is a blocking lock client. Each read and write times out after Timeout.
+// Caller is a blocking lock client. Each read and write times out after Timeout. It hangs up after
+// an error, so that the rest of the test does not wait for each further reply.
 type Caller struct {
 	tb     testing.TB
 	Conn   net.Conn
@@ -31,6 +32,7 @@ func (c *Caller) Send(lines ...string) {
 	_ = c.Conn.SetWriteDeadline(time.Now().Add(Timeout))
 	if _, err := c.Conn.Write([]byte(strings.Join(lines, "\n") + "\n")); err != nil {
 		c.tb.Errorf("sending %q: %v", lines, err)
+		c.HangUp()
 	}
 }
 
@@ -41,6 +43,7 @@ func (c *Caller) Receive() string {
 	line, err := c.Reader.ReadString('\n')
 	if err != nil {
 		c.tb.Errorf("waiting for a line: %v", err)
+		c.HangUp()
 	}
 	return strings.TrimSuffix(line, "\n")
 }

@@ -1,0 +1,69 @@
+package watchdog
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+)
+
+const childVariable = "CADDYLOCK_WATCHDOG_CHILD"
+
+// inChild reruns the test in a process of its own, where it must fail, and checks its output. It
+// reports whether this is that process.
+func inChild(t *testing.T, want string, flags ...string) bool {
+	if os.Getenv(childVariable) != "" {
+		return true
+	}
+	cmd := exec.Command(os.Args[0], append(flags, "-test.run=^"+t.Name()+"$", "-test.timeout=20s")...)
+	cmd.Env = append(os.Environ(), childVariable+"=1")
+	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), want) || strings.Contains(string(out), "test timed out") {
+		t.Errorf("got %v, want a failure with %q:\n%s", err, want, out)
+	}
+	return false
+}
+
+func TestHangAfterFailureEndsWithTheMessage(t *testing.T) {
+	t.Parallel()
+	if !inChild(t, "the first failure") {
+		return
+	}
+	synctest.Test(t, func(t *testing.T) {
+		Watch(t)
+		var stuck sync.Mutex
+		stuck.Lock()
+		t.Cleanup(stuck.Lock)
+		defer advance(afterFailure)
+		t.Fatal("the first failure")
+	})
+}
+
+func TestHangInVirtualTimeEnds(t *testing.T) {
+	t.Parallel()
+	if !inChild(t, "hangs in virtual time") {
+		return
+	}
+	synctest.Test(t, func(t *testing.T) {
+		Watch(t)
+		advance(inBubble)
+		var stuck sync.Mutex
+		stuck.Lock()
+		t.Cleanup(stuck.Lock)
+	})
+}
+
+func TestFailFastSkipsParallelTests(t *testing.T) {
+	t.Parallel()
+	if !inChild(t, "another test has failed", "-test.failfast", "-test.parallel=1", "-test.v") {
+		return
+	}
+	for range 2 {
+		t.Run("", func(t *testing.T) {
+			t.Parallel()
+			Watch(t)
+			t.Error("a failure")
+		})
+	}
+}
