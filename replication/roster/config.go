@@ -47,7 +47,7 @@ func (r *Roster) CheckConfig(cfg config.Cluster, o *config.Options) error {
 	switch {
 	case r.Log.Identity().Cluster == 0 && !o.Quorum, r.Moved():
 		return nil
-	case len(cfg.Peers) < 2 && !r.ListsNoPeers():
+	case len(cfg.Peers) < 2 && !r.ListsNoPeers() && len(r.Log.State().Members) != 1:
 		return errors.New("this node belongs to a quorum, and could grant the same keys alone; first change replication on all nodes, then remove the peers")
 	case cfg.Advertise != r.Config.Advertise && cfg.Advertise != "":
 		return fmt.Errorf("this node belongs to a quorum as %s; to change its address, restart it", r.Config.Advertise)

@@ -56,6 +56,7 @@ func (o *operated) await(what string, done func() bool) {
 // hold acquires another key at a node, and checks that its token is the greatest.
 func (o *operated) hold(at *host) {
 	o.t.Helper()
+	o.await("a node is active", func() bool { return o.active() != nil })
 	c, before := o.newClient(0), len(o.tokens)
 	c.target = at.index
 	c.start(&call{op: wire.OpAcquire, key: workloadKeys + before, lease: time.Hour, forever: true}).onDone(func(_ *call, result outcome, r *wire.Reply) {
@@ -201,6 +202,19 @@ func TestRecoveryWithoutClusterKeepsEveryGrant(t *testing.T) {
 	o.runFor(o.ft)
 	h.crash(false)
 	h.boot()
+	o.wantAllLocksAt(h)
+}
+
+func TestRecoveredNodeIsReloadedAsSingleNode(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	h := o.hosts[0]
+	o.hosts[1].crash(false)
+	o.hosts[2].crash(false)
+	o.await("the recovery is accepted", func() bool { return voters(h) == 1 || o.recoverAt(h) == nil })
+	o.misconfigure(h, noCluster)
+	h.reconfigure()
+	o.await("it is a single node", func() bool { return h.proc.node.Status().Quorum == nil })
 	o.wantAllLocksAt(h)
 }
 
