@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // These tests give the nodes of a quorum configurations that differ from their logs.
@@ -295,7 +296,7 @@ func TestAnyPeersListIsReached(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for _, restart := range []bool{false, true} {
+			for _, restart := range effort.Of([]bool{false}, []bool{false, true}) {
 				o := newOperated(t, 1, c.nodes, c.spares)
 				var listed []*host
 				for _, h := range o.hosts {
@@ -388,6 +389,7 @@ func TestCopiedDataDirectoryMakesNoSecondVoter(t *testing.T) {
 	o.runFor(2 * o.ft)
 	o.move(original, twin)
 	o.wantNoService(a, twin)
+	o.wantTrouble(a, "1 of 3 voters are reachable")
 	o.must(slices.Contains(a.proc.node.Status().Linked, twin.addr), "the copy has no link")
 	o.finish()
 	o.must(raftID(twin) != raftID(original), "two nodes have one ID")
