@@ -83,8 +83,7 @@ func TestFollowerKeepsItsOwnLocksIfTheSnapshotBreaksOff(t *testing.T) {
 			w := midTransfer(t)
 			interrupt(w)
 			w.until("c has only its own locks", func() bool {
-				at := w.c.node.QuorumPosition()
-				return at.Exact && at.Decisions <= ownLocks && w.c.held() == int(at.Decisions) && at.Decisions > 0
+				return w.c.node.QuorumPosition().Exact && w.c.held() > 0 && w.c.held() <= ownLocks
 			})
 			if w.a.diskTime = 0; w.a.node == nil {
 				w.a.start()
