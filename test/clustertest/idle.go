@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/inuse"
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // WantNoLeaks fails the test if it leaves a node, connection slots, sockets, files or server
@@ -20,6 +21,7 @@ func WantNoLeaks(tb testing.TB) {
 	if inuse.Read().Node != nil {
 		return // An earlier call in this test has registered the check.
 	}
+	watchdog.Watch(tb)
 	before := openDescriptors()
 	check := func() error {
 		u := readUsage()
