@@ -34,8 +34,9 @@ type clusterNode struct {
 	// journal is nil unless the test gives the node one. smallJournal is World.SmallJournal.
 	journal      JournalDir
 	smallJournal int64
-	// old is World.Old.
-	old bool
+	// old is World.Old, and logTail World.LogTail.
+	old     bool
+	logTail int
 	// dial connects to peers. If it is nil, the node uses TCP.
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -93,7 +94,7 @@ func (n *clusterNode) settings() Settings {
 func (n *clusterNode) start() {
 	n.t.Helper()
 	world := realWorld()
-	world.Old, world.SmallJournal = n.old, n.smallJournal
+	world.Old, world.SmallJournal, world.LogTail = n.old, n.smallJournal, n.logTail
 	n.node = NewNodeIn(world)
 	n.socks = make(map[net.Conn]struct{})
 	if err := n.node.Start(context.Background(), n.settings()); err != nil {

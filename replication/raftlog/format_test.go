@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/oplog"
@@ -214,6 +215,23 @@ func TestSnapshotFromPeerIsAcceptedOnlyWhole(t *testing.T) {
 		if _, err := receive(data); !errors.Is(err, errMalformed) {
 			t.Errorf("%s: got %v, want errMalformed", name, err)
 		}
+	}
+}
+
+// A small entry needs several times its size on the disk in memory.
+func TestEntriesAreCompactedBeforeTheyOutgrowTheMemory(t *testing.T) {
+	t.Parallel()
+	l := newLog()
+	l.Env.UpdateOptions(func(o *config.Options) { o.Memory = 12 << 20 })
+	l.Reset(Identity{Node: 1}, State{})
+	for index := uint64(1); !l.compactionDue(); index++ {
+		if index > 20_000 {
+			t.Fatal("no compaction is due after 20,000 entries")
+		}
+		l.Append(&pb.Message{Entries: []*pb.Entry{batchEntry(index, 1, 0)}})
+	}
+	if l.newSnapshotJob(); l.Last() < 5000 || l.compactionDue() {
+		t.Errorf("a compaction was due after %d entries, and the next one is due: %t", l.Last(), l.compactionDue())
 	}
 }
 

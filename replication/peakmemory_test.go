@@ -1,0 +1,157 @@
+package replication
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+	"weak"
+
+	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/nodetest"
+)
+
+// liveHeap returns the bytes that the last garbage collection found in use.
+func liveHeap() int64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64())
+}
+
+func heapNow() int64 {
+	runtime.GC()
+	return liveHeap()
+}
+
+// peakDuring returns by how much the live heap exceeded before while f ran. It makes collections so
+// frequent that they miss little.
+func peakDuring(before int64, f func()) (growth int64) {
+	runtime.GC()
+	done := make(chan struct{})
+	defer debug.SetGCPercent(debug.SetGCPercent(10))
+	var sampler sync.WaitGroup
+	defer sampler.Wait()
+	defer close(done)
+	sampler.Go(func() {
+		ticker := time.NewTicker(time.Millisecond)
+		defer ticker.Stop()
+		for running := true; running; growth = max(growth, liveHeap()-before) {
+			select {
+			case <-ticker.C:
+			case <-done:
+				running = false
+			}
+		}
+	})
+	f()
+	runtime.GC()
+	return
+}
+
+// killAndFree kills a node, and waits until its stopped timers no longer keep its locks in memory.
+func killAndFree(n *clusterNode) {
+	locks := weak.Make(n.node.shards)
+	n.kill()
+	nodetest.Eventually(n.t, "the killed node is freed", func() bool {
+		runtime.GC()
+		return locks.Value() == nil
+	})
+}
+
+// callMany sends a thousand requests at once, and returns their replies.
+func callMany(c *nodetest.Caller, request func(i int) string) (replies []string) {
+	var lines []string
+	for i := range 1000 {
+		lines = append(lines, request(i))
+	}
+	c.Send(lines...)
+	for range lines {
+		replies = append(replies, c.ReceiveReply())
+	}
+	return replies
+}
+
+// The budget for locks is half of a node's memory, so a node may need twice its budget at any moment.
+// The test measures the whole process, so it must not run in parallel.
+func TestPeakMemoryOfFullNode(t *testing.T) {
+	budget := effort.Of[int64](4<<20, 32<<20)
+	for _, mode := range []string{"async", "sync", "quorum"} {
+		t.Run(mode, func(t *testing.T) {
+			expect := func(what string, growth int64, most float64) {
+				t.Helper()
+				share := float64(growth) / float64(budget)
+				if t.Logf("%s: %.2f times the budget", what, share); share > most {
+					t.Errorf("%s needs %.2f times the budget, want at most %.2f", what, share, most)
+				}
+			}
+			size := 2
+			if mode == "quorum" {
+				size = 3
+			}
+			nodes := newCluster(t, size, func(o *Options) {
+				o.Memory, o.Sync, o.Quorum, o.FailureTimeout = budget, mode == "sync", mode == "quorum", 10*time.Second
+			})
+			for _, n := range nodes {
+				// These sizes are constant in a real node, and small beside its budget.
+				n.journal, n.smallJournal, n.logTail = journal.OSDir(t.TempDir()), budget/32, int(budget/16)
+			}
+			empty := heapNow()
+			startAll(t, nodes)
+			first, last, c := nodes[0], nodes[size-1], nodes[0].caller()
+			acquire := func(from int) []string {
+				return callMany(c, func(i int) string { return fmt.Sprintf("A 3600 try key/%012d", from+i) })
+			}
+			grants := acquire(0)
+			for n := len(grants); first.node.Memory().Locks < budget*9/10; n += len(grants) {
+				acquire(n)
+			}
+			held := first.node.Stats().Held
+			hasAll := func(n *clusterNode) {
+				nodetest.Eventually(t, n.addr+" has all locks", func() bool { return n.node.Stats().Held == held })
+			}
+			hasAll(last)
+
+			expect("a compaction, for each node with its locks", peakDuring(empty, func() {
+				for range effort.Of(1, 2) {
+					old, _ := os.Stat(first.journal.Path("snapshot"))
+					nodetest.Eventually(t, "the snapshot is replaced", func() bool {
+						callMany(c, func(i int) string {
+							return fmt.Sprintf("K %s 3600 key/%012d", strings.Fields(grants[i])[1], i)
+						})
+						current, err := os.Stat(first.journal.Path("snapshot"))
+						return err == nil && !os.SameFile(old, current)
+					})
+				}
+			})/int64(size), 1.5)
+
+			killAndFree(last)
+			last.journal, last.storage = journal.OSDir(t.TempDir()), newFakeStorage()
+			expect("a join, for both nodes with the new copy", peakDuring(heapNow(), func() {
+				last.start()
+				hasAll(last)
+				awaitSettled(t, first, nodes[1:]...)
+			}), 1.5)
+
+			for _, n := range nodes {
+				killAndFree(n)
+			}
+			most := 2.0
+			if mode != "quorum" {
+				// It restores its locks without waiting for the other node. It has the journal, the tables
+				// and a copy of them in memory at once, and needs the room of the replication log for that.
+				first.peers, most = nil, 2.4
+			}
+			expect("a restart, with the locks", peakDuring(heapNow(), func() {
+				first.start()
+				hasAll(first)
+			}), most)
+			killAndFree(first)
+		})
+	}
+}
