@@ -25,6 +25,11 @@ func flood(addr string, limit int) []net.Conn {
 					return
 				}
 				opened <- conn
+				// Free the port once the server has closed. The search for a free one would take most of the time.
+				go func() {
+					_, _ = conn.Read(make([]byte, 1))
+					conn.Close()
+				}()
 			}
 		})
 	}

@@ -31,7 +31,8 @@ func TestInstallsFromGitURL(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	t.Chdir(bin)
-	run(t, "go", "install", "-modcacherw", module+"/client/cmd/caddylock@latest")
+	// Without -trimpath, the build cache would not recognise the sources in their new directory.
+	run(t, "go", "install", "-trimpath", "-modcacherw", module+"/client/cmd/caddylock@latest")
 	if got, want := run(t, filepath.Join(bin, "caddylock"), "version"), "caddylock version v0.9.0"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
