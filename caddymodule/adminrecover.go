@@ -23,7 +23,7 @@ func (a *Admin) recoverQuorum(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	result, err := node.RecoverQuorum(replication.RecoveryRequest{DryRun: dryRun, By: by})
+	result, err := node.Recover(replication.RecoveryRequest{DryRun: dryRun, By: by})
 	switch {
 	case errors.Is(err, replication.ErrCannotRecover):
 		return apiError(http.StatusConflict, err)
@@ -32,7 +32,7 @@ func (a *Admin) recoverQuorum(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	return json.NewEncoder(w).Encode(api.Recovery{
-		DryRun: dryRun, Gone: append([]string{}, result.Gone...),
+		DryRun: dryRun, Doubt: api.DoubtOf(result.Doubt), Gone: append([]string{}, result.Gone...),
 		Held: result.Held, Waiting: result.Waiting, LastContact: result.LastContact.UTC(),
 	})
 }

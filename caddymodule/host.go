@@ -100,7 +100,7 @@ func (h *host) add(a *App) error {
 		return nil
 	}
 	if err := h.start(a); err != nil {
-		return err
+		return nameOwner(err)
 	}
 	h.apps = append(h.apps, a)
 	return nil
@@ -204,6 +204,9 @@ func (h *host) nodeSettings(apps []*App) replication.Settings {
 // start takes the file lock and starts the node with a's settings. It releases the lock on failure.
 // The caller holds mu.
 func (h *host) start(a *App) error {
+	if hangingNode != nil {
+		return errors.New("the previous lock node did not stop, because its disk did not answer; restart caddy")
+	}
 	file, err := lockNodeFile()
 	if err != nil {
 		return err
@@ -236,6 +239,9 @@ func (h *host) startNode(a *App) error {
 	return nil
 }
 
+// hangingNode keeps the file lock of a node that may still write to its directory.
+var hangingNode *flock.Flock
+
 // shutdownLocked stops the node, if it runs, and releases the file lock. The caller holds mu and
 // has not yet removed the last app.
 func (h *host) shutdownLocked() error {
@@ -246,7 +252,11 @@ func (h *host) shutdownLocked() error {
 	defer cancel()
 	err := h.node.Load().Shutdown(ctx)
 	newest(h.apps).logQueue.Flush()
-	err = errors.Join(err, h.fileLock.Unlock())
+	if errors.Is(err, replication.ErrDiskHangs) {
+		hangingNode = h.fileLock
+	} else {
+		err = errors.Join(err, h.fileLock.Unlock())
+	}
 	h.fileLock = nil
 	return err
 }

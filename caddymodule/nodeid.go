@@ -11,6 +11,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/gofrs/flock"
+
+	"github.com/caddylock/caddylock/replication/journal"
 )
 
 // nodeName is part of the node's storage keys and file names. Changing it would orphan existing
@@ -30,7 +32,7 @@ func journalDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "jou
 // the process dies.
 func lockNodeFile() (*flock.Flock, error) {
 	path := nodeFile(".lock")
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := journal.OSDir(filepath.Dir(path)).Create(); err != nil {
 		return nil, fmt.Errorf("creating the lock node's directory: %w", err)
 	}
 	file := flock.New(path, flock.SetPermissions(0o600))
@@ -61,20 +63,15 @@ func loadNodeID() (string, error) {
 		return "", fmt.Errorf("reading the node ID: %w", err)
 	}
 	if !validNodeID.Match(id) {
-		return "", fmt.Errorf("the node ID in %s is corrupt; restore the file, or delete it and lose the saved locks", path)
+		return "", fmt.Errorf("the node ID in %s is corrupt; restore the file, or delete it to go on with the journal alone", path)
 	}
 	return string(id), nil
 }
 
-// createNodeID writes a new ID atomically.
+// createNodeID writes a new ID to the disk.
 func createNodeID(path string) (string, error) {
 	id := rand.Text()
-	unfinished := path + ".new"
-	err := os.WriteFile(unfinished, []byte(id), 0o600)
-	if err == nil {
-		err = os.Rename(unfinished, path)
-	}
-	if err != nil {
+	if err := journal.WriteFile(journal.OSDir(filepath.Dir(path)), filepath.Base(path), []byte(id)); err != nil {
 		return "", fmt.Errorf("writing the node ID: %w", err)
 	}
 	return id, nil

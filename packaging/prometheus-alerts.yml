@@ -186,6 +186,26 @@ groups:
             locks. Free space in Caddy's data directory, or fix the error that `caddy lock status`
             shows. The node retries by itself.
 
+      - alert: CaddyLockDiskStalled
+        expr: caddy_lock_disk_stalled == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The disk of {{ $labels.instance }} hangs or fails, so that node takes no part in grants.
+            `caddy lock status` names the directory. The node resumes when the disk works again.
+
+      - alert: CaddyLockLocksInDoubt
+        expr: caddy_lock_locks_in_doubt == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ $labels.instance }} may have lost locks that clients still hold. `caddy lock status`
+            says why, and whether the node grants locks. `caddy lock recover` accepts the loss.
+
       - alert: CaddyLockHandoffsFail
         expr: round(increase(caddy_lock_failed_handoffs_total[30m])) > 3
         labels:

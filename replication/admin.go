@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/replication/shards"
@@ -61,14 +62,17 @@ func (n *Node) ForceReleaseFor(key string, token uint64, by Requester) (Lock, er
 	if errors.Is(err, shards.ErrNotDeciding) {
 		err = n.engine().NotActiveError()
 	}
-	n.store.Journal.Commit()
+	if err == nil && !n.store.Journal.Commit() {
+		return Lock{}, fmt.Errorf("%w: the journal has not recorded the result; look at the key again", ErrNotActive)
+	}
 	if q := n.quorum.Load(); q != nil && !errors.Is(err, ErrNotActive) && !q.AwaitCommit() {
 		return Lock{}, fmt.Errorf("%w: no majority has confirmed the result; look at the key again", ErrNotActive)
 	}
 	return lock, err
 }
 
-// RecoveryRequest asks a node to go on without the majority of its quorum.
+// RecoveryRequest asks a node to go on without locks that it has lost, or without the majority of
+// its quorum.
 type RecoveryRequest struct {
 	// DryRun only checks the request, and describes its result.
 	DryRun bool
@@ -76,16 +80,35 @@ type RecoveryRequest struct {
 	By Requester
 }
 
-// RecoverQuorum makes this node the only voter of a new cluster that has its locks. The other
-// nodes join it when they return. Call it only if they are gone for good, or else both sides can
-// grant the same key. Its errors match [ErrCannotRecover] and say what to do instead.
-func (n *Node) RecoverQuorum(r RecoveryRequest) (Recovery, error) {
-	q := n.quorum.Load()
-	if q == nil {
-		return Recovery{}, fmt.Errorf("%w: this node does not run replication quorum", ErrCannotRecover)
+// Recover lets the node go on after a loss. Its errors match [ErrCannotRecover] and say what to do
+// instead.
+//
+// If the node's [Status] has a doubt, Recover ends it. The node then grants keys that clients may
+// still hold. Otherwise it makes this node the only voter of a new quorum that has its locks. The
+// other nodes join it when they return. Do that only if they are gone for good, or else both sides
+// can grant the same key.
+func (n *Node) Recover(r RecoveryRequest) (Recovery, error) {
+	by, status, q := cmp.Or(r.By.Operator, r.By.User, r.By.Addr), n.Status(), n.quorum.Load()
+	switch {
+	case status.Doubt != nil && q == nil && status.IsCopy && status.Active != "":
+		return Recovery{}, fmt.Errorf("%w: this node has the locks of %s; recover that node", ErrCannotRecover, status.Active)
+	case status.Doubt != nil:
+		if !r.DryRun {
+			n.store.Doubts.End(strings.TrimSuffix("an operator has accepted the loss: "+by, ": "))
+			n.engine().RecheckClock()
+		}
+		stats := n.shards.Stats()
+		return Recovery{Doubt: status.Doubt, Held: stats.Holders, Waiting: stats.Waiting}, nil
+	case q == nil:
+		return Recovery{}, fmt.Errorf("%w: this node has lost no locks, and does not run replication quorum", ErrCannotRecover)
 	}
-	return q.Recover(r.DryRun, cmp.Or(r.By.Operator, r.By.User, r.By.Addr))
+	return q.Recover(r.DryRun, by)
 }
+
+// RecoverQuorum is another name for Recover.
+//
+// Deprecated: Use [Node.Recover].
+func (n *Node) RecoverQuorum(r RecoveryRequest) (Recovery, error) { return n.Recover(r) }
 
 // AuditRefusal records in the audit trail that an operator's request was rejected.
 func (n *Node) AuditRefusal(by Requester, request string, reason error) {

@@ -16,6 +16,9 @@ var (
 	ErrStarted = errors.New("the lock node was started before")
 	// ErrStopped means that the node has been shut down.
 	ErrStopped = env.ErrStopped
+	// ErrDiskHangs means that Shutdown has returned while the node still waits for its disk. No other
+	// node may use the directory in this process.
+	ErrDiskHangs = errors.New("the disk does not answer")
 	// ErrTooManyConnections means that the connection limit is reached.
 	ErrTooManyConnections = registry.ErrTooManyConnections
 
@@ -30,7 +33,7 @@ var (
 	// ErrHandoffUnsure means that the successor did not confirm the handoff in time.
 	ErrHandoffUnsure = cluster.ErrHandoffUnsure
 
-	// ErrCannotRecover means that the node has no lost majority to recover from, or that another
+	// ErrCannotRecover means that the node has no loss to recover from, or that another
 	// node is the better one for it.
 	ErrCannotRecover = quorum.ErrCannotRecover
 

@@ -3,10 +3,12 @@ package replication
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -89,9 +91,14 @@ func (h *journalHost) holdUp(op, name string) (resume func()) {
 	return resume
 }
 
-// logBytes returns the size of the first segment without its preallocated space.
-func (h *journalHost) logBytes() int {
-	return len(bytes.TrimRight(h.disk.Files()["segment-0"], "\x00"))
+// logBytes returns about the size of the first segment without its blank sectors.
+func (h *journalHost) logBytes() (size int) {
+	for sector := range slices.Chunk(h.disk.Files()["segment-0"], journal.SectorSize) {
+		if sector[0] != 0 {
+			size += len(bytes.TrimRight(sector[:journal.SectorSize-4], "\x00")) + 4
+		}
+	}
+	return size
 }
 
 func TestGrantsGoOnWhileSnapshotWaitsForDisk(t *testing.T) {

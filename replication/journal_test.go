@@ -2,6 +2,7 @@ package replication
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -227,7 +228,7 @@ func TestJournalOffKeepsNoFiles(t *testing.T) {
 	if got := off.node.Status().Journal; got != (JournalStatus{Mode: "off"}) || len(off.disk.Files()) > 0 {
 		t.Errorf("got the status %+v and %d files, want no journal", got, len(off.disk.Files()))
 	}
-	off.image().expect(t)
+	off.image().expectLoss(t)
 }
 
 func TestReloadChangesTheJournalMode(t *testing.T) {
@@ -250,13 +251,13 @@ func TestReloadChangesTheJournalMode(t *testing.T) {
 			case JournalFsync:
 				h.image().withoutPower().expect(t, keys...)
 			case JournalOff:
-				h.image().expect(t)
+				h.image().expectLoss(t)
 			}
 		}
 	})
 }
 
-func TestJournalCountsOnlyUnderLastStoredBound(t *testing.T) {
+func TestOnlyALaterBoundOutdatesTheJournal(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		h := newJournalHost(t, JournalOn).start()
@@ -275,29 +276,53 @@ func TestJournalCountsOnlyUnderLastStoredBound(t *testing.T) {
 		recorded.expect(t, "held")
 		image{recorded.disk, after.storage}.expect(t, "held")
 		after.expect(t, "held")
-		for _, outdated := range []image{{before.disk, after.storage}, {after.disk, before.storage}} {
-			next := outdated.host(t).start()
-			if !next.isEmpty() || !next.warned("journal-outdated") {
-				t.Errorf("got the warnings %q, want an empty node that reports an outdated journal", next.warnings())
-			}
+		image{after.disk, before.storage}.expect(t, "held") // A power loss has taken the storage's last write.
+		image{after.disk, newFakeStorage()}.expect(t, "held")
+		next := image{before.disk, after.storage}.host(t).start()
+		if !next.isEmpty() || !next.warned("journal-outdated") || next.node.Status().Doubt == nil {
+			t.Errorf("got the warnings %q, want an empty node that reports an outdated journal and a doubt", next.warnings())
 		}
 	})
 }
 
-func TestPlannedStopLeavesStateFileOrJournal(t *testing.T) {
+func TestPlannedStopKeepsLocksWhateverTheStorageKeeps(t *testing.T) {
 	t.Parallel()
-	for _, storageFails := range []bool{false, true} {
-		h := newJournalHost(t, JournalOn).start()
-		h.grantAndRelease()
-		if storageFails {
-			h.storage.breakAt("store", "state", fails)
-		}
-		h.mustStop()
-		if kept := len(h.disk.Files()) > 0; kept != storageFails {
-			t.Errorf("storage fails = %t, but journal kept = %t", storageFails, kept)
-		}
-		h.image().withoutPower().expect(t, "held")
+	for name, spoil := range map[string]func(*journalHost){
+		"everything":        func(*journalHost) {},
+		"nothing":           func(h *journalHost) { h.storage = newFakeStorage() },
+		"a damaged file":    func(h *journalHost) { h.storage.put("state", "damaged") },
+		"an invalid number": func(h *journalHost) { h.storage.put("generation", "") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newJournalHost(t, JournalOn).start()
+			h.grantAndRelease()
+			h.mustStop()
+			spoil(h)
+			h.image().withoutPower().expect(t, "held")
+		})
 	}
+}
+
+func TestPlannedStopLeavesLocksToJournalIfStorageFails(t *testing.T) {
+	t.Parallel()
+	h := newJournalHost(t, JournalOn).start()
+	h.grantAndRelease()
+	h.storage.breakAt("store", "state", fails)
+	h.mustStop()
+	h.image().withoutPower().expect(t, "held")
+}
+
+// A storage need not sync, so a power loss can bring back the files of the last planned stop.
+func TestJournalOutranksStateFileThatHasReturned(t *testing.T) {
+	t.Parallel()
+	h := newJournalHost(t, JournalFsync).start()
+	token := h.connect().Acquire("600", "released")
+	h.mustStop()
+	stopped := h.storage.copy()
+	c := h.start().connect()
+	c.Call("R " + token + " released")
+	c.Acquire("600", "new")
+	image{h.disk, stopped}.withoutPower().expect(t, "new")
 }
 
 func TestFullDiskCostsNoGrantAndRevivesNoLock(t *testing.T) {
@@ -311,7 +336,7 @@ func TestFullDiskCostsNoGrantAndRevivesNoLock(t *testing.T) {
 				token := c.Acquire("600", "released")
 				h.disk.FailWrites(errBroken)
 				c.Call("R " + token + " released")
-				h.image().expect(t)
+				h.image().expectLoss(t)
 				token = c.Acquire("600", "new")
 				time.Sleep(2 * store.RetryInterval)
 				if got := h.node.Status().Journal; !strings.Contains(got.Error, errBroken.Error()) || !h.warned("journal-failed") {
@@ -329,28 +354,20 @@ func TestFullDiskCostsNoGrantAndRevivesNoLock(t *testing.T) {
 	}
 }
 
-func TestJournalThatCannotBeRemovedIsVoidedByNewBound(t *testing.T) {
+func TestNodeDoesNotStartIfFileCannotBeRead(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newJournalHost(t, JournalOn).start()
-		h.reload() // The bound is now ahead of the tokens.
-		synctest.Wait()
-		c := h.connect()
-		token := c.Acquire("600", "k")
-		h.disk.FailAll(errBroken)
-		c.Call("R " + token + " k")
-		synctest.Wait()
-		h.image().expect(t)
-	})
-}
-
-func TestNodeServesIfJournalCannotBeRead(t *testing.T) {
-	t.Parallel()
-	h := newJournalHost(t, JournalOn)
-	h.disk.FailAll(errBroken)
-	h.start().connect().Acquire("600", "k")
-	if !h.warned("journal-not-read") || h.node.Status().Journal.Error == "" {
-		t.Errorf("got the warnings %q and the status %+v, want the disk's error", h.warnings(), h.node.Status().Journal)
+	h := newJournalHost(t, JournalOn).start()
+	h.grantAndRelease()
+	for _, name := range []string{"snapshot", "segment-0", "doubt"} {
+		next := h.image().host(t)
+		next.disk.Before(func(_, file string) {
+			if next.disk.FailAll(nil); file == name {
+				next.disk.FailAll(errBroken)
+			}
+		})
+		if err := next.tryStart(); !errors.Is(err, errBroken) || !strings.Contains(err.Error(), name) {
+			t.Errorf("got %v, want the error of %s", err, name)
+		}
 	}
 }
 
@@ -371,6 +388,6 @@ func TestDamagedJournalFileIsSetAsideAndNamed(t *testing.T) {
 			t.Errorf("%s was not set aside and named; got the warnings %q", name, next.warnings())
 		}
 		next.connect().Acquire("600", "new")
-		next.image().expect(t, append(kept, "new")...)
+		expectKeys(t, next.image().host(t).start().node, append(kept, "new")...)
 	}
 }

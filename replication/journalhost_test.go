@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,10 @@ import (
 type journalHost struct {
 	*host
 	disk *memdisk.Dir
+	// reboots counts the starts of the machine after its first.
+	reboots uint64
+	// holdsBack delays the goroutines that the node starts by a second.
+	holdsBack atomic.Bool
 	// small is World.SmallJournal.
 	small int64
 	// tablesAhead is how far the tables' clock is ahead of the node's, as after leaving a quorum.
@@ -29,17 +34,29 @@ func newJournalHost(tb testing.TB, mode JournalMode) *journalHost {
 
 func (h *journalHost) start() *journalHost {
 	h.tb.Helper()
+	if err := h.tryStart(); err != nil {
+		h.tb.Fatalf("starting the node: %v", err)
+	}
+	return h
+}
+
+func (h *journalHost) tryStart() error {
 	world, settings := realWorld(), h.settings()
 	world.SmallJournal, settings.Journal = h.small, h.disk
+	world.Runtime.Boot = 1 + h.reboots
+	world.Runtime.Go = func(f func()) {
+		if h.holdsBack.Load() {
+			time.AfterFunc(time.Second, f)
+		} else {
+			go f()
+		}
+	}
 	h.replaceNode(world)
 	if h.tablesAhead != 0 {
 		h.node.shards.StopClock(h.node.env.Now() + lockcore.Instant(h.tablesAhead))
 		h.node.shards.StartClock()
 	}
-	if err := h.node.Start(context.Background(), settings); err != nil {
-		h.tb.Fatalf("starting the node: %v", err)
-	}
-	return h
+	return h.node.Start(context.Background(), settings)
 }
 
 // image is what a crash leaves on a host's disk.
@@ -71,8 +88,18 @@ func (i image) expect(tb testing.TB, keys ...string) {
 	h := i.host(tb).start()
 	defer h.kill()
 	expectKeys(tb, h.node, keys...)
-	if h.warned("journal-damaged") {
-		tb.Error("the journal is damaged")
+	if doubt := h.node.Status().Doubt; doubt != nil || h.warned("journal-damaged") {
+		tb.Errorf("got the doubt %+v and the warnings %q, want no loss", doubt, h.warnings())
+	}
+}
+
+// expectLoss checks that a node that starts from the image has no locks, and says so.
+func (i image) expectLoss(tb testing.TB) {
+	tb.Helper()
+	h := i.host(tb).start()
+	defer h.kill()
+	if expectKeys(tb, h.node); h.node.Status().Doubt == nil {
+		tb.Error("the node is not in doubt")
 	}
 }
 

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"go.uber.org/zap"
@@ -39,7 +40,8 @@ const (
 )
 
 // Start restores the saved locks and joins the cluster. A single node grants locks when Start
-// returns. A failing storage is logged, and is not an error, unless it keeps a quorum from starting.
+// returns, unless its [Status] has a reason not to. Start fails if the journal cannot be read, if access
+// to a file is denied, or if a quorum's journal cannot be written. Other failures are logged.
 func (n *Node) Start(ctx context.Context, s Settings) error {
 	if err := s.Options.Validate(); err != nil {
 		return err
@@ -53,7 +55,7 @@ func (n *Node) Start(ctx context.Context, s Settings) error {
 		return err
 	}
 	n.configure(s)
-	restored, err := n.prepareEngine(&s)
+	restored, err := n.prepareEngine(ctx, &s)
 	if err != nil {
 		n.shards.Clear()
 		n.shards.StartClock()
@@ -78,7 +80,7 @@ func (n *Node) Reconfigure(s Settings) {
 	if n.phase == running {
 		n.engine().Reconfigure(s.Cluster)
 	}
-	n.store.Journal.Configure()
+	n.store.Journal.Housekeep()
 	n.store.RequestBound() // A new storage does not know the generation yet.
 }
 
@@ -121,6 +123,7 @@ func (n *Node) runHousekeeping() {
 func (n *Node) housekeep() {
 	n.ledger.Prune()
 	n.store.Journal.Housekeep()
+	n.store.Doubts.Housekeep()
 	n.trail.Housekeep()
 	n.tokenExpiry.Housekeep(n.env)
 	n.sessions.Housekeep()
@@ -135,21 +138,43 @@ func (n *Node) Leaving() bool { return n.engine().Leaving() }
 
 // Shutdown stops the node. It hands off, or saves the locks for the next start if no other node has
 // them. Then it writes the pending replies and closes all connections, by force once ctx ends.
-// Later calls do nothing.
+// If the disk hangs, it returns [ErrDiskHangs] shortly after that. Later calls do nothing.
 func (n *Node) Shutdown(ctx context.Context) error {
-	n.lifecycleMu.Lock()
-	defer n.lifecycleMu.Unlock()
-	if n.phase == stopped {
-		return nil
+	var first bool
+	done := make(chan error, 1)
+	go func() {
+		n.lifecycleMu.Lock()
+		defer n.lifecycleMu.Unlock()
+		if first = n.phase != stopped; !first {
+			done <- nil
+			return
+		}
+		if n.phase == running {
+			n.engine().BeginStop()
+			n.engine().AwaitLeaving(ctx)
+		}
+		done <- n.finishShutdown(ctx)
+	}()
+	for deadline, late := ctx.Done(), (<-chan time.Time)(nil); ; {
+		select {
+		case <-deadline:
+			deadline, late = nil, time.After(closeTime)
+		case <-late:
+			n.sessions.Abort()
+			n.env.Log().Error("gave up waiting for the disk: the stop is incomplete", zap.String("event", "stop-abandoned"))
+			return errors.Join(ErrDiskHangs, ctx.Err())
+		case err := <-done:
+			if first {
+				n.trail.Close()
+				n.env.FlushLog()
+			}
+			return err
+		}
 	}
-	defer n.env.FlushLog()
-	defer n.trail.Close()
-	if n.phase == running {
-		n.engine().BeginStop()
-		n.engine().AwaitLeaving(ctx)
-	}
-	return n.finishShutdown(ctx)
 }
+
+// closeTime is how long a stop may take after its deadline. No access to a disk can be interrupted.
+const closeTime = 500 * time.Millisecond
 
 func (n *Node) finishShutdown(ctx context.Context) error {
 	n.sessions.RetryBuffered() // Apply the releases that waited for a handoff that failed.

@@ -15,7 +15,6 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/quorum"
 	"github.com/caddylock/caddylock/replication/raftlog"
-	"github.com/caddylock/caddylock/replication/store"
 )
 
 // engine decides which node is active, and replicates the locks. Package cluster has the one for
@@ -59,7 +58,8 @@ func (n *Node) newQuorum() *quorum.Engine {
 const endedQuorumNote = "ended-quorum"
 
 func (n *Node) recallEndedQuorum() {
-	if note := journal.ReadNote(n.journalDir, endedQuorumNote); len(note) == 8 {
+	// It is safe to forget.
+	if note, _ := journal.ReadNote(n.journalDir, endedQuorumNote); len(note) == 8 {
 		n.cluster.SetEndedQuorum(binary.LittleEndian.Uint64(note))
 	}
 }
@@ -74,19 +74,17 @@ func (n *Node) rememberEndedQuorum(id uint64) {
 // prepareEngine reads the journal, and returns the engine to start if that is the quorum's. A node
 // that belongs to a quorum starts there even if it is configured otherwise, because the others may
 // still count on it.
-func (n *Node) prepareEngine(s *Settings) (*quorum.Engine, error) {
-	if n.journalDir = s.Journal; s.Journal == nil {
-		return nil, n.checkQuorumDir(&s.Options)
+func (n *Node) prepareEngine(ctx context.Context, s *Settings) (*quorum.Engine, error) {
+	var contents journal.Contents
+	if n.journalDir = s.Journal; s.Journal != nil {
+		var err error
+		if contents, err = n.store.Open(s.Journal, n.journalBudget); err != nil {
+			return nil, err
+		}
+		n.recallEndedQuorum()
 	}
-	n.recallEndedQuorum()
-	contents, err := journal.Read(s.Journal)
-	switch {
-	case err != nil && s.Options.Quorum:
-		return nil, fmt.Errorf("replication quorum cannot start without its journal: %w", err)
-	case err != nil:
-		n.env.Log().Error("cannot read the journal: starting without its locks", zap.String("event", "journal-not-read"), zap.Error(err))
-		contents = journal.Contents{}
-	case raftlog.Owns(contents):
+	hadQuorum := raftlog.Owns(contents)
+	if hadQuorum {
 		if q, err := n.restoreQuorum(s, &contents); q != nil || err != nil {
 			return q, err
 		}
@@ -94,8 +92,7 @@ func (n *Node) prepareEngine(s *Settings) (*quorum.Engine, error) {
 	if err := n.checkQuorumDir(&s.Options); err != nil {
 		return nil, err
 	}
-	n.store.ReadJournal(s.Journal, contents)
-	return nil, nil
+	return nil, n.store.Load(ctx, contents, hadQuorum || s.Options.Durable())
 }
 
 // restoreQuorum returns nil if the log is damaged, and leaves only the damage in contents. The node
@@ -132,9 +129,6 @@ func (n *Node) checkQuorumDir(o *Options) error {
 
 // startEngine starts the restored quorum, or else the engine that is configured.
 func (n *Node) startEngine(ctx context.Context, restored *quorum.Engine) {
-	if n.journalDir != nil {
-		n.store.UseJournal(n.journalDir, n.journalBudget)
-	}
 	switch {
 	case restored != nil:
 		n.runQuorum(restored)
@@ -142,17 +136,15 @@ func (n *Node) startEngine(ctx context.Context, restored *quorum.Engine) {
 			n.leaveQuorumLocked()
 		}
 	case n.env.Options().Quorum:
-		n.beginQuorum(n.loadCopy(ctx))
+		n.beginQuorum(n.loadCopy())
 	default:
 		n.cluster.Start(ctx, n.clusterConfig)
 	}
 }
 
 // loadCopy fills the tables with the locks that this node had before it was configured for a quorum.
-func (n *Node) loadCopy(ctx context.Context) cluster.Switch {
-	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
-	defer cancel()
-	stored, saved := n.store.Load(ctx)
+func (n *Node) loadCopy() cluster.Switch {
+	stored, saved := n.store.LastBound(), n.store.Saved()
 	if saved == nil {
 		return cluster.Switch{Generation: stored}
 	}

@@ -85,6 +85,7 @@ func NewNodeIn(w World) *Node {
 		NewTransport: w.NewTransport, TurnedAway: n.turnedAway, OnEnterQuorum: n.enterQuorum,
 	})
 	n.state.RecheckClock = func() { n.engine().RecheckClock() }
+	n.store.Journal.OnStalled = n.state.RecheckClock
 	n.shards.Journal = (*recorders)(n)
 	n.journalBudget.SmallState = w.SmallJournal
 	n.shards.Observers = append([]shards.Observer{(*observers)(n)}, w.Observers...)

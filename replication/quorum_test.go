@@ -62,7 +62,7 @@ func TestTwoEmptyNodesAreNoMajorityUntilRecovery(t *testing.T) {
 	t.Parallel()
 	nodes := startQuorum(t, 3)
 	h := holdLocks(t, nodes, 5)
-	if _, err := nodes[2].node.RecoverQuorum(RecoveryRequest{}); !errors.Is(err, ErrCannotRecover) {
+	if _, err := nodes[2].node.Recover(RecoveryRequest{}); !errors.Is(err, ErrCannotRecover) {
 		t.Errorf("recovery beside an active node: got %v, want ErrCannotRecover", err)
 	}
 	h.expectHeldAt(nodes[2])
@@ -77,7 +77,7 @@ func TestTwoEmptyNodesAreNoMajorityUntilRecovery(t *testing.T) {
 		n.caller().Expect("A 10 try other", "E A not-ready other")
 	}
 	for _, dryRun := range []bool{true, false} {
-		r, err := nodes[2].node.RecoverQuorum(RecoveryRequest{DryRun: dryRun})
+		r, err := nodes[2].node.Recover(RecoveryRequest{DryRun: dryRun})
 		if err != nil || r.Held != 5 || !slices.Equal(r.Gone, nodes[0].peers[:2]) || r.LastContact.IsZero() {
 			t.Fatalf("dry run %t: got %+v, %v; want 5 locks and the first two nodes", dryRun, r, err)
 		}

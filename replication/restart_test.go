@@ -138,20 +138,21 @@ func encodeAsIs(s *store.State) []byte {
 	return append(file, sum[:]...)
 }
 
-func TestStateOfOtherGenerationIsNotRestored(t *testing.T) {
+func TestOnlyALaterGenerationOutdatesTheStateFile(t *testing.T) {
 	t.Parallel()
 	storage := savedStorage(t)
 	written, err := strconv.ParseUint(storage.get("generation"), 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, last := range []string{fmt.Sprint(written + 1), "1", "", "99999999999999999999", "0x7", fmt.Sprint(written, "0")} {
+	later := fmt.Sprint(written + 1)
+	for _, last := range []string{later, "1", "", "99999999999999999999", "0x7", fmt.Sprint(written, "0")} {
 		h := newHost(t)
 		h.storage = storage.copy()
 		h.storage.put("generation", last)
 		h.start()
-		if !h.isEmpty() {
-			t.Errorf("stored generation %q: the state was restored", last)
+		if lost := h.node.Status().Doubt != nil; h.isEmpty() != lost || lost != (last == later) {
+			t.Errorf("stored generation %q: got empty = %t and in doubt = %t", last, h.isEmpty(), lost)
 		}
 	}
 }

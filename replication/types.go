@@ -29,6 +29,7 @@ type (
 	JournalDir    = journal.Dir
 	JournalMode   = config.JournalMode
 	JournalStatus = store.JournalStatus
+	Doubt         = store.Doubt
 )
 
 // The modes of the journal.

@@ -14,10 +14,30 @@ type Journal struct {
 	Bytes int64 `json:"bytes"`
 	// Error is set while the journal cannot be written.
 	Error string `json:"error"`
+	// Stalled reports whether the node takes no part in grants because of that.
+	Stalled bool `json:"stalled,omitempty"`
+}
+
+// Doubt says that the node may lack locks that clients still hold.
+type Doubt struct {
+	// Since is when the loss was noticed.
+	Since time.Time `json:"since"`
+	Cause string    `json:"cause"`
+	// Wait is how much longer the node grants nothing. It is 0 if the node grants anyway, and the
+	// doubt then lasts until a recovery.
+	Wait Seconds `json:"wait"`
+}
+
+// DoubtOf converts a node's doubt, which may be nil.
+func DoubtOf(d *replication.Doubt) *Doubt {
+	if d == nil {
+		return nil
+	}
+	return &Doubt{Since: d.Since.UTC().Truncate(time.Millisecond), Cause: d.Cause, Wait: Seconds(d.Wait)}
 }
 
 func journalOf(j replication.JournalStatus) Journal {
-	return Journal{Mode: j.Mode, Bytes: j.Bytes, Error: j.Error}
+	return Journal{Mode: j.Mode, Bytes: j.Bytes, Error: j.Error, Stalled: j.Stalled}
 }
 
 // Quorum describes a cluster with quorum replication, as the responding node sees it.
@@ -46,6 +66,8 @@ func quorumOf(q *replication.QuorumStatus) *Quorum {
 type Recovery struct {
 	// DryRun reports whether nothing was changed.
 	DryRun bool `json:"dry_run"`
+	// Doubt is the doubt that the recovery ends. If it is set, no voter is given up.
+	Doubt *Doubt `json:"doubt,omitempty"`
 	// Gone lists the voters that are given up.
 	Gone []string `json:"gone"`
 	// Held and Waiting count the holders and waiters that the node keeps.

@@ -54,6 +54,8 @@ type Status struct {
 	StorageError string `json:"storage_error"`
 	// Journal is the zero value in a response from an earlier release.
 	Journal Journal `json:"journal"`
+	// Doubt is nil unless locks may have been lost.
+	Doubt *Doubt `json:"doubt,omitempty"`
 	// Replication is the mode in force: "async", "sync" or "quorum". Switching says why that is not
 	// the configured mode, or is empty.
 	Replication string `json:"replication"`
@@ -150,7 +152,7 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 		},
 		NearLimits: v.nearLimits(), TokenEnds: v.tokenExpiries(time.Now()), Operator: v.describeOperator(),
 		Guesser:      v.guesser(&stats),
-		StorageError: status.StorageError, Journal: journalOf(status.Journal),
+		StorageError: status.StorageError, Journal: journalOf(status.Journal), Doubt: DoubtOf(status.Doubt),
 		Replication: status.Replication, Switching: status.Switching, Quorum: quorumOf(status.Quorum),
 	})
 }

@@ -16,16 +16,21 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
-const recoverHelp = `Makes one node of a cluster with "replication quorum" go on without its lost
-majority. The node becomes the only voter and keeps the locks that it has. The other
-nodes join it when they return. Start them one at a time, or delete their journals
-first: together they are still a majority of the old quorum.
+const recoverHelp = `Lets a node go on after a loss.
 
-It also serves a node whose configuration contradicts its log. After all addresses
+If "status" says that locks may have been lost, it accepts that loss. The warning ends,
+and a node that was waiting for those locks to expire grants their keys at once.
+
+Otherwise it makes one node of a cluster with "replication quorum" go on without its
+lost majority. The node becomes the only voter and keeps the locks that it has. The
+other nodes join it when they return. Start them one at a time, or delete their
+journals first: together they are still a majority of the old quorum.
+
+That also serves a node whose configuration contradicts its log. After all addresses
 have changed, start all nodes and recover one. A node that is configured without
 peers goes on as a single node.
 
-Use it only if the other voters are gone for good. If they are alive and only cut off,
+Do that only if the other voters are gone for good. If they are alive and only cut off,
 both sides grant locks, and a key can have two holders. Grants that this node never
 received are lost, although their holders may still rely on them.
 
@@ -39,8 +44,8 @@ const recoverExample = `
 
 func newRecover(sys *cli.System) *cobra.Command {
 	r := &recovery{sys: sys}
-	cmd := sys.Subcommand("recover [flags]", "Makes a node go on without its lost majority", recoverHelp, recoverExample, r.run)
-	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "give up the other voters, instead of describing the result")
+	cmd := sys.Subcommand("recover [flags]", "Lets a node go on without lost locks or a lost majority", recoverHelp, recoverExample, r.run)
+	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "accept the loss, instead of describing the result")
 	r.admin = addAdminFlags(cmd, sys)
 	return cmd
 }
@@ -66,10 +71,37 @@ func (r *recovery) run(ctx context.Context, args []string) error {
 	if err := screen.print(screen.wrap(recoveryText(&result))); err != nil || r.yes {
 		return err
 	}
+	if result.Doubt != nil {
+		return cli.ExitErrorf(cli.ExitRefused, "nothing was changed; to accept the loss, run this again with --yes")
+	}
 	return cli.ExitErrorf(cli.ExitRefused, "nothing was changed; if those voters are gone for good, run this again with --yes")
 }
 
+// doubtText describes the end of a doubt.
+func doubtText(r *api.Recovery) string {
+	var heading string
+	switch waits := r.Doubt.Wait > 0; {
+	case waits && r.DryRun:
+		heading = "This node would stop waiting for its lost locks to expire, which takes another " + waitText(r.Doubt) + "."
+	case waits:
+		heading = "This node no longer waits for its lost locks to expire."
+	case r.DryRun:
+		heading = "This node would stop reporting its loss."
+	default:
+		heading = "This node no longer reports its loss."
+	}
+	return fmt.Sprintf(`%s
+cause: %s
+locks kept: %s, %s
+
+The holders of lost locks may believe that they hold those keys until they renew them, or until their leases end. Meanwhile the keys can have two holders.
+`, heading, printable(r.Doubt.Cause), cli.Count(r.Held, "holder", "holders"), cli.Count(r.Waiting, "waiter", "waiters"))
+}
+
 func recoveryText(r *api.Recovery) string {
+	if r.Doubt != nil {
+		return doubtText(r)
+	}
 	heading := "This node is now the only voter."
 	if r.DryRun {
 		heading = "This node would become the only voter."

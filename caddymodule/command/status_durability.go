@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
 )
@@ -26,8 +27,23 @@ func hasJoined(q *api.Quorum) bool { return q.Voters > 0 }
 
 // durabilityWarnings lists the problems of the storage, the journal and the replication mode.
 func (s *screen) durabilityWarnings(state *api.Status) string {
-	return s.warn(quorumWarning(state.Quorum, s.program)) + s.warn(switchWarning(state)) +
+	return s.warn(doubtWarning(state.Doubt, s.program)) + s.warn(quorumWarning(state.Quorum, s.program)) + s.warn(switchWarning(state)) +
 		s.warn(journalWarning(state)) + s.warn(storageWarning(state))
+}
+
+func doubtWarning(d *api.Doubt, program string) string {
+	if d == nil {
+		return ""
+	}
+	effect := "their keys can be granted again"
+	if d.Wait > 0 {
+		effect = "this node grants nothing for another " + waitText(d)
+	}
+	return fmt.Sprintf("locks may have been lost at %s: %s (%s); see '%s recover'", d.Since.Local().Format(time.DateTime+" MST"), effect, d.Cause, program)
+}
+
+func waitText(d *api.Doubt) string {
+	return (time.Duration(d.Wait) + time.Second - 1).Truncate(time.Second).String()
 }
 
 func quorumWarning(q *api.Quorum, program string) string {
@@ -55,6 +71,8 @@ func journalWarning(s *api.Status) string {
 	switch {
 	case s.Journal.Error == "":
 		return ""
+	case s.Quorum == nil && s.Journal.Stalled:
+		return "cannot write the journal: this node grants no locks (" + s.Journal.Error + ")"
 	case s.Quorum != nil:
 		return "cannot write the journal: this node cannot store changes for the majority (" + s.Journal.Error + ")"
 	}

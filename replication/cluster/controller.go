@@ -67,6 +67,8 @@ type Controller struct {
 	machine *role.Machine
 	// stopping reports whether a planned stop has begun, and checksSelf whether the self-check has.
 	stopping, checksSelf bool
+	// fitness is what the role machine was last told about this node.
+	fitness role.SelfChecked
 	// pending holds the event being applied, and those that it has caused.
 	pending []role.Event
 	alarm   env.Alarm
@@ -196,6 +198,7 @@ func (c *Controller) tick() {
 	before := c.observe() // The lease must not cover a pause that the machine has not seen.
 	c.step(role.Tick{})
 	c.extendClockLease(before)
+	c.checkWithholding()
 	c.retryPostponed()
 	c.retryWithheld()
 	c.Sender.DropStalled()

@@ -19,7 +19,13 @@ func (c *Controller) redirect(addr string, generation uint64) {
 	c.Clients.AnnounceActive(addr, generation)
 	if !c.startup.owesSaved() || c.startup.restoredFromPeer {
 		c.startup.neverJoined = false
-		c.Env.Go(func() { c.Store.Follow(generation) })
+		if !c.healing.keptUnmerged {
+			c.keepUnmerged()
+		}
+		c.Env.Go(func() {
+			c.Store.WriteUnmerged()
+			c.Store.Follow(generation)
+		})
 	}
 }
 
@@ -111,6 +117,10 @@ func (c copyListener) CopyDiscarded() {
 
 func (c copyListener) FetchEnded(addr string, complete bool) {
 	c.startup.restoredFromPeer = c.startup.restoredFromPeer || complete
+	// A copy from a file may be older than this node's loss. A running standby's is not.
+	if l := c.links[addr]; complete && l != nil && (l.doubt.Waits() || c.Receiver.Position().LogID != 0 || c.Store.Doubts.Current() == nil) {
+		c.Store.Doubts.Adopt(l.doubt)
+	}
 	c.step(role.FetchEnded{Peer: addr, OK: complete})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/store"
 	"github.com/caddylock/caddylock/replication/upgrade"
 )
 
@@ -20,6 +21,10 @@ type ControlMessage struct {
 	logship.MemoryMessage
 	upgrade.Abilities
 	ModeMessage
+	// Doubt goes with every heartbeat of a node that may lack locks.
+	Doubt *store.Doubt `json:"Doubt,omitempty"`
+	// Stalled reports whether the sender's disk keeps it from granting.
+	Stalled bool `json:"Stalled,omitempty"`
 	// Settings goes with the first heartbeat on a link, and the first after each change.
 	Settings map[string]string `json:"Settings,omitempty"`
 }
@@ -43,6 +48,7 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
 		msg.StartGeneration, msg.MergesSaved = c.startup.storedGeneration, c.Reconciler.HasHistory()
 		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
+		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
 		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
 		msg.Abilities, msg.ModeMessage = c.Upgrade.Announcement(), c.modeMessage()
 	}
@@ -131,6 +137,7 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 		return shards.ErrNotDeciding // A postponed join would end this merge before its grants.
 	case msg.SavedGeneration != 0:
 		l.merge.BeginSaved(&msg.MergeMessage)
+		c.savedLocksArrived(l)
 	case msg.History != nil:
 		l.merge.AddHistory(msg.History)
 	default:
@@ -142,7 +149,7 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
 	if msg.Heartbeat != nil {
 		l.gotHeartbeat, l.mergesSaved, l.mergesJournals = true, msg.MergesSaved, msg.MergesJournals
-		l.mode = msg.ModeMessage
+		l.mode, l.stalled = msg.ModeMessage, msg.Stalled
 		c.checkQuorum()
 		c.Upgrade.Heard(l.Link, msg.Abilities, c.config.Advertise)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
@@ -153,6 +160,9 @@ func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
 		c.Reconciler.HandoffOffered(&l.merge)
 	}
 	c.step(role.Received{Peer: l.Addr(), Message: msg.Message})
+	if msg.Heartbeat != nil && c.machine != nil {
+		c.heardDoubt(l, msg.Doubt)
+	}
 	c.joinAfterHeartbeat(l)
 }
 

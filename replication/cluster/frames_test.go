@@ -11,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/store"
 	"github.com/caddylock/caddylock/replication/upgrade"
 )
 
@@ -53,6 +54,8 @@ var controlMessages = []struct {
 		`{"Heartbeat":{"Role":"","Generation":0,"Seen":0,"Position":{"Generation":0,"Number":0},` +
 			`"Peers":null,"Candidate":false},"Settings":{"access":"m","max_lease":"24h0m0s"}}`},
 	{ModeMessage{WantsQuorum: true, InQuorum: true, QuorumFormed: true}, `{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true}`},
+	{ControlMessage{Doubt: &store.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
+		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
 	{upgrade.Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
 	{logship.MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},
 }
@@ -102,6 +105,9 @@ func eachField(of reflect.Type, do func(owner reflect.Type, f reflect.StructFiel
 	case reflect.Pointer, reflect.Slice, reflect.Map:
 		eachField(of.Elem(), do)
 	case reflect.Struct:
+		if of == reflect.TypeFor[time.Time]() {
+			return
+		}
 		for i := range of.NumField() {
 			f := of.Field(i)
 			if !f.Anonymous {

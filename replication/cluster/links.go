@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/replication/store"
 	"github.com/caddylock/caddylock/replication/upgrade"
 )
 
@@ -26,9 +27,10 @@ type link struct {
 	joinDue bool
 
 	// These come from the peer's heartbeats.
-	gotHeartbeat, mergesSaved, mergesJournals bool
-	mode                                      ModeMessage
-	agreement                                 agreement.Peer
+	gotHeartbeat, mergesSaved, mergesJournals, stalled bool
+	doubt                                              *store.Doubt
+	mode                                               ModeMessage
+	agreement                                          agreement.Peer
 }
 
 var errSilent = errors.New("timed out waiting for the peer")

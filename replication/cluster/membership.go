@@ -13,10 +13,7 @@ import (
 
 // startMachine starts a new role machine under the current address.
 func (c *Controller) startMachine(lastGeneration uint64) {
-	if c.machine == nil && c.startup.neverJoined {
-		c.loadUnmerged()
-	}
-	c.machine = role.New(c.roleConfig())
+	c.machine, c.fitness = role.New(c.roleConfig()), role.SelfChecked{Reachable: true}
 	c.transitions.since, c.transitions.predecessor = c.Env.Wall(), ""
 	c.extendClockLease(c.observe())
 	c.step(role.Started{Stored: lastGeneration})
@@ -39,7 +36,8 @@ func (c *Controller) currentConfig() config.Cluster {
 func (c *Controller) setReachable(reachable bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.step(role.SelfChecked{Reachable: reachable})
+	c.fitness.Reachable = reachable
+	c.step(c.fitness)
 }
 
 // Reconfigure applies a new cluster configuration and the current options. A node that changes its

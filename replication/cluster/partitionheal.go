@@ -23,6 +23,8 @@ type healing struct {
 	merging []string
 	// unmerged has the locks that the last stop kept from a merge, or is nil.
 	unmerged *store.State
+	// keptUnmerged reports whether this process has saved such locks.
+	keptUnmerged bool
 }
 
 func (h *healing) noteMerging(addr string) {

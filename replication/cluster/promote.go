@@ -92,6 +92,10 @@ func (c *Controller) openTables(afterOutage bool) {
 // resume lets the tables decide. After an outage, holders first get time to renew their leases.
 func (c *Controller) resume(afterOutage bool) {
 	c.extendClockLease(c.observe())
+	if c.withholds() {
+		c.setService(service.Status{Mode: service.Buffering})
+		return
+	}
 	if afterOutage {
 		c.Shards.ProlongLeases()
 	}
@@ -131,7 +135,7 @@ func (c *Controller) demote(wasRival bool) {
 	c.State.Set(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
 	c.Store.Journal.Pause()
-	c.startup.mergesJournals = false
+	c.startup.mergesJournals, c.startup.awaitsSaved = false, false
 	c.Receiver.Reset(c.Sender.EndLog())
 	c.tables, c.owesGrants, c.healing.merging = copied, wasRival, nil
 	c.Reconciler.DropHistory()

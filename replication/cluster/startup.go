@@ -10,7 +10,6 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/shards"
 	"github.com/caddylock/caddylock/replication/store"
 )
 
@@ -26,6 +25,9 @@ type startup struct {
 	// endedQuorum is the ID of the last quorum that this node has left, or 0.
 	endedQuorum uint64
 
+	// hasSaved reports whether the node found a state file or a journal. awaitsSaved reports whether
+	// it is in doubt only because it became active without any.
+	hasSaved, awaitsSaved bool
 	// restored reports whether the tables were filled from the state file, written at savedAt. A
 	// single node leaves that to the store.
 	restored bool
@@ -48,17 +50,18 @@ type startup struct {
 // owesSaved reports whether the tables hold saved locks that no active node has taken over.
 func (s *startup) owesSaved() bool { return s.neverJoined && s.restored }
 
-// Start loads the saved state and joins the cluster. A single node decides when Start returns.
+// Start joins the cluster, after [store.Store.Load]. A single node decides when Start returns.
 func (c *Controller) Start(ctx context.Context, cfg config.Cluster) {
-	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.Store.StartTimeout())
 	defer cancel()
-	stored, saved := c.Store.Load(ctx)
+	stored, saved := c.Store.LastBound(), c.Store.Saved()
 
 	c.mu.Lock()
 	c.config = cfg
 	c.Agreement.Configure(cfg)
 	c.Sender.Configure(cfg.Peers)
 	c.startup.neverJoined, c.startup.storedGeneration, c.startup.ctx = true, stored, ctx
+	c.startup.hasSaved, c.healing.unmerged = saved != nil, c.Store.TakeUnmerged()
 	single := !c.hasPeers()
 	if !single {
 		c.startup.ctx = c.Env.Context // The node may become active much later.
@@ -98,20 +101,20 @@ func (c *Controller) activateAfterStart(generation uint64) {
 	s.mergesJournals = !s.sawActive && c.Sender.Base().LogID == 0
 	s.neverJoined = false
 	c.Store.Journal.Prepare()
-	c.Env.Go(func() { c.finishActivation(generation, c.Store.Activate(s.ctx, generation, !s.restored)) })
+	c.doubtEmptyStart()
+	c.Env.Go(func() {
+		c.Store.Activate(s.ctx, generation, !s.restored)
+		c.finishActivation()
+	})
 }
 
-func (c *Controller) finishActivation(generation uint64, savedUsable bool) {
+func (c *Controller) finishActivation() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.startup
 	defer close(s.activated)
 	if c.machine == nil || c.tables != activating {
 		return // The storage was slow, and the node has stopped or changed its role.
-	}
-	if !savedUsable && s.restored && !s.restoredFromPeer && c.Receiver.Replaced() == [shards.Count]bool{} {
-		c.discardLocks()
-		c.Store.Journal.Begin()
 	}
 	c.step(role.Tick{}) // The node may have been paused since its promotion.
 	if !c.isActive() {
@@ -120,8 +123,7 @@ func (c *Controller) finishActivation(generation uint64, savedUsable bool) {
 	if c.tables == activating && c.machine.Role() == role.Active {
 		c.openTables(true)
 	}
-	c.Env.Log().Info("this node is ready to grant locks", zap.String("event", "serving"),
-		zap.Uint64("generation", generation), zap.Int("keys", c.Ledger.Keys.Used()))
+	c.logServing()
 }
 
 // sendSavedLocks sends the saved locks to an active node that can merge them.

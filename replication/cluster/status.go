@@ -37,6 +37,8 @@ type Status struct {
 	// the last to stop then.
 	StorageError string
 	Journal      store.JournalStatus
+	// Doubt is nil unless the node may lack locks that clients still hold.
+	Doubt *store.Doubt
 	// Replication is the mode in force: "async", "sync" or "quorum". Switching says why that is not
 	// the configured one, or is empty.
 	Replication, Switching string
@@ -61,6 +63,8 @@ type QuorumStatus struct {
 
 // Recovery describes the result of going on without a majority.
 type Recovery struct {
+	// Doubt is the doubt that the recovery ends. If it is set, no voter is given up.
+	Doubt *store.Doubt
 	// Gone lists the voters that are given up.
 	Gone []string
 	// Held and Waiting count the holders and waiters that this node has.
@@ -180,6 +184,8 @@ func (c *Controller) trouble(addr, fromRole string) string {
 		return c.dialErrors[addr].Error()
 	case l != nil && l.mode.InQuorum && !c.Env.Options().Quorum:
 		return "it runs replication quorum, so it is no standby of this node; configure all nodes alike"
+	case l != nil && l.stalled, addr == c.config.Advertise && c.fitness.Stalled:
+		return "its disk hangs or fails, so it grants no locks"
 	case fromRole != "":
 		return fromRole
 	case addr == c.config.Advertise && !c.isActive() && c.Receiver.TooLarge():

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/peer"
 	"github.com/caddylock/caddylock/replication/role"
@@ -65,9 +67,10 @@ func (c *Controller) Stop() (mustSave bool) {
 	for _, l := range c.sortedLinks() {
 		c.Reconciler.ReportConflicts(&l.merge)
 	}
-	if c.stopping && c.hasUnmerged() {
-		c.Store.SaveUnmerged()
+	if c.stopping && c.keepUnmerged() > 0 {
+		c.Env.Log().Warn("stopping during a merge: the other node may grant held keys until this node is started again", zap.String("event", "unmerged-stored"))
 	}
+	c.Store.WriteUnmerged()
 	mustSave = c.machine.Following() == "" && !c.startup.neverJoined
 	if !mustSave && !c.startup.neverJoined {
 		c.Store.Journal.Discard() // The stop may come before Store.Follow.

@@ -1,20 +1,14 @@
 package cluster
 
 import (
-	"context"
-	"time"
-
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/shards"
 )
 
-// After a partition, each node has locks that the other lacks until the former rival is in sync. A
-// node that stops before then saves its locks. At its next start they are merged into whichever node
-// is active.
-
-// unmergedTimeout bounds the reading of the file, which delays the start.
-const unmergedTimeout = time.Second
+// After a partition, each node has locks that the other lacks until the former rival is in sync. The
+// rival saves its locks before it drops its journal, and the active node does if it stops before then.
+// At the next start they are merged into whichever node is active.
 
 // hasUnmerged reports whether a merge is unfinished, and the other node may lack locks of this one.
 func (c *Controller) hasUnmerged() bool {
@@ -24,10 +18,14 @@ func (c *Controller) hasUnmerged() bool {
 	return c.owesGrants && c.Receiver.Replaced() == [shards.Count]bool{} // The copy follows the merge.
 }
 
-func (c *Controller) loadUnmerged() {
-	ctx, cancel := context.WithTimeout(c.startup.ctx, unmergedTimeout)
-	defer cancel()
-	c.healing.unmerged = c.Store.LoadUnmerged(ctx)
+// keepUnmerged takes the locks of an unfinished merge, and returns their number. The caller then has
+// the store write them.
+func (c *Controller) keepUnmerged() (held int) {
+	if c.hasUnmerged() {
+		held = c.Store.KeepUnmerged()
+		c.healing.keptUnmerged = c.healing.keptUnmerged || held > 0
+	}
+	return held
 }
 
 // sendUnmerged must precede a join.
@@ -41,15 +39,19 @@ func (c *Controller) sendUnmerged(l *link) {
 func (c *Controller) mergeUnmerged() {
 	if u := c.healing.unmerged; u != nil {
 		c.Reconciler.MergeUnmerged(u.Running(c.Env.Wall()))
-		c.retireUnmerged()
 	}
+	c.retireUnmerged()
 }
 
-// retireUnmerged deletes the file once the active node has its locks.
+// retireUnmerged deletes the saved locks once the active node has them.
 func (c *Controller) retireUnmerged() {
-	if u := c.healing.unmerged; u != nil {
-		c.healing.unmerged = nil
-		c.Env.Log().Info("finished the merge that the last stop had interrupted", zap.String("event", "unmerged-merged"), zap.Int("held", len(u.Held)))
-		c.Env.Go(c.Store.DeleteUnmerged)
+	h := &c.healing
+	if h.unmerged != nil {
+		c.Env.Log().Info("finished the merge that the last stop had interrupted", zap.String("event", "unmerged-merged"), zap.Int("held", len(h.unmerged.Held)))
+	}
+	if h.unmerged != nil || h.keptUnmerged {
+		h.unmerged, h.keptUnmerged = nil, false
+		c.Store.DropUnmerged()
+		c.Env.Go(c.Store.WriteUnmerged)
 	}
 }

@@ -182,6 +182,10 @@ func (o *Options) validateModes() error {
 	return nil
 }
 
+// Durable reports whether a lock must survive a power loss. Such a node would rather grant nothing
+// than a key that may be held.
+func (o *Options) Durable() bool { return o.Quorum || o.Journal == JournalFsync }
+
 // LeaseFloor returns the least time left on a lease after an outage, so that its holder can renew
 // it. It never exceeds the full lease, because a dead holder's lock must still expire. A final
 // lease has no floor, because its holder is done.

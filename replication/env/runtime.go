@@ -18,6 +18,8 @@ type Runtime struct {
 	Go func(f func())
 	// Disk is like Go for work that waits for a disk. If it is nil, Go is used.
 	Disk func(f func())
+	// Boot differs after every start of the machine. It is 0 if the system does not tell.
+	Boot uint64
 	// Simulated reports whether one goroutine drives the node. The node must not block then, and
 	// starts no background loops.
 	Simulated bool
@@ -39,6 +41,7 @@ func Real() Runtime {
 		},
 		AfterFunc: func(d time.Duration, f func()) Timer { return time.AfterFunc(d, f) },
 		Go:        func(f func()) { go f() },
+		Boot:      bootID(),
 	}
 }
 

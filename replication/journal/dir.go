@@ -40,7 +40,7 @@ func (d OSDir) Path(name string) string { return filepath.Join(string(d), name) 
 
 // Open implements [Dir].
 func (d OSDir) Open(name string) (File, error) {
-	if err := d.create(); err != nil {
+	if err := d.Create(); err != nil {
 		return nil, err
 	}
 	file, err := os.OpenFile(d.Path(name), os.O_WRONLY|os.O_CREATE, 0o600)
@@ -50,14 +50,19 @@ func (d OSDir) Open(name string) (File, error) {
 	return osFile{file}, nil
 }
 
-func (d OSDir) create() error {
-	if _, err := os.Stat(string(d)); !errors.Is(err, fs.ErrNotExist) {
+// Create creates the directory and its parents, and returns once they are on the disk.
+func (d OSDir) Create() error {
+	parent := OSDir(filepath.Dir(string(d)))
+	if _, err := os.Stat(string(d)); !errors.Is(err, fs.ErrNotExist) || parent == d {
 		return err
 	}
-	if err := os.MkdirAll(string(d), 0o700); err != nil {
+	if err := parent.Create(); err != nil {
 		return err
 	}
-	return OSDir(filepath.Dir(string(d))).sync()
+	if err := os.Mkdir(string(d), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return parent.sync()
 }
 
 // ReadFile implements [Dir].
@@ -65,7 +70,7 @@ func (d OSDir) ReadFile(name string) ([]byte, error) { return os.ReadFile(d.Path
 
 // Rename implements [Dir].
 func (d OSDir) Rename(from, to string) error {
-	if err := os.Rename(d.Path(from), d.Path(to)); err != nil {
+	if err := rename(d.Path(from), d.Path(to)); err != nil {
 		return err
 	}
 	return d.sync()

@@ -9,101 +9,107 @@ import (
 const (
 	snapshotFile    = "snapshot"
 	newSnapshotFile = "snapshot.new"
+	// firstSnapshotFile is a journal's first snapshot until its segments exist. It is the whole
+	// journal, and the other files mean nothing meanwhile.
+	firstSnapshotFile = "snapshot.first"
+	// discardedFile says that the segments have lost their snapshot on purpose.
+	discardedFile = "snapshot.discarded"
 )
 
-var segmentFiles = [2]string{"segment-0", "segment-1"}
+// maxIdleBuffer is the largest buffer that is kept for the next write.
+const maxIdleBuffer = 1 << 20
 
-// A segment grows by its own size, within these bounds. The new space is filled with zeros, so that
-// a sync need not wait for the file system's metadata.
-const (
-	minGrowth = 4 << 10
-	maxGrowth = 1 << 20
-)
-
-var zeros [maxGrowth]byte
-
-// Files writes a journal. It is not safe for concurrent use. After an error, only Restart, Discard
-// and Close may be called.
+// Files writes a journal. It is not safe for concurrent use. After an error, only Restart, Discard,
+// Abandon and Close may be called.
 type Files struct {
+	// Lazy is for a caller that does not sync after each Append. It skips the syncs that keep a power
+	// loss from looking like damage.
+	Lazy bool
+
 	dir      Dir
 	epoch    epoch
 	segments [2]segment
-	// offset is the end of the records in the current segment.
+	// last is the sector in which the records of the current epoch end, and offset is its place.
+	last   sector
 	offset int64
-}
-
-type segment struct {
-	file File
-	size int64
-	// dirty reports whether the file was written since its last sync.
-	dirty bool
+	buf    []byte
 }
 
 // NewFiles returns a writer that has touched no file yet. Call Restart first.
 func NewFiles(dir Dir) *Files { return &Files{dir: dir} }
 
-// Restart begins a journal that does not continue the one in the directory. That one stays readable
-// until the first Append or the first snapshot, so commit a snapshot or call Discard before Append.
-func (f *Files) Restart() error {
+// Restart begins a journal that does not continue the one in the directory. That one stays valid until
+// the first snapshot is committed, which must happen before Append.
+func (f *Files) Restart() {
 	f.Close()
-	f.epoch, f.offset = epoch{seed: rand.Uint32()}, 0
+	f.begin(epoch{seed: rand.Uint32()})
+}
+
+func (f *Files) begin(e epoch) {
+	f.epoch, f.last, f.offset = e, sector{salt: e.salt(), data: make([]byte, 0, sectorCapacity)}, 0
+}
+
+// commitFirst makes the new snapshot the whole journal, and then gives it segments.
+func (f *Files) commitFirst() error {
+	if err := f.dir.Rename(newSnapshotFile, firstSnapshotFile); err != nil {
+		return err
+	}
+	if err := f.remove(discardedFile); err != nil {
+		return err
+	}
 	for i, name := range segmentFiles {
-		file, err := f.dir.Open(name)
-		if err != nil {
-			return err
-		}
-		f.segments[i].file = file
-		if f.segments[i].size, err = file.Size(); err != nil {
+		if err := f.segments[i].create(f.dir, name); err != nil {
 			return err
 		}
 	}
-	return nil
+	return f.dir.Rename(firstSnapshotFile, snapshotFile)
 }
 
 // Append writes a record from [NewRecord]. It then outlives the process, but not yet the machine.
 func (f *Files) Append(record []byte) error {
-	s, end := &f.segments[f.epoch.number%2], f.offset+int64(len(record))
-	s.dirty = true
-	if _, err := s.file.WriteAt(f.epoch.frame(record), f.offset); err != nil {
-		return err
+	s, start, buf := &f.segments[f.epoch.number%2], f.offset, f.buf[:0]
+	f.last.record++
+	for record = f.epoch.frame(record); len(record) > 0; {
+		n := min(len(record), sectorCapacity-len(f.last.data))
+		f.last.data, record = append(f.last.data, record[:n]...), record[n:]
+		if buf = f.last.appendTo(buf); len(f.last.data) == sectorCapacity {
+			f.last.data, f.offset = f.last.data[:0], f.offset+SectorSize
+		}
 	}
-	if f.offset = end; end <= s.size {
-		return nil
+	if cap(buf) <= maxIdleBuffer {
+		f.buf = buf
 	}
-	n, err := s.file.WriteAt(zeros[:min(max(end, minGrowth), maxGrowth)], end)
-	s.size = end + int64(n)
-	return err
+	if s.size <= f.offset {
+		err := s.grow(f.offset)
+		if err == nil && !f.Lazy {
+			err = s.sync()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.write(buf, start)
 }
 
 // Sync returns once all records are on the disk.
-func (f *Files) Sync() error {
-	for i := range f.segments {
-		if s := &f.segments[i]; s.dirty {
-			if err := s.file.Sync(); err != nil {
-				return err
-			}
-			s.dirty = false
-		}
-	}
-	return nil
-}
+func (f *Files) Sync() error { return errors.Join(f.segments[0].sync(), f.segments[1].sync()) }
 
 // Rotate begins the next epoch. The snapshot of the current one must be committed.
 func (f *Files) Rotate() error {
 	if err := f.Append(NewRecord(nil)); err != nil {
 		return err
 	}
-	f.epoch, f.offset = f.epoch.next(), 0
+	f.begin(f.epoch.next())
 	return nil
 }
 
-// Trim shrinks each segment to at most limit bytes, but keeps the records of the current epoch. Its
+// Trim shrinks each segment to about limit bytes, but keeps the records of the current epoch. Its
 // snapshot must be committed.
 func (f *Files) Trim(limit int64) error {
 	for i := range f.segments {
-		s, keep := &f.segments[i], limit
+		s, keep := &f.segments[i], max(limit/SectorSize, 1)*SectorSize
 		if uint32(i) == f.epoch.number%2 {
-			keep = max(limit, f.offset)
+			keep = max(keep, f.offset+SectorSize)
 		}
 		if s.size > keep {
 			if err := s.file.Truncate(keep); err != nil {
@@ -116,19 +122,51 @@ func (f *Files) Trim(limit int64) error {
 }
 
 // Appended returns the bytes of the current epoch's records.
-func (f *Files) Appended() int64 { return f.offset }
+func (f *Files) Appended() int64 { return f.offset + int64(len(f.last.data)) }
 
 // Size returns the bytes that both segments take on the disk.
 func (f *Files) Size() int64 { return f.segments[0].size + f.segments[1].size }
 
-// Discard voids the journal, and frees its space as far as it can.
+// Discard removes a journal that something newer has replaced. The directory then counts as empty.
 func (f *Files) Discard() error {
-	f.Close()
-	if err := f.dir.Remove(snapshotFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := f.renameSnapshot(discardedFile); err != nil {
 		return err
 	}
-	for _, name := range append(segmentFiles[:], newSnapshotFile) {
-		_ = f.dir.Remove(name) // Without a snapshot they mean nothing.
+	for _, name := range []string{newSnapshotFile, segmentFiles[1], segmentFiles[0], discardedFile} {
+		if err := f.remove(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Abandon voids a journal that lacks records, and frees its space. The directory then counts as
+// damaged. It needs no free space.
+func (f *Files) Abandon() error {
+	if err := f.renameSnapshot(newSnapshotFile); err != nil {
+		return err
+	}
+	if file, err := f.dir.Open(segmentFiles[0]); err == nil {
+		_ = errors.Join(file.Truncate(0), file.Close()) // The rest only frees space.
+	}
+	_ = errors.Join(f.remove(newSnapshotFile), f.remove(segmentFiles[1]))
+	return nil
+}
+
+// renameSnapshot takes the first snapshot last, because it hides the other one.
+func (f *Files) renameSnapshot(to string) error {
+	f.Close()
+	for _, name := range []string{snapshotFile, firstSnapshotFile} {
+		if err := f.dir.Rename(name, to); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *Files) remove(name string) error {
+	if err := f.dir.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	return nil
 }

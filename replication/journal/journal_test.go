@@ -34,7 +34,7 @@ func newWriter(tb testing.TB, dir journal.Dir, words ...string) *writer {
 	tb.Helper()
 	w := &writer{tb: tb, files: journal.NewFiles(dir), words: words, epochStart: len(words)}
 	tb.Cleanup(w.files.Close)
-	must(tb, w.files.Restart())
+	w.files.Restart()
 	w.snapshot()
 	return w
 }
@@ -146,40 +146,126 @@ func TestJournalOnRealDiskIsPrivateAndCanBeDiscarded(t *testing.T) {
 func TestJournalsOfEarlierReleasesStayReadable(t *testing.T) {
 	t.Parallel()
 	expect(t, journal.OSDir("testdata/journal-1"), sampleWords...)
+	expect(t, journal.OSDir("testdata/journal-2"), sampleWords...)
 }
 
-func TestTornRecordIsIgnoredAtEveryLength(t *testing.T) {
+// long is a record of four sectors.
+var long = strings.Repeat("long", 400)
+
+func TestEveryTornWriteIsIgnoredAndReported(t *testing.T) {
 	t.Parallel()
-	dir, start := sample(t), headerSize+len("five")
-	for end := start; end < start+headerSize+len("six"); end++ {
-		expect(t, edited(dir, "segment-1", func(data []byte) []byte { return data[:end] }), sampleWords[:5]...)
-		expect(t, edited(dir, "segment-1", func(data []byte) []byte {
-			copy(data[end:], bytes.Repeat([]byte{^data[end]}, 100))
-			return data
-		}), sampleWords[:5]...)
+	dir := new(memdisk.Dir)
+	w := newWriter(t, dir)
+	w.append("one")
+	must(t, w.files.Sync())
+	w.append(long)
+	for kept := range 15 {
+		fork, bits := dir.Fork(), kept<<1
+		fork.LosePower(func() bool { bits >>= 1; return bits&1 == 1 })
+		expect(t, fork, "one")
+		if c, _ := journal.Read(fork); (c.Torn > 0) != (kept > 0) {
+			t.Errorf("with the sectors %04b: got %d torn bytes", kept, c.Torn)
+		}
 	}
 }
 
-func TestFlippedByteIsDamageOrTornRecord(t *testing.T) {
+// The records end at every kind of place in a sector, and the damage begins everywhere.
+func TestAnyLossOfAWrittenRecordIsDamage(t *testing.T) {
 	t.Parallel()
-	dir := sample(t)
-	lastStart := headerSize + len("five")
-	for name, size := range map[string]int{
-		"snapshot": len(dir.Files()["snapshot"]), "segment-0": 3*headerSize + len("threefour"), "segment-1": lastStart + headerSize + len("six"),
-	} {
-		for at := range size {
-			got, damage := read(t, flipped(dir, name, at))
-			switch {
-			case !isPrefix(got, sampleWords):
-				t.Errorf("%s, byte %d: got %q, which was never written", name, at, got)
-			case name == "segment-1" && at >= lastStart:
-				if damage != nil || len(got) != 5 {
-					t.Errorf("byte %d of the last record: got %q with damage %v, want a torn record", at, got, damage)
+	random := rand.New(rand.NewPCG(3, 4)) // It visits the start of every sector, and some bytes between.
+	for _, lastSize := range []int{1, 350, 351, 352, 900} {
+		dir := new(memdisk.Dir)
+		w := newWriter(t, dir, "one")
+		w.append("two", long)
+		w.rotate()
+		w.append(long, strings.Repeat("x", lastSize), "end")
+		for name, file := range dir.Files() {
+			for at := 0; at < min(len(file), 3100); at += 1 + random.IntN(2)*(31-at%32) {
+				for kind, edit := range map[string]func([]byte) []byte{
+					"flipped":   func(data []byte) []byte { data[at] ^= 1 << (at % 8); return data },
+					"cut short": func(data []byte) []byte { return data[:at] },
+					"zeroed":    func(data []byte) []byte { clear(data[at:]); return data },
+					"filled":    func(data []byte) []byte { return append(data[:at], bytes.Repeat([]byte{0xa5}, len(data)-at)...) },
+				} {
+					got, damage := read(t, edited(dir, name, edit))
+					if !isPrefix(got, w.words) || len(got) < len(w.words) && (damage == nil || damage.Name != name) {
+						t.Fatalf("%s %s at %d: got %d of %d words with damage %v", name, kind, at, len(got), len(w.words), damage)
+					}
 				}
-			case damage == nil || damage.Name != name:
-				t.Errorf("%s, byte %d: got %q with damage %v, want the file to be named", name, at, got, damage)
 			}
 		}
+	}
+}
+
+func TestEveryMissingFileIsDamage(t *testing.T) {
+	t.Parallel()
+	for name := range sample(t).Files() {
+		dir := sample(t)
+		must(t, dir.Remove(name))
+		if _, damage := read(t, dir); damage == nil || damage.Name != name {
+			t.Errorf("without %s: got damage %v", name, damage)
+		}
+	}
+}
+
+func TestLostWriteBeforeLaterRecordsIsDamage(t *testing.T) {
+	t.Parallel()
+	dir := new(memdisk.Dir)
+	w := newWriter(t, dir)
+	w.append("one")
+	old := dir.Files()["segment-0"][:journal.SectorSize]
+	w.append(long, "three")
+	got, damage := read(t, edited(dir, "segment-0", func(data []byte) []byte { return append(old, data[len(old):]...) }))
+	if len(got) != 1 || damage == nil || !errors.Is(damage.Cause, journal.ErrGap) {
+		t.Errorf("got %d words with damage %v, want a gap after the first", len(got), damage)
+	}
+}
+
+func TestPowerLossWhileJournalIsReplacedLeavesOldOrNewOne(t *testing.T) {
+	t.Parallel()
+	version1 := new(memdisk.Dir)
+	for name := range sample(t).Files() {
+		data, err := os.ReadFile("testdata/journal-1/" + name)
+		must(t, err)
+		version1.Put(name, data)
+	}
+	for _, dir := range []*memdisk.Dir{new(memdisk.Dir), sample(t).Clone(), version1} {
+		states := [][]string{nil, {"new"}}
+		states[0], _ = read(t, dir)
+		dir.Before(func(op, name string) {
+			fork := dir.Fork()
+			fork.LosePower(func() bool { return false })
+			if got, damage := read(t, fork); damage != nil || !slices.Equal(got, states[0]) && !slices.Equal(got, states[1]) {
+				t.Errorf("before %s %s: got %q with damage %v, want one of %q", op, name, got, damage, states)
+			}
+		})
+		w := newWriter(t, dir, "new")
+		states[0] = nil
+		must(t, w.files.Discard())
+	}
+}
+
+func TestAbandonedJournalIsDamagedAndNeedsNoSpace(t *testing.T) {
+	t.Parallel()
+	dir := sample(t)
+	dir.FailWrites(errDisk)
+	must(t, journal.NewFiles(dir).Abandon())
+	if got, damage := read(t, dir); got != nil || damage == nil || len(dir.Files()) != 1 || len(dir.Files()["segment-0"]) > 0 {
+		t.Errorf("got %q with damage %v in %d files, want only damage in an empty file", got, damage, len(dir.Files()))
+	}
+}
+
+func TestNoteSurvivesPowerLossAndShowsDamage(t *testing.T) {
+	t.Parallel()
+	dir := new(memdisk.Dir)
+	dir.Put("note.new", []byte("the longer remains of a crash"))
+	must(t, journal.WriteNote(dir, "note", []byte("value")))
+	dir.LosePower(func() bool { return false })
+	if got, err := journal.ReadNote(dir, "note"); string(got) != "value" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+	if got, err := journal.ReadNote(flipped(dir, "note", headerSize), "note"); got != nil || !errors.Is(err, journal.ErrChecksum) {
+		t.Errorf("with a flipped bit: got %q, %v", got, err)
 	}
 }
 
@@ -193,10 +279,10 @@ func TestTruncatedSnapshotIsDamaged(t *testing.T) {
 	}
 }
 
-func TestDamageHasItsCause(t *testing.T) {
+func TestInvalidSnapshotIsDamageWithItsCause(t *testing.T) {
 	t.Parallel()
 	for content, want := range map[string]error{
-		"caddylock journal 2\nof another form": journal.ErrLaterRelease,
+		"caddylock journal 3\nof another form": journal.ErrLaterRelease,
 		"caddylock journal 12\n":               journal.ErrLaterRelease,
 		"caddylock journal 1\n":                journal.ErrNotJournal,
 		"caddylock journal 1\n12345678":        journal.ErrChecksum,
@@ -229,32 +315,22 @@ func TestUnreadableFileIsNotDamage(t *testing.T) {
 	}
 }
 
-func TestDamagedSnapshotIsMovedAside(t *testing.T) {
-	t.Parallel()
-	dir := flipped(sample(t), "snapshot", 30)
-	want := dir.Files()["snapshot"]
-	_, damage := read(t, dir)
-	if path, err := damage.SetAside(dir); err != nil || !bytes.Equal(dir.Files()[path], want) {
-		t.Errorf("got %q, %v; want the path of the damaged file", path, err)
-	}
-	expect(t, dir)
-}
-
 // The next start may come before a new snapshot does.
-func TestSettingSegmentAsideKeepsItsValidRecords(t *testing.T) {
+func TestSettingFileAsideKeepsValidRecordsAndDamage(t *testing.T) {
 	t.Parallel()
-	dir := flipped(sample(t), "segment-0", headerSize+len("three"))
-	want := dir.Files()["segment-0"]
-	dir.Put("segment-0.unreadable", make([]byte, 2*len(want)))
-	for range 2 {
-		got, damage := read(t, dir)
-		if damage == nil || !slices.Equal(got, sampleWords[:3]) {
-			t.Fatalf("got %q with damage %v, want %q and damage", got, damage, sampleWords[:3])
+	for name, kept := range map[string]int{"snapshot": 0, "segment-0": 3} {
+		dir := flipped(sample(t), name, 30)
+		want := dir.Files()[name]
+		dir.Put(name+".unreadable", make([]byte, 2*len(want)))
+		for range 2 {
+			got, damage := read(t, dir)
+			if damage == nil || !slices.Equal(got, sampleWords[:kept]) {
+				t.Fatalf("got %q with damage %v, want %q and damage", got, damage, sampleWords[:kept])
+			}
+			if path, err := damage.SetAside(dir); err != nil || !bytes.Equal(dir.Files()[path], want) {
+				t.Errorf("got %q, %v; want the path of the damaged file", path, err)
+			}
 		}
-		if path, err := damage.SetAside(dir); err != nil || !bytes.Equal(dir.Files()[path], want) {
-			t.Errorf("got %q, %v; want the path of the damaged file", path, err)
-		}
-		must(t, journal.NewFiles(dir).Restart())
 	}
 }
 
@@ -285,7 +361,7 @@ func TestRestartKeepsOldJournalUntilCommit(t *testing.T) {
 	t.Parallel()
 	dir := sample(t)
 	files := journal.NewFiles(dir)
-	must(t, files.Restart())
+	files.Restart()
 	s := files.NewSnapshot()
 	s.Add(record("new"))
 	must(t, s.Finish())
@@ -339,7 +415,7 @@ func TestTrimKeepsCurrentRecords(t *testing.T) {
 	w.snapshot()
 	must(t, w.files.Trim(10))
 	files := dir.Files()
-	if got, want := int64(len(files["segment-0"])+len(files["segment-1"])), 10+w.files.Appended(); got != want || w.files.Size() != want {
+	if got, want := int64(len(files["segment-0"])+len(files["segment-1"])), int64(2*journal.SectorSize); got != want || w.files.Size() != want {
 		t.Errorf("got %d bytes, reported as %d; want %d", got, w.files.Size(), want)
 	}
 	w.append("more")
@@ -351,6 +427,7 @@ func TestPowerLossAtAnyPointKeepsSyncedRecords(t *testing.T) {
 	for _, syncsEach := range []bool{true, false} {
 		dir, random := new(memdisk.Dir), rand.New(rand.NewPCG(1, 2))
 		w, synced := newWriter(t, dir), 0
+		w.files.Lazy = !syncsEach
 		dir.Before(func(op, name string) {
 			for try := range 16 {
 				fork := dir.Fork()
@@ -367,8 +444,8 @@ func TestPowerLossAtAnyPointKeepsSyncedRecords(t *testing.T) {
 			}
 		}
 		for epoch := range 4 {
-			for _, step := range []func(){w.rotate, w.snapshot, func() { must(t, w.files.Trim(300)) }} {
-				w.append(strings.Repeat(fmt.Sprint(epoch, len(w.words)), 30))
+			for _, step := range []func(){w.rotate, w.snapshot, func() { must(t, w.files.Trim(600)) }} {
+				w.append(strings.Repeat(fmt.Sprint(epoch, len(w.words)), 1+random.IntN(1000)))
 				sync()
 				step()
 				sync()
@@ -381,7 +458,7 @@ func TestPowerLossAtAnyPointKeepsSyncedRecords(t *testing.T) {
 func TestBudgetFollowsSizeOfState(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t, new(memdisk.Dir))
-	w.append(strings.Repeat("x", 1000-headerSize))
+	w.append(strings.Repeat("x", 986-headerSize)) // With a sector's head and checksum, that is 1000 bytes.
 	for _, c := range []struct {
 		small, snapshot int64
 		items           int
@@ -403,12 +480,12 @@ func TestBudgetFollowsSizeOfState(t *testing.T) {
 	}
 }
 
-// FuzzRead checks that Read withstands any files, and returns only bytes that they contain.
+// FuzzRead checks that Read withstands any files, and returns no record that they cannot contain.
 func FuzzRead(f *testing.F) {
 	files := sample(f).Files()
-	f.Add(files["snapshot"], files["segment-0"][:64], files["segment-1"][:64])
+	f.Add(files["snapshot"], files["segment-0"][:1024], files["segment-1"][:1024])
 	f.Add(files["snapshot"], files["segment-0"][1:64], files["segment-0"][:64])
-	f.Add([]byte("caddylock journal 2\n"), []byte{}, []byte{})
+	f.Add([]byte("caddylock journal 3\n"), []byte{}, []byte{})
 	f.Fuzz(func(t *testing.T, snapshot, even, odd []byte) {
 		dir := new(memdisk.Dir)
 		dir.Put("snapshot", snapshot)
@@ -416,8 +493,8 @@ func FuzzRead(f *testing.F) {
 		dir.Put("segment-1", odd)
 		words, damage := read(t, dir)
 		for _, word := range words {
-			if word == "" || !bytes.Contains(slices.Concat(snapshot, even, odd), []byte(word)) {
-				t.Errorf("got the record %q, which is in no file", word)
+			if word == "" || len(word) > max(len(snapshot), len(even), len(odd)) {
+				t.Errorf("got the record %q, which fits into no file", word)
 			}
 		}
 		if damage != nil {

@@ -8,17 +8,22 @@ import (
 	"io/fs"
 )
 
-// The causes of a [Damage].
+// The causes of a [Damage], besides [fs.ErrNotExist].
 var (
 	ErrChecksum     = errors.New("a checksum does not match")
+	ErrTruncated    = errors.New("it is cut short")
+	ErrGap          = errors.New("records are missing before its last ones")
 	ErrNotJournal   = errors.New("it is not a journal")
 	ErrLaterRelease = errors.New("a later release wrote it")
+	ErrNoSnapshot   = errors.New("it was deleted, or the node went on without a journal after a failed write")
 )
 
 // Contents are the payloads of a journal's records. They are empty if there is no journal.
 type Contents struct {
 	Snapshot, Log [][]byte
-	// Damage is set if records are missing that were complete once. Log has the records before them.
+	// Torn is the size of the incomplete record after them, or 0.
+	Torn int
+	// Damage is set if records may be missing that were complete once. Log has the records before them.
 	Damage *Damage
 }
 
@@ -31,57 +36,73 @@ type Damage struct {
 // DamagedSnapshot returns the damage for a journal whose payloads make no sense to the caller.
 func DamagedSnapshot(cause error) *Damage { return &Damage{snapshotFile, cause} }
 
-// SetAside keeps the damaged file under another name, so that an operator can examine it. It returns
-// the new path. A segment is copied, because its valid records count until the next snapshot.
+// SetAside copies the damaged file, so that an operator can examine it. It returns the copy's path, or
+// "" if the file is missing. The journal stays damaged until a new one replaces it.
 func (d *Damage) SetAside(dir Dir) (path string, err error) {
-	aside := d.Name + ".unreadable"
-	if d.Name == snapshotFile {
-		return dir.Path(aside), dir.Rename(d.Name, aside)
-	}
-	return dir.Path(aside), copyFile(dir, d.Name, aside)
-}
-
-func copyFile(dir Dir, from, to string) error {
-	data, err := dir.ReadFile(from)
-	if err != nil {
-		return err
-	}
-	file, err := dir.Open(to)
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteAt(data, 0)
-	return errors.Join(err, file.Truncate(int64(len(data))), file.Close())
-}
-
-// Read reads a journal into memory. It ignores a torn record at the end. An error means that a file
-// could not be read, and says nothing about its content.
-func Read(dir Dir) (Contents, error) {
-	data, err := dir.ReadFile(snapshotFile)
+	data, err := dir.ReadFile(d.Name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Contents{}, nil
+		return "", nil
+	}
+	aside := d.Name + ".unreadable"
+	if err == nil {
+		err = WriteFile(dir, aside, data)
+	}
+	return dir.Path(aside), err
+}
+
+// Read reads a journal into memory. An error means that a file could not be read, and says nothing
+// about its content.
+func Read(dir Dir) (c Contents, err error) {
+	name := firstSnapshotFile
+	data, err := dir.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		name = snapshotFile
+		data, err = dir.ReadFile(name)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		c.Damage, err = missingSnapshot(dir)
+		return c, err
 	}
 	if err != nil {
-		return Contents{}, err
+		return c, err
 	}
 	first, snapshot, err := parseSnapshot(data)
 	if err != nil {
-		return Contents{Damage: DamagedSnapshot(err)}, nil
+		return Contents{Damage: &Damage{name, err}}, nil
 	}
-	c := Contents{Snapshot: snapshot}
-	err = c.readLog(dir, first)
+	switch c.Snapshot = snapshot; {
+	case name == firstSnapshotFile:
+	case bytes.HasPrefix(data, []byte(magic1)):
+		err = c.readLog(dir, first, epoch.readVersion1)
+	default:
+		err = c.readLog(dir, first, epoch.readSectors)
+	}
 	return c, err
 }
 
+// missingSnapshot returns nil if the directory has no journal, or one that was discarded.
+func missingSnapshot(dir Dir) (*Damage, error) {
+	for _, name := range []string{discardedFile, segmentFiles[0], segmentFiles[1]} {
+		switch _, err := dir.ReadFile(name); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil, name == discardedFile:
+			return nil, err
+		default:
+			return DamagedSnapshot(ErrNoSnapshot), nil
+		}
+	}
+	return nil, nil
+}
+
 func parseSnapshot(data []byte) (e epoch, payloads [][]byte, err error) {
-	body, ok := bytes.CutPrefix(data, []byte(magic))
-	if !ok || len(body) < 8 {
+	if len(data) < len(magic)+8 || string(data[:len(magic)]) != magic && string(data[:len(magic)]) != magic1 {
 		var version int
-		if _, err := fmt.Sscanf(string(data[:min(len(data), 2*len(magic))]), magicPrefix+"%d\n", &version); err == nil && version > 1 {
+		if _, err := fmt.Sscanf(string(data[:min(len(data), 2*len(magic))]), magicPrefix+"%d\n", &version); err == nil && version > 2 {
 			return e, nil, ErrLaterRelease
 		}
 		return e, nil, ErrNotJournal
 	}
+	body := data[len(magic):]
 	e = epoch{binary.LittleEndian.Uint32(body), binary.LittleEndian.Uint32(body[4:])}
 	payloads, sealed, _ := e.split(body[8:])
 	if !sealed {
@@ -91,31 +112,27 @@ func parseSnapshot(data []byte) (e epoch, payloads [][]byte, err error) {
 }
 
 // readLog reads the segment of the snapshot's epoch, and the next one if the first is sealed.
-func (c *Contents) readLog(dir Dir, first epoch) error {
-	var open *Damage // The first segment without a seal. No record may follow its end.
-	for _, e := range []epoch{first, first.next()} {
-		name := segmentFiles[e.number%2]
-		rest, err := dir.ReadFile(name)
-		if errors.Is(err, fs.ErrNotExist) {
-			c.Damage = &Damage{name, fs.ErrNotExist}
-			return nil
-		}
-		if err != nil {
+func (c *Contents) readLog(dir Dir, first epoch, parse func(epoch, []byte) segmentLog) error {
+	var logs [2]segmentLog
+	for i, e := range []epoch{first, first.next()} {
+		switch file, err := dir.ReadFile(segmentFiles[e.number%2]); {
+		case errors.Is(err, fs.ErrNotExist):
+			logs[i].damage = fs.ErrNotExist
+		case err != nil:
 			return err
+		default:
+			logs[i] = parse(e, file)
 		}
-		if open == nil {
-			var payloads [][]byte
-			var sealed bool
-			payloads, sealed, rest = e.split(rest)
-			if c.Log = append(c.Log, payloads...); sealed {
-				continue
-			}
-			open = &Damage{name, ErrChecksum}
-		}
-		if e.occursIn(rest) {
-			c.Damage = open
-			return nil
-		}
+	}
+	last, number := logs[0], first.number
+	if c.Log = last.payloads; last.sealed {
+		last, number = logs[1], number+1
+		c.Log = append(c.Log, last.payloads...)
+	} else if last.damage == nil && !logs[1].isEmpty() {
+		last.damage = ErrGap
+	}
+	if c.Torn = last.torn; last.damage != nil {
+		c.Damage = &Damage{segmentFiles[number%2], last.damage}
 	}
 	return nil
 }

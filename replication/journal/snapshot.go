@@ -2,28 +2,34 @@ package journal
 
 import (
 	"encoding/binary"
-	"errors"
 )
 
 const (
 	magicPrefix = "caddylock journal "
-	magic       = magicPrefix + "1\n"
+	magic       = magicPrefix + "2\n"
+	magic1      = magicPrefix + "1\n"
 )
 
 // Snapshot is a snapshot that is being written. It may be used concurrently with its [Files], but
-// there can be only one at a time. End it with Commit or Abandon.
+// there can be only one at a time. Only the Commit of a journal's first snapshot must not overlap
+// with their use. End it with Commit or Abandon.
 type Snapshot struct {
 	dir   Dir
 	epoch epoch
 	file  File
 	size  int64
 	err   error
+	// commit gives the finished file its name.
+	commit func() error
 }
 
 // NewSnapshot begins the snapshot of the current epoch. It must reflect all records of earlier
 // epochs. Errors are reported by Finish.
 func (f *Files) NewSnapshot() *Snapshot {
-	s := &Snapshot{dir: f.dir, epoch: f.epoch}
+	s := &Snapshot{dir: f.dir, epoch: f.epoch, commit: func() error { return f.dir.Rename(newSnapshotFile, snapshotFile) }}
+	if f.segments[0].file == nil {
+		s.commit = f.commitFirst
+	}
 	if s.file, s.err = f.dir.Open(newSnapshotFile); s.err == nil {
 		s.err = s.file.Truncate(0)
 	}
@@ -55,7 +61,10 @@ func (s *Snapshot) Finish() error {
 // Commit replaces the previous snapshot, after Finish. It abandons the snapshot if anything failed.
 func (s *Snapshot) Commit() error {
 	if s.err == nil {
-		s.err = errors.Join(s.file.Close(), s.dir.Rename(newSnapshotFile, snapshotFile))
+		s.err = s.file.Close()
+	}
+	if s.err == nil {
+		s.err = s.commit()
 	}
 	if s.err != nil {
 		s.Abandon()

@@ -36,8 +36,9 @@ type Shared struct {
 
 // Journal keeps decisions across a crash.
 type Journal interface {
-	// Commit returns once all decisions so far are written.
-	Commit()
+	// Commit waits until all decisions so far are written. If it returns false, their replies must
+	// not leave.
+	Commit() bool
 	// CommitWaits reports whether Commit would wait for a disk.
 	CommitWaits() bool
 }
@@ -46,7 +47,7 @@ type Journal interface {
 type Listener interface {
 	// Overflowed is called when the client leaves too many replies unread, or for too long.
 	Overflowed()
-	// Abort is called when a write has failed.
+	// Abort is called when a write has failed, to the socket or to the journal.
 	Abort()
 	// Wake is called after each flush.
 	Wake()
@@ -64,6 +65,9 @@ type Outbox struct {
 	// barriers are the offsets in buf from which replies wait for standbys.
 	barriers []barrier
 	state    state
+	// decided reports whether buf may have the reply to a decision. Other replies, such as a pong, do
+	// not wait for the journal.
+	decided bool
 	// recentlyUsed reports whether anything was written since the last Housekeep.
 	recentlyUsed bool
 	charge       quota.Charge
@@ -91,7 +95,7 @@ func New(shared *Shared, socket *eventloop.Socket, listener Listener) *Outbox {
 	return o
 }
 
-// Add queues a reply and reports whether the caller must flush.
+// Add queues a reply that tells of no decision, and reports whether the caller must flush.
 func (o *Outbox) Add(r *wire.Reply) (mustFlush bool) {
 	o.mu.Lock()
 	return o.storeAndUnlock(wire.AppendReply(o.buf, r))
@@ -100,12 +104,14 @@ func (o *Outbox) Add(r *wire.Reply) (mustFlush bool) {
 // AddEffect is like Add for the reply to an effect.
 func (o *Outbox) AddEffect(e *lockcore.Effect) (mustFlush bool) {
 	o.mu.Lock()
+	o.decided = true
 	return o.storeAndUnlock(appendEffect(o.buf, e))
 }
 
-// AddLine is like Add for an encoded reply without its newline.
+// AddLine is like AddEffect for an encoded reply without its newline.
 func (o *Outbox) AddLine(line []byte) (mustFlush bool) {
 	o.mu.Lock()
+	o.decided = true
 	return o.storeAndUnlock(append(append(o.buf, line...), '\n'))
 }
 
@@ -138,19 +144,24 @@ func (o *Outbox) Size() int {
 
 // take removes the bytes that may be written now, or returns nil. The caller holds writeLock.
 func (o *Outbox) take() []byte {
-	out := o.takeQueued()
-	if out != nil && o.shared.Journal != nil {
-		o.shared.Journal.Commit() // A decision is recorded before its reply is added.
+	out, decided := o.takeQueued()
+	// A decision is recorded before its reply is added.
+	if out == nil || !decided || o.shared.Journal == nil || o.shared.Journal.Commit() {
+		return out
 	}
-	return out
+	o.mu.Lock()
+	o.state, o.buf, o.barriers = closed, nil, nil
+	o.mu.Unlock()
+	o.listener.Abort()
+	return nil
 }
 
-func (o *Outbox) takeQueued() (out []byte) {
+func (o *Outbox) takeQueued() (out []byte, decided bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
 	case o.state == closed:
-		return nil
+		return nil, false
 	case len(o.buf) == 0:
 	case len(o.barriers) > 0:
 		out = o.takeAcknowledged()
@@ -163,7 +174,8 @@ func (o *Outbox) takeQueued() (out []byte) {
 	} else {
 		o.recentlyUsed = true
 	}
-	return out
+	decided, o.decided = o.decided, o.decided && len(o.buf) > 0
+	return out, decided
 }
 
 // maxKeptBuffers is the capacity above which even a busy outbox frees its buffers after a peak.

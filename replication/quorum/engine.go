@@ -232,6 +232,7 @@ func (e *Engine) route(responses []*pb.Message) {
 
 // evaluate makes the transitions that the current state calls for.
 func (e *Engine) evaluate() {
+	e.evaluateDisk()
 	e.evaluatePeers()
 	if e.evaluateArrival(); e.arrival == nil { // A founding needs the node's own locks.
 		e.evaluateCluster()

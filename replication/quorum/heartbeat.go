@@ -80,6 +80,7 @@ func (e *Engine) sendHeartbeat(p *roster.Peer, answers uint64) {
 	msg := &message{Raft: e.OwnStatus()}
 	msg.Raft.Term, msg.Raft.Leader, msg.Raft.Memory = e.term, e.soft.Lead, e.Ledger.Memory.CopyLimit()
 	msg.Heartbeat, msg.ModeMessage, msg.Abilities = h, e.modeMessage(), upgrade.Abilities{ReadsShared: true}
+	msg.Doubt = e.Store.Doubts.Current()
 	msg.Settings = e.Agreement.UnsentSettings(&p.Link.Agreement)
 	p.Link.QueueControl(msg)
 }
@@ -97,6 +98,7 @@ func (e *Engine) receiveControl(p *roster.Peer, msg *message) {
 		e.Env.Log().Info("a peer is reachable", zap.String("event", "peer-alive"), zap.String("peer", p.Addr))
 	}
 	p.Heartbeat, p.Mode, p.Status, p.Dead, p.Link.Greeted = h, msg.ModeMessage, roster.Status{}, false, true
+	p.InDoubt = msg.Doubt.Waits()
 	if p.Mode.InQuorum = msg.Raft != nil; p.Mode.InQuorum {
 		p.Status = *msg.Raft
 	}

@@ -14,7 +14,7 @@ import (
 const recoveryGap = 60
 
 // ErrCannotRecover means that a recovery is not needed, or not possible at this node.
-var ErrCannotRecover = errors.New("cannot recover the quorum")
+var ErrCannotRecover = errors.New("cannot recover")
 
 // Recover founds a cluster of this node alone, with every entry that it has. The node takes a new ID
 // at its configured address. With dryRun it only describes the result.

@@ -25,7 +25,7 @@ func (e *Engine) Status() cluster.Status {
 	s := cluster.Status{
 		Role: v.role, Since: v.since, Generation: v.generation, Active: v.active, IsCopy: e.lead == nil, Moves: v.moves,
 		Position: stream.Position{Generation: e.Log.State().Generation, Number: e.Log.State().Decisions},
-		Journal:  e.Log.Status(), Replication: "quorum", Quorum: e.quorumStatus(),
+		Journal:  e.journalStatus(), Replication: "quorum", Quorum: e.quorumStatus(),
 	}
 	if err := e.Store.Err(); err != nil {
 		s.StorageError = err.Error()

@@ -58,9 +58,7 @@ func (l *Log) beginRewrite() {
 	job.rewrites, l.needsRewrite = true, false
 	l.inFlight, l.responses, l.pending, l.mustSync = append(l.inFlight, l.responses...), nil, nil, false
 	l.write(func() error {
-		if err := l.files.Restart(); err != nil {
-			return err
-		}
+		l.files.Restart()
 		job.file = l.files.NewSnapshot()
 		return nil
 	}, func() { l.addShards(job) })

@@ -47,8 +47,9 @@ type (
 		Peer string
 		OK   bool
 	}
-	// SelfChecked says whether clients can reach this node.
-	SelfChecked struct{ Reachable bool }
+	// SelfChecked says whether clients can reach this node. A node whose disk has stalled counts as
+	// unreachable too, but the caller logs that.
+	SelfChecked struct{ Reachable, Stalled bool }
 	// Drained replaces this node's hold-off.
 	Drained struct{ For time.Duration }
 	// HandoffRequested passes the active role to a standby in sync, or to the best one if To is
@@ -167,9 +168,9 @@ func (e FetchEnded) apply(m *Machine) {
 }
 
 func (e SelfChecked) apply(m *Machine) {
-	if m.unreachable == e.Reachable {
-		m.unreachable = !e.Reachable
-		if m.unreachable {
+	m.unreachable = !e.Reachable || e.Stalled
+	if m.addressSilent == e.Reachable {
+		if m.addressSilent = !e.Reachable; m.addressSilent {
 			m.note(true, "unreachable", "clients cannot reach this node at its own address", m.cfg.Self)
 		} else {
 			m.note(false, "reachable", "clients can reach this node again", m.cfg.Self)

@@ -51,7 +51,7 @@ type Machine struct {
 	// peers are the other nodes, sorted by address.
 	peers []*peer
 
-	stopping, unreachable bool
+	stopping, unreachable, addressSilent bool
 	// stopWithin is how long each handoff may take while the node stops.
 	stopWithin time.Duration
 	// delisted reports whether the followed node has removed this one from its peers list.

@@ -7,6 +7,8 @@ import (
 	"github.com/caddylock/caddylock/replication/config"
 )
 
+const mayLackLocks = " has lost data, and waits for max_lease or for a recovery there"
+
 // WhyNotFounded returns "" if all nodes are there and none belongs to a cluster. A majority is not
 // enough, because two nodes that have lost their disks would start over without the locks.
 func (r *Roster) WhyNotFounded() string {
@@ -14,6 +16,9 @@ func (r *Roster) WhyNotFounded() string {
 		return "peers lists fewer than three nodes"
 	}
 	var reasons []string
+	if r.InDoubt {
+		reasons = append(reasons, "this node"+mayLackLocks)
+	}
 	for _, p := range r.Listed() {
 		switch {
 		case !r.Present(p):
@@ -24,6 +29,8 @@ func (r *Roster) WhyNotFounded() string {
 			reasons = append(reasons, p.Addr+" does not run replication quorum")
 		case !slices.Equal(p.Heartbeat.Peers, r.Config.Peers):
 			reasons = append(reasons, p.Addr+" has another peers list")
+		case p.InDoubt:
+			reasons = append(reasons, p.Addr+mayLackLocks)
 		}
 	}
 	if reasons == nil {

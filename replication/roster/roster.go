@@ -25,6 +25,8 @@ type Roster struct {
 	Options func() *config.Options
 	Config  config.Cluster
 	Log     *raftlog.Log
+	// InDoubt reports whether this node has lost data, and must not found a cluster without it.
+	InDoubt bool
 	// Now is the time of the current event.
 	Now lockcore.Instant
 	// Peers are the other nodes of the list and of the log, sorted by address.
@@ -48,6 +50,7 @@ type Peer struct {
 	Heartbeat *role.Heartbeat
 	Mode      cluster.ModeMessage
 	Status    Status
+	InDoubt   bool
 
 	// SyncedSince is when it caught up with this leader, or 0 if it has not. LastSynced is when it was
 	// last seen in sync.

@@ -153,7 +153,9 @@ func (c *Conn) retryBuffered() {
 	default:
 		c.processBuffered(c.server.Env.Now())
 	}
-	c.endBatch()
+	if other := c.endBatch(); other != nil {
+		other.out.FlushAsync()
+	}
 	c.out.FlushAsync()
 }
 

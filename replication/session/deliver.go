@@ -70,18 +70,17 @@ func (c *Conn) deliverToWaiter(e *lockcore.Effect, by *Conn, index uint64) {
 	}
 }
 
-// endBatch sends the batch's log entries. The caller holds requestMu, and flushes afterwards.
-func (c *Conn) endBatch() {
+// endBatch sends the batch's log entries. The caller holds requestMu. Afterwards it flushes this
+// connection, and the returned one unless that is nil. A flush can wait for the disk.
+func (c *Conn) endBatch() (other *Conn) {
 	if c.batch.delayed {
 		c.out.AssignIndex(c.batch.lastIndex)
 	}
 	if c.batch.recorded {
 		c.server.Flush()
 	}
-	if c.batch.other != nil {
-		c.batch.other.out.TryFlush()
-	}
-	c.batch = batch{}
+	other, c.batch = c.batch.other, batch{}
+	return other
 }
 
 // notify sends a line that answers no request.

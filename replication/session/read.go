@@ -140,8 +140,12 @@ func (c *Conn) processBatch(buf []byte) (n int, ok bool) {
 	c.lastRead.Store(int64(now))
 	c.server.State.CheckWallClock(wall)
 	c.requestMu.Lock()
-	defer c.requestMu.Unlock()
-	defer c.endBatch()
+	defer func() {
+		other := c.endBatch()
+		if c.requestMu.Unlock(); other != nil {
+			other.out.TryFlush()
+		}
+	}()
 	for {
 		end := bytes.IndexByte(buf[n:], '\n')
 		if end < 0 {

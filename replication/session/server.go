@@ -161,8 +161,13 @@ func (s *Server) Close(ctx context.Context) {
 		return
 	case <-ctx.Done():
 	}
+	s.Abort()
+	<-empty
+}
+
+// Abort ends all open connections without their last replies. It does not block.
+func (s *Server) Abort() {
 	for _, c := range s.Conns.List() {
 		c.Abort()
 	}
-	<-empty
 }

@@ -199,7 +199,7 @@ func (h *host) boot() {
 	p.node = replication.NewNodeIn(p.world())
 	p.call(func() {
 		switch err := p.node.Start(context.Background(), h.settings(p.log)); {
-		case h.w.quorum != nil && (errors.Is(err, errBroken) || errors.Is(err, syscall.ENOSPC)):
+		case errors.Is(err, errBroken) || h.w.quorum != nil && errors.Is(err, syscall.ENOSPC):
 			p.failStart(err)
 		case err != nil:
 			h.w.fail("start", "%s: %v", h.name, err)

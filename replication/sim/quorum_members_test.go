@@ -106,7 +106,7 @@ func (o *operated) wantTrouble(h *host, part string) {
 }
 
 func (o *operated) recoverAt(h *host) (err error) {
-	h.proc.call(func() { _, err = h.proc.node.RecoverQuorum(replication.RecoveryRequest{}) })
+	h.proc.call(func() { _, err = h.proc.node.Recover(replication.RecoveryRequest{}) })
 	return err
 }
 

@@ -86,7 +86,7 @@ func (w *world) recoverQuorum() (cluster uint64) {
 func (w *world) askToRecover(p *process) (accepted bool) {
 	q, old := w.quorum, p.node.QuorumPosition().Cluster
 	p.call(func() {
-		_, err := p.node.RecoverQuorum(replication.RecoveryRequest{})
+		_, err := p.node.Recover(replication.RecoveryRequest{})
 		w.tracef("%s is asked to recover: %v", p.host.name, err)
 		accepted = err == nil
 	})

@@ -23,7 +23,8 @@ const (
 
 // readBound rejects a value so high that it would use up the range of tokens.
 func (s *Store) readBound(ctx context.Context) (uint64, error) {
-	text, err := s.storage.Load(ctx, s.prefix+generationFile)
+	at := s.place.Load()
+	text, err := at.Load(ctx, at.prefix+generationFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
@@ -32,7 +33,7 @@ func (s *Store) readBound(ctx context.Context) (uint64, error) {
 	}
 	bound, err := strconv.ParseUint(string(text), 10, 64)
 	if err != nil || bound > oplog.MaxGeneration {
-		return 0, fmt.Errorf("reading the last generation: %s contains %.40q, which is not a valid generation", s.prefix+generationFile, text)
+		return 0, fmt.Errorf("reading the last generation: %s contains %.40q, which is not a valid generation", at.prefix+generationFile, text)
 	}
 	return bound, nil
 }
@@ -42,12 +43,13 @@ func (s *Store) writeBound(ctx context.Context, bound uint64) error {
 	s.Journal.noteBounds(bounds{min(s.stored, bound), bound})
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	err := s.storage.Store(ctx, s.prefix+generationFile, strconv.AppendUint(nil, bound, 10))
+	at := s.place.Load()
+	err := at.Store(ctx, at.prefix+generationFile, strconv.AppendUint(nil, bound, 10))
 	if err != nil {
 		err = fmt.Errorf("storing generation %d: %w", bound, err)
 	} else {
 		s.stored = bound
-		s.Journal.noteBounds(bounds{bound, bound})
+		s.staleState.Store(false)
 	}
 	s.bound, s.boundErr = bound, err
 	if errors.Is(err, context.Canceled) {
@@ -60,7 +62,7 @@ func (s *Store) writeBound(ctx context.Context, bound uint64) error {
 	return err
 }
 
-// Err returns the result of the last attempt to store the bound.
+// Err returns the result of the last attempt to store the bound. It does not block.
 func (s *Store) Err() error {
 	if err := s.lastErr.Load(); err != nil {
 		return *err
@@ -76,13 +78,7 @@ func (s *Store) RequestBound() {
 	}
 }
 
-// nextBound returns the bound to store. Its callers do store it, so that it voids a stale journal.
-func (s *Store) nextBound() uint64 {
-	if s.staleJournal.Swap(false) {
-		return max(s.bound, s.shards.Tokens.Generation()) + 1
-	}
-	return max(s.bound, s.shards.Tokens.Generation()+1)
-}
+func (s *Store) nextBound() uint64 { return max(s.bound, s.shards.Tokens.Generation()+1) }
 
 func (s *Store) boundOutdated() bool { return s.boundErr != nil || len(s.boundRequested) > 0 }
 

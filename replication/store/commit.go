@@ -13,20 +13,22 @@ const maxIdleBatch = 1 << 20
 
 // CommitWaits reports whether Commit would wait for the disk, and not only for the system's cache.
 func (r *Recorder) CommitWaits() bool {
-	if r.env.Options().Journal != config.JournalFsync && !r.overfull.Load() {
-		return false
-	}
-	_, behind := r.backlog()
-	return behind
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.unopened || r.written < r.recorded && (r.mode == config.JournalFsync || r.overfull.Load() || r.writeMu.hangs())
 }
 
-// Commit returns once the decisions so far are in the journal, or the journal has failed. Call it
-// before a reply leaves, and never under a shard's mutex.
-func (r *Recorder) Commit() {
-	if upTo, behind := r.backlog(); behind && !r.write(upTo, false) {
-		r.compact()
-		r.write(upTo, true)
+// Commit waits until the decisions so far are in the journal, or until the disk has no journal that
+// lacks them. It returns false if neither is possible. Their replies must not leave then. Never call
+// it under a shard's mutex.
+func (r *Recorder) Commit() (ok bool) {
+	upTo, behind := r.backlog()
+	for compacted := false; behind && !r.write(upTo, compacted); compacted = true {
+		if !r.compact() {
+			return false
+		}
 	}
+	return !r.stale.Load()
 }
 
 func (r *Recorder) backlog() (recorded uint64, behind bool) {
@@ -36,81 +38,59 @@ func (r *Recorder) backlog() (recorded uint64, behind bool) {
 }
 
 // write writes the batch, unless another goroutine has written the entries up to upTo meanwhile. It
-// returns false if a compaction must come first, unless the caller has compacted already.
+// returns false if a snapshot must come first.
 func (r *Recorder) write(upTo uint64, compacted bool) (done bool) {
 	r.writeMu.Lock()
 	defer r.writeMu.Unlock()
-	if !r.open() {
-		return true
-	}
-	if !compacted && (r.overfull.Load() || r.syncs() && !r.hasSnapshot) {
+	if !compacted && r.overfull.Load() {
 		return false
 	}
-	r.check(r.writeBatch(upTo))
-	return true
+	done, err := r.writeBatch(upTo)
+	r.check(err)
+	return done
 }
 
-func (r *Recorder) syncs() bool { return r.env.Options().Journal == config.JournalFsync }
-
-// open prepares the files for the current run, and reports whether they can be written. The caller
-// holds writeMu.
-func (r *Recorder) open() bool {
-	r.mu.Lock()
-	run, unopened := r.run, r.unopened
-	r.mu.Unlock()
-	if unopened && r.check(r.removeFiles()) {
-		r.restartFiles(run, false)
-	}
-	return r.filesRun == run && run != 0
-}
-
-func (r *Recorder) restartFiles(run uint64, inherited bool) {
-	if !r.check(r.files.Restart()) {
-		return
-	}
-	r.filesRun, r.hasSnapshot, r.inherited = run, false, inherited
+// isOpen reports whether the files belong to the current run. The caller holds writeMu.
+func (r *Recorder) isOpen() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.unopened = r.unopened && r.run != run
+	return r.filesRun == r.run && r.run != 0
 }
 
 // everything makes writeBatch write even an empty batch, for the sake of its stamp.
 const everything = math.MaxUint64
 
-// writeBatch is the body of write, for open files.
-func (r *Recorder) writeBatch(upTo uint64) error {
-	batch, recorded := r.takeBatch(upTo)
-	if batch == nil {
-		return nil
+// writeBatch is the body of write. It returns false if the run has no snapshot yet.
+func (r *Recorder) writeBatch(upTo uint64) (done bool, err error) {
+	r.mu.Lock()
+	if r.written >= upTo || r.run != r.filesRun {
+		defer r.mu.Unlock()
+		return !r.unopened, nil
 	}
-	err := r.files.Append(batch)
-	if err == nil && r.syncs() {
-		err = r.files.Sync()
-	}
+	batch, recorded := r.batch, r.recorded
+	r.batch = newBatch(r.spare)
+	r.stamp().put(batch[batchStampAt:])
+	r.mu.Unlock()
+
+	err = r.appendRecord(batch)
 	if r.spare = batch; cap(batch) > maxIdleBatch {
 		r.spare = nil
 	}
 	if err != nil {
-		return err
+		return true, err
 	}
 	r.checkSize()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.written = max(r.written, recorded)
-	return nil
+	return true, nil
 }
 
-// takeBatch returns the stamped batch and the number of its last entry, or nil if the entries up to
-// upTo are written.
-func (r *Recorder) takeBatch(upTo uint64) (batch []byte, recorded uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.written >= upTo || r.run != r.filesRun {
-		return nil, 0
+func (r *Recorder) appendRecord(record []byte) error {
+	if err := r.files.Append(record); err != nil || r.files.Lazy {
+		return err
 	}
-	batch, r.batch = r.batch, newBatch(r.spare)
-	r.stamp().put(batch[batchStampAt:])
-	return batch, r.recorded
+	return r.files.Sync()
 }
 
 // stamp is later than all recorded decisions, so no restored lease ends early. The caller holds mu.
@@ -125,16 +105,31 @@ func (r *Recorder) stamp() stamp {
 // because an idle node's generation can change.
 func (r *Recorder) noteBounds(b bounds) {
 	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
 	old := r.bounds
-	if r.bounds = b; b == old || !r.open() || r.inherited {
+	r.bounds = b
+	r.writeMu.Unlock()
+	if b == old {
 		return
 	}
-	widens := b.next > old.next
-	if widens && !r.check(r.writeBatch(everything)) {
+	r.Commit() // The first snapshot may be due.
+	r.writeMu.Lock()
+	defer r.writeMu.Unlock()
+	if !r.isOpen() || b.next <= old.next {
 		return
 	}
-	if r.check(r.files.Append(b.appendTo(journal.NewRecord(nil)))) && (widens || r.syncs()) {
+	if _, err := r.writeBatch(everything); r.check(err) && r.check(r.files.Append(r.boundsRecord(r.unsyncedBoot()))) {
 		r.check(r.files.Sync())
 	}
+}
+
+func (r *Recorder) boundsRecord(unsyncedBoot uint64) []byte {
+	return appendNumbers(r.bounds.appendTo(journal.NewRecord(nil)), unsyncedBoot)
+}
+
+// unsyncedBoot returns the machine's boot if the next records will not be synced, and otherwise 0.
+func (r *Recorder) unsyncedBoot() uint64 {
+	if r.files.Lazy {
+		return r.env.Boot
+	}
+	return 0
 }

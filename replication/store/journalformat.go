@@ -20,7 +20,8 @@ import (
 const (
 	// A head has a stamp, and the number of entries before the log.
 	kindHead = 'H'
-	// A record of bounds has the stored generation bound and the next one.
+	// A record of bounds has the stored generation bound and the next one. Since version 2 it also
+	// has the boot of the machine if the records after it are not synced, or else 0.
 	kindBounds = 'B'
 	// A shard has its index, its instant, the number of entries that it reflects, and then the
 	// records of package oplog.
@@ -87,11 +88,9 @@ func (h head) appendTo(buf []byte) []byte {
 	return appendNumbers(h.stamp.appendTo(append(buf, kindHead)), h.entries)
 }
 
-// bounds are the generation bounds under which a journal counts. The node records next before it
-// stores it, and a crash can come between the two.
+// bounds are the generation bound in the storage and the one that will follow it. The node records
+// next before it stores it, so a greater bound in the storage shows that the journal is outdated.
 type bounds struct{ stored, next uint64 }
-
-func (b bounds) include(stored uint64) bool { return b.stored <= stored && stored <= b.next }
 
 func (b bounds) appendTo(buf []byte) []byte {
 	return appendNumbers(append(buf, kindBounds), b.stored, b.next)

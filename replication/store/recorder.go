@@ -20,17 +20,21 @@ import (
 // Its methods may be called concurrently. The lock order is maintainMu, compactMu, writeMu, dirMu,
 // a shard, mu.
 type Recorder struct {
+	// OnStalled is called when [Recorder.Stalled] turns true. It must not block.
+	OnStalled func()
+
 	env    *env.Env
 	shards *shards.Set
 	// log is the replication log. Its position ranks the journal among the copies of a cluster.
 	log *oplog.Log
-	// onStale is called if a journal that lacks decisions cannot be removed.
-	onStale func()
 
 	// recording reports whether decisions are added to the batch.
 	recording atomic.Bool
 	// overfull reports whether the next write has to wait for a compaction.
 	overfull atomic.Bool
+	// stale reports whether the disk has a journal that lacks decisions and cannot be voided. No reply
+	// may leave then, because a crash would bring that journal back.
+	stale atomic.Bool
 	// maintenanceDue reports whether a goroutine waits for maintainMu.
 	maintenanceDue atomic.Bool
 	lastErr        atomic.Pointer[error]
@@ -39,26 +43,26 @@ type Recorder struct {
 	mu    sync.Mutex
 	phase phase
 	// run numbers the journals that this process has begun. Work for an earlier one is dropped.
-	run   uint64
-	batch []byte
+	run  uint64
+	mode config.JournalMode
+	// unopened reports whether the files still hold an earlier run. Replies wait until they do not.
+	unopened bool
+	batch    []byte
 	// recorded counts the entries, and written those that need no write any more.
 	recorded, written uint64
 	// epochStart is the number of entries before the current segment.
 	epochStart uint64
-	// unopened reports whether the files still hold an earlier run.
-	unopened bool
-	position oplog.Position
-	retryAt  lockcore.Instant
+	position   oplog.Position
+	retryAt    lockcore.Instant
 
-	writeMu sync.Mutex
-	// files is nil if the node has no directory for a journal.
+	writeMu watchedMutex
+	// dir and files are nil if the node has no directory for a journal.
+	dir   journal.Dir
 	files *journal.Files
 	// filesRun is the run for which the files are open, or 0.
-	filesRun    uint64
-	hasSnapshot bool
-	// inherited reports whether the files still hold the previous process's journal, which any
-	// record would overwrite.
-	inherited  bool
+	filesRun uint64
+	// onDisk reports whether the directory may hold a valid journal.
+	onDisk     bool
 	compacting bool
 	budget     journal.Budget
 	bounds     bounds
@@ -67,6 +71,8 @@ type Recorder struct {
 	// dirMu keeps the commit of a snapshot from following the removal of its journal. Replies do not
 	// wait for it.
 	dirMu sync.Mutex
+	// voidedRun is the last run whose journal was removed.
+	voidedRun uint64
 
 	compactMu, maintainMu sync.Mutex
 }
@@ -106,8 +112,8 @@ func (r *Recorder) Prepare() {
 	r.phase = activating
 }
 
-// Begin starts a new journal for shards that are about to decide. It does not block. The journal
-// counts once its first snapshot is written, in the background.
+// Begin starts a new journal for shards that are about to decide. It does not block. Replies wait
+// until its first snapshot is written.
 func (r *Recorder) Begin() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -118,14 +124,23 @@ func (r *Recorder) Begin() {
 
 // beginRun drops the batch, which the new run's snapshot will include. The caller holds mu.
 func (r *Recorder) beginRun() {
-	r.run++
-	r.batch, r.written, r.unopened = newBatch(r.batch), r.recorded, r.enabled()
-	r.epochStart = r.recorded
-	r.recording.Store(r.enabled())
+	r.endRun()
+	r.mode, r.unopened, r.epochStart = r.configuredMode(), r.files != nil, r.recorded
+	r.recording.Store(r.mode != config.JournalOff)
 }
 
-func (r *Recorder) enabled() bool {
-	return r.files != nil && r.env.Options().Journal != config.JournalOff
+// endRun stops recording. The caller holds mu.
+func (r *Recorder) endRun() {
+	r.recording.Store(false)
+	r.run++
+	r.batch, r.written, r.unopened = newBatch(r.batch), r.recorded, false
+}
+
+func (r *Recorder) configuredMode() config.JournalMode {
+	if r.files == nil {
+		return config.JournalOff
+	}
+	return r.env.Options().Journal
 }
 
 // Pause notes that the shards have stopped deciding and may be overwritten. It does not block. The
@@ -152,29 +167,41 @@ func (r *Recorder) check(err error) bool {
 	if err == nil {
 		return true
 	}
-	r.lastErr.Store(&err)
-	r.env.RepeatLog().Error("cannot write the journal: a crash would lose this node's locks", zap.String("event", "journal-failed"), zap.Error(err))
+	r.void(r.files.Abandon)
+	r.noteFailure(err)
 	r.mu.Lock()
-	r.retryAt = r.env.Now().Add(RetryInterval)
+	defer r.mu.Unlock()
 	r.endRun()
-	r.mu.Unlock()
-	r.discardFiles()
 	return false
 }
 
-// endRun stops recording. The caller holds mu.
-func (r *Recorder) endRun() {
-	r.recording.Store(false)
-	r.run++
-	r.batch, r.written, r.unopened = newBatch(r.batch), r.recorded, false
+func (r *Recorder) noteFailure(err error) {
+	r.lastErr.Store(&err)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.retryAt = r.env.Now(); r.stale.Load() {
+		r.env.RepeatLog().Error("cannot write or remove the journal: this node grants no locks", zap.String("event", "journal-stuck"), zap.Error(err))
+		r.OnStalled()
+		return
+	}
+	r.retryAt = r.retryAt.Add(RetryInterval)
+	r.env.RepeatLog().Error("cannot write the journal: a crash would lose this node's locks", zap.String("event", "journal-failed"), zap.Error(err))
 }
 
-// discardFiles voids the journal on the disk. The caller holds writeMu.
-func (r *Recorder) discardFiles() {
+// void ends the journal on the disk with Discard or Abandon. It returns an error if the journal may
+// still be valid. The caller holds writeMu.
+func (r *Recorder) void(end func() error) error {
+	r.dirMu.Lock()
+	defer r.dirMu.Unlock()
+	r.voidedRun = r.filesRun
 	r.forgetFiles()
-	if r.files != nil && r.removeFiles() != nil {
-		r.onStale()
+	err := end()
+	if !r.onDisk {
+		err = nil
 	}
+	r.onDisk = err != nil
+	r.stale.Store(r.onDisk)
+	return err
 }
 
 func (r *Recorder) forgetFiles() {
@@ -183,37 +210,39 @@ func (r *Recorder) forgetFiles() {
 	r.size.Store(0)
 }
 
-func (r *Recorder) removeFiles() error {
-	r.dirMu.Lock()
-	defer r.dirMu.Unlock()
-	return r.files.Discard()
+// discard removes the journal, and then ends the run. The caller holds writeMu.
+func (r *Recorder) discard(run uint64) {
+	if err := r.void(r.files.Discard); err != nil {
+		r.noteFailure(err)
+	} else {
+		r.lastErr.Store(nil)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.run == run {
+		r.endRun()
+	}
 }
 
-// discardIf voids the journal if the condition holds. The condition runs under mu.
-func (r *Recorder) discardIf(condition func() bool) {
+// Discard removes the journal of a node that does not decide, because another copy has replaced it.
+func (r *Recorder) Discard() {
 	r.writeMu.Lock()
 	defer r.writeMu.Unlock()
 	r.mu.Lock()
-	discard := condition()
-	if discard {
-		r.endRun()
-	}
+	run, follows := r.run, r.phase == following
 	r.mu.Unlock()
-	if discard {
-		r.lastErr.Store(nil)
-		r.discardFiles()
+	if follows && r.files != nil {
+		r.discard(run)
 	}
 }
-
-// Discard voids the journal of a node that does not decide, because another copy has replaced it.
-func (r *Recorder) Discard() { r.discardIf(func() bool { return r.phase == following }) }
 
 // keep puts the journal on the disk, and reports whether it has all decisions.
 func (r *Recorder) keep() bool {
 	r.Commit()
 	r.writeMu.Lock()
 	defer r.writeMu.Unlock()
-	return r.open() && r.hasSnapshot && r.check(r.files.Sync())
+	// The second record says that the first ones are on the disk.
+	return r.isOpen() && r.check(r.files.Sync()) && r.check(r.files.Append(r.boundsRecord(0))) && r.check(r.files.Sync())
 }
 
 // Close writes the last decisions and closes the files. Call it after Pause. The recorder leaves the
@@ -228,31 +257,9 @@ func (r *Recorder) Close() {
 	r.endRun()
 	r.phase = closed
 	r.mu.Unlock()
+	r.stale.Store(false)
 	if r.forgetFiles(); r.files != nil {
 		r.files.Close()
+		r.onDisk = true
 	}
-}
-
-// JournalStatus describes a node's journal.
-type JournalStatus struct {
-	// Mode is "on", "fsync" or "off".
-	Mode string
-	// Bytes is the size of its files. A standby has none, except with quorum replication.
-	Bytes int64
-	// Error is set while the journal cannot be written.
-	Error string
-}
-
-// Status returns the state of the journal. It does not wait for the disk.
-func (r *Recorder) Status() JournalStatus {
-	status := JournalStatus{Mode: config.JournalOff.String(), Bytes: r.size.Load()}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.enabled() {
-		status.Mode = r.env.Options().Journal.String()
-	}
-	if err := r.lastErr.Load(); err != nil {
-		status.Error = (*err).Error()
-	}
-	return status
 }

@@ -12,10 +12,12 @@ import (
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // journalingStore returns a store whose background work ends with the test.
 func journalingStore(t *testing.T, dir journal.Dir) (s *Store, goroutines *atomic.Int32) {
+	watchdog.Watch(t)
 	s, goroutines = newStore(map[string][]byte{}), new(atomic.Int32)
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
@@ -24,7 +26,8 @@ func journalingStore(t *testing.T, dir journal.Dir) (s *Store, goroutines *atomi
 		running.Go(f)
 	}
 	s.Journal.log = new(oplog.Log)
-	s.UseJournal(dir, journal.Budget{})
+	_, err := s.Open(dir, journal.Budget{})
+	must(t, err)
 	return s, goroutines
 }
 
@@ -54,12 +57,12 @@ func TestHangingDiskCollectsNoGoroutines(t *testing.T) {
 	t.Parallel()
 	dir, repaired := new(memdisk.Dir), make(chan struct{})
 	defer close(repaired)
+	s, goroutines := journalingStore(t, dir)
 	var hangs atomic.Bool
 	dir.Before(func(string, string) {
 		hangs.Store(true)
 		<-repaired
 	})
-	s, goroutines := journalingStore(t, dir)
 	s.Journal.Begin()
 	nodetest.Eventually(t, "the disk hangs", hangs.Load)
 	for range 1000 {
@@ -96,8 +99,8 @@ func TestSnapshotOfDiscardedJournalIsNeverCommitted(t *testing.T) {
 		dir := new(memdisk.Dir)
 		s, _ := journalingStore(t, dir)
 		var discarding sync.WaitGroup
-		dir.Before(func(op, _ string) {
-			if op == discardAt {
+		dir.Before(func(op, name string) {
+			if op == discardAt && name == "snapshot.new" {
 				s.Journal.Pause()
 				discarding.Go(s.Journal.Discard)
 				runtime.Gosched()

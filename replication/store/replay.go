@@ -1,9 +1,9 @@
 package store
 
 import (
+	"encoding/binary"
+	"slices"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/journal"
@@ -11,31 +11,28 @@ import (
 	"github.com/caddylock/caddylock/replication/shards"
 )
 
-// crashed is the journal of a process that did not stop as planned.
-type crashed struct {
+// replayed is the content of a journal.
+type replayed struct {
 	state  *State
 	bounds bounds
 }
 
-// ReadJournal takes up the journal of the previous process, for [Store.Load]. It uses the shards,
-// and leaves them empty. It logs any errors.
-func (s *Store) ReadJournal(dir journal.Dir, c journal.Contents) {
-	if c.Snapshot != nil {
-		var err error
-		if s.crashed, err = replay(s.shards, c); err != nil {
-			c.Damage = journal.DamagedSnapshot(err)
+// lastRecorded is a journal's last record of bounds.
+type lastRecorded struct{ next, unsyncedBoot uint64 }
+
+// lastBounds returns the zero value if the journal has no valid record of bounds.
+func lastBounds(c journal.Contents) (last lastRecorded) {
+	for _, record := range slices.Concat(c.Snapshot, c.Log) {
+		if v, rest, err := numbers(record, kindBounds, 2); err == nil && v[1] <= oplog.MaxGeneration {
+			if last = (lastRecorded{next: v[1]}); len(rest) >= 8 {
+				last.unsyncedBoot = binary.LittleEndian.Uint64(rest)
+			}
 		}
-		s.shards.Clear()
 	}
-	if c.Damage != nil {
-		aside, err := c.Damage.SetAside(dir)
-		s.env.Log().Error("set aside a damaged file of the journal: its decisions are lost", zap.String("event", "journal-damaged"),
-			zap.String("file", dir.Path(c.Damage.Name)), zap.String("set_aside_as", aside), zap.Bool("earlier_locks_kept", s.crashed != nil),
-			zap.Error(c.Damage.Cause), zap.NamedError("setting_aside", err))
-	}
+	return last
 }
 
-func replay(set *shards.Set, c journal.Contents) (*crashed, error) {
+func replay(set *shards.Set, c journal.Contents) (*replayed, error) {
 	v, _, err := numbers(c.Snapshot[0], kindHead, stampNumbers+1)
 	if err != nil || len(c.Snapshot) < 2 {
 		return nil, errBadRecord
@@ -53,7 +50,7 @@ func replay(set *shards.Set, c journal.Contents) (*crashed, error) {
 		return nil, errBadRecord
 	}
 	state, err := StateOf(set, r.last.at, r.last.wall, r.last.position)
-	return &crashed{state, r.bounds}, err
+	return &replayed{state, r.bounds}, err
 }
 
 type replayer struct {
@@ -90,22 +87,4 @@ func StateOf(set *shards.Set, at lockcore.Instant, wall time.Time, position oplo
 		state.FromJournal, state.Index = true, position.Index
 	}
 	return state, err
-}
-
-// takeCrashed returns the journal's state if it counts under the stored bound, and the greatest bound
-// that it has recorded. The caller holds mu.
-func (s *Store) takeCrashed(stored uint64, hasStateFile bool) (state *State, bound uint64) {
-	c := s.crashed
-	s.crashed = nil
-	switch {
-	case c == nil:
-		return nil, 0
-	case hasStateFile: // A planned stop wrote it after the journal.
-	case c.bounds.include(stored):
-		state = c.state
-	default:
-		s.env.Log().Warn("ignored an outdated journal", zap.String("event", "journal-outdated"), zap.Int("held", len(c.state.Held)),
-			zap.Uint64("its_generation", c.bounds.next), zap.Uint64("last_generation", stored))
-	}
-	return state, c.bounds.next
 }

@@ -76,7 +76,7 @@ func must(tb testing.TB, err error) {
 func writeJournal(tb testing.TB, dir journal.Dir, c journal.Contents) {
 	files := journal.NewFiles(dir)
 	defer files.Close()
-	must(tb, files.Restart())
+	files.Restart()
 	snapshot := files.NewSnapshot()
 	for _, payload := range c.Snapshot {
 		snapshot.Add(append(journal.NewRecord(nil), payload...))
@@ -154,9 +154,10 @@ func TestJournalWithInvalidRecordIsSetAside(t *testing.T) {
 		c, dir, s := sampleJournal(t), new(memdisk.Dir), newStore(nil)
 		spoil(&c)
 		writeJournal(t, dir, c)
-		s.ReadJournal(dir, c)
-		if _, aside := dir.Files()["snapshot.unreadable"]; !aside || s.crashed != nil || s.shards.Items() != 0 {
-			t.Errorf("%s: want the snapshot set aside, and no locks", name)
+		c, err := s.Open(dir, journal.Budget{})
+		must(t, errors.Join(err, s.Load(t.Context(), c, false)))
+		if _, aside := dir.Files()["snapshot.unreadable"]; !aside || s.Saved() != nil || s.shards.Items() != 0 || s.Doubts.Current() == nil {
+			t.Errorf("%s: want the snapshot set aside, a doubt, and no locks", name)
 		}
 	}
 }

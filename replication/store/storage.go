@@ -15,7 +15,7 @@ type Storage interface {
 }
 
 const (
-	// Timeout bounds one access to the storage, and all accesses of a start together.
+	// Timeout bounds one access to the storage, and the reads or the writes of a start together.
 	Timeout = 5 * time.Second
 	// cancelGrace is how long a cancelled access is still awaited. A working one finishes in that
 	// time, and so cannot overwrite what the stopping node writes next.

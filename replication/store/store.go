@@ -1,28 +1,26 @@
-// Package store keeps the three things that survive a restart: the generation bound, the locks that
-// the last node saved when it stopped, and the journal of the active node's decisions.
+// Package store keeps what survives a restart: the journal of the active node's decisions, the doubt
+// after a loss, the generation bound, and the locks that the last node saved when it stopped. The
+// first two are in the journal's directory, and the others in the storage.
 //
-//	shards ─► Recorder ─► journal ─── crash ────► ReadJournal ─┐
-//	   └────► Save ─────► state file ─ planned stop ───────────┴─► Load ─► Restore
+//	shards ─► Recorder ─► journal ───────────────────┐
+//	   └────► Save ─────► state file ─ planned stop ─┴─► Load ─► Restore, or Doubts
 //
 // # Invariants
 //
 //  1. No token exceeds the stored generation bound. The bound moves ahead in the background before
 //     the token counter overflows.
-//  2. A state file is valid only while the stored bound equals its generation. A node stores a new
-//     bound before it grants anything, so an old file never brings a released lock back.
-//  3. A failing storage delays a start or a stop, but prevents neither. Tokens then grow by the
-//     wall clock alone.
-//  4. No reply leaves before its decision is in the journal, unless the journal has failed.
-//  5. A journal records each bound before it is stored, and counts only under the last one. A journal
-//     that misses a decision is removed, or else voided by a new bound.
+//  2. The journal is complete in itself. It and the state file are dropped only for a greater bound,
+//     or for another node's copy. A missing or unreadable file proves nothing.
+//  3. A node decides only once no older journal or state file could come back after a crash.
+//  4. No reply leaves before its decision is in the journal, unless the disk has none.
+//  5. A journal records each bound before it is stored.
+//  6. A doubt is stored before the files that caused it are replaced.
+//  7. A failing storage delays a start or a stop. It prevents a start only if it denies access.
 package store
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,7 +30,6 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/env"
-	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/shards"
 )
@@ -43,131 +40,76 @@ const (
 	stateFile      = "state"
 )
 
-// Store is a node's persistent state. Its methods may be called concurrently. All but Err and
-// RequestBound can wait for the storage.
+// Store is a node's persistent state. Its methods may be called concurrently. They can wait for the
+// storage unless they say otherwise.
 type Store struct {
 	Journal *Recorder
+	Doubts  *Doubts
 
 	env    *env.Env
 	shards *shards.Set
-	// staleJournal reports whether only a new bound can void the journal.
-	staleJournal atomic.Bool
+	place  atomic.Pointer[place]
+	// staleState reports whether the storage still has the state file from which this node went on.
+	staleState atomic.Bool
 	// boundRequested signals that a higher bound should be stored.
 	boundRequested chan struct{}
 	// lastErr is boundErr for readers that must not wait for mu.
 	lastErr atomic.Pointer[error]
 
-	mu      sync.Mutex
-	storage Storage
-	prefix  string
+	// unmergedChange is the next content of that note, which is empty for none. unmerged is its
+	// content at the start.
+	unmergedChange atomic.Pointer[[]byte]
+	unmerged       *State
+	unmergedMu     sync.Mutex
+
+	mu sync.Mutex
 	// bound is the last bound that this process tried to store, and boundErr the result.
 	bound    uint64
 	boundErr error
-	// stored is the last bound that is known to be in the storage.
-	stored uint64
+	// stored is the last bound that is known to be in the storage, and lastBound the result of Load.
+	stored, lastBound uint64
+	hungAtLoad        bool
 	// saved is the loaded state file or journal, until it is invalidated.
 	saved *State
-	// crashed waits for Load.
-	crashed *crashed
+}
+
+// place is a storage, and the prefix of this node's keys in it.
+type place struct {
+	Storage
+	prefix string
 }
 
 // New returns a store that needs Configure.
 func New(e *env.Env, set *shards.Set, log *oplog.Log) *Store {
-	s := &Store{env: e, shards: set, boundRequested: make(chan struct{}, 1)}
-	s.Journal = &Recorder{env: e, shards: set, log: log, onStale: func() {
-		s.staleJournal.Store(true)
-		s.RequestBound()
-	}}
-	return s
+	return &Store{
+		Journal: &Recorder{OnStalled: func() {}, env: e, shards: set, log: log}, Doubts: &Doubts{env: e},
+		env: e, shards: set, boundRequested: make(chan struct{}, 1),
+	}
 }
 
-// UseJournal sets the journal's directory and size. Call it at most once, before the node starts.
-func (s *Store) UseJournal(dir journal.Dir, budget journal.Budget) {
-	r := s.Journal
-	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.files, r.budget = journal.NewFiles(dir), budget
-}
-
-// Configure sets the storage, and the prefix of this node's keys in it.
+// Configure sets the storage, and the prefix of this node's keys in it. It does not block.
 func (s *Store) Configure(storage Storage, prefix string) {
 	if !s.env.Simulated {
 		storage = interruptible{storage}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.storage, s.prefix = storage, prefix
+	s.place.Store(&place{storage, prefix})
 }
 
-// Load returns the stored bound and the valid saved state, or 0 and nil. It logs any errors.
-func (s *Store) Load(ctx context.Context) (bound uint64, saved *State) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	bound, err := s.readBound(ctx)
-	if err != nil {
-		s.env.Log().Warn("cannot read the stored generation: using the clock instead", zap.String("event", "generation-not-read"), zap.Error(err))
-	}
-	s.stored, s.saved = bound, s.readState(ctx, bound)
-	journaled, recorded := s.takeCrashed(bound, s.saved != nil)
-	s.saved = cmp.Or(s.saved, journaled)
-	return max(bound, recorded), s.saved
-}
-
-func (s *Store) readState(ctx context.Context, bound uint64) *State {
-	log, key := s.env.Log(), s.prefix+stateFile
-	file, err := s.storage.Load(ctx, key)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		log.Error("cannot read the state file: starting without the saved locks", zap.String("event", "state-not-read"), zap.Error(err))
-		return nil
-	}
-	state, err := Decode(file)
-	if err != nil {
-		s.setAside(ctx, file, err)
-		return nil
-	}
-	if state.Generation != bound {
-		log.Warn("ignored an outdated state file", zap.String("event", "state-outdated"), zap.String("file", key),
-			zap.Uint64("its_generation", state.Generation), zap.Uint64("last_generation", bound))
-		return nil
-	}
-	return state
-}
-
-// setAside renames a state file that is damaged or from a later release.
-func (s *Store) setAside(ctx context.Context, file []byte, reason error) {
-	key := s.prefix + stateFile
-	aside := key + ".unreadable"
-	err := s.storage.Store(ctx, aside, file)
-	if err == nil {
-		err = s.storage.Delete(ctx, key)
-	}
-	s.env.Log().Warn("set aside an unreadable state file: starting without the saved locks", zap.String("event", "state-unreadable"),
-		zap.String("file", key), zap.String("set_aside_as", aside), zap.Error(reason), zap.NamedError("setting_aside", err))
+// Stalled reports whether the node must not decide, because of its disk or its storage. It does not
+// block.
+func (s *Store) Stalled() bool {
+	return s.Journal.Stalled() || s.staleState.Load() && !s.Journal.supersedesState()
 }
 
 // Restore fills the shards with all of a saved state, or with none of it.
 func (s *Store) Restore(saved *State) {
-	if s.fill(saved) {
-		s.logRestored(saved)
-	}
-}
-
-func (s *Store) fill(saved *State) (ok bool) {
 	saved.Age(s.env.Wall(), s.env.Options())
-	err := saved.fill(s.shards, s.env.Now())
-	if err != nil {
+	if err := saved.fill(s.shards, s.env.Now()); err != nil {
 		s.shards.Clear()
 		s.env.Log().Error("cannot restore the saved locks", zap.String("event", "state-not-restored"), zap.Error(err))
+		s.Doubts.Raise("the saved locks are invalid: "+err.Error(), s.env.Options().Durable())
+		return
 	}
-	return err == nil
-}
-
-func (s *Store) logRestored(saved *State) {
 	held, waiting, downtime := zap.Int("held", len(saved.Held)), zap.Int("waiting", len(saved.Waiting)), s.env.Wall().Sub(saved.Written)
 	if saved.FromJournal {
 		s.env.Log().Warn("this node did not stop as planned: restored its locks from the journal", zap.String("event", "journal-restored"),
@@ -178,36 +120,29 @@ func (s *Store) logRestored(saved *State) {
 }
 
 // Activate prepares for the first grants after a start. It restores the saved locks if restore is
-// set, begins the journal, stores the generation and deletes the state file. It returns false if the
-// file is still valid. Its locks must not be used then, because the next start would bring the
-// released ones back.
-func (s *Store) Activate(ctx context.Context, generation uint64, restore bool) (usable bool) {
+// set, begins the journal, stores the generation and deletes the state file.
+func (s *Store) Activate(ctx context.Context, generation uint64, restore bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	saved := s.saved
 	s.saved = nil
 	ctx, cancel := timeoutAfter(ctx, func() {
-		restore = restore && saved != nil && !s.env.Stopped() && s.fill(saved)
+		if restore && saved != nil && !s.env.Stopped() {
+			s.Restore(saved)
+		}
+		s.Doubts.save()
 		s.Journal.startAfterRestart(bounds{s.stored, generation})
 	})
 	defer cancel()
 	storeErr := s.writeBound(ctx, generation)
 	if saved == nil || s.env.Stopped() { // A stopping node writes a new file, which must stay.
-		return true
+		return
 	}
-	if deleteErr := s.deleteState(ctx); storeErr != nil && deleteErr != nil && !saved.FromJournal {
-		s.env.Log().Error("cannot write the data directory: starting without the saved locks", zap.String("event", "state-not-voided"),
-			zap.String("delete_before_next_start", s.prefix+stateFile), zap.NamedError("storing", storeErr), zap.NamedError("deleting", deleteErr))
-		if restore {
-			s.shards.Clear()
-			s.Journal.Begin()
-		}
-		return false
+	deleteErr := s.deleteState(ctx)
+	if s.staleState.Store(storeErr != nil && deleteErr != nil && !saved.FromJournal); s.staleState.Load() && s.Stalled() {
+		s.env.Log().Error("cannot write the data directory: this node grants no locks until it can", zap.String("event", "state-not-voided"),
+			zap.NamedError("storing", storeErr), zap.NamedError("deleting", deleteErr))
 	}
-	if restore {
-		s.logRestored(saved)
-	}
-	return true
 }
 
 // timeoutAfter runs work, and then returns a context for the storage. The work's time does not count
@@ -249,7 +184,8 @@ func (s *Store) Saved() *State {
 func (s *Store) deleteState(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	return s.storage.Delete(ctx, s.prefix+stateFile)
+	at := s.place.Load()
+	return at.Delete(ctx, at.prefix+stateFile)
 }
 
 // Snapshot encodes the suspended shards for Save.
@@ -271,18 +207,17 @@ func (s *Store) Snapshot() *Encoder {
 	return e
 }
 
-// Save writes a snapshot as the state file, after the bound that makes it valid. The file replaces
-// the journal. If it cannot be written, the journal stays.
+// Save writes a snapshot as the state file, after the bound that makes it valid. The journal
+// stays, because a storage need not keep its last writes over a power loss.
 func (s *Store) Save(ctx context.Context, e *Encoder) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.writeState(ctx, e)
-	switch log := s.env.Log(); {
-	case err != nil && s.Journal.keep():
+	switch log, kept := s.env.Log(), s.Journal.keep(); {
+	case err != nil && kept:
 		log.Warn("could not write the state file: the journal keeps the locks", zap.String("event", "state-left-to-journal"), zap.Int("held", e.held), zap.Error(err))
 		return nil
 	case err == nil:
-		s.Journal.Discard()
 		log.Info("saved the held locks for the next start", zap.String("event", "state-stored"), zap.Int("held", e.held), zap.Int("waiting", e.waiting))
 	case e.held == 0:
 		log.Error("could not write the state file, but no locks were held", zap.String("event", "state-not-stored"), zap.Int("held", 0), zap.Error(err))
@@ -298,7 +233,8 @@ func (s *Store) writeState(ctx context.Context, e *Encoder) error {
 			return err
 		}
 	}
-	if err := s.storage.Store(ctx, s.prefix+stateFile, e.Finish()); err != nil {
+	at := s.place.Load()
+	if err := at.Store(ctx, at.prefix+stateFile, e.Finish()); err != nil {
 		return fmt.Errorf("storing the state: %w", err)
 	}
 	return nil

@@ -1,66 +1,74 @@
 package store
 
 import (
-	"context"
 	"errors"
-	"io/fs"
 	"iter"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// unmergedFile has the holders of a node that stopped while it merged its locks with another node's.
-// It has the format of a state file, but no later generation voids it, because the other node may
-// still lack these locks.
-const unmergedFile = "unmerged"
+// unmergedNote has the holders of a node that merges its locks with another node's. It has the format
+// of a state file, but no later generation voids it, because the other node may still lack these locks.
+const unmergedNote = "unmerged"
 
-// SaveUnmerged writes the holders of the suspended shards for the next start, and logs the result.
-func (s *Store) SaveUnmerged() {
+// KeepUnmerged takes the holders of the suspended shards for the next start, and returns their number.
+// It does not block. WriteUnmerged must follow.
+func (s *Store) KeepUnmerged() (held int) {
 	e := NewEncoder(0, s.env.Wall())
-	if s.shards.Walk(e.AddHeld, func(*lockcore.Waiting) {}); e.held == 0 {
-		return
+	if s.shards.Walk(e.AddHeld, func(*lockcore.Waiting) {}); e.held > 0 {
+		s.unmergedChange.Store(new(e.Finish()))
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
-	defer cancel()
-	log := s.env.Log().With(zap.String("file", s.prefix+unmergedFile), zap.Int("held", e.held))
-	if err := s.storage.Store(ctx, s.prefix+unmergedFile, e.Finish()); err != nil {
-		log.Error("stopping during a merge, and could not save the locks: the other node may grant held keys",
+	return e.held
+}
+
+// DropUnmerged forgets the holders once the active node has them. It does not block. WriteUnmerged
+// must follow. Holders that stay on the disk are merged again, which can only keep keys held.
+func (s *Store) DropUnmerged() { s.unmergedChange.Store(new([]byte)) }
+
+// WriteUnmerged puts the last change on the disk, and logs a failure.
+func (s *Store) WriteUnmerged() {
+	s.unmergedMu.Lock()
+	defer s.unmergedMu.Unlock()
+	err := errors.New("the node has no directory for a journal")
+	switch file, dir := s.unmergedChange.Swap(nil), s.Journal.dir; {
+	case file == nil:
+		return
+	case len(*file) == 0:
+		if dir != nil && s.Journal.Commit() {
+			_ = dir.Remove(unmergedNote)
+		}
+		return
+	case dir != nil:
+		err = journal.WriteNote(dir, unmergedNote, *file)
+	}
+	if err != nil {
+		s.env.Log().Warn("cannot save the locks for a merge: they are lost if this node stops before it ends",
 			zap.String("event", "unmerged-not-stored"), zap.Error(err))
-		return
 	}
-	log.Warn("stopping during a merge: saved the locks, but the other node may grant their keys until this node is started again",
-		zap.String("event", "unmerged-stored"))
 }
 
-// LoadUnmerged returns what SaveUnmerged wrote, or nil. It logs any errors.
-func (s *Store) LoadUnmerged(ctx context.Context) (unmerged *State) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	file, err := s.storage.Load(ctx, s.prefix+unmergedFile)
-	if err == nil {
-		unmerged, err = Decode(file)
+// loadUnmerged raises a doubt if the note is damaged.
+func (s *Store) loadUnmerged(dir journal.Dir) error {
+	file, err := journal.ReadNote(dir, unmergedNote)
+	if file != nil {
+		s.unmerged, err = Decode(file)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.env.Log().Warn("cannot read whether a merge was left unfinished: the next start tries again", zap.String("event", "unmerged-not-read"),
-			zap.String("file", s.prefix+unmergedFile), zap.Error(err))
+	if errors.Is(err, journal.ErrChecksum) || errors.Is(err, ErrBadState) {
+		s.Doubts.Raise("the locks of an unfinished merge are lost: "+err.Error(), s.env.Options().Durable())
+		s.Doubts.save()
+		return dir.Remove(unmergedNote)
 	}
+	return err
+}
+
+// TakeUnmerged returns the holders that Open has found, or nil.
+func (s *Store) TakeUnmerged() (unmerged *State) {
+	unmerged, s.unmerged = s.unmerged, nil
 	return unmerged
-}
-
-// DeleteUnmerged removes the loaded file once the active node has merged it. A file that stays is
-// merged again, which can only keep keys held.
-func (s *Store) DeleteUnmerged() {
-	s.Journal.Commit()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(s.env.Context, Timeout)
-	defer cancel()
-	_ = s.storage.Delete(ctx, s.prefix+unmergedFile)
 }
 
 // Running yields the holders whose leases have not ended, with their times as of now.

@@ -12,9 +12,8 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// sectorSize is the unit in which a power loss keeps or loses a write. It is smaller than a real
-// sector, so that short records tear too.
-const sectorSize = 64
+// sectorSize is the unit in which a power loss keeps or loses a write.
+const sectorSize = journal.SectorSize
 
 // Dir implements [journal.Dir]. The zero value is an empty directory. It is safe for concurrent use.
 type Dir struct {

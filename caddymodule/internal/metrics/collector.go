@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"cmp"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -156,6 +158,9 @@ func (s sink) cluster(status *replication.Status) {
 func (s sink) durability(status *replication.Status) {
 	s.flag(metricStorage, status.StorageError == "")
 	s.flag(metricJournalWritable, status.Journal.Error == "")
+	s.flag(metricDiskStalled, status.Journal.Stalled)
+	s.flag(metricInDoubt, status.Doubt != nil)
+	s.gauge(metricDoubtWait, cmp.Or(status.Doubt, new(replication.Doubt)).Wait.Seconds())
 	s.gauge(metricJournalBytes, float64(status.Journal.Bytes))
 	for _, mode := range []string{"async", "sync", "quorum"} {
 		s.flag(metricReplication, status.Replication == mode, mode)

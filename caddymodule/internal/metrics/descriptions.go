@@ -41,6 +41,9 @@ var (
 	metricLagSeconds = describe("replication_lag_seconds", "Upper bound on the time that a standby is behind.", "peer")
 
 	metricJournalWritable = describe("journal_writable", "0 while the journal cannot be written, so that a crash would lose this node's locks. 1 otherwise, even if the node keeps no journal.")
+	metricDiskStalled     = describe("disk_stalled", "Whether this node takes no part in grants because its disk hangs or fails.")
+	metricInDoubt         = describe("locks_in_doubt", "Whether this node may have lost locks that clients still hold. It stays 1 until an operator runs recover, unless the node waits instead or gets the locks from a peer.")
+	metricDoubtWait       = describe("doubt_wait_seconds", "Time for which this node still grants nothing because it may have lost locks.")
 	metricJournalBytes    = describe("journal_bytes", "Size of the journal's files.")
 
 	metricReplication     = describe("replication_mode", "Replication mode in force: 1 for the current mode, 0 for the others.", "mode")

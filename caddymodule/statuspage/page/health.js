@@ -63,7 +63,7 @@ export function assessHealth(status) {
 	const { peers, quorum } = status;
 	const active = status.role === "active" ? status.node || "This node" : status.active;
 	const problems = [
-		...quorumProblems(status), ...peers.flatMap((peer) => peerProblems(peer, status)), ...upgradeProblems(peers), ...switchProblems(status),
+		...doubtProblems(status), ...quorumProblems(status), ...peers.flatMap((peer) => peerProblems(peer, status)), ...upgradeProblems(peers), ...switchProblems(status),
 		...journalProblems(status), ...storageProblems(status), ...guesserProblems(status), ...limitProblems(status),
 	];
 	if (quorum && !quorum.majority && !hasJoined(quorum)) {
@@ -73,6 +73,12 @@ export function assessHealth(status) {
 		const text = `This node reaches ${quorum.reachable} of ${quorum.voters} voters and needs ${quorum.needed}, so it grants no locks.`;
 		const advice = 'Bring the other voters back. If they are gone for good, see "caddy lock recover --help".';
 		return { level: "bad", headline: "No majority", notes: [{ text }, { text: advice }, ...problems] };
+	}
+	if (status.doubt && (status.doubt.wait > 0 || active)) {
+		return { level: "bad", headline: "Locks may have been lost", notes: problems };
+	}
+	if (status.journal.stalled && status.role === "active") {
+		return { level: "bad", headline: "The disk is not working", notes: problems };
 	}
 	if (!active) {
 		const text = `This node is ${roleText(status.role)}. It cannot serve clients until a node is active.`;
@@ -141,8 +147,19 @@ function switchProblems({ replication, switching }) {
 	return switching ? [{ text: `Replication is still ${replication}: ${switching}.` }] : [];
 }
 
+function doubtProblems({ doubt }) {
+	if (!doubt) {
+		return [];
+	}
+	const text = doubt.wait > 0
+		? `This node grants nothing for another ${duration(doubt.wait)}, because lost locks may last so long.`
+		: "The keys of lost locks can be granted again while their holders still work.";
+	return [{ text, detail: doubt.cause }, { text: 'To accept the loss, see "caddy lock recover".' }];
+}
+
 function journalProblems({ journal, quorum }) {
-	const effect = quorum ? "this node cannot store changes for the majority" : "a crash would lose this node's locks";
+	const alone = journal.stalled ? "this node grants no locks" : "a crash would lose this node's locks";
+	const effect = quorum ? "this node cannot store changes for the majority" : alone;
 	return journal.error ? [{ text: `Cannot write the journal: ${effect}.`, detail: journal.error }] : [];
 }
 

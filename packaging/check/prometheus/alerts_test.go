@@ -62,6 +62,8 @@ const healthy = `
 	caddy_lock_refusals_total{job="lock", instance="a", code="not-ready"} 0x40
 	caddy_lock_storage_writable{job="lock", instance="a"} 1x40
 	caddy_lock_journal_writable{job="lock", instance="a"} 1x40
+	caddy_lock_disk_stalled{job="lock", instance="a"} 0x40
+	caddy_lock_locks_in_doubt{job="lock", instance="a"} 0x40
 	caddy_lock_replication_switching{job="lock", instance="a"} 0x40
 	caddy_lock_quorum_majority_lost{job="lock", instance="a"} 0x40
 	caddy_lock_quorum_voters{job="lock", instance="a"} 0x40
@@ -133,6 +135,12 @@ var scenarios = map[string]struct {
 	},
 	"the journal cannot be written": {
 		`caddy_lock_journal_writable{job="lock", instance="a"} 1x20 0x19`, []string{"CaddyLockJournalFails"},
+	},
+	"the disk hangs": {
+		`caddy_lock_disk_stalled{job="lock", instance="a"} 0x20 1x19`, []string{"CaddyLockDiskStalled"},
+	},
+	"locks were lost": {
+		`caddy_lock_locks_in_doubt{job="lock", instance="a"} 0x20 1x19`, []string{"CaddyLockLocksInDoubt"},
 	},
 	"a switch of the replication mode hangs": {
 		`caddy_lock_replication_switching{job="lock", instance="a"} 1x40`, []string{"CaddyLockSwitchPending"},

@@ -1,0 +1,5 @@
+//go:build !unix
+
+package caddymodule
+
+func nameOwner(err error) error { return err }

@@ -1,0 +1,147 @@
+package journal
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+)
+
+var segmentFiles = [2]string{"segment-0", "segment-1"}
+
+const (
+	// SectorSize is the unit that a disk must write whole or not at all.
+	SectorSize = 512
+
+	sectorHead     = 10
+	sectorCapacity = SectorSize - sectorHead - crc32.Size
+
+	// A segment grows by its own size, within these bounds. The new space is filled ahead of the
+	// records, so that their syncs need not wait for the file system's metadata.
+	minGrowth = 4 << 10
+	maxGrowth = 1 << 20
+)
+
+// sector is the content of one sector. A blank one has the salt 0.
+type sector struct {
+	salt, record uint32
+	data         []byte
+}
+
+func (s sector) appendTo(buf []byte) []byte {
+	start := len(buf)
+	buf = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(buf, s.salt), s.record)
+	buf = append(binary.LittleEndian.AppendUint16(buf, uint16(len(s.data))), s.data...)
+	buf = append(buf, make([]byte, sectorCapacity-len(s.data))...)
+	return binary.LittleEndian.AppendUint32(buf, crc32.Checksum(buf[start:], castagnoli))
+}
+
+// parseSector reads the sector at the start of file. With an error it returns the bytes where the
+// records would be, because those have checksums of their own.
+func parseSector(file []byte) (sector, error) {
+	const sumAt = SectorSize - crc32.Size
+	if len(file) < SectorSize {
+		return sector{data: file[min(len(file), sectorHead):]}, ErrTruncated
+	}
+	used := int(binary.LittleEndian.Uint16(file[8:]))
+	if used > sectorCapacity || binary.LittleEndian.Uint32(file[sumAt:]) != crc32.Checksum(file[:sumAt], castagnoli) {
+		return sector{data: file[sectorHead:sumAt]}, ErrChecksum
+	}
+	return sector{binary.LittleEndian.Uint32(file), binary.LittleEndian.Uint32(file[4:]), file[sectorHead:][:used]}, nil
+}
+
+// segment is the file of a segment. Its size is a number of valid sectors.
+type segment struct {
+	file File
+	size int64
+	// dirty reports whether the file was written since its last sync.
+	dirty bool
+}
+
+// create empties the file, fills its start with blank sectors, and waits for the disk.
+func (s *segment) create(dir Dir, name string) (err error) {
+	if s.file, err = dir.Open(name); err != nil {
+		return err
+	}
+	if err := errors.Join(s.file.Truncate(0), s.grow(0)); err != nil {
+		return err
+	}
+	return s.sync()
+}
+
+// grow adds blank sectors until the file extends beyond the offset.
+func (s *segment) grow(offset int64) error {
+	blank := sector{}.appendTo(nil)
+	for s.size <= offset {
+		size := min(max(s.size, minGrowth), maxGrowth)
+		if err := s.write(bytes.Repeat(blank, int(size/SectorSize)), s.size); err != nil {
+			return err
+		}
+		s.size += size
+	}
+	return nil
+}
+
+func (s *segment) write(sectors []byte, offset int64) error {
+	s.dirty = true
+	_, err := s.file.WriteAt(sectors, offset)
+	return err
+}
+
+func (s *segment) sync() (err error) {
+	if s.dirty {
+		err = s.file.Sync()
+		s.dirty = err != nil
+	}
+	return err
+}
+
+// segmentLog is what a segment has of one epoch.
+type segmentLog struct {
+	payloads [][]byte
+	sealed   bool
+	// torn is the size of the parts of a record after them.
+	torn   int
+	damage error
+}
+
+func (l *segmentLog) isEmpty() bool { return len(l.payloads) == 0 && l.torn == 0 && !l.sealed }
+
+// readSectors reads a segment. It overwrites file with the records.
+func (e epoch) readSectors(file []byte) (l segmentLog) {
+	records, rest := file[:0], file
+	for full := true; full; rest = rest[min(len(rest), SectorSize):] {
+		var s sector
+		if s, l.damage = parseSector(rest); l.damage == nil && s.salt != e.salt() {
+			break
+		}
+		records, full = append(records, s.data...), l.damage == nil && len(s.data) == sectorCapacity
+	}
+	if l.payloads, l.sealed, records = e.split(records); l.sealed {
+		l.damage = nil
+	}
+	if l.sealed || l.damage != nil {
+		return l
+	}
+	for l.torn = len(records); len(rest) >= SectorSize; rest = rest[SectorSize:] {
+		if s, err := parseSector(rest); err == nil && s.salt == e.salt() {
+			if l.torn += len(s.data); s.record != uint32(len(l.payloads)+1) {
+				l.damage = ErrGap
+			}
+		}
+	}
+	return l
+}
+
+// readVersion1 reads a segment that consists of records alone.
+func (e epoch) readVersion1(file []byte) (l segmentLog) {
+	l.payloads, l.sealed, file = e.split(file)
+	switch {
+	case l.sealed:
+	case e.occursIn(file):
+		l.damage = ErrChecksum
+	case len(file) >= headerSize && binary.LittleEndian.Uint32(file) == e.salt():
+		l.torn = int(min(int64(len(file)), headerSize+int64(binary.LittleEndian.Uint32(file[4:]))))
+	}
+	return l
+}
