@@ -40,8 +40,7 @@ type Link struct {
 	Greeted bool
 	// parts collects an incoming message, and encoded is the buffer for an outgoing one.
 	parts, encoded []byte
-	// sending and receiving are nil unless a snapshot is under way.
-	sending   *outgoingSnapshot
+	// receiving is nil unless a snapshot is arriving.
 	receiving *incomingSnapshot
 	// unsent reports whether the connection must be told of new frames.
 	unsent bool
@@ -50,6 +49,8 @@ type Link struct {
 	// queued[pulled:] are the frames that the connection has not pulled yet.
 	queued []byte
 	pulled int
+	// sending is nil unless a snapshot is being queued. Only Pull needs mu to read it.
+	sending *outgoingSnapshot
 	// drained is called once no frame is queued. It may be nil.
 	drained func()
 }
@@ -109,15 +110,15 @@ func (l *Link) Pull(buf []byte, limit int) []byte {
 		l.pulled += 4 + int(binary.BigEndian.Uint32(l.queued[l.pulled:]))
 	}
 	buf = append(buf, l.queued[start:l.pulled]...)
-	if l.drained != nil && l.pulled == len(l.queued) {
-		l.drained()
-		l.drained = nil
-	}
 	if rest := l.queued[l.pulled:]; len(rest) <= l.pulled {
-		if cap(l.queued) > maxIdleBuffer {
+		if cap(l.queued) > maxIdleBuffer && l.sending == nil { // The next piece of a snapshot reuses it.
 			l.queued = nil
 		}
 		l.queued, l.pulled = append(l.queued[:0], rest...), 0
+	}
+	if l.drained != nil && len(l.queued) == 0 {
+		l.drained()
+		l.drained = nil
 	}
 	return buf
 }

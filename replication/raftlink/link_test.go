@@ -95,6 +95,23 @@ func TestSnapshotInPiecesHasTheBytesOfAWholeOne(t *testing.T) {
 	}
 }
 
+// Garbage counts against a node's memory until the next collection.
+func TestPiecesOfASnapshotShareOneBuffer(t *testing.T) {
+	t.Parallel()
+	var l Link
+	if err := l.BeginSnapshot(9, snapshotMessage(nil), 1<<30); err != nil {
+		t.Fatal(err)
+	}
+	drained := 0
+	l.QueueSnapshot(make([]byte, 2*maxIdleBuffer), func() { drained++ })
+	for buf := l.Pull(nil, 1); len(buf) > 0; {
+		buf = l.Pull(buf[:0], 1)
+	}
+	if drained != 1 || cap(l.queued) < 2*maxIdleBuffer {
+		t.Errorf("the link has asked for %d more pieces and keeps %d bytes, want 1 and room for it", drained, cap(l.queued))
+	}
+}
+
 // Nodes of earlier releases encode the snapshot as one message.
 func TestWholeSnapshotIsReceivedInParts(t *testing.T) {
 	t.Parallel()

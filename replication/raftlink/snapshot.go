@@ -33,8 +33,8 @@ type outgoingSnapshot struct {
 	behind []byte
 }
 
-// BeginSnapshot adds the start of a [pb.MsgSnap] whose size bytes of data follow by QueueSnapshot. Only
-// control messages pass it. The link is useless for Raft until EndSnapshot.
+// BeginSnapshot adds the start of a [pb.MsgSnap] whose size bytes of data follow by QueueSnapshot. Until
+// EndSnapshot, control messages pass it and Raft messages wait.
 func (l *Link) BeginSnapshot(cluster uint64, m *pb.Message, size int64) error {
 	tail, err := proto.Marshal(&pb.Snapshot{Metadata: m.GetSnapshot().GetMetadata()})
 	if err != nil {
@@ -46,8 +46,9 @@ func (l *Link) BeginSnapshot(cluster uint64, m *pb.Message, size int64) error {
 	}
 	dataHead := appendFieldHead(nil, fieldData, size)
 	head = append(appendFieldHead(head, fieldSnapshot, int64(len(dataHead)+len(tail))+size), dataHead...)
-	l.sending = &outgoingSnapshot{tail: tail}
-	l.QueueSnapshot(head, nil)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queued, l.sending = l.appendFrames(l.queued, head, framePart), &outgoingSnapshot{tail: tail}
 	return nil
 }
 
