@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 
@@ -20,12 +21,14 @@ const maxGrantsFrame = peer.MaxFrame / 2
 
 // grantFrames packs locks into Grants frames.
 type grantFrames struct {
+	// chunkSize replaces [logship.ChunkSize], unless it is 0.
+	chunkSize        int
 	full             logship.Chunks
 	current, lastKey []byte
 }
 
 func (g *grantFrames) add(h *lockcore.Held) {
-	if size := len(g.current); size >= maxGrantsFrame || size >= logship.ChunkSize && !bytes.Equal(h.Key, g.lastKey) {
+	if size := len(g.current); size >= maxGrantsFrame || size >= cmp.Or(g.chunkSize, logship.ChunkSize) && !bytes.Equal(h.Key, g.lastKey) {
 		g.endFrame()
 	}
 	if g.current == nil {
@@ -50,7 +53,7 @@ func (g *grantFrames) sendFull(l *logship.Link) {
 // SendGrants sends this node's locks to the active node, except for the skipped shards. It sends
 // shard by shard, so that the peer keeps hearing from this node.
 func (r *Reconciler) SendGrants(p *Peer, skip [shards.Count]bool) {
-	var frames grantFrames
+	frames := grantFrames{chunkSize: r.env.Sizes.Chunk}
 	add, sole := frames.add, soleHolders{send: frames.add}
 	if !p.Link.ReadsShared && r.shards.HasShared() {
 		add = sole.add
