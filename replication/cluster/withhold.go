@@ -81,8 +81,13 @@ func (c *Controller) hasCopyOfActive() bool {
 
 // savedLocksArrived ends the doubt of a node that has started before the one that saved the locks.
 func (c *Controller) savedLocksArrived(l *link) {
-	if c.startup.awaitsSaved && c.isActive() {
-		c.startup.awaitsSaved = false
+	own := c.Store.Doubts.Current()
+	if !c.startup.awaitsSaved || !c.isActive() || own == nil {
+		return
+	}
+	if c.startup.awaitsSaved = false; l.doubt == nil || l.doubt.Since.Equal(own.Since) {
+		c.Store.Doubts.End(l.Addr() + " has brought its saved locks")
+	} else {
 		c.Store.Doubts.Adopt(l.doubt)
 	}
 }

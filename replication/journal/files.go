@@ -149,7 +149,7 @@ func (f *Files) Abandon() error {
 	if file, err := f.dir.Open(segmentFiles[0]); err == nil {
 		_ = errors.Join(file.Truncate(0), file.Close()) // The rest only frees space.
 	}
-	_ = errors.Join(f.remove(newSnapshotFile), f.remove(segmentFiles[1]))
+	_ = errors.Join(f.remove(newSnapshotFile), f.remove(segmentFiles[1]), f.remove(discardedFile))
 	return nil
 }
 

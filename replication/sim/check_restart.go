@@ -62,11 +62,18 @@ func (w *world) checkNoneRevived(p *process) {
 	}
 }
 
-// checkJournal checks a lone node that has just become active. Unless its disk has lost data, it must
-// have every lock that a client relies on, and none whose release it has confirmed.
+// checkJournal checks a lone node that has just become active. Unless it has reported a loss, it must
+// have every lock that a client relies on, and none whose release it has confirmed. A disk without
+// faults must cause no such report.
 func (w *world) checkJournal(p *process) {
 	h, r := p.host, &w.restartModel
-	if len(w.hosts) > 1 || h.disk.lossy || h.options.Journal == replication.JournalOff {
+	if len(w.hosts) > 1 || h.disk.tampered || h.options.Journal == replication.JournalOff {
+		return
+	}
+	if doubt := p.node.Status().Doubt; doubt != nil && (!h.disk.lossy || doubt.Waits()) {
+		w.fail("journal-lossless", "%s serves with the doubt %+v", h.name, doubt)
+	}
+	if h.disk.reportedLoss {
 		return
 	}
 	inv := takeInventory(p)

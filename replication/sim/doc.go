@@ -49,6 +49,7 @@
 //	client_lock.go         held locks and the fenced resource
 //	fault.go               the kinds of fault and their schedule
 //	fault_node.go          crashes, stops, reloads, pauses and clock jumps
+//	fault_disk.go          damaged files, and the operator who accepts a loss
 //	fault_network.go       partitions, resets and slow links
 //	fault_release.go       restarts with an old release
 //	fault_trap.go          traps

@@ -128,7 +128,7 @@ func (w *world) bootOthers() {
 	}
 }
 
-// crash kills a node and schedules its restart. Its disk may be wiped or restored from a backup.
+// crash kills a node and schedules its restart. Its disk may be damaged, wiped or restored from a backup.
 func (w *world) crash(f *fault, h *host) {
 	h.crash(f.kind == faultPowerLoss)
 	switch {
@@ -139,6 +139,8 @@ func (w *world) crash(f *fault, h *host) {
 	case f.variant%4 == 2:
 		h.disk.restoreBackup()
 		w.diskFailed = true
+	case f.variant%4 == 3 && f.variant&16 != 0 && h.damageFile():
+		h.disk.lossy, w.diskFailed = true, true
 	}
 	w.updateGenerationLost()
 	if f.variant%8 >= 4 {

@@ -32,6 +32,7 @@ type host struct {
 	secret string
 	// boots counts the processes started, and crashes those that ended without a planned stop.
 	boots, crashes int
+	powerLosses    uint64
 	// conflicts are the conflicts that the host's nodes have logged.
 	conflicts []conflict
 	// notRestored holds the keys of the latest stored-locks-lost event.
@@ -124,6 +125,7 @@ func (p *process) world() replication.World {
 		},
 		Go:        p.spawn,
 		Disk:      p.toDisk,
+		Boot:      1 + h.powerLosses,
 		Simulated: true,
 	}
 	sizes := h.w.plan.sizes
@@ -171,7 +173,7 @@ func (p *process) spawn(f func()) {
 func (h *host) settings(log *zap.Logger) replication.Settings {
 	s := replication.Settings{Options: h.options, Storage: h.disk, Prefix: "node-", Log: log}
 	if h.old || h.w.plan.noJournal {
-		h.disk.lossy = true
+		h.disk.lossy, h.disk.tampered = true, true
 	} else {
 		s.Journal = h.disk.journal
 	}
@@ -280,7 +282,9 @@ func (h *host) crash(powerLoss bool) {
 	h.poweredOff = h.poweredOff || powerLoss
 	if powerLoss {
 		h.discardWork()
-		h.disk.losePower(newRNG(h.w.plan.seed ^ uint64(h.w.now)))
+		h.disk.losePower(h.w.diskRNG())
+		h.powerLosses++
+		h.loseStorageWrites()
 		h.disk.lossy = h.disk.lossy || h.options.Journal != replication.JournalFsync
 	}
 }

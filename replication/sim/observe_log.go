@@ -93,6 +93,8 @@ func (w *world) observeLog(p *process, event, addr string, fields []zapcore.Fiel
 		p.host.conflicts = append(p.host.conflicts, conflictOf(fields))
 	case "stored-locks-lost":
 		p.host.notRestored = keysOf(fields)
+	case "locks-in-doubt":
+		w.acceptLossSoon(p)
 	case "paused":
 		p.pauseUnnoticed = false
 	case "handoff-started":

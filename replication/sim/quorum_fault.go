@@ -60,7 +60,7 @@ func (w *world) maybeLoseDisk(f *fault, h *host) {
 		return
 	}
 	q.spareDisks, q.wholeChecks = q.spareDisks-1, 0
-	if f.variant%4 == 0 || !h.damageSnapshot(f.variant) {
+	if f.variant%4 == 0 || !h.damageFile() {
 		w.tracef("%s loses its disk", h.name)
 		w.count(sometimesDiskLost)
 		h.disk.wipe()

@@ -73,6 +73,7 @@ const (
 	sometimesAllLostPower
 	sometimesDiskLost
 	sometimesDiskDamaged
+	sometimesInDoubt
 	sometimesJournalFailed
 	sometimesStartRefused
 	sometimesReloadRefused
@@ -149,7 +150,8 @@ var sometimesNames = [numSometimes]string{
 	sometimesWriteTorn:                  "quorum: power lost during a write",
 	sometimesAllLostPower:               "quorum: all nodes lost power",
 	sometimesDiskLost:                   "quorum: disk lost",
-	sometimesDiskDamaged:                "quorum: disk damaged",
+	sometimesDiskDamaged:                "disk damaged",
+	sometimesInDoubt:                    "locks in doubt",
 	sometimesJournalFailed:              "quorum: journal failed",
 	sometimesStartRefused:               "quorum: start refused for the journal",
 	sometimesReloadRefused:              "quorum: reload refused",

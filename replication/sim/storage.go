@@ -19,6 +19,11 @@ type storage struct {
 	broken bool
 	// lossy is set once the disk may have lost or missed a decision.
 	lossy bool
+	// tampered is set once it may have done so without a trace. reportedLoss is set once a node has
+	// said that it is in doubt.
+	tampered, reportedLoss bool
+	// earlier holds the values before each write since the last power loss.
+	earlier []map[string][]byte
 }
 
 var errBroken = errors.New("the storage is broken")
@@ -32,6 +37,7 @@ func (s *storage) Store(_ context.Context, key string, value []byte) error {
 	if s.broken {
 		return errBroken
 	}
+	s.earlier = append(s.earlier, maps.Clone(s.values))
 	s.values[key] = append([]byte(nil), value...)
 	return nil
 }
@@ -53,12 +59,14 @@ func (s *storage) Delete(_ context.Context, key string) error {
 	if s.broken {
 		return errBroken
 	}
+	s.earlier = append(s.earlier, maps.Clone(s.values))
 	delete(s.values, key)
 	return nil
 }
 
 func (s *storage) setBroken(broken bool) {
 	s.broken, s.lossy = broken, s.lossy || broken
+	s.tampered = s.tampered || broken && len(s.values) == 0 // The node could note nothing at all.
 	if s.journal.FailAll(nil); broken {
 		s.journal.FailAll(errBroken)
 	}
@@ -76,7 +84,7 @@ func (s *storage) restoreBackup() {
 func (s *storage) wipe() { s.replace(map[string][]byte{}, new(memdisk.Dir)) }
 
 func (s *storage) replace(values map[string][]byte, journal *memdisk.Dir) {
-	s.values, s.journal, s.lossy = values, journal, true
+	s.values, s.journal, s.lossy, s.tampered = values, journal, true, true
 	s.setBroken(s.broken)
 }
 

@@ -167,7 +167,9 @@ func (r *Recorder) check(err error) bool {
 	if err == nil {
 		return true
 	}
-	r.void(r.files.Abandon)
+	// With fsync, the node may go on only if the disk shows the next start that decisions are missing.
+	r.onDisk = r.onDisk || r.env.Options().Durable()
+	_ = r.void(r.files.Abandon) // The first error is the cause.
 	r.noteFailure(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,0 +1,68 @@
+package sim
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/replication"
+)
+
+// diskRNG returns a generator for a disk's fault, so that the run's own draws stay as they are.
+func (w *world) diskRNG() rng { return newRNG(w.plan.seed ^ uint64(w.now)) }
+
+// damageFile spoils any file of a host without a process. It reports whether there was one.
+func (h *host) damageFile() bool {
+	r, files := h.w.diskRNG(), h.disk.journal.Files()
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return len(files[name]) == 0 })
+	if len(names) == 0 {
+		return false
+	}
+	name := pick(r, names...)
+	file := files[name]
+	at, kind := r.IntN(min(len(file), 1<<r.IntN(14))), pick(r, "flipped", "cut short", "zeroed", "deleted")
+	switch kind {
+	case "flipped":
+		file[at] ^= 1 << r.IntN(8)
+	case "cut short":
+		file = file[:at]
+	case "zeroed":
+		clear(file[at:])
+	}
+	// A deleted note is no damage, and a broken disk keeps the file.
+	if h.disk.journal.Put(name, file); kind == "deleted" && (name == "snapshot" || name == "segment-0" || name == "segment-1") {
+		_ = h.disk.journal.Remove(name)
+	}
+	h.w.tracef("%s of %s is %s at %d", name, h.name, kind, at)
+	h.w.count(sometimesDiskDamaged)
+	return true
+}
+
+// loseStorageWrites takes back the last writes to a lone node's storage, which need not sync them.
+// The journal must do without them.
+func (h *host) loseStorageWrites() {
+	s := h.disk
+	if len(h.w.hosts) == 1 && h.options.Journal != replication.JournalOff && !s.lossy && len(s.earlier) > 0 {
+		s.values = maps.Clone(pick(h.w.diskRNG(), append(s.earlier, s.values)...))
+	}
+	s.earlier = nil
+}
+
+// acceptLossSoon does what an operator does about the alert for a doubt.
+func (w *world) acceptLossSoon(p *process) {
+	p.host.disk.reportedLoss = true
+	w.count(sometimesInDoubt)
+	if len(w.plan.faults) == 0 {
+		return // A script plays the operator.
+	}
+	w.after(w.diskRNG().between(time.Millisecond, 3*w.plan.options.FailureTimeout), func() {
+		p.host.do(p.task(func() {
+			if p.node.Status().Doubt == nil {
+				return
+			}
+			if _, err := p.node.Recover(replication.RecoveryRequest{}); err != nil {
+				w.acceptLossSoon(p)
+			}
+		}))
+	})
+}

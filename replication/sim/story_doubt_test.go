@@ -1,0 +1,34 @@
+package sim
+
+import "github.com/caddylock/caddylock/replication"
+
+func (s *story) journalIsEmptied(args []string) {
+	for _, name := range []string{"segment-0", "segment-1"} {
+		s.node(args[0]).disk.journal.Put(name, nil)
+	}
+	s.w.diskFailed = true
+}
+
+func (s *story) expectDoubt(args []string) {
+	node := s.running(args[0]).node
+	got := "is not"
+	if doubt := node.Status().Doubt; doubt.Waits() && !node.Serving() {
+		got = "waits"
+	} else if doubt != nil && node.Serving() {
+		got = "serves"
+	} else if doubt != nil {
+		got = "follows"
+	}
+	if got != args[1] {
+		s.fail("%s %s in doubt", args[0], got)
+	}
+}
+
+func (s *story) operatorRecovers(args []string) {
+	p := s.running(args[0])
+	p.call(func() {
+		if _, err := p.node.Recover(replication.RecoveryRequest{}); err != nil {
+			s.fail("%v", err)
+		}
+	})
+}
