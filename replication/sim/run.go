@@ -126,6 +126,8 @@ func (w *world) run() {
 		// Raft counts its followers once per timeout, so a resumed leader may still step down.
 		w.runFor(w.plan.options.FailureTimeout)
 	}
+	// A node that is held off may be active for now, and hand off as soon as another one is in sync.
+	w.runFor(max(0, w.noFailbackUntil-w.now))
 	w.settle("after the faults")
 	w.checkRestored()
 	w.runFor(2 * w.plan.options.FailureTimeout)
