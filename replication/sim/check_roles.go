@@ -75,7 +75,10 @@ func (w *world) beginTerm(p *process, before, generation uint64) {
 		return
 	}
 	h := w.takeHandoffTo(p, before)
-	if h != nil || len(w.hosts) == 1 || p.host.options.Sync {
+	// A handoff whose last message is lost ends as a failover.
+	takeovers := p.node.Status().Moves.Takeovers.Count
+	planned := h != nil && takeovers > p.takeovers
+	if p.takeovers = takeovers; planned || len(w.hosts) == 1 || p.host.options.Sync {
 		p.term.awaitWaiters()
 	}
 	if h != nil {

@@ -80,7 +80,9 @@ type process struct {
 	// handoff is the last handoff that the node began. handoffBegan is set during that step.
 	handoff      *handoff
 	handoffBegan bool
-	sockets      []*socket
+	// takeovers counts the handoffs to the node, up to the start of its last term.
+	takeovers uint64
+	sockets   []*socket
 	// goroutines counts the goroutines that the node has started and that have not ended.
 	goroutines int
 	// nextDelay is how late its next goroutine starts. Only stories set it.
