@@ -74,6 +74,9 @@ func TestFollowerKeepsItsOwnLocksIfTheSnapshotBreaksOff(t *testing.T) {
 		"the link ends":           func(w *world) { w.a.linkTo(w.c).end() },
 		"the leader dies":         func(w *world) { w.a.kill() },
 		"the leader's disk hangs": func(w *world) { w.a.diskTime = 2 * timeout },
+		"only heartbeats arrive": func(w *world) {
+			w.passes = func(_, to *host, _ raftlink.Received) bool { return to != w.c }
+		},
 		"the follower restarts": func(w *world) {
 			w.c.kill()
 			w.c.start()
@@ -85,7 +88,7 @@ func TestFollowerKeepsItsOwnLocksIfTheSnapshotBreaksOff(t *testing.T) {
 			w.until("c has only its own locks", func() bool {
 				return w.c.node.QuorumPosition().Exact && w.c.held() > 0 && w.c.held() <= ownLocks
 			})
-			if w.a.diskTime = 0; w.a.node == nil {
+			if w.a.diskTime, w.passes = 0, nil; w.a.node == nil {
 				w.a.start()
 			}
 			w.expectAllLocks()
