@@ -11,8 +11,8 @@ import (
 // injectQuorumFault reports whether it has dealt with the fault. The other kinds are the same in all runs.
 func (w *world) injectQuorumFault(f *fault, h *host) (done bool) {
 	q := w.quorum
-	if f.kind == faultDisk && len(q.tables) == 0 {
-		q.spareDisks = 0 // A node that could not store its identity restarts as if it had lost its disk.
+	if !w.allIdentitiesStored() {
+		q.spareDisks = 0 // A node that has not stored its identity restarts as if it had lost its disk.
 	}
 	switch {
 	case f.kind == faultPowerLoss && f.variant&16 != 0:
@@ -50,6 +50,17 @@ func (w *world) injectQuorumFault(f *fault, h *host) (done bool) {
 		return false
 	}
 	return true
+}
+
+// allIdentitiesStored reports whether as many nodes as are listed have synced a log of the latest cluster.
+func (w *world) allIdentitiesStored() bool {
+	q, stored := w.quorum, 0
+	for id := range q.stored {
+		if len(q.elections) > 0 && id[0] == q.elections[len(q.elections)-1].cluster {
+			stored++
+		}
+	}
+	return stored >= min(len(w.peers), w.plan.nodes)
 }
 
 // maybeLoseDisk wipes or damages the disk of a crashed host, unless that could cost the majority.

@@ -189,5 +189,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// A node crashed after it had left the quorum, and restored its leases by the wrong clock.
 		7011722,
 		// One node never stored its identity, and then another lost its disk.
-		7019120)
+		7019120,
+		// One node crashed before it had stored its identity, and then another was taken out.
+		1798271953149479274)
 }()
