@@ -118,25 +118,32 @@ func TestProcessReloadChangesTheJournal(t *testing.T) {
 	}
 }
 
-func TestProcessPlannedStopReplacesTheJournal(t *testing.T) {
+func TestProcessPlannedStopKeepsLocksTwice(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	p := h.serve(h.config(""))
 	token := connect(t, h.addr).acquire("k", "3600")
 	p.signal(syscall.SIGTERM)
 	p.wantStopped()
-	h.awaitJournal(false)
 
-	h.serve(h.config("")).awaitEvent("state-restored")
+	p = h.serve(h.config(""))
+	p.awaitEvent("state-restored")
+	connect(t, h.addr).wantHeld("k", token)
+	p.signal(syscall.SIGTERM)
+	p.wantStopped()
+
+	// The node's ID names its files in the storage.
+	must(t, os.Remove(filepath.Join(h.dir, "caddy/lock/node.id")))
+	h.serve(h.config("")).awaitEvent("journal-restored")
 	connect(t, h.addr).wantHeld("k", token)
 }
 
 func TestProcessServesWhileTheJournalFails(t *testing.T) {
 	t.Parallel()
 	h, admin := newHome(t), ports.Free(t)
-	// A file in the directory's place stops root too, unlike permissions.
-	must(t, os.MkdirAll(filepath.Dir(h.journal()), 0o700))
-	must(t, os.WriteFile(h.journal(), nil, 0o600))
+	// A directory in the file's place stops root too, unlike permissions.
+	obstacle := filepath.Join(h.journal(), "snapshot.new")
+	must(t, os.MkdirAll(filepath.Join(obstacle, "full"), 0o700))
 	config := withAdmin(h.addr, admin, "")
 	p := h.serve(config)
 	token := connect(t, h.addr).acquire("k", "3600")
@@ -148,7 +155,7 @@ func TestProcessServesWhileTheJournalFails(t *testing.T) {
 		t.Errorf("caddy_lock_journal_writable is %q, want 0", got)
 	}
 
-	must(t, os.Remove(h.journal()))
+	must(t, os.RemoveAll(obstacle))
 	p.awaitEvent("journal-resumed")
 	if got := scrape(t, admin); got["caddy_lock_journal_writable"] != "1" || got["caddy_lock_journal_bytes"] == "0" {
 		t.Errorf("after the repair: got %v, want a writable journal with a size", got)
@@ -156,4 +163,39 @@ func TestProcessServesWhileTheJournalFails(t *testing.T) {
 	p.kill()
 	h.serve(config)
 	connect(t, h.addr).wantHeld("k", token)
+}
+
+func TestProcessShowsDoubtUntilRecovery(t *testing.T) {
+	t.Parallel()
+	h, admin := newHome(t), ports.Free(t)
+	config := withAdmin(h.addr, admin, "journal fsync")
+	p := h.serve(config)
+	connect(t, h.addr).acquire("k", "3600")
+	p.kill()
+	segment := filepath.Join(h.journal(), "segment-0")
+	must(t, os.Truncate(segment, 0))
+
+	h.start(config).awaitEvent("locks-in-doubt")
+	operate := func(want string, args ...string) {
+		t.Helper()
+		eventually(t, func() error {
+			out, _ := h.caddy(append(append([]string{"lock"}, args...), "--address", admin)...).CombinedOutput()
+			if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
+				return fmt.Errorf("%s printed %s, want %q", args, out, want)
+			}
+			return nil
+		})
+	}
+	operate("this node grants nothing for another", "status")
+	operate("segment-0 is damaged: it is cut short", "recover")
+	connect(t, h.addr).expect("A 60 try k", "E A not-ready k")
+	if got := scrape(t, admin); got["caddy_lock_locks_in_doubt"] != "1" || got["caddy_lock_doubt_wait_seconds"] == "0" {
+		t.Errorf("got %v, want a doubt with a wait", got)
+	}
+
+	operate("no longer waits", "recover", "--yes")
+	connect(t, h.addr).acquire("k", "3600")
+	if got := scrape(t, admin)["caddy_lock_locks_in_doubt"]; got != "0" {
+		t.Errorf("caddy_lock_locks_in_doubt is %q after the recovery", got)
+	}
 }
