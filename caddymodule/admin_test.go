@@ -41,7 +41,7 @@ func (*fakeNode) Drain(context.Context, replication.HandoffRequest) (string, err
 	return "", errors.ErrUnsupported
 }
 
-func (f *fakeNode) RecoverQuorum(r replication.RecoveryRequest) (replication.Recovery, error) {
+func (f *fakeNode) Recover(r replication.RecoveryRequest) (replication.Recovery, error) {
 	f.recoveries = append(f.recoveries, r)
 	return f.recovery, f.err
 }

@@ -13,7 +13,7 @@ type adminNode interface {
 	Options() replication.Options
 	Handoff(ctx context.Context, h replication.HandoffRequest) (to string, err error)
 	Drain(ctx context.Context, h replication.HandoffRequest) (active string, err error)
-	RecoverQuorum(r replication.RecoveryRequest) (replication.Recovery, error)
+	Recover(r replication.RecoveryRequest) (replication.Recovery, error)
 }
 
 func requirePost(w http.ResponseWriter, r *http.Request) error {
