@@ -103,9 +103,6 @@ func TestProcessStopOnFrozenDiskKeepsItsTimeout(t *testing.T) {
 			n.send("A 600 try blocked")
 			began := time.Now()
 			n.Signal(syscall.SIGTERM)
-			if journal == "off" {
-				n.AwaitExit() // No write was under way when the stop began.
-			}
 			Eventually(t, n.checkEnded)
 			if took := time.Since(began); took > shutdownTimeout+slack {
 				t.Errorf("the stop took %s, want %s", took, shutdownTimeout)
