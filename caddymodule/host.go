@@ -75,6 +75,11 @@ func newHost() *host {
 // node that never started may still have connections. Destruct closes them, so that their clients
 // reconnect to the next node.
 func (h *host) Destruct() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.nodeUsed {
+		return nil // A second Shutdown would wait again for a disk that hangs.
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), defaultShutdownTimeout)
 	defer cancel()
 	return h.node.Load().Shutdown(ctx)
