@@ -184,8 +184,7 @@ func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 			} else {
 				n.Stop()
 			}
-			data := filepath.Join(n.DataDir(), "lock")
-			n.giveToNobody(data)
+			n.giveToNobody(n.DataDir())
 			logged := len(n.Log())
 			n.startAsNobody()
 			Eventually(t, func() error {
@@ -197,7 +196,7 @@ func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 				}
 				return nil
 			})
-			if err := containsAll(n.Log()[logged:], data, "root"); err != nil || n.cmd.ProcessState.Success() {
+			if err := containsAll(n.Log()[logged:], n.DataDir(), "root"); err != nil || n.cmd.ProcessState.Success() {
 				t.Errorf("got %s, want an error that names the file and its owner: %v", n.cmd.ProcessState, err)
 			}
 
