@@ -26,11 +26,11 @@ var controlMessages = []struct {
 		Position: oplog.Position{Generation: 3, Index: 4, LogID: 5, SyncingGeneration: 6, SyncedShards: 7},
 		Hears:    []string{"a:1"}, Peers: []string{"a:1", "b:2"}, Timeout: time.Second,
 		Candidate: true, Stopping: true, Unreachable: true, Precedence: true,
-		HeldOff: map[string]time.Duration{"b:2": time.Minute}, Waiting: new(0), SecretMark: "m", Answers: 8,
+		HeldOff: map[string]time.Duration{"b:2": time.Minute}, Chosen: "b:2", Waiting: new(0), SecretMark: "m", Answers: 8,
 	}}, `{"Heartbeat":{"Role":"standby","Generation":1,"Seen":2,"Active":"a:1",` +
 		`"Position":{"Generation":3,"Number":4,"Reign":5,"Partial":6,"Shards":7},` +
 		`"Hears":["a:1"],"Peers":["a:1","b:2"],"Timeout":1000000000,"Candidate":true,"Stopping":true,` +
-		`"Unreachable":true,"Precedence":true,"HeldOff":{"b:2":60000000000},"Waiting":0,"SecretMark":"m","Answers":8}}`},
+		`"Unreachable":true,"Precedence":true,"HeldOff":{"b:2":60000000000},"Chosen":"b:2","Waiting":0,"SecretMark":"m","Answers":8}}`},
 	{role.Message{Heartbeat: &role.Heartbeat{}}, `{"Heartbeat":{"Role":"","Generation":0,"Seen":0,` +
 		`"Position":{"Generation":0,"Number":0},"Peers":null,"Candidate":false}}`},
 	{role.Message{Ask: 1<<64 - 1}, `{"Ask":18446744073709551615}`},
@@ -53,7 +53,8 @@ var controlMessages = []struct {
 	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, Settings: map[string]string{"max_lease": "24h0m0s", "access": "m"}},
 		`{"Heartbeat":{"Role":"","Generation":0,"Seen":0,"Position":{"Generation":0,"Number":0},` +
 			`"Peers":null,"Candidate":false},"Settings":{"access":"m","max_lease":"24h0m0s"}}`},
-	{ModeMessage{WantsQuorum: true, InQuorum: true, QuorumFormed: true}, `{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true}`},
+	{ModeMessage{WantsQuorum: true, InQuorum: true, QuorumFormed: true, Quorum: 2, EndedQuorum: 1},
+		`{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true,"Quorum":2,"EndedQuorum":1}`},
 	{ControlMessage{Doubt: &store.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
 	{upgrade.Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},

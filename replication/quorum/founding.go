@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -49,11 +50,9 @@ func (e *Engine) evaluateCluster() {
 	if e.ended() {
 		return
 	}
-	for _, p := range e.Peers {
-		if why := e.whyOutdatedBy(p); why != "" {
-			e.joinAsNew(p.Status.Cluster, why)
-			return
-		}
+	if p := e.latestLeader(); p != nil && e.whyOutdatedBy(p) != "" {
+		e.joinAsNew(p.Status.Cluster, e.whyOutdatedBy(p))
+		return
 	}
 	if !e.Log.Formed() && !e.stopping && e.Env.Options().Quorum && e.WhyNotFounded() == "" && e.MustFound() {
 		members, generation := []raftlog.Member{asVoter(e.Log.Identity())}, e.Log.State().Generation
@@ -67,11 +66,23 @@ func (e *Engine) evaluateCluster() {
 	}
 }
 
-// whyOutdatedBy returns "" unless a peer leads a cluster in which this node must not use its ID.
+// latestLeader returns the active peer of the latest cluster and term, or nil. After a recovery, the
+// leader of the old cluster may be active too.
+func (e *Engine) latestLeader() (latest *roster.Peer) {
+	for _, p := range e.Peers {
+		if e.Present(p) && p.Mode.InQuorum && p.ClaimsActive() &&
+			(latest == nil || cmp.Or(cmp.Compare(p.Status.Cluster, latest.Status.Cluster), cmp.Compare(p.Status.Term, latest.Status.Term)) > 0) {
+			latest = p
+		}
+	}
+	return latest
+}
+
+// whyOutdatedBy returns "" unless this node must not use its ID in the cluster that a peer leads.
 func (e *Engine) whyOutdatedBy(p *roster.Peer) string {
 	own, theirs := e.Log.Identity(), &p.Status
 	switch {
-	case own.Cluster == 0 || !e.Present(p) || !p.Mode.InQuorum || !p.ClaimsActive():
+	case own.Cluster == 0:
 	case theirs.Cluster > own.Cluster || theirs.Cluster < own.Cluster && !e.Log.Formed():
 		return p.Addr + " leads a cluster that was founded or recovered without it"
 	case theirs.Cluster != own.Cluster || theirs.Term < e.term:

@@ -219,6 +219,20 @@ func TestRecoveredNodeIsReloadedAsSingleNode(t *testing.T) {
 	o.wantAllLocksAt(h)
 }
 
+func TestNodeBetweenOldAndRecoveredLeaderJoinsOnce(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	old, recovered, between := o.hosts[0], o.hosts[1], o.hosts[2]
+	o.plan.class = quorumRecovery
+	o.partition(time.Hour, &recovered.machine, &old.machine, true)
+	o.partition(4*o.ft, &recovered.machine, &between.machine, true)
+	o.runFor(2 * o.ft)
+	o.must(o.recoverAt(recovered) == nil, "the recovery is refused")
+	o.await("it has joined the recovered node", func() bool { return voters(recovered) == 2 })
+	o.must(o.counts[sometimesRejoined] == 1, "it has joined %d times", o.counts[sometimesRejoined])
+	o.finish()
+}
+
 func TestInterruptedSwitchHealsWithAllLocks(t *testing.T) {
 	t.Parallel()
 	for name, goBack := range map[string]func(o *operated, a, b, c *host){
