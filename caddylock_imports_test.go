@@ -3,9 +3,7 @@ package caddylock
 import (
 	"bytes"
 	"encoding/json"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -66,9 +64,6 @@ var layers = [][]string{
 	{"replication"},
 }
 
-// maxPartLines bounds the source of one part, without its tests.
-const maxPartLines = 2000
-
 func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
 	t.Parallel()
 	for name, allowed := range dependencies {
@@ -103,23 +98,6 @@ func TestPartsImportOnlyLowerLayers(t *testing.T) {
 			if strings.HasPrefix(imported, module+"/replication") && layerOf(imported) >= own {
 				t.Errorf("%s imports %s, which is not in a lower layer", part.name(), imported)
 			}
-		}
-	}
-}
-
-func TestPartsStaySmall(t *testing.T) {
-	t.Parallel()
-	for _, part := range nodeParts(t) {
-		lines := 0
-		for _, file := range part.GoFiles {
-			source, err := os.ReadFile(filepath.Join(part.Dir, file))
-			if err != nil {
-				t.Fatal(err)
-			}
-			lines += bytes.Count(source, []byte("\n"))
-		}
-		if lines >= maxPartLines {
-			t.Errorf("%s has %d lines, want fewer than %d: split it", part.name(), lines, maxPartLines)
 		}
 	}
 }

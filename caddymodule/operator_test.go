@@ -86,7 +86,7 @@ func TestRemoteAdminEnforcesOperatorRights(t *testing.T) {
 		{byAnna, "POST", "/lock/recover?dry_run=true", 403, "may not recover the quorum; add 'allow handoff'"},
 		{byAnna, "POST", "/lock/drain", 403, "add 'allow handoff'"},
 		{byBen, "POST", "/lock/recover", 403, "no operator has"},
-		{byChief, "POST", "/lock/recover", 409, "cannot recover the quorum"},
+		{byChief, "POST", "/lock/recover", 409, "cannot recover"},
 		{byAnna, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%d", own), 200, "mine/x"},
 		{byChief, "DELETE", fmt.Sprintf("/lock/keys/?key=others/x&token=%d", others), 200, "others/x"},
 	} {

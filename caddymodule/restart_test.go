@@ -152,7 +152,7 @@ func TestProcessSetsCorruptStateAside(t *testing.T) {
 
 	p = h.serve(h.config(""))
 	s := connect(t, h.addr)
-	s.wantHeld("k", 0)
+	s.release("k", token) // The journal has it.
 	if next := s.acquire("k", "60"); next <= token {
 		t.Errorf("after token %d: got %d, want a greater one", token, next)
 	}

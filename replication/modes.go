@@ -92,7 +92,7 @@ func (n *Node) prepareEngine(ctx context.Context, s *Settings) (*quorum.Engine, 
 	if err := n.checkQuorumDir(&s.Options); err != nil {
 		return nil, err
 	}
-	return nil, n.store.Load(ctx, contents, hadQuorum || s.Options.Durable())
+	return nil, n.store.Load(ctx, &contents, hadQuorum || s.Options.Durable())
 }
 
 // restoreQuorum returns nil if the log is damaged, and leaves only the damage in contents. The node

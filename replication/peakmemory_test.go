@@ -141,16 +141,13 @@ func TestPeakMemoryOfFullNode(t *testing.T) {
 			for _, n := range nodes {
 				killAndFree(n)
 			}
-			most := 2.0
 			if mode != "quorum" {
-				// It restores its locks without waiting for the other node. It has the journal, the tables
-				// and a copy of them in memory at once, and needs the room of the replication log for that.
-				first.peers, most = nil, 2.4
+				first.peers = nil // It restores its locks without waiting for the other node.
 			}
 			expect("a restart, with the locks", peakDuring(heapNow(), func() {
 				first.start()
 				hasAll(first)
-			}), most)
+			}), 2)
 			killAndFree(first)
 		})
 	}

@@ -108,6 +108,13 @@ func (o *Outbox) AddEffect(e *lockcore.Effect) (mustFlush bool) {
 	return o.storeAndUnlock(appendEffect(o.buf, e))
 }
 
+// NoteDecision makes the next reply wait for the journal. Call it for a decision that has no reply.
+func (o *Outbox) NoteDecision() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.decided = true
+}
+
 // AddLine is like AddEffect for an encoded reply without its newline.
 func (o *Outbox) AddLine(line []byte) (mustFlush bool) {
 	o.mu.Lock()
@@ -174,7 +181,7 @@ func (o *Outbox) takeQueued() (out []byte, decided bool) {
 	} else {
 		o.recentlyUsed = true
 	}
-	decided, o.decided = o.decided, o.decided && len(o.buf) > 0
+	decided, o.decided = o.decided, o.decided && (out == nil || len(o.buf) > 0)
 	return out, decided
 }
 

@@ -111,6 +111,7 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 			ResendOnly: limit.Shared() && !c.server.State.SharedAllowed(),
 		})
 		if effects[len(effects)-1].Kind == lockcore.Queued {
+			c.out.NoteDecision() // A client can ping to learn that it has its place.
 			c.everQueued = true
 			c.mayHaveWaiters.Store(true)
 		}

@@ -119,32 +119,23 @@ func appendShard(buf []byte, image ShardImage, t *lockcore.Table) []byte {
 // Marks has the number of entries that each shard reflects.
 type Marks [shards.Count]uint64
 
-// LoadShards replaces all shards by the records that [AddShards] wrote. Their times still refer to
-// the writer's clock.
-func LoadShards(set *shards.Set, records [][]byte, owners *oplog.Owners) (marks Marks, err error) {
-	if len(records) != shards.Count {
-		return marks, errBadRecord
+// LoadShard fills an empty shard with the record that [AddShards] wrote for it, and returns the number
+// of entries that it reflects. Its times still refer to the writer's clock.
+func LoadShard(shard *shards.Shard, record []byte, owners *oplog.Owners) (mark uint64, err error) {
+	v, locks, err := numbers(record, kindShard, 3)
+	if err != nil || v[0] != uint64(shard.Index()) {
+		return 0, errBadRecord
 	}
-	set.Clear()
-	for i, record := range records {
-		v, locks, err := numbers(record, kindShard, 3)
-		if err != nil || v[0] != uint64(i) {
-			return marks, errBadRecord
-		}
-		at := lockcore.Instant(v[1])
-		set.At(i).Replay(func(t *lockcore.Table) {
-			err = oplog.ReadRecords(locks, owners,
-				func(h *lockcore.Held) error { return t.RestoreHeld(at, h) },
-				func(w *lockcore.Waiting) error { return t.FollowQueue(at, w) })
-		})
-		if marks[i] = v[2]; err != nil {
-			return marks, err
-		}
-	}
-	return marks, nil
+	at := lockcore.Instant(v[1])
+	shard.Replay(func(t *lockcore.Table) {
+		err = oplog.ReadRecords(locks, owners,
+			func(h *lockcore.Held) error { return t.RestoreHeld(at, h) },
+			func(w *lockcore.Waiting) error { return t.FollowQueue(at, w) })
+	})
+	return v[2], err
 }
 
-// Replayer applies encoded entries to shards that [LoadShards] has filled.
+// Replayer applies encoded entries to shards that [LoadShard] has filled.
 type Replayer struct {
 	Shards *shards.Set
 	// Marks grow as entries are applied, each under the mutex of its shard.

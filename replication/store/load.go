@@ -19,6 +19,7 @@ import (
 func (s *Store) Open(dir journal.Dir, budget journal.Budget) (journal.Contents, error) {
 	c, err := journal.Read(dir)
 	if err != nil {
+		s.env.Log().Error("cannot read the journal: this node does not start", zap.String("event", "journal-not-read"), zap.Error(err))
 		return c, fmt.Errorf("reading the journal: %w", err)
 	}
 	exists := c.Snapshot != nil || c.Damage != nil
@@ -45,16 +46,16 @@ func (s *Store) Open(dir journal.Dir, budget journal.Budget) (journal.Contents, 
 
 // Load chooses between the state file and the journal from Open. [Store.Saved] then has the newer one,
 // unless a later bound shows that the node has served since. Load raises a doubt if that may lack
-// locks. durable says whether the node must then grant nothing. It returns an error only if the
-// storage denies access.
-func (s *Store) Load(ctx context.Context, c journal.Contents, durable bool) error {
+// locks. durable says whether the node must then grant nothing. It drops the records of c as
+// early as it can, to save memory. It returns an error only if the storage denies access.
+func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	stored, boundErr := s.readBound(ctx)
-	recorded := lastBounds(c)
-	state, stateErr := s.readState(ctx, max(stored, recorded.next))
+	recorded := lastBounds(*c)
+	state, stateErr := s.readState(ctx, max(stored, recorded.next), c)
 	s.hungAtLoad = errors.Is(errors.Join(boundErr, stateErr), context.DeadlineExceeded)
 	if err := errors.Join(boundErr, stateErr); errors.Is(err, fs.ErrPermission) {
 		return err
@@ -66,7 +67,7 @@ func (s *Store) Load(ctx context.Context, c journal.Contents, durable bool) erro
 	if state != nil {
 		s.lastBound = state.Generation
 	} else {
-		s.saved = s.readJournal(&c, stored)
+		s.saved = s.readJournal(c, stored)
 	}
 	if c.Damage != nil {
 		s.setAsideDamage(c.Damage)
@@ -102,7 +103,7 @@ func (s *Store) LastBound() uint64 {
 }
 
 // readState returns nil and no error if there is no state file, or only one from before the bound.
-func (s *Store) readState(ctx context.Context, bound uint64) (*State, error) {
+func (s *Store) readState(ctx context.Context, bound uint64, replaces *journal.Contents) (*State, error) {
 	log, at := s.env.Log(), s.place.Load()
 	key := at.prefix + stateFile
 	file, err := at.Load(ctx, key)
@@ -114,6 +115,9 @@ func (s *Store) readState(ctx context.Context, bound uint64) (*State, error) {
 			log.Error("cannot read the state file", zap.String("event", "state-not-read"), zap.Error(err))
 		}
 		return nil, fmt.Errorf("reading the state file: %w", err)
+	}
+	if generation, err := generationOf(file); err == nil && generation >= bound {
+		replaces.Snapshot, replaces.Log = nil, nil
 	}
 	state, err := Decode(file)
 	if err != nil {
@@ -148,7 +152,7 @@ func (s *Store) readJournal(c *journal.Contents, stored uint64) *State {
 		return nil
 	}
 	defer s.shards.Clear()
-	journaled, err := replay(s.shards, *c)
+	journaled, err := replay(s.shards, c)
 	switch {
 	case err != nil:
 		c.Damage = journal.DamagedSnapshot(err)

@@ -85,7 +85,7 @@ func TestNewBoundRecordsThePositionOfIdleNode(t *testing.T) {
 	s.Journal.log.Reset(6, 0)
 	must(t, s.writeBound(context.Background(), 7))
 	c, err := journal.Read(dir)
-	got, replayErr := replay(newStore(nil).shards, c)
+	got, replayErr := replay(newStore(nil).shards, &c)
 	must(t, errors.Join(err, replayErr))
 	if got.state.Generation != 6 {
 		t.Errorf("got generation %d, want 6", got.state.Generation)

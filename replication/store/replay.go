@@ -32,16 +32,22 @@ func lastBounds(c journal.Contents) (last lastRecorded) {
 	return last
 }
 
-func replay(set *shards.Set, c journal.Contents) (*replayed, error) {
+// replay empties c once the shards have its records.
+func replay(set *shards.Set, c *journal.Contents) (*replayed, error) {
 	v, _, err := numbers(c.Snapshot[0], kindHead, stampNumbers+1)
-	if err != nil || len(c.Snapshot) < 2 {
+	if err != nil || len(c.Snapshot) != 2+shards.Count {
 		return nil, errBadRecord
 	}
 	r := replayer{Replayer: Replayer{Shards: set, Entries: v[stampNumbers]}, last: stampOf(v)}
-	if r.Marks, err = LoadShards(set, c.Snapshot[2:], &r.Owners); err != nil {
-		return nil, err
+	set.Clear()
+	for i, record := range c.Snapshot[2:] {
+		if r.Marks[i], err = LoadShard(set.At(i), record, &r.Owners); err != nil {
+			return nil, err
+		}
 	}
-	for _, record := range append([][]byte{c.Snapshot[1]}, c.Log...) {
+	records := append([][]byte{slices.Clone(c.Snapshot[1])}, c.Log...)
+	c.Snapshot, c.Log = nil, nil
+	for _, record := range records {
 		if err := r.apply(record); err != nil {
 			return nil, err
 		}

@@ -103,7 +103,7 @@ func describe(s *State) (lines []string) {
 
 func expectSample(t *testing.T, c journal.Contents) {
 	t.Helper()
-	got, err := replay(newStore(nil).shards, c)
+	got, err := replay(newStore(nil).shards, new(c))
 	must(t, err)
 	if s := got.state; got.bounds != (bounds{946684801, 946684802}) || s.Generation != 946684801 || s.Index != 11 || s.Written.Unix() != 946684820 {
 		t.Errorf("got the bounds %v, the position %d/%d and the time %v", got.bounds, s.Generation, s.Index, s.Written)
@@ -155,7 +155,7 @@ func TestJournalWithInvalidRecordIsSetAside(t *testing.T) {
 		spoil(&c)
 		writeJournal(t, dir, c)
 		c, err := s.Open(dir, journal.Budget{})
-		must(t, errors.Join(err, s.Load(t.Context(), c, false)))
+		must(t, errors.Join(err, s.Load(t.Context(), &c, false)))
 		if _, aside := dir.Files()["snapshot.unreadable"]; !aside || s.Saved() != nil || s.shards.Items() != 0 || s.Doubts.Current() == nil {
 			t.Errorf("%s: want the snapshot set aside, a doubt, and no locks", name)
 		}
@@ -174,7 +174,7 @@ func FuzzReplay(f *testing.F) {
 		c := journal.Contents{Snapshot: slices.Clone(whole.Snapshot), Log: append(slices.Clone(whole.Log), record)}
 		c.Snapshot[0], c.Snapshot[shard] = head, image
 		set := newStore(nil).shards
-		if got, err := replay(set, c); err == nil {
+		if got, err := replay(set, &c); err == nil {
 			mustRestore(t, encode(got.state))
 		}
 		set.Clear()

@@ -113,6 +113,13 @@ func Decode(file []byte) (*State, error) {
 	return s, nil
 }
 
+// generationOf returns the generation of a file whose checksum matches.
+func generationOf(file []byte) (uint64, error) {
+	body, err := verify(file)
+	generation, _ := binary.Uvarint(body)
+	return generation, err
+}
+
 // verify checks the version and the checksum, and returns the bytes between them.
 func verify(file []byte) (body []byte, err error) {
 	if !bytes.HasPrefix(file, []byte(magic)) && !bytes.HasPrefix(file, []byte(sharedMagic)) {

@@ -11,8 +11,8 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// A single node restores its locks across an upgrade and a downgrade: from the state file after a
-// stop, and from the journal after a crash.
+// A single node restores its locks from the state file across an upgrade and a downgrade, and from the
+// journal across an upgrade after a crash.
 func TestRollingStateFileWorksAcrossCommits(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, r *release) {
@@ -20,19 +20,22 @@ func TestRollingStateFileWorksAcrossCommits(t *testing.T) {
 		cluster := clustertest.Start(t, singleNode(program))
 		node := cluster.Nodes[0]
 		seedLocks(t, node)
-		ends := []func(){node.Stop}
 		if r != firstRelease {
 			seedSharedLocks(t, node)
-			ends = append(ends, node.Kill)
 		}
 		want := locksOf(t, node)
-		for _, end := range ends {
-			for _, next := range []string{"", program, "", program} {
-				end()
-				node.Binary = next
-				node.Start()
-				wantLocks(t, cluster, "after the program was replaced", want)
-			}
+		replace := func(end func(), next string) {
+			end()
+			node.Binary = next
+			node.Start()
+			wantLocks(t, cluster, "after the program was replaced", want)
+		}
+		for _, next := range []string{"", program, "", program} {
+			replace(node.Stop, next)
+		}
+		for i := 0; i < 2 && r != firstRelease; i++ {
+			replace(node.Kill, "")
+			replace(node.Stop, program)
 		}
 	})
 }

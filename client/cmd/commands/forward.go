@@ -26,7 +26,7 @@ var forwarded = map[string]string{
 	"handoff":       "Makes another node of the cluster active",
 	"ls":            "Lists keys that are held or waited for",
 	"may":           "Tests whether the access rules allow an operation",
-	"recover":       "Makes a node go on without its lost majority",
+	"recover":       "Lets a node go on without lost locks or a lost majority",
 	"show":          "Shows a key's holder and waiters",
 	"status":        "Shows the cluster's health and the most contended keys",
 }
