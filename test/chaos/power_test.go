@@ -133,8 +133,8 @@ func (r *powerRound) beginStart() {
 func (r *powerRound) serve() {
 	startStopped(r.cluster.Nodes)
 	sweeps := 2 // The first has begun already.
-	if r.random.IntN(200) == 0 && (*flagFor > 0 || *flagSeed != 0) {
-		sweeps = 1500 // That fills a segment of the journal.
+	if r.random.IntN(200) == 0 && (*flagFor >= 10*time.Minute || *flagSeed != 0) {
+		sweeps = 1500 // That fills a segment of the journal, and can take minutes.
 	}
 	for range sweeps {
 		r.await("grants", r.ledger.nextSweep())
