@@ -137,6 +137,21 @@ func TestProcessScalesWithoutRestarts(t *testing.T) {
 	first.run("caddylock", "release", "hello", token)
 }
 
+func TestProcessQuorumShrinksInOneUpgrade(t *testing.T) {
+	c := startCluster(t, render(t, "--set=replication=quorum,replicas=5"))
+	first := c.servers[0]
+	token := first.run("caddylock", "acquire", "hello", "--lease=10m")
+	c.scale(render(t, "--set=replication=quorum,replicas=3"))
+	c.await(func() error {
+		if status := first.run("caddy", "lock", "status"); !strings.Contains(status, "3 of 3 voters") {
+			return errors.New(status)
+		}
+		return nil
+	})
+	c.servers[2].stop()
+	first.run("caddylock", "release", "hello", token)
+}
+
 func TestProcessChartRestoresLocksOfPlainManifest(t *testing.T) {
 	c := startCluster(t, parse(t, read(t, plainFile)))
 	token := c.servers[0].run("caddylock", "acquire", "hello", "--lease=10m")
