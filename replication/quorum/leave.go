@@ -75,7 +75,7 @@ func (e *Engine) proposeEnd() {
 		complete = complete && (match == e.Log.Last() || e.PeerWithID(node) == nil)
 	})
 	if !complete {
-		e.view.nextHeartbeat = min(e.view.nextHeartbeat, e.Now.Add(endPoll))
+		e.Env.SetAlarm(&e.view.endAlarm, endPoll)
 	} else if e.raft.ProposeConfChange(&pb.ConfChange{Type: pb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(raftlog.EndID))}) == nil {
 		l.changingMembers, e.view.endProposedBy = true, l
 	}

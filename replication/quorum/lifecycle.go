@@ -45,7 +45,7 @@ func (e *Engine) Start(cfg config.Cluster) {
 	e.Configure(cfg)
 	e.running, e.handoffs.holdOffs.Self = true, e.Config.Advertise
 	e.Now, e.lastTick, e.lastWall = e.Env.Now(), e.Env.Now(), e.Env.Wall()
-	e.view.since, e.view.leaderlessSince = e.lastWall, e.Now
+	e.view.since, e.view.leaderlessSince, e.view.endAlarm.Func = e.lastWall, e.Now, e.tick
 	e.committedRound = e.Sender.IndexBase()
 	e.batcher.SkipTo(e.committedRound)
 	e.Sender.Gate.Advance(e.committedRound)
@@ -135,6 +135,7 @@ func (e *Engine) halt() {
 		e.running = false
 		e.alarm.Stop()
 		e.roundAlarm.Stop()
+		e.view.endAlarm.Stop()
 		e.Log.Close()
 		e.signalChange()
 	}
@@ -147,5 +148,6 @@ func (e *Engine) CloseLinks() { e.transport.Close() }
 func (e *Engine) CheckStopped() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return errors.Join(env.CheckNone("links", cluster.CountNetworkLinks(&e.linksByConn)), e.alarm.CheckStopped(), e.roundAlarm.CheckStopped())
+	return errors.Join(env.CheckNone("links", cluster.CountNetworkLinks(&e.linksByConn)), e.alarm.CheckStopped(), e.roundAlarm.CheckStopped(),
+		e.view.endAlarm.CheckStopped())
 }

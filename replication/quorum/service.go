@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/env"
 	"github.com/caddylock/caddylock/replication/events"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/roster"
@@ -40,6 +41,8 @@ type view struct {
 	endedQuorum uint64
 	// endProposedBy is the leadership that has proposed the end of this one.
 	endProposedBy *leadership
+	// endAlarm wakes a leader that waits to propose it.
+	endAlarm env.Alarm
 
 	announced     announced
 	failing       bool
