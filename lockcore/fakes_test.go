@@ -82,7 +82,7 @@ type testConn struct {
 	moving bool
 }
 
-func (c *testConn) Moving() bool { return c.moving }
+func (l *testConn) Moving() bool { return l.moving }
 
 // dial returns a connection of a client whose ID is also its identity. The client "" is unnamed.
 func dial(client, name string) *testConn {

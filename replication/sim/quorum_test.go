@@ -191,5 +191,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// One node never stored its identity, and then another lost its disk.
 		7019120,
 		// One node crashed before it had stored its identity, and then another was taken out.
-		1798271953149479274)
+		1798271953149479274,
+		// Extra heartbeats filled slow links before the end of a quorum.
+		902805)
 }()
