@@ -141,9 +141,9 @@ func TestProcessPlannedStopKeepsLocksTwice(t *testing.T) {
 func TestProcessServesWhileTheJournalFails(t *testing.T) {
 	t.Parallel()
 	h, admin := newHome(t), ports.Free(t)
-	// A directory in the file's place stops root too, unlike permissions.
-	obstacle := filepath.Join(h.journal(), "snapshot.new")
-	must(t, os.MkdirAll(filepath.Join(obstacle, "full"), 0o700))
+	// A file in the directory's place stops root too, unlike permissions.
+	must(t, os.MkdirAll(filepath.Dir(h.journal()), 0o700))
+	must(t, os.WriteFile(h.journal(), nil, 0o600))
 	config := withAdmin(h.addr, admin, "")
 	p := h.serve(config)
 	token := connect(t, h.addr).acquire("k", "3600")
@@ -155,7 +155,7 @@ func TestProcessServesWhileTheJournalFails(t *testing.T) {
 		t.Errorf("caddy_lock_journal_writable is %q, want 0", got)
 	}
 
-	must(t, os.RemoveAll(obstacle))
+	must(t, os.Remove(h.journal()))
 	p.awaitEvent("journal-resumed")
 	if got := scrape(t, admin); got["caddy_lock_journal_writable"] != "1" || got["caddy_lock_journal_bytes"] == "0" {
 		t.Errorf("after the repair: got %v, want a writable journal with a size", got)
@@ -175,7 +175,9 @@ func TestProcessShowsDoubtUntilRecovery(t *testing.T) {
 	segment := filepath.Join(h.journal(), "segment-0")
 	must(t, os.Truncate(segment, 0))
 
-	h.start(config).awaitEvent("locks-in-doubt")
+	p = h.start(config)
+	defer p.kill() // The scrapes leave a connection open, which would count as a leak.
+	p.awaitEvent("locks-in-doubt")
 	operate := func(want string, args ...string) {
 		t.Helper()
 		eventually(t, func() error {

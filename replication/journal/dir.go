@@ -2,11 +2,13 @@ package journal
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
+	"syscall"
 )
 
 // Dir is the directory of a journal. Its methods may be called concurrently. Errors name the file,
@@ -66,7 +68,13 @@ func (d OSDir) Create() error {
 }
 
 // ReadFile implements [Dir].
-func (d OSDir) ReadFile(name string) ([]byte, error) { return os.ReadFile(d.Path(name)) }
+func (d OSDir) ReadFile(name string) ([]byte, error) {
+	data, err := os.ReadFile(d.Path(name))
+	if errors.Is(err, syscall.ENOTDIR) { // A file in the directory's place has no journal in it.
+		err = fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	}
+	return data, err
+}
 
 // Rename implements [Dir].
 func (d OSDir) Rename(from, to string) error {
