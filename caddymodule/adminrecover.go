@@ -33,7 +33,7 @@ func (a *Admin) recoverQuorum(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Type", "application/json")
 	return json.NewEncoder(w).Encode(api.Recovery{
 		DryRun: dryRun, Doubt: api.DoubtOf(result.Doubt), Gone: append([]string{}, result.Gone...),
-		Held: result.Held, Waiting: result.Waiting, LastContact: result.LastContact.UTC(),
+		Held: result.Held, Waiting: result.Waiting, Pending: result.Pending, LastContact: result.LastContact.UTC(),
 	})
 }
 

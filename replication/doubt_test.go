@@ -94,6 +94,42 @@ func TestFsyncGrantsNothingForMaxLeaseAfterLoss(t *testing.T) {
 	}
 }
 
+func TestWaitCoversEarlierMaxLeaseUntilThatHasPassed(t *testing.T) {
+	t.Parallel()
+	for uptime, want := range map[time.Duration]time.Duration{time.Minute: 5 * time.Minute, 6 * time.Minute: time.Minute} {
+		bubble(t, func(t *testing.T) {
+			h := newJournalHost(t, JournalFsync)
+			h.options.MaxLease = 5 * time.Minute
+			h.start().options.MaxLease = time.Minute
+			h.reload()
+			time.Sleep(uptime)
+			h.kill()
+			losses["a missing snapshot"](h.disk)
+			if got := h.start().node.Status().Doubt; got == nil || got.Wait != want {
+				t.Errorf("after %s: got the doubt %+v, want a wait of %s", uptime, got, want)
+			}
+		})
+	}
+}
+
+func TestUnreadableGenerationIsNotTakenForAFirstStart(t *testing.T) {
+	t.Parallel()
+	h := newJournalHost(t, JournalOff)
+	h.storage.put("generation", "")
+	h.image().expectLoss(t)
+}
+
+func TestFsyncGrantsNothingIfItCannotEvenNoteItsFailure(t *testing.T) {
+	t.Parallel()
+	h := newJournalHost(t, JournalFsync)
+	h.disk.Before(func(op, _ string) {
+		if h.disk.FailAll(nil); op == "open" {
+			h.disk.FailAll(errBroken)
+		}
+	})
+	h.start().expectNoGrant()
+}
+
 func TestRecoveryEndsTheWaitUnlessItIsADryRun(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {

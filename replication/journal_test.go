@@ -225,8 +225,8 @@ func TestJournalOffKeepsNoFiles(t *testing.T) {
 	off.options.Journal = JournalOff
 	off.start().connect().Acquire("600", "new")
 	expectKeys(t, off.node, "held", "new")
-	if got := off.node.Status().Journal; got != (JournalStatus{Mode: "off"}) || len(off.disk.Files()) > 0 {
-		t.Errorf("got the status %+v and %d files, want no journal", got, len(off.disk.Files()))
+	if got := off.node.Status().Journal; got != (JournalStatus{Mode: "off"}) || off.diskBytes() > 0 {
+		t.Errorf("got the status %+v and %d bytes, want no journal", got, off.diskBytes())
 	}
 	off.image().expectLoss(t)
 }

@@ -130,8 +130,10 @@ func (h *journalHost) setMode(mode JournalMode) {
 }
 
 func (h *journalHost) diskBytes() (size int) {
-	for _, file := range h.disk.Files() {
-		size += len(file)
+	for name, file := range h.disk.Files() {
+		if name != "max-lease" {
+			size += len(file)
+		}
 	}
 	return size
 }

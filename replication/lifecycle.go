@@ -81,6 +81,7 @@ func (n *Node) Reconfigure(s Settings) {
 		n.engine().Reconfigure(s.Cluster)
 	}
 	n.store.Journal.Housekeep()
+	n.store.Doubts.Housekeep()
 	n.store.RequestBound() // A new storage does not know the generation yet.
 }
 

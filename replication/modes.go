@@ -2,13 +2,10 @@ package replication
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/journal"
@@ -46,29 +43,13 @@ func (n *Node) engine() engine {
 }
 
 func (n *Node) newQuorum() *quorum.Engine {
-	q := quorum.New(quorum.Parts{
+	var q *quorum.Engine
+	q = quorum.New(quorum.Parts{
 		Parts: n.cluster.Parts, Dir: n.journalDir, Budget: n.journalBudget, DropDelayed: n.sessions.DropDelayed, OnLeave: n.leaveQuorum,
+		OnJoin: func(id uint64) { n.rememberMembership(q, id) },
 	})
 	q.SetEndedQuorum(n.cluster.EndedQuorum())
 	return q
-}
-
-// endedQuorumNote names the note with the ID of the last quorum that this node has left. Without it,
-// a member that missed the end could not tell this node from one that has lost its disk.
-const endedQuorumNote = "ended-quorum"
-
-func (n *Node) recallEndedQuorum() {
-	// It is safe to forget.
-	if note, _ := journal.ReadNote(n.journalDir, endedQuorumNote); len(note) == 8 {
-		n.cluster.SetEndedQuorum(binary.LittleEndian.Uint64(note))
-	}
-}
-
-func (n *Node) rememberEndedQuorum(id uint64) {
-	n.cluster.SetEndedQuorum(id)
-	if err := journal.WriteNote(n.journalDir, endedQuorumNote, binary.LittleEndian.AppendUint64(nil, id)); err != nil {
-		n.env.Log().Warn("cannot record the end of the quorum: a node that missed it may need a recovery", zap.String("event", "quorum-end-not-stored"), zap.Error(err))
-	}
 }
 
 // prepareEngine reads the journal, and returns the engine to start if that is the quorum's. A node
@@ -76,23 +57,31 @@ func (n *Node) rememberEndedQuorum(id uint64) {
 // still count on it.
 func (n *Node) prepareEngine(ctx context.Context, s *Settings) (*quorum.Engine, error) {
 	var contents journal.Contents
+	var member uint64
 	if n.journalDir = s.Journal; s.Journal != nil {
 		var err error
 		if contents, err = n.store.Open(s.Journal, n.journalBudget); err != nil {
 			return nil, err
 		}
-		n.recallEndedQuorum()
+		n.cluster.SetEndedQuorum(n.readQuorumNote(endedNote))
+		member = n.readQuorumNote(memberNote)
 	}
-	hadQuorum := raftlog.Owns(contents)
-	if hadQuorum {
+	if raftlog.Owns(contents) {
 		if q, err := n.restoreQuorum(s, &contents); q != nil || err != nil {
 			return q, err
 		}
+		member = max(member, unknownQuorum)
 	}
+	lostLog := member != 0 && member != n.cluster.EndedQuorum() && contents.Snapshot == nil
 	if err := n.checkQuorumDir(&s.Options); err != nil {
 		return nil, err
 	}
-	return nil, n.store.Load(ctx, &contents, hadQuorum || s.Options.Durable())
+	if err := n.store.Load(ctx, &contents, lostLog || s.Options.Durable()); err != nil || !lostLog || n.store.Saved() != nil {
+		return nil, err
+	}
+	q := n.newQuorum()
+	q.Begin(s.Cluster, cluster.Switch{Generation: n.store.LastBound(), Quorum: member})
+	return q, nil
 }
 
 // restoreQuorum returns nil if the log is damaged, and leaves only the damage in contents. The node
@@ -159,6 +148,7 @@ func (n *Node) beginQuorum(from cluster.Switch) {
 }
 
 func (n *Node) runQuorum(q *quorum.Engine) {
+	n.cluster.GiveUpUnmerged()
 	n.store.Journal.Close()
 	n.quorum.Store(q)
 	q.Start(n.clusterConfig)

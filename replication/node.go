@@ -49,6 +49,9 @@ type Node struct {
 	// tokenExpiry belongs to housekeeping.
 	tokenExpiry auth.ExpiryWatch
 
+	// notesMu orders the writes of the notes about a quorum.
+	notesMu sync.Mutex
+
 	// lifecycleMu is held during a start, a reload, a change of engine and a stop.
 	lifecycleMu   sync.Mutex
 	phase         phase

@@ -73,6 +73,8 @@ type Recovery struct {
 	// Held and Waiting count the holders and waiters that the node keeps.
 	Held    int `json:"held"`
 	Waiting int `json:"waiting"`
+	// Pending counts the decisions in the node's log that those numbers lack. Only a dry run has any.
+	Pending uint64 `json:"pending,omitempty"`
 	// LastContact is when the node last heard from an active node, or was one. It lacks all later
 	// decisions. The time is zero if that was before the node's start.
 	LastContact time.Time `json:"last_contact,omitzero"`

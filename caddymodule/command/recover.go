@@ -106,17 +106,21 @@ func recoveryText(r *api.Recovery) string {
 	if r.DryRun {
 		heading = "This node would become the only voter."
 	}
+	var pending string
+	if r.Pending > 0 {
+		pending = ", and the result of " + cli.Count(int(r.Pending), "more decision", "more decisions") + " in its log"
+	}
 	contact := "before its last start"
 	if !r.LastContact.IsZero() {
 		contact = "at " + r.LastContact.Local().Format(time.DateTime+" MST")
 	}
 	return fmt.Sprintf(`%s
 voters given up: %s
-locks kept: %s, %s
+locks kept: %s, %s%s
 
 Its last contact with an active node was %s. It lacks all later decisions, and possibly the last ones before. `+
 		`Their holders may believe that they hold those keys until their leases end, while this node grants the keys again.
 
 If the other voters are in fact alive, both sides grant locks, and any key can have two holders.
-`, heading, printable(strings.Join(r.Gone, ", ")), cli.Count(r.Held, "holder", "holders"), cli.Count(r.Waiting, "waiter", "waiters"), contact)
+`, heading, printable(strings.Join(r.Gone, ", ")), cli.Count(r.Held, "holder", "holders"), cli.Count(r.Waiting, "waiter", "waiters"), pending, contact)
 }

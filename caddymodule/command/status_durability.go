@@ -27,13 +27,17 @@ func hasJoined(q *api.Quorum) bool { return q.Voters > 0 }
 
 // durabilityWarnings lists the problems of the storage, the journal and the replication mode.
 func (s *screen) durabilityWarnings(state *api.Status) string {
-	return s.warn(doubtWarning(state.Doubt, s.program)) + s.warn(quorumWarning(state.Quorum, s.program)) + s.warn(switchWarning(state)) +
+	return s.warn(doubtWarning(state, s.program)) + s.warn(quorumWarning(state.Quorum, s.program)) + s.warn(switchWarning(state)) +
 		s.warn(journalWarning(state)) + s.warn(storageWarning(state))
 }
 
-func doubtWarning(d *api.Doubt, program string) string {
+func doubtWarning(s *api.Status, program string) string {
+	d := s.Doubt
 	if d == nil {
 		return ""
+	}
+	if s.Quorum != nil && d.Wait > 0 {
+		return "this node has lost its log, and does not vote until a majority has given it the locks (" + d.Cause + ")"
 	}
 	effect := "their keys can be granted again"
 	if d.Wait > 0 {

@@ -87,6 +87,7 @@ type Controller struct {
 	// owesGrants reports whether this node was a rival, and the active node still lacks its locks.
 	owesGrants bool
 	startup    startup
+	origin     origin
 	healing    healing
 
 	// These only serve the log and the status.
@@ -99,7 +100,7 @@ type Controller struct {
 func New(p Parts) *Controller {
 	c := &Controller{
 		Parts: p, changed: make(chan struct{}), links: make(map[string]*link),
-		dialErrors: make(map[string]error),
+		dialErrors: make(map[string]error), origin: origin{knew: make(map[string]uint64)},
 	}
 	c.alarm.Func = c.tick
 	c.startup.activated = make(chan struct{})

@@ -117,9 +117,8 @@ func (c copyListener) CopyDiscarded() {
 
 func (c copyListener) FetchEnded(addr string, complete bool) {
 	c.startup.restoredFromPeer = c.startup.restoredFromPeer || complete
-	// A copy from a file may be older than this node's loss. A running standby's is not.
-	if l := c.links[addr]; complete && l != nil && (l.doubt.Waits() || c.Receiver.Position().LogID != 0 || c.Store.Doubts.Current() == nil) {
-		c.Store.Doubts.Adopt(l.doubt)
+	if l := c.links[addr]; complete && l != nil {
+		c.copyFetched(l)
 	}
 	c.step(role.FetchEnded{Peer: addr, OK: complete})
 }

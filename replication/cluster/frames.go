@@ -137,7 +137,7 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 		return shards.ErrNotDeciding // A postponed join would end this merge before its grants.
 	case msg.SavedGeneration != 0:
 		l.merge.BeginSaved(&msg.MergeMessage)
-		c.savedLocksArrived(l)
+		c.savedLocksArrived(msg.SavedGeneration)
 	case msg.History != nil:
 		l.merge.AddHistory(msg.History)
 	default:
@@ -153,6 +153,7 @@ func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
 		c.checkQuorum()
 		c.Upgrade.Heard(l.Link, msg.Abilities, c.config.Advertise)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
+		c.noteStartGeneration(l.Addr(), msg.StartGeneration)
 		c.Agreement.Heard(&l.agreement, msg.Heartbeat.SecretMark, msg.Settings)
 	}
 	if msg.Offer != nil {

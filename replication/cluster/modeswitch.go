@@ -57,6 +57,8 @@ type Switch struct {
 	OwesGrants bool
 	// EndedQuorum is the ID of the quorum that the node leaves, or 0 if it belonged to none.
 	EndedQuorum uint64
+	// Quorum is the ID of the quorum that the node belongs to although it has lost its log, or 0.
+	Quorum uint64
 	// HeldOff is the rest of the node's own hold-off.
 	HeldOff time.Duration
 	Moves   RoleTransitions
@@ -116,7 +118,7 @@ func (c *Controller) Attach(cfg config.Cluster, s Switch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.config, c.transport, c.owesGrants, c.transitions.counts = cfg, nil, s.OwesGrants, s.Moves
-	c.startup.neverJoined = false
+	c.startup.neverJoined, c.startup.sawActive, c.startup.hasSaved, c.startup.servedBefore = false, false, false, s.Generation > 1
 	c.Agreement.Configure(cfg)
 	c.Sender.Configure(cfg.Peers)
 	c.Receiver.Reset(s.Position)

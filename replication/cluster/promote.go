@@ -41,6 +41,7 @@ func (c *Controller) promote(generation uint64, planned bool) {
 	c.Receiver.Cancel()
 	c.Sender.DropAll()
 	c.tables, c.owesGrants = activating, false
+	c.judgeCopy(c.Receiver.Position(), generation)
 	c.beginGeneration(generation, c.Receiver.Position())
 	if c.startup.neverJoined {
 		c.activateAfterStart(generation)
@@ -135,7 +136,7 @@ func (c *Controller) demote(wasRival bool) {
 	c.State.Set(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
 	c.Store.Journal.Pause()
-	c.startup.mergesJournals, c.startup.awaitsSaved = false, false
+	c.startup.mergesJournals = false
 	c.Receiver.Reset(c.Sender.EndLog())
 	c.tables, c.owesGrants, c.healing.merging = copied, wasRival, nil
 	c.Reconciler.DropHistory()

@@ -25,9 +25,9 @@ type startup struct {
 	// endedQuorum is the ID of the last quorum that this node has left, or 0.
 	endedQuorum uint64
 
-	// hasSaved reports whether the node found a state file or a journal. awaitsSaved reports whether
-	// it is in doubt only because it became active without any.
-	hasSaved, awaitsSaved bool
+	// hasSaved reports whether the node found a state file or a journal. servedBefore reports whether
+	// it had a generation then, or cannot tell.
+	hasSaved, servedBefore bool
 	// restored reports whether the tables were filled from the state file, written at savedAt. A
 	// single node leaves that to the store.
 	restored bool
@@ -62,6 +62,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster) {
 	c.Sender.Configure(cfg.Peers)
 	c.startup.neverJoined, c.startup.storedGeneration, c.startup.ctx = true, stored, ctx
 	c.startup.hasSaved, c.healing.unmerged = saved != nil, c.Store.TakeUnmerged()
+	c.startup.servedBefore = stored != 0 || c.Store.Unreadable()
 	single := !c.hasPeers()
 	if !single {
 		c.startup.ctx = c.Env.Context // The node may become active much later.
@@ -101,7 +102,6 @@ func (c *Controller) activateAfterStart(generation uint64) {
 	s.mergesJournals = !s.sawActive && c.Sender.Base().LogID == 0
 	s.neverJoined = false
 	c.Store.Journal.Prepare()
-	c.doubtEmptyStart()
 	c.Env.Go(func() {
 		c.Store.Activate(s.ctx, generation, !s.restored)
 		c.finishActivation()

@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"cmp"
+
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/store"
 )
 
 // After a partition, each node has locks that the other lacks until the former rival is in sync. The
@@ -54,4 +57,19 @@ func (c *Controller) retireUnmerged() {
 		c.Store.DropUnmerged()
 		c.Env.Go(c.Store.WriteUnmerged)
 	}
+}
+
+// GiveUpUnmerged is for a node that enters a quorum, which merges nothing. It raises a doubt if a
+// saved lock is still running.
+func (c *Controller) GiveUpUnmerged() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	h := &c.healing
+	unmerged := cmp.Or(h.unmerged, c.Store.TakeUnmerged(), new(store.State))
+	for range unmerged.Running(c.Env.Wall()) {
+		c.Store.Doubts.Raise("this node entered a quorum with the locks of an unfinished merge", false)
+		break
+	}
+	h.unmerged, h.keptUnmerged = nil, h.keptUnmerged || len(unmerged.Held) > 0
+	c.retireUnmerged()
 }

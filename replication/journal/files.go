@@ -141,16 +141,17 @@ func (f *Files) Discard() error {
 }
 
 // Abandon voids a journal that lacks records, and frees its space. The directory then counts as
-// damaged. It needs no free space.
+// damaged. It needs no free space, unless the journal had no files yet.
 func (f *Files) Abandon() error {
 	if err := f.renameSnapshot(newSnapshotFile); err != nil {
 		return err
 	}
-	if file, err := f.dir.Open(segmentFiles[0]); err == nil {
-		_ = errors.Join(file.Truncate(0), file.Close()) // The rest only frees space.
+	file, err := f.dir.Open(segmentFiles[0])
+	if err != nil {
+		return err
 	}
-	_ = errors.Join(f.remove(newSnapshotFile), f.remove(segmentFiles[1]), f.remove(discardedFile))
-	return nil
+	_ = errors.Join(file.Truncate(0), file.Close(), f.remove(newSnapshotFile), f.remove(segmentFiles[1])) // This only frees space.
+	return f.remove(discardedFile)
 }
 
 // renameSnapshot takes the first snapshot last, because it hides the other one.

@@ -39,6 +39,8 @@ type Parts struct {
 	DropDelayed func()
 	// OnLeave runs on its own goroutine when [Engine.Detach] is likely to succeed.
 	OnLeave func()
+	// OnJoin runs on its own goroutine when the node has become part of a formed cluster.
+	OnJoin func(cluster uint64)
 }
 
 // Engine connects Raft to the rest of the node. It runs once. Its methods may be called concurrently.
@@ -83,6 +85,9 @@ type Engine struct {
 	election election
 	handoffs handoffs
 	view     view
+	// joined is the last cluster that OnJoin was told. hadDoubt reports whether the node was ever in doubt.
+	joined   uint64
+	hadDoubt bool
 	// leaveRequested reports whether OnLeave is pending.
 	leaveRequested bool
 	// changed is closed and replaced when a waiting caller should look again.

@@ -60,6 +60,7 @@ func (e *Engine) evaluateCluster() {
 			members = append(members, raftlog.Member{Node: p.Status.Node, Address: p.Addr, Voter: true})
 			generation = max(generation, p.Status.Generation, p.Status.Cluster>>founderBits)
 		}
+		e.doubtEmptyFounding()
 		e.found(e.Log.Identity(), members, generation+1)
 		e.Env.Log().Info("founded the quorum with this node's locks", zap.String("event", "quorum-founded"),
 			zap.Strings("voters", e.Config.Peers), zap.Int("keys", e.Ledger.Keys.Used()))

@@ -116,6 +116,9 @@ func (e *Engine) Detach() (s cluster.Switch, ok bool) {
 		e.endLeadership()
 	}
 	formed := e.Log.Formed()
+	if formed && !e.ended() {
+		e.Store.Doubts.Raise("the quorum ended without a majority, which may have had later locks", false)
+	}
 	// A follower may not know that its last entries were committed.
 	whole := e.Log.Loaded() && (!formed || e.Log.ApplyUncommitted() == nil)
 	e.halt()

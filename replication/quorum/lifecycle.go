@@ -36,7 +36,9 @@ func (e *Engine) Begin(cfg config.Cluster, from cluster.Switch) {
 	if from.HeldOff > 0 {
 		e.handoffs.holdOffs.Set(cfg.Advertise, e.Env.Now(), from.HeldOff)
 	}
-	e.Log.Reset(e.newIdentity(), raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position})
+	id := e.newIdentity()
+	id.Cluster = from.Quorum
+	e.Log.Reset(id, raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position})
 }
 
 // Start joins the cluster. No other part may write the journal or the service state from now on.

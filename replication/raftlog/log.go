@@ -135,6 +135,16 @@ func (l *Log) ApplyUncommitted() error {
 	return nil
 }
 
+// UnappliedDecisions counts the decisions that ApplyUncommitted would apply.
+func (l *Log) UnappliedDecisions() (count uint64) {
+	for _, e := range l.entriesAfter(l.state.Index) {
+		if head, _, err := readHead(e.GetData(), kindBatch); err == nil && e.GetType() == pb.EntryNormal {
+			count += head[2]
+		}
+	}
+	return count
+}
+
 func (l *Log) entriesAfter(index uint64) []*pb.Entry {
 	entries, _ := l.memory.Entries(index+1, l.Last()+1, math.MaxUint64) // It fails only if there are none.
 	return entries

@@ -3,6 +3,8 @@ package sim
 import (
 	"bytes"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/memdisk"
 )
 
 // flipLastGrant damages the last record with the last key that a client has acquired.
@@ -53,4 +55,37 @@ func TestDamagedNodesFoundNoQuorumUntilEachIsRecovered(t *testing.T) {
 		o.must(o.recoverAt(h) == nil, "%s refuses the recovery", h.name)
 	}
 	o.await("a node is active", func() bool { return o.active() != nil })
+}
+
+func TestVoterWithDamagedLogNeverServesAloneByItself(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"snapshot", "segment-0"} {
+		o := newOperated(t, 1, 3, 0)
+		c := o.hosts[2]
+		o.runFor(o.ft)
+		c.crash(false)
+		c.disk.journal.Put(name, nil)
+		c.disk.journal.Put("segment-1", nil)
+		o.misconfigure(c, noCluster)
+		c.boot()
+		o.wantNoService(c)
+		o.must(o.recoverAt(c) == nil && c.proc.node.Status().Doubt == nil, "the doubt does not end")
+		o.wantNoService(c)
+		o.wantTrouble(c, "lists no peers")
+	}
+}
+
+func TestQuorumThatIsFoundedAgainWithoutLocksIsInDoubt(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	o.runFor(o.ft)
+	o.quorum.unsafe = true
+	for _, h := range o.hosts {
+		h.crash(false)
+		h.disk.journal = new(memdisk.Dir)
+	}
+	for _, h := range o.hosts {
+		h.boot()
+	}
+	o.await("the founder reports the loss", func() bool { return o.active() != nil && o.hosts[0].proc.node.Status().Doubt != nil })
 }

@@ -30,7 +30,8 @@ const doubtFile = "doubt"
 // Doubts holds a node's doubt, and keeps it over a restart. A restart begins its wait again. Its
 // methods may be called concurrently, and the exported ones do not wait for the disk.
 type Doubts struct {
-	env *env.Env
+	env     *env.Env
+	longest longestLease
 
 	mu sync.Mutex
 	// current is nil unless the node is in doubt. Its wait ends at until.
@@ -68,7 +69,7 @@ func (d *Doubts) load(dir journal.Dir) error {
 func (d *Doubts) newDoubt(cause string, waits bool) Doubt {
 	doubt := Doubt{Since: d.env.Wall().UTC().Round(0), Cause: cause}
 	if waits {
-		doubt.Wait = d.env.Options().MaxLease
+		doubt.Wait = d.longest.get(d.env)
 	}
 	return doubt
 }
@@ -146,10 +147,13 @@ func (d *Doubts) Current() *Doubt {
 // Waits reports whether the doubt keeps the node from granting. d may be nil.
 func (d *Doubt) Waits() bool { return d != nil && d.Wait > 0 }
 
-// Housekeep retries a failed write.
+// Housekeep retries a failed write, and notes a new max_lease.
 func (d *Doubts) Housekeep() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if dir := d.dir; dir != nil && !d.longest.pending.Load() && d.longest.outdated(d.env) {
+		d.env.Go(func() { d.longest.save(d.env, dir) })
+	}
 	d.saveSoon()
 }
 

@@ -28,9 +28,11 @@ func (s *Store) Open(dir journal.Dir, budget journal.Budget) (journal.Contents, 
 			return c, fmt.Errorf("writing the journal: %w", err)
 		}
 	}
+	s.Doubts.longest.load(s.env, dir)
 	if err := errors.Join(s.Doubts.load(dir), s.loadUnmerged(dir)); err != nil {
 		return c, fmt.Errorf("reading the journal: %w", err)
 	}
+	s.Doubts.longest.save(s.env, dir)
 	if c.Torn > 0 && c.Damage == nil {
 		s.env.Log().Warn("discarded the journal's last record, which a crash had left incomplete", zap.String("event", "journal-torn"),
 			zap.String("directory", dir.Path("")), zap.Int("bytes", c.Torn))
@@ -56,9 +58,8 @@ func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) err
 	stored, boundErr := s.readBound(ctx)
 	recorded := lastBounds(*c)
 	state, stateErr := s.readState(ctx, max(stored, recorded.next), c)
-	s.hungAtLoad = errors.Is(errors.Join(boundErr, stateErr), context.DeadlineExceeded)
-	if err := errors.Join(boundErr, stateErr); errors.Is(err, fs.ErrPermission) {
-		return err
+	if s.loadErr = errors.Join(boundErr, stateErr); errors.Is(s.loadErr, fs.ErrPermission) {
+		return s.loadErr
 	}
 	if boundErr != nil {
 		s.env.Log().Warn("cannot read the stored generation: using the clock instead", zap.String("event", "generation-not-read"), zap.Error(boundErr))
@@ -76,7 +77,7 @@ func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) err
 	case state != nil: // A planned stop wrote it after the journal.
 	case c.Damage != nil:
 		s.Doubts.Raise(fmt.Sprintf("%s is damaged: %v", dir.Path(c.Damage.Name), c.Damage.Cause), durable)
-	case s.saved == nil && stateErr != nil:
+	case s.saved == nil && errors.Is(stateErr, ErrBadState):
 		s.Doubts.Raise(stateErr.Error(), durable)
 	case s.saved != nil && recorded.unsyncedBoot != 0 && recorded.unsyncedBoot != s.env.Boot:
 		s.Doubts.Raise("the machine went down, and journal on does not keep the last decisions then", false)
@@ -89,10 +90,17 @@ func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) err
 func (s *Store) StartTimeout() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hungAtLoad {
+	if errors.Is(s.loadErr, context.DeadlineExceeded) {
 		return 0
 	}
 	return Timeout
+}
+
+// Unreadable reports whether Load could not read the storage, which may have a bound or locks.
+func (s *Store) Unreadable() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.loadErr != nil
 }
 
 // LastBound returns the greatest generation bound that Load has found, or 0.

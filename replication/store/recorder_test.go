@@ -109,7 +109,8 @@ func TestSnapshotOfDiscardedJournalIsNeverCommitted(t *testing.T) {
 		s.Journal.Prepare()
 		s.Journal.startAfterRestart(bounds{})
 		discarding.Wait()
-		if files := dir.Files(); len(files) > 0 || s.Journal.Status() != (JournalStatus{Mode: "on"}) {
+		files := dir.Files()
+		if delete(files, longestLeaseNote); len(files) > 0 || s.Journal.Status() != (JournalStatus{Mode: "on"}) {
 			t.Errorf("%s: got %d files and the status %+v, want no journal", discardAt, len(files), s.Journal.Status())
 		}
 	}

@@ -68,7 +68,7 @@ type Store struct {
 	boundErr error
 	// stored is the last bound that is known to be in the storage, and lastBound the result of Load.
 	stored, lastBound uint64
-	hungAtLoad        bool
+	loadErr           error
 	// saved is the loaded state file or journal, until it is invalidated.
 	saved *State
 }

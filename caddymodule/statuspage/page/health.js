@@ -147,9 +147,12 @@ function switchProblems({ replication, switching }) {
 	return switching ? [{ text: `Replication is still ${replication}: ${switching}.` }] : [];
 }
 
-function doubtProblems({ doubt }) {
+function doubtProblems({ doubt, quorum }) {
 	if (!doubt) {
 		return [];
+	}
+	if (quorum && doubt.wait > 0) {
+		return [{ text: "This node has lost its log, and does not vote until a majority has given it the locks.", detail: doubt.cause }];
 	}
 	const text = doubt.wait > 0
 		? `This node grants nothing for another ${duration(doubt.wait)}, because lost locks may last so long.`
