@@ -73,13 +73,17 @@ func (c *Controller) mayEnterQuorum() bool {
 	if !c.Env.Options().Quorum || len(c.config.Peers) < config.MinQuorumPeers || c.machine == nil || c.tables == activating || c.stopping {
 		return false
 	}
+	var peerEntered bool
 	for _, l := range c.links {
+		peerEntered = peerEntered || l.mode.InQuorum
 		ended := l.mode.Quorum != 0 && l.mode.Quorum == c.startup.endedQuorum
 		if l.mode.QuorumFormed && !ended || l.mode.InQuorum && l.Addr() == c.transitions.predecessor {
 			return true
 		}
 	}
-	return c.isActive() && len(c.notReadyForQuorum()) == 0
+	// A node without an active peer must not take over, because the one that has entered may have been
+	// active unnoticed, and have later locks.
+	return (c.isActive() || peerEntered && c.machine.Following() == "") && len(c.notReadyForQuorum()) == 0
 }
 
 func (c *Controller) checkQuorum() {

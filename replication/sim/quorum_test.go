@@ -193,5 +193,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// One node crashed before it had stored its identity, and then another was taken out.
 		1798271953149479274,
 		// Extra heartbeats filled slow links before the end of a quorum.
-		902805)
+		902805,
+		// A node took over from one that had just entered the quorum, and its grant was lost.
+		1798274190287226470)
 }()
