@@ -12,8 +12,8 @@ import (
 
 // origin says where the locks of the active node have come from.
 type origin struct {
-	// fromFiles reports whether it began without any running node's copy. generation is then that of
-	// the latest saved locks that it has, or 0. first is the generation that it took.
+	// fromFiles reports whether it began without any running node's copy. generation then belongs
+	// to its latest saved locks, or is 0. first is the generation that it took.
 	fromFiles         bool
 	generation, first uint64
 	// awaited is the doubt that ends once no peer can have later locks, or nil.

@@ -24,7 +24,7 @@ type ModeMessage struct {
 	// committed anything.
 	InQuorum     bool `json:"InQuorum,omitempty"`
 	QuorumFormed bool `json:"QuorumFormed,omitempty"`
-	// Quorum is the ID of the sender's quorum, and EndedQuorum that of the last one whose end it knows.
+	// Quorum is the ID of the sender's quorum, and EndedQuorum is the ID of the last quorum whose end it knows.
 	Quorum      uint64 `json:"Quorum,omitempty"`
 	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
 }

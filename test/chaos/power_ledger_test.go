@@ -37,7 +37,7 @@ type ledger struct {
 // account is what the answers say about one key.
 type account struct {
 	key []byte
-	// token is the holder's, or 0 after a release. last is that of the last grant.
+	// token is the holder's, or 0 after a release. last is the token of the last grant.
 	token, last uint64
 	// These report whether such a request has got no answer since, and so may have taken effect.
 	mayBeAcquired, mayBeReleased bool
