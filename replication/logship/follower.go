@@ -89,7 +89,7 @@ func (s *Sender) appendFrame(f *follower, buf []byte, limit int) (out []byte, er
 	if f.inFlight != 0 || f.is(fetchDone) || f.failed {
 		return buf, nil
 	}
-	if !f.snapshotsOnly && f.chunks.Empty() {
+	if !f.snapshotsOnly && (f.chunks.Empty() || s.env.Sizes.Interleave) {
 		if buf, err = s.appendEntries(f, buf, limit); err != nil || len(buf) > start {
 			return buf, err
 		}

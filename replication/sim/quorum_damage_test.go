@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/memdisk"
 )
 
@@ -88,4 +89,22 @@ func TestQuorumThatIsFoundedAgainWithoutLocksIsInDoubt(t *testing.T) {
 		h.boot()
 	}
 	o.await("the founder reports the loss", func() bool { return o.active() != nil && o.hosts[0].proc.node.Status().Doubt != nil })
+}
+
+// A follower learns only later that the last entries were committed.
+func TestDryRunOfRecoveryCountsDecisionsThatAreNotApplied(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	o.runFor(o.ft)
+	c := o.hosts[2]
+	o.hosts[1].crash(false)
+	o.hold(o.hosts[0])
+	o.hosts[0].crash(false)
+	c.crash(false)
+	c.boot()
+	o.runFor(2 * o.ft)
+	r, err := c.proc.node.Recover(replication.RecoveryRequest{DryRun: true})
+	o.must(err == nil && r.Pending > 0 && r.Held+int(r.Pending) >= len(o.tokens), "got %+v, %v", r, err)
+	o.must(o.recoverAt(c) == nil, "the recovery is refused")
+	o.wantAllLocksAt(c)
 }
