@@ -213,6 +213,8 @@ var corpus = func() (seeds []uint64) {
 		// A node that had stepped down lost its link while copying the winner's locks. It then sent
 		// them back as its own grants, which revived a released lock.
 		24000009345,
+		// An entry arrived between two chunks of its shard.
+		5048,
 		// A node restarted so fast that the active node mistook it for the old, stopping process,
 		// and stopped without waiting for it.
 		30000087175,
