@@ -350,7 +350,11 @@ func TestProcessVerboseLogsEachStep(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	_, stderr := s.want(0, "run", "k", "-v", "--", "true")
-	for _, part := range []string{"acquiring the lock", "connected to a lock server", "lock acquired", "command started", "command ended", "lock released"} {
+	// The client connects in the background, so these two come in either order.
+	before, _, _ := strings.Cut(stderr, "lock acquired")
+	wantParts(t, before, "acquiring the lock")
+	wantParts(t, before, "connected to a lock server")
+	for _, part := range []string{"lock acquired", "command started", "command ended", "lock released"} {
 		var found bool
 		if _, stderr, found = strings.Cut(stderr, part); !found {
 			t.Errorf("log line %q is missing or out of order", part)

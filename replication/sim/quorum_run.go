@@ -55,7 +55,7 @@ func (w *world) runQuorumFaults() {
 		}
 	case quorumRecovery:
 		for range 1 + w.rand.IntN(2) {
-			if w.runFor(w.rand.between(0, max(0, end-w.now))); w.awaitWhole(end) && !w.quorum.unsafe {
+			if w.runFor(w.rand.between(0, max(0, end-w.now))); w.awaitWhole(end) && !w.quorum.unsafe && len(w.quorum.tables) > 0 {
 				w.loseMajority()
 			}
 		}

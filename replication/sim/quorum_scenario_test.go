@@ -6,6 +6,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // These tests script situations of a quorum that random faults rarely reach. All checks of a quorum run apply.
@@ -77,7 +78,7 @@ func TestRestartedNodesRememberNewVoter(t *testing.T) {
 
 func TestLeaderIsCutOffDuringCompaction(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for seed := range effort.Of[uint64](4, 32) {
 		w := settledQuorum(seed+1, 6)
 		leader, ft, cut := w.hosts[0], w.plan.options.FailureTimeout, false
 		leader.disk.journal.Before(func(op, name string) {
@@ -99,7 +100,7 @@ func TestLeaderIsCutOffDuringCompaction(t *testing.T) {
 
 func TestLeaderIsPausedBeforeItReadsAcknowledgements(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for seed := range effort.Of[uint64](4, 32) {
 		w := settledQuorum(seed+1, 3)
 		ft := w.plan.options.FailureTimeout
 		w.runFor(ft)

@@ -195,5 +195,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// Extra heartbeats filled slow links before the end of a quorum.
 		902805,
 		// A node took over from one that had just entered the quorum, and its grant was lost.
-		1798274190287226470)
+		1798274190287226470,
+		// The majority was lost before the founding was committed, so there was nothing to recover.
+		1798274826828964058)
 }()
