@@ -74,7 +74,7 @@ type Recovery struct {
 	Held    int `json:"held"`
 	Waiting int `json:"waiting"`
 	// Pending counts the decisions in the node's log that those numbers lack. Only a dry run has any.
-	Pending uint64 `json:"pending,omitempty"`
+	Pending int `json:"pending,omitempty"`
 	// LastContact is when the node last heard from an active node, or was one. It lacks all later
 	// decisions. The time is zero if that was before the node's start.
 	LastContact time.Time `json:"last_contact,omitzero"`

@@ -108,7 +108,7 @@ func recoveryText(r *api.Recovery) string {
 	}
 	var pending string
 	if r.Pending > 0 {
-		pending = ", and the result of " + cli.Count(int(r.Pending), "more decision", "more decisions") + " in its log"
+		pending = ", and the result of " + cli.Count(r.Pending, "more decision", "more decisions") + " in its log"
 	}
 	contact := "before its last start"
 	if !r.LastContact.IsZero() {

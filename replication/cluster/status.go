@@ -70,7 +70,7 @@ type Recovery struct {
 	// Held and Waiting count the holders and waiters that this node has.
 	Held, Waiting int
 	// Pending counts the decisions in its log that those numbers lack. A recovery applies them too.
-	Pending uint64
+	Pending int
 	// LastContact is when this node last heard from a leader or was one, or zero if that was before
 	// its start. It lacks all later decisions, and possibly the last ones before.
 	LastContact time.Time

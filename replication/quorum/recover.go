@@ -31,7 +31,7 @@ func (e *Engine) Recover(dryRun bool, by string) (r cluster.Recovery, err error)
 		stats := e.Shards.Stats()
 		r = cluster.Recovery{Gone: e.MissingVoters(), Held: stats.Holders, Waiting: stats.Waiting, LastContact: e.view.lastContact}
 		if dryRun {
-			r.Pending = e.Log.UnappliedDecisions()
+			r.Pending = int(e.Log.UnappliedDecisions())
 			return
 		}
 		id, generation := e.newIdentity(), max(e.Log.State().Generation, e.view.generation)

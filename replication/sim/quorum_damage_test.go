@@ -104,7 +104,7 @@ func TestDryRunOfRecoveryCountsDecisionsThatAreNotApplied(t *testing.T) {
 	c.boot()
 	o.runFor(2 * o.ft)
 	r, err := c.proc.node.Recover(replication.RecoveryRequest{DryRun: true})
-	o.must(err == nil && r.Pending > 0 && r.Held+int(r.Pending) >= len(o.tokens), "got %+v, %v", r, err)
+	o.must(err == nil && r.Pending > 0 && r.Held+r.Pending >= len(o.tokens), "got %+v, %v", r, err)
 	o.must(o.recoverAt(c) == nil, "the recovery is refused")
 	o.wantAllLocksAt(c)
 }
