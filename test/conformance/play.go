@@ -3,12 +3,14 @@
 package conformance
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,7 +25,9 @@ var stepKinds = map[string]func(*play, step) error{
 	"set": (*play).set, "assert": (*play).assert, "sleep": (*play).sleep, "now": (*play).now, "gap": (*play).gap,
 
 	"env": (*play).env, "needs": (*play).needs, "pending": (*play).pending,
-	"signal": (*play).signal, "exit": (*play).exit, "chmod": (*play).chmod,
+	"signal": (*play).signal, "exit": (*play).exit,
+
+	"chmod": (*play).chmod, "write": (*play).write, "reissue": (*play).reissue,
 
 	"server": (*play).server, "handoff": onNode((*play).handoff), "active": onNode((*play).awaitActive),
 	"start": onNode((*play).start), "stop": onNode((*play).stop), "crash": onNode((*play).crash),
@@ -63,6 +67,9 @@ type play struct {
 	envs    map[string][]string
 	calls   map[string]*call
 
+	setup setup
+	// tls is what the proxies use for new connections.
+	tls   atomic.Pointer[tls.Config]
 	nodes []*node
 	// rivalReplies has the replies that the rival did not wait for.
 	rivalReplies mailbox[string]

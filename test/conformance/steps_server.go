@@ -14,7 +14,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +23,6 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/test/ports"
-	"github.com/caddylock/caddylock/test/testca"
 )
 
 // The access tokens of the clients and of the rival.
@@ -34,6 +32,8 @@ var clientToken, rivalToken = rand.Text(), rand.Text()
 type setup struct {
 	nodes                      int
 	separate, unix, clientAuth bool
+	// intermediate reports whether the CA of the certificates is signed by another one.
+	intermediate bool
 	// certified is the name in the nodes' certificate, or empty without TLS.
 	certified string
 	options   replication.Options
@@ -50,6 +50,7 @@ func parseSetup(args []string) (s setup, err error) {
 	flags.BoolVar(&s.separate, "separate", false, "")
 	flags.BoolVar(&s.unix, "unix", false, "")
 	flags.BoolVar(&s.clientAuth, "client-auth", false, "")
+	flags.BoolVar(&s.intermediate, "intermediate", false, "")
 	flags.StringVar(&s.certified, "tls", "", "")
 	keys, rights := flags.String("rules", "", ""), flags.String("rights", "acquire,release,query", "")
 	for name, n := range map[string]*int{
@@ -109,7 +110,8 @@ func (p *play) server(s step) error {
 	if p.dir, err = os.MkdirTemp("", "play"); err != nil {
 		return err
 	}
-	config, err := p.issueCertificates(setup)
+	p.setup = setup
+	config, err := p.writeCredentials()
 	if err != nil {
 		return err
 	}
@@ -120,24 +122,6 @@ func (p *play) server(s step) error {
 		}
 	}
 	return p.handoff(p.nodes[0]) // On a busy machine, another node may have become active.
-}
-
-func (p *play) issueCertificates(s setup) (*tls.Config, error) {
-	if s.certified == "" {
-		return nil, nil
-	}
-	ca := testca.New()
-	config := &tls.Config{Certificates: []tls.Certificate{ca.Issue(s.certified)}, MinVersion: tls.VersionTLS12}
-	if s.clientAuth {
-		config.ClientAuth, config.ClientCAs = tls.RequireAndVerifyClientCert, testca.Pool(ca)
-	}
-	for _, name := range []string{"ca", "cert", "key", "otherca"} {
-		p.vars[name] = filepath.Join(p.dir, name+".pem")
-	}
-	return config, errors.Join(
-		testca.WriteRoots(p.vars["ca"], ca),
-		testca.WriteRoots(p.vars["otherca"], testca.New()),
-		ca.IssueFiles("127.0.0.1", p.vars["cert"], p.vars["key"]))
 }
 
 func (p *play) addNodes(s setup, config *tls.Config) {

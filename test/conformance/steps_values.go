@@ -86,5 +86,5 @@ func (p *play) gap(s step) error {
 		return errors.New(`write "gap $FROM $TO -> RANGE"`)
 	}
 	from, to, err := p.integers(s.Args[0], s.Args[1])
-	return cmp.Or(err, p.match("the gap in milliseconds", s.Want[0], fmt.Sprint(int64(to)-int64(from))))
+	return cmp.Or(err, p.match("the gap", s.Want[0], fmt.Sprint(int64(to)-int64(from))))
 }

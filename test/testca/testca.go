@@ -20,8 +20,13 @@ import (
 type CA struct{ root tls.Certificate }
 
 // New returns a CA with a new key.
-func New() *CA {
-	return &CA{sign(&x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil)}
+func New() *CA { return &CA{sign(caTemplate(), nil)} }
+
+// Intermediate returns a CA that ca has signed. Its certificates come without a chain.
+func (ca *CA) Intermediate() *CA { return &CA{sign(caTemplate(), ca)} }
+
+func caTemplate() *x509.Certificate {
+	return &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 }
 
 // Issue returns a new certificate for an IP address or a host name.
