@@ -57,7 +57,7 @@ func (e linkEvents) Up(conn logship.Conn) {
 			return
 		}
 		p.Link = &raftlink.Link{Conn: conn, Agreement: agreement.Peer{Addr: p.Addr}, Part: e.Env.Sizes.Part}
-		p.Heard, p.Refused, p.DialErr = e.Now, false, nil
+		p.Heard, p.Refused, p.Disowns, p.DialErr = e.Now, false, false, nil
 		e.linksByConn.Store(conn, p.Link)
 		e.sendHeartbeat(p, 0)
 	})
@@ -106,7 +106,7 @@ func (e linkEvents) Down(conn logship.Conn, _ error) {
 func (e linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 	e.handleChange(func() {
 		if p := e.PeerAt(addr); p != nil {
-			p.DialErr, p.Refused = err, why == peer.Refused
+			p.DialErr, p.Refused, p.Disowns = err, why == peer.Refused, why == peer.Unlisted
 		}
 	})
 }

@@ -51,6 +51,8 @@ func (e *Engine) checkRecovery() error {
 		return fmt.Errorf("%s is active, so the majority is not lost", e.view.active)
 	case !e.Log.Formed() && !e.ListsNoPeers():
 		return errors.New("this node has no log; recover a node that has one, or start all nodes to form a new quorum")
+	case e.Removal() != "":
+		return errors.New(e.Removal())
 	case e.Failing():
 		return errors.Join(errors.New("this node cannot write its journal"), e.Log.Err())
 	case e.ReachesMajority(e.Voters()) && !e.Moved():

@@ -63,6 +63,17 @@ func (r *Roster) MissingVoters() (addrs []string) {
 	return addrs
 }
 
+// Removal says which voter runs without this node and what to do, or returns "". A voter keeps its
+// links to all members of its log, so this node was probably removed.
+func (r *Roster) Removal() string {
+	for _, m := range r.Voters() {
+		if p := r.PeerAt(m.Address); p != nil && p.Disowns {
+			return p.Addr + " runs and does not list this node, so the quorum may serve without it; stop this node, or add it to the others' peers"
+		}
+	}
+	return ""
+}
+
 // WhyNoMajority returns "" if this node reaches a majority.
 func (r *Roster) WhyNoMajority() string {
 	voters := r.Voters()
@@ -73,6 +84,8 @@ func (r *Roster) WhyNoMajority() string {
 		return r.Contradiction()
 	case !r.Log.Formed():
 		return r.WhyNotFounded()
+	case r.Removal() != "":
+		return r.Removal()
 	}
 	missing := r.MissingVoters()
 	if r.Failing() {

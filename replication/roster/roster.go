@@ -39,6 +39,8 @@ type Peer struct {
 	// Link is nil while there is none, and DialErr then says why.
 	Link    *raftlink.Link
 	DialErr error
+	// Disowns reports whether it has rejected the last dial, because it does not list this node.
+	Disowns bool
 	// Heard is the time of its last frame. Refused reports whether its process is known to be gone.
 	Heard   lockcore.Instant
 	Refused bool

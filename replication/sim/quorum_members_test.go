@@ -362,6 +362,25 @@ func TestRemovedNodeReturnsWithNewID(t *testing.T) {
 	o.must(raftID(removed) != old, "the node has its old ID")
 }
 
+// The others serve without it, so its recovery would give every key a second holder.
+func TestRemovedNodeThatStillRunsCannotBeRecovered(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 4, 0)
+	removed, rest := o.hosts[3], o.hosts[:3]
+	removed.member = false
+	peers := o.list(rest...)
+	for _, h := range rest {
+		h.peers = peers
+		h.reconfigure()
+	}
+	o.await("three nodes vote", func() bool { return o.notWhole() == "" })
+	o.runFor(5 * o.ft)
+	err := o.recoverAt(removed)
+	o.must(err != nil && strings.Contains(err.Error(), "does not list this node"), "the recovery returned %v", err)
+	o.wantTrouble(removed, "does not list this node")
+	o.finish()
+}
+
 // move starts a host with a copy of another's disk.
 func (o *operated) move(from, to *host) {
 	to.disk.replace(map[string][]byte{}, from.disk.journal.Clone())
