@@ -233,8 +233,7 @@ func (a *acquisition) handleResult(ctx context.Context) (l *Lock, done bool, err
 	case res.err != nil:
 		a.noteUnanswered()
 		return nil, false, nil
-	case res.isRetryable():
-		a.client.router.handleRetryable(a.conn, res)
+	case a.client.router.shouldRetry(a.conn, res):
 		a.noteFailure(a.conn)
 		a.conn = nil
 		return nil, false, nil
@@ -291,7 +290,7 @@ func (a *acquisition) cancel(ctx context.Context, cause error) error {
 		op: wire.OpCancel, key: a.key, target: a.call.req.Tag,
 		client: a.client, attemptTimeout: firstAttemptTimeout, closeIfLate: true,
 	}
-	ic.searchTimeout, ic.duringClose = noLimit, true
+	ic.searchTimeout, ic.duringClose, ic.outlastsRefusal = noLimit, true, true
 	ic.prefer, ic.oldConns = a.conn, a.oldConns
 	if a.conn != nil {
 		ic.oldConns = append(ic.oldConns, a.conn.number)

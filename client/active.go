@@ -15,13 +15,28 @@ import (
 // newest generation. The newer node may never return, and one live node must be enough.
 const generationTimeout = 15 * time.Second
 
-// handleRetryable records that the server behind cn redirected a request or was not ready.
-func (r *router) handleRetryable(cn *conn, res *result) {
-	if res.kind == wire.KindMoved {
+// shouldRetry reports whether the server behind cn did not execute a request that another attempt
+// may get through. If so, it records why.
+func (r *router) shouldRetry(cn *conn, res *result) bool {
+	switch {
+	case res.kind == wire.KindMoved:
 		r.redirected(cn, res.addr)
-	} else {
+	case res.isRetryable():
 		r.noteError(cn, res.code)
+	case rejectsCredentials(res.code) && !cn.creds.equal(r.client.opts.readCredentials()):
+		r.replaceOutdated(cn)
+	default:
+		return false
 	}
+	return true
+}
+
+// replaceOutdated replaces a connection whose credentials have been renewed since its handshake.
+func (r *router) replaceOutdated(cn *conn) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.replaceNow(cn)
+	r.refresh()
 }
 
 // redirected records that the server behind cn redirected a request to addr.

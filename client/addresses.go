@@ -82,7 +82,7 @@ func isAddr(addr string) bool {
 // warnOfCleartextToken logs a warning if the access token will leave this machine unencrypted. A
 // custom dialer gets no warning, because it may encrypt.
 func (o *options) warnOfCleartextToken(addrs []string) {
-	if len(o.accessToken) == 0 || o.tls != nil || o.customDialer {
+	if o.accessToken == nil || o.tls != nil || o.customDialer {
 		return
 	}
 	if i := slices.IndexFunc(addrs, input.IsElsewhere); i >= 0 {

@@ -48,9 +48,12 @@ type Client struct {
 // each address, or two if there is only one address. New returns an error for an empty or malformed
 // address and for an invalid option.
 func New(addrs []string, opts ...Option) (*Client, error) {
-	o := defaultOptions()
+	return defaultOptions().newClient(addrs, opts)
+}
+
+func (o *options) newClient(addrs []string, opts []Option) (*Client, error) {
 	for _, opt := range opts {
-		if err := opt(&o); err != nil {
+		if err := opt(o); err != nil {
 			return nil, fmt.Errorf("lock client: %w", err)
 		}
 	}
@@ -59,8 +62,11 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 		return nil, fmt.Errorf("lock client: %w", err)
 	}
 	o.warnOfCleartextToken(addrs)
+	for _, problem := range o.exposedFiles {
+		o.log.Warn("a secret file is not private", "problem", problem)
+	}
 	c := &Client{
-		opts: o, id: newID(o.name), created: time.Now(), callPool: sync.Pool{New: allocCall},
+		opts: *o, id: newID(o.name), created: time.Now(), callPool: sync.Pool{New: allocCall},
 		stopping: make(chan struct{}), idle: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())

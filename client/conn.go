@@ -29,6 +29,7 @@ type conn struct {
 	raw    net.Conn
 	sock   net.Conn // raw, or TLS over it
 	in     lineReader
+	creds  credentials
 
 	mu         sync.Mutex
 	err        error            // why the connection was closed; nil while it is open
@@ -87,9 +88,9 @@ type conn struct {
 	draining atomic.Bool
 }
 
-func newConn(l *link, raw, sock net.Conn) *conn {
+func newConn(l *link, raw, sock net.Conn, creds credentials) *conn {
 	return &conn{
-		link: l, raw: raw, sock: sock, in: newLineReader(sock),
+		link: l, raw: raw, sock: sock, in: newLineReader(sock), creds: creds,
 		pending:     make(map[uint64]*call),
 		givenUp:     make(map[uint64]struct{}),
 		nextScan:    noLimit,

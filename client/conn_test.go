@@ -26,7 +26,7 @@ func withIdleConn(t *testing.T, test func(t *testing.T, c *Client, cn *conn)) {
 			t.Fatal(err)
 		}
 		sock, _ := net.Pipe()
-		cn := newConn(c.router.configured[0], sock, sock)
+		cn := newConn(c.router.configured[0], sock, sock, credentials{})
 		test(t, c, cn)
 		cn.close(ErrClosed)
 		_ = c.Close(t.Context())

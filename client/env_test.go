@@ -84,12 +84,14 @@ func TestNewFromEnvHasDefaultsAndYieldsToOptions(t *testing.T) {
 
 func TestNewFromEnvNamesTheFault(t *testing.T) {
 	for environ, want := range map[string]string{
-		"LOCK_ADDR=a:b":               "LOCK_ADDR: address",
-		"LOCK_ADDR=unix/s LOCK_TLS=1": "needs LOCK_TLS_SERVER_NAME",
-		"LOCK_TLS=maybe":              "LOCK_TLS is \"maybe\"",
-		"LOCK_TLS_CERT=c":             "LOCK_TLS_KEY is missing",
-		"LOCK_TLS_CA=missing":         "reading the CA certificates",
-		"LOCK_ACCESS_TOKEN=hunter2":   "LOCK_ACCESS_TOKEN has no access token",
+		"LOCK_ADDR=a:b":                                      "LOCK_ADDR: address",
+		"LOCK_ADDR=unix/s LOCK_TLS=1":                        "needs LOCK_TLS_SERVER_NAME",
+		"LOCK_TLS=maybe":                                     "LOCK_TLS is \"maybe\"",
+		"LOCK_TLS_CERT=c":                                    "LOCK_TLS_KEY is missing",
+		"LOCK_TLS_CA=missing":                                "reading the CA certificates",
+		"LOCK_ACCESS_TOKEN=hunter2":                          "LOCK_ACCESS_TOKEN has no access token",
+		"LOCK_ACCESS_TOKEN_FILE=missing":                     "reading the access token: open missing",
+		"LOCK_ACCESS_TOKEN=hunter2 LOCK_ACCESS_TOKEN_FILE=f": "are both set",
 	} {
 		if _, _, _, err := fromEnv(t, environ); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want %q", environ, err, want)

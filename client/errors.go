@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -150,7 +151,8 @@ func (e *RefusedError) Is(target error) bool {
 func (e *RefusedError) Unwrap() error { return e.Code }
 
 // UnavailableError lists the last failure of each address when no server was usable. It matches
-// [ErrUnavailable] and wraps every element of Addrs.
+// [ErrUnavailable] and wraps every element of Addrs. If a server refused the client's access token
+// or certificate, it therefore also matches [ErrRefused], and [CodeDenied] or [CodeRevoked].
 type UnavailableError struct {
 	Addrs []AddrError
 }
@@ -171,7 +173,15 @@ func (e *UnavailableError) Error() string {
 	for i, addr := range e.Addrs {
 		texts[i] = addr.Error()
 	}
+	if e.refused() { // This is no outage, so the text must not suggest one.
+		return strings.Join(texts, "; ")
+	}
 	return "no lock server available: " + strings.Join(texts, "; ")
+}
+
+// refused reports whether a server refused the client's credentials.
+func (e *UnavailableError) refused() bool {
+	return slices.ContainsFunc(e.Addrs, func(addr AddrError) bool { return refusesClient(addr.Err) })
 }
 
 // Is reports whether target is ErrUnavailable.

@@ -18,24 +18,23 @@ const maxHellos = 10
 
 // handshake runs the TLS handshake, if configured, and the hello.
 func (l *link) handshake(ctx context.Context, raw net.Conn) (*conn, error) {
-	sock := raw
-	if l.client.opts.tls != nil {
-		tlsConn := tls.Client(raw, l.tlsConfig())
+	sock, creds := raw, l.client.opts.readCredentials()
+	if creds.tls != nil {
+		tlsConn := tls.Client(raw, l.withServerName(creds.tls))
 		if err := tlsConn.HandshakeContext(ctx); err != nil {
 			return nil, explainTLSError(err)
 		}
 		sock = tlsConn
 	}
-	cn := newConn(l, raw, sock)
+	cn := newConn(l, raw, sock, creds)
 	err := cn.hello()
-	if l.client.opts.tls == nil {
+	if creds.tls == nil {
 		err = explainCleartextError(err)
 	}
 	return cn, err
 }
 
-func (l *link) tlsConfig() *tls.Config {
-	config := l.client.opts.tls
+func (l *link) withServerName(config *tls.Config) *tls.Config {
 	if config.ServerName != "" || l.network == "unix" {
 		return config
 	}
@@ -52,7 +51,7 @@ func (cn *conn) hello() error {
 	for range maxHellos {
 		cn.number = c.lastConnNumber.Add(1)
 		req := wire.Request{
-			Op: wire.OpHello, Client: []byte(c.id), N: cn.number, AccessToken: c.opts.accessToken,
+			Op: wire.OpHello, Client: []byte(c.id), N: cn.number, AccessToken: []byte(cn.creds.accessToken),
 		}
 		if _, err := cn.sock.Write(wire.AppendRequest(nil, &req)); err != nil {
 			return err

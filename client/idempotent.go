@@ -101,9 +101,8 @@ func (ic *idempotentCall) isFinal(cn *conn, res *result) bool {
 	case res.err != nil:
 		ic.unanswered = append(ic.unanswered, cn.number)
 		return false
-	case res.isRetryable():
+	case ic.client.router.shouldRetry(cn, res):
 		ic.countAttempt(-1)
-		ic.client.router.handleRetryable(cn, res)
 		return false
 	}
 	return true

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client/internal/harness"
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 // Defaults of the options.
@@ -31,8 +31,9 @@ type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 type options struct {
 	name             string
 	hooks            []Hook
-	tls              *tls.Config
-	accessToken      []byte
+	tls              *settings.Renewable[*tls.Config] // nil without TLS
+	accessToken      *settings.Renewable[string]      // nil without a token
+	exposedFiles     []string                         // warnings about secret files, kept until the logger is known
 	dial             DialFunc
 	harness          harness.Harness
 	customDialer     bool // dial was set by WithDialer
@@ -43,8 +44,8 @@ type options struct {
 	unavailableAfter time.Duration
 }
 
-func defaultOptions() options {
-	return options{
+func defaultOptions() *options {
+	return &options{
 		name:             programName(),
 		dial:             new(net.Dialer).DialContext,
 		log:              slog.New(slog.DiscardHandler),
@@ -57,36 +58,6 @@ func defaultOptions() options {
 
 // Option configures a [Client]. Pass it to [New].
 type Option func(*options) error
-
-// WithTLS uses TLS on every connection, with a copy of config. Unless config sets ServerName, the
-// server's certificate is verified against the host of the address.
-func WithTLS(config *tls.Config) Option {
-	return func(o *options) error {
-		if config == nil {
-			return errors.New("WithTLS needs a *tls.Config; omit the option to connect without TLS")
-		}
-		o.tls = config.Clone()
-		return nil
-	}
-}
-
-// WithAccessToken authenticates the client with an access token from the servers' configuration. A
-// server without access rules ignores the token.
-//
-// Use it with TLS or on a trusted network. [New] logs a warning if the token would go to another
-// machine in cleartext. Surrounding white space, quotation marks and the prefix LOCK_ACCESS_TOKEN=
-// are stripped, so token may be the raw content of a file or a variable.
-func WithAccessToken(token string) Option {
-	token = input.Value("LOCK_ACCESS_TOKEN", token)
-	return func(o *options) error {
-		if !wire.IsAccessToken(token) {
-			return fmt.Errorf("WithAccessToken: expected %d to %d visible characters without spaces, as 'caddy lock access-token' prints them",
-				wire.MinAccessToken, wire.MaxAccessToken)
-		}
-		o.accessToken = []byte(token)
-		return nil
-	}
-}
 
 // WithDialer opens connections with dial instead of a [net.Dialer]. With [WithTLS], the client runs
 // TLS over the connections that dial returns.
@@ -143,7 +114,8 @@ func WithDialTimeout(d time.Duration) Option {
 // WithUnavailableAfter sets how long an operation looks for a usable server before it returns
 // [ErrUnavailable]. Even if d is 0, an operation makes as many attempts as there are addresses, and
 // at least two. The default of 5 seconds covers a planned restart, and matches the time for which a
-// server keeps the place of a disconnected waiter.
+// server keeps the place of a disconnected waiter. An operation fails sooner, with [ErrRefused],
+// once every address has refused the client's access token or certificate.
 //
 // If the only reachable node is an active one that a newer one has superseded, an operation may
 // wait up to 15 seconds for the newer one, and then use the older.

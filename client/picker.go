@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -25,6 +26,8 @@ type serverPicker struct {
 	activeFound <-chan struct{}
 	// duringClose reports whether the operation continues while the client is closing.
 	duringClose bool
+	// outlastsRefusal reports whether the search continues when every server refuses the client.
+	outlastsRefusal bool
 	// lateResults receives earlier attempts that have finished, which interrupts pick with
 	// errLateResult. It is nil if there are no such attempts.
 	lateResults chan *call
@@ -51,8 +54,7 @@ func (p *serverPicker) pick(ctx context.Context, c *Client, turn uint64) (*conn,
 		case outage != nil:
 			return nil, outage
 		case exhausted:
-			c.count.unavailable.Add(1)
-			return nil, c.router.unavailable()
+			return nil, c.giveUp()
 		case cn != nil:
 			return cn, nil
 		}
@@ -60,6 +62,16 @@ func (p *serverPicker) pick(ctx context.Context, c *Client, turn uint64) (*conn,
 			return nil, err
 		}
 	}
+}
+
+// giveUp counts an operation that found no server, and returns its error.
+func (c *Client) giveUp() error {
+	err := c.router.unavailable()
+	c.count.unavailable.Add(1)
+	if err.refused() {
+		c.count.refused.Add(1)
+	}
+	return err
 }
 
 // pickOrDial returns a usable connection, or else asks all links to dial. It also reports whether p
@@ -74,12 +86,23 @@ func (r *router) pickOrDial(p *serverPicker, turn uint64) (cn *conn, changed <-c
 	r.expireGeneration()
 	p.activeFound = r.activeFound
 	if cn = r.pick(turn, p.avoid); cn == nil {
+		if !p.outlastsRefusal && r.refusedSince(p.searchStart) {
+			return nil, nil, true
+		}
 		for _, l := range r.links() {
 			l.requestDial()
 		}
 	}
 	exhausted = r.timedOut(p) && (cn == nil || p.failures >= len(r.configured))
 	return cn, r.changed, exhausted
+}
+
+// refusedSince reports whether every address has refused the client since start. An older refusal
+// does not count, because the credentials may have been renewed. r.mu must be held.
+func (r *router) refusedSince(start time.Time) bool {
+	return !slices.ContainsFunc(r.links(), func(l *link) bool {
+		return l.conn != nil || l.failedAt.Before(start) || !refusesClient(l.err)
+	})
 }
 
 // timedOut reports whether p has passed its timeout with at least one failed attempt or dial per

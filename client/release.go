@@ -41,17 +41,14 @@ func (c *Client) Release(ctx context.Context, key string, token uint64) error {
 		return fmt.Errorf("release %q: %w", key, err)
 	}
 	defer c.endOp()
-	return c.release(ctx, key, token, 0, nil)
+	ic := idempotentCall{op: wire.OpRelease, key: key, token: token, client: c}
+	return ic.release(ctx, 0)
 }
 
-// release releases the lock that token holds. lease is its remaining lease, or 0 if unknown. If
-// final is not nil, release sends that renewal instead.
-func (c *Client) release(ctx context.Context, key string, token uint64, lease time.Duration, final *finalRenewal) error {
-	ic := idempotentCall{op: wire.OpRelease, key: key, token: token, client: c, attemptTimeout: firstAttemptTimeout}
-	ic.searchTimeout, ic.duringClose = releaseTimeout, true
-	if final != nil {
-		ic.op, ic.keepUntil, ic.oldConns = wire.OpKeep, final.until, final.oldConns
-	}
+// release runs a release, or the renewal that takes its place. lease is the remaining lease, or 0
+// if unknown.
+func (ic *idempotentCall) release(ctx context.Context, lease time.Duration) error {
+	ic.attemptTimeout, ic.searchTimeout, ic.duringClose = firstAttemptTimeout, releaseTimeout, true
 	ctxErr := ctx.Err()
 	if ctxErr != nil {
 		var cancel context.CancelFunc
@@ -64,11 +61,11 @@ func (c *Client) release(ctx context.Context, key string, token uint64, lease ti
 	} else if isContextError(err) {
 		ic.searchTimeout = max(releaseTimeout, lease)
 		ic.duringClose = context.Cause(ctx) != errNotWorthWaiting
-		c.releaseInBackground(ic)
+		ic.client.releaseInBackground(*ic)
 	} else if lease > releaseTimeout && errors.Is(err, ErrUnavailable) {
 		// The caller has already waited for releaseTimeout, so Close does not wait again.
 		ic.searchTimeout, ic.duringClose = lease, false
-		c.releaseInBackground(ic)
+		ic.client.releaseInBackground(*ic)
 	}
 	switch {
 	case err == nil:
@@ -76,7 +73,7 @@ func (c *Client) release(ctx context.Context, key string, token uint64, lease ti
 	case ctxErr != nil && isContextError(err):
 		err = ctxErr
 	}
-	return fmt.Errorf("release %q: %w", key, err)
+	return fmt.Errorf("release %q: %w", ic.key, err)
 }
 
 // releaseInBackground continues a release after its caller has returned.
@@ -141,7 +138,12 @@ func (l *Lock) Release(ctx context.Context) error {
 // sendRelease releases an ended lock at the server. lease is its remaining lease, or 0 if unknown.
 func (l *Lock) sendRelease(ctx context.Context, lease time.Duration) error {
 	began := l.client.startEvent()
-	err := l.client.release(ctx, l.key, l.token, lease, l.finalRenewal(ctx))
+	ic := idempotentCall{op: wire.OpRelease, key: l.key, token: l.token, client: l.client}
+	ic.outlastsRefusal = true
+	if final := l.finalRenewal(ctx); final != nil {
+		ic.op, ic.keepUntil, ic.oldConns = wire.OpKeep, final.until, final.oldConns
+	}
+	err := ic.release(ctx, lease)
 	l.emit(EventRelease, began, err)
 	return err
 }

@@ -5,7 +5,9 @@ package settings
 import (
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -17,6 +19,8 @@ const (
 	DefaultAddr = "127.0.0.1:" + input.DefaultPort
 	// AccessTokenVariable holds the access token.
 	AccessTokenVariable = "LOCK_ACCESS_TOKEN"
+	// AccessTokenFileVariable names a file with the access token.
+	AccessTokenFileVariable = "LOCK_ACCESS_TOKEN_FILE"
 )
 
 // Source supplies the settings. A flag overrides its variable.
@@ -82,19 +86,43 @@ func (s Source) requireHostNames(addrs []string) error {
 	return nil
 }
 
+const accessTokenFileFlag = "access-token-file"
+
+// AccessTokenFile returns the file with the access token, or "".
+func (s Source) AccessTokenFile() string {
+	return cmp.Or(s.Flags[accessTokenFileFlag], input.Value(AccessTokenFileVariable, s.Getenv(AccessTokenFileVariable)))
+}
+
 // AccessToken returns the configured token, or "". Its errors never contain the token.
 func (s Source) AccessToken() (string, error) {
-	token, from := s.Getenv(AccessTokenVariable), AccessTokenVariable
-	if file := s.Flags["access-token-file"]; file != "" {
-		text, err := s.readPrivate(file)
-		if err != nil {
-			return "", fmt.Errorf("reading the access token: %w", err)
-		}
-		token, from = string(text), file
-	} else if token == "" {
-		return "", nil
+	token, file := s.Getenv(AccessTokenVariable), s.AccessTokenFile()
+	switch {
+	case file != "" && token != "" && s.Flags[accessTokenFileFlag] == "":
+		return "", fmt.Errorf("%s and %s are both set: unset one of them", AccessTokenVariable, AccessTokenFileVariable)
+	case file != "":
+		return s.ReadAccessToken(file)
+	case token != "":
+		return s.parseAccessToken(token, AccessTokenVariable)
 	}
-	if token = input.Value(AccessTokenVariable, token); !wire.IsAccessToken(token) {
+	return "", nil
+}
+
+// ReadAccessToken returns the token in file. Its errors never contain the token, even if the user
+// gave the token in place of a path.
+func (s Source) ReadAccessToken(file string) (string, error) {
+	text, err := s.readPrivate(file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && wire.IsAccessToken(file) && !strings.ContainsAny(file, `/\.`):
+		return "", fmt.Errorf("reading the access token: %w; expected the path of a file, not the token itself", fs.ErrNotExist)
+	case err != nil:
+		return "", fmt.Errorf("reading the access token: %w", err)
+	}
+	return s.parseAccessToken(string(text), file)
+}
+
+func (s Source) parseAccessToken(text, from string) (string, error) {
+	token := input.Value(AccessTokenVariable, text)
+	if !wire.IsAccessToken(token) {
 		return "", fmt.Errorf("%s has no access token: expected %d to %d visible characters, as '%s access-token' prints them",
 			from, wire.MinAccessToken, wire.MaxAccessToken, s.Command)
 	}

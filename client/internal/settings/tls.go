@@ -21,13 +21,35 @@ func (s Source) TLS() (*tls.Config, error) {
 	if on, err := s.tlsOn(); err != nil || !on {
 		return nil, err
 	}
-	certs, err := s.certificates()
-	if err != nil {
-		return nil, err
+	files := s.tlsFiles()
+	switch {
+	case files.Cert == "" && files.Key != "":
+		return nil, s.incompletePair(certFile)
+	case files.Cert != "" && files.Key == "":
+		return nil, s.incompletePair(keyFile)
 	}
-	config := &tls.Config{ServerName: s.value(serverName), Certificates: certs, MinVersion: tls.VersionTLS12}
-	if file := s.value(caFile); file != "" {
-		config.RootCAs, err = loadCA(file)
+	return s.LoadTLS(files)
+}
+
+// TLSFiles holds the TLS settings. Each may be empty, but Cert and Key only together.
+type TLSFiles struct{ CA, Cert, Key, ServerName string }
+
+func (s Source) tlsFiles() TLSFiles {
+	return TLSFiles{s.value(caFile), s.value(certFile), s.value(keyFile), s.value(serverName)}
+}
+
+// LoadTLS reads the files into a configuration.
+func (s Source) LoadTLS(files TLSFiles) (_ *tls.Config, err error) {
+	config := &tls.Config{ServerName: files.ServerName, MinVersion: tls.VersionTLS12}
+	if files.Cert != "" {
+		pair, err := s.loadPair(files.Cert, files.Key)
+		if err != nil {
+			return nil, fmt.Errorf("loading the client certificate %s with the key %s: %w", files.Cert, files.Key, err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	if files.CA != "" {
+		config.RootCAs, err = loadCA(files.CA)
 	}
 	return config, err
 }
@@ -59,24 +81,6 @@ func (s Source) tlsOn() (bool, error) {
 		return false, nil
 	}
 	return false, fmt.Errorf("%s is %q: expected true or false", useTLS.variable, s.Getenv(useTLS.variable))
-}
-
-// certificates returns the client certificate, if one is set.
-func (s Source) certificates() ([]tls.Certificate, error) {
-	cert, key := s.value(certFile), s.value(keyFile)
-	switch {
-	case cert == "" && key == "":
-		return nil, nil
-	case cert == "":
-		return nil, s.incompletePair(certFile)
-	case key == "":
-		return nil, s.incompletePair(keyFile)
-	}
-	pair, err := s.loadPair(cert, key)
-	if err != nil {
-		return nil, fmt.Errorf("loading the client certificate %s with the key %s: %w", cert, key, err)
-	}
-	return []tls.Certificate{pair}, nil
 }
 
 func (s Source) incompletePair(missing setting) error {
