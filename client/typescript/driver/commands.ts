@@ -44,7 +44,7 @@ export class Commands {
     check: (f) => this.#check(f).catch(closedAsReleased),
     watch: async (f) => {
       const { signal } = this.#lock(f);
-      if (!signal.aborted) await once(signal, "abort");
+      await aborted(signal);
       closedAsReleased(signal.reason);
     },
     "release-token": ({ key = "", token = "" }) => this.#client.release(key, token),
@@ -102,7 +102,8 @@ export class Commands {
     const left = new Promise<boolean>((resolve) => this.#leaves.set(id, resolve));
     return this.#client.request(keys(fields), lockOptions(fields, signal), async (lock) => {
       this.print(id, "entered", this.#keep(id, lock));
-      if ((await Promise.race([left, once(signal, "abort")])) === true) throw new BodyError();
+      const told = fields.stubborn === "true" ? [] : [signal, lock.signal].map(aborted);
+      if ((await Promise.race([left, ...told])) === true) throw new BodyError();
       signal.throwIfAborted();
     });
   }
@@ -111,6 +112,10 @@ export class Commands {
 /** The suite calls a lock released even if close released it. */
 function closedAsReleased(error: unknown): never {
   throw error instanceof ClientClosedError ? new LockReleasedError("") : error;
+}
+
+async function aborted(signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, "abort");
 }
 
 function number(text: string | undefined): number | undefined {

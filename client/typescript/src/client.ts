@@ -99,6 +99,7 @@ export class LockClient implements AsyncDisposable {
     if (!lock) return callback(null);
     let result: unknown;
     this.#session.ref();
+    lock.enter();
     try {
       lock.check(); // other promise jobs have run since the grant
       result = await callback(lock);
@@ -177,8 +178,11 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Cancels waiting acquires, releases held locks and closes the connections. It waits at most 5
-   * seconds for the servers and never rejects. A lock that it cannot release expires.
+   * Cancels waiting acquires, aborts the signals of all locks, and closes the connections.
+   *
+   * A lock under a running `request` or `await using` is released when that block ends, and any
+   * other at once. It waits at most 5 seconds for the blocks and the servers, and never rejects.
+   * The locks that are left then expire.
    */
   close(): Promise<void> {
     return this.#session.close();

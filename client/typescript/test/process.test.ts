@@ -32,6 +32,13 @@ const PROGRAMS = {
   "a callback that waits only for its lock keeps the process running": `
     const lead = (lock) => new Promise((resolve) => { lock.signal.onabort = resolve; });
     await assert.rejects(locks.request("k", { atMost: 100 }, lead), { name: "LockLostError" });`,
+  "an empty event loop tells a block, and keeps its key until it ends": `
+    const lock = await locks.acquire("k");
+    const dispose = lock[Symbol.asyncDispose];
+    await new Promise((resolve) => { lock.signal.onabort = resolve; });
+    assert.ok(await locks.holder("k"));
+    await dispose();
+    assert.equal(await locks.holder("k"), null);`,
   "a lease that ends while the event loop is blocked is lost at the next look": `
     const work = (lock) => {
       lock.renew(10).catch(() => {});
@@ -112,6 +119,33 @@ const ENDINGS = {
     locks.query("k"); locks.query("k");
     process.nextTick(process.exit);`,
 };
+
+// Each ending runs under a lock on "k".
+const ENDINGS_IN_BLOCKS = {
+  "process.exit": "process.exit();",
+  "an uncaught exception": `
+    process.on("exit", () => process.reallyExit(0));
+    await new Promise(() => setImmediate(assert.fail));`,
+  "an abort listener that exits during a close": `
+    lock.signal.onabort = () => process.exit();
+    await locks.close();`,
+};
+
+for (const [title, ending] of Object.entries(ENDINGS_IN_BLOCKS)) {
+  test(`${title} under a callback leaves its key held`, async () => {
+    await using server = await startServer();
+    await using locks = new LockClient(server.address);
+    // A release of "k" would be sent before that of "plain".
+    const program = `
+      await locks.request("k", { lease: 600_000 }, async (lock) => {
+        await locks.acquire("plain", { lease: 600_000 });
+        ${ending}
+      });`;
+    run(program, { LOCK_ADDR: server.address });
+    await until(async () => (await locks.holder("plain")) === null);
+    assert.ok(await locks.holder("k"));
+  });
+}
 
 for (const secure of [false, true]) {
   for (const [title, ending] of Object.entries(ENDINGS)) {

@@ -98,14 +98,15 @@ export class Lease {
   }
 
   #tick(): void {
-    if (!this.lock.held) return;
+    if (!this.lock.live) return;
     this.renew(this.length).catch((error) => {
-      if (!this.lock.held) return;
+      if (!this.lock.live) return;
       this.session.log("warn", `could not renew ${quote(this.lock.key)}: ${messageOf(error)}`);
+      const now = this.session.clock.now();
       // A refusal is likely to recur, so it gets a longer pause.
       const pause = Math.min(RETRY_INTERVAL, this.length / 10 + 1);
-      const longer = error instanceof LockRefusedError ? this.lock.remaining / 10 : 0;
-      this.#renewAt = this.session.clock.now() + Math.max(pause, longer);
+      const longer = error instanceof LockRefusedError ? (this.deadline - now) / 10 : 0;
+      this.#renewAt = now + Math.max(pause, longer);
       this.schedule();
     });
   }
@@ -151,6 +152,7 @@ class Renewal extends Repeatable {
   ) {
     super(session, "K", lock.key, `${lock.wireToken} ${formatTime(length)}`, signal);
     this.#oldDeadline = lock.lease.deadline;
+    this.duringClose = true;
     this.attemptTimeout = Math.max(1, Math.min(this.attemptTimeout, lock.lease.length / 6));
   }
 
@@ -164,7 +166,7 @@ class Renewal extends Repeatable {
   }
 
   protected override throwIfStopped(): void {
-    if (!this.lock.held) throw this.lock.reason;
+    if (!this.lock.live) throw this.lock.reason;
     super.throwIfStopped();
   }
 

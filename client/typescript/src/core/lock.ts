@@ -17,6 +17,7 @@ import type { Session } from "./session.js";
 export class HeldLock implements Lock {
   readonly key: string;
   readonly mode: LockMode;
+  /** Whether the client has stopped keeping the key. The holder may have been told earlier. */
   ended = false;
   /** The error of a lock that ended before its user released it. */
   failure: Error | undefined;
@@ -32,6 +33,9 @@ export class HeldLock implements Lock {
   /** Whether a method has thrown the failure to the user. */
   #reported = false;
   #releaseCalled = false;
+  /** Whether the holder was told that the lock has ended. */
+  #told = false;
+  #inBlock = false;
 
   constructor(
     session: Session,
@@ -60,8 +64,17 @@ export class HeldLock implements Lock {
     return BigInt(this.wireToken);
   }
 
-  // The timer is late after a blocked event loop, so this getter reads the clock itself.
   get held(): boolean {
+    return this.live && !this.#told;
+  }
+
+  /** Whether work runs under the lock, so that only its holder may release it. */
+  get inBlock(): boolean {
+    return this.#inBlock && !this.#releaseCalled;
+  }
+
+  /** Whether the client keeps the key. It reads the clock, because the timer can be late. */
+  get live(): boolean {
     // The exit hook releases locks without ending them, so that it runs no abort listeners.
     if (!this.ended && this.#session.state === "closed") this.#end(new ClientClosedError());
     if (this.ended) return false;
@@ -92,8 +105,10 @@ export class HeldLock implements Lock {
 
   async renew(lease?: number, options?: CallOptions): Promise<void> {
     const length = lease === undefined ? undefined : positiveTime("lease", lease);
+    const signal = callSignal(options);
     try {
-      await this.#session.call(this.lease.renew(length, callSignal(options)));
+      this.check();
+      await this.#session.call(this.lease.renew(length, signal));
     } catch (error) {
       throw this.#report(error);
     }
@@ -104,14 +119,18 @@ export class HeldLock implements Lock {
   }
 
   detach(): void {
-    if (!this.held) return;
+    if (!this.live) return;
     this.#session.locks.delete(this.#attempts.tag); // an exit must not release it any more
     this.#end();
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.discard();
-    if (this.failure && !this.#reported) this.check();
+  // "await using" reads this property at the declaration, so the read marks the start of a block.
+  get [Symbol.asyncDispose](): () => Promise<void> {
+    this.enter();
+    return async () => {
+      await this.discard();
+      if (this.failure && !this.#reported) this.check();
+    };
   }
 
   toJSON(): object {
@@ -130,9 +149,25 @@ export class HeldLock implements Lock {
     this.lease.schedule();
   }
 
-  /** Like release, but never rejects. A failure tells the lock's user why it ended. */
-  discard(failure?: Error): Promise<void> {
-    return this.#release(false, failure);
+  /** Begins a block. Until the lock ends, close waits for it, and nothing else releases it. */
+  enter(): void {
+    if (this.ended || this.#inBlock) return;
+    this.#inBlock = true;
+    this.#session.beginTask();
+  }
+
+  /** Tells the holder that the lock has ended. By itself, it does not stop the renewals. */
+  tell(failure?: Error): void {
+    if (this.#told) return;
+    this.#told = true;
+    this.failure = failure;
+    this.onEnd?.();
+    this.#controller?.abort(this.reason);
+  }
+
+  /** Like release, but never rejects. */
+  discard(): Promise<void> {
+    return this.#release(false);
   }
 
   lose(reason: LossReason): void {
@@ -150,12 +185,12 @@ export class HeldLock implements Lock {
     return release;
   }
 
-  async #release(forUser: boolean, failure?: Error): Promise<void> {
+  async #release(forUser: boolean): Promise<void> {
     if (this.#releaseCalled) return;
     this.#releaseCalled = true;
-    if (this.held) {
+    if (this.live) {
       this.#session.beginCall();
-      this.#end(failure);
+      this.#end();
       try {
         // The final renewal must give up the connections of the renewal that it interrupts.
         if (this.lease.renewing && this.#isKept()) await this.lease.renewing;
@@ -196,10 +231,9 @@ export class HeldLock implements Lock {
 
   #end(failure?: Error): void {
     this.ended = true;
-    this.failure = failure;
     this.lease.stop();
-    this.onEnd?.();
-    this.#controller?.abort(this.reason);
+    if (this.#inBlock) this.#session.endTask();
+    this.tell(failure);
     // This comes last, so that the exit hook finds the lock if a listener calls process.exit.
     this.#session.locks.delete(this.#attempts.tag);
   }

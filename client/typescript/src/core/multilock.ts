@@ -107,9 +107,17 @@ export class HeldLocks implements MultiLock {
     for (const lock of this.locks) lock.detach();
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.discard();
-    if (this.failure && !this.#reported) throw this.#report(this.failure);
+  // "await using" reads this property at the declaration, so the read marks the start of a block.
+  get [Symbol.asyncDispose](): () => Promise<void> {
+    this.enter();
+    return async () => {
+      await this.discard();
+      if (this.failure && !this.#reported) throw this.#report(this.failure);
+    };
+  }
+
+  enter(): void {
+    for (const lock of this.locks) lock.enter();
   }
 
   handOut(atMost: number): void {

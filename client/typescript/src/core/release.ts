@@ -17,12 +17,12 @@ export class Release extends Repeatable {
   ) {
     super(session, "R", key, token);
     this.searchTimeout = Infinity;
+    this.duringClose = true;
   }
 
   /** Retries for RELEASE_TIMEOUT, and then in the background until leaseEnd. */
   send(leaseEnd: number): Promise<void> {
     this.deadline = this.clock.now() + RELEASE_TIMEOUT;
-    this.duringClose = true;
     return this.run().then(
       (reply) => this.#finish(reply),
       (error) => {
@@ -35,7 +35,6 @@ export class Release extends Repeatable {
   /** Retries until leaseEnd, without delaying a close or an exit. It never rejects. */
   async sendInBackground(leaseEnd: number): Promise<void> {
     this.deadline = leaseEnd;
-    this.duringClose = false;
     try {
       this.#finish(await this.run());
     } catch (error) {

@@ -34,7 +34,7 @@ export class Session implements Hooks {
   #lastConnectionNumber = 0;
   /** Counts the reasons to keep the process running. */
   #refs = 0;
-  /** Counts the calls and cleanups that close waits for. */
+  /** Counts the calls, cleanups and blocks that close waits for. */
   #tasks = 0;
   #onIdle: (() => void) | undefined;
   #closed: Promise<void> | undefined;
@@ -75,15 +75,24 @@ export class Session implements Hooks {
     if (--this.#refs === 0) this.runtime.keepAlive(false);
   }
 
+  /** Makes close wait for endTask. */
+  beginTask(): void {
+    this.#tasks++;
+  }
+
+  endTask(): void {
+    if (--this.#tasks === 0) this.#onIdle?.();
+  }
+
   /** Makes both close and the process wait for endCall. */
   beginCall(): void {
     this.ref();
-    this.#tasks++;
+    this.beginTask();
   }
 
   endCall(): void {
     this.unref();
-    this.#endTask();
+    this.endTask();
   }
 
   /** Makes both close and the process wait for a task. */
@@ -94,8 +103,8 @@ export class Session implements Hooks {
 
   /** Makes close wait for a task, but not the process. */
   track(task: Promise<void>): Promise<void> {
-    this.#tasks++;
-    return task.finally(() => this.#endTask());
+    this.beginTask();
+    return task.finally(() => this.endTask());
   }
 
   waitBriefly(cleanup: Promise<void>): Promise<void> {
@@ -121,7 +130,8 @@ export class Session implements Hooks {
   }
 
   beforeExit(): void {
-    for (const lock of this.locks.values()) void lock.discard();
+    for (const lock of this.locks.values()) if (lock.live) lock.tell();
+    this.#releaseOutsideBlocks();
   }
 
   atExit(): void {
@@ -134,6 +144,8 @@ export class Session implements Hooks {
     }
     // There is no time for a retry, so each release goes out on every usable connection.
     for (const lock of this.locks.values()) {
+      // A write or a child process that the block has started can outlive this process.
+      if (lock.inBlock) continue;
       const release = lock.newRelease();
       for (const connection of this.router.usable) connection.post(release.request(this.nextTag()));
     }
@@ -148,23 +160,33 @@ export class Session implements Hooks {
   }
 
   async #close(): Promise<void> {
+    const deadline = this.clock.now() + RELEASE_TIMEOUT;
+    const sleeper = new Sleeper(this.clock);
     this.state = "closing";
     this.ref();
     this.router.wakeAll();
-    for (const lock of this.locks.values()) {
-      if (lock.held) void lock.discard(new ClientClosedError());
+    for (const lock of this.locks.values()) if (lock.live) lock.tell(new ClientClosedError());
+    // In this pause the holders react, and a caller that has just got its lock enters its block.
+    if (this.locks.size > 0) await sleeper.sleep(this.clock.now());
+    this.#releaseOutsideBlocks();
+    this.#onIdle = sleeper.wake;
+    if (this.#tasks > 0) await sleeper.sleep(deadline);
+    this.#stop();
+  }
+
+  #releaseOutsideBlocks(): void {
+    for (const lock of this.locks.values()) if (!lock.inBlock) void lock.discard();
+  }
+
+  #stop(): void {
+    const left = this.locks.values();
+    if (left.length > 0) {
+      const keys = left.map((lock) => quote(lock.key)).join(", ");
+      this.log("warn", `closed while work still runs under ${keys}: left to expire, not released`);
     }
-    if (this.#tasks > 0) {
-      const sleeper = new Sleeper(this.clock);
-      this.#onIdle = sleeper.wake;
-      await sleeper.sleep(this.clock.now() + RELEASE_TIMEOUT);
-    }
+    for (const lock of left) lock.detach();
     this.state = "closed";
     this.router.close();
     this.#stopRuntime();
-  }
-
-  #endTask(): void {
-    if (--this.#tasks === 0) this.#onIdle?.();
   }
 }
