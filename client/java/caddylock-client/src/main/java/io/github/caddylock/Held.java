@@ -8,21 +8,22 @@ import java.util.function.Consumer;
  * or lost. It belongs to no thread, and all methods are thread-safe.
  */
 public interface Held extends AutoCloseable {
-  /** Reports whether the lock is still held. It reads the monotonic clock and sends nothing. */
+  /** Reports whether the lock is still held. It reads the clock and sends nothing. */
   boolean isHeld();
 
   /**
    * Throws unless the lock {@linkplain #isHeld is held}.
    *
    * @throws LockLostException if it was lost
-   * @throws LockClientClosedException if closing the client released it
+   * @throws LockClientClosedException if the client was closed
    * @throws IllegalStateException if it was released or detached
    */
   void check();
 
   /**
-   * Calls the listener once if the lock is lost before its release, or is already lost. The
-   * listener may block and use the client.
+   * Calls the listener once if the lock is lost before its release, or is already lost. Closing the
+   * client counts as a loss, with {@link LockLostException.Reason#CLIENT_CLOSED}. The listener may
+   * block and use the client.
    */
   void onLost(Consumer<? super LockLostException> listener);
 
@@ -34,7 +35,7 @@ public interface Held extends AutoCloseable {
    * continues in the background.
    *
    * @throws LockLostException if the lock was lost, even if only this request reveals that
-   * @throws LockClientClosedException if closing the client released it earlier
+   * @throws LockClientClosedException if the client was closed while the lock was held
    * @throws LockUnavailableException if no server replied within about 5 seconds; the client keeps
    *     trying until the lease expires
    */
@@ -56,7 +57,7 @@ public interface Held extends AutoCloseable {
    * protected to its end.
    *
    * @throws LockLostException if the lock was lost
-   * @throws LockClientClosedException if closing the client released it earlier
+   * @throws LockClientClosedException if the client was closed while the lock was held
    */
   @Override
   void close();

@@ -142,9 +142,13 @@ public interface LockClient extends AutoCloseable {
   String name();
 
   /**
-   * Withdraws waiting acquires, releases held locks, and stops the connections and threads. It
-   * waits up to 5 seconds for the server, even on an interrupted thread. Locks that it cannot
-   * release are logged and expire with their leases.
+   * Withdraws waiting acquires, tells every holder as after a loss, and stops the connections and
+   * threads. It waits up to 5 seconds in all, even on an interrupted thread.
+   *
+   * <p>It never releases a lock under running work: a task of {@link #withLock}, or a lock that
+   * another living thread has acquired or used. It renews such a lock while it waits for the holder
+   * to release it. It releases the other locks once their listeners have returned. Locks that
+   * remain are logged and expire with their leases.
    */
   @Override
   void close();

@@ -16,7 +16,9 @@ public final class LockLostException extends LockException {
     /** The server reported that another token holds the key. */
     TAKEN("another token holds the key"),
     /** The lock reached the time of {@link LockOptions#withAtMost}. */
-    HELD_TOO_LONG("it reached its at-most time");
+    HELD_TOO_LONG("it reached its at-most time"),
+    /** The client was closed. Only the listeners of {@link Held#onLost} get this reason. */
+    CLIENT_CLOSED("the client was closed");
 
     private final String text;
 

@@ -24,6 +24,7 @@ public final class LockOptions {
     int limit = 1;
     boolean renews = true;
     boolean looksUpHolder = true;
+    boolean releasesOnClose = true;
   }
 
   private final Values values;
@@ -115,6 +116,14 @@ public final class LockOptions {
     return with(v -> v.looksUpHolder = false);
   }
 
+  /**
+   * Makes {@link LockClient#close} treat the lock as a running block, whichever threads use it.
+   * Closing then waits for its release, and never releases it itself.
+   */
+  public LockOptions withoutReleaseOnClose() {
+    return with(v -> v.releasesOnClose = false);
+  }
+
   /** Returns the lease. */
   public Duration lease() {
     return values.lease;
@@ -150,6 +159,11 @@ public final class LockOptions {
     return values.looksUpHolder;
   }
 
+  /** Reports whether closing the client releases the lock if no other thread has it. */
+  public boolean releasesOnClose() {
+    return values.releasesOnClose;
+  }
+
   @Override
   public boolean equals(Object other) {
     return other instanceof LockOptions options && fields().equals(options.fields());
@@ -162,13 +176,20 @@ public final class LockOptions {
 
   @Override
   public String toString() {
-    return "LockOptions[lease=%s, wait=%s, atLeast=%s, atMost=%s, limit=%s, renews=%s, lookup=%s]"
+    return "LockOptions[lease=%s, wait=%s, atLeast=%s, atMost=%s, limit=%s, renews=%s, lookup=%s, releasesOnClose=%s]"
         .formatted(fields().toArray());
   }
 
   private List<Object> fields() {
     return Arrays.asList(
-        lease(), values.wait, atLeast(), values.atMost, limit(), renews(), looksUpHolder());
+        lease(),
+        values.wait,
+        atLeast(),
+        values.atMost,
+        limit(),
+        renews(),
+        looksUpHolder(),
+        releasesOnClose());
   }
 
   private LockOptions with(Consumer<Values> change) {
@@ -180,6 +201,7 @@ public final class LockOptions {
     copy.limit = values.limit;
     copy.renews = values.renews;
     copy.looksUpHolder = values.looksUpHolder;
+    copy.releasesOnClose = values.releasesOnClose;
     change.accept(copy);
     if (copy.atMost != null && copy.atLeast.compareTo(copy.atMost) > 0) {
       throw new IllegalArgumentException(

@@ -5,6 +5,7 @@ import static java.time.Duration.ofMinutes;
 import static java.time.Duration.ofSeconds;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -14,16 +15,21 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The behaviour that the fake shares with a real server. */
 @Timeout(120)
@@ -94,7 +100,7 @@ abstract class ClientContract {
     assertThat(locks.tryAcquire("k", LONG.shared())).isEmpty();
     limited.release();
     assertThat(locks.tryAcquire("k", LONG.shared())).isPresent();
-    rival.acquireAsync("k", LONG);
+    rival.acquireAsync("k", LONG).thenAccept(Lock::close);
     awaitWaiters("k", 1);
     assertThat(locks.tryAcquire("k", LONG.shared())).isEmpty();
   }
@@ -207,6 +213,108 @@ abstract class ClientContract {
     for (Future<Lock> future : List.of(waiting, locks.acquireAsync("k", LONG))) {
       assertThatThrownBy(future::get).hasCauseInstanceOf(LockClientClosedException.class);
     }
+  }
+
+  @Test
+  void closingRunsTheListenersBeforeItReleases() throws Exception {
+    Lock lock = locks.acquireAsync("k", LONG).get();
+    CompletableFuture<List<Object>> seen = new CompletableFuture<>();
+    lock.onLost(lost -> seen.complete(List.of(lost.reason(), lock.isHeld(), tokenOf("k"))));
+    locks.close();
+    assertEquals(
+        List.of(LockLostException.Reason.CLIENT_CLOSED, false, lock.token()), seen.getNow(null));
+    assertEquals(0, tokenOf("k"));
+  }
+
+  @Test
+  void aListenerThatClosesTheClientDoesNotWaitForItself() throws Exception {
+    locks.acquire("k", LONG).onLost(lost -> locks.close());
+    locks.close();
+    assertEquals(0, tokenOf("k"));
+  }
+
+  @Test
+  void closingReleasesTheLockOfAThreadThatHasEnded() throws Exception {
+    inThread(() -> locks.acquire("k", LONG)).get();
+    locks.close();
+    assertEquals(0, tokenOf("k"));
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"withLock", "withLocks", "try", "handed over", "callback", "executor"})
+  void closingWaitsForRunningWorkWhichThenReleasesAndFails(String form) throws Exception {
+    CompletableFuture<Void> entered = new CompletableFuture<>();
+    CompletableFuture<Void> told = new CompletableFuture<>();
+    CompletableFuture<Void> leave = new CompletableFuture<>();
+    Future<?> work =
+        start(
+            form,
+            held -> {
+              held.onLost(lost -> told.complete(null));
+              entered.complete(null);
+              leave.join();
+            });
+    entered.get();
+    Future<Long> tokenWhileClosing =
+        inThread(
+            () -> {
+              told.get();
+              assertThrows(LockClientClosedException.class, () -> locks.query("k"));
+              long token = tokenOf("k");
+              leave.complete(null);
+              return token;
+            });
+    locks.close();
+    assertTrue(leave.isDone());
+    assertThat(tokenWhileClosing.get()).isPositive();
+    assertEquals(0, tokenOf("k"));
+    assertThatThrownBy(work::get).hasRootCauseInstanceOf(LockClientClosedException.class);
+  }
+
+  @Test
+  void closingInsideABlockLeavesItsKeyHeld() {
+    LockTask<Lock, Void, RuntimeException> closeClient =
+        lock -> {
+          locks.close();
+          return null;
+        };
+    assertThrows(LockClientClosedException.class, () -> locks.withLock("own", LONG, closeClient));
+    assertThat(tokenOf("own")).isPositive();
+  }
+
+  private Future<?> start(String form, Consumer<Held> body) throws InterruptedException {
+    Function<Held, Void> task =
+        held -> {
+          body.accept(held);
+          return null;
+        };
+    Function<Lock, Void> block =
+        lock -> {
+          try (lock) {
+            return task.apply(lock);
+          }
+        };
+    return switch (form) {
+      case "withLock" -> inThread(() -> locks.withLock("k", LONG, task::apply));
+      case "withLocks" -> inThread(() -> locks.withLocks(List.of("j", "k"), LONG, task::apply));
+      case "try" -> inThread(() -> block.apply(locks.acquire("k", LONG)));
+      case "callback" -> inThread(() -> locks.acquireAsync("k", LONG).thenApply(block).get());
+      case "executor" -> locks.acquireAsync("k", LONG).thenApplyAsync(block);
+      default -> {
+        Lock lock = locks.acquire("k", LONG);
+        yield inThread(() -> lock.isHeld() ? block.apply(lock) : null);
+      }
+    };
+  }
+
+  static <T> Future<T> inThread(Callable<T> action) {
+    FutureTask<T> task = new FutureTask<>(action);
+    new Thread(task).start();
+    return task;
+  }
+
+  long tokenOf(String key) {
+    return assertDoesNotThrow(() -> rival.query(key).token());
   }
 
   @Test

@@ -21,6 +21,7 @@ import io.github.caddylock.internal.core.Reactor;
 import io.github.caddylock.internal.core.Requests;
 import io.github.caddylock.internal.core.Timer;
 import io.github.caddylock.internal.core.Wire;
+import io.github.caddylock.internal.core.Work;
 import io.github.caddylock.internal.net.NetworkReactor;
 import java.lang.System.Logger;
 import java.time.Duration;
@@ -93,10 +94,12 @@ public final class Client implements LockClient {
   public CompletableFuture<Lock> acquireAsync(String key, LockOptions options) {
     List<String> keys = checked(key);
     Objects.requireNonNull(options, "options");
-    CompletableFuture<Lock> future = new CompletableFuture<>();
+    Work work = new Work(null);
+    CompletableFuture<Lock> future = new LockFuture(work);
     Outcome<List<Grant>> outcome =
-        (grants, failure) -> reactor.callBack(() -> complete(future, grants, failure));
-    Cancellable running = reactor.get(() -> Acquisition.start(core, keys, options, outcome));
+        (grants, failure) ->
+            reactor.callBack(work.delivery(() -> complete(future, grants, failure)));
+    Cancellable running = reactor.get(() -> Acquisition.start(core, keys, options, work, outcome));
     future.whenComplete(
         (lock, failure) -> {
           if (lock == null) {
@@ -110,7 +113,7 @@ public final class Client implements LockClient {
   public <T, E extends Exception> T withLock(
       String key, LockOptions options, LockTask<Lock, T, E> task) throws E, InterruptedException {
     Objects.requireNonNull(task, "task");
-    Handle.Single lock = new Handle.Single(reactor, await(checked(key), options));
+    Handle.Single lock = new Handle.Single(reactor, await(checked(key), forBlock(options)));
     return Scope.run(lock, lock, task);
   }
 
@@ -119,7 +122,7 @@ public final class Client implements LockClient {
       Collection<String> keys, LockOptions options, LockTask<MultiLock, T, E> task)
       throws E, InterruptedException {
     Objects.requireNonNull(task, "task");
-    Handle.Several locks = new Handle.Several(reactor, await(sorted(keys), options));
+    Handle.Several locks = new Handle.Several(reactor, await(sorted(keys), forBlock(options)));
     return Scope.run(locks, locks, task);
   }
 
@@ -160,7 +163,13 @@ public final class Client implements LockClient {
 
   @Override
   public void close() {
-    Pending.finish(reactor, Timer.NEVER, core::close);
+    close(Core.CLOSE_TIMEOUT);
+  }
+
+  /** Closes the client within a limit of real time, which also passes for the fake. */
+  public void close(long limit) {
+    long start = System.nanoTime();
+    Pending.poll(reactor, core::close, () -> core.pollClose(System.nanoTime() - start >= limit));
     afterClose.run();
   }
 
@@ -171,8 +180,13 @@ public final class Client implements LockClient {
 
   private List<Grant> await(List<String> keys, LockOptions options) throws InterruptedException {
     Objects.requireNonNull(options, "options");
+    Work work = new Work(Thread.currentThread());
     return Pending.call(
-        reactor, outcome -> Acquisition.start(core, keys, options, outcome), this::discard);
+        reactor, outcome -> Acquisition.start(core, keys, options, work, outcome), this::discard);
+  }
+
+  private static LockOptions forBlock(LockOptions options) {
+    return Objects.requireNonNull(options, "options").withoutReleaseOnClose();
   }
 
   private void complete(

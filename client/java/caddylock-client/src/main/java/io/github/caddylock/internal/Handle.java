@@ -3,6 +3,7 @@ package io.github.caddylock.internal;
 import io.github.caddylock.Held;
 import io.github.caddylock.Lock;
 import io.github.caddylock.LockLostException;
+import io.github.caddylock.LockLostException.Reason;
 import io.github.caddylock.LockRefusedException;
 import io.github.caddylock.LockUnavailableException;
 import io.github.caddylock.MultiLock;
@@ -13,6 +14,7 @@ import io.github.caddylock.internal.core.Grant;
 import io.github.caddylock.internal.core.Outcome;
 import io.github.caddylock.internal.core.Reactor;
 import io.github.caddylock.internal.core.Timer;
+import io.github.caddylock.internal.core.Work;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
@@ -27,19 +29,23 @@ import java.util.stream.Collectors;
 abstract class Handle implements Held {
   final Reactor reactor;
   final List<Grant> grants;
+  final Work work;
 
   Handle(Reactor reactor, List<Grant> grants) {
     this.reactor = reactor;
     this.grants = grants;
+    work = grants.get(0).work();
   }
 
   @Override
   public boolean isHeld() {
+    work.join();
     return reactor.get(() -> grants.stream().allMatch(Grant::isHeld));
   }
 
   @Override
   public void check() {
+    work.join();
     Pending.finish(
         reactor, Timer.NEVER, onAll((grant, done) -> done.accept(null, grant.failure())));
   }
@@ -48,10 +54,12 @@ abstract class Handle implements Held {
   public void onLost(Consumer<? super LockLostException> listener) {
     Objects.requireNonNull(listener, "listener");
     onEnd(
-        cause -> {
-          if (cause instanceof LockLostException lost) {
-            reactor.callBack(() -> listener.accept(lost));
-          }
+        grant -> {
+          LockLostException lost =
+              grant.failure() instanceof LockLostException loss
+                  ? loss
+                  : new LockLostException(grant.key(), grant.token(), Reason.CLIENT_CLOSED);
+          reactor.callBack(work.listener(() -> listener.accept(lost)));
         });
   }
 
@@ -101,12 +109,12 @@ abstract class Handle implements Held {
   }
 
   /** Calls the listener once, under the mutex, when a grant is lost or the client closes. */
-  void onEnd(Consumer<RuntimeException> listener) {
+  void onEnd(Consumer<Grant> listener) {
     AtomicBoolean called = new AtomicBoolean();
     Consumer<Grant> ended =
         grant -> {
           if (!called.getAndSet(true)) {
-            listener.accept(grant.failure());
+            listener.accept(grant);
           }
         };
     reactor.run(() -> grants.forEach(grant -> grant.onEnd(() -> ended.accept(grant))));
@@ -134,6 +142,7 @@ abstract class Handle implements Held {
 
     @Override
     public long token() {
+      work.join();
       return grant.token();
     }
 

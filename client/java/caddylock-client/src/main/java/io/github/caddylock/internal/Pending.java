@@ -12,6 +12,8 @@ import java.util.function.Function;
 
 /** The outcome of an operation, for a thread that blocks on it. */
 final class Pending<T> implements Outcome<T> {
+  private static final long POLL_MILLIS = 10;
+
   private final Reactor reactor;
   private final CountDownLatch done = new CountDownLatch(1);
   private T value;
@@ -59,6 +61,24 @@ final class Pending<T> implements Outcome<T> {
     reactor.run(() -> operation.accept(pending));
     if (pending.awaitDespiteInterrupts(patience)) {
       pending.result();
+    }
+  }
+
+  /** Runs an operation that cannot fail, and {@code step} until it ends, despite interrupts. */
+  static void poll(Reactor reactor, Consumer<Outcome<Void>> operation, Runnable step) {
+    Pending<Void> pending = new Pending<>(reactor);
+    reactor.run(() -> operation.accept(pending));
+    boolean interrupted = false;
+    while (pending.done.getCount() > 0) {
+      reactor.run(step);
+      try {
+        pending.done.await(POLL_MILLIS, TimeUnit.MILLISECONDS);
+      } catch (InterruptedException e) {
+        interrupted = true;
+      }
+    }
+    if (interrupted) {
+      Thread.currentThread().interrupt();
     }
   }
 

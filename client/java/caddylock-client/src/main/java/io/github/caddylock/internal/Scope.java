@@ -18,7 +18,7 @@ final class Scope {
       Handle handle, L lock, LockTask<L, T, E> task) throws E, InterruptedException {
     Scope scope = new Scope();
     // An interrupt closes the channel on which the task blocks, so it counts as the user's code.
-    handle.onEnd(cause -> handle.reactor.callBack(scope::interrupt));
+    handle.onEnd(grant -> handle.reactor.callBack(scope::interrupt));
     try (handle) {
       try {
         handle.check();

@@ -38,7 +38,7 @@ public final class FakeLockServer implements AutoCloseable {
   private static final long TIMEOUT = TimeUnit.DAYS.toNanos(1);
 
   private final Map<String, FakeKey> keys = new HashMap<>();
-  private final Map<Core, LockClient> clients = new LinkedHashMap<>();
+  private final Map<Core, Client> clients = new LinkedHashMap<>();
   private final VirtualReactor reactor =
       new VirtualReactor() {
         @Override
@@ -103,10 +103,10 @@ public final class FakeLockServer implements AutoCloseable {
         });
   }
 
-  /** Closes all clients. */
+  /** Closes all clients, without waiting for work under their locks. */
   @Override
   public void close() {
-    reactor.get(() -> List.copyOf(clients.values())).forEach(LockClient::close);
+    reactor.get(() -> List.copyOf(clients.values())).forEach(client -> client.close(0));
   }
 
   private FakeKey key(String name) {

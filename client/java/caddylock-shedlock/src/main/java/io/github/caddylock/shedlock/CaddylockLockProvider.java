@@ -14,8 +14,8 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * A thread-safe ShedLock provider that keeps its locks on a caddylock server.
  *
  * <p>The lease of a lock is its {@code lockAtMostFor}, which must not exceed the server's {@code
- * max_lease}. Only an unlock frees the key earlier. Closing the client or stopping the JVM does
- * not, because the task may still be running.
+ * max_lease}. Only an unlock frees the key earlier. Closing the client waits for that unlock, but
+ * never frees the key itself, because the task may still be running.
  *
  * <p>A failed unlock is logged and not thrown, so that it cannot hide the outcome of the task.
  */
@@ -23,7 +23,8 @@ public final class CaddylockLockProvider implements ExtensibleLockProvider {
   /** The text that precedes a lock's name in its key, unless the constructor gets another. */
   public static final String DEFAULT_KEY_PREFIX = "shedlock/";
 
-  private static final LockOptions UNRENEWED = LockOptions.defaults().withoutRenewal();
+  private static final LockOptions FOR_TASK =
+      LockOptions.defaults().withoutRenewal().withoutReleaseOnClose();
 
   private final LockClient client;
   private final String keyPrefix;
@@ -61,19 +62,17 @@ public final class CaddylockLockProvider implements ExtensibleLockProvider {
    */
   @Override
   public Optional<SimpleLock> lock(LockConfiguration config) {
-    LockOptions options = UNRENEWED.withLease(TaskLock.lease(config));
+    LockOptions options = FOR_TASK.withLease(TaskLock.lease(config));
     try {
       return client
           .tryAcquire(keyPrefix + config.getName(), options)
-          .map(lock -> takeOver(lock, config));
+          .map(lock -> forTask(lock, config));
     } catch (LockException | InterruptedException e) {
       throw Failures.translate("acquire", config, e);
     }
   }
 
-  private SimpleLock takeOver(Lock lock, LockConfiguration config) {
-    // The client releases attached locks when it closes, which a container may do during the task.
-    lock.detach();
+  private SimpleLock forTask(Lock lock, LockConfiguration config) {
     return new TaskLock(
         client, lock, config, ThreadTokens.current().add(config.getName(), lock.token()));
   }

@@ -5,6 +5,7 @@ import static java.lang.System.Logger.Level.WARNING;
 import io.github.caddylock.Lock;
 import io.github.caddylock.LockClient;
 import io.github.caddylock.LockException;
+import io.github.caddylock.LockLostException;
 import io.github.caddylock.LockNotHeldException;
 import io.github.caddylock.LockUnavailableException;
 import java.time.Duration;
@@ -15,7 +16,7 @@ import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
 
 /**
- * ShedLock's handle of a detached lock. An unlock or a successful extension uses the handle up.
+ * ShedLock's handle of a lock. An unlock or a successful extension uses the handle up.
  *
  * <p>It does not extend AbstractSimpleLock, which rejects an unlock after an extension has found
  * the lock lost. ShedLock makes that call, and the rejection would replace the task's outcome.
@@ -76,6 +77,7 @@ final class TaskLock implements SimpleLock {
           config.getLockAtMostUntil(),
           e.getMessage());
     } finally {
+      grant.detach();
       if (interrupted) {
         Thread.currentThread().interrupt();
       }
@@ -89,7 +91,7 @@ final class TaskLock implements SimpleLock {
         new LockConfiguration(ClockProvider.now(), config.getName(), lockAtMostFor, lockAtLeastFor);
     try {
       renewThroughOutage(lease(next));
-    } catch (LockNotHeldException e) {
+    } catch (LockLostException e) {
       return Optional.empty();
     } catch (LockException | InterruptedException e) {
       RuntimeException failure = Failures.translate("extend", next, e);
@@ -107,7 +109,7 @@ final class TaskLock implements SimpleLock {
         System.nanoTime() + timeUntil(config.getLockAtMostUntil(), MAX_RETRY_TIME).toNanos();
     while (true) {
       try {
-        client.renew(grant.key(), grant.token(), lease);
+        grant.renew(lease);
         return;
       } catch (LockUnavailableException e) {
         if (System.nanoTime() - deadline >= 0) {

@@ -7,15 +7,15 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.github.caddylock.LockClient;
 import io.github.caddylock.LockUnavailableException;
 import io.github.caddylock.testserver.TestServer;
-import java.lang.reflect.InvocationHandler;
-import java.lang.reflect.Proxy;
 import java.time.Duration;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.FutureTask;
 import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
 import net.javacrumbs.shedlock.core.LockExtender;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.LockException;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class FailureTest extends VirtualTimeFixture {
   @Test
@@ -65,27 +65,19 @@ class FailureTest extends VirtualTimeFixture {
 
   @Test
   void extensionOutlastsAnOutage() throws Exception {
-    AtomicInteger failures = new AtomicInteger(2);
-    InvocationHandler outage =
-        (proxy, method, args) -> {
-          if (method.getName().equals("renew") && failures.getAndDecrement() > 0) {
-            throw new LockUnavailableException("down", null);
-          }
-          return method.invoke(client, args);
-        };
-    var flaky =
-        (LockClient)
-            Proxy.newProxyInstance(
-                getClass().getClassLoader(), new Class<?>[] {LockClient.class}, outage);
-    SimpleLock lock = new CaddylockLockProvider(flaky).lock(config("job", 10, 0)).orElseThrow();
-    assertThat(lock.extend(Duration.ofMinutes(20), Duration.ZERO)).isPresent();
+    SimpleLock lock = lockJob(10, 0);
+    server.setReachable(false);
+    var extension = new FutureTask<>(() -> lock.extend(Duration.ofMinutes(20), Duration.ZERO));
+    awaitPause(extension);
+    server.setReachable(true);
+    assertThat(extension.get()).isPresent();
     assertThat(jobLeaseLeft()).hasMinutes(20);
   }
 
   @Test
   void extensionGivesUpAtTheEndOfTheLease() {
     SimpleLock lock = lockJob(10, 0);
-    advance(10);
+    moveWallClock(10);
     server.setReachable(false);
     assertThatThrownBy(() -> lock.extend(Duration.ofMinutes(1), Duration.ZERO))
         .hasCauseInstanceOf(LockUnavailableException.class);
@@ -114,6 +106,28 @@ class FailureTest extends VirtualTimeFixture {
     assertThat(jobLeaseLeft()).hasMinutes(10);
     lock.unlock();
     assertThat(warnings).singleElement().asString().contains("cannot release", "closed");
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {0, 5})
+  void closingTheClientWaitsForTheUnlockOfATask(int atLeast) throws Exception {
+    SimpleLock lock = lockJob(10, atLeast);
+    var closing = new FutureTask<>(client::close, null);
+    awaitPause(closing);
+    assertThat(jobLeaseLeft()).hasMinutes(10);
+    lock.unlock();
+    closing.get();
+    assertThat(jobLeaseLeft()).hasMinutes(atLeast);
+    assertThat(warnings).isEmpty();
+  }
+
+  /** Starts the task on a thread, and returns once that waits or the task has ended. */
+  private static void awaitPause(FutureTask<?> task) {
+    Thread thread = new Thread(task);
+    thread.start();
+    while (thread.getState() != Thread.State.TIMED_WAITING && !task.isDone()) {
+      Thread.yield();
+    }
   }
 
   @Test

@@ -76,7 +76,8 @@ public final class Driver {
       case "watch" -> {
         CompletableFuture<LockLostException> loss = new CompletableFuture<>();
         lock(command).onLost(loss::complete);
-        throw loss.get();
+        boolean closed = loss.get().reason() == LockLostException.Reason.CLIENT_CLOSED;
+        throw closed ? new LockClientClosedException() : loss.get();
       }
       case "release-token" -> client.release(key, command.number("token"));
       case "renew-token" -> client.renew(key, command.number("token"), command.time("lease"));
@@ -107,16 +108,18 @@ public final class Driver {
 
   private void run(Command command) throws Exception {
     if (command.has("keys")) {
-      client.withLocks(command.list("keys"), command.options(), held -> body(command.id(), held));
+      client.withLocks(command.list("keys"), command.options(), held -> body(command, held));
     } else {
-      client.withLock(command.text("key"), command.options(), held -> body(command.id(), held));
+      client.withLock(command.text("key"), command.options(), held -> body(command, held));
     }
   }
 
-  private Void body(String id, Held held) throws Exception {
+  private Void body(Command command, Held held) throws Exception {
+    String id = command.id();
     locks.put(id, held);
     System.out.println(id + " entered" + Answers.tokens(held));
-    if (leaves.get(id).get()) {
+    CompletableFuture<Boolean> leave = leaves.get(id);
+    if ("true".equals(command.text("stubborn")) ? leave.join() : leave.get()) {
       throw new BodyFailure();
     }
     return null;

@@ -11,6 +11,7 @@ public final class Acquisition implements Cancellable {
   private final Core core;
   private final List<String> keys;
   private final LockOptions options;
+  private final Work work;
   private final long waitEnd;
   private final Outcome<List<Grant>> outcome;
   private final List<Grant> grants = new ArrayList<>(1);
@@ -22,18 +23,19 @@ public final class Acquisition implements Cancellable {
   private boolean ended;
 
   private Acquisition(
-      Core core, List<String> keys, LockOptions options, Outcome<List<Grant>> outcome) {
+      Core core, List<String> keys, LockOptions options, Work work, Outcome<List<Grant>> outcome) {
     this.core = core;
     this.keys = keys;
     this.options = options;
+    this.work = work;
     this.outcome = outcome;
     waitEnd = options.maxWait().map(wait -> core.now() + wait.toNanos()).orElse(Timer.NEVER);
   }
 
   /** Starts to acquire valid, sorted and distinct keys. */
   public static Cancellable start(
-      Core core, List<String> keys, LockOptions options, Outcome<List<Grant>> outcome) {
-    Acquisition acquisition = new Acquisition(core, keys, options, outcome);
+      Core core, List<String> keys, LockOptions options, Work work, Outcome<List<Grant>> outcome) {
+    Acquisition acquisition = new Acquisition(core, keys, options, work, outcome);
     acquisition.next();
     return acquisition;
   }
@@ -52,7 +54,7 @@ public final class Acquisition implements Cancellable {
     // The at-least time counts from the last grant.
     LockOptions step =
         grants.size() == keys.size() - 1 ? options : options.withAtLeast(Duration.ZERO);
-    waiter = new Waiter(core, keys.get(grants.size()), step, waitEnd, this::granted);
+    waiter = new Waiter(core, keys.get(grants.size()), step, work, waitEnd, this::granted);
     waiter.start();
   }
 
@@ -125,7 +127,7 @@ public final class Acquisition implements Cancellable {
     }
     if (!ended) {
       ended = true;
-      grants.forEach(grant -> grant.enforceBounds(options));
+      grants.forEach(Grant::enforceBounds);
       outcome.accept(grants, null);
     }
   }

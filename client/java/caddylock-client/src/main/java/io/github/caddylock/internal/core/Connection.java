@@ -239,7 +239,7 @@ final class Connection implements Transport.Listener {
   private void releaseIfStray(Reply reply) {
     if (reply.kind == 'A'
         && Arrays.stream(grants).noneMatch(token -> token == reply.token)
-        && !core.holds(reply.token)) {
+        && !core.grants.has(reply.key, reply.token)) {
       post('R', reply.token, reply.key);
     }
   }

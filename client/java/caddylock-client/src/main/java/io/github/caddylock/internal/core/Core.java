@@ -5,6 +5,7 @@ import io.github.caddylock.LockUnavailableException;
 import io.github.caddylock.internal.config.Settings;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -19,16 +20,24 @@ public final class Core {
   /** The outcome of an operation in the background. */
   public static final Outcome<Void> IGNORE = (none, failure) -> {};
 
+  /** How long closing waits for running work and for the server together. */
+  public static final long CLOSE_TIMEOUT = Release.TIMEOUT;
+
   private static final long EXIT_LEASE = 2 * Timer.SECOND;
+  private static final int MAX_NAMED_KEYS = 20;
 
   final Reactor reactor;
   final Settings settings;
   final Router router;
   final Replay replay;
-  final Set<Grant> grants = new LinkedHashSet<>();
+  final Grants grants = new Grants();
 
   private final Set<Operation> operations = new LinkedHashSet<>();
   private final List<Outcome<Void>> quietListeners = new ArrayList<>();
+
+  /** The threads that wait in close, and so do no work under a lock. */
+  private final Set<Thread> closers = new HashSet<>();
+
   private final Timer quietCheck;
   private long lastTag;
   private long lastConnectionNumber;
@@ -47,25 +56,34 @@ public final class Core {
   }
 
   /**
-   * Withdraws the acquires, releases the locks and then closes the connections. It may be repeated.
+   * Withdraws the acquires, tells every holder, releases the locks whose work has ended, and then
+   * closes the connections. It may be repeated.
    */
   public void close(Outcome<Void> outcome) {
     if (closed) {
       outcome.accept(null, null);
       return;
     }
-    closing = true;
-    // Waiters go first, so that the releases do not grant them anything.
-    abort(operation -> !operation.isCleanup, LockClientClosedException::new);
-    List.copyOf(grants).forEach(Grant::clientClosed);
+    closers.add(Thread.currentThread());
+    if (!closing) {
+      beginClose();
+    }
     whenQuiet(
         (none, ignored) -> {
-          closed = true;
-          abort(operation -> true, router::unavailable);
-          router.close();
-          checkQuiet();
+          finishClose();
           outcome.accept(null, null);
         });
+  }
+
+  /** Looks whether closing can go on. The end of a thread causes no event, so the caller polls. */
+  public void pollClose(boolean timeIsUp) {
+    if (closed) {
+      return;
+    }
+    checkQuiet();
+    if (timeIsUp) {
+      finishClose();
+    }
   }
 
   /**
@@ -78,9 +96,9 @@ public final class Core {
       outcome.accept(null, null);
       return;
     }
-    if (shortenLeases) {
+    if (shortenLeases && !closing) {
       exitingSince = now();
-      grants.forEach(grant -> grant.lease.shortenForExit());
+      grants.all().forEach(grant -> grant.lease.shortenForExit());
     }
     whenQuiet(outcome);
   }
@@ -116,10 +134,6 @@ public final class Core {
     return closing;
   }
 
-  boolean holds(long token) {
-    return grants.stream().anyMatch(grant -> grant.token() == token);
-  }
-
   /**
    * Returns the longest lease to renew with. It grows during the exit, so that a long shutdown
    * survives a failover.
@@ -149,8 +163,39 @@ public final class Core {
       reactor.log(
           Level.WARNING,
           "this machine was suspended or its clock jumped: renewing all locks to detect lost ones");
-      grants.forEach(grant -> grant.lease.renewBy(now()));
+      grants.all().forEach(grant -> grant.lease.renewBy(now()));
     }
+  }
+
+  private void beginClose() {
+    closing = true;
+    // Waiters go first, so that the releases do not grant them anything.
+    abort(operation -> !operation.isCleanup, LockClientClosedException::new);
+    grants.all().forEach(Grant::tellClosed);
+    if (exitingSince != Timer.NEVER) {
+      // The renewals end with the client, and a short lease would then expire under running work.
+      exitingSince = Timer.NEVER;
+      grants.all().forEach(grant -> grant.lease.restoreAfterExit());
+    }
+  }
+
+  private void finishClose() {
+    closed = true;
+    leaveToLeases(grants.all());
+    abort(operation -> true, router::unavailable);
+    router.close();
+    checkQuiet();
+  }
+
+  private void leaveToLeases(List<Grant> left) {
+    if (!left.isEmpty()) {
+      reactor.log(
+          Level.WARNING,
+          "the client closed while work may still run under %s lock(s), which stay locked until their leases end: %s"
+              .formatted(
+                  left.size(), left.stream().limit(MAX_NAMED_KEYS).map(Grant::key).toList()));
+    }
+    left.forEach(Grant::leaveToLease);
   }
 
   private static RuntimeException stagedOutage() {
@@ -161,14 +206,20 @@ public final class Core {
     operations.stream().filter(chosen).toList().forEach(operation -> operation.abort(cause.get()));
   }
 
-  /** Reports when only acquires are left, or when the time for a release has passed. */
+  /** Reports when only acquires are left and closing waits for no work, or when the time is up. */
   private void whenQuiet(Outcome<Void> outcome) {
-    quietListeners.add(new Bounded<>(reactor, Release.TIMEOUT, outcome, () -> null));
+    quietListeners.add(new Bounded<>(reactor, CLOSE_TIMEOUT, outcome, () -> null));
     quietCheck.after(0);
   }
 
   private void checkQuiet() {
-    if (operations.stream().allMatch(operation -> operation instanceof Waiter)) {
+    boolean working = false;
+    if (closing) {
+      for (Grant grant : grants.all()) {
+        working |= grant.releaseOrAwait(closers);
+      }
+    }
+    if (!working && operations.stream().allMatch(operation -> operation instanceof Waiter)) {
       while (!quietListeners.isEmpty()) {
         quietListeners.remove(0).accept(null, null);
       }

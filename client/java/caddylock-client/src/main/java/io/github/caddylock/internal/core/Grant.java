@@ -7,13 +7,13 @@ import io.github.caddylock.LockOptions;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 
 /** A granted lock, from the grant to its end. Its {@link Lease} keeps it alive. */
 public final class Grant {
   private enum State {
     HELD,
     RELEASED,
-    CLIENT_CLOSED,
     LOST
   }
 
@@ -22,6 +22,8 @@ public final class Grant {
   private final Core core;
   private final String key;
   private final long token;
+  private final LockOptions options;
+  private final Work work;
   private final Replay.Abandoned toAbandon;
   private final List<Runnable> endListeners = new ArrayList<>();
   private State state = State.HELD;
@@ -31,9 +33,20 @@ public final class Grant {
   /** Whether the caller got the lock. Until then no work has run, so the at-least time is void. */
   private boolean delivered;
 
+  /** Whether the holder was told that the client closes. The lease outlives that. */
+  private boolean toldClosed;
+
   private boolean releaseCalled;
 
-  Grant(Core core, String key, long token, LockOptions options, Replay.Abandoned toAbandon) {
+  Grant(
+      Core core,
+      String key,
+      long token,
+      LockOptions options,
+      Work work,
+      Replay.Abandoned toAbandon) {
+    this.options = options;
+    this.work = work;
     this.core = core;
     this.key = key;
     this.token = token;
@@ -48,6 +61,11 @@ public final class Grant {
     grants.forEach(grant -> grant.discard(all));
   }
 
+  /** Returns the threads that may work under the lock. It needs no mutex. */
+  public Work work() {
+    return work;
+  }
+
   /** Returns the key. It needs no mutex. */
   public String key() {
     return key;
@@ -58,12 +76,9 @@ public final class Grant {
     return token;
   }
 
-  /** Reports whether the lock is held. It reads the clock, because the timer may be late. */
+  /** Reports whether the holder may go on working. */
   public boolean isHeld() {
-    if (lease.left() <= 0) {
-      lose(LockLostException.Reason.LEASE_OVER);
-    }
-    return state == State.HELD;
+    return isLeased() && !toldClosed;
   }
 
   /** Returns the rest of the lease, or 0 after the end. */
@@ -78,11 +93,12 @@ public final class Grant {
   public RuntimeException failure() {
     isHeld();
     return switch (state) {
-      case HELD -> null;
+      case HELD -> toldClosed ? new LockClientClosedException() : null;
       case LOST -> new LockLostException(key, token, lossReason);
-      case CLIENT_CLOSED -> new LockClientClosedException();
       case RELEASED ->
-          new IllegalStateException("the lock on \"" + key + "\" was released or detached");
+          toldClosed
+              ? new LockClientClosedException()
+              : new IllegalStateException("the lock on \"" + key + "\" was released or detached");
     };
   }
 
@@ -93,13 +109,17 @@ public final class Grant {
   public void onEnd(Runnable listener) {
     if (isHeld()) {
       endListeners.add(listener);
-    } else if (state != State.RELEASED) {
+    } else if (state == State.LOST || toldClosed) {
       listener.run();
     }
   }
 
   /** Requests a new lease. */
   public Cancellable renew(long length, Outcome<Void> outcome) {
+    if (toldClosed) {
+      outcome.accept(null, failure());
+      return cause -> {};
+    }
     return lease.renew(length, outcome);
   }
 
@@ -107,7 +127,7 @@ public final class Grant {
   public void detach(Outcome<Void> outcome) {
     lease.handOver(
         (none, failure) -> {
-          releaseCalled |= end(State.RELEASED);
+          releaseCalled |= end(State.RELEASED) && !toldClosed;
           outcome.accept(null, failure);
         });
   }
@@ -122,9 +142,9 @@ public final class Grant {
     if (keptUntil() == 0) {
       core.replay.abandon(toAbandon);
     }
-    if (isHeld()) {
+    if (isLeased()) {
       end(State.RELEASED);
-      newRelease((none, failure) -> outcome.accept(null, asLoss(failure))).start(lease.left());
+      newRelease((none, failure) -> outcome.accept(null, forHolder(failure))).start(lease.left());
     } else if (lossReason == LockLostException.Reason.LEASE_OVER) {
       // An unanswered renewal may have extended the lease at the server.
       Release release = newRelease(Bounded.failAfterCleanup(core.reactor, outcome, failure()));
@@ -140,25 +160,50 @@ public final class Grant {
     release(outcome);
   }
 
-  void enforceBounds(LockOptions options) {
+  /** Reports whether the lease runs. It reads the clock, because the timers may be late. */
+  boolean isLeased() {
+    if (lease.left() <= 0) {
+      lose(LockLostException.Reason.LEASE_OVER);
+    } else if (state == State.HELD && atMost != null && atMost.due() <= core.now()) {
+      heldTooLong();
+    }
+    return state == State.HELD;
+  }
+
+  void enforceBounds() {
     delivered = true;
     if (options.atMost().isPresent() && state == State.HELD) {
-      atMost =
-          core.timer(
-              () -> {
-                lose(LockLostException.Reason.HELD_TOO_LONG);
-                newRelease(Core.IGNORE).start(lease.left());
-              });
+      atMost = core.timer(this::heldTooLong);
       atMost.after(options.atMost().get().toNanos());
     }
   }
 
-  void clientClosed() {
-    if (state == State.HELD) {
-      isHeld(); // An expired lock must still report its loss.
-      end(State.CLIENT_CLOSED);
+  void tellClosed() {
+    if (isLeased()) {
+      toldClosed = true;
+      tellListeners();
+    }
+  }
+
+  /**
+   * Releases the lock for a closing client unless work may run under it. Reports whether the client
+   * must wait for that work, which it cannot for a block that is itself closing the client.
+   */
+  boolean releaseOrAwait(Set<Thread> closers) {
+    if (delivered && !options.releasesOnClose()) {
+      return !work.isOwnedByOneOf(closers);
+    }
+    if (delivered && work.runsOutside(closers)) {
+      return true;
+    }
+    if (end(State.RELEASED)) {
       newRelease(Core.IGNORE).start(0);
     }
+    return false;
+  }
+
+  void leaveToLease() {
+    end(State.RELEASED);
   }
 
   void lose(LockLostException.Reason reason) {
@@ -173,6 +218,11 @@ public final class Grant {
     return taken ? LockLostException.Reason.TAKEN : LockLostException.Reason.NOT_HELD;
   }
 
+  private void heldTooLong() {
+    lose(LockLostException.Reason.HELD_TOO_LONG);
+    newRelease(Core.IGNORE).start(lease.left());
+  }
+
   private boolean end(State next) {
     if (state != State.HELD) {
       return false;
@@ -183,11 +233,17 @@ public final class Grant {
       atMost.cancel();
     }
     lease.stop();
-    if (next != State.RELEASED) {
-      endListeners.forEach(Runnable::run);
+    if (next == State.LOST) {
+      tellListeners();
     }
     endListeners.clear();
     return true;
+  }
+
+  private void tellListeners() {
+    List<Runnable> listeners = List.copyOf(endListeners);
+    endListeners.clear();
+    listeners.forEach(Runnable::run);
   }
 
   private long keptUntil() {
@@ -203,9 +259,11 @@ public final class Grant {
     return release;
   }
 
-  private RuntimeException asLoss(RuntimeException failure) {
-    return failure instanceof LockNotHeldException notHeld
-        ? new LockLostException(key, token, reason(notHeld.isTaken()))
-        : failure;
+  /** Returns what the holder learns from its release. */
+  private RuntimeException forHolder(RuntimeException failure) {
+    if (failure instanceof LockNotHeldException notHeld) {
+      return new LockLostException(key, token, reason(notHeld.isTaken()));
+    }
+    return toldClosed ? new LockClientClosedException() : failure;
   }
 }

@@ -94,7 +94,7 @@ final class Lease {
   }
 
   Cancellable renew(long wanted, Outcome<Void> outcome) {
-    if (!grant.isHeld()) {
+    if (!grant.isLeased()) {
       outcome.accept(null, grant.failure());
       return cause -> {};
     }
@@ -116,6 +116,12 @@ final class Lease {
   void shortenForExit() {
     if (length > cap()) {
       renewBy(core.now());
+    }
+  }
+
+  void restoreAfterExit() {
+    if (automatic) {
+      tick();
     }
   }
 
@@ -145,13 +151,13 @@ final class Lease {
   }
 
   private void tick() {
-    if (grant.isHeld()) {
+    if (grant.isLeased()) {
       renew(length, (none, failure) -> retryAfter(failure));
     }
   }
 
   private void retryAfter(RuntimeException failure) {
-    if (failure == null || stopped || core.isClosing()) {
+    if (failure == null || stopped) {
       return;
     }
     core.reactor.log(
@@ -177,6 +183,7 @@ final class Lease {
       super(Lease.this.core, 'K', grant.key());
       this.wanted = wanted;
       this.outcome = outcome;
+      isCleanup = true;
     }
 
     void begin() {

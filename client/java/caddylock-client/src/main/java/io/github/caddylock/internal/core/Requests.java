@@ -41,7 +41,8 @@ public final class Requests {
 
   /** Releases by key and token, at once or after a delay. */
   public static void release(Core core, String key, long token, long delay, Outcome<Void> outcome) {
-    if (core.isClosing()) {
+    // A block may give its own lock back while the closing client waits for it.
+    if (core.isClosing() && !core.grants.has(key, token)) {
       outcome.accept(null, new LockClientClosedException());
     } else {
       new Release(core, key, token, delay == 0 ? 0 : core.now() + delay, outcome).start(0);

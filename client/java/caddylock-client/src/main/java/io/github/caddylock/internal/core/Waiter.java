@@ -16,6 +16,7 @@ final class Waiter extends Operation {
   private static final long STABLE_AFTER = Timer.SECOND;
 
   private final LockOptions options;
+  private final Work work;
   private final long lease;
   private final long waitEnd;
   private final long tag;
@@ -25,9 +26,11 @@ final class Waiter extends Operation {
   private boolean mayQueue;
   private boolean overdue;
 
-  Waiter(Core core, String key, LockOptions options, long waitEnd, Outcome<Grant> outcome) {
+  Waiter(
+      Core core, String key, LockOptions options, Work work, long waitEnd, Outcome<Grant> outcome) {
     super(core, key);
     this.options = options;
+    this.work = work;
     this.waitEnd = waitEnd;
     this.outcome = outcome;
     lease = Math.max(options.lease().toNanos(), options.atLeast().toNanos());
@@ -83,7 +86,7 @@ final class Waiter extends Operation {
   }
 
   private void granted(Connection connection, Reply reply) {
-    Grant grant = new Grant(core, key, reply.token, options, abandoned(connection));
+    Grant grant = new Grant(core, key, reply.token, options, work, abandoned(connection));
     grant.lease.begin(lease, reply.notBefore, mayQueue);
     outcome.accept(grant, null);
   }

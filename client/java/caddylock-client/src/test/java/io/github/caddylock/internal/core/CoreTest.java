@@ -155,7 +155,7 @@ class CoreTest {
   void aLockDetachedDuringTheExitGetsItsFullLeaseBack() {
     Lock lock = grantedAfter(0, DEFAULTS).join();
     exitAndConfirmRenewals(0);
-    network.run(() -> core.grants.iterator().next().detach(Core.IGNORE));
+    network.run(() -> core.grants.all().get(0).detach(Core.IGNORE));
     network.reply("K# 7 k");
     network.reply("K# 7 k");
     assertThat(network.requests).containsExactly("A 30 0 k", "K 7 2 k", "K 7 30 k");

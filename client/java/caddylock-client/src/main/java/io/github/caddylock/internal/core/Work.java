@@ -1,0 +1,91 @@
+package io.github.caddylock.internal.core;
+
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+
+/**
+ * The threads that may work under the locks of one acquire. Java cannot see a try block, so a
+ * closing client judges by them whether the work has ended. This class needs no mutex.
+ */
+public final class Work {
+  private static final int MIN_SWEEP = 16;
+
+  /** The thread of a blocking acquire, or null for a future. */
+  private final Thread owner;
+
+  private final Set<Thread> threads = ConcurrentHashMap.newKeySet();
+  private final Set<Callback> callbacks = ConcurrentHashMap.newKeySet();
+  private volatile int sweepAt = MIN_SWEEP;
+
+  /** Creates the work of the thread that acquires, which is null for a future. */
+  public Work(Thread owner) {
+    this.owner = owner;
+  }
+
+  /** Records that the current thread has the lock. A callback counts only while it runs. */
+  public void join() {
+    Thread current = Thread.currentThread();
+    if (!includes(current) && threads.add(current) && threads.size() >= sweepAt) {
+      threads.removeIf(thread -> !thread.isAlive());
+      sweepAt = MIN_SWEEP + 2 * threads.size();
+    }
+  }
+
+  /** Wraps a listener, which counts as work from now until it has returned. */
+  public Runnable listener(Runnable action) {
+    return new Callback(action, false);
+  }
+
+  /** Like {@link #listener}, for the completion of the acquire's future. */
+  public Runnable delivery(Runnable action) {
+    return new Callback(action, true);
+  }
+
+  boolean includes(Thread thread) {
+    return thread == owner
+        || threads.contains(thread)
+        || callbacks.stream().anyMatch(callback -> callback.thread == thread);
+  }
+
+  /** Reports whether a future has passed the lock to a thread that is not known. */
+  boolean isUnknown() {
+    return owner == null
+        && threads.isEmpty()
+        && callbacks.stream().noneMatch(callback -> callback.delivers);
+  }
+
+  boolean isOwnedByOneOf(Set<Thread> candidates) {
+    return candidates.contains(owner);
+  }
+
+  /** Reports whether the work may go on in any thread but the given ones. */
+  boolean runsOutside(Set<Thread> idle) {
+    // A callback can end during this call. Read first, it cannot hide the doubt that it leaves.
+    return callbacks.stream().anyMatch(callback -> !idle.contains(callback.thread))
+        || isUnknown()
+        || (owner != null && owner.isAlive() && !idle.contains(owner))
+        || threads.stream().anyMatch(thread -> thread.isAlive() && !idle.contains(thread));
+  }
+
+  private final class Callback implements Runnable {
+    private final Runnable action;
+    private final boolean delivers;
+    private volatile Thread thread;
+
+    Callback(Runnable action, boolean delivers) {
+      this.action = action;
+      this.delivers = delivers;
+      callbacks.add(this);
+    }
+
+    @Override
+    public void run() {
+      thread = Thread.currentThread();
+      try {
+        action.run();
+      } finally {
+        callbacks.remove(this);
+      }
+    }
+  }
+}
