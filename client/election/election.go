@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -28,8 +29,8 @@ type Option func(*Election)
 // [client.DefaultLease].
 func WithLease(lease time.Duration) Option { return func(e *Election) { e.lease = lease } }
 
-// WithInterval sets the pause between two polls of [Election.Observe], and between two attempts of
-// [Election.Run] while no server is available.
+// WithInterval sets the pause between two polls of [Election.Observe], and the pause of
+// [Election.Run] after an error.
 func WithInterval(d time.Duration) Option { return func(e *Election) { e.interval = d } }
 
 // WithErrorHandler passes handle the errors after which [Election.Run] campaigns again.
@@ -52,7 +53,10 @@ func New(locks *client.Client, key string, opts ...Option) (*Election, error) {
 }
 
 // Campaign waits until the caller is the leader. If ctx ends first, the caller leaves the queue.
-// The term outlives ctx. Campaign fails like [client.Client.Acquire].
+// The term outlives ctx. Campaign makes one attempt, and fails like [client.Client.Acquire].
+//
+// Closing the client ends the term and resigns at once, because the client cannot see the work.
+// [Election.Run] keeps the key until the work has ended.
 func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 	lock, err := e.locks.Acquire(ctx, e.key, client.WithLease(e.lease))
 	if err != nil {
@@ -62,13 +66,15 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 }
 
 // Run campaigns and calls lead during each term. The context of lead carries the term's token for
-// [client.TokenFrom]. It ends with ctx or with the term, and lead must then return.
+// [client.TokenFrom]. It ends with ctx, with the term, or when the client closes, and lead must then
+// return. The key is not released while lead runs, see [client.Client.Do].
 //
-// After a lost term, Run waits for lead to return and campaigns again. It also keeps trying during
-// an outage. If lead returns while it is still the leader, Run resigns and returns the result of
-// lead. Run fails if ctx ends between terms, the client is closed, or the server refuses it.
+// After a lost term, an outage or any other error that can pass, Run pauses for one interval and
+// campaigns again. If lead returns while it is still the leader, Run resigns and returns the result
+// of lead. Run fails if ctx ends between terms, the client is closed, or the server refuses the
+// key, the lease or the credentials.
 func (e *Election) Run(ctx context.Context, lead func(ctx context.Context) error) error {
-	for {
+	for ; ; e.pause(ctx) {
 		// The result bypasses Do, because it may report the loss of some other lock.
 		var result error
 		err := e.locks.Do(ctx, e.key, func(ctx context.Context) error {
@@ -78,21 +84,28 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context) error
 		switch {
 		case err == nil:
 			return result
-		case !errors.Is(err, client.ErrLost) && !isOutage(err), ctx.Err() != nil:
+		case isLasting(err), ctx.Err() != nil:
 			return errors.Join(err, result)
 		case e.onError != nil:
 			e.onError(errors.Join(err, result))
 		}
-		if isOutage(err) {
-			e.pause(ctx)
-		}
 	}
 }
 
-// isOutage reports whether err may go away by itself. Rejected credentials also make the servers
-// unavailable, but they do so for good.
-func isOutage(err error) bool {
-	return errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.CodeDenied) && !errors.Is(err, client.CodeRevoked)
+// isLasting reports whether another attempt would fail with err again. Unknown codes can pass,
+// because a needless attempt costs less than an election without candidates.
+func isLasting(err error) bool {
+	if errors.Is(err, client.ErrLost) {
+		return false // It may wrap a refusal. The next attempt shows whether that still applies.
+	}
+	return errors.Is(err, client.ErrClosed) || strings.HasPrefix(string(codeOf(err)), "bad-") ||
+		errors.Is(err, client.CodeDenied) || errors.Is(err, client.CodeRevoked)
+}
+
+// codeOf returns the code with which a server refused a request, or "".
+func codeOf(err error) (code client.Code) {
+	errors.As(err, &code)
+	return code
 }
 
 // pause waits for one interval, or until ctx ends.

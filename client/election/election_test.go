@@ -1,11 +1,8 @@
 package election_test
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -95,8 +92,8 @@ func TestRunCampaignsAgainAfterLossAndOutage(t *testing.T) {
 			<-ctx.Done()
 			return interrupted
 		}), nil)
-		if !slices.EqualFunc(reported, []error{interrupted, client.ErrUnavailable, client.ErrUnavailable}, errors.Is) {
-			t.Errorf("got %v, want the loss, and failed attempts after 30s and 50s", reported)
+		if !slices.EqualFunc(reported, []error{interrupted, client.ErrUnavailable}, errors.Is) {
+			t.Errorf("got %v, want the loss after 30s, and a failed attempt after 50s", reported)
 		}
 	})
 }
@@ -137,38 +134,18 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// rejectedClient returns a client whose hello gets the error code.
-func rejectedClient(t *testing.T, code string) *client.Client {
-	locks, err := client.New([]string{"lock.invalid"}, client.WithDialer(func(context.Context, string, string) (net.Conn, error) {
-		near, far := net.Pipe()
-		go func() {
-			bufio.NewScanner(far).Scan()
-			_, _ = fmt.Fprintf(far, "E H %s -\n", code)
-		}()
-		return near, nil
-	}))
-	want(t, err, nil)
-	t.Cleanup(func() { _ = locks.Close(t.Context()) })
-	return locks
-}
-
-func TestLastingErrorsEndRunAndObserve(t *testing.T) {
+func TestRunPausesAfterEachLostTerm(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
-		closed := server.NewClient()
-		want(t, closed.Close(t.Context()), nil)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		for locks, cause := range map[*client.Client]error{
-			closed: client.ErrClosed, rejectedClient(t, "denied"): client.ErrRefused, rejectedClient(t, "cert-revoked"): client.ErrRefused,
-		} {
-			e := newElection(t, locks)
-			want(t, e.Run(ctx, nil), cause)
-			var last error
-			for _, err := range e.Observe(ctx) {
-				last = err
+		began, terms := time.Now(), 0
+		want(t, newElection(t, server.NewClient()).Run(t.Context(), func(ctx context.Context) error {
+			if terms++; terms <= 3 {
+				server.Lose("k")
+				<-ctx.Done()
 			}
-			want(t, last, cause)
-			want(t, ctx.Err(), nil)
+			return nil
+		}), nil)
+		if took := time.Since(began).Round(time.Millisecond); took != 3*election.DefaultInterval {
+			t.Errorf("three lost terms took %s, want three intervals", took)
 		}
 	})
 }

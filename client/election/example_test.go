@@ -15,7 +15,7 @@ import (
 func ExampleElection_Run() {
 	server := locktest.Start()
 	defer server.Close()
-	scheduler, err := election.New(server.NewClient(), "leader/scheduler")
+	scheduler, err := election.New(server.NewClient(), "leader/scheduler", election.WithInterval(10*time.Millisecond))
 	if err != nil {
 		log.Fatal(err)
 	}

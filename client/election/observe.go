@@ -5,6 +5,8 @@ import (
 	"errors"
 	"iter"
 	"time"
+
+	"github.com/caddylock/caddylock/client"
 )
 
 // ErrNoLeader means that no candidate holds the key.
@@ -34,8 +36,8 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 }
 
 // Observe yields the result of [Election.Leader] at once, and again whenever it changes. A vacancy
-// yields [ErrNoLeader] once, and an outage [client.ErrUnavailable] once. Any other error is the
-// last element. The sequence also ends with ctx.
+// yields [ErrNoLeader] once. An error that can pass, such as an outage, is also yielded once. An
+// error that would end [Election.Run] is the last element. The sequence also ends with ctx.
 //
 // The protocol has no notifications, so Observe polls, see [WithInterval]. It misses a term or a
 // vacancy that begins and ends between two polls, and it does not poll while the loop's body runs.
@@ -43,16 +45,17 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	type state struct {
 		token          uint64
-		vacant, outage bool
+		vacant, failed bool
+		code           client.Code
 	}
 	return func(yield func(Leader, error) bool) {
 		for last := (state{}); ; e.pause(ctx) {
 			leader, err := e.Leader(ctx)
-			current := state{leader.Token, errors.Is(err, ErrNoLeader), isOutage(err)}
+			current := state{leader.Token, errors.Is(err, ErrNoLeader), err != nil, codeOf(err)}
 			switch {
 			case ctx.Err() != nil:
 				return
-			case err != nil && !current.vacant && !current.outage:
+			case isLasting(err):
 				yield(Leader{}, err)
 				return
 			case current != last && !yield(leader, err):
