@@ -67,13 +67,14 @@ async def test_the_life_of_a_lock(locks):
     assert (lock.key, lock.held) == (key, True)
     assert (await call(locks.holder, key)).token == lock.token > 2**53
     await call(lock.renew, LONG)
-    assert 0 < lock.remaining <= LONG
-    assert 0 < (await call(locks.query, key)).left <= LONG
+    assert 0 < lock.lease_left <= LONG
+    assert 0 < (await call(locks.query, key)).lease_left <= LONG
     await call(lock.release)
     assert await call(locks.query, key) == Status(0, 0, 0)
     assert await call(locks.holder, key) is None
     assert not lock.lost.is_set()
-    for method in (lock.check, lock.release, lock.renew):
+    await call(lock.release)
+    for method in (lock.check, lock.renew):
         with pytest.raises(LockReleased):
             await call(method)
 

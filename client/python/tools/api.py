@@ -34,7 +34,7 @@ def walk(path: str, target: Object) -> Iterator[tuple[str, Object]]:
         if target.is_module and not member.is_alias and member.is_module:
             public = not name.startswith("_")
         elif name == "__init__":  # Only a client creates locks and scopes.
-            public = not path.endswith((".Lock", ".MultiLock", ".Scope"))
+            public = not path.endswith((".Lock", ".MultiLock", "Scope"))
         else:
             public = member.is_public and name not in ("__del__", "__repr__", "__slots__")
         if public or name == "__version__":

@@ -24,7 +24,7 @@ from ._errors import (
 )
 from ._settings import ClientOptions
 from ._state import Holder, Status
-from ._sync import Client, Lock, MultiLock, Scope, current_lock
+from ._sync import Client, Lock, MultiLock, Scope, TryScope, current_lock
 from ._tls import TLS
 
 __version__ = "0.1.0"
@@ -49,6 +49,7 @@ __all__ = [
     "Refused",
     "Scope",
     "Status",
+    "TryScope",
     "Unavailable",
     "current_lock",
 ]

@@ -57,6 +57,11 @@ class Terms:
         self.holder_lookup = _flag("holder_lookup", options.get("holder_lookup", True))
 
 
+def trying(options: LockOptions) -> LockOptions:
+    """Return the options of a try, which does not wait by default and has no error to explain."""
+    return {"wait": 0, "holder_lookup": False, **options}
+
+
 def seconds(name: str, value: object, *, zero: str = "") -> float:
     """Return a duration within the protocol's range. `zero` allows 0 and explains it."""
     if isinstance(value, timedelta):

@@ -6,11 +6,13 @@ import os
 import threading
 import weakref
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from ._arguments import Terms
 from ._core import wire
 from ._core.acquire import Acquire, AcquireAll, Acquisition
+from ._core.caller import Block, Caller
 from ._core.operation import Group, Operation
 from ._core.release import ReleaseHold
 from ._errors import CLOSED, ClientClosed, LockError, LockLost
@@ -19,6 +21,10 @@ from ._settings import ClientOptions, Settings, from_environment
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
+
+# These errors of a release mean that the work may have run without the lock. After any other, the
+# client goes on trying or logs the failure.
+ENDED_EARLY = (LockLost, ClientClosed)
 
 
 class BaseClient:
@@ -64,6 +70,10 @@ class BaseClient:
         """Return the key of the caller's runner."""
         return None
 
+    def _flow(self) -> object:
+        """Return what identifies the calling thread or task."""
+        return threading.get_ident()
+
     def _runner(self) -> Runner:
         place = self._place()
         runner = self._runners.get(place)
@@ -89,7 +99,7 @@ class BaseClient:
         runner = self._runner()
         core = runner.core
         made = Acquire(core, keys[0], terms) if len(keys) == 1 else AcquireAll(core, keys, terms)
-        made.owner = self
+        made.caller = Caller(self, self._flow())
         return runner, made
 
 
@@ -104,13 +114,31 @@ def raise_failure(operation: Operation) -> None:
         raise operation.error
 
 
+def release_soon(runner: Runner, acquisition: Acquisition, block: Block | None) -> None:
+    """End a block, and release its keys without waiting unless another block uses them."""
+    if _end_block(acquisition, block):
+        for hold in acquisition.holds:
+            runner.post(ReleaseHold(hold).start)
+
+
+def _end_block(acquisition: Acquisition, block: Block | None) -> bool:
+    """Forget a block, and report whether no other remains."""
+    if block:
+        with suppress(ValueError):
+            acquisition.caller.blocks.remove(block)
+    return not acquisition.caller.blocks
+
+
 class BaseLock:
     """One or more granted keys."""
+
+    _released = False  # A release has had its outcome.
 
     def __init__(self, runner: Runner, acquisition: Acquisition) -> None:
         """Only a client creates locks."""
         raise_failure(acquisition)
         self._runner = runner
+        self._acquisition = acquisition
         self._holds = acquisition.holds
         self.check()  # The caller may have been kept from running since the grant.
 
@@ -128,10 +156,15 @@ class BaseLock:
         return self._problem() is None
 
     @property
-    def remaining(self) -> float:
+    def lease_left(self) -> float:
         """The seconds until the lock ends unless it is renewed, or 0 if it has ended."""
         now = self._runner.clock()
         return min(min(h.deadline, h.release_at) for h in self._holds) - now if self.held else 0.0
+
+    @property
+    def remaining(self) -> float:
+        """A deprecated name of `lease_left`."""
+        return self.lease_left
 
     def check(self) -> None:
         """Raise `LockLost` or `LockReleased` unless the lock is held.
@@ -150,27 +183,51 @@ class BaseLock:
     def _problem(self) -> LockError | None:
         self._runner.forked()
         now = self._runner.clock()
-        ended = [hold for hold in self._holds if hold.fate_at(now)]
-        return _gravest(hold.error(hold.fate) for hold in ended) if ended else None
+        errors = [hold.error(end) for hold in self._holds if (end := hold.ending_at(now))]
+        return _gravest(errors) if errors else None
 
     def _taken_away(self) -> bool:
         return not self.held and any(hold.taken_away() for hold in self._holds)
 
-    def _prepare_release(self) -> tuple[Operation, list[ReleaseHold]]:
+    def _check_end(self) -> None:
+        """Raise if the lock has ended without its holder asking for that."""
+        if isinstance(problem := self._problem(), ENDED_EARLY):
+            raise problem
+
+    def _begin_block(self, block: Block) -> None:
+        try:
+            self._acquisition.caller.blocks.append(block)
+            self.check()
+        except BaseException:
+            release_soon(self._runner, self._acquisition, block)
+            raise
+
+    def _end_block(self, block: Block | None) -> bool:
+        return _end_block(self._acquisition, block)
+
+    def _block_of(self, flow: object) -> Block | None:
+        """Return the innermost block of a thread or task, or else any."""
+        blocks = self._acquisition.caller.blocks[::-1]
+        return min(blocks, key=lambda block: flow not in (block.thread, block.task), default=None)
+
+    def _prepare_release(self) -> tuple[Operation | None, list[ReleaseHold]]:
         """Return the operation that releases all keys, and its parts for `_check_release`."""
         if self._runner.forked() or self._runner.core.closed:
-            self.check()
+            return None, []
         parts = [ReleaseHold(hold) for hold in self._holds]
         return parts[0] if len(parts) == 1 else Group(self._runner.core, lambda: parts), parts
 
-    @staticmethod
-    def _check_release(parts: list[ReleaseHold]) -> None:
-        if errors := [part.error for part in parts if part.error]:
+    def _check_release(self, parts: list[ReleaseHold]) -> None:
+        self._released = True
+        errors = [
+            hold.error(hold.fate or "closed") for hold in self._holds if hold.fate != "released"
+        ]
+        if errors := errors + [part.error for part in parts if part.error]:
             raise _gravest(errors)
 
 
 def _gravest(errors: Iterable[LockError]) -> LockError:
-    return max(errors, key=lambda error: isinstance(error, LockLost))
+    return max(errors, key=lambda error: [isinstance(error, kind) for kind in ENDED_EARLY])
 
 
 class OneKey(BaseLock):

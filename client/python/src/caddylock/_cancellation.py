@@ -31,3 +31,10 @@ class Cancellation:
             yield
         finally:
             self._listeners.remove(listener)
+
+
+def check_cancel(cancel: object) -> Cancellation | None:
+    """Return a valid value of the option cancel."""
+    if cancel is not None and not isinstance(cancel, Cancellation):
+        raise TypeError(f"cancel is {cancel!r}; pass a caddylock.Cancellation")
+    return cancel

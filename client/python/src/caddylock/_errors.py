@@ -71,7 +71,7 @@ class ClientRefused(Refused, Unavailable):
 
 
 class ReleasedByClose(LockReleased, ClientClosed):
-    """Closing the client released the lock."""
+    """Closing the client ended the lock."""
 
 
 CLOSED = "the lock client is closed"

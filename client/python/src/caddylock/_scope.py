@@ -1,92 +1,156 @@
-"""The parts of `with` blocks and decorators that are the same with and without asyncio."""
+"""The parts of `with` blocks that are the same with and without asyncio.
+
+Threads, tasks and generators may share a scope, and a framework may enter it on one thread and
+leave it on another. So the thread does not say whose lock an exit must release. But `with` and
+`ExitStack` fetch the exit method just before they enter, and each fetch here yields a method with
+a `Visit` of its own, which the entry then fills.
+"""
 
 from __future__ import annotations
 
-import inspect
+import functools
+import sys
+import threading
+import weakref
 from collections.abc import Callable
-from contextlib import AsyncContextDecorator, ContextDecorator
-from typing import Generic, TypeVar
+from contextlib import suppress
+from contextvars import ContextVar, Token
+from types import FrameType
+from typing import Any, Generic, TypeVar, cast
 
-from ._base import BaseLock
+from ._base import BaseLock, release_soon
 from ._core.acquire import Acquisition
-from ._core.release import ReleaseHold
-from ._errors import ClientClosed, LockLost
+from ._core.caller import Block
 from ._io.runner import Runner
 
 L = TypeVar("L", bound=BaseLock)
+_F = TypeVar("_F", bound=Callable[..., object])
 
-# These errors of a release mean that the work may have run without the lock. After any other, the
-# client goes on trying or logs the failure.
-ENDED_EARLY = (LockLost, ClientClosed)
+Prepare = Callable[[], tuple[Runner, Acquisition]]
+
+_latest = threading.local()  # `visit` is a weak reference to the thread's latest fetch.
+_marker: ContextVar[None] = ContextVar("caddylock.marker")
 
 
-class Visit(Generic[L]):
-    """One pass of a thread or task through a scope."""
+class Visit:
+    """One pass through a scope."""
 
-    lock: L
-    left = False
-    interrupted = False  # The scope has cancelled the task.
-    earlier_cancellations = 0
+    work: tuple[Runner, Acquisition] | None = None  # from the entry to the end of the exit
+    lock: Any = None
+    block: Block | None = None
+    paired = False  # The exit method knows this visit.
+    _mark: Token[None]
 
-    def __init__(self, visitor: object, runner: Runner, acquisition: Acquisition) -> None:
-        self.visitor = visitor
-        self.runner = runner
-        self.acquisition = acquisition
+    def __init__(self, frame: FrameType, *, of_instance: bool = False) -> None:
+        self.thread = threading.get_ident()
+        self._code = frame.f_code
+        self._line = frame.f_lineno if of_instance else None  # ExitStack asks the class.
 
-    def release_soon(self) -> None:
-        """Release the keys without waiting."""
-        self.left = True
-        for hold in self.acquisition.holds:
-            self.runner.post(ReleaseHold(hold).start)
+    def belongs_to(self, frame: FrameType) -> bool:
+        """Report whether the statement that fetched the exit is the one that enters in frame."""
+        return self._code is frame.f_code and self._line in (None, frame.f_lineno)
+
+    def mark(self) -> None:
+        """Remember the running context. Each thread, task and greenlet has its own."""
+        self._mark = _marker.set(None)
+
+    def began_here(self) -> bool:
+        """Report whether the running context is the marked one."""
+        with suppress(ValueError):
+            _marker.reset(self._mark)
+            self.mark()
+            return True
+        return False
+
+    def abandon(self) -> None:
+        """End the visit and release its keys, without waiting."""
+        if self.block:
+            self.block.leave()
+        if self.work:
+            release_soon(*self.work, self.block)
+        self.work = None
+
+    def __del__(self) -> None:
+        # A signal can strike at the very edge of a with statement, where Python skips the exit.
+        # In the other forms, the work may outlive the exit method.
+        if self.work and self._line:
+            self.abandon()
+
+
+class _PairedExit:
+    def __init__(self, method: Callable[..., object]) -> None:
+        self._method = method
+
+    def __get__(self, scope: object, kind: object = None) -> Callable[..., object]:
+        visit = Visit(sys._getframe(1), of_instance=scope is not None)
+        _latest.visit = weakref.ref(visit)
+        bound = () if scope is None else (scope,)
+        return functools.partial(self._method, *bound, _visit=visit)
+
+
+def paired(method: _F) -> _F:
+    """Make each fetch of an exit method pass it a new `_visit`."""
+    return cast("_F", _PairedExit(method))
+
+
+def claim_visit(frame: FrameType) -> Visit:
+    """Return the visit for an entry that frame makes."""
+    visit: Visit | None = vars(_latest).pop("visit", lambda: None)()
+    if visit and visit.belongs_to(frame):
+        visit.paired = True
+        return visit
+    return Visit(frame)
 
 
 class BaseScope(Generic[L]):
-    """Tracks the visits, because threads or tasks may share a scope like a threading.Lock."""
+    """Matches exits with entries. That takes work only for direct calls of the two methods."""
 
-    def __init__(self, kind: type[L], prepare: Callable[[], tuple[Runner, Acquisition]]) -> None:
+    def __init__(self, kind: type[L], prepare: Prepare) -> None:
         """Only a client creates scopes."""
         self._kind = kind
         self._prepare = prepare
-        self._visits: list[Visit[L]] = []
+        self._mutex = threading.RLock()
+        self._unpaired: list[Visit] = []
+        self._unmatched_exits = 0
 
-    def _visit_of(self, visitor: object) -> Visit[L]:
-        visits = self._visits[::-1]
-        for visit in visits:
-            if visit.visitor == visitor:
-                return visit
-        inside = [visit for visit in visits if hasattr(visit, "lock") and not visit.left]
-        if len(inside) == 1:  # Frameworks may enter and leave in different threads or tasks.
-            return inside[0]
-        raise RuntimeError("this thread or task has not entered the lock's scope")
+    def _admit(self, visit: Visit) -> None:
+        if visit.paired:
+            return
+        with self._mutex:
+            if any(other.began_here() for other in self._unpaired):
+                raise RuntimeError(
+                    "this thread or task has already entered the scope by a direct call, so an "
+                    "exit could release the wrong lock; use a with statement, or call lock() anew"
+                )
+            visit.mark()
+            self._unpaired.append(visit)
 
-    def __del__(self) -> None:
-        # A signal can strike at the very edge of a block, where Python skips the exit code.
-        for visit in getattr(self, "_visits", ()):
-            visit.release_soon()
+    def _match(self, fetch: Visit | None, error: BaseException | None) -> Visit | None:
+        """Return the visit that an exit ends, or None if that cannot be known."""
+        if fetch and fetch.paired:
+            return fetch
+        with self._mutex:
+            visits = self._unpaired.copy()
+            if not visits:
+                raise RuntimeError("this thread or task has not entered the lock's scope")
+            # An exit that was handed to a pool runs on any of its threads.
+            direct = fetch and fetch.thread == threading.get_ident()
+            own = next((v for v in visits if len(visits) == 1 or (direct and v.began_here())), None)
+            try:
+                for visit in visits:
+                    if visit.lock and not own and not error:
+                        visit.lock._check_end()
+            finally:
+                self._count_exit(own)
+            return own
 
-
-def is_async(function: object) -> bool:
-    """Report whether a function to decorate is a coroutine function. Reject unsuitable ones."""
-    if not callable(function) or isinstance(function, (type, staticmethod)):
-        raise TypeError(f"cannot lock {function!r}; put the decorator directly above a def")
-    forms = (function, type(function).__call__)
-    if any(inspect.isgeneratorfunction(f) or inspect.isasyncgenfunction(f) for f in forms):
-        raise TypeError(
-            f"{function!r} is a generator, whose body would run after the release; "
-            "write a with block inside it"
-        )
-    return any(map(inspect.iscoroutinefunction, forms))
-
-
-def reject_deferred(result: object) -> None:
-    """Reject the result of a wrapper that hid a coroutine function or a generator."""
-    if isinstance(result, (ContextDecorator, AsyncContextDecorator)):
-        result = getattr(result, "gen", None)  # the generator of a @contextmanager
-    if inspect.iscoroutine(result) or inspect.isgenerator(result):
-        result.close()
-    elif not inspect.isasyncgen(result):
-        return
-    raise TypeError(
-        f"the locked function returned {result!r}, whose body would run after the release; "
-        "write a with block inside that body"
-    )
+    def _count_exit(self, visit: Visit | None) -> None:
+        """Keep the locks of unmatched exits until every visit that they may belong to is over."""
+        if visit:
+            self._unpaired.remove(visit)
+        else:
+            self._unmatched_exits += 1
+        if self._unmatched_exits == len(self._unpaired):
+            self._unmatched_exits = 0
+            while self._unpaired:
+                self._unpaired.pop().abandon()

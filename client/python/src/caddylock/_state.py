@@ -10,9 +10,14 @@ class Status:
     token: int
     """The greatest fencing token among the holders, or 0 if the key is free."""
     left: float
-    """Their longest remaining lease, in seconds."""
+    """A deprecated name of `lease_left`."""
     waiters: int
     """The number of acquires that wait for the key."""
+
+    @property
+    def lease_left(self) -> float:
+        """The holders' longest remaining lease, in seconds."""
+        return self.left
 
 
 @dataclass(frozen=True)

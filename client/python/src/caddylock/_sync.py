@@ -3,23 +3,36 @@
 from __future__ import annotations
 
 import functools
+import sys
 import threading
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
-from ._arguments import Duration, LockOptions, Terms, check_token, encode_key, encode_keys, seconds
-from ._base import BaseClient, BaseLock, OneKey, raise_failure
-from ._cancellation import Cancellation
+from ._arguments import (
+    Duration,
+    LockOptions,
+    Terms,
+    check_token,
+    encode_key,
+    encode_keys,
+    seconds,
+    trying,
+)
+from ._base import ENDED_EARLY, BaseClient, BaseLock, OneKey, raise_failure
+from ._cancellation import Cancellation, check_cancel
 from ._core.acquire import Acquisition
+from ._core.caller import Block
 from ._core.operation import Operation
 from ._core.queries import Query, Who
 from ._core.release import Release
 from ._core.renewal import Renewal, RenewToken
-from ._errors import AcquireCancelled, LockError
+from ._decorators import is_async, key_builder, reject_deferred
+from ._errors import AcquireCancelled, LockError, LockTimeout
 from ._io.runner import Runner
 from ._io.threaded import ThreadEngine
-from ._scope import ENDED_EARLY, BaseScope, Visit, is_async, reject_deferred
+from ._scope import BaseScope, Prepare, Visit, claim_visit, paired
 from ._state import Holder, Status
 
 if TYPE_CHECKING:
@@ -31,12 +44,16 @@ _O = TypeVar("_O", bound=Operation)
 _L = TypeVar("_L", bound="_Handle")
 
 
-def _run(runner: Runner, operation: _O) -> _O:
+def _wait_for(runner: Runner, operation: Operation) -> None:
     try:
         runner.run(operation)
     except BaseException:
         runner.post(operation.orphan)
         raise
+
+
+def _run(runner: Runner, operation: _O) -> _O:
+    _wait_for(runner, operation)
     raise_failure(operation)
     return operation
 
@@ -56,29 +73,41 @@ class _LostEvent(threading.Event):
 class _Handle(BaseLock):
     @functools.cached_property
     def lost(self) -> threading.Event:
-        """An event that is set when the lock is lost, or released because the client closes."""
+        """An event that is set when the lock is lost or the client closes."""
         event = _LostEvent(self._taken_away)
         for hold in self._holds:
             hold.listen(event.set)
         return event
 
     def release(self) -> None:
-        """End the lock and release it. There is never a need to retry.
+        """End the lock and release it. A second call does nothing.
 
-        Raises `LockLost` if it was lost and `LockReleased` if it was already released. After 5
-        seconds without a reply it raises `Unavailable`, and continues in the background.
+        Raises `LockLost` if it was lost, and `LockReleased` if it was detached or its client was
+        closed. After 5 seconds without a reply it raises `Unavailable`, and continues in the
+        background.
         """
+        if not self._released:
+            self._release()
+
+    def _release(self) -> None:
         operation, parts = self._prepare_release()
-        _run(self._runner, operation)
+        if operation:
+            _wait_for(self._runner, operation)
         self._check_release(parts)
 
     def __enter__(self) -> Self:
-        self.check()
+        self._begin_block(Block(threading.get_ident()))
         return self
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        self._leave(self._block_of(threading.get_ident()), error)
+
+    def _leave(self, block: Block | None, error: BaseException | None) -> None:
         try:
-            self.release()
+            if self._end_block(block):
+                self._release()
+            else:
+                self.check()
         except LockError as problem:
             if error is None and isinstance(problem, ENDED_EARLY):
                 raise
@@ -101,10 +130,13 @@ class MultiLock(_Handle):
     """Several acquired keys. It is lost when one of them is. Release it even then."""
 
 
-class Scope(BaseScope[_L]):
-    """A context manager and decorator that holds a lock. Threads may share it."""
+class _Scope(BaseScope[_L]):
+    _tolerated: tuple[type[LockError], ...] = ()  # After these, the block runs without a lock.
 
-    _cancel: Cancellation | None = None
+    def __init__(self, kind: type[_L], prepare: Prepare, cancel: Cancellation | None) -> None:
+        """Only a client creates scopes."""
+        super().__init__(kind, prepare)
+        self._cancel = cancel
 
     def _acquire(self, runner: Runner, acquisition: Acquisition) -> _L:
         try:
@@ -120,58 +152,87 @@ class Scope(BaseScope[_L]):
                 runner.post(acquisition.orphan)
             raise
 
-    def __enter__(self) -> _L:
-        visit: Visit[_L] = Visit(threading.get_ident(), *self._prepare())
-        self._visits.append(visit)
+    def _enter(self, visit: Visit) -> Any:
         try:
-            visit.lock = self._acquire(visit.runner, visit.acquisition)
+            visit.work, visit.block = self._prepare(), Block(threading.get_ident())
+            with suppress(*self._tolerated):
+                visit.lock = self._acquire(*visit.work)
+                visit.lock._begin_block(visit.block)
+            self._admit(visit)
         except BaseException:
-            self._visits.remove(visit)
-            visit.release_soon()
+            visit.abandon()
             raise
         return visit.lock
 
-    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        visit = self._visit_of(threading.get_ident())
+    @paired
+    def __exit__(
+        self,
+        kind: object,
+        error: BaseException | None,
+        traceback: object,
+        _visit: Visit | None = None,
+    ) -> None:
+        visit = self._match(_visit, error)
+        if not visit or not visit.lock:
+            return
         try:
-            visit.left = True
-            visit.lock.__exit__(kind, error, traceback)
-        except BaseException:
-            visit.release_soon()
-            raise
+            visit.lock._leave(visit.block, error)
+            visit.work = None
         finally:
-            self._visits.remove(visit)
+            visit.abandon()
+
+
+class Scope(_Scope[_L]):
+    """A context manager and decorator that holds a lock. Threads may share it."""
+
+    def __enter__(self) -> _L:
+        lock: _L = self._enter(claim_visit(sys._getframe(1)))
+        return lock
 
     def __call__(self, function: Callable[_P, _R]) -> Callable[_P, _R]:
         """Make each call of a function hold the lock, which `current_lock` returns."""
-        if is_async(function):
-            raise TypeError(f"{function!r} is an async def; lock it with caddylock.aio.Client")
+        return _decorate(function, lambda *_, **__: self)
 
-        @functools.wraps(function)
-        def locked(*args: _P.args, **kwargs: _P.kwargs) -> _R:
-            with self._copy() as lock:
-                previous = _current.set(lock if isinstance(lock, Lock) else None)
-                try:
-                    result = function(*args, **kwargs)
-                finally:
-                    _current.reset(previous)
-                reject_deferred(result)
-                return result
 
-        return locked
+class TryScope(_Scope[Lock]):
+    """A `Scope` whose block gets None instead of a lock if the key is not granted."""
 
-    def _copy(self) -> Scope[_L]:
-        """Return a scope for one call, whose finalizer covers an interrupted exit."""
-        scope = Scope(self._kind, self._prepare)
-        scope._cancel = self._cancel
-        return scope
+    _tolerated = (LockTimeout,)
+
+    def __enter__(self) -> Lock | None:
+        lock: Lock | None = self._enter(claim_visit(sys._getframe(1)))
+        return lock
+
+    def __call__(self, function: Callable[_P, _R]) -> Callable[_P, _R | None]:
+        """Like `Scope`, but without the key a call skips the function and returns None."""
+        return _decorate(function, lambda *_, **__: self)
+
+
+def _decorate(function: Callable[_P, Any], scope_for: Callable[..., Any]) -> Callable[_P, Any]:
+    if is_async(function):
+        raise TypeError(f"{function!r} is an async def; lock it with caddylock.aio.Client")
+
+    @functools.wraps(function)
+    def locked(*args: _P.args, **kwargs: _P.kwargs) -> Any:
+        with scope_for(*args, **kwargs) as lock:
+            if not lock:
+                return None
+            previous = _current.set(lock if isinstance(lock, Lock) else None)
+            try:
+                result = function(*args, **kwargs)
+            finally:
+                _current.reset(previous)
+            reject_deferred(result)
+            return result
+
+    return locked
 
 
 _current: ContextVar[Lock | None] = ContextVar("caddylock.current_lock", default=None)
 
 
 def current_lock() -> Lock:
-    """Return the lock of the innermost running function that `Client.lock` decorates."""
+    """Return the lock of the innermost running function that a client decorates."""
     if lock := _current.get():
         return lock
     raise RuntimeError("current_lock works only in a function decorated with @client.lock(...)")
@@ -189,11 +250,8 @@ class Client(BaseClient):
     def _scope(
         self, kind: type[_L], keys: list[bytes], cancel: object, options: LockOptions
     ) -> Scope[_L]:
-        if cancel is not None and not isinstance(cancel, Cancellation):
-            raise TypeError(f"cancel is {cancel!r}; pass a caddylock.Cancellation")
-        scope = Scope(kind, functools.partial(self._prepare, keys, Terms(options)))
-        scope._cancel = cancel
-        return scope
+        prepare = functools.partial(self._prepare, keys, Terms(options))
+        return Scope(kind, prepare, check_cancel(cancel))
 
     def lock(
         self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
@@ -215,6 +273,38 @@ class Client(BaseClient):
         """Like `lock`, for several keys. See `acquire_all`."""
         return self._scope(MultiLock, encode_keys(keys), cancel, options)
 
+    def try_lock(
+        self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
+    ) -> TryScope:
+        """Like `lock`, but the block gets None if the key is held, and must test for that.
+
+        As a decorator it skips the function. `wait` defaults to 0.
+        """
+        prepare = functools.partial(self._prepare, [encode_key(key)], Terms(trying(options)))
+        return TryScope(Lock, prepare, check_cancel(cancel))
+
+    def locked(
+        self,
+        key: str | Callable[..., str],
+        *,
+        cancel: Cancellation | None = None,
+        **options: Unpack[LockOptions],
+    ) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]:
+        """Return a decorator like `lock` that builds the key from the arguments of each call.
+
+        `key` is a template that names parameters, such as "orders/{order.id}", or a function that
+        takes the same arguments. A bad template raises `ValueError` at decoration.
+        """
+        self._scope(Lock, [], cancel, options)  # This rejects bad options now.
+
+        def decorate(function: Callable[_P, _R]) -> Callable[_P, _R]:
+            build = key_builder(key, function)
+            return _decorate(
+                function, lambda *a, **k: self.lock(build(*a, **k), cancel=cancel, **options)
+            )
+
+        return decorate
+
     def acquire(
         self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
     ) -> Lock:
@@ -224,6 +314,14 @@ class Client(BaseClient):
         """
         scope = self._scope(Lock, [encode_key(key)], cancel, options)
         return scope._acquire(*scope._prepare())
+
+    def try_acquire(
+        self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
+    ) -> Lock | None:
+        """Like `acquire`, but return None if the key is not granted. `wait` defaults to 0."""
+        with suppress(LockTimeout):
+            return self.acquire(key, cancel=cancel, **trying(options))
+        return None
 
     def acquire_all(
         self,
@@ -258,7 +356,11 @@ class Client(BaseClient):
         return _run(runner, Who(runner.core, encoded)).holder()
 
     def close(self) -> None:
-        """End waiting acquires, release all locks and disconnect, within 5 seconds."""
+        """End waiting acquires, tell the holders, release the locks and disconnect.
+
+        A lock under a running block is released when the block ends. `close` waits at most 5
+        seconds, and not for the caller's own blocks. What still runs then is left to its lease.
+        """
         for runner in self._begin_close():
             runner.close()
 

@@ -8,26 +8,39 @@ import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
+from types import FrameType
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
 
-from ._arguments import Duration, LockOptions, Terms, check_token, encode_key, encode_keys, seconds
-from ._base import BaseClient, BaseLock, OneKey, raise_failure
+from ._arguments import (
+    Duration,
+    LockOptions,
+    Terms,
+    check_token,
+    encode_key,
+    encode_keys,
+    seconds,
+    trying,
+)
+from ._base import ENDED_EARLY, BaseClient, BaseLock, OneKey, raise_failure, release_soon
 from ._core.acquire import Acquisition
+from ._core.caller import Block
 from ._core.core import Close
 from ._core.operation import Group, Operation
 from ._core.queries import Query, Who
 from ._core.release import Release
 from ._core.renewal import Renewal, RenewToken
-from ._errors import LockError
+from ._decorators import is_async, key_builder
+from ._errors import LockError, LockTimeout
+from ._interrupt import TaskBlock
 from ._io.looped import new_engine, start
 from ._io.runner import Runner
-from ._scope import ENDED_EARLY, BaseScope, Visit, is_async
+from ._scope import BaseScope, Visit, claim_visit, paired
 from ._state import Holder, Status
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-__all__ = ["Client", "Lock", "MultiLock", "Scope", "current_lock"]
+__all__ = ["Client", "Lock", "MultiLock", "Scope", "TryScope", "current_lock"]
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
@@ -75,34 +88,73 @@ class _Handle(BaseLock):
         super().__init__(runner, acquisition)
         self._loop = asyncio.get_running_loop()
 
-    def _on_loss(self, callback: Callable[[], object]) -> None:
+    def _on_loss(self, loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
         def notify() -> None:
             with suppress(RuntimeError):  # The loop has closed.
-                self._loop.call_soon_threadsafe(callback)
+                loop.call_soon_threadsafe(callback)
 
         for hold in self._holds:
             hold.listen(notify)
 
     @functools.cached_property
     def lost(self) -> asyncio.Event:
-        """An event that is set when the lock is lost, or released because the client closes."""
+        """An event that is set when the lock is lost or the client closes."""
         event = _LostEvent(self._taken_away)
-        self._on_loss(event.set)
+        self._on_loss(self._loop, event.set)
         return event
 
     async def release(self) -> None:
         """Like `caddylock.Lock.release`. The release continues if the task is cancelled."""
+        if not self._released:
+            await self._release()
+
+    async def _release(self) -> None:
         operation, parts = self._prepare_release()
-        await _run(self._runner, operation)
+        if operation:
+            await start(self._runner, operation)
         self._check_release(parts)
 
     async def _release_in_haste(self) -> None:
         operation, _ = self._prepare_release()
-        await start(self._runner, Group(operation.core, lambda: [operation], _CLEANUP_WAIT))
+        if operation:
+            await start(self._runner, Group(operation.core, lambda: [operation], _CLEANUP_WAIT))
+
+    async def __aenter__(self) -> Self:
+        """Begin a block that behaves like that of `Client.lock`."""
+        self._enter(sys._getframe(1))
+        return self
+
+    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        task = None
+        with suppress(RuntimeError):  # The garbage collector may run outside a loop.
+            task = asyncio.current_task()
+        await self._leave(self._block_of(task), error)
+
+    def _enter(self, frame: FrameType) -> TaskBlock:
+        block = TaskBlock(frame)
+        self._begin_block(block)
+        self._on_loss(block.loop, block.interrupt)
+        return block
+
+    async def _leave(self, block: Block | None, error: BaseException | None) -> None:
+        if block and block.leave() and isinstance(error, asyncio.CancelledError):
+            error = None
+        try:
+            if isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot wait.
+                release_soon(self._runner, self._acquisition, block)
+            elif not self._end_block(block):
+                self.check()
+            elif isinstance(error, asyncio.CancelledError):
+                await self._release_in_haste()
+            else:
+                await self._release()
+        except LockError as problem:
+            if error is None and isinstance(problem, ENDED_EARLY):
+                raise
 
 
 class Lock(_Handle, OneKey):
-    """An acquired lock. Any task may use it."""
+    """An acquired lock. Any task may use it. An `async with` block releases it."""
 
     async def renew(self, lease: Duration | None = None) -> None:
         """Make the lease end `lease` from now. See `caddylock.Lock.renew`."""
@@ -115,80 +167,91 @@ class MultiLock(_Handle):
     """Several acquired keys. It is lost when one of them is. Release it even then."""
 
 
-class Scope(BaseScope[_L]):
+class _Scope(BaseScope[_L]):
+    _tolerated: tuple[type[LockError], ...] = ()  # After these, the block runs without a lock.
+
+    async def _enter(self, frame: FrameType) -> Any:
+        visit, work = claim_visit(frame), self._prepare()
+        with suppress(*self._tolerated):
+            visit.lock = await _acquire(self._kind, *work)
+            visit.work, visit.block = work, visit.lock._enter(frame)
+        try:
+            self._admit(visit)
+        except RuntimeError:
+            visit.abandon()
+            raise
+        return visit.lock
+
+    @paired
+    async def __aexit__(
+        self,
+        kind: object,
+        error: BaseException | None,
+        traceback: object,
+        _visit: Visit | None = None,
+    ) -> None:
+        visit = self._match(_visit, error)
+        if visit and visit.lock:
+            visit.work = None
+            await visit.lock._leave(visit.block, error)
+
+
+class Scope(_Scope[_L]):
     """An asynchronous context manager and decorator that holds a lock. Tasks may share it."""
 
     async def __aenter__(self) -> _L:
-        task = asyncio.current_task()
-        visit: Visit[_L] = Visit(task, *self._prepare())
-        visit.lock = await _acquire(self._kind, visit.runner, visit.acquisition)
-        self._visits.append(visit)
-        if task:
-            if sys.version_info >= (3, 11):
-                visit.earlier_cancellations = task.cancelling()
-            visit.lock._on_loss(functools.partial(_interrupt, visit, task))
-        return visit.lock
-
-    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        try:
-            task = asyncio.current_task()
-        except RuntimeError:  # The task is being destroyed, and its loop has released the lock.
-            return
-        visit = self._visit_of(task)
-        self._visits.remove(visit)
-        visit.left = True
-        cancelled = isinstance(error, asyncio.CancelledError)
-        if visit.interrupted and _undo_interrupt(visit) and cancelled:
-            error, cancelled = None, False
-        try:
-            if isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot wait.
-                visit.release_soon()
-            elif cancelled:
-                await visit.lock._release_in_haste()
-            else:
-                await visit.lock.release()
-        except LockError as problem:
-            if error is None and isinstance(problem, ENDED_EARLY):
-                raise
+        lock: _L = await self._enter(sys._getframe(1))
+        return lock
 
     def __call__(
         self, function: Callable[_P, Awaitable[_R]]
     ) -> Callable[_P, Coroutine[Any, Any, _R]]:
         """Make each call of a coroutine function hold the lock, which `current_lock` returns."""
-        if not is_async(function):
-            raise TypeError(f"{function!r} is not an async def; lock it with caddylock.Client")
-
-        @functools.wraps(function)
-        async def locked(*args: _P.args, **kwargs: _P.kwargs) -> _R:
-            async with Scope(self._kind, self._prepare) as lock:
-                previous = _current.set(lock if isinstance(lock, Lock) else None)
-                try:
-                    return await function(*args, **kwargs)
-                finally:
-                    with suppress(ValueError):  # The garbage collector runs in another context.
-                        _current.reset(previous)
-
-        return locked
+        return _decorate(function, lambda *_, **__: self)
 
 
-def _interrupt(visit: Visit[_L], task: asyncio.Task[Any]) -> None:
-    if not visit.left and not visit.interrupted:
-        visit.interrupted = task.cancel()
+class TryScope(_Scope[Lock]):
+    """A `Scope` whose block gets None instead of a lock if the key is not granted."""
+
+    _tolerated = (LockTimeout,)
+
+    async def __aenter__(self) -> Lock | None:
+        lock: Lock | None = await self._enter(sys._getframe(1))
+        return lock
+
+    def __call__(
+        self, function: Callable[_P, Awaitable[_R]]
+    ) -> Callable[_P, Coroutine[Any, Any, _R | None]]:
+        """Like `Scope`, but without the key a call skips the function and returns None."""
+        return _decorate(function, lambda *_, **__: self)
 
 
-def _undo_interrupt(visit: Visit[_L]) -> bool:
-    """Withdraw the scope's cancellation of its task, and report whether it was the only one."""
-    if sys.version_info >= (3, 11):
-        task: Any = visit.visitor
-        return bool(task.uncancel() <= visit.earlier_cancellations)
-    return True
+def _decorate(
+    function: Callable[_P, Awaitable[object]], scope_for: Callable[..., Any]
+) -> Callable[_P, Coroutine[Any, Any, Any]]:
+    if not is_async(function):
+        raise TypeError(f"{function!r} is not an async def; lock it with caddylock.Client")
+
+    @functools.wraps(function)
+    async def locked(*args: _P.args, **kwargs: _P.kwargs) -> object:
+        async with scope_for(*args, **kwargs) as lock:
+            if not lock:
+                return None
+            previous = _current.set(lock if isinstance(lock, Lock) else None)
+            try:
+                return await function(*args, **kwargs)
+            finally:
+                with suppress(ValueError):  # The garbage collector runs in another context.
+                    _current.reset(previous)
+
+    return locked
 
 
 _current: ContextVar[Lock | None] = ContextVar("caddylock.aio.current_lock", default=None)
 
 
 def current_lock() -> Lock:
-    """Return the lock of the innermost running coroutine that `Client.lock` decorates."""
+    """Return the lock of the innermost running coroutine that a client decorates."""
     if lock := _current.get():
         return lock
     raise RuntimeError("current_lock works only in a coroutine decorated with @client.lock(...)")
@@ -198,11 +261,14 @@ class Client(BaseClient):
     """`caddylock.Client` for asyncio.
 
     It may be created outside an event loop. Each loop that uses it gets its own connections, and
-    a loop that closes releases its locks.
+    a loop that closes releases its locks, except those of unfinished blocks.
     """
 
     def _place(self) -> object:
         return asyncio.get_running_loop()
+
+    def _flow(self) -> object:
+        return asyncio.current_task()
 
     def _new_runner(self) -> Runner:
         return new_engine(self._settings)
@@ -219,6 +285,28 @@ class Client(BaseClient):
         """Like `lock`, for several keys. See `acquire_all`."""
         return Scope(MultiLock, functools.partial(self._prepare, encode_keys(keys), Terms(options)))
 
+    def try_lock(self, key: str, **options: Unpack[LockOptions]) -> TryScope:
+        """Like `lock`, but the block gets None if the key is held, and must test for that.
+
+        As a decorator it skips the function. `wait` defaults to 0.
+        """
+        terms = Terms(trying(options))
+        return TryScope(Lock, functools.partial(self._prepare, [encode_key(key)], terms))
+
+    def locked(
+        self, key: str | Callable[..., str], **options: Unpack[LockOptions]
+    ) -> Callable[[Callable[_P, Awaitable[_R]]], Callable[_P, Coroutine[Any, Any, _R]]]:
+        """Like `caddylock.Client.locked`, for a coroutine function."""
+        Terms(options)  # This rejects bad options now.
+
+        def decorate(
+            function: Callable[_P, Awaitable[_R]],
+        ) -> Callable[_P, Coroutine[Any, Any, _R]]:
+            build = key_builder(key, function)
+            return _decorate(function, lambda *a, **k: self.lock(build(*a, **k), **options))
+
+        return decorate
+
     async def acquire(self, key: str, **options: Unpack[LockOptions]) -> Lock:
         """Wait for the key and return its lock, which renews itself. See `LockOptions`.
 
@@ -226,6 +314,12 @@ class Client(BaseClient):
         the acquire. Locks are not reentrant.
         """
         return await _acquire(Lock, *self._prepare([encode_key(key)], Terms(options)))
+
+    async def try_acquire(self, key: str, **options: Unpack[LockOptions]) -> Lock | None:
+        """Like `acquire`, but return None if the key is not granted. `wait` defaults to 0."""
+        with suppress(LockTimeout):
+            return await self.acquire(key, **trying(options))
+        return None
 
     async def acquire_all(self, keys: Iterable[str], **options: Unpack[LockOptions]) -> MultiLock:
         """Acquire all keys or none within one wait. They are sorted, so calls cannot deadlock."""
@@ -253,9 +347,10 @@ class Client(BaseClient):
         return (await _run(runner, Who(runner.core, encoded))).holder()
 
     async def close(self) -> None:
-        """End waiting acquires, release all locks and disconnect, within 5 seconds."""
+        """Like `caddylock.Client.close`. It cancels the bodies of running blocks."""
+        task = asyncio.current_task()
         for runner in self._begin_close():
-            await start(runner, Close(runner.core))
+            await start(runner, Close(runner.core, lambda block: block.task is task))
 
     async def __aenter__(self) -> Self:
         """Start connecting. Leaving the block closes the client."""

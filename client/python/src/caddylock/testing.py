@@ -12,8 +12,9 @@ from . import aio
 from ._arguments import Duration, encode_key, seconds
 from ._base import BaseClient
 from ._core.connection import Connection
-from ._core.core import Core
+from ._core.core import Close, Core
 from ._core.operation import Operation
+from ._core.release import RELEASE_TIMEOUT
 from ._fake_table import Table
 from ._io.runner import Runner
 from ._settings import ClientOptions, Settings
@@ -147,6 +148,15 @@ class _Runner(Runner):
             self.post(operation.start)
             while not (operation.reported or self.core.router.usable or self._server._stepping):
                 self._server._tick(self.core.timers.due)
+            if isinstance(operation, Close) and not self.core.closed:
+                self._limit_close()
+
+    def _limit_close(self) -> None:
+        """Bound the wait for blocks in real time too, because they do not run on the fake clock."""
+        timer = threading.Timer(RELEASE_TIMEOUT, self.post, [self.core.shut_down])
+        timer.daemon = True
+        timer.start()
+        Close(self.core).then(timer.cancel)
 
     def run(self, operation: Operation) -> None:
         with self._server._mutex:

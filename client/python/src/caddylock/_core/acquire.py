@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from .._errors import TOO_LONG, LockError, LockTimeout, Unavailable
 from . import wire
+from .caller import Caller
 from .connection import Attempt, Connection
 from .history import Abandoned
 from .hold import Hold
@@ -30,7 +31,7 @@ class Acquisition(Operation):
     """An operation that ends with `holds`, or else holds nothing."""
 
     terms: Terms
-    owner: object = None
+    caller = Caller()
     holds: tuple[Hold, ...] = ()
 
     def withdraw(self) -> list[Operation]:
@@ -147,7 +148,7 @@ class Acquire(Acquisition, Request):
     def _granted(self, token: int, earliest: float) -> None:
         terms = self.terms
         hold = Hold(self.core, self.key, token, terms.lease, terms.renew or self._provisional)
-        hold.owner = self.owner
+        hold.caller = self.caller
         if self.give_up:
             hold.abandoned = self._record()
         if terms.at_least and not self._provisional:
@@ -204,7 +205,7 @@ class AcquireAll(Acquisition):
     def _acquire_next(self) -> None:
         key = self._keys[len(self.holds)]
         self._step = step = Acquire(self.core, key, self.terms, provisional=key != self._keys[-1])
-        step.owner, step.wait_until = self.owner, self._wait_until
+        step.caller, step.wait_until = self.caller, self._wait_until
         self._after(step, lambda: self._acquired(step))
 
     def _acquired(self, step: Acquire) -> None:
@@ -213,7 +214,7 @@ class AcquireAll(Acquisition):
             return
         hold = step.holds[0]
         self.holds, self._step = (*self.holds, hold), None
-        hold.listen(lambda: self.fail(hold.error(hold.fate)))
+        hold.listen(lambda: self.fail(hold.error(hold.ending_at(self.core.now))))
         if self.ended:
             return
         if len(self.holds) < len(self._keys):

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import itertools
 import logging
+from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING
 
 from .._errors import CLOSED, ClientClosed
+from . import wire
+from .caller import Block
 from .connection import Connection
 from .history import History
 from .hold import Hold
@@ -18,6 +21,8 @@ from .timers import Sleeper, Timers
 
 if TYPE_CHECKING:
     from .._settings import Settings
+
+_log = logging.getLogger("caddylock")
 
 
 class Core:
@@ -44,9 +49,7 @@ class Core:
     def renew_all(self) -> None:
         """Find the locks that expired while the machine, and so its clock, was suspended."""
         if self.holds:
-            logging.getLogger("caddylock").warning(
-                "this machine was suspended or its clock jumped: renewing all locks"
-            )
+            _log.warning("this machine was suspended or its clock jumped: renewing all locks")
         for hold in self.holds.values():
             hold.renew_at = self.now
             hold.schedule()
@@ -73,7 +76,7 @@ class Core:
             self.timers.set(sleeper, self.now)
 
     def close(self) -> None:
-        """Fail the callers, free all keys, and shut down when the servers have confirmed that."""
+        """Fail the callers, tell the holders, and release the locks that no block works under."""
         if self.closed:
             return
         self._close_by = min(self._close_by, self.now + RELEASE_TIMEOUT)
@@ -81,18 +84,36 @@ class Core:
         for operation in list(self.operations):
             if not operation.survives_close and not operation.ended:
                 operation.fail(ClientClosed(CLOSED))
+        # A thread adds its block and then checks the lock. With the opposite order here, either
+        # that check fails or the block is seen.
         for hold in list(self.holds.values()):
-            ReleaseHold(hold, "closed").start()
+            hold.dismiss()
+        for hold in list(self.holds.values()):
+            if not hold.caller.blocks:
+                ReleaseHold(hold).start()
         self.timers.set(self, self.now)
 
     def wake(self) -> None:
-        """Shut down, if that is due."""
+        """Shut down when the blocks have ended and their releases are answered, or time is up."""
         if not self.closing or self.closed:
             return
-        if self.operations and self.now < self._close_by:
-            self.timers.set(self, self._close_by)
+        if self.now >= self._close_by or not (self.operations or self.holds):
+            self.shut_down()
             return
-        self.closed = True
+        self.timers.set(self, self._close_by)
+        for closer in self.closers:
+            if not self.operations and all(map(closer.cannot_wait_for, self.holds.values())):
+                closer.report()
+
+    def shut_down(self) -> None:
+        """Disconnect at once, and leave the remaining locks to their leases."""
+        if self.closed:
+            return
+        self.closing = self.closed = True
+        if keys := ", ".join(repr(wire.text(hold.key)) for hold in self.holds.values()):
+            _log.warning("closing under running blocks: %s stay locked until the lease ends", keys)
+        for hold in list(self.holds.values()):
+            hold.end("closed")
         for operation in list(self.operations):
             operation.fail(self.router.unavailable("close"))
         for link in self.router.links():
@@ -104,9 +125,20 @@ class Core:
 
 
 class Close(Operation):
-    """Closes the core and waits for its shutdown."""
+    """Closes the core, and waits for its shutdown or until only stuck blocks delay that.
+
+    A block is stuck if it cannot end while the caller waits, because the caller is inside it.
+    """
 
     survives_close = True
+
+    def __init__(self, core: Core, is_stuck: Callable[[Block], bool] = lambda _: False) -> None:
+        super().__init__(core)
+        self._is_stuck = is_stuck
+
+    def cannot_wait_for(self, hold: Hold) -> bool:
+        """Report whether a stuck block works under a lock."""
+        return any(map(self._is_stuck, hold.caller.blocks.copy()))
 
     def start(self) -> None:
         if self.core.closed:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from .._errors import CLOSED, NOT_HELD, LockError, LockLost, LockReleased, ReleasedByClose
 from . import wire
+from .caller import Caller
 from .release import ReleaseHold
 from .renewal import Renewal
 
@@ -26,11 +27,12 @@ LOSSES = {
 
 
 class Hold:
-    """A lock from its grant to its end. Any thread may call `fate_at` and `listen`."""
+    """A lock from its grant to its end. Any thread may call `fate_at`, `error` and `listen`."""
 
     fate = ""  # "released", "detached", "closed" or one of LOSSES. Callers may set it first.
     releaser: object = None  # the mark of the only release that may send
-    owner: object = None  # keeps the client from being garbage collected
+    dismissed = False  # The client is closing. The holder knows, but the key may still be renewed.
+    caller: Caller
     abandoned: Abandoned | None = None
     keep_until = -inf  # Every lease must reach this instant.
     release_at = inf
@@ -76,6 +78,10 @@ class Hold:
             self.fate = "expired" if self.deadline < self.release_at else "at-most"
         return self.fate
 
+    def ending_at(self, now: float) -> str:
+        """Return why the holder must stop, or ""."""
+        return self.fate_at(now) or ("closed" if self.dismissed else "")
+
     def error(self, fate: str) -> LockError:
         """Return a new exception for a fate."""
         key = wire.text(self.key)
@@ -83,12 +89,12 @@ class Hold:
         if fate in LOSSES:
             return LockLost(f"{subject} was lost: {LOSSES[fate]}", key, self.token, fate)
         if fate == "closed":
-            return ReleasedByClose(f"{subject} was released: {CLOSED}")
+            return ReleasedByClose(f"{subject} has ended: {CLOSED}")
         return LockReleased(f"{subject} was already {fate}")
 
     def taken_away(self) -> bool:
         """Report whether the lock has ended without its holder asking for that."""
-        return self.fate not in ("", "released", "detached")
+        return self.dismissed or self.fate not in ("", "released", "detached")
 
     def listen(self, listener: Callable[[], object]) -> None:
         """Call listener at least once if the lock is taken away."""
@@ -104,18 +110,31 @@ class Hold:
         elif fate:
             self.end(fate)
         elif self.core.now >= self.renew_at and not self.renewals:
-            Renewal(self).start()
+            renewal = Renewal(self)
+            renewal.survives_close = True
+            renewal.start()
         self.schedule()
+
+    def dismiss(self) -> None:
+        """Tell the holder that the client is closing."""
+        if not self.fate:
+            self.dismissed = True
+        self._notify()
 
     def end(self, fate: str) -> None:
         """End the lock in this client. An earlier fate stays."""
-        self.fate = self.fate or fate
-        self.core.timers.clear(self)
-        if self.core.holds.pop(self.token, None) and self.fate in LOSSES:
+        core = self.core
+        self.fate = self.fate or ("closed" if self.dismissed and fate == "released" else fate)
+        core.timers.clear(self)
+        if core.holds.pop(self.token, None) and self.fate in LOSSES:
             logging.getLogger("caddylock").warning("%s", self.error(self.fate))
         for renewal in self.renewals:
             renewal.finish(self.error(self.fate))
-        listeners, self._listeners = self._listeners, []
-        if listeners and self.taken_away():
-            for listener in listeners:
-                listener()
+        self._notify()
+        self._listeners = []
+        if core.closing:
+            core.timers.set(core, core.now)
+
+    def _notify(self) -> None:
+        while self._listeners and self.taken_away():
+            self._listeners.pop()()

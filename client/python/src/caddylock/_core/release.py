@@ -64,22 +64,22 @@ class Release(_Cleanup):
 class ReleaseHold(Release):
     """Ends and releases a lock of this client.
 
-    Within the time of at_least it sends a final renewal instead, which ends the lease then.
+    Within the time of at_least it sends a final renewal instead, which ends the lease then. Its
+    error is that of the request. An earlier end of the lock shows in the lock's fate.
     """
 
-    def __init__(self, hold: Hold, fate: str = "released") -> None:
+    def __init__(self, hold: Hold) -> None:
         super().__init__(hold.core, hold.key, hold.token)
         self._hold = hold
-        self._fate = fate
         self._mark = object()  # stands for this release without making a reference cycle
 
     def begin(self) -> None:
         hold, now = self._hold, self.core.now
         fate = hold.fate_at(now)
         hold.releaser = hold.releaser or self._mark
-        hold.end(self._fate)
+        hold.end("released")
         if hold.releaser is not self._mark or fate == "detached":
-            self.finish(hold.error(hold.fate))
+            self.finish()
             return
         if hold.keep_until > now:
             self.kind, self.give_up = b"K", hold.in_transit
@@ -87,15 +87,15 @@ class ReleaseHold(Release):
         elif hold.abandoned:
             self.core.history.abandon(hold.abandoned)
         if fate in NOT_HELD:
-            self.finish(hold.error(fate))
+            self.finish()
             return
         self.report_by = now + RELEASE_TIMEOUT
         self.end_by = max(self.report_by, hold.deadline)
         if fate == "expired":  # An unanswered renewal may have extended the lease.
             self.report_by, self.end_by = now + self.attempt_timeout, now + hold.lease
         Request.begin(self)
-        if fate and fate != self._fate:
-            self.report(hold.error(fate))
+        if fate:
+            self.report()
 
     def overdue(self) -> None:
         super().overdue()

@@ -119,6 +119,12 @@ class Engine(Runner):
         _engines.discard(self)
         self._run_queue()
 
+    def finish(self) -> None:
+        """Close for a thread that ends, and so will not end the blocks that it has left open."""
+        self.close()
+        self.post(self.core.shut_down)
+        self.close()
+
     def forked(self) -> bool:
         # Servers such as uWSGI fork without running Python's hooks, so calls check this too.
         if self._pid == os.getpid():
@@ -137,12 +143,12 @@ _engines: set[Engine] = set()
 
 @atexit.register
 def close_all() -> None:
-    """Release the locks of an exiting interpreter."""
+    """Close the clients of an exiting interpreter."""
     engines = list(_engines)
     for engine in engines:
         engine.post(engine.core.close)
     for engine in engines:
-        engine.close()
+        engine.finish()
 
 
 def _leave_to_parent() -> None:

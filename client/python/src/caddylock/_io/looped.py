@@ -104,7 +104,8 @@ class LoopEngine(Engine):
             self.post(lambda: Close(self.core).then(done.set))
             done.wait(RELEASE_TIMEOUT)
             return
-        self.post(self.core.close)
+        # No block can end in a stopped loop, but work that it has given to a thread may go on.
+        self.post(lambda: Close(self.core, lambda _: True).then(self.core.shut_down))
         while not self.core.closed:
             self._step(self.selector.select(self._time_to_sleep()))
         self._leave_loop()
@@ -135,7 +136,7 @@ def _close_with(loop: asyncio.AbstractEventLoop, engine: Engine) -> None:
 
 def _close_thread_engines(loop: asyncio.AbstractEventLoop) -> None:
     for engine in list(_thread_engines.pop(loop)):
-        engine.close()
+        engine.finish()
 
 
 def start(runner: Runner, operation: Operation) -> asyncio.Future[None]:

@@ -49,5 +49,6 @@ class Runner(ABC):
         self.post(operation.start)
 
     def close(self) -> None:
-        """Close the core, and block until it has shut down."""
-        self.run(Close(self.core))
+        """Close the core, and wait for the blocks of other threads and for the releases."""
+        ident = threading.get_ident()
+        self.run(Close(self.core, lambda block: block.thread == ident))

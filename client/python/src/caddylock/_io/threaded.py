@@ -123,4 +123,6 @@ class ThreadEngine(Engine):
     def close(self) -> None:
         self.post(self.core.close)
         if not self.forked() and not self._would_deadlock() and self._thread.is_alive():
-            self._thread.join()
+            super().close()
+            if self.core.closed:
+                self._thread.join()

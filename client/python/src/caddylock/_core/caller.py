@@ -1,0 +1,24 @@
+"""What the core knows of the code that acquires a lock and works under it."""
+
+from dataclasses import dataclass, field
+
+
+@dataclass(eq=False)
+class Block:
+    """A `with` block or a decorated call that is running, with the place where it began."""
+
+    thread: int
+    task: object = None
+
+    def leave(self) -> bool:
+        """Stop interrupting the body. Report whether only that has cancelled it."""
+        return False
+
+
+@dataclass(eq=False)
+class Caller:
+    """The origin of one acquire. All its keys share it."""
+
+    client: object = None  # This keeps it from being garbage collected.
+    flow: object = None  # the ID of the thread, or the task
+    blocks: list[Block] = field(default_factory=list[Block])  # Any thread may change the list.
