@@ -5,6 +5,8 @@ package command
 import (
 	"crypto/sha256"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,12 +15,18 @@ import (
 
 const testToken = "0123456789abcdefghijklmnop"
 
+// serveWithToken starts a server that grants locks only to clients with testToken.
+func (s *shell) serveWithToken() {
+	s.t.Helper()
+	s.serveWith(fmt.Sprintf(`"access":{"allow":{"query":["probe"]},"clients":[{"name":"ops","token_sha256":["%x"],"allow":{"acquire":["*"]}}]}`,
+		sha256.Sum256([]byte(testToken))))
+}
+
 // The command cannot leak a token that it does not have. A nested "caddy lock" explains why the
 // token is missing.
 func TestProcessAccessTokenNeedsPassSecrets(t *testing.T) {
 	s := newShell(t)
-	s.serveWith(fmt.Sprintf(`"access":{"allow":{"query":["probe"]},"clients":[{"name":"ops","token_sha256":["%x"],"allow":{"acquire":["*"]}}]}`,
-		sha256.Sum256([]byte(testToken))))
+	s.serveWithToken()
 	run := func(args ...string) (stdout, stderr string, code int) {
 		cmd := s.caddy(append([]string{"lock", "run", "k"}, args...)...)
 		cmd.Env = append(cmd.Env, "LOCK_ACCESS_TOKEN="+testToken, "LOCK_SECRET="+testToken)
@@ -42,5 +50,31 @@ func TestProcessAccessTokenNeedsPassSecrets(t *testing.T) {
 	}
 	if _, errs := s.want(cli.ExitRefused, "acquire", "inner"); strings.Contains(errs, "--pass-secrets") {
 		t.Errorf("outside a run: got %q, want no hint about --pass-secrets", errs)
+	}
+}
+
+func TestProcessAccessTokenFileReachesNestedRun(t *testing.T) {
+	s := newShell(t)
+	s.serveWithToken()
+	if err := os.WriteFile(filepath.Join(s.dir, "token"), []byte(testToken+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	stdout, stderr, code := s.finish(s.inShell("sh", `LOCK_ACCESS_TOKEN_FILE=token "$caddy" lock run k -- "$caddy" lock run inner -- env`))
+	if code != 0 || stderr != "" || strings.Contains(stdout, testToken) {
+		t.Errorf("got exit code %d, stderr %q and the variables\n%s", code, stderr, stdout)
+	}
+}
+
+func TestProcessWrongAccessTokenFailsWithoutWaiting(t *testing.T) {
+	s := newShell(t)
+	s.serveWithToken()
+	for _, args := range []string{"run k -- true", "acquire k", "keep k 1", "release k 1", "query k", "bench --workload 1x1"} {
+		name, rest, _ := strings.Cut(args, " ")
+		cmd := s.caddy(strings.Fields("lock " + name + " --unavailable-after 1h " + rest)...)
+		cmd.Env = append(cmd.Env, "LOCK_ACCESS_TOKEN=wrong"+testToken)
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		s.wantExit(cmd, cli.ExitRefused)
 	}
 }

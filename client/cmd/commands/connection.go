@@ -24,7 +24,6 @@ type connection struct {
 	sys              *cli.System
 	flags            *pflag.FlagSet
 	addrs            []string
-	accessTokenFile  string
 	unavailableAfter time.Duration
 	verbose          bool
 	// options are the further client options of one subcommand.
@@ -36,7 +35,7 @@ func addConnectionFlags(cmd *cobra.Command, sys *cli.System) *connection {
 	c := &connection{sys: sys, flags: cmd.Flags(), unavailableAfter: client.DefaultUnavailableAfter}
 	c.flags.StringArrayVar(&c.addrs, "addr", nil, "lock server as `host:port` or unix/path; may be repeated, or a list with commas (or LOCK_ADDR; default "+settings.DefaultAddr+")")
 	addTLSFlags(c.flags)
-	c.flags.StringVar(&c.accessTokenFile, "access-token-file", "", "`file` with this client's access token (or LOCK_ACCESS_TOKEN, the token itself)")
+	c.flags.String("access-token-file", "", "`file` with this client's access token (or LOCK_ACCESS_TOKEN_FILE; LOCK_ACCESS_TOKEN holds the token itself)")
 	c.flags.Var(&cli.DurationValue{Value: &c.unavailableAfter}, "unavailable-after", "how long to look for a server")
 	c.flags.BoolVarP(&c.verbose, "verbose", "v", false, "log connection and lock events to standard error")
 	return c
@@ -73,16 +72,12 @@ func (c *connection) newClient() (*client.Client, error) {
 	return c.clientFor(addrs, config, token)
 }
 
-// clientFor returns a client for settings that are already resolved.
+// clientFor returns a client for settings that are already resolved. The client reads their files
+// again for each connection.
 func (c *connection) clientFor(addrs []string, config *tls.Config, token string) (*client.Client, error) {
-	opts := append([]client.Option{client.WithUnavailableAfter(c.unavailableAfter)}, c.options...)
-	if token != "" {
-		opts = append(opts, client.WithAccessToken(token))
-	}
-	if config != nil {
-		opts = append(opts, client.WithTLS(config))
-	}
-	return client.New(addrs, append(opts, client.WithLogger(c.logger()))...)
+	credentials := settings.Option(c.source().Follow(config, token)).(client.Option)
+	opts := []client.Option{credentials, client.WithUnavailableAfter(c.unavailableAfter), client.WithLogger(c.logger())}
+	return client.New(addrs, append(opts, c.options...)...)
 }
 
 // logger returns the logger for --verbose.

@@ -20,7 +20,7 @@ const (
 )
 
 // isSecret reports whether name is LOCK_ACCESS_TOKEN, LOCK_SECRET, or a prefixed form such as
-// OLD_LOCK_SECRET.
+// OLD_LOCK_SECRET. The path in LOCK_ACCESS_TOKEN_FILE is not a secret.
 func isSecret(name string) bool {
 	name = "_" + name
 	return strings.HasSuffix(name, "_"+accessTokenVariable) || strings.HasSuffix(name, "_LOCK_SECRET")
@@ -45,7 +45,7 @@ func withoutSecrets(environ []string) []string {
 
 // explainDenied adds a hint to a denial if an enclosing wrapper removed the access token.
 func (c *connection) explainDenied(err error) error {
-	if !errors.Is(err, wire.CodeDenied) || c.accessTokenFile != "" ||
+	if !errors.Is(err, wire.CodeDenied) || c.source().AccessTokenFile() != "" ||
 		c.sys.Getenv(accessTokenVariable) != "" || c.sys.Getenv(withheldVariable) == "" {
 		return err
 	}
