@@ -21,14 +21,19 @@ func (s *shell) pid() int {
 	return pid
 }
 
-func TestProcessKillingWrapperKillsCommand(t *testing.T) {
+func isStopped(pid int) bool {
+	state, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	return strings.Contains(string(state), ") T ")
+}
+
+func TestProcessKillingWrapperKillsGroup(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	cmd := s.startRun("k", []string{"--lease", "2s"}, `echo $$ >pid; echo begun; exec sleep 1000`)
+	cmd := s.startRun("k", []string{"--lease", "2s"}, `sleep 1000 & echo $! >pid; echo begun; wait`)
 	pid := s.pid()
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
-	s.eventually("the command is gone", func() bool { return !isRunning(pid) })
+	s.eventually("the command's child is gone", func() bool { return !isRunning(pid) })
 	s.eventually("the lease has ended", func() bool { return s.isFree("k") })
 }
 
@@ -36,12 +41,50 @@ func TestProcessSignalEndsStoppedCommand(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	cmd := s.startRun("k", nil, `echo $$ >pid; echo begun; kill -STOP $$; echo continued`)
-	s.eventually("the command is stopped", func() bool {
-		state, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.pid()))
-		return strings.Contains(string(state), ") T ")
-	})
+	s.eventually("the command is stopped", func() bool { return isStopped(s.pid()) })
 	_ = cmd.Process.Signal(syscall.SIGINT)
 	s.wantExit(cmd, cli.ExitSignal+int(syscall.SIGINT))
+}
+
+// timeout moves itself and its child to a new process group.
+func TestProcessDescendantsInOtherGroupsEndBeforeRelease(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	for name, c := range map[string]struct {
+		flags, trap, rest string
+		code              int
+	}{
+		"left-behind": {"--grace 10ms", "trap '' TERM", "", 0},
+		"lost":        {"--lease 3s --grace 1h", ":", `"$caddy" lock release lost $LOCK_TOKEN; wait`, cli.ExitNotHeld},
+	} {
+		s.writeExecutable("work", c.trap+"; echo $$ >"+name+"; exec sleep 1000")
+		s.writeExecutable("job", "timeout 1000 sh work >/dev/null 2>&1 & until [ -s "+name+" ]; do sleep 0.01; done; cp "+name+" pid; "+c.rest)
+		_, stderr, code := s.finish(s.inShell("sh", `"$caddy" lock run `+name+" "+c.flags+" -- ./job"))
+		if pid := s.pid(); code != c.code || isRunning(pid) {
+			t.Errorf("%s: got exit code %d and stderr %q, want %d and the end of process %d", name, code, stderr, c.code, pid)
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+	}
+}
+
+func TestProcessDaemonsAndEarlierChildrenOutliveRun(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	s.writeExecutable("work", "echo $$ >>pids; exec sleep 60")
+	_, stderr, code := s.finish(s.inShell("sh", `
+		: >pids; timeout 60 sh work >/dev/null 2>&1 &
+		until [ -s pids ]; do sleep 0.01; done
+		exec "$caddy" lock run k --grace 10ms -- sh -c '
+			setsid sh work >/dev/null 2>&1 &
+			until [ $(wc -l <pids) = 2 ]; do sleep 0.01; done'`))
+	if code != 0 || stderr != "" {
+		t.Errorf("got exit code %d and stderr %q, want 0 and none", code, stderr)
+	}
+	for text := range strings.FieldsSeq(s.read("pids")) {
+		if pid, err := strconv.Atoi(text); err != nil || syscall.Kill(pid, syscall.SIGKILL) != nil {
+			t.Errorf("process %s was terminated", text)
+		}
+	}
 }
 
 // The wrapper adopts the command's orphans, so it must reap them.

@@ -199,9 +199,11 @@ func TestProcessAcquireReleasesIfOutputFails(t *testing.T) {
 func TestProcessSignalsReachTheCommand(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	cmd := s.startRun("k", nil, `trap 'echo usr1' USR1; trap 'echo term; exit 3' TERM; echo begun; while :; do sleep 0.05; done`)
+	cmd := s.startRun("k", nil, `trap 'echo usr1' USR1; trap 'echo abrt' ABRT; trap 'echo term; exit 3' TERM; echo begun; while :; do sleep 0.05; done`)
 	_ = cmd.Process.Signal(syscall.SIGUSR1)
 	s.eventually("USR1 is passed on", func() bool { return s.printed("k", "usr1") })
+	_ = cmd.Process.Signal(syscall.SIGABRT)
+	s.eventually("ABRT is passed on", func() bool { return s.printed("k", "abrt") })
 	_ = cmd.Process.Signal(syscall.SIGTERM)
 	s.wantExit(cmd, 3)
 	if !s.isFree("k") {

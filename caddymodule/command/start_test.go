@@ -39,7 +39,7 @@ func TestProcessScriptsWithoutShebangRun(t *testing.T) {
 	s.want(0, "run", "k", "--", s.writeExecutable("empty", ""))
 }
 
-func TestProcessStartFailuresAreExplained(t *testing.T) {
+func TestProcessStartFailuresAreExplainedAndFreeTheKeys(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	// The ELF header of a MIPS program.
@@ -49,17 +49,19 @@ func TestProcessStartFailuresAreExplained(t *testing.T) {
 		message string
 	}{
 		binary: {cli.ExitNoExec, "another system or processor"},
-		s.writeExecutable("strange", "#!/no/such thing\n"):    {cli.ExitNotFound, `"/no/such thing"`},
-		s.writeExecutable("windows", "#!/bin/sh\r\ntrue\r\n"): {cli.ExitNotFound, "carriage return"},
+		s.writeExecutable("strange", "#!/no/such thing\n"):         {cli.ExitNotFound, `"/no/such thing"`},
+		s.writeExecutable("windows", "#!/bin/sh\r\ntrue\r\n"):      {cli.ExitNotFound, "carriage return"},
+		s.writeExecutable("env", "#!/usr/bin/env no-such-thing\n"): {cli.ExitNotFound, `env no-such-thing" was not found`},
 		s.dir: {cli.ExitNoExec, "directory"},
 	} {
-		if _, stderr := s.want(want.code, "run", "k", "--", command); !strings.Contains(stderr, want.message) {
+		if _, stderr := s.want(want.code, "run", "k", "--and", "other", "--try", "--at-least", "1h", "--", command); !strings.Contains(stderr, want.message) {
 			t.Errorf("%s: got %q, want %q", command, stderr, want.message)
 		}
 	}
-	if !s.isFree("k") {
-		t.Error("the lock is still held")
-	}
+	s.match(0, "query k other", "k free\nother free")
+	// A script that has started may have done its work before it failed.
+	s.want(cli.ExitNotFound, "run", "k", "--at-least", "1h", "--", s.writeExecutable("late", "#!/usr/bin/env sh\nexit 127\n"))
+	s.match(0, "query k", "k held .*")
 }
 
 // inShell returns a command that runs script in the named shell, with $caddy set to the binary.

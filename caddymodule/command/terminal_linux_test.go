@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -363,4 +364,25 @@ func TestProcessSIGINTToWrapperSparesCaller(t *testing.T) {
 	wrapper := strings.ReplaceAll(p.run, "--lease 10m", "--lease 11m")
 	p.enter(`sh -c '` + wrapper + ` sh ` + p.script(`echo begun >>out; kill -INT $PPID; exec sleep 1000`) + `; echo next >>out'` + "\n")
 	p.awaitOutput("next")
+}
+
+// A stopped wrapper does not renew the lease, so nothing may keep working under it.
+func TestProcessCtrlZStopsEveryDescendant(t *testing.T) {
+	p := newInteractiveShell(t)
+	p.writeExecutable("work", "trap '' TSTP; echo $$ >$1; echo $1 >>out; exec sleep 60")
+	p.enter(p.run + " sh " + p.script("sh work deaf & timeout 60 sh work stray & wait") + "\n")
+	var pids []int
+	for _, name := range []string{"deaf", "stray"} {
+		p.awaitOutput(name)
+		pid, _ := strconv.Atoi(strings.TrimSpace(p.read(name)))
+		pids = append(pids, pid)
+	}
+	p.enter("\x1a")
+	p.eventually("both are stopped", func() bool { return isStopped(pids[0]) && isStopped(pids[1]) })
+	p.enter("fg; exit\n")
+	for _, pid := range pids {
+		p.eventually("the process continues", func() bool { return !isStopped(pid) })
+		_ = syscall.Kill(pid, syscall.SIGKILL)
+	}
+	p.eventually("the lock is released", func() bool { return p.isFree("k") })
 }

@@ -72,7 +72,6 @@ func (s *System) WithExitCode(fn func(*cobra.Command, []string) error) func(*cob
 	return func(cmd *cobra.Command, args []string) error {
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true
 		s.running = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), s.root.CommandPath()))
-		keepIgnored()
 		defer s.surviveClosedPipes()()
 		if code := s.report(fn(cmd, args)); code != ExitOK {
 			return s.Exit(code)

@@ -57,24 +57,27 @@ func (a *acquire) run(ctx context.Context, args []string) error {
 		if err != nil {
 			return err
 		}
-		return a.printAndDetach(ctx, all, req.keys)
+		if err := a.print(ctx, inOrder(all, req.keys)); err != nil {
+			giveBack(a.sys, locks, all) // The user cannot release the locks without their tokens.
+			return err
+		}
+		all.Detach()
+		return nil
 	})
 }
 
-// printAndDetach prints the tokens and leaves the locks held. On failure they stay attached, so
-// closing the client releases them. The user could not do that without the tokens.
-func (a *acquire) printAndDetach(ctx context.Context, all *client.MultiLock, keys []string) error {
+// print prints the tokens, unless a signal has arrived.
+func (a *acquire) print(ctx context.Context, held []*client.Lock) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	var lines []byte
-	for _, lock := range inOrder(all, keys) {
+	for _, lock := range held {
 		lines = append(lines, a.format(lock)...)
 	}
 	if _, err := a.sys.Stdout.Write(lines); err != nil {
-		return fmt.Errorf("writing the token; the lock is released: %w", err)
+		return fmt.Errorf("giving up the lock, because its token cannot be written: %w", err)
 	}
-	all.Detach()
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -113,6 +114,24 @@ func waitingNotice(ctx context.Context, locks *client.Client, key string) string
 		return fmt.Sprintf("waiting for %q", key)
 	}
 	return ""
+}
+
+// giveBack frees keys under which no work has begun. It releases them by their tokens, because
+// [client.Lock.Release] would keep them for --at-least.
+func giveBack(sys *cli.System, locks *client.Client, all *client.MultiLock) {
+	var releases sync.WaitGroup
+	for _, lock := range all.Locks() {
+		if lock.Err() != nil {
+			continue // A lost key may belong to a copy of this process, under the same token.
+		}
+		lock.Detach()
+		releases.Go(func() {
+			if err := locks.Release(context.Background(), lock.Key(), lock.Token()); err != nil && !errors.Is(err, client.ErrNotHeld) {
+				sys.PrintStderr(fmt.Sprintf("warning: could not release the lock, so it stays held until its lease expires: %v", err))
+			}
+		})
+	}
+	releases.Wait()
 }
 
 // inOrder returns the locks of all in the order of keys.

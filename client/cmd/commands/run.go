@@ -32,8 +32,8 @@ If the lock is lost or --at-most has passed, the group is sent TERM, and KILL af
 --grace. Processes that outlive the command get --grace to exit, and are then
 terminated in the same way.
 
-If this process is killed, the lock expires with its lease. On Linux the command is
-killed too, but not its children. A command that is paused for longer than the lease
+If this process is killed, the lock expires with its lease. On Linux the command's
+process group is killed too. A command that is paused for longer than the lease
 can still write briefly when it resumes. To prevent that, make the protected
 resource check LOCK_TOKEN and reject smaller tokens.
 
@@ -112,6 +112,7 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	warnOfOddKeys(r.sys, req.keys...)
+	supervisor.KeepIgnoredSignals()
 	r.signals = make(chan os.Signal, maxPending)
 	r.sys.Notify(r.signals, cli.TerminatingSignals()...)
 	defer r.sys.StopNotify(r.signals)
@@ -120,7 +121,7 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 		if err != nil {
 			return err
 		}
-		return r.runLocked(lock, req.keys, path, argv)
+		return r.runLocked(locks, lock, req.keys, path, argv)
 	})
 }
 
@@ -162,15 +163,17 @@ func (r *run) acquire(locks *client.Client, req *request) (*client.MultiLock, er
 	lock, err := req.acquire(ctx, locks, opts...)
 	cancel(nil)
 	<-done
-	if interrupted != nil { // The grant may have arrived as well.
-		return nil, interrupted // Closing the client releases it, subject to --at-least.
+	if interrupted == nil {
+		return lock, err
 	}
-	return lock, err
+	if err == nil { // The grant arrived as well.
+		giveBack(r.sys, locks, lock)
+	}
+	return nil, interrupted
 }
 
-// runLocked runs the command under lock. If the command does not start or a key is lost, closing
-// the client releases the keys that are still held, subject to --at-least.
-func (r *run) runLocked(lock *client.MultiLock, keys []string, path string, argv []string) error {
+// runLocked runs the command under lock. If the command does not start, it frees the keys.
+func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []string, path string, argv []string) error {
 	environ := r.sys.Environ
 	if !r.passSecrets {
 		environ = withoutSecrets(environ)
@@ -179,7 +182,11 @@ func (r *run) runLocked(lock *client.MultiLock, keys []string, path string, argv
 		Path: path, Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),
 		Grace: r.grace, AtMost: r.atMost, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
 	}
-	return command.Run(lock)
+	started, err := command.Run(lock)
+	if !started {
+		giveBack(r.sys, locks, lock)
+	}
+	return err
 }
 
 // filesAfterKey completes file names for all arguments except the first.

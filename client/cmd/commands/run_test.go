@@ -48,7 +48,7 @@ func startNode(t *testing.T) (addr string) {
 	return listener.Addr().String()
 }
 
-// The signal must either end the run or reach the command.
+// The signal must either end the run and leave the key free, or stay in the channel.
 func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
 	t.Parallel()
 	locks, err := client.New([]string{startNode(t)})
@@ -56,7 +56,10 @@ func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer locks.Close(context.Background())
-	r := &run{connection: new(connection), flags: &acquireFlags{lease: time.Minute}, signals: make(chan os.Signal, maxPending)}
+	r := &run{
+		sys: cli.NewSystem("caddylock"), connection: new(connection), flags: &acquireFlags{lease: time.Minute},
+		atLeast: time.Hour, signals: make(chan os.Signal, maxPending),
+	}
 	after := 100 * time.Microsecond
 	for i := range 5000 {
 		sent := make(chan struct{})
@@ -68,6 +71,7 @@ func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
 		<-sent
 		if _, ends := errors.AsType[*cli.SignalError](err); ends {
 			after += after / 10 // Converge on the moment of the grant.
+			wantFree(t, locks, fmt.Sprint(i))
 			continue
 		}
 		if err != nil {
@@ -91,7 +95,7 @@ func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 	}
 	defer locks.Close(context.Background())
 	keys := []string{"a", "k"}
-	all, err := locks.AcquireAll(t.Context(), keys)
+	all, err := locks.AcquireAll(t.Context(), keys, client.WithAtLeast(time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +109,37 @@ func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), signals: make(chan os.Signal, maxPending)}
 	defer r.sys.StopNotify(r.signals)
 	// An attempt to start this path would return a different error.
-	if err := r.runLocked(all, keys, "/nowhere", []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
+	if err := r.runLocked(locks, all, keys, "/nowhere", []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
 		t.Errorf("got %v, want ErrLost", err)
 	}
+	wantFree(t, locks, "a")
+}
+
+func TestSignalBeforeStartFreesKey(t *testing.T) {
+	t.Parallel()
+	locks, err := client.New([]string{startNode(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer locks.Close(context.Background())
+	all, err := locks.AcquireAll(t.Context(), []string{"k"}, client.WithAtLeast(time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), signals: make(chan os.Signal, maxPending)}
+	r.signals <- syscall.SIGTERM
+	if err := r.runLocked(locks, all, []string{"k"}, "/nowhere", []string{"nowhere"}); cli.ExitCode(err) != cli.ExitSignal+int(syscall.SIGTERM) {
+		t.Errorf("got %v, want the signal", err)
+	}
+	wantFree(t, locks, "k")
+}
+
+// wantFree fails unless the key is free or becomes free soon.
+func wantFree(t *testing.T, locks *client.Client, key string) {
+	t.Helper()
+	lock, err := locks.Acquire(t.Context(), key, client.WithWait(10*time.Second))
+	if err != nil {
+		t.Fatal(err)
+	}
+	lock.Detach()
 }

@@ -3,7 +3,6 @@ package supervisor
 import (
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -31,19 +30,31 @@ type Command struct {
 // Run runs the command and then releases lock. It returns a [cli.QuietExit] if the command finished
 // under the lock. If the command does not start or a key is lost, the caller must release the
 // keys that are still held.
-func (c *Command) Run(lock *client.MultiLock) error {
+func (c *Command) Run(lock *client.MultiLock) (started bool, err error) {
+	j, err := c.start(lock)
+	if err != nil {
+		return false, err
+	}
+	c.Log.Info("command started", "path", c.Path)
+	s := &supervisor{Command: c, lock: allLocks{lock}, job: j}
+	return true, s.supervise(j.stopped, j.ended)
+}
+
+// start starts the command, unless a signal has arrived or the lock has ended since the grant.
+func (c *Command) start(lock *client.MultiLock) (*job, error) {
+	if len(c.Signals) > 0 {
+		return nil, &cli.SignalError{Signal: <-c.Signals}
+	}
 	sys := c.System
 	sys.Notify(c.Signals, jobControlSignals()...) // Before the start, so that Ctrl+Z never stops only the wrapper.
 	if err := lock.Err(); err != nil {
-		return lossError(err, "was not started") // The wrapper was paused after the grant.
+		return nil, lossError(err, "was not started") // The wrapper was paused after the grant.
 	}
-	started, err := startJob(c.Path, c.Args, c.Environ, []*os.File{sys.Stdin, sys.Stdout, sys.Stderr})
+	j, err := startJob(c.Path, c.Args, c.Environ, []*os.File{sys.Stdin, sys.Stdout, sys.Stderr})
 	if err != nil {
-		return startError(c.Args[0], c.Path, err)
+		return nil, startError(c.Args[0], c.Path, err)
 	}
-	c.Log.Info("command started", "path", c.Path)
-	s := &supervisor{Command: c, lock: allLocks{lock}, job: started}
-	return s.finish(s.wait(started.stopped, started.ended))
+	return j, nil
 }
 
 // allLocks presents the locks of a run as one.
@@ -56,9 +67,4 @@ func (a allLocks) Key() string {
 		keys = append(keys, lock.Key())
 	}
 	return strings.Join(keys, ", ")
-}
-
-// Deadline returns the earliest deadline.
-func (a allLocks) Deadline() time.Time {
-	return slices.MinFunc(a.Locks(), func(x, y *client.Lock) int { return x.Deadline().Compare(y.Deadline()) }).Deadline()
 }

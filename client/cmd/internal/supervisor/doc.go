@@ -6,7 +6,9 @@
 //   - command: the program that the wrapper runs.
 //   - group: the process group that the command leads. It includes the command's descendants,
 //     unless they leave it.
-//   - leftovers: the processes that remain in the group after the command has exited.
+//   - strays: descendants in other groups of the same session, such as "timeout" and its child. The
+//     wrapper finds them on Linux, and terminates and awaits them together with the group.
+//   - leftovers: the strays and members of the group that remain after the command has exited.
 //
 // # The life of a run
 //
@@ -20,9 +22,10 @@
 //
 // # Invariants
 //
-//  1. The wrapper releases the lock only when the group is empty. If a process cannot be killed,
-//     the wrapper lets the lease expire.
-//  2. Every other exit path releases the lock.
+//  1. The wrapper releases the lock only when the command and its leftovers have exited. If a
+//     process cannot be killed at the time limit, or the wrapper panics, the lease expires instead.
+//  2. Every other exit path releases the lock. If the command never started, --at-least does not
+//     apply.
 //  3. A signal reaches the command once: from the terminal if the command is in the foreground,
 //     and otherwise through the wrapper.
 package supervisor

@@ -31,11 +31,14 @@ const (
 type job struct {
 	pid      int
 	terminal terminal
+	strays   *strays
 	// lent reports whether the command takes the foreground in place of the wrapper's group.
 	lent bool
 	// lender is the group that the command took the terminal from. It is the wrapper's group or
 	// outerGroup, the group of an enclosing wrapper.
 	lender, outerGroup int
+	// frozen lists the groups that the wrapper stopped before it stopped itself.
+	frozen []int
 	// interrupted reports whether the wrapper received SIGINT. Ctrl+C does not reach the wrapper
 	// while the command is in the foreground.
 	interrupted bool
@@ -52,8 +55,8 @@ type job struct {
 // a pipeline, where a pager may need the terminal, it gets the foreground only when it uses the
 // terminal.
 func startJob(path string, argv, environ []string, files []*os.File) (*job, error) {
-	adoptOrphans()
 	j := &job{terminal: openTerminal(files[0]), stopped: make(chan struct{}, 1), ended: make(chan struct{})}
+	j.strays = watchStrays()
 	j.lent = term.IsTerminal(int(files[0].Fd())) && term.IsTerminal(int(files[1].Fd())) && j.terminal.isForeground(unix.Getpgrp())
 	attr := &os.ProcAttr{Env: j.withTerminalGroup(environ), Files: files, Sys: j.attributes()}
 	// Catch these signals, or the wrapper would stop when another member of its group uses the
@@ -64,13 +67,10 @@ func startJob(path string, argv, environ []string, files []*os.File) (*job, erro
 		// The command dies with the thread that starts it.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		process, err := os.StartProcess(path, argv, attr)
+		var err error
+		j.pid, err = spawn(path, argv, attr)
 		if errors.Is(err, syscall.ENOEXEC) && isScript(path) {
-			process, err = os.StartProcess(systemShell, append([]string{systemShell, path}, argv[1:]...), attr)
-		}
-		if err == nil {
-			j.pid = process.Pid
-			_ = process.Release()
+			j.pid, err = spawn(systemShell, append([]string{systemShell, path}, argv[1:]...), attr)
 		}
 		started <- err
 		if err == nil {
@@ -120,8 +120,17 @@ func (j *job) attributes() *syscall.SysProcAttr {
 	if j.lent {
 		attr.Foreground, attr.Ctty = true, int(j.terminal.Fd())
 	}
-	dieWithWrapper(attr)
 	return attr
+}
+
+// startProcess starts a process that the caller reaps by its ID.
+func startProcess(path string, argv []string, attr *os.ProcAttr) (pid int, err error) {
+	process, err := os.StartProcess(path, argv, attr)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = process.Release() }()
+	return process.Pid, nil
 }
 
 // reap waits for the command to exit and reports its stops. Meanwhile it reaps adopted orphans.
@@ -158,6 +167,8 @@ func (j *job) signal(sig os.Signal) {
 	j.interrupted = j.interrupted || number == unix.SIGINT
 	if number == unix.SIGCONT {
 		j.stopSignal.Store(0) // Reset first, because the command may stop again immediately.
+		signalGroups(j.frozen, number)
+		j.frozen = nil
 	}
 	_ = syscall.Kill(-j.pid, number)
 	switch number {
@@ -168,24 +179,36 @@ func (j *job) signal(sig os.Signal) {
 	}
 }
 
-// terminate sends SIGTERM to the group and continues its stopped processes.
-func (j *job) terminate() {
-	j.signal(syscall.SIGTERM)
-	j.signal(syscall.SIGCONT)
+// signalAll sends the signals to the group and to the strays.
+func (j *job) signalAll(signals ...syscall.Signal) {
+	groups := j.strays.groups(j.pid)
+	for _, sig := range signals {
+		j.signal(sig)
+		signalGroups(groups, sig)
+	}
 }
 
-func (j *job) kill() { j.signal(syscall.SIGKILL) }
+func signalGroups(groups []int, sig syscall.Signal) {
+	for _, group := range groups {
+		_ = syscall.Kill(-group, sig)
+	}
+}
 
-// alive reports whether the group still has processes. Call it only after the command has exited.
-// The kernel does not reuse the group's ID while it has members.
+// terminate sends SIGTERM to all processes and continues the stopped ones.
+func (j *job) terminate() { j.signalAll(syscall.SIGTERM, syscall.SIGCONT) }
+
+func (j *job) kill() { j.signalAll(syscall.SIGKILL) }
+
+// alive reports whether there are leftovers. Call it only after the command has exited. The kernel
+// does not reuse the group's ID while it has members.
 func (j *job) alive() bool {
 	for {
 		var status syscall.WaitStatus
-		if pid, err := syscall.Wait4(-j.pid, &status, syscall.WNOHANG, nil); pid <= 0 && err != syscall.EINTR {
+		if pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil); pid <= 0 && err != syscall.EINTR {
 			break
 		}
 	}
-	return syscall.Kill(-j.pid, 0) != syscall.ESRCH
+	return syscall.Kill(-j.pid, 0) != syscall.ESRCH || len(j.strays.groups(j.pid)) > 0
 }
 
 // returnTerminal gives the terminal back after the command has exited. It continues the members of
@@ -241,6 +264,7 @@ func (j *job) suspend(signals chan os.Signal) (suspended bool) {
 		signal.Ignore(unix.SIGTSTP) // It would be passed on to the command later.
 		defer signal.Notify(signals, unix.SIGTSTP)
 	}
+	j.frozen = append(j.frozen, j.strays.freeze(j.pid)...) // A stopped wrapper cannot renew the lease.
 	_ = syscall.Kill(0, unix.SIGTSTP)
 	_ = syscall.Kill(unix.Getpid(), unix.SIGSTOP)
 	resumed := time.After(resumeTimeout)

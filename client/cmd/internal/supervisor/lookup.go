@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"regexp"
+	"runtime"
 	"syscall"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
@@ -18,7 +20,7 @@ func LookUp(name string) (path string, err error) {
 	path, err = exec.LookPath(name)
 	switch {
 	case err == nil:
-		return path, nil
+		return path, checkEnvInterpreter(name, path)
 	case errors.Is(err, exec.ErrDot):
 		return "", cli.ExitErrorf(cli.ExitNotFound, "%q is in the current directory, not in PATH; use ./%s", name, name)
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
@@ -26,6 +28,23 @@ func LookUp(name string) (path string, err error) {
 	default:
 		return "", cli.ExitErrorf(cli.ExitNoExec, "command %q cannot be executed: %w", name, rootCause(err))
 	}
+}
+
+// envShebang matches a first line such as "#!/usr/bin/env python3" or "#!/usr/bin/env -S deno run".
+// It does not match lines with other options, variables or quotes, which only env can interpret.
+const envShebang = `^#![ \t]*(?:/usr)?/bin/env[ \t]+(?:(\w[\w.+-]*\r?)[ \t]*$|-S[ \t]*(\w[\w.+-]*)(?:\s|$))`
+
+// checkEnvInterpreter fails if the script at path has env look for an interpreter that is not in
+// PATH. Such a script would start, and its exit code 127 would not prove that it did no work.
+func checkEnvInterpreter(name, path string) error {
+	match := regexp.MustCompile(envShebang).FindSubmatch(firstLine(path))
+	if match == nil || os.Getenv("PATH") == "" || runtime.GOOS == "windows" {
+		return nil
+	}
+	if _, err := exec.LookPath(string(match[1]) + string(match[2])); errors.Is(err, exec.ErrNotFound) {
+		return startError(name, path, fs.ErrNotExist)
+	}
+	return nil
 }
 
 // rootCause returns the innermost error. The wrapping errors only repeat the command's name.
@@ -55,14 +74,19 @@ func firstLine(path string) []byte {
 	return line
 }
 
-// isScript reports whether the file is text, using the same heuristic as shells.
-func isScript(path string) bool { return !bytes.Contains(firstLine(path), []byte{0}) }
+// isScript reports whether the file is readable text, using the same heuristic as shells.
+func isScript(path string) bool {
+	line := firstLine(path)
+	return line != nil && !bytes.Contains(line, []byte{0})
+}
 
 // startError explains why the command name, found at path, did not start.
 func startError(name, path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return cli.ExitErrorf(cli.ExitNotFound, "command %q cannot be executed: %s", name, missingInterpreter(path))
+	case errors.Is(err, syscall.ENOEXEC) && firstLine(path) == nil:
+		return cli.ExitErrorf(cli.ExitNoExec, "command %q cannot be executed: it is not readable", name)
 	case errors.Is(err, syscall.ENOEXEC):
 		return cli.ExitErrorf(cli.ExitNoExec, "command %q cannot be executed: it is a program for another system or processor", name)
 	}

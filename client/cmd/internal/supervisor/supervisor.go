@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -41,7 +42,6 @@ type heldLock interface {
 	Key() string
 	Done() <-chan struct{}
 	Err() error
-	Deadline() time.Time
 	Detach()
 	Release(context.Context) error
 }
@@ -54,16 +54,22 @@ type supervisor struct {
 	job  processGroup
 	// lost reports whether the lock ended while the group was running.
 	lost bool
+	// timeUp reports whether AtMost has passed.
+	timeUp bool
 	// tooLong reports whether the command was terminated for exceeding AtMost.
 	tooLong bool
 	// terminated reports whether the group was sent TERM. Nothing postpones its KILL then.
 	terminated bool
+	// stuck reports whether a process has survived KILL.
+	stuck bool
 	// steps is the remaining escalation. timer fires when its first step is due.
 	steps []step
 	timer *time.Timer
 	// paused reports whether the command is waiting to be continued.
 	paused bool
 	ticker *time.Ticker
+	// notices are being written to standard error.
+	notices sync.WaitGroup
 }
 
 type step struct {
@@ -71,8 +77,27 @@ type step struct {
 	do    func()
 }
 
-// wait supervises the group until it is empty. It returns false if a process survives SIGKILL. The
-// channels report when the command stops and when it exits.
+// supervise returns the result of the run. The channels report when the command stops and when it
+// exits.
+func (s *supervisor) supervise(stopped, ended <-chan struct{}) error {
+	defer s.notices.Wait()
+	gone := false
+	defer func() {
+		if !gone { // Also after a panic, because closing the client would release the lock.
+			s.lock.Detach()
+		}
+	}()
+	switch gone = s.wait(stopped, ended); {
+	case gone:
+		return s.finish()
+	case s.lost:
+		return cli.WithCode(cli.ExitOther, lossError(s.lock.Err(), "has a process that cannot be killed"))
+	}
+	return cli.ExitErrorf(cli.ExitOther, "cannot kill a process of the command; the lock on %q stays held until its lease expires", s.lock.Key())
+}
+
+// wait supervises the group until it is empty. A process that survives SIGKILL may still be
+// working, so wait gives up and returns false only once the lock is lost or the time is up.
 func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 	s.timer, s.ticker = time.NewTimer(0), time.NewTicker(pollInterval)
 	s.timer.Stop()
@@ -84,7 +109,7 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 	if s.AtMost > 0 {
 		timeUp = time.After(s.AtMost)
 	}
-	for stuck := false; !stuck; {
+	for !s.stuck || !s.lost && !s.timeUp {
 		select {
 		case sig := <-s.Signals:
 			s.Log.Info("forwarding a signal", "signal", sig)
@@ -106,7 +131,7 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 				return true
 			}
 		case <-s.timer.C:
-			stuck = !s.nextStep()
+			s.nextStep()
 		}
 	}
 	return false
@@ -115,9 +140,9 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 // onTimeUp terminates the group. A command that exited in time keeps its exit code, even if its
 // leftovers did not.
 func (s *supervisor) onTimeUp(commandRuns bool) {
-	s.tooLong = commandRuns
+	s.timeUp, s.tooLong = true, commandRuns
 	if !commandRuns && !s.terminated {
-		s.System.PrintStderr(leftoversNotice)
+		s.notice(leftoversNotice)
 	}
 	s.terminate()
 }
@@ -129,7 +154,7 @@ func (s *supervisor) terminate() {
 	}
 	s.terminated = true
 	s.job.terminate()
-	s.escalate(step{s.Grace, s.job.kill}, step{killTimeout, nil})
+	s.escalate(step{s.Grace, s.job.kill}, step{killTimeout, s.onStuck})
 }
 
 // onCommandExit starts the grace period of the leftovers, unless they are already being terminated.
@@ -139,14 +164,25 @@ func (s *supervisor) onCommandExit() {
 	s.paused = false // Resuming would stop the ticker, which now watches the leftovers.
 	s.ticker.Reset(pollInterval)
 	if !s.terminated {
-		s.escalate(step{s.Grace, s.terminateLeftovers}, step{s.Grace, s.job.kill}, step{killTimeout, nil})
+		s.escalate(step{s.Grace, s.terminateLeftovers}, step{s.Grace, s.job.kill}, step{killTimeout, s.onStuck})
 	}
 }
 
 func (s *supervisor) terminateLeftovers() {
-	s.System.PrintStderr(leftoversNotice)
+	s.notice(leftoversNotice)
 	s.terminated = true
 	s.job.terminate()
+}
+
+func (s *supervisor) onStuck() {
+	if s.stuck = true; !s.lost && !s.timeUp {
+		s.notice("cannot kill a process that the command left behind; the lock stays held until it exits")
+	}
+}
+
+// notice prints in the background, because a full pipe must not delay TERM and KILL.
+func (s *supervisor) notice(message string) {
+	s.notices.Go(func() { s.System.PrintStderr(message) })
 }
 
 func (s *supervisor) escalate(steps ...step) {
@@ -154,15 +190,12 @@ func (s *supervisor) escalate(steps ...step) {
 	s.timer.Reset(steps[0].after)
 }
 
-// nextStep runs the step that is due. It returns false when the escalation is exhausted.
-func (s *supervisor) nextStep() bool {
-	do := s.steps[0].do
-	if s.steps = s.steps[1:]; len(s.steps) == 0 {
-		return false
+// nextStep runs the step that is due, and schedules the one after it.
+func (s *supervisor) nextStep() {
+	s.steps[0].do()
+	if s.steps = s.steps[1:]; len(s.steps) > 0 {
+		s.timer.Reset(s.steps[0].after)
 	}
-	do()
-	s.timer.Reset(s.steps[0].after)
-	return true
 }
 
 // suspend handles a stopped command and resumes it as soon as possible.
@@ -177,7 +210,7 @@ func (s *supervisor) suspend() {
 
 // tryResume continues a paused command, once it is certain that the lock outlasted the pause.
 func (s *supervisor) tryResume() {
-	if s.paused && !s.lost && time.Now().Before(s.lock.Deadline()) && s.job.mayResume() {
+	if s.paused && s.lock.Err() == nil && s.job.mayResume() {
 		s.paused = false
 		s.ticker.Stop()
 		s.job.resume()
@@ -185,11 +218,7 @@ func (s *supervisor) tryResume() {
 }
 
 // finish releases the lock and returns the result of the run.
-func (s *supervisor) finish(gone bool) error {
-	if !gone {
-		s.lock.Detach()
-		return cli.ExitErrorf(cli.ExitOther, "cannot kill a process of the command; the lock on %q stays held until its lease expires", s.lock.Key())
-	}
+func (s *supervisor) finish() error {
 	if s.lost {
 		return lossError(s.lock.Err(), "was terminated")
 	}

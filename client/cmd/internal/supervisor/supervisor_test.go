@@ -27,7 +27,17 @@ type fakeRun struct {
 	signals              chan os.Signal
 	stopped, ended, lost chan struct{}
 
-	empty, unkillable, terminalBusy, leaseUnsure, releaseRejected atomic.Bool
+	empty, unkillable, terminalBusy, expired, releaseRejected atomic.Bool
+}
+
+func newFakeRun(stderr *os.File) (*fakeRun, *supervisor) {
+	f := &fakeRun{
+		began: time.Now(), signals: make(chan os.Signal, 1),
+		stopped: make(chan struct{}, 1), ended: make(chan struct{}), lost: make(chan struct{}),
+	}
+	c := &Command{System: &cli.System{Stderr: stderr}, Log: slog.New(slog.DiscardHandler), Grace: 10 * time.Second, Signals: f.signals}
+	c.AtMost = 40 * time.Second
+	return f, &supervisor{Command: c, lock: f, job: f}
 }
 
 func (f *fakeRun) record(action string) {
@@ -51,14 +61,13 @@ func (f *fakeRun) kill() {
 
 func (f *fakeRun) Key() string           { return "k" }
 func (f *fakeRun) Done() <-chan struct{} { return f.lost }
-func (f *fakeRun) Err() error            { return client.ErrLost }
 func (f *fakeRun) Detach()               { f.record("detach") }
 
-func (f *fakeRun) Deadline() time.Time {
-	if f.leaseUnsure.Load() {
-		return f.began
+func (f *fakeRun) Err() error {
+	if f.expired.Load() {
+		return client.ErrLost
 	}
-	return f.began.Add(time.Hour)
+	return nil
 }
 
 func (f *fakeRun) Release(context.Context) error {
@@ -75,14 +84,13 @@ func (f *fakeRun) schedule(t *testing.T, events string) {
 	actions := map[string]func(){
 		"exits":            func() { close(f.ended) },
 		"empty":            func() { f.empty.Store(true) },
-		"lost":             func() { close(f.lost) },
+		"lost":             func() { f.expired.Store(true); close(f.lost) },
 		"stops":            func() { f.stopped <- struct{}{} },
 		"hangup":           func() { f.signals <- syscall.SIGHUP },
 		"unkillable":       func() { f.unkillable.Store(true) },
 		"terminal busy":    func() { f.terminalBusy.Store(true) },
 		"terminal free":    func() { f.terminalBusy.Store(false) },
-		"lease unsure":     func() { f.leaseUnsure.Store(true) },
-		"lease renewed":    func() { f.leaseUnsure.Store(false) },
+		"expired":          func() { f.expired.Store(true) },
 		"release rejected": func() { f.releaseRejected.Store(true) },
 	}
 	for event := range strings.SplitSeq(events, ", ") {
@@ -105,15 +113,9 @@ func (s runStory) play(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stderr.Close()
-	f := &fakeRun{
-		began: time.Now(), signals: make(chan os.Signal, 1),
-		stopped: make(chan struct{}, 1), ended: make(chan struct{}), lost: make(chan struct{}),
-	}
+	f, w := newFakeRun(stderr)
 	f.schedule(t, s.events)
-	c := &Command{System: &cli.System{Stderr: stderr}, Log: slog.New(slog.DiscardHandler), Grace: 10 * time.Second, Signals: f.signals}
-	c.AtMost = 40 * time.Second
-	w := &supervisor{Command: c, lock: f, job: f}
-	err = w.finish(w.wait(f.stopped, f.ended))
+	err = w.supervise(f.stopped, f.ended)
 	f.record(fmt.Sprint("exit ", cli.ExitCode(err)))
 	if got := strings.Join(f.log, ", "); got != s.want {
 		t.Errorf("after %s\n got %s\nwant %s", s.events, got, s.want)
@@ -147,7 +149,8 @@ func TestLockIsReleasedWhenGroupIsEmpty(t *testing.T) {
 		{"leftovers exit", "1s exits, 5s empty", "5s release, 5s exit 0"},
 		{"leftovers obey TERM", "1s exits, 12s empty", "11s TERM, 12s release, 12s exit 0"},
 		{"the release finds the lock lost", "0s release rejected, 0s empty, 1s exits", "1s release, 1s exit 79"},
-		{"leftovers survive KILL", "0s unkillable, 1s exits", "11s TERM, 21s KILL, 31s detach, 31s exit 70"},
+		{"leftovers survive KILL", "0s unkillable, 1s exits, 35s empty", "11s TERM, 21s KILL, 35s release, 35s exit 0"},
+		{"and outlast the time limit", "0s unkillable, 1s exits", "11s TERM, 21s KILL, 40s detach, 40s exit 70"},
 		{"lock lost after KILL", "0s unkillable, 1s exits, 25s lost", "11s TERM, 21s KILL, 31s detach, 31s exit 70"},
 		{"command killed while paused", "0s terminal busy, 1s stops, 2s exits, 3s terminal free, 5s empty", "5s release, 5s exit 0"},
 		{"stop noticed after the exit", "1s exits, 2s stops, 5s empty", "5s release, 5s exit 0"},
@@ -170,7 +173,41 @@ func TestTimeLimitEndsGroupBeforeRelease(t *testing.T) {
 
 func TestPausedCommandContinuesOnlyUnderLock(t *testing.T) {
 	playRuns(t, []runStory{
-		{"second pause", "1s stops, 2s lease unsure, 3s stops, 5s lease renewed, 6s exits, 7s empty", "1s CONT, 5s CONT, 7s release, 7s exit 0"},
+		{"second pause", "1s stops, 2s terminal busy, 3s stops, 5s terminal free, 6s exits, 7s empty", "1s CONT, 5s CONT, 7s release, 7s exit 0"},
+		{"expiry not yet reported", "1s expired, 2s stops, 3s lost, 4s exits", "3s TERM, 13s KILL, 13s exit 79"},
 		{"lock lost in the pause", "0s terminal busy, 1s stops, 2s lost, 3s terminal free, 4s exits", "2s TERM, 12s KILL, 12s exit 79"},
 	})
+}
+
+func TestPanicLeavesLockToItsLease(t *testing.T) {
+	f, w := newFakeRun(nil)
+	w.job = nil
+	f.signals <- syscall.SIGHUP
+	defer func() {
+		if recover() == nil || len(f.log) != 1 || !strings.HasSuffix(f.log[0], "detach") {
+			t.Errorf("got %q, want a panic and a detach", f.log)
+		}
+	}()
+	_ = w.supervise(f.stopped, f.ended)
+}
+
+func TestFullStderrDoesNotDelayKILL(t *testing.T) {
+	read, write, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer write.Close()
+	f, w := newFakeRun(write)
+	w.Grace, w.System.Name = time.Millisecond, strings.Repeat("longer than a pipe holds", 1e5)
+	close(f.ended)
+	done := make(chan error)
+	go func() { done <- w.supervise(f.stopped, f.ended) }()
+	for deadline := time.Now().Add(30 * time.Second); f.alive() && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
+	}
+	if f.alive() {
+		t.Error("the leftovers were not killed")
+	}
+	_ = read.Close()
+	<-done
 }

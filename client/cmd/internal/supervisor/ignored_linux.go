@@ -1,8 +1,9 @@
-package cli
+package supervisor
 
 import (
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -20,6 +21,9 @@ import (
 // table by marking it. Calling signal.Ignore and then signal.Notify sets a signal's entry to
 // SIG_IGN, so the unused real-time signals can carry a recognizable pattern. If the pattern is not
 // found, only the signals that the kernel still reports as ignored are preserved.
+//
+// The search must not use a system call to read memory, because a seccomp filter can kill the
+// process for that.
 const (
 	firstMarked, lastMarked = 35, 64
 	// pattern has one bit per real-time signal. A set bit marks the entry with SIG_IGN.
@@ -36,9 +40,9 @@ type handlers [lastMarked + 1]uintptr
 // tableNeighbour lies near the runtime's table, because the linker sorts variables by size.
 var tableNeighbour handlers
 
-// keepIgnored ignores the signals that were ignored when the process started, so that children
-// inherit them as ignored.
-func keepIgnored() {
+// KeepIgnoredSignals ignores the signals that were ignored when the process started, so that the
+// command inherits them as ignored. Call it before subscribing to terminating signals.
+func KeepIgnoredSignals() {
 	current := stillIgnored()
 	markTable()
 	original := findTable()
@@ -84,13 +88,26 @@ func isMarked(sig syscall.Signal) bool { return pattern>>(sig-firstMarked)&1 == 
 
 // findTable returns a copy of the runtime's table, or an empty table if it is not found.
 func findTable() (found handlers) {
-	near := memoryNear(uintptr(unsafe.Pointer(&tableNeighbour)))
-	for ; len(near) >= len(found); near = near[1:] {
-		if table := (*handlers)(near); table.hasMarks() {
-			return *table
+	const entry = int(unsafe.Sizeof(found[0]))
+	_ = search(&found, entry) || search(&found, -entry)
+	return found
+}
+
+// search looks for the table in steps of the given bytes, and copies it to found. It gives up at
+// the first unmapped page.
+//
+//go:norace
+//go:nocheckptr
+func search(found *handlers, step int) (ok bool) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() { _ = recover() }()
+	for i := range maxDistance {
+		if table := *(*handlers)(unsafe.Add(unsafe.Pointer(&tableNeighbour), i*step)); table.hasMarks() {
+			*found = table
+			return true
 		}
 	}
-	return found
+	return false
 }
 
 func (h *handlers) hasMarks() bool {
@@ -100,28 +117,4 @@ func (h *handlers) hasMarks() bool {
 		}
 	}
 	return true
-}
-
-// memoryNear copies this process's memory around addr. It uses process_vm_readv, which returns an
-// error for unmapped pages instead of crashing.
-func memoryNear(addr uintptr) (near []uintptr) {
-	const size = unsafe.Sizeof(addr)
-	page := uintptr(os.Getpagesize())
-	buffer := make([]uintptr, page/size)
-	local := unix.Iovec{Base: (*byte)(unsafe.Pointer(&buffer[0]))}
-	local.SetLen(int(page))
-	first := addr&^(page-1) - maxDistance*size
-	for from := first; from < first+2*maxDistance*size; from += page {
-		remote := unix.RemoteIovec{Base: from, Len: int(page)}
-		n, err := unix.ProcessVMReadv(os.Getpid(), []unix.Iovec{local}, []unix.RemoteIovec{remote}, 0)
-		switch {
-		case err == nil && n == int(page):
-			near = append(near, buffer...)
-		case from > addr:
-			return near
-		default:
-			near = nil // Start again after the unmapped page.
-		}
-	}
-	return near
 }

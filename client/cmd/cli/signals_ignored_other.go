@@ -1,7 +1,0 @@
-//go:build !linux
-
-package cli
-
-// keepIgnored does nothing on this platform. The runtime keeps SIGHUP and SIGINT ignored, and the
-// original state of the other signals is unknown.
-func keepIgnored() {}
