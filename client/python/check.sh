@@ -63,6 +63,11 @@ driver)
 		python "$(command -v env)" "$PWD/src" "$program" "$PWD/tools/driver_threads.py" \
 		python-asyncio "$(command -v env)" "$PWD/src" "$program" "$PWD/tools/driver_asyncio.py"
 	;;
+example)
+	environment test >&2
+	printf '%s\tPYTHONPATH=%s\t%s\t--host=127.0.0.1\t--port=0\tfastapi_app:app\n' \
+		"$(command -v env)" "$PWD/src:$PWD/examples" "$bin/uvicorn"
+	;;
 package)
 	server
 	environment package
@@ -74,7 +79,7 @@ bench)
 	PYTHONPATH=$PWD/src "$bin/python" tools/bench.py
 	;;
 *)
-	echo "usage: $0 tools|test|lint|api|record SOURCE DEST|driver|package|bench" >&2
+	echo "usage: $0 tools|test|lint|api|record SOURCE DEST|driver|example|package|bench" >&2
 	exit 2
 	;;
 esac

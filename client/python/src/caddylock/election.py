@@ -1,0 +1,284 @@
+"""Leader election. The leader holds an exclusive lock, and the other candidates wait for it."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import sys
+import threading
+from collections.abc import Awaitable, Callable, Coroutine, Generator
+from concurrent.futures import Future
+from contextlib import AbstractContextManager, contextmanager
+from typing import Generic, TypeVar
+
+from . import aio
+from ._arguments import Duration, encode_key, seconds
+from ._cancellation import Cancellation
+from ._errors import AcquireCancelled, ClientClosed, LockError, Refused
+from ._scope import is_async, reject_deferred
+from ._state import Holder
+from ._sync import Client, Lock
+
+__all__ = ["AsyncElection", "AsyncTerm", "Election", "Term"]
+
+_C = TypeVar("_C", Client, aio.Client)
+_L = TypeVar("_L", Lock, aio.Lock)
+_W = TypeVar("_W")
+_log = logging.getLogger("caddylock")
+
+
+class _BaseTerm(Generic[_L]):
+    def __init__(self, lock: _L, stop: Cancellation) -> None:
+        """Only an election creates terms."""
+        self._lock: _L = lock
+        self._stop = stop
+
+    @property
+    def token(self) -> int:
+        """The fencing token. It exceeds the token of every earlier term."""
+        return self._lock.token
+
+    @property
+    def held(self) -> bool:
+        """Whether the work may go on. It is False after a loss, a `stop` or a `close`."""
+        return self._lock.held and not self._stop.cancelled
+
+
+class Term(_BaseTerm[Lock]):
+    """One period of leadership in an `Election`."""
+
+    @property
+    def ended(self) -> threading.Event:
+        """An event that is set when the work must stop."""
+        return self._lock.lost
+
+
+class AsyncTerm(_BaseTerm[aio.Lock]):
+    """One period of leadership in an `AsyncElection`. Its end cancels the work."""
+
+
+class _Attempt:
+    """One campaign and its term. It tells the errors of the work from those of the election."""
+
+    failed_while_held: bool | None = None
+
+    @contextmanager
+    def working(self, lock: Lock | aio.Lock) -> Generator[None, None, None]:
+        try:
+            yield
+        except Exception:
+            self.failed_while_held = lock.held
+            raise
+
+    def can_pass(self, error: Exception) -> bool:
+        """Report whether another attempt may do better. That includes unknown codes."""
+        if isinstance(error, ClientClosed):
+            return False
+        if self.failed_while_held is not None:
+            return not self.failed_while_held
+        if isinstance(error, Refused):
+            return not error.code.startswith("bad-") and error.code not in ("denied", "cert-revoked")
+        return isinstance(error, LockError)
+
+
+class _BaseElection(Generic[_C, _W]):
+    _client_type: type[_C]
+
+    def __init__(
+        self,
+        locks: _C,
+        key: str,
+        *,
+        lease: Duration = 30,
+        interval: Duration = 1,
+        on_error: Callable[[Exception], object] | None = None,
+    ) -> None:
+        """Create the election for a key, without contacting a server.
+
+        `lease` is the longest time for which a crashed leader stays in office. `interval` is the
+        pause after an error. `on_error` gets the errors after which the candidate campaigns again,
+        and may raise to end `run`. By default they are logged.
+        """
+        if not isinstance(locks, self._client_type):
+            raise TypeError(
+                f"{type(self).__name__} cannot use {locks!r}; Election takes a caddylock.Client, "
+                "and AsyncElection a caddylock.aio.Client"
+            )
+        if on_error is not None and is_async(on_error):
+            raise TypeError(f"on_error is {on_error!r}; pass a function that is not an async def")
+        encode_key(key)
+        self._locks: _C = locks
+        self._key = key
+        self._lease = seconds("lease", lease)
+        self._interval = seconds("interval", interval)
+        self._on_error = on_error or self._log_error
+        self._stop = Cancellation()
+        self._running: list[_W] = []  # what `stop` waits for
+
+    def _log_error(self, error: Exception) -> None:
+        _log.warning("the election for %r goes on after an error: %s", self._key, error)
+
+    @contextmanager
+    def _logging_failure(self) -> Generator[None, None, None]:
+        """Log the end of a candidate in the background, whose result nobody may read."""
+        try:
+            yield
+        except Exception:
+            _log.exception("this process has left the election for %r", self._key)
+            raise
+
+
+class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
+    """The election for one key, for threads. Each `run` or `start` is a separate candidate."""
+
+    _client_type = Client
+
+    def run(self, lead: Callable[[Term], object]) -> None:
+        """Campaign, and call `lead` during each term. It must return when the term has `ended`.
+
+        After a loss, an outage or another error that can pass, `run` pauses and campaigns again.
+        It resigns and ends after `stop`, or if `lead` returns or raises during its term. It raises
+        `ClientClosed`, and `Refused` for the key, the lease or the credentials.
+        """
+        _check_not_async(lead)
+        done: Future[None] = Future()
+        entry = threading.get_ident(), done
+        self._running.append(entry)
+        try:
+            while not self._stop.cancelled and self._failed(lead):
+                with self._setting_on_stop(woken := threading.Event()):
+                    woken.wait(self._interval)
+        finally:
+            self._running.remove(entry)
+            done.set_result(None)
+
+    def start(self, lead: Callable[[Term], object]) -> Future[None]:
+        """Call `run` in a daemon thread, and return its outcome. A failure is also logged."""
+        _check_not_async(lead)
+        outcome: Future[None] = Future()
+        outcome.set_running_or_notify_cancel()
+
+        def background() -> None:
+            try:
+                with self._logging_failure():
+                    self.run(lead)
+                outcome.set_result(None)
+            except BaseException as error:
+                outcome.set_exception(error)
+
+        threading.Thread(target=background, name="caddylock-election", daemon=True).start()
+        return outcome
+
+    def stop(self) -> None:
+        """Leave the election for good: end the term, wait until `lead` has returned, and resign.
+
+        It does not wait for its own thread, so `lead` and signal handlers may call it.
+        """
+        self._stop.cancel()
+        for thread, done in self._running.copy():
+            if thread != threading.get_ident():
+                done.result()
+
+    def leader(self) -> Holder | None:
+        """Return the current leader, or None. The answer may be outdated when it arrives."""
+        return self._locks.holder(self._key)
+
+    def _failed(self, lead: Callable[[Term], object]) -> bool:
+        """Campaign once, and report whether that ended with an error that can pass."""
+        attempt = _Attempt()
+        scope = self._locks.lock(self._key, lease=self._lease, cancel=self._stop)
+        try:
+            with scope as lock, attempt.working(lock), self._setting_on_stop(lock.lost):
+                if not self._stop.cancelled:
+                    reject_deferred(lead(Term(lock, self._stop)))
+        except Exception as error:
+            if isinstance(error, AcquireCancelled) and self._stop.cancelled:
+                return False
+            if not attempt.can_pass(error):
+                raise
+            self._on_error(error)
+            return True
+        return False
+
+    def _setting_on_stop(self, event: threading.Event) -> AbstractContextManager[None]:
+        waiter = threading.get_ident()
+
+        def wake() -> None:
+            if threading.get_ident() == waiter:
+                # A signal may have interrupted this thread while it holds the event's mutex.
+                threading.Thread(target=event.set).start()
+            else:
+                event.set()
+
+        return self._stop._calling(wake)
+
+
+def _check_not_async(lead: object) -> None:
+    if is_async(lead):
+        raise TypeError(f"{lead!r} is an async def; run it with AsyncElection")
+
+
+class AsyncElection(_BaseElection[aio.Client, "asyncio.Task[None]"]):
+    """`Election` for asyncio. All its calls belong in one event loop."""
+
+    _client_type = aio.Client
+
+    async def run(self, lead: Callable[[AsyncTerm], Awaitable[object]]) -> None:
+        """Like `Election.run`. The end of a term cancels `lead`.
+
+        Cancelling the caller also cancels `lead`, waits for it and resigns.
+        """
+        await self._spawn(self._campaign(lead))
+
+    def start(self, lead: Callable[[AsyncTerm], Awaitable[object]]) -> asyncio.Task[None]:
+        """Call `run` in a new task, and return the task. A failure is also logged."""
+
+        async def background() -> None:
+            with self._logging_failure():
+                await self._campaign(lead)
+
+        return self._spawn(background())
+
+    async def stop(self) -> None:
+        """Leave the election for good: cancel `lead`, wait until it has ended, and resign."""
+        if not self._stop.cancelled:  # Another cancellation would interrupt the work's cleanup.
+            self._stop.cancel()
+        if self._running:
+            await asyncio.wait(self._running)
+
+    async def leader(self) -> Holder | None:
+        """Return the current leader, or None. The answer may be outdated when it arrives."""
+        return await self._locks.holder(self._key)
+
+    def _spawn(self, candidate: Coroutine[object, object, None]) -> asyncio.Task[None]:
+        task = asyncio.create_task(candidate, name="caddylock-election")
+        self._running.append(task)
+        task.add_done_callback(self._running.remove)
+        return task
+
+    async def _campaign(self, lead: Callable[[AsyncTerm], Awaitable[object]]) -> None:
+        task = asyncio.current_task()
+        if not task or self._stop.cancelled:
+            return
+        try:
+            with self._stop._calling(task.cancel):
+                while await self._failed(lead) and not self._stop.cancelled:
+                    if sys.version_info >= (3, 11) and task.cancelling():
+                        raise asyncio.CancelledError  # The work has swallowed it.
+                    await asyncio.sleep(self._interval)
+        except asyncio.CancelledError:
+            if not self._stop.cancelled:
+                raise
+
+    async def _failed(self, lead: Callable[[AsyncTerm], Awaitable[object]]) -> bool:
+        attempt = _Attempt()
+        try:
+            async with self._locks.lock(self._key, lease=self._lease) as lock:
+                with attempt.working(lock):
+                    await lead(AsyncTerm(lock, self._stop))
+        except Exception as error:
+            if not attempt.can_pass(error):
+                raise
+            self._on_error(error)
+            return True
+        return False

@@ -1,0 +1,233 @@
+"""Elections on the fake server. Only the pause after an error takes real time."""
+
+import asyncio
+import queue
+import signal
+import sys
+import threading
+from contextlib import ExitStack, suppress
+
+import pytest
+
+from caddylock import ClientClosed, LockLost, Refused, Unavailable
+from caddylock.election import AsyncElection, Election
+from caddylock.testing import FakeServer
+from support import PATIENCE, eventually, until
+
+BRIEF = 0.001
+PASSING = ["too-many-keys", "too-many-waiters", "too-many-conns", "old-peer", "a-new-code"]
+LASTING = ["bad-key", "bad-lease", "denied", "cert-revoked"]
+
+
+@pytest.fixture
+def server():
+    return FakeServer()
+
+
+def refuse_twice(server, monkeypatch, code):
+    acquire, refusals = server._table._acquire, [b"E A " + code.encode()] * 2
+    monkeypatch.setattr(
+        server._table, "_acquire", lambda *args: refusals.pop() if refusals else acquire(*args)
+    )
+
+
+def test_stop_tells_the_work_waits_for_it_and_then_resigns(server):
+    red, blue = (Election(server.client(name=name), "k") for name in ("red", "blue"))
+    terms, seen = queue.Queue(), []
+
+    def lead(term):
+        terms.put(term)
+        assert term.ended.wait(PATIENCE)
+        server.advance(3600)
+        seen.append((term.held, red.leader().token == term.token))
+
+    outcomes = [red.start(lead)]
+    first = terms.get(timeout=PATIENCE)
+    outcomes.append(blue.start(lead))
+    until(lambda: server.client().query("k").waiters)
+    assert first.held
+    assert blue.leader().name.startswith("red")
+    red.stop()
+    assert seen == [(False, True)]
+    assert terms.get(timeout=PATIENCE).token > first.token
+    blue.stop()
+    assert [outcome.result(PATIENCE) for outcome in outcomes] == [None, None]
+    assert red.leader() is None
+
+
+def test_stop_ends_a_wait_a_pause_and_later_runs(server):
+    rival, errors = server.client(), []
+    rival.acquire("k")
+    waiting = Election(server.client(), "k")
+    outcome = waiting.start(pytest.fail)
+    until(lambda: rival.query("k").waiters)
+    waiting.stop()
+    assert (outcome.result(PATIENCE), rival.query("k").waiters) == (None, 0)
+    pausing = Election(server.client(), "other", interval=3600, on_error=errors.append)
+    pausing.start(lambda _: server.lose("other"))
+    until(lambda: errors)
+    pausing.stop()
+    pausing.run(pytest.fail)
+    assert len(errors) == 1
+
+
+def test_a_signal_handler_stops_the_run_of_its_own_thread(server):
+    election = Election(server.client(), "k")
+
+    def lead(term):
+        signal.raise_signal(signal.SIGTERM)
+        assert term.ended.wait(PATIENCE)
+
+    previous = signal.signal(signal.SIGTERM, lambda *_: election.stop())
+    try:
+        election.run(lead)
+    finally:
+        signal.signal(signal.SIGTERM, previous)
+    assert election.leader() is None
+
+
+def test_run_goes_on_through_a_loss_and_an_outage(server):
+    errors, tokens, outage = [], [], ExitStack()
+
+    def on_error(error):
+        errors.append(type(error))
+        if isinstance(error, Unavailable):
+            outage.close()
+
+    def lead(term):
+        tokens.append(term.token)
+        if len(tokens) == 1:
+            outage.enter_context(server.outage())
+            server.advance(10)
+            assert term.ended.is_set()
+        elif len(tokens) == 2:
+            server.lose("k")
+            raise OSError("the database rejected the token")
+
+    Election(server.client(), "k", lease=10, interval=BRIEF, on_error=on_error).run(lead)
+    assert (errors[:2], errors[-1], len(set(tokens))) == ([LockLost, Unavailable], OSError, 3)
+
+
+@pytest.mark.parametrize("code", PASSING)
+async def test_a_refusal_that_can_pass_is_tried_again(server, monkeypatch, code):
+    errors, terms = [], asyncio.Queue()
+    options = {"interval": BRIEF, "on_error": errors.append}
+    refuse_twice(server, monkeypatch, code)
+    Election(server.client(), "k", **options).run(terms.put_nowait)
+    refuse_twice(server, monkeypatch, code)
+    await AsyncElection(server.aio_client(), "k", **options).run(terms.put)
+    assert ([error.code for error in errors], terms.qsize()) == ([code] * 4, 2)
+
+
+@pytest.mark.parametrize("code", LASTING)
+async def test_a_lasting_refusal_ends_the_run(server, monkeypatch, caplog, code):
+    refuse_twice(server, monkeypatch, code)
+    assert Election(server.client(), "k").start(pytest.fail).exception(PATIENCE).code == code
+    assert "has left the election" in caplog.text
+    with pytest.raises(Refused, match=code):
+        await AsyncElection(server.aio_client(), "k").run(pytest.fail)
+
+
+@pytest.mark.parametrize("error", [OSError(), LockLost("another lock"), Unavailable()], ids=repr)
+async def test_an_error_of_the_leader_ends_the_run(server, error):
+    def lead(_):
+        raise error
+
+    election = Election(server.client(), "k", on_error=pytest.fail)
+    with pytest.raises(type(error)):
+        election.run(lead)
+    with pytest.raises(type(error)):
+        await AsyncElection(server.aio_client(), "k", on_error=pytest.fail).run(lead)
+    assert election.leader() is None
+
+
+def test_closing_the_client_keeps_the_key_until_the_work_has_ended(server):
+    locks, rival, leading, seen = server.client(), server.client(), threading.Event(), []
+
+    def lead(term):
+        leading.set()
+        assert term.ended.wait(PATIENCE)
+        server.advance(1)
+        seen.append(rival.query("k").token == term.token)
+
+    outcome = Election(locks, "k").start(lead)
+    assert leading.wait(PATIENCE)
+    locks.close()
+    assert isinstance(outcome.exception(PATIENCE), ClientClosed)
+    assert (seen, rival.holder("k")) == ([True], None)
+
+
+@pytest.mark.parametrize("how", ["stop", "cancel", "close"])
+async def test_async_work_is_cancelled_and_keeps_the_key_for_its_cleanup(server, how):
+    locks, rival, leading, seen = server.aio_client(), server.client(), asyncio.Event(), []
+    election = AsyncElection(locks, "k")
+
+    async def lead(term):
+        leading.set()
+        try:
+            await asyncio.Future()
+        finally:
+            await asyncio.sleep(BRIEF)
+            server.advance(1)
+            seen.append(rival.query("k").token == term.token)
+
+    run = asyncio.create_task(election.run(lead))
+    await leading.wait()
+    assert await election.leader()
+    if how == "stop":
+        await asyncio.gather(election.stop(), election.stop())
+        assert seen
+    elif how == "close":
+        await locks.close()
+    else:
+        run.cancel()
+    (outcome,) = await asyncio.gather(run, return_exceptions=True)
+    kinds = {"stop": type(None), "cancel": asyncio.CancelledError, "close": ClientClosed}
+    assert isinstance(outcome, kinds[how])
+    assert (seen, rival.holder("k")) == ([True], None)
+
+
+async def test_async_run_goes_on_through_a_loss_and_an_outage(server):
+    errors, terms = [], asyncio.Queue()
+    election = AsyncElection(server.aio_client(), "k", interval=BRIEF, on_error=errors.append)
+
+    async def lead(term):
+        terms.put_nowait(term)
+        await asyncio.Future()
+
+    election.start(lead)
+    first = await terms.get()
+    with server.outage():
+        server.advance(30)
+        await eventually(lambda: len(errors) >= 2)
+    second = await terms.get()
+    assert (first.held, second.held) == (False, True)
+    assert [type(error) for error in errors[:2]] == [LockLost, Unavailable]
+    await election.stop()
+    assert (second.held, await election.leader()) == (False, None)
+    await election.run(pytest.fail)
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="tasks do not count their cancellations")
+async def test_a_swallowed_cancellation_and_a_loss_end_the_run(server):
+    async def lead(_):
+        run.cancel()
+        with suppress(asyncio.CancelledError):
+            await asyncio.Future()
+        server.lose("k")
+
+    run = asyncio.create_task(AsyncElection(server.aio_client(), "k", interval=3600).run(lead))
+    await asyncio.wait([run], timeout=PATIENCE)
+    assert run.cancelled()
+
+
+def test_bad_arguments_fail_at_once(server):
+    for key, options in ("", {}), ("k", {"lease": 0}), ("k", {"interval": 0}):
+        with pytest.raises(ValueError, match=next(iter(options), "key")):
+            Election(server.client(), key, **options)
+    with pytest.raises(TypeError, match=r"AsyncElection a caddylock\.aio\.Client"):
+        Election(server.aio_client(), "k")
+    with pytest.raises(TypeError, match="on_error"):
+        Election(server.client(), "k", on_error=asyncio.sleep)
+    with pytest.raises(TypeError, match="run it with AsyncElection"):
+        Election(server.client(), "k").start(asyncio.sleep)
