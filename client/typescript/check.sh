@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs one check of the TypeScript client: tools, test, lint, api, record, driver, package or bench.
+# Runs one check of the TypeScript client: tools, test, lint, api, record, driver, example, package or bench.
 set -eu
 cd "$(dirname "$0")"
 PATH=$PWD/node_modules/.bin:$PATH
@@ -98,6 +98,11 @@ driver)
 	prepare .
 	printf 'typescript\t%s\t%s\n' "$(node -p process.execPath)" "$PWD/build/driver/main.js"
 	;;
+example)
+	prepare . examples
+	tsc -p examples/nestjs >&2
+	printf '%s\t%s\n' "$(node -p process.execPath)" "$PWD/examples/nestjs/build/main.js"
+	;;
 package)
 	prepare .
 	find_server
@@ -109,7 +114,7 @@ bench)
 	node bench/main.js
 	;;
 *)
-	echo "usage: check.sh tools|test|lint|api|record SOURCE DEST|driver|package|bench" >&2
+	echo "usage: check.sh tools|test|lint|api|record SOURCE DEST|driver|example|package|bench" >&2
 	exit 2
 	;;
 esac

@@ -7,6 +7,7 @@ import { ClientClosedError, LockClient } from "caddylock";
 import { FakeLockServer } from "caddylock/testing";
 import { AppModule } from "./app.module";
 import { DigestService } from "./digest.service";
+import { LeaderService } from "./leader.service";
 
 // The path is relative to the compiled test.
 const { startServer, until } = require("../../../build/test/support/server.js");
@@ -42,4 +43,16 @@ test("with the fake, the digest is sent again after a minute", async (t) => {
   await server.advance(60_000);
   await digest.tick();
   assert.equal(send.mock.callCount(), 2);
+});
+
+test("the leader resigns when the application closes", async () => {
+  const server = new FakeLockServer();
+  const app = await Test.createTestingModule({ imports: [AppModule] })
+    .overrideProvider(LockClient)
+    .useValue(server.client())
+    .compile();
+  await app.init();
+  await until(() => app.get(LeaderService).election.leader());
+  await app.close();
+  assert.equal(await server.client().holder("leader"), null);
 });
