@@ -121,6 +121,14 @@ step_driver() {
 	printf 'java\t%s\t%s\t-jar\t%s\n' "$(command -v java)" "$(echo "$quick_start" | tr ' ' '\t')" "$jar"
 }
 
+step_example() {
+	maven --quiet -Pexample --projects spring-boot-example --also-make compile \
+		dependency:build-classpath -DincludeScope=runtime -Dmdep.outputFile=target/classpath "$@" >&2
+	target=$here/spring-boot-example/target
+	printf '%s\t%s\t-cp\t%s\tio.github.caddylock.example.ReportApplication\n' "$(command -v java)" \
+		"$(echo "$quick_start" | tr ' ' '\t')" "$target/classes:$(cat "$target/classpath")"
+}
+
 # code_block PAGE LANGUAGE TEXT prints the first block of the language that contains the text.
 code_block() {
 	awk -v fence="\`\`\`$2" -v text="$3" '
@@ -186,9 +194,9 @@ step_bench() {
 
 step=${1:-}
 case $step in
-tools | test | format | lint | api | record | driver | package | bench)
+tools | test | format | lint | api | record | driver | example | package | bench)
 	shift
 	"step_$step" "$@"
 	;;
-*) fail 'usage: check.sh tools|test|format|lint|api|record|driver|package|bench [MAVEN-ARGUMENT...]' ;;
+*) fail 'usage: check.sh tools|test|format|lint|api|record|driver|example|package|bench [MAVEN-ARGUMENT...]' ;;
 esac

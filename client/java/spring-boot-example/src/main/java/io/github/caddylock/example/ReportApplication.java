@@ -4,7 +4,7 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 
-/** Writes one report every ten seconds, however many instances run. */
+/** However many instances run, one writes each report, one exports, and one leads. */
 @SpringBootApplication
 public class ReportApplication {
   /** Starts an instance. {@code LOCK_ADDR} names the lock servers. */

@@ -36,7 +36,7 @@ class ReportApplicationTest {
   }
 
   @Test
-  void twoInstancesWriteOneReport() throws Exception {
+  void twoInstancesWriteOneReportAndElectOneLeader() throws Exception {
     long token;
     try (var first = start("5m", tokens::add);
         var second = start("5m", tokens::add)) {
@@ -44,7 +44,11 @@ class ReportApplicationTest {
       // A direct call takes the lock too, so both instances have certainly tried.
       first.getBean(ReportJob.class).run();
       second.getBean(ReportJob.class).run();
+      while (observer.query("leader").waiters() == 0) {
+        LockSupport.parkNanos(Duration.ofMillis(10).toNanos());
+      }
     }
+    assertThat(observer.holder("leader")).isEmpty();
     assertThat(tokens).isEmpty();
     assertThat(observer.query(KEY).token()).isEqualTo(token);
     assertThat(observer.query(KEY).leaseLeft()).isLessThanOrEqualTo(Duration.ofMinutes(5));
@@ -90,6 +94,7 @@ class ReportApplicationTest {
         .run(
             "--lock.addr=" + server.address(),
             "--report.cron=* * * * * *",
+            "--export.cron=-",
             "--report.at-least=" + atLeast,
             "--spring.main.banner-mode=off",
             "--logging.level.root=warn");

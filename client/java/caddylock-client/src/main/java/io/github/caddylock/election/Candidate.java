@@ -1,0 +1,108 @@
+package io.github.caddylock.election;
+
+import io.github.caddylock.Lock;
+import io.github.caddylock.LockClientClosedException;
+import io.github.caddylock.LockException;
+import io.github.caddylock.LockRefusedException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+
+/** One call of {@link Election#run}, on the thread that creates it. */
+final class Candidate {
+  private enum TaskFailure {
+    NONE,
+    WHILE_HELD,
+    AFTER_THE_LOCK
+  }
+
+  private final Thread thread = Thread.currentThread();
+  private final CompletableFuture<Void> ended = new CompletableFuture<>();
+  private final Election.Settings settings;
+  private final BooleanSupplier stopped;
+  private TaskFailure taskFailure;
+  private boolean interrupted;
+
+  Candidate(Election.Settings settings, BooleanSupplier stopped) {
+    this.settings = settings;
+    this.stopped = stopped;
+  }
+
+  <E extends Exception> void campaign(LeaderTask<E> task) throws E, InterruptedException {
+    try {
+      while (!stopped.getAsBoolean() && failed(task) && !stopped.getAsBoolean()) {
+        TimeUnit.NANOSECONDS.sleep(settings.interval().toNanos());
+      }
+    } catch (InterruptedException e) {
+      if (!stopped.getAsBoolean()) {
+        throw e;
+      }
+    } finally {
+      end();
+    }
+  }
+
+  /** Interrupts the thread at most once, so that a second stop does not disturb the cleanup. */
+  synchronized void interrupt() {
+    if (!interrupted && !ended.isDone()) {
+      interrupted = true;
+      thread.interrupt();
+    }
+  }
+
+  void awaitEnd() {
+    if (thread != Thread.currentThread()) {
+      ended.join();
+    }
+  }
+
+  private synchronized void end() {
+    if (interrupted) {
+      Thread.interrupted();
+    }
+    ended.complete(null);
+  }
+
+  /** Campaigns once, and reports whether that ended with an error that can pass. */
+  private <E extends Exception> boolean failed(LeaderTask<E> task) throws E, InterruptedException {
+    taskFailure = TaskFailure.NONE;
+    try {
+      settings.locks().<Void, E>withLock(settings.key(), settings.options(), l -> serve(l, task));
+      return false;
+    } catch (Exception e) {
+      if (!canPass(e)) {
+        throw e;
+      }
+      settings.onError().accept(e);
+      return true;
+    }
+  }
+
+  private <E extends Exception> Void serve(Lock lock, LeaderTask<E> task)
+      throws E, InterruptedException {
+    try {
+      if (!stopped.getAsBoolean()) {
+        task.lead(new Term(lock, stopped));
+      }
+      return null;
+    } catch (Exception e) {
+      taskFailure = lock.isHeld() ? TaskFailure.WHILE_HELD : TaskFailure.AFTER_THE_LOCK;
+      throw e;
+    }
+  }
+
+  /** Reports whether another attempt may do better. That includes unknown codes. */
+  private boolean canPass(Exception e) {
+    // withLock reports its own interrupt as a LockException, so this one came from elsewhere.
+    if (e instanceof LockClientClosedException || e instanceof InterruptedException) {
+      return false;
+    }
+    if (taskFailure != TaskFailure.NONE) {
+      return taskFailure == TaskFailure.AFTER_THE_LOCK;
+    }
+    if (e instanceof LockRefusedException refused) {
+      return !refused.code().matches("bad-.*|denied|cert-revoked");
+    }
+    return e instanceof LockException;
+  }
+}

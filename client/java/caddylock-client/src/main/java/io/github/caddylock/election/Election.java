@@ -1,0 +1,152 @@
+package io.github.caddylock.election;
+
+import static java.lang.System.Logger.Level.ERROR;
+import static java.lang.System.Logger.Level.WARNING;
+
+import io.github.caddylock.Holder;
+import io.github.caddylock.LockClient;
+import io.github.caddylock.LockOptions;
+import io.github.caddylock.internal.config.Durations;
+import io.github.caddylock.internal.core.Wire;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Consumer;
+
+/**
+ * The election for one key. The leader holds an exclusive lock on it, and the other candidates wait
+ * in its queue. It is thread-safe, and each {@link #run} or {@link #start} is a separate candidate.
+ */
+public final class Election {
+  private static final System.Logger LOG = System.getLogger("io.github.caddylock");
+
+  /** What all candidates of an election share. */
+  record Settings(
+      LockClient locks,
+      String key,
+      LockOptions options,
+      Duration interval,
+      Consumer<? super Exception> onError) {}
+
+  private final Settings settings;
+  private final List<Candidate> candidates = new CopyOnWriteArrayList<>();
+  private volatile boolean stopped;
+
+  private Election(Settings settings) {
+    this.settings = settings;
+  }
+
+  /** Returns the election for a key, with the default settings. It does not contact a server. */
+  public static Election of(LockClient locks, String key) {
+    return builder(locks, key).build();
+  }
+
+  /** Returns a builder for an election with other settings. */
+  public static Builder builder(LockClient locks, String key) {
+    Wire.checkKey(key);
+    return new Builder(Objects.requireNonNull(locks, "locks"), key);
+  }
+
+  /**
+   * Campaigns, and runs the task on this thread during each term. The end of a term interrupts the
+   * task. After a loss, an outage or another error that can pass, it pauses and campaigns again. It
+   * resigns and ends after {@link #stop}, or if the task returns or throws during its term.
+   *
+   * @throws io.github.caddylock.LockClientClosedException if the client is closed
+   * @throws io.github.caddylock.LockRefusedException if the server refuses the key, the lease or
+   *     the credentials
+   * @throws InterruptedException if something else interrupts the thread
+   */
+  public <E extends Exception> void run(LeaderTask<E> task) throws E, InterruptedException {
+    Objects.requireNonNull(task, "task");
+    Candidate candidate = new Candidate(settings, () -> stopped);
+    candidates.add(candidate);
+    try {
+      candidate.campaign(task);
+    } finally {
+      candidates.remove(candidate);
+    }
+  }
+
+  /**
+   * Calls {@link #run} on a new daemon thread, and returns its outcome. A failure is also logged.
+   * Cancelling the future does not stop the candidate.
+   */
+  public CompletableFuture<Void> start(LeaderTask<?> task) {
+    Objects.requireNonNull(task, "task");
+    CompletableFuture<Void> outcome = new CompletableFuture<>();
+    Thread thread = new Thread(() -> runFor(outcome, task), "caddylock-election");
+    thread.setDaemon(true);
+    thread.start();
+    return outcome;
+  }
+
+  /**
+   * Leaves the election for good: interrupts the task, waits until it has ended, and resigns. It
+   * waits even on an interrupted thread, but not for its own thread.
+   */
+  public void stop() {
+    stopped = true;
+    candidates.forEach(Candidate::interrupt);
+    candidates.forEach(Candidate::awaitEnd);
+  }
+
+  /** Returns the current leader, if there is one. The answer may be outdated when it arrives. */
+  public Optional<Holder> leader() throws InterruptedException {
+    return settings.locks().holder(settings.key());
+  }
+
+  private void runFor(CompletableFuture<Void> outcome, LeaderTask<?> task) {
+    try {
+      run(task);
+      outcome.complete(null);
+    } catch (Exception | Error e) {
+      LOG.log(ERROR, "this process has left the election for \"" + settings.key() + "\"", e);
+      outcome.completeExceptionally(e);
+    }
+  }
+
+  /** Collects the settings of an {@link Election}. It is not thread-safe. */
+  public static final class Builder {
+    private final LockClient locks;
+    private final String key;
+    private LockOptions options = LockOptions.defaults();
+    private Duration interval = Duration.ofSeconds(1);
+    private Consumer<? super Exception> onError;
+
+    private Builder(LockClient locks, String key) {
+      this.locks = locks;
+      this.key = key;
+      onError = e -> LOG.log(WARNING, "the election for \"" + key + "\" goes on after " + e);
+    }
+
+    /** Sets the longest time for which a crashed leader stays in office. The default is 30 s. */
+    public Builder lease(Duration lease) {
+      options = options.withLease(lease);
+      return this;
+    }
+
+    /** Sets the pause after an error. The default is 1 s. */
+    public Builder interval(Duration interval) {
+      this.interval = Durations.positive("interval", interval);
+      return this;
+    }
+
+    /**
+     * Sets the handler of the errors after which a candidate campaigns again. It may throw to end
+     * {@link Election#run}. By default they are logged.
+     */
+    public Builder onError(Consumer<? super Exception> handler) {
+      onError = Objects.requireNonNull(handler, "handler");
+      return this;
+    }
+
+    /** Returns the election, without contacting a server. */
+    public Election build() {
+      return new Election(new Settings(locks, key, options, interval, onError));
+    }
+  }
+}

@@ -1,0 +1,12 @@
+package io.github.caddylock.election;
+
+/**
+ * The work of a leader.
+ *
+ * @param <E> the checked exception of the work
+ */
+@FunctionalInterface
+public interface LeaderTask<E extends Exception> {
+  /** Does the work of one term. It must end when the thread is interrupted. */
+  void lead(Term term) throws E, InterruptedException;
+}

@@ -1,0 +1,36 @@
+package io.github.caddylock.example;
+
+import io.github.caddylock.LockClient;
+import io.github.caddylock.election.Election;
+import io.github.caddylock.election.Term;
+import jakarta.annotation.PreDestroy;
+import org.springframework.boot.context.event.ApplicationReadyEvent;
+import org.springframework.context.event.EventListener;
+import org.springframework.stereotype.Component;
+
+@Component
+class Leader {
+  private final Election election;
+  private final Rows rows;
+
+  Leader(LockClient locks, Rows rows) {
+    this.election = Election.of(locks, "leader");
+    this.rows = rows;
+  }
+
+  @EventListener(ApplicationReadyEvent.class)
+  void start() {
+    election.start(this::lead);
+  }
+
+  @PreDestroy
+  void stop() {
+    election.stop();
+  }
+
+  private void lead(Term term) {
+    while (term.isHeld()) {
+      rows.write("leader", term.token(), term::isHeld);
+    }
+  }
+}

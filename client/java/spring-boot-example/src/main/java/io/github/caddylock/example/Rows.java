@@ -1,0 +1,33 @@
+package io.github.caddylock.example;
+
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+import org.springframework.core.env.Environment;
+import org.springframework.stereotype.Component;
+
+/** Stands in for real work. When it must stop, it writes as many rows as KEY_FINAL_ROWS says. */
+@Component
+class Rows {
+  private final Environment environment;
+
+  Rows(Environment environment) {
+    this.environment = environment;
+  }
+
+  void write(String key, long token, BooleanSupplier mayGoOn) {
+    for (int row = 0; row < 240 && mayGoOn.getAsBoolean(); row++) {
+      writeRow(key, token);
+    }
+    int finalRows = environment.getProperty(key + ".final.rows", Integer.class, 0);
+    for (int row = 0; row < finalRows && !mayGoOn.getAsBoolean(); row++) {
+      writeRow(key, token);
+    }
+  }
+
+  /** Takes a quarter of a second and ignores interrupts, as a call of a database may. */
+  private static void writeRow(String key, long token) {
+    System.out.println("writing " + key + " with token " + token);
+    new CompletableFuture<>().completeOnTimeout(null, 250, TimeUnit.MILLISECONDS).join();
+  }
+}
