@@ -52,6 +52,12 @@ func (a *abandonedAcquire) toGiveUp() []uint64 {
 	}
 }
 
+func (a *abandonedAcquires) clear() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.list = nil
+}
+
 // maxAbandoned limits abandonedAcquires. A broken connection adds one entry per pending acquire.
 const maxAbandoned = 1024
 

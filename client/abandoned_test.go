@@ -81,7 +81,7 @@ func TestAbandonedAcquireOfLostLockIsCancelled(t *testing.T) {
 		c := fx.client([]string{nodeA, nodeB})
 		lock := fx.awaitGrant(fx.partitionAfterGrants(t.Context(), c, []string{"k"})[0])
 		checkIs(t, c.Release(t.Context(), "k", lock.Token()), nil)
-		checkIs(t, lock.Keep(t.Context(), time.Minute), client.ErrLost)
+		checkIs(t, lock.Renew(t.Context(), time.Minute), client.ErrLost)
 		for range 2 {
 			checkIs(t, lock.Release(t.Context()), client.ErrLost)
 		}

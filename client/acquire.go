@@ -25,7 +25,8 @@ const (
 // detached or lost. See [WithWait], [WithLease] and [WithoutRenewal]. The lock outlives ctx.
 //
 // Locks are exclusive, unless acquired with [Shared] or [Limit]. They are not reentrant. Each
-// acquire is a holder of its own, so a caller can wait for itself.
+// acquire is a holder of its own, so a caller can wait for itself. The client logs a warning
+// the first time that an acquire waits for one of its own locks.
 //
 // If the key was not granted within the wait, the error is a [*HeldError], which names the holder
 // and matches [ErrHeld] and [ErrTimeout]. Other errors match [ErrUnavailable] if no server was
@@ -108,14 +109,23 @@ func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, beg
 	}
 	a := acquisition{client: c, key: key, opts: o, values: ctx, began: began}
 	a.searchTimeout = c.opts.unavailableAfter
-	a.call = c.newCall(wire.OpAcquire, c.newTag(), key)
+	a.call = c.newCall(wire.OpAcquire, c.newAcquireTag(began), key)
 	defer c.freeCall(a.call)
 	a.setCancelAt(ctx)
+	if c.harnessed() { // A harness has no sweeps.
+		a.checkReentry()
+	}
 	l, err := a.run(ctx)
-	if err == nil && l.deadlineGuessed && !l.confirm(ctx) {
+	switch {
+	case err != nil:
+		return nil, a.explainDeadline(err)
+	case l.owner.copied.Load(): // leaveToCopy may have missed the lock
+		_ = l.lose(ErrCopied)
+		return nil, errUnconfirmed
+	case l.deadlineGuessed && !l.confirm(ctx):
 		return nil, errUnconfirmed
 	}
-	return l, err
+	return l, nil
 }
 
 // acquisition is the state of one acquire. Every attempt has the same tag, so the server treats a
@@ -143,7 +153,7 @@ type acquisition struct {
 func (a *acquisition) setCancelAt(ctx context.Context) {
 	a.cancelAt = noLimit
 	if deadline, ok := ctx.Deadline(); ok && !a.client.harnessed() {
-		left := deadline.Sub(a.client.created) - time.Duration(a.began)
+		left := time.Duration(a.client.clock.instantOf(deadline) - a.began)
 		a.cancelAt = a.began + int64(left-min(left/10, 50*time.Millisecond))
 	}
 }
@@ -242,7 +252,7 @@ func (a *acquisition) handleResult(ctx context.Context) (l *Lock, done bool, err
 	a.conn, a.oldConns = nil, nil
 	switch res.kind {
 	case wire.KindGranted:
-		if l, err = a.granted(res); l != nil {
+		if l, err = a.granted(res, last.identity); l != nil {
 			l.toAbandon = a.toAbandon(oldConns, last)
 		}
 	case wire.KindTimeout:
@@ -310,11 +320,7 @@ func (a *acquisition) cancel(ctx context.Context, cause error) error {
 // cleanupContext returns the context for cleaning up after an operation. It ignores the
 // cancellation of ctx but keeps its deadline.
 func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	limit := cleanupTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline))
-	}
-	return context.WithTimeout(context.WithoutCancel(ctx), limit)
+	return withoutCancelWithin(ctx, cleanupTimeout)
 }
 
 // retryCancel retries a cancellation until both the waiter and any lease granted to it must have

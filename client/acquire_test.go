@@ -101,7 +101,7 @@ func TestDurationsRoundUp(t *testing.T) {
 		_, err = c.Acquire(t.Context(), "k", client.WithLease(1500*time.Microsecond), client.WithWait(999*time.Microsecond))
 		checkIs(t, err, client.ErrTimeout)
 		lock := fx.acquire(c, "free", client.WithoutRenewal())
-		if err := lock.Keep(t.Context(), 1); err != nil {
+		if err := lock.Renew(t.Context(), 1); err != nil {
 			t.Errorf("keeping a nanosecond: %v", err)
 		}
 		sent := fx.requests(wire.OpAcquire)
@@ -132,7 +132,7 @@ func TestNonPositiveDurationsAreRejected(t *testing.T) {
 			}
 		}
 		for _, lease := range []time.Duration{0, -1} {
-			if c.Keep(t.Context(), "held", lock.Token(), lease) == nil || lock.Keep(t.Context(), lease) == nil {
+			if c.Renew(t.Context(), "held", lock.Token(), lease) == nil || lock.Keep(t.Context(), lease) == nil {
 				t.Errorf("a lease of %d was accepted, want an error", lease)
 			}
 		}
@@ -149,7 +149,7 @@ func TestInvalidKeyIsNotSent(t *testing.T) {
 			_, acquire := c.Acquire(t.Context(), key)
 			_, query := c.Query(t.Context(), key)
 			for _, err := range []error{
-				acquire, query, c.Release(t.Context(), key, 5), c.Keep(t.Context(), key, 5, time.Second),
+				acquire, query, c.Release(t.Context(), key, 5), c.Renew(t.Context(), key, 5, time.Second),
 			} {
 				if err == nil || errors.Is(err, client.ErrUnavailable) {
 					t.Errorf("key %.20q: got %v, want a refusal", key, err)
@@ -230,7 +230,7 @@ func TestHugeDurationsDoNotOverflow(t *testing.T) {
 			if lock.Deadline().Before(time.Now().Add(365 * 24 * time.Hour)) {
 				t.Errorf("a lease of %s ends in %s, want at least a year", lease, time.Until(lock.Deadline()))
 			}
-			if err := lock.Keep(t.Context(), lease); err != nil {
+			if err := lock.Renew(t.Context(), lease); err != nil {
 				t.Errorf("keeping for %s: %v", lease, err)
 			}
 			fx.release(lock)

@@ -216,3 +216,17 @@ func TestAcquireAllOfOneKeyReturnsAnExpiredGrantLikeAcquire(t *testing.T) {
 		checkIs(t, all.Err(), client.ErrLost)
 	})
 }
+
+func TestMultiLockReportsAndRenewsAllLeases(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		m, err := c.AcquireAll(t.Context(), []string{"a", "b"})
+		checkIs(t, err, nil)
+		checkIs(t, m.Renew(t.Context(), time.Hour), nil)
+		mustRenew(t, m.Locks()[1], 2*time.Hour)
+		checkEqual(t, "lease left", m.LeaseLeft(), time.Hour)
+		checkEqual(t, "held", m.Held(), true)
+		fx.release(m.Locks()[1])
+		checkEqual(t, "lease left after a release", m.LeaseLeft(), 0)
+		checkIs(t, m.Check(), client.ErrReleased)
+	})
+}

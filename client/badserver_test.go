@@ -95,7 +95,7 @@ func runEveryOp(t *testing.T, c *client.Client) {
 	if lock == nil {
 		return
 	}
-	checkReturnsInTime(t, "Keep", func(ctx context.Context) error { return lock.Keep(ctx, 5*time.Second) })
+	checkReturnsInTime(t, "Keep", func(ctx context.Context) error { return lock.Renew(ctx, 5*time.Second) })
 	time.Sleep(10 * time.Second) // the lock is renewed or lost
 	checkReturnsInTime(t, "Release", lock.Release)
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
@@ -48,6 +47,7 @@ type holdBounds struct {
 	// once, because no work has run.
 	enforced bool
 	atMost   lockTimer // nil without WithAtMost
+	atMostAt int64     // when atMost is due
 }
 
 // boundsFrom returns the bounds of a lock that was granted at the given instant, or nil.
@@ -71,7 +71,8 @@ func (l *Lock) enforceBounds(atMost time.Duration) {
 	l.bounds.enforced = true
 	if atMost != 0 && l.err == nil {
 		// The lock's own timer would not do, because its goroutine blocks during a renewal.
-		l.bounds.atMost = l.client.afterFunc(atMost, l.endOverdue)
+		l.bounds.atMostAt = l.client.now() + int64(atMost)
+		l.bounds.atMost = l.client.afterFunc(atMost, func() { _ = l.endOverdue() })
 	}
 }
 
@@ -82,19 +83,26 @@ func (b *holdBounds) stop() {
 	}
 }
 
-// endOverdue ends and releases a lock that has reached the time of WithAtMost.
-func (l *Lock) endOverdue() {
+// endsAt returns when the time of WithAtMost is over, or noLimit. b may be nil.
+func (b *holdBounds) endsAt() int64 {
+	if b == nil || b.atMost == nil {
+		return noLimit
+	}
+	return b.atMostAt
+}
+
+// endOverdue ends and releases a lock that has reached the time of WithAtMost. It returns the
+// lock's error.
+func (l *Lock) endOverdue() error {
 	c := l.client
-	if c.beginOp() != nil {
-		return // Close releases the lock
-	}
+	c.inflight.Add(1) // as in Lock.Release
 	defer c.endOp()
-	if !errors.Is(l.lose(ErrHeldTooLong), ErrHeldTooLong) {
-		return
+	lost := &LostError{Key: l.key, Token: l.token, Reason: ErrHeldTooLong}
+	err := l.endAsLost(lost)
+	if err == error(lost) {
+		c.background(func() { l.releaseUnattended(l.left()) })
 	}
-	if err := l.sendRelease(c.lifetime, l.left()); err != nil {
-		c.logFailedRelease(l.key, l.token, err)
-	}
+	return err
 }
 
 // coverAtLeast extends a lease that starts now to the end of the time of WithAtLeast.

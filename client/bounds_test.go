@@ -31,7 +31,7 @@ func TestAtLeastOutlastsTheLock(t *testing.T) {
 		"close":   func(fx *fixture, c *client.Client, _ *client.Lock) { checkIs(fx.t, c.Close(fx.t.Context()), nil) },
 		"crash":   func(_ *fixture, _ *client.Client, l *client.Lock) { l.Detach() },
 		"short keep and crash": func(fx *fixture, _ *client.Client, l *client.Lock) {
-			mustKeep(fx.t, l, time.Second)
+			mustRenew(fx.t, l, time.Second)
 			l.Detach()
 		},
 		"retried release": func(fx *fixture, _ *client.Client, l *client.Lock) {
@@ -164,7 +164,7 @@ func TestConcurrentKeepsDoNotOutlastAtLeast(t *testing.T) {
 			return action{ignore: !wire.IsFinalTag(r.Tag) && time.Since(start) < 2*time.Second}
 		}))
 		for range 2 { // one retries, and the other waits for its turn
-			go func() { checkIs(t, lock.Keep(t.Context(), time.Hour), client.ErrReleased) }()
+			go func() { checkIs(t, lock.Renew(t.Context(), time.Hour), client.ErrReleased) }()
 		}
 		synctest.Wait()
 		fx.release(lock)

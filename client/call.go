@@ -129,7 +129,7 @@ func (c *Client) canDeferContext(ctx context.Context, now int64) bool {
 		return false
 	}
 	deadline, ok := ctx.Deadline()
-	return !ok || int64(deadline.Sub(c.created))-now > 2*int64(scanInterval)
+	return !ok || c.clock.instantOf(deadline)-now > 2*int64(scanInterval)
 }
 
 // wait blocks until the call finishes or is late, a call arrives on lateResults, or ctx ends. The

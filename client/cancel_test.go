@@ -139,10 +139,10 @@ func TestEveryCallReturnsByItsDeadline(t *testing.T) {
 			return err
 		},
 		"keep": func(ctx context.Context, _ *client.Client, lock *client.Lock) error {
-			return lock.Keep(ctx, time.Minute)
+			return lock.Renew(ctx, time.Minute)
 		},
 		"keep by token": func(ctx context.Context, c *client.Client, lock *client.Lock) error {
-			return c.Keep(ctx, "held", lock.Token(), time.Minute)
+			return c.Renew(ctx, "held", lock.Token(), time.Minute)
 		},
 		"release": func(ctx context.Context, _ *client.Client, lock *client.Lock) error {
 			return lock.Release(ctx)

@@ -61,7 +61,7 @@ func TestCallsAfterCloseReturnErrClosed(t *testing.T) {
 			}
 		}
 		checkIs(t, c.Release(t.Context(), "k", 5), client.ErrClosed)
-		if err := lock.Keep(t.Context(), time.Hour); err == nil {
+		if err := lock.Renew(t.Context(), time.Hour); err == nil {
 			t.Error("keep after Close: got nil, want an error")
 		}
 		_ = lock.Release(t.Context())

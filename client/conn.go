@@ -24,12 +24,13 @@ const maxGivenUp = 1024
 // conn is a pipelined connection to one server. After the hello, three goroutines serve it until it
 // is closed: readLoop, writeLoop and monitor.
 type conn struct {
-	link   *link
-	number uint64 // the connection number sent in the hello
-	raw    net.Conn
-	sock   net.Conn // raw, or TLS over it
-	in     lineReader
-	creds  credentials
+	link     *link
+	number   uint64    // the connection number sent in the hello
+	identity *identity // the identity named in the hello
+	raw      net.Conn
+	sock     net.Conn // raw, or TLS over it
+	in       lineReader
+	creds    credentials
 
 	mu         sync.Mutex
 	err        error            // why the connection was closed; nil while it is open

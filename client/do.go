@@ -3,14 +3,15 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 )
 
 // Do acquires key, calls fn, and releases the lock when fn returns or panics. The lock is renewed
 // meanwhile. See [Client.Acquire] for the options.
 //
 // The context passed to fn ends with ctx. It also ends when the lock is lost, with the [*LostError]
-// as its cause, and fn should then return. The writes of fn should carry the fencing token from
-// [TokenFrom].
+// as its cause, and when the client is closed. fn should then return. [Client.Close] does not
+// release the lock before it has. The writes of fn should carry the fencing token from [TokenFrom].
 //
 // If the acquire fails, Do returns its error without calling fn. Otherwise it returns the error of
 // fn. That error is joined with [ErrLost] if the lock was lost before fn returned, so that another
@@ -24,12 +25,15 @@ func (c *Client) Do(ctx context.Context, key string, fn func(ctx context.Context
 	if err != nil {
 		return err
 	}
-	fnCtx, cancel := context.WithCancelCause(&tokenContext{ctx, l})
-	l.onEnd(cancel)
+	fnCtx, stop := context.WithCancelCause(&lockContext{ctx, l, true})
 	defer func() {
-		cancel(nil)
-		err = l.joinRelease(err, l.Release(ctx))
+		stop(nil)
+		closed := c.closing.Load()
+		err = l.joinRelease(err, l.Release(ctx), closed)
 	}()
+	if err := l.beginWork(stop); err != nil {
+		return acquireError(key, err)
+	}
 	return fn(fnCtx)
 }
 
@@ -40,27 +44,54 @@ func (c *Client) DoAll(ctx context.Context, keys []string, fn func(ctx context.C
 	if err != nil {
 		return err
 	}
-	fnCtx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	for _, l := range m.locks {
-		fnCtx = context.WithValue(fnCtx, tokenOf(l.key), l.token)
-		l.onEnd(cancel)
-	}
+	fnCtx, stop := context.WithCancelCause(ctx)
 	defer func() {
+		stop(nil)
+		closed := c.closing.Load()
 		for i, releaseErr := range releaseEach(ctx, m.locks) {
-			err = m.locks[i].joinRelease(err, releaseErr)
+			err = m.locks[i].joinRelease(err, releaseErr, closed)
 		}
 	}()
+	for _, l := range m.locks {
+		fnCtx = &lockContext{fnCtx, l, false}
+		if err := l.beginWork(stop); err != nil {
+			return acquireError(l.key, err)
+		}
+	}
 	return fn(fnCtx)
 }
 
-// joinRelease adds the error of the release to the error of the work if the lock ended too early.
-func (l *Lock) joinRelease(workErr, releaseErr error) error {
-	switch {
-	case !errors.Is(releaseErr, ErrLost) && !errors.Is(releaseErr, ErrClosed):
+// beginWork records that a function is about to run under the lock, and that stop cancels its
+// context. After an error the function must not run. Close sets closing before it calls work, so
+// either Close sees the function or the function does not start.
+func (l *Lock) beginWork(stop context.CancelCauseFunc) error {
+	l.mu.Lock()
+	l.stopWork = stop
+	l.mu.Unlock()
+	if err := l.Err(); err != nil || !l.client.closing.Load() {
+		return err
+	}
+	return errEndedByClose
+}
+
+// work returns the argument of beginWork, or nil.
+func (l *Lock) work() context.CancelCauseFunc {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.stopWork
+}
+
+// joinRelease adds the error of the release to the error of the work if the lock ended too early,
+// or if Close had begun by the end of the work.
+func (l *Lock) joinRelease(workErr, releaseErr error, closed bool) error {
+	if !errors.Is(releaseErr, ErrLost) && !errors.Is(releaseErr, errEndedByClose) {
 		l.logIfUnreleased(releaseErr)
-		return workErr
-	case errors.Is(workErr, errors.Unwrap(releaseErr)):
+		if !closed {
+			return workErr
+		}
+		releaseErr = fmt.Errorf("work under %q: %w", l.key, errEndedByClose)
+	}
+	if errors.Is(workErr, errors.Unwrap(releaseErr)) {
 		return workErr // the work returned the cause of its context
 	}
 	return errors.Join(workErr, releaseErr)
@@ -72,18 +103,22 @@ type (
 	tokenOf  string
 )
 
-// tokenContext carries the token of a lock under both context keys, in one allocation.
-type tokenContext struct {
+// lockContext carries a lock under all its context keys, in one allocation.
+type lockContext struct {
 	context.Context
 	lock *Lock
+	only bool // TokenFrom applies, because the function has no other lock
 }
 
-func (c *tokenContext) Value(key any) any {
-	if key == (tokenKey{}) || key == tokenOf(c.lock.key) {
+func (c *lockContext) Value(key any) any {
+	if c.only && key == (tokenKey{}) || key == tokenOf(c.lock.key) || key == c.lock {
 		return c.lock.token
 	}
 	return c.Context.Value(key)
 }
+
+// encloses reports whether ctx derives from the context of the function that runs under the lock.
+func (l *Lock) encloses(ctx context.Context) bool { return ctx.Value(l) != nil }
 
 // TokenFrom returns the fencing token of the innermost [Client.Do] that ctx derives from, or 0 if
 // there is none. Under [Client.DoAll], use [TokenFor].

@@ -15,16 +15,16 @@
 //   - The lease is how long the server keeps a lock without a renewal.
 //   - The wait is how long an acquire stays in the queue of a held key.
 //   - The fencing token identifies a grant. It is greater than every earlier token of any key.
-//   - A lock is lost if its lease expires by this process's monotonic clock, or if the server
-//     reports it as not held. [WithAtMost] also ends a lock as lost.
+//   - A lock is lost if its lease expires by this process's clock, which counts suspensions, or if
+//     the server reports it as not held. [WithAtMost] and [ErrCopied] also end a lock as lost.
 //   - An operation is one use of a method such as [Client.Acquire]. It may take several attempts,
 //     and looks for a server for the time set by [WithUnavailableAfter].
 //
 // # Lost locks
 //
 // A running program learns of a loss through [Lock.Done] or the context of [Client.Do]. A paused
-// program does not. After a long garbage collection or a suspension it may write before it notices
-// that its lease has expired. A failover or a partition can also give a key two holders. Where
+// program does not. After a long garbage collection or a suspension it may write before it next
+// looks at the lock. A failover or a partition can also give a key two holders. Where
 // that matters, the protected resource must reject stale tokens. See package
 // [github.com/caddylock/caddylock/client/fence].
 //
@@ -43,6 +43,10 @@
 //     the queue and never waits for itself.
 //  4. The end of a context ends the operation but not its cleanup. The client still cancels the
 //     acquire or sends the release, in the background if necessary.
+//  5. The client never releases a lock while a function of [Client.Do] runs under it, except at the
+//     time of [WithAtMost].
+//  6. A client that finds its ID in use by another process takes a new one. It neither renews nor
+//     releases the locks of the old ID.
 package client
 
 // A request passes through these types:

@@ -30,11 +30,14 @@ var (
 	// ErrTaken means that another token holds the key. Such an error also matches ErrNotHeld.
 	ErrTaken = errors.New("key taken by another token")
 	// ErrLost means that a lock ended before its release, because its lease expired, the server
-	// reported it as not held, or it reached the time of WithAtMost.
+	// reported it as not held, it reached the time of WithAtMost, or a copy of the process has it.
 	ErrLost = errors.New("lock lost")
 	// ErrLeaseOver is the Reason of a LostError if the lease expired by the client's own clock
 	// before a server confirmed a renewal.
 	ErrLeaseOver = errors.New("lease ran out")
+	// ErrCopied is the Reason of a LostError if the lock belongs to another process that was restored
+	// from the same snapshot.
+	ErrCopied = errors.New("a copy of this process has the lock")
 	// ErrReleased means that a lock was released or detached.
 	ErrReleased = errors.New("lock released")
 	// ErrUnavailable means that the client could not reach an active server.
@@ -65,25 +68,6 @@ func (e *NotHeldError) Error() string {
 func (e *NotHeldError) Is(target error) bool {
 	return target == ErrNotHeld || target == ErrTaken && e.Code == wire.CodeTaken
 }
-
-// LostError reports why a lock was lost. It matches [ErrLost] and wraps Reason.
-type LostError struct {
-	Key   string
-	Token uint64
-	// Reason is a *NotHeldError if the server reported the loss. Otherwise it matches ErrLeaseOver
-	// or ErrHeldTooLong.
-	Reason error
-}
-
-func (e *LostError) Error() string {
-	return fmt.Sprintf("lock on %q (token %d) lost: %v", e.Key, e.Token, e.Reason)
-}
-
-// Is reports whether target is ErrLost.
-func (e *LostError) Is(target error) bool { return target == ErrLost }
-
-// Unwrap returns the reason.
-func (e *LostError) Unwrap() error { return e.Reason }
 
 // RefusedError reports that the server refused a request, or that the client did not send a request
 // that every server would refuse. It matches [ErrRefused] and wraps Code. It also matches

@@ -7,8 +7,34 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Suspend makes the client's next check find that the machine was suspended for d.
-func (c *Client) Suspend(d time.Duration) { c.wallClockLead.Add(-int64(d)) }
+// Suspend makes the client find that the machine was suspended for d.
+func (c *Client) Suspend(d time.Duration) { c.shiftClocks(d, d) }
+
+// StepWallClock makes the client find that the wall clock was set forward by d.
+func (c *Client) StepWallClock(d time.Duration) { c.shiftClocks(d, 0) }
+
+func (c *Client) shiftClocks(wall, suspended time.Duration) {
+	c.clock.mu.Lock()
+	defer c.clock.mu.Unlock()
+	base, read := *c.clock.base.Load(), c.clock.suspended
+	base.wall -= int64(wall)
+	c.clock.base.Store(&base)
+	c.clock.suspended = func() (time.Duration, bool) {
+		total, known := read()
+		return total + suspended, known
+	}
+}
+
+// SetBootClock gives the client a system that does or does not report suspensions.
+func (c *Client) SetBootClock(present bool) {
+	c.clock.mu.Lock()
+	defer c.clock.mu.Unlock()
+	total := c.clock.base.Load().suspended
+	c.clock.suspended = func() (time.Duration, bool) { return total, present }
+}
+
+// SweepIsSet reports whether the timer of the sweeps runs, and stops it.
+func (c *Client) SweepIsSet() bool { return c.locks.timer.Stop() }
 
 // leftovers collects the findings of a leak check.
 type leftovers []string
@@ -62,13 +88,11 @@ func (c *Client) checkConnections(found *leftovers) {
 // checkLocks checks the lock set and returns its locks.
 func (c *Client) checkLocks(found *leftovers) (listed []*Lock) {
 	c.locks.mu.Lock()
-	for l := c.locks.fresh; l != nil; l = l.next {
-		listed = append(listed, l)
+	listed = appendList(nil, c.locks.fresh)
+	for _, head := range c.locks.old {
+		listed = appendList(listed, head)
 	}
-	found.addIf(len(listed) != c.locks.freshCount, "%d new locks are counted as %d", len(listed), c.locks.freshCount)
-	for _, l := range c.locks.byToken {
-		listed = append(listed, l)
-	}
+	found.addIf(len(listed) != c.locks.count, "%d locks are counted as %d", len(listed), c.locks.count)
 	c.locks.mu.Unlock()
 	for _, l := range listed {
 		l.mu.Lock()
@@ -100,7 +124,7 @@ func (l *Lock) Leftovers() []string {
 	found.addIf(l.err == nil, "the lock on %q has not ended", l.key)
 	found.addIf(l.timer != nil && l.timer.Stop(), "the timer of the lock on %q runs", l.key)
 	found.addIf(l.bounds != nil && l.bounds.atMost != nil && l.bounds.atMost.Stop(), "the at-most timer of %q runs", l.key)
-	found.addIf(len(l.renewing) > 0, "a renewal of %q never finished", l.key)
+	found.addIf(l.renewals != nil && len(l.renewing) > 0, "a renewal of %q never finished", l.key)
 	found.addIf(l.ctx != nil && l.ctx.Err() == nil, "the context of the lock on %q has not ended", l.key)
 	return found
 }

@@ -248,9 +248,9 @@ func scaled(full, short int) int {
 	return full
 }
 
-func mustKeep(t *testing.T, lock *client.Lock, lease time.Duration) {
+func mustRenew(t *testing.T, lock *client.Lock, lease time.Duration) {
 	t.Helper()
-	if err := lock.Keep(t.Context(), lease); err != nil {
+	if err := lock.Renew(t.Context(), lease); err != nil {
 		t.Fatalf("keep for %s: %v", lease, err)
 	}
 }
@@ -310,7 +310,7 @@ func operations() map[string]func(context.Context, *client.Client) error {
 			return err
 		},
 		"keep": func(ctx context.Context, c *client.Client) error {
-			return c.Keep(ctx, "k", 5, time.Second)
+			return c.Renew(ctx, "k", 5, time.Second)
 		},
 	}
 }

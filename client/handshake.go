@@ -44,35 +44,53 @@ func (l *link) withServerName(config *tls.Config) *tls.Config {
 }
 
 // hello identifies the client and records the server's role. The server only accepts a connection
-// number above all that it has seen from this client. Another connection may overtake this one, so
-// hello retries with a new number.
+// number above all that it has seen with this client's ID. Another connection or a copy of the
+// process may have been faster, so hello retries with a new number.
 func (cn *conn) hello() error {
-	c := cn.link.client
 	for range maxHellos {
-		cn.number = c.lastConnNumber.Add(1)
-		req := wire.Request{
-			Op: wire.OpHello, Client: []byte(c.id), N: cn.number, AccessToken: []byte(cn.creds.accessToken),
-		}
-		if _, err := cn.sock.Write(wire.AppendRequest(nil, &req)); err != nil {
-			return err
-		}
-		r, err := cn.readHelloReply()
+		r, copied, err := cn.exchangeHello()
 		switch {
 		case err != nil:
 			return err
+		case copied:
+			cn.link.client.leaveToCopy(cn.identity)
 		case r.Kind == wire.KindHello:
-			cn.active = r.Role == wire.RoleActive
-			cn.seenActive = cn.active
-			cn.generation = r.Generation
-			if !cn.active && string(r.Active) != "?" && string(r.Active) != "-" {
-				cn.notices = append(cn.notices, notice{addr: string(r.Active), generation: r.Generation})
-			}
+			cn.noteRole(&r)
 			return nil
 		case r.Code != wire.CodeClientInUse:
 			return &RefusedError{Op: wire.OpHello, Code: r.Code}
 		}
 	}
 	return fmt.Errorf("the server refused the hello %d times: %s", maxHellos, wire.CodeClientInUse)
+}
+
+// exchangeHello sends one hello and returns the reply. It also reports whether the reply has
+// revealed a copy, in which case the next hello already has a new identity.
+func (cn *conn) exchangeHello() (r wire.Reply, copied bool, err error) {
+	c := cn.link.client
+	defer c.takeHelloTurn()()
+	cn.identity, cn.number = c.identity.Load(), c.lastConnNumber.Add(1)
+	req := wire.Request{Op: wire.OpHello, Client: []byte(cn.identity.id), N: cn.number, AccessToken: []byte(cn.creds.accessToken)}
+	if _, err := cn.sock.Write(wire.AppendRequest(nil, &req)); err != nil {
+		return r, false, err
+	}
+	if r, err = cn.readHelloReply(); err != nil {
+		return r, false, err
+	}
+	if r.Kind == wire.KindHello {
+		cn.identity.accepted.Store(true)
+	}
+	return r, r.Code == wire.CodeClientInUse && c.replaceIfCopied(cn), nil
+}
+
+// noteRole records what the reply to the hello says about the cluster.
+func (cn *conn) noteRole(r *wire.Reply) {
+	cn.active = r.Role == wire.RoleActive
+	cn.seenActive = cn.active
+	cn.generation = r.Generation
+	if !cn.active && string(r.Active) != "?" && string(r.Active) != "-" {
+		cn.notices = append(cn.notices, notice{addr: string(r.Active), generation: r.Generation})
+	}
 }
 
 func (cn *conn) readHelloReply() (r wire.Reply, err error) {

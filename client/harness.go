@@ -22,7 +22,7 @@ func (c *Client) harnessed() bool { return c.opts.harness != nil }
 // attachHarness puts the client on the clock of its harness, if it has one.
 func (c *Client) attachHarness() {
 	if c.harnessed() {
-		c.created = c.opts.harness.Now()
+		c.clock.start(c.opts.harness.Now())
 		c.opts.harness.Attach(harnessView{c})
 	}
 }

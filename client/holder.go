@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -33,11 +34,15 @@ func (h Holder) String() string {
 	if h.Name != "" {
 		name = wire.DisplayName(h.Name)
 	}
-	text := fmt.Sprintf("held by %s for %s", name, formatAge(h.Age))
-	if h.Holders > 1 {
-		text += fmt.Sprintf(", and by %d more", h.Holders-1)
+	return fmt.Sprintf("held by %s for %s%s", name, formatAge(h.Age), h.others())
+}
+
+// others returns the end of a phrase that has named one holder.
+func (h Holder) others() string {
+	if h.Holders <= 1 {
+		return ""
 	}
-	return text
+	return fmt.Sprintf(", and by %d more", h.Holders-1)
 }
 
 // formatAge rounds an age down to a unit that suits it.
@@ -91,18 +96,23 @@ type HeldError struct {
 	// [WithoutHolderLookup].
 	Holder Holder
 	waited bool
+	own    bool // the client's own locks exclude the acquire
 }
 
 func (e *HeldError) Error() string {
-	switch known := e.Holder.Holders != 0; {
-	case e.waited && known:
-		return fmt.Sprintf("acquire %q: %v: %v", e.Key, ErrTimeout, e.Holder)
+	holder := ""
+	if e.own {
+		holder = heldByThisClient + e.Holder.others()
+	} else if e.Holder.Holders != 0 {
+		holder = e.Holder.String()
+	}
+	switch {
+	case e.waited && holder != "":
+		return fmt.Sprintf("acquire %q: %v: %s", e.Key, ErrTimeout, holder)
 	case e.waited:
 		return fmt.Sprintf("acquire %q: %v", e.Key, ErrTimeout)
-	case known:
-		return fmt.Sprintf("acquire %q: %v", e.Key, e.Holder)
 	}
-	return fmt.Sprintf("acquire %q: %v", e.Key, ErrHeld)
+	return fmt.Sprintf("acquire %q: %s", e.Key, cmp.Or(holder, ErrHeld.Error()))
 }
 
 // Is reports whether target is ErrHeld.
@@ -113,7 +123,7 @@ func (e *HeldError) Unwrap() error { return ErrTimeout }
 
 // heldError returns the error for an acquire that timed out on cn.
 func (a *acquisition) heldError(ctx context.Context, cn *conn) error {
-	err := &HeldError{Key: a.key, waited: a.opts.wait != wire.Try}
+	err := &HeldError{Key: a.key, waited: a.opts.wait != wire.Try, own: a.checkReentry()}
 	if a.opts.skipLookup {
 		return err
 	}

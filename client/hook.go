@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"runtime/debug"
 	"time"
 )
 
@@ -13,7 +14,7 @@ type EventKind string
 const (
 	// EventAcquire is the acquire of one key, including its wait.
 	EventAcquire EventKind = "acquire"
-	// EventRenew is an automatic renewal or a [Lock.Keep].
+	// EventRenew is an automatic renewal or a [Lock.Renew].
 	EventRenew EventKind = "renew"
 	// EventHold lasts from the grant to the end of a [Lock]. Exactly one follows each successful
 	// EventAcquire. Its error is nil unless the lock ended as lost.
@@ -39,7 +40,8 @@ type Event struct {
 // caller's trace, but it may have ended.
 //
 // A Hook runs in the goroutine that finished the step. It must be safe for concurrent use and
-// return quickly. It must not acquire, renew or release a lock, or close the client.
+// return quickly. It must not acquire, renew or release a lock, or close the client. The client
+// recovers from a panic in it, and logs the panic.
 type Hook func(ctx context.Context, event Event)
 
 // WithHook adds a hook. Several hooks run in the order of their options.
@@ -63,10 +65,20 @@ func (c *Client) startEvent() int64 {
 
 // emit passes an event that ends now to the hooks.
 func (c *Client) emit(ctx context.Context, began int64, event Event) {
-	event.Start, event.Duration = c.created.Add(time.Duration(began)), time.Duration(c.now()-began)
+	event.Start, event.Duration = c.clock.timeOf(began), time.Duration(c.now()-began)
 	for _, hook := range c.opts.hooks {
-		hook(ctx, event)
+		c.runHook(ctx, hook, event)
 	}
+}
+
+// runHook logs a panic of the hook, which would otherwise leave a lock held or not renewed.
+func (c *Client) runHook(ctx context.Context, hook Hook, event Event) {
+	defer func() {
+		if value := recover(); value != nil {
+			c.opts.log.Error("a hook panicked", "kind", event.Kind, "key", event.Key, "panic", value, "stack", string(debug.Stack()))
+		}
+	}()
+	hook(ctx, event)
 }
 
 func (l *Lock) emit(kind EventKind, began int64, err error) {

@@ -59,3 +59,15 @@ func TestLockThatEndsDuringItsAcquireIsReportedInOrder(t *testing.T) {
 		checkEqual(t, "events", strings.Join(events.lines, " "), "acquire hold release")
 	})
 }
+
+func TestPanicInHookIsLoggedAndHarmsNoLock(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		var log logRecorder
+		c := fx.client([]string{nodeA}, logTo(log.add), client.WithHook(func(context.Context, client.Event) { panic("hook") }))
+		lock := fx.acquire(c, "k")
+		time.Sleep(35 * time.Second)
+		fx.release(lock)
+		checkEqual(t, "log lines for an acquire, three renewals, the hold and a release", log.count("panicked"), 6)
+	})
+}

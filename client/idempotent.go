@@ -32,6 +32,8 @@ type idempotentCall struct {
 	attemptTimeout time.Duration // for the next attempt
 	// keepUntil, if not 0, replaces lease. Each attempt requests the time left until this instant.
 	keepUntil int64
+	// owner, if set, is the identity that holds the lock. The call fails once it is copied.
+	owner *identity
 	// prefer is the connection for the first attempt, or nil.
 	prefer *conn
 	// oldConns are the connections to give up before each attempt.
@@ -73,7 +75,8 @@ type attempt struct {
 }
 
 // run retries until a server executes or refuses the request. Its error matches ErrUnavailable,
-// ErrClosed or the context's error. After an error, run may be called again with another context.
+// ErrClosed, ErrCopied or the context's error. After an error, run may be called again with another
+// context.
 func (ic *idempotentCall) run(ctx context.Context) (result, error) {
 	defer ic.dropLateAttempts()
 	for {
@@ -127,6 +130,9 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 	}
 	if err != nil {
 		return attempt{}, err
+	}
+	if ic.owner != nil && ic.owner.copied.Load() {
+		return attempt{}, &LostError{Key: ic.key, Token: ic.token, Reason: ErrCopied}
 	}
 	att := attempt{cn, ic.newCall(tag)}
 	if ic.attempts == 0 {

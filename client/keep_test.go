@@ -38,7 +38,7 @@ func TestFailedKeepLeavesEarliestPossibleDeadline(t *testing.T) {
 				time.Sleep(time.Second)
 				lock, start := fx.acquire(c, "k", client.WithLease(before), client.WithoutRenewal()), time.Now()
 				fx.intercept("", sequence(wire.OpKeep, test.responses...))
-				if lock.Keep(fx.timeout(2*time.Second), test.lease) == nil {
+				if lock.Renew(fx.timeout(2*time.Second), test.lease) == nil {
 					t.Fatal("Keep succeeded, want an error")
 				}
 				fx.intercept("", nil)
@@ -59,7 +59,7 @@ func TestLockExpiresWhileShorterKeepIsPending(t *testing.T) {
 			time.Sleep(age)
 			fx.intercept("", sequence(wire.OpKeep, replyLost, ignored))
 			start, kept := time.Now(), make(chan error)
-			go func() { kept <- lock.Keep(t.Context(), 2*time.Second) }()
+			go func() { kept <- lock.Renew(t.Context(), 2*time.Second) }()
 			checkEqual(t, "end of the lock", awaitEnd(t, lock).Sub(start), 2*time.Second)
 			checkIs(t, <-kept, client.ErrUnavailable)
 		})
@@ -73,7 +73,7 @@ func TestUnsentShorterKeepChangesNothing(t *testing.T) {
 		deadline := lock.Deadline()
 		fx.stop(nodeA)
 		synctest.Wait()
-		checkIs(t, lock.Keep(t.Context(), time.Second), client.ErrUnavailable)
+		checkIs(t, lock.Renew(t.Context(), time.Second), client.ErrUnavailable)
 		fx.start(nodeA)
 		time.Sleep(5 * time.Second)
 		checkEqual(t, "change of the deadline", lock.Deadline().Sub(deadline), 0)
@@ -103,21 +103,21 @@ func TestLongerKeepGivesUpAllUnansweredConnections(t *testing.T) {
 			lock := fx.acquire(fx.client([]string{nodeA, nodeB}), "k", client.WithLease(time.Hour), client.WithoutRenewal())
 			fx.intercept("", sequence(wire.OpKeep, ignored))
 			for _, n := range minutes {
-				checkIs(t, lock.Keep(fx.timeout(time.Second/2), n*time.Minute), context.DeadlineExceeded)
+				checkIs(t, lock.Renew(fx.timeout(time.Second/2), n*time.Minute), context.DeadlineExceeded)
 				fx.requestReplacements(nodeA)
 			}
 			fx.intercept("", nil)
-			mustKeep(t, lock, time.Minute)
+			mustRenew(t, lock, time.Minute)
 			if !slices.Contains(minutes[1:], 5) {
 				checkEqual(t, "connections given up for an equal lease", len(fx.requests(wire.OpGiveUp)), 0)
 			}
-			mustKeep(t, lock, 2*time.Minute)
+			mustRenew(t, lock, 2*time.Minute)
 			fx.checkEarlierKeepsGivenUp()
 
 			before := len(fx.requests(wire.OpGiveUp))
 			time.Sleep(time.Second)
 			fx.requestReplacements(nodeA)
-			mustKeep(t, lock, 3*time.Minute)
+			mustRenew(t, lock, 3*time.Minute)
 			checkEqual(t, "connections given up again", len(fx.requests(wire.OpGiveUp))-before, 0)
 		})
 	}
@@ -135,8 +135,8 @@ func TestLongerKeepGivesUpConnectionsOfManyLateAttempts(t *testing.T) {
 			}
 			return action{}
 		})
-		checkIs(t, lock.Keep(fx.timeout(15*time.Second), time.Minute), context.DeadlineExceeded)
-		mustKeep(t, lock, time.Hour)
+		checkIs(t, lock.Renew(fx.timeout(15*time.Second), time.Minute), context.DeadlineExceeded)
+		mustRenew(t, lock, time.Hour)
 		fx.checkEarlierKeepsGivenUp()
 	})
 }
@@ -156,8 +156,8 @@ func TestLongerKeepGivesUpConnectionBrokenDuringCancel(t *testing.T) {
 		lock := fx.acquire(c, "k", client.WithLease(time.Hour), client.WithoutRenewal())
 		fx.intercept("", sequence(wire.OpKeep, ignored, ignored, served))
 		time.AfterFunc(1500*time.Millisecond, func() { linkOf(fx.requests(wire.OpKeep)[0]).reset() })
-		checkIs(t, lock.Keep(ctx, time.Minute), context.Canceled)
-		mustKeep(t, lock, time.Hour)
+		checkIs(t, lock.Renew(ctx, time.Minute), context.Canceled)
+		mustRenew(t, lock, time.Hour)
 		fx.checkEarlierKeepsGivenUp()
 		time.Sleep(time.Second)
 	})
@@ -177,7 +177,7 @@ func TestLateKeepReplyCountsFromItsOwnAttempt(t *testing.T) {
 			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 				lock, start := fx.acquire(fx.client([]string{nodeA}), "k"), time.Now()
 				fx.intercept("", sequence(wire.OpKeep, test.responses...))
-				mustKeep(t, lock, time.Minute)
+				mustRenew(t, lock, time.Minute)
 				checkEqual(t, "duration of the keep", time.Since(start), 3500*time.Millisecond)
 				checkEqual(t, "deadline", lock.Deadline().Sub(start), test.sent+time.Minute)
 			})
@@ -194,10 +194,10 @@ func TestDelayedShorterKeepCannotShortenLease(t *testing.T) {
 				c := fx.client([]string{nodeA})
 				lock := fx.acquire(c, "k", client.WithLease(time.Minute), client.WithoutRenewal())
 				fx.link(slow).up.setDelay(3 * time.Second)
-				mustKeep(t, lock, 5*time.Second)
+				mustRenew(t, lock, 5*time.Second)
 				go func() { _, _ = c.Query(t.Context(), "other") }()
 				synctest.Wait()
-				mustKeep(t, lock, time.Minute)
+				mustRenew(t, lock, time.Minute)
 				for range 30 {
 					time.Sleep(500 * time.Millisecond)
 					if token, _ := fx.holder("k"); lock.Err() == nil && token != lock.Token() {
@@ -217,7 +217,7 @@ func TestRenewalQueuedBehindKeepUsesNewLease(t *testing.T) {
 		lock := fx.acquire(c, "k", client.WithLease(9*time.Second))
 		fx.intercept("", once(wire.OpKeep, action{delay: 400 * time.Millisecond}))
 		time.Sleep(2800 * time.Millisecond)
-		mustKeep(t, lock, time.Hour)
+		mustRenew(t, lock, time.Hour)
 		time.Sleep(time.Minute)
 		if left := time.Until(lock.Deadline()); left < 50*time.Minute {
 			t.Errorf("got a remaining lease of %s, want at least 50m", left)
@@ -233,7 +233,7 @@ func TestKeepAnsweredAfterReleaseDoesNotReviveLock(t *testing.T) {
 		deadline := lock.Deadline()
 		fx.intercept("", once(wire.OpKeep, action{delay: time.Second / 2}))
 		time.AfterFunc(time.Second/4, func() { fx.release(lock) })
-		checkIs(t, lock.Keep(t.Context(), time.Hour), client.ErrReleased)
+		checkIs(t, lock.Renew(t.Context(), time.Hour), client.ErrReleased)
 		checkEqual(t, "change of the deadline", lock.Deadline().Sub(deadline), 0)
 		checkIs(t, context.Cause(lock.Context()), client.ErrReleased)
 	})
@@ -244,10 +244,10 @@ func TestCancelledKeepDoesNotReorderOthers(t *testing.T) {
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		lock, start := fx.acquire(fx.client([]string{nodeA}), "k"), time.Now()
 		fx.intercept("", once(wire.OpKeep, action{delay: time.Second / 2}))
-		go func() { checkIs(t, lock.Keep(t.Context(), time.Hour), nil) }()
+		go func() { checkIs(t, lock.Renew(t.Context(), time.Hour), nil) }()
 		synctest.Wait()
-		checkIs(t, lock.Keep(fx.timeout(time.Second/4), time.Second), context.DeadlineExceeded)
-		mustKeep(t, lock, time.Minute)
+		checkIs(t, lock.Renew(fx.timeout(time.Second/4), time.Second), context.DeadlineExceeded)
+		mustRenew(t, lock, time.Minute)
 		checkEqual(t, "deadline", lock.Deadline().Sub(start), time.Minute+time.Second/2)
 	})
 }
@@ -261,11 +261,22 @@ func TestUnansweredShorterKeepTriggersRenewal(t *testing.T) {
 		time.Sleep(time.Second)
 		fx.intercept("", times(1, wire.OpKeep, action{ignore: true}))
 		ctx := fx.timeout(100 * time.Millisecond)
-		checkIs(t, lock.Keep(ctx, 10*time.Second), context.DeadlineExceeded)
+		checkIs(t, lock.Renew(ctx, 10*time.Second), context.DeadlineExceeded)
 		time.Sleep(15 * time.Second)
 		if err := lock.Err(); err != nil {
 			t.Errorf("the lock ended with %v after %d renewals", err, len(fx.requests(wire.OpKeep)))
 		}
 		fx.release(lock)
+	})
+}
+
+func TestKeepStillRenews(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		lock := fx.acquire(c, "k")
+		checkIs(t, lock.Keep(t.Context(), time.Minute), nil)
+		checkEqual(t, "lease left", lock.LeaseLeft(), time.Minute)
+		checkIs(t, c.Keep(t.Context(), "k", lock.Token(), time.Hour), nil)
+		status, _ := c.Query(t.Context(), "k")
+		checkEqual(t, "lease left at the server", status.LeaseLeft(), time.Hour)
 	})
 }

@@ -42,7 +42,7 @@ func TestRecentReleasesAreBoundedAndExpire(t *testing.T) {
 func TestUnansweredConnectionsAreBounded(t *testing.T) {
 	t.Parallel()
 	withIdleConn(t, func(t *testing.T, c *Client, cn *conn) {
-		a, l := acquisition{client: c, call: new(call)}, new(Lock)
+		a, l := acquisition{client: c, call: new(call)}, &Lock{renewals: new(renewals)}
 		for cn.number = range uint64(maxOldConns + 2) {
 			a.conn = cn
 			a.noteUnanswered()
@@ -78,11 +78,11 @@ func TestLockGetsOwnTimerAfter100ms(t *testing.T) {
 			time.Sleep(99 * time.Millisecond)
 			l.mu.Lock()
 			if got := l.timer != nil; got != want {
-				t.Errorf("has a timer after %s: got %t, want %t", time.Since(c.created), got, want)
+				t.Errorf("has a timer after %s: got %t, want %t", time.Duration(c.now()), got, want)
 			}
 			l.mu.Unlock()
-			if !c.locks.holds(7) || c.locks.holds(8) {
-				t.Errorf("holds(7), holds(8) = %t, %t, want true, false", c.locks.holds(7), c.locks.holds(8))
+			if !c.locks.holds("", 7) || c.locks.holds("", 8) {
+				t.Errorf("holds 7 and 8: %t, %t, want true, false", c.locks.holds("", 7), c.locks.holds("", 8))
 			}
 		}
 	})

@@ -73,6 +73,7 @@ func (l *link) run() {
 		failed = 0
 		l.client.router.connected(cn)
 		cn.start()
+		cn.closeIfCopied() // Another link may have found a copy during the hello.
 		switch wasReplaced := l.awaitEnd(cn); {
 		case wasReplaced:
 			l.backOff(lastReplacement, minRedialInterval)

@@ -16,6 +16,7 @@ import (
 // [github.com/caddylock/caddylock/client/fence].
 type Lock struct {
 	client *Client
+	owner  *identity // the identity to which the lock was granted
 	key    string
 	token  uint64
 	values context.Context // the context of the acquire, used only for its values
@@ -34,15 +35,13 @@ type Lock struct {
 	renewAt  int64     // when the next renewal is due, or noLimit
 	timer    lockTimer // nil until the lock needs its own; see lockSet
 	err      error     // why the lock ended; nil while it is held
-	// done, ctx and renewing are created on first use.
-	done     chan struct{}
-	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	renewing chan struct{} // a semaphore, full during a renewal
-	// unansweredConns are the connections on which a renewal may still be in transit, and
-	// unansweredLease is the shortest lease among those renewals. Both are guarded by renewing.
-	unansweredConns []uint64
-	unansweredLease time.Duration
+	// stopWork cancels the context of the function of Do or DoAll. It is nil without one.
+	stopWork context.CancelCauseFunc
+	// done, ctx and renewals are created on first use.
+	done   chan struct{}
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	*renewals
 
 	// These flags are guarded by mu. They sit next to sharesTimer to save padding.
 	autoRenew bool
@@ -52,22 +51,22 @@ type Lock struct {
 	// still hold it.
 	needsRelease bool
 
-	// Membership in the list lockSet.fresh, guarded by lockSet.mu.
+	// Membership in a list of lockSet, guarded by lockSet.mu.
 	sharesTimer bool
 	next, prev  *Lock
 }
 
 // granted creates the Lock for a grant. If the client is closing, it releases the grant instead.
-func (a *acquisition) granted(res *result) (*Lock, error) {
+func (a *acquisition) granted(res *result, owner *identity) (*Lock, error) {
 	l := &Lock{
-		client: a.client, key: a.key, token: res.token,
+		client: a.client, owner: owner, key: a.key, token: res.token,
 		lease: a.opts.lease, autoRenew: a.opts.renew || a.opts.provisional, values: a.values,
 		limit: a.opts.limit, grantedAt: res.received, bounds: a.opts.boundsFrom(res.received),
 	}
 	l.startLease(a.call.req.Lease, res.notBefore, res.received, a.call.req.Wait != wire.Try)
-	dueSoon := l.untilDue() < 2*ownTimerAfter
+	dueSoon := min(l.renewAt, l.deadline)-res.received < int64(2*ownTimerAfter)
 	if !a.client.locks.add(l) { // the lock's timer may fire from here on
-		a.client.background(l.releaseOnClose)
+		a.client.background(func() { l.releaseUnattended(0) })
 		return nil, ErrClosed
 	}
 	a.client.count.acquired.Add(1)
@@ -136,6 +135,16 @@ func (l *Lock) setTimerLocked() {
 	}
 }
 
+// resetTimers sets the timers again after the clock has jumped ahead of them.
+func (l *Lock) resetTimers() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.setTimerLocked()
+	if l.err == nil && l.bounds.endsAt() != noLimit {
+		l.bounds.atMost.Reset(time.Duration(l.bounds.endsAt() - l.client.now()))
+	}
+}
+
 // Key returns the locked key.
 func (l *Lock) Key() string { return l.key }
 
@@ -143,29 +152,51 @@ func (l *Lock) Key() string { return l.key }
 // key. It is at most 2^63-1. Encode it as a string in JSON, where a number would lose precision.
 func (l *Lock) Token() uint64 { return l.token }
 
-// Deadline returns when the lease expires unless it is renewed, by this process's monotonic clock.
+// Deadline returns when the lease expires unless it is renewed. A suspension of the machine moves
+// it earlier, so do not keep the result.
+//
 // It is never later than the server's deadline, with one exception: the acquire waited, its grant
 // took more than half the lease to arrive, and the renewal sent to confirm it got no reply.
 func (l *Lock) Deadline() time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.client.created.Add(time.Duration(l.deadline))
+	l.client.now() // notices a suspension
+	return l.client.clock.timeOf(l.currentDeadline())
 }
 
+// LeaseLeft returns the time until [Lock.Deadline], or 0 if the lock has ended.
+func (l *Lock) LeaseLeft() time.Duration {
+	left, _ := l.look()
+	return left
+}
+
+// Held reports whether the lock is held, that is, whether [Lock.Err] returns nil.
+func (l *Lock) Held() bool { return l.Err() == nil }
+
+// Check is [Lock.Err] under the name that it has in the clients for other languages.
+func (l *Lock) Check() error { return l.Err() }
+
 // Err returns nil while the lock is held. After a release or a detach, the error matches
-// [ErrReleased], and also [ErrClosed] if [Client.Close] released the lock. After a loss it is a
+// [ErrReleased], and also [ErrClosed] if [Client.Close] ended the lock. After a loss it is a
 // [*LostError], which matches [ErrLost].
 func (l *Lock) Err() error {
-	l.mu.Lock()
-	err := l.err
-	expired := err == nil && l.client.now() >= l.deadline
-	l.needsRelease = l.needsRelease || expired
-	l.mu.Unlock()
-	if expired {
-		// The timer has not fired yet.
-		return l.lose(ErrLeaseOver)
-	}
+	_, err := l.look()
 	return err
+}
+
+// look returns the remaining lease, or why the lock has ended. It ends a lock whose time is over,
+// because timers are late after a pause or a suspension.
+func (l *Lock) look() (left time.Duration, _ error) {
+	l.mu.Lock()
+	now, deadline, endsAt, err := l.client.now(), l.deadline, l.bounds.endsAt(), l.err
+	l.mu.Unlock()
+	switch {
+	case err != nil:
+		return 0, err
+	case now < min(deadline, endsAt):
+		return time.Duration(deadline - now), nil
+	case endsAt <= deadline:
+		return 0, l.endOverdue()
+	}
+	return 0, l.expire()
 }
 
 // Done returns a channel that is closed when the lock ends.
@@ -227,8 +258,11 @@ func (l *Lock) end(err error) (earlier error) {
 	if l.done != nil {
 		close(l.done)
 	}
-	cancel, reported := l.cancel, l.reported
+	stopWork, cancel, reported := l.stopWork, l.cancel, l.reported
 	l.mu.Unlock()
+	if stopWork != nil {
+		stopWork(err)
+	}
 	if cancel != nil {
 		cancel(err)
 	}
@@ -239,20 +273,8 @@ func (l *Lock) end(err error) (earlier error) {
 	return nil
 }
 
-// lose ends the lock as lost, unless it has already ended. It returns the lock's error.
-func (l *Lock) lose(reason error) error {
-	lost := &LostError{Key: l.key, Token: l.token, Reason: reason}
-	if earlier := l.end(lost); earlier != nil {
-		return earlier
-	}
-	c := l.client
-	c.count.lost.Add(1)
-	c.opts.log.Warn("lock lost", "key", l.key, "token", wire.FormatToken(l.token), "reason", reason)
-	return lost
-}
-
 // Detach ends the lock in this client without releasing it. The client stops renewing it, and
 // [Client.Close] does not release it. The server keeps the lock until its lease expires. Meanwhile
-// another process can take it over by passing the token to [Client.Keep] or [Client.Release].
+// another process can take it over by passing the token to [Client.Renew] or [Client.Release].
 // Detach has no effect on a lock that has ended.
 func (l *Lock) Detach() { _ = l.end(ErrReleased) }

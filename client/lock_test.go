@@ -23,7 +23,7 @@ func TestLockEndsOnceWithOneReason(t *testing.T) {
 		"expiry":  func(*fixture, *client.Client, *client.Lock) { time.Sleep(time.Second) },
 		"not held": func(fx *fixture, _ *client.Client, l *client.Lock) {
 			fx.free("k")
-			_ = l.Keep(fx.t.Context(), time.Second)
+			_ = l.Renew(fx.t.Context(), time.Second)
 		},
 	}
 	for firstName, first := range endings {
@@ -86,7 +86,7 @@ func TestDetachedLockCanBeKeptAndReleasedByToken(t *testing.T) {
 		if err := one.Close(t.Context()); err != nil {
 			t.Errorf("closing: %v", err)
 		}
-		if err := two.Keep(t.Context(), "k", lock.Token(), time.Minute); err != nil {
+		if err := two.Renew(t.Context(), "k", lock.Token(), time.Minute); err != nil {
 			t.Errorf("keeping by token: %v", err)
 		}
 		time.Sleep(50 * time.Second)

@@ -1,32 +1,56 @@
 package client
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"time"
 )
 
-// ownTimerAfter is the longest time that a lock goes without a timer of its own.
-const ownTimerAfter = 100 * time.Millisecond
+const (
+	// ownTimerAfter is the longest time that a lock goes without a timer of its own.
+	ownTimerAfter = 100 * time.Millisecond
+	// sweepInterval is the longest time between two sweeps while a lock is held. It bounds how late
+	// a holder is told of a lease that ended during a suspension.
+	sweepInterval = 500 * time.Millisecond
+)
 
 // lockSet holds the locks of a client. Most locks are released within moments, so a new lock only
-// joins a linked list with one shared timer. If it is still held when that timer fires, it gets a
-// map entry and its own timer.
+// joins a linked list with one shared timer. If it is still held when that timer fires, it moves to
+// the list of its key and gets its own timer.
 type lockSet struct {
-	mu           sync.Mutex
-	fresh        *Lock // head of the list of new locks
-	freshCount   int
-	timer        *time.Timer // runs startOwnTimers
-	timerRunning bool
-	byToken      map[uint64]*Lock // all other locks
-	closed       bool
+	mu        sync.Mutex
+	fresh     *Lock            // head of the list of new locks
+	old       map[string]*Lock // heads of the lists of all other locks, by key
+	count     int
+	timer     *time.Timer // runs Client.sweep
+	sweepSoon bool        // the timer fires within ownTimerAfter
+	closed    bool
 }
 
-func (s *lockSet) init() {
-	s.byToken = make(map[uint64]*Lock)
-	s.timer = time.AfterFunc(ownTimerAfter, s.startOwnTimers)
+func (s *lockSet) init(sweep func()) {
+	s.old = make(map[string]*Lock)
+	s.timer = time.AfterFunc(ownTimerAfter, sweep)
 	s.timer.Stop()
+}
+
+// sweep does the periodic work for held locks. A harness has a clock of its own, so there it only
+// starts their timers.
+func (c *Client) sweep() {
+	c.locks.startOwnTimers()
+	if !c.harnessed() {
+		c.catchUp()
+		c.findReentry()
+		c.locks.scheduleSweep()
+	}
+}
+
+// scheduleSweep sets the timer if a lock is held, unless add has set it.
+func (s *lockSet) scheduleSweep() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.count > 0 && !s.sweepSoon && !s.closed {
+		s.timer.Reset(sweepInterval)
+	}
 }
 
 // add adds l and returns true, unless the set is closed.
@@ -36,36 +60,43 @@ func (s *lockSet) add(l *Lock) bool {
 	if s.closed {
 		return false
 	}
-	if !s.timerRunning {
-		s.timerRunning = true
+	if !s.sweepSoon {
+		s.sweepSoon = true
 		s.timer.Reset(ownTimerAfter)
 	}
-	s.freshCount++
-	l.sharesTimer, l.next = true, s.fresh
-	if s.fresh != nil {
-		s.fresh.prev = l
-	}
-	s.fresh = l
+	s.count++
+	l.sharesTimer, s.fresh = true, l.linkBefore(s.fresh)
 	return true
 }
 
+// linkBefore makes l the new head of a list, and returns it.
+func (l *Lock) linkBefore(head *Lock) *Lock {
+	l.prev, l.next = nil, head
+	if head != nil {
+		head.prev = l
+	}
+	return l
+}
+
+// remove removes a lock that is in the set.
 func (s *lockSet) remove(l *Lock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !l.sharesTimer {
-		delete(s.byToken, l.token)
-		return
-	}
-	s.freshCount--
+	s.count--
 	if l.next != nil {
 		l.next.prev = l.prev
 	}
-	if l.prev != nil {
+	switch {
+	case l.prev != nil:
 		l.prev.next = l.next
-	} else {
+	case l.sharesTimer:
 		s.fresh = l.next
+	case l.next != nil:
+		s.old[l.key] = l.next
+	default:
+		delete(s.old, l.key)
 	}
-	l.sharesTimer, l.next, l.prev = false, nil, nil
+	l.next, l.prev = nil, nil
 }
 
 // startOwnTimers gives each new lock its own timer.
@@ -75,36 +106,56 @@ func (s *lockSet) startOwnTimers() {
 	}
 }
 
-// moveFresh moves the new locks from the list to the map and returns them.
-func (s *lockSet) moveFresh() (moved []*Lock) {
+// moveFresh moves the new locks to the lists of their keys and returns them.
+func (s *lockSet) moveFresh() []*Lock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for l := s.fresh; l != nil; {
-		next := l.next
-		l.sharesTimer, l.next, l.prev = false, nil, nil
-		s.byToken[l.token] = l
-		moved = append(moved, l)
-		l = next
+	moved := appendList(nil, s.fresh)
+	for _, l := range moved {
+		l.sharesTimer, s.old[l.key] = false, l.linkBefore(s.old[l.key])
 	}
-	s.fresh, s.freshCount, s.timerRunning = nil, 0, false
+	s.fresh, s.sweepSoon = nil, false
 	return moved
 }
 
-func (s *lockSet) holds(token uint64) bool {
+func appendList(locks []*Lock, head *Lock) []*Lock {
+	for l := head; l != nil; l = l.next {
+		locks = append(locks, l)
+	}
+	return locks
+}
+
+// holders returns the locks on key.
+func (s *lockSet) holders(key string) []*Lock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	locks := appendList(nil, s.old[key])
 	for l := s.fresh; l != nil; l = l.next {
-		if l.token == token {
-			return true
+		if l.key == key {
+			locks = append(locks, l)
 		}
 	}
-	return s.byToken[token] != nil
+	return locks
+}
+
+func (s *lockSet) holds(key string, token uint64) bool {
+	return slices.ContainsFunc(s.holders(key), func(l *Lock) bool { return l.token == token })
+}
+
+// exclude reports whether the locks on key leave no room for an acquire with the limit.
+func (s *lockSet) exclude(key string, limit uint32) bool { return excludes(s.holders(key), limit) }
+
+// oldExclude is like exclude, but saves the search among the new locks.
+func (s *lockSet) oldExclude(key []byte, limit uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return excludes(appendList(nil, s.old[string(key)]), limit)
 }
 
 func (s *lockSet) size() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.byToken) + s.freshCount
+	return s.count
 }
 
 // close rejects further locks and returns the held ones.
@@ -116,16 +167,12 @@ func (s *lockSet) close() []*Lock {
 	return s.list()
 }
 
-func (s *lockSet) list() []*Lock {
+func (s *lockSet) list() (locks []*Lock) {
 	s.startOwnTimers()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Collect(maps.Values(s.byToken))
-}
-
-// renewAll renews every lock now, including locks without autoRenew.
-func (s *lockSet) renewAll() {
-	for _, l := range s.list() {
-		l.scheduleRenewalNow()
+	for _, head := range s.old {
+		locks = appendList(locks, head)
 	}
+	return locks
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// monitor runs the timers of a connection. It sends pings, enforces the deadlines of calls and
-// detects a suspended machine. It closes the connection when the client shuts down, when draining
-// is complete, or when a ping times out, because a vanished server sends no reset.
+// monitor runs the timers of a connection. It sends pings and enforces the deadlines of calls. It
+// closes the connection when the client shuts down, when draining is complete, or when a ping times
+// out, because a vanished server sends no reset.
 func (cn *conn) monitor() {
 	c := cn.link.client
 	p := pinger{conn: cn, interval: int64(c.opts.pingInterval), timeout: int64(c.opts.pingTimeout), sent: never}
@@ -29,10 +29,6 @@ func (cn *conn) monitor() {
 		if cn.drained() {
 			cn.close(errActiveChanged)
 			return
-		}
-		if c.wasSuspended() {
-			c.opts.log.Warn("this machine was suspended or its clock jumped: renewing all locks to detect lost ones")
-			c.locks.renewAll()
 		}
 		now := c.now()
 		if !p.check(now) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 )
 
 // MultiLock holds the locks of one [Client.AcquireAll], and ends as soon as one of them ends. It is
@@ -42,6 +43,29 @@ func (m *MultiLock) Err() error {
 		m.cancel(err) // the goroutine that ended the lock may not have got this far
 	}
 	return context.Cause(m.ctx)
+}
+
+// Held reports whether all locks are held.
+func (m *MultiLock) Held() bool { return m.Err() == nil }
+
+// Check is [MultiLock.Err] under the name that it has in the clients for other languages.
+func (m *MultiLock) Check() error { return m.Err() }
+
+// LeaseLeft returns the shortest [Lock.LeaseLeft] of the locks.
+func (m *MultiLock) LeaseLeft() time.Duration {
+	left := time.Duration(noLimit)
+	for _, l := range m.locks {
+		left = min(left, l.LeaseLeft())
+	}
+	return left
+}
+
+// Renew renews the locks one after the other and joins the errors. See [Lock.Renew].
+func (m *MultiLock) Renew(ctx context.Context, lease time.Duration) (err error) {
+	for _, l := range m.locks {
+		err = errors.Join(err, l.Renew(ctx, lease))
+	}
+	return err
 }
 
 // Release releases all locks concurrently and joins the errors. See [Lock.Release].

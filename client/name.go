@@ -1,8 +1,6 @@
 package client
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,19 +26,11 @@ func WithName(name string) Option {
 
 // Name returns the name that others see in [Holder], such as "nightly-sync@web3". It need not be
 // unique.
-func (c *Client) Name() string { return wire.ClientName(c.id) }
+func (c *Client) Name() string { return wire.ClientName(c.identity.Load().id) }
 
 func programName() string {
 	if len(os.Args) == 0 {
 		return ""
 	}
 	return strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
-}
-
-// newID returns a client ID made of the name, the host and 128 random bits.
-func newID(name string) string {
-	var random [16]byte
-	rand.Read(random[:])
-	host, _ := os.Hostname() // an ID is valid without a host
-	return wire.ClientID(name, host, base64.RawURLEncoding.EncodeToString(random[:]))
 }

@@ -17,7 +17,7 @@ func runWorkload(t *testing.T, fx *fixture, c *client.Client) {
 		t.Errorf("acquire: %v", err)
 		return
 	}
-	if err := lock.Keep(t.Context(), time.Minute); err != nil {
+	if err := lock.Renew(t.Context(), time.Minute); err != nil {
 		t.Errorf("keep: %v", err)
 	}
 	if status, err := c.Query(t.Context(), "k"); err != nil || status.Token != lock.Token() {

@@ -185,9 +185,9 @@ func WithWaitForever() LockOption {
 }
 
 // WithoutRenewal turns off automatic renewal, so the lock expires with its lease unless the caller
-// uses [Lock.Keep]. The client still renews the lock once whenever it cannot tell when the lease
-// ends: after a grant that followed a long silence on the connection, and after the machine was
-// suspended.
+// uses [Lock.Renew]. The client still renews the lock once whenever it cannot tell when the lease
+// ends: after a grant that followed a long silence on the connection, and after the wall clock has
+// jumped ahead, as it does when the machine was suspended.
 func WithoutRenewal() LockOption {
 	return func(o *lockOptions) error {
 		o.renew = false

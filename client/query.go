@@ -19,6 +19,10 @@ type Status struct {
 	Waiters int
 }
 
+// LeaseLeft returns Left, under the name that it has in [Lock] and in the clients for other
+// languages.
+func (s Status) LeaseLeft() time.Duration { return s.Left }
+
 // Query returns the state of key. The state may change before Query returns, so use it for
 // monitoring and not for mutual exclusion.
 //

@@ -120,25 +120,25 @@ func (ic *idempotentCall) finishRelease(res *result) error {
 // most a second.
 //
 // The error matches [ErrLost] if the lock was lost, even if only this request reveals that, and
-// [ErrReleased] if it was already released or detached. It matches [ErrUnavailable] or the
-// context's error if no reply has arrived yet.
+// [ErrReleased] if it was already released or detached, in which case Release does nothing. It
+// matches [ErrUnavailable] or the context's error if no reply has arrived yet.
 func (l *Lock) Release(ctx context.Context) error {
 	// Register before ending the lock, so that Close either finds the lock or waits for this call.
 	l.client.inflight.Add(1)
 	defer l.client.endOp()
-	_ = l.Err() // ends an expired lock whose timer has not fired yet
+	left, _ := l.look()
 	if earlier := l.end(ErrReleased); earlier != nil {
 		l.releaseLost(ctx)
 		return fmt.Errorf("release %q: %w", l.key, earlier)
 	}
 	defer l.abandon(l.toAbandon)
-	return l.notHeldAsLost(l.sendRelease(ctx, l.left()))
+	return l.notHeldAsLost(l.sendRelease(ctx, left))
 }
 
 // sendRelease releases an ended lock at the server. lease is its remaining lease, or 0 if unknown.
 func (l *Lock) sendRelease(ctx context.Context, lease time.Duration) error {
 	began := l.client.startEvent()
-	ic := idempotentCall{op: wire.OpRelease, key: l.key, token: l.token, client: l.client}
+	ic := idempotentCall{op: wire.OpRelease, key: l.key, token: l.token, client: l.client, owner: l.owner}
 	ic.outlastsRefusal = true
 	if final := l.finalRenewal(ctx); final != nil {
 		ic.op, ic.keepUntil, ic.oldConns = wire.OpKeep, final.until, final.oldConns
@@ -203,18 +203,9 @@ func (l *Lock) logIfUnreleased(err error) {
 	}
 }
 
-// releaseAll releases all held locks concurrently.
-func (c *Client) releaseAll() {
-	for _, l := range c.locks.close() {
-		if l.end(fmt.Errorf("%w: %w", ErrReleased, ErrClosed)) == nil {
-			c.background(l.releaseOnClose)
-		}
-	}
-}
-
-// releaseOnClose releases a lock on behalf of Close and logs a failure.
-func (l *Lock) releaseOnClose() {
-	if err := l.sendRelease(l.client.lifetime, 0); err != nil {
+// releaseUnattended is sendRelease without a caller, so it logs a failure.
+func (l *Lock) releaseUnattended(lease time.Duration) {
+	if err := l.sendRelease(l.client.lifetime, lease); err != nil {
 		l.client.logFailedRelease(l.key, l.token, err)
 	}
 }

@@ -108,7 +108,7 @@ func TestNotHeldOnFirstAttemptIsReported(t *testing.T) {
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		fx.history.allowForeignTokens = true
 		c := fx.client([]string{nodeA})
-		release, keep := c.Release(t.Context(), "k", 5), c.Keep(t.Context(), "k", 5, time.Second)
+		release, keep := c.Release(t.Context(), "k", 5), c.Renew(t.Context(), "k", 5, time.Second)
 		for _, err := range []error{release, keep} {
 			checkIs(t, err, client.ErrNotHeld)
 			if errors.Is(err, client.ErrTaken) {
@@ -116,11 +116,11 @@ func TestNotHeldOnFirstAttemptIsReported(t *testing.T) {
 			}
 		}
 		token := fx.hold("k", time.Minute)
-		release, keep = c.Release(t.Context(), "k", 5), c.Keep(t.Context(), "k", 5, time.Second)
+		release, keep = c.Release(t.Context(), "k", 5), c.Renew(t.Context(), "k", 5, time.Second)
 		for _, err := range []error{release, keep} {
 			checkIs(t, err, client.ErrTaken, client.ErrNotHeld)
 		}
-		if err := c.Keep(t.Context(), "k", token, time.Hour); err != nil {
+		if err := c.Renew(t.Context(), "k", token, time.Hour); err != nil {
 			t.Errorf("keeping by token: %v", err)
 		}
 		if err := c.Release(t.Context(), "k", token); err != nil {
@@ -163,7 +163,7 @@ func TestSecondReleaseLeavesNextHolderAlone(t *testing.T) {
 		fx.release(lock)
 		again := fx.acquire(c, "k")
 		_ = lock.Release(t.Context())
-		_ = lock.Keep(t.Context(), time.Hour)
+		_ = lock.Renew(t.Context(), time.Hour)
 		if token, _ := fx.holder("k"); token != again.Token() || again.Err() != nil {
 			t.Errorf("got holder %d and error %v, want %d and nil", token, again.Err(), again.Token())
 		}

@@ -10,31 +10,33 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
+// renewals is the state of a lock that has been renewed. Most locks never need it.
+type renewals struct {
+	renewing chan struct{} // a semaphore, full during a renewal
+	// unansweredConns are the connections on which a renewal may still be in transit, and
+	// unansweredLease is the shortest lease among those renewals. Both are guarded by renewing.
+	unansweredConns []uint64
+	unansweredLease time.Duration
+	// renewalErr is the last failure since the last successful renewal, or errLate while the first
+	// attempt has no result. It is guarded by Lock.mu.
+	renewalErr error
+}
+
 // tick renews or expires the lock. It runs in the goroutine of the lock's timer.
 func (l *Lock) tick() {
-	for l.checkDue() {
+	for l.Err() == nil && l.checkDue() {
 		l.renewOnSchedule()
 	}
 }
 
-// checkDue reports whether a renewal is due. If not, it expires the lock or resets its timer.
+// checkDue reports whether a renewal is due. If not, it resets the lock's timer.
 func (l *Lock) checkDue() bool {
 	l.mu.Lock()
-	now := l.client.now()
-	switch {
-	case l.err != nil:
-	case now >= l.deadline:
-		l.needsRelease = true
-		l.mu.Unlock()
-		_ = l.lose(ErrLeaseOver)
-		return false
-	case now >= l.renewAt:
-		l.mu.Unlock()
+	defer l.mu.Unlock()
+	if l.client.now() >= l.renewAt {
 		return true
-	default:
-		l.setTimerLocked()
 	}
-	l.mu.Unlock()
+	l.setTimerLocked()
 	return false
 }
 
@@ -42,10 +44,7 @@ func (l *Lock) checkDue() bool {
 // not held. Any other failure is retried until the deadline.
 func (l *Lock) renewOnSchedule() {
 	c := l.client
-	if c.beginOp() != nil {
-		l.scheduleRetry(nil) // Close is about to end the lock
-		return
-	}
+	c.inflight.Add(1) // Unlike beginOp, this lets renewals continue while Close waits for the work.
 	defer c.endOp()
 	ctx, cancel := l.untilDeadline(l.Context())
 	defer cancel()
@@ -81,7 +80,7 @@ func (l *Lock) scheduleRetry(err error) {
 	l.renewAt = now + pause
 }
 
-// leaseIfDue returns the lease to renew for, or 0 if a Keep has made the renewal unnecessary.
+// leaseIfDue returns the lease to renew for, or 0 if a Renew has made the renewal unnecessary.
 func (l *Lock) leaseIfDue() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,25 +115,30 @@ func (l *Lock) currentDeadline() int64 {
 	return l.deadline
 }
 
-// Keep renews the lock with a new lease that starts now, which may move its deadline earlier.
+// Renew renews the lock with a new lease that starts now, which may move its deadline earlier.
 // Automatic renewals use the new lease from then on. The lease must be positive and is rounded up
 // to whole milliseconds. It cannot cut the time of [WithAtLeast] short.
 //
 // The error matches [ErrLost] if the lock is lost, even if only this request reveals that,
 // [ErrReleased] if it was released or detached, and [ErrRefused] if the server does not allow the
 // lease. It matches [ErrUnavailable] or the context's error if no reply arrived. In that case, and
-// while Keep waits for the reply, the earlier of the old and the new deadline applies.
-func (l *Lock) Keep(ctx context.Context, lease time.Duration) error {
+// while Renew waits for the reply, the earlier of the old and the new deadline applies.
+func (l *Lock) Renew(ctx context.Context, lease time.Duration) error {
 	l.client.yieldToClock()
 	lease, err := wireDuration("lease", lease)
 	if err == nil {
 		err = l.renewForCaller(ctx, lease)
 	}
 	if err != nil {
-		return fmt.Errorf("keep %q: %w", l.key, err)
+		return fmt.Errorf("renew %q: %w", l.key, err)
 	}
 	return nil
 }
+
+// Keep is the former name of [Lock.Renew].
+//
+// Deprecated: Use [Lock.Renew].
+func (l *Lock) Keep(ctx context.Context, lease time.Duration) error { return l.Renew(ctx, lease) }
 
 // renewForCaller runs renew as an operation, unless the context, the lock or the client has ended.
 func (l *Lock) renewForCaller(ctx context.Context, lease time.Duration) error {
@@ -183,23 +187,36 @@ func (l *Lock) renew(ctx context.Context, lease time.Duration) error {
 		}
 	}
 	began := l.client.startEvent()
-	err := l.requestLease(ctx, lease)
+	l.noteRenewal(errLate)
+	err := l.loseIfGone(l.requestLease(ctx, lease))
+	l.noteRenewal(err)
 	if !errors.Is(l.endedWith(), ErrReleased) { // a release interrupts the renewal, which is no failure
 		l.emit(EventRenew, began, err)
 	}
 	return err
 }
 
+// noteRenewal updates renewalErr. A missing reply and the end of a context say less than an earlier
+// failure, and do not replace it.
+func (l *Lock) noteRenewal(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !isContextError(err) && (err != errLate || l.renewalErr == nil) {
+		l.renewalErr = err
+	}
+}
+
 // requestLease is the part of renew that needs the semaphore l.renewing.
 func (l *Lock) requestLease(ctx context.Context, lease time.Duration) error {
 	ic := idempotentCall{op: wire.OpKeep, key: l.key, token: l.token, lease: l.coverAtLeast(lease), client: l.client}
-	ic.lock, ic.oldDeadline = l, l.currentDeadline()
+	ic.lock, ic.owner, ic.oldDeadline = l, l.owner, l.currentDeadline()
+	ic.duringClose = l.work() != nil
 	res, err := l.sendRenewal(ctx, &ic)
 	if err == nil && res.kind != wire.KindError {
 		return l.renewed(ic.answeredSent, lease, ic.lease)
 	}
 	if err == nil {
-		err = l.loseIfNotHeld(ic.refusal(&res))
+		err = ic.refusal(&res)
 		ic.countAttempt(-1) // only this attempt was refused; an earlier one may have succeeded
 	}
 	if l.renewsItself() && l.currentDeadline() < ic.oldDeadline {
@@ -240,8 +257,8 @@ func (l *Lock) noteUnanswered(ic *idempotentCall) {
 // beginRenewal acquires the semaphore l.renewing.
 func (l *Lock) beginRenewal(ctx context.Context) error {
 	l.mu.Lock()
-	if l.renewing == nil {
-		l.renewing = make(chan struct{}, 1)
+	if l.renewals == nil {
+		l.renewals = &renewals{renewing: make(chan struct{}, 1)}
 	}
 	renewing := l.renewing
 	l.mu.Unlock()
@@ -280,29 +297,28 @@ func (l *Lock) setDeadline(at int64) {
 	}
 }
 
-// loseIfNotHeld ends the lock if err is a NotHeldError. It returns the error to report.
-func (l *Lock) loseIfNotHeld(err error) error {
-	if notHeld, ok := errors.AsType[*NotHeldError](err); ok {
-		return l.lose(notHeld)
-	}
-	return err
-}
-
-// Keep gives the lock that token holds a new lease that starts now, even if another process
-// acquired the lock. The token does not change. For a lock of this client use [Lock.Keep], which
+// Renew gives the lock that token holds a new lease that starts now, even if another process
+// acquired the lock. The token does not change. For a lock of this client use [Lock.Renew], which
 // also updates [Lock.Deadline]. The lease must be positive and is rounded up to whole milliseconds.
 //
 // The error matches [ErrNotHeld] if the token does not hold the key, and also [ErrTaken] if another
 // token does. After [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error, the lease
 // may or may not have changed.
-func (c *Client) Keep(ctx context.Context, key string, token uint64, lease time.Duration) error {
+func (c *Client) Renew(ctx context.Context, key string, token uint64, lease time.Duration) error {
 	lease, err := wireDuration("lease", lease)
 	if err == nil {
 		ic := idempotentCall{op: wire.OpKeep, key: key, token: token, lease: lease, client: c}
 		_, err = ic.runAsOp(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("keep %q: %w", key, err)
+		return fmt.Errorf("renew %q: %w", key, err)
 	}
 	return nil
+}
+
+// Keep is the former name of [Client.Renew].
+//
+// Deprecated: Use [Client.Renew].
+func (c *Client) Keep(ctx context.Context, key string, token uint64, lease time.Duration) error {
+	return c.Renew(ctx, key, token, lease)
 }

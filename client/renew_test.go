@@ -87,7 +87,7 @@ func TestWithoutRenewalOnlyKeepExtendsLease(t *testing.T) {
 		c, start := fx.client([]string{nodeA}), time.Now()
 		lock := fx.acquire(c, "k", client.WithLease(6*time.Second), client.WithoutRenewal())
 		time.Sleep(5 * time.Second)
-		if err := lock.Keep(t.Context(), 10*time.Second); err != nil {
+		if err := lock.Renew(t.Context(), 10*time.Second); err != nil {
 			t.Fatalf("keep: %v", err)
 		}
 		if want := start.Add(15 * time.Second); !lock.Deadline().Equal(want) {
@@ -197,42 +197,6 @@ func TestHoldersSurviveRestart(t *testing.T) {
 				t.Errorf("the lock ended: %v", lock.Err())
 			}
 			fx.release(lock)
-		}
-	})
-}
-
-// The monotonic clock stood still, so the deadlines of the locks cannot be trusted.
-func TestSuspensionRenewsAllLocks(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c := fx.client([]string{nodeA})
-		renewed := fx.acquire(c, "renewed", client.WithLease(time.Hour))
-		var others []*client.Lock
-		for i := range 3 {
-			others = append(others, fx.acquire(c, fmt.Sprint(i), client.WithLease(time.Hour), client.WithoutRenewal()))
-		}
-		lost := fx.acquire(c, "lost", client.WithLease(time.Hour), client.WithoutRenewal())
-		fx.free("lost")
-		c.Suspend(30 * time.Minute)
-		time.Sleep(2 * client.DefaultPingInterval)
-		checkIs(t, lost.Err(), client.ErrLost)
-		checkEqual(t, "renewals", len(fx.requests(wire.OpKeep)), 5)
-		fx.release(renewed)
-		for _, lock := range others {
-			fx.release(lock)
-		}
-	})
-}
-
-func TestEachSuspensionOverOneSecondRenewsOnce(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c := fx.client([]string{nodeA})
-		fx.acquire(c, "k", client.WithLease(time.Hour))
-		for want, d := range []time.Duration{time.Second, time.Minute, 2 * time.Second} {
-			c.Suspend(d)
-			time.Sleep(11 * time.Second)
-			checkEqual(t, "renewals", len(fx.requests(wire.OpKeep)), want)
 		}
 	})
 }

@@ -125,6 +125,12 @@ func (r *recentReleases) add(key string, token uint64, now int64) {
 	r.count++
 }
 
+func (r *recentReleases) clear() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ring, r.first, r.count = nil, 0, 0
+}
+
 // trim drops the releases that are older than recentWindow.
 func (r *recentReleases) trim(now int64) {
 	for r.count > 0 && now-r.ring[r.first].at > int64(recentWindow) {

@@ -139,7 +139,7 @@ var errServerNotReading = errors.New("the server sends unexpected grants and doe
 // other replies.
 func (cn *conn) handleUnmatched(r *wire.Reply) error {
 	c := cn.link.client
-	if r.Kind != wire.KindGranted || slices.Contains(cn.grants[:], r.Token) || c.locks.holds(r.Token) {
+	if r.Kind != wire.KindGranted || slices.Contains(cn.grants[:], r.Token) || c.locks.holds(string(r.Key), r.Token) {
 		return nil
 	}
 	if len(cn.out) > 2*maxOut {

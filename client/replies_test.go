@@ -40,7 +40,7 @@ func TestDuplicateRepliesAreIgnored(t *testing.T) {
 			if token, _ := fx.holder("k"); token != lock.Token() {
 				t.Errorf("got token %d, want the server's %d", lock.Token(), token)
 			}
-			if err := lock.Keep(t.Context(), time.Minute); err != nil {
+			if err := lock.Renew(t.Context(), time.Minute); err != nil {
 				t.Errorf("keeping: %v", err)
 			}
 			fx.release(lock)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -243,6 +244,13 @@ func (r *router) unavailable() *UnavailableError {
 		e.Addrs = append(e.Addrs, AddrError{Addr: l.addr, Err: err})
 	}
 	return &e
+}
+
+// openConns returns all open connections, including the draining ones.
+func (r *router) openConns() []*conn {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Keys(r.open))
 }
 
 // stopAcquires fails the pending and future acquires of all connections with ErrClosed.

@@ -46,9 +46,21 @@ func Limit(n int) LockOption {
 
 // Limit returns how many holders of its key the lock tolerates, itself included. That is 1 for an
 // exclusive lock and [Unlimited] for a [Shared] one.
-func (l *Lock) Limit() int {
-	if l.limit == wire.Unlimited {
+func (l *Lock) Limit() int { return maxHolders(l.limit) }
+
+// maxHolders converts the limit of a wire.Request.
+func maxHolders(limit uint32) int {
+	if limit == wire.Unlimited {
 		return Unlimited
 	}
-	return max(1, int(l.limit))
+	return max(1, int(limit))
+}
+
+// excludes reports whether the holders of a key leave no room for an acquire with the limit.
+func excludes(holders []*Lock, limit uint32) bool {
+	room := maxHolders(limit)
+	for _, l := range holders {
+		room = min(room, l.Limit())
+	}
+	return len(holders) >= room
 }

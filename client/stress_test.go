@@ -117,7 +117,7 @@ func (s *stress) use(ctx context.Context, lock *client.Lock) {
 	s.addHolder(s.track(lock))
 	time.Sleep(time.Duration(s.intN(300)) * time.Millisecond)
 	if s.chance(10) {
-		if err := lock.Keep(ctx, 10*time.Second); err != nil && !isDocumented(err) {
+		if err := lock.Renew(ctx, 10*time.Second); err != nil && !isDocumented(err) {
 			s.t.Errorf("keep: %v", err)
 		}
 	}

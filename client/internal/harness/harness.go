@@ -15,7 +15,7 @@ type Harness interface {
 	// Now and AfterFunc measure leases and waits. Context deadlines stay on the system's clock.
 	Now() time.Time
 	AfterFunc(d time.Duration, f func()) Timer
-	// BeforeOp is called before an acquire, a query or a Keep begins, and may delay it.
+	// BeforeOp is called before an acquire, a query or an explicit renewal begins, and may delay it.
 	BeforeOp()
 	// Outage returns the error with which every request must fail at once, or nil.
 	Outage() error

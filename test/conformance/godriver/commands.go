@@ -30,7 +30,7 @@ func (c *call) execute() error {
 	locks, key := c.locks.Load(), c.fields.Get("key")
 	switch c.verb {
 	case "open":
-		return c.open()
+		return c.adopt(client.New(c.list("addr"), c.clientOptions()...))
 	case "open-env":
 		return c.adopt(client.NewFromEnv())
 	case "acquire":
@@ -52,7 +52,7 @@ func (c *call) execute() error {
 	case "release-token":
 		return locks.Release(c.ctx, key, c.token())
 	case "renew-token":
-		return locks.Keep(c.ctx, key, c.token(), c.duration("lease", client.DefaultLease))
+		return locks.Renew(c.ctx, key, c.token(), c.duration("lease", client.DefaultLease))
 	case "query":
 		return c.query(locks, key)
 	case "holder":
@@ -62,14 +62,6 @@ func (c *call) execute() error {
 		return awaitClientGoroutines()
 	}
 	return fmt.Errorf("%w: unknown verb %q", errDriver, c.verb)
-}
-
-func (c *call) open() error {
-	opts, err := c.clientOptions()
-	if err != nil {
-		return err
-	}
-	return c.adopt(client.New(c.list("addr"), opts...))
 }
 
 func (c *call) adopt(locks *client.Client, err error) error {
@@ -83,7 +75,7 @@ func (c *call) acquire(locks *client.Client) error {
 	if !c.fields.Has("keys") {
 		l, err := locks.Acquire(c.ctx, c.fields.Get("key"), c.lockOptions()...)
 		if err == nil {
-			c.held.Store(&held{l, l.Done(), l.Err})
+			c.held.Store(&held{l, l.Done(), l.Check})
 			c.result("token", l.Token())
 		}
 		return err
@@ -92,7 +84,7 @@ func (c *call) acquire(locks *client.Client) error {
 	if err != nil {
 		return err
 	}
-	c.held.Store(&held{m, m.Done(), m.Err})
+	c.held.Store(&held{m, m.Done(), m.Check})
 	var tokens []string
 	for _, l := range m.Locks() {
 		tokens = append(tokens, strconv.FormatUint(l.Token(), 10))
@@ -121,11 +113,14 @@ func (c *call) body(ctx context.Context) error {
 	}
 	c.result("token", strings.Join(tokens, ","))
 	c.print("entered")
+	if c.fields.Get("stubborn") == "true" {
+		return <-c.leave
+	}
 	select {
 	case err := <-c.leave:
 		return err
-	case <-c.ctx.Done():
-		return c.ctx.Err()
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 
@@ -134,7 +129,7 @@ func (c *call) useLock(h *held) error {
 	case "release":
 		return h.Release(c.ctx)
 	case "renew":
-		return h.lock.(*client.Lock).Keep(c.ctx, c.duration("lease", client.DefaultLease))
+		return h.lock.(*client.Lock).Renew(c.ctx, c.duration("lease", client.DefaultLease))
 	case "detach":
 		h.Detach()
 		return nil
@@ -150,7 +145,7 @@ func (c *call) query(locks *client.Client, key string) error {
 	status, err := locks.Query(c.ctx, key)
 	if err == nil {
 		c.result("token", status.Token)
-		c.result("left", status.Left.Milliseconds())
+		c.result("left", status.LeaseLeft().Milliseconds())
 		c.result("waiters", status.Waiters)
 	}
 	return err

@@ -1,10 +1,6 @@
 package godriver
 
 import (
-	"crypto/tls"
-	"crypto/x509"
-	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,13 +49,15 @@ func (c *call) lockOptions() (opts []client.LockOption) {
 	return opts
 }
 
-func (c *call) clientOptions() (opts []client.Option, _ error) {
+func (c *call) clientOptions() (opts []client.Option) {
 	for field := range c.fields {
 		switch field {
 		case "name":
 			opts = append(opts, client.WithName(c.fields.Get(field)))
 		case "access-token":
 			opts = append(opts, client.WithAccessToken(c.fields.Get(field)))
+		case "access-token-file":
+			opts = append(opts, client.WithAccessTokenFile(c.fields.Get(field)))
 		case "ping-interval", "ping-timeout":
 			opts = append(opts, client.WithPing(
 				c.duration("ping-interval", client.DefaultPingInterval),
@@ -71,30 +69,10 @@ func (c *call) clientOptions() (opts []client.Option, _ error) {
 		}
 	}
 	if !slices.ContainsFunc([]string{"tls-ca", "tls-cert", "tls-key", "tls-server-name"}, c.fields.Has) {
-		return opts, nil
+		return opts
 	}
-	config, err := c.tlsConfig()
-	return append(opts, client.WithTLS(config)), err
-}
-
-func (c *call) tlsConfig() (*tls.Config, error) {
-	config := &tls.Config{ServerName: c.fields.Get("tls-server-name"), MinVersion: tls.VersionTLS12}
-	if file := c.fields.Get("tls-ca"); file != "" {
-		roots, err := os.ReadFile(file)
-		if err != nil {
-			return nil, err
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(roots) {
-			return nil, fmt.Errorf("%s has no certificate", file)
-		}
-	}
-	if c.fields.Has("tls-cert") || c.fields.Has("tls-key") {
-		cert, err := tls.LoadX509KeyPair(c.fields.Get("tls-cert"), c.fields.Get("tls-key"))
-		if err != nil {
-			return nil, err
-		}
-		config.Certificates = []tls.Certificate{cert}
-	}
-	return config, nil
+	return append(opts, client.WithTLSFiles(client.TLSFiles{
+		CA: c.fields.Get("tls-ca"), Cert: c.fields.Get("tls-cert"), Key: c.fields.Get("tls-key"),
+		ServerName: c.fields.Get("tls-server-name"),
+	}))
 }

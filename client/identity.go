@@ -1,0 +1,94 @@
+package client
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// helloTurn is the longest time for which an unanswered hello delays the next one.
+const helloTurn = 100 * time.Millisecond
+
+// identity is a client ID. Processes that are restored from one snapshot start with the same one,
+// and all but one of them must give it up. See invariant 6.
+type identity struct {
+	id string
+	// accepted reports whether a server has accepted a hello with the ID.
+	accepted atomic.Bool
+	// copied reports whether another process uses the ID, and therefore owns its locks.
+	copied atomic.Bool
+}
+
+// newIdentity returns an ID made of the name, the host and 128 random bits. Copies of a process may
+// draw the same random bytes, so the bits also depend on the time and the process ID.
+func newIdentity(name string) *identity {
+	// The text of a time has the wall clock and the monotonic clock, in nanoseconds.
+	random := sha256.Sum256(fmt.Append(nil, rand.Text(), time.Now(), os.Getpid()))
+	host, _ := os.Hostname() // an ID is valid without a host
+	return &identity{id: wire.ClientID(name, host, base64.RawURLEncoding.EncodeToString(random[:16]))}
+}
+
+// newAcquireTag returns the tag for an acquire that begins now. With a counter, copies of a process
+// would draw the same tags, and the server would take their acquires for one.
+func (c *Client) newAcquireTag(now int64) uint64 {
+	for {
+		last := c.lastTag.Load()
+		if tag := max(last+1, uint64(now)); c.lastTag.CompareAndSwap(last, tag) {
+			return tag
+		}
+	}
+}
+
+// takeHelloTurn waits until the previous hello has been answered or is overdue. Hellos then rarely
+// overtake each other, so a rejected one usually has the greatest number.
+func (c *Client) takeHelloTurn() (end func()) {
+	c.helloing <- struct{}{}
+	pass := sync.OnceFunc(func() { <-c.helloing })
+	overdue := time.AfterFunc(helloTurn, pass)
+	return func() {
+		overdue.Stop()
+		pass()
+	}
+}
+
+// replaceIfCopied handles a client-in-use for the hello of cn, and reports whether it gave the
+// client a new identity. If this process has sent no greater number, another one has.
+func (c *Client) replaceIfCopied(cn *conn) bool {
+	old := cn.identity
+	if !old.accepted.Load() || cn.number != c.lastConnNumber.Load() || !old.copied.CompareAndSwap(false, true) {
+		return false
+	}
+	c.identity.Store(newIdentity(c.opts.name))
+	return true
+}
+
+// leaveToCopy drops the locks, connections and replays of an identity that was copied.
+func (c *Client) leaveToCopy(old *identity) {
+	c.recent.clear()
+	c.abandoned.clear()
+	for _, l := range c.locks.list() {
+		if l.owner == old {
+			_ = l.lose(ErrCopied)
+		}
+	}
+	for _, cn := range c.router.openConns() {
+		cn.closeIfCopied()
+	}
+	c.opts.log.Warn("another process uses this client's ID, probably a copy from a snapshot: continuing with a new ID")
+}
+
+func (cn *conn) closeIfCopied() {
+	if cn.identity.copied.Load() {
+		cn.close(errNewIdentity)
+	}
+}
+
+var errNewIdentity = errors.New("the client has taken a new ID")
