@@ -5,14 +5,19 @@ package command
 import (
 	"crypto/tls"
 	"encoding/pem"
+	"errors"
 	"io"
 	"net"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/testca"
 )
 
 // forward proxies the listener's connections to the shell's server.
@@ -115,5 +120,44 @@ func TestProcessFailedReleaseIsWarning(t *testing.T) {
 	s.wantExit(cmd, 4)
 	if !s.printed("k", "warning: could not release the lock") {
 		t.Error("the wrapper does not warn")
+	}
+}
+
+func TestProcessRunReconnectsWithRenewedCertificates(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	oldCA, newCA := testca.New(), testca.New()
+	ca, cert, key := filepath.Join(s.dir, "ca"), filepath.Join(s.dir, "cert"), filepath.Join(s.dir, "key")
+	var trusted atomic.Pointer[testca.CA]
+	switchTo := func(issuer *testca.CA) {
+		if err := errors.Join(testca.WriteRoots(ca, issuer), issuer.IssueFiles("127.0.0.1", cert, key)); err != nil {
+			t.Fatal(err)
+		}
+		trusted.Store(issuer)
+	}
+	var oldConns sync.Map
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		oldConns.Store(hello.Conn, nil)
+		issuer := trusted.Load()
+		return &tls.Config{
+			Certificates: []tls.Certificate{issuer.Issue("127.0.0.1")},
+			ClientAuth:   tls.RequireAndVerifyClientCert, ClientCAs: testca.Pool(issuer),
+		}, nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	switchTo(oldCA)
+	s.forward(listener)
+	run := s.startRun("k", []string{"--addr", listener.Addr().String(), "--ca", ca, "--cert", cert, "--key", key, "--lease", "1h"},
+		`trap 'exit 3' TERM; echo begun; while :; do sleep 0.05; done`)
+	switchTo(newCA)
+	for conn := range oldConns.Range {
+		_ = conn.(net.Conn).Close()
+	}
+	_ = run.Process.Signal(syscall.SIGTERM)
+	s.wantExit(run, 3)
+	if !s.isFree("k") {
+		t.Error("the wrapper could not reconnect to release the lock")
 	}
 }

@@ -36,7 +36,7 @@ func (c *Command) Run(lock *client.MultiLock) (started bool, err error) {
 		return false, err
 	}
 	c.Log.Info("command started", "path", c.Path)
-	s := &supervisor{Command: c, lock: allLocks{lock}, job: j}
+	s := &supervisor{Command: c, lock: allLocks{lock}, job: j, elapsed: startStopwatch()}
 	return true, s.supervise(j.stopped, j.ended)
 }
 

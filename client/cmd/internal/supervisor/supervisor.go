@@ -16,6 +16,9 @@ const (
 	// pollInterval is how often the group is polled after its leader has exited. The kernel sends
 	// no notification when a group becomes empty.
 	pollInterval = 20 * time.Millisecond
+	// timeCheckInterval is how often the time limit is checked. A single timer would be late by the
+	// time for which the machine was suspended.
+	timeCheckInterval = time.Second
 	// killTimeout is how long to wait after SIGKILL. A process that is stuck in the kernel may
 	// never exit.
 	killTimeout = 10 * time.Second
@@ -52,6 +55,8 @@ type supervisor struct {
 	*Command
 	lock heldLock
 	job  processGroup
+	// elapsed returns the time since the command started.
+	elapsed func() time.Duration
 	// lost reports whether the lock ended while the group was running.
 	lost bool
 	// timeUp reports whether AtMost has passed.
@@ -105,10 +110,7 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 	defer s.timer.Stop()
 	defer s.ticker.Stop()
 	lost := s.lock.Done()
-	var timeUp <-chan time.Time
-	if s.AtMost > 0 {
-		timeUp = time.After(s.AtMost)
-	}
+	checkTime := s.nextTimeCheck()
 	for !s.stuck || !s.lost && !s.timeUp {
 		select {
 		case sig := <-s.Signals:
@@ -119,8 +121,11 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 		case <-lost:
 			lost, s.lost = nil, true
 			s.terminate()
-		case <-timeUp:
-			s.onTimeUp(ended != nil)
+		case <-checkTime:
+			if s.elapsed() >= s.AtMost {
+				s.onTimeUp(ended != nil)
+			}
+			checkTime = s.nextTimeCheck()
 		case <-ended:
 			stopped, ended = nil, nil
 			if s.onCommandExit(); !s.job.alive() {
@@ -135,6 +140,14 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 		}
 	}
 	return false
+}
+
+// nextTimeCheck returns a channel that fires when AtMost should be checked again, or nil.
+func (s *supervisor) nextTimeCheck() <-chan time.Time {
+	if s.AtMost == 0 || s.timeUp {
+		return nil
+	}
+	return time.After(min(s.AtMost-s.elapsed(), timeCheckInterval))
 }
 
 // onTimeUp terminates the group. A command that exited in time keeps its exit code, even if its
@@ -241,14 +254,14 @@ func (s *supervisor) finish() error {
 // because one cause usually ends all keys.
 func lossError(err error, outcome string) error {
 	if lost, ok := errors.AsType[*client.LostError](err); ok {
-		reason := lost.Reason
+		short := *lost
 		switch { // These two reasons would repeat the key and the token.
-		case errors.Is(reason, client.ErrTaken):
-			reason = errors.New("the key is held by another token")
-		case errors.Is(reason, client.ErrNotHeld):
-			reason = errors.New("its lease ran out, or it was released")
+		case errors.Is(lost.Reason, client.ErrTaken):
+			short.Reason = errors.New("the key is held by another token")
+		case errors.Is(lost.Reason, client.ErrNotHeld):
+			short.Reason = errors.New("its lease ran out, or it was released")
 		}
-		err = &client.LostError{Key: lost.Key, Token: lost.Token, Reason: reason}
+		err = &short
 	}
 	return cli.ExitErrorf(cli.ExitNotHeld, "%w; the command %s", err, outcome)
 }

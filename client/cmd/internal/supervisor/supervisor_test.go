@@ -23,6 +23,8 @@ import (
 type fakeRun struct {
 	began time.Time
 	log   []string
+	// slept is the time that has passed without the timers.
+	slept atomic.Int64
 
 	signals              chan os.Signal
 	stopped, ended, lost chan struct{}
@@ -37,8 +39,10 @@ func newFakeRun(stderr *os.File) (*fakeRun, *supervisor) {
 	}
 	c := &Command{System: &cli.System{Stderr: stderr}, Log: slog.New(slog.DiscardHandler), Grace: 10 * time.Second, Signals: f.signals}
 	c.AtMost = 40 * time.Second
-	return f, &supervisor{Command: c, lock: f, job: f}
+	return f, &supervisor{Command: c, lock: f, job: f, elapsed: f.elapsed}
 }
+
+func (f *fakeRun) elapsed() time.Duration { return time.Since(f.began) + time.Duration(f.slept.Load()) }
 
 func (f *fakeRun) record(action string) {
 	f.log = append(f.log, fmt.Sprint(time.Since(f.began).Round(time.Second), " ", action))
@@ -87,6 +91,7 @@ func (f *fakeRun) schedule(t *testing.T, events string) {
 		"lost":             func() { f.expired.Store(true); close(f.lost) },
 		"stops":            func() { f.stopped <- struct{}{} },
 		"hangup":           func() { f.signals <- syscall.SIGHUP },
+		"sleeps 30s":       func() { f.slept.Add(int64(30 * time.Second)) },
 		"unkillable":       func() { f.unkillable.Store(true) },
 		"terminal busy":    func() { f.terminalBusy.Store(true) },
 		"terminal free":    func() { f.terminalBusy.Store(false) },
@@ -161,6 +166,8 @@ func TestTimeLimitEndsGroupBeforeRelease(t *testing.T) {
 	playRuns(t, []runStory{
 		{"in time", "38s empty, 39s exits", "39s release, 39s exit 0"},
 		{"obeys TERM", "41s empty, 42s exits", "40s TERM, 42s release, 42s exit 124"},
+		{"the machine sleeps", "1.2s sleeps 30s, 11s empty, 12s exits", "10s TERM, 12s release, 12s exit 124"},
+		{"it sleeps past the limit", "19.7s sleeps 30s, 21s empty, 22s exits", "20s TERM, 22s release, 22s exit 124"},
 		{"ignores TERM", "51s exits", "40s TERM, 50s KILL, 51s release, 51s exit 124"},
 		{"a child ignores TERM", "41s exits", "40s TERM, 50s KILL, 50s release, 50s exit 124"},
 		{"survives KILL", "0s unkillable", "40s TERM, 50s KILL, 1m0s detach, 1m0s exit 70"},
