@@ -13,4 +13,13 @@
   <artifactId>caddylock-client</artifactId>
   <name>caddylock client</name>
   <description>Distributed locks with leases and fencing tokens from a caddylock server.</description>
+
+  <dependencies>
+    <dependency>
+      <groupId>org.xerial</groupId>
+      <artifactId>sqlite-jdbc</artifactId>
+      <version>3.54.1.0</version>
+      <scope>test</scope>
+    </dependency>
+  </dependencies>
 </project>
