@@ -11,6 +11,7 @@ import pytest
 
 from caddylock import LockError
 from caddylock.fence import SQLGuard, StaleToken
+from support import PROJECT
 
 GUARD = SQLGuard("sqlite")
 MAX_TOKEN = 2**63 - 1
@@ -66,6 +67,13 @@ def test_a_shared_token_is_stale_only_after_a_greater_exclusive_one(db):
     assert [rejected_by(db, t, shared=True) for t in (35, 38, 37, 35)] == [36, None, None, 36]
     digest = hashlib.sha256(b"a").hexdigest()
     assert rows(db) == {"a": 38, f"fence:shared:{digest}": 38, f"fence:exclusive:{digest}": 36}
+
+
+@pytest.mark.parametrize(("block", "dialect"), [(0, "postgres"), (1, "mysql"), (2, "sqlite")])
+def test_the_schema_is_the_manuals(block, dialect):
+    manual = (PROJECT / "../../docs/fencing.md").read_text(encoding="utf-8")
+    schema = manual.split("```sql")[block + 1].split(";")[0]
+    assert SQLGuard(dialect).schema.split() == schema.split()
 
 
 def test_names_compare_byte_by_byte(db):

@@ -12,7 +12,7 @@ languages can protect one resource.
 import hashlib
 import inspect
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import closing
 from functools import partial
 from typing import Any, Literal, Protocol
@@ -138,7 +138,7 @@ class SQLGuard:
                 "a fencing check needs a transaction, but the connection is in autocommit mode; "
                 "begin one first"
             )
-        stored = int(row["token" if issubclass(type(row), Mapping) else 0])
+        stored = int(row["token" if hasattr(row, "keys") else 0])
         if stored < token:
             raise LockError(f"the row of {name!r} has {stored} after it was raised to {token}")
         return stored
