@@ -1,5 +1,4 @@
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import {
   ClientClosedError,
   type ClientOptions,
@@ -51,8 +50,8 @@ export class Commands {
     "renew-token": ({ key = "", token = "", lease }) =>
       this.#client.renew(key, token, Number(lease)),
     query: async ({ key = "" }) => {
-      const { token, remaining, waiters } = await this.#client.query(key);
-      return { token: token ?? 0, left: remaining, waiters };
+      const { token, leaseLeft, waiters } = await this.#client.query(key);
+      return { token: token ?? 0, left: leaseLeft, waiters };
     },
     holder: async ({ key = "" }) => {
       const holder = await this.#client.holder(key);
@@ -144,14 +143,14 @@ function lockOptions(fields: Fields, signal: AbortSignal): LockOptions {
 }
 
 function clientOptions(fields: Fields): ClientOptions {
-  const read = (path: string | undefined) => path && readFileSync(path);
   return {
     name: fields.name,
     accessToken: fields["access-token"],
+    accessTokenFile: fields["access-token-file"],
     tls: Object.keys(fields).some((name) => name.startsWith("tls-")) && {
-      ca: read(fields["tls-ca"]),
-      cert: read(fields["tls-cert"]),
-      key: read(fields["tls-key"]),
+      caFile: fields["tls-ca"],
+      certFile: fields["tls-cert"],
+      keyFile: fields["tls-key"],
       servername: fields["tls-server-name"],
     },
     pingInterval: number(fields["ping-interval"]),

@@ -7,11 +7,14 @@ import type { Runtime } from "./core/runtime.js";
 import { Session } from "./core/session.js";
 import { codeOf, formatTime, type Reply, type Request } from "./core/wire.js";
 import { ClientClosedError, LockRefusedError, LockTimeoutError } from "./errors.js";
+import { checkCallback, checkResult } from "./input/callback.js";
 import { readEnvironment } from "./input/environment.js";
 import { nameInId } from "./input/name.js";
-import { parseSettings } from "./input/settings.js";
+import { LOCK_TIMES } from "./input/seconds.js";
+import { type OptionNames, parseSettings } from "./input/settings.js";
 import { acquireTerms, callSignal, requestTerms, type Terms, tryTerms } from "./input/terms.js";
 import { checkKey, positiveTime, sortedKeys, wireToken } from "./input/values.js";
+import { withJson } from "./json.js";
 import { NodeRuntime } from "./node/runtime.js";
 import type {
   CallOptions,
@@ -45,29 +48,33 @@ export class LockClient implements AsyncDisposable {
    */
   constructor(addresses: string | readonly string[], options?: ClientOptions);
   /** @internal */
-  constructor(addresses: string | readonly string[], options: ClientOptions, runtime: Runtime);
+  constructor(
+    addresses: string | readonly string[],
+    options: ClientOptions,
+    runtime?: Runtime,
+    names?: OptionNames,
+  );
   constructor(
     addresses: string | readonly string[],
     options: ClientOptions = {},
     runtime?: Runtime,
+    names?: OptionNames,
   ) {
-    const settings = parseSettings(addresses, options);
+    const settings = parseSettings(addresses, options, names);
     this.name = nameInId(settings.id);
     this.#session = new Session(settings, runtime ?? new NodeRuntime(settings.tls));
   }
 
   /**
    * Creates a client from `LOCK_ADDR` (default `127.0.0.1:7301`), `LOCK_NAME`, `LOCK_ACCESS_TOKEN`,
-   * `LOCK_TLS`, `LOCK_TLS_CA`, `LOCK_TLS_CERT`, `LOCK_TLS_KEY` and `LOCK_TLS_SERVER_NAME`. Options
-   * override the variables.
+   * `LOCK_ACCESS_TOKEN_FILE`, `LOCK_TLS`, `LOCK_TLS_CA`, `LOCK_TLS_CERT`, `LOCK_TLS_KEY` and
+   * `LOCK_TLS_SERVER_NAME`. Options override the variables.
    *
-   * @throws TypeError if a variable is invalid, or if other users can write the key file.
+   * @throws TypeError if a variable is invalid, or if other users can write a secret's file.
    */
   static fromEnv(options: ClientOptions = {}): LockClient {
     const environment = readEnvironment(process.env, options);
-    const client = new LockClient(environment.addresses, environment.options);
-    for (const warning of environment.warnings) client.#session.log("warn", warning);
-    return client;
+    return new LockClient(environment.addresses, environment.options, undefined, environment.names);
   }
 
   /**
@@ -75,7 +82,8 @@ export class LockClient implements AsyncDisposable {
    *
    * It returns the callback's result or passes on its error. It rejects with `LockLostError` if the
    * lock was lost meanwhile, unless the callback threw an unrelated error. If the acquire fails,
-   * the callback does not run. See {@link acquire}.
+   * the callback does not run. See {@link acquire}. A generator is refused with a `TypeError`,
+   * because its body would run after the release.
    */
   request<K extends Keys, T>(key: K, callback: (lock: LockOf<K>) => T): Promise<Awaited<T>>;
   /** Runs the callback under a lock with the given options. */
@@ -91,18 +99,15 @@ export class LockClient implements AsyncDisposable {
     callback: (lock: LockOf<K> | null) => T,
   ): Promise<Awaited<T>>;
   async request(key: Keys, second: unknown, third?: unknown): Promise<unknown> {
-    const callback = third === undefined ? second : third;
-    if (typeof callback !== "function") {
-      throw new TypeError("the last argument must be a function: request(key, options, callback)");
-    }
+    const callback = checkCallback(third === undefined ? second : third);
     const lock = await this.#acquire(key, requestTerms, third === undefined ? undefined : second);
-    if (!lock) return callback(null);
+    if (!lock) return checkResult(await callback(null));
     let result: unknown;
     this.#session.ref();
     lock.enter();
     try {
       lock.check(); // other promise jobs have run since the grant
-      result = await callback(lock);
+      result = checkResult(await callback(lock));
     } catch (error) {
       throw lock.failure && isAbortBy(error, lock.failure) ? lock.failure : error;
     } finally {
@@ -139,7 +144,8 @@ export class LockClient implements AsyncDisposable {
     const reply = await this.#ask("Q", key, "", options);
     if (reply.kind !== "Q") throw new LockRefusedError(key, String(codeOf(reply)));
     const { token, remaining, waiters } = reply;
-    return { token: BigInt(token) || null, remaining, waiters };
+    const status = withJson({ token: BigInt(token) || null, remaining, waiters });
+    return Object.defineProperty(status, "leaseLeft", { value: remaining }) as KeyStatus;
   }
 
   /** Returns the longest-standing holder of a key, or `null` if the key is free. */
@@ -163,6 +169,7 @@ export class LockClient implements AsyncDisposable {
   ): Promise<void> {
     const digits = wireToken(token);
     const args = `${digits} ${formatTime(positiveTime("lease", lease))}`;
+    this.#session.warnIfSeconds("lease", lease);
     const reply = await this.#ask("K", key, args, options);
     if (reply.kind === "E") throw refusal(key, digits, reply.code);
   }
@@ -200,6 +207,7 @@ export class LockClient implements AsyncDisposable {
   ): Promise<HeldLock | HeldLocks | null> {
     const session = this.#session;
     const terms = parse(options);
+    for (const option of LOCK_TIMES) session.warnIfSeconds(option, terms[option]);
     session.beginCall();
     try {
       const lock = Array.isArray(key)

@@ -1,4 +1,5 @@
-import { describeHolder, quote } from "./text.js";
+import { jsonFields } from "./json.js";
+import { describeHolder, messageOf, quote } from "./text.js";
 import type { Holder } from "./types.js";
 
 /** The base of this package's errors. Bad arguments cause a `TypeError` or `RangeError` instead. */
@@ -7,8 +8,7 @@ export class LockError extends Error {
 
   /** Returns the error's fields with tokens as strings, because JSON has no `bigint`. */
   toJSON(): unknown {
-    const fields = { ...this, message: this.message };
-    return JSON.parse(JSON.stringify(fields, (_, v) => (typeof v === "bigint" ? String(v) : v)));
+    return jsonFields({ ...this, message: this.message });
   }
 }
 
@@ -21,26 +21,42 @@ export class LockTimeoutError extends LockError {
     readonly key: string,
     /** The holder just after the timeout, or `null` if it is unknown. */
     readonly holder: Holder | null = null,
+    hint?: string,
   ) {
     const detail = holder ? `: ${describeHolder(holder)}` : "";
-    super(`${quote(key)} was not granted within the wait${detail}`);
+    super(`${quote(key)} was not granted within the wait${hint ? ` (${hint})` : ""}${detail}`);
   }
 }
 
-/**
- * Why a lock was lost. `expired` is decided by the client's clock, `not-held` and `taken` by the
- * server, and `held-too-long` by the option `atMost`.
- */
-export type LossReason = "expired" | "not-held" | "taken" | "held-too-long";
+/** The reasons for which a lock is lost. */
+export const LossReason = {
+  /** The lease ended by the client's clock. */
+  LeaseOver: "expired",
+  /** The server says that the key is free. */
+  NotHeld: "not-held",
+  /** The server says that another token holds the key. */
+  Taken: "taken",
+  /** The time of the option `atMost` has passed. */
+  HeldTooLong: "held-too-long",
+  /** Another process that was restored from the same snapshot has the lock. */
+  Copied: "copied",
+} as const;
+
+/** Why a lock was lost. */
+export type LossReason = (typeof LossReason)[keyof typeof LossReason];
 
 const LOSSES: Record<LossReason, string> = {
   expired: "the lease ran out",
   "not-held": "the lease ran out at the server, or the lock was released there",
   taken: "another token holds the key",
   "held-too-long": "it reached the time of atMost",
+  copied: "a copy of this process has the lock",
 };
 
-/** A lock ended before its release. This is a normal event: stop the work, and retry it later. */
+/**
+ * A lock ended before its release. This is a normal event: stop the work, and retry it later. If
+ * the lease ran out, `cause` is the last failure of the renewals.
+ */
 export class LockLostError extends LockError {
   override name = "LockLostError";
 
@@ -51,8 +67,11 @@ export class LockLostError extends LockError {
     readonly token: bigint,
     /** Why the lock was lost. */
     readonly reason: LossReason,
+    { cause, hint }: { cause?: unknown; hint?: string | undefined } = {},
   ) {
-    super(`lock on ${quote(key)} (token ${token}) lost: ${LOSSES[reason]}`);
+    const detail = `${hint ? ` (${hint})` : ""}${cause ? `: ${messageOf(cause)}` : ""}`;
+    const message = `lock on ${quote(key)} (token ${token}) lost: ${LOSSES[reason]}${detail}`;
+    super(message, cause ? { cause } : {});
   }
 }
 

@@ -6,11 +6,14 @@ export interface Logger {
   debug?(message: string): void;
   /** Receives lost connections and changes of the active node. */
   info?(message: string): void;
-  /** Receives lost locks, failed cleanups and unsafe settings. */
+  /** Receives lost locks, failed cleanups and doubtful settings. */
   warn(message: string): void;
 }
 
-/** TLS settings, named as in `node:tls`. Certificates and keys are PEM data, not file names. */
+/**
+ * TLS settings. `ca`, `cert` and `key` are PEM data, as in `node:tls`. The files are read for each
+ * new connection, so their renewal needs no restart.
+ */
 export interface TlsOptions {
   /** The CA certificates to trust instead of Node's. */
   ca?: string | Uint8Array | readonly (string | Uint8Array)[] | undefined;
@@ -18,11 +21,39 @@ export interface TlsOptions {
   cert?: string | Uint8Array | undefined;
   /** The private key of the client certificate. */
   key?: string | Uint8Array | undefined;
+  /** The path of a PEM file, instead of `ca`. */
+  caFile?: string | undefined;
+  /** The path of a PEM file, instead of `cert`. */
+  certFile?: string | undefined;
+  /** The path of a PEM file that other users cannot write, instead of `key`. */
+  keyFile?: string | undefined;
   /** Decrypts the private key. */
   passphrase?: string | undefined;
   /** The name in the server's certificate. The default is the host of the address. */
   servername?: string | undefined;
 }
+
+/** What a {@link LockEvent} measures. Later releases may add kinds. */
+export type LockEventKind = "acquire" | "renew" | "hold" | "release";
+
+/** A finished step in the life of a lock. Exactly one `hold` follows each successful `acquire`. */
+export interface LockEvent {
+  /** `acquire` includes the wait, and `hold` lasts from the grant to the end of the lock. */
+  readonly kind: LockEventKind;
+  /** The key. An acquire of several keys has events for each. */
+  readonly key: string;
+  /** The fencing token, or `null` for a failed acquire. */
+  readonly token: bigint | null;
+  /** When the step began, in milliseconds since 1970. */
+  readonly start: number;
+  /** How many milliseconds the step took. */
+  readonly duration: number;
+  /** `undefined` if the step succeeded. A `hold` has an error only if the lock was lost. */
+  readonly error: unknown;
+}
+
+/** Receives events, in the async context of the call that acquired. Its errors are only logged. */
+export type Hook = (event: LockEvent) => unknown;
 
 /** The settings of a client. Times are in milliseconds. */
 export interface ClientOptions {
@@ -32,6 +63,8 @@ export interface ClientOptions {
   tls?: boolean | TlsOptions | undefined;
   /** Authenticates the client for the server's access rules. Use it with TLS. */
   accessToken?: string | undefined;
+  /** The path of a file with the access token. It is read for each new connection. */
+  accessTokenFile?: string | undefined;
   /** How long a call looks for a usable server. The default is 5,000. */
   unavailableAfter?: number | undefined;
   /** Limits the dial, the TLS handshake and the first reply together. The default is 5,000. */
@@ -42,6 +75,8 @@ export interface ClientOptions {
   pingTimeout?: number | undefined;
   /** Receives messages. By default they are printed only with `NODE_DEBUG=caddylock`. */
   logger?: Logger | undefined;
+  /** Receives events for metrics and traces. */
+  hook?: Hook | undefined;
 }
 
 /** The options of a call that can be aborted. */
@@ -86,9 +121,11 @@ export interface LockHandle extends AsyncDisposable {
    * the event loop is blocked, so call `check` after long synchronous work.
    */
   readonly signal: AbortSignal;
-  /** Whether the lock is still held, by the monotonic clock. */
+  /** Whether the lock is still held, by a clock that runs on while the machine sleeps. */
   readonly held: boolean;
   /** The milliseconds until the lease expires unless it is renewed, or 0 if the lock has ended. */
+  readonly leaseLeft: number;
+  /** @deprecated Use {@link leaseLeft}. */
   readonly remaining: number;
   /** Throws `LockLostError`, `LockReleasedError` or `ClientClosedError` if the lock has ended. */
   check(): void;
@@ -125,7 +162,7 @@ export interface Lock extends LockHandle {
   readonly name: string;
   /** `"shared"` for a shared lock or a semaphore. */
   readonly mode: LockMode;
-  /** The fencing token, which is greater than all earlier ones. Use `String(token)` in JSON. */
+  /** The fencing token, which is greater than all earlier ones. JSON has it as a string. */
   readonly token: bigint;
 }
 
@@ -150,7 +187,9 @@ export type LockOf<K extends Keys> = K extends string ? Lock : MultiLock;
 export interface KeyStatus {
   /** The greatest fencing token among the holders, or `null` if the key is free. */
   readonly token: bigint | null;
-  /** Their longest remaining lease, in milliseconds. */
+  /** Their longest remaining lease, in milliseconds. It is not enumerable. */
+  readonly leaseLeft: number;
+  /** @deprecated Use {@link leaseLeft}. JSON and copies of the object have only this name. */
   readonly remaining: number;
   /** How many acquires wait for the key. */
   readonly waiters: number;

@@ -70,7 +70,7 @@ for (const [form, block] of Object.entries(BLOCKS)) {
       await Promise.all([locks.close(), server.advance(5000)]);
       assert.match(warnings.join(), /work still runs under .*"k"/);
       await leave();
-      assert.equal((await rival.query("k")).remaining, 25_000);
+      assert.equal((await rival.query("k")).leaseLeft, 25_000);
     });
 
     test(`a close in any microtask never frees ${keys} under ${form}`, async () => {

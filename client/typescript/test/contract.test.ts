@@ -102,7 +102,7 @@ contract("a detached lock can be renewed and released by its token", async (a, b
 
 contract("atLeast outlasts the release", async (a, b) => {
   await a.request("k", { atLeast: 120_000 }, () => {});
-  assert.ok((await b.query("k")).remaining > 30_000);
+  assert.ok((await b.query("k")).leaseLeft > 30_000);
 });
 
 contract("close releases locks and cancels waiters", async (a, b) => {

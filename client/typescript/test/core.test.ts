@@ -51,7 +51,7 @@ test("concurrent renewals apply in order", async () => {
   const { client } = new Stage();
   const lock = await client.acquire("k");
   await Promise.all([lock.renew(100), lock.renew(9000), lock.renew(500)]);
-  assert.deepEqual([lock.remaining, (await client.query("k")).remaining], [500, 500]);
+  assert.deepEqual([lock.leaseLeft, (await client.query("k")).leaseLeft], [500, 500]);
 });
 
 test("an unanswered shorter renewal shortens the deadline", async () => {
@@ -92,15 +92,6 @@ test("close takes 5 seconds with a silent server, and leaves no timer or connect
   const calls = Promise.allSettled([stage.client.acquire("k"), stage.client.query("k")]);
   await Promise.all([stage.client.close(), calls, stage.clock.advance(5000)]);
   assert.deepEqual([stage.clock.nextDue, stage.network.peers.size], [Infinity, 0]);
-});
-
-test("a suspended machine renews its locks at the next ping", async () => {
-  const stage = new Stage();
-  const lock = await stage.client.acquire("k", { lease: 600_000 });
-  stage.table.expire("k");
-  stage.network.wasSuspended = () => true;
-  await stage.clock.advance(5000);
-  assert.equal(lock.held, false);
 });
 
 test("an older active node is used 15 seconds after the newer one vanished", async () => {

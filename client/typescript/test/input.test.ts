@@ -60,6 +60,13 @@ test("bad client options are named", () => {
     [{ accessToken: "short" }, /accessToken must/],
     [{ pingInterval: 0 }, /pingInterval must/],
     [{ logger: () => {} }, /logger must/],
+    [{ hook: {} }, /hook must be a function/],
+    [{ accessToken: "x".repeat(24), accessTokenFile: "f" }, /not both/],
+    [{ accessTokenFile: "/missing" }, /accessTokenFile: ENOENT.*missing/],
+    [{ accessTokenFile: "secret".repeat(5) }, /^(?!.*secret).*takes a path/],
+    [{ tls: { certFile: "c", key: "-", keyFile: "k" } }, /either tls.key or tls.keyFile/],
+    [{ tls: { keyFile: "-----BEGIN secret" } }, /^(?!.*secret).*takes a path/],
+    [{ tls: { caFile: Buffer.from("x") } }, /tls.caFile must be the path of a file/],
     [{ tls: "true" }, /tls must/],
     [{ tls: { serverName: "x" } }, /unknown option "serverName"/],
     [{ tls: { ca: "ca.pem" } }, /contents of a PEM file/],
@@ -113,10 +120,16 @@ test("only defined options override the variables", () => {
   assert.deepEqual([options.name, options.tls], ["job", false]);
 });
 
-test("duplicates and a cleartext access token cause warnings", () => {
-  const options = { accessToken: "x".repeat(24) };
-  assert.match(parseSettings("a,A", options).warnings.join(), /duplicate.*cleartext/);
-  assert.deepEqual(parseSettings("localhost", options).warnings, []);
+test("duplicates, a cleartext access token and times like seconds cause warnings", async () => {
+  const warningsOf = async (addresses: string, options: object) => {
+    const warnings: string[] = [];
+    const logger = { warn: (message: string) => warnings.push(message) };
+    await parseSettings(addresses, { accessToken: "x".repeat(24), logger, ...options });
+    return warnings.join();
+  };
+  assert.match(await warningsOf("a,A", {}), /duplicate.*cleartext/);
+  assert.match(await warningsOf("localhost", { dialTimeout: 5 }), /dialTimeout is only 5 millis/);
+  assert.equal(await warningsOf("localhost", { unavailableAfter: 0 }), "");
 });
 
 test("a key file must not be open to other users", () => {

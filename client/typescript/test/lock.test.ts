@@ -146,7 +146,7 @@ test("in the fake, a wait does not change the lease that follows", async () => {
     locks.acquire("k", { lease: 1000, renew: false }),
     server.advance(50),
   ]);
-  assert.equal(lock.remaining, 1000);
+  assert.equal(lock.leaseLeft, 1000);
 });
 
 test("the fake works under mocked timers", async (t) => {

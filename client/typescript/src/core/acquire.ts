@@ -1,9 +1,12 @@
 import { LockRefusedError, LockTimeoutError, LockUnavailableError } from "../errors.js";
+import { secondsHint } from "../input/seconds.js";
 import type { Terms } from "../input/terms.js";
+import { quote } from "../text.js";
 import { type Attempts, Cancel } from "./cancel.js";
 import type { Call, Connection } from "./connection.js";
 import { HeldLock } from "./lock.js";
 import { MAX_OLD_CONNECTIONS, Operation } from "./operation.js";
+import { Reporter } from "./reporter.js";
 import { NO_REPLY } from "./router.js";
 import type { Session } from "./session.js";
 import { acquireArgs, codeOf, isRetryable, type Reply } from "./wire.js";
@@ -12,16 +15,32 @@ import { acquireArgs, codeOf, isRetryable, type Reply } from "./wire.js";
 const STABLE_AFTER = 1000;
 /** How long a failed acquire waits for the details of its error. */
 const LOOKUP_TIMEOUT = 500;
+const OWN_LOCK = "it is held by this client, and locks are not reentrant";
 
-/** Acquires one key. It starts over if a grant after a wait had expired when it arrived. */
-export async function acquire(session: Session, key: string, terms: Terms): Promise<HeldLock> {
+/** Acquires one key, and reports that to the hook. */
+export function acquire(session: Session, key: string, terms: Terms): Promise<HeldLock> {
+  if (terms.wait > 0 && session.heldKeys.excludes(key, terms.limit)) {
+    session.warnOnce("nested", `waiting for ${quote(key)}, but ${OWN_LOCK}`);
+  }
+  const reporter = session.settings.hook && new Reporter(session.settings, session.clock, key);
+  const granted = awaitGrant(session, key, terms, reporter);
+  if (reporter) granted.catch((error) => reporter.emit("acquire", reporter.began, error));
+  return granted;
+}
+
+/** Starts over if a grant after a wait had expired when it arrived, or may have. */
+async function awaitGrant(session: Session, key: string, terms: Terms, reporter?: Reporter) {
   const waitUntil = session.clock.now() + terms.wait;
   for (;;) {
     const acquisition = new Acquisition(session, key, terms, waitUntil);
     const lock = await acquisition.run();
     // Without this renewal, a process that was paused could work alongside the next holder.
     if (lock.lease.guessed) await lock.lease.confirm(terms.signal);
-    if (lock.held && !terms.signal?.aborted) return lock;
+    if (lock.held && !lock.lease.guessed && !terms.signal?.aborted) {
+      lock.reporter = reporter;
+      reporter?.granted(lock.token);
+      return lock;
+    }
     await session.waitBriefly(lock.discard());
     terms.signal?.throwIfAborted();
     if (!acquisition.waited) lock.check();
@@ -47,7 +66,7 @@ class Acquisition extends Operation {
     private readonly waitUntil: number,
   ) {
     super(session, session.turns.A++, terms.signal);
-    this.#tag = session.nextTag();
+    this.#tag = session.identity.nextAcquireTag();
     this.#lease = Math.max(terms.lease, terms.atLeast);
   }
 
@@ -115,8 +134,10 @@ class Acquisition extends Operation {
     }
     this.session.replay.abandon(this.#attempts(connection));
     this.#oldConnections = [];
+    const own = this.session.heldKeys.excludes(this.key, this.terms.limit);
+    const hint = own ? OWN_LOCK : secondsHint("wait", this.terms.wait);
     const who = this.terms.holderLookup ? await this.#askWho(connection) : undefined;
-    return new LockTimeoutError(this.key, who?.kind === "W" ? who.holder : null);
+    return new LockTimeoutError(this.key, who?.kind === "W" ? who.holder : null, hint);
   }
 
   async #explainLease(connection: Connection): Promise<string | undefined> {
@@ -129,7 +150,12 @@ class Acquisition extends Operation {
   }
 
   #askWho(connection: Connection): Promise<Reply | undefined> {
-    const request = { op: "W", tag: this.session.nextTag(), args: "", key: this.key } as const;
+    const request = {
+      op: "W",
+      tag: this.session.identity.nextTag(),
+      args: "",
+      key: this.key,
+    } as const;
     return connection.roundTrip(request, LOOKUP_TIMEOUT, this.signal);
   }
 

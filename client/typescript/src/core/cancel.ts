@@ -25,7 +25,7 @@ export class Cancel extends Repeatable {
     this.oldConnections = last ? [...oldConnections, last.number] : oldConnections;
     this.searchTimeout = Infinity;
     this.deadline = this.clock.now() + WAITER_EXPIRY + lease;
-    this.duringClose = true;
+    this.duringClose = this.duringRefusal = true;
   }
 
   /** Retries until the waiter and any lease granted to it must have expired. It never rejects. */

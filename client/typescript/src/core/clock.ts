@@ -6,7 +6,7 @@ export class Timer {
   constructor(readonly fire: () => void) {}
 }
 
-/** A monotonic clock with a heap of timers, so that a call needs no timer of the event loop. */
+/** A clock that never goes back. It has a heap of timers, so a call needs no Node timer. */
 export abstract class Clock {
   readonly #heap: Timer[] = [];
 

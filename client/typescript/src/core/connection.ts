@@ -2,6 +2,7 @@ import { LockRefusedError } from "../errors.js";
 import { quote } from "../text.js";
 import { ChurnMap } from "./churnmap.js";
 import { Timer } from "./clock.js";
+import type { Greeter } from "./identity.js";
 import type { Link } from "./link.js";
 import type { Receiver, Transport } from "./runtime.js";
 import type { Session } from "./session.js";
@@ -41,7 +42,7 @@ export class Call {
 }
 
 /** A pipelined connection to one server, from the dial to the close. */
-export class Connection implements Receiver {
+export class Connection implements Receiver, Greeter {
   /** The connection number in the hello. */
   number = 0;
   state: "dialing" | "open" | "closed" = "dialing";
@@ -131,15 +132,20 @@ export class Connection implements Receiver {
     this.session.clock.clear(this.#timer);
     this.session.router.connections.delete(this);
     this.#transport.close();
+    this.session.identity.endHello(this);
     if (wasOpen) this.link.disconnected(this, error);
     else this.link.dialFailed(error);
     for (const call of this.pending.values()) this.#finish(call);
   }
 
   onOpen(): void {
-    const { id, accessToken } = this.session.settings;
-    this.number = this.session.nextConnectionNumber();
-    this.#transport.write(`H ${id} ${this.number}${accessToken ? ` ${accessToken}` : ""}\n`);
+    if (this.state === "dialing") this.session.identity.queueHello(this);
+  }
+
+  sendHello(id: string, number: number): void {
+    const token = this.session.settings.accessToken?.();
+    this.number = number;
+    this.#transport.write(`H ${id} ${number}${token ? ` ${token}` : ""}\n`);
   }
 
   onData(chunk: string): void {
@@ -178,6 +184,8 @@ export class Connection implements Receiver {
   #handleHello(message: Message, now: number): void {
     if (message.kind === "H") {
       this.state = "open";
+      this.session.identity.accepted = true;
+      this.session.identity.endHello(this);
       this.active = message.active;
       this.generation = message.generation;
       this.#nextPing = now + this.session.settings.pingInterval;
@@ -186,12 +194,20 @@ export class Connection implements Receiver {
     } else if (message.kind !== "E") {
       return;
     } else if (message.code === "client-in-use" && ++this.#hellos < MAX_HELLOS) {
-      this.onOpen(); // A hello with a greater number has overtaken this one.
+      this.#repeatHello();
     } else {
       const detail =
         message.code === "denied" ? "the access token is unknown or has expired" : undefined;
       this.close(new LockRefusedError(null, message.code, detail));
     }
+  }
+
+  /** A greater number has overtaken the hello. It came from this client, or else from a copy. */
+  #repeatHello(): void {
+    const { identity } = this.session;
+    if (identity.provesCopy(this.number)) this.session.becomeNewClient(this);
+    identity.endHello(this);
+    this.onOpen();
   }
 
   #handleReply(reply: Reply, now: number): void {
@@ -238,13 +254,12 @@ export class Connection implements Receiver {
     } else {
       if (now >= this.#nextPing) this.#ping(now);
       clock.set(this.#timer, Math.min(this.#nextPing, this.#silenceDeadline));
-      this.session.renewIfSuspended();
     }
   }
 
   #ping(now: number): void {
     const { pingInterval, pingTimeout } = this.session.settings;
-    const tag = this.session.nextTag();
+    const tag = this.session.identity.nextTag();
     this.#transport.write(`P#${tag}\n`);
     this.#unansweredPing ??= { tag, sent: now };
     this.#nextPing = now + pingInterval;

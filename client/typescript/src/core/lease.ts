@@ -1,4 +1,4 @@
-import { LockRefusedError } from "../errors.js";
+import { LockLostError, LockRefusedError } from "../errors.js";
 import type { Terms } from "../input/terms.js";
 import { messageOf, quote } from "../text.js";
 import { Timer } from "./clock.js";
@@ -30,6 +30,8 @@ export class Lease {
   /** The shortest length among the renewals in transit. */
   #unansweredLength = Infinity;
   #renewAt = Infinity;
+  /** Why the last renewal failed, unless it succeeded. */
+  #failure: unknown;
   #renewal: Renewal | undefined;
   readonly #timer = new Timer(() => this.#tick());
 
@@ -77,9 +79,18 @@ export class Lease {
     this.schedule();
   }
 
-  /** Tries to replace a guessed deadline with an exact one. It never rejects. */
+  /** Replaces a guessed deadline with an exact one, if a server replies. It never rejects. */
   async confirm(signal: AbortSignal | undefined): Promise<void> {
     await this.renew(this.length, signal).catch(() => {});
+  }
+
+  /** Returns what has kept the renewals from succeeding, if any was tried. */
+  obstacle(): unknown {
+    const { router } = this.session;
+    if (this.renewing && (!this.#failure || router.usable.length === 0)) {
+      return router.unavailable();
+    }
+    return this.#failure;
   }
 
   /** Renewals run one at a time, so that the client knows which one the server applied last. */
@@ -113,7 +124,8 @@ export class Lease {
 
   async #request(length: number, signal: AbortSignal | undefined): Promise<void> {
     const oldDeadline = this.deadline;
-    const requested = Math.max(length, this.keepUntil - this.session.clock.now());
+    const began = this.session.clock.now();
+    const requested = Math.max(length, this.keepUntil - began);
     const renewal = new Renewal(this.session, this.lock, requested, signal);
     this.#renewal = renewal;
     // A shorter renewal in transit could arrive later, and shorten the lease unnoticed.
@@ -126,9 +138,17 @@ export class Lease {
         this.#unansweredLength = Infinity;
       }
       this.length = length;
+      this.guessed = false;
+      this.#failure = undefined;
       this.deadline = renewal.answeredSent + requested;
       this.#renewAt = this.autoRenew ? renewal.answeredSent + length / 3 : Infinity;
+      this.lock.reporter?.emit("renew", began);
     } catch (error) {
+      this.#failure = error;
+      // A release interrupts the renewal, which is no failure.
+      if (!this.lock.ended || this.lock.failure instanceof LockLostError) {
+        this.lock.reporter?.emit("renew", began, error);
+      }
       if (this.autoRenew && this.deadline < oldDeadline) this.renewSoon();
       throw error;
     } finally {
@@ -152,7 +172,7 @@ class Renewal extends Repeatable {
   ) {
     super(session, "K", lock.key, `${lock.wireToken} ${formatTime(length)}`, signal);
     this.#oldDeadline = lock.lease.deadline;
-    this.duringClose = true;
+    this.duringClose = this.duringRefusal = true;
     this.attemptTimeout = Math.max(1, Math.min(this.attemptTimeout, lock.lease.length / 6));
   }
 

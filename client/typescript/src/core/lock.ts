@@ -3,15 +3,19 @@ import {
   LockLostError,
   LockNotHeldError,
   LockReleasedError,
-  type LossReason,
+  LossReason,
 } from "../errors.js";
+import { secondsHint } from "../input/seconds.js";
 import { callSignal, type Terms } from "../input/terms.js";
 import { positiveTime } from "../input/values.js";
 import type { CallOptions, Lock, LockMode } from "../types.js";
 import type { Attempts } from "./cancel.js";
 import { Lease } from "./lease.js";
 import { logFailedRelease, Release } from "./release.js";
+import type { Reporter } from "./reporter.js";
 import type { Session } from "./session.js";
+
+const NO_RENEWAL = "no renewal ran in time: the event loop was blocked, or the process was paused";
 
 /** Implements Lock. It creates its signal and its errors only on demand, because they are slow. */
 export class HeldLock implements Lock {
@@ -27,6 +31,10 @@ export class HeldLock implements Lock {
   readonly #session: Session;
   readonly #lease: Lease;
   readonly #attempts: Attempts;
+  /** The client ID that acquired the lock. */
+  readonly #owner: string;
+  #reporter: Reporter | undefined;
+  #atMost = Infinity;
   #controller: AbortController | undefined;
   /** Until the acquire has succeeded, a release ignores atLeast, because no work has run. */
   #handedOut = false;
@@ -48,12 +56,22 @@ export class HeldLock implements Lock {
     this.#lease = new Lease(session, this, terms);
     this.#session = session;
     this.#attempts = attempts;
+    this.#owner = session.identity.id;
     session.locks.set(attempts.tag, this);
+    session.heldKeys.add(this.key, terms.limit);
   }
 
   // A public field would lead serializers to the session, which has the access token.
   get lease(): Lease {
     return this.#lease;
+  }
+
+  get reporter(): Reporter | undefined {
+    return this.#reporter;
+  }
+
+  set reporter(reporter: Reporter | undefined) {
+    this.#reporter = reporter;
   }
 
   get name(): string {
@@ -80,11 +98,15 @@ export class HeldLock implements Lock {
     if (this.ended) return false;
     const { deadline, endAt } = this.lease;
     if (this.#session.clock.now() < Math.min(deadline, endAt)) return true;
-    this.lose(endAt <= deadline ? "held-too-long" : "expired");
+    this.lose(endAt <= deadline ? LossReason.HeldTooLong : LossReason.LeaseOver);
     return false;
   }
 
   get remaining(): number {
+    return this.leaseLeft;
+  }
+
+  get leaseLeft(): number {
     return this.held ? Math.max(0, this.lease.deadline - this.#session.clock.now()) : 0;
   }
 
@@ -106,6 +128,7 @@ export class HeldLock implements Lock {
   async renew(lease?: number, options?: CallOptions): Promise<void> {
     const length = lease === undefined ? undefined : positiveTime("lease", lease);
     const signal = callSignal(options);
+    if (length) this.#session.warnIfSeconds("lease", length);
     try {
       this.check();
       await this.#session.call(this.lease.renew(length, signal));
@@ -145,6 +168,7 @@ export class HeldLock implements Lock {
   handOut(atMost: number): void {
     this.#handedOut = true;
     if (atMost === Infinity) return;
+    this.#atMost = atMost;
     this.lease.endAt = this.#session.clock.now() + atMost;
     this.lease.schedule();
   }
@@ -172,17 +196,27 @@ export class HeldLock implements Lock {
 
   lose(reason: LossReason): void {
     if (this.ended) return;
-    const failure = new LockLostError(this.key, this.token, reason);
+    const failure = this.#lossError(reason);
     this.#end(failure);
     this.#session.log("warn", failure.message);
-    if (reason === "held-too-long") void this.newRelease().sendInBackground(this.lease.deadline);
+    if (reason === LossReason.HeldTooLong) this.#releaseInBackground(this.lease.deadline);
   }
 
   newRelease(): Release {
     const keepUntil = this.#isKept() ? this.lease.keepUntil : 0;
-    const release = new Release(this.#session, this.key, this.wireToken, keepUntil);
+    const release = new Release(this.#session, this.key, this.wireToken, keepUntil, this.#owner);
     if (keepUntil !== 0) release.oldConnections = this.lease.unanswered;
     return release;
+  }
+
+  #lossError(reason: LossReason): LockLostError {
+    const { lease } = this;
+    const cause = reason === LossReason.LeaseOver ? lease.obstacle() : undefined;
+    let hint: string | undefined;
+    if (reason === LossReason.HeldTooLong) hint = secondsHint("atMost", this.#atMost);
+    else if (reason !== LossReason.Copied) hint = secondsHint("lease", lease.length);
+    if (reason === LossReason.LeaseOver && lease.autoRenew && !cause) hint ??= NO_RENEWAL;
+    return new LockLostError(this.key, this.token, reason, { cause, hint });
   }
 
   async #release(forUser: boolean): Promise<void> {
@@ -194,11 +228,11 @@ export class HeldLock implements Lock {
       try {
         // The final renewal must give up the connections of the renewal that it interrupts.
         if (this.lease.renewing && this.#isKept()) await this.lease.renewing;
-        await this.newRelease().send(this.lease.deadline);
+        await this.#measure(this.newRelease().send(this.lease.deadline));
       } catch (error) {
-        if (error instanceof LockNotHeldError) {
-          this.failure ??= new LockLostError(this.key, this.token, error.code);
-        } else if (forUser) throw error;
+        if (error instanceof LockNotHeldError) this.failure ??= this.#lossError(error.code);
+        else if (error instanceof LockLostError) this.failure ??= error;
+        else if (forUser) throw error;
         else logFailedRelease(this.#session, this.key, error);
       } finally {
         this.#abandon();
@@ -207,11 +241,19 @@ export class HeldLock implements Lock {
     } else if (this.failure instanceof LockLostError) {
       this.#abandon();
       // An unanswered renewal may have extended a lease that expired by the client's clock.
-      if (this.failure.reason === "expired") {
-        void this.newRelease().sendInBackground(this.#session.clock.now() + this.lease.length);
+      if (this.failure.reason === LossReason.LeaseOver) {
+        this.#releaseInBackground(this.#session.clock.now() + this.lease.length);
       }
     }
     if (forUser && this.failure) this.check();
+  }
+
+  #releaseInBackground(leaseEnd: number): void {
+    this.#measure(this.newRelease().sendInBackground(leaseEnd)).catch(() => {});
+  }
+
+  #measure(release: Promise<void>): Promise<void> {
+    return this.#reporter?.measure("release", release) ?? release;
   }
 
   /** Reports whether the key must stay locked after the lock has ended. */
@@ -232,6 +274,8 @@ export class HeldLock implements Lock {
   #end(failure?: Error): void {
     this.ended = true;
     this.lease.stop();
+    this.#session.heldKeys.remove(this.key);
+    this.#reporter?.ended(failure instanceof LockLostError ? failure : undefined);
     if (this.#inBlock) this.#session.endTask();
     this.tell(failure);
     // This comes last, so that the exit hook finds the lock if a listener calls process.exit.

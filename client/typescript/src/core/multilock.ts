@@ -71,7 +71,11 @@ export class HeldLocks implements MultiLock {
   }
 
   get remaining(): number {
-    return this.locks.reduce((least, lock) => Math.min(least, lock.remaining), Infinity);
+    return this.leaseLeft;
+  }
+
+  get leaseLeft(): number {
+    return this.locks.reduce((least, lock) => Math.min(least, lock.leaseLeft), Infinity);
   }
 
   get signal(): AbortSignal {

@@ -20,6 +20,8 @@ export abstract class Operation extends Sleeper {
   protected deadline = Infinity;
   /** Whether the operation continues while the client is closing. */
   protected duringClose = false;
+  /** Whether the operation goes on although every address refuses the client. */
+  protected duringRefusal = false;
 
   #searchStart = Infinity;
   #failures = 0;
@@ -62,7 +64,8 @@ export abstract class Operation extends Sleeper {
     // A new active node ends the pause, because the last attempt may have preceded the failover.
     if (now < this.#retryAt && router.activations === this.#activations) return undefined;
     const connection = router.pickOrDial(this.turn + this.#failures, this.#avoid);
-    if (this.#isExhausted(now, connection)) throw router.unavailable();
+    const refused = !connection && !this.duringRefusal && router.refusedSince(this.#searchStart);
+    if (refused || this.#isExhausted(now, connection)) throw router.unavailable();
     return connection;
   }
 

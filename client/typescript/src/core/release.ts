@@ -1,4 +1,4 @@
-import { LockNotHeldError } from "../errors.js";
+import { LockLostError, LockNotHeldError, LossReason } from "../errors.js";
 import { messageOf, quote } from "../text.js";
 import { Repeatable, refusal } from "./repeatable.js";
 import type { Session } from "./session.js";
@@ -9,15 +9,18 @@ export const RELEASE_TIMEOUT = 5000;
 
 /** Releases the lock of a token, or makes its lease end at keepUntil if that is not 0. */
 export class Release extends Repeatable {
+  /** @param owner The client ID that acquired the lock, if this client did. */
   constructor(
     session: Session,
     key: string,
     private readonly token: string,
     private readonly keepUntil = 0,
+    private readonly owner?: string,
   ) {
     super(session, "R", key, token);
     this.searchTimeout = Infinity;
     this.duringClose = true;
+    this.duringRefusal = owner !== undefined;
   }
 
   /** Retries for RELEASE_TIMEOUT, and then in the background until leaseEnd. */
@@ -26,19 +29,20 @@ export class Release extends Repeatable {
     return this.run().then(
       (reply) => this.#finish(reply),
       (error) => {
-        if (leaseEnd > this.deadline) void this.sendInBackground(leaseEnd);
+        if (leaseEnd > this.deadline) this.sendInBackground(leaseEnd).catch(() => {});
         throw error;
       },
     );
   }
 
-  /** Retries until leaseEnd, without delaying a close or an exit. It never rejects. */
+  /** Retries until leaseEnd, without delaying a close or an exit. It logs its failure. */
   async sendInBackground(leaseEnd: number): Promise<void> {
     this.deadline = leaseEnd;
     try {
       this.#finish(await this.run());
     } catch (error) {
-      if (!(error instanceof LockNotHeldError)) logFailedRelease(this.session, this.key, error);
+      if (!isLoss(error)) logFailedRelease(this.session, this.key, error);
+      throw error;
     }
   }
 
@@ -48,6 +52,13 @@ export class Release extends Repeatable {
     return { op: "K", tag, args: `${this.token} ${lease}`, key: this.key, final: true };
   }
 
+  protected override throwIfStopped(): void {
+    if (this.owner !== undefined && this.owner !== this.session.identity.id) {
+      throw new LockLostError(this.key, BigInt(this.token), LossReason.Copied);
+    }
+    super.throwIfStopped();
+  }
+
   #finish(reply: Reply): void {
     // "Not held" is a success if an earlier attempt may have released the lock.
     if (reply.kind === "E" && !(isNotHeld(reply.code) && this.attempts > 1)) {
@@ -55,6 +66,10 @@ export class Release extends Repeatable {
     }
     if (this.keepUntil === 0) this.session.replay.noteRelease(this.key, this.token);
   }
+}
+
+function isLoss(error: unknown): boolean {
+  return error instanceof LockNotHeldError || error instanceof LockLostError;
 }
 
 /** Logs a failed release whose error no caller receives. */

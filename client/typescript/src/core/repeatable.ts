@@ -81,7 +81,7 @@ export class Repeatable extends Operation {
     if (this.#calls.length > MAX_LATE_ATTEMPTS) this.#dropOldest();
     this.countAttempt(1);
     connection.giveUp(this.oldConnections);
-    const call = connection.send(this.request(this.session.nextTag()), this.wake);
+    const call = connection.send(this.request(this.session.identity.nextTag()), this.wake);
     this.#calls.push(call);
     return call;
   }

@@ -1,17 +1,22 @@
 import type { Attempts } from "./cancel.js";
+import { jitter } from "./clock.js";
 import type { Connection } from "./connection.js";
-import { RELEASE_TIMEOUT } from "./release.js";
+import { RETRY_INTERVAL } from "./operation.js";
 import { Ring } from "./ring.js";
 import type { Session } from "./session.js";
 import { Sleeper } from "./sleeper.js";
-import { isRetryable } from "./wire.js";
+import { codeOf, type Reply, type Request } from "./wire.js";
 
 const RECENT_WINDOW = 5000;
 const MAX_RECENT = 1 << 16;
 const MAX_ABANDONED = 1024;
-/** Releases are replayed in batches with a pause, so that new requests do not queue behind them. */
+/** Requests are replayed in batches with a pause, so that new ones do not queue behind them. */
 const BATCH = 64;
 const PAUSE = 1;
+/** How long a replay goes on with a node that is silent or not ready. */
+const REPLAY_TIMEOUT = 30_000;
+
+type Missed = Omit<Request, "tag">;
 
 /**
  * Sends a new active node the requests that it may have missed. A crashed node may have confirmed a
@@ -40,6 +45,12 @@ export class Replay {
     this.#abandoned.add({ ...attempts, expires: this.session.clock.now() + attempts.lease });
   }
 
+  /** Drops all requests, because the locks now belong to a copy of this process. */
+  forget(): void {
+    this.#releases.clear();
+    this.#abandoned.clear();
+  }
+
   /** Each connection to a new active node starts a replay, until one completes. */
   startIfNeeded(connection: Connection): void {
     const { generation, link } = connection;
@@ -54,24 +65,43 @@ export class Replay {
   }
 
   async #run(connection: Connection, change: number): Promise<void> {
-    const { session } = this;
+    const { clock } = this.session;
+    const deadline = clock.now() + REPLAY_TIMEOUT;
+    let missed = this.#collect(connection);
+    while (missed.length > 0) {
+      const replies = await this.#send(connection, missed, deadline);
+      if (replies.some((reply) => !reply || reply.kind === "M")) return;
+      missed = missed.filter((_, i) => codeOf(replies[i]) === "not-ready");
+      if (missed.length > 0) await new Sleeper(clock).sleep(clock.now() + jitter(RETRY_INTERVAL));
+    }
+    this.#completed = Math.max(this.#completed, change);
+  }
+
+  /** Returns the requests to replay, and gives up the connections of the abandoned acquires. */
+  #collect(connection: Connection): Missed[] {
+    const missed: Missed[] = [];
     for (const { key, tag, oldConnections, last } of this.#unexpired(this.#abandoned)) {
       connection.giveUp(oldConnections);
       if (last?.state === "closed") connection.giveUp([last.number]);
-      connection.post({ op: "C", tag: session.nextTag(), args: String(tag), key });
+      missed.push({ op: "C", args: String(tag), key });
     }
-    for (const [i, { key, token }] of this.#unexpired(this.#releases).entries()) {
-      if (i > 0 && i % BATCH === 0)
-        await new Sleeper(session.clock).sleep(session.clock.now() + PAUSE);
-      if (connection.state !== "open" || connection.draining) return;
-      connection.post({ op: "R", tag: session.nextTag(), args: token, key });
+    for (const { key, token } of this.#unexpired(this.#releases)) {
+      missed.push({ op: "R", args: token, key });
     }
-    // The cancel of an acquire that never existed is answered in order and needs no access right.
-    // A ping would be answered even while the server buffers or redirects the other requests.
-    const tag = session.nextTag();
-    const barrier = { op: "C", tag, args: String(tag), key: "-" } as const;
-    const reply = await connection.roundTrip(barrier, RELEASE_TIMEOUT);
-    if (reply && !isRetryable(reply)) this.#completed = Math.max(this.#completed, change);
+    return missed;
+  }
+
+  /** Sends each request once. A request without a reply by the deadline has undefined. */
+  async #send(connection: Connection, missed: readonly Missed[], deadline: number) {
+    const { clock, identity } = this.session;
+    const replies: Promise<Reply | undefined>[] = [];
+    for (const [i, request] of missed.entries()) {
+      if (i > 0 && i % BATCH === 0) await new Sleeper(clock).sleep(clock.now() + PAUSE);
+      const timeout = deadline - clock.now();
+      if (connection.state !== "open" || connection.draining || timeout <= 0) return [undefined];
+      replies.push(connection.roundTrip({ ...request, tag: identity.nextTag() }, timeout));
+    }
+    return Promise.all(replies);
   }
 
   #unexpired<T extends { expires: number }>(ring: Ring<T>): T[] {

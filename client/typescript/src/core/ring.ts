@@ -10,6 +10,10 @@ export class Ring<T> {
     this.#next = (this.#next + 1) % this.capacity;
   }
 
+  clear(): void {
+    this.#items.length = this.#next = 0;
+  }
+
   has(item: T): boolean {
     return this.#items.includes(item);
   }

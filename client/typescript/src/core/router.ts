@@ -85,6 +85,16 @@ export class Router {
     return new LockUnavailableError(failures);
   }
 
+  /** Reports whether every address has refused the client's credentials since an instant. */
+  refusedSince(instant: number): boolean {
+    return this.configured.every(
+      ({ error, failedAt }) =>
+        failedAt >= instant &&
+        error instanceof LockRefusedError &&
+        (error.code === "denied" || error.code === "cert-revoked"),
+    );
+  }
+
   /** Registers a new connection, and the address of the active node from its hello. */
   connected(connection: Connection, activeAddress: string): void {
     const { generation, link } = connection;

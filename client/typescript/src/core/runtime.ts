@@ -20,6 +20,8 @@ export interface Receiver {
 
 /** A client's reactions to events outside its connections. */
 export interface Hooks {
+  /** Reports whether a sleep of the machine could end a lock. */
+  holdsLocks(): boolean;
   /** The locks of a key may have ended at the server. */
   recheck(key: string): void;
   /** The event loop is empty, and can still run new work. */
@@ -36,8 +38,6 @@ export interface Runtime {
   dial(address: string, receiver: Receiver): Transport;
   /** Sets whether the client keeps the process running. */
   keepAlive(on: boolean): void;
-  /** Reports whether the machine may have slept since the last call, which stops the clock. */
-  wasSuspended(): boolean;
   /** Registers the hooks, and returns a function that frees all resources of the runtime. */
   start(hooks: Hooks): () => void;
 }

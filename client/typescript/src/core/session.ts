@@ -1,10 +1,12 @@
-import { ClientClosedError } from "../errors.js";
+import { ClientClosedError, LossReason } from "../errors.js";
+import { secondsHint, type TimeOption } from "../input/seconds.js";
 import type { Settings } from "../input/settings.js";
 import { quote } from "../text.js";
-import type { Logger } from "../types.js";
 import { ChurnMap } from "./churnmap.js";
 import type { Clock } from "./clock.js";
 import type { Connection } from "./connection.js";
+import { HeldKeys } from "./heldkeys.js";
+import { Identity } from "./identity.js";
 import type { HeldLock } from "./lock.js";
 import { RELEASE_TIMEOUT } from "./release.js";
 import { Replay } from "./replay.js";
@@ -21,17 +23,20 @@ const MAX_RECENT_GRANTS = 2048;
 export class Session implements Hooks {
   state: "open" | "closing" | "closed" = "open";
   readonly clock: Clock;
+  readonly log: Settings["log"];
+  readonly identity: Identity;
   readonly router: Router;
   readonly replay = new Replay(this);
   /** The held locks, by the tags of their acquires. */
   readonly locks = new ChurnMap<number, HeldLock>();
+  readonly heldKeys = new HeldKeys();
   /** The tokens delivered last. They distinguish a duplicate reply from a stray grant. */
   readonly recentGrants = new Ring<string>(MAX_RECENT_GRANTS);
   /** Each kind of request goes round the connections by itself. */
   readonly turns = { A: 0, R: 0, K: 0, C: 0, Q: 0, W: 0 };
 
-  #lastTag = 0;
-  #lastConnectionNumber = 0;
+  /** The topics of the warnings that are given only once. */
+  readonly #warned = new Set<string>();
   /** Counts the reasons to keep the process running. */
   #refs = 0;
   /** Counts the calls, cleanups and blocks that close waits for. */
@@ -45,25 +50,21 @@ export class Session implements Hooks {
     readonly runtime: Runtime,
   ) {
     this.clock = runtime.clock;
+    this.log = settings.log;
+    this.identity = new Identity(settings.id, this.clock);
     this.router = new Router(this);
     this.#stopRuntime = runtime.start(this);
-    for (const warning of settings.warnings) this.log("warn", warning);
     for (const link of this.router.configured) link.dialAt(this.clock.now());
   }
 
-  nextTag(): number {
-    return ++this.#lastTag;
+  warnOnce(topic: string, message: string): void {
+    if (!this.#warned.has(topic)) this.log("warn", message);
+    this.#warned.add(topic);
   }
 
-  nextConnectionNumber(): number {
-    return ++this.#lastConnectionNumber;
-  }
-
-  /** Logs in a microtask, so that a logger that throws or uses the client cannot disturb it. */
-  log(level: keyof Logger, message: string): void {
-    Promise.resolve()
-      .then(() => this.settings.logger[level]?.(`caddylock: ${message}`))
-      .catch(() => {});
+  warnIfSeconds(option: TimeOption, time: number): void {
+    const hint = secondsHint(option, time);
+    if (hint) this.warnOnce(option, hint);
   }
 
   /** Keeps the process running until unref. */
@@ -115,14 +116,23 @@ export class Session implements Hooks {
   releaseStray(connection: Connection, key: string, token: string): void {
     if (this.recentGrants.has(token)) return;
     for (const lock of this.locks.values()) if (lock.wireToken === token) return;
-    connection.post({ op: "R", tag: this.nextTag(), args: token, key });
+    connection.post({ op: "R", tag: this.identity.nextTag(), args: token, key });
     this.log("debug", `releasing a grant of ${quote(key)} that no call waits for`);
   }
 
-  renewIfSuspended(): void {
-    if (!this.runtime.wasSuspended() || this.locks.size === 0) return;
-    this.log("warn", "this machine was suspended or its clock jumped: renewing all locks");
-    for (const lock of this.locks.values()) lock.lease.renewSoon();
+  /** Leaves the ID and its locks to a copy of this process, which the refused hello revealed. */
+  becomeNewClient(refused: Connection): void {
+    const message = "a copy of this process uses the client's ID";
+    this.log("warn", `${message}: taking a new ID, and leaving the held locks to the copy`);
+    const old = [...this.router.connections].filter((c) => c !== refused && c.number !== 0);
+    this.identity.replaceId();
+    this.replay.forget();
+    for (const connection of old) connection.close(new Error(message));
+    for (const lock of this.locks.values()) lock.lose(LossReason.Copied);
+  }
+
+  holdsLocks(): boolean {
+    return this.locks.size > 0;
   }
 
   recheck(key: string): void {
@@ -135,11 +145,12 @@ export class Session implements Hooks {
   }
 
   atExit(): void {
+    const { identity, router } = this;
     // Cancel first, so that the released keys do not pass to this client's own waiters.
-    for (const connection of this.router.connections) {
+    for (const connection of router.connections) {
       for (const { request } of connection.pending.values()) {
-        if (request.op !== "A") continue;
-        connection.post({ op: "C", tag: this.nextTag(), args: `${request.tag}`, key: request.key });
+        const { op, tag, key } = request;
+        if (op === "A") connection.post({ op: "C", tag: identity.nextTag(), args: `${tag}`, key });
       }
     }
     // There is no time for a retry, so each release goes out on every usable connection.
@@ -147,7 +158,7 @@ export class Session implements Hooks {
       // A write or a child process that the block has started can outlive this process.
       if (lock.inBlock) continue;
       const release = lock.newRelease();
-      for (const connection of this.router.usable) connection.post(release.request(this.nextTag()));
+      for (const connection of router.usable) connection.post(release.request(identity.nextTag()));
     }
     this.state = "closed";
     this.router.close();

@@ -1,5 +1,6 @@
 // The lines of docs/protocol.md. Tokens stay strings, because most are only sent back.
 
+import { withJson } from "../json.js";
 import type { Holder } from "../types.js";
 
 export const MAX_LINE = 4096;
@@ -93,7 +94,7 @@ export function parseMessage(line: string): Message | undefined {
     case "W": {
       const name = d === "-" ? null : d;
       const holder = { name, token: BigInt(a), holders: Number(b), age: parseTime(c) };
-      return { kind, tag, holder: holder.holders > 0 ? holder : null, key: e };
+      return { kind, tag, holder: holder.holders > 0 ? withJson(holder) : null, key: e };
     }
     case "E":
       return a ? { kind, tag, op: a, code: b, key: keyOf(a, c) } : { kind: "malformed", text: d };

@@ -56,10 +56,6 @@ export class VirtualNetwork implements Runtime {
 
   keepAlive(): void {}
 
-  wasSuspended(): boolean {
-    return false;
-  }
-
   start(hooks: Hooks): () => void {
     this.clients.add(hooks);
     return () => this.clients.delete(hooks);

@@ -20,7 +20,7 @@ export function endpointOf(address: string): Endpoint | undefined {
 
 /** Reports whether a parsed address may refer to another machine. */
 export function isElsewhere(address: string): boolean {
-  return !/^(unix\/|localhost:|127(\.\d+){3}:|\[::1\]:)/.test(address);
+  return !/^(unix\/|localhost\.?:|127(\.\d+){3}:|\[::1\]:)/.test(address);
 }
 
 /** Parses lists with commas, semicolons or white space into host:port and unix/path. */

@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { parse } from "node:path";
 
@@ -24,13 +24,24 @@ export function newClientId(name: string, host = hostname()): string {
     clean(host.replace(/\..*/, "")),
     Math.max(ROOM / 2, ROOM - cleanName.length),
   );
-  const random = randomBytes(16).toString("base64url");
-  return `${shorten(cleanName, ROOM - shortHost.length)}.${shortHost}.${random}`;
+  return `${shorten(cleanName, ROOM - shortHost.length)}.${shortHost}.${randomPart()}`;
+}
+
+/** Returns another ID with the name and the host of a result of newClientId. */
+export function withNewRandomPart(id: string): string {
+  return id.replace(/[^.]*$/, randomPart());
 }
 
 /** Returns the name@host in a result of newClientId. */
 export function nameInId(id: string): string {
   return id.replace(/\.([^.]*)\.[^.]*$/, (_, host) => (host ? `@${host}` : ""));
+}
+
+/** Processes from one snapshot can draw the same random bytes, so the clocks are mixed in. */
+function randomPart(): string {
+  const moment = `${Date.now()} ${process.hrtime.bigint()} ${process.pid}`;
+  const hash = createHash("sha256").update(randomBytes(16)).update(moment).digest();
+  return hash.subarray(0, 16).toString("base64url");
 }
 
 function clean(name: string): string {

@@ -8,7 +8,7 @@ const STICKY = 0o1000;
  * Reads a file that holds a secret. It rejects a file that other users can write, because they
  * could choose this process's identity. It adds a warning if they can read it.
  */
-export function readSecretFile(path: string, warnings: string[]): Uint8Array {
+export function readSecretFile(path: string, warnings: string[]): Buffer {
   const file = fs.openSync(path, "r");
   try {
     const stats = fs.fstatSync(file);

@@ -1,8 +1,10 @@
 import { debuglog } from "node:util";
-import type { Logger } from "../types.js";
+import type { Hook, Logger } from "../types.js";
+import { parseAccessToken } from "./accesstoken.js";
 import { isElsewhere, parseAddresses } from "./addresses.js";
+import type { Origin } from "./files.js";
 import { defaultName, isName, newClientId } from "./name.js";
-import { pastedValue } from "./pasted.js";
+import { CLIENT_TIMES, secondsHint } from "./seconds.js";
 import { parseTls, type TlsSettings } from "./tls.js";
 import { checkOptions, describe, positiveTime, timeLimit } from "./values.js";
 
@@ -11,62 +13,87 @@ export const CLIENT_OPTIONS = [
   "name",
   "tls",
   "accessToken",
+  "accessTokenFile",
   "unavailableAfter",
   "dialTimeout",
   "pingInterval",
   "pingTimeout",
   "logger",
+  "hook",
 ] as const;
+
+/** The variables from which options came. Errors use these names. */
+export type OptionNames = Record<string, string>;
 
 /** The checked arguments of a client. */
 export interface Settings {
   readonly addresses: readonly string[];
+  /** The first client ID. */
   readonly id: string;
   readonly tls: TlsSettings | undefined;
-  readonly accessToken: string | undefined;
+  /** Returns the token for a new connection. */
+  readonly accessToken: (() => string) | undefined;
   readonly unavailableAfter: number;
   readonly dialTimeout: number;
   readonly pingInterval: number;
   readonly pingTimeout: number;
-  readonly logger: Logger;
-  readonly warnings: readonly string[];
+  readonly log: (level: keyof Logger, message: string) => void;
+  readonly hook: Hook | undefined;
 }
 
-export function parseSettings(list: unknown, options: unknown): Settings {
-  const warnings: string[] = [];
-  const addresses = distinct(parseAddresses(list), warnings);
+export function parseSettings(list: unknown, options: unknown, names: OptionNames = {}): Settings {
+  const parsed = parseAddresses(list);
   const given = checkOptions(options, CLIENT_OPTIONS);
-  const { name = defaultName() } = given;
-  if (!isName(name)) {
-    throw new TypeError(`name must contain an ASCII letter or digit, but is ${describe(name)}`);
-  }
-  const tls = parseTls(given.tls, addresses);
-  const accessToken = parseAccessToken("accessToken", given.accessToken);
-  if (accessToken && !tls && addresses.some(isElsewhere)) {
-    warnings.push("sending the access token in cleartext; use TLS unless the network is trusted");
-  }
-  return {
+  const log = logTo(parseLogger(given.logger));
+  const origin: Origin = {
+    nameOf: (option) => names[option] ?? option,
+    warn: (message) => log("warn", message),
+  };
+  const addresses = distinct(parsed, origin);
+  const settings = {
     addresses,
-    id: newClientId(name),
-    tls,
-    accessToken,
+    id: newClientId(parseName(given.name)),
+    tls: parseTls(given.tls, addresses, origin),
+    accessToken: parseAccessToken(given, origin),
     unavailableAfter: timeLimit("unavailableAfter", given.unavailableAfter ?? DEFAULT_TIME),
     dialTimeout: positiveTime("dialTimeout", given.dialTimeout ?? DEFAULT_TIME),
     pingInterval: positiveTime("pingInterval", given.pingInterval ?? DEFAULT_TIME),
     pingTimeout: positiveTime("pingTimeout", given.pingTimeout ?? DEFAULT_TIME),
-    logger: parseLogger(given.logger),
-    warnings,
+    log,
+    hook: parseHook(given.hook),
   };
+  warnOfDoubts(settings);
+  return settings;
 }
 
-/** Checks an access token. Its error never contains the token. */
-export function parseAccessToken(source: string, given: unknown): string | undefined {
-  if (given === undefined) return undefined;
-  const token = typeof given === "string" ? pastedValue("LOCK_ACCESS_TOKEN", given) : "";
-  if (/^[!-~]{24,256}$/.test(token)) return token;
-  throw new TypeError(
-    `${source} must be 24 to 256 visible characters, as 'caddy lock access-token' prints them`,
-  );
+function warnOfDoubts(settings: Settings): void {
+  const { accessToken, tls, addresses, log } = settings;
+  if (accessToken && !tls && addresses.some(isElsewhere)) {
+    log("warn", "sending the access token in cleartext; use TLS unless the network is trusted");
+  }
+  for (const option of CLIENT_TIMES) {
+    const hint = secondsHint(option, settings[option]);
+    if (hint) log("warn", hint);
+  }
+}
+
+function parseName(name: unknown = defaultName()): string {
+  if (isName(name)) return name;
+  throw new TypeError(`name must contain an ASCII letter or digit, but is ${describe(name)}`);
+}
+
+function parseHook(given: unknown): Hook | undefined {
+  if (given === undefined || typeof given === "function") return given as Hook | undefined;
+  throw new TypeError(`hook must be a function that takes an event, not ${describe(given)}`);
+}
+
+/** Logs in a microtask, so that a logger that throws or uses the client cannot disturb it. */
+function logTo(logger: Logger): Settings["log"] {
+  return (level, message) => {
+    Promise.resolve()
+      .then(() => logger[level]?.(`caddylock: ${message}`))
+      .catch(() => {});
+  };
 }
 
 function parseLogger(given: unknown): Logger {
@@ -78,11 +105,11 @@ function parseLogger(given: unknown): Logger {
   throw new TypeError("logger must be an object with a warn method, such as console");
 }
 
-function distinct(addresses: readonly string[], warnings: string[]): string[] {
+function distinct(addresses: readonly string[], origin: Origin): string[] {
   const byServer = new Map<string, string>();
   for (const address of addresses) {
     const server = address.startsWith("unix/") ? address : address.toLowerCase();
-    if (byServer.has(server)) warnings.push(`ignoring the duplicate address ${address}`);
+    if (byServer.has(server)) origin.warn(`ignoring the duplicate address ${address}`);
     else byServer.set(server, address);
   }
   return [...byServer.values()];

@@ -4,9 +4,6 @@ import { NodeClock } from "./clock.js";
 import { SocketTransport } from "./socket.js";
 import { clearTimeout, MAX_DELAY, setInterval } from "./timers.js";
 
-/** A wall clock that gains this much on the monotonic clock shows a suspended machine. */
-const CLOCK_JUMP = 1000;
-
 // All open clients share one pair of listeners, because Node warns at the eleventh.
 const clients = new Set<Hooks>();
 
@@ -24,7 +21,6 @@ export class NodeRuntime implements Runtime {
   readonly instant = false;
   /** The only handle of the client that ever keeps the process running. */
   readonly #anchor = setInterval(() => {}, MAX_DELAY).unref();
-  #wallClockLead = Date.now() - this.clock.now();
 
   constructor(private readonly tls: TlsSettings | undefined) {}
 
@@ -37,15 +33,10 @@ export class NodeRuntime implements Runtime {
     else this.#anchor.unref();
   }
 
-  wasSuspended(): boolean {
-    const before = this.#wallClockLead;
-    this.#wallClockLead = Date.now() - this.clock.now();
-    return this.#wallClockLead - before > CLOCK_JUMP;
-  }
-
   start(hooks: Hooks): () => void {
     if (clients.size === 0) process.on("beforeExit", beforeExit).on("exit", atExit);
     clients.add(hooks);
+    this.clock.watchful = () => hooks.holdsLocks();
     return () => {
       clients.delete(hooks);
       if (clients.size === 0) process.off("beforeExit", beforeExit).off("exit", atExit);

@@ -7,6 +7,8 @@ import type { TlsSettings } from "../input/tls.js";
 import { nextTick } from "./timers.js";
 
 const READ_BUFFER_BYTES = 64 * 1024;
+// This is a copy, because programs replace the function to turn the check off for other libraries.
+const { checkServerIdentity } = tls;
 
 /** A TCP, TLS or Unix connection that does not keep the process running. */
 export class SocketTransport implements Transport {
@@ -63,12 +65,17 @@ function connect(
     if (!endpoint) throw new Error("not an address");
     const options = { ...endpoint, onread };
     if (!secure) return net.connect(options);
-    const name = secure.servername || ("host" in endpoint ? endpoint.host : "");
+    // Neither SNI nor certificates have the dot at the end of an absolute name.
+    const name = (secure.servername || ("host" in endpoint ? endpoint.host : "")).replace(
+      /\.$/,
+      "",
+    );
     return tls.connect({
       ...options,
-      secureContext: secure.secureContext,
+      secureContext: secure.context(),
+      rejectUnauthorized: true, // the default follows NODE_TLS_REJECT_UNAUTHORIZED
       servername: net.isIP(name) ? "" : name, // SNI cannot carry an IP address
-      checkServerIdentity: (_, certificate) => tls.checkServerIdentity(name, certificate),
+      checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
     });
   } catch (error) {
     return new net.Socket().destroy(error as Error);

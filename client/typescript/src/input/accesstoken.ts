@@ -1,0 +1,28 @@
+import { fileReader, lastGood, type Origin } from "./files.js";
+import { pastedValue } from "./pasted.js";
+
+/** Checks the options for an access token, and returns a function that gives the current token. */
+export function parseAccessToken(
+  { accessToken, accessTokenFile }: { accessToken?: unknown; accessTokenFile?: unknown },
+  origin: Origin,
+): (() => string) | undefined {
+  const [name, fileName] = [origin.nameOf("accessToken"), origin.nameOf("accessTokenFile")];
+  if (accessTokenFile === undefined) {
+    if (accessToken === undefined) return undefined;
+    const token = checkToken(name, accessToken);
+    return () => token;
+  }
+  if (accessToken !== undefined) throw new TypeError(`set either ${name} or ${fileName}, not both`);
+  const read = fileReader("accessTokenFile", accessTokenFile, origin, "secret");
+  const source = `the contents of ${fileName} (${accessTokenFile})`;
+  return lastGood(() => checkToken(source, read().toString()), origin);
+}
+
+/** Its error never contains the token. */
+function checkToken(source: string, given: unknown): string {
+  const token = typeof given === "string" ? pastedValue("LOCK_ACCESS_TOKEN", given) : "";
+  if (/^[!-~]{24,256}$/.test(token)) return token;
+  throw new TypeError(
+    `${source} must be 24 to 256 visible characters, as 'caddy lock access-token' prints them`,
+  );
+}
