@@ -132,7 +132,7 @@ func TestNonPositiveDurationsAreRejected(t *testing.T) {
 			}
 		}
 		for _, lease := range []time.Duration{0, -1} {
-			if c.Renew(t.Context(), "held", lock.Token(), lease) == nil || lock.Keep(t.Context(), lease) == nil {
+			if c.Renew(t.Context(), "held", lock.Token(), lease) == nil || lock.Renew(t.Context(), lease) == nil {
 				t.Errorf("a lease of %d was accepted, want an error", lease)
 			}
 		}

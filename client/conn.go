@@ -53,6 +53,8 @@ type conn struct {
 	// pingTag and pingAt describe the oldest unanswered ping. pingTag is 0 if there is none.
 	pingTag uint64
 	pingAt  int64
+	// unexecuted counts the replies that said "not ready" or redirected, and had no pending call.
+	unexecuted uint64
 	// noAcquires is set when the client closes.
 	noAcquires bool
 	// seenActive reports whether the server has shown that it is active, in its hello or by

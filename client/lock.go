@@ -45,6 +45,8 @@ type Lock struct {
 
 	// These flags are guarded by mu. They sit next to sharesTimer to save padding.
 	autoRenew bool
+	// detached reports whether Detach was called before the lock ended.
+	detached bool
 	// reported is set once the hooks know of the acquire.
 	reported bool
 	// needsRelease reports whether the lock expired by the client's clock, so that the server may
@@ -277,4 +279,9 @@ func (l *Lock) end(err error) (earlier error) {
 // [Client.Close] does not release it. The server keeps the lock until its lease expires. Meanwhile
 // another process can take it over by passing the token to [Client.Renew] or [Client.Release].
 // Detach has no effect on a lock that has ended.
-func (l *Lock) Detach() { _ = l.end(ErrReleased) }
+func (l *Lock) Detach() {
+	l.mu.Lock()
+	l.detached = l.detached || l.err == nil
+	l.mu.Unlock()
+	_ = l.end(ErrReleased)
+}

@@ -120,19 +120,30 @@ func (ic *idempotentCall) finishRelease(res *result) error {
 // most a second.
 //
 // The error matches [ErrLost] if the lock was lost, even if only this request reveals that, and
-// [ErrReleased] if it was already released or detached, in which case Release does nothing. It
-// matches [ErrUnavailable] or the context's error if no reply has arrived yet.
+// [ErrReleased] if it was detached or ended by [Client.Close]. It matches [ErrUnavailable] or the
+// context's error if no reply has arrived yet. A second Release does nothing and returns nil.
 func (l *Lock) Release(ctx context.Context) error {
 	// Register before ending the lock, so that Close either finds the lock or waits for this call.
 	l.client.inflight.Add(1)
 	defer l.client.endOp()
 	left, _ := l.look()
 	if earlier := l.end(ErrReleased); earlier != nil {
-		l.releaseLost(ctx)
-		return fmt.Errorf("release %q: %w", l.key, earlier)
+		return l.releaseEnded(ctx, earlier)
 	}
 	defer l.abandon(l.toAbandon)
 	return l.notHeldAsLost(l.sendRelease(ctx, left))
+}
+
+// releaseEnded is Release for a lock that had already ended with reason.
+func (l *Lock) releaseEnded(ctx context.Context, reason error) error {
+	l.mu.Lock()
+	repeated := reason == ErrReleased && !l.detached
+	l.mu.Unlock()
+	if repeated {
+		return nil
+	}
+	l.releaseLost(ctx)
+	return fmt.Errorf("release %q: %w", l.key, reason)
 }
 
 // sendRelease releases an ended lock at the server. lease is its remaining lease, or 0 if unknown.

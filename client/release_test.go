@@ -323,3 +323,13 @@ func TestLostLockDoesNotWaitForAbsentServer(t *testing.T) {
 		})
 	}
 }
+
+func TestSecondReleaseDoesNothing(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		lock := fx.acquire(c, "k")
+		fx.release(lock)
+		lock.Detach()
+		fx.release(lock)
+		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 1)
+	})
+}

@@ -15,15 +15,43 @@ const (
 	replayPause = time.Millisecond
 )
 
+// maxReplays limits how often one connection repeats a replay for a node that is not ready.
+const maxReplays = 25
+
 // startReplay sends a new active node the requests that it may have missed: cancellations of
 // abandoned acquires, and recent releases. Repeating a release is harmless, because a token
 // releases only its own grant.
 func (c *Client) startReplay(cn *conn, change uint64) {
 	c.goroutines.Go(func() {
-		if c.cancelAbandoned(cn) == nil && c.replayReleases(cn) && cn.barrier() {
-			c.router.replayDone(change)
+		releases := c.recent.list(c.now())
+		for range maxReplays {
+			if c.replay(cn, releases) {
+				c.router.replayDone(change)
+				return
+			}
+			if !cn.pause(jitter(retryInterval)) || !c.router.isActive(cn) {
+				return
+			}
 		}
 	})
+}
+
+// replay sends the requests once, and reports whether the server has executed them all.
+func (c *Client) replay(cn *conn, releases []pastRelease) bool {
+	before := cn.countUnexecuted()
+	return c.cancelAbandoned(cn) == nil && c.replayReleases(cn, releases) && cn.barrier() && cn.countUnexecuted() == before
+}
+
+func (cn *conn) countUnexecuted() uint64 {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	return cn.unexecuted
+}
+
+func (r *router) isActive(cn *conn) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return cn.active
 }
 
 // claimReplay records the node behind cn if it is the newest active one. It returns the number of
@@ -54,8 +82,7 @@ func (r *router) replayDone(change uint64) {
 
 // replayReleases sends the recent releases and reports whether it sent them all. The newest go
 // first, because they are the most likely to be missing.
-func (c *Client) replayReleases(cn *conn) bool {
-	list := c.recent.list(c.now())
+func (c *Client) replayReleases(cn *conn, list []pastRelease) bool {
 	for i, past := range slices.Backward(list) {
 		if done := len(list) - 1 - i; done > 0 && done%replayBatch == 0 && !cn.pause(replayPause) {
 			return false

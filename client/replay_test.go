@@ -240,3 +240,15 @@ func TestOldReleasesAreNotReplayed(t *testing.T) {
 		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 100)
 	})
 }
+
+func TestReplayedReleaseThatGetsNotReadyIsRepeated(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		fx.release(fx.acquire(c, "k"))
+		fx.intercept(nodeB, sequence(wire.OpRelease, notReady, notReady, served))
+		fx.activate(nodeB)
+		time.Sleep(time.Minute)
+		checkEqual(t, "releases at the new node", countByNode(fx.requests(wire.OpRelease))[nodeB], 3)
+	})
+}

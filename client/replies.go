@@ -135,10 +135,13 @@ func (cn *conn) findCall(r *wire.Reply) *call {
 
 var errServerNotReading = errors.New("the server sends unexpected grants and does not read their releases")
 
-// handleUnmatched handles a reply without a pending call. It releases a stray grant and ignores all
-// other replies.
+// handleUnmatched handles a reply without a pending call. It releases a stray grant, and counts
+// the requests that a replay must repeat.
 func (cn *conn) handleUnmatched(r *wire.Reply) error {
 	c := cn.link.client
+	if isRetryable(r.Kind, r.Code) {
+		cn.unexecuted++
+	}
 	if r.Kind != wire.KindGranted || slices.Contains(cn.grants[:], r.Token) || c.locks.holds(string(r.Key), r.Token) {
 		return nil
 	}
