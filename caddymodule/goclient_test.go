@@ -109,7 +109,7 @@ func (w *workload) anyCalls(key string) {
 		return
 	}
 	w.recordGrant(l)
-	w.wantOneOf("keep", l.Keep(ctx, time.Minute), append(over, client.ErrLost)...)
+	w.wantOneOf("keep", l.Renew(ctx, time.Minute), append(over, client.ErrLost)...)
 	w.wantOneOf("release", l.Release(ctx), append(over, client.ErrLost)...)
 }
 
@@ -218,7 +218,7 @@ func TestProcessHolderLearnsOfLossAfterCrash(t *testing.T) {
 	must(t, err)
 	p.kill()
 	h.serve(h.config("journal off"))
-	if err := l.Keep(t.Context(), time.Hour); !errors.Is(err, client.ErrLost) {
+	if err := l.Renew(t.Context(), time.Hour); !errors.Is(err, client.ErrLost) {
 		t.Errorf("Keep after the crash: got %v, want ErrLost", err)
 	}
 	<-l.Done()

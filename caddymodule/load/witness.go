@@ -54,7 +54,7 @@ func (w *witness) checkHeld(ctx context.Context) (Fate, error) {
 	case !errors.Is(err, client.ErrTimeout):
 		return Unknown, err
 	default:
-		if err := w.held.Keep(ctx, client.DefaultLease); err == nil {
+		if err := w.held.Renew(ctx, client.DefaultLease); err == nil {
 			return Kept, nil
 		} else if !errors.Is(err, client.ErrLost) {
 			return Unknown, err

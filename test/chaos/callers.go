@@ -306,7 +306,7 @@ func (c *caller) acquireShort(ctx context.Context, want claim) *heldLock {
 	if h != nil {
 		h.overruns = true
 		h.heldFrom = never
-		if h.Keep(ctx, shortLease) == nil {
+		if h.Renew(ctx, shortLease) == nil {
 			h.heldFrom = c.now()
 		}
 	}

@@ -72,7 +72,7 @@ func wantStillHeld(t *testing.T, l *client.Lock) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
-	if err := l.Keep(ctx, 10*Timeout); err != nil {
+	if err := l.Renew(ctx, 10*Timeout); err != nil {
 		t.Errorf("renewing %s: %v", l.Key(), err)
 	}
 }
