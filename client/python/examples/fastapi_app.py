@@ -14,7 +14,7 @@ from caddylock.election import AsyncElection, AsyncTerm
 
 
 async def write_rows(key: str, token: int) -> None:
-    """Stand in for real work. After a cancellation it writes as many rows as KEY_FINAL_ROWS says."""
+    """Stand in for real work. Once cancelled, it writes as many rows as KEY_FINAL_ROWS says."""
 
     async def write() -> None:
         print(f"writing {key} with token {token}", flush=True)

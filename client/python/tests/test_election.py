@@ -1,18 +1,20 @@
-"""Elections on the fake server. Only the pause after an error takes real time."""
+"""Elections on the fake server, where only a pause takes real time, and the examples."""
 
 import asyncio
 import queue
 import signal
+import subprocess
 import sys
 import threading
 from contextlib import ExitStack, suppress
+from types import SimpleNamespace
 
 import pytest
 
 from caddylock import ClientClosed, LockLost, Refused, Unavailable
 from caddylock.election import AsyncElection, Election
 from caddylock.testing import FakeServer
-from support import PATIENCE, eventually, until
+from support import PATIENCE, PROJECT, environment, eventually, until
 
 BRIEF = 0.001
 PASSING = ["too-many-keys", "too-many-waiters", "too-many-conns", "old-peer", "a-new-code"]
@@ -117,6 +119,7 @@ async def test_a_refusal_that_can_pass_is_tried_again(server, monkeypatch, code)
     refuse_twice(server, monkeypatch, code)
     await AsyncElection(server.aio_client(), "k", **options).run(terms.put)
     assert ([error.code for error in errors], terms.qsize()) == ([code] * 4, 2)
+    assert terms.get_nowait().ended.is_set()
 
 
 @pytest.mark.parametrize("code", LASTING)
@@ -229,5 +232,32 @@ def test_bad_arguments_fail_at_once(server):
         Election(server.aio_client(), "k")
     with pytest.raises(TypeError, match="on_error"):
         Election(server.client(), "k", on_error=asyncio.sleep)
-    with pytest.raises(TypeError, match="run it with AsyncElection"):
+    with pytest.raises(TypeError, match="lead is None"):
+        AsyncElection(server.aio_client(), "k").start(None)
+    with pytest.raises(TypeError, match="only AsyncElection"):
         Election(server.client(), "k").start(asyncio.sleep)
+
+
+def test_the_example_for_threads_resigns_on_sigterm(address, rival):
+    command = [sys.executable, "-m", "leader"]
+    with subprocess.Popen(command, env=environment(address), stdout=subprocess.PIPE) as process:
+        line = process.stdout.readline().decode()
+        token = rival.query("leader").token
+        process.terminate()
+        process.communicate(timeout=PATIENCE)
+    assert (line, process.returncode) == (f"leading with token {token}\n", 0)
+    assert rival.holder("leader") is None
+
+
+async def test_the_fastapi_example_gives_up_both_keys_with_its_lifespan(
+    address, rival, monkeypatch
+):
+    monkeypatch.setenv("LOCK_ADDR", address)
+    monkeypatch.syspath_prepend(PROJECT / "examples")
+    import fastapi_app
+
+    async with fastapi_app.lifespan(fastapi_app.app) as state:
+        await eventually(lambda: rival.holder("leader") and rival.holder("export"))
+        request = SimpleNamespace(state=SimpleNamespace(**state))
+        assert await fastapi_app.leader(request) == rival.holder("leader").name
+    assert (rival.holder("leader"), rival.holder("export")) == (None, None)

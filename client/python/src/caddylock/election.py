@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import logging
 import sys
 import threading
@@ -14,8 +15,8 @@ from typing import Generic, TypeVar
 from . import aio
 from ._arguments import Duration, encode_key, seconds
 from ._cancellation import Cancellation
+from ._decorators import reject_deferred
 from ._errors import AcquireCancelled, ClientClosed, LockError, Refused
-from ._scope import is_async, reject_deferred
 from ._state import Holder
 from ._sync import Client, Lock
 
@@ -77,12 +78,26 @@ class _Attempt:
         if self.failed_while_held is not None:
             return not self.failed_while_held
         if isinstance(error, Refused):
-            return not error.code.startswith("bad-") and error.code not in ("denied", "cert-revoked")
+            return not error.code.startswith("bad-") and error.code not in (
+                "denied",
+                "cert-revoked",
+            )
         return isinstance(error, LockError)
 
 
+def _check_function(name: str, value: object) -> None:
+    if not callable(value):
+        raise TypeError(f"{name} is {value!r}; pass a function")
+
+
+def _check_plain_function(name: str, value: object) -> None:
+    _check_function(name, value)
+    if inspect.iscoroutinefunction(value):
+        raise TypeError(f"{name} is an async def, which only AsyncElection accepts, as its lead")
+
+
 class _BaseElection(Generic[_C, _W]):
-    _client_type: type[_C]
+    _client_type: type
 
     def __init__(
         self,
@@ -104,8 +119,8 @@ class _BaseElection(Generic[_C, _W]):
                 f"{type(self).__name__} cannot use {locks!r}; Election takes a caddylock.Client, "
                 "and AsyncElection a caddylock.aio.Client"
             )
-        if on_error is not None and is_async(on_error):
-            raise TypeError(f"on_error is {on_error!r}; pass a function that is not an async def")
+        if on_error is not None:
+            _check_plain_function("on_error", on_error)
         encode_key(key)
         self._locks: _C = locks
         self._key = key
@@ -123,8 +138,9 @@ class _BaseElection(Generic[_C, _W]):
         """Log the end of a candidate in the background, whose result nobody may read."""
         try:
             yield
-        except Exception:
-            _log.exception("this process has left the election for %r", self._key)
+        except Exception as error:
+            if not isinstance(error, ClientClosed):
+                _log.exception("this process has left the election for %r", self._key)
             raise
 
 
@@ -140,7 +156,7 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
         It resigns and ends after `stop`, or if `lead` returns or raises during its term. It raises
         `ClientClosed`, and `Refused` for the key, the lease or the credentials.
         """
-        _check_not_async(lead)
+        _check_plain_function("lead", lead)
         done: Future[None] = Future()
         entry = threading.get_ident(), done
         self._running.append(entry)
@@ -154,7 +170,7 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
 
     def start(self, lead: Callable[[Term], object]) -> Future[None]:
         """Call `run` in a daemon thread, and return its outcome. A failure is also logged."""
-        _check_not_async(lead)
+        _check_plain_function("lead", lead)
         outcome: Future[None] = Future()
         outcome.set_running_or_notify_cancel()
 
@@ -172,7 +188,7 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
     def stop(self) -> None:
         """Leave the election for good: end the term, wait until `lead` has returned, and resign.
 
-        It does not wait for its own thread, so `lead` and signal handlers may call it.
+        It does not wait for its own thread, so `lead` or a signal handler may end `run` there.
         """
         self._stop.cancel()
         for thread, done in self._running.copy():
@@ -188,9 +204,8 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
         attempt = _Attempt()
         scope = self._locks.lock(self._key, lease=self._lease, cancel=self._stop)
         try:
-            with scope as lock, attempt.working(lock), self._setting_on_stop(lock.lost):
-                if not self._stop.cancelled:
-                    reject_deferred(lead(Term(lock, self._stop)))
+            with scope as lock, attempt.working(lock):
+                self._serve(Term(lock, self._stop), lead)
         except Exception as error:
             if isinstance(error, AcquireCancelled) and self._stop.cancelled:
                 return False
@@ -199,6 +214,14 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
             self._on_error(error)
             return True
         return False
+
+    def _serve(self, term: Term, lead: Callable[[Term], object]) -> None:
+        try:
+            with self._setting_on_stop(term.ended):
+                if not self._stop.cancelled:
+                    reject_deferred(lead(term))
+        finally:
+            term.ended.set()
 
     def _setting_on_stop(self, event: threading.Event) -> AbstractContextManager[None]:
         waiter = threading.get_ident()
@@ -213,11 +236,6 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
         return self._stop._calling(wake)
 
 
-def _check_not_async(lead: object) -> None:
-    if is_async(lead):
-        raise TypeError(f"{lead!r} is an async def; run it with AsyncElection")
-
-
 class AsyncElection(_BaseElection[aio.Client, "asyncio.Task[None]"]):
     """`Election` for asyncio. All its calls belong in one event loop."""
 
@@ -228,10 +246,12 @@ class AsyncElection(_BaseElection[aio.Client, "asyncio.Task[None]"]):
 
         Cancelling the caller also cancels `lead`, waits for it and resigns.
         """
+        _check_function("lead", lead)
         await self._spawn(self._campaign(lead))
 
     def start(self, lead: Callable[[AsyncTerm], Awaitable[object]]) -> asyncio.Task[None]:
         """Call `run` in a new task, and return the task. A failure is also logged."""
+        _check_function("lead", lead)
 
         async def background() -> None:
             with self._logging_failure():

@@ -5,6 +5,7 @@ import static java.lang.System.Logger.Level.WARNING;
 
 import io.github.caddylock.Holder;
 import io.github.caddylock.LockClient;
+import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockOptions;
 import io.github.caddylock.internal.config.Durations;
 import io.github.caddylock.internal.core.Wire;
@@ -55,7 +56,7 @@ public final class Election {
    * task. After a loss, an outage or another error that can pass, it pauses and campaigns again. It
    * resigns and ends after {@link #stop}, or if the task returns or throws during its term.
    *
-   * @throws io.github.caddylock.LockClientClosedException if the client is closed
+   * @throws LockClientClosedException if the client is closed
    * @throws io.github.caddylock.LockRefusedException if the server refuses the key, the lease or
    *     the credentials
    * @throws InterruptedException if something else interrupts the thread
@@ -103,6 +104,8 @@ public final class Election {
     try {
       run(task);
       outcome.complete(null);
+    } catch (LockClientClosedException e) {
+      outcome.completeExceptionally(e);
     } catch (Exception | Error e) {
       LOG.log(ERROR, "this process has left the election for \"" + settings.key() + "\"", e);
       outcome.completeExceptionally(e);
