@@ -134,6 +134,24 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	})
 }
 
+func TestClosingTheClientKeepsTheKeyUntilLeadReturns(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		locks, observer, closed := server.NewClient(), newElection(t, server.NewClient()), make(chan error)
+		want(t, newElection(t, locks).Run(t.Context(), func(ctx context.Context) error {
+			go func() { closed <- locks.Close(t.Context()) }()
+			<-ctx.Done()
+			time.Sleep(time.Second)
+			if leader, err := observer.Leader(t.Context()); leader.Token != client.TokenFrom(ctx) {
+				t.Errorf("got the leader %+v (%v) while lead was running", leader, err)
+			}
+			return nil
+		}), client.ErrClosed)
+		want(t, <-closed, nil)
+		_, err := observer.Leader(t.Context())
+		want(t, err, election.ErrNoLeader)
+	})
+}
+
 func TestRunPausesAfterEachLostTerm(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
 		began, terms := time.Now(), 0

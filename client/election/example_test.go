@@ -12,6 +12,32 @@ import (
 	"github.com/caddylock/caddylock/client/locktest"
 )
 
+func Example() {
+	server := locktest.Start()
+	defer server.Close()
+	fmt.Println(leadScheduler(context.Background(), server.NewClient()))
+	// Output:
+	// scheduling with a token: true
+	// <nil>
+}
+
+func leadScheduler(ctx context.Context, locks *client.Client) error {
+	scheduler, err := election.New(locks, "leader/scheduler",
+		election.WithErrorHandler(func(err error) { log.Print(err) }))
+	if err != nil {
+		return err
+	}
+	return scheduler.Run(ctx, func(ctx context.Context) error {
+		// ctx ends with the term, so pass it to all the work.
+		return schedule(ctx, client.TokenFrom(ctx))
+	})
+}
+
+func schedule(ctx context.Context, token uint64) error {
+	fmt.Println("scheduling with a token:", token > 0)
+	return ctx.Err()
+}
+
 func ExampleElection_Run() {
 	server := locktest.Start()
 	defer server.Close()

@@ -1,0 +1,30 @@
+package election_test
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// Every snippet in the manual is copied from an example that other tests run.
+func TestManualSnippetsComeFromExamples(t *testing.T) {
+	t.Parallel()
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		want(t, err, nil)
+		return strings.ReplaceAll(string(text), "\t", "")
+	}
+	examples := read("example_test.go") + read("../python/examples/leader.py") + read("../python/examples/fastapi_app.py") +
+		read("../typescript/examples/nestjs/leader.service.ts") +
+		read("../java/spring-boot-example/src/main/java/io/github/caddylock/example/Leader.java")
+	snippets := regexp.MustCompile("(?s)```\\w+(\n.*?)```").FindAllStringSubmatch(read("../../docs/election.md"), -1)
+	if len(snippets) == 0 {
+		t.Fatal("found no snippets in the manual")
+	}
+	for _, snippet := range snippets {
+		if !strings.Contains(examples, snippet[1]) {
+			t.Errorf("no example contains this snippet:%s", snippet[1])
+		}
+	}
+}
