@@ -18,7 +18,7 @@ final class Environment {
 
   void applyTo(LockClientBuilder builder) {
     pass("LOCK_ADDR", builder::addresses);
-    pass("LOCK_ACCESS_TOKEN", builder::accessToken);
+    applyAccessToken(builder);
     // Scripts use LOCK_NAME for their own purposes, so an unusable name is not an error.
     value("LOCK_NAME").filter(ClientId::isName).ifPresent(builder::name);
     String tls = value("LOCK_TLS").orElse("");
@@ -29,6 +29,16 @@ final class Environment {
       default ->
           throw new IllegalArgumentException("LOCK_TLS is \"" + tls + "\"; write true or false");
     }
+  }
+
+  private void applyAccessToken(LockClientBuilder builder) {
+    Optional<Path> file = value("LOCK_ACCESS_TOKEN_FILE").map(Path::of);
+    if (file.isPresent() && value("LOCK_ACCESS_TOKEN").isPresent()) {
+      throw new IllegalArgumentException(
+          "both LOCK_ACCESS_TOKEN and LOCK_ACCESS_TOKEN_FILE are set; set only one");
+    }
+    file.ifPresentOrElse(
+        builder::accessTokenFile, () -> pass("LOCK_ACCESS_TOKEN", builder::accessToken));
   }
 
   private void applyTls(LockClientBuilder builder) {

@@ -61,13 +61,12 @@ public interface LockClient extends AutoCloseable {
   }
 
   /**
-   * Returns the lock, or nothing if the key is held. It queues only if the options limit the wait.
-   * It still waits for a usable server.
+   * Returns the lock, or nothing if the key is held. It queues only if the options set a wait. It
+   * still waits for a usable server.
    */
   default Optional<Lock> tryAcquire(String key, LockOptions options) throws InterruptedException {
-    Duration wait = options.maxWait().orElse(Duration.ZERO);
     try {
-      return Optional.of(acquire(key, options.withWait(wait).withoutHolderLookup()));
+      return Optional.of(acquire(key, options.forTry()));
     } catch (LockTimeoutException held) {
       return Optional.empty();
     }
@@ -108,6 +107,19 @@ public interface LockClient extends AutoCloseable {
   <T, E extends Exception> T withLocks(
       Collection<String> keys, LockOptions options, LockTask<MultiLock, T, E> task)
       throws E, InterruptedException;
+
+  /** Like {@link #asLock(String, LockOptions)} with the default options. */
+  default LockView asLock(String key) {
+    return asLock(key, LockOptions.defaults());
+  }
+
+  /**
+   * Returns the key as a {@link java.util.concurrent.locks.Lock}, without acquiring it. The view's
+   * methods decide how long to wait, so the wait of the options does not apply.
+   */
+  default LockView asLock(String key, LockOptions options) {
+    return new LockView(this, key, options);
+  }
 
   /** Returns the state of a key. It may change at once, so use it only for monitoring. */
   KeyStatus query(String key) throws InterruptedException;

@@ -1,11 +1,12 @@
 package io.github.caddylock;
 
 import io.github.caddylock.internal.Client;
+import io.github.caddylock.internal.config.AccessToken;
 import io.github.caddylock.internal.config.Addresses;
 import io.github.caddylock.internal.config.ClientId;
 import io.github.caddylock.internal.config.Durations;
+import io.github.caddylock.internal.config.Reloading;
 import io.github.caddylock.internal.config.Settings;
-import io.github.caddylock.internal.config.Text;
 import io.github.caddylock.internal.config.Tls;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -30,6 +31,8 @@ public final class LockClientBuilder {
   private List<String> addresses = List.of(Addresses.DEFAULT);
   private String name = ClientId.programName(System.getProperty("sun.java.command", ""));
   private String accessToken = "";
+  private Path accessTokenFile;
+  private Consumer<? super LockEvent> hook;
   private long pingInterval = DEFAULT_TIME;
   private long pingTimeout = DEFAULT_TIME;
   private long dialTimeout = DEFAULT_TIME;
@@ -62,8 +65,9 @@ public final class LockClientBuilder {
 
   /**
    * Applies the variables of the command line: {@code LOCK_ADDR}, {@code LOCK_NAME}, {@code
-   * LOCK_ACCESS_TOKEN}, {@code LOCK_TLS}, {@code LOCK_TLS_CA}, {@code LOCK_TLS_CERT}, {@code
-   * LOCK_TLS_KEY} and {@code LOCK_TLS_SERVER_NAME}. An unusable name is ignored.
+   * LOCK_ACCESS_TOKEN}, {@code LOCK_ACCESS_TOKEN_FILE}, {@code LOCK_TLS}, {@code LOCK_TLS_CA},
+   * {@code LOCK_TLS_CERT}, {@code LOCK_TLS_KEY} and {@code LOCK_TLS_SERVER_NAME}. An unusable name
+   * is ignored.
    *
    * @param variables usually {@link System#getenv()}
    */
@@ -86,13 +90,17 @@ public final class LockClientBuilder {
    * space and quotes are removed.
    */
   public LockClientBuilder accessToken(String token) {
-    String value = Text.value("LOCK_ACCESS_TOKEN", token);
-    if (!value.matches("\\p{Graph}{24,256}")) {
-      throw new IllegalArgumentException(
-          "the access token is invalid; write 24 to 256 visible characters, as 'caddy lock"
-              + " access-token' prints them");
-    }
-    accessToken = value;
+    accessToken = AccessToken.parse(token);
+    accessTokenFile = null;
+    return this;
+  }
+
+  /**
+   * Like {@link #accessToken}, from a file that is read for each new connection. Other users must
+   * not be able to write it.
+   */
+  public LockClientBuilder accessTokenFile(Path file) {
+    accessTokenFile = Objects.requireNonNull(file, "file");
     return this;
   }
 
@@ -181,6 +189,18 @@ public final class LockClientBuilder {
     return this;
   }
 
+  /**
+   * Sets a function that receives events for metrics and traces. It must be thread-safe and return
+   * quickly. Its exceptions are logged.
+   *
+   * <p>The events of one lock arrive in order. Those of a blocking acquire arrive on the caller's
+   * thread before the call returns, so a tracer finds the current span.
+   */
+  public LockClientBuilder hook(Consumer<? super LockEvent> hook) {
+    this.hook = Objects.requireNonNull(hook, "hook");
+    return this;
+  }
+
   /** Replaces the system logger {@code io.github.caddylock}. */
   public LockClientBuilder logger(Logger logger) {
     this.logger = Objects.requireNonNull(logger, "logger");
@@ -188,25 +208,31 @@ public final class LockClientBuilder {
   }
 
   /**
-   * Reads the TLS files and returns a client. It does not wait for a connection.
+   * Returns a client without waiting for a connection. It reads the TLS and token files now, and
+   * again for each new connection.
    *
-   * @throws IllegalArgumentException if the TLS settings or files are unusable
+   * @throws IllegalArgumentException if the TLS settings or the files are unusable
    */
   public LockClient build() {
     Logger log = logger != null ? logger : System.getLogger(LockClient.class.getPackageName());
     Consumer<String> warn = message -> log.log(Level.WARNING, message);
-    if (!tls && !accessToken.isEmpty() && !addresses.stream().allMatch(Addresses::isLocal)) {
+    Reloading<String> token =
+        accessTokenFile == null
+            ? Reloading.fixed(accessToken)
+            : AccessToken.fromFile(accessTokenFile, warn);
+    if (!tls && !token.current().isEmpty() && !addresses.stream().allMatch(Addresses::isLocal)) {
       warn.accept("sending the access token in cleartext: use TLS unless the network is trusted");
     }
     Settings settings =
         new Settings(
             Addresses.distinct(addresses, warn),
             ClientId.create(name, ClientId.hostName()),
-            accessToken,
+            token,
             pingInterval,
             pingTimeout,
             dialTimeout,
-            unavailableAfter);
+            unavailableAfter,
+            hook);
     return Client.open(settings, tls ? loadTls(warn) : null, log, shortenLeasesAtExit);
   }
 
@@ -215,6 +241,8 @@ public final class LockClientBuilder {
       throw new IllegalArgumentException(
           "TLS on a Unix socket needs a server name; set tlsServerName or LOCK_TLS_SERVER_NAME");
     }
-    return new Tls(context != null ? context : Tls.load(ca, certificate, key, warn), serverName);
+    return new Tls(
+        context != null ? Reloading.fixed(context) : Tls.follow(ca, certificate, key, warn),
+        serverName);
   }
 }

@@ -17,6 +17,8 @@ public final class LockLostException extends LockException {
     TAKEN("another token holds the key"),
     /** The lock reached the time of {@link LockOptions#withAtMost}. */
     HELD_TOO_LONG("it reached its at-most time"),
+    /** A copy of this process, as from a snapshot, has the lock. */
+    COPIED("a copy of this process has it"),
     /** The client was closed. Only the listeners of {@link Held#onLost} get this reason. */
     CLIENT_CLOSED("the client was closed");
 
@@ -33,7 +35,22 @@ public final class LockLostException extends LockException {
 
   /** Creates the exception. */
   public LockLostException(String key, long token, Reason reason) {
-    super("the lock on \"" + key + "\" (token " + token + ") was lost: " + reason.text);
+    this(key, token, reason, null);
+  }
+
+  /** Creates the exception. The cause is why the lease could not be renewed, or null. */
+  public LockLostException(String key, long token, Reason reason, Throwable cause) {
+    super(
+        "the lock on \""
+            + key
+            + "\" (token "
+            + token
+            + ") was lost: "
+            + reason.text
+            + (cause == null ? "" : ": " + cause.getMessage()));
+    if (cause != null) {
+      initCause(cause);
+    }
     this.key = key;
     this.token = token;
     this.reason = reason;

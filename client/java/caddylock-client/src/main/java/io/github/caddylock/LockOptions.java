@@ -19,6 +19,7 @@ public final class LockOptions {
   private static final class Values {
     Duration lease = Duration.ofSeconds(30);
     Duration wait;
+    boolean waitIsSet;
     Duration atLeast = Duration.ZERO;
     Duration atMost;
     int limit = 1;
@@ -51,7 +52,7 @@ public final class LockOptions {
 
   /** Limits the time in the queue of a held key. Zero only tries. */
   public LockOptions withWait(Duration wait) {
-    return with(v -> v.wait = Durations.notNegative("wait", wait));
+    return waiting(Durations.notNegative("wait", wait));
   }
 
   /** Fails the acquire if it would have to queue. */
@@ -59,9 +60,9 @@ public final class LockOptions {
     return withWait(Duration.ZERO);
   }
 
-  /** Waits until the key is granted, which is the default. */
+  /** Waits until the key is granted. That is the default, except in {@code tryAcquire}. */
   public LockOptions withWaitForever() {
-    return with(v -> v.wait = null);
+    return waiting(null);
   }
 
   /**
@@ -180,10 +181,23 @@ public final class LockOptions {
         .formatted(fields().toArray());
   }
 
+  /** Returns these options for a try, which waits only if a wait was asked for. */
+  LockOptions forTry() {
+    return (values.waitIsSet ? this : withoutWait()).withoutHolderLookup();
+  }
+
+  private LockOptions waiting(Duration wait) {
+    return with(
+        v -> {
+          v.wait = wait;
+          v.waitIsSet = true;
+        });
+  }
+
   private List<Object> fields() {
     return Arrays.asList(
         lease(),
-        values.wait,
+        values.waitIsSet && values.wait == null ? "forever" : values.wait,
         atLeast(),
         values.atMost,
         limit(),
@@ -196,6 +210,7 @@ public final class LockOptions {
     Values copy = new Values();
     copy.lease = values.lease;
     copy.wait = values.wait;
+    copy.waitIsSet = values.waitIsSet;
     copy.atLeast = values.atLeast;
     copy.atMost = values.atMost;
     copy.limit = values.limit;

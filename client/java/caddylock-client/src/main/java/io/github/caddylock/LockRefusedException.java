@@ -1,6 +1,9 @@
 package io.github.caddylock;
 
-/** A limit or an access rule of the server forbids the request, which changed nothing. */
+/**
+ * A limit or an access rule of the server forbids the request, or the servers refuse the client's
+ * access token or certificate.
+ */
 public final class LockRefusedException extends LockException {
   private static final long serialVersionUID = 1;
 

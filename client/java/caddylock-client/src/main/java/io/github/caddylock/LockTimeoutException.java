@@ -11,8 +11,17 @@ public final class LockTimeoutException extends LockException {
 
   /** Creates the exception. The holder is null if it is unknown. */
   public LockTimeoutException(String key, Holder holder) {
+    this(key, holder, false);
+  }
+
+  /** Creates the exception. {@code own} says that the caller's client holds the key itself. */
+  public LockTimeoutException(String key, Holder holder, boolean own) {
     super(
-        "\"" + key + "\" was not granted within the wait" + (holder == null ? "" : ": " + holder));
+        "\""
+            + key
+            + "\" was not granted within the wait"
+            + (own ? ", because it is held by this client" : "")
+            + (holder == null ? "" : ": " + holder));
     this.key = key;
     this.holder = holder;
   }

@@ -1,10 +1,6 @@
 package io.github.caddylock;
 
-/**
- * No active server was reachable. The message lists the last failure of each address. If a server
- * refused the client itself, as for an unknown access token, the cause is a {@link
- * LockRefusedException}.
- */
+/** No active server was reachable. The message lists the last failure of each address. */
 public final class LockUnavailableException extends LockException {
   private static final long serialVersionUID = 1;
 

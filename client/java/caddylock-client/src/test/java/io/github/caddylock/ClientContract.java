@@ -87,6 +87,16 @@ abstract class ClientContract {
   }
 
   @Test
+  void aTryWaitsIfItIsToldToWaitForever() throws Exception {
+    Lock first = rival.acquire("k");
+    Future<Boolean> second =
+        inThread(() -> locks.tryAcquire("k", LONG.withWaitForever()).isPresent());
+    awaitWaiters("k", 1);
+    first.release();
+    assertTrue(second.get());
+  }
+
+  @Test
   void anExceptionShowsTheCallersStack() {
     assertThatThrownBy(() -> locks.release("k", 7))
         .isInstanceOf(LockNotHeldException.class)

@@ -2,6 +2,7 @@ package io.github.caddylock;
 
 import static java.time.Duration.ofMinutes;
 import static java.time.Duration.ofSeconds;
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -12,12 +13,14 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -62,6 +65,22 @@ class RealServerTest extends ClientContract {
     entered.await();
     assertTrue(locks.acquireAsync("k", LONG).get().isHeld());
     gate.complete(null);
+  }
+
+  @Test
+  void theHookSeesAnAcquireOnTheCallersThreadAndAReleaseBeforeItReturns() throws Exception {
+    Thread caller = Thread.currentThread();
+    List<String> seen = new CopyOnWriteArrayList<>();
+    Consumer<LockEvent> hook =
+        event -> {
+          if (event.kind() != LockEvent.Kind.ACQUIRE || Thread.currentThread() == caller) {
+            seen.add(event.kind() + " " + event.key());
+          }
+        };
+    try (LockClient traced = LockClient.builder().addresses(server.address()).hook(hook).build()) {
+      traced.withLocks(List.of("a", "b"), LONG, held -> seen.add("work"));
+      assertThat(seen).startsWith("ACQUIRE a", "ACQUIRE b", "work", "HOLD a", "HOLD b").hasSize(7);
+    }
   }
 
   @Test

@@ -61,7 +61,7 @@ public final class Client implements LockClient {
   /** Starts a client on the network. {@code tls} is null for cleartext. */
   public static LockClient open(
       Settings settings, Tls tls, Logger logger, boolean shortenLeasesAtExit) {
-    NetworkReactor reactor = NetworkReactor.start(tls, settings.dialTimeout(), logger);
+    NetworkReactor reactor = NetworkReactor.start(settings, tls, logger);
     Core core = reactor.get(() -> new Core(reactor, settings));
     Thread hook =
         new Thread(
@@ -94,11 +94,11 @@ public final class Client implements LockClient {
   public CompletableFuture<Lock> acquireAsync(String key, LockOptions options) {
     List<String> keys = checked(key);
     Objects.requireNonNull(options, "options");
-    Work work = new Work(null);
+    Work work = new Work(core, null);
     CompletableFuture<Lock> future = new LockFuture(work);
     Outcome<List<Grant>> outcome =
         (grants, failure) ->
-            reactor.callBack(work.delivery(() -> complete(future, grants, failure)));
+            reactor.callBack(work.delivery(() -> complete(future, work, grants, failure)));
     Cancellable running = reactor.get(() -> Acquisition.start(core, keys, options, work, outcome));
     future.whenComplete(
         (lock, failure) -> {
@@ -180,9 +180,13 @@ public final class Client implements LockClient {
 
   private List<Grant> await(List<String> keys, LockOptions options) throws InterruptedException {
     Objects.requireNonNull(options, "options");
-    Work work = new Work(Thread.currentThread());
-    return Pending.call(
-        reactor, outcome -> Acquisition.start(core, keys, options, work, outcome), this::discard);
+    Work work = new Work(core, Thread.currentThread());
+    try {
+      return Pending.call(
+          reactor, outcome -> Acquisition.start(core, keys, options, work, outcome), this::discard);
+    } finally {
+      work.trace.flush();
+    }
   }
 
   private static LockOptions forBlock(LockOptions options) {
@@ -190,7 +194,8 @@ public final class Client implements LockClient {
   }
 
   private void complete(
-      CompletableFuture<Lock> future, List<Grant> grants, RuntimeException failure) {
+      CompletableFuture<Lock> future, Work work, List<Grant> grants, RuntimeException failure) {
+    work.trace.flush();
     if (failure != null) {
       future.completeExceptionally(failure);
     } else if (!future.complete(new Handle.Single(reactor, grants))) {

@@ -65,7 +65,11 @@ abstract class Handle implements Held {
 
   @Override
   public void release() {
-    Pending.finish(reactor, Core.CLEANUP_TIMEOUT, onAll(Grant::release));
+    try {
+      Pending.finish(reactor, Core.CLEANUP_TIMEOUT, onAll(Grant::release));
+    } finally {
+      work.trace.flush();
+    }
   }
 
   @Override

@@ -5,6 +5,7 @@ import io.github.caddylock.LockUnavailableException;
 import io.github.caddylock.internal.Client;
 import io.github.caddylock.internal.config.ClientId;
 import io.github.caddylock.internal.config.Durations;
+import io.github.caddylock.internal.config.Reloading;
 import io.github.caddylock.internal.config.Settings;
 import io.github.caddylock.internal.core.Core;
 import io.github.caddylock.internal.core.Transport;
@@ -64,7 +65,8 @@ public final class FakeLockServer implements AutoCloseable {
   public LockClient client(String name) {
     ClientId id = ClientId.create(name, "");
     Settings settings =
-        new Settings(List.of(id.name()), id, "", TIMEOUT, TIMEOUT, TIMEOUT, TIMEOUT);
+        new Settings(
+            List.of(id.name()), id, Reloading.fixed(""), TIMEOUT, TIMEOUT, TIMEOUT, TIMEOUT, null);
     return reactor.get(
         () -> {
           Core core = new Core(reactor, settings);

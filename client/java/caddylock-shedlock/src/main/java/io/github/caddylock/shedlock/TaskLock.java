@@ -7,10 +7,12 @@ import io.github.caddylock.LockClient;
 import io.github.caddylock.LockException;
 import io.github.caddylock.LockLostException;
 import io.github.caddylock.LockNotHeldException;
+import io.github.caddylock.LockRefusedException;
 import io.github.caddylock.LockUnavailableException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
+import java.util.Set;
 import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
@@ -57,11 +59,8 @@ final class TaskLock implements SimpleLock {
     // A shutdown interrupts tasks. Wait for the release anyway, because the JVM may exit next.
     boolean interrupted = Thread.interrupted();
     try {
-      client.releaseAfter(
-          grant.key(),
-          grant.token(),
-          timeUntil(config.getLockAtLeastUntil(), config.getLockAtLeastFor()));
-    } catch (LockNotHeldException e) {
+      release();
+    } catch (LockNotHeldException | LockLostException e) {
       LOG.log(
           WARNING,
           "the lock \"{0}\" ended before its task, so runs may have overlapped (lockAtMostFor is"
@@ -103,6 +102,26 @@ final class TaskLock implements SimpleLock {
     return Optional.of(new TaskLock(client, grant, next, forgetToken));
   }
 
+  private void release() {
+    if (isLost()) {
+      grant.release(); // Unlike a release by token, it spares a copy of this process.
+    } else {
+      client.releaseAfter(
+          grant.key(),
+          grant.token(),
+          timeUntil(config.getLockAtLeastUntil(), config.getLockAtLeastFor()));
+    }
+  }
+
+  private boolean isLost() {
+    try {
+      grant.check();
+      return false;
+    } catch (LockException ended) {
+      return ended instanceof LockLostException;
+    }
+  }
+
   /** Retries, because KeepAliveLockProvider never extends a lock again after one failure. */
   private void renewThroughOutage(Duration lease) throws InterruptedException {
     long deadline =
@@ -111,13 +130,19 @@ final class TaskLock implements SimpleLock {
       try {
         grant.renew(lease);
         return;
-      } catch (LockUnavailableException e) {
-        if (System.nanoTime() - deadline >= 0) {
+      } catch (LockUnavailableException | LockRefusedException e) {
+        if (!mayPass(e) || System.nanoTime() - deadline >= 0) {
           throw e;
         }
         Thread.sleep(RETRY_PAUSE_MILLIS);
       }
     }
+  }
+
+  /** A refused token or certificate passes when its file is renewed. */
+  private static boolean mayPass(LockException failure) {
+    return !(failure instanceof LockRefusedException refused)
+        || Set.of("denied", "cert-revoked").contains(refused.code());
   }
 
   /** Returns a time from zero to max, even if ShedLock's wall clock was set back. */

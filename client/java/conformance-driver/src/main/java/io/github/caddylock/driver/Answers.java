@@ -17,7 +17,6 @@ import java.net.URLEncoder;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.StringJoiner;
 
@@ -57,8 +56,7 @@ final class Answers {
     if (failure instanceof LockNotHeldException notHeld) {
       return "not-held" + field("code", notHeld.isTaken() ? "taken" : "not-held");
     }
-    if (Objects.requireNonNullElse(failure.getCause(), failure)
-        instanceof LockRefusedException refused) {
+    if (failure instanceof LockRefusedException refused) {
       return "refused" + field("code", refused.code());
     }
     return Map.<Class<?>, String>of(

@@ -1,10 +1,16 @@
 package io.github.caddylock.internal.config;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.io.IOException;
 import java.net.InetAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
 import java.security.SecureRandom;
+import java.time.Instant;
+import java.util.Arrays;
 import java.util.Base64;
 
 /**
@@ -20,18 +26,22 @@ public record ClientId(String text, String name) {
   /** A shortened name keeps its end, where replicas differ. */
   private static final int KEPT_END = 6;
 
+  private static final int RANDOM_BYTES = 16;
+
   /** Makes a random ID. */
   public static ClientId create(String name, String host) {
     String cleanName = clean(checkName(name));
     String shortHost =
         shorten(clean(host.split("\\.", 2)[0]), Math.max(ROOM / 2, ROOM - cleanName.length()));
     String shortName = shorten(cleanName, ROOM - shortHost.length());
-    byte[] random = new byte[16];
-    new SecureRandom().nextBytes(random);
-    String suffix = Base64.getUrlEncoder().withoutPadding().encodeToString(random);
     return new ClientId(
-        String.join(".", shortName, shortHost, suffix),
+        String.join(".", shortName, shortHost, uniqueText()),
         shortHost.isEmpty() ? shortName : shortName + "@" + shortHost);
+  }
+
+  /** Returns another random ID with the same name. */
+  public ClientId renewed() {
+    return new ClientId(text.substring(0, text.lastIndexOf('.') + 1) + uniqueText(), name);
   }
 
   /** Reports whether anything of the name would be left in an ID. */
@@ -70,6 +80,25 @@ public record ClientId(String text, String name) {
           : InetAddress.getLocalHost().getHostName();
     } catch (IOException unknown) {
       return "";
+    }
+  }
+
+  private static String uniqueText() {
+    byte[] random = new byte[RANDOM_BYTES];
+    new SecureRandom().nextBytes(random);
+    return uniqueText(random);
+  }
+
+  /** Mixes in the clocks and the pid, because copies of a process may draw equal random bytes. */
+  static String uniqueText(byte[] random) {
+    String moment = Instant.now() + " " + System.nanoTime() + " " + ProcessHandle.current().pid();
+    try {
+      MessageDigest hash = MessageDigest.getInstance("SHA-256");
+      hash.update(random);
+      byte[] mixed = Arrays.copyOf(hash.digest(moment.getBytes(UTF_8)), RANDOM_BYTES);
+      return Base64.getUrlEncoder().withoutPadding().encodeToString(mixed);
+    } catch (NoSuchAlgorithmException e) {
+      throw new IllegalStateException("this JVM lacks SHA-256", e);
     }
   }
 

@@ -4,9 +4,11 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 
-/** Checks the permissions of a private key. */
+/** Checks the permissions of a private key or an access token. */
 final class SecretFile {
   private static final int WRITE = 0222;
   private static final int READ = 0444;
@@ -44,6 +46,16 @@ final class SecretFile {
         && (rightsOfOthers(file) & READ & (own ? GROUP | WORLD : WORLD)) != 0) {
       warn.accept("other users can read " + file + "; restrict it with chmod");
     }
+  }
+
+  /** Returns a consumer that drops repeated warnings, for a file that is read again and again. */
+  static Consumer<String> once(Consumer<String> warn) {
+    Set<String> seen = ConcurrentHashMap.newKeySet();
+    return message -> {
+      if (seen.add(message)) {
+        warn.accept(message);
+      }
+    };
   }
 
   private static boolean isOnReadOnlyMount(Path file) {

@@ -22,12 +22,20 @@ import javax.net.ssl.TrustManagerFactory;
  *
  * @param serverName the name in the servers' certificates, or null for the host of each address
  */
-public record Tls(SSLContext context, String serverName) {
-  /** Loads PEM files. Each may be null, and without any the JVM's default context applies. */
+public record Tls(Reloading<SSLContext> context, String serverName) {
+  /** Like {@link #load}, but each connection reads the files again. */
+  public static Reloading<SSLContext> follow(
+      Path ca, Path certificate, Path key, Consumer<String> warn) {
+    Consumer<String> warnOnce = SecretFile.once(warn);
+    return Reloading.from(() -> load(ca, certificate, key, warnOnce), warn, ca, certificate, key);
+  }
+
+  /** Loads PEM files. Each may be null, and without any the JVM's default stores apply. */
   public static SSLContext load(Path ca, Path certificate, Path key, Consumer<String> warn) {
     try {
       if (ca == null && certificate == null) {
-        return SSLContext.getDefault();
+        // Another library may have replaced SSLContext.getDefault() with one that trusts anybody.
+        return SSLContext.getInstance("Default");
       }
       SSLContext context = SSLContext.getInstance("TLS");
       context.init(
@@ -50,7 +58,7 @@ public record Tls(SSLContext context, String serverName) {
     }
     String name =
         (serverName != null ? serverName : Addresses.host(address)).replaceFirst("\\.$", "");
-    SSLEngine engine = context.createSSLEngine(name, unix ? 0 : Addresses.port(address));
+    SSLEngine engine = context.reload().createSSLEngine(name, unix ? 0 : Addresses.port(address));
     engine.setUseClientMode(true);
     SSLParameters parameters = engine.getSSLParameters();
     parameters.setEndpointIdentificationAlgorithm("HTTPS");

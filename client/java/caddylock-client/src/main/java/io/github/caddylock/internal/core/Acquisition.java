@@ -1,6 +1,7 @@
 package io.github.caddylock.internal.core;
 
 import io.github.caddylock.LockClientClosedException;
+import io.github.caddylock.LockEvent;
 import io.github.caddylock.LockOptions;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -17,6 +18,11 @@ public final class Acquisition implements Cancellable {
   private final List<Grant> grants = new ArrayList<>(1);
   private Waiter waiter;
 
+  /** The number of keys whose acquire has succeeded, and when the acquire of the next began. */
+  private int acquired;
+
+  private long stepStart;
+
   /** Why the acquisition fails once its waiter has withdrawn, or null. */
   private RuntimeException cancelled;
 
@@ -29,6 +35,7 @@ public final class Acquisition implements Cancellable {
     this.options = options;
     this.work = work;
     this.outcome = outcome;
+    stepStart = work.trace.start();
     waitEnd = options.maxWait().map(wait -> core.now() + wait.toNanos()).orElse(Timer.NEVER);
   }
 
@@ -36,6 +43,9 @@ public final class Acquisition implements Cancellable {
   public static Cancellable start(
       Core core, List<String> keys, LockOptions options, Work work, Outcome<List<Grant>> outcome) {
     Acquisition acquisition = new Acquisition(core, keys, options, work, outcome);
+    if (acquisition.waitEnd > core.now()) {
+      keys.forEach(key -> core.grants.warnOfOwnWait(key, options.limit()));
+    }
     acquisition.next();
     return acquisition;
   }
@@ -70,20 +80,22 @@ public final class Acquisition implements Cancellable {
     }
     if (grant.lease.isGuessed()) {
       // A process that was paused while it waited could otherwise work beside the next holder.
-      grant.renew(options.lease().toNanos(), (none, ignored) -> confirmed(grant));
+      grant.renew(options.lease().toNanos(), (none, unconfirmed) -> confirmed(grant, unconfirmed));
     } else {
       proceed(grant);
     }
   }
 
-  private void confirmed(Grant grant) {
+  private void confirmed(Grant grant, RuntimeException failure) {
     if (ended) {
       return;
     }
     if (core.isClosing()) {
       fail(new LockClientClosedException());
-    } else if (grant.isHeld()) {
+    } else if (grant.isHeld() && failure == null) {
       proceed(grant);
+    } else if (grant.isHeld()) {
+      fail(failure); // The lease is only a guess, so another holder may have the key by now.
     } else {
       grants.remove(grant);
       grant.discard(
@@ -96,6 +108,9 @@ public final class Acquisition implements Cancellable {
   }
 
   private void proceed(Grant latest) {
+    latest.acquired(stepStart);
+    acquired++;
+    stepStart = work.trace.start();
     if (grants.size() < keys.size()) {
       latest.onEnd(() -> cancel(latest.failure()));
       if (!ended) {
@@ -137,6 +152,9 @@ public final class Acquisition implements Cancellable {
       return;
     }
     ended = true;
+    if (acquired < keys.size()) {
+      work.trace.add(LockEvent.Kind.ACQUIRE, keys.get(acquired), 0, stepStart, cause);
+    }
     if (grants.isEmpty()) {
       outcome.accept(null, cause);
     } else {

@@ -1,5 +1,6 @@
 package io.github.caddylock.internal.core;
 
+import io.github.caddylock.internal.config.ClientId;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.util.Arrays;
@@ -44,6 +45,7 @@ final class Connection implements Transport.Listener {
   /** The tokens delivered last, which tell a duplicate reply from a stray grant. */
   private final long[] grants = new long[MAX_GRANTS];
 
+  private ClientId id;
   private int nextGrant;
   private int hellos;
   private boolean greeted;
@@ -71,10 +73,14 @@ final class Connection implements Transport.Listener {
 
   @Override
   public void opened() {
-    number = core.nextConnectionNumber();
-    String token = core.settings.accessToken();
-    transport.write(
-        "H " + core.settings.id().text() + " " + number + (token.isEmpty() ? "" : " " + token));
+    core.identity.greet(this);
+  }
+
+  void sendHello(ClientId id, long number) {
+    this.id = id;
+    this.number = number;
+    String token = core.settings.accessToken().current();
+    write("H " + id.text() + " " + number + (token.isEmpty() ? "" : " " + token));
   }
 
   @Override
@@ -86,7 +92,7 @@ final class Connection implements Transport.Listener {
       } else if (greeted) {
         silence.cancel();
         dispatch(reply);
-      } else if (reply.op == 'H') {
+      } else if (reply.op == 'H' && id != null) {
         helloAnswered(reply);
       }
     } catch (ProtocolException malformed) {
@@ -103,6 +109,7 @@ final class Connection implements Transport.Listener {
     pinger.cancel();
     silence.cancel();
     transport.close();
+    core.identity.closed(this);
     if (greeted) {
       // The router comes first, so that the failed calls do not pick this connection again.
       core.router.disconnected(this, cause);
@@ -120,13 +127,13 @@ final class Connection implements Transport.Listener {
   Call send(char op, long tag, String arguments, String key, BiConsumer<Call, Reply> onEnd) {
     Call call = new Call(this, op, tag, key, core.now(), ++sequence, onEnd);
     pending.put(tag, call);
-    transport.write(call.letter() + "#" + Long.toUnsignedString(tag) + " " + arguments + key);
+    write(call.letter() + "#" + Long.toUnsignedString(tag) + " " + arguments + key);
     return call;
   }
 
   /** Sends a release or a cancellation, and ignores its reply. */
   void post(char op, long target, String key) {
-    transport.write(op + "#" + core.nextTag() + " " + target + " " + key);
+    write(op + "#" + core.nextTag() + " " + target + " " + key);
   }
 
   /** Makes the server ignore requests that are still in transit on other connections. */
@@ -136,7 +143,7 @@ final class Connection implements Transport.Listener {
         givenUp.clear();
       }
       if (other != number && givenUp.add(other)) {
-        transport.write("X " + other);
+        write("X " + other);
       }
     }
   }
@@ -179,15 +186,25 @@ final class Connection implements Transport.Listener {
     }
   }
 
+  /** Sends nothing under an ID that the client has left to a copy of its process. */
+  private void write(String line) {
+    if (id == core.identity.id()) {
+      transport.write(line);
+    }
+  }
+
   private void helloAnswered(Reply reply) {
     if (reply.kind == 'H') {
       greeted = true;
+      core.identity.accepted(this);
       active = reply.active;
       generation = reply.generation;
       silence.cancel();
       pinger.after(core.settings.pingInterval());
       core.router.connected(this, reply.address);
-    } else if (reply.code.equals("client-in-use") && ++hellos < MAX_HELLOS) {
+    } else if (reply.isClientInUse() && core.identity.provesCopy(number)) {
+      core.becomeNewClient();
+    } else if (reply.isClientInUse() && ++hellos < MAX_HELLOS) {
       opened(); // A connection with a greater number has overtaken this one.
     } else {
       failed(Refusals.of(reply));
@@ -256,13 +273,12 @@ final class Connection implements Transport.Listener {
       close(SUPERSEDED);
       return;
     }
-    core.renewAllIfSuspended();
     long tag = core.nextTag();
     if (pingTag == 0) {
       pingTag = tag;
       pingSent = core.now();
     }
-    transport.write("P#" + tag);
+    write("P#" + tag);
     pinger.after(core.settings.pingInterval());
     silence.at(Math.min(silence.due(), core.now() + core.settings.pingTimeout()));
   }

@@ -1,6 +1,7 @@
 package io.github.caddylock.internal.core;
 
 import io.github.caddylock.LockClientClosedException;
+import io.github.caddylock.LockLostException;
 import io.github.caddylock.LockUnavailableException;
 import io.github.caddylock.internal.config.Settings;
 import java.lang.System.Logger.Level;
@@ -28,9 +29,10 @@ public final class Core {
 
   final Reactor reactor;
   final Settings settings;
+  final Identity identity;
   final Router router;
   final Replay replay;
-  final Grants grants = new Grants();
+  final Grants grants;
 
   private final Set<Operation> operations = new LinkedHashSet<>();
   private final List<Outcome<Void>> quietListeners = new ArrayList<>();
@@ -40,7 +42,6 @@ public final class Core {
 
   private final Timer quietCheck;
   private long lastTag;
-  private long lastConnectionNumber;
   private long exitingSince = Timer.NEVER;
   private boolean closing;
   private boolean closed;
@@ -51,6 +52,8 @@ public final class Core {
     this.reactor = reactor;
     this.settings = settings;
     quietCheck = timer(this::checkQuiet);
+    grants = new Grants(reactor);
+    identity = new Identity(this);
     replay = new Replay(this);
     router = new Router(this);
   }
@@ -126,8 +129,10 @@ public final class Core {
     return ++lastTag;
   }
 
-  long nextConnectionNumber() {
-    return ++lastConnectionNumber;
+  /** A counter would repeat in copies of the process, whose acquires would then count as one. */
+  long nextAcquireTag() {
+    lastTag = Math.max(lastTag + 1, now());
+    return lastTag;
   }
 
   boolean isClosing() {
@@ -158,13 +163,21 @@ public final class Core {
     return operations.remove(operation);
   }
 
-  void renewAllIfSuspended() {
-    if (reactor.wasSuspended()) {
-      reactor.log(
-          Level.WARNING,
-          "this machine was suspended or its clock jumped: renewing all locks to detect lost ones");
-      grants.all().forEach(grant -> grant.lease.renewBy(now()));
+  /** Leaves the ID, and every lock that was granted under it, to a copy of this process. */
+  void becomeNewClient() {
+    reactor.log(
+        Level.WARNING,
+        "another process uses this client's ID, as after a restore from a snapshot: continuing as a"
+            + " new client without the old locks");
+    List<Connection> old = identity.renew();
+    replay.clear();
+    for (Operation operation : List.copyOf(operations)) {
+      if (operation instanceof Release release) {
+        release.leaveToCopy();
+      }
     }
+    grants.all().forEach(grant -> grant.lose(LockLostException.Reason.COPIED, null));
+    old.forEach(connection -> connection.close("another process uses this client's ID"));
   }
 
   private void beginClose() {

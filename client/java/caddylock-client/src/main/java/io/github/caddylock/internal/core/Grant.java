@@ -1,9 +1,11 @@
 package io.github.caddylock.internal.core;
 
 import io.github.caddylock.LockClientClosedException;
+import io.github.caddylock.LockEvent.Kind;
 import io.github.caddylock.LockLostException;
 import io.github.caddylock.LockNotHeldException;
 import io.github.caddylock.LockOptions;
+import io.github.caddylock.internal.config.ClientId;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.List;
@@ -23,12 +25,17 @@ public final class Grant {
   private final String key;
   private final long token;
   private final LockOptions options;
+  private final ClientId grantedTo;
   private final Work work;
   private final Replay.Abandoned toAbandon;
   private final List<Runnable> endListeners = new ArrayList<>();
   private State state = State.HELD;
   private LockLostException.Reason lossReason;
+  private RuntimeException lossCause;
   private Timer atMost;
+
+  /** When the hook learned of the lock. Without that acquire event it gets no others. */
+  private long acquiredAt = Timer.NEVER;
 
   /** Whether the caller got the lock. Until then no work has run, so the at-least time is void. */
   private boolean delivered;
@@ -51,6 +58,7 @@ public final class Grant {
     this.key = key;
     this.token = token;
     this.toAbandon = toAbandon;
+    grantedTo = core.identity.id();
     lease = new Lease(core, this, options);
     core.grants.add(this);
   }
@@ -94,7 +102,7 @@ public final class Grant {
     isHeld();
     return switch (state) {
       case HELD -> toldClosed ? new LockClientClosedException() : null;
-      case LOST -> new LockLostException(key, token, lossReason);
+      case LOST -> new LockLostException(key, token, lossReason, lossCause);
       case RELEASED ->
           toldClosed
               ? new LockClientClosedException()
@@ -145,8 +153,10 @@ public final class Grant {
     if (isLeased()) {
       end(State.RELEASED);
       newRelease((none, failure) -> outcome.accept(null, forHolder(failure))).start(lease.left());
-    } else if (lossReason == LockLostException.Reason.LEASE_OVER) {
-      // An unanswered renewal may have extended the lease at the server.
+    } else if (lossReason == LockLostException.Reason.LEASE_OVER
+        && grantedTo == core.identity.id()) {
+      // An unanswered renewal may have extended the lease at the server. Under an earlier ID, a
+      // copy of the process may have.
       Release release = newRelease(Bounded.failAfterCleanup(core.reactor, outcome, failure()));
       release.isCleanup = false;
       release.start(lease.length());
@@ -162,12 +172,28 @@ public final class Grant {
 
   /** Reports whether the lease runs. It reads the clock, because the timers may be late. */
   boolean isLeased() {
-    if (lease.left() <= 0) {
-      lose(LockLostException.Reason.LEASE_OVER);
+    if (state == State.HELD && lease.left() <= 0) {
+      lose(LockLostException.Reason.LEASE_OVER, lease.obstacle());
     } else if (state == State.HELD && atMost != null && atMost.due() <= core.now()) {
       heldTooLong();
     }
     return state == State.HELD;
+  }
+
+  int limit() {
+    return options.limit();
+  }
+
+  /** Reports the successful acquire to the hook. */
+  void acquired(long start) {
+    acquiredAt = work.trace.start();
+    trace(Kind.ACQUIRE, start, null);
+  }
+
+  void trace(Kind kind, long start, RuntimeException error) {
+    if (acquiredAt != Timer.NEVER) {
+      work.trace.add(kind, key, token, start, error);
+    }
   }
 
   void enforceBounds() {
@@ -206,9 +232,10 @@ public final class Grant {
     end(State.RELEASED);
   }
 
-  void lose(LockLostException.Reason reason) {
+  void lose(LockLostException.Reason reason, RuntimeException cause) {
     if (state == State.HELD) {
       lossReason = reason;
+      lossCause = cause;
       end(State.LOST);
       core.reactor.log(Level.WARNING, failure().getMessage());
     }
@@ -219,7 +246,7 @@ public final class Grant {
   }
 
   private void heldTooLong() {
-    lose(LockLostException.Reason.HELD_TOO_LONG);
+    lose(LockLostException.Reason.HELD_TOO_LONG, null);
     newRelease(Core.IGNORE).start(lease.left());
   }
 
@@ -233,6 +260,7 @@ public final class Grant {
       atMost.cancel();
     }
     lease.stop();
+    trace(Kind.HOLD, acquiredAt, next == State.LOST ? failure() : null);
     if (next == State.LOST) {
       tellListeners();
     }
@@ -252,7 +280,14 @@ public final class Grant {
 
   private Release newRelease(Outcome<Void> outcome) {
     long until = keptUntil();
-    Release release = new Release(core, key, token, until, outcome);
+    long start = work.trace.start();
+    Outcome<Void> traced =
+        (none, failure) -> {
+          trace(Kind.RELEASE, start, failure);
+          outcome.accept(null, failure);
+        };
+    Release release = new Release(core, key, token, until, traced);
+    release.outlastsRefusal = true;
     if (until != 0) {
       release.toGiveUp = lease.unansweredConnections; // A late renewal would extend the lease.
     }

@@ -1,5 +1,8 @@
 package io.github.caddylock.internal.core;
 
+import io.github.caddylock.LockEvent;
+import io.github.caddylock.LockException;
+import io.github.caddylock.LockLostException;
 import io.github.caddylock.LockOptions;
 import io.github.caddylock.LockRefusedException;
 import java.lang.System.Logger.Level;
@@ -27,6 +30,9 @@ final class Lease {
   private boolean guessed;
   private boolean stopped;
   private long renewAt;
+
+  /** Why the last renewal failed, or null. */
+  private RuntimeException lastFailure;
 
   /** The end of the at-least time, which every lease must reach. */
   private long keepUntil;
@@ -65,6 +71,14 @@ final class Lease {
 
   long left() {
     return deadline - core.now();
+  }
+
+  /** Returns what keeps the lease from being renewed, or null if the client knows of nothing. */
+  RuntimeException obstacle() {
+    if (!core.router.hasUsable()) {
+      return automatic || !renewals.isEmpty() ? core.router.unavailable() : lastFailure;
+    }
+    return lastFailure == null && !renewals.isEmpty() ? core.router.unavailable() : lastFailure;
   }
 
   long length() {
@@ -174,6 +188,7 @@ final class Lease {
   private final class Renewal extends Repeatable implements Cancellable {
     private final long wanted;
     private final Outcome<Void> outcome;
+    private final long began = grant.work().trace.start();
     private long capped;
     private long requested;
     private long oldDeadline;
@@ -184,6 +199,7 @@ final class Lease {
       this.wanted = wanted;
       this.outcome = outcome;
       isCleanup = true;
+      outlastsRefusal = true;
     }
 
     void begin() {
@@ -203,8 +219,8 @@ final class Lease {
     @Override
     public void cancel(RuntimeException cause) {
       abort(cause);
-      if (renewals.remove(this)) { // It was still queued.
-        outcome.accept(null, cause);
+      if (renewals.remove(this)) { // It was still queued, or its reply has ended the lock.
+        report(cause);
       }
     }
 
@@ -231,7 +247,7 @@ final class Lease {
         shortestUnanswered = Timer.NEVER;
       }
       if (reply.isNotHeld()) {
-        grant.lose(Grant.reason(reply.isTaken())); // This cancels all renewals.
+        grant.lose(Grant.reason(reply.isTaken()), null); // This cancels all renewals.
       } else if (reply.isError()) {
         countAttempt(-1);
         failed(Refusals.of(reply));
@@ -260,10 +276,19 @@ final class Lease {
         shortestUnanswered = Math.min(shortestUnanswered, requested);
       }
       renewals.remove(this);
+      lastFailure = failure instanceof LockException ? failure : null;
       if (!stopped && !renewals.isEmpty()) {
         renewals.get(0).begin();
       }
       schedule();
+      report(failure);
+    }
+
+    /** A renewal that the release overtakes has not failed, so the hook does not hear of it. */
+    private void report(RuntimeException failure) {
+      if (!stopped || failure instanceof LockLostException) {
+        grant.trace(LockEvent.Kind.RENEW, began, failure);
+      }
       outcome.accept(null, failure);
     }
   }

@@ -21,6 +21,9 @@ abstract class Operation {
   /** Whether closing the client waits for this operation instead of aborting it. */
   boolean isCleanup;
 
+  /** Whether it keeps searching although every server refuses the client, which may pass. */
+  boolean outlastsRefusal;
+
   private final Timer timer;
   private boolean awaitsReply;
   private long searchStart = Timer.NEVER;
@@ -83,9 +86,9 @@ abstract class Operation {
     searchStart = Math.min(searchStart, core.now());
     long left = searchTimeout - (core.now() - searchStart);
     Connection connection = router.pickOrDial(this, avoid);
-    if (left <= 0
-        && failures + (connection == null ? router.linksFailedSince(searchStart) : 0)
-            >= router.configuredLinks) {
+    long failed = failures + (connection == null ? router.linksFailedSince(searchStart) : 0);
+    if ((left <= 0 && failed >= router.configuredLinks)
+        || (connection == null && !outlastsRefusal && router.refusedEverywhereSince(searchStart))) {
       abort(router.unavailable());
     } else if (connection != null) {
       router.searching.remove(this);

@@ -20,8 +20,9 @@ public abstract class Reactor {
 
   final TreeSet<Timer> timers = new TreeSet<>();
   long timersSet;
+  boolean leasesRun;
 
-  /** Returns the monotonic time, which starts at 0. */
+  /** Returns the time, which starts at 0 and never goes back. The caller holds the mutex. */
   public abstract long now();
 
   /** Starts to connect, and reports the result later. */
@@ -36,9 +37,9 @@ public abstract class Reactor {
   /** Logs a message without blocking. */
   public abstract void log(Level level, String message);
 
-  /** Reports whether the machine has slept since the last call, which stops the monotonic clock. */
-  protected boolean wasSuspended() {
-    return false;
+  /** Reports whether a lock is held, whose holder must learn of a sleep of the machine. */
+  protected final boolean leasesRun() {
+    return leasesRun;
   }
 
   /** Returns a duration within 20% of the given one, so that clients do not act in step. */

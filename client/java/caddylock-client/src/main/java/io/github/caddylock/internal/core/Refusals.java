@@ -33,6 +33,12 @@ final class Refusals {
         reply.code, "the lock server refused " + subject + ": " + reason);
   }
 
+  /** Reports whether a link failed because a server rejects the client's token or certificate. */
+  static boolean rejectsClient(Exception failure) {
+    return failure instanceof LockRefusedException refused
+        && (refused.code().equals("denied") || refused.code().equals("cert-revoked"));
+  }
+
   private static String explain(Reply reply) {
     return switch (reply.code) {
       case "bad-lease" -> "the lease" + OVER_MAX_LEASE;

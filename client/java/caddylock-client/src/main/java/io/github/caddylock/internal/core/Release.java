@@ -1,5 +1,6 @@
 package io.github.caddylock.internal.core;
 
+import io.github.caddylock.LockLostException;
 import java.lang.System.Logger.Level;
 
 /** Frees a key, now or at the end of its at-least time. */
@@ -29,9 +30,14 @@ final class Release extends Repeatable {
     start();
   }
 
+  /** Drops the release, because a copy of the process may still work under the lock. */
+  void leaveToCopy() {
+    abort(new LockLostException(key, token, LockLostException.Reason.COPIED));
+  }
+
   @Override
   long nextTag() {
-    return core.nextTag() + (keepUntil == 0 ? 0 : Wire.FINAL_TAGS);
+    return keepUntil == 0 ? core.nextTag() : Wire.finalTag(core.nextTag());
   }
 
   @Override

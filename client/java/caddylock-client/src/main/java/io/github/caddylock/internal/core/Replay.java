@@ -45,6 +45,11 @@ final class Replay {
     trimReleases(now);
   }
 
+  void clear() {
+    releases.clear();
+    cancellations.clear();
+  }
+
   /** Remembers an acquire for the length of its lease. It ignores null. */
   void abandon(Abandoned acquire) {
     if (acquire == null) {

@@ -63,6 +63,10 @@ final class Reply {
     return code.equals("not-held") || isTaken();
   }
 
+  boolean isClientInUse() {
+    return code.equals("client-in-use");
+  }
+
   boolean isTaken() {
     return code.equals("taken");
   }

@@ -1,5 +1,6 @@
 package io.github.caddylock.internal.core;
 
+import io.github.caddylock.LockException;
 import io.github.caddylock.LockRefusedException;
 import io.github.caddylock.LockUnavailableException;
 import io.github.caddylock.internal.config.Addresses;
@@ -96,6 +97,12 @@ final class Router {
         .count();
   }
 
+  /** Reports whether every configured link has been refused since the instant. */
+  boolean refusedEverywhereSince(long instant) {
+    return links.subList(0, configuredLinks).stream()
+        .allMatch(link -> link.failedAt >= instant && Refusals.rejectsClient(link.failure));
+  }
+
   void connected(Connection fresh, String activeAddress) {
     fresh.link.connected(fresh);
     open.add(fresh);
@@ -188,7 +195,8 @@ final class Router {
     refresh();
   }
 
-  LockUnavailableException unavailable() {
+  /** Returns why no server is usable. A refusal of the client explains more than an outage. */
+  LockException unavailable() {
     Map<String, String> texts = new LinkedHashMap<>();
     Exception cause = null;
     for (Link link : links) {
@@ -197,12 +205,18 @@ final class Router {
             link.address, link.connection == null ? "not connected yet" : Connection.LATE);
       } else {
         texts.put(link.address, Link.describe(link.failure));
-        cause = cause instanceof LockRefusedException ? cause : link.failure;
+        cause = rank(cause) > rank(link.failure) ? cause : link.failure;
       }
     }
     StringJoiner failures = new StringJoiner("; ");
     texts.forEach((address, text) -> failures.add(address + ": " + text));
-    return new LockUnavailableException(failures.toString(), cause);
+    return cause instanceof LockRefusedException refused && Refusals.rejectsClient(refused)
+        ? new LockRefusedException(refused.code(), "no lock server accepts the client: " + failures)
+        : new LockUnavailableException(failures.toString(), cause);
+  }
+
+  private static int rank(Exception failure) {
+    return Refusals.rejectsClient(failure) ? 2 : failure instanceof LockRefusedException ? 1 : 0;
   }
 
   void close() {

@@ -34,7 +34,7 @@ final class Waiter extends Operation {
     this.waitEnd = waitEnd;
     this.outcome = outcome;
     lease = Math.max(options.lease().toNanos(), options.atLeast().toNanos());
-    tag = core.nextTag();
+    tag = core.nextAcquireTag();
   }
 
   @Override
@@ -96,7 +96,11 @@ final class Waiter extends Operation {
     Consumer<Reply> fail =
         lookup ->
             outcome.accept(
-                null, new LockTimeoutException(key, lookup == null ? null : lookup.holder));
+                null,
+                new LockTimeoutException(
+                    key,
+                    lookup == null ? null : lookup.holder,
+                    core.grants.exclude(key, options.limit())));
     if (options.looksUpHolder()) {
       HolderLookup.start(core, connection, key, fail);
     } else {
@@ -134,8 +138,10 @@ final class Waiter extends Operation {
       current.forget();
       remember(oldConnections, last.number);
     }
-    boolean awaitsCleanup =
-        !oldConnections.isEmpty() && !(cause instanceof LockUnavailableException);
+    boolean noServer =
+        cause instanceof LockUnavailableException
+            || (Refusals.rejectsClient(cause) && !core.router.hasUsable());
+    boolean awaitsCleanup = !oldConnections.isEmpty() && !noServer;
     if (!oldConnections.isEmpty()) {
       Outcome<Void> cleaned =
           awaitsCleanup ? Bounded.failAfterCleanup(core.reactor, outcome, cause) : Core.IGNORE;

@@ -13,8 +13,8 @@ public final class Wire {
   /** The greatest length of a line in bytes, including its LF. */
   public static final int MAX_LINE = 4096;
 
-  /** Tags from 10^19, unsigned, mark a renewal that stands for a release. */
-  static final long FINAL_TAGS = Long.parseUnsignedLong("10000000000000000000");
+  private static final long FIRST_FINAL_TAG = Long.parseUnsignedLong("10000000000000000000");
+  private static final long FINAL_TAGS = 1_000_000_000_000_000L;
 
   private static final int MAX_KEY = 1024;
   private static final Pattern TIME = Pattern.compile("(\\d{1,10})(?:\\.(\\d{1,3}))?");
@@ -59,6 +59,11 @@ public final class Wire {
     }
     String millis = (Objects.toString(time.group(2), "") + "000").substring(0, 3);
     return Duration.ofMillis(Long.parseLong(time.group(1) + millis));
+  }
+
+  /** Moves a tag into the unsigned range that marks a renewal as standing for a release. */
+  static long finalTag(long tag) {
+    return FIRST_FINAL_TAG + tag % FINAL_TAGS;
   }
 
   static String waitField(long nanos) {

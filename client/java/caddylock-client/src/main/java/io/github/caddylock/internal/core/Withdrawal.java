@@ -24,6 +24,7 @@ final class Withdrawal extends Repeatable {
     toGiveUp = connections;
     searchTimeout = WAITER_EXPIRY + lease;
     isCleanup = true;
+    outlastsRefusal = true;
   }
 
   @Override

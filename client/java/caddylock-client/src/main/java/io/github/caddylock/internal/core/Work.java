@@ -10,6 +10,9 @@ import java.util.concurrent.ConcurrentHashMap;
 public final class Work {
   private static final int MIN_SWEEP = 16;
 
+  /** The events of these locks for the hook. */
+  public final Trace trace;
+
   /** The thread of a blocking acquire, or null for a future. */
   private final Thread owner;
 
@@ -18,7 +21,8 @@ public final class Work {
   private volatile int sweepAt = MIN_SWEEP;
 
   /** Creates the work of the thread that acquires, which is null for a future. */
-  public Work(Thread owner) {
+  public Work(Core core, Thread owner) {
+    trace = Trace.of(core);
     this.owner = owner;
   }
 
@@ -41,14 +45,18 @@ public final class Work {
     return new Callback(action, true);
   }
 
-  boolean includes(Thread thread) {
+  boolean mayInclude(Thread thread) {
+    return includes(thread) || isUnknown();
+  }
+
+  private boolean includes(Thread thread) {
     return thread == owner
         || threads.contains(thread)
         || callbacks.stream().anyMatch(callback -> callback.thread == thread);
   }
 
   /** Reports whether a future has passed the lock to a thread that is not known. */
-  boolean isUnknown() {
+  private boolean isUnknown() {
     return owner == null
         && threads.isEmpty()
         && callbacks.stream().noneMatch(callback -> callback.delivers);

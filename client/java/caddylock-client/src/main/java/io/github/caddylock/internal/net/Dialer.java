@@ -1,6 +1,7 @@
 package io.github.caddylock.internal.net;
 
 import io.github.caddylock.internal.config.Addresses;
+import io.github.caddylock.internal.config.Settings;
 import io.github.caddylock.internal.config.Tls;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -18,14 +19,14 @@ import java.util.concurrent.TimeUnit;
 final class Dialer {
   private final String address;
   private final Tls tls;
-  private final long timeout;
+  private final Settings settings;
   private volatile SocketChannel socket;
   private volatile boolean closed;
 
-  Dialer(String address, Tls tls, long timeout) {
+  Dialer(String address, Settings settings, Tls tls) {
     this.address = address;
     this.tls = tls;
-    this.timeout = timeout;
+    this.settings = settings;
   }
 
   /** Returns a connected stream that no longer blocks. */
@@ -36,6 +37,7 @@ final class Dialer {
     } else {
       connectTcp();
     }
+    settings.accessToken().reload();
     ByteStream stream =
         tls == null ? new ByteStream(socket) : TlsStream.handshake(socket, tls.newEngine(address));
     socket.configureBlocking(false);
@@ -56,7 +58,7 @@ final class Dialer {
   /** Gives each IP address of the host a share of the timeout, because one may be silent. */
   private void connectTcp() throws IOException {
     InetAddress[] candidates = resolve(Addresses.host(address));
-    long share = TimeUnit.NANOSECONDS.toMillis(timeout) / candidates.length + 1;
+    long share = TimeUnit.NANOSECONDS.toMillis(settings.dialTimeout()) / candidates.length + 1;
     for (int i = 0; ; i++) {
       boolean last = i == candidates.length - 1;
       adopt(SocketChannel.open());

@@ -1,5 +1,6 @@
 package io.github.caddylock.internal.net;
 
+import io.github.caddylock.internal.config.Settings;
 import io.github.caddylock.internal.config.Tls;
 import io.github.caddylock.internal.core.Reactor;
 import io.github.caddylock.internal.core.Timer;
@@ -29,18 +30,20 @@ public final class NetworkReactor extends Reactor {
    */
   private static final long BUSY_SLEEP = TimeUnit.MILLISECONDS.toNanos(500);
 
-  private static final long SUSPENSION_MILLIS = 1000;
+  /** The selector's timeout stops while the machine sleeps, so it is short while a lock is held. */
+  private static final long LEASE_SLEEP = TimeUnit.SECONDS.toNanos(1);
+
   private static final long AWAKE = -1;
 
   final Selector selector;
 
-  private final long origin = System.nanoTime();
+  private final LeaseClock clock =
+      new LeaseClock(System::nanoTime, System::currentTimeMillis, this::clockJumped);
   private final Tls tls;
-  private final long dialTimeout;
+  private final Settings settings;
   private final Threads threads;
   private final Thread ioThread;
   private final List<SocketTransport> unflushed = new ArrayList<>();
-  private long wallClockLead = System.currentTimeMillis();
   private long sleepsUntil = AWAKE;
 
   /** Whether more requests are likely to follow the next one at once. */
@@ -48,18 +51,18 @@ public final class NetworkReactor extends Reactor {
 
   private volatile boolean stopped;
 
-  private NetworkReactor(Tls tls, long dialTimeout, Logger logger) throws IOException {
+  private NetworkReactor(Settings settings, Tls tls, Logger logger) throws IOException {
     this.tls = tls;
-    this.dialTimeout = dialTimeout;
+    this.settings = settings;
     selector = Selector.open();
     threads = new Threads(logger);
     ioThread = threads.create("io", this::serve);
   }
 
   /** Starts the I/O thread. {@code tls} is null for cleartext. */
-  public static NetworkReactor start(Tls tls, long dialTimeout, Logger logger) {
+  public static NetworkReactor start(Settings settings, Tls tls, Logger logger) {
     try {
-      NetworkReactor reactor = new NetworkReactor(tls, dialTimeout, logger);
+      NetworkReactor reactor = new NetworkReactor(settings, tls, logger);
       reactor.ioThread.start();
       return reactor;
     } catch (IOException e) {
@@ -77,7 +80,7 @@ public final class NetworkReactor extends Reactor {
 
   @Override
   public long now() {
-    return System.nanoTime() - origin;
+    return clock.now();
   }
 
   @Override
@@ -91,16 +94,9 @@ public final class NetworkReactor extends Reactor {
   }
 
   @Override
-  protected boolean wasSuspended() {
-    long before = wallClockLead;
-    wallClockLead = System.currentTimeMillis() - TimeUnit.NANOSECONDS.toMillis(now());
-    return wallClockLead - before > SUSPENSION_MILLIS;
-  }
-
-  @Override
   protected Transport dial(String address, Transport.Listener listener) {
     SocketTransport transport =
-        new SocketTransport(this, new Dialer(address, tls, dialTimeout), listener);
+        new SocketTransport(this, new Dialer(address, settings, tls), listener);
     afterUnlock(threads.create("dial", transport::connect)::start);
     return transport;
   }
@@ -130,6 +126,17 @@ public final class NetworkReactor extends Reactor {
     }
   }
 
+  private void clockJumped(long nanos) {
+    wake(); // Timers may be due now.
+    if (nanos >= LEASE_SLEEP && leasesRun()) {
+      log(
+          Level.WARNING,
+          "this machine slept or its clock jumped: counting "
+              + TimeUnit.NANOSECONDS.toSeconds(nanos)
+              + " s against the leases");
+    }
+  }
+
   private void flush() {
     unflushed.forEach(SocketTransport::flush);
     unflushed.clear();
@@ -139,7 +146,7 @@ public final class NetworkReactor extends Reactor {
     try (selector) {
       while (!stopped) {
         try {
-          long sleep = get(this::turn) - now();
+          long sleep = get(this::turn);
           Thread.interrupted(); // A stray interrupt would make the selector spin.
           selector.select(Math.max(0, TimeUnit.NANOSECONDS.toMillis(sleep)) + 1);
         } catch (IOException | RuntimeException | OutOfMemoryError failure) {
@@ -153,7 +160,7 @@ public final class NetworkReactor extends Reactor {
     }
   }
 
-  /** Reads, fires the timers, writes, and returns when to wake up. */
+  /** Reads, fires the timers, writes, and returns how long to sleep. */
   private long turn() {
     sleepsUntil = AWAKE;
     int lines = 0;
@@ -164,7 +171,9 @@ public final class NetworkReactor extends Reactor {
     fireTimers();
     crowded = lines > 1 || !unflushed.isEmpty();
     flush();
-    sleepsUntil = Math.max(0, lines > 0 ? Math.min(nextTimer(), now() + BUSY_SLEEP) : nextTimer());
-    return sleepsUntil;
+    long now = now();
+    long limit = lines > 0 ? BUSY_SLEEP : leasesRun() ? LEASE_SLEEP : Timer.NEVER - now;
+    sleepsUntil = Math.max(0, Math.min(nextTimer(), now + limit));
+    return sleepsUntil - now;
   }
 }

@@ -10,50 +10,18 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.caddylock.Lock;
-import io.github.caddylock.LockClient;
+import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockOptions;
-import io.github.caddylock.internal.Client;
-import io.github.caddylock.internal.config.ClientId;
-import io.github.caddylock.internal.config.Settings;
-import java.util.List;
+import io.github.caddylock.LockUnavailableException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks the exact times, for which the conformance suite has only lower bounds. */
-@Timeout(120)
-class CoreTest {
-  private static final LockOptions DEFAULTS = LockOptions.defaults();
-
-  private final ScriptedNetwork network = new ScriptedNetwork();
-  private Core core;
-  private LockClient locks;
-
-  @BeforeEach
-  void open() {
-    network.hellos.put("a:1", "active - 5");
-    long five = 5 * Timer.SECOND;
-    Settings settings =
-        new Settings(
-            List.of("a:1", "b:1"), ClientId.create("test", ""), "", five, 1000 * five, five, five);
-    core = network.get(() -> new Core(network, settings));
-    locks = new Client(network, core, "test", () -> {});
-  }
-
-  @AfterEach
-  void closingLeavesNoTimerOrConnectionAfterFiveSeconds() {
-    CompletableFuture<Void> closed = new CompletableFuture<>();
-    network.run(() -> core.close((none, failure) -> closed.complete(null)));
-    pass(5000);
-    assertThat(closed).isDone();
-    assertThat(network.timers).isEmpty();
-    assertThat(network.peers).isEmpty();
-  }
+class CoreTest extends ScriptedFixture {
+  private static final LockOptions BLOCK = DEFAULTS.withoutReleaseOnClose();
 
   @Test
   void anIdleClientRedialsEveryThreeSeconds() {
@@ -119,11 +87,72 @@ class CoreTest {
   }
 
   @Test
-  void aSuspensionRenewsEvenAnUnrenewedLock() {
-    grantedAfter(0, DEFAULTS.withoutRenewal());
-    network.suspended = true;
-    pass(5000);
-    assertEquals("K 7 30 k", network.lastRequest());
+  void theAtMostTimeEndsALockAtTheFirstLook() {
+    Lock lock = grantedAfter(0, DEFAULTS.withAtMost(ofSeconds(5))).join();
+    network.pause = 5 * Timer.SECOND;
+    assertFalse(lock.isHeld());
+    assertEquals("R 7 k", network.lastRequest());
+  }
+
+  @Test
+  void aLateGrantThatNoServerConfirmsIsNotDelivered() {
+    Future<Lock> future = grantedAfter(40_000, DEFAULTS);
+    network.cut("a:1");
+    pass(7000);
+    assertThatThrownBy(future::get).hasCauseInstanceOf(LockUnavailableException.class);
+  }
+
+  @Test
+  void theTagOfAFinalRenewalStaysInItsRangeAfterWeeks() {
+    network.pause = 30 * 86_400 * Timer.SECOND;
+    pass(3000);
+    grantedAfter(0, DEFAULTS.withAtLeast(ofSeconds(9))).join().releaseAsync();
+    assertThat(network.lastTag).matches("#10000\\d{15}");
+  }
+
+  @Test
+  void closingRenewsRunningWorkAndThenLeavesItToItsLease() {
+    Lock lock = grantedAfter(0, BLOCK.withLease(ofSeconds(9))).join();
+    network.run(() -> core.close(Core.IGNORE));
+    assertFalse(lock.isHeld());
+    pass(3000);
+    network.reply("K# 7 k");
+    pass(2000);
+    assertThrows(LockClientClosedException.class, lock::close);
+    assertThat(network.requests).containsExactly("A 9 0 k", "K 7 9 k");
+    assertThat(network.warnings).singleElement().asString().endsWith("[k]");
+  }
+
+  @Test
+  void closingDuringTheExitGivesRunningWorkItsFullLeaseBack() {
+    grantedAfter(0, BLOCK);
+    exitAndConfirmRenewals(0);
+    network.run(() -> core.close(Core.IGNORE));
+    network.reply("K# 7 k");
+    network.reply("K# 7 k");
+    assertThat(network.requests).containsExactly("A 30 0 k", "K 7 2 k", "K 7 30 k");
+  }
+
+  @Test
+  void theExitShortensNoLeaseOfAClosingClient() {
+    grantedAfter(0, BLOCK);
+    network.run(() -> core.close(Core.IGNORE));
+    exitAndConfirmRenewals(0);
+    assertThat(network.requests).containsExactly("A 30 0 k");
+  }
+
+  @Test
+  void onlyAThreadThatWaitsForItselfIsWarnedAndOnlyOnce() {
+    grantedAfter(0, DEFAULTS.shared()).join();
+    locks.acquireAsync("k", DEFAULTS.shared());
+    locks.acquireAsync("k", DEFAULTS.withoutWait());
+    CompletableFuture.runAsync(() -> locks.acquireAsync("k", DEFAULTS)).join();
+    assertThat(network.warnings).isEmpty();
+    locks.acquireAsync("k", DEFAULTS);
+    Future<Lock> nested = locks.acquireAsync("k", DEFAULTS.withoutHolderLookup());
+    assertThat(network.warnings).singleElement().asString().contains("not reentrant");
+    network.reply("T# k");
+    assertThatThrownBy(nested::get).hasMessageEndingWith("held by this client");
   }
 
   @Test
@@ -190,24 +219,5 @@ class CoreTest {
     locks.acquireAsync("k", DEFAULTS);
     network.reply(line);
     assertThat(network.requests).containsExactly("A 30 0 k", "X 1", "A 30 0 k");
-  }
-
-  private CompletableFuture<Lock> grantedAfter(long millis, LockOptions options) {
-    CompletableFuture<Lock> future = locks.acquireAsync("k", options);
-    pass(millis);
-    network.reply("A# 7 k");
-    return future;
-  }
-
-  private void exitAndConfirmRenewals(int seconds) {
-    network.run(() -> core.exit(true, Core.IGNORE));
-    for (int i = 0; i < seconds * 10; i++) {
-      network.reply("K# 7 k");
-      pass(100);
-    }
-  }
-
-  private void pass(long millis) {
-    network.advance(millis * Timer.MILLISECOND);
   }
 }

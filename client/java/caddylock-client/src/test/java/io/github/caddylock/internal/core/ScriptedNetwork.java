@@ -1,6 +1,7 @@
 package io.github.caddylock.internal.core;
 
 import java.io.IOException;
+import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -18,13 +19,19 @@ final class ScriptedNetwork extends VirtualReactor {
   final Map<String, String> hellos = new HashMap<>();
 
   final List<Peer> peers = new ArrayList<>();
-  boolean suspended;
+  final List<String> warnings = new ArrayList<>();
+
+  /** The client ID of each hello. */
+  final List<String> ids = new ArrayList<>();
+
+  /** The error code for the hellos with an ID. */
+  final Map<String, String> rejected = new HashMap<>();
 
   /** Added to the clock without firing timers, as in a pause of the JVM. */
   long pause;
 
   private Peer lastPeer;
-  private String lastTag;
+  String lastTag;
 
   /** Answers the last request. "#" stands for its tag. */
   void reply(String line) {
@@ -33,6 +40,12 @@ final class ScriptedNetwork extends VirtualReactor {
 
   String lastRequest() {
     return requests.get(requests.size() - 1);
+  }
+
+  /** Breaks the connections, and answers all later hellos under the first ID with an error. */
+  void reject(String code) {
+    rejected.put(ids.get(0), code);
+    run(() -> List.copyOf(peers).forEach(peer -> peer.listener.failed(new IOException("reset"))));
   }
 
   void cut(String address) {
@@ -51,10 +64,10 @@ final class ScriptedNetwork extends VirtualReactor {
   }
 
   @Override
-  protected boolean wasSuspended() {
-    boolean result = suspended;
-    suspended = false;
-    return result;
+  public void log(Level level, String message) {
+    if (level == Level.WARNING) {
+      warnings.add(message);
+    }
   }
 
   @Override
@@ -83,8 +96,13 @@ final class ScriptedNetwork extends VirtualReactor {
     @Override
     public void write(String line) {
       if (line.startsWith("H")) {
-        new Timer(ScriptedNetwork.this, () -> listener.received("H lock/1 " + hellos.get(address)))
-            .after(0);
+        String id = line.split(" ")[1];
+        ids.add(id);
+        String reply =
+            rejected.containsKey(id)
+                ? "E H " + rejected.get(id) + " -"
+                : "H lock/1 " + hellos.get(address);
+        new Timer(ScriptedNetwork.this, () -> listener.received(reply)).after(0);
       } else if (!line.startsWith("P")) {
         lastPeer = this;
         lastTag = line.substring(1, line.indexOf(' '));

@@ -1,0 +1,28 @@
+package io.github.caddylock;
+
+import java.time.Duration;
+import java.time.Instant;
+
+/**
+ * A finished step in the life of a lock. See {@link LockClientBuilder#hook}.
+ *
+ * @param token the fencing token, or 0 for a failed acquire
+ * @param error why the step failed, or null
+ */
+public record LockEvent(
+    Kind kind, String key, long token, Instant start, Duration duration, RuntimeException error) {
+  /** What an event measures. Later releases may add kinds. */
+  public enum Kind {
+    /** The acquire of one key, including its wait. */
+    ACQUIRE,
+    /** An automatic renewal or a {@link Lock#renew}. */
+    RENEW,
+    /**
+     * The time from the grant to the end of the lock. Exactly one follows each successful acquire.
+     * It has an error only if the lock ended as lost.
+     */
+    HOLD,
+    /** The request that releases a lock at the server. It fails if it reveals a loss. */
+    RELEASE
+  }
+}
