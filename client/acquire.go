@@ -78,7 +78,7 @@ func acquireError(key string, err error) error {
 	return fmt.Errorf("acquire %q: %w", key, err)
 }
 
-// acquireConfirmed acquires key, and starts over if the grant had expired by the time it arrived.
+// acquireConfirmed acquires key, and starts over if a grant turns out not to be safe to use.
 func (c *Client) acquireConfirmed(ctx context.Context, key string, o lockOptions) (*Lock, error) {
 	if err := checkKey(wire.OpAcquire, key); err != nil {
 		return nil, err

@@ -37,8 +37,7 @@
 // # Invariants
 //
 //  1. A [Lock] ends exactly once: it is released, detached or lost.
-//  2. A lock expires in the client no later than at the server. [Lock.Deadline] describes the one
-//     exception.
+//  2. A lock expires in the client no later than at the server.
 //  3. An acquire that is resent on another connection is the same acquire. It keeps its place in
 //     the queue and never waits for itself.
 //  4. The end of a context ends the operation but not its cleanup. The client still cancels the

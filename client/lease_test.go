@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"testing"
@@ -237,4 +238,17 @@ func TestGrantAfterSilenceIsRenewedOrConfirmed(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLateGrantIsNotReturnedWithoutConfirmation(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA}, client.WithUnavailableAfter(0))
+		late, renewals := once(wire.OpAcquire, action{delay: 3 * time.Second}), sequence(wire.OpKeep, notReady)
+		fx.intercept("", func(s *session, r *wire.Request) action { return cmp.Or(late(s, r), renewals(s, r)) })
+		time.AfterFunc(2500*time.Millisecond, func() { fx.hold("k", time.Minute) })
+		_, err := c.Acquire(t.Context(), "k", client.WithLease(2*time.Second), client.WithWait(4*time.Second))
+		checkIs(t, err, client.ErrTimeout)
+		fx.free("k")
+	})
 }

@@ -100,15 +100,15 @@ func (l *Lock) startLease(lease time.Duration, earliest, latest int64, waited bo
 	}
 }
 
-// confirm renews a lock with a guessed deadline and reports whether it is still held. Without this
-// check, a process that was paused while it waited could work alongside the next holder. If no
-// server replies, the guessed deadline applies. If the lock is lost or ctx ends, confirm releases
-// it. The caller must have called beginOp.
+// confirm renews a lock with a guessed deadline and reports whether a server has confirmed it.
+// Without this check, a process that was paused while it waited could work alongside the next
+// holder. The guess only limits the wait for the reply, and no caller sees it. If the renewal fails
+// or ctx ends, confirm releases the lock. The caller must have called beginOp.
 func (l *Lock) confirm(ctx context.Context) (held bool) {
 	renewCtx, cancel := l.untilDeadline(ctx)
 	defer cancel()
 	_ = l.renewForCaller(renewCtx, 0)
-	if ctx.Err() == nil && l.Err() == nil {
+	if ctx.Err() == nil && l.Err() == nil && l.wasRenewed() {
 		return true
 	}
 	l.client.discard(ctx, l)
@@ -154,11 +154,8 @@ func (l *Lock) Key() string { return l.key }
 // key. It is at most 2^63-1. Encode it as a string in JSON, where a number would lose precision.
 func (l *Lock) Token() uint64 { return l.token }
 
-// Deadline returns when the lease expires unless it is renewed. A suspension of the machine moves
-// it earlier, so do not keep the result.
-//
-// It is never later than the server's deadline, with one exception: the acquire waited, its grant
-// took more than half the lease to arrive, and the renewal sent to confirm it got no reply.
+// Deadline returns when the lease expires unless it is renewed. It is never later than the
+// server's deadline. A suspension of the machine moves it earlier, so do not keep the result.
 func (l *Lock) Deadline() time.Time {
 	l.client.now() // notices a suspension
 	return l.client.clock.timeOf(l.currentDeadline())

@@ -20,6 +20,8 @@ type renewals struct {
 	// renewalErr is the last failure since the last successful renewal, or errLate while the first
 	// attempt has no result. It is guarded by Lock.mu.
 	renewalErr error
+	// confirmed reports whether a renewal has succeeded. It is guarded by Lock.mu.
+	confirmed bool
 }
 
 // tick renews or expires the lock. It runs in the goroutine of the lock's timer.
@@ -94,6 +96,12 @@ func (l *Lock) currentLease() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lease
+}
+
+func (l *Lock) wasRenewed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.renewals != nil && l.confirmed
 }
 
 func (l *Lock) renewsItself() bool {
@@ -279,7 +287,7 @@ func (l *Lock) renewed(sent int64, lease, granted time.Duration) error {
 		return l.err
 	}
 	l.lease, l.deadline = lease, sent+int64(granted)
-	l.renewAt = noLimit
+	l.renewAt, l.confirmed = noLimit, true
 	if l.autoRenew {
 		l.renewAt = sent + int64(lease/3)
 	}
