@@ -6,6 +6,7 @@ import { Timer } from "../src/core/clock.js";
 import { acquireArgs, parseMessage } from "../src/core/wire.js";
 import { VirtualClock } from "../src/fake/clock.js";
 import { LockLostError, LockUnavailableError } from "../src/index.js";
+import { SleepAwareTime } from "../src/node/time.js";
 import { Stage } from "./support/stage.js";
 
 test("timers fire in order after any mix of moves and clears", async () => {
@@ -22,6 +23,26 @@ test("timers fire in order after any mix of moves and clears", async () => {
     fired,
     expected.sort((a, b) => a - b),
   );
+});
+
+test("the clock adds forward jumps of the wall clock, and ignores backward ones", () => {
+  let [monotonic, lead, pause] = [0, 1e12, 0];
+  const wall = () => {
+    monotonic += pause;
+    pause = 0;
+    return monotonic + lead;
+  };
+  const time = new SleepAwareTime(
+    () => {},
+    () => monotonic,
+    wall,
+  );
+  lead += 32_000;
+  assert.equal(time.now(), 32_000);
+  lead -= 3_600_000;
+  assert.equal(time.now(), 32_000);
+  pause = 500; // the process pauses between its readings of the two clocks
+  assert.deepEqual([time.now(), time.now()], [32_500, 32_500]);
 });
 
 test("times are rounded up and capped, and a short wait never becomes unlimited", () => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { chmodSync, writeFileSync } from "node:fs";
+import { generateKeyPairSync } from "node:crypto";
+import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parseAddresses } from "../src/input/addresses.js";
@@ -8,7 +9,7 @@ import { nameInId, newClientId } from "../src/input/name.js";
 import { readSecretFile } from "../src/input/secretfile.js";
 import { parseSettings } from "../src/input/settings.js";
 import { sortedKeys } from "../src/input/values.js";
-import { temporaryDirectory } from "./support/server.js";
+import { startServer, temporaryDirectory } from "./support/server.js";
 import { Stage } from "./support/stage.js";
 
 const BAD_OPTIONS: [unknown, RegExp][] = [
@@ -130,6 +131,32 @@ test("duplicates, a cleartext access token and times like seconds cause warnings
   assert.match(await warningsOf("a,A", {}), /duplicate.*cleartext/);
   assert.match(await warningsOf("localhost", { dialTimeout: 5 }), /dialTimeout is only 5 millis/);
   assert.equal(await warningsOf("localhost", { unavailableAfter: 0 }), "");
+});
+
+test("a token file is read at each use, and its last good token outlasts a bad one", async () => {
+  using directory = temporaryDirectory();
+  const accessTokenFile = join(directory.path, "token");
+  const write = (text: string) => writeFileSync(accessTokenFile, text, { mode: 0o600 });
+  const warnings: string[] = [];
+  const logger = { warn: (message: string) => warnings.push(message) };
+  write("a".repeat(24));
+  const { accessToken } = parseSettings("localhost", { accessTokenFile, logger });
+  write(`${"b".repeat(24)}\r\n`);
+  assert.equal(accessToken?.(), "b".repeat(24));
+  write("secret");
+  assert.deepEqual([accessToken?.(), await accessToken?.()], Array(2).fill("b".repeat(24)));
+  assert.equal(warnings.length, 1);
+  assert.match(warnings.join(), /^(?!.*secret).*last good.*accessTokenFile/);
+});
+
+test("a key of another algorithm and a truncated CA file are rejected", async () => {
+  using directory = temporaryDirectory();
+  await using _ = await startServer("-tls", directory.path);
+  const [ca, cert] = ["ca", "client"].map((name) => readFileSync(`${directory.path}/${name}.pem`));
+  const key = generateKeyPairSync("ed448").privateKey.export({ type: "pkcs8", format: "pem" });
+  assert.throws(() => parseSettings("a", { tls: { cert, key } }), /another certificate/);
+  const truncated = `${ca}${ca}`.slice(0, -100);
+  assert.throws(() => parseSettings("a", { tls: { ca: truncated } }), /truncated/);
 });
 
 test("a key file must not be open to other users", () => {

@@ -21,16 +21,35 @@ function examples(page: string): string[] {
   return readFileSync(page, "utf8").match(/(?<=```js\n).*?(?=```)/gs) ?? [];
 }
 
-function install(root: string): string {
-  const [source, project] = [join(root, "source"), join(root, "project")];
+/** Copies the sources as a fresh clone has them. */
+function clone(source: string): void {
   const filter = (path: string) =>
     !/^(node_modules|dist|build|\.check\.lock)$/.test(basename(path));
   cpSync(".", source, { recursive: true, filter });
+}
+
+function install(root: string): string {
+  const [source, project] = [join(root, "source"), join(root, "project")];
+  clone(source);
   symlinkSync(resolve("node_modules"), join(source, "node_modules"));
   run(source, "npm pack --pack-destination ..");
   mkdirSync(project);
   run(project, "npm init --yes && npm install --offline --no-audit ../caddylock-*.tgz");
   return project;
+}
+
+for (const flags of ["", "--install-links --omit=dev"]) {
+  test(`the folder of a fresh clone works after npm install ${flags}`, () => {
+    using directory = temporaryDirectory();
+    const project = join(directory.path, "project");
+    clone(join(directory.path, "source"));
+    mkdirSync(project);
+    run(project, `npm init --yes && npm install --prefer-offline --no-audit ${flags} ../source`);
+    const print = 'console.log(require("caddylock").LockClient.name)';
+    for (const node of ["node", "node --no-experimental-require-module"]) {
+      assert.equal(run(project, `${node} -e '${print}'`), "LockClient\n");
+    }
+  });
 }
 
 test("the tarball works in an empty project", async (t) => {

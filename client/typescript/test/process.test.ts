@@ -99,6 +99,45 @@ for (const [title, program] of Object.entries(PROGRAMS)) {
   });
 }
 
+// Each of these programs has a prelude, which runs before the import of the client.
+const SLEEP = `
+  const real = Date.now;
+  globalThis.slept = 0;
+  Date.now = () => real() + slept;`;
+const CLOCKS = {
+  "a lease that ends during a sleep is lost at the first look": [
+    SLEEP,
+    `const lock = await locks.acquire("k");
+    slept = 32_000;
+    assert.throws(() => lock.check(), { reason: "expired", message: /paused/ });`,
+  ],
+  "a holder that only waits for its signal hears of a sleep": [
+    SLEEP,
+    `const quiet = LockClient.fromEnv({ pingInterval: 1e7, dialTimeout: 1e7 });
+    const lead = (lock) => new Promise((resolve) => {
+      lock.signal.onabort = resolve;
+      setTimeout(() => { slept = 700_000; }, 200);
+    });
+    await assert.rejects(quiet.request("k", { lease: 600_000 }, lead), { reason: "expired" });`,
+  ],
+  "a fake Date ends no lock, whether it is installed before or after the import": [
+    `globalThis.Date = class extends Date { static clock = {}; static now = () => fake; };
+    globalThis.fake = 0;`,
+    `const lock = await locks.acquire("k");
+    fake = 1e13;
+    Date.now = () => 2e13;
+    await lock.release();`,
+  ],
+} as const;
+
+for (const [title, [prelude, program]] of Object.entries(CLOCKS)) {
+  test(title, async () => {
+    await using server = await startServer();
+    const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(prelude)}`;
+    run(program, { LOCK_ADDR: server.address, NODE_OPTIONS });
+  });
+}
+
 const ENDINGS = {
   "a natural exit": "",
   "process.exit": "process.exit();",
