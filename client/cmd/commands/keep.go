@@ -29,7 +29,7 @@ func newKeep(sys *cli.System) *cobra.Command {
 				return err
 			}
 			return c.withClient(func(locks *client.Client) error {
-				return unwrapNotHeld(locks.Keep(ctx, key, token, lease))
+				return unwrapNotHeld(locks.Renew(ctx, key, token, lease))
 			})
 		})
 	addLeaseFlag(cmd, &lease)

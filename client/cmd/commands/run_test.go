@@ -103,7 +103,7 @@ func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 	if err := locks.Release(t.Context(), "k", lock.Token()); err != nil {
 		t.Fatal(err)
 	}
-	if err := lock.Keep(t.Context(), time.Minute); !errors.Is(err, client.ErrLost) {
+	if err := lock.Renew(t.Context(), time.Minute); !errors.Is(err, client.ErrLost) {
 		t.Fatalf("the lock is not lost: %v", err)
 	}
 	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), signals: make(chan os.Signal, maxPending)}
