@@ -67,6 +67,18 @@ func TestProcessDescendantsInOtherGroupsEndBeforeRelease(t *testing.T) {
 	}
 }
 
+// The inner wrapper ignores TERM here, so any TERM that reaches its command is the outer one's.
+func TestProcessOuterRunLeavesTERMToNestedRun(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	s.writeExecutable("work", `echo $$ >pid; trap 'echo TERM >out' TERM; "$caddy" lock release k $outer; while :; do sleep 0.01; done`)
+	s.writeExecutable("job", `trap '' TERM; outer=$LOCK_TOKEN "$caddy" lock run inner -- env --default-signal=TERM sh work`)
+	_, stderr, code := s.finish(s.inShell("sh", `"$caddy" lock run k --lease 3s --grace 200ms -- ./job`))
+	if code != cli.ExitNotHeld || s.read("out") != "" || isRunning(s.pid()) {
+		t.Errorf("got exit code %d, stderr %q and output %q, want a command that got only KILL", code, stderr, s.read("out"))
+	}
+}
+
 func TestProcessDaemonsAndEarlierChildrenOutliveRun(t *testing.T) {
 	s := newShell(t)
 	s.serve()

@@ -179,15 +179,6 @@ func (j *job) signal(sig os.Signal) {
 	}
 }
 
-// signalAll sends the signals to the group and to the strays.
-func (j *job) signalAll(signals ...syscall.Signal) {
-	groups := j.strays.groups(j.pid)
-	for _, sig := range signals {
-		j.signal(sig)
-		signalGroups(groups, sig)
-	}
-}
-
 func signalGroups(groups []int, sig syscall.Signal) {
 	for _, group := range groups {
 		_ = syscall.Kill(-group, sig)
@@ -195,9 +186,18 @@ func signalGroups(groups []int, sig syscall.Signal) {
 }
 
 // terminate sends SIGTERM to all processes and continues the stopped ones.
-func (j *job) terminate() { j.signalAll(syscall.SIGTERM, syscall.SIGCONT) }
+func (j *job) terminate() {
+	groups := j.strays.unsupervised(j.pid)
+	for _, sig := range []syscall.Signal{unix.SIGTERM, unix.SIGCONT} {
+		j.signal(sig)
+		signalGroups(groups, sig)
+	}
+}
 
-func (j *job) kill() { j.signalAll(syscall.SIGKILL) }
+func (j *job) kill() {
+	j.signal(unix.SIGKILL)
+	signalGroups(j.strays.groups(j.pid), unix.SIGKILL)
+}
 
 // alive reports whether there are leftovers. Call it only after the command has exited. The kernel
 // does not reuse the group's ID while it has members.

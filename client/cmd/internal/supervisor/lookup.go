@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"regexp"
 	"runtime"
+	"strings"
 	"syscall"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
@@ -32,7 +33,7 @@ func LookUp(name string) (path string, err error) {
 
 // envShebang matches a first line such as "#!/usr/bin/env python3" or "#!/usr/bin/env -S deno run".
 // It does not match lines with other options, variables or quotes, which only env can interpret.
-const envShebang = `^#![ \t]*(?:/usr)?/bin/env[ \t]+(?:(\w[\w.+-]*\r?)[ \t]*$|-S[ \t]*(\w[\w.+-]*)(?:\s|$))`
+const envShebang = `^#![ \t]*(?:/usr)?/bin/env[ \t]+(?:([\w/][^=]*?)[ \t]*$|-S[ \t]*(\w[\w.+-]*)(?:\s|$))`
 
 // checkEnvInterpreter fails if the script at path has env look for an interpreter that is not in
 // PATH. Such a script would start, and its exit code 127 would not prove that it did no work.
@@ -41,7 +42,11 @@ func checkEnvInterpreter(name, path string) error {
 	if match == nil || os.Getenv("PATH") == "" || runtime.GOOS == "windows" {
 		return nil
 	}
-	if _, err := exec.LookPath(string(match[1]) + string(match[2])); errors.Is(err, exec.ErrNotFound) {
+	interpreter := string(match[1]) + string(match[2])
+	if runtime.GOOS != "linux" { // Linux passes the rest of the line as one word.
+		interpreter = strings.Fields(interpreter)[0]
+	}
+	if _, err := exec.LookPath(interpreter); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 		return startError(name, path, fs.ErrNotExist)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -37,6 +38,12 @@ func (s *strays) groups(own int) []int {
 	return s.groupsWith(func(p process) bool { return p.group != own })
 }
 
+// unsupervised is like groups, without the commands of nested wrappers. Those get TERM from their
+// own wrapper, and many programs skip their cleanup at a second one.
+func (s *strays) unsupervised(own int) []int {
+	return s.groupsWith(func(p process) bool { return p.group != own && !p.nested })
+}
+
 // freeze stops the groups in which a process keeps running after Ctrl+Z, and returns them. own is
 // the command's group, which has received SIGTSTP already.
 func (s *strays) freeze(own int) []int {
@@ -65,6 +72,9 @@ func (s *strays) groupsWith(match func(process) bool) (groups []int) {
 type process struct {
 	pid, parent, group, session int
 	state                       rune
+	name                        string
+	// nested reports whether the process descends from a nested wrapper.
+	nested bool
 }
 
 // runs reports whether the process is neither stopped nor a zombie.
@@ -76,13 +86,16 @@ func (s *strays) descendants() (found []process) {
 		return nil // This spares most runs the reading of /proc.
 	}
 	children := childrenByParent()
-	for parents := []int{os.Getpid()}; len(parents) > 0; parents = parents[1:] {
-		for _, p := range children[parents[0]] {
+	self, _ := readProcess(strconv.Itoa(os.Getpid()))
+	for queue := []process{{pid: self.pid}}; len(queue) > 0; queue = queue[1:] {
+		parent := queue[0]
+		for _, p := range children[parent.pid] {
 			if !slices.Contains(s.foreign, p.group) {
-				found, parents = append(found, p), append(parents, p.pid)
+				p.nested = parent.nested || parent.name == self.name
+				found, queue = append(found, p), append(queue, p)
 			}
 		}
-		delete(children, parents[0]) // The reuse of an ID could otherwise form a cycle.
+		delete(children, parent.pid) // The reuse of an ID could otherwise form a cycle.
 	}
 	return found
 }
@@ -111,7 +124,8 @@ func readProcess(name string) (p process, err error) {
 	if err != nil {
 		return p, err
 	}
-	afterName := stat[bytes.LastIndexByte(stat, ')')+1:] // The name may contain any character.
-	_, err = fmt.Sscanf(string(afterName), " %c %d %d %d", &p.state, &p.parent, &p.group, &p.session)
+	end := bytes.LastIndexByte(stat, ')') + 1 // The name may contain any character.
+	_, p.name, _ = strings.Cut(string(stat[:end]), " ")
+	_, err = fmt.Sscanf(string(stat[end:]), " %c %d %d %d", &p.state, &p.parent, &p.group, &p.session)
 	return p, err
 }

@@ -10,4 +10,6 @@ func watchStrays() *strays { return nil }
 
 func (*strays) groups(int) []int { return nil }
 
+func (*strays) unsupervised(int) []int { return nil }
+
 func (*strays) freeze(int) []int { return nil }

@@ -1,5 +1,3 @@
-//go:build unix
-
 package supervisor
 
 import (
@@ -16,6 +14,8 @@ func TestLookUpRejectsScriptOnlyIfEnvCannotFindItsInterpreter(t *testing.T) {
 		"#! /bin/env  no-such ":                   cli.ExitNotFound,
 		"#!/usr/bin/env -S no-such run --fast":    cli.ExitNotFound,
 		"#!/usr/bin/env sh\r":                     cli.ExitNotFound,
+		"#!/usr/bin/env sh -e":                    cli.ExitNotFound,
+		"#!/usr/bin/env /no/such":                 cli.ExitNotFound,
 		"#!/usr/bin/env sh":                       cli.ExitOK,
 		"#!/usr/bin/env -S sh -e":                 cli.ExitOK,
 		"#!/usr/bin/env -S PATH=/opt/bin no-such": cli.ExitOK,
