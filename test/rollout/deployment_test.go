@@ -95,6 +95,8 @@ func (d *deployment) start(final finalRows) *process {
 	})
 	// Spring closes the client under a running job only after this time, by default 30 seconds.
 	p.cmd.Env = append(p.cmd.Env, "LOCK_ADDR="+d.address, "SPRING_LIFECYCLE_TIMEOUTPERSHUTDOWNPHASE=500ms")
+	// Node then outlives NestJS's shutdown until the job ends, as process 1 of a container does.
+	p.cmd.Env = append(p.cmd.Env, "NODE_OPTIONS=--import=data:text/javascript,process.on('SIGTERM',()=>{})")
 	for key, rows := range final {
 		p.cmd.Env = append(p.cmd.Env, fmt.Sprintf("%s_FINAL_ROWS=%d", strings.ToUpper(key), rows))
 	}

@@ -38,6 +38,7 @@ func TestNoReplicaWritesAfterARivalsGrant(t *testing.T) {
 			t.Parallel()
 			command := languages.Check(t, "../../client/"+language, "example")
 			d := newDeployment(t, server, strings.Split(strings.TrimSpace(command), "\t"))
+			defer d.checkOrder()
 			old := d.start(replicas[0])
 			for i, next := range replicas[1:] {
 				old = d.replace(old, replicas[i], next)
@@ -45,7 +46,6 @@ func TestNoReplicaWritesAfterARivalsGrant(t *testing.T) {
 			for _, key := range keys {
 				d.awaitWriter(key)
 			}
-			d.checkOrder()
 		})
 	}
 }

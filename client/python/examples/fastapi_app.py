@@ -58,7 +58,7 @@ async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, AsyncElection]]:
     finally:
         await election.stop()
         await locks.close()  # This cancels a running export, and waits for it.
-        job.cancel()
+        await asyncio.wait([job], timeout=1)
 
 
 app = FastAPI(lifespan=lifespan)

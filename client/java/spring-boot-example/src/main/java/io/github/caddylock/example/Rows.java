@@ -2,6 +2,7 @@ package io.github.caddylock.example;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.StampedLock;
 import java.util.function.BooleanSupplier;
 import org.springframework.core.env.Environment;
 import org.springframework.stereotype.Component;
@@ -10,12 +11,17 @@ import org.springframework.stereotype.Component;
 @Component
 class Rows {
   private final Environment environment;
+  private final StampedLock writers = new StampedLock();
 
   Rows(Environment environment) {
     this.environment = environment;
+    // Like a connection pool, it delays the JVM's exit until its users are done.
+    Runtime.getRuntime()
+        .addShutdownHook(new Thread(() -> writers.unlockWrite(writers.writeLock())));
   }
 
   void write(String key, long token, BooleanSupplier mayGoOn) {
+    long stamp = writers.readLock();
     for (int row = 0; row < 240 && mayGoOn.getAsBoolean(); row++) {
       writeRow(key, token);
     }
@@ -23,6 +29,7 @@ class Rows {
     for (int row = 0; row < finalRows && !mayGoOn.getAsBoolean(); row++) {
       writeRow(key, token);
     }
+    writers.unlockRead(stamp);
   }
 
   /** Takes a quarter of a second and ignores interrupts, as a call of a database may. */
