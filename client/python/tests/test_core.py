@@ -5,7 +5,7 @@ from itertools import pairwise
 
 import pytest
 
-from caddylock import Unavailable
+from caddylock import LossReason, Unavailable
 from caddylock._arguments import Terms
 from caddylock._core import wire
 from caddylock._core.acquire import Acquire
@@ -88,7 +88,7 @@ def test_an_unconfirmed_grant_starts_over_with_the_remaining_wait():
     stage.reply("A 7 k")
     stage.reply("E K taken k")
     assert not acquire.reported
-    assert stage.lines() == ["A#1 30 100 k", "K#2 7 30 k", "A#3 30 60 k"]
+    assert stage.lines() == ["A#1 30 100 k", "K#2 7 30 k", "A#40000000000 30 60 k"]
 
 
 def test_a_shorter_renewal_applies_until_it_is_refused():
@@ -165,6 +165,52 @@ def test_a_bad_reply_moves_the_acquire_to_another_connection(line):
 )
 def test_times_round_up(seconds, field):
     assert wire.wait(seconds) == field
+
+
+def test_hellos_go_one_at_a_time_but_do_not_wait_for_a_silent_server():
+    core = Core(Settings("a,b,c", {}), 0)
+    core.timers.fire(0)
+    first, second, third = core.connections
+    for connection in core.connections:
+        connection.hello()
+    assert [bool(c.out) for c in core.connections] == [True, False, False]
+    core.now = 0.1
+    core.timers.fire(core.now)
+    assert (second.number, third.number) == (2, 0)
+    second.receive(b"H lock/1 active - 1\n")
+    core.timers.fire(core.now)
+    known_as = core.identity.id
+    first.receive(b"E H client-in-use -\n")
+    assert (third.number, core.identity.id) == (3, known_as)
+
+
+def test_equal_random_bytes_give_different_ids(monkeypatch):
+    monkeypatch.setattr("os.urandom", bytes)
+    settings = Settings("a", {})
+    assert settings.new_id() != settings.new_id()
+
+
+def test_a_copy_sends_nothing_for_the_locks_of_its_old_id():
+    stage = Stage()
+    expired = stage.hold(lease=1, renew=False)
+    stage.advance(1)
+    pending = stage.start(ReleaseHold(stage.hold()))
+    held = stage.hold()
+    stage.sent.clear()
+    stage.core.become_new_client()
+    stage.start(ReleaseHold(expired))
+    stage.start(ReleaseHold(held))
+    stage.advance(60)
+    assert held.fate == pending.error.reason == LossReason.COPIED
+    assert stage.core.router.usable
+    assert not stage.sent
+
+
+def test_the_tag_of_a_final_renewal_stays_in_its_range():
+    stage = Stage(ping_interval=10**9)
+    stage.advance(30 * 86400)
+    stage.start(ReleaseHold(stage.hold(at_least=60)))
+    assert 10**19 <= int(stage.lines()[-1].split()[0][2:]) < 10**19 + 10**15
 
 
 def disturb(stage, dice, operations):

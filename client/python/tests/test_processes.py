@@ -48,6 +48,24 @@ def test_an_exit_leaves_no_lock(address, rival, ending):
     assert rival.query("k") == Status(0, 0, 0)
 
 
+def test_an_exit_tells_a_block_and_waits_for_it(address, rival):
+    program = """
+        import contextlib, socket, caddylock
+        def work():
+            with contextlib.suppress(caddylock.ClientClosed), locks.lock('k', lease=600) as lock:
+                entered.set()
+                lock.lost.wait()
+                with socket.create_connection(os.environ['LOCK_ADDR'].split(':')) as server:
+                    server.sendall(b'Q k\\n')
+                    print(str(lock.token).encode() in server.recv(100))
+        entered = threading.Event()
+        threading.Thread(target=work, daemon=True).start()
+        entered.wait()
+    """
+    assert run_program(address, START, program) == "True\n"
+    assert not rival.holder("k")
+
+
 @pytest.mark.parametrize("wait", ["locks.acquire('k')", "asyncio.run(aio_locks.acquire('k'))"])
 def test_ctrl_c_withdraws_an_acquire(address, wait):
     program = f"""

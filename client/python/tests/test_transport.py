@@ -6,6 +6,7 @@ import ssl
 import pytest
 
 from caddylock import TLS, Client, Unavailable
+from caddylock._settings import Settings
 from lockserver import lockserver
 
 
@@ -22,6 +23,26 @@ def test_tls_from_files_and_from_a_strict_context(tmp_path):
             with Client(address, tls=tls, unavailable_after=0) as locks:
                 with pytest.raises(Unavailable, match="certificate verify failed"):
                     locks.acquire("k")
+
+
+def test_a_token_file_is_read_again_and_a_bad_one_is_reported_once(tmp_path, monkeypatch, caplog):
+    file = tmp_path / "token"
+    file.touch(0o600)
+    file.write_text("a" * 24 + "\n")
+    monkeypatch.chdir(tmp_path)
+    token = Settings("localhost", {"access_token_file": "token"}).access_token
+    monkeypatch.chdir("/")
+    file.write_text("b" * 24)
+    assert token.current() == "b" * 24
+    file.unlink()
+    assert token.current() == token.current() == "b" * 24
+    assert caplog.text.count("last good") == 1
+
+
+def test_a_token_in_place_of_its_path_is_not_printed():
+    with pytest.raises(ValueError, match="not the token itself") as caught:
+        Client("localhost", access_token_file="hunter2-" * 4)
+    assert "hunter2" not in str(caught.value)
 
 
 def test_every_ip_address_of_a_host_is_tried(address, monkeypatch):

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 from typing_extensions import assert_type
 
-from caddylock import Client, Holder, MultiLock, aio
+from caddylock import Client, Holder, Lock, MultiLock, aio
 
 
 def threads(locks: Client) -> None:
@@ -16,6 +16,11 @@ def threads(locks: Client) -> None:
     assert_type(locks.holder("k"), Holder | None)
     with locks.lock_all(["a", "b"]) as both:
         assert_type(both, MultiLock)
+    assert_type(locks.try_acquire("k"), Lock | None)
+    assert_type(locks.try_lock("k")(job)(1), str | None)
+    assert_type(locks.locked("k/{number}")(job)(1), str)
+    with locks.try_lock("k") as maybe:
+        assert_type(maybe, Lock | None)
     job("1")  # type: ignore[arg-type]
     locks.acquire("k", timeout=1)  # type: ignore[call-arg]
 
@@ -23,4 +28,6 @@ def threads(locks: Client) -> None:
 async def tasks() -> None:
     async with aio.Client.from_env() as locks, locks.lock("k") as lock:
         assert_type(lock.token, int)
+        async with await locks.acquire("j") as other:
+            assert_type(other, aio.Lock)
         assert_type(await locks.lock("j")(locks.holder)("k"), Holder | None)

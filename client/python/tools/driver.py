@@ -33,7 +33,7 @@ def convert(name, value):
         return int(value) / 1000
     if name in ("limit", "token"):
         return int(value)
-    if name in ("renew", "shared", "fail"):
+    if name in ("renew", "shared", "fail", "stubborn"):
         return value == "true"
     if name in ("addr", "keys"):
         return value.split(",") if value else []

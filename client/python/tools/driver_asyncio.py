@@ -12,6 +12,7 @@ class Commands(driver.Commands):
         super().__init__(aio.Client)
         self.tasks = {}
         self.endings = {}
+        self.exiting = False
 
     def connect(self):
         return self.client.__aenter__()
@@ -20,12 +21,20 @@ class Commands(driver.Commands):
         self.locks[call] = await self.form("acquire", **fields)
         return self.locks[call]
 
-    async def run(self, call, **fields):
+    async def run(self, call, stubborn=False, **fields):
         self.endings[call] = asyncio.Queue()
         async with self.form("lock", **fields) as self.locks[call]:
             driver.answer_result(call, self.locks[call], "entered")
-            if await self.endings[call].get():
+            if await self.ending(call, stubborn):
                 raise driver.BodyError
+
+    async def ending(self, call, stubborn):
+        while True:
+            try:
+                return await self.endings[call].get()
+            except asyncio.CancelledError:
+                if not stubborn or self.exiting:
+                    raise
 
     def leave(self, call, fail=False):
         self.endings[call].put_nowait(fail)
@@ -58,6 +67,7 @@ async def main(commands):
     while line := await asyncio.to_thread(sys.stdin.readline):
         command = driver.parse(line)
         commands.tasks[command[0]] = asyncio.create_task(commands.execute(*command))
+    commands.exiting = True
 
 
 asyncio.run(main(Commands()))

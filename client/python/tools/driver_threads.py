@@ -21,11 +21,20 @@ class Commands(driver.Commands):
         self.locks[call] = self.form("acquire", cancel=self.cancellations[call], **fields)
         return self.locks[call]
 
-    def run(self, call, **fields):
+    def run(self, call, stubborn=False, **fields):
         with self.form("lock", cancel=self.cancellations[call], **fields) as self.locks[call]:
             driver.answer_result(call, self.locks[call], "entered")
-            if error := self.endings[call].get():
+            if not stubborn:
+                threading.Thread(target=self.end_when_told, args=[call], daemon=True).start()
+            error = self.endings[call].get()
+            while stubborn and isinstance(error, caddylock.AcquireCancelled):
+                error = self.endings[call].get()
+            if error:
                 raise error
+
+    def end_when_told(self, call):
+        self.locks[call].lost.wait()
+        self.leave(call)
 
     def leave(self, call, fail=False):
         self.endings[call].put(driver.BodyError() if fail else None)

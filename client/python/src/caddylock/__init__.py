@@ -18,10 +18,12 @@ from ._errors import (
     LockLost,
     LockReleased,
     LockTimeout,
+    LossReason,
     NotHeld,
     Refused,
     Unavailable,
 )
+from ._hook import Event
 from ._settings import ClientOptions
 from ._state import Holder, Status
 from ._sync import Client, Lock, MultiLock, Scope, TryScope, current_lock
@@ -37,6 +39,7 @@ __all__ = [
     "ClientClosed",
     "ClientOptions",
     "Duration",
+    "Event",
     "Holder",
     "Lock",
     "LockError",
@@ -44,6 +47,7 @@ __all__ = [
     "LockOptions",
     "LockReleased",
     "LockTimeout",
+    "LossReason",
     "MultiLock",
     "NotHeld",
     "Refused",
@@ -57,5 +61,5 @@ __all__ = [
 logging.getLogger(__name__).addHandler(logging.NullHandler())
 
 # Tracebacks and pickles then show the public names.
-for _error in (LockError, *LockError.__subclasses__()):
-    _error.__module__ = __name__
+for _class in (LossReason, LockError, *LockError.__subclasses__()):
+    _class.__module__ = __name__

@@ -34,7 +34,7 @@ class LockOptions(TypedDict, total=False):
 
 
 class Terms:
-    """Validated `LockOptions`. Times are seconds, and `limit` is the suffix of the lease field."""
+    """Validated `LockOptions`. Times are seconds, and a shared lock has an infinite `limit`."""
 
     __slots__ = ("at_least", "at_most", "holder_lookup", "lease", "limit", "renew", "wait")
 
@@ -82,13 +82,12 @@ def _flag(name: str, value: object) -> bool:
     raise TypeError(f"{name} is {value!r}; write True or False")
 
 
-def _limit(shared: bool, limit: object) -> bytes:
+def _limit(shared: bool, limit: object) -> float:
     if limit is None:
-        return b"/*" if shared else b""
+        return inf if shared else 1
     if shared:
         raise ValueError("shared=True means that there is no limit; pass either shared or limit")
-    count = _integer("limit", limit, 1, wire.MAX_LIMIT)
-    return b"/%d" % count if count > 1 else b""
+    return _integer("limit", limit, 1, wire.MAX_LIMIT)
 
 
 def _integer(name: str, value: object, low: int, high: int) -> int:

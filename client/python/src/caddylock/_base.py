@@ -16,6 +16,7 @@ from ._core.caller import Block, Caller
 from ._core.operation import Group, Operation
 from ._core.release import ReleaseHold
 from ._errors import CLOSED, ClientClosed, LockError, LockLost
+from ._hook import Trace
 from ._io.runner import Runner
 from ._settings import ClientOptions, Settings, from_environment
 
@@ -46,8 +47,9 @@ class BaseClient:
     def from_env(cls, **options: Unpack[ClientOptions]) -> Self:
         """Create a client from the variables of the command line. Options override them.
 
-        They are LOCK_ADDR (default 127.0.0.1:7301), LOCK_NAME, LOCK_ACCESS_TOKEN, LOCK_TLS,
-        LOCK_TLS_CA, LOCK_TLS_CERT, LOCK_TLS_KEY and LOCK_TLS_SERVER_NAME.
+        They are LOCK_ADDR (default 127.0.0.1:7301), LOCK_NAME, LOCK_ACCESS_TOKEN,
+        LOCK_ACCESS_TOKEN_FILE, LOCK_TLS, LOCK_TLS_CA, LOCK_TLS_CERT, LOCK_TLS_KEY and
+        LOCK_TLS_SERVER_NAME.
         """
         addresses, merged = from_environment(options)
         return cls(addresses, **merged)
@@ -99,7 +101,8 @@ class BaseClient:
         runner = self._runner()
         core = runner.core
         made = Acquire(core, keys[0], terms) if len(keys) == 1 else AcquireAll(core, keys, terms)
-        made.caller = Caller(self, self._flow())
+        hook = self._settings.hook
+        made.caller = Caller(self, self._flow(), Trace(hook) if hook else None)
         return runner, made
 
 

@@ -1,5 +1,7 @@
 """The exceptions. Their details are optional arguments, so that they survive pickling."""
 
+from enum import Enum
+
 from ._state import Holder
 
 
@@ -20,11 +22,34 @@ class LockTimeout(LockError):
         self.holder = holder
 
 
+class LossReason(str, Enum):
+    """Why a lock was lost. A member equals its value, and prints as it."""
+
+    LEASE_OVER = "expired"
+    """The lease ended by this process's clock."""
+    NOT_HELD = "not-held"
+    """The server says that the key is free."""
+    TAKEN = "taken"
+    """The server says that another token holds the key."""
+    HELD_TOO_LONG = "at-most"
+    """The time of `at_most` has passed."""
+    COPIED = "copied"
+    """Another process that was restored from the same snapshot has the lock."""
+    FORKED = "forked"
+    """The lock belongs to the parent of this process."""
+
+    def __str__(self) -> str:
+        return self.value
+
+    def __repr__(self) -> str:
+        return repr(self.value)
+
+
 class LockLost(LockError):
     """The lock on `key` ended before its release, so another holder may have overlapped with it.
 
-    This is a normal event after a long pause or an outage. `reason` is "expired" (by this
-    process's clock), "not-held" or "taken" (reported by the server), "at-most" or "forked".
+    This is a normal event after a long pause or an outage. `reason` is a `LossReason`. If failed
+    renewals let the lease run out, their last failure is in the message and in `__cause__`.
     """
 
     def __init__(self, message: str, key: str = "", token: int = 0, reason: str = "") -> None:
@@ -35,7 +60,7 @@ class LockLost(LockError):
 
 
 class LockReleased(LockError):
-    """The lock was already released or detached."""
+    """The lock is used after its release or after `detach`."""
 
 
 class NotHeld(LockError):
@@ -67,7 +92,7 @@ class AcquireCancelled(LockError):
 
 
 class ClientRefused(Refused, Unavailable):
-    """No server was usable, and one refused the client itself."""
+    """No server was usable, and at least one refused the client itself."""
 
 
 class ReleasedByClose(LockReleased, ClientClosed):

@@ -5,12 +5,16 @@ import gc
 import inspect
 import sys
 import threading
+import traceback
+from collections.abc import Callable
+from contextlib import suppress
+from contextvars import Context
 from types import FrameType
 from typing import Any
 
 from ._core.caller import Block
 
-_RECHECK = 0.02  # A suspended generator gives no sign when it resumes.
+_RECHECK = 0.02  # A generator gives no sign when it resumes, nor an abandoned thread when it ends.
 
 
 class TaskBlock(Block):
@@ -43,10 +47,33 @@ class TaskBlock(Block):
     def leave(self) -> bool:
         """Withdraw the interrupt. Report whether it was the task's only cancellation."""
         interrupted, self._interrupted = self._interrupted, False
-        self._left, self._generator = True, None
+        self._left, self._generator, self.task = True, None, None
         if sys.version_info >= (3, 11) and interrupted and self._task:
             return self._task.uncancel() <= self._earlier_cancellations
         return interrupted
+
+
+def orphaned_thread(error: BaseException | None) -> Context | None:
+    """Return the context of the `asyncio.to_thread` call that a cancellation has cut short."""
+    error = error.__cause__ if isinstance(error, TimeoutError) else error  # from asyncio.timeout
+    if isinstance(error, asyncio.CancelledError):
+        for frame, _ in traceback.walk_tb(error.__traceback__):
+            if frame.f_code is asyncio.to_thread.__code__:
+                return next((v for v in frame.f_locals.values() if isinstance(v, Context)), None)
+    return None
+
+
+def after_thread(context: Context, callback: Callable[[], object]) -> None:
+    """Call back when no thread runs in a context any more."""
+
+    def look() -> None:
+        with suppress(RuntimeError):  # The thread is still inside.
+            context.run(int)
+            callback()
+            return
+        after_thread(context, callback)
+
+    asyncio.get_running_loop().call_later(_RECHECK, look)
 
 
 def _cancellations(task: "asyncio.Task[Any] | None") -> int:

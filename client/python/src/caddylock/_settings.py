@@ -1,23 +1,28 @@
 """The settings of a client, from arguments and environment variables."""
 
+import base64
+import hashlib
 import logging
 import os
 import re
-import secrets
 import socket
 import ssl
 import sys
-from collections.abc import Iterable
+import time
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TypedDict
 
-from . import _addresses, _tls
+from . import _addresses, _clock, _tls
 from ._arguments import Duration, seconds
+from ._files import Reloaded, absolute, check_private
+from ._hook import Event, check_hook
 from ._text import value_of
 from ._tls import TLS
 
 _NAME_ROOM = 40  # for the name and the host in a client ID
 _KEPT_END = 6  # Replicas differ only at the end of their names.
+_MAX_TOKEN_FILE = 1 << 16
 _USABLE_NAME = re.compile("[A-Za-z0-9]")
 
 
@@ -30,6 +35,10 @@ class ClientOptions(TypedDict, total=False):
     """Turns TLS on. True trusts the system's CAs."""
     access_token: str | None
     """Authenticates the client for the server's access rules. Use it with TLS."""
+    access_token_file: str | os.PathLike[str] | None
+    """A file with that token. The client reads it for each new connection."""
+    hook: Callable[[Event], object] | None
+    """Receives events for metrics and traces. It must return quickly, and not call the client."""
     unavailable_after: Duration
     """How long a call looks for a usable server."""
     dial_timeout: Duration
@@ -51,31 +60,35 @@ class Settings:
         self.name, self.host = _name_and_host(options.get("name"))
         self.full_name = f"{self.name}@{self.host}".removesuffix("@")
         self.tls, self.server_name = _tls.load(options.get("tls"))
-        self.access_token = _access_token("access_token", options.get("access_token"))
+        self.access_token = _token_source(options)
         self.unavailable_after = seconds(
             "unavailable_after", options.get("unavailable_after", 5), zero="0"
         )
         self.dial_timeout = seconds("dial_timeout", options.get("dial_timeout", 5))
         self.ping_interval = seconds("ping_interval", options.get("ping_interval", 5))
         self.ping_timeout = seconds("ping_timeout", options.get("ping_timeout", 5))
+        self.hook = check_hook(options.get("hook"))
+        self.warned_of_reentry = False  # All cores of a client share this.
         for address in self.addresses:
             self._check_transport(address)
 
     def _check_transport(self, address: str) -> None:
         if _addresses.is_unix(address):
-            if self.tls and self.tls.check_hostname and not self.server_name:
+            if self.tls and self.tls.current().check_hostname and not self.server_name:
                 raise ValueError(
                     f"TLS on {address} needs a server name; "
                     "set TLS(server_name=...) or LOCK_TLS_SERVER_NAME"
                 )
-        elif self.access_token and not self.tls and _addresses.is_elsewhere(address):
+        elif self.access_token.current() and not self.tls and _addresses.is_elsewhere(address):
             logging.getLogger("caddylock").warning(
                 "sending the access token in cleartext to %s: use TLS", address
             )
 
     def new_id(self) -> str:
-        """Return a client ID with 128 fresh random bits."""
-        return f"{self.name}.{self.host}.{secrets.token_urlsafe(16)}"
+        """Return a fresh client ID. Copies of a process may get the same random bytes."""
+        moment = f"{time.time_ns()} {time.monotonic_ns()} {_clock.lease_clock()()} {os.getpid()}"
+        digest = hashlib.sha256(os.urandom(16) + moment.encode()).digest()[:16]
+        return f"{self.name}.{self.host}.{base64.urlsafe_b64encode(digest).decode().rstrip('=')}"
 
 
 def _name_and_host(name: object) -> tuple[str, str]:
@@ -105,6 +118,32 @@ def _shorten(name: str, room: int) -> str:
     return name if len(name) <= room else f"{name[: room - _KEPT_END - 1]}_{name[-_KEPT_END:]}"
 
 
+def _token_source(options: ClientOptions) -> Reloaded[str]:
+    token = _access_token("access_token", options.get("access_token"))
+    path = absolute("access_token_file", options.get("access_token_file"))
+    if not path:
+        return Reloaded(lambda: token)
+    if token:
+        raise ValueError("access_token and access_token_file are both set; pass one of them")
+    return Reloaded(lambda: _read_token(path), [path])
+
+
+def _read_token(path: Path) -> str:
+    try:
+        check_private(path)
+        with path.open("rb") as file:
+            content = file.read(_MAX_TOKEN_FILE)
+    except (OSError, ValueError) as error:
+        reason = getattr(error, "strerror", error)
+        if re.search(r"[\w+=-]{24,}$", path.name) and not os.path.lexists(path):
+            # The message leaves the name out, because it may be the token.
+            raise ValueError(
+                f"cannot read the access token file: {reason}; write a path, not the token itself"
+            ) from None
+        raise ValueError(f"cannot read the access token file {path}: {reason}") from None
+    return _access_token(f"the content of {path}", content.decode(errors="replace"))
+
+
 def _access_token(source: str, token: object) -> str:
     if token is None:
         return ""
@@ -129,9 +168,18 @@ def from_environment(overrides: ClientOptions) -> tuple[list[str], ClientOptions
     # Scripts use LOCK_NAME for their own purposes, so an unusable name is not an error.
     if _USABLE_NAME.search(name := _variable("LOCK_NAME")):
         options["name"] = name
-    if token := os.environ.get("LOCK_ACCESS_TOKEN"):
-        options["access_token"] = _access_token("LOCK_ACCESS_TOKEN", token)
+    if not overrides.keys() & {"access_token", "access_token_file"}:
+        options |= _token_from_environment()
     return addresses, options | overrides
+
+
+def _token_from_environment() -> ClientOptions:
+    token, file = os.environ.get("LOCK_ACCESS_TOKEN"), _variable("LOCK_ACCESS_TOKEN_FILE")
+    if token and file:
+        raise ValueError("LOCK_ACCESS_TOKEN and LOCK_ACCESS_TOKEN_FILE are both set; unset one")
+    if token:
+        return {"access_token": _access_token("LOCK_ACCESS_TOKEN", token)}
+    return {"access_token_file": file} if file else {}
 
 
 def _variable(name: str) -> str:

@@ -31,7 +31,7 @@ from ._core.release import Release
 from ._core.renewal import Renewal, RenewToken
 from ._decorators import is_async, key_builder
 from ._errors import LockError, LockTimeout
-from ._interrupt import TaskBlock
+from ._interrupt import TaskBlock, after_thread, orphaned_thread
 from ._io.looped import new_engine, start
 from ._io.runner import Runner
 from ._scope import BaseScope, Visit, claim_visit, paired
@@ -137,11 +137,16 @@ class _Handle(BaseLock):
         return block
 
     async def _leave(self, block: Block | None, error: BaseException | None) -> None:
+        thread = orphaned_thread(error)
         if block and block.leave() and isinstance(error, asyncio.CancelledError):
             error = None
+        release = functools.partial(release_soon, self._runner, self._acquisition, block)
         try:
             if isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot wait.
-                release_soon(self._runner, self._acquisition, block)
+                release()
+            elif thread:  # The work goes on, and so does the block.
+                after_thread(thread, release)
+                self.check()
             elif not self._end_block(block):
                 self.check()
             elif isinstance(error, asyncio.CancelledError):

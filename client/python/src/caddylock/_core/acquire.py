@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING
 
-from .._errors import TOO_LONG, LockError, LockTimeout, Unavailable
+from .._errors import TOO_LONG, AcquireCancelled, LockError, LockTimeout, Unavailable
 from . import wire
 from .caller import Caller
 from .connection import Attempt, Connection
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 # An acquire that has waited on a connection for this long treats its break as a new outage.
 _STABLE_AFTER = 1.0
 _CLEANUP_TIMEOUT = 1.0  # A failed acquire waits this long for the server to confirm its cleanup.
+_NOT_REENTRANT = "locks are not reentrant"
 
 
 class Acquisition(Operation):
@@ -69,6 +71,7 @@ class Acquire(Acquisition, Request):
     kind, verb = b"A", "acquire"
     wait_until: float | None = None
     _tag = 0
+    _began: float | None = None  # until the hook has been told
     _waits = False  # The current attempt may queue.
     _decided = False  # The final reply has arrived.
     _last: Connection | None = None  # It carries the current attempt, or carried the grant.
@@ -84,10 +87,31 @@ class Acquire(Acquisition, Request):
         return self._tag
 
     def begin(self) -> None:
-        self._tag = self._tag or next(self.core.tags)
+        self._tag = self._tag or self.core.new_acquire_tag()
+        if self._began is None:
+            self._began = self.core.now
+            self._warn_of_reentry()
         if self.wait_until is None:
             self.wait_until = self.core.now + self.terms.wait
         super().begin()
+
+    def _warn_of_reentry(self) -> None:
+        holds, settings = self.core.holds_by_key.get(self.key), self.core.settings
+        if not holds or not self.terms.wait or settings.warned_of_reentry:
+            return
+        own = [h.limit for h in holds if h.caller.flow == self.caller.flow and not h.fate]
+        if len(own) >= min([self.terms.limit, *own]):
+            settings.warned_of_reentry = True
+            logging.getLogger("caddylock").warning(
+                "%s: this thread or task holds the key and waits for itself: %s",
+                self.action(),
+                _NOT_REENTRANT,
+            )
+
+    def _emit(self, token: int, error: LockError | None) -> None:
+        began, self._began = self._began, None
+        if began is not None:
+            self.caller.emit("acquire", self.key, token, self.core.now - began, error)
 
     def _send(self, connection: Connection) -> None:
         self._last = connection
@@ -97,8 +121,8 @@ class Acquire(Acquisition, Request):
         wait = max(0, (self.wait_until or 0) - self.core.now)
         self._waits = wait > 0
         self.attempt_timeout = wait + self.core.settings.ping_timeout
-        lease = wire.time(self._lease)
-        return b"A#%d %b%b %b %b\n" % (tag, lease, self.terms.limit, wire.wait(wait), self.key)
+        lease = wire.time(self._lease) + wire.limit(self.terms.limit)
+        return b"A#%d %b %b %b\n" % (tag, lease, wire.wait(wait), self.key)
 
     def wake(self) -> None:
         if not self._decided:
@@ -130,7 +154,7 @@ class Acquire(Acquisition, Request):
         self._last = None
         lookup = Lookup(attempt.connection, self.key)
         # An older server reads the limit as part of the lease. It does not know "who" either.
-        maybe_old = reply.code == "bad-lease" and self.terms.limit
+        maybe_old = reply.code == "bad-lease" and self.terms.limit > 1
         if maybe_old or (reply.kind == b"T" and self.terms.holder_lookup):
             self._after(lookup, lambda: self.fail(self._denial(reply, lookup)))
         else:
@@ -143,12 +167,14 @@ class Acquire(Acquisition, Request):
         holder = lookup.holder()
         waited = f"not granted within {self.terms.wait:g} s: " if self.terms.wait else ""
         message = f"{self.action()}: {waited}{holder or 'the key is held'}"
+        if self.key in self.core.holds_by_key:
+            message += f"; it is held by this client, and {_NOT_REENTRANT}"
         return self.rejection(reply, detail) or LockTimeout(message, wire.text(self.key), holder)
 
     def _granted(self, token: int, earliest: float) -> None:
         terms = self.terms
         hold = Hold(self.core, self.key, token, terms.lease, terms.renew or self._provisional)
-        hold.caller = self.caller
+        hold.caller, hold.limit = self.caller, terms.limit
         if self.give_up:
             hold.abandoned = self._record()
         if terms.at_least and not self._provisional:
@@ -171,12 +197,19 @@ class Acquire(Acquisition, Request):
         self.begin()
 
     def _succeed(self) -> None:
+        self.holds[0].granted_at = self.core.now
+        self._emit(self.holds[0].token, None)
         if self._provisional:
             self.finish()
         else:
             super()._succeed()
 
+    def fail(self, error: LockError) -> None:
+        self._emit(0, error)
+        super().fail(error)
+
     def withdraw(self) -> list[Operation]:
+        self._emit(0, AcquireCancelled(f"{self.action()}: cancelled"))
         cleanups = super().withdraw()
         if self.give_up:
             self.core.history.abandon(self._record())

@@ -2,6 +2,10 @@
 
 from dataclasses import dataclass, field
 
+from .._errors import LockError
+from .._hook import EventKind, Trace
+from . import wire
+
 
 @dataclass(eq=False)
 class Block:
@@ -21,4 +25,12 @@ class Caller:
 
     client: object = None  # This keeps it from being garbage collected.
     flow: object = None  # the ID of the thread, or the task
+    trace: Trace | None = None
     blocks: list[Block] = field(default_factory=list[Block])  # Any thread may change the list.
+
+    def emit(
+        self, kind: EventKind, key: bytes, token: int, duration: float, error: LockError | None
+    ) -> None:
+        """Tell the hook, if there is one, of a step that ends now."""
+        if self.trace:
+            self.trace.emit(kind, wire.text(key), token, duration, error)

@@ -54,6 +54,7 @@ class Connection:
         self.replayed_for = 0
         self.dial_deadline = core.now + core.settings.dial_timeout
         self._hellos = 0
+        self._access_token = ""
         self._partial = b""
         self._given_up: set[int] = set()
         self._grants: deque[bytes] = deque(maxlen=_MAX_GRANTS)  # tells duplicates from strays
@@ -70,11 +71,15 @@ class Connection:
         self.out.append(line)
         self.core.changed[self] = None
 
-    def hello(self) -> None:
+    def hello(self, access_token: str = "") -> None:
         """Name the client, once the transport is up."""
+        self._access_token = access_token
+        self.core.identity.enqueue(self._send_hello)
+
+    def _send_hello(self, number: int) -> None:
         self._hellos += 1
-        self.number = next(self.core.connection_numbers)
-        line = f"H {self.core.client_id} {self.number} {self.core.settings.access_token}"
+        self.number = number
+        line = f"H {self.core.identity.id} {number} {self._access_token}"
         self.write(line.rstrip().encode() + b"\n")
 
     def give_up(self, others: Iterable[Connection]) -> None:
@@ -85,10 +90,6 @@ class Connection:
             if other is not self and other.number not in self._given_up:
                 self._given_up.add(other.number)
                 self.write(b"X %d\n" % other.number)
-
-    def release_blindly(self, key: bytes, token: int) -> None:
-        """Send a release whose reply does not matter."""
-        self.write(b"R#%d %d %b\n" % (next(self.core.tags), token, key))
 
     def receive(self, data: bytes) -> None:
         """Process bytes from the server."""
@@ -122,17 +123,22 @@ class Connection:
             self._last_echo, self._ping = max(self._last_echo, self._ping[1]), None
         elif reply.kind == b"A" and reply.fields[0] not in self._grants:
             if (token := int(reply.fields[0])) not in self.core.holds:
-                self.release_blindly(reply.key, token)
+                self.write(b"R#%d %d %b\n" % (self.core.new_tag(), token, reply.key))
 
     def _handle_hello(self, reply: wire.Reply) -> None:
+        identity = self.core.identity
+        identity.dequeue(self._send_hello, self.number)
         if reply.kind == b"H":
+            identity.accepted = True
             role, address, generation = reply.fields
             self.greeted, self.active, self.generation = True, role == b"active", int(generation)
             self._next_ping = self.core.now + self.core.settings.ping_interval
             self.core.timers.set(self, self._next_ping)
             self.link.connected(self, wire.text(address))
+        elif reply.code == "client-in-use" and identity.is_shared(self.number):
+            self.core.become_new_client()
         elif reply.code == "client-in-use" and self._hellos < _MAX_HELLOS:
-            self.hello()  # Another connection with a greater number overtook this one.
+            self.hello(self._access_token)  # A connection with a greater number overtook this one.
         elif reply.code:
             detail = "the access token is unknown or has expired" if reply.code == "denied" else ""
             self.close(rejection("connect", reply.code, detail))
@@ -195,7 +201,7 @@ class Connection:
             core.timers.set(self, min(self._next_ping, self._silence_deadline))
 
     def _send_ping(self) -> None:
-        core, tag = self.core, next(self.core.tags)
+        core, tag = self.core, self.core.new_tag()
         self.write(b"P#%d\n" % tag)
         self._ping = self._ping or (tag, core.now)
         self._next_ping = core.now + core.settings.ping_interval
@@ -208,6 +214,7 @@ class Connection:
         self.error = error
         self.core.changed[self] = None
         self.core.timers.clear(self)
+        self.core.identity.dequeue(self._send_hello, self.number)
         self.link.disconnected(self)
         self.core.connections.pop(self, None)
         self._grants.clear()

@@ -14,6 +14,7 @@ from .caller import Block
 from .connection import Connection
 from .history import History
 from .hold import Hold
+from .identity import Identity
 from .operation import Operation
 from .release import RELEASE_TIMEOUT, ReleaseHold
 from .router import Router
@@ -21,6 +22,8 @@ from .timers import Sleeper, Timers
 
 if TYPE_CHECKING:
     from .._settings import Settings
+
+_COPIED = "another process uses this client's ID"
 
 _log = logging.getLogger("caddylock")
 
@@ -31,23 +34,46 @@ class Core:
     def __init__(self, settings: Settings, now: float) -> None:
         self.settings = settings
         self.now = now
-        self.client_id = settings.new_id()
-        self.tags = itertools.count(1)
+        self._created = now
+        self._last_tag = 0
         self.turns = itertools.count()
-        self.connection_numbers = itertools.count(1)
         self.timers = Timers()
+        self.identity = Identity(settings.new_id, self.timers, lambda: self.now)
         self.connections: dict[Connection, None] = {}
         self.changed: dict[Connection, None] = {}  # new, closed, or with lines to write
         self.operations: dict[Operation, None] = {}
         self.holds: dict[int, Hold] = {}
+        self.holds_by_key: dict[bytes, list[Hold]] = {}
         self.closing = self.closed = False
         self.closers: list[Close] = []
         self._close_by = inf
         self.history = History(self)
         self.router = Router(self)
 
+    def new_tag(self) -> int:
+        """Return a tag that this client has not used."""
+        self._last_tag += 1
+        return self._last_tag
+
+    def new_acquire_tag(self) -> int:
+        """Return a tag from the clock. Copies of a process would count alike, and share grants."""
+        self._last_tag = max(self._last_tag + 1, int((self.now - self._created) * 1e9))
+        return self._last_tag
+
+    def become_new_client(self) -> None:
+        """Leave the ID, with its locks and their cleanup, to the other process that uses it."""
+        _log.warning("%s, such as a copy from a snapshot: taking a new one", _COPIED)
+        self.identity.replace()
+        for hold in list(self.holds.values()):
+            hold.end("copied")
+        for operation in list(self.operations):
+            operation.disown()
+        self.history = History(self)
+        for connection in list(self.connections):
+            connection.close(_COPIED)
+
     def renew_all(self) -> None:
-        """Find the locks that expired while the machine, and so its clock, was suspended."""
+        """Find the locks that expired during a pause that only the wall clock has seen."""
         if self.holds:
             _log.warning("this machine was suspended or its clock jumped: renewing all locks")
         for hold in self.holds.values():
@@ -68,6 +94,7 @@ class Core:
             operation.start()
         sleepers: list[Sleeper] = [
             self,
+            self.identity,
             *self.router.links(),
             *self.operations,
             *self.holds.values(),

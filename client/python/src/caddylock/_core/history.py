@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections import deque
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from . import wire
-from .connection import Attempt, Connection
-from .request import Probe
+from .connection import Connection
+from .request import RETRY_INTERVAL, Probe
 
 if TYPE_CHECKING:
     from .core import Core
@@ -18,6 +18,8 @@ _MAX_ABANDONED = 1024
 # A replay can have tens of thousands of releases, and new requests must not queue behind them.
 _BATCH = 64
 _BATCH_PAUSE = 0.001
+
+_Line = tuple[bytes, int, bytes]  # R and a token, or C and a tag, and then the key
 
 
 class Abandoned(NamedTuple):
@@ -64,57 +66,67 @@ class History:
         self._generation, self._address = node
         if self._changes not in (self.replayed_for, active.replayed_for):
             active.replayed_for = self._changes
-            self._cancel_abandoned(active)
             now = self._core.now
-            _Replay(active, [(k, token) for end, k, token in self._releases if end >= now]).wake()
+            releases = [(b"R", token, key) for end, key, token in self._releases if end >= now]
+            _Replay(self, active, releases + self._cancellations(active)).wake()
 
-    def _cancel_abandoned(self, active: Connection) -> None:
-        for end, acquire in self._abandoned:
-            if end > self._core.now:
-                active.give_up(acquire.unanswered)
-                if acquire.last and acquire.last.error:
-                    active.give_up([acquire.last])
-                active.write(b"C#%d %d %b\n" % (next(self._core.tags), acquire.tag, acquire.key))
+    def _cancellations(self, active: Connection) -> list[_Line]:
+        acquires = [acquire for end, acquire in self._abandoned if end > self._core.now]
+        for acquire in acquires:
+            active.give_up(acquire.unanswered)
+            if acquire.last and acquire.last.error:
+                active.give_up([acquire.last])
+        return [(b"C", acquire.tag, acquire.key) for acquire in acquires]
 
 
 class _Replay:
-    """Sends releases again. The newest go first, because they are the likeliest to be missing."""
+    """Sends requests again until a node has executed each.
 
-    def __init__(self, connection: Connection, releases: list[tuple[bytes, int]]) -> None:
-        self._connection = connection
-        self._releases = releases
-        self._barrier = _Barrier(connection)
-
-    def wake(self) -> None:
-        connection = self._connection
-        if connection.error or connection.draining:
-            return
-        for _ in range(min(_BATCH, len(self._releases))):
-            connection.release_blindly(*self._releases.pop())
-        if self._releases:
-            connection.core.timers.set(self, connection.core.now + _BATCH_PAUSE)
-        else:
-            self._barrier.start()
-
-
-class _Barrier(Probe):
-    """Completes a replay by cancelling an acquire that never existed.
-
-    That needs no access right. A ping would not do, because a server answers pings even while it
-    buffers or redirects other requests.
+    The last go first, because the newest are the likeliest to be missing.
     """
 
-    kind = b"C"
+    def __init__(self, history: History, connection: Connection, lines: list[_Line]) -> None:
+        self._history = history
+        self._connection = connection
+        self._change = connection.replayed_for
+        self._lines = lines
+        self._missing = len(lines)
+
+    def wake(self) -> None:
+        connection, core = self._connection, self._connection.core
+        if connection.error or connection.draining or connection.replayed_for != self._change:
+            return
+        for _ in range(min(_BATCH, len(self._lines))):
+            repeat = _Repeat(connection, self._lines.pop())
+            repeat.then(partial(self._answered, repeat))
+        if self._lines:
+            core.timers.set(self, core.now + _BATCH_PAUSE)
+        elif not self._missing:
+            self._history.replayed_for = max(self._history.replayed_for, self._change)
+
+    def _answered(self, repeat: _Repeat) -> None:
+        connection, core = self._connection, self._connection.core
+        if repeat.reply and repeat.reply.kind == b"M":
+            connection.replayed_for = 0  # The replay starts over if this node becomes active again.
+        elif not repeat.reply or repeat.reply.retryable:
+            self._lines.append(repeat.line)
+            core.timers.set(self, core.now + RETRY_INTERVAL)
+        else:
+            self._missing -= 1
+            if not self._missing:
+                self.wake()
+
+
+class _Repeat(Probe):
+    """One request of a replay."""
+
+    survives_close = True
     attempt_timeout = 5.0
 
-    def __init__(self, connection: Connection) -> None:
-        super().__init__(connection, b"-")
-        self._change = connection.replayed_for
+    def __init__(self, connection: Connection, line: _Line) -> None:
+        self.line = line
+        self.kind, self._number, key = line
+        super().__init__(connection, key)
 
     def encode(self, tag: int) -> bytes:
-        return b"C#%d %d -\n" % (tag, tag)
-
-    def replied(self, attempt: Attempt, reply: wire.Reply) -> None:
-        if not reply.retryable:
-            self.core.history.replayed_for = max(self.core.history.replayed_for, self._change)
-        self.finish()
+        return b"%b#%d %d %b\n" % (self.kind, tag, self._number, self.key)

@@ -7,7 +7,16 @@ from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING
 
-from .._errors import CLOSED, NOT_HELD, LockError, LockLost, LockReleased, ReleasedByClose
+from .._errors import (
+    CLOSED,
+    NOT_HELD,
+    LockError,
+    LockLost,
+    LockReleased,
+    LossReason,
+    Refused,
+    ReleasedByClose,
+)
 from . import wire
 from .caller import Caller
 from .release import ReleaseHold
@@ -22,6 +31,7 @@ LOSSES = {
     **NOT_HELD,
     "expired": "the lease ran out before a server confirmed a renewal",
     "at-most": "it reached the time of at_most",
+    "copied": "it belongs to another process that was restored from the same snapshot",
     "forked": "it belongs to the parent of this forked process",
 }
 
@@ -33,6 +43,9 @@ class Hold:
     releaser: object = None  # the mark of the only release that may send
     dismissed = False  # The client is closing. The holder knows, but the key may still be renewed.
     caller: Caller
+    limit = 1.0  # the most holders that it tolerates
+    granted_at: float | None = None  # from the event of the acquire to that of the hold
+    failure: LockError | None = None  # of the renewals since the last successful one
     abandoned: Abandoned | None = None
     keep_until = -inf  # Every lease must reach this instant.
     release_at = inf
@@ -46,6 +59,7 @@ class Hold:
         self.token = token
         self.lease = lease
         self.renews = renews
+        self._client_id = core.identity.id
         self.deadline = self.renew_at = inf
         self._listeners: list[Callable[[], object]] = []
 
@@ -63,6 +77,7 @@ class Hold:
         elif self.renews:
             self.renew_at = earliest + self.lease / 3
         self.core.holds[self.token] = self
+        self.core.holds_by_key.setdefault(self.key, []).append(self)
         self.schedule()
         return guessed
 
@@ -82,12 +97,27 @@ class Hold:
         """Return why the holder must stop, or ""."""
         return self.fate_at(now) or ("closed" if self.dismissed else "")
 
+    def is_disowned(self) -> bool:
+        """Report whether the lock was granted to an ID that the client has given up."""
+        return self._client_id != self.core.identity.id
+
+    def _cause(self) -> LockError | None:
+        """Return what has kept the renewals from succeeding."""
+        router = self.core.router
+        if self.renewals and not (router.usable and isinstance(self.failure, Refused)):
+            return router.unavailable(f"renew {wire.text(self.key)!r}")
+        return self.failure
+
     def error(self, fate: str) -> LockError:
         """Return a new exception for a fate."""
         key = wire.text(self.key)
         subject = f"the lock on {key!r} (token {self.token})"
         if fate in LOSSES:
-            return LockLost(f"{subject} was lost: {LOSSES[fate]}", key, self.token, fate)
+            cause = self._cause() if fate == "expired" else None
+            message = f"{subject} was lost: {LOSSES[fate]}" + (f": {cause}" if cause else "")
+            lost = LockLost(message, key, self.token, LossReason(fate))
+            lost.__cause__ = cause
+            return lost
         if fate == "closed":
             return ReleasedByClose(f"{subject} has ended: {CLOSED}")
         return LockReleased(f"{subject} was already {fate}")
@@ -126,14 +156,29 @@ class Hold:
         core = self.core
         self.fate = self.fate or ("closed" if self.dismissed and fate == "released" else fate)
         core.timers.clear(self)
-        if core.holds.pop(self.token, None) and self.fate in LOSSES:
-            logging.getLogger("caddylock").warning("%s", self.error(self.fate))
+        if self.fate == "expired":
+            self.failure = self._cause()
         for renewal in self.renewals:
             renewal.finish(self.error(self.fate))
+        if core.holds.pop(self.token, None):
+            self._unlist()
+            self._report_end()
         self._notify()
         self._listeners = []
         if core.closing:
             core.timers.set(core, core.now)
+
+    def _unlist(self) -> None:
+        others = [hold for hold in self.core.holds_by_key.pop(self.key, ()) if hold is not self]
+        if others:
+            self.core.holds_by_key[self.key] = others
+
+    def _report_end(self) -> None:
+        loss = self.error(self.fate) if self.fate in LOSSES else None
+        if loss:
+            logging.getLogger("caddylock").warning("%s", loss)
+        if self.granted_at is not None:
+            self.caller.emit("hold", self.key, self.token, self.core.now - self.granted_at, loss)
 
     def _notify(self) -> None:
         while self._listeners and self.taken_away():

@@ -79,6 +79,9 @@ class Operation:
         """Finish without a reply."""
         self.finish(error)
 
+    def disown(self) -> None:
+        """Stop, if the work belongs to the ID that the client has just given up."""
+
     def orphan(self) -> None:
         """Handle a caller that has left, perhaps before it started the operation."""
         self.start()

@@ -68,6 +68,9 @@ class ReleaseHold(Release):
     error is that of the request. An earlier end of the lock shows in the lock's fate.
     """
 
+    outlasts_refusal = True
+    _began: float | None = None  # It stays None if there is nothing to send.
+
     def __init__(self, hold: Hold) -> None:
         super().__init__(hold.core, hold.key, hold.token)
         self._hold = hold
@@ -78,7 +81,7 @@ class ReleaseHold(Release):
         fate = hold.fate_at(now)
         hold.releaser = hold.releaser or self._mark
         hold.end("released")
-        if hold.releaser is not self._mark or fate == "detached":
+        if hold.releaser is not self._mark or fate == "detached" or hold.is_disowned():
             self.finish()
             return
         if hold.keep_until > now:
@@ -89,13 +92,22 @@ class ReleaseHold(Release):
         if fate in NOT_HELD:
             self.finish()
             return
-        self.report_by = now + RELEASE_TIMEOUT
+        self._began, self.report_by = now, now + RELEASE_TIMEOUT
         self.end_by = max(self.report_by, hold.deadline)
         if fate == "expired":  # An unanswered renewal may have extended the lease.
             self.report_by, self.end_by = now + self.attempt_timeout, now + hold.lease
         Request.begin(self)
         if fate:
             self.report()
+
+    def finish(self, error: LockError | None = None) -> None:
+        began, self._began = self._began, None
+        if began is not None:
+            self._hold.caller.emit("release", self.key, self.token, self.core.now - began, error)
+        super().finish(error)
+
+    def disown(self) -> None:
+        self.finish(self._hold.error("copied"))
 
     def overdue(self) -> None:
         super().overdue()
@@ -104,7 +116,8 @@ class ReleaseHold(Release):
             self.end_by = self.core.now
 
     def new_tag(self) -> int:
-        return next(self.core.tags) + (0 if self.kind == b"R" else wire.FIRST_FINAL_TAG)
+        tag = self.core.new_tag()
+        return tag if self.kind == b"R" else wire.FIRST_FINAL_TAG + tag % wire.FINAL_TAGS
 
     def encode(self, tag: int) -> bytes:
         if self.kind == b"R":
@@ -122,6 +135,7 @@ class Cancel(_Cleanup):
     """Removes an acquire from the server, whether it waits there or was granted."""
 
     kind, verb = b"C", "cancel the acquire of"
+    outlasts_refusal = True
 
     def __init__(self, core: Core, acquire: Abandoned) -> None:
         super().__init__(core, acquire.key)
@@ -132,6 +146,9 @@ class Cancel(_Cleanup):
 
     def encode(self, tag: int) -> bytes:
         return b"C#%d %d %b\n" % (tag, self._target, self.key)
+
+    def disown(self) -> None:
+        self.finish()
 
     def late(self, attempt: Attempt) -> None:
         self.give_up += (attempt.connection,)

@@ -6,7 +6,7 @@ import logging
 from math import inf
 from typing import TYPE_CHECKING
 
-from .._errors import NOT_HELD, LockError, Refused
+from .._errors import NOT_HELD, LockError, LockReleased, Refused
 from . import wire
 from .connection import Attempt
 from .request import MAX_IN_TRANSIT, RETRY_INTERVAL, Request
@@ -36,7 +36,8 @@ class Renewal(RenewToken):
     The renewals of one lock run one at a time, so the client knows which the server applied last.
     """
 
-    _sending = False
+    outlasts_refusal = True
+    _began: float | None = None  # when its turn came
     _old_deadline = inf
 
     def __init__(self, hold: Hold, lease: float | None = None) -> None:
@@ -54,7 +55,7 @@ class Renewal(RenewToken):
         if hold.fate_at(self.core.now):
             hold.wake()
             self.finish(hold.error(hold.fate))
-        elif self._sending:
+        elif self._began is not None:
             super().wake()
         elif hold.renewals[0] is self:
             self._old_deadline = hold.deadline
@@ -63,7 +64,7 @@ class Renewal(RenewToken):
             # A shorter renewal that arrived after this one would shorten the lease unnoticed.
             if self.lease > hold.shortest_in_transit:
                 self.give_up = hold.in_transit
-            self._sending = True
+            self._began = self.core.now
             super().begin()
 
     def encode(self, tag: int) -> bytes:
@@ -91,10 +92,12 @@ class Renewal(RenewToken):
         else:
             hold.lease, hold.deadline = self._wanted or hold.lease, attempt.sent + self.lease
             hold.renew_at = attempt.sent + hold.lease / 3 if hold.renews else inf
+            hold.failure = None
             self.finish()
 
     def fail(self, error: LockError) -> None:
         hold, now = self._hold, self.core.now
+        hold.failure = error
         if now >= hold.renew_at:
             logging.getLogger("caddylock").warning("could not %s", error)
             pause = min(RETRY_INTERVAL, hold.lease / 10 + wire.MIN_TIME)
@@ -104,6 +107,13 @@ class Renewal(RenewToken):
         elif hold.renews and hold.deadline < self._old_deadline:
             hold.renew_at = now
         self.finish(error)
+
+    def finish(self, error: LockError | None = None) -> None:
+        # A release interrupts a renewal, which is no failure.
+        if self._began is not None and not self.ended and not isinstance(error, LockReleased):
+            duration = self.core.now - self._began
+            self._hold.caller.emit("renew", self.key, self.token, duration, error)
+        super().finish(error)
 
     def end(self) -> None:
         super().end()

@@ -32,6 +32,7 @@ class Request(Operation):
     verb = ""  # for error messages
     attempt_timeout = 1.0
     search_timeout: float | None = None  # None stands for the setting unavailable_after.
+    outlasts_refusal = False  # It goes on although every server refuses the client.
     report_by = inf  # The caller then gets Unavailable, while the request continues.
     end_by = inf
     prefer: Connection | None = None  # for the first attempt
@@ -61,7 +62,7 @@ class Request(Operation):
 
     def new_tag(self) -> int:
         """Return the tag of the next attempt."""
-        return next(self.core.tags)
+        return self.core.new_tag()
 
     def action(self) -> str:
         """Describe the request for an error message."""
@@ -128,7 +129,8 @@ class Request(Operation):
             return
         connection = router.pick(next(core.turns), self._avoid)
         deadline = self.search_start + (self.search_timeout or core.settings.unavailable_after)
-        if core.now >= deadline and self._tried_all(count_dials=not connection):
+        hopeless = not self.outlasts_refusal and router.all_refused_since(self.search_start)
+        if hopeless or (core.now >= deadline and self._tried_all(count_dials=not connection)):
             self.fail(router.unavailable(self.action()))
         elif connection:
             del router.waiting[self]

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 _GENERATION_TIMEOUT = 15.0
 _HINT_TIMEOUT = 1.0  # Requests wait this long for a connection to a hinted address.
 _MAX_EXTRA_DIALS = 5
+_BAD_CREDENTIALS = ("denied", "cert-revoked")
 _MOVED = "the active lock server changed"
 
 _log = logging.getLogger("caddylock")
@@ -211,6 +212,17 @@ class Router:
             self._generation_at = self._core.now
         self._refresh()
 
+    def all_refused_since(self, start: float) -> bool:
+        """Report whether every address has rejected the client's credentials since an instant."""
+        if self._connections():
+            return False
+        refused = {
+            link.address
+            for link in self.links()
+            if link.failed_at >= start and getattr(link.error, "code", "") in _BAD_CREDENTIALS
+        }
+        return all(link.address in refused for link in self.links())
+
     def unavailable(self, action: str) -> Unavailable:
         """Return an error with the last failure of each address."""
         errors: dict[str, Exception | str] = {}
@@ -218,7 +230,7 @@ class Router:
             errors[link.address] = errors.get(link.address) or link.error
         details = "; ".join(f"{at}: {error or 'no reply'}" for at, error in errors.items())
         message = f"{action}: no lock server available: {details}"
-        for error in errors.values():
-            if isinstance(error, Refused):
+        for link in self.links():
+            if isinstance(error := link.error, Refused):
                 return ClientRefused(message, error.code)
         return Unavailable(message)

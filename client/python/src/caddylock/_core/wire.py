@@ -11,6 +11,7 @@ MIN_TIME = 0.001
 MAX_TIME = float(2**31)
 # A renewal with a tag from here on says that the holder leaves the lease to expire on purpose.
 FIRST_FINAL_TAG = 10**19
+FINAL_TAGS = 10**15
 
 _INTEGER = rb"(\d{1,20})"
 _TIME = rb"(\d+(?:\.\d{1,3})?)"
@@ -82,6 +83,13 @@ def wait(seconds: float) -> bytes:
     if seconds == math.inf:
         return b"0"
     return time(min(seconds, MAX_TIME)) if seconds > 0 else b"try"
+
+
+def limit(holders: float) -> bytes:
+    """Format the suffix of the lease of an acquire."""
+    if holders == math.inf:
+        return b"/*"
+    return b"/%d" % holders if holders > 1 else b""
 
 
 def text(field: bytes) -> str:

@@ -130,8 +130,10 @@ class Channel:
             self._connected, self._targets = True, []
             if settings.tls:
                 name = settings.server_name or _addresses.split(self._connection.address)[0]
-                self._socket = sock = settings.tls.wrap_socket(
-                    sock, server_hostname=name or None, do_handshake_on_connect=False
+                self._socket = sock = settings.tls.current().wrap_socket(
+                    sock,
+                    server_hostname=name.removesuffix(".") or None,
+                    do_handshake_on_connect=False,
                 )
         self._watch(EVENT_READ)
         if settings.tls:
@@ -141,7 +143,7 @@ class Channel:
                 self._watch(EVENT_WRITE)
                 return
         self._open = True
-        self._connection.hello()
+        self._connection.hello(settings.access_token.current())
 
     def flush(self) -> None:
         """Write the queued lines in one piece."""

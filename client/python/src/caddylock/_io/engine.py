@@ -1,4 +1,4 @@
-"""A core on real sockets and the monotonic clock."""
+"""A core on real sockets and a real clock."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import atexit
 import os
 import selectors
 import socket
-import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
+from .. import _clock
 from .._core.connection import Connection
 from .._core.core import Core
 from .._settings import Settings
@@ -18,6 +18,8 @@ from .channel import Channel
 from .runner import Runner
 
 _MAX_SLEEP = 60.0
+# The system's timers stop while the machine sleeps, so a holder looks at the clock this often.
+_MAX_SLEEP_OF_HOLDER = 1.0
 _SUSPENSION = 1.0  # A jump of the wall clock by more than this counts as a suspension.
 
 Events = Sequence[tuple[selectors.SelectorKey, int]]
@@ -27,7 +29,7 @@ class Engine(Runner):
     """Advances a core step by step. A subclass waits for the selector between the steps."""
 
     def __init__(self, settings: Settings) -> None:
-        self.clock = time.monotonic
+        self.clock = _clock.lease_clock()
         self.core = Core(settings, self.clock())
         self.selector: selectors.BaseSelector = selectors.DefaultSelector()
         self._channels: dict[Connection, Channel] = {}
@@ -39,7 +41,8 @@ class Engine(Runner):
         self._step_requested = False
         self._mid_step = False  # It stays set if an exception cuts a step short.
         self._disposed = False
-        self._wall_lead = time.time() - self.clock()
+        self._wall_lead = _clock.wall() - self.clock()
+        self._next_look = self.core.now
         self._pid = os.getpid()
         _engines.add(self)
 
@@ -79,14 +82,15 @@ class Engine(Runner):
                     self._bell.recv(4096)
         self._step_requested = False
         self._run_queue()
-        if core.timers.due <= core.now:
+        if core.timers.due <= core.now or core.now >= self._next_look:
+            self._next_look = core.now + _MAX_SLEEP_OF_HOLDER / 2
             self._detect_suspension()
             core.timers.fire(core.now)
         self._flush()
         self._mid_step = False
 
     def _detect_suspension(self) -> None:
-        previous, self._wall_lead = self._wall_lead, time.time() - self.clock()
+        previous, self._wall_lead = self._wall_lead, _clock.wall() - self.clock()
         if self._wall_lead - previous > _SUSPENSION:
             self.core.renew_all()
 
@@ -105,8 +109,13 @@ class Engine(Runner):
                 self._channels[connection] = channel = Channel(self, connection)
                 channel.dial()
 
+    def _due(self) -> float:
+        """Return when the next step must run at the latest."""
+        core = self.core
+        return min(core.timers.due, core.now + (_MAX_SLEEP_OF_HOLDER if core.holds else _MAX_SLEEP))
+
     def _time_to_sleep(self) -> float:
-        return max(0, min(self.core.timers.due - self.clock(), _MAX_SLEEP))
+        return max(0, self._due() - self.clock())
 
     def _dispose(self) -> None:
         self._disposed = True

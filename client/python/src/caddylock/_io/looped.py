@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 from math import inf
 
+from .. import _clock
 from .._core.core import Close
 from .._core.operation import Operation
 from .._core.release import RELEASE_TIMEOUT
@@ -27,7 +28,7 @@ class LoopEngine(Engine):
     def __init__(self, settings: Settings, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__(settings)
         self._loop = loop
-        self._timer: asyncio.TimerHandle | None = None
+        self._timer: asyncio.TimerHandle | threading.Timer | None = None
         self._timer_due = inf
         self._context = contextvars.Context()  # Callbacks must not retain a caller's variables.
         reader = partial(self._poll)  # Only the loop refers to this object.
@@ -68,8 +69,11 @@ class LoopEngine(Engine):
         if not self._disposed:
             self._turn(self.selector.select(0))
 
-    def _on_timer(self) -> None:
+    def _clear_timer(self) -> None:
         self._timer_due = inf
+
+    def _on_timer(self) -> None:
+        self._clear_timer()
         self._poll()
 
     def _turn(self, events: Events) -> None:
@@ -82,17 +86,25 @@ class LoopEngine(Engine):
             raise
         if self.core.closed:
             self._leave_loop()
-        elif self.core.timers.due < self._timer_due:
-            if self._timer:
-                self._timer.cancel()
+        elif self._due() < self._timer_due:
+            self._set_timer()
+
+    def _set_timer(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._timer_due = self._due()
+        if _clock.may_freeze():
+            self._timer = threading.Timer(self._time_to_sleep(), self.post, [self._clear_timer])
+            self._timer.daemon = True
+            self._timer.start()
+        else:
             self._timer = self._loop.call_later(self._time_to_sleep(), self._on_timer)
-            self._timer_due = self.core.timers.due
 
     def _leave_loop(self) -> None:
         self._on_loop_end.detach()
+        if self._timer:
+            self._timer.cancel()
         if not self._loop.is_closed():
-            if self._timer:
-                self._timer.cancel()
             self._loop.remove_reader(self._fd)
         self._dispose()
 

@@ -61,7 +61,7 @@ class ThreadEngine(Engine):
         self._entered.add(threading.get_ident())
         with self._mutex:
             self._step(events)
-            self._asleep_until = self.core.timers.due
+            self._asleep_until = self._due()
         self._entered.discard(threading.get_ident())
 
     def _poll(self, fd: int, milliseconds: float) -> None:
@@ -117,7 +117,7 @@ class ThreadEngine(Engine):
             self._mid_step = True
             channel.ready()
         self._mid_step = False
-        if core.timers.due < self._asleep_until or core.changed or core.operations:
+        if self._due() < self._asleep_until or core.changed or core.operations:
             self._ring()
 
     def close(self) -> None:

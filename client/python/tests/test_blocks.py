@@ -1,0 +1,249 @@
+"""A block releases its own lock, and only when its work has ended."""
+
+import asyncio
+import contextlib
+import contextvars
+import gc
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from caddylock import Client, ClientClosed, LockLost, aio
+from caddylock.testing import FakeServer
+from support import LONG, PATIENCE, eventually, until
+
+
+@pytest.fixture
+def server():
+    return FakeServer()
+
+
+def holders(server, key="k"):
+    holder = server.client().holder(key)
+    return holder.holders if holder else 0
+
+
+FORMS = {
+    "lock": lambda locks: locks.lock("k"),
+    "try_lock": lambda locks: locks.try_lock("k"),
+    "lock_all": lambda locks: locks.lock_all(["j", "k"]),
+    "acquire": lambda locks: locks.acquire("k"),
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_close_tells_a_block_and_waits_for_it(server, form):
+    locks = server.client()
+    with ThreadPoolExecutor() as pool:
+        stack = contextlib.ExitStack()
+        lock = stack.enter_context(FORMS[form](locks))
+        closing = pool.submit(locks.close)
+        assert lock.lost.wait(PATIENCE)
+        assert (lock.held, holders(server), closing.done()) == (False, 1, False)
+        with pytest.raises(ClientClosed):
+            stack.close()
+    assert not holders(server)
+
+
+def test_close_inside_a_block_leaves_the_release_to_the_block(server):
+    locks, seen = server.client(), []
+
+    @locks.lock("k")
+    def work():
+        locks.close()
+        seen.append(holders(server))
+
+    with pytest.raises(ClientClosed):
+        work()
+    assert (seen, holders(server)) == ([1], 0)
+
+
+def test_a_block_that_outlasts_close_is_left_to_its_lease(server, caplog):
+    locks, stack = server.client(), contextlib.ExitStack()
+    stack.enter_context(locks.lock("k", lease=3))
+    locks.close()
+    server.advance(5)
+    with pytest.raises(ClientClosed):
+        stack.close()
+    assert holders(server)
+    assert "'k' stay locked" in caplog.text
+    server.advance(3)
+    assert not holders(server)
+
+
+async def test_close_waits_for_the_cleanup_of_a_cancelled_body(server):
+    locks, seen = server.aio_client(), []
+
+    async def work():
+        async with await locks.acquire("k"):
+            try:
+                await asyncio.Event().wait()
+            finally:
+                await asyncio.sleep(0)
+                seen.append(holders(server))
+
+    task = asyncio.create_task(work())
+    await asyncio.sleep(0)
+    await locks.close()
+    assert (seen, holders(server)) == ([1], 0)
+    with pytest.raises(ClientClosed):
+        await task
+
+
+async def test_a_cancelled_block_keeps_its_lock_while_its_thread_works(server):
+    locks, started, finish = server.aio_client(), threading.Event(), threading.Event()
+
+    @locks.lock("k")
+    async def work():
+        await asyncio.to_thread(lambda: (started.set(), finish.wait(PATIENCE)))
+
+    task = asyncio.create_task(work())
+    await eventually(started.is_set)
+    closing = asyncio.create_task(locks.close())
+    with pytest.raises(ClientClosed):
+        await task
+    assert holders(server)
+    finish.set()
+    await closing
+    assert not holders(server)
+
+
+def test_a_loop_that_closes_under_a_block_leaves_the_lock(address, rival):
+    scope, loop = aio.Client(address).lock("k", lease=LONG), asyncio.new_event_loop()
+    lock = loop.run_until_complete(scope.__aenter__())
+    loop.close()
+    assert not lock.held
+    assert rival.holder("k")
+
+
+@pytest.mark.parametrize(
+    "enter", [lambda scope: scope.__enter__(), lambda s: contextlib.ExitStack().enter_context(s)]
+)
+def test_collecting_a_scope_does_not_release_its_lock(server, enter):
+    lock = enter(server.client().lock("k"))
+    gc.collect()
+    assert lock.held
+
+
+def test_the_last_block_of_a_lock_releases_it(server):
+    with server.client().acquire("k") as lock:
+        with lock:
+            pass
+        assert lock.held
+    assert not holders(server)
+
+
+def by_statement(scope):
+    with scope as lock:
+        yield lock
+
+
+def by_stack(scope):
+    with contextlib.ExitStack() as stack:
+        yield stack.enter_context(scope)
+
+
+@pytest.mark.parametrize("dependency", [by_statement, by_stack])
+@pytest.mark.parametrize("elsewhere", [False, True])
+def test_overlapping_requests_release_their_own_locks(server, dependency, elsewhere):
+    scope = server.client().lock("k", limit=3)
+    requests = [dependency(scope) for _ in range(3)]
+    with ThreadPoolExecutor(1) as pool:
+        locks = list(pool.map(next, requests))
+        for index, held in [(1, [1, 0, 1]), (0, [0, 0, 1]), (2, [0, 0, 0])]:
+            if elsewhere:
+                next(requests[index], None)
+            else:
+                pool.submit(next, requests[index], None).result()
+            assert [lock.held for lock in locks] == held
+
+
+async def test_overlapping_generators_of_one_task_release_their_own_locks(server):
+    scope = server.aio_client().lock("k", limit=2)
+
+    async def request():
+        async with scope as lock:
+            yield lock
+
+    requests = [request(), request()]
+    locks = [await anext(each) for each in requests]
+    await anext(requests[0], None)
+    assert [lock.held for lock in locks] == [False, True]
+    await anext(requests[1], None)
+
+
+def test_a_second_direct_entry_of_one_thread_is_refused(server):
+    scope = server.client().lock("k", limit=3)
+    first = scope.__enter__()
+    with pytest.raises(RuntimeError, match="already entered"):
+        scope.__enter__()
+    assert (first.held, holders(server)) == (True, 1)
+
+
+def test_direct_calls_of_different_threads_release_their_own_locks(server):
+    scope = server.client().lock("k", limit=3)
+    first = scope.__enter__()
+    with ThreadPoolExecutor(1) as pool:
+        second = pool.submit(scope.__enter__).result()
+    scope.__exit__(None, None, None)
+    assert (first.held, second.held) == (False, True)
+
+
+def test_an_exit_of_unknown_origin_releases_only_when_all_have_left(server):
+    scope = server.client().lock("k", limit=3)
+    first = contextvars.copy_context().run(scope.__enter__)
+    with ThreadPoolExecutor(1) as pool:
+        second = pool.submit(scope.__enter__).result()
+        pool.submit(scope.__exit__, None, None, None).result()
+        assert (first.held, second.held) == (True, True)
+        pool.submit(scope.__exit__, None, None, None).result()
+    assert not holders(server)
+
+
+def test_an_exit_that_is_fetched_after_its_entry_is_not_given_to_the_next(server):
+    scopes, stacks, locks = [server.client().lock(key) for key in "ab"], [], []
+    for scope in scopes:
+        locks.append(scope.__enter__())
+        stacks.append(contextlib.ExitStack())
+        stacks[-1].push(scope)
+    stacks[0].close()
+    assert [lock.held for lock in locks] == [False, True]
+
+
+def test_a_block_on_an_acquired_lock_may_release_it(address, rival):
+    with Client(address) as locks, locks.acquire("k") as lock:
+        lock.release()
+        until(lambda: not rival.holder("k"))
+
+
+@pytest.mark.parametrize("step", [anext, lambda rows: asyncio.ensure_future(anext(rows))])
+async def test_a_loss_waits_for_a_suspended_generator(server, step):
+    async def rows():
+        async with server.aio_client().lock("k"):
+            yield
+            await asyncio.Event().wait()
+
+    source = rows()
+    await step(source)
+    server.lose("k")
+    for _ in range(5):
+        await asyncio.sleep(0)  # The consumer's own work goes on.
+    with pytest.raises(LockLost):
+        await step(source)
+    await asyncio.sleep(0)
+
+
+async def test_a_loss_interrupts_the_body_of_a_wrapping_context_manager(server):
+    @contextlib.asynccontextmanager
+    async def guarded():
+        async with server.aio_client().lock("k"):
+            yield
+
+    async def work():
+        async with guarded():
+            server.lose("k")
+            await asyncio.Event().wait()
+
+    with pytest.raises(LockLost):
+        await work()
