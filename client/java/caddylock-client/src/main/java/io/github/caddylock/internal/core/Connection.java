@@ -131,11 +131,6 @@ final class Connection implements Transport.Listener {
     return call;
   }
 
-  /** Sends a release or a cancellation, and ignores its reply. */
-  void post(char op, long target, String key) {
-    write(op + "#" + core.nextTag() + " " + target + " " + key);
-  }
-
   /** Makes the server ignore requests that are still in transit on other connections. */
   void giveUp(List<Long> others) {
     for (long other : others) {
@@ -257,7 +252,7 @@ final class Connection implements Transport.Listener {
     if (reply.kind == 'A'
         && Arrays.stream(grants).noneMatch(token -> token == reply.token)
         && !core.grants.has(reply.key, reply.token)) {
-      post('R', reply.token, reply.key);
+      write("R#" + core.nextTag() + " " + reply.token + " " + reply.key);
     }
   }
 

@@ -17,6 +17,9 @@ final class Replay {
   /** Releases go out in batches, so that new requests do not queue behind thousands of them. */
   private static final int BATCH = 64;
 
+  /** How often a request goes to a node that is not ready, which takes about half a minute. */
+  private static final int MAX_ATTEMPTS = 150;
+
   /**
    * An acquire with an unanswered attempt, which a partitioned node may have granted. {@code last}
    * may be null.
@@ -81,50 +84,83 @@ final class Replay {
     lastAddress = active.link.address;
     if (completedFor != changes && active.replayedFor != changes) {
       active.replayedFor = changes;
-      cancellations.forEach(cancellation -> cancel(active, cancellation.acquire));
+      Pass pass = new Pass(active);
+      cancellations.forEach(cancellation -> pass.cancel(cancellation.acquire));
       trimReleases(core.now());
-      sendBatch(active, List.copyOf(releases).iterator(), changes);
+      pass.release(List.copyOf(releases).iterator());
     }
-  }
-
-  private static void cancel(Connection active, Abandoned acquire) {
-    active.giveUp(acquire.oldConnections);
-    if (acquire.last != null && acquire.last.isClosed()) {
-      active.giveUp(List.of(acquire.last.number));
-    }
-    active.post('C', acquire.tag, acquire.key);
-  }
-
-  private void sendBatch(Connection active, Iterator<Released> rest, long change) {
-    if (!active.isInUse()) {
-      return;
-    }
-    for (int i = 0; i < BATCH && rest.hasNext(); i++) {
-      Released release = rest.next();
-      active.post('R', release.token, release.key);
-    }
-    if (rest.hasNext()) {
-      core.timer(() -> sendBatch(active, rest, change)).after(Timer.MILLISECOND);
-      return;
-    }
-    // Cancelling an unused tag needs no right and, unlike a ping, is answered in order.
-    long tag = core.nextTag();
-    active.send(
-        'C',
-        tag,
-        tag + " ",
-        "-",
-        (call, reply) -> {
-          if (reply != null && !reply.isRetryable()) {
-            completedFor = Math.max(completedFor, change);
-          }
-        });
   }
 
   private void trimReleases(long now) {
     while (releases.size() > MAX_RELEASES
         || (!releases.isEmpty() && releases.getLast().expires < now)) {
       releases.removeLast();
+    }
+  }
+
+  /** One replay on one connection. It is complete once the server has executed every request. */
+  private final class Pass {
+    private final Connection active;
+    private final long change = changes;
+
+    /** The requests that are not executed yet, and one more until the last batch has gone out. */
+    private int open = 1;
+
+    Pass(Connection active) {
+      this.active = active;
+    }
+
+    void cancel(Abandoned acquire) {
+      active.giveUp(acquire.oldConnections);
+      if (acquire.last != null && acquire.last.isClosed()) {
+        active.giveUp(List.of(acquire.last.number));
+      }
+      open++;
+      send('C', acquire.tag, acquire.key, 1);
+    }
+
+    void release(Iterator<Released> rest) {
+      for (int i = 0; i < BATCH && rest.hasNext(); i++) {
+        Released release = rest.next();
+        open++;
+        send('R', release.token, release.key, 1);
+      }
+      if (rest.hasNext()) {
+        later(Timer.MILLISECOND, () -> release(rest));
+      } else {
+        countDown();
+      }
+    }
+
+    private void send(char op, long target, String key, int attempt) {
+      active.send(
+          op,
+          core.nextTag(),
+          target + " ",
+          key,
+          (call, reply) -> {
+            if (reply != null && !reply.isRetryable()) {
+              countDown();
+            } else if (reply != null && reply.isError() && attempt < MAX_ATTEMPTS) {
+              later(Operation.RETRY_INTERVAL, () -> send(op, target, key, attempt + 1));
+            }
+          });
+    }
+
+    private void later(long delay, Runnable step) {
+      Runnable whileInUse =
+          () -> {
+            if (active.isInUse()) {
+              step.run();
+            }
+          };
+      core.timer(whileInUse).after(delay);
+    }
+
+    private void countDown() {
+      if (--open == 0) {
+        completedFor = Math.max(completedFor, change);
+      }
     }
   }
 }
