@@ -91,6 +91,17 @@ def test_an_unconfirmed_grant_starts_over_with_the_remaining_wait():
     assert stage.lines() == ["A#1 30 100 k", "K#2 7 30 k", "A#40000000000 30 60 k"]
 
 
+def test_a_late_grant_is_given_back_if_its_renewal_fails():
+    stage = Stage()
+    acquire = stage.acquire()
+    stage.advance(40)
+    stage.reply("A 7 k")
+    stage.reply("E K denied k")
+    assert stage.lines()[2:] == ["R#3 7 k"]
+    stage.reply("R 7 k")
+    assert acquire.error.code == "denied"
+
+
 def test_a_shorter_renewal_applies_until_it_is_refused():
     stage = Stage()
     hold = stage.hold()

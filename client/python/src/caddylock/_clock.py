@@ -18,9 +18,9 @@ def _unfrozen(name: str) -> float:
 def wall() -> float:
     """Return the real seconds since the epoch."""
     now = _unfrozen("time")
-    hatch = getattr(sys.modules.get("time_machine"), "escape_hatch", None)
-    if hatch:
-        with suppress(ValueError):  # No test is travelling.
+    with suppress(KeyError, AttributeError, ValueError):  # It is not loaded, or has just stopped.
+        hatch = sys.modules["time_machine"].escape_hatch
+        if hatch.is_travelling():
             return float(hatch.time.time())
     return now
 

@@ -110,4 +110,4 @@ def _awaited_by(awaitable: object) -> object:
             return getattr(awaitable, name)
     # The result of anext has no attribute that leads to its generator.
     parts = gc.get_referents(awaitable)
-    return next((p for p in parts if inspect.isasyncgen(p) or hasattr(type(p), "send")), None)
+    return next((p for p in parts if inspect.isasyncgen(p) or hasattr(p, "send")), None)

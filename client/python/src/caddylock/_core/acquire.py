@@ -183,14 +183,20 @@ class Acquire(Acquisition, Request):
         self.give_up, self._last = (), None
         if hold.start_lease(self._lease, earliest, self._waits):
             # A process that was paused while it waited must not work beside the next holder.
-            self._after(Renewal(hold), self._confirmed)
+            renewal = Renewal(hold)
+            self._after(renewal, lambda: self._confirmed(renewal.error))
         else:
             self._succeed()
 
-    def _confirmed(self) -> None:
-        if not self.holds[0].fate_at(self.core.now):
+    def _confirmed(self, error: LockError | None) -> None:
+        if self.holds[0].fate_at(self.core.now):
+            self._start_over()
+        elif error:
+            self.fail(error)
+        else:
             self._succeed()
-            return
+
+    def _start_over(self) -> None:
         ReleaseHold(self.holds[0]).start()
         self.holds, self.in_transit, self._tag, self._decided = (), (), 0, False
         self.search_start, self.failures = inf, 0
