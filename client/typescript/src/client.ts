@@ -10,7 +10,6 @@ import { ClientClosedError, LockRefusedError, LockTimeoutError } from "./errors.
 import { checkCallback, checkResult } from "./input/callback.js";
 import { readEnvironment } from "./input/environment.js";
 import { nameInId } from "./input/name.js";
-import { LOCK_TIMES } from "./input/seconds.js";
 import { type OptionNames, parseSettings } from "./input/settings.js";
 import { acquireTerms, callSignal, requestTerms, type Terms, tryTerms } from "./input/terms.js";
 import { checkKey, positiveTime, sortedKeys, wireToken } from "./input/values.js";
@@ -207,7 +206,10 @@ export class LockClient implements AsyncDisposable {
   ): Promise<HeldLock | HeldLocks | null> {
     const session = this.#session;
     const terms = parse(options);
-    for (const option of LOCK_TIMES) session.warnIfSeconds(option, terms[option]);
+    session.warnIfSeconds("lease", terms.lease);
+    session.warnIfSeconds("wait", terms.wait);
+    session.warnIfSeconds("atLeast", terms.atLeast);
+    session.warnIfSeconds("atMost", terms.atMost);
     session.beginCall();
     try {
       const lock = Array.isArray(key)

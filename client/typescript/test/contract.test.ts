@@ -28,6 +28,12 @@ function contract(title: string, body: Body): void {
   });
 }
 
+test("real: localhost may end with a dot", async () => {
+  await using server = await startServer();
+  await using locks = new LockClient(server.address.replace("127.0.0.1", "localhost."));
+  assert.ok(await locks.tryAcquire("k"));
+});
+
 const queued = (client: LockClient, count: number) =>
   until(async () => (await client.query("k")).waiters === count);
 

@@ -9,7 +9,7 @@ export function checkCallback(callback: unknown): (lock: unknown) => unknown {
   if (typeof callback !== "function") {
     throw new TypeError("the last argument must be a function: request(key, options, callback)");
   }
-  if (Object.prototype.toString.call(callback).endsWith("GeneratorFunction]")) {
+  if (Object(callback)[Symbol.toStringTag]?.endsWith?.("GeneratorFunction")) {
     throw new TypeError(`the callback must not be a generator function, because ${ADVICE}`);
   }
   return callback as (lock: unknown) => unknown;

@@ -1,18 +1,18 @@
 // Most lock libraries take seconds, so a very short time is more often a mistake than a wish.
 
 /** Below these many milliseconds, the value of an option looks like seconds. */
-const SHORT = { lease: 1000, atLeast: 1000, atMost: 1000, wait: 100 };
-const SHORT_IN_CLIENT = {
+const LIMITS = {
+  lease: 1000,
+  atLeast: 1000,
+  atMost: 1000,
+  wait: 100,
   unavailableAfter: 100,
   dialTimeout: 100,
   pingInterval: 100,
   pingTimeout: 100,
 };
-const LIMITS = { ...SHORT, ...SHORT_IN_CLIENT };
 
 export type TimeOption = keyof typeof LIMITS;
-export const LOCK_TIMES = Object.keys(SHORT) as (keyof typeof SHORT)[];
-export const CLIENT_TIMES = Object.keys(SHORT_IN_CLIENT) as (keyof typeof SHORT_IN_CLIENT)[];
 
 /** Returns a hint about the unit if a time looks like seconds. */
 export function secondsHint(option: TimeOption, time: number): string | undefined {

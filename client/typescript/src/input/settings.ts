@@ -4,20 +4,18 @@ import { parseAccessToken } from "./accesstoken.js";
 import { isElsewhere, parseAddresses } from "./addresses.js";
 import type { Origin } from "./files.js";
 import { defaultName, isName, newClientId } from "./name.js";
-import { CLIENT_TIMES, secondsHint } from "./seconds.js";
+import { secondsHint } from "./seconds.js";
 import { parseTls, type TlsSettings } from "./tls.js";
 import { checkOptions, describe, positiveTime, timeLimit } from "./values.js";
 
 const DEFAULT_TIME = 5000;
+const TIMES = ["unavailableAfter", "dialTimeout", "pingInterval", "pingTimeout"] as const;
 export const CLIENT_OPTIONS = [
   "name",
   "tls",
   "accessToken",
   "accessTokenFile",
-  "unavailableAfter",
-  "dialTimeout",
-  "pingInterval",
-  "pingTimeout",
+  ...TIMES,
   "logger",
   "hook",
 ] as const;
@@ -71,7 +69,7 @@ function warnOfDoubts(settings: Settings): void {
   if (accessToken && !tls && addresses.some(isElsewhere)) {
     log("warn", "sending the access token in cleartext; use TLS unless the network is trusted");
   }
-  for (const option of CLIENT_TIMES) {
+  for (const option of TIMES) {
     const hint = secondsHint(option, settings[option]);
     if (hint) log("warn", hint);
   }

@@ -63,6 +63,8 @@ function connect(
   try {
     const endpoint = endpointOf(address);
     if (!endpoint) throw new Error("not an address");
+    // A hosts file lists localhost without the dot. Other names keep it, or search domains apply.
+    if ("host" in endpoint) endpoint.host = endpoint.host.replace(/(?<=^localhost)\.$/i, "");
     const options = { ...endpoint, onread };
     if (!secure) return net.connect(options);
     // Neither SNI nor certificates have the dot at the end of an absolute name.
