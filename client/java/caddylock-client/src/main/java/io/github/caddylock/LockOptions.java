@@ -177,7 +177,8 @@ public final class LockOptions {
 
   @Override
   public String toString() {
-    return "LockOptions[lease=%s, wait=%s, atLeast=%s, atMost=%s, limit=%s, renews=%s, lookup=%s, releasesOnClose=%s]"
+    return ("LockOptions[lease=%s, wait=%s, atLeast=%s, atMost=%s, limit=%s, renews=%s, lookup=%s,"
+            + " releasesOnClose=%s]")
         .formatted(fields().toArray());
   }
 

@@ -73,9 +73,6 @@ public final class CaddylockLockProvider implements ExtensibleLockProvider {
   }
 
   private SimpleLock forTask(Lock lock, LockConfiguration config) {
-    if (!lock.isHeld()) {
-      lock.release(); // It ended on its way here. This throws the reason, so the task does not run.
-    }
     return new TaskLock(
         client, lock, config, ThreadTokens.current().add(config.getName(), lock.token()));
   }

@@ -204,9 +204,10 @@ public final class Core {
     if (!left.isEmpty()) {
       reactor.log(
           Level.WARNING,
-          "the client closed while work may still run under %s lock(s), which stay locked until their leases end: %s"
-              .formatted(
-                  left.size(), left.stream().limit(MAX_NAMED_KEYS).map(Grant::key).toList()));
+          "the client closed while work may still run, so these keys stay locked until their leases"
+              + " end: "
+              + left.stream().limit(MAX_NAMED_KEYS).map(Grant::key).toList()
+              + (left.size() > MAX_NAMED_KEYS ? " and others" : ""));
     }
     left.forEach(Grant::leaveToLease);
   }
