@@ -110,6 +110,12 @@ for (const [form, block] of Object.entries(BLOCKS)) {
   });
 }
 
+test("a holder can answer close with its own release", async () => {
+  const lock = await locks.acquire("k");
+  await Promise.all([once(lock.signal, "abort").then(() => lock.release()), locks.close()]);
+  assert.equal(await rival.holder("k"), null);
+});
+
 test("close tells every holder before it releases a plain lock", async () => {
   await locks.acquire("first");
   const { signal } = await locks.acquire("second");

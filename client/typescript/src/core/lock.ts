@@ -138,7 +138,8 @@ export class HeldLock implements Lock {
   }
 
   release(): Promise<void> {
-    return this.#release(true);
+    // The holder may answer a close with a release, which must not fail for that reason.
+    return this.#release(!(this.failure instanceof ClientClosedError));
   }
 
   detach(): void {
