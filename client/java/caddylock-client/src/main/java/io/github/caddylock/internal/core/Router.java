@@ -210,9 +210,13 @@ final class Router {
     }
     StringJoiner failures = new StringJoiner("; ");
     texts.forEach((address, text) -> failures.add(address + ": " + text));
-    return cause instanceof LockRefusedException refused && Refusals.rejectsClient(refused)
-        ? new LockRefusedException(refused.code(), "no lock server accepts the client: " + failures)
-        : new LockUnavailableException(failures.toString(), cause);
+    if (cause instanceof LockRefusedException refused && Refusals.rejectsClient(refused)) {
+      // The exception ends its message with the code.
+      String reasons = failures.toString().replace(" (" + refused.code() + ")", "");
+      return new LockRefusedException(
+          refused.code(), "no lock server accepts the client: " + reasons);
+    }
+    return new LockUnavailableException(failures.toString(), cause);
   }
 
   private static int rank(Exception failure) {

@@ -55,7 +55,8 @@ class RejectedHelloTest extends ScriptedFixture {
     network.reject("cert-revoked");
     pass(30_000);
     assertThatThrownBy(lock::check)
-        .hasMessageContainingAll("lease ran out", "revoked")
+        .hasMessageContaining("lease ran out")
+        .hasMessageEndingWith("was revoked; b:1: refused (cert-revoked)")
         .hasCauseInstanceOf(LockRefusedException.class);
   }
 }
