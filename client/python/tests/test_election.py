@@ -249,6 +249,7 @@ def test_the_example_for_threads_resigns_on_sigterm(address, rival):
     assert rival.holder("leader") is None
 
 
+@pytest.mark.filterwarnings("ignore:The opentelemetry._logs module")  # FastAPI imports it.
 async def test_the_fastapi_example_gives_up_both_keys_with_its_lifespan(
     address, rival, monkeypatch
 ):
