@@ -30,12 +30,11 @@ public record Tls(Reloading<SSLContext> context, String serverName) {
     return Reloading.from(() -> load(ca, certificate, key, warnOnce), warn, ca, certificate, key);
   }
 
-  /** Loads PEM files. Each may be null, and without any the JVM's default stores apply. */
+  /** Loads PEM files. Each may be null, and without any the JVM's default context applies. */
   public static SSLContext load(Path ca, Path certificate, Path key, Consumer<String> warn) {
     try {
       if (ca == null && certificate == null) {
-        // Another library may have replaced SSLContext.getDefault() with one that trusts anybody.
-        return SSLContext.getInstance("Default");
+        return SSLContext.getDefault();
       }
       SSLContext context = SSLContext.getInstance("TLS");
       context.init(

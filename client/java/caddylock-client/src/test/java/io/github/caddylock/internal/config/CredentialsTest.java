@@ -50,12 +50,12 @@ class CredentialsTest {
   }
 
   @Test
-  void theDefaultContextOfAnotherLibraryIsNotUsed() throws Exception {
+  void withoutFilesTheProgramsDefaultContextIsUsed() throws Exception {
     SSLContext before = SSLContext.getDefault();
-    SSLContext foreign = SSLContext.getInstance("TLS");
-    SSLContext.setDefault(foreign);
+    SSLContext own = SSLContext.getInstance("TLS");
+    SSLContext.setDefault(own);
     try {
-      assertThat(Tls.load(null, null, null, warning -> {})).isNotSameAs(foreign);
+      assertThat(Tls.load(null, null, null, warning -> {})).isSameAs(own);
     } finally {
       SSLContext.setDefault(before);
     }
