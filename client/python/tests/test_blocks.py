@@ -181,13 +181,37 @@ def test_a_second_direct_entry_of_one_thread_is_refused(server):
     assert (first.held, holders(server)) == (True, 1)
 
 
-def test_direct_calls_of_different_threads_release_their_own_locks(server):
-    scope = server.client().lock("k", limit=3)
+class Wrapper:
+    def __init__(self, scope):
+        self.scope = scope
+
+    def __enter__(self):
+        return self.scope.__enter__()
+
+    def __exit__(self, *details):
+        return self.scope.__exit__(*details)
+
+
+@pytest.mark.parametrize("wrap", [Wrapper, lambda scope: scope])
+def test_direct_calls_in_one_function_release_their_own_lock(server, wrap):
+    scope = wrap(server.client().lock("k", limit=3))
     first = scope.__enter__()
     with ThreadPoolExecutor(1) as pool:
         second = pool.submit(scope.__enter__).result()
     scope.__exit__(None, None, None)
     assert (first.held, second.held) == (False, True)
+
+
+def test_an_exit_on_a_pool_thread_spares_the_entry_made_there(server):
+    scope = Wrapper(server.client().lock("k", limit=3))
+    with ThreadPoolExecutor(1) as one, ThreadPoolExecutor(1) as other:
+        locks = [pool.submit(scope.__enter__).result() for pool in (one, other)]
+        other.submit(scope.__exit__, None, None, None).result()  # This may end either entry.
+        locks.append(other.submit(scope.__enter__).result())
+        one.submit(scope.__exit__, None, None, None).result()
+        assert all(lock.held for lock in locks)
+        one.submit(scope.__exit__, None, None, None).result()
+    assert not holders(server)
 
 
 def test_an_exit_of_unknown_origin_releases_only_when_all_have_left(server):

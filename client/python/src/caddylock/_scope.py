@@ -40,6 +40,7 @@ class Visit:
     block: Block | None = None
     paired = False  # The exit method knows this visit.
     _mark: Token[None]
+    _caller: FrameType
 
     def __init__(self, frame: FrameType, *, of_instance: bool = False) -> None:
         self.thread = threading.get_ident()
@@ -50,17 +51,25 @@ class Visit:
         """Report whether the statement that fetched the exit is the one that enters in frame."""
         return self._code is frame.f_code and self._line in (None, frame.f_lineno)
 
-    def mark(self) -> None:
-        """Remember the running context. Each thread, task and greenlet has its own."""
-        self._mark = _marker.set(None)
+    def mark(self, frame: FrameType) -> None:
+        """Remember the caller and its context. Each thread, task and greenlet has its own."""
+        self._mark, self._caller = _marker.set(None), _caller(frame)
 
     def began_here(self) -> bool:
         """Report whether the running context is the marked one."""
         with suppress(ValueError):
             _marker.reset(self._mark)
-            self.mark()
+            self._mark = _marker.set(None)
             return True
         return False
+
+    def ends_in(self, frame: FrameType) -> bool:
+        """Report whether an exit in frame comes from the task or function call that entered.
+
+        The thread alone proves nothing, because a pool runs anyone's exit on it.
+        """
+        in_task = self.block and self.block.task
+        return self.began_here() and bool(in_task or self._caller is _caller(frame))
 
     def abandon(self) -> None:
         """End the visit and release its keys, without waiting."""
@@ -75,6 +84,13 @@ class Visit:
         # In the other forms, the work may outlive the exit method.
         if self.work and self._line:
             self.abandon()
+
+
+def _caller(frame: FrameType) -> FrameType:
+    """Skip the context managers that wrap a scope."""
+    while frame.f_code.co_name in ("__enter__", "__exit__") and frame.f_back:
+        frame = frame.f_back
+    return frame
 
 
 class _PairedExit:
@@ -113,16 +129,16 @@ class BaseScope(Generic[L]):
         self._unpaired: list[Visit] = []
         self._unmatched_exits = 0
 
-    def _admit(self, visit: Visit) -> None:
+    def _admit(self, visit: Visit, frame: FrameType) -> None:
         if visit.paired:
             return
         with self._mutex:
-            if any(other.began_here() for other in self._unpaired):
+            if not self._unmatched_exits and any(other.began_here() for other in self._unpaired):
                 raise RuntimeError(
                     "this thread or task has already entered the scope by a direct call, so an "
                     "exit could release the wrong lock; use a with statement, or call lock() anew"
                 )
-            visit.mark()
+            visit.mark(frame)
             self._unpaired.append(visit)
 
     def _match(self, fetch: Visit | None, error: BaseException | None) -> Visit | None:
@@ -133,9 +149,10 @@ class BaseScope(Generic[L]):
             visits = self._unpaired.copy()
             if not visits:
                 raise RuntimeError("this thread or task has not entered the lock's scope")
-            # An exit that was handed to a pool runs on any of its threads.
-            direct = fetch and fetch.thread == threading.get_ident()
-            own = next((v for v in visits if len(visits) == 1 or (direct and v.began_here())), None)
+            frame = sys._getframe(2)  # the caller of the exit method
+            fetched_here = fetch and fetch.thread == threading.get_ident()
+            fits = [v for v in visits if len(visits) == 1 or (fetched_here and v.ends_in(frame))]
+            own = fits[0] if len(fits) == 1 else None
             try:
                 for visit in visits:
                     if visit.lock and not own and not error:

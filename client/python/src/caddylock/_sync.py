@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
+from types import FrameType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from ._arguments import (
@@ -152,13 +153,14 @@ class _Scope(BaseScope[_L]):
                 runner.post(acquisition.orphan)
             raise
 
-    def _enter(self, visit: Visit) -> Any:
+    def _enter(self, frame: FrameType) -> Any:
+        visit = claim_visit(frame)
         try:
             visit.work, visit.block = self._prepare(), Block(threading.get_ident())
             with suppress(*self._tolerated):
                 visit.lock = self._acquire(*visit.work)
                 visit.lock._begin_block(visit.block)
-            self._admit(visit)
+            self._admit(visit, frame)
         except BaseException:
             visit.abandon()
             raise
@@ -186,7 +188,7 @@ class Scope(_Scope[_L]):
     """A context manager and decorator that holds a lock. Threads may share it."""
 
     def __enter__(self) -> _L:
-        lock: _L = self._enter(claim_visit(sys._getframe(1)))
+        lock: _L = self._enter(sys._getframe(1))
         return lock
 
     def __call__(self, function: Callable[_P, _R]) -> Callable[_P, _R]:
@@ -200,7 +202,7 @@ class TryScope(_Scope[Lock]):
     _tolerated = (LockTimeout,)
 
     def __enter__(self) -> Lock | None:
-        lock: Lock | None = self._enter(claim_visit(sys._getframe(1)))
+        lock: Lock | None = self._enter(sys._getframe(1))
         return lock
 
     def __call__(self, function: Callable[_P, _R]) -> Callable[_P, _R | None]:

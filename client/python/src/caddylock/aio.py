@@ -181,7 +181,7 @@ class _Scope(BaseScope[_L]):
             visit.lock = await _acquire(self._kind, *work)
             visit.work, visit.block = work, visit.lock._enter(frame)
         try:
-            self._admit(visit)
+            self._admit(visit, frame)
         except RuntimeError:
             visit.abandon()
             raise
