@@ -2,6 +2,7 @@
 
 import socket
 import ssl
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -23,6 +24,18 @@ def test_tls_from_files_and_from_a_strict_context(tmp_path):
             with Client(address, tls=tls, unavailable_after=0) as locks:
                 with pytest.raises(Unavailable, match="certificate verify failed"):
                     locks.acquire("k")
+
+
+def test_an_expired_client_certificate_is_named():
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
+        address = f"127.0.0.1:{listener.getsockname()[1]}"
+        with Client(address, tls=True, unavailable_after=0) as locks:
+            attempt = pool.submit(locks.acquire, "k")
+            with listener.accept()[0] as first, listener.accept()[0] as second:
+                for peer in (first, second):
+                    peer.sendall(bytes([21, 3, 3, 0, 2, 2, 45]))  # the alert certificate_expired
+                with pytest.raises(Unavailable, match="the client certificate has expired"):
+                    attempt.result()
 
 
 def test_a_token_file_is_read_again_and_a_bad_one_is_reported_once(tmp_path, monkeypatch, caplog):

@@ -170,11 +170,13 @@ class Channel:
             self._connection.close(f"{error}{self._likely_cause(error)}")
 
     def _likely_cause(self, error: Exception) -> str:
-        """Explain the errors that occur if only one side uses TLS."""
+        """Explain the errors of TLS that do not say which side is at fault."""
         if not self._connected or self._connection.greeted:
             return ""
         if not self._core.settings.tls:
             return " (no reply: it may expect TLS)"
+        if "ALERT_CERTIFICATE_EXPIRED" in str(error):
+            return " (the client certificate has expired)"
         if self._open or isinstance(error, ssl.SSLCertVerificationError):
             return ""
         return " (the server may not speak TLS)"
