@@ -220,3 +220,18 @@ func TestRenewalAndReleaseOutlastRefusal(t *testing.T) {
 		fx.checkIdle("after the refusal")
 	})
 }
+
+func TestExpiredClientCertificateIsNamed(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		files := tlsPaths(t)
+		fx.reissue(files)
+		time.Sleep(48 * time.Hour)
+		server := testca.New()
+		checkIs(t, testca.WriteRoots(files.CA, server), nil)
+		fx.locked(func() { fx.nodes[nodeA].tls.Certificates = []tls.Certificate{server.Issue("a.test")} })
+		files.ServerName = "a.test"
+		_, err := fx.client([]string{nodeA}, client.WithTLSFiles(files)).Acquire(t.Context(), "k")
+		checkSays(t, err, "the client certificate expired at 2000-01-02T00:00:00Z")
+	})
+}

@@ -91,6 +91,9 @@ const (
 	atLeastTooLong  = "the at-least time exceeds the max_lease of the server or of this client's quota"
 )
 
+// ownLockDenied is the detail if the server denies the renewal or release of the client's own lock.
+const ownLockDenied = "the client's credentials have expired, or its access rules have changed"
+
 var refusalTexts = map[wire.Code]string{
 	wire.CodeBadLease:       "the lease exceeds the max_lease of the server or of this client's quota",
 	wire.CodeBadLimit:       "the limit of holders is invalid",
@@ -111,7 +114,7 @@ func (e *RefusedError) Error() string {
 	if e.Op == wire.OpHello && e.Code == wire.CodeDenied {
 		return "refused by the lock server: the access token is unknown or has expired (denied)"
 	}
-	if e.Code == wire.CodeDenied && (e.Op == wire.OpRelease || e.Op == wire.OpKeep) {
+	if e.Code == wire.CodeDenied && e.detail == "" && (e.Op == wire.OpRelease || e.Op == wire.OpKeep) {
 		return "refused by the lock server: its access rules do not allow it; " +
 			`another client's lock requires the "release" right (denied)`
 	}

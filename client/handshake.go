@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -22,16 +23,16 @@ func (l *link) handshake(ctx context.Context, raw net.Conn) (*conn, error) {
 	if creds.tls != nil {
 		tlsConn := tls.Client(raw, l.withServerName(creds.tls))
 		if err := tlsConn.HandshakeContext(ctx); err != nil {
-			return nil, explainTLSError(err)
+			return nil, explainExpiry(explainTLSError(err), creds.tls)
 		}
 		sock = tlsConn
 	}
 	cn := newConn(l, raw, sock, creds)
 	err := cn.hello()
 	if creds.tls == nil {
-		err = explainCleartextError(err)
+		return cn, explainCleartextError(err)
 	}
-	return cn, err
+	return cn, explainExpiry(err, creds.tls)
 }
 
 func (l *link) withServerName(config *tls.Config) *tls.Config {
@@ -126,6 +127,17 @@ func explainTLSError(err error) error {
 		return err
 	}
 	return fmt.Errorf("tls: %w", err)
+}
+
+// explainExpiry adds to a failure that the client certificate has expired, if it has. The server's
+// alert does not say whose certificate it means, and may not arrive at all.
+func explainExpiry(err error, config *tls.Config) error {
+	for _, cert := range config.Certificates {
+		if err != nil && cert.Leaf != nil && time.Now().After(cert.Leaf.NotAfter) {
+			return fmt.Errorf("%w (the client certificate expired at %s)", err, cert.Leaf.NotAfter.Format(time.RFC3339))
+		}
+	}
+	return err
 }
 
 // explainCleartextError adds the likely cause to a failed hello without TLS. A server that expects

@@ -244,7 +244,11 @@ func (ic *idempotentCall) refusal(res *result) error {
 		return &NotHeldError{Key: ic.key, Token: ic.token, Code: res.code}
 	}
 	ic.client.count.refused.Add(1)
-	return &RefusedError{Op: ic.op, Key: ic.key, Code: res.code}
+	refused := &RefusedError{Op: ic.op, Key: ic.key, Code: res.code}
+	if res.code == wire.CodeDenied && ic.owner != nil {
+		refused.detail = ownLockDenied
+	}
+	return refused
 }
 
 // runAsOp runs ic as an operation of its own, with the default timeouts. It validates the key

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/client"
@@ -27,6 +28,7 @@ func TestExpiryNamesItsCause(t *testing.T) {
 			awaitEnd(t, lock)
 			err := lock.Err()
 			checkSays(t, err, tc.says)
+			checkEqual(t, "blames another client's lock", strings.Contains(err.Error(), "another client"), false)
 			checkIs(t, err, client.ErrLost, tc.code)
 			lost, _ := errors.AsType[*client.LostError](err)
 			checkEqual(t, "reason", lost.Reason, client.ErrLeaseOver)
