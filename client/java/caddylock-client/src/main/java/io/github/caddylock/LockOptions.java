@@ -60,7 +60,10 @@ public final class LockOptions {
     return withWait(Duration.ZERO);
   }
 
-  /** Waits until the key is granted. That is the default, except in {@code tryAcquire}. */
+  /**
+   * Waits until the key is granted. That is the default, except in {@code tryAcquire}. {@link
+   * #equals} does not tell it from the default.
+   */
   public LockOptions withWaitForever() {
     return waiting(null);
   }
@@ -198,7 +201,7 @@ public final class LockOptions {
   private List<Object> fields() {
     return Arrays.asList(
         lease(),
-        values.waitIsSet && values.wait == null ? "forever" : values.wait,
+        values.wait,
         atLeast(),
         values.atMost,
         limit(),

@@ -20,6 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -94,6 +95,11 @@ abstract class ClientContract {
     awaitWaiters("k", 1);
     first.release();
     assertTrue(second.get());
+  }
+
+  @Test
+  void waitingForeverEqualsTheDefault() {
+    assertThat(LONG.withoutWait().withWaitForever()).isEqualTo(LONG).hasSameHashCodeAs(LONG);
   }
 
   @Test
@@ -251,7 +257,8 @@ abstract class ClientContract {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"withLock", "withLocks", "try", "handed over", "callback", "executor"})
+  @ValueSource(
+      strings = {"withLock", "withLocks", "try", "handed over", "callback", "executor", "logged"})
   void closingWaitsForRunningWorkWhichThenReleasesAndFails(String form) throws Exception {
     CompletableFuture<Void> entered = new CompletableFuture<>();
     CompletableFuture<Void> told = new CompletableFuture<>();
@@ -279,6 +286,41 @@ abstract class ClientContract {
     assertThat(tokenWhileClosing.get()).isPositive();
     assertEquals(0, tokenOf("k"));
     assertThatThrownBy(work::get).hasRootCauseInstanceOf(LockClientClosedException.class);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"isHeld", "check", "token", "leaseLeft", "renew", "onLost"})
+  void closingWaitsForAThreadThatHasUsedTheLock(String method) throws Exception {
+    Lock lock = locks.acquire("k", LONG);
+    CompletableFuture<Void> used = new CompletableFuture<>();
+    Thread closer = Thread.currentThread();
+    AtomicBoolean closing = new AtomicBoolean();
+    Future<Long> tokenWhileClosing =
+        inThread(
+            () -> {
+              use(lock, method);
+              used.complete(null);
+              while (!closing.get() || closer.getState() == Thread.State.RUNNABLE) {
+                Thread.yield();
+              }
+              return tokenOf("k");
+            });
+    used.get();
+    closing.set(true);
+    locks.close();
+    assertThat(tokenWhileClosing.get()).isPositive();
+    assertEquals(0, tokenOf("k"));
+  }
+
+  private static void use(Lock lock, String method) throws InterruptedException {
+    switch (method) {
+      case "isHeld" -> lock.isHeld();
+      case "check" -> lock.check();
+      case "token" -> lock.token();
+      case "leaseLeft" -> lock.leaseLeft();
+      case "renew" -> lock.renew(LONG.lease());
+      default -> lock.onLost(lost -> {});
+    }
   }
 
   @Test
@@ -310,6 +352,11 @@ abstract class ClientContract {
       case "try" -> inThread(() -> block.apply(locks.acquire("k", LONG)));
       case "callback" -> inThread(() -> locks.acquireAsync("k", LONG).thenApply(block).get());
       case "executor" -> locks.acquireAsync("k", LONG).thenApplyAsync(block);
+      case "logged" -> {
+        CompletableFuture<Lock> granted = locks.acquireAsync("k", LONG).copy();
+        granted.join().token();
+        yield granted.thenApplyAsync(block);
+      }
       default -> {
         Lock lock = locks.acquire("k", LONG);
         yield inThread(() -> lock.isHeld() ? block.apply(lock) : null);

@@ -53,6 +53,7 @@ abstract class Handle implements Held {
   @Override
   public void onLost(Consumer<? super LockLostException> listener) {
     Objects.requireNonNull(listener, "listener");
+    work.join();
     onEnd(
         grant -> {
           LockLostException lost =
@@ -152,12 +153,14 @@ abstract class Handle implements Held {
 
     @Override
     public Duration leaseLeft() {
+      work.join();
       return Duration.ofNanos(reactor.get(grant::leaseLeft));
     }
 
     @Override
     public void renew(Duration lease) throws InterruptedException {
       long length = Durations.positive("lease", lease).toNanos();
+      work.join();
       Pending.<Void>call(reactor, outcome -> grant.renew(length, outcome));
     }
   }

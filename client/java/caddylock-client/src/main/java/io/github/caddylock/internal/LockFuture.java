@@ -37,7 +37,7 @@ final class LockFuture extends CompletableFuture<Lock> {
   }
 
   private Lock fetched(Lock lock) {
-    work.join();
+    work.fetch();
     return lock;
   }
 }

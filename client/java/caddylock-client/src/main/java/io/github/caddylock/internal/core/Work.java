@@ -19,6 +19,7 @@ public final class Work {
   private final Set<Thread> threads = ConcurrentHashMap.newKeySet();
   private final Set<Callback> callbacks = ConcurrentHashMap.newKeySet();
   private volatile int sweepAt = MIN_SWEEP;
+  private volatile boolean fetched;
 
   /** Creates the work of the thread that acquires, which is null for a future. */
   public Work(Core core, Thread owner) {
@@ -35,6 +36,14 @@ public final class Work {
     }
   }
 
+  /** Records that the current thread has taken the lock from its future. */
+  public void fetch() {
+    join();
+    if (threads.contains(Thread.currentThread())) { // A callback's thread never joins.
+      fetched = true;
+    }
+  }
+
   /** Wraps a listener, which counts as work from now until it has returned. */
   public Runnable listener(Runnable action) {
     return new Callback(action, false);
@@ -46,7 +55,7 @@ public final class Work {
   }
 
   boolean mayInclude(Thread thread) {
-    return includes(thread) || isUnknown();
+    return includes(thread) || (isUnknown() && threads.isEmpty());
   }
 
   private boolean includes(Thread thread) {
@@ -55,11 +64,9 @@ public final class Work {
         || callbacks.stream().anyMatch(callback -> callback.thread == thread);
   }
 
-  /** Reports whether a future has passed the lock to a thread that is not known. */
+  /** Reports whether a future may have passed the lock to a thread that has not used it yet. */
   private boolean isUnknown() {
-    return owner == null
-        && threads.isEmpty()
-        && callbacks.stream().noneMatch(callback -> callback.delivers);
+    return owner == null && !fetched && callbacks.stream().noneMatch(c -> c.delivers);
   }
 
   boolean isOwnedByOneOf(Set<Thread> candidates) {
