@@ -161,7 +161,7 @@ func (a *acquisition) setCancelAt(ctx context.Context) {
 // run sends attempts until the acquire is granted or fails.
 func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 	for {
-		cn, err := a.pick(ctx, a.client, a.call.req.Tag)
+		cn, err := a.pick(ctx, a.client)
 		if err != nil {
 			return nil, a.cancel(ctx, err)
 		}

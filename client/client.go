@@ -29,9 +29,10 @@ type Client struct {
 	// inflight counts the running operations and background tasks.
 	inflight atomic.Int64
 	closing  atomic.Bool
-	// lastTag shares a cache line with inflight, which every operation also writes. Next to
-	// read-only fields it would cause false sharing.
+	// lastTag and lastTurn share a cache line with inflight, which every operation also writes. Next
+	// to read-only fields they would cause false sharing.
 	lastTag  atomic.Uint64
+	lastTurn atomic.Uint64 // spreads the attempts over the connections
 	stopping chan struct{} // closed when Close begins
 	idle     chan struct{} // signalled when inflight drops to 0 during Close
 	closed   chan struct{} // closed when Close returns

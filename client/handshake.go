@@ -79,7 +79,6 @@ func (cn *conn) exchangeHello() (r wire.Reply, copied bool, err error) {
 		return r, false, err
 	}
 	if r.Kind == wire.KindHello {
-		cn.identity.accepted.Store(true)
 	}
 	return r, r.Code == wire.CodeClientInUse && c.replaceIfCopied(cn), nil
 }

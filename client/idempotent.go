@@ -112,19 +112,19 @@ func (ic *idempotentCall) isFinal(cn *conn, res *result) bool {
 }
 
 // nextConn returns the connection for the next attempt.
-func (ic *idempotentCall) nextConn(ctx context.Context, tag uint64) (*conn, error) {
+func (ic *idempotentCall) nextConn(ctx context.Context) (*conn, error) {
 	if cn := ic.prefer; cn != nil {
 		ic.prefer = nil
 		return cn, nil
 	}
-	return ic.pick(ctx, ic.client, tag)
+	return ic.pick(ctx, ic.client)
 }
 
 // tryOnce sends one attempt and returns the first attempt to finish, which may be an earlier one.
 // If none finishes in time, the call of the returned attempt is nil.
 func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 	tag := ic.client.newTag()
-	cn, err := ic.nextConn(ctx, tag)
+	cn, err := ic.nextConn(ctx)
 	if err == errLateResult {
 		return ic.takeLateResult(), nil
 	}

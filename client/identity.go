@@ -21,8 +21,8 @@ const helloTurn = 100 * time.Millisecond
 // and all but one of them must give it up. See invariant 6.
 type identity struct {
 	id string
-	// accepted reports whether a server has accepted a hello with the ID.
-	accepted atomic.Bool
+	// reconnects reports whether a connection with the ID has ended, as a copy's connections have.
+	reconnects atomic.Bool
 	// copied reports whether another process uses the ID, and therefore owns its locks.
 	copied atomic.Bool
 }
@@ -63,7 +63,7 @@ func (c *Client) takeHelloTurn() (end func()) {
 // client a new identity. If this process has sent no greater number, another one has.
 func (c *Client) replaceIfCopied(cn *conn) bool {
 	old := cn.identity
-	if !old.accepted.Load() || cn.number != c.lastConnNumber.Load() || !old.copied.CompareAndSwap(false, true) {
+	if !old.reconnects.Load() || cn.number != c.lastConnNumber.Load() || !old.copied.CompareAndSwap(false, true) {
 		return false
 	}
 	c.identity.Store(newIdentity(c.opts.name))

@@ -74,7 +74,9 @@ func (l *link) run() {
 		l.client.router.connected(cn)
 		cn.start()
 		cn.closeIfCopied() // Another link may have found a copy during the hello.
-		switch wasReplaced := l.awaitEnd(cn); {
+		wasReplaced := l.awaitEnd(cn)
+		cn.identity.reconnects.Store(true)
+		switch {
 		case wasReplaced:
 			l.backOff(lastReplacement, minRedialInterval)
 			lastReplacement = time.Now()

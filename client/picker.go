@@ -35,10 +35,10 @@ type serverPicker struct {
 
 var errLateResult = errors.New("an earlier attempt has finished")
 
-// pick returns the connection for the next attempt, and waits for one if necessary. Callers pass
-// their tag as turn, which spreads requests over the connections. pick fails if ctx ends, the
-// timeout passes or the client closes.
-func (p *serverPicker) pick(ctx context.Context, c *Client, turn uint64) (*conn, error) {
+// pick returns the connection for the next attempt, and waits for one if necessary. It fails if ctx
+// ends, the timeout passes or the client closes.
+func (p *serverPicker) pick(ctx context.Context, c *Client) (*conn, error) {
+	turn := c.lastTurn.Add(1)
 	if p.failures == 0 {
 		if cn := c.router.pick(turn, nil); cn != nil {
 			return cn, nil
@@ -49,7 +49,7 @@ func (p *serverPicker) pick(ctx context.Context, c *Client, turn uint64) (*conn,
 		return nil, err
 	}
 	for {
-		cn, changed, exhausted := c.router.pickOrDial(p, turn+uint64(p.failures))
+		cn, changed, exhausted := c.router.pickOrDial(p, turn)
 		switch outage := c.stagedOutage(); {
 		case outage != nil:
 			return nil, outage

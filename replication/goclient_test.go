@@ -44,7 +44,7 @@ func TestGoClientWorksWithNode(t *testing.T) {
 	if _, err := c.TryAcquire(t.Context(), "a key"); !errors.Is(err, client.ErrTimeout) {
 		t.Fatalf("second acquire: got %v, want ErrTimeout", err)
 	}
-	if err := l.Keep(t.Context(), time.Minute); err != nil {
+	if err := l.Renew(t.Context(), time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.Release(t.Context()); err != nil {
@@ -95,7 +95,7 @@ func TestLockSurvivesPlannedRestart(t *testing.T) {
 	}
 	node.stop()
 	node.start()
-	if err := l.Keep(t.Context(), time.Minute); err != nil {
+	if err := l.Renew(t.Context(), time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.Release(t.Context()); err != nil {
