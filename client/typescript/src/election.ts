@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { LockClient } from "./client.js";
 import { unwatch, watch } from "./core/abort.js";
 import { ClientClosedError, LockError, LockRefusedError } from "./errors.js";
@@ -30,6 +31,9 @@ export interface Term {
   /** Whether the work may go on. Unlike the signal, it also works in a blocked event loop. */
   readonly held: boolean;
 }
+
+/** The calls of `lead` and `onError` from which the current code descends. */
+const callers = new AsyncLocalStorage<readonly { stop: AbortController; running: boolean }[]>();
 
 /** The election for one key. Each call of {@link run} is a separate candidate. */
 export class Election {
@@ -75,10 +79,11 @@ export class Election {
 
   /**
    * Leaves the election for good: aborts the term's signal, waits until `lead` has ended, and
-   * resigns. It never rejects. `lead` and `onError` must not await it, because it waits for them.
+   * resigns. It never rejects. Called from `lead` or `onError`, it does not wait.
    */
   async stop(): Promise<void> {
     this.#stop.abort();
+    if (callers.getStore()?.some(({ stop, running }) => running && stop === this.#stop)) return;
     await Promise.allSettled(this.#running);
   }
 
@@ -97,7 +102,7 @@ export class Election {
     let failedWhileHeld: boolean | undefined;
     try {
       await this.#locks.request(this.#key, { lease: this.#lease, signal }, (lock) =>
-        serveTerm(lock, signal, lead).catch((error) => {
+        this.#callBack(() => serveTerm(lock, signal, lead)).catch((error) => {
           failedWhileHeld = lock.held;
           throw error;
         }),
@@ -106,8 +111,19 @@ export class Election {
     } catch (error) {
       if (signal.aborted && [error, Object(error).cause].includes(signal.reason)) return false;
       if (!canPass(error, failedWhileHeld)) throw error;
-      await this.#onError?.(error);
+      await this.#callBack(() => this.#onError?.(error));
       return true;
+    }
+  }
+
+  /** Runs the user's code so that a stop from within it knows that it would wait for itself. */
+  async #callBack(callback: () => unknown): Promise<unknown> {
+    const caller = { stop: this.#stop, running: true };
+    const outer = callers.getStore()?.filter(({ running }) => running) ?? [];
+    try {
+      return await callers.run([...outer, caller], callback);
+    } finally {
+      caller.running = false;
     }
   }
 

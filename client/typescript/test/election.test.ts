@@ -142,3 +142,16 @@ test("bad arguments fail at once", async () => {
   }
   await assert.rejects(new Election(locks, "k").run(0 as never), /must be a function/);
 });
+
+test("stop returns inside the leader and inside onError", { timeout: 20_000 }, async () => {
+  const election = new Election(new FakeLockServer().client(), "k");
+  await election.run(async (term) => {
+    await setTimeout(1);
+    await election.stop();
+    assert.deepEqual([term.held, (await election.leader())?.token], [false, term.token]);
+  });
+  assert.equal(await election.leader(), null);
+  const onError = (): Promise<void> => refused.stop();
+  const refused = new Election(refusedTwice("too-many-keys"), "k", { onError });
+  await refused.run(() => assert.fail());
+});

@@ -9,7 +9,7 @@ import { MAX_OLD_CONNECTIONS, Operation } from "./operation.js";
 import { Reporter } from "./reporter.js";
 import { NO_REPLY } from "./router.js";
 import type { Session } from "./session.js";
-import { acquireArgs, codeOf, isRetryable, type Reply } from "./wire.js";
+import { acquireArgs, codeOf, type Reply } from "./wire.js";
 
 /** A connection that breaks after an acquire has waited on it this long begins a new outage. */
 const STABLE_AFTER = 1000;
@@ -84,10 +84,11 @@ class Acquisition extends Operation {
         // The server may still answer pings, so the connection would not notice.
         if (!call.done) connection.close(new Error(NO_REPLY));
         this.#call = undefined;
-        const { reply } = call;
+        const reply = call.finalReply;
         if (reply?.kind === "A") return this.#granted(call, reply.token);
-        if (reply && !isRetryable(reply)) throw await this.#denied(connection, reply);
-        if (!reply) this.#noteUnanswered(call);
+        if (reply) throw await this.#denied(connection, reply);
+        if (!call.reply) this.#noteUnanswered(call);
+        if (call.outdated) this.restartSearch();
         this.noteFailure(connection);
       }
     } catch (error) {

@@ -17,6 +17,7 @@ import {
   parseMessage,
   type Reply,
   type Request,
+  rejectsCredentials,
 } from "./wire.js";
 
 /** Limits the attempts to find a connection number that the server accepts. */
@@ -28,6 +29,8 @@ const MAX_GIVEN_UP = 1024;
 export class Call {
   done = false;
   reply: Reply | undefined;
+  /** The reply refuses credentials that have been renewed since the connection presented them. */
+  outdated = false;
   /** The server acted between notBefore and received. */
   notBefore = 0;
   received = 0;
@@ -39,6 +42,11 @@ export class Call {
     readonly sequence: number,
     readonly wake: () => void,
   ) {}
+
+  /** The reply, unless the request was not executed and another attempt may get through. */
+  get finalReply(): Reply | undefined {
+    return this.reply && !this.outdated && !isRetryable(this.reply) ? this.reply : undefined;
+  }
 }
 
 /** A pipelined connection to one server, from the dial to the close. */
@@ -56,6 +64,9 @@ export class Connection implements Receiver, Greeter {
   readonly #transport: Transport;
   readonly #timer = new Timer(() => this.#tick());
   readonly #givenUp = new Set<number>();
+  readonly #tlsContext: unknown;
+  #accessToken: string | undefined;
+  #id = "";
   #partialLine = "";
   #hellos = 0;
   #sequence = 0;
@@ -73,6 +84,7 @@ export class Connection implements Receiver, Greeter {
   ) {
     session.clock.set(this.#timer, session.clock.now() + session.settings.dialTimeout);
     session.router.connections.add(this);
+    this.#tlsContext = session.settings.tls?.context();
     this.#transport = session.runtime.dial(link.address, this);
   }
 
@@ -133,6 +145,7 @@ export class Connection implements Receiver, Greeter {
     this.session.router.connections.delete(this);
     this.#transport.close();
     this.session.identity.endHello(this);
+    if (wasOpen) this.session.identity.disconnected(this.#id);
     if (wasOpen) this.link.disconnected(this, error);
     else this.link.dialFailed(error);
     for (const call of this.pending.values()) this.#finish(call);
@@ -144,6 +157,8 @@ export class Connection implements Receiver, Greeter {
 
   sendHello(id: string, number: number): void {
     const token = this.session.settings.accessToken?.();
+    this.#accessToken = token;
+    this.#id = id;
     this.number = number;
     this.#transport.write(`H ${id} ${number}${token ? ` ${token}` : ""}\n`);
   }
@@ -184,7 +199,6 @@ export class Connection implements Receiver, Greeter {
   #handleHello(message: Message, now: number): void {
     if (message.kind === "H") {
       this.state = "open";
-      this.session.identity.accepted = true;
       this.session.identity.endHello(this);
       this.active = message.active;
       this.generation = message.generation;
@@ -227,13 +241,21 @@ export class Connection implements Receiver, Greeter {
     call.received = now;
     this.#lastEcho = Math.max(this.#lastEcho, call.sent);
     call.notBefore = this.session.runtime.instant ? now : this.#lastEcho;
+    call.outdated = rejectsCredentials(codeOf(reply)) && this.#isOutdated();
     this.#finish(call);
-    if (isRetryable(reply)) {
+    if (call.outdated) {
+      this.session.router.replaceOutdated(this);
+    } else if (isRetryable(reply)) {
       this.session.router.handleRetryable(this, reply);
     } else if (!this.active && call.sequence > this.#inactiveSequence) {
       // An older standby answers bad-lease itself if it cannot parse the request.
       if (codeOf(reply) !== "bad-lease") this.session.router.markActive(this);
     }
+  }
+
+  #isOutdated(): boolean {
+    const { accessToken, tls } = this.session.settings;
+    return accessToken?.() !== this.#accessToken || tls?.context() !== this.#tlsContext;
   }
 
   #finish(call: Call): void {

@@ -18,9 +18,8 @@ export interface Greeter {
  * copies, which are the processes that were restored from the same snapshot.
  */
 export class Identity {
-  /** Whether a server has accepted a hello with this ID. */
-  accepted = false;
-
+  /** Whether a connection that was accepted under this ID has ended, as those of a copy have. */
+  #disconnected = false;
   readonly #created: number;
   #lastTag = 0;
   #lastAcquireTag = 0;
@@ -61,15 +60,20 @@ export class Identity {
     if (this.#greeting === greeter) this.#nextHello();
   }
 
+  /** Records the end of a connection that a server had accepted under an ID. */
+  disconnected(id: string): void {
+    this.#disconnected ||= id === this.id;
+  }
+
   /** Reports whether client-in-use for this number shows that another process uses the ID. */
   provesCopy(number: number): boolean {
-    return this.accepted && number === this.#lastNumber;
+    return this.#disconnected && number === this.#lastNumber;
   }
 
   /** Takes a new ID. The numbers go on, so that an X for an old connection hits no new one. */
   replaceId(): void {
     this.id = withNewRandomPart(this.id);
-    this.accepted = false;
+    this.#disconnected = false;
   }
 
   #nextHello(): void {

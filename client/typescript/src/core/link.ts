@@ -51,6 +51,13 @@ export class Link {
     this.dialAt(earliest);
   }
 
+  /** Like replace, but the given connection gets no more requests. */
+  replaceNow(connection: Connection): void {
+    connection.draining = true;
+    if (this.connection === connection) this.connection = undefined;
+    this.replace(connection);
+  }
+
   stop(reason: Error): void {
     this.#stopped = true;
     this.session.clock.clear(this.#timer);

@@ -3,7 +3,7 @@ import type { Call, Connection } from "./connection.js";
 import { Operation } from "./operation.js";
 import { NO_REPLY } from "./router.js";
 import type { Session } from "./session.js";
-import { isNotHeld, isRetryable, type Reply, type Request } from "./wire.js";
+import { isNotHeld, type Reply, type Request } from "./wire.js";
 
 /** How long the first attempt waits for a reply before the client tries the next connection. */
 const FIRST_ATTEMPT_TIMEOUT = 1000;
@@ -97,7 +97,7 @@ export class Repeatable extends Operation {
   #takeReply(): Reply | undefined {
     for (let call = this.#calls.find(isDone); call; call = this.#calls.find(isDone)) {
       this.#calls.splice(this.#calls.indexOf(call), 1);
-      if (call.reply && !isRetryable(call.reply)) {
+      if (call.finalReply) {
         this.answeredSent = call.sent;
         return call.reply;
       }

@@ -3,7 +3,7 @@ import { endpointOf } from "../input/addresses.js";
 import type { Connection } from "./connection.js";
 import { Link, MIN_REDIAL_INTERVAL } from "./link.js";
 import type { Session } from "./session.js";
-import type { Reply } from "./wire.js";
+import { type Reply, rejectsCredentials } from "./wire.js";
 
 /** How long operations wait for a connection to a hinted address before they try other servers. */
 const HINT_TIMEOUT = 1000;
@@ -89,9 +89,7 @@ export class Router {
   refusedSince(instant: number): boolean {
     return this.configured.every(
       ({ error, failedAt }) =>
-        failedAt >= instant &&
-        error instanceof LockRefusedError &&
-        (error.code === "denied" || error.code === "cert-revoked"),
+        failedAt >= instant && error instanceof LockRefusedError && rejectsCredentials(error.code),
     );
   }
 
@@ -145,6 +143,12 @@ export class Router {
     this.#refresh();
   }
 
+  /** Replaces a connection whose credentials have been renewed since its handshake. */
+  replaceOutdated(connection: Connection): void {
+    connection.link.replaceNow(connection);
+    this.#refresh();
+  }
+
   /** Applies a notice that names the active node, or that asks for a new connection. */
   handleNotice(connection: Connection, address: string, generation: number): void {
     if (address === "-") {
@@ -182,13 +186,8 @@ export class Router {
   }
 
   #move(from: Connection, address: string): void {
-    if (address !== from.link.address) {
-      this.#followHint(address);
-      return;
-    }
-    from.draining = true;
-    if (from.link.connection === from) from.link.connection = undefined;
-    from.link.replace(from);
+    if (address === from.link.address) from.link.replaceNow(from);
+    else this.#followHint(address);
   }
 
   #current(): Connection[] {

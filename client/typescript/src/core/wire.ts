@@ -130,6 +130,11 @@ export function isRetryable(reply: Reply): boolean {
   return reply.kind === "M" || codeOf(reply) === "not-ready";
 }
 
+/** Reports whether a server may have sent the code because of the access token or certificate. */
+export function rejectsCredentials(code: string | undefined): boolean {
+  return code === "denied" || code === "cert-revoked";
+}
+
 export function isNotHeld(code: string | undefined): code is "not-held" | "taken" {
   return code === "not-held" || code === "taken";
 }
