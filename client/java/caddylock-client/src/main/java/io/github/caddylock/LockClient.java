@@ -95,6 +95,10 @@ public interface LockClient extends AutoCloseable {
    * Runs the task on this thread under the lock, and returns its result. If the lock is lost or the
    * client is closed, it interrupts the task. It clears that interrupt afterwards.
    *
+   * <p>If the task returns an unfinished {@code CompletionStage} or {@code Future}, this method
+   * returns it at once, and the lock is released soon after it completes. That work is not
+   * interrupted, so it should call {@link Held#check}.
+   *
    * @throws LockTimeoutException if the key was not granted, so the task did not run
    * @throws LockLostException if the lock was lost. If the task failed after the interrupt, its
    *     exception is attached as suppressed. If it failed earlier, its own exception is thrown,

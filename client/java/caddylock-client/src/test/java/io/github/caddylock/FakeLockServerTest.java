@@ -15,7 +15,9 @@ import io.github.caddylock.testing.FakeLockServer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
 
 class FakeLockServerTest extends ClientContract {
@@ -72,5 +74,33 @@ class FakeLockServerTest extends ClientContract {
     assertTrue(lasting.isHeld());
     server.close();
     assertFalse(lasting.isHeld());
+  }
+
+  @Test
+  void aReturnedStageKeepsItsKeysUntilItCompletes() throws Exception {
+    CompletableFuture<Void> work = new CompletableFuture<>();
+    assertThat((Object) locks.withLock("a", LONG, lock -> work)).isSameAs(work);
+    locks.withLocks(List.of("b", "c"), LONG, both -> work.minimalCompletionStage());
+    pass(ofHours(1));
+    for (String key : List.of("a", "b", "c")) {
+      assertThat(rival.holder(key)).isPresent();
+    }
+    work.completeExceptionally(new IllegalStateException());
+    assertThat(rival.acquireAll(List.of("a", "b", "c"), LONG.withoutWait()).locks()).hasSize(3);
+  }
+
+  @Test
+  void closeWaitsForAReturnedFuture() throws Exception {
+    FutureTask<Void> work = new FutureTask<>(() -> null);
+    locks.withLock(
+        "a",
+        LONG,
+        lock -> {
+          lock.onLost(lost -> new Thread(work).start());
+          return work;
+        });
+    assertThat(rival.tryAcquire("a")).isEmpty();
+    locks.close();
+    assertThat(rival.tryAcquire("a")).isPresent();
   }
 }

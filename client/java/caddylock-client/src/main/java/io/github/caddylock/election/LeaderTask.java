@@ -7,6 +7,9 @@ package io.github.caddylock.election;
  */
 @FunctionalInterface
 public interface LeaderTask<E extends Exception> {
-  /** Does the work of one term. It must end when the thread is interrupted. */
+  /**
+   * Does the work of one term. It must end when the thread is interrupted. Its return ends the
+   * term, so it must wait for the work that it gives to other threads.
+   */
   void lead(Term term) throws E, InterruptedException;
 }

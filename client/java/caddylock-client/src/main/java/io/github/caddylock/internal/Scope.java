@@ -19,10 +19,10 @@ final class Scope {
     Scope scope = new Scope();
     // An interrupt closes the channel on which the task blocks, so it counts as the user's code.
     handle.onEnd(grant -> handle.reactor.callBack(scope::interrupt));
-    try (handle) {
+    try (Ending ending = new Ending(handle)) {
       try {
         handle.check();
-        return task.run(lock);
+        return ending.after(task.run(lock));
       } catch (Exception failure) {
         if (scope.leave() && !(failure instanceof LockException)) {
           throwEnd(handle, failure);

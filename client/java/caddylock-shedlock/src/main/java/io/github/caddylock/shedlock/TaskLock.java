@@ -4,6 +4,7 @@ import static java.lang.System.Logger.Level.WARNING;
 
 import io.github.caddylock.Lock;
 import io.github.caddylock.LockClient;
+import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockException;
 import io.github.caddylock.LockLostException;
 import io.github.caddylock.LockNotHeldException;
@@ -128,7 +129,7 @@ final class TaskLock implements SimpleLock {
         System.nanoTime() + timeUntil(config.getLockAtMostUntil(), MAX_RETRY_TIME).toNanos();
     while (true) {
       try {
-        grant.renew(lease);
+        renew(lease);
         return;
       } catch (LockUnavailableException | LockRefusedException e) {
         if (!mayPass(e) || System.nanoTime() - deadline >= 0) {
@@ -136,6 +137,14 @@ final class TaskLock implements SimpleLock {
         }
         Thread.sleep(RETRY_PAUSE_MILLIS);
       }
+    }
+  }
+
+  private void renew(Duration lease) throws InterruptedException {
+    try {
+      grant.renew(lease);
+    } catch (LockClientClosedException closing) {
+      client.renew(grant.key(), grant.token(), lease); // It works while close waits for the task.
     }
   }
 

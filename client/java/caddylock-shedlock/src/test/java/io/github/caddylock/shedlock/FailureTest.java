@@ -139,4 +139,17 @@ class FailureTest extends VirtualTimeFixture {
     assertThat(Thread.interrupted()).isTrue();
     assertThat(jobLeaseLeft()).isZero();
   }
+
+  @Test
+  void aTaskCanExtendItsLockWhileCloseWaits() throws Exception {
+    SimpleLock lock = lockJob(10, 0);
+    var closing = new FutureTask<>(client::close, null);
+    awaitPause(closing);
+    SimpleLock extended = lock.extend(Duration.ofMinutes(20), Duration.ZERO).orElseThrow();
+    assertThat(jobLeaseLeft()).hasMinutes(20);
+    extended.unlock();
+    closing.get();
+    assertThat(jobLeaseLeft()).isZero();
+    assertThat(warnings).isEmpty();
+  }
 }

@@ -23,11 +23,13 @@ import javax.net.ssl.TrustManagerFactory;
  * @param serverName the name in the servers' certificates, or null for the host of each address
  */
 public record Tls(Reloading<SSLContext> context, String serverName) {
-  /** Like {@link #load}, but each connection reads the files again. */
+  /** Like {@link #load}, but a reload gives a new context if the files have changed. */
   public static Reloading<SSLContext> follow(
       Path ca, Path certificate, Path key, Consumer<String> warn) {
     Consumer<String> warnOnce = SecretFile.once(warn);
-    return Reloading.from(() -> load(ca, certificate, key, warnOnce), warn, ca, certificate, key);
+    Path[] files = {ca, certificate, key};
+    return Reloading.from(
+        new Unchanged<>(() -> load(ca, certificate, key, warnOnce), files), warn, files);
   }
 
   /** Loads PEM files. Each may be null, and without any the JVM's default context applies. */
@@ -57,7 +59,7 @@ public record Tls(Reloading<SSLContext> context, String serverName) {
     }
     String name =
         (serverName != null ? serverName : Addresses.host(address)).replaceFirst("\\.$", "");
-    SSLEngine engine = context.reload().createSSLEngine(name, unix ? 0 : Addresses.port(address));
+    SSLEngine engine = context.current().createSSLEngine(name, unix ? 0 : Addresses.port(address));
     engine.setUseClientMode(true);
     SSLParameters parameters = engine.getSSLParameters();
     parameters.setEndpointIdentificationAlgorithm("HTTPS");

@@ -46,6 +46,7 @@ final class Connection implements Transport.Listener {
   private final long[] grants = new long[MAX_GRANTS];
 
   private ClientId id;
+  private String accessToken;
   private int nextGrant;
   private int hellos;
   private boolean greeted;
@@ -79,8 +80,8 @@ final class Connection implements Transport.Listener {
   void sendHello(ClientId id, long number) {
     this.id = id;
     this.number = number;
-    String token = core.settings.accessToken().current();
-    write("H " + id.text() + " " + number + (token.isEmpty() ? "" : " " + token));
+    accessToken = core.settings.accessToken().current();
+    write("H " + id.text() + " " + number + (accessToken.isEmpty() ? "" : " " + accessToken));
   }
 
   @Override
@@ -111,6 +112,7 @@ final class Connection implements Transport.Listener {
     transport.close();
     core.identity.closed(this);
     if (greeted) {
+      core.identity.disconnected(id);
       // The router comes first, so that the failed calls do not pick this connection again.
       core.router.disconnected(this, cause);
       failCalls(call -> true);
@@ -191,7 +193,7 @@ final class Connection implements Transport.Listener {
   private void helloAnswered(Reply reply) {
     if (reply.kind == 'H') {
       greeted = true;
-      core.identity.accepted(this);
+      core.identity.endTurn(this);
       active = reply.active;
       generation = reply.generation;
       silence.cancel();
@@ -238,6 +240,10 @@ final class Connection implements Transport.Listener {
     }
     lastEcho = Math.max(lastEcho, call.sent());
     reply.notBefore = lastEcho;
+    reply.outdated = Refusals.rejectsCredentials(reply.code) && isOutdated();
+    if (reply.outdated) {
+      core.router.replaceOutdated(this);
+    }
     // An older standby answers bad-lease itself.
     if (!active
         && call.sequence() > inactiveThrough
@@ -246,6 +252,10 @@ final class Connection implements Transport.Listener {
       core.router.provedActive(this);
     }
     call.onEnd().accept(call, reply);
+  }
+
+  private boolean isOutdated() {
+    return !core.settings.accessToken().reload().equals(accessToken) || transport.isOutdated();
   }
 
   private void releaseIfStray(Reply reply) {

@@ -37,7 +37,12 @@ final class Grants {
   }
 
   boolean has(String key, long token) {
-    return of(key).stream().anyMatch(grant -> grant.token() == token);
+    return find(key, token) != null;
+  }
+
+  /** Returns the grant with this key and token, or null. */
+  Grant find(String key, long token) {
+    return of(key).stream().filter(grant -> grant.token() == token).findAny().orElse(null);
   }
 
   /** Reports whether the client's own grants leave no room for an acquire with this limit. */

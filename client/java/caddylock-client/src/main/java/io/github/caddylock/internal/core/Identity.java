@@ -22,7 +22,9 @@ final class Identity {
   private ClientId id;
   private Connection inTurn;
   private long lastNumber;
-  private boolean accepted;
+
+  /** Whether a connection that was accepted under the ID has ended, as those of a copy have. */
+  private boolean disconnected;
 
   Identity(Core core) {
     id = core.settings.id();
@@ -42,9 +44,9 @@ final class Identity {
     }
   }
 
-  void accepted(Connection connection) {
-    accepted = true;
-    endTurn(connection);
+  /** Records the end of a connection that a server had accepted under an ID. */
+  void disconnected(ClientId acceptedAs) {
+    disconnected |= acceptedAs == id;
   }
 
   void closed(Connection connection) {
@@ -55,18 +57,18 @@ final class Identity {
 
   /** Reports whether {@code client-in-use} for this number shows a copy of the process. */
   boolean provesCopy(long number) {
-    return accepted && number == lastNumber;
+    return disconnected && number == lastNumber;
   }
 
   /** Takes a new ID, and returns the connections that the caller must close. */
   List<Connection> renew() {
     id = id.renewed();
-    accepted = false;
+    disconnected = false;
     waiting.clear();
     return List.copyOf(connections);
   }
 
-  private void endTurn(Connection connection) {
+  void endTurn(Connection connection) {
     if (inTurn == connection) {
       nextTurn();
     }

@@ -35,8 +35,11 @@ final class Refusals {
 
   /** Reports whether a link failed because a server rejects the client's token or certificate. */
   static boolean rejectsClient(Exception failure) {
-    return failure instanceof LockRefusedException refused
-        && (refused.code().equals("denied") || refused.code().equals("cert-revoked"));
+    return failure instanceof LockRefusedException refused && rejectsCredentials(refused.code());
+  }
+
+  static boolean rejectsCredentials(String code) {
+    return code.equals("denied") || code.equals("cert-revoked");
   }
 
   private static String explain(Reply reply) {

@@ -25,6 +25,9 @@ final class Reply {
   /** The server decided the reply after this instant. The connection sets it. */
   long notBefore;
 
+  /** Whether it refuses credentials that have been renewed since. The connection sets it. */
+  boolean outdated;
+
   private final String line;
   private int position;
 
@@ -52,7 +55,7 @@ final class Reply {
 
   /** Reports whether the request was not executed, but may be elsewhere or later. */
   boolean isRetryable() {
-    return kind == 'M' || code.equals("not-ready");
+    return kind == 'M' || code.equals("not-ready") || outdated;
   }
 
   boolean isError() {

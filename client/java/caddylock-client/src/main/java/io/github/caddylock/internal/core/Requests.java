@@ -35,6 +35,11 @@ public final class Requests {
   /** Renews by key and token. */
   public static Cancellable renew(
       Core core, String key, long token, long lease, Outcome<Void> outcome) {
+    // A block may extend its own lock while the closing client waits for it.
+    Grant own = core.isClosing() ? core.grants.find(key, token) : null;
+    if (own != null) {
+      return own.lease.renew(lease, outcome);
+    }
     Consumer<Reply> onReply = reply -> outcome.accept(null, Refusals.forToken(reply, token));
     return start(core, 'K', token + " " + Wire.time(lease) + " ", key, outcome, onReply);
   }

@@ -150,7 +150,7 @@ final class Router {
     refresh();
   }
 
-  /** Records that a server redirected a request or was not ready. */
+  /** Records that a server did not execute a request that another attempt may get through. */
   void turnedAway(Connection connection, Reply reply) {
     if (reply.isError()) {
       connection.link.failure = new IOException(reply.code);
@@ -160,6 +160,12 @@ final class Router {
         new IOException("not the active node: redirected to " + Wire.printable(reply.address));
     connection.markInactive();
     follow(connection, reply.address);
+    refresh();
+  }
+
+  /** Replaces a connection whose credentials have been renewed since its handshake. */
+  void replaceOutdated(Connection connection) {
+    follow(connection, connection.link.address);
     refresh();
   }
 

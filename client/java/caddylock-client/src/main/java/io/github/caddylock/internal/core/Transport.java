@@ -1,12 +1,17 @@
 package io.github.caddylock.internal.core;
 
-/** Carries lines to one server. Its methods neither block nor call the listener. */
+/** Carries lines to one server. Its methods neither wait for it nor call the listener. */
 public interface Transport {
   /** Queues a line, given without its LF. */
   void write(String line);
 
   /** Stops the dial or closes the connection. The listener hears nothing more. */
   void close();
+
+  /** Reads the TLS files, and reports whether they have changed since the handshake. */
+  default boolean isOutdated() {
+    return false;
+  }
 
   /** Receives the events of a transport, under the reactor's mutex. */
   interface Listener {

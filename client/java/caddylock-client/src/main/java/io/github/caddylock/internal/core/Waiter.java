@@ -73,6 +73,9 @@ final class Waiter extends Operation {
       remember(oldConnections, connection.number);
       retry(connection);
     } else if (reply.isRetryable()) {
+      if (reply.outdated) {
+        resetSearch();
+      }
       core.router.turnedAway(connection, reply);
       retry(connection);
     } else {

@@ -14,7 +14,7 @@ public final class Work {
   public final Trace trace;
 
   /** The thread of a blocking acquire, or null for a future. */
-  private final Thread owner;
+  private volatile Thread owner;
 
   private final Set<Thread> threads = ConcurrentHashMap.newKeySet();
   private final Set<Callback> callbacks = ConcurrentHashMap.newKeySet();
@@ -42,6 +42,11 @@ public final class Work {
     if (threads.contains(Thread.currentThread())) { // A callback's thread never joins.
       fetched = true;
     }
+  }
+
+  /** Records that the work goes on in unknown threads, and no longer in the acquiring one. */
+  public void handOver() {
+    owner = null;
   }
 
   /** Wraps a listener, which counts as work from now until it has returned. */
@@ -76,9 +81,10 @@ public final class Work {
   /** Reports whether the work may go on in any thread but the given ones. */
   boolean runsOutside(Set<Thread> idle) {
     // A callback can end during this call. Read first, it cannot hide the doubt that it leaves.
+    Thread first = owner;
     return callbacks.stream().anyMatch(callback -> !idle.contains(callback.thread))
         || isUnknown()
-        || (owner != null && owner.isAlive() && !idle.contains(owner))
+        || (first != null && first.isAlive() && !idle.contains(first))
         || threads.stream().anyMatch(thread -> thread.isAlive() && !idle.contains(thread));
   }
 

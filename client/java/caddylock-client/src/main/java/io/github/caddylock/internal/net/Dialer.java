@@ -14,6 +14,7 @@ import java.net.UnknownHostException;
 import java.nio.channels.ClosedChannelException;
 import java.nio.channels.SocketChannel;
 import java.util.concurrent.TimeUnit;
+import javax.net.ssl.SSLContext;
 
 /** Opens one connection with blocking calls. Another thread can abort it. */
 final class Dialer {
@@ -21,6 +22,7 @@ final class Dialer {
   private final Tls tls;
   private final Settings settings;
   private volatile SocketChannel socket;
+  private volatile SSLContext context;
   private volatile boolean closed;
 
   Dialer(String address, Settings settings, Tls tls) {
@@ -38,10 +40,15 @@ final class Dialer {
       connectTcp();
     }
     settings.accessToken().reload();
+    context = tls == null ? null : tls.context().reload();
     ByteStream stream =
         tls == null ? new ByteStream(socket) : TlsStream.handshake(socket, tls.newEngine(address));
     socket.configureBlocking(false);
     return stream;
+  }
+
+  boolean isOutdated() {
+    return tls != null && tls.context().reload() != context;
   }
 
   void close() {

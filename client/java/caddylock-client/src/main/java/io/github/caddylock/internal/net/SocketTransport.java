@@ -85,6 +85,11 @@ final class SocketTransport implements Transport {
     reactor.wake(); // A registered socket stays open until the selector runs.
   }
 
+  @Override
+  public boolean isOutdated() {
+    return dialer.isOutdated();
+  }
+
   void flush() {
     if (closed || writeFailed) {
       return;

@@ -1,0 +1,70 @@
+package io.github.caddylock.internal;
+
+import java.lang.System.Logger.Level;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+
+/** Releases the lock of a task: at once, or when the future that it returned has completed. */
+final class Ending implements AutoCloseable {
+  private final Handle handle;
+  private CompletableFuture<Void> rest;
+
+  Ending(Handle handle) {
+    this.handle = handle;
+  }
+
+  /** Notes the work that the task's result stands for, and returns the result. */
+  <T> T after(T result) {
+    if (result instanceof CompletionStage<?> stage) {
+      CompletableFuture<Void> ended = new CompletableFuture<>();
+      stage.whenComplete((value, failure) -> ended.complete(null));
+      rest = ended;
+    } else if (result instanceof Future<?> future && !future.isDone()) {
+      rest = CompletableFuture.runAsync(() -> await(future), Ending::startDaemon);
+    }
+    return result;
+  }
+
+  @Override
+  public void close() {
+    if (rest == null || rest.isDone()) {
+      handle.close();
+      return;
+    }
+    try {
+      handle.check();
+    } catch (IllegalStateException released) {
+      // The task has given up the lock itself.
+    } finally {
+      handle.work.handOver();
+      rest.whenComplete((none, failure) -> handle.releaseAsync().exceptionally(this::warn));
+    }
+  }
+
+  private Void warn(Throwable failure) {
+    handle.reactor.log(
+        Level.WARNING, "at the end of the future under " + handle + ": " + failure.getMessage());
+    return null;
+  }
+
+  private static void await(Future<?> future) {
+    while (!future.isDone()) {
+      try {
+        future.get();
+      } catch (ExecutionException | CancellationException ended) {
+        return;
+      } catch (InterruptedException ignored) {
+        // The work goes on, so its key must stay held.
+      }
+    }
+  }
+
+  private static void startDaemon(Runnable action) {
+    Thread thread = new Thread(action, "caddylock-future");
+    thread.setDaemon(true);
+    thread.start();
+  }
+}
