@@ -4,10 +4,12 @@ import asyncio
 import contextlib
 import contextvars
 import gc
+import itertools
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from starlette.concurrency import run_in_threadpool
 
 from caddylock import Client, ClientClosed, LockLost, aio
 from caddylock.testing import FakeServer
@@ -107,6 +109,67 @@ async def test_a_cancelled_block_keeps_its_lock_while_its_thread_works(server):
     finish.set()
     await closing
     assert not holders(server)
+
+
+async def swallowing(work):
+    with contextlib.suppress(asyncio.CancelledError):
+        await in_executor(work)
+
+
+async def in_executor(work):
+    await asyncio.get_running_loop().run_in_executor(None, work)
+
+
+async def in_group(work):
+    async with asyncio.TaskGroup() as group:
+        group.create_task(asyncio.to_thread(work))
+        await asyncio.sleep(LONG)
+
+
+WAYS_TO_A_THREAD = [
+    in_executor,
+    run_in_threadpool,
+    lambda work: asyncio.wait_for(asyncio.to_thread(work), LONG),
+    *([in_group] if hasattr(asyncio, "TaskGroup") else []),
+]
+
+
+@pytest.mark.parametrize(
+    ("way", "cause"),
+    [*itertools.product(WAYS_TO_A_THREAD, ["close", "loss", "caller"]), (swallowing, "close")],
+)
+async def test_no_cancellation_releases_a_key_under_a_thread(server, way, cause):
+    locks, started, finish = server.aio_client(), threading.Event(), threading.Event()
+
+    async def work():
+        async with locks.lock("k", lease=30), locks.lock("inner"):
+            await way(lambda: (started.set(), finish.wait(PATIENCE)))
+
+    task = asyncio.create_task(work())
+    await eventually(started.is_set)
+    ends = {"close": lambda: asyncio.create_task(locks.close()), "caller": task.cancel}
+    ends.get(cause, lambda: server.lose("inner"))()
+    await asyncio.gather(task, return_exceptions=True)
+    held = holders(server)
+    finish.set()
+    assert held
+    await eventually(lambda: server.advance(30) or not holders(server))
+
+
+@pytest.mark.parametrize("wait", [lambda: asyncio.sleep(LONG), lambda: asyncio.Queue().get()])
+async def test_close_hands_over_the_key_of_a_body_that_only_waits(server, wait):
+    locks = server.aio_client()
+
+    async def work():
+        async with locks.lock("k"):
+            await wait()
+
+    task = asyncio.create_task(work())
+    await eventually(lambda: holders(server))
+    await locks.close()
+    assert not holders(server)
+    with pytest.raises(ClientClosed):
+        await task
 
 
 def test_a_loop_that_closes_under_a_block_leaves_the_lock(address, rival):

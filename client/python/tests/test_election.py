@@ -168,7 +168,7 @@ async def test_async_work_is_cancelled_and_keeps_the_key_for_its_cleanup(server,
     async def lead(term):
         leading.set()
         try:
-            await asyncio.Future()
+            await asyncio.Event().wait()
         finally:
             await asyncio.sleep(BRIEF)
             server.advance(1)
@@ -196,7 +196,7 @@ async def test_async_run_goes_on_through_a_loss_and_an_outage(server):
 
     async def lead(term):
         terms.put_nowait(term)
-        await asyncio.Future()
+        await asyncio.Event().wait()
 
     election.start(lead)
     first = await terms.get()

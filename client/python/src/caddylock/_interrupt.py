@@ -6,7 +6,7 @@ import inspect
 import sys
 import threading
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from contextvars import Context
 from types import FrameType
@@ -15,6 +15,13 @@ from typing import Any
 from ._core.caller import Block
 
 _RECHECK = 0.02  # A generator gives no sign when it resumes, nor an abandoned thread when it ends.
+_THREADLESS = (
+    "asyncio.locks",
+    "asyncio.queues",
+    "asyncio.selector_events",
+    "asyncio.streams",
+    "caddylock.aio",
+)
 
 
 class TaskBlock(Block):
@@ -31,15 +38,17 @@ class TaskBlock(Block):
         self._generator = _enclosing_generator(frame)
         self._earlier_cancellations = _cancellations(self._task)
         self._interrupted = self._left = False
+        self.interrupted_in: FrameType | None = None
 
     def interrupt(self) -> None:
         """Cancel the body once, unless it has ended."""
         if self._left or self._interrupted:
             return
         if frame := self._generator:
-            self._task = next((t for t in asyncio.all_tasks() if _waits_in(t, frame)), None)
+            self._task = next((t for t in asyncio.all_tasks() if frame in _frames(t)), None)
             self._earlier_cancellations = _cancellations(self._task)
         if self._task:
+            self.interrupted_in = next(reversed(_frames(self._task)), None)
             self._interrupted = self._task.cancel()
         elif frame:
             self.loop.call_later(_RECHECK, self.interrupt)
@@ -53,14 +62,41 @@ class TaskBlock(Block):
         return interrupted
 
 
-def orphaned_thread(error: BaseException | None) -> Context | None:
-    """Return the context of the `asyncio.to_thread` call that a cancellation has cut short."""
-    error = error.__cause__ if isinstance(error, TimeoutError) else error  # from asyncio.timeout
-    if isinstance(error, asyncio.CancelledError):
-        for frame, _ in traceback.walk_tb(error.__traceback__):
-            if frame.f_code is asyncio.to_thread.__code__:
-                return next((v for v in frame.f_locals.values() if isinstance(v, Context)), None)
-    return None
+def unfinished_awaits(block: Block | None, error: BaseException | None) -> set[FrameType]:
+    """Return the frames whose await was cancelled, and whose work may go on in a thread."""
+    frames = set(_cancelled_frames(error))
+    if not frames and isinstance(block, TaskBlock) and block.interrupted_in:
+        frames = {block.interrupted_in}  # The body has swallowed the cancellation.
+    return {frame for frame in frames if not _only_waits(frame)}
+
+
+def _cancelled_frames(error: BaseException | None) -> Iterator[FrameType]:
+    """Follow the causes, because timeouts and inner blocks replace a cancellation."""
+    seen: set[int] = set()
+    while error and id(error) not in seen:
+        seen.add(id(error))
+        if isinstance(error, asyncio.CancelledError):
+            frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+            yield from frames[-1:]
+            yield from (frame for frame in frames if _module(frame) == "asyncio.taskgroups")
+        error = error.__cause__ or error.__context__
+
+
+def _module(frame: FrameType) -> object:
+    return frame.f_globals.get("__name__")
+
+
+def _only_waits(frame: FrameType) -> bool:
+    if _module(frame) == "asyncio.tasks":
+        return frame.f_code.co_name in ("sleep", "__sleep0")
+    return _module(frame) in _THREADLESS
+
+
+def thread_context(frames: set[FrameType]) -> Context | None:
+    """Return the context of the thread, if the only frame is that of `asyncio.to_thread`."""
+    if [frame.f_code for frame in frames] != [asyncio.to_thread.__code__]:
+        return None
+    return next((v for f in frames for v in f.f_locals.values() if isinstance(v, Context)), None)
 
 
 def after_thread(context: Context, callback: Callable[[], object]) -> None:
@@ -97,11 +133,14 @@ def _enclosing_generator(frame: FrameType) -> FrameType | None:
     return None
 
 
-def _waits_in(task: "asyncio.Task[Any]", generator: FrameType) -> bool:
+def _frames(task: "asyncio.Task[Any]") -> list[FrameType]:
+    """Return the frames that a task waits in, from the outermost to the innermost."""
+    frames: list[FrameType | None] = []
     awaited: object = task.get_coro()
-    while awaited is not None and getattr(awaited, "ag_frame", None) is not generator:
+    while awaited is not None:
+        frames += [getattr(awaited, name, None) for name in ("cr_frame", "ag_frame", "gi_frame")]
         awaited = _awaited_by(awaited)
-    return awaited is not None
+    return [frame for frame in frames if frame]
 
 
 def _awaited_by(awaitable: object) -> object:

@@ -31,7 +31,7 @@ from ._core.release import Release
 from ._core.renewal import Renewal, RenewToken
 from ._decorators import is_async, key_builder
 from ._errors import LockError, LockTimeout
-from ._interrupt import TaskBlock, after_thread, orphaned_thread
+from ._interrupt import TaskBlock, after_thread, thread_context, unfinished_awaits
 from ._io.looped import new_engine, start
 from ._io.runner import Runner
 from ._scope import BaseScope, Visit, claim_visit, paired
@@ -137,7 +137,10 @@ class _Handle(BaseLock):
         return block
 
     async def _leave(self, block: Block | None, error: BaseException | None) -> None:
-        thread = orphaned_thread(error)
+        unfinished = unfinished_awaits(block, error)
+        thread = thread_context(unfinished)
+        if unfinished and not thread:
+            self._acquisition.caller.in_doubt = True
         if block and block.leave() and isinstance(error, asyncio.CancelledError):
             error = None
         release = functools.partial(release_soon, self._runner, self._acquisition, block)

@@ -27,6 +27,7 @@ class Caller:
     flow: object = None  # the ID of the thread, or the task
     trace: Trace | None = None
     blocks: list[Block] = field(default_factory=list[Block])  # Any thread may change the list.
+    in_doubt: bool = False  # A block has ended, but its work may go on.
 
     def emit(
         self, kind: EventKind, key: bytes, token: int, duration: float, error: LockError | None

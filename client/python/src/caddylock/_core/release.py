@@ -27,10 +27,13 @@ class _Cleanup(Request):
     search_timeout = wire.MAX_TIME  # end_by applies instead
 
     def fail(self, error: LockError) -> None:
-        logging.getLogger("caddylock").warning(
-            "%r may stay locked until its lease expires: %s", wire.text(self.key), error
-        )
+        self._warn(error)
         self.finish(error)
+
+    def _warn(self, cause: object) -> None:
+        logging.getLogger("caddylock").warning(
+            "%r may stay locked until its lease expires: %s", wire.text(self.key), cause
+        )
 
 
 class Release(_Cleanup):
@@ -82,6 +85,10 @@ class ReleaseHold(Release):
         hold.releaser = hold.releaser or self._mark
         hold.end("released")
         if hold.releaser is not self._mark or fate == "detached" or hold.is_disowned():
+            self.finish()
+            return
+        if hold.caller.in_doubt and fate != "at-most":
+            self._warn("its block was cancelled in an await that may hide a thread")
             self.finish()
             return
         if hold.keep_until > now:
