@@ -36,7 +36,7 @@ class Stage:
         if not connection.number and not connection.error:
             self.dials.append((connection.address, self.core.now))
             if hello := self.hellos.get(connection.address):
-                connection.hello()
+                connection.hello(self.core.settings.access_token.current())
                 connection.out.clear()
                 connection.receive(f"H lock/1 {hello}\n".encode())
             else:
@@ -79,6 +79,27 @@ def test_the_lease_counts_from_before_the_request():
     assert acquire.holds[0].fate_at(30) == "expired"
     stage.reply("K 7 k")
     assert not stage.core.holds, "a late reply revived the lock"
+
+
+@pytest.mark.parametrize("code", ["denied", "cert-revoked"])
+def test_a_refusal_of_outdated_credentials_replaces_the_connection(tmp_path, code):
+    file = tmp_path / "token"
+    file.touch(0o600)
+    file.write_text("a" * 24)
+    stage = Stage(access_token_file=file)
+    acquire, old = stage.acquire(), list(stage.core.connections)
+    stage.advance(60)
+    file.write_text("b" * 24)
+    for _ in old:
+        stage.reply(f"E A {code} k")
+        assert not acquire.ended
+        if stage.sent[-1][0] not in old:
+            break
+    stage.advance(1)
+    assert stage.sent[-1][0] not in old
+    stage.reply(f"E A {code} k")
+    stage.advance(2)
+    assert acquire.error.code == code
 
 
 def test_an_unconfirmed_grant_starts_over_with_the_remaining_wait():

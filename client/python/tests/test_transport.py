@@ -3,12 +3,15 @@
 import socket
 import ssl
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 
 from caddylock import TLS, Client, Unavailable
+from caddylock._io.channel import Channel
 from caddylock._settings import Settings
 from lockserver import lockserver
+from support import until
 
 
 def test_tls_from_files_and_from_a_strict_context(tmp_path):
@@ -36,6 +39,22 @@ def test_an_expired_client_certificate_is_named():
                     peer.sendall(bytes([21, 3, 3, 0, 2, 2, 45]))  # the alert certificate_expired
                 with pytest.raises(Unavailable, match="the client certificate has expired"):
                     attempt.result()
+
+
+def test_an_alert_is_named_although_the_hello_cannot_be_written(tmp_path, monkeypatch):
+    flush = Channel.flush
+
+    def flush_after_the_reset(channel):
+        if channel._connection.out:
+            with suppress(OSError):
+                until(lambda: not channel._socket.send(b"P\n"))
+        flush(channel)
+
+    monkeypatch.setattr(Channel, "flush", flush_after_the_reset)
+    with lockserver("-tls", tmp_path, "-client-auth") as address:
+        with Client(address, tls=TLS(ca=tmp_path / "ca.pem"), unavailable_after=0) as locks:
+            with pytest.raises(Unavailable, match="alert certificate required"):
+                locks.acquire("k")
 
 
 def test_a_token_file_is_read_again_and_a_bad_one_is_reported_once(tmp_path, monkeypatch, caplog):

@@ -136,7 +136,7 @@ class Acquire(Acquisition, Request):
 
     def unanswered(self, attempt: Attempt) -> None:
         if attempt.sent + _STABLE_AFTER <= self.core.now < self.reply_by:
-            self.search_start, self.failures = inf, 0
+            self.restart_search()
         super().unanswered(attempt)
         self.give_up, self._last = self.in_transit, None
 
@@ -199,7 +199,7 @@ class Acquire(Acquisition, Request):
     def _start_over(self) -> None:
         ReleaseHold(self.holds[0]).start()
         self.holds, self.in_transit, self._tag, self._decided = (), (), 0, False
-        self.search_start, self.failures = inf, 0
+        self.restart_search()
         self.begin()
 
     def _succeed(self) -> None:

@@ -54,7 +54,9 @@ class Connection:
         self.replayed_for = 0
         self.dial_deadline = core.now + core.settings.dial_timeout
         self._hellos = 0
+        self._accepted_as = ""
         self._access_token = ""
+        self.tls: object = None  # the context of its handshake
         self._partial = b""
         self._given_up: set[int] = set()
         self._grants: deque[bytes] = deque(maxlen=_MAX_GRANTS)  # tells duplicates from strays
@@ -129,7 +131,7 @@ class Connection:
         identity = self.core.identity
         identity.dequeue(self._send_hello, self.number)
         if reply.kind == b"H":
-            identity.accepted = True
+            self._accepted_as = identity.id
             role, address, generation = reply.fields
             self.greeted, self.active, self.generation = True, role == b"active", int(generation)
             self._next_ping = self.core.now + self.core.settings.ping_interval
@@ -156,6 +158,9 @@ class Connection:
         del self.pending[attempt.tag]
         if reply.kind == b"A":
             self._grants.append(reply.fields[0])
+        elif reply.code in wire.BAD_CREDENTIALS and self._has_old_credentials():
+            reply.retryable = True
+            request.restart_search()
         self._last_echo = attempt.not_before = max(self._last_echo, attempt.sent)
         if not self.active and attempt.epoch == self.epoch:
             # An older standby answers bad-lease itself if it cannot parse the request.
@@ -164,6 +169,11 @@ class Connection:
         request.replied(attempt, reply)
         if self.draining:
             self.drain()
+
+    def _has_old_credentials(self) -> bool:
+        settings = self.core.settings
+        tls = settings.tls.current() if settings.tls else None
+        return self.tls is not tls or self._access_token != settings.access_token.current()
 
     def mark_inactive(self) -> None:
         """Record that the server is not active."""
@@ -215,6 +225,7 @@ class Connection:
         self.core.changed[self] = None
         self.core.timers.clear(self)
         self.core.identity.dequeue(self._send_hello, self.number)
+        self.core.identity.connection_ended(self._accepted_as)
         self.link.disconnected(self)
         self.core.connections.pop(self, None)
         self._grants.clear()

@@ -22,7 +22,7 @@ class Identity:
         self._timers = timers
         self._now = now
         self.id = new_id()
-        self.accepted = False  # A server has accepted a hello with this ID.
+        self._may_be_copy = False
         self._greatest = 0
         self._queue: dict[Greet, None] = {}
         self._next_hello = -inf
@@ -50,10 +50,14 @@ class Identity:
         if self._queue:
             self._timers.set(self, self._next_hello)
 
+    def connection_ended(self, accepted_as: str) -> None:
+        """Record the end of a connection. A copy always finds its accepted ones dead."""
+        self._may_be_copy |= accepted_as == self.id
+
     def is_shared(self, rejected: int) -> bool:
         """Report whether "client-in-use" for a number shows that another process has the ID."""
-        return self.accepted and rejected == self._greatest
+        return self._may_be_copy and rejected == self._greatest
 
     def replace(self) -> None:
         """Take a new ID. The numbers go on, so that none names an old and a new connection."""
-        self.id, self.accepted = self._new_id(), False
+        self.id, self._may_be_copy = self._new_id(), False

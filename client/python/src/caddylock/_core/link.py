@@ -56,7 +56,7 @@ class Link:
             self._schedule(self._earliest_dial)
 
     def replace(self, connection: Connection, *, keep_using: bool) -> None:
-        """Open a new connection in place of one, at the server's request."""
+        """Open a new connection in place of one."""
         if connection is not self.connection:
             return
         if not self._replacing:

@@ -138,6 +138,10 @@ class Request(Operation):
         else:
             self._sleep(min(core.now + RETRY_INTERVAL, deadline if deadline > core.now else inf))
 
+    def restart_search(self) -> None:
+        """Forget the failures so far, so that the next search gets its full time."""
+        self.search_start, self.failures = inf, 0
+
     def _tried_all(self, *, count_dials: bool) -> bool:
         router = self.core.router
         down = sum(not x.connection and x.failed_at >= self.search_start for x in router.links())

@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 _GENERATION_TIMEOUT = 15.0
 _HINT_TIMEOUT = 1.0  # Requests wait this long for a connection to a hinted address.
 _MAX_EXTRA_DIALS = 5
-_BAD_CREDENTIALS = ("denied", "cert-revoked")
 _MOVED = "the active lock server changed"
 
 _log = logging.getLogger("caddylock")
@@ -149,9 +148,12 @@ class Router:
             connection.reroute_acquires()
 
     def declined(self, connection: Connection, reply: wire.Reply) -> None:
-        """Record that a server redirected a request or was not ready."""
+        """Record that a server redirected a request, was not ready, or saw old credentials."""
         if reply.code:
             connection.link.error = reply.code
+            if reply.code in wire.BAD_CREDENTIALS:
+                connection.link.replace(connection, keep_using=False)
+                self._refresh()
             return
         address = wire.text(reply.fields[0])
         connection.mark_inactive()
@@ -219,7 +221,7 @@ class Router:
         refused = {
             link.address
             for link in self.links()
-            if link.failed_at >= start and getattr(link.error, "code", "") in _BAD_CREDENTIALS
+            if link.failed_at >= start and getattr(link.error, "code", "") in wire.BAD_CREDENTIALS
         }
         return all(link.address in refused for link in self.links())
 

@@ -36,6 +36,7 @@ _REPLIES = {
 }
 
 NOTICE = re.compile(rb"M ([^ ]+) " + _INTEGER)
+BAD_CREDENTIALS = ("denied", "cert-revoked")
 
 
 class ProtocolError(Exception):

@@ -130,7 +130,8 @@ class Channel:
             self._connected, self._targets = True, []
             if settings.tls:
                 name = settings.server_name or _addresses.split(self._connection.address)[0]
-                self._socket = sock = settings.tls.current().wrap_socket(
+                self._connection.tls = context = settings.tls.current()
+                self._socket = sock = context.wrap_socket(
                     sock,
                     server_hostname=name.removesuffix(".") or None,
                     do_handshake_on_connect=False,
@@ -156,7 +157,7 @@ class Channel:
         except _WOULD_BLOCK:
             self._unsent = data
         except OSError as error:
-            self._fail(error)
+            self._fail(_unread_alert(self._socket) or error)
         self._watch(EVENT_READ | EVENT_WRITE if self._unsent else EVENT_READ)
         if len(self._unsent) > _MAX_UNSENT:
             self._connection.close("the server does not read its requests")
@@ -193,3 +194,13 @@ class Channel:
         sock, self._socket, self._events = self._socket, None, 0
         if sock:
             sock.close()
+
+
+def _unread_alert(sock: socket.socket) -> ssl.SSLError | None:
+    """Return the alert behind a failed write. TLS 1.3 rejects a client after the handshake."""
+    try:
+        sock.recv(_READ_SIZE)
+    except OSError as error:
+        if isinstance(error, ssl.SSLError) and "ALERT" in str(error):
+            return error
+    return None
