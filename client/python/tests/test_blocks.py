@@ -172,6 +172,17 @@ async def test_close_hands_over_the_key_of_a_body_that_only_waits(server, wait):
         await task
 
 
+async def test_a_timeout_in_any_await_releases_the_key_while_all_pools_are_idle(server):
+    async def work():
+        async with server.aio_client().lock("k"):
+            await run_in_threadpool(int)
+            await asyncio.Future()
+
+    with pytest.raises(asyncio.TimeoutError):
+        await asyncio.wait_for(work(), 0.2)
+    await eventually(lambda: not holders(server))
+
+
 def test_a_loop_that_closes_under_a_block_leaves_the_lock(address, rival):
     scope, loop = aio.Client(address).lock("k", lease=LONG), asyncio.new_event_loop()
     lock = loop.run_until_complete(scope.__aenter__())

@@ -22,6 +22,8 @@ _THREADLESS = (
     "asyncio.streams",
     "caddylock.aio",
 )
+_ANYIO = "anyio._backends._asyncio"
+_POOLS = ("concurrent.futures.thread", "concurrent.futures.process", _ANYIO)
 
 
 class TaskBlock(Block):
@@ -67,7 +69,19 @@ def unfinished_awaits(block: Block | None, error: BaseException | None) -> set[F
     frames = set(_cancelled_frames(error))
     if not frames and isinstance(block, TaskBlock) and block.interrupted_in:
         frames = {block.interrupted_in}  # The body has swallowed the cancellation.
-    return {frame for frame in frames if not _only_waits(frame)}
+    frames = {frame for frame in frames if not _only_waits(frame)}
+    return frames if frames and any(map(_works_for_pool, sys._current_frames().values())) else set()
+
+
+def _works_for_pool(innermost: FrameType) -> bool:
+    """Report whether a thread runs a job of an executor or of anyio, or manages a process pool."""
+    callee = None
+    for frame, _ in traceback.walk_stack(innermost):
+        if frame.f_code.co_name == "run" and _module(frame) in _POOLS:
+            is_idle = _module(frame) == _ANYIO and callee == "queue"
+            return not is_idle
+        callee = _module(frame)
+    return False
 
 
 def _cancelled_frames(error: BaseException | None) -> Iterator[FrameType]:
