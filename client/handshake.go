@@ -78,8 +78,6 @@ func (cn *conn) exchangeHello() (r wire.Reply, copied bool, err error) {
 	if r, err = cn.readHelloReply(); err != nil {
 		return r, false, err
 	}
-	if r.Kind == wire.KindHello {
-	}
 	return r, r.Code == wire.CodeClientInUse && c.replaceIfCopied(cn), nil
 }
 

@@ -22,14 +22,13 @@ import (
 
 var (
 	customDriver   = flag.String("driver", "", "shell `command` of a driver to test instead of the official clients")
-	update         = flag.Bool("update", false, "write the results to "+tableFile)
 	showTranscript = flag.Bool("transcript", false, "with -v, print the transcripts of passing scenarios too")
 	overlap        = flag.Int("overlap", 12, "`number` of scenarios that each client plays at once")
 	fresh          = flag.Bool("fresh", effort.Of(false, true), "start a new process for each scenario, as with -driver")
 	patience       = flag.Duration("patience", 30*time.Second, "longest wait of a step")
 )
 
-// officialClients are the columns of the table. Each name begins with its directory under client.
+// Each name in officialClients begins with its directory under client.
 var officialClients = []string{"go", "python", "python-asyncio", "typescript", "java"}
 
 // goDriver is the test binary itself, so it needs no build, and Go's test cache knows its sources.
@@ -44,7 +43,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestScenarios(t *testing.T) {
-	s := &suite{scenarios: loadScenarios(t), results: results{}}
+	s := &suite{scenarios: loadScenarios(t)}
 	if *customDriver != "" {
 		t.Run("custom", func(t *testing.T) { s.playAll(t, "custom", []string{"sh", "-c", *customDriver}) })
 		return
@@ -54,19 +53,6 @@ func TestScenarios(t *testing.T) {
 		clients.Go(func() { t.Run(name, func(t *testing.T) { s.playAll(t, name, s.build(t, name)) }) })
 	}
 	clients.Wait()
-	switch {
-	case t.Failed():
-	case *update:
-		if err := os.WriteFile(tableFile, []byte(s.results.table(s.scenarios, readFile(t, tableFile))), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	default:
-		t.Run("table", func(t *testing.T) {
-			if err := s.results.check(s.scenarios, readFile(t, tableFile)); err != nil {
-				t.Errorf("%s is stale: %v\nRun: go test ./test/conformance -update", tableFile, err)
-			}
-		})
-	}
 }
 
 // suite runs its subtests from goroutines. Scenarios mostly wait, and t.Parallel would run only as
@@ -75,9 +61,6 @@ type suite struct {
 	scenarios []script.Scenario
 	// building keeps two builds out of one directory.
 	building sync.Mutex
-
-	mu      sync.Mutex
-	results results
 }
 
 // build returns the command of a client's driver.
@@ -122,19 +105,20 @@ func (s *suite) playAll(t *testing.T, client string, command []string) {
 
 func (s *suite) play(t *testing.T, client string, drivers *Drivers, scenario script.Scenario) {
 	transcript, err := Play(t, scenario, drivers, *patience)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if lacks, ok := errors.AsType[LacksError](err); ok {
-		s.results[cell{rowOf(scenario), client}] = lacks.Error()
+	if lacks, ok := errors.AsType[LacksError](err); ok && mayLack(client, lacks) {
 		t.Skip("the driver", lacks)
 	}
 	if err != nil {
 		t.Fatalf("\n%v\n\n%s", err, transcript)
 	}
-	s.results[cell{rowOf(scenario), client}] = "pass"
 	if *showTranscript {
 		t.Logf("\n%s", transcript)
 	}
+}
+
+// mayLack reports whether a client may skip the scenarios of a feature. Go runs no code at an exit.
+func mayLack(client string, feature LacksError) bool {
+	return client == "custom" || client == "go" && feature == "exit-release"
 }
 
 func topic(s script.Scenario) string { return strings.TrimSuffix(filepath.Base(s.File), ".txt") }
