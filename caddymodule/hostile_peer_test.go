@@ -8,10 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/lockcore"
-	frames "github.com/caddylock/caddylock/replication/oplog"
 	"github.com/caddylock/caddylock/replication/peer"
-	"github.com/caddylock/caddylock/replication/role"
+)
+
+// Frames of peer protocol 1.
+const (
+	standbyHeartbeat = `C{"Heartbeat":{"Role":"standby","Candidate":true}}`
+	// greatestGrant says that the key "held" has the greatest token for an hour.
+	greatestGrant = "G\x01\x04held\x00\x00\x00\xff\xff\xff\xff\xff\xff\xff\xff\x7f\x80\xc0\xe2\x85\xe3h\x80\xc0\xe2\x85\xe3h\x00"
+	// futureJoin asks to follow generation 2^40.
+	futureJoin = "J\x00\x80\x80\x80\x80\x80 \x00\x00\x00\x00\x00\x00"
 )
 
 // faultyPeer authenticates, announces itself as a standby, and sends one bad frame on each link.
@@ -36,7 +42,7 @@ func (fp *faultyPeer) Pull(link *peer.Link, buf []byte, _ int) []byte {
 	}
 	frame := fp.badFrames[len(fp.used)%len(fp.badFrames)]
 	fp.used[link] = true
-	buf = peer.AppendFrame(buf, frames.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{Role: role.Standby, Candidate: true}}))
+	buf = peer.AppendFrame(buf, []byte(standbyHeartbeat))
 	return append(buf, frame...)
 }
 
@@ -58,15 +64,14 @@ func TestProcessSurvivesMalformedPeerFrames(t *testing.T) {
 	token := client.acquire("held", "3600")
 	before := p.memory()
 
-	held := lockcore.Held{Key: []byte("held"), Token: 1<<63 - 1, Owner: new(lockcore.Owner), Lease: time.Hour, Left: time.Hour}
 	badFrames := [][]byte{
 		frameHeader(0),
 		frameHeader(1<<32 - 1),
 		frameHeader(peer.MaxFrame), // and then nothing
 		append(frameHeader(peer.MaxFrame), make([]byte, peer.MaxFrame)...),
-		peer.AppendFrame(nil, frames.AppendControl(nil, role.Message{Heartbeat: &role.Heartbeat{Peers: make([]string, 1<<20)}})),
-		peer.AppendFrame(nil, frames.AppendHeld([]byte{byte(frames.Grants)}, &held)),
-		peer.AppendFrame(nil, frames.AppendJoin(nil, frames.JoinFrame{Generation: 1 << 40})),
+		peer.AppendFrame(nil, []byte(`C{"Heartbeat":{"Peers":[""`+strings.Repeat(`,""`, 1<<20)+`]}}`)),
+		peer.AppendFrame(nil, []byte(greatestGrant)),
+		peer.AppendFrame(nil, []byte(futureJoin)),
 	}
 	fp := &faultyPeer{badFrames: badFrames, used: make(map[*peer.Link]bool)}
 	links := peer.New(fp)

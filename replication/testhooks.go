@@ -31,6 +31,17 @@ type World struct {
 	Old bool
 }
 
+// The types of a [World].
+type (
+	Runtime  = env.Runtime
+	Timer    = env.Timer
+	Observer = shards.Observer
+	Cause    = shards.Cause
+)
+
+// RealRuntime returns the clocks and goroutines of the process.
+func RealRuntime() Runtime { return env.Real() }
+
 // Open replaces Serve in a simulation. See [session.Server.Open].
 func (n *Node) Open(conn net.Conn) (*session.Conn, error) { return n.sessions.Open(conn) }
 

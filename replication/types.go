@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/audit"
 	"github.com/caddylock/caddylock/replication/auth"
 	"github.com/caddylock/caddylock/replication/cluster"
@@ -77,6 +78,16 @@ type (
 	Tally          = shards.Tally
 	Histogram      = shards.Histogram
 )
+
+// The kinds of locks.
+const (
+	KindExclusive = shards.KindExclusive
+	KindShared    = shards.KindShared
+	KindSemaphore = shards.KindSemaphore
+)
+
+// KindOf returns the kind of a lock, and for a semaphore the most holders that it tolerates.
+func KindOf(limit lockcore.Limit) (kind string, holders uint32) { return shards.KindOf(limit) }
 
 // MaxListedHolders is the greatest size of a [HolderPage].
 const MaxListedHolders = shards.MaxListedHolders

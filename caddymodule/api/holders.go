@@ -3,7 +3,6 @@ package api
 import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/replication/shards"
 )
 
 // holdsPerListedKey limits the holders of each key in a [Page].
@@ -11,9 +10,9 @@ const holdsPerListedKey = 10
 
 // The values of [Sharing.Kind].
 const (
-	KindExclusive = shards.KindExclusive
-	KindShared    = shards.KindShared
-	KindSemaphore = shards.KindSemaphore
+	KindExclusive = replication.KindExclusive
+	KindShared    = replication.KindShared
+	KindSemaphore = replication.KindSemaphore
 )
 
 // Sharing says how many holders an acquire tolerates.
@@ -25,7 +24,7 @@ type Sharing struct {
 }
 
 func sharingOf(limit lockcore.Limit) (s Sharing) {
-	s.Kind, s.MaxHolders = shards.KindOf(limit)
+	s.Kind, s.MaxHolders = replication.KindOf(limit)
 	return s
 }
 

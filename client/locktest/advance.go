@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication"
 )
 
 const (
@@ -113,8 +113,8 @@ type activity struct {
 	clockWaits atomic.Bool
 }
 
-// Observe implements [shards.Observer].
-func (a *activity) Observe(int, []lockcore.Effect, shards.Cause) { a.decisions.Add(1) }
+// Observe implements [replication.Observer].
+func (a *activity) Observe(int, []lockcore.Effect, replication.Cause) { a.decisions.Add(1) }
 
 // yieldToClock delays a new operation, so that busy clients cannot starve the clock.
 func (a *activity) yieldToClock() {

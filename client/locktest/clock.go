@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client/internal/harness"
-	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication"
 )
 
 // clock is the time of a server and its clients.
@@ -40,13 +40,13 @@ func (c *clock) AfterFunc(d time.Duration, f func()) harness.Timer {
 }
 
 // runtime returns the node's view of the clock.
-func (c *clock) runtime() env.Runtime {
-	runtime, origin := env.Real(), c.Now()
+func (c *clock) runtime() replication.Runtime {
+	runtime, origin := replication.RealRuntime(), c.Now()
 	runtime.Clock = func() (time.Duration, time.Time) {
 		now := c.Now()
 		return now.Sub(origin), now
 	}
-	runtime.AfterFunc = func(d time.Duration, f func()) env.Timer { return c.AfterFunc(d, f) }
+	runtime.AfterFunc = func(d time.Duration, f func()) replication.Timer { return c.AfterFunc(d, f) }
 	return runtime
 }
 

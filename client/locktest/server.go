@@ -16,7 +16,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/shards"
 )
 
 const (
@@ -69,7 +68,7 @@ func Start(opts ...Option) *Server {
 	for _, opt := range opts {
 		opt(s)
 	}
-	s.node = replication.NewNodeIn(replication.World{Runtime: s.clock.runtime(), Observers: []shards.Observer{&s.activity}})
+	s.node = replication.NewNodeIn(replication.World{Runtime: s.clock.runtime(), Observers: []replication.Observer{&s.activity}})
 	settings := replication.Settings{Options: config.DefaultOptions(), Storage: noStorage{}, Log: zap.NewNop()}
 	// A single node needs no heartbeats, and each one would be a step of Advance.
 	settings.Options.Heartbeat, settings.Options.FailureTimeout = time.Minute, time.Hour
