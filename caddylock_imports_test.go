@@ -20,34 +20,34 @@ var server = []string{
 // dependencies lists the trees that a package may depend on, even indirectly, besides the standard
 // library. It keeps the state machines pure and the client small.
 var dependencies = map[string][]string{
-	"lockcore":               nil,
-	"lockcore/wire":          nil,
-	"lockcore/wire/input":    nil,
-	"client":                 {"client/internal", "lockcore/wire"},
-	"client/election":        {"client", "lockcore/wire"},
-	"client/locktest":        append([]string{"client"}, server...),
-	"client/fence":           nil,
-	"replication":            server,
-	"replication/sim":        append([]string{"test/memdisk"}, server...),
-	"replication/access":     nil,
-	"replication/arrivals":   nil,
-	"replication/journal":    nil,
-	"replication/revocation": nil,
-	"replication/service":    {"lockcore"},
-	"replication/oplog":      {"lockcore"},
-	"replication/role":       {"lockcore", "replication/oplog"},
-	"replication/eventloop":  {"golang.org/x/sys"},
-	"replication/peer": {
-		"lockcore/wire", "replication/arrivals", "replication/eventloop", "replication/logline",
+	"lockcore":                     nil,
+	"lockcore/wire":                nil,
+	"lockcore/wire/input":          nil,
+	"client":                       {"client/internal", "lockcore/wire"},
+	"client/election":              {"client", "lockcore/wire"},
+	"client/locktest":              append([]string{"client"}, server...),
+	"client/fence":                 nil,
+	"replication":                  server,
+	"replication/internal/sim":     append([]string{"test/memdisk"}, server...),
+	"replication/access":           nil,
+	"internal/arrivals":            nil,
+	"replication/journal":          nil,
+	"replication/revocation":       nil,
+	"replication/internal/service": {"lockcore"},
+	"replication/internal/oplog":   {"lockcore"},
+	"replication/role":             {"lockcore", "replication/internal/oplog"},
+	"internal/eventloop":           {"golang.org/x/sys"},
+	"internal/peer": {
+		"lockcore/wire", "internal/arrivals", "internal/eventloop", "internal/logline",
 		"go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
 	},
 	"client/cmd/caddylock": {
-		"client", "lockcore/wire", "caddymodule/api/jsontypes", "caddymodule/load", "replication/eventloop",
+		"client", "lockcore/wire", "caddymodule/api/jsontypes", "caddymodule/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
 	},
-	"caddymodule/api":   append([]string{"caddymodule/api/jsontypes"}, server...),
-	"caddymodule/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
-	"caddymodule/load":  {"client", "lockcore/wire", "replication/eventloop", "golang.org/x/sys"},
+	"caddymodule/api":            append([]string{"caddymodule/api/jsontypes"}, server...),
+	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
+	"caddymodule/load":           {"client", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
 }
 
 // layers orders the parts of a node. A part may import only parts from the rows above its own.
@@ -79,7 +79,7 @@ func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
 func TestPluginContainsNoTestTools(t *testing.T) {
 	t.Parallel()
 	for _, dep := range listPackages(t, "-deps", ".") {
-		if slices.ContainsFunc([]string{"test", "client/locktest", "replication/sim", "replication/mutants"}, dep.isUnder) {
+		if slices.ContainsFunc([]string{"test", "client/locktest", "replication/internal/sim", "test/mutants"}, dep.isUnder) {
 			t.Errorf("the plugin depends on %s", dep.name())
 		}
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyevents"
 
-	"github.com/caddylock/caddylock/caddymodule/claim"
+	"github.com/caddylock/caddylock/caddymodule/internal/claim"
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/caddymodule/internal/logqueue"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
-	"github.com/caddylock/caddylock/replication/logline"
+	"github.com/caddylock/caddylock/internal/logline"
 )
 
 func init() {

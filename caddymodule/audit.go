@@ -8,7 +8,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/logline"
+	"github.com/caddylock/caddylock/internal/logline"
 )
 
 // auditLog returns the logger lock.audit. Its lines name the node by its advertised address, or by

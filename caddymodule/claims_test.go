@@ -12,7 +12,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/caddymodule/claim"
+	"github.com/caddylock/caddylock/caddymodule/internal/claim"
 	"github.com/caddylock/caddylock/test/ports"
 )
 

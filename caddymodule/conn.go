@@ -11,9 +11,9 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/internal/admission"
 	"github.com/caddylock/caddylock/caddymodule/internal/clientcert"
+	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
 // gatedConn is a connection whose admission slot the node updates.

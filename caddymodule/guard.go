@@ -17,8 +17,8 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/admission"
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
-	"github.com/caddylock/caddylock/replication/arrivals"
-	"github.com/caddylock/caddylock/replication/logline"
+	"github.com/caddylock/caddylock/internal/arrivals"
+	"github.com/caddylock/caddylock/internal/logline"
 )
 
 func init() {

@@ -15,10 +15,10 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/internal/arrivals"
+	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/replication/arrivals"
-	"github.com/caddylock/caddylock/replication/logline"
 )
 
 func init() {

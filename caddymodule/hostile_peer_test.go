@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/peer"
+	"github.com/caddylock/caddylock/internal/peer"
 )
 
 // Frames of peer protocol 1.

@@ -1,8 +1,8 @@
 package caddymodule
 
 import (
-	"github.com/caddylock/caddylock/caddymodule/claim"
-	"github.com/caddylock/caddylock/caddymodule/inuse"
+	"github.com/caddylock/caddylock/caddymodule/internal/claim"
+	"github.com/caddylock/caddylock/internal/inuse"
 )
 
 func init() { inuse.Read = readInUse }

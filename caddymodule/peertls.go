@@ -18,8 +18,8 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/eventloop"
-	"github.com/caddylock/caddylock/replication/logline"
+	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/internal/logline"
 )
 
 // PeerTLS configures how a node verifies its peers and which certificate it presents to them. By

@@ -135,7 +135,7 @@ func TestReloadsLeakNothing(t *testing.T) {
 	stop(t)
 
 	// The loops may have changed goroutines.
-	const loop = "github.com/caddylock/caddylock/replication/eventloop.(*loop)."
+	const loop = "github.com/caddylock/caddylock/internal/eventloop.(*loop)."
 	goleak.VerifyNone(t, before, goleak.IgnoreAnyFunction(loop+"run"))
 	if n, exists := hosts.References(nodeName); exists {
 		t.Errorf("%d references to the host are left", n)

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
-	"github.com/caddylock/caddylock/replication/logline"
+	"github.com/caddylock/caddylock/internal/logline"
 )
 
 // addServers records and checks the lock servers that the app does not know yet. Handler.Provision

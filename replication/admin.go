@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 // HandoffRequest asks the active node to pass its role on.

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/oplog"
-	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

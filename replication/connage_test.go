@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/replication/internal/session"
 )
 
 // reconnectNotices takes the received lines and counts the requests to reconnect.

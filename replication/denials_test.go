@@ -9,7 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

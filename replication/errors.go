@@ -3,12 +3,12 @@ package replication
 import (
 	"errors"
 
-	"github.com/caddylock/caddylock/replication/cluster"
-	"github.com/caddylock/caddylock/replication/env"
-	"github.com/caddylock/caddylock/replication/quorum"
-	"github.com/caddylock/caddylock/replication/registry"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/quorum"
+	"github.com/caddylock/caddylock/replication/internal/registry"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/shards"
 )
 
 var (

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/cluster"
-	"github.com/caddylock/caddylock/replication/peer"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/peer"
-	"github.com/caddylock/caddylock/replication/store"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

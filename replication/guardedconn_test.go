@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
 // guardedConn fails the test if the node uses the connection after Serve has returned it to its

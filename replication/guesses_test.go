@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/auth"
+	"github.com/caddylock/caddylock/replication/internal/auth"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

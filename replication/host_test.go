@@ -16,8 +16,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/cluster"
-	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/watchdog"
 )

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/caddylock/caddylock/replication/service"
+	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
 // Options returns the current options.

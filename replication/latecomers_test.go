@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/cluster"
-	"github.com/caddylock/caddylock/replication/oplog"
-	"github.com/caddylock/caddylock/replication/reconcile"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
 )
 

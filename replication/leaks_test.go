@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/env"
-	"github.com/caddylock/caddylock/replication/logship"
-	"github.com/caddylock/caddylock/replication/quota"
-	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

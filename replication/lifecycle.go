@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/revocation"
-	"github.com/caddylock/caddylock/replication/session"
 )
 
 // Settings is everything that a node runs with. [Node.Reconfigure] can change all but Journal.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/role"
 )
 

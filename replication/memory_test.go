@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/replication/logship"
-	"github.com/caddylock/caddylock/replication/oplog"
-	"github.com/caddylock/caddylock/replication/quota"
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

@@ -7,11 +7,11 @@ import (
 	"net"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/cluster"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/quorum"
+	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/journal"
-	"github.com/caddylock/caddylock/replication/oplog"
-	"github.com/caddylock/caddylock/replication/quorum"
-	"github.com/caddylock/caddylock/replication/raftlog"
 )
 
 // engine decides which node is active, and replicates the locks. Package cluster has the one for

@@ -2,7 +2,7 @@ package replication
 
 import (
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 // recorders passes the shards' decisions to the logs that keep them.

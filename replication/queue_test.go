@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/env"
+	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

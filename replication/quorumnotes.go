@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/journal"
-	"github.com/caddylock/caddylock/replication/quorum"
 )
 
 // Two notes beside the journal have the ID of a quorum.

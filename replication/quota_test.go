@@ -12,7 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/quota"
+	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

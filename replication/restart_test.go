@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/cluster"
-	"github.com/caddylock/caddylock/replication/oplog"
-	"github.com/caddylock/caddylock/replication/store"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

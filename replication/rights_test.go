@@ -11,10 +11,10 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/oplog"
-	"github.com/caddylock/caddylock/replication/reconcile"
-	"github.com/caddylock/caddylock/replication/registry"
-	"github.com/caddylock/caddylock/replication/session"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/reconcile"
+	"github.com/caddylock/caddylock/replication/internal/registry"
+	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

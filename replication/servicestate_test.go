@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/oplog"
-	"github.com/caddylock/caddylock/replication/peer"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/service"
-	"github.com/caddylock/caddylock/replication/shards"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

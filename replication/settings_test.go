@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/agreement"
+	"github.com/caddylock/caddylock/replication/internal/agreement"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/cluster"
-	"github.com/caddylock/caddylock/replication/env"
-	"github.com/caddylock/caddylock/replication/peer"
+	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
 )

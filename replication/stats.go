@@ -5,7 +5,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/outbox"
+	"github.com/caddylock/caddylock/replication/internal/session/outbox"
 )
 
 // Stats counts a node's own decisions since its creation, and describes its current load.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/outbox"
-	"github.com/caddylock/caddylock/replication/service"
-	"github.com/caddylock/caddylock/replication/session"
-	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/session"
+	"github.com/caddylock/caddylock/replication/internal/session/outbox"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

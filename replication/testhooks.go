@@ -5,11 +5,11 @@ import (
 	"net"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/cluster"
-	"github.com/caddylock/caddylock/replication/env"
-	"github.com/caddylock/caddylock/replication/raftlog"
-	"github.com/caddylock/caddylock/replication/session"
-	"github.com/caddylock/caddylock/replication/shards"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/session"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 // This file has the hooks for the simulator and for tests. They may change in any release.

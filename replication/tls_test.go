@@ -7,7 +7,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/caddylock/caddylock/replication/eventloop"
+	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 

@@ -2,17 +2,17 @@ package replication
 
 import (
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/audit"
-	"github.com/caddylock/caddylock/replication/auth"
-	"github.com/caddylock/caddylock/replication/cluster"
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/events"
+	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/auth"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/events"
+	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/registry"
+	"github.com/caddylock/caddylock/replication/internal/session"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
-	"github.com/caddylock/caddylock/replication/quota"
-	"github.com/caddylock/caddylock/replication/registry"
-	"github.com/caddylock/caddylock/replication/session"
-	"github.com/caddylock/caddylock/replication/shards"
-	"github.com/caddylock/caddylock/replication/store"
 )
 
 // The types for configuring a node and passing connections to it.

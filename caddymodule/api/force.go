@@ -7,9 +7,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/replication/logline"
 )
 
 // Released is the result of force-releasing several holders of a key.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
 // maxConnBuffer caps a connection's buffers. Connections with few slots get smaller ones, because

@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 
-	"github.com/caddylock/caddylock/replication/eventloop"
+	"github.com/caddylock/caddylock/internal/eventloop"
 )
 
 // Dial connects to a server, with TLS if config is not nil. It moves the connection to an event

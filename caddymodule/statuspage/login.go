@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
-	"github.com/caddylock/caddylock/replication/logline"
+	"github.com/caddylock/caddylock/internal/logline"
 )
 
 // warnedListeners is the set of addresses that warnIfUnprotected has logged.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
 // evaluateActive resolves conflicts with other active nodes, then begins a handoff if one is due.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
 func TestNewGenerationExceedsAllKnown(t *testing.T) {

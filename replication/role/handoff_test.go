@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
 // handingOff returns the first of two nodes while it hands off to the second.

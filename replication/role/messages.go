@@ -3,7 +3,7 @@ package role
 import (
 	"time"
 
-	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
 // Role is a node's state in its cluster.

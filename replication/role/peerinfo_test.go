@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/oplog"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
 const unreachableTrouble = "clients cannot reach it at its own address"

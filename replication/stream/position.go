@@ -2,7 +2,7 @@
 // itself is in package oplog.
 package stream
 
-import "github.com/caddylock/caddylock/replication/oplog"
+import "github.com/caddylock/caddylock/replication/internal/oplog"
 
 // Position says how far a copy of the locks has got. It is an [oplog.Position] under the field
 // names of the public API: Number is the index, Reign the log ID, Partial the generation being

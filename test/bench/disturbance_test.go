@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/peer"
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 )
 

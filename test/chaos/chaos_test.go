@@ -14,9 +14,9 @@ import (
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
-	"github.com/caddylock/caddylock/replication/mutants"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/leaks"
+	"github.com/caddylock/caddylock/test/mutants"
 )
 
 var (
@@ -25,7 +25,7 @@ var (
 	flagFrom     = flag.Uint64("chaos.from", 1, "the first seed")
 	flagClock    = flag.Bool("chaos.clock", false, "also shift wall clocks, with a patched caddy")
 	flagQuorum   = flag.Bool("chaos.quorum", false, "run every round with replication quorum")
-	flagMutant   = flag.String("chaos.mutant", "", "build caddy with the mutant of replication/mutants whose title contains this text")
+	flagMutant   = flag.String("chaos.mutant", "", "build caddy with the mutant of test/mutants whose title contains this text")
 	flagLoopback = flag.Bool("chaos.loopback", false, "run on the loopback, without the faults that need network namespaces")
 )
 

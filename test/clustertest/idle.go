@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/inuse"
+	"github.com/caddylock/caddylock/internal/inuse"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 

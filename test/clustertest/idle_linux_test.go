@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/inuse"
+	"github.com/caddylock/caddylock/internal/inuse"
 )
 
 func TestLeakProbeReportsAnOpenConnection(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/caddylock/caddylock/replication/mutants"
+	"github.com/caddylock/caddylock/test/mutants"
 )
 
 // nextRelease builds a caddy with the protocol changes in testdata/next.txt.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/caddylock/caddylock/internal/arrivals"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/arrivals"
 )
 
 // Gate counts connections and chooses which to evict. The zero value is ready to use. A Gate and

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/caddylock/caddylock/replication/logline"
+	"github.com/caddylock/caddylock/internal/logline"
 )
 
 // Queue buffers log entries for a background goroutine. The zero value is ready to use. It is safe

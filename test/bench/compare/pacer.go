@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
 var errNoEventLoop = errors.New("paced acquires need an event loop, which only Linux has")

@@ -12,7 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/caddylock/caddylock/caddymodule/load"
-	"github.com/caddylock/caddylock/replication/eventloop"
+	"github.com/caddylock/caddylock/internal/eventloop"
 )
 
 const redisProgram = "redis-server"

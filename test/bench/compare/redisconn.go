@@ -10,8 +10,8 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/eventloop"
 )
 
 const (

@@ -1,0 +1,172 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/arrivals"
+)
+
+// maxHandshakes bounds concurrent accepted handshakes, since each stalled one costs a goroutine.
+const maxHandshakes = 64
+
+var (
+	errBusy          = errors.New("too many concurrent handshakes")
+	errNotConfigured = errors.New("the peer links are not configured yet")
+)
+
+// Accept serves an incoming connection. first holds the bytes already read, which start with
+// "PEER", and must not change during the call. The caller closes conn after Accept returns. The
+// result is nil for a link or a duplicate of one, ErrClosed after Close, and otherwise the
+// handshake's error, which the caller need not log.
+func (ls *Links) Accept(conn net.Conn, first []byte) error {
+	if !ls.enter() {
+		return ErrClosed
+	}
+	defer ls.running.Done()
+	l, err := ls.authenticate(conn, first)
+	if errors.Is(err, errDuplicate) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("accepting a peer: %w", err)
+	}
+	l.run()
+	return nil
+}
+
+// Refuse rejects an incoming peer on behalf of a node that has no peers, and so no Links. The error
+// names the dialler.
+func Refuse(conn net.Conn, first []byte) error {
+	_ = conn.SetDeadline(time.Now().Add(defaultTimeout))
+	hs := newHandshake(conn, first, nil, "")
+	line, err := readLine(hs.in)
+	if err != nil {
+		return fmt.Errorf("refusing a peer: %w", err)
+	}
+	h, err := parseHello(line)
+	if err != nil {
+		return fmt.Errorf("refusing a peer: %w", err)
+	}
+	_ = hs.refuse(codeUnknownNode)
+	return fmt.Errorf("%s lists this node as a peer, but this node has no peers", cmp.Or(h.self, "a node"))
+}
+
+// enter adds an Accept to running. It returns false after Close.
+func (ls *Links) enter() bool {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if ls.closed {
+		return false
+	}
+	ls.running.Add(1)
+	return true
+}
+
+// authenticate runs the acceptor's handshake and returns the registered link.
+func (ls *Links) authenticate(conn net.Conn, first []byte) (*Link, error) {
+	set := ls.settings.Load()
+	if set.self == "" {
+		return nil, errNotConfigured
+	}
+	ctx, cancel := context.WithTimeout(ls.ctx, set.timeout)
+	defer cancel()
+	ctx, evict := context.WithCancelCause(ctx)
+	done := ls.handshakes.begin(evict)
+	release := interrupt(ctx, conn)
+	hs := newHandshake(conn, first, set, ls.incarnation)
+	c, err := hs.greet()
+	var proof string
+	if err == nil {
+		proof, err = hs.verify(c)
+	}
+	inTime := release()
+	done()
+	if !inTime && context.Cause(ctx) == errBusy {
+		_ = conn.SetWriteDeadline(time.Now().Add(set.timeout))
+		err = hs.refuse(codeBusy)
+	} else if err == nil && !inTime {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		ls.logFailedAccept(set, conn, c, err, inTime)
+		return nil, err
+	}
+	return ls.establish(hs, c, proof)
+}
+
+// establish registers the link of an authenticated dialler and sends this node's proof.
+func (ls *Links) establish(hs *handshake, c caller, proof string) (*Link, error) {
+	tune(hs.conn)
+	l := newLink(ls, c.self, c.incarnation, false, hs)
+	ls.awaitOwnDial(c.self, hs.set)
+	// Register first, because the dialler considers the link up as soon as it sees the proof.
+	if err := ls.register(l, hs.set.self); err != nil {
+		if code, ok := registerCodes[err]; ok {
+			_ = hs.conn.SetWriteDeadline(time.Now().Add(hs.set.timeout))
+			_ = hs.refuse(code)
+		}
+		if err == errAddressTaken {
+			ls.logRejected(hs.set, hs.conn, c, rejectedHere(codeTaken))
+		}
+		return nil, err
+	}
+	if err := l.write([]byte(proof + "\n")); err != nil {
+		l.Close(fmt.Errorf("answering the peer's proof: %w", err))
+	}
+	return l, nil
+}
+
+// registerCodes maps the errors of register to refusals. ErrClosed has none, because the dialler
+// could do nothing about it.
+var registerCodes = map[error]refusal{
+	errDuplicate:    codeDuplicate,
+	errAddressTaken: codeTaken,
+	errReconfigured: codeUnknownNode,
+}
+
+// logFailedAccept logs a failed handshake. It skips a connection that simply closed, which may have
+// been a load balancer's health check.
+func (ls *Links) logFailedAccept(set *settings, conn net.Conn, c caller, err error, inTime bool) {
+	var code refusal
+	switch {
+	case ls.ctx.Err() != nil:
+	case errors.As(err, &code) && c.incarnation == ls.incarnation:
+		ls.logRejected(set, conn, c, peerIsSelf)
+	case errors.As(err, &code):
+		ls.logRejected(set, conn, c, rejectedHere(code))
+	case errors.Is(err, errMalformed), errors.Is(err, errLineTooLong):
+		ls.logRejected(set, conn, c, malformedHello)
+	case !inTime:
+		ls.logRejected(set, conn, c, handshakeTimeout)
+	}
+}
+
+// handshakes tracks the accepted handshakes in progress. At the limit it evicts the oldest,
+// because a real peer needs only milliseconds and stalled strangers must not keep it out.
+type handshakes struct {
+	mu    sync.Mutex
+	queue arrivals.Queue[context.CancelCauseFunc]
+}
+
+// begin tracks a handshake until done is called. It evicts a handshake by calling cancel.
+func (h *handshakes) begin(cancel context.CancelCauseFunc) (done func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.queue.Len() >= maxHandshakes {
+		cancelOldest, _ := h.queue.Pop()
+		cancelOldest(errBusy)
+	}
+	place := h.queue.Add("", cancel)
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.queue.Remove(place)
+		cancel(nil)
+	}
+}

@@ -1,0 +1,142 @@
+package audit
+
+import (
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/events"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+)
+
+// The events of the audit trail. Programs match these names, so they never change.
+const (
+	eventBegan       = "began"
+	eventEnded       = "ended"
+	eventInterrupted = "interrupted"
+	eventGranted     = "granted"
+	eventTakenOver   = "taken-over"
+	eventReleased    = "released"
+	eventCancelled   = "cancelled"
+	eventExpired     = "expired"
+	eventForced      = "forced"
+	eventConflict    = "conflict"
+	eventDenied      = "denied"
+	eventHandoff     = "handoff"
+	eventRefused     = "operator-refused"
+	eventRules       = "rules"
+)
+
+// line is one record of the trail.
+type line struct {
+	number uint64
+	event  string
+	time   time.Time
+	key    string
+	token  uint64
+	// owner is the holder or the denied client. It is nil if the event is not about a key.
+	owner *lockcore.Owner
+	extra []zap.Field
+}
+
+func (l *line) fields() []zap.Field {
+	fields := append(make([]zap.Field, 0, 12), zap.String("event", l.event), zap.String("number", wire.FormatToken(l.number)))
+	if l.owner != nil {
+		token := zap.Skip()
+		if l.token != 0 {
+			token = zap.String("token", wire.FormatToken(l.token))
+		}
+		fields = append(fields, zap.String("key", l.key), token, zap.String("identity", l.owner.Identity),
+			zap.String("client", l.owner.Client), logline.ClientName(l.owner.Client), zap.String("client_addr", l.owner.Addr))
+	}
+	return append(fields, l.extra...)
+}
+
+// Observe implements [shards.Observer].
+func (t *Trail) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) {
+	for i := range effects {
+		e := &effects[i]
+		if event, extra := describe(e, effects[i:], cause); event != "" && !e.Echo {
+			t.add(line{event: event, key: string(e.Key), token: e.Token, owner: new(*e.Owner), extra: appendKind(extra, e.Limit)})
+		}
+	}
+}
+
+// appendKind adds no field for an exclusive lock.
+func appendKind(fields []zap.Field, limit lockcore.Limit) []zap.Field {
+	kind, holders := shards.KindOf(limit)
+	if limit.Shared() {
+		fields = append(fields, zap.String("kind", kind))
+	}
+	if holders > 0 {
+		fields = append(fields, zap.Uint32("max_holders", holders))
+	}
+	return fields
+}
+
+// describe returns the event for an effect, or "" if the trail does not record it.
+func describe(e *lockcore.Effect, following []lockcore.Effect, cause shards.Cause) (event string, extra []zap.Field) {
+	switch e.Kind {
+	case lockcore.Granted:
+		event = eventGranted
+		if e.Token == cause.MergedToken {
+			event = eventTakenOver
+		}
+		return event, []zap.Field{zap.Duration("waited", e.Age), zap.Duration("lease", e.Lease)}
+	case lockcore.Expired:
+		if e.Planned {
+			return eventReleased, []zap.Field{zap.Duration("held", e.Age), zap.Bool("delayed", true)}
+		}
+		return eventExpired, []zap.Field{zap.Duration("held", e.Age), zap.Int("waiters", e.Waiters)}
+	case lockcore.Released:
+		return describeRelease(e, following, cause)
+	}
+	return "", nil
+}
+
+// describeRelease says how a lock ended, and who ended it if that was not its holder.
+func describeRelease(e *lockcore.Effect, following []lockcore.Effect, cause shards.Cause) (event string, extra []zap.Field) {
+	extra = []zap.Field{zap.Duration("held", e.Age)}
+	switch {
+	case cause.ForcedBy != nil:
+		return eventForced, operatorFields(*cause.ForcedBy, extra...)
+	case e.Conn == nil && slices.ContainsFunc(following, func(e lockcore.Effect) bool { return e.Kind == lockcore.Cancelled }):
+		return eventCancelled, extra
+	case e.Conn == nil:
+		return eventReleased, append(extra, zap.Bool("at_another_node", true))
+	}
+	by := e.Conn.(shards.Receiver).Owner()
+	if by.Identity != e.Owner.Identity || by.Client != e.Owner.Client || by.Client == "" && by.Addr != e.Owner.Addr {
+		extra = append(extra, zap.String("by_identity", by.Identity), zap.String("by_client", by.Client),
+			logline.ClientNameAs("by_client_name", by.Client), zap.String("by", by.Addr))
+	}
+	return eventReleased, extra
+}
+
+func operatorFields(by shards.Operator, extra ...zap.Field) []zap.Field {
+	return append([]zap.Field{zap.String("by_user", by.User), zap.String("operator", by.Operator), zap.String("by", by.Addr)}, extra...)
+}
+
+// RecordConflict records that a key had two holders.
+func (t *Trail) RecordConflict(e events.Event) {
+	t.add(line{event: eventConflict, key: e.Key, token: e.Token, owner: &e.Owner, extra: []zap.Field{
+		zap.String("lost_token", wire.FormatToken(e.LostToken)), zap.String("lost_identity", e.LostOwner.Identity),
+		zap.String("lost_client", e.LostOwner.Client), logline.ClientNameAs("lost_client_name", e.LostOwner.Client),
+		zap.String("lost_client_addr", e.LostOwner.Addr),
+	}})
+}
+
+// RecordRefusal records that an operator's request was rejected.
+func (t *Trail) RecordRefusal(by shards.Operator, request string, reason error) {
+	t.add(line{event: eventRefused, extra: operatorFields(by, zap.String("request", request), zap.Error(reason))})
+}
+
+// RecordHandoff records an operator's handoff and its result.
+func (t *Trail) RecordHandoff(by shards.Operator, wanted, to string, keep time.Duration, err error) {
+	t.add(line{event: eventHandoff, extra: operatorFields(by,
+		zap.String("wanted", wanted), zap.String("to", to), zap.Duration("for", keep.Round(time.Millisecond)), zap.Error(err))})
+}

@@ -1,0 +1,208 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/reconcile"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/replication/internal/upgrade"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// ControlMessage has the fields of all JSON messages between nodes.
+type ControlMessage struct {
+	role.Message
+	MergeMessage
+	logship.MemoryMessage
+	upgrade.Abilities
+	ModeMessage
+	// Doubt goes with every heartbeat of a node that may lack locks.
+	Doubt *store.Doubt `json:"Doubt,omitempty"`
+	// Stalled reports whether the sender's disk keeps it from granting.
+	Stalled bool `json:"Stalled,omitempty"`
+	// Settings goes with the first heartbeat on a link, and the first after each change.
+	Settings map[string]string `json:"Settings,omitempty"`
+}
+
+// MergeMessage lets ControlMessage embed two types named Message.
+type MergeMessage = reconcile.Message
+
+// send sends a message of the role machine, with the facts that the machine does not know.
+func (c *Controller) send(addr string, message role.Message) {
+	l := c.links[addr]
+	if l == nil {
+		return
+	}
+	msg := ControlMessage{Message: message}
+	if msg.Offer != nil {
+		msg.Offer = new(*msg.Offer)
+		msg.Offer.Index = c.Sender.Position().Index
+		c.Reconciler.SendHistory(&l.merge)
+	}
+	if msg.Heartbeat != nil {
+		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
+		msg.StartGeneration, msg.MergesSaved = c.startup.storedGeneration, c.Reconciler.HasHistory()
+		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
+		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
+		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
+		msg.Abilities, msg.ModeMessage = c.Upgrade.Announcement(), c.modeMessage()
+	}
+	l.QueueControl(msg)
+}
+
+func (c *Controller) completeHeartbeat(h role.Heartbeat, to string) *role.Heartbeat {
+	h.SecretMark = c.Agreement.SecretMark(to)
+	if c.isActive() {
+		h.Waiting = new(c.Ledger.Waiters.Used())
+	}
+	return &h
+}
+
+// handleInOrder postpones grants and tombstones while this node may not decide. The peer's join
+// waits behind them, because its copy must include them.
+func (c *Controller) handleInOrder(l *link, frame []byte) error {
+	err := c.handleFrame(l, oplog.Kind(frame[0]), frame[1:])
+	if errors.Is(err, shards.ErrNotDeciding) {
+		l.postponed = append(l.postponed, slices.Clone(frame))
+		return nil
+	}
+	return err
+}
+
+func (c *Controller) retryPostponed() {
+	for _, l := range c.sortedLinks() {
+		if c.links[l.Addr()] != l {
+			continue // Another peer's frames have caused its removal.
+		}
+		frames := l.postponed
+		l.postponed = nil
+		for _, frame := range frames {
+			if err := c.handleInOrder(l, frame); err != nil {
+				l.Close(err)
+				break
+			}
+		}
+	}
+}
+
+func (c *Controller) handleFrame(l *link, kind oplog.Kind, body []byte) error {
+	switch kind {
+	case oplog.Control:
+		return c.handleControl(l, body)
+	case oplog.Join:
+		return c.handleJoin(l, body)
+	case oplog.Ack:
+		ack, err := oplog.ReadAck(body)
+		if err == nil {
+			c.Sender.HandleAck(l.Link, ack)
+		}
+		return err
+	case oplog.Grants:
+		if c.isActive() && !l.merge.SendsSaved() {
+			c.healing.noteMerging(l.Addr()) // It may have stepped down before its first heartbeat.
+		}
+		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeGrants(&l.merge, body) })
+	case oplog.Begin, oplog.Entries, oplog.Snapshot, oplog.End:
+		return c.Receiver.HandleFrame(l.Link, kind, body)
+	}
+	return fmt.Errorf("%w: kind %q", oplog.ErrMalformed, byte(kind))
+}
+
+func (c *Controller) mergeIfActive(l *link, merge func() error) error {
+	switch {
+	case len(l.postponed) > 0:
+		return shards.ErrNotDeciding
+	case !c.isActive():
+		return nil // The peer will find the active node and send it there.
+	}
+	return merge()
+}
+
+func (c *Controller) handleControl(l *link, body []byte) error {
+	var msg ControlMessage
+	if err := oplog.ReadControl(body, &msg); err != nil {
+		return err
+	}
+	switch {
+	case msg.Memory != nil:
+		c.Sender.SetCopyLimit(l.Link, *msg.Memory)
+	case len(msg.Released)+len(msg.Claimed) > 0:
+		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeTombstones(&l.merge, &msg.MergeMessage) })
+	case msg.SavedGeneration != 0 && len(l.postponed) > 0:
+		return shards.ErrNotDeciding // A postponed join would end this merge before its grants.
+	case msg.SavedGeneration != 0:
+		l.merge.BeginSaved(&msg.MergeMessage)
+		c.savedLocksArrived(msg.SavedGeneration)
+	case msg.History != nil:
+		l.merge.AddHistory(msg.History)
+	default:
+		c.handleRoleMessage(l, &msg)
+	}
+	return nil
+}
+
+func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
+	if msg.Heartbeat != nil {
+		l.gotHeartbeat, l.mergesSaved, l.mergesJournals = true, msg.MergesSaved, msg.MergesJournals
+		l.mode, l.stalled = msg.ModeMessage, msg.Stalled
+		c.checkQuorum()
+		c.Upgrade.Heard(l.Link, msg.Abilities, c.config.Advertise)
+		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
+		c.noteStartGeneration(l.Addr(), msg.StartGeneration)
+		c.Agreement.Heard(&l.agreement, msg.Heartbeat.SecretMark, msg.Settings)
+	}
+	if msg.Offer != nil {
+		c.transitions.offeredAt = c.Env.Now()
+		c.Reconciler.HandoffOffered(&l.merge)
+	}
+	c.step(role.Received{Peer: l.Addr(), Message: msg.Message})
+	if msg.Heartbeat != nil && c.machine != nil {
+		c.heardDoubt(l, msg.Doubt)
+	}
+	c.joinAfterHeartbeat(l)
+}
+
+func (c *Controller) handleJoin(l *link, body []byte) error {
+	if len(l.postponed) > 0 {
+		return shards.ErrNotDeciding
+	}
+	join, err := oplog.ReadJoin(body)
+	if err != nil {
+		return err
+	}
+	c.Reconciler.EndSaved(&l.merge)
+	c.serveJoin(l, join)
+	return nil
+}
+
+// serveJoin starts sending a copy. A peer that asked the wrong node learns so from a heartbeat.
+func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
+	switch {
+	case join.Fetch && !c.isActive():
+		if c.Upgrade.Admit(l.Link, join, &l.withheld) {
+			c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
+		}
+	case !join.Fetch && c.isActive() && join.Generation == c.machine.Generation():
+		c.grantsArrived(l) // A rival sends them before its join.
+		if c.Upgrade.Admit(l.Link, join, &l.withheld) {
+			c.Sender.StartSync(l.Link, join)
+		}
+	default:
+		l.withheld.Join = nil
+		c.step(role.CopyAdvanced{})
+	}
+}
+
+// retryWithheld serves the old peers that have waited for the end of the shared locks.
+func (c *Controller) retryWithheld() {
+	for _, l := range c.sortedLinks() {
+		if l.withheld.Join != nil && c.links[l.Addr()] == l && !c.Shards.HasShared() {
+			c.serveJoin(l, *l.withheld.Join)
+		}
+	}
+}

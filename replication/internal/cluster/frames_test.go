@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/reconcile"
+	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/replication/internal/upgrade"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// controlMessages pins the encoding of the control messages. Add a new field to the case that sets
+// all fields. Change nothing else, because nodes of earlier releases depend on these bytes.
+var controlMessages = []struct {
+	message any
+	text    string
+}{
+	{role.Message{Heartbeat: &role.Heartbeat{
+		Role: role.Standby, Generation: 1, Seen: 2, Active: "a:1",
+		Position: oplog.Position{Generation: 3, Index: 4, LogID: 5, SyncingGeneration: 6, SyncedShards: 7},
+		Hears:    []string{"a:1"}, Peers: []string{"a:1", "b:2"}, Timeout: time.Second,
+		Candidate: true, Stopping: true, Unreachable: true, Precedence: true,
+		HeldOff: map[string]time.Duration{"b:2": time.Minute}, Chosen: "b:2", Waiting: new(0), SecretMark: "m", Answers: 8,
+	}}, `{"Heartbeat":{"Role":"standby","Generation":1,"Seen":2,"Active":"a:1",` +
+		`"Position":{"Generation":3,"Number":4,"Reign":5,"Partial":6,"Shards":7},` +
+		`"Hears":["a:1"],"Peers":["a:1","b:2"],"Timeout":1000000000,"Candidate":true,"Stopping":true,` +
+		`"Unreachable":true,"Precedence":true,"HeldOff":{"b:2":60000000000},"Chosen":"b:2","Waiting":0,"SecretMark":"m","Answers":8}}`},
+	{role.Message{Heartbeat: &role.Heartbeat{}}, `{"Heartbeat":{"Role":"","Generation":0,"Seen":0,` +
+		`"Position":{"Generation":0,"Number":0},"Peers":null,"Candidate":false}}`},
+	{role.Message{Ask: 1<<64 - 1}, `{"Ask":18446744073709551615}`},
+	{role.Message{Offer: &role.Offer{ID: 1, Generation: 2, Index: 3, Keep: time.Second}}, `{"Offer":{"ID":1,"Generation":2,"Number":3,"Keep":1000000000}}`},
+	{role.Message{Offer: &role.Offer{}}, `{"Offer":{"ID":0,"Generation":0,"Number":0}}`},
+	{role.Message{Ready: 1}, `{"Ready":1}`},
+	{role.Message{TakeOver: 1}, `{"TakeOver":1}`},
+	{role.Message{}, `{}`},
+	{reconcile.Message{Released: []reconcile.Tombstone{{Token: 1, Key: []byte("k\xff")}, {}}}, `{"Released":[{"Token":1,"Key":"a/8="},{"Token":0,"Key":null}]}`},
+	{reconcile.Message{Claimed: []reconcile.Tombstone{{Token: 1, Key: []byte("k"), By: "team-a"}, {}}}, `{"Claimed":[{"Token":1,"Key":"aw==","By":"team-a"},{"Token":0,"Key":null}]}`},
+	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, MergeMessage: reconcile.Message{StartGeneration: 1, MergesSaved: true}},
+		`{"Heartbeat":{"Role":"","Generation":0,"Seen":0,"Position":{"Generation":0,"Number":0},` +
+			`"Peers":null,"Candidate":false},"Knew":1,"TakesUp":true}`},
+	{reconcile.Message{SavedGeneration: 1, Downtime: 2}, `{"Stored":1,"Stopped":2}`},
+	{reconcile.Message{History: &reconcile.HistoryPart{FirstGeneration: 1, MinGeneration: 2, Shard: 3, Age: 4, Decisions: []byte{1, 2}}},
+		`{"Decisions":{"First":1,"Oldest":2,"Shard":3,"For":4,"Decided":"AQI="}}`},
+	{reconcile.Message{MergesJournals: true}, `{"TakesUpJournals":true}`},
+	{reconcile.Message{Preview: true}, `{"Preview":true}`},
+	{reconcile.Message{}, `{}`},
+	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, Settings: map[string]string{"max_lease": "24h0m0s", "access": "m"}},
+		`{"Heartbeat":{"Role":"","Generation":0,"Seen":0,"Position":{"Generation":0,"Number":0},` +
+			`"Peers":null,"Candidate":false},"Settings":{"access":"m","max_lease":"24h0m0s"}}`},
+	{ModeMessage{WantsQuorum: true, InQuorum: true, QuorumFormed: true, Quorum: 2, EndedQuorum: 1},
+		`{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true,"Quorum":2,"EndedQuorum":1}`},
+	{ControlMessage{Doubt: &store.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
+		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
+	{upgrade.Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
+	{logship.MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},
+}
+
+func TestControlMessageEncodingIsStable(t *testing.T) {
+	t.Parallel()
+	for _, c := range controlMessages {
+		if got := string(oplog.AppendControl(nil, c.message)); got != "C"+c.text {
+			t.Errorf("%T is sent as\n%s, want\nC%s", c.message, got, c.text)
+		}
+		read := reflect.New(reflect.TypeOf(c.message))
+		if err := oplog.ReadControl([]byte(c.text), read.Interface()); err != nil || !reflect.DeepEqual(read.Elem().Interface(), c.message) {
+			t.Errorf("%s is read as %+v (%v), want %+v", c.text, read.Elem(), err, c.message)
+		}
+	}
+}
+
+// Heartbeats carry roles by name.
+func TestRoleNamesAreStable(t *testing.T) {
+	t.Parallel()
+	text, err := json.Marshal(role.Roles())
+	if want := `["starting","standby","candidate","active","handing","fenced","checking"]`; string(text) != want {
+		t.Errorf("got roles %s (%v), want %s", text, err, want)
+	}
+}
+
+// Without an explicit JSON name, renaming a Go field would change the peer protocol.
+func TestEveryControlFieldHasJSONNameAndTest(t *testing.T) {
+	t.Parallel()
+	var tested strings.Builder
+	for _, c := range controlMessages {
+		tested.WriteString(c.text)
+	}
+	eachField(reflect.TypeFor[ControlMessage](), func(owner reflect.Type, f reflect.StructField) {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if name == "" || name == "-" {
+			t.Errorf("%s.%s has no explicit JSON name", owner, f.Name)
+		} else if !strings.Contains(tested.String(), `"`+name+`":`) {
+			t.Errorf("%s.%s: controlMessages has no message with %q", owner, f.Name, name)
+		}
+	})
+}
+
+// eachField calls do for every field of a type, recursively.
+func eachField(of reflect.Type, do func(owner reflect.Type, f reflect.StructField)) {
+	switch of.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Map:
+		eachField(of.Elem(), do)
+	case reflect.Struct:
+		if of == reflect.TypeFor[time.Time]() {
+			return
+		}
+		for i := range of.NumField() {
+			f := of.Field(i)
+			if !f.Anonymous {
+				do(of, f)
+			}
+			eachField(f.Type, do)
+		}
+	}
+}

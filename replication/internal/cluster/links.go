@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication/internal/agreement"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/reconcile"
+	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/replication/internal/upgrade"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// link is a connection to a peer, with everything learnt over it.
+type link struct {
+	*logship.Link
+	merge reconcile.Peer
+	// postponed are frames that wait until this node may decide.
+	postponed [][]byte
+	withheld  upgrade.Request
+	// joinDue reports whether this node's join waits for the peer's first heartbeat.
+	joinDue bool
+
+	// These come from the peer's heartbeats.
+	gotHeartbeat, mergesSaved, mergesJournals, stalled bool
+	doubt                                              *store.Doubt
+	mode                                               ModeMessage
+	agreement                                          agreement.Peer
+}
+
+var errSilent = errors.New("timed out waiting for the peer")
+
+// linkEvents implements [LinkEvents].
+type linkEvents struct{ *Controller }
+
+func (c linkEvents) Up(conn logship.Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.machine == nil && c.finalHeartbeat == nil {
+		conn.Close(env.ErrStopped)
+		return
+	}
+	out := &logship.Link{Conn: conn}
+	c.linksByConn.Store(conn, out)
+	if c.machine == nil {
+		// This link may replace one whose last heartbeat was lost. The peer must not mistake the
+		// planned stop for a crash.
+		final := role.Message{Heartbeat: c.completeHeartbeat(*c.finalHeartbeat, conn.Addr())}
+		out.QueueControl(ControlMessage{Message: final, Abilities: c.Upgrade.Announcement()})
+		return
+	}
+	c.links[conn.Addr()] = &link{Link: out, merge: reconcile.Peer{Link: out}, agreement: agreement.Peer{Addr: conn.Addr()}}
+	delete(c.dialErrors, conn.Addr())
+	c.step(role.LinkUp{Peer: conn.Addr()})
+}
+
+func (c linkEvents) Frame(conn logship.Conn, frame []byte) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := c.currentLink(conn)
+	if l == nil {
+		return nil
+	}
+	c.machine.Heard(c.Env.Now(), l.Addr())
+	return c.handleInOrder(l, frame)
+}
+
+func (c linkEvents) Down(conn logship.Conn, _ error) {
+	c.linksByConn.Delete(conn)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l := c.currentLink(conn); l != nil {
+		c.removeLink(l)
+		c.step(role.LinkDown{Peer: conn.Addr()})
+	}
+}
+
+func (c linkEvents) DialFailed(addr string, why peer.Failure, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dialErrors[addr] = err
+	if why == peer.Unlisted {
+		c.step(role.Delisted{Peer: addr})
+	} else {
+		c.step(role.DialFailed{Peer: addr, Refused: why == peer.Refused, Rejected: why == peer.Rejected})
+	}
+}
+
+func (c linkEvents) Pull(conn logship.Conn, buf []byte, limit int) []byte {
+	if out, ok := c.linksByConn.Load(conn); ok {
+		return c.Sender.Pull(out.(*logship.Link), buf, limit)
+	}
+	return buf
+}
+
+// currentLink returns nil for a removed link, and for all links after Stop. So closing the links of
+// a stopped node does not release replies that no standby has acknowledged.
+func (c *Controller) currentLink(conn logship.Conn) *link {
+	if l := c.links[conn.Addr()]; l != nil && l.Conn == conn && c.machine != nil {
+		return l
+	}
+	return nil
+}
+
+// removeLink ends everything that waits for a link.
+func (c *Controller) removeLink(l *link) {
+	delete(c.links, l.Addr())
+	c.Sender.Drop(l.Link)
+	c.grantsArrived(l)
+}
+
+// sortedLinks returns the links in a fixed order, which the simulator needs.
+func (c *Controller) sortedLinks() []*link {
+	return slices.SortedFunc(maps.Values(c.links), func(a, b *link) int { return cmp.Compare(a.Addr(), b.Addr()) })
+}

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/selfcheck"
+	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// startMachine starts a new role machine under the current address.
+func (c *Controller) startMachine(lastGeneration uint64) {
+	c.machine, c.fitness = role.New(c.roleConfig()), role.SelfChecked{Reachable: true}
+	c.transitions.since, c.transitions.predecessor = c.Env.Wall(), ""
+	c.extendClockLease(c.observe())
+	c.step(role.Started{Stored: lastGeneration})
+	if c.transport == nil && c.hasPeers() {
+		c.transport = c.NewTransport(linkEvents{c})
+	}
+	if c.hasPeers() && !c.checksSelf {
+		c.checksSelf = true
+		c.Env.StartLoop(selfcheck.Node{Env: c.Env, Config: c.currentConfig, TurnedAway: c.TurnedAway, SetReachable: c.setReachable}.Run)
+	}
+	c.configureTransport()
+}
+
+func (c *Controller) currentConfig() config.Cluster {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.config
+}
+
+func (c *Controller) setReachable(reachable bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.fitness.Reachable = reachable
+	c.step(c.fitness)
+}
+
+// Reconfigure applies a new cluster configuration and the current options. A node that changes its
+// address, or gains its first peer or loses its last, hands off and joins again.
+func (c *Controller) Reconfigure(cfg config.Cluster) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	mustRejoin := cfg.Advertise != c.config.Advertise || (len(cfg.Peers) > 1) != c.hasPeers()
+	if mustRejoin && c.isActive() && c.hasPeers() && c.machine.Successor() != "" {
+		c.step(&role.HandoffRequested{})
+		c.waitWhile(c.Env.Context, c.Env.Options().FailureTimeout, c.handoffUndecided)
+	}
+	c.config = cfg
+	c.Agreement.Configure(cfg)
+	clear(c.dialErrors)
+	if mustRejoin {
+		c.rejoin()
+		return
+	}
+	c.Sender.Configure(cfg.Peers)
+	c.Receiver.Configure()
+	c.step(role.Reconfigured{Config: c.roleConfig()})
+	c.configureTransport()
+}
+
+// rejoin starts over as a new member that keeps its copy of the locks.
+func (c *Controller) rejoin() {
+	for _, l := range c.sortedLinks() {
+		c.Reconciler.ReportConflicts(&l.merge)
+		l.Close(logship.ErrReconfigured)
+	}
+	clear(c.links)
+	if c.isActive() {
+		c.demote(true)
+	}
+	c.Sender.DropAll()
+	c.Sender.Configure(c.config.Peers)
+	c.setService(service.Status{Mode: service.Buffering})
+	c.startMachine(max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()))
+}
+
+func (c *Controller) roleConfig() role.Config {
+	o, peers := c.Env.Options(), c.config.Peers
+	if len(peers) == 0 {
+		peers = []string{c.config.Advertise}
+	}
+	return role.Config{Self: c.config.Advertise, Peers: peers, Heartbeat: o.Heartbeat, FailureTimeout: o.FailureTimeout, FailbackDelay: o.FailbackDelay}
+}
+
+// configureTransport keeps links to the listed peers, and to removed ones that are still alive.
+func (c *Controller) configureTransport() {
+	if c.transport == nil {
+		return
+	}
+	o := c.Env.Options()
+	c.transport.Configure(peer.Config{
+		Self: c.config.Advertise, Peers: append(c.otherPeers(), c.machine.Unlisted()...), Secrets: c.config.Secrets, Dial: c.config.Dial,
+		Redial: o.Heartbeat, Timeout: o.FailureTimeout, Log: c.Env.Log(),
+	})
+}
+
+func (c *Controller) otherPeers() []string {
+	return slices.DeleteFunc(slices.Clone(c.config.Peers), func(addr string) bool { return addr == c.config.Advertise })
+}

@@ -1,0 +1,153 @@
+package cluster
+
+import (
+	"hash/fnv"
+
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/service"
+)
+
+// tableState says whose locks the shards hold. Whether they may decide is in [service.State].
+type tableState uint8
+
+const (
+	// copied tables follow another node, or hold what this node had before.
+	copied tableState = iota
+	// activating tables wait until the first generation after the start is stored.
+	activating
+	// promoted tables are this node's own.
+	promoted
+)
+
+// isActive reports whether this node has the active role, even if it is frozen.
+func (c *Controller) isActive() bool { return c.tables != copied }
+
+// activeAddr returns the address of the active node, or "" if none is known.
+func (c *Controller) activeAddr() string {
+	if c.isActive() {
+		return c.config.Advertise
+	}
+	return c.machine.Following()
+}
+
+func (c *Controller) setService(status service.Status) {
+	c.State.Set(status)
+	c.Env.Go(c.Clients.RetryBuffered)
+}
+
+// promote makes this node active. planned is set for a handoff.
+func (c *Controller) promote(generation uint64, planned bool) {
+	c.Receiver.Cancel()
+	c.Sender.DropAll()
+	c.tables, c.owesGrants = activating, false
+	c.judgeCopy(c.Receiver.Position(), generation)
+	c.beginGeneration(generation, c.Receiver.Position())
+	if c.startup.neverJoined {
+		c.activateAfterStart(generation)
+		return
+	}
+	if planned {
+		c.Reconciler.InheritHistory()
+	}
+	c.Store.Journal.Begin()
+	c.openTables(!planned)
+	c.Store.RequestBound()
+}
+
+// beginGeneration starts new tokens and a new log. No shard may decide meanwhile.
+func (c *Controller) beginGeneration(generation uint64, base oplog.Position) {
+	tokens, name := &c.Shards.Tokens, hashName(c.config.Advertise)
+	c.Clients.ExpectOldTokens()
+	tokens.Start(generation, c.machine.Place(), c.Env.Wall(), name)
+	if c.hasPeers() {
+		c.Reconciler.KeepTombstones()
+	}
+	// The log ID includes the name, because differing peers lists can give two nodes one place.
+	c.Sender.StartLog(generation, tokens.Last()^name, base, c.hasPeers())
+}
+
+// hashName returns 0 for a node without an address.
+func hashName(addr string) uint64 {
+	if addr == "" {
+		return 0
+	}
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(addr))
+	return hash.Sum64()
+}
+
+// openTables lets the copied tables decide for the first time.
+func (c *Controller) openTables(afterOutage bool) {
+	c.State.Set(service.Status{Mode: service.Frozen}) // Requests wait while large tables are prepared.
+	c.tables = promoted
+	if tookOverLog := c.Sender.Base().LogID != 0; afterOutage && tookOverLog && !c.Env.Options().Sync {
+		c.Shards.PromoteIncomplete()
+	} else {
+		c.Shards.Promote()
+	}
+	c.resume(afterOutage)
+	c.announceActive()
+}
+
+// resume lets the tables decide. After an outage, holders first get time to renew their leases.
+func (c *Controller) resume(afterOutage bool) {
+	c.extendClockLease(c.observe())
+	if c.withholds() {
+		c.setService(service.Status{Mode: service.Buffering})
+		return
+	}
+	if afterOutage {
+		c.Shards.ProlongLeases()
+	}
+	c.mergeUnmerged()
+	c.setService(service.Status{Mode: service.Deciding})
+	c.Shards.Resume()
+}
+
+// freeze stops all decisions, including expiries, and waits for those under way.
+func (c *Controller) freeze() {
+	c.setService(service.Status{Mode: service.Frozen})
+	c.Shards.Suspend()
+}
+
+// thaw ends a freeze. Tables that still wait for the storage are opened by activateAfterStart.
+func (c *Controller) thaw(paused bool) {
+	if c.tables == promoted {
+		c.resume(paused)
+	} else if env.IsClosed(c.startup.activated) {
+		c.openTables(true)
+	}
+}
+
+// bumpGeneration keeps this node active in a new generation. It freezes the shards briefly, so that
+// every grant belongs to exactly one generation.
+func (c *Controller) bumpGeneration(generation uint64) {
+	c.freeze()
+	c.beginGeneration(generation, c.Sender.EndLog())
+	c.Store.RequestBound()
+	c.thaw(false)
+	c.announceActive()
+}
+
+// demote turns the tables into read-only copies. Queued clients that cannot resend their acquire
+// have it buffered and retried as a new request. The caller sets the next service mode.
+func (c *Controller) demote(wasRival bool) {
+	c.State.Set(service.Status{Mode: service.Frozen})
+	c.Shards.Suspend()
+	c.Store.Journal.Pause()
+	c.startup.mergesJournals = false
+	c.Receiver.Reset(c.Sender.EndLog())
+	c.tables, c.owesGrants, c.healing.merging = copied, wasRival, nil
+	c.Reconciler.DropHistory()
+	if dequeued := c.Shards.Demote(); len(dequeued) > 0 {
+		c.Env.Go(func() { c.Clients.Requeue(dequeued) })
+	}
+}
+
+// announceActive tells the clients that this node decides, if it does and they have a choice.
+func (c *Controller) announceActive() {
+	if c.hasPeers() && c.State.Mode() == service.Deciding {
+		c.Clients.AnnounceActive(c.config.Advertise, c.Shards.Tokens.Generation())
+	}
+}

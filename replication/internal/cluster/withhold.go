@@ -1,0 +1,43 @@
+package cluster
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// An active node grants nothing while it may lack locks, or while a restart could bring ended ones
+// back. It keeps its role meanwhile, unless its disk is the reason and another node can take over.
+
+func (c *Controller) withholds() bool { return c.Store.Stalled() || c.Store.Doubts.Current().Waits() }
+
+// checkWithholding stops or resumes the decisions of an active node.
+func (c *Controller) checkWithholding() {
+	if stalled := c.Store.Stalled(); stalled != c.fitness.Stalled {
+		c.fitness.Stalled = stalled
+		c.step(c.fitness)
+	}
+	if c.tables != promoted || c.machine.Role() != role.Active {
+		return
+	}
+	switch mode, withholds := c.State.Mode(), c.withholds(); {
+	case mode == service.Deciding && withholds:
+		c.setService(service.Status{Mode: service.Buffering})
+		c.Shards.Suspend()
+		c.logServing()
+	case mode == service.Buffering && !withholds:
+		c.resume(true)
+		c.announceActive()
+		c.logServing()
+	}
+}
+
+func (c *Controller) logServing() {
+	if c.State.Mode() == service.Buffering {
+		c.Env.Log().Warn("this node is active, but grants no locks", zap.String("event", "not-serving"))
+		return
+	}
+	c.Env.Log().Info("this node is ready to grant locks", zap.String("event", "serving"),
+		zap.Uint64("generation", c.machine.Generation()), zap.Int("keys", c.Ledger.Keys.Used()))
+}

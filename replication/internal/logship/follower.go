@@ -1,0 +1,150 @@
+package logship
+
+import (
+	"cmp"
+	"errors"
+	"sync/atomic"
+
+	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+)
+
+// followerState says how far a follower is. It only moves forward.
+type followerState uint32
+
+const (
+	// snapshotting sends one shard after the other, between the new entries.
+	snapshotting followerState = iota
+	// streaming sends only entries, and waits for the peer to confirm a complete copy.
+	streaming
+	// inSync means that the peer can take over, and that synchronous replies wait for it.
+	inSync
+	// fetchDone ends a fetch, in place of inSync.
+	fetchDone
+)
+
+// follower is the sender's record of a peer that receives a copy.
+type follower struct {
+	state atomic.Uint32
+
+	// These do not change. start is the sender's position when the peer asked.
+	start oplog.Position
+	fetch bool
+	// snapshotsOnly is set for a fetch if the log does not continue the copy.
+	snapshotsOnly bool
+	ackEachFrame  bool
+	readsShared   bool
+
+	// These are guarded by Link.mu.
+	reader    oplog.Reader
+	nextShard int
+	chunks    Chunks
+	// failed reports whether the link is closing, because the stream cannot continue.
+	failed bool
+	// inFlight is the last entry sent in the current round, or 0.
+	inFlight uint64
+
+	// These belong to the Sender. progressAt is when acked last grew, or had no need to.
+	acked      uint64
+	progressAt lockcore.Instant
+	lag        lag
+}
+
+func (f *follower) is(state followerState) bool { return followerState(f.state.Load()) == state }
+func (f *follower) become(state followerState)  { f.state.Store(uint32(state)) }
+
+// Reasons why a stream cannot continue.
+var (
+	errBehind = errors.New("the standby has fallen too far behind")
+	errShared = errors.New("the peer's release cannot read shared locks")
+)
+
+// Pull appends about limit bytes of the link's output to buf. It may be called concurrently with
+// everything else, so that links do not wait for each other.
+func (s *Sender) Pull(l *Link, buf []byte, limit int) []byte {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	buf = l.appendQueued(buf)
+	for end := len(buf) + limit; l.follower != nil && len(buf) < end; {
+		before := len(buf)
+		var err error
+		if buf, err = s.appendFrame(l.follower, buf, end-before); err != nil {
+			l.follower.failed = true
+			l.Close(err)
+		}
+		if len(buf) == before {
+			break
+		}
+	}
+	return buf
+}
+
+// appendFrame appends the follower's next frame, if there is one. Entries go before snapshots,
+// because the log keeps them only for a while. They do not come between the chunks of one shard,
+// because a standby of an earlier release would skip them.
+func (s *Sender) appendFrame(f *follower, buf []byte, limit int) (out []byte, err error) {
+	start := len(buf)
+	if f.inFlight != 0 || f.is(fetchDone) || f.failed {
+		return buf, nil
+	}
+	if !f.snapshotsOnly && (f.chunks.Empty() || s.env.Sizes.Interleave) {
+		if buf, err = s.appendEntries(f, buf, limit); err != nil || len(buf) > start {
+			return buf, err
+		}
+	}
+	switch {
+	case f.is(snapshotting):
+		return s.appendSnapshotChunk(f, buf)
+	case f.fetch:
+		f.become(fetchDone)
+		return peer.EndFrame(oplog.AppendEnd(peer.BeginFrame(buf), oplog.EndFrame{Position: f.start}), start), nil
+	}
+	return buf, nil
+}
+
+// appendEntries appends the new entries.
+func (s *Sender) appendEntries(f *follower, buf []byte, limit int) (out []byte, err error) {
+	out = oplog.AppendEntriesHead(peer.BeginFrame(buf), f.start.Generation, f.reader.Index+1)
+	head := len(out)
+	out, count, kept := s.log.Read(&f.reader, out, limit)
+	switch {
+	case !kept:
+		return out[:len(buf)], errBehind
+	case count == 0:
+		return out[:len(buf)], nil
+	case !f.readsShared && oplog.HasShared(out[head:]):
+		return out[:len(buf)], errShared
+	}
+	if f.ackEachFrame && !f.is(snapshotting) {
+		f.inFlight = f.reader.Index
+		s.batching.roundInFlight.Store(true)
+	}
+	return peer.EndFrame(out, len(buf)), nil
+}
+
+func (s *Sender) appendSnapshotChunk(f *follower, buf []byte) (out []byte, err error) {
+	if f.chunks.Empty() {
+		s.shards.At(f.nextShard).With(s.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
+			if !f.readsShared && t.Shared() > 0 {
+				err = errShared
+				return
+			}
+			head := oplog.SnapshotFrame{Generation: f.start.Generation, Index: s.log.Last(), Shard: f.nextShard}
+			if f.fetch {
+				head.Index = f.start.Index
+			}
+			f.chunks.addSnapshot(head, t, at, cmp.Or(s.env.Sizes.Chunk, ChunkSize))
+		})
+		if err != nil {
+			return buf, err
+		}
+		f.nextShard++
+	}
+	buf = peer.AppendFrame(buf, f.chunks.Pop())
+	if f.chunks.Empty() && f.nextShard == shards.Count {
+		f.become(streaming)
+	}
+	return buf, nil
+}

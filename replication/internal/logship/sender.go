@@ -1,0 +1,285 @@
+package logship
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+)
+
+// SenderListener learns about the sender's followers. It may call the sender.
+type SenderListener interface {
+	// FollowerInSync is called when a standby has confirmed a complete copy.
+	FollowerInSync(addr string)
+	// FollowerLost is called when a peer stops receiving entries, except by DropAll.
+	FollowerLost(addr string, wasInSync bool)
+}
+
+// Sender records this node's decisions and sends copies to peers.
+type Sender struct {
+	// Listener must be set before the first peer joins.
+	Listener SenderListener
+	Gate     AckGate
+
+	env    *env.Env
+	log    *oplog.Log
+	shards *shards.Set
+	memory *quota.Memory
+
+	recording atomic.Bool
+	logID     uint64
+	// base is the copy with which this log began. A peer with that copy needs only the log.
+	base oplog.Position
+	// indexBase is the number of entries in this node's earlier logs. It keeps the indexes at the
+	// Gate growing, and changes only while no shard decides.
+	indexBase uint64
+
+	peers       []string
+	synchronous bool
+	// followers has every link with a follower. listed has those on the peers list, in its order.
+	followers map[string]*Link
+	listed    atomic.Pointer[[]*Link]
+	batching  batching
+}
+
+// Reasons for closing a link.
+var (
+	// ErrReconfigured means that a new configuration needs a new link.
+	ErrReconfigured = errors.New("reconnecting after a configuration change")
+	errStalled      = errors.New("timed out waiting for the standby's acknowledgement")
+)
+
+// NewSender returns a sender that records nothing yet.
+func NewSender(e *env.Env, log *oplog.Log, set *shards.Set, memory *quota.Memory) *Sender {
+	s := &Sender{env: e, log: log, shards: set, memory: memory, followers: make(map[string]*Link)}
+	s.relist()
+	return s
+}
+
+// Configure applies a peers list and the current options. If the replication mode has changed,
+// the standbys have to join again.
+func (s *Sender) Configure(peers []string) {
+	s.peers = peers
+	if synchronous := s.env.Options().Sync; synchronous != s.synchronous {
+		s.synchronous = synchronous
+		for _, l := range *s.listed.Load() {
+			s.Drop(l) // At once, so that no handoff uses the link.
+			l.Close(ErrReconfigured)
+		}
+	}
+	s.relist()
+}
+
+// StartLog begins the log of a generation, on top of the copy at base. Without peers nothing is
+// recorded. No shard may decide meanwhile.
+func (s *Sender) StartLog(generation, logID uint64, base oplog.Position, hasPeers bool) {
+	s.logID, s.base = logID, base
+	s.log.Reset(generation, 0)
+	s.log.Keep(hasPeers)
+	s.recording.Store(hasPeers)
+}
+
+// EndLog drops all followers and returns the log's final position. No shard may decide meanwhile.
+func (s *Sender) EndLog() oplog.Position {
+	s.indexBase += s.log.Last()
+	s.recording.Store(false)
+	s.DropAll()
+	return s.Position()
+}
+
+// IndexBase returns the last index that a reply has waited for at the Gate. Call it after EndLog.
+func (s *Sender) IndexBase() uint64 { return s.indexBase }
+
+// SkipTo continues after the indexes that another part has used at the Gate.
+func (s *Sender) SkipTo(index uint64) { s.indexBase = max(s.indexBase, index) }
+
+// Position returns the end of the log.
+func (s *Sender) Position() oplog.Position {
+	generation, last := s.log.End()
+	return oplog.Position{Generation: generation, Index: last, LogID: s.logID}
+}
+
+// Base returns the position of the copy with which the log began.
+func (s *Sender) Base() oplog.Position { return s.base }
+
+// Record implements [shards.Journal]. Shards call it concurrently.
+func (s *Sender) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
+	if !s.recording.Load() {
+		return 0, false
+	}
+	if index, added = s.log.Record(effects); added && !batched {
+		s.notify(Conn.Wake)
+	}
+	return s.indexBase + index, added
+}
+
+// StartSync answers a standby's request to join this active node.
+func (s *Sender) StartSync(l *Link, join oplog.JoinFrame) {
+	s.start(l, join, &follower{start: s.Position(), ackEachFrame: s.env.Options().Sync})
+}
+
+// StartFetch answers a request for this standby's copy, which is at the given position.
+func (s *Sender) StartFetch(l *Link, join oplog.JoinFrame, own oplog.Position) {
+	s.start(l, join, &follower{start: own, fetch: true, snapshotsOnly: !s.log.Has(own.Generation, own.Index)})
+}
+
+func (s *Sender) start(l *Link, join oplog.JoinFrame, f *follower) {
+	f.progressAt, f.readsShared = s.env.Now(), l.ReadsShared
+	f.lag.reset(f.progressAt, f.start.Index)
+	f.reader = oplog.Reader{Generation: f.start.Generation, Index: f.start.Index}
+	after, resume := s.resumePoint(f, join.Position)
+	if resume {
+		f.reader.Index = after
+		f.become(streaming)
+	}
+	s.Drop(l)
+	l.Queue(oplog.AppendBegin(nil, oplog.BeginFrame{
+		ID: join.ID, Generation: f.start.Generation, Index: f.reader.Index, LogID: f.start.LogID,
+		Resume: resume, AckEachFrame: f.ackEachFrame,
+	}))
+	l.setFollower(f)
+	s.followers[l.Addr()] = l
+	s.relist()
+	l.Wake()
+}
+
+// resumePoint returns the index after which a peer at p can continue without snapshots.
+func (s *Sender) resumePoint(f *follower, p oplog.Position) (after uint64, ok bool) {
+	switch {
+	case p.LogID == 0 || p.SyncingGeneration != 0 || f.start.SyncingGeneration != 0:
+		return 0, false
+	case p.LogID == f.start.LogID && p.Index <= f.start.Index:
+		after = p.Index
+	case f.fetch || p != s.base:
+		return 0, false
+	}
+	if !f.readsShared && s.log.SharedAfter(after) {
+		return 0, false
+	}
+	return after, s.log.Has(f.start.Generation, after)
+}
+
+// Drop stops sending to a peer.
+func (s *Sender) Drop(l *Link) {
+	if l.follower == nil {
+		return
+	}
+	wasInSync := l.InSync()
+	l.setFollower(nil)
+	delete(s.followers, l.Addr())
+	s.relist()
+	s.Listener.FollowerLost(l.Addr(), wasInSync)
+}
+
+// DropAll stops sending to all peers.
+func (s *Sender) DropAll() {
+	for _, l := range s.followers {
+		l.setFollower(nil)
+	}
+	clear(s.followers)
+	s.relist()
+}
+
+// SetCopyLimit notes the memory that a peer has for its copy.
+func (s *Sender) SetCopyLimit(l *Link, limit int64) {
+	l.copyLimit = max(0, limit)
+	s.relist()
+}
+
+// relist updates everything that depends on the set of followers.
+func (s *Sender) relist() {
+	var listed []*Link
+	var smallest int64
+	for _, addr := range s.peers {
+		if l := s.followers[addr]; l != nil {
+			listed = append(listed, l)
+			if l.copyLimit > 0 && (smallest == 0 || l.copyLimit < smallest) {
+				smallest = l.copyLimit
+			}
+		}
+	}
+	s.memory.SetStandbyLimit(smallest)
+	s.listed.Store(&listed)
+	s.advanceGate()
+}
+
+// advanceGate releases the replies that all standbys in sync have acknowledged.
+func (s *Sender) advanceGate() {
+	acked := GateOpen
+	if s.env.Options().Sync {
+		for _, l := range *s.listed.Load() {
+			if l.InSync() {
+				acked = min(acked, s.indexBase+l.follower.acked)
+			}
+		}
+	}
+	s.Gate.Advance(acked)
+	s.finishRound()
+}
+
+// HandleAck notes a standby's progress.
+func (s *Sender) HandleAck(l *Link, ack oplog.AckFrame) {
+	f := l.follower
+	if f == nil || f.fetch || ack.Generation != f.start.Generation {
+		return
+	}
+	last := s.log.Last()
+	if ack.Index > f.acked || ack.Index == last {
+		f.progressAt = s.env.Now()
+	}
+	f.acked = max(f.acked, ack.Index)
+	if ack.Complete {
+		f.lag.update(f.progressAt, f.acked, last)
+	}
+	if ack.Complete && f.is(streaming) {
+		f.become(inSync)
+		s.Listener.FollowerInSync(l.Addr())
+	}
+	s.advanceGate()
+}
+
+// DropStalled disconnects standbys that send heartbeats but acknowledge nothing. They would delay
+// synchronous replies for ever.
+func (s *Sender) DropStalled() {
+	last, now := s.log.Last(), s.env.Now()
+	for _, addr := range s.peers {
+		l := s.followers[addr]
+		if l == nil {
+			continue
+		}
+		switch f := l.follower; {
+		case !f.is(inSync):
+			f.progressAt = now
+		case f.acked == last:
+			f.progressAt = now
+			f.lag.reset(now, last)
+		case f.progressAt.Add(s.env.Options().FailureTimeout) <= now:
+			s.Drop(l)
+			l.Close(errStalled)
+		}
+	}
+}
+
+// CountInSync returns the number of standbys in sync.
+func (s *Sender) CountInSync() (count int) {
+	for _, l := range *s.listed.Load() {
+		if l.InSync() {
+			count++
+		}
+	}
+	return count
+}
+
+// Lag returns how many entries a peer lacks and the age of its copy. It reports whether the peer
+// is a follower.
+func (s *Sender) Lag(l *Link) (missing uint64, age time.Duration, ok bool) {
+	if l.follower == nil {
+		return 0, 0, false
+	}
+	return s.log.Last() - l.follower.acked, s.env.Now().Since(l.follower.lag.completeAt), true
+}

@@ -1,0 +1,110 @@
+package logship
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/caddylock/caddylock/replication/internal/env"
+)
+
+// GateOpen is the acknowledged index while no reply has to wait for a standby.
+const GateOpen uint64 = math.MaxUint64
+
+// maxInlineFlushes is how many connections Advance writes to itself. A goroutine for each of the
+// others costs more in total, but lets Advance return sooner.
+const maxInlineFlushes = 64
+
+// AckGate delays replies until every standby in sync has acknowledged the change. Its methods may
+// be called concurrently.
+type AckGate struct {
+	acked atomic.Uint64
+
+	mu      sync.Mutex
+	waiters []*AckWaiter
+}
+
+// AckWaiter is a connection's place at the gate.
+type AckWaiter struct {
+	Replies DelayedReplies
+	// index is the awaited entry, or 0. It is guarded by AckGate.mu.
+	index uint64
+}
+
+// DelayedReplies are the replies of one connection. No method may block.
+type DelayedReplies interface {
+	// TryFlush writes on the calling goroutine, and FlushAsync on another.
+	TryFlush() bool
+	FlushAsync()
+	// DelayedBytes returns the size of the replies that still wait.
+	DelayedBytes() int
+}
+
+// Active reports whether replies have to wait for standbys.
+func (g *AckGate) Active() bool { return g.acked.Load() != GateOpen }
+
+// Acked returns the index that all standbys in sync have acknowledged.
+func (g *AckGate) Acked() uint64 { return g.acked.Load() }
+
+// AddWaiter flushes the replies once the index is acknowledged. It returns false, and does
+// nothing, if it already is.
+func (g *AckGate) AddWaiter(w *AckWaiter, index uint64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if index <= g.acked.Load() {
+		return false
+	}
+	if w.index == 0 {
+		w.index = index
+		g.waiters = append(g.waiters, w)
+	}
+	return true
+}
+
+// Advance releases the replies that wait for entries up to acked.
+func (g *AckGate) Advance(acked uint64) {
+	var released []DelayedReplies
+	g.mu.Lock()
+	g.acked.Store(acked)
+	g.waiters = slices.DeleteFunc(g.waiters, func(w *AckWaiter) bool {
+		if w.index > acked {
+			return false
+		}
+		w.index = 0
+		released = append(released, w.Replies)
+		return true
+	})
+	g.mu.Unlock()
+	for i, replies := range released {
+		if i < maxInlineFlushes {
+			replies.TryFlush()
+		} else {
+			replies.FlushAsync()
+		}
+	}
+}
+
+// Check verifies that no connection waits for an acknowledgement that has arrived.
+func (g *AckGate) Check() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, w := range g.waiters {
+		if w.index <= g.Acked() {
+			return fmt.Errorf("no-stall: a reply waits for entry %d, and entry %d is acknowledged", w.index, g.Acked())
+		}
+	}
+	return nil
+}
+
+// CheckIdle verifies that no reply waits after all clients have disconnected.
+func (g *AckGate) CheckIdle() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	size := 0
+	for _, w := range g.waiters {
+		size += w.Replies.DelayedBytes()
+	}
+	return env.CheckNone("bytes of delayed replies", size)
+}

@@ -1,0 +1,346 @@
+package quorum
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/roster"
+	"github.com/caddylock/caddylock/replication/journal"
+)
+
+const (
+	// ticksPerTimeout is how often a leader sends Raft heartbeats within the failure timeout.
+	ticksPerTimeout = 8
+	// maxMessage bounds the entries in one message, unless there is only one. It is small because Raft
+	// repeats a probe for each answered heartbeat, and large repeats fill a slow link faster than it drains.
+	maxMessage = 512
+	// maxInFlight bounds the entries on their way to one follower, and maxApplying those applied at once.
+	maxInFlight = 16 << 20
+	maxApplying = 1 << 20
+)
+
+// Parts are the parts of a node that the engine drives.
+type Parts struct {
+	cluster.Parts
+	Dir    journal.Dir
+	Budget journal.Budget
+	// DropDelayed closes the connections whose replies wait at the gate.
+	DropDelayed func()
+	// OnLeave runs on its own goroutine when [Engine.Detach] is likely to succeed.
+	OnLeave func()
+	// OnJoin runs on its own goroutine when the node has become part of a formed cluster.
+	OnJoin func(cluster uint64)
+}
+
+// Engine connects Raft to the rest of the node. It runs once. Its methods may be called concurrently.
+type Engine struct {
+	Parts
+	batcher raftlog.Batcher
+	// roundInFlight saves a session the mutex, because the end of that round starts the next.
+	roundInFlight                atomic.Bool
+	flushPending, recheckPending atomic.Bool
+	// linksByConn lets a link's writer find its output without mu.
+	linksByConn sync.Map
+
+	mu sync.Mutex
+	roster.Roster
+	// running is true from Start until Stop or Detach.
+	running, stopping bool
+	transport         cluster.Transport
+
+	raft       *raft.RawNode
+	raftLogger raftLogger
+	soft       raft.SoftState
+	term       uint64
+	// outgoing messages and committedRound take effect at the end of advance.
+	outgoing       []*pb.Message
+	committedRound uint64
+	// probing reports whether the current event is an answered heartbeat, which makes Raft look for
+	// lost appends.
+	probing bool
+	// departures are the snapshots that this node sends. arrival is nil unless it receives one.
+	departures map[logship.Conn]*departure
+	arrival    *arrival
+
+	// unsettled reports whether evaluate must run for the current event.
+	unsettled         bool
+	alarm, roundAlarm env.Alarm
+	// lastTick and lastWall are the clock readings from which a pause is measured.
+	lastTick, nextRaftTick lockcore.Instant
+	lastWall               time.Time
+
+	// lead is nil unless the tables run ahead of the log.
+	lead     *leadership
+	election election
+	handoffs handoffs
+	view     view
+	// joined is the last cluster that OnJoin was told. hadDoubt reports whether the node was ever in doubt.
+	joined   uint64
+	hadDoubt bool
+	// leaveRequested reports whether OnLeave is pending.
+	leaveRequested bool
+	// changed is closed and replaced when a waiting caller should look again.
+	changed chan struct{}
+}
+
+// New returns an engine that needs Restore or Begin, and then Start.
+func New(p Parts) *Engine {
+	e := &Engine{Parts: p, Roster: roster.Roster{Options: p.Env.Options}, departures: make(map[logship.Conn]*departure)}
+	e.raftLogger.env, e.batcher.MaxBatch = p.Env, p.Env.Sizes.Batch
+	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush
+	e.Log = raftlog.New(raftlog.Parts{
+		Env: p.Env, Shards: p.Shards, Batcher: &e.batcher, Dir: p.Dir, Budget: p.Budget, Mutex: &e.mu, Listener: logListener{e},
+	})
+	return e
+}
+
+// newRaft starts a Raft node on a log that was restored or reset.
+func (e *Engine) newRaft() {
+	e.outgoing, e.election = nil, election{}
+	e.restartRaft()
+	e.configureTransport()
+}
+
+// restartRaft replaces the Raft node by a follower with the same log, term and vote.
+func (e *Engine) restartRaft() {
+	e.raft, _ = raft.NewRawNode(&raft.Config{ // It returns no errors.
+		ID: e.Log.Identity().Node, Storage: e.Log.Storage(), Applied: e.Log.State().Index,
+		ElectionTick: ticksPerTimeout, HeartbeatTick: 1, CheckQuorum: true, PreVote: true,
+		MaxSizePerMsg: maxMessage, MaxInflightMsgs: 1024, MaxInflightBytes: uint64(cmp.Or(e.Env.Sizes.InFlight, maxInFlight)),
+		MaxCommittedSizePerReady: maxApplying,
+		AsyncStorageWrites:       true, DisableProposalForwarding: true, StepDownOnRemoval: true,
+		Logger: &e.raftLogger,
+	})
+	e.soft, e.term, e.unsettled = raft.SoftState{}, e.raft.BasicStatus().GetTerm(), true
+}
+
+// handle runs an event under the mutex, and then everything that follows from it. It reports whether
+// the engine is running.
+func (e *Engine) handle(event func()) (running bool) {
+	e.mu.Lock()
+	defer e.Log.Unlock()
+	if !e.running {
+		return false
+	}
+	e.observeClocks()
+	event()
+	e.advance()
+	return true
+}
+
+// handleChange is like handle for an event that can change a role.
+func (e *Engine) handleChange(event func()) (running bool) {
+	return e.handle(func() {
+		e.unsettled = true
+		event()
+	})
+}
+
+// advance runs Raft until it has nothing more to do. Peers and clients learn the results last, so
+// that a heartbeat about a new role precedes the messages of that role.
+func (e *Engine) advance() {
+	evaluated := false
+	for {
+		e.Log.Flush()
+		if e.raft.HasReady() {
+			e.handleReady(e.raft.Ready())
+			continue
+		}
+		if e.unsettled {
+			e.unsettled, evaluated = false, true
+			e.evaluate()
+			continue
+		}
+		if !e.proposeRound() {
+			break
+		}
+	}
+	if evaluated {
+		e.sendHeartbeats()
+		e.Env.SetAlarm(&e.alarm, max(e.due().Until(e.Now), time.Millisecond))
+	}
+	e.sendOutgoing()
+	if e.committedRound > e.Sender.Gate.Acked() {
+		e.Sender.Gate.Advance(e.committedRound)
+		e.signalChange()
+	}
+}
+
+func (e *Engine) handleReady(rd raft.Ready) {
+	if rd.SoftState != nil {
+		e.soft, e.unsettled = *rd.SoftState, true
+	}
+	if rd.HardState != nil && rd.GetTerm() != e.term {
+		e.term, e.unsettled = rd.GetTerm(), true
+		e.postponeElection()
+	}
+	if e.lead != nil && (e.soft.RaftState != raft.StateLeader || e.term != e.lead.term) {
+		e.endLeadership() // First, because the next entries may be another leader's.
+	}
+	var voteRequests []*pb.Message
+	for _, m := range rd.Messages {
+		switch {
+		case m.GetType() == pb.MsgVote: // It waits for the write of its term, which follows it in rd.
+			voteRequests = append(voteRequests, m)
+		case m.GetTo() == raft.LocalAppendThread:
+			m.Responses = append(m.Responses, voteRequests...)
+			e.Log.Append(m)
+			if m.GetSnapshot() != nil {
+				e.membersChanged()
+			}
+		case m.GetTo() == raft.LocalApplyThread:
+			e.apply(m.GetEntries())
+			e.route(m.GetResponses())
+		default:
+			e.outgoing = append(e.outgoing, m)
+		}
+	}
+}
+
+func (e *Engine) apply(entries []*pb.Entry) {
+	for _, entry := range entries {
+		wasBatch, change := e.Log.Apply(entry)
+		switch {
+		case change != nil:
+			e.raft.ApplyConfChange(change)
+			e.membersChanged()
+		case wasBatch && e.lead != nil:
+			e.batchCommitted()
+		}
+	}
+	if e.lead == nil && e.soft.RaftState == raft.StateLeader || e.Log.Err() != nil {
+		e.unsettled = true
+	}
+}
+
+// route delivers the responses that Raft attaches to its local messages.
+func (e *Engine) route(responses []*pb.Message) {
+	for _, m := range responses {
+		if m.GetTo() == e.Log.Identity().Node {
+			_ = e.raft.Step(m) // It fails only for a node that is no member any more.
+		} else {
+			e.outgoing = append(e.outgoing, m)
+		}
+	}
+}
+
+// evaluate makes the transitions that the current state calls for.
+func (e *Engine) evaluate() {
+	e.evaluateDisk()
+	e.evaluatePeers()
+	if e.evaluateArrival(); e.arrival == nil { // A founding needs the node's own locks.
+		e.evaluateCluster()
+	}
+	e.evaluateLeadership()
+	e.evaluateElection()
+	e.evaluateHandoff()
+	e.evaluateMembers()
+	e.evaluateService()
+	if e.arrival == nil { // So does the next mode.
+		e.evaluateLeaving()
+	}
+	e.signalChange()
+}
+
+// tick does the periodic work, and extends the clock lease.
+func (e *Engine) tick() {
+	e.handleChange(func() {
+		e.lastTick, e.lastWall = e.Now, e.Env.Wall()
+		e.State.ExtendClockLease(e.Now, e.lastWall, e.Timeout()/2)
+		e.Log.Tick()
+		if e.nextRaftTick <= e.Now {
+			e.nextRaftTick = e.Now.Add(e.Timeout() / ticksPerTimeout)
+			e.tickLeader()
+		}
+	})
+}
+
+// due returns when the next tick is needed.
+func (e *Engine) due() lockcore.Instant {
+	due := min(e.nextRaftTick, e.view.nextHeartbeat)
+	for _, at := range []lockcore.Instant{e.election.at, e.handoffs.deadline()} {
+		if at > e.Now {
+			due = min(due, at)
+		}
+	}
+	for _, p := range e.Peers {
+		if e.Alive(p) {
+			due = min(due, p.Heard.Add(e.Timeout()))
+		}
+	}
+	return due
+}
+
+// observeClocks runs before every event. After a pause, everything that the node knows is old, and
+// the messages that it is about to read are old too.
+func (e *Engine) observeClocks() {
+	mono, wall := e.Env.Clock()
+	e.Now = max(e.Now, lockcore.Instant(mono))
+	gap := max(e.Now.Since(e.lastTick), wall.Round(0).Sub(e.lastWall.Round(0)).Abs())
+	if gap <= e.Timeout()/2 {
+		return
+	}
+	e.Env.Log().Warn("this node was paused", zap.String("event", "paused"), zap.String("node", e.Config.Advertise),
+		zap.String("detail", "for "+gap.Round(time.Millisecond).String()))
+	e.lastTick, e.lastWall, e.unsettled = e.Now, wall, true
+	for _, p := range e.Peers {
+		if !p.Dead {
+			p.Heard = e.Now
+		}
+	}
+	if e.arrival != nil {
+		e.arrival.heard = e.Now
+	}
+	if e.lead != nil {
+		e.lead.round.doubted = true
+		e.Shards.ProlongLeases()
+	}
+}
+
+// RecheckClock runs a tick soon, and then resumes the work that found the clock lease ended. It does
+// not block.
+func (e *Engine) RecheckClock() {
+	if !e.recheckPending.CompareAndSwap(false, true) {
+		return
+	}
+	e.Env.Go(func() {
+		e.recheckPending.Store(false)
+		e.tick()
+		if e.State.HasClockLease(e.Env.Now()) { // A stopped node has none, and would loop.
+			e.Shards.Resume()
+			e.Clients.RetryBuffered()
+		}
+	})
+}
+
+// logListener implements [raftlog.Listener].
+type logListener struct{ *Engine }
+
+func (e logListener) Stored(responses []*pb.Message) { e.route(responses) }
+
+func (e logListener) Progressed() {
+	e.observeClocks()
+	if !e.Log.Writable() || e.lead == nil && e.soft.Lead == raft.None || e.view.failing {
+		e.unsettled = true
+	}
+	e.advance()
+}
+
+func (e logListener) Slowest() uint64 {
+	slowest := e.Log.State().Index
+	if e.soft.RaftState == raft.StateLeader {
+		e.eachProgress(func(_ uint64, match uint64, _ bool) { slowest = min(slowest, match) })
+	}
+	return slowest
+}

@@ -1,0 +1,248 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/roster"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// maxStopHandoff bounds one attempt to hand off during a stop.
+const maxStopHandoff = time.Second
+
+// handoffs moves the active role on purpose: for an operator, a stop or a node of higher priority.
+type handoffs struct {
+	// current is nil unless a handoff from this node is under way.
+	current *handoff
+	// notBefore delays the next failback after a failed handoff.
+	notBefore lockcore.Instant
+	holdOffs  role.HoldOffs
+}
+
+// handoff freezes the tables, waits until all replies have left, and then transfers the leadership.
+type handoff struct {
+	to              *roster.Peer
+	began, deadline lockcore.Instant
+	// from is the leadership that ends. transferred reports whether Raft was asked to transfer it.
+	from        *leadership
+	transferred bool
+	// chosen is the result of [role.Chooses]. heldOffBefore is the end of this node's earlier hold-off.
+	chosen        bool
+	heldOffBefore lockcore.Instant
+}
+
+func (h *handoffs) transferring() bool { return h.current != nil && h.current.transferred }
+
+func (h *handoffs) deadline() lockcore.Instant {
+	if h.current == nil {
+		return 0
+	}
+	return h.current.deadline
+}
+
+func (e *Engine) evaluateHandoff() {
+	for _, p := range e.Peers {
+		e.noteSync(p)
+	}
+	switch h := e.handoffs.current; {
+	case h == nil:
+		if to := e.dueSuccessor(); to != nil {
+			e.beginHandoff(to)
+		}
+	case e.lead == nil && e.activePeer() != nil:
+		e.view.moves.Handoffs.Add(e.Now.Since(h.began))
+		e.handoffs.current = nil
+		e.Env.Log().Info("handed off", zap.String("event", "handoff-done"), zap.String("peer", e.activePeer().Addr))
+	case h.deadline <= e.Now, e.lead != nil && (e.lead != h.from || !e.Present(h.to)):
+		e.failHandoff()
+	case e.lead != nil && !h.transferred && e.drained():
+		h.transferred = true
+		e.raft.TransferLeader(h.to.Status.Node)
+	}
+}
+
+// noteSync logs a standby that has caught up, unless it lagged only for a moment.
+func (e *Engine) noteSync(p *roster.Peer) {
+	if !e.inSync(p) {
+		p.SyncedSince = 0
+		return
+	}
+	if p.LastSynced == 0 || e.Now.Since(p.LastSynced) > e.Timeout() {
+		e.Env.Log().Info("a standby is in sync", zap.String("event", "standby-synced"), zap.String("peer", p.Addr))
+	}
+	p.SyncedSince, p.LastSynced = cmp.Or(p.SyncedSince, e.Now, 1), e.Now
+}
+
+// dueSuccessor returns the peer that should be active instead of this node, or nil.
+func (e *Engine) dueSuccessor() *roster.Peer {
+	if e.lead == nil || !e.lead.serving {
+		return nil
+	}
+	if e.stopping {
+		return e.successor()
+	}
+	for _, p := range e.ByPriority() {
+		if e.Replaces(p) && e.obstacle(p) == "" && e.handoffs.notBefore <= e.Now {
+			return p
+		}
+		delay := p.Crashes.FailbackDelay(e.Now, e.Env.Options().FailbackDelay)
+		precedes := !e.heldOff(p.Addr) && (e.Priority(p.Addr) < e.Priority(e.Config.Advertise) || e.heldOff(e.Config.Advertise))
+		if precedes && e.obstacle(p) == "" && e.Now.Since(p.SyncedSince) >= delay && e.handoffs.notBefore <= e.Now &&
+			slices.Equal(p.Heartbeat.Peers, e.Config.Peers) {
+			return p
+		}
+	}
+	return nil
+}
+
+// successor returns the best peer that can take over, or nil. It prefers one that is not held off.
+func (e *Engine) successor() (best *roster.Peer) {
+	for _, p := range e.Listed() {
+		if e.obstacle(p) == "" && (best == nil || e.heldOff(best.Addr) && !e.heldOff(p.Addr)) {
+			best = p
+		}
+	}
+	return best
+}
+
+// obstacle says why a peer cannot take over, or returns "".
+func (e *Engine) obstacle(p *roster.Peer) string {
+	switch m := e.Member(p.Status.Node); {
+	case !e.Present(p) && p.DialErr != nil:
+		return fmt.Sprintf("is unreachable (%v)", p.DialErr)
+	case !e.Present(p):
+		return "is unreachable"
+	case p.Heartbeat.Stopping:
+		return "is stopping"
+	case p.Status.Failing:
+		return "cannot write its journal"
+	case m == nil || !m.Voter || p.SyncedSince == 0:
+		return "is still catching up"
+	}
+	return ""
+}
+
+func (e *Engine) beginHandoff(to *roster.Peer) {
+	limit := e.Timeout()
+	if e.stopping {
+		limit = min(limit, maxStopHandoff)
+	}
+	e.handoffs.current = &handoff{to: to, began: e.Now, deadline: e.Now.Add(limit), from: e.lead, heldOffBefore: e.handoffs.holdOffs.Until(e.Config.Advertise)}
+	e.Env.Log().Info("handing off", zap.String("event", "handoff-started"), zap.String("peer", to.Addr))
+	e.evaluateService() // The tables must be frozen before they count as drained.
+	e.unsettled = true
+}
+
+func (e *Engine) failHandoff() {
+	h := e.handoffs.current
+	e.handoffs.current, e.handoffs.notBefore = nil, e.Now.Add(e.Timeout())
+	e.view.moves.FailedHandoffs++
+	if e.lead != nil {
+		e.raft.TransferLeader(e.Log.Identity().Node) // This cancels the transfer.
+		e.holdOff(h.heldOffBefore.Until(e.Now))
+		e.Env.Log().Warn("handoff failed: this node stays active", zap.String("event", "handoff-failed"), zap.String("peer", h.to.Addr))
+	}
+}
+
+func (e *Engine) heldOff(addr string) bool { return e.handoffs.holdOffs.Until(addr) > e.Now }
+
+// holdOff replaces this node's hold-off, and announces it at once.
+func (e *Engine) holdOff(d time.Duration) {
+	e.handoffs.holdOffs.Set(e.Config.Advertise, e.Now, d)
+	e.view.nextHeartbeat = e.Now
+}
+
+// DrainStandby keeps the active role from this node for keep, and returns the active node. It does
+// nothing and returns "" unless this node follows one.
+func (e *Engine) DrainStandby(keep time.Duration) (active string) {
+	e.handleChange(func() {
+		if e.lead == nil && e.view.active != "" {
+			active = e.view.active
+			e.holdOff(keep)
+		}
+	})
+	return active
+}
+
+// RequestHandoff begins a handoff to the given node, or to the best standby if to is empty. This
+// node does not take the role back for keep.
+func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
+	err := role.ErrNotActive
+	e.handleChange(func() {
+		var successor *roster.Peer
+		switch {
+		case e.handoffs.current != nil:
+			err = role.ErrUnderWay
+		case e.lead == nil || !e.lead.serving:
+			err = e.notActiveError()
+		default:
+			if successor, err = e.chooseSuccessor(to); err == nil {
+				e.beginHandoff(successor)
+				if e.handoffs.current.chosen = role.Chooses(to, keep); keep > 0 {
+					e.holdOff(keep)
+				}
+			}
+		}
+	})
+	return err
+}
+
+func (e *Engine) chooseSuccessor(to string) (*roster.Peer, error) {
+	switch p := e.PeerAt(to); {
+	case to == e.Config.Advertise:
+		return nil, cluster.NoSuccessorError(to + " is this node, and active already")
+	case p != nil && e.obstacle(p) == "":
+		return p, nil
+	case p != nil:
+		return nil, cluster.NoSuccessorError(to + " cannot take over: it " + e.obstacle(p))
+	case to != "":
+		return nil, cluster.NoSuccessorError(fmt.Sprintf("%s cannot take over: it is not among the peers, which are %s", to, strings.Join(e.Config.Peers, " ")))
+	case e.successor() != nil:
+		return e.successor(), nil
+	}
+	var obstacles []string
+	for _, p := range e.Listed() {
+		obstacles = append(obstacles, p.Addr+" "+e.obstacle(p))
+	}
+	return nil, cluster.NoSuccessorError("no other node can take over: " + strings.Join(obstacles, "; "))
+}
+
+// AwaitHandoff waits for the result of a handoff, and returns the new active node.
+func (e *Engine) AwaitHandoff(ctx context.Context) (active string, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.waitWhile(ctx, 2*e.Timeout(), func() bool { return e.running && (e.handoffs.current != nil || e.view.active == "") })
+	switch {
+	case !e.running:
+		return "", env.ErrStopped
+	case e.handoffs.current != nil || e.view.active == "":
+		return "", cluster.ErrHandoffUnsure
+	case e.lead != nil:
+		return "", cluster.ErrHandoffFailed
+	}
+	return e.view.active, nil
+}
+
+// NotActiveError returns [role.ErrNotActive], with the address of the active node if it is known.
+func (e *Engine) NotActiveError() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.notActiveError()
+}
+
+func (e *Engine) notActiveError() error {
+	if e.lead == nil && e.view.active != "" {
+		return fmt.Errorf("%w; %s is", role.ErrNotActive, e.view.active)
+	}
+	return role.ErrNotActive
+}

@@ -1,0 +1,110 @@
+package quorum
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/roster"
+	"github.com/caddylock/caddylock/replication/internal/upgrade"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// message is a control message. Its heartbeat also makes sense to a node in another mode or of an
+// earlier release: that node sends its clients here, and does not become active.
+type message struct {
+	cluster.ControlMessage
+	Raft *roster.Status `json:"Raft,omitempty"`
+}
+
+// announced is the part of a heartbeat whose change is sent at once.
+type announced struct {
+	role                     role.Role
+	active                   string
+	mode                     cluster.ModeMessage
+	cluster, node            uint64
+	term, leader, generation uint64
+	stopping, failing        bool
+	members                  int
+}
+
+func (e *Engine) modeMessage() cluster.ModeMessage {
+	m := cluster.ModeMessage{
+		WantsQuorum: e.Env.Options().Quorum, InQuorum: true, QuorumFormed: e.Log.Formed(),
+		Quorum: e.Log.Identity().Cluster, EndedQuorum: e.view.endedQuorum,
+	}
+	if e.ended() {
+		m.EndedQuorum = m.Quorum
+	}
+	return m
+}
+
+// sendHeartbeats sends heartbeats when they are due, and at once when their content has changed.
+func (e *Engine) sendHeartbeats() {
+	id, v := e.Log.Identity(), &e.view
+	v.failing = e.Failing()
+	current := announced{
+		v.role, v.active, e.modeMessage(), id.Cluster, id.Node, e.term, e.soft.Lead, v.generation,
+		e.stopping, v.failing, len(e.Log.State().Members),
+	}
+	if current == v.announced && e.Now < v.nextHeartbeat {
+		return
+	}
+	v.announced, v.nextHeartbeat = current, e.Now.Add(e.HeartbeatInterval())
+	for _, p := range e.Peers {
+		if p.Link != nil {
+			e.sendHeartbeat(p, 0)
+		}
+	}
+}
+
+func (e *Engine) sendHeartbeat(p *roster.Peer, answers uint64) {
+	h := &role.Heartbeat{
+		Role: e.view.role, Peers: e.Config.Peers, Timeout: e.Timeout(), Stopping: e.stopping,
+		SecretMark: e.Agreement.SecretMark(p.Addr), Answers: answers, HeldOff: e.handoffs.holdOffs.Announce(e.Now, e.lead != nil),
+	}
+	if e.Log.Formed() {
+		h.Generation, h.Seen = e.view.generation, e.view.generation
+	}
+	if e.Log.Formed() || e.mayLeave() {
+		// This holds back a node that does not vote. The leader's address would not, because that node
+		// may notice the leader's death before this one does. A node that leaves may have the best copy.
+		h.Active = e.Config.Advertise
+	}
+	if e.lead != nil {
+		h.Waiting = new(e.Ledger.Waiters.Used())
+	}
+	if current := e.handoffs.current; current != nil && current.chosen {
+		h.Chosen = current.to.Addr
+	}
+	msg := &message{Raft: e.OwnStatus()}
+	msg.Raft.Term, msg.Raft.Leader, msg.Raft.Memory = e.term, e.soft.Lead, e.Ledger.Memory.CopyLimit()
+	msg.Heartbeat, msg.ModeMessage, msg.Abilities = h, e.modeMessage(), upgrade.Abilities{ReadsShared: true}
+	msg.Doubt = e.Store.Doubts.Current()
+	msg.Settings = e.Agreement.UnsentSettings(&p.Link.Agreement)
+	p.Link.QueueControl(msg)
+}
+
+func (e *Engine) receiveControl(p *roster.Peer, msg *message) {
+	e.unsettled = true
+	if msg.Ask != 0 {
+		e.sendHeartbeat(p, msg.Ask)
+	}
+	h := msg.Heartbeat
+	if h == nil || max(h.Generation, h.Seen) > oplog.MaxGeneration || msg.Raft != nil && msg.Raft.Generation > oplog.MaxGeneration {
+		return
+	}
+	if p.Heartbeat == nil || p.Dead {
+		e.Env.Log().Info("a peer is reachable", zap.String("event", "peer-alive"), zap.String("peer", p.Addr))
+	}
+	p.Heartbeat, p.Mode, p.Status, p.Dead, p.Link.Greeted = h, msg.ModeMessage, roster.Status{}, false, true
+	p.InDoubt = msg.Doubt.Waits()
+	if p.Mode.InQuorum = msg.Raft != nil; p.Mode.InQuorum {
+		p.Status = *msg.Raft
+	}
+	if own := e.Log.Identity().Cluster; own != 0 && own == p.Mode.EndedQuorum {
+		e.view.endedQuorum = own
+	}
+	e.Agreement.Heard(&p.Link.Agreement, h.SecretMark, msg.Settings)
+	e.handoffs.holdOffs.Hear(p.Addr, h, e.Now, p.Addr == e.view.active && p.ClaimsActive())
+}

@@ -1,0 +1,141 @@
+package quorum
+
+import (
+	"slices"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/roster"
+	"github.com/caddylock/caddylock/replication/internal/service"
+)
+
+// A node stays in its quorum, whatever its configuration, until it knows that the quorum has ended:
+//
+//  1. All nodes are configured for another mode, and have the same peers list.
+//  2. The leader stops deciding, and waits until every member has all entries.
+//  3. It commits the end. No later leader decides.
+//  4. Each node leaves when it applies the end, or hears of it from a node that has left.
+//
+// A quorum also ends at step 1 if too many voters have lost their logs to elect a leader.
+
+// endPoll is how often a frozen leader looks whether its members have all entries.
+const endPoll = 5 * time.Millisecond
+
+// ended reports whether this node knows that its quorum has ended.
+func (e *Engine) ended() bool {
+	own := e.Log.Identity().Cluster
+	return e.Log.State().Ended || own != 0 && own == e.view.endedQuorum
+}
+
+// SetEndedQuorum names the last quorum that this node has left. Call it before Start.
+func (e *Engine) SetEndedQuorum(id uint64) { e.view.endedQuorum = id }
+
+// stillWantQuorum returns the peers that are not known to be configured like this node.
+func (e *Engine) stillWantQuorum() (addrs []string) {
+	for _, p := range e.ByPriority() {
+		if !e.Present(p) || p.Mode.WantsQuorum || !e.HasSameList(p) {
+			addrs = append(addrs, p.Addr)
+		}
+	}
+	return addrs
+}
+
+func (e *Engine) allWantOut() bool {
+	return !e.Env.Options().Quorum && !e.stopping && e.Contradiction() == "" && len(e.stillWantQuorum()) == 0
+}
+
+// lagging returns the members that are not in sync with this leader.
+func (e *Engine) lagging() (addrs []string) {
+	for _, p := range e.ByPriority() {
+		if e.Member(p.Status.Node) != nil && !e.inSync(p) {
+			addrs = append(addrs, p.Addr)
+		}
+	}
+	return addrs
+}
+
+// ending reports whether this leader must not decide, because the quorum is about to end or has.
+func (e *Engine) ending() bool {
+	return e.ended() || e.view.endProposedBy == e.lead || e.allWantOut() && len(e.lagging()) == 0
+}
+
+// proposeEnd does steps 2 and 3.
+func (e *Engine) proposeEnd() {
+	l := e.lead
+	if l == nil || !l.serving || l.changingMembers || e.handoffs.current != nil || e.ended() || !e.ending() {
+		return
+	}
+	complete := e.State.Mode() == service.Frozen && e.drained()
+	e.eachProgress(func(node, match uint64, _ bool) {
+		complete = complete && (match == e.Log.Last() || e.PeerWithID(node) == nil)
+	})
+	if !complete {
+		e.Env.SetAlarm(&e.view.endAlarm, endPoll)
+	} else if e.raft.ProposeConfChange(&pb.ConfChange{Type: pb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(raftlog.EndID))}) == nil {
+		l.changingMembers, e.view.endProposedBy = true, l
+	}
+}
+
+func (e *Engine) mayLeave() bool {
+	switch {
+	case e.stopping:
+		return false
+	case e.ended():
+		return true
+	case e.Log.Identity().Cluster == 0:
+		return !e.Env.Options().Quorum || e.OtherModeGoesOn()
+	case e.Log.Formed():
+		return e.allWantOut() && e.Abandoned()
+	}
+	return e.allWantOut() && !slices.ContainsFunc(e.Peers, func(p *roster.Peer) bool { return p.Mode.QuorumFormed })
+}
+
+func (e *Engine) evaluateLeaving() {
+	if e.proposeEnd(); !e.leaveRequested && e.mayLeave() {
+		e.leaveRequested = true
+		e.Env.Go(e.OnLeave)
+	}
+}
+
+// Detach stops the engine if the node may leave the quorum, and returns what the next engine needs to
+// go on. The caller then closes the links. The journal stays valid until that engine replaces it.
+func (e *Engine) Detach() (s cluster.Switch, ok bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.running || !e.mayLeave() {
+		e.leaveRequested = false
+		return s, false
+	}
+	if e.lead != nil {
+		s.OwesGrants = slices.ContainsFunc(e.Peers, func(p *roster.Peer) bool { return e.Alive(p) && !p.Mode.InQuorum && p.ClaimsActive() })
+		e.endLeadership()
+	}
+	formed := e.Log.Formed()
+	if formed && !e.ended() {
+		e.Store.Doubts.Raise("the quorum ended without a majority, which may have had later locks", false)
+	}
+	// A follower may not know that its last entries were committed.
+	whole := e.Log.Loaded() && (!formed || e.Log.ApplyUncommitted() == nil)
+	e.halt()
+	e.Shards.StartClock()
+	e.Ledger.Memory.SetStandbyLimit(0)
+	e.Sender.SkipTo(e.batcher.Round())
+	state := e.Log.State()
+	s.Generation, s.Moves, s.Position = max(state.Generation, e.view.generation)+1, e.view.moves, state.Origin
+	s.HeldOff = e.handoffs.holdOffs.Left(e.Config.Advertise, e.Env.Now())
+	if s.EndedQuorum = e.Log.Identity().Cluster; formed {
+		s.Position = oplog.Position{Generation: state.Generation, Index: state.Decisions}
+		e.Env.Log().Warn("left the quorum: a partition can give a key two holders again", zap.String("event", "quorum-left"),
+			zap.String("replication", e.Env.Options().Replication()), zap.Int("keys", e.Ledger.Keys.Used()))
+	}
+	if !whole {
+		s.Position = oplog.Position{}
+	}
+	s.Position.LogID, s.Position.SyncingGeneration = 0, s.Position.Generation // No log continues this copy.
+	return s, true
+}

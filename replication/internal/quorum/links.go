@@ -1,0 +1,175 @@
+package quorum
+
+import (
+	"errors"
+	"net"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication/internal/agreement"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/raftlink"
+	"github.com/caddylock/caddylock/replication/internal/roster"
+)
+
+var errSilent = errors.New("timed out waiting for the peer")
+
+// sendOutgoing sends Raft's messages.
+func (e *Engine) sendOutgoing() {
+	for _, m := range e.outgoing {
+		switch p := e.PeerWithID(m.GetTo()); {
+		case m.GetType() == pb.MsgSnap:
+			e.sendSnapshot(p, m)
+		case e.onlyAnnouncesCommit(m):
+		case p == nil || !p.Greeted() || p.Link.QueueRaft(e.Log.Identity().Cluster, m) != nil:
+			e.raft.ReportUnreachable(m.GetTo())
+		}
+	}
+	clear(e.outgoing)
+	e.outgoing, e.probing = e.outgoing[:0], false
+	for _, p := range e.Peers {
+		if p.Link != nil {
+			p.Link.Flush()
+		}
+	}
+}
+
+// onlyAnnouncesCommit reports whether a message says nothing that the next round or heartbeat will not.
+func (e *Engine) onlyAnnouncesCommit(m *pb.Message) (only bool) {
+	if m.GetType() == pb.MsgApp && len(m.GetEntries()) == 0 && !e.probing && e.lead != nil && e.lead.serving {
+		e.eachProgress(func(node, _ uint64, streaming bool) { only = only || node == m.GetTo() && streaming })
+	}
+	return only
+}
+
+// linkEvents implements [cluster.LinkEvents].
+type linkEvents struct{ *Engine }
+
+func (e linkEvents) Up(conn logship.Conn) {
+	running := e.handleChange(func() {
+		p := e.PeerAt(conn.Addr())
+		if p == nil {
+			conn.Close(logship.ErrReconfigured)
+			return
+		}
+		p.Link = &raftlink.Link{Conn: conn, Agreement: agreement.Peer{Addr: p.Addr}, Part: e.Env.Sizes.Part}
+		p.Heard, p.Refused, p.Disowns, p.DialErr = e.Now, false, false, nil
+		e.linksByConn.Store(conn, p.Link)
+		e.sendHeartbeat(p, 0)
+	})
+	if !running {
+		conn.Close(env.ErrStopped)
+	}
+}
+
+// Frame ignores the frames of package logship, which a peer with another mode may send.
+func (e linkEvents) Frame(conn logship.Conn, frame []byte) (err error) {
+	var r raftlink.Received
+	var snapshot *arrival
+	e.handle(func() {
+		p := e.peerOn(conn)
+		if p == nil {
+			return
+		}
+		if p.Heard = e.Now; oplog.Kind(frame[0]) == oplog.Control {
+			err = e.receiveControlFrame(p, frame)
+			return
+		}
+		switch r, err = p.Link.Receive(frame); {
+		case r.Message == nil:
+		case r.Message.GetType() == pb.MsgSnap:
+			snapshot = e.admitSnapshot(p, r)
+		default:
+			e.receiveRaft(p, r)
+		}
+	})
+	if snapshot != nil {
+		return e.loadSnapshot(snapshot, r)
+	}
+	return err
+}
+
+func (e linkEvents) Down(conn logship.Conn, _ error) {
+	e.linksByConn.Delete(conn)
+	e.handleChange(func() {
+		e.endDeparture(conn, raft.SnapshotFailure)
+		if p := e.peerOn(conn); p != nil {
+			e.dropLink(p)
+		}
+	})
+}
+
+func (e linkEvents) DialFailed(addr string, why peer.Failure, err error) {
+	e.handleChange(func() {
+		if p := e.PeerAt(addr); p != nil {
+			p.DialErr, p.Refused, p.Disowns = err, why == peer.Refused, why == peer.Unlisted
+		}
+	})
+}
+
+func (e linkEvents) Pull(conn logship.Conn, buf []byte, limit int) []byte {
+	if l, ok := e.linksByConn.Load(conn); ok {
+		return l.(*raftlink.Link).Pull(buf, limit)
+	}
+	return buf
+}
+
+func (e *Engine) peerOn(conn logship.Conn) *roster.Peer {
+	if p := e.PeerAt(conn.Addr()); p != nil && p.Link != nil && p.Link.Conn == conn {
+		return p
+	}
+	return nil
+}
+
+func (e *Engine) dropLink(p *roster.Peer) {
+	p.Link = nil
+	e.raft.ReportUnreachable(p.Status.Node)
+}
+
+func (e *Engine) receiveControlFrame(p *roster.Peer, frame []byte) error {
+	var msg message
+	err := oplog.ReadControl(frame[1:], &msg)
+	if err == nil {
+		e.receiveControl(p, &msg)
+	}
+	return err
+}
+
+// admits reports whether a Raft message is from the peer, for this node, and of this node's cluster.
+func (e *Engine) admits(p *roster.Peer, r raftlink.Received) bool {
+	if !p.Greeted() || r.Message.GetFrom() != p.Status.Node || r.Message.GetTo() != e.Log.Identity().Node {
+		return false
+	}
+	if r.Cluster > e.Log.Identity().Cluster {
+		e.endArrival() // The node may join that cluster, with its own locks.
+	}
+	return e.accepts(r.Cluster)
+}
+
+func (e *Engine) receiveRaft(p *roster.Peer, r raftlink.Received) {
+	switch m := r.Message; {
+	case !e.admits(p, r):
+	case e.Log.Err() != nil: // Entries would pile up in memory.
+	case m.GetType() == pb.MsgHeartbeat && m.GetCommit() > e.Log.Last():
+		e.endArrival()
+		e.rejoin("its log lacks entries that it had confirmed, as after restoring a backup")
+	default:
+		e.probing = m.GetType() == pb.MsgHeartbeatResp
+		_ = e.raft.Step(m) // It fails only for a node that is no member.
+	}
+}
+
+// AcceptPeer serves an incoming peer connection until it ends. first is its input so far.
+func (e *Engine) AcceptPeer(conn net.Conn, first []byte) error {
+	e.mu.Lock()
+	transport := e.transport
+	e.mu.Unlock()
+	if transport != nil { // A peer that came before the start dials again.
+		_ = transport.Accept(conn, first) // The transport logs its errors.
+	}
+	return nil
+}

@@ -1,0 +1,237 @@
+package raftlog
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"io"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/journal"
+)
+
+// The first byte of a journal record is its kind.
+//
+//	snapshot:  identity, state, entries, one record for each shard (see package store)
+//	log:       entries
+//
+// Every version must stay readable, and peers of the neighbouring release read states and batches.
+const (
+	// An identity and a state are JSON.
+	kindIdentity = 'Q'
+	kindState    = 'T'
+	// A record of entries has the term, the vote and the commit index in eight bytes each. Then
+	// each entry has its index, term, type and length as varints, and its data. An entry replaces
+	// all earlier ones from its index on.
+	kindEntries = 'L'
+	// A batch has its instant, its generation and the number of its decisions in eight bytes each,
+	// and then the decisions.
+	kindBatch = 'D'
+
+	headSize = 1 + 3*8
+)
+
+var errMalformed = errors.New("a record of the quorum's log is invalid")
+
+// Identity names the owner of a log.
+type Identity struct {
+	// Cluster grows with each founding. It is 0 until the node founds or joins a cluster.
+	Cluster uint64 `json:"cluster"`
+	// Node is the Raft ID, and Address the node's name in the peers list.
+	Node    uint64 `json:"node"`
+	Address string `json:"address"`
+}
+
+// Member is a node of the cluster.
+type Member struct {
+	Node    uint64 `json:"node"`
+	Address string `json:"address"`
+	// Voter is false while the node catches up.
+	Voter bool `json:"voter"`
+}
+
+// State is the state machine apart from the tables, after the entry at Index.
+type State struct {
+	Index uint64 `json:"index"`
+	Term  uint64 `json:"term"`
+	// Time is the log time.
+	Time lockcore.Instant `json:"time"`
+	// Epoch is the wall time at which the log time would have been zero, in Unix nanoseconds, or 0.
+	Epoch int64 `json:"epoch,omitempty"`
+	// Generation is the greatest one of any token.
+	Generation uint64 `json:"generation"`
+	// Decisions counts the decisions since the founding.
+	Decisions uint64   `json:"decisions"`
+	Members   []Member `json:"members"`
+	// Origin is the position of the copy with which the tables began.
+	Origin oplog.Position `json:"origin"`
+	// Ended reports whether the quorum has committed its end, after which no leader decides.
+	Ended bool `json:"ended,omitempty"`
+}
+
+// EndID is no node's ID, because those are odd. The change that removes it ends the quorum.
+const EndID = 2
+
+func (s *State) metadata() *pb.SnapshotMetadata {
+	conf := new(pb.ConfState)
+	for _, m := range s.Members {
+		if m.Voter {
+			conf.Voters = append(conf.Voters, m.Node)
+		} else {
+			conf.Learners = append(conf.Learners, m.Node)
+		}
+	}
+	return &pb.SnapshotMetadata{Index: new(s.Index), Term: new(s.Term), ConfState: pb.EnsureConfState(conf)}
+}
+
+// change replaces Members, because snapshots share the old slice.
+func (s *State) change(c *pb.ConfChange) {
+	s.Ended = s.Ended || c.GetNodeId() == EndID && c.GetType() == pb.ConfChangeRemoveNode
+	s.Members = slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.Node == c.GetNodeId() })
+	if c.GetType() != pb.ConfChangeRemoveNode {
+		s.Members = append(s.Members, Member{c.GetNodeId(), string(c.GetContext()), c.GetType() == pb.ConfChangeAddNode})
+	}
+}
+
+// Owns reports whether a journal is a quorum's log.
+func Owns(c journal.Contents) bool { return len(c.Snapshot) > 0 && c.Snapshot[0][0] == kindIdentity }
+
+func jsonRecord(kind byte, value any) []byte {
+	text, _ := json.Marshal(value) // Both types consist of numbers and strings.
+	return append(append(journal.NewRecord(nil), kind), text...)
+}
+
+func readJSON(record []byte, kind byte, into any) error {
+	if len(record) == 0 || record[0] != kind || json.Unmarshal(record[1:], into) != nil {
+		return errMalformed
+	}
+	return nil
+}
+
+// putHead fills in the start of a record of entries, or of a batch.
+func putHead(buf []byte, kind byte, a, b, c uint64) {
+	buf[0] = kind
+	for i, v := range [...]uint64{a, b, c} {
+		binary.LittleEndian.PutUint64(buf[1+8*i:], v)
+	}
+}
+
+func readHead(data []byte, kind byte) (v [3]uint64, rest []byte, err error) {
+	if len(data) < headSize || data[0] != kind {
+		return v, nil, errMalformed
+	}
+	for i := range v {
+		v[i] = binary.LittleEndian.Uint64(data[1+8*i:])
+	}
+	return v, data[headSize:], nil
+}
+
+// hardState is the part of Raft's state that must outlive a crash.
+type hardState struct{ term, vote, commit uint64 }
+
+// entriesRecord is a record of entries that is being built.
+type entriesRecord []byte
+
+var entriesHeadAt = len(journal.NewRecord(nil))
+
+func newEntriesRecord(buf []byte) entriesRecord {
+	return append(journal.NewRecord(buf), make([]byte, headSize)...)
+}
+
+func (r entriesRecord) with(entries []*pb.Entry) entriesRecord {
+	for _, e := range entries {
+		for _, v := range [...]uint64{e.GetIndex(), e.GetTerm(), uint64(e.GetType()), uint64(len(e.GetData()))} {
+			r = binary.AppendUvarint(r, v)
+		}
+		r = append(r, e.GetData()...)
+	}
+	return r
+}
+
+func (r entriesRecord) finish(h hardState) []byte {
+	putHead(r[entriesHeadAt:], kindEntries, h.term, h.vote, h.commit)
+	return r
+}
+
+// readEntries calls add for each entry of a record. The entries do not point into it.
+func readEntries(record []byte, add func(*pb.Entry) error) (hardState, error) {
+	head, rest, err := readHead(record, kindEntries)
+	for err == nil && len(rest) > 0 {
+		var v [4]uint64
+		for i := range v {
+			value, n := binary.Uvarint(rest)
+			if n <= 0 {
+				return hardState{}, errMalformed
+			}
+			v[i], rest = value, rest[n:]
+		}
+		if v[2] > uint64(pb.EntryConfChange) || v[3] > uint64(len(rest)) {
+			return hardState{}, errMalformed
+		}
+		err = add(&pb.Entry{Index: new(v[0]), Term: new(v[1]), Type: pb.EntryType(v[2]).Enum(), Data: slices.Clone(rest[:v[3]])})
+		rest = rest[v[3]:]
+	}
+	return hardState{head[0], head[1], head[2]}, err
+}
+
+// snapshotHead is the records of a snapshot before its shards.
+type snapshotHead struct {
+	identity Identity
+	state    State
+	// entries is valid until the next record is read.
+	entries []byte
+}
+
+// records returns one record of a snapshot after the other, and then [io.EOF].
+type records func() ([]byte, error)
+
+func recordsOf(all [][]byte) records {
+	return func() (record []byte, err error) {
+		if len(all) == 0 {
+			return nil, io.EOF
+		}
+		record, all = all[0], all[1:]
+		return record, nil
+	}
+}
+
+func readSnapshotHead(next records) (head snapshotHead, err error) {
+	record, err := next()
+	if err == nil {
+		err = readJSON(record, kindIdentity, &head.identity)
+	}
+	if err == nil {
+		record, err = next()
+	}
+	if err == nil {
+		err = head.state.read(record)
+	}
+	if err == nil {
+		head.entries, err = next()
+	}
+	if errors.Is(err, io.EOF) {
+		err = errMalformed
+	}
+	return head, err
+}
+
+func (s *State) read(record []byte) error {
+	if err := readJSON(record, kindState, s); err != nil {
+		return err
+	}
+	seen := map[uint64]bool{0: true}
+	for _, m := range s.Members {
+		if seen[m.Node] {
+			return errMalformed
+		}
+		seen[m.Node] = true
+	}
+	if s.Generation > oplog.MaxGeneration || s.Time < 0 {
+		return errMalformed
+	}
+	return nil
+}

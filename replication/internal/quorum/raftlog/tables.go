@@ -1,0 +1,218 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/replication/journal"
+)
+
+// tableMode says how the tables relate to the applied entries.
+type tableMode uint8
+
+const (
+	// following tables reflect exactly the applied entries, or more committed ones by their marks.
+	following tableMode = iota
+	// leading tables decide, so they reflect each batch before it is proposed.
+	leading
+	// unloaded tables are empty until the snapshot can be read again, or are being filled by an [Incoming].
+	unloaded
+)
+
+// Apply applies a committed entry. It reports whether that was a batch, and returns any change of
+// members for Raft.
+func (l *Log) Apply(e *pb.Entry) (wasBatch bool, change *pb.ConfChange) {
+	if e.GetIndex() <= l.state.Index || l.halted {
+		return false, nil // A snapshot has overtaken it.
+	}
+	change, err := l.apply(&l.state, e, l.mode == following)
+	if err != nil {
+		l.halt(fmt.Errorf("applying entry %d: %w", e.GetIndex(), err))
+		return false, nil
+	}
+	if change != nil {
+		l.mustSync = true // Without the commit index, a restart would return to the earlier voters.
+		if change.GetType() == pb.ConfChangeAddLearnerNode {
+			l.memberAddedAt = e.GetIndex()
+		}
+	}
+	if wasBatch = change == nil && len(e.GetData()) > 0; wasBatch {
+		l.followTime(e.GetTerm() == l.hard.term)
+	}
+	return wasBatch, change
+}
+
+// apply advances a state by one entry, and the tables too if asked.
+func (l *Log) apply(s *State, e *pb.Entry, toTables bool) (change *pb.ConfChange, err error) {
+	s.Index, s.Term = e.GetIndex(), e.GetTerm()
+	if e.GetType() != pb.EntryNormal {
+		change = new(pb.ConfChange)
+		if e.GetType() != pb.EntryConfChange || proto.Unmarshal(e.GetData(), change) != nil || change.GetNodeId() == 0 {
+			return nil, errMalformed
+		}
+		s.change(change)
+		return change, nil
+	}
+	if len(e.GetData()) == 0 {
+		return nil, nil
+	}
+	head, decisions, err := readHead(e.GetData(), kindBatch)
+	if err != nil || head[1] > oplog.MaxGeneration {
+		return nil, errMalformed
+	}
+	s.noteEpoch(head[1], decisions)
+	s.Time, s.Generation = max(s.Time, lockcore.Instant(head[0])), max(s.Generation, head[1])
+	l.replayer.Entries = s.Decisions
+	if s.Decisions += head[2]; toTables {
+		err = l.replayer.Apply(s.Time, decisions)
+	}
+	return nil, err
+}
+
+// Position says what the tables reflect, so that tests can compare them.
+type Position struct {
+	Cluster, Term, Decisions uint64
+	// Exact reports whether the tables have the applied decisions of a formed cluster, and no others.
+	Exact bool
+}
+
+// Position returns the position of the tables.
+func (l *Log) Position() Position {
+	reflected := max(l.Batcher.decided(), slices.Max(l.replayer.Marks[:]))
+	return Position{l.identity.Cluster, l.hard.term, l.state.Decisions, l.Formed() && l.Loaded() && reflected <= l.state.Decisions}
+}
+
+// Loaded reports whether the tables have the locks.
+func (l *Log) Loaded() bool { return l.mode != unloaded }
+
+// CanLead reports whether the tables reflect the whole log, and the journal takes entries.
+func (l *Log) CanLead() bool { return l.mode == following && l.Writable() && l.state.Index == l.Last() }
+
+// Lead lets the tables run ahead of the log, and their clock run on from the log time.
+func (l *Log) Lead() {
+	l.mode = leading
+	l.Batcher.reset(l.state.Decisions)
+	l.Shards.LeadClock()
+	l.realTime.recorded = l.Shards.RecordEpoch()
+}
+
+// Follow undoes Lead for suspended tables. It drops the decisions that are not applied yet. Some of
+// them may still be committed, and are then applied like any other.
+func (l *Log) Follow() {
+	if l.Batcher.decided() == l.state.Decisions {
+		l.mode = following
+		l.setMarks(func(int) uint64 { return l.state.Decisions })
+	} else {
+		l.unload()
+	}
+	l.Batcher.reset(0)
+	l.Shards.StopClock(l.state.Time)
+	l.reload()
+}
+
+func (l *Log) setMarks(mark func(shard int) uint64) {
+	for i := range l.replayer.Marks {
+		l.Shards.At(i).Replay(func(*lockcore.Table) { l.replayer.Marks[i] = mark(i) })
+	}
+}
+
+func (l *Log) unload() {
+	l.mode = unloaded
+	l.version++
+	l.Shards.Clear()
+}
+
+// reload fills unloaded tables from the snapshot on the disk and the entries in memory.
+func (l *Log) reload() {
+	if l.mode != unloaded || l.halted || l.incoming != nil {
+		return
+	}
+	switch err := l.loadFromDisk(); {
+	case errors.Is(err, journal.ErrDamaged), errors.Is(err, errMalformed):
+		l.halt(err)
+	case err != nil:
+		l.fail(err)
+	}
+}
+
+func (l *Log) loadFromDisk() error {
+	file, err := journal.OpenSnapshot(l.Dir)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	head, err := readSnapshotHead(file.Next)
+	if err != nil {
+		return err
+	}
+	return l.load(head.state, file.Next, l.state.Index)
+}
+
+// load replaces the tables and the state by a snapshot and the entries after it, up to an index.
+func (l *Log) load(state State, next records, upTo uint64) (err error) {
+	l.unload()
+	loaded := &loader{set: l.Shards}
+	for err == nil {
+		var record []byte
+		if record, err = next(); err == nil {
+			err = loaded.add(record)
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		l.unload()
+		return err
+	}
+	return l.follow(loaded, state, upTo)
+}
+
+// follow takes up the tables that a loader has filled, and applies the entries after their state.
+func (l *Log) follow(loaded *loader, state State, upTo uint64) (err error) {
+	l.setMarks(func(shard int) uint64 { return loaded.marks[shard] })
+	l.replayer.Owners = loaded.owners
+	var entries []*pb.Entry
+	if upTo > state.Index {
+		entries, err = l.memory.Entries(state.Index+1, upTo+1, math.MaxUint64)
+	}
+	for i := 0; i < len(entries) && err == nil; i++ {
+		_, err = l.apply(&state, entries[i], true)
+	}
+	if err != nil || !loaded.complete() || state.Index != upTo {
+		l.unload()
+		return errors.Join(errMalformed, err)
+	}
+	l.state, l.mode = state, following
+	l.Shards.StopClock(state.Time)
+	l.followTime(false)
+	return nil
+}
+
+// loader fills empty tables with the shards of a snapshot.
+type loader struct {
+	set    *shards.Set
+	next   int
+	marks  store.Marks
+	owners oplog.Owners
+}
+
+func (d *loader) add(record []byte) (err error) {
+	if d.complete() {
+		return errMalformed
+	}
+	if d.marks[d.next], err = store.LoadShard(d.set.At(d.next), record, &d.owners); err != nil {
+		return errors.Join(errMalformed, err)
+	}
+	d.next++
+	return nil
+}
+
+func (d *loader) complete() bool { return d.next == shards.Count }

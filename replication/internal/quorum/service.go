@@ -1,0 +1,196 @@
+package quorum
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/events"
+	"github.com/caddylock/caddylock/replication/internal/roster"
+	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// view is what clients, peers and operators are told about this node.
+type view struct {
+	role role.Role
+	// active is the address of the active node, or empty.
+	active string
+	// generation is the greatest one that this node has had or followed.
+	generation uint64
+	// since is the time of the last promotion, demotion or start.
+	since time.Time
+	// lastContact is when a node was last known to be active. leaderlessSince is the same on the
+	// monotonic clock, or the start.
+	lastContact     time.Time
+	leaderlessSince lockcore.Instant
+	// predecessor is the node that this one last followed. It is nil once this node is active.
+	predecessor *roster.Peer
+	// handedAt is when the predecessor was last seen handing off, or 0.
+	handedAt lockcore.Instant
+	moves    cluster.RoleTransitions
+	// outage is the last reason that was logged for the lack of an active node.
+	outage string
+	ready  readiness
+
+	// endedQuorum is the ID of the last quorum whose end this node has heard of, or that it has left.
+	endedQuorum uint64
+	// endProposedBy is the leadership that has proposed the end of this one.
+	endProposedBy *leadership
+	// endAlarm wakes a leader that waits to propose it.
+	endAlarm env.Alarm
+
+	announced     announced
+	failing       bool
+	nextHeartbeat lockcore.Instant
+}
+
+// activePeer returns the peer to which clients should go, or nil. A node that belongs to no cluster
+// yet believes any peer.
+func (e *Engine) activePeer() (active *roster.Peer) {
+	for _, p := range e.Peers {
+		if !e.Alive(p) || !p.ClaimsActive() || e.Log.Formed() && (p.Status.Cluster != e.Log.Identity().Cluster || p.Status.Term < e.term) {
+			continue
+		}
+		if active == nil || p.Heartbeat.Generation > active.Heartbeat.Generation {
+			active = p
+		}
+	}
+	return active
+}
+
+// evaluateService derives the node's role, and what happens to requests.
+func (e *Engine) evaluateService() {
+	v, before := &e.view, e.view
+	if e.lead != nil {
+		e.serveAsLeader()
+	} else {
+		e.serveAsFollower()
+	}
+	if generation := e.Log.State().Generation; e.Log.Formed() {
+		v.generation = max(v.generation, generation)
+	}
+	if v.generation != before.generation {
+		// Another mode, or an earlier release, goes on from the stored bound.
+		generation := v.generation
+		e.Shards.Tokens.Observe(lockcore.Token(generation, 0, 0))
+		e.Env.Go(func() { e.Store.Follow(generation + 1) })
+	}
+	if v.active != "" {
+		v.lastContact, v.leaderlessSince = e.Env.Wall(), e.Now
+	}
+	if (v.active == e.Config.Advertise) != (before.active == e.Config.Advertise) {
+		v.since = e.Env.Wall()
+	}
+	if v.role != before.role || v.active != before.active {
+		e.Hub.Publish(events.Event{Kind: events.RoleChanged, Role: v.role, Active: v.active, Generation: v.generation})
+	}
+	v.ready.evaluate(e)
+	e.logOutage()
+}
+
+func (e *Engine) serveAsLeader() {
+	v := &e.view
+	switch {
+	case !e.lead.serving:
+		v.role, v.active = role.Candidate, ""
+		return
+	case e.handoffs.current != nil:
+		v.role = role.HandingOff
+	default:
+		v.role = role.Active
+	}
+	frozen := e.handoffs.current != nil || e.ending()
+	if frozen && e.setService(service.Status{Mode: service.Frozen}) {
+		e.Shards.Suspend()
+	}
+	if !frozen && e.setService(service.Status{Mode: service.Deciding}) {
+		e.Shards.Resume()
+	}
+	if v.active != e.Config.Advertise {
+		e.becomeActive()
+	}
+}
+
+func (e *Engine) becomeActive() {
+	v := &e.view
+	if v.handedAt != 0 {
+		v.moves.Takeovers.Add(e.Now.Since(v.handedAt))
+	} else if v.predecessor != nil {
+		v.moves.Failovers.Add(e.Now.Since(v.predecessor.Heard))
+	}
+	v.active, v.predecessor, v.handedAt = e.Config.Advertise, nil, 0
+	generation := e.Shards.Tokens.Generation()
+	e.Clients.AnnounceActive(v.active, generation)
+	e.Env.Log().Info("this node is active", zap.String("event", "became-active"), zap.String("node", v.active), zap.Uint64("generation", generation))
+}
+
+func (e *Engine) serveAsFollower() {
+	v, p := &e.view, e.activePeer()
+	v.role, v.active = role.Standby, ""
+	switch {
+	case p != nil:
+		e.follow(p)
+		return
+	case e.handoffs.current != nil:
+		v.role = role.Fenced
+	case e.soft.RaftState != raft.StateFollower:
+		v.role = role.Candidate
+	case !e.Log.Formed():
+		v.role = role.Starting
+	}
+	// A handoff takes milliseconds, so even a try waits for it.
+	if v.role == role.Fenced || v.handedAt != 0 && e.Now.Since(v.handedAt) < e.Timeout() && e.soft.RaftState != raft.StateFollower {
+		e.setService(service.Status{Mode: service.Frozen})
+	} else {
+		e.setService(service.Status{Mode: service.Buffering})
+	}
+}
+
+func (e *Engine) follow(p *roster.Peer) {
+	v, generation := &e.view, p.Heartbeat.Generation
+	if v.active, v.predecessor, v.handedAt = p.Addr, p, 0; p.Heartbeat.Role == role.HandingOff {
+		v.handedAt = e.Now
+	}
+	if p.Mode.InQuorum {
+		v.generation = max(v.generation, generation)
+	}
+	if e.setService(service.Status{Mode: service.Redirecting, Active: p.Addr, Generation: generation}) {
+		e.Clients.AnnounceActive(p.Addr, generation)
+		e.Env.Log().Info("following the active node", zap.String("event", "following"), zap.String("peer", p.Addr), zap.Uint64("generation", generation))
+	}
+}
+
+// setService reports whether the status has changed.
+func (e *Engine) setService(status service.Status) (changed bool) {
+	if changed = e.State.Status() != status; changed {
+		e.State.Set(status)
+		e.Env.Go(e.Clients.RetryBuffered)
+	}
+	return changed
+}
+
+// logOutage explains why no node is active, once that has lasted longer than an election takes.
+func (e *Engine) logOutage() {
+	v := &e.view
+	if v.active != "" && v.outage != "" {
+		v.outage = ""
+		e.Env.Log().Info("the quorum has a majority", zap.String("event", "quorum-reached"))
+	}
+	if v.active != "" || e.stopping || e.Now.Since(v.leaderlessSince) < e.Timeout() && e.Contradiction() == "" {
+		return
+	}
+	why := e.WhyNoMajority()
+	if why == "" || why == v.outage {
+		return
+	}
+	if v.outage = why; e.Log.Formed() {
+		e.Env.Log().Error("the quorum has no majority: this node grants no locks", zap.String("event", "quorum-lost"), zap.String("detail", why))
+	} else {
+		e.Env.Log().Warn("the quorum is not formed yet: this node grants no locks", zap.String("event", "quorum-waiting"), zap.String("detail", why))
+	}
+}

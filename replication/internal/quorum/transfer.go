@@ -1,0 +1,142 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/raftlink"
+	"github.com/caddylock/caddylock/replication/internal/roster"
+)
+
+var errSnapshotStalled = errors.New("timed out waiting for the rest of the peer's snapshot")
+
+// departure is a snapshot on its way from this node's disk to a link. It goes on if the node stops
+// leading, because the follower may need it to elect anyone.
+type departure struct {
+	link    *raftlink.Link
+	cluster uint64
+	message *pb.Message
+	data    *raftlog.Outgoing
+	// begun reports whether the link has its start.
+	begun bool
+}
+
+// sendSnapshot begins to send a [pb.MsgSnap], and tells Raft the result at the end.
+func (e *Engine) sendSnapshot(p *roster.Peer, m *pb.Message) {
+	if p == nil || !p.Greeted() || e.departures[p.Link.Conn] != nil {
+		e.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
+		return
+	}
+	d := &departure{link: p.Link, cluster: e.Log.Identity().Cluster, message: m, data: e.Log.NewOutgoing(m.GetSnapshot())}
+	e.departures[d.link.Conn] = d
+	e.sendPiece(d)
+}
+
+// sendPiece reads a piece, and the next one once the connection has taken it.
+func (e *Engine) sendPiece(d *departure) {
+	if e.departures[d.link.Conn] != d {
+		return
+	}
+	d.data.Read(d.link.PartSize(), func(piece []byte, left int64, err error) {
+		if err == nil && !d.begun {
+			err = d.link.BeginSnapshot(d.cluster, d.message, int64(len(piece))+left)
+			d.begun = err == nil
+		}
+		switch {
+		case err != nil:
+			if e.endDeparture(d.link.Conn, raft.SnapshotFailure); d.begun {
+				d.link.Close(err) // Nothing else can end half a message.
+			}
+		case left > 0:
+			d.link.QueueSnapshot(piece, func() { e.Env.Go(func() { e.handle(func() { e.sendPiece(d) }) }) })
+		default:
+			d.link.QueueSnapshot(piece, nil)
+			d.link.EndSnapshot()
+			e.endDeparture(d.link.Conn, raft.SnapshotFinish) // The next append follows it on the link.
+		}
+	})
+}
+
+func (e *Engine) endDeparture(conn logship.Conn, status raft.SnapshotStatus) {
+	if d := e.departures[conn]; d != nil {
+		delete(e.departures, conn)
+		d.data.Close()
+		e.raft.ReportSnapshot(d.message.GetTo(), status)
+	}
+}
+
+// arrival is a snapshot on its way from a link into this node's tables.
+type arrival struct {
+	link *raftlink.Link
+	term uint64
+	data *raftlog.Incoming
+	// heard is the time of its last part, and complete reports whether Raft has been given it.
+	heard    lockcore.Instant
+	complete bool
+}
+
+// admitSnapshot returns the arrival that a part belongs to, or nil if the node cannot take the
+// snapshot. The leader then learns from its next probe that it must send another one.
+func (e *Engine) admitSnapshot(p *roster.Peer, r raftlink.Received) *arrival {
+	if r.First && e.admits(p, r) && r.Message.GetTerm() >= e.term && !e.leaveRequested {
+		e.endArrival()
+		if data := e.Log.BeginIncoming(); data != nil {
+			e.arrival = &arrival{link: p.Link, term: r.Message.GetTerm(), data: data}
+		}
+	}
+	if e.arrival == nil || e.arrival.link != p.Link {
+		return nil
+	}
+	e.arrival.heard = e.Now
+	return e.arrival
+}
+
+// loadSnapshot loads a part without the mutex, and gives Raft the message after the last one.
+func (e *Engine) loadSnapshot(a *arrival, r raftlink.Received) error {
+	err := a.data.Add(r.Data)
+	if err == nil && !r.Last {
+		return nil
+	}
+	e.handleChange(func() {
+		p := e.peerOn(a.link.Conn)
+		if e.arrival != a || p == nil {
+			return
+		}
+		if a.complete = true; err == nil {
+			r.Message.Snapshot, err = a.data.Finish()
+		}
+		if err == nil {
+			e.receiveRaft(p, r)
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("%w: the peer's snapshot: %w", oplog.ErrMalformed, err)
+	}
+	return nil
+}
+
+// evaluateArrival ends an arrival that Raft has handled, or that cannot succeed any more.
+func (e *Engine) evaluateArrival() {
+	switch a := e.arrival; {
+	case a == nil:
+	case a.complete || a.term < e.term || e.peerOn(a.link.Conn) == nil:
+		e.endArrival()
+	case e.Now.Since(a.heard) >= e.Timeout():
+		a.link.Close(errSnapshotStalled)
+		e.endArrival()
+	}
+}
+
+func (e *Engine) endArrival() {
+	if e.arrival != nil {
+		e.arrival = nil
+		e.Log.EndIncoming()
+	}
+}

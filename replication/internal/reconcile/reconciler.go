@@ -1,0 +1,93 @@
+package reconcile
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/events"
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+)
+
+// Reconciler remembers the decisions that a later merge needs, and does the merging.
+type Reconciler struct {
+	env    *env.Env
+	shards *shards.Set
+	trail  *audit.Trail
+	hub    *events.Hub
+
+	tombstones    tombstones
+	history       history
+	conflicts     atomic.Uint64
+	conflictLines logline.Limiter
+}
+
+// New returns a reconciler that remembers nothing yet.
+func New(e *env.Env, set *shards.Set, trail *audit.Trail, hub *events.Hub) *Reconciler {
+	return &Reconciler{env: e, shards: set, trail: trail, hub: hub}
+}
+
+// Peer is the state of the merge with one peer. It lasts as long as the link.
+type Peer struct {
+	Link *logship.Link
+
+	// conflicts wait for the peer's tombstones, which may show that they are none.
+	conflicts []events.Event
+	// previewed has the tombstones that the peer sent before its grants, or is nil.
+	previewed *tombstones
+	// saved is nil unless the peer is sending its saved locks.
+	saved *savedLocks
+	// history collects the parts that the peer sends before it offers a handoff.
+	history []HistoryPart
+}
+
+// Message has the fields of a control message that belong to this package. The JSON names are part
+// of the peer protocol. Older nodes ignore them.
+type Message struct {
+	// Released and Claimed are tombstones. They are separate because a node that only knows
+	// Released would skip the check of the claimant.
+	Released []Tombstone `json:"Released,omitempty"`
+	Claimed  []Tombstone `json:"Claimed,omitempty"`
+	// Preview marks tombstones that precede the grants, and are repeated after them.
+	Preview bool `json:"Preview,omitempty"`
+
+	// StartGeneration goes with a heartbeat. It is the generation that the sender had stored before
+	// it started.
+	StartGeneration uint64 `json:"Knew,omitempty"`
+	// MergesSaved goes with a heartbeat. It says that the sender is active and has a history.
+	MergesSaved bool `json:"TakesUp,omitempty"`
+	// MergesJournals goes with MergesSaved. It says that the sender has taken over from no node.
+	MergesJournals bool `json:"TakesUpJournals,omitempty"`
+	// SavedGeneration announces that the following grants are saved locks, Downtime old.
+	SavedGeneration uint64        `json:"Stored,omitempty"`
+	Downtime        time.Duration `json:"Stopped,omitempty"`
+	// History precedes a handoff.
+	History *HistoryPart `json:"Decisions,omitempty"`
+}
+
+// Tracks reports whether Observe needs a grant or release of the token. The caller holds the
+// shard's mutex.
+func (r *Reconciler) Tracks(shard int, token uint64) bool {
+	return token <= r.tombstones.mayBeMissed.Load() || r.history.complete.Load() || r.history.decisions[shard] != nil
+}
+
+// Observe implements [shards.Observer].
+func (r *Reconciler) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
+	if r.history.complete.Load() {
+		r.history.record(shard, effects, cause.MergedToken, &r.shards.Tokens)
+	} else if r.history.decisions[shard] != nil {
+		r.history.decisions[shard] = nil
+	}
+	for i := range effects {
+		switch e := &effects[i]; {
+		case e.Kind == lockcore.Released && e.Token <= r.tombstones.mayBeMissed.Load():
+			r.tombstones.add(e.Token, e.Key, privileged)
+		case e.Refuses(lockcore.OpRelease) && e.Conn != nil && e.Refusal != lockcore.Denied:
+			r.noteUnknownRelease(e)
+		}
+	}
+}

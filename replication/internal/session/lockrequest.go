@@ -1,0 +1,132 @@
+package session
+
+import (
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+)
+
+// lockRequest processes a new request about a key.
+func (c *Conn) lockRequest(now lockcore.Instant, r *wire.Request) {
+	if code := c.checkLimits(r); code != "" {
+		if code == wire.CodeBadLease && r.Lease <= c.options().MaxLease {
+			c.reportDenial(&c.principal, r, audit.DeniedQuota, "max_lease")
+		}
+		c.refuse(r, code)
+		return
+	}
+	if len(c.buffer.requests) > 0 || !c.tryAnswer(now, r) {
+		c.bufferOrRefuse(now, r)
+	}
+}
+
+// checkLimits returns the error code for a request that the configuration does not allow, or "".
+func (c *Conn) checkLimits(r *wire.Request) wire.Code {
+	o := c.options()
+	switch {
+	case r.Op == wire.OpAcquire && len(r.Key) > o.MaxKeyBytes: // A lock from before a reload can still be released.
+		return wire.CodeBadKey
+	case r.Lease > o.MaxLease, o.Access != nil && r.Lease > c.Owner().Account.(*quota.Account).MaxLease():
+		return wire.CodeBadLease
+	case r.Op == wire.OpCancel && c.client == nil:
+		return wire.CodeNeedHello
+	}
+	return ""
+}
+
+// tryAnswer decides, redirects or refuses a request. It returns false if the request has to wait.
+func (c *Conn) tryAnswer(now lockcore.Instant, r *wire.Request) bool {
+	s := c.server.Shards.Of(r.Key)
+	at, mayDecide := s.Lock(now)
+	tooLate := c.reached(closing) && (r.Op == wire.OpAcquire || c.reached(closed))
+	if mayDecide && !tooLate && !c.server.State.Healing() {
+		c.decide(s, at, r)
+		return true
+	}
+	s.Unlock()
+	switch status := c.server.State.Status(); {
+	case tooLate, status.Mode == service.Refusing:
+		c.refuse(r, wire.CodeNotReady)
+	case status.Mode == service.Redirecting:
+		c.redirect(r, status.Active)
+	default:
+		return false
+	}
+	return true
+}
+
+// decide authorizes and applies a request, and unlocks the shard. Only the active node authorizes,
+// because its rules may be newer than a standby's.
+func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
+	o, cause := c.options(), shards.Cause{Requester: c}
+	var rights lockcore.Rights
+	if o.Access != nil {
+		c.updateIdentity(o.Access)
+		rights = (*foreignRights)(c)
+	}
+	if !c.principal.May(o, r.Op, r.Key) {
+		s.Unlock()
+		c.deny(r, audit.DeniedRight)
+		return
+	}
+	if r.Op == wire.OpCancel {
+		for _, owner := range c.formerOwners {
+			effects := s.Table.Cancel(at, &lockcore.Cancel{Owner: owner, Target: r.Target, Key: r.Key})
+			c.batch.recorded = s.Publish(effects, cause) || c.batch.recorded
+		}
+	}
+	effects := c.apply(s.Table, at, r, rights)
+	last := &effects[len(effects)-1]
+	refusal := last.Refusal
+	if r.Op != wire.OpAcquire && last.Refuses(lockcore.OpAcquire) {
+		refusal = 0 // It is for a waiter whose turn has come.
+	}
+	wrongToken := (refusal == lockcore.Taken || refusal == lockcore.NotHeld) && !s.Table.HasHeld(r.Key, r.Token)
+	wrongToken = wrongToken && !c.server.mayBeOldShare(s.Table, at, r)
+	c.batch.recorded = s.Commit(effects, cause) || c.batch.recorded
+	for ; len(c.batch.overQuota) > 0; c.batch.overQuota = c.batch.overQuota[1:] {
+		c.reportDenial(&c.principal, &wire.Request{Op: wire.OpAcquire, Key: c.batch.overQuota[0]}, audit.DeniedQuota, "max_keys")
+	}
+	switch {
+	case wrongToken:
+		c.noteWrongToken(c.server.Env.Now(), r)
+	case refusal == lockcore.Denied:
+		c.reportDenial(&c.principal, r, audit.DeniedLock, "")
+	case refusal == lockcore.OwnWaiters:
+		c.reportDenial(&c.principal, r, audit.DeniedQuota, "max_waiters")
+	}
+}
+
+// apply passes a request to the table.
+func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, rights lockcore.Rights) []lockcore.Effect {
+	owner := c.Owner()
+	switch r.Op {
+	case wire.OpAcquire:
+		limit := lockcore.Limit(r.Limit)
+		effects := t.Acquire(now, &lockcore.Acquire{
+			Conn: c, Owner: owner, Tag: r.Tag, Lease: r.Lease, Wait: r.Wait, Key: r.Key, Limit: limit,
+			ResendOnly: limit.Shared() && !c.server.State.SharedAllowed(),
+		})
+		if effects[len(effects)-1].Kind == lockcore.Queued {
+			c.out.NoteDecision() // A client can ping to learn that it has its place.
+			c.everQueued = true
+			c.mayHaveWaiters.Store(true)
+		}
+		return effects
+	case wire.OpRelease:
+		return t.Release(now, &lockcore.Release{Conn: c, Tag: r.Tag, Token: r.Token, Identity: owner.Identity, Rights: rights, Key: r.Key})
+	case wire.OpKeep:
+		return t.Keep(now, &lockcore.Keep{
+			Conn: c, Tag: r.Tag, Token: r.Token, Lease: r.Lease, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: wire.IsFinalTag(r.Tag),
+		})
+	case wire.OpCancel:
+		return t.Cancel(now, &lockcore.Cancel{Conn: c, Owner: owner, Tag: r.Tag, Target: r.Target, Key: r.Key})
+	case wire.OpQuery, wire.OpWho:
+		return t.Query(now, &lockcore.Query{Conn: c, Tag: r.Tag, Who: r.Op == wire.OpWho, Key: r.Key})
+	default:
+		panic("session: no command for op " + string(rune(r.Op)))
+	}
+}

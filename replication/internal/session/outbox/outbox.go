@@ -1,0 +1,223 @@
+// Package outbox queues the replies of one client connection and writes them to its socket.
+//
+// There are three ways to write: [Outbox.Flush] blocks, [Outbox.TryFlush] writes what the socket
+// takes at once, and [Outbox.FlushAsync] leaves it to a goroutine.
+//
+// # Invariants
+//
+//  1. Adding a reply never blocks, so it is safe under a shard's mutex.
+//  2. Replies leave in the order added. One that waits for standbys delays all behind it.
+//  3. The caller that adds to an idle outbox must flush it. So no reply lies there forgotten.
+//  4. No reply leaves before the journal has its decision.
+package outbox
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/quota"
+)
+
+// Shared is common to all outboxes of a node.
+type Shared struct {
+	Env    *env.Env
+	Memory *quota.Memory
+	Gate   *logship.AckGate
+	// Journal may be nil.
+	Journal Journal
+
+	BytesWritten atomic.Uint64
+}
+
+// Journal keeps decisions across a crash.
+type Journal interface {
+	// Commit waits until all decisions so far are written. If it returns false, their replies must
+	// not leave.
+	Commit() bool
+	// CommitWaits reports whether Commit would wait for a disk.
+	CommitWaits() bool
+}
+
+// Listener is the connection that owns an outbox. Its methods must not block.
+type Listener interface {
+	// Overflowed is called when the client leaves too many replies unread, or for too long.
+	Overflowed()
+	// Abort is called when a write has failed, to the socket or to the journal.
+	Abort()
+	// Wake is called after each flush.
+	Wake()
+}
+
+// Outbox holds the unwritten replies of a connection. Its methods may be called concurrently.
+type Outbox struct {
+	shared    *Shared
+	socket    *eventloop.Socket
+	listener  Listener
+	ackWaiter logship.AckWaiter
+
+	mu  sync.Mutex
+	buf []byte
+	// barriers are the offsets in buf from which replies wait for standbys.
+	barriers []barrier
+	state    state
+	// decided reports whether buf may have the reply to a decision. Other replies, such as a pong, do
+	// not wait for the journal.
+	decided bool
+	// recentlyUsed reports whether anything was written since the last Housekeep.
+	recentlyUsed bool
+	charge       quota.Charge
+
+	// writeLock admits one writer, which also owns the content of spare. It is a channel because a
+	// write can take long, and virtual time in tests stands still while a goroutine awaits a mutex.
+	writeLock chan struct{}
+	spare     []byte
+	// writingSince is the start of the current blocking write, or 0.
+	writingSince atomic.Int64
+}
+
+type state uint8
+
+const (
+	idle state = iota
+	flushScheduled
+	closed
+)
+
+// New returns an empty outbox.
+func New(shared *Shared, socket *eventloop.Socket, listener Listener) *Outbox {
+	o := &Outbox{shared: shared, socket: socket, listener: listener, writeLock: make(chan struct{}, 1)}
+	o.ackWaiter.Replies = o
+	return o
+}
+
+// Add queues a reply that tells of no decision, and reports whether the caller must flush.
+func (o *Outbox) Add(r *wire.Reply) (mustFlush bool) {
+	o.mu.Lock()
+	return o.storeAndUnlock(wire.AppendReply(o.buf, r))
+}
+
+// AddEffect is like Add for the reply to an effect.
+func (o *Outbox) AddEffect(e *lockcore.Effect) (mustFlush bool) {
+	o.mu.Lock()
+	o.decided = true
+	return o.storeAndUnlock(appendEffect(o.buf, e))
+}
+
+// NoteDecision makes the next reply wait for the journal. Call it for a decision that has no reply.
+func (o *Outbox) NoteDecision() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.decided = true
+}
+
+// AddLine is like AddEffect for an encoded reply without its newline.
+func (o *Outbox) AddLine(line []byte) (mustFlush bool) {
+	o.mu.Lock()
+	o.decided = true
+	return o.storeAndUnlock(append(append(o.buf, line...), '\n'))
+}
+
+func (o *Outbox) storeAndUnlock(buf []byte) (mustFlush bool) {
+	if o.state == closed {
+		o.mu.Unlock()
+		return false
+	}
+	mustFlush = o.state == idle
+	o.buf, o.state = buf, flushScheduled
+	overflow := o.updateCharge() || len(buf) > o.shared.Env.Options().MaxOutbox
+	o.mu.Unlock()
+	if overflow {
+		o.listener.Overflowed()
+		return false
+	}
+	return mustFlush
+}
+
+func (o *Outbox) updateCharge() (exceeded bool) {
+	return o.charge.Update(o.shared.Memory, quota.ForReplies, cap(o.buf)+cap(o.spare))
+}
+
+// Size returns the number of queued bytes.
+func (o *Outbox) Size() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.buf)
+}
+
+// take removes the bytes that may be written now, or returns nil. The caller holds writeLock.
+func (o *Outbox) take() []byte {
+	out, decided := o.takeQueued()
+	// A decision is recorded before its reply is added.
+	if out == nil || !decided || o.shared.Journal == nil || o.shared.Journal.Commit() {
+		return out
+	}
+	o.mu.Lock()
+	o.state, o.buf, o.barriers = closed, nil, nil
+	o.mu.Unlock()
+	o.listener.Abort()
+	return nil
+}
+
+func (o *Outbox) takeQueued() (out []byte, decided bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case o.state == closed:
+		return nil, false
+	case len(o.buf) == 0:
+	case len(o.barriers) > 0:
+		out = o.takeAcknowledged()
+	default:
+		out = o.buf
+		o.buf, o.spare = o.spare[:0], out
+	}
+	if out == nil {
+		o.state = idle
+	} else {
+		o.recentlyUsed = true
+	}
+	decided, o.decided = o.decided, o.decided && (out == nil || len(o.buf) > 0)
+	return out, decided
+}
+
+// maxKeptBuffers is the capacity above which even a busy outbox frees its buffers after a peak.
+const maxKeptBuffers = 512 << 10
+
+// Housekeep reports a write that has blocked for the client timeout. It also frees unused buffers,
+// so that an idle connection costs little.
+func (o *Outbox) Housekeep(now lockcore.Instant) {
+	if !o.tryLockWrites() {
+		since := lockcore.Instant(o.writingSince.Load())
+		if since != 0 && since.Add(o.shared.Env.Options().ClientTimeout) <= now {
+			o.listener.Overflowed()
+		}
+		return
+	}
+	o.mu.Lock()
+	if len(o.buf) == 0 && (!o.recentlyUsed || cap(o.buf)+cap(o.spare) > maxKeptBuffers) {
+		o.buf, o.spare = nil, nil
+	}
+	o.recentlyUsed = false
+	o.updateCharge()
+	o.mu.Unlock()
+	<-o.writeLock
+}
+
+// Close discards the queued replies and all later ones. It waits for the current write, so
+// interrupt the socket first.
+func (o *Outbox) Close() {
+	o.mu.Lock()
+	o.state, o.buf, o.barriers = closed, nil, nil
+	o.mu.Unlock()
+	o.writeLock <- struct{}{}
+	o.mu.Lock()
+	o.spare = nil
+	o.updateCharge()
+	o.mu.Unlock()
+	<-o.writeLock
+}

@@ -1,0 +1,191 @@
+package shards
+
+import (
+	"sync"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/env"
+)
+
+// Receiver is a client connection. Every non-nil [lockcore.Effect.Conn] must implement it. Its
+// methods are called under a shard's mutex.
+type Receiver interface {
+	// Deliver queues the reply to an effect. The requester caused the effect, and may be nil. With
+	// synchronous replication the reply waits for the log entry at index.
+	Deliver(e *lockcore.Effect, requester Receiver, index uint64)
+	// Owner identifies the client.
+	Owner() *lockcore.Owner
+	// MayReleaseAny reports whether the client may release the key regardless of its holder. It is
+	// only called for the requester.
+	MayReleaseAny(key []byte) bool
+}
+
+// Journal records decisions for the standbys.
+type Journal interface {
+	// Record appends the effects that change a table. It returns the index of the last entry and
+	// whether it added any. If batched is set, the requester sends the entries later.
+	Record(effects []lockcore.Effect, batched bool) (index uint64, added bool)
+}
+
+// Observer sees every decision, under the shard's mutex. It must not keep the effects.
+type Observer interface {
+	Observe(shard int, effects []lockcore.Effect, cause Cause)
+}
+
+// Cause says why a table made a decision. It is zero for the passing of time.
+type Cause struct {
+	// Requester is the connection whose request is being processed.
+	Requester Receiver
+	// ForcedBy is the operator who released the lock by force.
+	ForcedBy *Operator
+	// MergedToken is the token of another node's lock that is being merged.
+	MergedToken uint64
+}
+
+// Shard is one table with its mutex and its timer.
+type Shard struct {
+	set   *Set
+	index int
+
+	mu sync.Mutex
+	// Table may be used between Lock and Commit or Unlock.
+	Table *lockcore.Table
+	// latest is the table's time. Callers read the clock before they get the mutex, so their
+	// instants can arrive out of order.
+	latest  lockcore.Instant
+	alarm   env.Alarm
+	alarmAt lockcore.Instant
+	tally   Tally
+	// expiries are logged by the next Commit.
+	expiries []Lock
+
+	// closedConns and deferred wait for the next decision.
+	closedConns []Receiver
+	deferred    map[Receiver]func()
+}
+
+// Index returns the shard's number.
+func (s *Shard) Index() int { return s.index }
+
+// Lock takes the mutex and returns the instant to pass to the table. It reports whether the table
+// may decide. Either way the caller must call Commit or Unlock.
+func (s *Shard) Lock(now lockcore.Instant) (at lockcore.Instant, mayDecide bool) {
+	s.mu.Lock()
+	s.latest = max(s.latest, s.set.Time(now))
+	if !s.set.state.MayDecide(now) {
+		return s.latest, false
+	}
+	if s.closedConns != nil || s.deferred != nil {
+		s.catchUp()
+	}
+	return s.latest, true
+}
+
+// Unlock releases the mutex when the table has decided nothing.
+func (s *Shard) Unlock() { s.mu.Unlock() }
+
+// Commit publishes the effects and releases the mutex. It reports whether the journal has grown.
+func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
+	recorded = s.Publish(effects, cause)
+	s.setAlarm()
+	if s.expiries == nil {
+		s.mu.Unlock()
+	} else {
+		s.unlockAndLogExpiries()
+	}
+	return recorded
+}
+
+// Publish records, counts and answers the effects, and keeps the mutex for another decision.
+func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) {
+	index, recorded := s.set.Journal.Record(effects, cause.Requester != nil)
+	for _, o := range s.set.Observers {
+		o.Observe(s.index, effects, cause)
+	}
+	for i := range effects {
+		e := &effects[i]
+		s.tally.count(e, cause.ForcedBy != nil)
+		if e.Conn != nil {
+			e.Conn.(Receiver).Deliver(e, cause.Requester, index)
+		}
+		if e.Kind == lockcore.Expired && e.Waiters > 0 && !e.Planned {
+			s.noteExpiry(e)
+		}
+	}
+	return recorded
+}
+
+// With calls f under the mutex, whether or not the node may decide. Use it to read the table, or
+// to update a standby's copy.
+func (s *Shard) With(now lockcore.Instant, f func(t *lockcore.Table, at lockcore.Instant)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.latest = max(s.latest, s.set.Time(now))
+	f(s.Table, s.latest)
+}
+
+// Replay calls f under the mutex, for a caller that passes the table its own instants.
+func (s *Shard) Replay(f func(t *lockcore.Table)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f(s.Table)
+}
+
+// Defer runs f under the mutex before the next decision. It replaces an earlier f for the same
+// connection. The caller holds the mutex.
+func (s *Shard) Defer(conn Receiver, f func()) {
+	if s.deferred == nil {
+		s.deferred = make(map[Receiver]func())
+	}
+	s.deferred[conn] = f
+}
+
+// catchUp does the work that had to wait. The grace of disconnected waiters begins only now.
+func (s *Shard) catchUp() {
+	for _, conn := range s.closedConns {
+		for s.Table.Waits(conn) {
+			s.Publish(s.Table.Departed(s.latest, conn), Cause{})
+		}
+	}
+	for _, f := range s.deferred {
+		f()
+	}
+	s.closedConns, s.deferred = nil, nil
+	s.setAlarm()
+}
+
+// disconnect removes one batch of a connection's waiters, and reports whether more remain.
+func (s *Shard) disconnect(now lockcore.Instant, conn Receiver) (more bool) {
+	at, ok := s.Lock(now)
+	if !ok {
+		if s.Table.Waits(conn) {
+			s.closedConns = append(s.closedConns, conn)
+		}
+		s.Unlock()
+		return false
+	}
+	effects := s.Table.Disconnect(at, conn)
+	more = s.Table.Waits(conn)
+	s.Commit(effects, Cause{})
+	return more
+}
+
+// setAlarm only ever moves the alarm earlier. An alarm that fires too early sets itself again, so
+// a release does not touch the timer.
+func (s *Shard) setAlarm() {
+	if due := s.Table.Due(); due < s.alarmAt {
+		s.alarmAt = due
+		s.set.env.SetAlarm(&s.alarm, due.Until(s.set.Time(s.set.env.Now())))
+	}
+}
+
+// expire ends the leases, waits and graces that are due.
+func (s *Shard) expire() {
+	at, ok := s.Lock(s.set.env.Now())
+	s.alarmAt = lockcore.Never
+	if !ok {
+		s.Unlock() // Set.Resume sets the alarm again.
+		return
+	}
+	s.Commit(s.Table.Tick(at), Cause{})
+}

@@ -1,0 +1,397 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"syscall"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// host is a machine that can run a node.
+type host struct {
+	machine
+	addr    string
+	disk    *storage
+	proc    *process
+	options replication.Options
+	// peers is the peers list in the host's configuration.
+	peers []string
+	// secret overrides the common secret. Simulated links come up regardless of it.
+	secret string
+	// boots counts the processes started, and crashes those that ended without a planned stop.
+	boots, crashes int
+	powerLosses    uint64
+	// conflicts are the conflicts that the host's nodes have logged.
+	conflicts []conflict
+	// notRestored holds the keys of the latest stored-locks-lost event.
+	notRestored []string
+	// member reports whether the host belongs to the cluster. Other hosts are spares.
+	member bool
+	// standalone reports whether the node is configured without a cluster.
+	standalone bool
+	// old reports whether the node acts like a release without shared locks.
+	old bool
+	// diskBusyUntil delays the disk work of a quorum's node, and tear waits for that work.
+	diskBusyUntil time.Duration
+	tear          *tear
+	// damaged reports whether the journal was damaged under the running node.
+	damaged bool
+}
+
+// process is one run of a node, from its start to its stop or crash.
+type process struct {
+	host      *host
+	node      *replication.Node
+	events    cluster.LinkEvents
+	transport *transport
+	log       *zap.Logger
+	dead      bool
+	// stopping is set once a planned stop has begun.
+	stopping bool
+	// logged is set if the node has logged in this step, so its role may have changed.
+	logged  bool
+	serving bool
+	// reading is the client connection whose input the node is processing, or nil.
+	reading *socket
+	// merging is the token of the other node's grant that caused the current decision, or 0.
+	merging uint64
+	// inHousekeeping is set while the node runs its periodic housekeeping.
+	inHousekeeping bool
+	// knewActive is set once the node has been active or has known an active node.
+	knewActive bool
+	// pauseUnnoticed is set from the end of a long pause until the node detects the pause.
+	pauseUnnoticed bool
+	term           *term
+	role           role.Role
+	// generation is the node's generation when its status was last read.
+	generation uint64
+	// handoff is the last handoff that the node began. handoffBegan is set during that step.
+	handoff      *handoff
+	handoffBegan bool
+	// takeovers counts the handoffs to the node, up to the start of its last term.
+	takeovers uint64
+	sockets   []*socket
+	// goroutines counts the goroutines that the node has started and that have not ended.
+	goroutines int
+	// nextDelay is how late its next goroutine starts. Only stories set it.
+	nextDelay time.Duration
+	// closing receives a value for each connection that the node interrupts during shutdown.
+	closing chan struct{}
+
+	// The remaining fields belong to quorum runs. position is from when the node last began to decide.
+	position raftlog.Position
+	// resumedAt is the end of its last pause that must hold back its replies.
+	resumedAt time.Duration
+	// wasFlushing reports whether committed replies may have been on their way out when the pause
+	// began, which no node can take back. diskJobs counts the disk work among its goroutines.
+	wasFlushing bool
+	diskJobs    int
+	// muted drops the replies of a step during which the power failed.
+	muted bool
+}
+
+// call runs f, which calls into the node, as one step. It then checks the node's new state.
+func (p *process) call(f func()) {
+	if p.dead {
+		return
+	}
+	p.host.w.steps++
+	f()
+	p.host.w.afterStep(p)
+}
+
+// task returns a task that runs f as a step of the node.
+func (p *process) task(f func()) task { return task{run: func() { p.call(f) }} }
+
+// world returns the hooks that run the node in the simulator.
+func (p *process) world() replication.World {
+	h := p.host
+	runtime := env.Runtime{
+		Clock: func() (time.Duration, time.Time) { return h.mono(), h.wall() },
+		AfterFunc: func(d time.Duration, f func()) env.Timer {
+			t := h.newTimer(d, func() { p.call(f) })
+			t.ofNode = true
+			return t
+		},
+		Go:        p.spawn,
+		Disk:      p.toDisk,
+		Boot:      1 + h.powerLosses,
+		Simulated: true,
+	}
+	sizes := h.w.plan.sizes
+	if h.w.plan.noJournal {
+		sizes = env.Sizes{} // These runs replay regression seeds, and more frames would shift their random choices.
+	}
+	return replication.World{
+		Runtime: runtime,
+		Sizes:   sizes,
+		NewTransport: func(events cluster.LinkEvents) cluster.Transport {
+			p.events = events
+			p.transport = &transport{p: p}
+			return p.transport
+		},
+		Observers:    []shards.Observer{p},
+		LogTail:      h.w.plan.logTail,
+		Old:          h.old,
+		SmallJournal: h.w.plan.smallJournal,
+	}
+}
+
+// Observe implements shards.Observer.
+func (p *process) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) {
+	p.merging = cause.MergedToken
+	for i := range effects {
+		p.host.w.decided(p, &effects[i])
+	}
+}
+
+// spawn runs a goroutine of the node.
+func (p *process) spawn(f func()) {
+	p.goroutines++
+	run := func() {
+		p.call(f)
+		p.goroutines--
+	}
+	if p.nextDelay == 0 {
+		p.host.soon(run)
+		return
+	}
+	p.host.newTimer(p.nextDelay, run)
+	p.nextDelay = 0
+}
+
+func (h *host) settings(log *zap.Logger) replication.Settings {
+	s := replication.Settings{Options: h.options, Storage: h.disk, Prefix: "node-", Log: log}
+	if h.old || h.w.plan.noJournal {
+		h.disk.lossy, h.disk.tampered = true, true
+	} else {
+		s.Journal = h.disk.journal
+	}
+	if h.standalone {
+		return s
+	}
+	s.Cluster = replication.Cluster{Advertise: h.addr, Peers: h.peers, Secrets: []string{cmp.Or(h.secret, "secret")}}
+	return s
+}
+
+// boot starts a node, unless the host is powered off or already runs one.
+func (h *host) boot() {
+	if h.proc != nil || h.poweredOff {
+		return
+	}
+	if !h.standalone && !slices.Contains(h.peers, h.addr) {
+		h.peers = h.w.peers
+	}
+	h.pickRelease()
+	h.boots++
+	p := &process{host: h}
+	h.proc = p
+	h.w.tracef("%s starts (boot %d, old release: %t)", h.name, h.boots, h.old)
+	p.log = h.w.logger(p)
+	p.node = replication.NewNodeIn(p.world())
+	p.call(func() {
+		switch err := p.node.Start(context.Background(), h.settings(p.log)); {
+		case errors.Is(err, errBroken) || h.w.quorum != nil && errors.Is(err, syscall.ENOSPC):
+			p.failStart(err)
+		case err != nil:
+			h.w.fail("start", "%s: %v", h.name, err)
+		}
+	})
+	p.housekeep()
+}
+
+// housekeep runs the node's housekeeping once a second.
+func (p *process) housekeep() {
+	p.host.newTimer(time.Second, func() {
+		if p.dead {
+			return
+		}
+		p.inHousekeeping = true
+		p.call(p.node.Housekeep)
+		p.inHousekeeping = false
+		p.housekeep()
+	})
+}
+
+// resume ends a pause of the host's process.
+func (h *host) resume() {
+	if h.proc != nil && h.paused && h.mono()-h.pausedAt > h.options.FailureTimeout {
+		h.proc.pauseUnnoticed = true
+	}
+	if p := h.proc; p != nil && h.paused && h.w.now-h.pausedSince > h.options.FailureTimeout*2/3 && !p.wasFlushing {
+		p.resumedAt = h.w.now
+	}
+	h.machine.resume()
+}
+
+// reconfigure reloads the node with the host's current configuration.
+func (h *host) reconfigure() {
+	if p := h.proc; p != nil && !p.stopping {
+		h.do(p.task(p.reloadChecked))
+	}
+}
+
+// end marks the process as dead and discards its timers and pending tasks.
+func (p *process) end() {
+	if p.dead {
+		return
+	}
+	p.dead, p.serving = true, false
+	p.term = nil
+	p.host.proc = nil
+	p.host.w.updateGenerationLost()
+	p.host.discardWork()
+	p.host.paused = false
+	if p.host.suspended {
+		p.host.suspended, p.host.since = false, p.host.w.now
+	}
+}
+
+// dropConnections ends the links and client connections of a dead process.
+func (p *process) dropConnections(powerLoss bool) {
+	if p.transport != nil {
+		p.transport.abandon(powerLoss)
+	}
+	for _, s := range p.sockets {
+		s.nodeDied(powerLoss)
+	}
+}
+
+// crash kills the process. After a power loss, peers and clients get no connection reset.
+func (h *host) crash(powerLoss bool) {
+	p := h.proc
+	h.w.tracef("%s crashes (power loss: %t)", h.name, powerLoss)
+	if p != nil {
+		h.crashes++
+		if p.term != nil && h.w.now-p.term.since < storingTime {
+			h.w.diskFailed = true
+		}
+		p.end()
+		p.dropConnections(powerLoss)
+	}
+	h.poweredOff = h.poweredOff || powerLoss
+	if powerLoss {
+		h.discardWork()
+		h.disk.losePower(h.w.diskRNG())
+		h.powerLosses++
+		h.loseStorageWrites()
+		h.disk.lossy = h.disk.lossy || h.options.Journal != replication.JournalFsync
+	}
+}
+
+// storingTime is how long a newly active node may take to store its generation.
+const storingTime = 20 * time.Millisecond
+
+// powerOn restores power to the host, which then resets its stale connections.
+func (h *host) powerOn() {
+	if !h.poweredOff {
+		return
+	}
+	h.poweredOff = false
+	h.w.resetStale(h)
+}
+
+// stop begins a planned stop, with a handoff if possible. It calls then, if not nil, once the
+// process has ended.
+func (h *host) stop(then func()) {
+	p := h.proc
+	if p == nil || p.stopping {
+		return
+	}
+	p.stopping = true
+	h.w.tracef("%s is stopped", h.name)
+	h.do(p.task(func() {
+		p.node.BeginShutdown()
+		h.awaitStop(p, h.mono()+shutdownTimeout, then)
+	}))
+}
+
+// shutdownTimeout limits how long a planned stop waits for its handoff.
+const shutdownTimeout = 5 * time.Second
+
+// awaitStop completes a stop once the node is ready or the deadline has passed.
+func (h *host) awaitStop(p *process, deadline time.Duration, then func()) {
+	if p.node.Leaving() && h.mono() < deadline {
+		h.newTimer(10*time.Millisecond, func() { p.call(func() { h.awaitStop(p, deadline, then) }) })
+		return
+	}
+	p.finishShutdown()
+	p.checkStopped()
+	h.w.tracef("%s has stopped", h.name)
+	p.end()
+	p.dropConnections(false)
+	if then != nil {
+		then()
+	}
+}
+
+// finishShutdown runs the last phase of a stop. The node blocks until its connections end, so it
+// runs in a real goroutine while this one ends them. The two take turns, which keeps the run
+// deterministic.
+func (p *process) finishShutdown() {
+	open := p.openSockets()
+	if known := p.node.Stats().Connections; known > len(open) {
+		// The stop would wait for the leaked connections forever.
+		p.host.w.fail("conservation", "%s counts %d connections, but %d are open", p.host.name, known, len(open))
+		return
+	}
+	p.closing = make(chan struct{}, 4*len(open)+1)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		p.node.FinishShutdown()
+	}()
+	for range open {
+		select {
+		case <-p.closing:
+		case <-done:
+		}
+	}
+	closing := p.closing
+	p.closing = nil
+	for _, s := range open {
+		s.conn.Close()
+	}
+	<-done
+	close(closing)
+	for _, s := range open {
+		s.closeNodeEnd()
+	}
+}
+
+// openSockets returns the node's open client connections.
+func (p *process) openSockets() (open []*socket) {
+	for _, s := range p.sockets {
+		if s.conn != nil && !s.closed {
+			open = append(open, s)
+		}
+	}
+	return open
+}
+
+// requestHandoff asks the node for a handoff, as an operator would.
+func (h *host) requestHandoff(to string, keep time.Duration) {
+	p := h.proc
+	if p == nil || p.stopping {
+		return
+	}
+	h.do(p.task(func() {
+		err := p.node.RequestHandoff(replication.HandoffRequest{To: to, Keep: keep})
+		h.w.tracef("%s is asked to hand off to %q: %v", h.name, to, err)
+		if err != nil && !errors.Is(err, replication.ErrNotActive) && !errors.Is(err, replication.ErrNoSuccessor) {
+			h.w.count(sometimesHandoffRefused)
+		}
+	}))
+}

@@ -1,0 +1,177 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/env"
+)
+
+// class selects the faults that a plan may contain, and so the guarantees that can be checked.
+type class string
+
+const (
+	// calm plans have misbehaving clients but no faults.
+	calm class = "calm"
+	// planned plans have reloads, handoffs, stops and starts. No lock may be lost, and no key may
+	// have two holders.
+	planned class = "planned"
+	// restarts plans stop the whole cluster and start it in any order. An ended lock must not come
+	// back, and a lock may be lost only to a new holder.
+	restarts class = "restarts"
+	// oneCrash plans crash the active node once, under sync replication. No acknowledged grant may
+	// be lost.
+	oneCrash class = "one crash"
+	// crashes plans kill and restart processes and machines. Only one node may be active at a time.
+	crashes class = "crashes"
+	// wild plans may contain every kind of fault.
+	wild class = "wild"
+)
+
+// plan is the configuration and the fault schedule of a run, derived from its seed.
+type plan struct {
+	seed    uint64
+	class   class
+	nodes   int
+	spares  int
+	clients int
+	keys    int
+	options replication.Options
+	// length is the duration of the phase with faults.
+	length time.Duration
+	faults []fault
+
+	// logTail is how many bytes of the log nodes keep. 0 selects the default, which no plan fills.
+	logTail   int
+	latency   time.Duration
+	bandwidth float64
+	// window is how many bytes may be in flight on a link.
+	window int
+	// nodeDrift and clientDrift make monotonic clocks run up to 10% fast or slow.
+	nodeDrift, clientDrift bool
+
+	thinkTime             time.Duration
+	shortLease, longLease time.Duration
+	longWait              time.Duration
+	// disruption is the probability that a client disrupts a pending acquire.
+	disruption float64
+	// clientPauses allows clients to be paused.
+	clientPauses bool
+	// uses says how clients share each key. It is nil if all locks are exclusive.
+	uses []keyUse
+	// rollbacks allows nodes to restart with an old release.
+	rollbacks bool
+	// smallJournal makes compactions frequent, unless it is 0.
+	smallJournal int64
+	// sizes make nodes split their work although it is small.
+	sizes env.Sizes
+	// noJournal leaves the nodes without a directory for a journal.
+	noJournal bool
+	// diskLatency is the longest time that a quorum's disk work takes without a fault.
+	diskLatency time.Duration
+	// faultsAtStart lets the faults of a quorum run begin before the cluster is founded.
+	faultsAtStart bool
+}
+
+// lossless reports whether every lock must survive the plan's faults.
+func (p *plan) lossless() bool {
+	return p.class == calm || p.class == planned || p.class == oneCrash
+}
+
+// singleActive reports whether at most one node may be active at a time.
+func (p *plan) singleActive() bool { return p.class != wild }
+
+// rng is a seeded source of random choices.
+type rng struct{ *rand.Rand }
+
+func newRNG(seed uint64) rng { return rng{rand.New(rand.NewPCG(seed, 0x6361646479))} }
+
+func (r rng) chance(p float64) bool { return r.Float64() < p }
+
+// between returns a random duration in a range, biased towards the short end.
+func (r rng) between(from, to time.Duration) time.Duration {
+	if to <= from {
+		return from
+	}
+	x := r.Float64()
+	return from + time.Duration(x*x*float64(to-from))
+}
+
+func pick[T any](r rng, of ...T) T { return of[r.IntN(len(of))] }
+
+func newPlan(seed uint64) plan {
+	r := newRNG(seed ^ 0x9e3779b97f4a7c15)
+	p := plan{
+		seed: seed, nodes: pick(r, 1, 2, 2, 3, 3, 3, 4, 5), clients: 2 + r.IntN(5), keys: 1 + r.IntN(3),
+		latency: pick(r, 50*time.Microsecond, 300*time.Microsecond, 2*time.Millisecond), bandwidth: pick(r, 20e3, 200e3, 10e6),
+		thinkTime: pick(r, 50*time.Millisecond, 400*time.Millisecond), disruption: pick(r, 0, 0.2, 0.5),
+	}
+	switch roll := r.Float64(); {
+	case roll < 0.05:
+		p.class = calm
+	case roll < 0.2:
+		p.class = planned
+	case roll < 0.27:
+		p.class = restarts
+	case roll < 0.4:
+		p.class = oneCrash
+	case roll < 0.6:
+		p.class = crashes
+	default:
+		p.class = wild
+	}
+	if p.class == oneCrash || p.class == restarts {
+		p.nodes = max(2, p.nodes)
+	}
+	p.options = planOptions(r, p.class)
+	ft := p.options.FailureTimeout
+	p.length = time.Duration(8+r.IntN(20)) * ft
+	p.shortLease, p.longLease = ft/2, pick(r, 3*ft, 8*ft)
+	if p.class == restarts {
+		p.longLease *= 4
+	}
+	p.longWait = pick(r, 2*ft, 8*ft)
+	p.clientPauses = r.chance(0.5)
+	if p.class == wild {
+		p.nodeDrift, p.clientDrift = r.chance(0.2), r.chance(0.2)
+		p.spares = r.IntN(2)
+	}
+	p.logTail = pick(r, 0, 0, 150, 500)
+	p.faults = planFaults(r, &p)
+	p.window = pick(r, maxWindow, maxWindow, 400)
+	if p.window < maxWindow && p.logTail != 150 && r.chance(0.4) {
+		// A narrow window and a short log make standbys fall behind, which is otherwise rare.
+		p.logTail = 150
+	}
+	on := replication.JournalOn
+	p.options.Journal = pick(r, on, on, replication.JournalFsync, replication.JournalFsync, replication.JournalOff)
+	p.smallJournal = pick[int64](r, 0, 500, 2000)
+	p.sizes = planSizes(newRNG(seed ^ 0x73697a6573))
+	return p
+}
+
+// planSizes leaves each threshold at its default in some runs.
+func planSizes(r rng) env.Sizes {
+	return env.Sizes{
+		Chunk: pick(r, 0, 1, 150), Batch: pick(r, 0, 30, 30, 150), Part: pick(r, 0, 0, 100, 600),
+		InFlight: pick(r, 0, 0, 600, 2000), Round: pick(r, 0, 1, 3), Interleave: r.chance(0.5),
+	}
+}
+
+func planOptions(r rng, c class) replication.Options {
+	o := replication.DefaultOptions()
+	o.FailureTimeout = pick(r, 300*time.Millisecond, 600*time.Millisecond, time.Second)
+	o.Heartbeat = o.FailureTimeout / time.Duration(2+r.IntN(4))
+	o.FailbackDelay = pick(r, 0, o.FailureTimeout/2, 2*o.FailureTimeout)
+	o.ReconnectGrace = pick(r, o.FailureTimeout, 3*o.FailureTimeout, 5*time.Second)
+	o.ClientTimeout = pick(r, time.Second, 2*time.Second, 4*time.Second)
+	o.Sync = c == oneCrash || r.chance(0.4)
+	o.Access = allowAll
+	return o
+}
+
+// allowAll permits everything. Having rules makes nodes track quota usage, which their self-check
+// verifies.
+var allowAll = access.NewRules([]access.Grant{{Right: access.Acquire | access.Release | access.Query, Prefix: true}}, nil)

@@ -1,0 +1,230 @@
+package sim
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/test/effort"
+)
+
+var (
+	flagSeeds    = flag.Uint64("sim.seeds", 0, "number of fresh seeds to run (default: as many as time allows)")
+	flagFor      = flag.Duration("sim.for", 0, "how long to run fresh seeds")
+	flagSeed     = flag.Uint64("sim.seed", 0, "run only this seed and print its trace")
+	flagShared   = flag.Bool("sim.shared", false, "with -sim.seed, run the workload with shared locks")
+	flagQuorum   = flag.Bool("sim.quorum", false, "run or replay only the runs with quorum replication")
+	flagFrom     = flag.Uint64("sim.from", 0, "first fresh seed (default: derived from the clock)")
+	flagClass    = flag.String("sim.class", "", "run only fresh seeds of this class, such as restarts")
+	flagFailures = flag.Int("sim.failures", 1, "stop after this many failures")
+	flagLines    = flag.Int("sim.lines", 200, "number of trace lines to print for a failure, or 0 for all")
+)
+
+// runSeeds runs seeds on all cores until next returns false or too many have failed.
+func runSeeds(t *testing.T, runs []Options, next func() (seed uint64, ok bool)) {
+	t.Helper()
+	var (
+		mu     sync.Mutex
+		sum    Result
+		ran    int
+		failed []*Failure
+		stop   atomic.Bool
+		work   sync.WaitGroup
+	)
+	began := time.Now()
+	for range runtime.GOMAXPROCS(0) {
+		work.Go(func() {
+			for !stop.Load() {
+				mu.Lock()
+				seed, ok := next()
+				mu.Unlock()
+				if !ok {
+					return
+				}
+				result, err := runAll(seed, runs)
+				mu.Lock()
+				ran++
+				sum.Add(&result)
+				var f *Failure
+				if errors.As(err, &f) {
+					failed = append(failed, f)
+					stop.Store(len(failed) >= *flagFailures)
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	work.Wait()
+	t.Logf("%d seeds in %s: %s", ran, time.Since(began).Round(time.Millisecond), sum.Table())
+	for _, f := range failed {
+		t.Errorf("%v\nreplay: go test ./replication/internal/sim -run Fresh -sim.seed %d -sim.shared=%t -sim.quorum=%t\n%s", f, f.Seed, f.Shared, f.Quorum, tail(f.Trace))
+	}
+}
+
+// runAll runs a seed with each of the options, until a run fails.
+func runAll(seed uint64, runs []Options) (sum Result, err error) {
+	for i := 0; i < len(runs) && err == nil; i++ {
+		var result Result
+		result, err = Run(seed, runs[i])
+		sum.Add(&result)
+	}
+	return sum, err
+}
+
+// freshRuns returns the runs of a fresh seed that the flags select.
+func freshRuns() []Options {
+	switch {
+	case *flagQuorum || strings.HasPrefix(*flagClass, string(quorumWild)):
+		return []Options{quorumRun}
+	case *flagClass != "":
+		return []Options{{}, {Shared: true}}
+	}
+	return []Options{{}, {Shared: true}, quorumRun}
+}
+
+func tail(trace []string) string {
+	if n := *flagLines; n > 0 && len(trace) > n {
+		trace = append([]string{"…"}, trace[len(trace)-n:]...)
+	}
+	return strings.Join(trace, "\n")
+}
+
+// TestCorpus runs a fixed set of seeds, including those that have found bugs.
+func TestCorpus(t *testing.T) {
+	t.Parallel()
+	for _, seed := range corpus {
+		for _, shared := range []bool{false, true} {
+			var f *Failure
+			if _, err := Run(seed, Options{Shared: shared, NoJournal: true}); errors.As(err, &f) {
+				t.Errorf("without a journal: %v\n%s", f, tail(f.Trace))
+			}
+		}
+	}
+	seeds := corpus
+	runSeeds(t, []Options{{}, {Shared: true}}, func() (uint64, bool) {
+		if len(seeds) == 0 {
+			return 0, false
+		}
+		seed := seeds[0]
+		seeds = seeds[1:]
+		return seed, true
+	})
+}
+
+// TestFreshSeeds runs consecutive seeds. With -sim.for or -sim.seeds, the clock picks the first.
+func TestFreshSeeds(t *testing.T) {
+	if *flagSeed != 0 {
+		replay(t, *flagSeed)
+		return
+	}
+	limit := effort.Of(time.Second, 5*time.Second)
+	switch {
+	case *flagFor != 0:
+		limit = *flagFor
+	case *flagSeeds != 0:
+		limit = 24 * time.Hour
+	}
+	// Without flags the seeds are fixed, so a failure points to a code change.
+	from := uint64(5_000_000_000)
+	switch {
+	case *flagFrom != 0:
+		from = *flagFrom
+	case *flagFor != 0 || *flagSeeds != 0:
+		from = uint64(time.Now().UnixNano())
+	}
+	t.Logf("the first seed is %d", from)
+	deadline := time.Now().Add(limit)
+	started := uint64(0)
+	runs := freshRuns()
+	runSeeds(t, runs, func() (uint64, bool) {
+		if time.Now().After(deadline) || *flagSeeds != 0 && started >= *flagSeeds {
+			return 0, false
+		}
+		started++
+		for *flagClass != "" && string(runs[0].plan(from).class) != *flagClass {
+			from++
+		}
+		from++
+		return from - 1, true
+	})
+}
+
+// replay runs one seed and prints its whole trace.
+func replay(t *testing.T, seed uint64) {
+	result, err := Run(seed, Options{Trace: true, Shared: *flagShared, Quorum: *flagQuorum, CheckHistory: linearizable})
+	for _, line := range result.Trace {
+		fmt.Fprintln(os.Stdout, line)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// TestSameSeedSameTrace checks determinism, without which a failure could not be replayed.
+func TestSameSeedSameTrace(t *testing.T) {
+	t.Parallel()
+	for seed := range effort.Of[uint64](8, 40) {
+		a, err := runOnce(seed+1, Options{Shared: seed%2 == 1})
+		b, again := runOnce(seed+1, Options{Shared: seed%2 == 1, Trace: true})
+		if a.Hash != b.Hash || a.Steps != b.Steps || fmt.Sprint(err) != fmt.Sprint(again) {
+			t.Errorf("seed %d: hash %x after %d steps (%v), then %x after %d (%v)", seed+1, a.Hash, a.Steps, err, b.Hash, b.Steps, again)
+		}
+	}
+}
+
+// corpus holds the seeds of TestCorpus.
+var corpus = func() (seeds []uint64) {
+	for seed := range effort.Of[uint64](6, 60) {
+		seeds = append(seeds, seed+1)
+	}
+	return append(seeds,
+		// Two nodes with different peers lists shared a place, a generation and a millisecond.
+		5885476998100, 6000016581,
+		// The last node that knew of a generation died just after another node had started.
+		7000014836,
+		// All nodes were stopped just as the faults were repaired.
+		8000089208,
+		// A newly started node changed its generation before its first decision.
+		9000018869,
+		// A node rejoined the peers list while it was stopping after its removal.
+		10000129094,
+		// A paused node was asked to hand off, and did so after the faults were repaired.
+		11000051571,
+		// A newly started node lost an active node that it knew only through a peer, and did not
+		// wait for that node's first heartbeat.
+		13000062883,
+		// Two active nodes, each first on its own list, outbid each other a thousand times a
+		// second. The same happened when only one listed the other.
+		20000044075, 20200001684, 20200005628,
+		// Two standbys made each other follow an active node that had crashed.
+		21000004024,
+		// A newly started node was paused while storing its generation, and decided before it
+		// detected the pause.
+		22000061862,
+		// A disk failed while no running node knew the last generation.
+		23000075756,
+		// A node that had stepped down lost its link while copying the winner's locks. It then sent
+		// them back as its own grants, which revived a released lock.
+		24000009345,
+		// An entry arrived between two chunks of its shard.
+		5048,
+		// A node restarted so fast that the active node mistook it for the old, stopping process,
+		// and stopped without waiting for it.
+		30000087175,
+		// A successor missed the take-over message and later replaced another node. The simulator
+		// wrongly checked that as a handoff.
+		32000001844,
+		// A node that could not write its disk discarded its saved locks after a peer's newer copy
+		// had replaced them. The peer then considered both copies equal.
+		32000002756,
+		// A client resent an acquire that had just timed out, and closed the connection before the
+		// grant arrived. The simulator wrongly reported a leak.
+		18122100229424)
+}()

@@ -1,0 +1,202 @@
+package store
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+	"github.com/caddylock/caddylock/replication/journal"
+)
+
+// Housekeep writes the decisions that no reply has waited for, such as expiries. It also applies a
+// change of the mode, retries a failed journal, compacts one whose state has shrunk, and notices a
+// disk that hangs. It does not block.
+func (r *Recorder) Housekeep() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.watchDisk()
+	failed := r.lastErr.Load() != nil && !r.recording.Load() && !r.unopened && r.retryAt <= r.env.Now()
+	if r.phase == deciding && (failed || r.mode != r.configuredMode()) {
+		r.beginRun()
+	}
+	if r.phase == deciding || r.phase == following && r.stale.Load() {
+		r.maintainSoon()
+	}
+}
+
+// maintainSoon runs maintain in the background. Even if the disk hangs, at most one goroutine works
+// and one waits. The caller holds mu.
+func (r *Recorder) maintainSoon() {
+	if (r.recording.Load() || r.unopened || r.stale.Load()) && r.maintenanceDue.CompareAndSwap(false, true) {
+		r.env.Go(r.maintain)
+	}
+}
+
+func (r *Recorder) maintain() {
+	r.maintainMu.Lock()
+	defer r.maintainMu.Unlock()
+	r.maintenanceDue.Store(false)
+	if r.stale.Load() {
+		r.Discard()
+	}
+	r.Commit()
+	r.compact()
+}
+
+// checkSize starts a compaction when one is due. The caller holds writeMu.
+func (r *Recorder) checkSize() {
+	items := r.shards.Items()
+	r.size.Store(r.files.Size() + r.budget.SnapshotBytes())
+	r.overfull.Store(r.files.Appended() > r.budget.SegmentLimit(items))
+	if !r.compacting && r.budget.Due(r.files, items) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.maintainSoon()
+	}
+}
+
+// startAfterRestart writes the first snapshot of this process. Until that is on the disk, the
+// previous journal stays valid, so a node that crashes at every start loses nothing.
+func (r *Recorder) startAfterRestart(b bounds) {
+	r.writeMu.Lock()
+	r.mu.Lock()
+	if r.phase == activating {
+		r.phase, r.bounds = deciding, b
+		r.beginRun()
+	}
+	r.mu.Unlock()
+	r.writeMu.Unlock()
+	r.compact()
+}
+
+// compact writes a snapshot if one is due. Decisions go on meanwhile, except in the shard that is
+// being encoded. It returns false if the run lacks its first snapshot, and can no longer get one.
+func (r *Recorder) compact() (ok bool) {
+	r.compactMu.Lock()
+	defer r.compactMu.Unlock()
+	r.writeMu.Lock()
+	defer r.writeMu.Unlock()
+	r.mu.Lock()
+	run, mode, unopened, decides := r.run, r.mode, r.unopened, r.phase == deciding
+	r.mu.Unlock()
+	switch {
+	case !decides:
+		return !unopened
+	case unopened && mode == config.JournalOff:
+		r.discard(run)
+	case unopened:
+		r.replaceJournal(run, mode)
+	case r.isOpen() && r.budget.Due(r.files, r.shards.Items()) && r.check(r.rotate()) && r.isOpen():
+		r.writeNextSnapshot(run)
+	}
+	return true
+}
+
+// replaceJournal writes the first snapshot of a run. The caller holds writeMu, so replies wait.
+func (r *Recorder) replaceJournal(run uint64, mode config.JournalMode) {
+	r.forgetFiles()
+	r.files.Restart()
+	r.files.Lazy = mode != config.JournalFsync
+	snapshot := r.beginSnapshot()
+	items, err := r.finishSnapshot(snapshot)
+	r.onDisk = r.onDisk || err == nil
+	if current, err := r.commitSnapshot(snapshot, run); !current || !r.check(err) {
+		return
+	}
+	r.filesRun = run
+	r.stale.Store(false)
+	r.mu.Lock()
+	r.unopened = r.unopened && r.run != run
+	r.mu.Unlock()
+	r.noteSnapshot(snapshot.Size(), items)
+}
+
+// writeNextSnapshot releases writeMu while it works, so that replies do not wait.
+func (r *Recorder) writeNextSnapshot(run uint64) {
+	r.compacting = true
+	snapshot := r.beginSnapshot()
+	r.writeMu.Unlock()
+	items, _ := r.finishSnapshot(snapshot) // Commit returns the error.
+	current, err := r.commitSnapshot(snapshot, run)
+	r.writeMu.Lock()
+	if r.compacting = false; current && r.filesRun == run && r.check(err) {
+		r.noteSnapshot(snapshot.Size(), items)
+	}
+}
+
+func (r *Recorder) beginSnapshot() *journal.Snapshot {
+	snapshot := r.files.NewSnapshot()
+	r.mu.Lock()
+	h := head{stamp: r.stamp(), entries: r.epochStart}
+	r.mu.Unlock()
+	snapshot.Add(h.appendTo(journal.NewRecord(nil)))
+	snapshot.Add(r.boundsRecord(r.unsyncedBoot()))
+	return snapshot
+}
+
+func (r *Recorder) finishSnapshot(snapshot *journal.Snapshot) (items int, err error) {
+	items = AddShards(snapshot, r.shards, r.env, func(int) uint64 {
+		recorded, _ := r.backlog()
+		return recorded
+	})
+	return items, snapshot.Finish()
+}
+
+func (r *Recorder) rotate() error {
+	_, err := r.writeBatch(everything)
+	if err == nil {
+		err = r.files.Rotate()
+	}
+	if err == nil && !r.files.Lazy {
+		err = r.files.Sync()
+	}
+	r.overfull.Store(false)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.epochStart = r.written
+	return err
+}
+
+// commitSnapshot drops a snapshot that may include another node's locks, or whose journal was voided.
+func (r *Recorder) commitSnapshot(snapshot *journal.Snapshot, run uint64) (current bool, err error) {
+	r.dirMu.Lock()
+	defer r.dirMu.Unlock()
+	r.mu.Lock()
+	current = r.run == run && r.phase == deciding && r.voidedRun != run
+	r.mu.Unlock()
+	if !current {
+		snapshot.Abandon()
+		return false, nil
+	}
+	return true, snapshot.Commit()
+}
+
+// noteSnapshot frees the space that a committed snapshot has made unnecessary. The caller holds writeMu.
+func (r *Recorder) noteSnapshot(size int64, items int) {
+	r.budget.NoteSnapshot(size, items)
+	if !r.check(r.files.Trim(r.budget.SegmentLimit(items))) {
+		return
+	}
+	r.checkSize()
+	if r.lastErr.Swap(nil) != nil {
+		r.env.Log().Info("the journal can be written again", zap.String("event", "journal-resumed"))
+	}
+}
+
+// clock is the part of a node's environment that AddShards needs.
+type clock interface{ Now() lockcore.Instant }
+
+// AddShards adds one shard after the other to a snapshot, and returns the number of holders and
+// waiters. mark runs under the shard's mutex, and returns the number of entries that it reflects.
+func AddShards(snapshot *journal.Snapshot, set *shards.Set, c clock, mark func(shard int) uint64) (items int) {
+	var record []byte
+	for i := range shards.Count {
+		set.At(i).With(c.Now(), func(t *lockcore.Table, at lockcore.Instant) {
+			record = appendShard(journal.NewRecord(record), ShardImage{Shard: i, At: at, Entries: mark(i)}, t)
+			items += t.Leases() + t.Waiting()
+		})
+		snapshot.Add(record)
+	}
+	return items
+}

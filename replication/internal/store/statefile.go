@@ -1,0 +1,189 @@
+package store
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+)
+
+// A state file has this layout:
+//
+//	magic | generation | written (Unix ms) | records … | 0 | SHA-256 of all before
+//
+// The numbers are varints. The records are the snapshot records of package oplog. Every version of
+// the file must stay readable. Version 2 adds shared holders and waiters. A file without any is
+// written as version 1, so that older releases can read it.
+const (
+	magicPrefix  = "caddylock state "
+	magic        = magicPrefix + "1\n"
+	sharedMagic  = magicPrefix + "2\n"
+	endOfRecords = 0
+)
+
+// Errors of Decode.
+var (
+	ErrBadState   = errors.New("invalid state file")
+	ErrLaterState = fmt.Errorf("%w: a later release wrote it", ErrBadState)
+)
+
+// State is a decoded state file.
+type State struct {
+	Generation uint64
+	Written    time.Time
+	Held       []lockcore.Held
+	Waiting    []lockcore.Waiting
+	// FromJournal reports whether the state comes from a journal instead. Generation and Index are
+	// then its position in the replication log.
+	FromJournal bool
+	Index       uint64
+}
+
+// Encoder builds a state file.
+type Encoder struct {
+	buf           []byte
+	generation    uint64
+	held, waiting int
+}
+
+// NewEncoder begins a file.
+func NewEncoder(generation uint64, now time.Time) *Encoder {
+	// Rounded up, so that no lease ends before its holder expects it.
+	written := uint64(max(0, now.Add(time.Millisecond-1).UnixMilli()))
+	return &Encoder{generation: generation, buf: binary.AppendUvarint(binary.AppendUvarint([]byte(magic), generation), written)}
+}
+
+// AddHeld adds a lock.
+func (e *Encoder) AddHeld(h *lockcore.Held) {
+	e.held++
+	e.raiseVersion(h.Limit)
+	e.buf = oplog.AppendHeld(e.buf, h)
+}
+
+// AddWaiting adds a waiter, if its client can resend the acquire.
+func (e *Encoder) AddWaiting(w *lockcore.Waiting) {
+	if w.Survives() {
+		e.waiting++
+		e.raiseVersion(w.Limit)
+		e.buf = oplog.AppendWaiting(e.buf, w)
+	}
+}
+
+func (e *Encoder) raiseVersion(limit lockcore.Limit) {
+	if limit.Shared() {
+		copy(e.buf, sharedMagic)
+	}
+}
+
+// Finish returns the file.
+func (e *Encoder) Finish() []byte {
+	e.buf = append(e.buf, endOfRecords)
+	sum := sha256.Sum256(e.buf)
+	return append(e.buf, sum[:]...)
+}
+
+// Decode reads a whole state file. The keys in the result point into it.
+func Decode(file []byte) (*State, error) {
+	body, err := verify(file)
+	if err != nil {
+		return nil, err
+	}
+	generation, n := binary.Uvarint(body)
+	written, m := binary.Uvarint(body[max(n, 0):])
+	if n <= 0 || m <= 0 || written > math.MaxInt64 {
+		return nil, fmt.Errorf("%w: the header is truncated or out of range", ErrBadState)
+	}
+	records, ok := bytes.CutSuffix(body[n+m:], []byte{endOfRecords})
+	if !ok {
+		return nil, fmt.Errorf("%w: the end marker is missing", ErrBadState)
+	}
+	s := &State{Generation: generation, Written: time.UnixMilli(int64(written))}
+	if err := s.readRecords(records); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrBadState, err)
+	}
+	return s, nil
+}
+
+// generationOf returns the generation of a file whose checksum matches.
+func generationOf(file []byte) (uint64, error) {
+	body, err := verify(file)
+	generation, _ := binary.Uvarint(body)
+	return generation, err
+}
+
+// verify checks the version and the checksum, and returns the bytes between them.
+func verify(file []byte) (body []byte, err error) {
+	if !bytes.HasPrefix(file, []byte(magic)) && !bytes.HasPrefix(file, []byte(sharedMagic)) {
+		var version int
+		if _, err := fmt.Sscanf(string(file[:min(len(file), 2*len(magic))]), magicPrefix+"%d\n", &version); err == nil && version > 2 {
+			return nil, ErrLaterState
+		}
+		return nil, ErrBadState
+	}
+	end := len(file) - sha256.Size
+	if end < len(magic) || sha256.Sum256(file[:end]) != [sha256.Size]byte(file[end:]) {
+		return nil, fmt.Errorf("%w: the checksum does not match", ErrBadState)
+	}
+	return file[len(magic):end], nil
+}
+
+// readRecords counts the locks first, because a growing slice would need twice the memory.
+func (s *State) readRecords(records []byte) error {
+	var owners oplog.Owners
+	held := 0
+	err := oplog.ReadRecords(records, &owners,
+		func(*lockcore.Held) error { held++; return nil },
+		func(w *lockcore.Waiting) error { s.Waiting = append(s.Waiting, *w); return nil })
+	if err != nil {
+		return err
+	}
+	s.Held = slices.Grow(s.Held, held)
+	return oplog.ReadRecords(records, &owners,
+		func(h *lockcore.Held) error { s.Held = append(s.Held, *h); return nil },
+		func(*lockcore.Waiting) error { return nil })
+}
+
+// Age subtracts the downtime from leases and waits. Leases keep their floor, because their holders
+// could not renew them.
+func (s *State) Age(now time.Time, o *config.Options) {
+	downtime := max(0, now.Sub(s.Written))
+	for i := range s.Held {
+		h := &s.Held[i]
+		h.Left = max(h.Left-downtime, o.LeaseFloor(h.Lease))
+		h.Age += min(downtime, math.MaxInt64-h.Age)
+	}
+	for i := range s.Waiting {
+		w := &s.Waiting[i]
+		if w.Left != lockcore.Forever {
+			w.Left = max(w.Left-downtime, 0)
+		}
+		w.Age += min(downtime, math.MaxInt64-w.Age)
+	}
+}
+
+func (s *State) fill(set *shards.Set, now lockcore.Instant) (err error) {
+	for i := range s.Held {
+		h := &s.Held[i]
+		set.Of(h.Key).With(now, func(t *lockcore.Table, at lockcore.Instant) { err = t.RestoreHeld(at, h) })
+		if err != nil {
+			return fmt.Errorf("restoring the lock %q: %w", h.Key, err)
+		}
+	}
+	for i := range s.Waiting {
+		w := &s.Waiting[i]
+		set.Of(w.Key).With(now, func(t *lockcore.Table, at lockcore.Instant) { err = t.RestoreWaiting(at, w) })
+		if err != nil {
+			return fmt.Errorf("restoring a waiter for %q: %w", w.Key, err)
+		}
+	}
+	return nil
+}
