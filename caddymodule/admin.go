@@ -39,7 +39,7 @@ func init() {
 // A recovery gives up the other voters, so use it only if they are gone for good. With
 // `?dry_run=true` it changes nothing, and describes the result.
 //
-// See https://github.com/caddylock/caddylock/blob/main/docs/admin-api.md for the other routes.
+// See https://github.com/caddylock/caddylock/blob/main/docs/reference/admin-api.md for the other routes.
 type Admin struct {
 	// node looks up the running node for each request. Caddy creates this module for every
 	// configuration, even one without a lock server.

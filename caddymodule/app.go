@@ -45,7 +45,7 @@ func init() {
 // Build Caddy with the package `github.com/caddylock/caddylock`, which includes the layer4 modules,
 // the status page and the `caddy lock` commands.
 //
-// See https://github.com/caddylock/caddylock/blob/main/docs/configuration.md for the manual.
+// See https://github.com/caddylock/caddylock/blob/main/docs/reference/configuration.md for the manual.
 type App struct {
 	// The longest lease that a client may request. Default: 24h.
 	MaxLease caddy.Duration `json:"max_lease,omitempty"`

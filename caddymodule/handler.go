@@ -42,7 +42,7 @@ const slotVar = "lock_slot"
 //
 // Until that app has `access` rules, any client that can connect may acquire and release any lock.
 //
-// See https://github.com/caddylock/caddylock/blob/main/docs/listeners.md for examples.
+// See https://github.com/caddylock/caddylock/blob/main/docs/operate/listeners.md for examples.
 type Handler struct {
 	host  *host
 	limit int

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// These tests compare the log calls under caddymodule/ and replication/ with docs/logs.md.
+// These tests compare the log calls under caddymodule/ and replication/ with docs/reference/logs.md.
 
 // eachServerFile calls do for each source file that may write to the server's log. Package command
 // is excluded because it writes to the terminal.
@@ -107,12 +107,12 @@ func captures(pattern, text string) (all []string) {
 	return all
 }
 
-// documentedLines returns the first two columns of the tables in docs/logs.md.
+// documentedLines returns the first two columns of the tables in docs/reference/logs.md.
 func documentedLines(t *testing.T) (sentences, events []string) {
 	t.Helper()
 	const code = "`([^`]+)`"
 	rows := regexp.MustCompile("(?m)^\\| (`.*?`) \\| (`.*?`) \\| [a-z, ]+ \\|")
-	for _, row := range rows.FindAllStringSubmatch(readFile(t, "../docs/logs.md"), -1) {
+	for _, row := range rows.FindAllStringSubmatch(readFile(t, "../docs/reference/logs.md"), -1) {
 		sentences = append(sentences, captures(code, row[1])...)
 		events = append(events, captures(code, row[2])...)
 	}
@@ -145,7 +145,7 @@ func TestLogEventNamesAreStable(t *testing.T) {
 			t.Errorf("no code logs the released event %q", event)
 		}
 		if !slices.Contains(documented, event) {
-			t.Errorf("docs/logs.md lacks the event %q", event)
+			t.Errorf("docs/reference/logs.md lacks the event %q", event)
 		}
 	}
 }
@@ -156,7 +156,7 @@ func TestLogLinesHaveDocumentedEvents(t *testing.T) {
 	calls, _ := scanServerCode(t)
 	for _, call := range calls {
 		if !slices.Contains(documented, call.event) {
-			t.Errorf(`%s: got event %q, want a zap.String("event", "name") that docs/logs.md lists`, call.position, call.event)
+			t.Errorf(`%s: got event %q, want a zap.String("event", "name") that docs/reference/logs.md lists`, call.position, call.event)
 		}
 	}
 	if len(calls) < 50 {
@@ -175,7 +175,7 @@ func TestWarningsAreDocumented(t *testing.T) {
 		}
 		warnings[call.message] = true
 		if !slices.ContainsFunc(sentences, func(s string) bool { return describes(s, call.message) }) {
-			t.Errorf("%s: docs/logs.md lacks the warning %q", call.position, call.message)
+			t.Errorf("%s: docs/reference/logs.md lacks the warning %q", call.position, call.message)
 		}
 	}
 	if len(warnings) < 30 {
@@ -190,7 +190,7 @@ func TestDocumentedLinesAreLogged(t *testing.T) {
 	_, literals := scanServerCode(t)
 	for _, text := range slices.Concat(sentences, events) {
 		if !isInCode(text, literals) {
-			t.Errorf("docs/logs.md lists %q, which no code logs", text)
+			t.Errorf("docs/reference/logs.md lists %q, which no code logs", text)
 		}
 	}
 }
@@ -233,7 +233,7 @@ func TestDenialReasonsAreDocumented(t *testing.T) {
 	if len(reasons) < 5 {
 		t.Fatalf("found %d denial reasons, want at least 5", len(reasons))
 	}
-	for _, path := range []string{"../docs/access.md", "api/denials.go", "command/denials.go", "statuspage/page/denials.js"} {
+	for _, path := range []string{"../docs/operate/access.md", "api/denials.go", "command/denials.go", "statuspage/page/denials.js"} {
 		text := readFile(t, path)
 		for _, reason := range reasons {
 			if !strings.Contains(text, reason) {
@@ -249,10 +249,10 @@ func TestAuditEventsAreDocumented(t *testing.T) {
 	if len(events) < 10 {
 		t.Errorf("found %d audit events, want at least 10", len(events))
 	}
-	page := readFile(t, "../docs/audit.md")
+	page := readFile(t, "../docs/operate/audit.md")
 	for _, event := range events {
 		if !strings.Contains(page, "`"+event+"`") {
-			t.Errorf("docs/audit.md does not explain the event %s", event)
+			t.Errorf("docs/operate/audit.md does not explain the event %s", event)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import "github.com/caddylock/caddylock/lockcore/wire"
 // its code with [errors.Is]. Newer servers may send other codes.
 type Code = wire.Code
 
-// The codes, which docs/protocol.md explains.
+// The codes, which docs/reference/protocol.md explains.
 const (
 	CodeNotHeld        = wire.CodeNotHeld
 	CodeTaken          = wire.CodeTaken

@@ -19,7 +19,7 @@ func TestManualSnippetsComeFromExamples(t *testing.T) {
 	}
 	examples := readUnindented("example_kinds_test.go") + readUnindented("otelexample/hook_test.go") +
 		readUnindented("example_test.go") + readUnindented("fence/example_test.go")
-	manual := readUnindented("../docs/go-client.md") + readUnindented("../docs/fencing.md") + readUnindented("../README.md")
+	manual := readUnindented("../docs/use/go-client.md") + readUnindented("../docs/use/fencing.md") + readUnindented("../README.md")
 	snippets := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(manual, -1)
 	if len(snippets) == 0 {
 		t.Fatal("found no Go snippets in the manual")

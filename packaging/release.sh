@@ -26,7 +26,7 @@ check_machine() {
 	local program
 	[ "$(uname)" = Linux ] || fail "releases are built on Linux; ./xcaddy.sh builds the server on this system"
 	for program in go git tar gzip xz ar; do
-		command -v "$program" >/dev/null || fail "$program is not installed; see docs/install.md for the prerequisites"
+		command -v "$program" >/dev/null || fail "$program is not installed; see docs/start/install.md for the prerequisites"
 	done
 	[ -e "$repository/.git" ] || fail "$repository is not a git clone, so it has no version"
 	[ -z "$(git -C "$repository" status --porcelain)" ] || say "warning: uncommitted changes are left out"

@@ -103,7 +103,7 @@ type principal struct {
 	unknown  bool
 }
 
-// rights models docs/access.md. Requests are denied by default, a deny overrides every allow, and a
+// rights models docs/operate/access.md. Requests are denied by default, a deny overrides every allow, and a
 // block applies only to its client.
 func (r keyRule) rights(p principal) rights {
 	hasBlock := p.identity != anonymous
@@ -123,7 +123,7 @@ type modelLock struct {
 	token  string
 }
 
-// answer returns the outcome that docs/protocol.md specifies for a request.
+// answer returns the outcome that docs/reference/protocol.md specifies for a request.
 func (l *modelLock) answer(op byte, hasToken bool, p principal, may rights) string {
 	othersLock := l.holder != p.identity && (l.holder == teamA || l.holder == teamB)
 	switch {

@@ -224,7 +224,7 @@ func (in *installation) testIgnoredSignals() {
 }
 
 func (in *installation) testManual() {
-	page, err := os.ReadFile("../../docs/command-line.md")
+	page, err := os.ReadFile("../../docs/use/command-line.md")
 	in.must(err)
 	script := `set -e; PATH="$PWD:$PATH"` + "\n"
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {

@@ -111,7 +111,7 @@ func TestProcessAcquireExampleReleasesAfterSignal(t *testing.T) {
 // Copies of the acquire example in the docs need both traps as well.
 func TestDocsReleaseAfterASignalToo(t *testing.T) {
 	t.Parallel()
-	for _, file := range []string{"../../docs/command-line.md", "../../README.md"} {
+	for _, file := range []string{"../../docs/use/command-line.md", "../../README.md"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

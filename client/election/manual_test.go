@@ -18,7 +18,7 @@ func TestManualSnippetsComeFromExamples(t *testing.T) {
 	examples := read("example_test.go") + read("../python/examples/leader.py") + read("../python/examples/fastapi_app.py") +
 		read("../typescript/examples/nestjs/leader.service.ts") +
 		read("../java/spring-boot-example/src/main/java/io/github/caddylock/example/Leader.java")
-	snippets := regexp.MustCompile("(?s)```\\w+(\n.*?)```").FindAllStringSubmatch(read("../../docs/election.md"), -1)
+	snippets := regexp.MustCompile("(?s)```\\w+(\n.*?)```").FindAllStringSubmatch(read("../../docs/use/election.md"), -1)
 	if len(snippets) == 0 {
 		t.Fatal("found no snippets in the manual")
 	}

@@ -176,7 +176,7 @@ step_package() {
 	done
 	start_server
 	run_example README.md
-	run_example ../../docs/shedlock.md
+	run_example ../../docs/use/shedlock.md
 }
 
 require_entry() {

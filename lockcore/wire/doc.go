@@ -1,4 +1,4 @@
-// Package wire parses and formats the lines of the lock protocol, which docs/protocol.md specifies.
+// Package wire parses and formats the lines of the lock protocol, which docs/reference/protocol.md specifies.
 //
 // The parsers and formatters do not block, keep no state and do not allocate for a valid line. They
 // are safe for concurrent use with separate buffers and values.

@@ -10,7 +10,7 @@ import (
 
 func protocolPage(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/protocol.md")
+	text, err := os.ReadFile("../../docs/reference/protocol.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func dialogues(t *testing.T) (found [][]string) {
 	t.Helper()
 	parts := strings.Split(protocolPage(t), "\n```")
 	if len(parts)%2 == 0 {
-		t.Fatal("docs/protocol.md has a block without an end")
+		t.Fatal("docs/reference/protocol.md has a block without an end")
 	}
 	for i := 1; i < len(parts); i += 2 {
 		lines := strings.Split(parts[i], "\n")[1:]
@@ -31,7 +31,7 @@ func dialogues(t *testing.T) (found [][]string) {
 		}
 	}
 	if len(found) == 0 {
-		t.Fatal("docs/protocol.md has no dialogue")
+		t.Fatal("docs/reference/protocol.md has no dialogue")
 	}
 	return found
 }
@@ -163,12 +163,12 @@ func TestDocsCoverEveryMessageAndCode(t *testing.T) {
 		"`E C <code> <tag> <key>`", "`M <addr> C <tag> <key>`", "`H " + version + " <role> <active> <generation>`", "`" + PeerPrefix + "`",
 	} {
 		if !strings.Contains(text, form) {
-			t.Errorf("docs/protocol.md does not show %s", form)
+			t.Errorf("docs/reference/protocol.md does not show %s", form)
 		}
 	}
 	for _, code := range codes {
 		if !strings.Contains(text, "`"+string(code)+"`") {
-			t.Errorf("docs/protocol.md does not explain %s", code)
+			t.Errorf("docs/reference/protocol.md does not explain %s", code)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The reference parser follows docs/protocol.md literally, with regular expressions and big
+// The reference parser follows docs/reference/protocol.md literally, with regular expressions and big
 // numbers. It is written independently of the real parser, so a bug goes unseen only if both have
 // it.
 

@@ -63,7 +63,7 @@ func (m *Machine) send(to string, msg Message) {
 }
 
 // note emits a log line. Programs match the event, so the text may change. Pass literals where
-// possible: a test in caddymodule finds these calls and checks them against docs/logs.md.
+// possible: a test in caddymodule finds these calls and checks them against docs/reference/logs.md.
 func (m *Machine) note(warn bool, event, text, peer string, detail ...string) {
 	m.emit(Output{Kind: Log, Event: event, Text: text, Detail: strings.Join(detail, " "), Peer: peer, Warn: warn, Generation: m.generation})
 }

@@ -1,6 +1,6 @@
 // Package bench measures the lock server end to end. Caddy with the plugin runs in one process and
 // a load generator in another, connected over loopback. The package needs Linux. The results are
-// in docs/benchmarks.md, and each benchmark's comment explains its metrics.
+// in docs/reference/benchmarks.md, and each benchmark's comment explains its metrics.
 //
 //	go test -run '^$' -bench EndToEnd ./test/bench     # throughput, CPU time and latency
 //	go test -run '^$' -bench Goroutines ./test/bench   # the cost of the Go client

@@ -80,7 +80,7 @@ func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
 
 	t.Run("documentation", func(t *testing.T) {
 		documented := make(map[string][]string)
-		for _, row := range tableRow.FindAllStringSubmatch(readFile(t, "../../docs/metrics.md"), -1) {
+		for _, row := range tableRow.FindAllStringSubmatch(readFile(t, "../../docs/reference/metrics.md"), -1) {
 			documented[row[1]] = labelsIn(row[2])
 		}
 		for name, actual := range labels {

@@ -62,7 +62,7 @@ func (c *Cluster) tlsConfig(n *Node, peerOptions, extraRoutes string) string {
 // documentedRoutes returns the routes that the manual gives for accepting both TLS and plaintext.
 func documentedRoutes(tb testing.TB) string {
 	tb.Helper()
-	manual, err := os.ReadFile("../../docs/tls.md")
+	manual, err := os.ReadFile("../../docs/operate/tls.md")
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package docs tests the manual. Links and anchors resolve, the README lists every page, and the
-// claims quoted in docs/promises.md are still made. Every caddy and caddylock command in a page
+// claims quoted in test/promises.md are still made. Every caddy and caddylock command in a page
 // exists with its flags, and the pages' walkthroughs run. The plugin's doc comments suit the module
 // pages of caddyserver.com.
 //

@@ -13,7 +13,7 @@ var testLink = regexp.MustCompile(`\[(Test|Fuzz)[A-Z]\w*\]\([^)]+_test\.go\)|/st
 // Rewording a security claim fails this test, as a reminder to review the claim's tests.
 func TestPromisesAreQuotedAndTested(t *testing.T) {
 	t.Parallel()
-	const promises = "docs/promises.md"
+	const promises = "test/promises.md"
 	var page, content string
 	claims := 0
 	for line := range strings.Lines(readFile(t, repository, promises)) {

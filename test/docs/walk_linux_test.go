@@ -33,7 +33,7 @@ func TestReadmeTakesFirstLock(t *testing.T) {
 
 func TestSharedLocksPageRuns(t *testing.T) {
 	t.Parallel()
-	const page, alias = "docs/shared-locks.md", `caddylock() { caddy lock "$@"; }; `
+	const page, alias = "docs/use/shared-locks.md", `caddylock() { caddy lock "$@"; }; `
 	r := newReader(t)
 	r.save("Caddyfile", readFile(t, repository, "caddyfile.example"))
 	r.run("caddy start")
@@ -44,7 +44,7 @@ func TestSharedLocksPageRuns(t *testing.T) {
 
 func TestConfigurationPageRuns(t *testing.T) {
 	t.Parallel()
-	const page = "docs/configuration.md"
+	const page = "docs/reference/configuration.md"
 	r := newReader(t)
 	r.save("Caddyfile", merge(r.block(page, "layer4"), r.block(page, "max_lease")))
 	r.expect(r.block(page, "caddy start"), "^Valid configuration$")
@@ -52,9 +52,9 @@ func TestConfigurationPageRuns(t *testing.T) {
 
 func TestAccessPageRuns(t *testing.T) {
 	t.Parallel()
-	const page = "docs/access.md"
+	const page = "docs/operate/access.md"
 	r := newReader(t)
-	server := r.block("docs/configuration.md", "layer4")
+	server := r.block("docs/reference/configuration.md", "layer4")
 	r.save("Caddyfile", merge(server, r.block(page, "client deploy")))
 	r.expect(r.block(page, "caddy start"), "^locked$")
 
@@ -70,7 +70,7 @@ func TestAccessPageRuns(t *testing.T) {
 
 func TestTLSAndRevocationPagesRun(t *testing.T) {
 	t.Parallel()
-	const tls, revocation = "docs/tls.md", "docs/revocation.md"
+	const tls, revocation = "docs/operate/tls.md", "docs/operate/revocation.md"
 	r := newReader(t)
 	r.save("Caddyfile", readFile(t, repository, "caddymodule/testdata/tls-internal.caddyfile"))
 	r.run("caddy start")

@@ -4,7 +4,7 @@
 //	.ci/release fencing
 //
 // The tests start their own servers on loopback. The Python, Java and TypeScript holders are the
-// programs in holders/, and they contain the code of docs/fencing.md. A holder reads commands with
+// programs in holders/, and they contain the code of docs/use/fencing.md. A holder reads commands with
 // tab-separated fields, and answers each with one line:
 //
 //	exclusive RESOURCE TOKEN   begins a transaction and checks the token: "admitted"

@@ -29,7 +29,7 @@ func (m *machine) addUser() {
 		echo 'APT::Get::Assume-Yes "true";' >/etc/apt/apt.conf.d/yes`)
 }
 
-// follow runs a section of docs/install.md as that user.
+// follow runs a section of docs/start/install.md as that user.
 func (m *machine) follow(heading string, want ...string) {
 	m.t.Helper()
 	m.run("cat >/tmp/script <<'END'\n"+commands(m.t, "install.md", heading)+"END\nrunuser --login user -c 'sh -e /tmp/script'", want...)

@@ -7,7 +7,7 @@ import (
 
 const ranOnce = "test $(wc -l </tmp/runs) = 1"
 
-// bootWithJob starts a machine with the server and the job that docs/schedules.md names.
+// bootWithJob starts a machine with the server and the job that docs/use/schedules.md names.
 func bootWithJob(t *testing.T) *machine {
 	t.Helper()
 	m := boot(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 )
 
-const manual = "../../../docs/fencing.md"
+const manual = "../../../docs/use/fencing.md"
 
 // words returns a text with one space in place of each run of white space.
 func words(text string) string { return strings.Join(strings.Fields(text), " ") }

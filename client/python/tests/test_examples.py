@@ -61,6 +61,6 @@ def test_two_machines_send_the_digest_once(program, address, tmp_path):
 
 
 def test_the_manual_runs(address):
-    manual = (PROJECT / "../../docs/python-client.md").read_text(encoding="utf-8")
+    manual = (PROJECT / "../../docs/use/python-client.md").read_text(encoding="utf-8")
     output = run_program(address, *re.findall(r"```python\n(.*?)```", manual, re.DOTALL))
     assert len(re.findall(r"\d{19}\n", output)) == 4

@@ -61,7 +61,7 @@ def try_out(source, folder, example):
 
 def main():
     example = first_example(PROJECT / "README.md")
-    manual = first_example(PROJECT / "../../docs/python-client.md")
+    manual = first_example(PROJECT / "../../docs/use/python-client.md")
     assert example == manual, "the README and the manual begin with different examples"
     with tempfile.TemporaryDirectory() as scratch:
         try_out(build_wheel(), Path(scratch, "wheel"), example)

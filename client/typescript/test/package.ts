@@ -57,7 +57,7 @@ test("the tarball works in an empty project", async (t) => {
   await using server = await startServer();
   const project = install(directory.path);
   const [first = ""] = examples("README.md");
-  const manual = examples("../../docs/typescript-client.md");
+  const manual = examples("../../docs/use/typescript-client.md");
 
   await t.test("it contains only the library", () => {
     const files = readdirSync(join(project, "node_modules/caddylock")).sort();

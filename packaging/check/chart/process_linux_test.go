@@ -209,7 +209,7 @@ func TestProcessCronJobRunsAsPID1(t *testing.T) {
 func TestProcessCronJobOfManualRunsOnce(t *testing.T) {
 	c := startCluster(t, render(t, "--set=replicas=1"))
 	spec := parse(t, read(t, cronJob)).job.Spec.JobTemplate.Spec.Template.Spec
-	_, block, _ := strings.Cut(read(t, "../../../docs/schedules.md"), "```yaml\n")
+	_, block, _ := strings.Cut(read(t, "../../../docs/use/schedules.md"), "```yaml\n")
 	block, _, _ = strings.Cut(block, "```")
 	decode(t, block, &spec.Containers[0])
 	for i := range 3 {

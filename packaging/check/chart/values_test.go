@@ -146,7 +146,7 @@ func wantRejected(t *testing.T, want string, flags ...string) {
 
 func TestDocumentedValuesRender(t *testing.T) {
 	t.Parallel()
-	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(read(t, "../../../docs/kubernetes.md"), -1)
+	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(read(t, "../../../docs/operate/kubernetes.md"), -1)
 	if len(examples) == 0 {
 		t.Fatal("the page has no examples")
 	}

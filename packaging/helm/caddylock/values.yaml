@@ -1,4 +1,4 @@
-# docs/kubernetes.md in the repository has examples, and the steps for changing a running cluster.
+# docs/operate/kubernetes.md in the repository has examples, and the steps for changing a running cluster.
 
 # The number of lock servers, from 1 to 16. Each needs its own machine, so use 1 on a laptop.
 # Change it here and not with "kubectl scale", because the servers must list each other.

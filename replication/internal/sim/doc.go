@@ -54,7 +54,7 @@
 //	fault_release.go       restarts with an old release
 //	fault_trap.go          traps
 //
-// The checks, whose failures name the invariants of docs/architecture.md:
+// The checks, whose failures name the invariants of docs/internals/architecture.md:
 //
 //	history.go             the model of tokens, holders and queues
 //	check_decisions.go     every decision fits the model

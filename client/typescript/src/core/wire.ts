@@ -1,4 +1,4 @@
-// The lines of docs/protocol.md. Tokens stay strings, because most are only sent back.
+// The lines of docs/reference/protocol.md. Tokens stay strings, because most are only sent back.
 
 import { withJson } from "../json.js";
 import type { Holder } from "../types.js";

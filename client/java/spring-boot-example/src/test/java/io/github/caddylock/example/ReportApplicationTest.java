@@ -80,7 +80,7 @@ class ReportApplicationTest {
   void manualShowsThisConfiguration() throws IOException {
     String source =
         Files.readString(Path.of("src/main/java/io/github/caddylock/example/LockConfig.java"));
-    assertThat(Files.readString(Path.of("../../../docs/shedlock.md")))
+    assertThat(Files.readString(Path.of("../../../docs/use/shedlock.md")))
         .contains(source.substring(source.indexOf("@Configuration")));
   }
 
