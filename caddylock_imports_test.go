@@ -14,7 +14,7 @@ const module = "github.com/caddylock/caddylock"
 
 // server has everything that a node may depend on. Caddy is not part of it.
 var server = []string{
-	"lockcore", "replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys", "go.etcd.io/raft/v3", "google.golang.org/protobuf",
+	"internal", "lockcore", "replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys", "go.etcd.io/raft/v3", "google.golang.org/protobuf",
 }
 
 // dependencies lists the trees that a package may depend on, even indirectly, besides the standard

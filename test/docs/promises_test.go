@@ -18,7 +18,7 @@ func TestPromisesAreQuotedAndTested(t *testing.T) {
 	claims := 0
 	for line := range strings.Lines(readFile(t, repository, promises)) {
 		if targets := linkTargets(line); strings.HasPrefix(line, "## ") && len(targets) == 1 {
-			page = path.Join("docs", targets[0])
+			page = path.Join("test", targets[0])
 			content = plainText(readFile(t, repository, page))
 		}
 		claim, tests, isRow := strings.Cut(strings.TrimPrefix(line, "| "), " | ")

@@ -32,7 +32,7 @@ func (m *machine) addUser() {
 // follow runs a section of docs/start/install.md as that user.
 func (m *machine) follow(heading string, want ...string) {
 	m.t.Helper()
-	m.run("cat >/tmp/script <<'END'\n"+commands(m.t, "install.md", heading)+"END\nrunuser --login user -c 'sh -e /tmp/script'", want...)
+	m.run("cat >/tmp/script <<'END'\n"+commands(m.t, "start/install.md", heading)+"END\nrunuser --login user -c 'sh -e /tmp/script'", want...)
 }
 
 func TestInstallationGuide(t *testing.T) {
@@ -53,7 +53,7 @@ func TestManualInstallationKeepsWorking(t *testing.T) {
 	// The earlier release stands in for a build.
 	m.run(`cd; tar -xf /old/caddylock_*_linux_amd64.tar.gz --strip-components 1
 		mv caddylock-server caddy; ln -s /bin/true xcaddy.sh; ln -s /source/packaging`)
-	m.run("cd\n" + commands(t, "deployment.md", "Without a package"))
+	m.run("cd\n" + commands(t, "operate/deployment.md", "Without a package"))
 	pid := m.run(mainPID)
 	m.run(installNew, "runs another binary")
 	stillHeld := m.hold()
@@ -70,7 +70,7 @@ func TestCrontabLines(t *testing.T) {
 	m := boot(t)
 	m.addUser()
 	m.run(installNew)
-	lines := m.run(`caddylock run --help | cat - /source/README.md /source/docs/*.md |
+	lines := m.run(`caddylock run --help | cat - /source/README.md /source/docs/*/*.md |
 		sed -nE 's|^ *([0-9*/,-]+ +){5}(.*lock run .*)|\2|p' | sort -u`, " -- ")
 	for line := range strings.SplitSeq(lines, "\n") {
 		t.Log(line)

@@ -20,7 +20,7 @@ func bootWithJob(t *testing.T) *machine {
 // Ten copies of the line stand for ten machines whose clocks differ by up to a second.
 func TestCronRunsJobOnceAndSilently(t *testing.T) {
 	m := bootWithJob(t)
-	line := strings.Join(strings.Fields(commands(t, "schedules.md", "Cron"))[5:], " ")
+	line := strings.Join(strings.Fields(commands(t, "use/schedules.md", "Cron"))[5:], " ")
 	m.run(`for i in {0..9}; do
 			echo "@reboot sleep 0.$i; ` + line + ` >>/tmp/mail 2>&1 && echo >>/tmp/done"
 		done | crontab -u user -
@@ -31,7 +31,7 @@ func TestCronRunsJobOnceAndSilently(t *testing.T) {
 
 func TestTimerRunsJobOnce(t *testing.T) {
 	m := bootWithJob(t)
-	m.run(commands(t, "schedules.md", "systemd timers"))
+	m.run(commands(t, "use/schedules.md", "systemd timers"))
 	m.run("systemd-analyze verify /etc/systemd/system/nightly-sync.* 2>&1 | diff /dev/null -")
 	m.run("TZ=UTC systemctl list-timers nightly-sync.timer", "03:00:00 UTC")
 	m.run(`sed -i 's|03:00|*:*:0/3|' /etc/systemd/system/nightly-sync.timer
