@@ -34,10 +34,10 @@ func (r *Roster) Contradiction() string {
 	switch {
 	case r.Moved():
 		return fmt.Sprintf("this node's log belongs to %s, but advertise is %s, so it does not vote; write the old address again, "+
-			"or start all nodes and run 'caddy lock recover' if all addresses have changed", r.Log.Identity().Address, r.Config.Advertise)
+			"or start all nodes and run 'caddylock recover' if all addresses have changed", r.Log.Identity().Address, r.Config.Advertise)
 	case r.ListsNoPeers() && len(r.Voters()) != 1:
 		return "this node belongs to a quorum, but its configuration lists no peers; restore advertise, peers and secret, " +
-			"or run 'caddy lock recover' to serve alone if the other nodes are gone for good"
+			"or run 'caddylock recover' to serve alone if the other nodes are gone for good"
 	}
 	return ""
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/caddylock/caddylock/replication/config"
 )
 
-const mayLackLocks = " has lost data, and waits for max_lease or for 'caddy lock recover' there"
+const mayLackLocks = " has lost data, and waits for max_lease or for 'caddylock recover' there"
 
 // WhyNotFounded returns "" if all nodes are there and none belongs to a cluster. A majority is not
 // enough, because two nodes that have lost their disks would start over without the locks.
@@ -24,7 +24,7 @@ func (r *Roster) WhyNotFounded() string {
 		case !r.Present(p):
 			reasons = append(reasons, p.Addr+" is unreachable")
 		case p.Mode.QuorumFormed:
-			return "this node has no log, and waits for the majority of " + p.Addr + " to add it; if that majority is gone for good, run 'caddy lock recover' there"
+			return "this node has no log, and waits for the majority of " + p.Addr + " to add it; if that majority is gone for good, run 'caddylock recover' there"
 		case !p.Mode.InQuorum:
 			reasons = append(reasons, p.Addr+" does not run replication quorum")
 		case !slices.Equal(p.Heartbeat.Peers, r.Config.Peers):
