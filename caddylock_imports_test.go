@@ -57,10 +57,9 @@ var layers = [][]string{
 	{"env", "peer", "quota"},
 	{"agreement", "registry", "selfcheck", "shards"},
 	{"events", "logship", "store"},
-	{"audit", "outbox", "raftlink", "raftlog"},
+	{"audit", "outbox", "raftlog"},
 	{"auth", "reconcile", "upgrade"},
 	{"cluster", "session"},
-	{"roster"},
 	{"quorum"},
 	{"replication"},
 }

@@ -6,7 +6,6 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 )
 
 // election times this node's campaigns. Raft would choose a random node after a random time. Here the
@@ -42,6 +41,6 @@ func (e *Engine) evaluateElection() {
 }
 
 // stillLeads reports whether the leader is alive, and has not said that it has stepped down.
-func (e *Engine) stillLeads(p *roster.Peer) bool {
+func (e *Engine) stillLeads(p *Peer) bool {
 	return e.Alive(p) && (p.Status.Term < e.term || p.Status.Leader == p.Status.Node)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/logship"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -54,7 +53,7 @@ type Engine struct {
 	linksByConn sync.Map
 
 	mu sync.Mutex
-	roster.Roster
+	Roster
 	// running is true from Start until Stop or Detach.
 	running, stopping bool
 	transport         cluster.Transport
@@ -96,7 +95,7 @@ type Engine struct {
 
 // New returns an engine that needs Restore or Begin, and then Start.
 func New(p Parts) *Engine {
-	e := &Engine{Parts: p, Roster: roster.Roster{Options: p.Env.Options}, departures: make(map[logship.Conn]*departure)}
+	e := &Engine{Parts: p, Roster: Roster{Options: p.Env.Options}, departures: make(map[logship.Conn]*departure)}
 	e.raftLogger.env, e.batcher.MaxBatch = p.Env, p.Env.Sizes.Batch
 	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush
 	e.Log = raftlog.New(raftlog.Parts{

@@ -10,7 +10,6 @@ import (
 
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 )
 
 // A cluster's ID is the generation of its founding, followed by founderBits of the founder's ID.
@@ -69,7 +68,7 @@ func (e *Engine) evaluateCluster() {
 
 // latestLeader returns the active peer of the latest cluster and term, or nil. After a recovery, the
 // leader of the old cluster may be active too.
-func (e *Engine) latestLeader() (latest *roster.Peer) {
+func (e *Engine) latestLeader() (latest *Peer) {
 	for _, p := range e.Peers {
 		if e.Present(p) && p.Mode.InQuorum && p.ClaimsActive() &&
 			(latest == nil || cmp.Or(cmp.Compare(p.Status.Cluster, latest.Status.Cluster), cmp.Compare(p.Status.Term, latest.Status.Term)) > 0) {
@@ -80,7 +79,7 @@ func (e *Engine) latestLeader() (latest *roster.Peer) {
 }
 
 // whyOutdatedBy returns "" unless this node must not use its ID in the cluster that a peer leads.
-func (e *Engine) whyOutdatedBy(p *roster.Peer) string {
+func (e *Engine) whyOutdatedBy(p *Peer) string {
 	own, theirs := e.Log.Identity(), &p.Status
 	switch {
 	case own.Cluster == 0:

@@ -13,7 +13,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -31,7 +30,7 @@ type handoffs struct {
 
 // handoff freezes the tables, waits until all replies have left, and then transfers the leadership.
 type handoff struct {
-	to              *roster.Peer
+	to              *Peer
 	began, deadline lockcore.Instant
 	// from is the leadership that ends. transferred reports whether Raft was asked to transfer it.
 	from        *leadership
@@ -72,7 +71,7 @@ func (e *Engine) evaluateHandoff() {
 }
 
 // noteSync logs a standby that has caught up, unless it lagged only for a moment.
-func (e *Engine) noteSync(p *roster.Peer) {
+func (e *Engine) noteSync(p *Peer) {
 	if !e.inSync(p) {
 		p.SyncedSince = 0
 		return
@@ -84,7 +83,7 @@ func (e *Engine) noteSync(p *roster.Peer) {
 }
 
 // dueSuccessor returns the peer that should be active instead of this node, or nil.
-func (e *Engine) dueSuccessor() *roster.Peer {
+func (e *Engine) dueSuccessor() *Peer {
 	if e.lead == nil || !e.lead.serving {
 		return nil
 	}
@@ -106,7 +105,7 @@ func (e *Engine) dueSuccessor() *roster.Peer {
 }
 
 // successor returns the best peer that can take over, or nil. It prefers one that is not held off.
-func (e *Engine) successor() (best *roster.Peer) {
+func (e *Engine) successor() (best *Peer) {
 	for _, p := range e.Listed() {
 		if e.obstacle(p) == "" && (best == nil || e.heldOff(best.Addr) && !e.heldOff(p.Addr)) {
 			best = p
@@ -116,7 +115,7 @@ func (e *Engine) successor() (best *roster.Peer) {
 }
 
 // obstacle says why a peer cannot take over, or returns "".
-func (e *Engine) obstacle(p *roster.Peer) string {
+func (e *Engine) obstacle(p *Peer) string {
 	switch m := e.Member(p.Status.Node); {
 	case !e.Present(p) && p.DialErr != nil:
 		return fmt.Sprintf("is unreachable (%v)", p.DialErr)
@@ -132,7 +131,7 @@ func (e *Engine) obstacle(p *roster.Peer) string {
 	return ""
 }
 
-func (e *Engine) beginHandoff(to *roster.Peer) {
+func (e *Engine) beginHandoff(to *Peer) {
 	limit := e.Timeout()
 	if e.stopping {
 		limit = min(limit, maxStopHandoff)
@@ -179,7 +178,7 @@ func (e *Engine) DrainStandby(keep time.Duration) (active string) {
 func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
 	err := role.ErrNotActive
 	e.handleChange(func() {
-		var successor *roster.Peer
+		var successor *Peer
 		switch {
 		case e.handoffs.current != nil:
 			err = role.ErrUnderWay
@@ -197,7 +196,7 @@ func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
 	return err
 }
 
-func (e *Engine) chooseSuccessor(to string) (*roster.Peer, error) {
+func (e *Engine) chooseSuccessor(to string) (*Peer, error) {
 	switch p := e.PeerAt(to); {
 	case to == e.Config.Advertise:
 		return nil, cluster.NoSuccessorError(to + " is this node, and active already")

@@ -20,7 +20,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/raftlink"
+	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -44,7 +44,7 @@ type world struct {
 	// a is the first leader.
 	a, b, c *host
 	// passes decides whether a Raft message, or a part of a snapshot, arrives. It may be nil.
-	passes func(from, to *host, r raftlink.Received) bool
+	passes func(from, to *host, r quorum.Received) bool
 }
 
 type timer struct {
@@ -197,7 +197,7 @@ func (transport) Close()                        {}
 type link struct {
 	from    *host
 	other   *link
-	decoder raftlink.Link
+	decoder quorum.Link
 	ended   bool
 	// stalled keeps the link from pulling frames.
 	stalled bool
@@ -319,4 +319,4 @@ func (s *storage) Delete(_ context.Context, key string) error {
 	return nil
 }
 
-func is(r raftlink.Received, kind pb.MessageType) bool { return r.Message.GetType() == kind }
+func is(r quorum.Received, kind pb.MessageType) bool { return r.Message.GetType() == kind }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -14,7 +13,7 @@ import (
 // earlier release: that node sends its clients here, and does not become active.
 type message struct {
 	cluster.ControlMessage
-	Raft *roster.Status `json:"Raft,omitempty"`
+	Raft *Status `json:"Raft,omitempty"`
 }
 
 // announced is the part of a heartbeat whose change is sent at once.
@@ -58,7 +57,7 @@ func (e *Engine) sendHeartbeats() {
 	}
 }
 
-func (e *Engine) sendHeartbeat(p *roster.Peer, answers uint64) {
+func (e *Engine) sendHeartbeat(p *Peer, answers uint64) {
 	h := &role.Heartbeat{
 		Role: e.view.role, Peers: e.Config.Peers, Timeout: e.Timeout(), Stopping: e.stopping,
 		SecretMark: e.Agreement.SecretMark(p.Addr), Answers: answers, HeldOff: e.handoffs.holdOffs.Announce(e.Now, e.lead != nil),
@@ -85,7 +84,7 @@ func (e *Engine) sendHeartbeat(p *roster.Peer, answers uint64) {
 	p.Link.QueueControl(msg)
 }
 
-func (e *Engine) receiveControl(p *roster.Peer, msg *message) {
+func (e *Engine) receiveControl(p *Peer, msg *message) {
 	e.unsettled = true
 	if msg.Ask != 0 {
 		e.sendHeartbeat(p, msg.Ask)
@@ -97,7 +96,7 @@ func (e *Engine) receiveControl(p *roster.Peer, msg *message) {
 	if p.Heartbeat == nil || p.Dead {
 		e.Env.Log().Info("a peer is reachable", zap.String("event", "peer-alive"), zap.String("peer", p.Addr))
 	}
-	p.Heartbeat, p.Mode, p.Status, p.Dead, p.Link.Greeted = h, msg.ModeMessage, roster.Status{}, false, true
+	p.Heartbeat, p.Mode, p.Status, p.Dead, p.Link.Greeted = h, msg.ModeMessage, Status{}, false, true
 	p.InDoubt = msg.Doubt.Waits()
 	if p.Mode.InQuorum = msg.Raft != nil; p.Mode.InQuorum {
 		p.Status = *msg.Raft

@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
@@ -228,7 +227,7 @@ func (e *Engine) eachProgress(visit func(node, match uint64, streaming bool)) {
 }
 
 // inSync reports whether a peer has this leader's entries, except for the latest ones.
-func (e *Engine) inSync(p *roster.Peer) (synced bool) {
+func (e *Engine) inSync(p *Peer) (synced bool) {
 	if e.lead != nil && e.Present(p) && !p.Status.Failing {
 		e.eachProgress(func(node, match uint64, streaming bool) {
 			synced = synced || node == p.Status.Node && streaming && match >= e.lead.appliedAtLastTick

@@ -10,7 +10,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
@@ -92,7 +91,7 @@ func (e *Engine) mayLeave() bool {
 	case e.Log.Formed():
 		return e.allWantOut() && e.Abandoned()
 	}
-	return e.allWantOut() && !slices.ContainsFunc(e.Peers, func(p *roster.Peer) bool { return p.Mode.QuorumFormed })
+	return e.allWantOut() && !slices.ContainsFunc(e.Peers, func(p *Peer) bool { return p.Mode.QuorumFormed })
 }
 
 func (e *Engine) evaluateLeaving() {
@@ -112,7 +111,7 @@ func (e *Engine) Detach() (s cluster.Switch, ok bool) {
 		return s, false
 	}
 	if e.lead != nil {
-		s.OwesGrants = slices.ContainsFunc(e.Peers, func(p *roster.Peer) bool { return e.Alive(p) && !p.Mode.InQuorum && p.ClaimsActive() })
+		s.OwesGrants = slices.ContainsFunc(e.Peers, func(p *Peer) bool { return e.Alive(p) && !p.Mode.InQuorum && p.ClaimsActive() })
 		e.endLeadership()
 	}
 	formed := e.Log.Formed()

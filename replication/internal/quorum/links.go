@@ -12,8 +12,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/logship"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/raftlink"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 )
 
 var errSilent = errors.New("timed out waiting for the peer")
@@ -56,7 +54,7 @@ func (e linkEvents) Up(conn logship.Conn) {
 			conn.Close(logship.ErrReconfigured)
 			return
 		}
-		p.Link = &raftlink.Link{Conn: conn, Agreement: agreement.Peer{Addr: p.Addr}, Part: e.Env.Sizes.Part}
+		p.Link = &Link{Conn: conn, Agreement: agreement.Peer{Addr: p.Addr}, Part: e.Env.Sizes.Part}
 		p.Heard, p.Refused, p.Disowns, p.DialErr = e.Now, false, false, nil
 		e.linksByConn.Store(conn, p.Link)
 		e.sendHeartbeat(p, 0)
@@ -68,7 +66,7 @@ func (e linkEvents) Up(conn logship.Conn) {
 
 // Frame ignores the frames of package logship, which a peer with another mode may send.
 func (e linkEvents) Frame(conn logship.Conn, frame []byte) (err error) {
-	var r raftlink.Received
+	var r Received
 	var snapshot *arrival
 	e.handle(func() {
 		p := e.peerOn(conn)
@@ -113,24 +111,24 @@ func (e linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 
 func (e linkEvents) Pull(conn logship.Conn, buf []byte, limit int) []byte {
 	if l, ok := e.linksByConn.Load(conn); ok {
-		return l.(*raftlink.Link).Pull(buf, limit)
+		return l.(*Link).Pull(buf, limit)
 	}
 	return buf
 }
 
-func (e *Engine) peerOn(conn logship.Conn) *roster.Peer {
+func (e *Engine) peerOn(conn logship.Conn) *Peer {
 	if p := e.PeerAt(conn.Addr()); p != nil && p.Link != nil && p.Link.Conn == conn {
 		return p
 	}
 	return nil
 }
 
-func (e *Engine) dropLink(p *roster.Peer) {
+func (e *Engine) dropLink(p *Peer) {
 	p.Link = nil
 	e.raft.ReportUnreachable(p.Status.Node)
 }
 
-func (e *Engine) receiveControlFrame(p *roster.Peer, frame []byte) error {
+func (e *Engine) receiveControlFrame(p *Peer, frame []byte) error {
 	var msg message
 	err := oplog.ReadControl(frame[1:], &msg)
 	if err == nil {
@@ -140,7 +138,7 @@ func (e *Engine) receiveControlFrame(p *roster.Peer, frame []byte) error {
 }
 
 // admits reports whether a Raft message is from the peer, for this node, and of this node's cluster.
-func (e *Engine) admits(p *roster.Peer, r raftlink.Received) bool {
+func (e *Engine) admits(p *Peer, r Received) bool {
 	if !p.Greeted() || r.Message.GetFrom() != p.Status.Node || r.Message.GetTo() != e.Log.Identity().Node {
 		return false
 	}
@@ -150,7 +148,7 @@ func (e *Engine) admits(p *roster.Peer, r raftlink.Received) bool {
 	return e.accepts(r.Cluster)
 }
 
-func (e *Engine) receiveRaft(p *roster.Peer, r raftlink.Received) {
+func (e *Engine) receiveRaft(p *Peer, r Received) {
 	switch m := r.Message; {
 	case !e.admits(p, r):
 	case e.Log.Err() != nil: // Entries would pile up in memory.

@@ -8,20 +8,19 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication/internal/logship"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 )
 
 // configureTransport keeps links to the listed nodes, and to the members that are not listed.
 func (e *Engine) configureTransport() {
 	addrs := slices.Clone(e.Config.Peers)
 	if !e.Moved() && len(e.Config.Secrets) > 0 {
-		addrs = append(addrs, roster.AddressesOf(e.Log.State().Members)...)
+		addrs = append(addrs, AddressesOf(e.Log.State().Members)...)
 	}
 	slices.Sort(addrs)
 	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == e.Config.Advertise })
-	var peers []*roster.Peer
+	var peers []*Peer
 	for _, addr := range addrs {
-		peers = append(peers, cmp.Or(e.PeerAt(addr), &roster.Peer{Addr: addr}))
+		peers = append(peers, cmp.Or(e.PeerAt(addr), &Peer{Addr: addr}))
 	}
 	for _, p := range e.Peers {
 		if p.Link != nil && !slices.Contains(peers, p) {
@@ -54,7 +53,7 @@ func (e *Engine) evaluatePeers() {
 	e.Ledger.Memory.SetStandbyLimit(smallest)
 }
 
-func (e *Engine) declareDead(p *roster.Peer) {
+func (e *Engine) declareDead(p *Peer) {
 	p.Dead = true
 	if p.Heartbeat.Stopping {
 		e.Env.Log().Info("a peer has stopped", zap.String("event", "peer-stopped"), zap.String("peer", p.Addr))

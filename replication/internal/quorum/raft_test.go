@@ -11,14 +11,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/raftlink"
+	"github.com/caddylock/caddylock/replication/internal/quorum"
 )
 
 func TestRoundOfSeveralBatchesIsAnsweredAfterItsLastBatch(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, env.Sizes{Batch: 30})
 	var first, last uint64
-	w.passes = func(_, _ *host, r raftlink.Received) bool {
+	w.passes = func(_, _ *host, r quorum.Received) bool {
 		for _, e := range r.Message.GetEntries() {
 			if last = max(last, e.GetIndex()); first == 0 {
 				first = last
@@ -42,7 +42,7 @@ func TestRoundOfSeveralBatchesIsAnsweredAfterItsLastBatch(t *testing.T) {
 func TestQueryIsAnsweredOnlyAfterARound(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, env.Sizes{})
-	w.passes = func(_, _ *host, r raftlink.Received) bool { return !is(r, pb.MsgApp) }
+	w.passes = func(_, _ *host, r quorum.Received) bool { return !is(r, pb.MsgApp) }
 	c := w.a.dial()
 	c.send("Q key")
 	if w.run(timeout / 2); c.replies.Len() > 0 {
@@ -56,7 +56,7 @@ func TestRoundTakesOneAppendForEachFollower(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, env.Sizes{})
 	appends := 0
-	w.passes = func(_, _ *host, r raftlink.Received) bool {
+	w.passes = func(_, _ *host, r quorum.Received) bool {
 		if is(r, pb.MsgApp) {
 			appends++
 		}
@@ -74,7 +74,7 @@ func TestRepeatedProbesAreSmall(t *testing.T) {
 	w.c.kill()
 	w.a.acquire(0, 79)
 	probes := 0
-	w.passes = func(from, to *host, r raftlink.Received) bool {
+	w.passes = func(from, to *host, r quorum.Received) bool {
 		if entries := len(r.Message.GetEntries()); to == w.c && entries > 0 {
 			if probes++; proto.Size(r.Message) > 1000 {
 				t.Errorf("a probe has %d entries in %d bytes, want at most 1000", entries, proto.Size(r.Message))
@@ -90,7 +90,7 @@ func TestRepeatedProbesAreSmall(t *testing.T) {
 func TestWarningOfRaftIsLoggedOnceAMinute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, env.Sizes{})
-	w.passes = func(_, to *host, r raftlink.Received) bool {
+	w.passes = func(_, to *host, r quorum.Received) bool {
 		return to != w.a || !is(r, pb.MsgHeartbeatResp) && !is(r, pb.MsgAppResp)
 	}
 	term := w.a.node.Status().Quorum.Term
@@ -150,7 +150,7 @@ func TestCandidateAsksForVotesOnlyAfterItsTermIsStored(t *testing.T) {
 	w := newWorld(t, env.Sizes{})
 	w.b.diskTime = timeout / 8
 	syncs, asked := w.b.disk.Syncs(), false
-	w.passes = func(from, _ *host, r raftlink.Received) bool {
+	w.passes = func(from, _ *host, r quorum.Received) bool {
 		if from == w.b && is(r, pb.MsgVote) {
 			if asked = true; w.b.disk.Syncs() == syncs {
 				t.Error("b asks for a vote before it has synced anything")

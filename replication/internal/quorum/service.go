@@ -10,7 +10,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -29,7 +28,7 @@ type view struct {
 	lastContact     time.Time
 	leaderlessSince lockcore.Instant
 	// predecessor is the node that this one last followed. It is nil once this node is active.
-	predecessor *roster.Peer
+	predecessor *Peer
 	// handedAt is when the predecessor was last seen handing off, or 0.
 	handedAt lockcore.Instant
 	moves    cluster.RoleTransitions
@@ -51,7 +50,7 @@ type view struct {
 
 // activePeer returns the peer to which clients should go, or nil. A node that belongs to no cluster
 // yet believes any peer.
-func (e *Engine) activePeer() (active *roster.Peer) {
+func (e *Engine) activePeer() (active *Peer) {
 	for _, p := range e.Peers {
 		if !e.Alive(p) || !p.ClaimsActive() || e.Log.Formed() && (p.Status.Cluster != e.Log.Identity().Cluster || p.Status.Term < e.term) {
 			continue
@@ -151,7 +150,7 @@ func (e *Engine) serveAsFollower() {
 	}
 }
 
-func (e *Engine) follow(p *roster.Peer) {
+func (e *Engine) follow(p *Peer) {
 	v, generation := &e.view, p.Heartbeat.Generation
 	if v.active, v.predecessor, v.handedAt = p.Addr, p, 0; p.Heartbeat.Role == role.HandingOff {
 		v.handedAt = e.Now

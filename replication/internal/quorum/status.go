@@ -8,7 +8,6 @@ import (
 
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/stream"
 )
@@ -65,7 +64,7 @@ func (e *Engine) whyNotSwitched() string {
 
 func (e *Engine) quorumStatus() *cluster.QuorumStatus {
 	voters := e.Voters()
-	q := &cluster.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.Reachable(voters), Needed: roster.MajorityOf(voters)}
+	q := &cluster.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.Reachable(voters), Needed: MajorityOf(voters)}
 	if len(voters) == 0 {
 		q.Needed = len(e.Config.Peers)
 	}
@@ -73,7 +72,7 @@ func (e *Engine) quorumStatus() *cluster.QuorumStatus {
 	q.Majority = q.Reachable >= q.Needed && !e.Moved() || active != nil && active.Mode.InQuorum
 	if !q.Majority || e.Contradiction() != "" {
 		q.Trouble = cmp.Or(e.Contradiction(), e.WhyNoMajority())
-	} else if differing := roster.Difference(roster.AddressesOf(voters), e.Config.Peers); len(differing) > 0 && e.Log.Formed() {
+	} else if differing := Difference(AddressesOf(voters), e.Config.Peers); len(differing) > 0 && e.Log.Formed() {
 		q.Trouble = "the voters differ from the peers list in " + strings.Join(differing, ", ")
 	}
 	return q
@@ -105,7 +104,7 @@ func (e *Engine) peerStatus(addr string) cluster.Peer {
 }
 
 // describeProgress fills in how far a node is. p is nil for this node.
-func (e *Engine) describeProgress(s *cluster.Peer, p *roster.Peer, status *roster.Status) {
+func (e *Engine) describeProgress(s *cluster.Peer, p *Peer, status *Status) {
 	active := e.PeerAt(e.view.active)
 	switch {
 	case s.Role == "" || status.Failing || status.Node == 0:

@@ -11,8 +11,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/logship"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
-	"github.com/caddylock/caddylock/replication/internal/raftlink"
-	"github.com/caddylock/caddylock/replication/internal/roster"
 )
 
 var errSnapshotStalled = errors.New("timed out waiting for the rest of the peer's snapshot")
@@ -20,7 +18,7 @@ var errSnapshotStalled = errors.New("timed out waiting for the rest of the peer'
 // departure is a snapshot on its way from this node's disk to a link. It goes on if the node stops
 // leading, because the follower may need it to elect anyone.
 type departure struct {
-	link    *raftlink.Link
+	link    *Link
 	cluster uint64
 	message *pb.Message
 	data    *raftlog.Outgoing
@@ -29,7 +27,7 @@ type departure struct {
 }
 
 // sendSnapshot begins to send a [pb.MsgSnap], and tells Raft the result at the end.
-func (e *Engine) sendSnapshot(p *roster.Peer, m *pb.Message) {
+func (e *Engine) sendSnapshot(p *Peer, m *pb.Message) {
 	if p == nil || !p.Greeted() || e.departures[p.Link.Conn] != nil {
 		e.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
 		return
@@ -74,7 +72,7 @@ func (e *Engine) endDeparture(conn logship.Conn, status raft.SnapshotStatus) {
 
 // arrival is a snapshot on its way from a link into this node's tables.
 type arrival struct {
-	link *raftlink.Link
+	link *Link
 	term uint64
 	data *raftlog.Incoming
 	// heard is the time of its last part, and complete reports whether Raft has been given it.
@@ -84,7 +82,7 @@ type arrival struct {
 
 // admitSnapshot returns the arrival that a part belongs to, or nil if the node cannot take the
 // snapshot. The leader then learns from its next probe that it must send another one.
-func (e *Engine) admitSnapshot(p *roster.Peer, r raftlink.Received) *arrival {
+func (e *Engine) admitSnapshot(p *Peer, r Received) *arrival {
 	if r.First && e.admits(p, r) && r.Message.GetTerm() >= e.term && !e.leaveRequested {
 		e.endArrival()
 		if data := e.Log.BeginIncoming(); data != nil {
@@ -99,7 +97,7 @@ func (e *Engine) admitSnapshot(p *roster.Peer, r raftlink.Received) *arrival {
 }
 
 // loadSnapshot loads a part without the mutex, and gives Raft the message after the last one.
-func (e *Engine) loadSnapshot(a *arrival, r raftlink.Received) error {
+func (e *Engine) loadSnapshot(a *arrival, r Received) error {
 	err := a.data.Add(r.Data)
 	if err == nil && !r.Last {
 		return nil

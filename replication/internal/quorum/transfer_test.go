@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/raftlink"
+	"github.com/caddylock/caddylock/replication/internal/quorum"
 )
 
 const (
@@ -44,7 +44,7 @@ func (w *world) expectAllLocks() {
 func TestSlowSnapshotDisturbsNoNode(t *testing.T) {
 	t.Parallel()
 	w := midTransfer(t)
-	w.passes = func(_, _ *host, r raftlink.Received) bool {
+	w.passes = func(_, _ *host, r quorum.Received) bool {
 		if is(r, pb.MsgSnap) && r.First {
 			t.Error("a begins another snapshot")
 		}
@@ -75,7 +75,7 @@ func TestFollowerKeepsItsOwnLocksIfTheSnapshotBreaksOff(t *testing.T) {
 		"the leader dies":         func(w *world) { w.a.kill() },
 		"the leader's disk hangs": func(w *world) { w.a.diskTime = 2 * timeout },
 		"only heartbeats arrive": func(w *world) {
-			w.passes = func(_, to *host, _ raftlink.Received) bool { return to != w.c }
+			w.passes = func(_, to *host, _ quorum.Received) bool { return to != w.c }
 		},
 		"the follower restarts": func(w *world) {
 			w.c.kill()

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/raftlink"
+	"github.com/caddylock/caddylock/replication/internal/quorum"
 )
 
 // linkState is the state of one end of a link.
@@ -44,7 +44,7 @@ type linkEnd struct {
 	// progress records the replication frames seen on the link.
 	progress copyProgress
 	// decoder reads the frames that this end sends. message is the Raft message of the last one, or nil.
-	decoder raftlink.Link
+	decoder quorum.Link
 	cluster uint64
 	message *pb.Message
 }

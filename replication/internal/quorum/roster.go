@@ -1,9 +1,4 @@
-// Package roster is what a node of a quorum knows about the others, and what follows from it: whether
-// there is a majority, which node should campaign or found a cluster, and how the members should
-// change. It only answers questions. Package quorum keeps it current, and acts on the answers.
-//
-// The caller serialises all methods.
-package roster
+package quorum
 
 import (
 	"fmt"
@@ -15,7 +10,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
-	"github.com/caddylock/caddylock/replication/internal/raftlink"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -37,7 +31,7 @@ type Roster struct {
 type Peer struct {
 	Addr string
 	// Link is nil while there is none, and DialErr then says why.
-	Link    *raftlink.Link
+	Link    *Link
 	DialErr error
 	// Disowns reports whether it has rejected the last dial, because it does not list this node.
 	Disowns bool

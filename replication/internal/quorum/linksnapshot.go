@@ -1,4 +1,4 @@
-package raftlink
+package quorum
 
 import (
 	"bytes"

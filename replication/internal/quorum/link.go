@@ -1,5 +1,4 @@
-// Package raftlink carries Raft messages over the links between peers.
-package raftlink
+package quorum
 
 import (
 	"cmp"
