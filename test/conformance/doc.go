@@ -1,5 +1,5 @@
 // Package conformance plays the same scenarios to every client. README.md describes their language,
-// and docs/reference/writing-a-client.md the drivers.
+// and test/conformance/drivers.md the drivers.
 //
 //	scenario ─► play ─► driver process ◄─► proxy ◄─► node ◄─► node
 //	              └───► rival ◄───────────────────────┘

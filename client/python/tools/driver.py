@@ -1,4 +1,4 @@
-"""The common part of the conformance drivers. docs/reference/writing-a-client.md has the protocol."""
+"""The common part of the conformance drivers. test/conformance/drivers.md has the protocol."""
 
 import os
 import threading

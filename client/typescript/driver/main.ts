@@ -1,4 +1,4 @@
-// The conformance driver. docs/reference/writing-a-client.md describes its protocol.
+// The conformance driver. test/conformance/drivers.md describes its protocol.
 
 import { createInterface } from "node:readline";
 import * as errors from "../src/errors.js";

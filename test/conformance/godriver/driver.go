@@ -1,4 +1,4 @@
-// Package godriver is the conformance driver of the Go client. docs/reference/writing-a-client.md defines its
+// Package godriver is the conformance driver of the Go client. test/conformance/drivers.md defines its
 // commands.
 package godriver
 

@@ -15,7 +15,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeoutException;
 
-/** Connects the client to the conformance suite. See docs/reference/writing-a-client.md. */
+/** Connects the client to the conformance suite. See test/conformance/drivers.md. */
 public final class Driver {
   /** The error that the body of a scoped form raises on request. */
   static final class BodyFailure extends Exception {
