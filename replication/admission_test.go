@@ -13,7 +13,6 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/internal/registry"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -76,7 +75,7 @@ func TestClientsWithoutRightsCannotExhaustConnections(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				h := limitedHost(t, 10, teamRules())
 				var strangers []*asyncCaller
-				for range 2 * registry.MinEvictable {
+				for range 2 * session.MinEvictable {
 					strangers = append(strangers, h.connectAsync())
 					if words != "" {
 						strangers[len(strangers)-1].write(words)
@@ -93,7 +92,7 @@ func TestClientsWithoutRightsCannotExhaustConnections(t *testing.T) {
 						evicted++
 					}
 				}
-				if open := h.node.Stats().Connections; open > registry.MinEvictable+1 || evicted < registry.MinEvictable-1 {
+				if open := h.node.Stats().Connections; open > session.MinEvictable+1 || evicted < session.MinEvictable-1 {
 					t.Errorf("got %d open connections with %d of %d evicted, want about half evicted", open, evicted, len(strangers))
 				}
 			})
@@ -122,11 +121,11 @@ func TestSlowHelloSurvivesConnectionFlood(t *testing.T) {
 					}
 					synctest.Wait()
 				}
-				for i := range registry.MinEvictable {
+				for i := range session.MinEvictable {
 					connect(i)
 				}
 				slow := h.connectFrom("198.51.100.7:4711")
-				for i := range 3 * registry.MinEvictable {
+				for i := range 3 * session.MinEvictable {
 					connect(i)
 				}
 				if got := slow.exchange(hello("anna", 1, 1)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
@@ -144,7 +143,7 @@ func TestCertificateProtectsSilentConnection(t *testing.T) {
 		anna := h.connectWithCertificate(certificate{name: "anna"})
 		stranger := h.connectWithCertificate(certificate{name: "eve"})
 		synctest.Wait()
-		for range 2 * registry.MinEvictable {
+		for range 2 * session.MinEvictable {
 			h.connectAsync()
 			synctest.Wait()
 		}
@@ -265,7 +264,7 @@ func TestNewRulesReclassifyOpenConnections(t *testing.T) {
 		if got := h.node.ConnSummary(); got.Evictable != 1 || got.Identity != "anna" || got.OfIdentity != 1 {
 			t.Errorf("with rules: got %+v, want anna and 1 evictable", got)
 		}
-		for range registry.MinEvictable {
+		for range session.MinEvictable {
 			h.connectAsync()
 			synctest.Wait()
 		}

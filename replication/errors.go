@@ -6,7 +6,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quorum"
-	"github.com/caddylock/caddylock/replication/internal/registry"
+	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -20,7 +20,7 @@ var (
 	// node may use the directory in this process.
 	ErrDiskHangs = errors.New("the disk does not answer")
 	// ErrTooManyConnections means that the connection limit is reached.
-	ErrTooManyConnections = registry.ErrTooManyConnections
+	ErrTooManyConnections = session.ErrTooManyConnections
 
 	// ErrNotActive means that only the active node can do what was asked.
 	ErrNotActive = role.ErrNotActive

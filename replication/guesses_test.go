@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/auth"
+	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -63,11 +63,11 @@ func TestTokenGuesserIsDisconnected(t *testing.T) {
 			c := nodetest.NewCaller(t, sock)
 			c.Send(strings.TrimSuffix(tries.String(), "\n"))
 			got := c.ReadToEnd()
-			if want := auth.MaxGuesses + test.keys + 1; len(got) != want || got[want-1] != guessingReply {
+			if want := session.MaxGuesses + test.keys + 1; len(got) != want || got[want-1] != guessingReply {
 				t.Errorf("got %d lines ending in %q, want %d ending in the reason", len(got), got[max(0, len(got)-1):], want)
 			}
 			h.expectHeld(1000 + test.keys)
-			if s := h.node.Stats(); s.WrongTokens != auth.MaxGuesses || s.WrongTokenCuts != 1 {
+			if s := h.node.Stats(); s.WrongTokens != session.MaxGuesses || s.WrongTokenCuts != 1 {
 				t.Errorf("got %d wrong tokens and %d disconnects, want the limit and 1", s.WrongTokens, s.WrongTokenCuts)
 			}
 			if !h.warned("token-guessing") {
@@ -206,7 +206,7 @@ func TestBufferedGuessesAreCounted(t *testing.T) {
 		h.start()
 		synctest.Wait()
 		got := slices.DeleteFunc(c.take(), func(line string) bool { return strings.HasPrefix(line, "M ") })
-		if len(got) != auth.MaxGuesses+2 || got[len(got)-1] != guessingReply {
+		if len(got) != session.MaxGuesses+2 || got[len(got)-1] != guessingReply {
 			t.Errorf("got %d lines ending in %q, want a disconnect at the limit", len(got), got[max(0, len(got)-3):])
 		}
 		if !c.isDisconnected() || !h.isEmpty() {
@@ -222,7 +222,7 @@ func TestUnpipelinedGuesserGetsReason(t *testing.T) {
 	token := holdTargets(t, h.connect(), 1)
 	sock := nodetest.DialTCP(t, h.listen())
 	c := nodetest.NewCaller(t, sock)
-	for i := range uint64(auth.MaxGuesses + 1) {
+	for i := range uint64(session.MaxGuesses + 1) {
 		c.Expect(fmt.Sprintf("K %d 1 shared/0", token-i), "E K taken shared/0")
 	}
 	if got := c.ReadToEnd(); len(got) != 1 || got[0] != guessingReply {
@@ -261,11 +261,11 @@ func TestLostSharedLocksOfOneKeyAreNotGuesses(t *testing.T) {
 
 func TestGuessesAtARestoredExclusiveLockCount(t *testing.T) {
 	t.Parallel()
-	for name, first := range map[string]int{"below": -2 * auth.MaxGuesses, "above": 1} {
+	for name, first := range map[string]int{"below": -2 * session.MaxGuesses, "above": 1} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := startedHost(t)
 			c := h.connect()
-			for i := range 2 * auth.MaxGuesses {
+			for i := range 2 * session.MaxGuesses {
 				c.Acquire("1", fmt.Sprint(i))
 			}
 			token := parseToken(t, c.Acquire("600", "k"))
@@ -274,7 +274,7 @@ func TestGuessesAtARestoredExclusiveLockCount(t *testing.T) {
 			h.start()
 			time.Sleep(time.Minute)
 			c = h.connect()
-			for i := range auth.MaxGuesses + 1 {
+			for i := range session.MaxGuesses + 1 {
 				c.Expect(fmt.Sprintf("R %d k", int64(token)+int64(first+i)), "E R taken k")
 			}
 			if got := c.Receive(); got != guessingReply {
@@ -289,7 +289,7 @@ func TestGuessesAboveSharedTokensCount(t *testing.T) {
 	h := startedHost(t)
 	c := h.connect()
 	token := parseToken(t, c.Acquire("600/*", "k"))
-	for i := range uint64(auth.MaxGuesses + 1) {
+	for i := range uint64(session.MaxGuesses + 1) {
 		c.Expect(fmt.Sprintf("R %d k", token+1+i), "E R taken k")
 	}
 	if got := c.Receive(); got != guessingReply {

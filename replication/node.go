@@ -7,7 +7,6 @@ import (
 
 	"github.com/caddylock/caddylock/replication/internal/agreement"
 	"github.com/caddylock/caddylock/replication/internal/audit"
-	"github.com/caddylock/caddylock/replication/internal/auth"
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
@@ -47,7 +46,7 @@ type Node struct {
 	// turnedAwayEarly is Settings.TurnedAway.
 	turnedAwayEarly atomic.Pointer[func() uint64]
 	// tokenExpiry belongs to housekeeping.
-	tokenExpiry auth.ExpiryWatch
+	tokenExpiry session.ExpiryWatch
 
 	// notesMu orders the writes of the notes about a quorum.
 	notesMu sync.Mutex

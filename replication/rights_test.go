@@ -13,7 +13,6 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/reconcile"
-	"github.com/caddylock/caddylock/replication/internal/registry"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -298,7 +297,7 @@ func TestGiveUpReachesConnectionFromBeforeRules(t *testing.T) {
 			t.Errorf("old connection: got %q, %v; want EOF", line, err)
 		}
 		after.HangUp()
-		time.Sleep(2 * registry.ClientRetention)
+		time.Sleep(2 * session.ClientRetention)
 		// Connection number 1 is free again only if the client was forgotten, under both identities.
 		for _, token := range []string{"", " " + accessToken("team-a")} {
 			h.connectAsync().send("H client-of-team-a 1"+token).expect(t, "H lock/1 ")

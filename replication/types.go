@@ -4,11 +4,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/audit"
-	"github.com/caddylock/caddylock/replication/internal/auth"
 	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/events"
 	"github.com/caddylock/caddylock/replication/internal/quota"
-	"github.com/caddylock/caddylock/replication/internal/registry"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
@@ -20,9 +18,9 @@ type (
 	Options   = config.Options
 	Cluster   = config.Cluster
 	Storage   = store.Storage
-	Certified = auth.Certified
-	Chained   = auth.Chained
-	Gated     = registry.Gated
+	Certified = session.Certified
+	Chained   = session.Chained
+	Gated     = session.Gated
 )
 
 // The types of the journal.
@@ -54,7 +52,7 @@ const (
 )
 
 // TokenNotice is how long before an access token expires the warnings begin.
-const TokenNotice = auth.ExpiryNotice
+const TokenNotice = session.ExpiryNotice
 
 // The types that describe the cluster.
 type (
@@ -119,7 +117,7 @@ type (
 	Denial       = audit.Denial
 	DenialReason = audit.DenialReason
 	Guesser      = session.Guesser
-	ConnSummary  = registry.Summary
+	ConnSummary  = session.Summary
 	MemoryUse    = quota.MemoryUse
 	KeysBound    = quota.KeysBound
 	Usage        = quota.Usage

@@ -2,6 +2,8 @@ package session
 
 import (
 	"errors"
+	"fmt"
+	"maps"
 
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quota"
@@ -30,4 +32,57 @@ func (s *Server) CheckIdle() error {
 		env.CheckNone("bytes of buffered requests", int(s.Ledger.Memory.Used(quota.ForRequests))),
 		env.CheckNone("bytes of replies", int(s.Ledger.Memory.Used(quota.ForReplies))),
 	)
+}
+
+// Check verifies the counters against the open connections.
+func (cs *Conns) Check() error {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	var closing, admitted, evictable, grouped int
+	byNetwork := make(map[string]int)
+	for element := cs.open.Front(); element != nil; element = element.Next() {
+		e := element.Value.(*Entry)
+		byNetwork[e.network]++
+		switch {
+		case e.closing:
+			closing++
+		case e.group != nil:
+			admitted++
+		default:
+			evictable++
+		}
+	}
+	if !maps.Equal(cs.byNetwork, byNetwork) {
+		return fmt.Errorf("no-leak: connections by network: the counters are %v, want %v", cs.byNetwork, byNetwork)
+	}
+	for _, g := range cs.byIdentity {
+		grouped += g.conns.Len()
+	}
+	return errors.Join(
+		env.CheckCount("closing connections", cs.closing, closing),
+		env.CheckCount("admitted connections", cs.admitted, admitted),
+		env.CheckCount("connections of identities", grouped, admitted),
+		env.CheckCount("evictable connections", cs.evictable(), evictable),
+		env.CheckCount("bytes of connections", int(cs.memory.Used(quota.ForConns)), cs.open.Len()*quota.ConnBytes),
+	)
+}
+
+// Check verifies that Prune will find every client without a connection.
+func (cs *Clients) Check() error {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	absent := 0
+	for _, c := range cs.byName {
+		if len(c.conns) == 0 {
+			absent++
+		}
+	}
+	return env.CheckCount("absent clients", cs.absent.Len(), absent)
+}
+
+// CheckIdle verifies that no client has a connection.
+func (cs *Clients) CheckIdle() error {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return env.CheckNone("connected clients", len(cs.byName)-cs.absent.Len())
 }

@@ -10,8 +10,6 @@ import (
 	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/internal/auth"
-	"github.com/caddylock/caddylock/replication/internal/registry"
 	"github.com/caddylock/caddylock/replication/internal/session/outbox"
 )
 
@@ -21,7 +19,7 @@ type Conn struct {
 	addr   string
 	socket *eventloop.Socket
 	out    *outbox.Outbox
-	entry  registry.Entry[*Conn]
+	entry  Entry
 	// wakeup makes a waiting handler check its condition again.
 	wakeup chan struct{}
 
@@ -50,14 +48,14 @@ type Conn struct {
 	// requestMu is held while requests are processed, and guards the rest.
 	requestMu sync.Mutex
 	greeting  greeting
-	client    *registry.Client[*Conn]
+	client    *Client
 	number    uint64
-	principal auth.Principal
+	principal Principal
 	// identified reports whether the registry has classified the connection by its credentials.
 	identified bool
 	// formerOwners are the client's owners from before the rules gave it another identity.
 	formerOwners []*lockcore.Owner
-	guesses      auth.Guesses
+	guesses      Guesses
 	buffer       buffer
 	batch        batch
 	// everQueued reports whether any acquire of this connection has waited in a shard.
@@ -68,11 +66,11 @@ func newConn(s *Server, socket net.Conn) *Conn {
 	now, o := s.Env.Now(), s.Env.Options()
 	c := &Conn{
 		server: s, addr: arrivals.Address(socket), socket: eventloop.NewSocket(socket),
-		wakeup: make(chan struct{}, 1), in: newInbox(), principal: auth.NewPrincipal(socket),
+		wakeup: make(chan struct{}, 1), in: newInbox(), principal: NewPrincipal(socket),
 		age: age{openedAt: now, jitter: rand.Float64()}, reviewed: policy{o.Access, o.Revoked},
 	}
 	c.out = outbox.New(&s.outboxes, c.socket, c)
-	c.entry = registry.NewEntry(c, socket)
+	c.entry = NewEntry(c, socket)
 	c.buffer.alarm.Func = c.retryBuffered
 	c.step.read, c.step.flush = c.stepRead, c.stepFlush
 	c.lastRead.Store(int64(now))
@@ -99,7 +97,7 @@ func (c *Conn) expectMove() {
 // Moving implements [lockcore.Mover].
 func (c *Conn) Moving() bool { return int64(c.server.Env.Now()) < c.movingUntil.Load() }
 
-// LastRead implements [registry.Conn].
+// LastRead implements [Conn].
 func (c *Conn) LastRead() lockcore.Instant { return lockcore.Instant(c.lastRead.Load()) }
 
 // Wake implements [outbox.Listener].

@@ -11,7 +11,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/audit"
-	"github.com/caddylock/caddylock/replication/internal/auth"
 )
 
 // foreignRights answers a table's questions about locks of other identities. A fencing token is
@@ -49,7 +48,7 @@ func (c *Conn) deny(r *wire.Request, reason audit.DenialReason) {
 }
 
 // reportDenial logs a denial without answering it. limit names the exceeded quota, if any.
-func (c *Conn) reportDenial(p *auth.Principal, r *wire.Request, reason audit.DenialReason, limit string) {
+func (c *Conn) reportDenial(p *Principal, r *wire.Request, reason audit.DenialReason, limit string) {
 	c.server.Denials.Report(p.Explain(c.denial(r, reason, limit), c.options().Access, c.server.Env.Wall()))
 }
 

@@ -6,7 +6,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/audit"
-	"github.com/caddylock/caddylock/replication/internal/registry"
 )
 
 // greeting says how the client has introduced itself.
@@ -103,7 +102,7 @@ func (c *Conn) answerReady(r *wire.Request, ready bool) {
 
 // register attaches the connection to a named client. It reports false for a used number.
 func (c *Conn) register(clientID, identity string, number uint64) bool {
-	client := c.server.clients.Open(registry.ClientName{ID: clientID, Identity: identity}, number, c)
+	client := c.server.clients.Open(ClientName{ID: clientID, Identity: identity}, number, c)
 	if client == nil {
 		return false
 	}

@@ -5,7 +5,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/audit"
-	"github.com/caddylock/caddylock/replication/internal/auth"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/revocation"
 )
@@ -43,7 +42,7 @@ func (s *Server) ApplyRules() {
 type waiterReview struct {
 	conn *Conn
 	// principal is a copy, because a shard cannot take requestMu.
-	principal auth.Principal
+	principal Principal
 	policy    policy
 	deferred  bool
 }
@@ -106,7 +105,7 @@ func (r *waiterReview) deferTo(s *shards.Shard) {
 
 // denyWaiters removes one batch of denied waiters from a locked shard, and reports whether more
 // remain.
-func (c *Conn) denyWaiters(s *shards.Shard, p *auth.Principal) (more bool) {
+func (c *Conn) denyWaiters(s *shards.Shard, p *Principal) (more bool) {
 	// No lease may expire first, because that could pass the key to a denied waiter.
 	const beforeAllDeadlines lockcore.Instant = 0
 	o := c.options()

@@ -16,7 +16,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/logship"
 	"github.com/caddylock/caddylock/replication/internal/quota"
-	"github.com/caddylock/caddylock/replication/internal/registry"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/session/outbox"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -40,9 +39,9 @@ type Parts struct {
 // Server serves all client connections of a node. Its methods may be called concurrently.
 type Server struct {
 	Parts
-	Conns *registry.Conns[*Conn]
+	Conns *Conns
 
-	clients  registry.Clients[*Conn]
+	clients  Clients
 	outboxes outbox.Shared
 	counters counters
 	// started is closed by Start or Close.
@@ -61,7 +60,7 @@ type Server struct {
 // NewServer returns a server that has not started.
 func NewServer(p Parts) *Server {
 	return &Server{
-		Parts: p, Conns: registry.NewConns[*Conn](p.Env, &p.Ledger.Memory), started: make(chan struct{}),
+		Parts: p, Conns: NewConns(p.Env, &p.Ledger.Memory), started: make(chan struct{}),
 		outboxes: outbox.Shared{Env: p.Env, Memory: &p.Ledger.Memory, Gate: &p.Sender.Gate, Journal: p.Journal},
 	}
 }

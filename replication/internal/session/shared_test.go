@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/auth"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -67,13 +66,13 @@ func TestOldPeerStopsOnlyNewSharedAcquires(t *testing.T) {
 // The tokens are of the previous generation, and greater than the holder's.
 func TestGuessesAtInheritedLockCountIfItIsExclusive(t *testing.T) {
 	t.Parallel()
-	for lease, want := range map[string]uint64{"600": auth.MaxGuesses - 1, "600/*": 0} {
+	for lease, want := range map[string]uint64{"600": MaxGuesses - 1, "600/*": 0} {
 		h := newHarness(t)
 		c := h.connect()
 		c.Acquire(lease, "k")
 		held := h.Shards.Tokens.Last()
 		h.Shards.Tokens.Start(2, 0, h.Env.Wall(), 0)
-		for i := range uint64(auth.MaxGuesses) {
+		for i := range uint64(MaxGuesses) {
 			c.Expect(fmt.Sprintf("R %d k", held+1+i), "E R taken k")
 		}
 		c.Expect("P", "P")

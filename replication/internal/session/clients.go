@@ -1,4 +1,4 @@
-package registry
+package session
 
 import (
 	"container/list"
@@ -22,17 +22,17 @@ type ClientName struct{ ID, Identity string }
 
 // Clients tracks the numbered connections of each named client, so that a connection that its
 // client has given up is never served. The zero value is ready, and safe for concurrent use.
-type Clients[C any] struct {
+type Clients struct {
 	mu     sync.Mutex
-	byName map[ClientName]*Client[C]
+	byName map[ClientName]*Client
 	// absent has the clients without a connection, longest absent first.
 	absent list.List
 }
 
 // Client is one named client.
-type Client[C any] struct {
+type Client struct {
 	name  ClientName
-	conns map[uint64]C
+	conns map[uint64]*Conn
 	// lastConnNumber is the greatest number that was opened or given up.
 	lastConnNumber uint64
 
@@ -41,7 +41,7 @@ type Client[C any] struct {
 }
 
 // Open registers a connection. It returns nil unless the number exceeds all earlier ones.
-func (cs *Clients[C]) Open(name ClientName, number uint64, conn C) *Client[C] {
+func (cs *Clients) Open(name ClientName, number uint64, conn *Conn) *Client {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	c := cs.lookup(name)
@@ -54,7 +54,7 @@ func (cs *Clients[C]) Open(name ClientName, number uint64, conn C) *Client[C] {
 
 // Rename moves a connection to its client's new identity after a change of the rules, so that the
 // client can still give it up. It returns the client that has the connection now.
-func (cs *Clients[C]) Rename(old *Client[C], identity string, number uint64, now lockcore.Instant) *Client[C] {
+func (cs *Clients) Rename(old *Client, identity string, number uint64, now lockcore.Instant) *Client {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	renamed := cs.lookup(ClientName{old.name.ID, identity})
@@ -68,7 +68,7 @@ func (cs *Clients[C]) Rename(old *Client[C], identity string, number uint64, now
 
 // GiveUp bars a connection number, even if that connection has not arrived yet. It returns the
 // connection if it is open.
-func (cs *Clients[C]) GiveUp(c *Client[C], number uint64) C {
+func (cs *Clients) GiveUp(c *Client, number uint64) *Conn {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	c.lastConnNumber = max(c.lastConnNumber, number)
@@ -76,32 +76,32 @@ func (cs *Clients[C]) GiveUp(c *Client[C], number uint64) C {
 }
 
 // Close removes a connection.
-func (cs *Clients[C]) Close(c *Client[C], number uint64, now lockcore.Instant) {
+func (cs *Clients) Close(c *Client, number uint64, now lockcore.Instant) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.detach(c, number, now)
 }
 
 // Prune forgets the clients that have been absent for ClientRetention.
-func (cs *Clients[C]) Prune(now lockcore.Instant) {
+func (cs *Clients) Prune(now lockcore.Instant) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	for cs.absent.Len() > 0 && cs.absent.Front().Value.(*Client[C]).absentSince.Add(ClientRetention) <= now {
+	for cs.absent.Len() > 0 && cs.absent.Front().Value.(*Client).absentSince.Add(ClientRetention) <= now {
 		cs.forgetOldest()
 	}
 }
 
-func (cs *Clients[C]) lookup(name ClientName) *Client[C] {
+func (cs *Clients) lookup(name ClientName) *Client {
 	if cs.byName == nil {
-		cs.byName = make(map[ClientName]*Client[C])
+		cs.byName = make(map[ClientName]*Client)
 	}
 	if cs.byName[name] == nil {
-		cs.byName[name] = &Client[C]{name: name, conns: make(map[uint64]C, 1)}
+		cs.byName[name] = &Client{name: name, conns: make(map[uint64]*Conn, 1)}
 	}
 	return cs.byName[name]
 }
 
-func (cs *Clients[C]) attach(c *Client[C], number uint64, conn C) {
+func (cs *Clients) attach(c *Client, number uint64, conn *Conn) {
 	if c.inAbsent != nil {
 		cs.absent.Remove(c.inAbsent)
 		c.inAbsent = nil
@@ -110,7 +110,7 @@ func (cs *Clients[C]) attach(c *Client[C], number uint64, conn C) {
 	c.conns[number] = conn
 }
 
-func (cs *Clients[C]) detach(c *Client[C], number uint64, now lockcore.Instant) {
+func (cs *Clients) detach(c *Client, number uint64, now lockcore.Instant) {
 	delete(c.conns, number)
 	if len(c.conns) > 0 || c.inAbsent != nil {
 		return
@@ -121,8 +121,8 @@ func (cs *Clients[C]) detach(c *Client[C], number uint64, now lockcore.Instant) 
 	}
 }
 
-func (cs *Clients[C]) forgetOldest() {
-	c := cs.absent.Remove(cs.absent.Front()).(*Client[C])
+func (cs *Clients) forgetOldest() {
+	c := cs.absent.Remove(cs.absent.Front()).(*Client)
 	c.inAbsent = nil
 	delete(cs.byName, c.name)
 }

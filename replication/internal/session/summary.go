@@ -1,4 +1,4 @@
-package registry
+package session
 
 import (
 	"time"
@@ -30,7 +30,7 @@ func (s Summary) Fields() []zap.Field {
 
 // Summary returns a summary that is at most a second old. It is cached, because it visits every
 // network, and a flood asks for it with every connection.
-func (cs *Conns[C]) Summary() Summary {
+func (cs *Conns) Summary() Summary {
 	now := cs.env.Now()
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

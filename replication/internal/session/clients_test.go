@@ -1,4 +1,4 @@
-package registry
+package session
 
 import (
 	"fmt"
@@ -7,18 +7,16 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-type stubConn struct{ Conn }
-
-func named(id string) ClientName { return ClientName{ID: id} }
+func withID(id string) ClientName { return ClientName{ID: id} }
 
 func TestConnectionNumbersMustIncrease(t *testing.T) {
 	t.Parallel()
-	cs, id := new(Clients[*stubConn]), named("anna")
+	cs, id := new(Clients), withID("anna")
 	for _, c := range []struct {
 		number uint64
 		opens  bool
 	}{{2, true}, {2, false}, {1, false}, {3, true}, {10, true}, {9, false}} {
-		if opened := cs.Open(id, c.number, &stubConn{}) != nil; opened != c.opens {
+		if opened := cs.Open(id, c.number, &Conn{}) != nil; opened != c.opens {
 			t.Errorf("connection %d: opened = %t, want %t", c.number, opened, c.opens)
 		}
 	}
@@ -26,27 +24,27 @@ func TestConnectionNumbersMustIncrease(t *testing.T) {
 
 func TestGivenUpNumberCannotBeOpened(t *testing.T) {
 	t.Parallel()
-	cs, id := new(Clients[*stubConn]), named("anna")
-	first := &stubConn{}
+	cs, id := new(Clients), withID("anna")
+	first := &Conn{}
 	anna := cs.Open(id, 1, first)
 	if cs.GiveUp(anna, 1) != first || cs.GiveUp(anna, 5) != nil {
 		t.Error("giving up returned the wrong connection")
 	}
-	if cs.Open(id, 5, &stubConn{}) != nil || cs.Open(id, 6, &stubConn{}) == nil {
+	if cs.Open(id, 5, &Conn{}) != nil || cs.Open(id, 6, &Conn{}) == nil {
 		t.Error("want connection 5 rejected and connection 6 accepted")
 	}
 }
 
 func TestAbsentClientIsRememberedForAMinute(t *testing.T) {
 	t.Parallel()
-	cs := new(Clients[*stubConn])
+	cs := new(Clients)
 	minute := lockcore.Instant(0).Add(ClientRetention)
-	gone := cs.Open(named("gone"), 1, &stubConn{})
-	cs.Open(named("here"), 1, &stubConn{})
-	back := cs.Open(named("back"), 1, &stubConn{})
+	gone := cs.Open(withID("gone"), 1, &Conn{})
+	cs.Open(withID("here"), 1, &Conn{})
+	back := cs.Open(withID("back"), 1, &Conn{})
 	cs.Close(gone, 1, 0)
 	cs.Close(back, 1, 0)
-	if cs.Open(named("back"), 2, &stubConn{}) != back {
+	if cs.Open(withID("back"), 2, &Conn{}) != back {
 		t.Error("a returning client got a new record")
 	}
 	cs.Prune(minute - 1)
@@ -54,30 +52,30 @@ func TestAbsentClientIsRememberedForAMinute(t *testing.T) {
 		t.Errorf("got %d clients within the minute, want 3", len(cs.byName))
 	}
 	cs.Prune(minute)
-	if len(cs.byName) != 2 || cs.byName[named("gone")] != nil {
+	if len(cs.byName) != 2 || cs.byName[withID("gone")] != nil {
 		t.Errorf("got %d clients after the minute, want the 2 connected ones", len(cs.byName))
 	}
 }
 
 func TestAbsentClientsAreLimited(t *testing.T) {
 	t.Parallel()
-	cs := new(Clients[*stubConn])
+	cs := new(Clients)
 	for i := range MaxAbsentClients + 1000 {
-		c := cs.Open(named(fmt.Sprintf("client-%09d", i)), 1, &stubConn{})
+		c := cs.Open(withID(fmt.Sprintf("client-%09d", i)), 1, &Conn{})
 		cs.Close(c, 1, lockcore.Instant(i))
 	}
 	if len(cs.byName) != MaxAbsentClients || cs.absent.Len() != MaxAbsentClients {
 		t.Errorf("got %d clients, %d of them absent; want the limit for both", len(cs.byName), cs.absent.Len())
 	}
-	if cs.byName[named("client-000000999")] != nil || cs.byName[named("client-000001000")] == nil {
+	if cs.byName[withID("client-000000999")] != nil || cs.byName[withID("client-000001000")] == nil {
 		t.Error("want exactly the 1000 longest-absent clients forgotten")
 	}
 }
 
 func TestRenamedClientIsForgottenUnderBothNames(t *testing.T) {
 	t.Parallel()
-	cs, conn := new(Clients[*stubConn]), &stubConn{}
-	renamed := cs.Rename(cs.Open(named("anna"), 1, conn), "team-a", 1, 0)
+	cs, conn := new(Clients), &Conn{}
+	renamed := cs.Rename(cs.Open(withID("anna"), 1, conn), "team-a", 1, 0)
 	if cs.GiveUp(renamed, 1) != conn {
 		t.Error("the connection did not move to the new identity")
 	}

@@ -1,4 +1,4 @@
-package registry
+package session
 
 import (
 	"cmp"
@@ -25,7 +25,7 @@ const maxSilenceChecks = 16
 // Admit counts a connection against its identity, and reports whether that is within its limit. At
 // the limit it may return a silent connection of the identity, which the caller must close. A
 // client that reconnects would otherwise be kept out by its own dead connection.
-func (cs *Conns[C]) Admit(e *Entry[C], identity string, now lockcore.Instant) (evicted C, ok bool) {
+func (cs *Conns) Admit(e *Entry, identity string, now lockcore.Instant) (evicted *Conn, ok bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	g, o := cs.groupOf(identity), cs.env.Options()
@@ -44,9 +44,9 @@ func (cs *Conns[C]) Admit(e *Entry[C], identity string, now lockcore.Instant) (e
 	return evicted, true
 }
 
-func (cs *Conns[C]) evictSilent(g *group, now lockcore.Instant, silence time.Duration) (evicted C) {
+func (cs *Conns) evictSilent(g *group, now lockcore.Instant, silence time.Duration) (evicted *Conn) {
 	for range min(g.conns.Len(), maxSilenceChecks) {
-		e := g.conns.Front().Value.(*Entry[C])
+		e := g.conns.Front().Value.(*Entry)
 		if e.conn.LastRead().Add(silence) <= now {
 			cs.markClosing(e)
 			return e.conn
@@ -57,39 +57,39 @@ func (cs *Conns[C]) evictSilent(g *group, now lockcore.Instant, silence time.Dur
 }
 
 // CountRejection notes that a connection was closed because of its identity's limit.
-func (cs *Conns[C]) CountRejection(identity string) {
+func (cs *Conns) CountRejection(identity string) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.groupOf(identity).rejected++
 }
 
-func (cs *Conns[C]) groupOf(identity string) *group {
+func (cs *Conns) groupOf(identity string) *group {
 	if cs.byIdentity[identity] == nil {
 		cs.byIdentity[identity] = new(group)
 	}
 	return cs.byIdentity[identity]
 }
 
-func (cs *Conns[C]) addToGroup(e *Entry[C], g *group) {
+func (cs *Conns) addToGroup(e *Entry, g *group) {
 	cs.unlink(e)
 	e.group, e.inGroup = g, g.conns.PushBack(e)
 	cs.admitted++
 }
 
 // Allowance returns how many connections an identity has and may have under the access rules.
-func (cs *Conns[C]) Allowance(identity string) quota.Allowance {
+func (cs *Conns) Allowance(identity string) quota.Allowance {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return cs.allowance(identity, cmp.Or(cs.byIdentity[identity], new(group)), cs.env.Options())
 }
 
-func (cs *Conns[C]) allowance(identity string, g *group, o *config.Options) quota.Allowance {
+func (cs *Conns) allowance(identity string, g *group, o *config.Options) quota.Allowance {
 	own, free := int64(g.conns.Len()), min(int64(o.MaxConnections-cs.admitted), cs.memory.FreeConns())
 	return quota.NewAllowance(own, access.FairShare(own+free), int64(o.Access.QuotaOf(identity).MaxConnections), g.rejected)
 }
 
 // Identities returns the identities that have had a connection.
-func (cs *Conns[C]) Identities() []string {
+func (cs *Conns) Identities() []string {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return slices.Collect(maps.Keys(cs.byIdentity))

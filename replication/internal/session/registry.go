@@ -1,4 +1,4 @@
-package registry
+package session
 
 import (
 	"container/list"
@@ -15,14 +15,6 @@ import (
 
 // ErrTooManyConnections means that the node is full and can evict no connection.
 var ErrTooManyConnections = errors.New("too many connections")
-
-// Conn is a client connection. Its methods must not block.
-type Conn interface {
-	// Abort closes the connection soon.
-	Abort()
-	// LastRead returns when the client last sent anything.
-	LastRead() lockcore.Instant
-}
 
 // Gated is implemented by a network connection that also counts against a limit of the whole
 // process. The registry keeps it informed.
@@ -41,15 +33,15 @@ func (noGate) MarkEvictable(string, bool, func()) {}
 func (noGate) Admit(string, bool) bool            { return true }
 
 // Entry is a connection's record in the registry. It is guarded by the registry's mutex.
-type Entry[C Conn] struct {
-	conn    C
+type Entry struct {
+	conn    *Conn
 	network string
 	gate    Gated
 	inOpen  *list.Element
 
 	// queue is set while the connection is pending or unauthorized.
-	queue   *arrivals.Queue[*Entry[C]]
-	inQueue *arrivals.Place[*Entry[C]]
+	queue   *arrivals.Queue[*Entry]
+	inQueue *arrivals.Place[*Entry]
 	// group is set while the connection is admitted.
 	group   *group
 	inGroup *list.Element
@@ -57,8 +49,8 @@ type Entry[C Conn] struct {
 }
 
 // NewEntry returns the record for a connection on the given socket.
-func NewEntry[C Conn](conn C, socket net.Conn) Entry[C] {
-	e := Entry[C]{conn: conn, network: arrivals.Network(socket.RemoteAddr().String()), gate: noGate{}}
+func NewEntry(conn *Conn, socket net.Conn) Entry {
+	e := Entry{conn: conn, network: arrivals.Network(socket.RemoteAddr().String()), gate: noGate{}}
 	if gate, ok := socket.(Gated); ok {
 		e.gate = gate
 	}
@@ -66,7 +58,7 @@ func NewEntry[C Conn](conn C, socket net.Conn) Entry[C] {
 }
 
 // Conns is the set of open client connections. Its methods may be called concurrently.
-type Conns[C Conn] struct {
+type Conns struct {
 	env        *env.Env
 	memory     *quota.Memory
 	turnedAway atomic.Uint64
@@ -74,7 +66,7 @@ type Conns[C Conn] struct {
 	mu sync.Mutex
 	// open has all entries, oldest first.
 	open                  list.List
-	pending, unauthorized arrivals.Queue[*Entry[C]]
+	pending, unauthorized arrivals.Queue[*Entry]
 	byIdentity            map[string]*group
 	byNetwork             map[string]int
 	admitted, closing     int
@@ -89,13 +81,13 @@ type Conns[C Conn] struct {
 const MinEvictable = 256
 
 // NewConns returns an empty set.
-func NewConns[C Conn](e *env.Env, memory *quota.Memory) *Conns[C] {
-	return &Conns[C]{env: e, memory: memory, byIdentity: make(map[string]*group), byNetwork: make(map[string]int)}
+func NewConns(e *env.Env, memory *quota.Memory) *Conns {
+	return &Conns{env: e, memory: memory, byIdentity: make(map[string]*group), byNetwork: make(map[string]int)}
 }
 
 // Add registers a pending connection. If the node is full, it returns another connection that the
 // caller must abort, because silent connections must not keep clients out.
-func (cs *Conns[C]) Add(e *Entry[C]) (evicted C, err error) {
+func (cs *Conns) Add(e *Entry) (evicted *Conn, err error) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if cs.empty != nil {
@@ -114,7 +106,7 @@ func (cs *Conns[C]) Add(e *Entry[C]) (evicted C, err error) {
 	return evicted, nil
 }
 
-func (cs *Conns[C]) full() bool {
+func (cs *Conns) full() bool {
 	o := cs.env.Options()
 	open, limit := cs.open.Len()-cs.closing, o.MaxConnections
 	if !cs.memory.ConnFits() {
@@ -126,16 +118,16 @@ func (cs *Conns[C]) full() bool {
 	return cs.evictable() >= max(MinEvictable, limit-cs.admitted)
 }
 
-func (cs *Conns[C]) evictable() int { return cs.pending.Len() + cs.unauthorized.Len() }
+func (cs *Conns) evictable() int { return cs.pending.Len() + cs.unauthorized.Len() }
 
-func (cs *Conns[C]) evict() (evicted C, err error) {
+func (cs *Conns) evict() (*Conn, error) {
 	cs.turnedAway.Add(1)
 	e, ok := cs.unauthorized.Next()
 	if !ok {
 		e, ok = cs.pending.Next()
 	}
 	if !ok {
-		return evicted, ErrTooManyConnections
+		return nil, ErrTooManyConnections
 	}
 	cs.markClosing(e)
 	return e.conn, nil
@@ -143,7 +135,7 @@ func (cs *Conns[C]) evict() (evicted C, err error) {
 
 // enqueue makes a connection evictable. Without access rules the oldest one goes first, whatever
 // its network, and only the node evicts it.
-func (cs *Conns[C]) enqueue(e *Entry[C], queue *arrivals.Queue[*Entry[C]]) {
+func (cs *Conns) enqueue(e *Entry, queue *arrivals.Queue[*Entry]) {
 	cs.unlink(e)
 	if cs.env.Options().Access == nil {
 		e.queue, e.inQueue = queue, queue.Add("", e)
@@ -155,7 +147,7 @@ func (cs *Conns[C]) enqueue(e *Entry[C], queue *arrivals.Queue[*Entry[C]]) {
 }
 
 // unlink removes a connection from its queue or group.
-func (cs *Conns[C]) unlink(e *Entry[C]) {
+func (cs *Conns) unlink(e *Entry) {
 	if e.queue != nil {
 		e.queue.Remove(e.inQueue)
 		e.queue, e.inQueue = nil, nil
@@ -168,7 +160,7 @@ func (cs *Conns[C]) unlink(e *Entry[C]) {
 }
 
 // MarkUnauthorized notes that the client has no right at all.
-func (cs *Conns[C]) MarkUnauthorized(e *Entry[C]) {
+func (cs *Conns) MarkUnauthorized(e *Entry) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if !e.closing && e.queue != &cs.unauthorized {
@@ -178,7 +170,7 @@ func (cs *Conns[C]) MarkUnauthorized(e *Entry[C]) {
 
 // Reclassify applies changed access rules. An authorized connection is admitted even above its
 // identity's limit.
-func (cs *Conns[C]) Reclassify(e *Entry[C], identity string, identified, authorized bool) {
+func (cs *Conns) Reclassify(e *Entry, identity string, identified, authorized bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	switch {
@@ -195,7 +187,7 @@ func (cs *Conns[C]) Reclassify(e *Entry[C], identity string, identified, authori
 
 // MarkClosing frees the connection's place in its identity's quota, so that the client can
 // reconnect before this connection has ended. It does nothing without access rules.
-func (cs *Conns[C]) MarkClosing(e *Entry[C]) {
+func (cs *Conns) MarkClosing(e *Entry) {
 	if cs.env.Options().Access == nil {
 		return
 	}
@@ -204,7 +196,7 @@ func (cs *Conns[C]) MarkClosing(e *Entry[C]) {
 	cs.markClosing(e)
 }
 
-func (cs *Conns[C]) markClosing(e *Entry[C]) {
+func (cs *Conns) markClosing(e *Entry) {
 	if !e.closing {
 		cs.unlink(e)
 		e.closing = true
@@ -213,7 +205,7 @@ func (cs *Conns[C]) markClosing(e *Entry[C]) {
 }
 
 // Remove forgets a connection that has ended.
-func (cs *Conns[C]) Remove(e *Entry[C]) {
+func (cs *Conns) Remove(e *Entry) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.markClosing(e) // The mark stays, so that a late Reclassify does nothing.
@@ -232,34 +224,34 @@ func (cs *Conns[C]) Remove(e *Entry[C]) {
 const peerIdentity = "\x00peer"
 
 // RemovePeer forgets a connection that turned out to come from another node.
-func (cs *Conns[C]) RemovePeer(e *Entry[C]) {
+func (cs *Conns) RemovePeer(e *Entry) {
 	cs.Remove(e)
 	e.gate.Admit(peerIdentity, false)
 }
 
 // Count returns the number of open connections.
-func (cs *Conns[C]) Count() int {
+func (cs *Conns) Count() int {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return cs.open.Len()
 }
 
 // List returns the open connections, oldest first.
-func (cs *Conns[C]) List() []C {
+func (cs *Conns) List() []*Conn {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	all := make([]C, 0, cs.open.Len())
+	all := make([]*Conn, 0, cs.open.Len())
 	for e := cs.open.Front(); e != nil; e = e.Next() {
-		all = append(all, e.Value.(*Entry[C]).conn)
+		all = append(all, e.Value.(*Entry).conn)
 	}
 	return all
 }
 
 // TurnedAway counts the connections evicted or rejected because the node was full.
-func (cs *Conns[C]) TurnedAway() uint64 { return cs.turnedAway.Load() }
+func (cs *Conns) TurnedAway() uint64 { return cs.turnedAway.Load() }
 
 // Stop rejects new connections. The channel is closed when the last one is removed. Call it once.
-func (cs *Conns[C]) Stop() <-chan struct{} {
+func (cs *Conns) Stop() <-chan struct{} {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.empty = make(chan struct{})

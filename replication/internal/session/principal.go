@@ -1,6 +1,4 @@
-// Package auth applies the current access rules and revocation lists to the client of one
-// connection, and detects clients that guess fencing tokens. Package access defines the rules.
-package auth
+package session
 
 import (
 	"crypto/sha256"
