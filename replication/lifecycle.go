@@ -126,7 +126,6 @@ func (n *Node) housekeep() {
 	n.store.Journal.Housekeep()
 	n.store.Doubts.Housekeep()
 	n.trail.Housekeep()
-	n.tokenExpiry.Housekeep(n.env)
 	n.sessions.Housekeep()
 }
 

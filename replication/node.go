@@ -45,8 +45,6 @@ type Node struct {
 	journalBudget journal.Budget
 	// turnedAwayEarly is Settings.TurnedAway.
 	turnedAwayEarly atomic.Pointer[func() uint64]
-	// tokenExpiry belongs to housekeeping.
-	tokenExpiry session.ExpiryWatch
 
 	// notesMu orders the writes of the notes about a quorum.
 	notesMu sync.Mutex

@@ -62,7 +62,7 @@ func (c *Conn) deadline(b *bufferedRequest) lockcore.Instant {
 // RetryBuffered processes the buffered requests of all connections. Call it after every change of
 // the service state.
 func (s *Server) RetryBuffered() {
-	for _, c := range s.Conns.List() {
+	for _, c := range s.Conns.list() {
 		c.retryBuffered()
 	}
 }
@@ -161,7 +161,7 @@ func (c *Conn) retryBuffered() {
 
 // processBuffered answers requests in order, until one has to wait longer.
 func (c *Conn) processBuffered(now lockcore.Instant) {
-	for b := &c.buffer; len(b.requests) > 0 && !c.guesses.TooMany(); b.requests = b.requests[1:] {
+	for b := &c.buffer; len(b.requests) > 0 && !c.guesses.tooMany(); b.requests = b.requests[1:] {
 		if c.outboxHalfFull() || c.server.auditBlocks() || !c.tryAnswerBuffered(now, &b.requests[0]) {
 			c.retryBy(now, now.Add(retryDelay))
 			return

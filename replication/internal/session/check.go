@@ -11,8 +11,8 @@ import (
 
 // Check verifies the counters of connections, clients and buffered requests.
 func (s *Server) Check() error {
-	errs := []error{s.Conns.Check(), s.clients.Check()}
-	for _, c := range s.Conns.List() {
+	errs := []error{s.Conns.check(), s.clients.check()}
+	for _, c := range s.Conns.list() {
 		c.requestMu.Lock()
 		size := sizeOf(c.buffer.requests)
 		errs = append(errs,
@@ -26,7 +26,7 @@ func (s *Server) Check() error {
 // CheckIdle verifies that the clients have left nothing behind after they all disconnected.
 func (s *Server) CheckIdle() error {
 	return errors.Join(
-		s.clients.CheckIdle(),
+		s.clients.checkIdle(),
 		env.CheckNone("connections", s.Conns.Count()),
 		env.CheckNone("connections being rejected", int(s.rejecting.Load())),
 		env.CheckNone("bytes of buffered requests", int(s.Ledger.Memory.Used(quota.ForRequests))),
@@ -34,14 +34,14 @@ func (s *Server) CheckIdle() error {
 	)
 }
 
-// Check verifies the counters against the open connections.
-func (cs *Conns) Check() error {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
+// check verifies the counters against the open connections.
+func (r *Registry) check() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	var closing, admitted, evictable, grouped int
 	byNetwork := make(map[string]int)
-	for element := cs.open.Front(); element != nil; element = element.Next() {
-		e := element.Value.(*Entry)
+	for element := r.open.Front(); element != nil; element = element.Next() {
+		e := element.Value.(*entry)
 		byNetwork[e.network]++
 		switch {
 		case e.closing:
@@ -52,23 +52,23 @@ func (cs *Conns) Check() error {
 			evictable++
 		}
 	}
-	if !maps.Equal(cs.byNetwork, byNetwork) {
-		return fmt.Errorf("no-leak: connections by network: the counters are %v, want %v", cs.byNetwork, byNetwork)
+	if !maps.Equal(r.byNetwork, byNetwork) {
+		return fmt.Errorf("no-leak: connections by network: the counters are %v, want %v", r.byNetwork, byNetwork)
 	}
-	for _, g := range cs.byIdentity {
+	for _, g := range r.byIdentity {
 		grouped += g.conns.Len()
 	}
 	return errors.Join(
-		env.CheckCount("closing connections", cs.closing, closing),
-		env.CheckCount("admitted connections", cs.admitted, admitted),
+		env.CheckCount("closing connections", r.closing, closing),
+		env.CheckCount("admitted connections", r.admitted, admitted),
 		env.CheckCount("connections of identities", grouped, admitted),
-		env.CheckCount("evictable connections", cs.evictable(), evictable),
-		env.CheckCount("bytes of connections", int(cs.memory.Used(quota.ForConns)), cs.open.Len()*quota.ConnBytes),
+		env.CheckCount("evictable connections", r.evictable(), evictable),
+		env.CheckCount("bytes of connections", int(r.memory.Used(quota.ForConns)), r.open.Len()*quota.ConnBytes),
 	)
 }
 
-// Check verifies that Prune will find every client without a connection.
-func (cs *Clients) Check() error {
+// check verifies that prune will find every client without a connection.
+func (cs *clientTable) check() error {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	absent := 0
@@ -80,8 +80,8 @@ func (cs *Clients) Check() error {
 	return env.CheckCount("absent clients", cs.absent.Len(), absent)
 }
 
-// CheckIdle verifies that no client has a connection.
-func (cs *Clients) CheckIdle() error {
+// checkIdle verifies that no client has a connection.
+func (cs *clientTable) checkIdle() error {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return env.CheckNone("connected clients", len(cs.byName)-cs.absent.Len())

@@ -7,16 +7,16 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-func withID(id string) ClientName { return ClientName{ID: id} }
+func withID(id string) clientName { return clientName{id: id} }
 
 func TestConnectionNumbersMustIncrease(t *testing.T) {
 	t.Parallel()
-	cs, id := new(Clients), withID("anna")
+	cs, id := new(clientTable), withID("anna")
 	for _, c := range []struct {
 		number uint64
 		opens  bool
 	}{{2, true}, {2, false}, {1, false}, {3, true}, {10, true}, {9, false}} {
-		if opened := cs.Open(id, c.number, &Conn{}) != nil; opened != c.opens {
+		if opened := cs.open(id, c.number, &Conn{}) != nil; opened != c.opens {
 			t.Errorf("connection %d: opened = %t, want %t", c.number, opened, c.opens)
 		}
 	}
@@ -24,34 +24,34 @@ func TestConnectionNumbersMustIncrease(t *testing.T) {
 
 func TestGivenUpNumberCannotBeOpened(t *testing.T) {
 	t.Parallel()
-	cs, id := new(Clients), withID("anna")
+	cs, id := new(clientTable), withID("anna")
 	first := &Conn{}
-	anna := cs.Open(id, 1, first)
-	if cs.GiveUp(anna, 1) != first || cs.GiveUp(anna, 5) != nil {
+	anna := cs.open(id, 1, first)
+	if cs.giveUp(anna, 1) != first || cs.giveUp(anna, 5) != nil {
 		t.Error("giving up returned the wrong connection")
 	}
-	if cs.Open(id, 5, &Conn{}) != nil || cs.Open(id, 6, &Conn{}) == nil {
+	if cs.open(id, 5, &Conn{}) != nil || cs.open(id, 6, &Conn{}) == nil {
 		t.Error("want connection 5 rejected and connection 6 accepted")
 	}
 }
 
 func TestAbsentClientIsRememberedForAMinute(t *testing.T) {
 	t.Parallel()
-	cs := new(Clients)
+	cs := new(clientTable)
 	minute := lockcore.Instant(0).Add(ClientRetention)
-	gone := cs.Open(withID("gone"), 1, &Conn{})
-	cs.Open(withID("here"), 1, &Conn{})
-	back := cs.Open(withID("back"), 1, &Conn{})
-	cs.Close(gone, 1, 0)
-	cs.Close(back, 1, 0)
-	if cs.Open(withID("back"), 2, &Conn{}) != back {
+	gone := cs.open(withID("gone"), 1, &Conn{})
+	cs.open(withID("here"), 1, &Conn{})
+	back := cs.open(withID("back"), 1, &Conn{})
+	cs.close(gone, 1, 0)
+	cs.close(back, 1, 0)
+	if cs.open(withID("back"), 2, &Conn{}) != back {
 		t.Error("a returning client got a new record")
 	}
-	cs.Prune(minute - 1)
+	cs.prune(minute - 1)
 	if len(cs.byName) != 3 {
 		t.Errorf("got %d clients within the minute, want 3", len(cs.byName))
 	}
-	cs.Prune(minute)
+	cs.prune(minute)
 	if len(cs.byName) != 2 || cs.byName[withID("gone")] != nil {
 		t.Errorf("got %d clients after the minute, want the 2 connected ones", len(cs.byName))
 	}
@@ -59,12 +59,12 @@ func TestAbsentClientIsRememberedForAMinute(t *testing.T) {
 
 func TestAbsentClientsAreLimited(t *testing.T) {
 	t.Parallel()
-	cs := new(Clients)
-	for i := range MaxAbsentClients + 1000 {
-		c := cs.Open(withID(fmt.Sprintf("client-%09d", i)), 1, &Conn{})
-		cs.Close(c, 1, lockcore.Instant(i))
+	cs := new(clientTable)
+	for i := range maxAbsentClients + 1000 {
+		c := cs.open(withID(fmt.Sprintf("client-%09d", i)), 1, &Conn{})
+		cs.close(c, 1, lockcore.Instant(i))
 	}
-	if len(cs.byName) != MaxAbsentClients || cs.absent.Len() != MaxAbsentClients {
+	if len(cs.byName) != maxAbsentClients || cs.absent.Len() != maxAbsentClients {
 		t.Errorf("got %d clients, %d of them absent; want the limit for both", len(cs.byName), cs.absent.Len())
 	}
 	if cs.byName[withID("client-000000999")] != nil || cs.byName[withID("client-000001000")] == nil {
@@ -74,13 +74,13 @@ func TestAbsentClientsAreLimited(t *testing.T) {
 
 func TestRenamedClientIsForgottenUnderBothNames(t *testing.T) {
 	t.Parallel()
-	cs, conn := new(Clients), &Conn{}
-	renamed := cs.Rename(cs.Open(withID("anna"), 1, conn), "team-a", 1, 0)
-	if cs.GiveUp(renamed, 1) != conn {
+	cs, conn := new(clientTable), &Conn{}
+	renamed := cs.rename(cs.open(withID("anna"), 1, conn), "team-a", 1, 0)
+	if cs.giveUp(renamed, 1) != conn {
 		t.Error("the connection did not move to the new identity")
 	}
-	cs.Close(renamed, 1, 0)
-	cs.Prune(lockcore.Instant(0).Add(ClientRetention))
+	cs.close(renamed, 1, 0)
+	cs.prune(lockcore.Instant(0).Add(ClientRetention))
 	if got := len(cs.byName); got != 0 {
 		t.Errorf("got %d remembered clients, want 0", got)
 	}

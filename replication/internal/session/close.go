@@ -65,10 +65,10 @@ func (c *Conn) fence(now lockcore.Instant) {
 // Close finishes the connection after its last read. The socket is not used afterwards.
 func (c *Conn) Close() {
 	s := c.server
-	defer s.Conns.Remove(&c.entry)
+	defer s.Conns.remove(&c.entry)
 	c.processLastLine()
 	c.in.release()
-	s.Conns.MarkClosing(&c.entry)
+	s.Conns.markClosing(&c.entry)
 	if !s.Env.Simulated {
 		c.finishBuffered()
 	}
@@ -83,7 +83,7 @@ func (c *Conn) Close() {
 		s.Shards.Disconnect(now, c)
 	}
 	if c.client != nil {
-		s.clients.Close(c.client, c.number, now)
+		s.clients.close(c.client, c.number, now)
 	}
 	c.writeLastReplies()
 	c.Abort()

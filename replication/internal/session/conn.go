@@ -19,7 +19,7 @@ type Conn struct {
 	addr   string
 	socket *eventloop.Socket
 	out    *outbox.Outbox
-	entry  Entry
+	entry  entry
 	// wakeup makes a waiting handler check its condition again.
 	wakeup chan struct{}
 
@@ -48,14 +48,14 @@ type Conn struct {
 	// requestMu is held while requests are processed, and guards the rest.
 	requestMu sync.Mutex
 	greeting  greeting
-	client    *Client
+	client    *namedClient
 	number    uint64
-	principal Principal
+	principal principal
 	// identified reports whether the registry has classified the connection by its credentials.
 	identified bool
 	// formerOwners are the client's owners from before the rules gave it another identity.
 	formerOwners []*lockcore.Owner
-	guesses      Guesses
+	guesses      guessDetector
 	buffer       buffer
 	batch        batch
 	// everQueued reports whether any acquire of this connection has waited in a shard.
@@ -66,15 +66,15 @@ func newConn(s *Server, socket net.Conn) *Conn {
 	now, o := s.Env.Now(), s.Env.Options()
 	c := &Conn{
 		server: s, addr: arrivals.Address(socket), socket: eventloop.NewSocket(socket),
-		wakeup: make(chan struct{}, 1), in: newInbox(), principal: NewPrincipal(socket),
+		wakeup: make(chan struct{}, 1), in: newInbox(), principal: newPrincipal(socket),
 		age: age{openedAt: now, jitter: rand.Float64()}, reviewed: policy{o.Access, o.Revoked},
 	}
 	c.out = outbox.New(&s.outboxes, c.socket, c)
-	c.entry = NewEntry(c, socket)
+	c.entry = newEntry(c, socket)
 	c.buffer.alarm.Func = c.retryBuffered
 	c.step.read, c.step.flush = c.stepRead, c.stepFlush
 	c.lastRead.Store(int64(now))
-	identity, _ := c.principal.Identity(o.Access)
+	identity, _ := c.principal.identity(o.Access)
 	c.setOwner("", identity)
 	return c
 }
@@ -97,8 +97,8 @@ func (c *Conn) expectMove() {
 // Moving implements [lockcore.Mover].
 func (c *Conn) Moving() bool { return int64(c.server.Env.Now()) < c.movingUntil.Load() }
 
-// LastRead implements [Conn].
-func (c *Conn) LastRead() lockcore.Instant { return lockcore.Instant(c.lastRead.Load()) }
+// lastReadAt returns when the client last sent anything.
+func (c *Conn) lastReadAt() lockcore.Instant { return lockcore.Instant(c.lastRead.Load()) }
 
 // Wake implements [outbox.Listener].
 func (c *Conn) Wake() {

@@ -32,16 +32,16 @@ func (c *Conn) replaceIfOld(now lockcore.Instant, wall time.Time) {
 	s, o := c.server, c.options()
 	switch a := &c.age; {
 	case a.askedAt == 0:
-		if a.exceeds(now, lockcore.Instant(s.agesSince.Load()), o.MaxConnectionAge) || c.principal.CertificateExpired(wall) {
+		if a.exceeds(now, lockcore.Instant(s.agesSince.Load()), o.MaxConnectionAge) || c.principal.certificateExpired(wall) {
 			a.askedAt = now
-			s.Conns.MarkClosing(&c.entry)
+			s.Conns.markClosing(&c.entry)
 			c.expectMove()
 			c.notify(&wire.Reply{Kind: wire.KindMoved, Addr: []byte("-"), Generation: s.helloReply(0).Generation})
 		}
 	case a.askedAt.Add(o.ClientTimeout) <= now:
 		c.expectMove()
 		c.drain()
-	case max(a.askedAt, c.LastRead()).Add(HousekeepingInterval) <= now && c.bufferedBytes() == 0 && !c.hasWaiters():
+	case max(a.askedAt, c.lastReadAt()).Add(HousekeepingInterval) <= now && c.bufferedBytes() == 0 && !c.hasWaiters():
 		c.drain()
 	}
 }

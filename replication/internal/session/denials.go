@@ -23,19 +23,19 @@ func (r *foreignRights) MayEnd(holder *lockcore.Owner, key []byte) bool {
 	c := (*Conn)(r)
 	rules := c.options().Access
 	return rules == nil || slices.Contains(c.formerOwners, holder) ||
-		c.principal.Client(rules).May(rules.RightsToRelease(c.Owner().Identity, holder.Identity), key)
+		c.principal.clientIn(rules).May(rules.RightsToRelease(c.Owner().Identity, holder.Identity), key)
 }
 
 // MayReleaseAny implements [shards.Receiver].
 func (c *Conn) MayReleaseAny(key []byte) bool {
 	rules := c.options().Access
-	return rules == nil || c.principal.Client(rules).May(access.Release, key)
+	return rules == nil || c.principal.clientIn(rules).May(access.Release, key)
 }
 
 // deny reports and refuses a request that the client may not send.
 func (c *Conn) deny(r *wire.Request, reason audit.DenialReason) {
 	code := wire.CodeDenied
-	if c.principal.Revoked(c.options().Revoked) {
+	if c.principal.isRevoked(c.options().Revoked) {
 		code = wire.CodeRevoked
 	}
 	if r.Op == wire.OpWho {
@@ -48,8 +48,8 @@ func (c *Conn) deny(r *wire.Request, reason audit.DenialReason) {
 }
 
 // reportDenial logs a denial without answering it. limit names the exceeded quota, if any.
-func (c *Conn) reportDenial(p *Principal, r *wire.Request, reason audit.DenialReason, limit string) {
-	c.server.Denials.Report(p.Explain(c.denial(r, reason, limit), c.options().Access, c.server.Env.Wall()))
+func (c *Conn) reportDenial(p *principal, r *wire.Request, reason audit.DenialReason, limit string) {
+	c.server.Denials.Report(p.explain(c.denial(r, reason, limit), c.options().Access, c.server.Env.Wall()))
 }
 
 func (c *Conn) denial(r *wire.Request, reason audit.DenialReason, limit string) audit.Denial {
@@ -90,14 +90,14 @@ func (s *Server) mayBeOldShare(t *lockcore.Table, now lockcore.Instant, r *wire.
 func (c *Conn) noteWrongToken(now lockcore.Instant, r *wire.Request) {
 	s, tokens := c.server, &c.server.Shards.Tokens
 	resent := int64(now) < s.oldTokensUntil.Load() && lockcore.TokenGeneration(r.Token) < tokens.Generation()
-	if resent || !c.guesses.Add(now, r.Key, r.Token, tokens.Last()) {
+	if resent || !c.guesses.add(now, r.Key, r.Token, tokens.Last()) {
 		return
 	}
 	s.counters.guesses.Add(1)
 	d := c.denial(r, audit.DeniedGuess, "")
 	d.Last = s.Env.Wall()
 	s.Denials.Remember(d)
-	if !c.guesses.TooMany() {
+	if !c.guesses.tooMany() {
 		return
 	}
 	s.counters.guessers.Add(1)

@@ -59,7 +59,7 @@ func (c *Conn) dispatch(now lockcore.Instant, line []byte) bool {
 	default:
 		c.batch.line = line
 		c.lockRequest(now, &r)
-		return !c.guesses.TooMany()
+		return !c.guesses.tooMany()
 	}
 	return true
 }
@@ -70,14 +70,14 @@ func (c *Conn) hello(now lockcore.Instant, r *wire.Request) bool {
 		return false
 	}
 	o := c.options()
-	c.principal.SetAccessToken(r.AccessToken)
-	identity, known := c.principal.Identity(o.Access)
+	c.principal.setAccessToken(r.AccessToken)
+	identity, known := c.principal.identity(o.Access)
 	if !c.admit(now) {
 		c.refuseAdmission(r)
 		return false
 	}
 	c.greeting = helloRejected
-	switch denied := c.principal.Revoked(o.Revoked) || !known; {
+	switch denied := c.principal.isRevoked(o.Revoked) || !known; {
 	case denied && c.server.Trail.Full():
 		c.refuse(r, wire.CodeNotReady) // Each denial would add a line to the trail.
 	case denied:
@@ -102,7 +102,7 @@ func (c *Conn) answerReady(r *wire.Request, ready bool) {
 
 // register attaches the connection to a named client. It reports false for a used number.
 func (c *Conn) register(clientID, identity string, number uint64) bool {
-	client := c.server.clients.Open(ClientName{ID: clientID, Identity: identity}, number, c)
+	client := c.server.clients.open(clientName{id: clientID, identity: identity}, number, c)
 	if client == nil {
 		return false
 	}
@@ -117,7 +117,7 @@ func (c *Conn) giveUp(now lockcore.Instant, r *wire.Request) bool {
 		c.refuse(r, wire.CodeNeedHello)
 		return true
 	}
-	target := c.server.clients.GiveUp(c.client, r.N)
+	target := c.server.clients.giveUp(c.client, r.N)
 	if target == c {
 		c.advance(closed)
 	} else if target != nil {

@@ -6,6 +6,10 @@
 //	                                        ▼   ▲
 //	                                      buffer.go   while the node may not decide
 //
+// registry.go and identities.go limit the connections, and clients.go numbers those of one client.
+// principal.go applies the access rules and revocation lists to a connection, and rulechange.go
+// applies new ones. guesses.go detects clients that guess fencing tokens.
+//
 // # Vocabulary
 //
 //   - handler: the goroutine in [Server.Serve]. An event loop usually reads in its place, and hands

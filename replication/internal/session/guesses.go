@@ -18,11 +18,11 @@ const (
 	maxGuessedKeys = 64
 )
 
-// Guesses detects a connection that tries one fencing token after another. The zero value is ready.
+// guessDetector detects a connection that tries one fencing token after another. The zero value is ready.
 //
 // A client that lost its locks also sends wrong tokens, perhaps a hundred thousand at once. But it
 // has only one token per key until the key is granted again, while a guesser tries many.
-type Guesses struct {
+type guessDetector struct {
 	attempts []attempt
 	count    int
 	// since is the start of the current forgiveInterval.
@@ -36,9 +36,9 @@ type attempt struct {
 	lastIssued uint64
 }
 
-// Add notes a wrong token and reports whether it is a guess. The first token for a key is none, nor
+// add notes a wrong token and reports whether it is a guess. The first token for a key is none, nor
 // is a repetition, nor a token issued since the previous attempt.
-func (g *Guesses) Add(now lockcore.Instant, key []byte, token, lastIssued uint64) bool {
+func (g *guessDetector) add(now lockcore.Instant, key []byte, token, lastIssued uint64) bool {
 	hash := fnv.New64a()
 	_, _ = hash.Write(key)
 	next := attempt{hash.Sum64(), token, lastIssued}
@@ -57,12 +57,12 @@ func (g *Guesses) Add(now lockcore.Instant, key []byte, token, lastIssued uint64
 	return true
 }
 
-// TooMany reports whether the client has to be disconnected.
-func (g *Guesses) TooMany() bool { return g.count >= MaxGuesses }
+// tooMany reports whether the client has to be disconnected.
+func (g *guessDetector) tooMany() bool { return g.count >= MaxGuesses }
 
 // remember adds a key. A full list is replaced slowly and at random, so that a guesser cannot hide
 // by cycling through many keys.
-func (g *Guesses) remember(a attempt) {
+func (g *guessDetector) remember(a attempt) {
 	if len(g.attempts) < maxGuessedKeys {
 		g.attempts = append(g.attempts, a)
 	} else if i := rand.IntN(maxGuessedKeys * maxGuessedKeys); i < maxGuessedKeys {
@@ -70,7 +70,7 @@ func (g *Guesses) remember(a attempt) {
 	}
 }
 
-func (g *Guesses) forgive(now lockcore.Instant) {
+func (g *guessDetector) forgive(now lockcore.Instant) {
 	forgiven := int(now.Since(g.since) / forgiveInterval)
 	if forgiven >= g.count {
 		g.count, g.since = 0, now

@@ -80,7 +80,7 @@ func (h *harness) configure(change func(*config.Options)) {
 // serve serves the far end of a connection and returns both sides.
 func (h *harness) serve(near, far net.Conn) (*nodetest.Caller, *Conn) {
 	h.t.Helper()
-	before := h.Conns.List()
+	before := h.Conns.list()
 	h.served.Go(func() {
 		if _, err := h.Serve(far); err != nil {
 			h.t.Error(err)
@@ -89,7 +89,7 @@ func (h *harness) serve(near, far net.Conn) (*nodetest.Caller, *Conn) {
 	})
 	var added []*Conn
 	nodetest.Eventually(h.t, "the connection is registered", func() bool {
-		added = slices.DeleteFunc(h.Conns.List(), func(c *Conn) bool { return slices.Contains(before, c) })
+		added = slices.DeleteFunc(h.Conns.list(), func(c *Conn) bool { return slices.Contains(before, c) })
 		return len(added) > 0
 	})
 	return nodetest.NewCaller(h.t, near), added[0]

@@ -10,12 +10,14 @@ import (
 // HousekeepingInterval is how often Housekeep must be called.
 const HousekeepingInterval = time.Second
 
-// Housekeep closes dead and old connections and frees idle memory. Calls must not overlap.
+// Housekeep retires expired access tokens, closes dead and old connections, and frees idle memory.
+// Calls must not overlap.
 func (s *Server) Housekeep() {
+	s.tokenExpiry.housekeep(s.Env)
 	now, wall := s.Env.Now(), s.Env.Wall()
-	s.clients.Prune(now)
+	s.clients.prune(now)
 	s.ApplyRules()
-	for _, c := range s.Conns.List() {
+	for _, c := range s.Conns.list() {
 		c.out.Housekeep(now)
 		c.closeIfSilent(now)
 		c.replaceIfOld(now, wall)
@@ -27,7 +29,7 @@ const errSilent wire.Malformed = "nothing was heard for too long while an acquir
 
 // closeIfSilent closes a connection that waits for a lock but has stopped sending pings.
 func (c *Conn) closeIfSilent(now lockcore.Instant) {
-	if c.LastRead().Add(c.options().ClientTimeout) <= now && !c.aborted.Load() && c.hasWaiters() {
+	if c.lastReadAt().Add(c.options().ClientTimeout) <= now && !c.aborted.Load() && c.hasWaiters() {
 		c.fence(now) // First, so that no grant follows the error.
 		c.fatalReply(errSilent)
 		c.drain()

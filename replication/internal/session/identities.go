@@ -22,33 +22,33 @@ type group struct {
 // maxSilenceChecks bounds the search for a silent connection.
 const maxSilenceChecks = 16
 
-// Admit counts a connection against its identity, and reports whether that is within its limit. At
+// admit counts a connection against its identity, and reports whether that is within its limit. At
 // the limit it may return a silent connection of the identity, which the caller must close. A
 // client that reconnects would otherwise be kept out by its own dead connection.
-func (cs *Conns) Admit(e *Entry, identity string, now lockcore.Instant) (evicted *Conn, ok bool) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	g, o := cs.groupOf(identity), cs.env.Options()
+func (r *Registry) admit(e *entry, identity string, now lockcore.Instant) (evicted *Conn, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	g, o := r.groupOf(identity), r.env.Options()
 	if e.closing || e.group == g {
 		return evicted, true
 	}
-	atLimit := func() bool { return o.Access != nil && g.conns.Len() >= cs.allowance(identity, g, o).Limit }
+	atLimit := func() bool { return o.Access != nil && g.conns.Len() >= r.allowance(identity, g, o).Limit }
 	if atLimit() {
 		// Clients ping three times per timeout, so a live one is never silent for half of it.
-		evicted = cs.evictSilent(g, now, o.ClientTimeout/2)
+		evicted = r.evictSilent(g, now, o.ClientTimeout/2)
 	}
 	if atLimit() || !e.gate.Admit(identity, o.Access != nil) {
 		return evicted, false
 	}
-	cs.addToGroup(e, g)
+	r.addToGroup(e, g)
 	return evicted, true
 }
 
-func (cs *Conns) evictSilent(g *group, now lockcore.Instant, silence time.Duration) (evicted *Conn) {
+func (r *Registry) evictSilent(g *group, now lockcore.Instant, silence time.Duration) (evicted *Conn) {
 	for range min(g.conns.Len(), maxSilenceChecks) {
-		e := g.conns.Front().Value.(*Entry)
-		if e.conn.LastRead().Add(silence) <= now {
-			cs.markClosing(e)
+		e := g.conns.Front().Value.(*entry)
+		if e.conn.lastReadAt().Add(silence) <= now {
+			r.markClosingLocked(e)
 			return e.conn
 		}
 		g.conns.MoveToBack(e.inGroup) // The next search continues with the others.
@@ -56,41 +56,41 @@ func (cs *Conns) evictSilent(g *group, now lockcore.Instant, silence time.Durati
 	return evicted
 }
 
-// CountRejection notes that a connection was closed because of its identity's limit.
-func (cs *Conns) CountRejection(identity string) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	cs.groupOf(identity).rejected++
+// countRejection notes that a connection was closed because of its identity's limit.
+func (r *Registry) countRejection(identity string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.groupOf(identity).rejected++
 }
 
-func (cs *Conns) groupOf(identity string) *group {
-	if cs.byIdentity[identity] == nil {
-		cs.byIdentity[identity] = new(group)
+func (r *Registry) groupOf(identity string) *group {
+	if r.byIdentity[identity] == nil {
+		r.byIdentity[identity] = new(group)
 	}
-	return cs.byIdentity[identity]
+	return r.byIdentity[identity]
 }
 
-func (cs *Conns) addToGroup(e *Entry, g *group) {
-	cs.unlink(e)
+func (r *Registry) addToGroup(e *entry, g *group) {
+	r.unlink(e)
 	e.group, e.inGroup = g, g.conns.PushBack(e)
-	cs.admitted++
+	r.admitted++
 }
 
 // Allowance returns how many connections an identity has and may have under the access rules.
-func (cs *Conns) Allowance(identity string) quota.Allowance {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	return cs.allowance(identity, cmp.Or(cs.byIdentity[identity], new(group)), cs.env.Options())
+func (r *Registry) Allowance(identity string) quota.Allowance {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.allowance(identity, cmp.Or(r.byIdentity[identity], new(group)), r.env.Options())
 }
 
-func (cs *Conns) allowance(identity string, g *group, o *config.Options) quota.Allowance {
-	own, free := int64(g.conns.Len()), min(int64(o.MaxConnections-cs.admitted), cs.memory.FreeConns())
+func (r *Registry) allowance(identity string, g *group, o *config.Options) quota.Allowance {
+	own, free := int64(g.conns.Len()), min(int64(o.MaxConnections-r.admitted), r.memory.FreeConns())
 	return quota.NewAllowance(own, access.FairShare(own+free), int64(o.Access.QuotaOf(identity).MaxConnections), g.rejected)
 }
 
 // Identities returns the identities that have had a connection.
-func (cs *Conns) Identities() []string {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	return slices.Collect(maps.Keys(cs.byIdentity))
+func (r *Registry) Identities() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Keys(r.byIdentity))
 }

@@ -67,7 +67,7 @@ func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 		c.updateIdentity(o.Access)
 		rights = (*foreignRights)(c)
 	}
-	if !c.principal.May(o, r.Op, r.Key) {
+	if !c.principal.may(o, r.Op, r.Key) {
 		s.Unlock()
 		c.deny(r, audit.DeniedRight)
 		return

@@ -26,9 +26,9 @@ type Chained interface {
 	Chains() [][]*x509.Certificate
 }
 
-// Principal holds a client's credentials. It caches what they mean until the rules or the
+// principal holds a client's credentials. It caches what they mean until the rules or the
 // revocation lists change. It is not safe for concurrent use, but may be copied.
-type Principal struct {
+type principal struct {
 	credentials access.Credentials
 
 	rules  *access.Rules
@@ -38,44 +38,44 @@ type Principal struct {
 	revoked *x509.Certificate
 }
 
-// NewPrincipal returns the principal of a new connection.
-func NewPrincipal(conn net.Conn) (p Principal) {
+// newPrincipal returns the principal of a new connection.
+func newPrincipal(conn net.Conn) (p principal) {
 	if certified, ok := conn.(Certified); ok {
 		p.credentials.Certificate = certified.ClientCertificate()
 	}
 	return p
 }
 
-// SetAccessToken replaces the access token, which may be empty. Only its hash is kept.
-func (p *Principal) SetAccessToken(token []byte) {
+// setAccessToken replaces the access token, which may be empty. Only its hash is kept.
+func (p *principal) setAccessToken(token []byte) {
 	p.credentials.Token, p.rules, p.client = nil, nil, nil
 	if len(token) > 0 {
 		p.credentials.Token = new(sha256.Sum256(token))
 	}
 }
 
-// Client returns the client's entry in non-nil rules, or nil if its access token is unknown.
-func (p *Principal) Client(rules *access.Rules) *access.Client {
+// clientIn returns the client's entry in non-nil rules, or nil if its access token is unknown.
+func (p *principal) clientIn(rules *access.Rules) *access.Client {
 	if p.rules != rules {
 		p.rules, p.client = rules, rules.Identify(&p.credentials)
 	}
 	return p.client
 }
 
-// Identity returns the client's name in the rules, or "" if it has none. It reports false for an
+// identity returns the client's name in the rules, or "" if it has none. It reports false for an
 // unknown access token.
-func (p *Principal) Identity(rules *access.Rules) (name string, known bool) {
+func (p *principal) identity(rules *access.Rules) (name string, known bool) {
 	if rules == nil {
 		return "", true
 	}
-	if client := p.Client(rules); client != nil {
+	if client := p.clientIn(rules); client != nil {
 		return client.Name, true
 	}
 	return "", false
 }
 
-// Revoked reports whether the lists contain a certificate of the client's chain.
-func (p *Principal) Revoked(lists *revocation.Lists) bool {
+// isRevoked reports whether the lists contain a certificate of the client's chain.
+func (p *principal) isRevoked(lists *revocation.Lists) bool {
 	if p.lists != lists {
 		p.lists, p.revoked = lists, nil
 		if certificate, ok := p.credentials.Certificate.(Chained); ok {
@@ -85,35 +85,35 @@ func (p *Principal) Revoked(lists *revocation.Lists) bool {
 	return p.revoked != nil
 }
 
-// May reports whether the client may send the request. A cancel is always allowed, because it only
+// may reports whether the client may send the request. A cancel is always allowed, because it only
 // affects the client's own acquire.
-func (p *Principal) May(o *config.Options, op wire.Op, key []byte) bool {
+func (p *principal) may(o *config.Options, op wire.Op, key []byte) bool {
 	switch {
 	case op == wire.OpCancel:
 		return true
-	case p.Revoked(o.Revoked):
+	case p.isRevoked(o.Revoked):
 		return false
 	case o.Access == nil:
 		return true
 	case op == wire.OpAcquire:
-		return p.Client(o.Access).May(access.Acquire, key)
+		return p.clientIn(o.Access).May(access.Acquire, key)
 	case op == wire.OpRelease, op == wire.OpKeep:
-		return p.Client(o.Access).May(access.Acquire|access.Release, key)
+		return p.clientIn(o.Access).May(access.Acquire|access.Release, key)
 	}
-	return p.Client(o.Access).May(access.Query, key)
+	return p.clientIn(o.Access).May(access.Query, key)
 }
 
-// HasAnyRight reports whether the client has any right, and returns its identity if so.
-func (p *Principal) HasAnyRight(o *config.Options) (identity string, ok bool) {
-	if p.Revoked(o.Revoked) || o.Access != nil && !p.Client(o.Access).HasAnyRight() {
+// hasAnyRight reports whether the client has any right, and returns its identity if so.
+func (p *principal) hasAnyRight(o *config.Options) (identity string, ok bool) {
+	if p.isRevoked(o.Revoked) || o.Access != nil && !p.clientIn(o.Access).HasAnyRight() {
 		return "", false
 	}
-	return p.Identity(o.Access)
+	return p.identity(o.Access)
 }
 
-// CertificateExpired reports whether the client has a certificate that is no longer valid. It may
+// certificateExpired reports whether the client has a certificate that is no longer valid. It may
 // be called concurrently with the other methods.
-func (p *Principal) CertificateExpired(wall time.Time) bool {
+func (p *principal) certificateExpired(wall time.Time) bool {
 	if p.credentials.Certificate == nil {
 		return false
 	}
@@ -121,9 +121,9 @@ func (p *Principal) CertificateExpired(wall time.Time) bool {
 	return !end.IsZero() && !wall.Before(end)
 }
 
-// Explain corrects a denial whose real cause is an expired access token or a revoked certificate.
+// explain corrects a denial whose real cause is an expired access token or a revoked certificate.
 // It also returns the name of that certificate.
-func (p *Principal) Explain(d audit.Denial, rules *access.Rules, wall time.Time) (explained audit.Denial, certificate string) {
+func (p *principal) explain(d audit.Denial, rules *access.Rules, wall time.Time) (explained audit.Denial, certificate string) {
 	if end, expired := rules.Expired(p.credentials.Token, wall); expired {
 		d.Reason, d.Identity = audit.DeniedEndedToken, end.Identity
 	}

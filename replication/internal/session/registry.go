@@ -32,33 +32,46 @@ type noGate struct{}
 func (noGate) MarkEvictable(string, bool, func()) {}
 func (noGate) Admit(string, bool) bool            { return true }
 
-// Entry is a connection's record in the registry. It is guarded by the registry's mutex.
-type Entry struct {
+// entry is a connection's record in the registry. It is guarded by the registry's mutex.
+type entry struct {
 	conn    *Conn
 	network string
 	gate    Gated
 	inOpen  *list.Element
 
 	// queue is set while the connection is pending or unauthorized.
-	queue   *arrivals.Queue[*Entry]
-	inQueue *arrivals.Place[*Entry]
+	queue   *arrivals.Queue[*entry]
+	inQueue *arrivals.Place[*entry]
 	// group is set while the connection is admitted.
 	group   *group
 	inGroup *list.Element
 	closing bool
 }
 
-// NewEntry returns the record for a connection on the given socket.
-func NewEntry(conn *Conn, socket net.Conn) Entry {
-	e := Entry{conn: conn, network: arrivals.Network(socket.RemoteAddr().String()), gate: noGate{}}
+// newEntry returns the record for a connection on the given socket.
+func newEntry(conn *Conn, socket net.Conn) entry {
+	e := entry{conn: conn, network: arrivals.Network(socket.RemoteAddr().String()), gate: noGate{}}
 	if gate, ok := socket.(Gated); ok {
 		e.gate = gate
 	}
 	return e
 }
 
-// Conns is the set of open client connections. Its methods may be called concurrently.
-type Conns struct {
+// Registry is the set of open client connections. It enforces the connection limits and picks the
+// connection to evict. Its methods may be called concurrently.
+//
+//		add ─► pending ──► admitted ──► closing ─► remove
+//		          │           ▲ ▼ rules change
+//		          └─────► unauthorized
+//
+//	  - pending: the client has not sent a request yet.
+//	  - unauthorized: the access rules give the client no right at all.
+//	  - admitted: the connection counts against its identity's quota and fair share.
+//	  - closing: the connection is about to end and counts against no limit.
+//
+// A full node evicts unauthorized connections first, then pending ones. It evicts an admitted
+// connection only if that has gone silent and its own identity needs the place.
+type Registry struct {
 	env        *env.Env
 	memory     *quota.Memory
 	turnedAway atomic.Uint64
@@ -66,13 +79,13 @@ type Conns struct {
 	mu sync.Mutex
 	// open has all entries, oldest first.
 	open                  list.List
-	pending, unauthorized arrivals.Queue[*Entry]
+	pending, unauthorized arrivals.Queue[*entry]
 	byIdentity            map[string]*group
 	byNetwork             map[string]int
 	admitted, closing     int
 	summary               Summary
 	summaryUntil          lockcore.Instant
-	// empty is nil until Stop. It is closed when the last connection is removed.
+	// empty is nil until stop. It is closed when the last connection is removed.
 	empty chan struct{}
 }
 
@@ -80,74 +93,74 @@ type Conns struct {
 // rules, even above max_connections. A real client needs a moment to authenticate during a flood.
 const MinEvictable = 256
 
-// NewConns returns an empty set.
-func NewConns(e *env.Env, memory *quota.Memory) *Conns {
-	return &Conns{env: e, memory: memory, byIdentity: make(map[string]*group), byNetwork: make(map[string]int)}
+// newRegistry returns an empty set.
+func newRegistry(e *env.Env, memory *quota.Memory) *Registry {
+	return &Registry{env: e, memory: memory, byIdentity: make(map[string]*group), byNetwork: make(map[string]int)}
 }
 
-// Add registers a pending connection. If the node is full, it returns another connection that the
+// add registers a pending connection. If the node is full, it returns another connection that the
 // caller must abort, because silent connections must not keep clients out.
-func (cs *Conns) Add(e *Entry) (evicted *Conn, err error) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	if cs.empty != nil {
+func (r *Registry) add(e *entry) (evicted *Conn, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.empty != nil {
 		err = env.ErrStopped
-	} else if cs.full() {
-		evicted, err = cs.evict()
+	} else if r.full() {
+		evicted, err = r.evict()
 	}
 	if err != nil {
 		e.gate.Admit("", false) // Let the client receive its rejection.
 		return evicted, err
 	}
-	e.inOpen = cs.open.PushBack(e)
-	cs.byNetwork[e.network]++
-	cs.memory.Add(quota.ForConns, quota.ConnBytes)
-	cs.enqueue(e, &cs.pending)
+	e.inOpen = r.open.PushBack(e)
+	r.byNetwork[e.network]++
+	r.memory.Add(quota.ForConns, quota.ConnBytes)
+	r.enqueue(e, &r.pending)
 	return evicted, nil
 }
 
-func (cs *Conns) full() bool {
-	o := cs.env.Options()
-	open, limit := cs.open.Len()-cs.closing, o.MaxConnections
-	if !cs.memory.ConnFits() {
+func (r *Registry) full() bool {
+	o := r.env.Options()
+	open, limit := r.open.Len()-r.closing, o.MaxConnections
+	if !r.memory.ConnFits() {
 		limit = min(limit, open)
 	}
 	if o.Access == nil {
 		return open >= limit
 	}
-	return cs.evictable() >= max(MinEvictable, limit-cs.admitted)
+	return r.evictable() >= max(MinEvictable, limit-r.admitted)
 }
 
-func (cs *Conns) evictable() int { return cs.pending.Len() + cs.unauthorized.Len() }
+func (r *Registry) evictable() int { return r.pending.Len() + r.unauthorized.Len() }
 
-func (cs *Conns) evict() (*Conn, error) {
-	cs.turnedAway.Add(1)
-	e, ok := cs.unauthorized.Next()
+func (r *Registry) evict() (*Conn, error) {
+	r.turnedAway.Add(1)
+	e, ok := r.unauthorized.Next()
 	if !ok {
-		e, ok = cs.pending.Next()
+		e, ok = r.pending.Next()
 	}
 	if !ok {
 		return nil, ErrTooManyConnections
 	}
-	cs.markClosing(e)
+	r.markClosingLocked(e)
 	return e.conn, nil
 }
 
 // enqueue makes a connection evictable. Without access rules the oldest one goes first, whatever
 // its network, and only the node evicts it.
-func (cs *Conns) enqueue(e *Entry, queue *arrivals.Queue[*Entry]) {
-	cs.unlink(e)
-	if cs.env.Options().Access == nil {
+func (r *Registry) enqueue(e *entry, queue *arrivals.Queue[*entry]) {
+	r.unlink(e)
+	if r.env.Options().Access == nil {
 		e.queue, e.inQueue = queue, queue.Add("", e)
 		e.gate.Admit("", false)
 		return
 	}
 	e.queue, e.inQueue = queue, queue.Add(e.network, e)
-	e.gate.MarkEvictable(e.network, queue == &cs.unauthorized, e.conn.Abort)
+	e.gate.MarkEvictable(e.network, queue == &r.unauthorized, e.conn.Abort)
 }
 
 // unlink removes a connection from its queue or group.
-func (cs *Conns) unlink(e *Entry) {
+func (r *Registry) unlink(e *entry) {
 	if e.queue != nil {
 		e.queue.Remove(e.inQueue)
 		e.queue, e.inQueue = nil, nil
@@ -155,108 +168,108 @@ func (cs *Conns) unlink(e *Entry) {
 	if e.group != nil {
 		e.group.conns.Remove(e.inGroup)
 		e.group, e.inGroup = nil, nil
-		cs.admitted--
+		r.admitted--
 	}
 }
 
-// MarkUnauthorized notes that the client has no right at all.
-func (cs *Conns) MarkUnauthorized(e *Entry) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	if !e.closing && e.queue != &cs.unauthorized {
-		cs.enqueue(e, &cs.unauthorized)
+// markUnauthorized notes that the client has no right at all.
+func (r *Registry) markUnauthorized(e *entry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !e.closing && e.queue != &r.unauthorized {
+		r.enqueue(e, &r.unauthorized)
 	}
 }
 
-// Reclassify applies changed access rules. An authorized connection is admitted even above its
+// reclassify applies changed access rules. An authorized connection is admitted even above its
 // identity's limit.
-func (cs *Conns) Reclassify(e *Entry, identity string, identified, authorized bool) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
+func (r *Registry) reclassify(e *entry, identity string, identified, authorized bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	switch {
 	case e.closing:
 	case !identified:
-		cs.enqueue(e, &cs.pending)
+		r.enqueue(e, &r.pending)
 	case !authorized:
-		cs.enqueue(e, &cs.unauthorized)
+		r.enqueue(e, &r.unauthorized)
 	default:
-		cs.addToGroup(e, cs.groupOf(identity))
+		r.addToGroup(e, r.groupOf(identity))
 		e.gate.Admit(identity, false)
 	}
 }
 
-// MarkClosing frees the connection's place in its identity's quota, so that the client can
+// markClosing frees the connection's place in its identity's quota, so that the client can
 // reconnect before this connection has ended. It does nothing without access rules.
-func (cs *Conns) MarkClosing(e *Entry) {
-	if cs.env.Options().Access == nil {
+func (r *Registry) markClosing(e *entry) {
+	if r.env.Options().Access == nil {
 		return
 	}
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	cs.markClosing(e)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.markClosingLocked(e)
 }
 
-func (cs *Conns) markClosing(e *Entry) {
+func (r *Registry) markClosingLocked(e *entry) {
 	if !e.closing {
-		cs.unlink(e)
+		r.unlink(e)
 		e.closing = true
-		cs.closing++
+		r.closing++
 	}
 }
 
-// Remove forgets a connection that has ended.
-func (cs *Conns) Remove(e *Entry) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	cs.markClosing(e) // The mark stays, so that a late Reclassify does nothing.
-	cs.closing--
-	cs.open.Remove(e.inOpen)
-	if cs.byNetwork[e.network]--; cs.byNetwork[e.network] == 0 {
-		delete(cs.byNetwork, e.network)
+// remove forgets a connection that has ended.
+func (r *Registry) remove(e *entry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.markClosingLocked(e) // The mark stays, so that a late reclassify does nothing.
+	r.closing--
+	r.open.Remove(e.inOpen)
+	if r.byNetwork[e.network]--; r.byNetwork[e.network] == 0 {
+		delete(r.byNetwork, e.network)
 	}
-	cs.memory.Add(quota.ForConns, -quota.ConnBytes)
-	if cs.empty != nil && cs.open.Len() == 0 {
-		close(cs.empty)
+	r.memory.Add(quota.ForConns, -quota.ConnBytes)
+	if r.empty != nil && r.open.Len() == 0 {
+		close(r.empty)
 	}
 }
 
 // peerIdentity is the identity of peers at the gate. No client can have this name.
 const peerIdentity = "\x00peer"
 
-// RemovePeer forgets a connection that turned out to come from another node.
-func (cs *Conns) RemovePeer(e *Entry) {
-	cs.Remove(e)
+// removePeer forgets a connection that turned out to come from another node.
+func (r *Registry) removePeer(e *entry) {
+	r.remove(e)
 	e.gate.Admit(peerIdentity, false)
 }
 
 // Count returns the number of open connections.
-func (cs *Conns) Count() int {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	return cs.open.Len()
+func (r *Registry) Count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.open.Len()
 }
 
-// List returns the open connections, oldest first.
-func (cs *Conns) List() []*Conn {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	all := make([]*Conn, 0, cs.open.Len())
-	for e := cs.open.Front(); e != nil; e = e.Next() {
-		all = append(all, e.Value.(*Entry).conn)
+// list returns the open connections, oldest first.
+func (r *Registry) list() []*Conn {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := make([]*Conn, 0, r.open.Len())
+	for e := r.open.Front(); e != nil; e = e.Next() {
+		all = append(all, e.Value.(*entry).conn)
 	}
 	return all
 }
 
 // TurnedAway counts the connections evicted or rejected because the node was full.
-func (cs *Conns) TurnedAway() uint64 { return cs.turnedAway.Load() }
+func (r *Registry) TurnedAway() uint64 { return r.turnedAway.Load() }
 
-// Stop rejects new connections. The channel is closed when the last one is removed. Call it once.
-func (cs *Conns) Stop() <-chan struct{} {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	cs.empty = make(chan struct{})
-	if cs.open.Len() == 0 {
-		close(cs.empty)
+// stop rejects new connections. The channel is closed when the last one is removed. Call it once.
+func (r *Registry) stop() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.empty = make(chan struct{})
+	if r.open.Len() == 0 {
+		close(r.empty)
 	}
-	return cs.empty
+	return r.empty
 }

@@ -21,7 +21,7 @@ func (s *Server) ApplyRules() {
 	s.reviewMu.Lock()
 	defer s.reviewMu.Unlock()
 	var reviews []*waiterReview
-	for _, c := range s.Conns.List() {
+	for _, c := range s.Conns.list() {
 		if r := c.review(); r != nil {
 			reviews = append(reviews, r)
 		}
@@ -42,7 +42,7 @@ func (s *Server) ApplyRules() {
 type waiterReview struct {
 	conn *Conn
 	// principal is a copy, because a shard cannot take requestMu.
-	principal Principal
+	principal principal
 	policy    policy
 	deferred  bool
 }
@@ -59,9 +59,9 @@ func (c *Conn) review() *waiterReview {
 	if o.Access != nil {
 		c.updateIdentity(o.Access) // The new quotas must apply to the next request.
 	}
-	identity, authorized := c.principal.HasAnyRight(o)
+	identity, authorized := c.principal.hasAnyRight(o)
 	c.identified = c.identified || identity != "" && c.greeting != helloRejected
-	c.server.Conns.Reclassify(&c.entry, identity, c.identified, authorized)
+	c.server.Conns.reclassify(&c.entry, identity, c.identified, authorized)
 	if current != (policy{}) && c.everQueued {
 		return &waiterReview{conn: c, principal: c.principal, policy: current}
 	}
@@ -105,15 +105,15 @@ func (r *waiterReview) deferTo(s *shards.Shard) {
 
 // denyWaiters removes one batch of denied waiters from a locked shard, and reports whether more
 // remain.
-func (c *Conn) denyWaiters(s *shards.Shard, p *Principal) (more bool) {
+func (c *Conn) denyWaiters(s *shards.Shard, p *principal) (more bool) {
 	// No lease may expire first, because that could pass the key to a denied waiter.
 	const beforeAllDeadlines lockcore.Instant = 0
 	o := c.options()
-	effects, more := s.Table.Deny(beforeAllDeadlines, c, func(key []byte) bool { return !p.May(o, wire.OpAcquire, key) })
+	effects, more := s.Table.Deny(beforeAllDeadlines, c, func(key []byte) bool { return !p.may(o, wire.OpAcquire, key) })
 	for i := range effects {
 		if e := &effects[i]; e.Refusal == lockcore.Denied && e.Conn == lockcore.Conn(c) {
 			c.reportDenial(p, &wire.Request{Op: wire.OpAcquire, Key: e.Key}, audit.DeniedRight, "")
-			if p.Revoked(o.Revoked) {
+			if p.isRevoked(o.Revoked) {
 				e.Refusal = lockcore.Revoked
 			}
 		}
@@ -125,12 +125,12 @@ func (c *Conn) denyWaiters(s *shards.Shard, p *Principal) (more bool) {
 // updateIdentity gives the client its identity under the given rules, so that its next locks are
 // protected from other identities. The caller holds requestMu.
 func (c *Conn) updateIdentity(rules *access.Rules) {
-	client, owner := c.principal.Client(rules), c.Owner()
+	client, owner := c.principal.clientIn(rules), c.Owner()
 	if client == nil || client.Name == owner.Identity {
 		return
 	}
 	if c.client != nil && !c.reached(closed) {
-		c.client = c.server.clients.Rename(c.client, client.Name, c.number, c.server.Env.Now())
+		c.client = c.server.clients.rename(c.client, client.Name, c.number, c.server.Env.Now())
 	}
 	c.formerOwners = append(c.formerOwners, owner)
 	c.setOwner(owner.Client, client.Name)
@@ -139,15 +139,15 @@ func (c *Conn) updateIdentity(rules *access.Rules) {
 // IdentifyEarlyClients applies the first access rules to connections from before the node's start.
 // It closes those whose hello would have failed. They reconnect and get the proper answer.
 func (s *Server) IdentifyEarlyClients() {
-	for _, c := range s.Conns.List() {
+	for _, c := range s.Conns.list() {
 		c.requestMu.Lock()
-		identity, known := c.principal.Identity(c.options().Access)
+		identity, known := c.principal.identity(c.options().Access)
 		switch old := c.client; {
 		case c.reached(closed), known && identity == c.Owner().Identity:
 		case known && old == nil:
 			c.setOwner("", identity)
 		case known && c.register(c.Owner().Client, identity, c.number):
-			s.clients.Close(old, c.number, s.Env.Now())
+			s.clients.close(old, c.number, s.Env.Now())
 		default:
 			c.drain()
 		}

@@ -37,7 +37,7 @@ func TestClosedConnectionIsNotCountedAgain(t *testing.T) {
 		c.Close()
 		h.configure(func(o *config.Options) { o.Access = access.NewRules(nil, nil) })
 		c.review()
-		h.Conns.MarkClosing(&c.entry)
+		h.Conns.markClosing(&c.entry)
 		h.check() // Without open connections, every counter must be 0.
 	}
 }

@@ -39,11 +39,13 @@ type Parts struct {
 // Server serves all client connections of a node. Its methods may be called concurrently.
 type Server struct {
 	Parts
-	Conns *Conns
+	Conns *Registry
 
-	clients  Clients
+	clients  clientTable
 	outboxes outbox.Shared
 	counters counters
+	// tokenExpiry belongs to housekeeping.
+	tokenExpiry expiryWatch
 	// started is closed by Start or Close.
 	started   chan struct{}
 	startOnce sync.Once
@@ -60,7 +62,7 @@ type Server struct {
 // NewServer returns a server that has not started.
 func NewServer(p Parts) *Server {
 	return &Server{
-		Parts: p, Conns: NewConns(p.Env, &p.Ledger.Memory), started: make(chan struct{}),
+		Parts: p, Conns: newRegistry(p.Env, &p.Ledger.Memory), started: make(chan struct{}),
 		outboxes: outbox.Shared{Env: p.Env, Memory: &p.Ledger.Memory, Gate: &p.Sender.Gate, Journal: p.Journal},
 	}
 }
@@ -89,7 +91,7 @@ func (s *Server) Serve(socket net.Conn) (fromPeer []byte, err error) {
 	}
 	switch c.detectCaller() {
 	case aPeer:
-		s.Conns.RemovePeer(&c.entry)
+		s.Conns.removePeer(&c.entry)
 		return c.in.bytes(), nil
 	case aClient:
 		c.serve()
@@ -102,7 +104,7 @@ func (s *Server) Serve(socket net.Conn) (fromPeer []byte, err error) {
 // there is input, and [Conn.Close]. The simulator does so in place of Serve.
 func (s *Server) Open(socket net.Conn) (*Conn, error) {
 	c := newConn(s, socket)
-	evicted, err := s.Conns.Add(&c.entry)
+	evicted, err := s.Conns.add(&c.entry)
 	if evicted != nil {
 		s.Env.ClientLog().With(s.Conns.Summary().Fields()...).Warn("connection limit reached: closed a connection that sent no request or has no rights",
 			zap.String("event", "idle-connection-replaced"), zap.Int("most", s.Env.Options().MaxConnections),
@@ -118,7 +120,7 @@ func (s *Server) Open(socket net.Conn) (*Conn, error) {
 // AnnounceActive sends the address of the active node to every client.
 func (s *Server) AnnounceActive(addr string, generation uint64) {
 	notice := wire.Reply{Kind: wire.KindMoved, Addr: []byte(addr), Generation: generation}
-	for _, c := range s.Conns.List() {
+	for _, c := range s.Conns.list() {
 		c.expectMove()
 		c.notify(&notice)
 	}
@@ -127,7 +129,7 @@ func (s *Server) AnnounceActive(addr string, generation uint64) {
 // DropDelayed closes the connections whose replies wait for decisions that may never be committed. No
 // shard may decide meanwhile.
 func (s *Server) DropDelayed() {
-	for _, c := range s.Conns.List() {
+	for _, c := range s.Conns.list() {
 		if c.out.DropIfDelayed() {
 			c.Abort()
 		}
@@ -150,9 +152,9 @@ func (s *Server) helloReply(tag uint64) *wire.Reply {
 // Close rejects new connections and ends the open ones. They may write their last replies until
 // ctx ends. Call it once.
 func (s *Server) Close(ctx context.Context) {
-	empty := s.Conns.Stop()
+	empty := s.Conns.stop()
 	s.Start()
-	for _, c := range s.Conns.List() {
+	for _, c := range s.Conns.list() {
 		c.drain()
 	}
 	select {
@@ -166,7 +168,7 @@ func (s *Server) Close(ctx context.Context) {
 
 // Abort ends all open connections without their last replies. It does not block.
 func (s *Server) Abort() {
-	for _, c := range s.Conns.List() {
+	for _, c := range s.Conns.list() {
 		c.Abort()
 	}
 }

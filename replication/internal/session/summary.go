@@ -30,24 +30,24 @@ func (s Summary) Fields() []zap.Field {
 
 // Summary returns a summary that is at most a second old. It is cached, because it visits every
 // network, and a flood asks for it with every connection.
-func (cs *Conns) Summary() Summary {
-	now := cs.env.Now()
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	if now < cs.summaryUntil {
-		return cs.summary
+func (r *Registry) Summary() Summary {
+	now := r.env.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now < r.summaryUntil {
+		return r.summary
 	}
-	s := Summary{Evictable: cs.evictable()}
-	for network, count := range cs.byNetwork {
+	s := Summary{Evictable: r.evictable()}
+	for network, count := range r.byNetwork {
 		if count > s.FromNetwork || count == s.FromNetwork && network < s.Network {
 			s.Network, s.FromNetwork = network, count
 		}
 	}
-	for identity, g := range cs.byIdentity {
+	for identity, g := range r.byIdentity {
 		if count := g.conns.Len(); count > s.OfIdentity || count == s.OfIdentity && identity < s.Identity {
 			s.Identity, s.OfIdentity = identity, count
 		}
 	}
-	cs.summary, cs.summaryUntil = s, now.Add(time.Second)
+	r.summary, r.summaryUntil = s, now.Add(time.Second)
 	return s
 }

@@ -18,15 +18,15 @@ const (
 	reminderInterval = 24 * time.Hour
 )
 
-// ExpiryWatch retires expired access tokens and warns about them. The zero value is ready.
-type ExpiryWatch struct {
+// expiryWatch retires expired access tokens and warns about them. The zero value is ready.
+type expiryWatch struct {
 	warnedRules *access.Rules
 	warnedAt    lockcore.Instant
 }
 
-// Housekeep removes the expired tokens from the current rules. Open connections see that like a
+// housekeep removes the expired tokens from the current rules. Open connections see that like a
 // reload.
-func (t *ExpiryWatch) Housekeep(e *env.Env) {
+func (t *expiryWatch) housekeep(e *env.Env) {
 	now, wall := e.Now(), e.Wall()
 	e.UpdateOptions(func(o *config.Options) { o.Access = o.Access.At(wall) })
 	rules := e.Options().Access

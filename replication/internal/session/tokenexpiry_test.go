@@ -25,10 +25,10 @@ func TestExpiringAccessTokenIsLoggedDaily(t *testing.T) {
 		Name: "backup", Tokens: []access.TokenHash{token},
 		Ends: map[access.TokenHash]time.Time{token: begin.Add(ExpiryNotice + time.Hour - time.Second)},
 	}})})
-	var expiry ExpiryWatch
+	var expiry expiryWatch
 	lines := make(map[string]int)
 	for ; since < 2*ExpiryNotice; since += time.Hour {
-		expiry.Housekeep(e)
+		expiry.housekeep(e)
 		for _, entry := range logs.TakeAll() {
 			lines[entry.ContextMap()["event"].(string)]++
 		}
