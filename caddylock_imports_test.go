@@ -42,12 +42,12 @@ var dependencies = map[string][]string{
 		"go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
 	},
 	"client/cmd/caddylock": {
-		"client", "lockcore/wire", "caddymodule/api/jsontypes", "caddymodule/load", "internal/eventloop",
+		"client", "lockcore/wire", "internal/adminapi", "internal/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
 	},
-	"caddymodule/api":            append([]string{"caddymodule/api/jsontypes"}, server...),
+	"caddymodule/api":            append([]string{"internal/adminapi"}, server...),
 	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
-	"caddymodule/load":           {"client", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
+	"internal/load":              {"client", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
 }
 
 // layers orders the parts of a node. A part may import only parts from the rows above its own.

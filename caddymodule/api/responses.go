@@ -3,20 +3,20 @@ package api
 import (
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/api/jsontypes"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
 
 // Seconds is a duration that is encoded in JSON as a number of seconds.
-type Seconds = jsontypes.Seconds
+type Seconds = adminapi.Seconds
 
 // Key is a lock's key in JSON. A key may contain arbitrary bytes.
-type Key = jsontypes.Key
+type Key = adminapi.Key
 
 // KeyOf returns the JSON form of key.
-func KeyOf(key string) Key { return jsontypes.KeyOf(key) }
+func KeyOf(key string) Key { return adminapi.KeyOf(key) }
 
 // Source identifies the node that responded. A standby responds from its copy, which may lag by a
 // few milliseconds.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/test/bench/internal/echo"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 // BenchmarkJoin measures client latency while a standby catches up with a node that holds a million

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/caddylock/caddylock/caddymodule/api/jsontypes"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -87,9 +87,9 @@ func (a *acquire) format(lock *client.Lock) []byte {
 		return []byte(token + "\n")
 	}
 	return cli.JSONLine(struct {
-		jsontypes.Key
-		Token   string            `json:"token"`
-		Lease   jsontypes.Seconds `json:"lease"`
-		LeaseMS int64             `json:"lease_ms"` // Deprecated: Lease
-	}{jsontypes.KeyOf(lock.Key()), token, jsontypes.Seconds(a.flags.lease), milliseconds(a.flags.lease)})
+		adminapi.Key
+		Token   string           `json:"token"`
+		Lease   adminapi.Seconds `json:"lease"`
+		LeaseMS int64            `json:"lease_ms"` // Deprecated: Lease
+	}{adminapi.KeyOf(lock.Key()), token, adminapi.Seconds(a.flags.lease), milliseconds(a.flags.lease)})
 }

@@ -12,8 +12,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 

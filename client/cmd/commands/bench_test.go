@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 func TestBenchErrorsMapToExitCodes(t *testing.T) {

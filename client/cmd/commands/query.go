@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/caddylock/caddylock/caddymodule/api/jsontypes"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -106,27 +106,27 @@ func (q *query) format(s client.Status, h client.Holder) string {
 
 // heldStatus is a key's status in JSON. A free key omits the fields after Held.
 type heldStatus struct {
-	jsontypes.Key
-	Held      bool               `json:"held"`
-	Token     string             `json:"token,omitempty"`
-	LeaseLeft *jsontypes.Seconds `json:"lease_left,omitempty"`
-	LeftMS    *int64             `json:"left_ms,omitempty"` // Deprecated: LeaseLeft
-	Waiters   *int               `json:"waiters,omitempty"`
-	Holders   int                `json:"holders,omitempty"`
-	Name      string             `json:"name,omitempty"`
-	Age       *jsontypes.Seconds `json:"age,omitempty"`
+	adminapi.Key
+	Held      bool              `json:"held"`
+	Token     string            `json:"token,omitempty"`
+	LeaseLeft *adminapi.Seconds `json:"lease_left,omitempty"`
+	LeftMS    *int64            `json:"left_ms,omitempty"` // Deprecated: LeaseLeft
+	Waiters   *int              `json:"waiters,omitempty"`
+	Holders   int               `json:"holders,omitempty"`
+	Name      string            `json:"name,omitempty"`
+	Age       *adminapi.Seconds `json:"age,omitempty"`
 }
 
 func jsonStatus(s client.Status, h client.Holder) heldStatus {
 	if s.Token == 0 {
-		return heldStatus{Key: jsontypes.KeyOf(s.Key)}
+		return heldStatus{Key: adminapi.KeyOf(s.Key)}
 	}
 	held := heldStatus{
-		Key: jsontypes.KeyOf(s.Key), Held: true, Token: wire.FormatToken(s.Token),
-		LeaseLeft: new(jsontypes.Seconds(s.Left)), LeftMS: new(milliseconds(s.Left)), Waiters: &s.Waiters,
+		Key: adminapi.KeyOf(s.Key), Held: true, Token: wire.FormatToken(s.Token),
+		LeaseLeft: new(adminapi.Seconds(s.Left)), LeftMS: new(milliseconds(s.Left)), Waiters: &s.Waiters,
 	}
 	if h.Holders > 0 {
-		held.Holders, held.Name, held.Age = h.Holders, h.Name, new(jsontypes.Seconds(h.Age))
+		held.Holders, held.Name, held.Age = h.Holders, h.Name, new(adminapi.Seconds(h.Age))
 	}
 	return held
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 // options holds the command-line flags.

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 const etcdProgram = "etcd"

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 // kind is a product in one configuration.

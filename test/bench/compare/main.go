@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 // roleVariable makes this program run as one of the servers that it measures.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
 	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
 	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 const redisProgram = "redis-server"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 // Counting rejected commands as pairs would inflate Redis's figures.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/load"
+	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 

@@ -1,6 +1,6 @@
 // Package jsontypes defines how keys and durations appear in JSON. The admin API and the client
 // commands share it, so it imports nothing from the server.
-package jsontypes
+package adminapi
 
 import (
 	"math"
