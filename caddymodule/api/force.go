@@ -12,13 +12,6 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// Released is the result of force-releasing several holders of a key.
-type Released struct {
-	Key
-	// Count is the number of locks that were released.
-	Count int `json:"released"`
-}
-
 // serveForceRelease ends the lock with one token, or all locks of a key up to a token.
 func (h *Handler) serveForceRelease(v *view, w http.ResponseWriter, r *http.Request) error {
 	if h.config.ReadOnly {
@@ -66,7 +59,7 @@ func (h *Handler) releaseThrough(v *view, w http.ResponseWriter, key string, thr
 	case count == 0:
 		return errorf(http.StatusNotFound, "the key has no holder with a token up to %d", through)
 	}
-	return writeJSON(w, Released{KeyOf(key), count})
+	return writeJSON(w, Released{Key: KeyOf(key), Count: count})
 }
 
 // forceReleaseThrough ends a key's locks up to a token. Waiters that get the key meanwhile keep it,

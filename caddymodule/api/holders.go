@@ -8,32 +8,9 @@ import (
 // holdsPerListedKey limits the holders of each key in a [Page].
 const holdsPerListedKey = 10
 
-// The values of [Sharing.Kind].
-const (
-	KindExclusive = replication.KindExclusive
-	KindShared    = replication.KindShared
-	KindSemaphore = replication.KindSemaphore
-)
-
-// Sharing says how many holders an acquire tolerates.
-type Sharing struct {
-	// Kind is empty in a response from an earlier release, whose locks are all exclusive.
-	Kind string `json:"kind,omitempty"`
-	// MaxHolders is the limit of a semaphore.
-	MaxHolders uint32 `json:"max_holders,omitempty"`
-}
-
 func sharingOf(limit lockcore.Limit) (s Sharing) {
 	s.Kind, s.MaxHolders = replication.KindOf(limit)
 	return s
-}
-
-// HoldList is a page of one key's holders, from the smallest token up.
-type HoldList struct {
-	Holds []Hold `json:"holds"`
-	// MoreHolds reports whether there is a next page. To get it, ask for the key with the last
-	// token as the parameter "after".
-	MoreHolds bool `json:"more_holds"`
 }
 
 // sharingNode is a [Node] whose keys can have several holders.

@@ -7,53 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// Anonymous stands for clients without an identity in access queries and quotas.
-const Anonymous = "anonymous"
-
 // AccessQuery asks whether the access rules allow an operation.
-type AccessQuery struct {
-	// Identity is the client's name in the access rules. It is [Anonymous] or empty for an
-	// anonymous client.
-	Identity string
-	// Op is "acquire", "keep", "release" or "query".
-	Op  string
-	Key string
-	// Holder is the identity that holds the lock to renew or release. Nil means the client itself.
-	Holder *string
-}
+type AccessQuery adminapi.AccessQuery
 
-// AccessDecision is the answer to an [AccessQuery].
-type AccessDecision struct {
-	// Identity is empty for an anonymous client.
-	Identity string `json:"identity"`
-	Op       string `json:"op"`
-	Key
-	// Holder is the identity that holds the lock. Nil means the client itself.
-	Holder  *string `json:"holder,omitempty"`
-	Allowed bool    `json:"allowed"`
-	// Rule is the deciding rule, such as "allow acquire deploy/*". It is empty if no rule matches.
-	Rule string `json:"rule"`
-	// RuleOf is the client whose block contains the rule. It is empty for a global rule.
-	RuleOf string `json:"rule_of"`
-	// Because is the reason as a sentence.
-	Because string `json:"because"`
-	// Quota is nil if the client has none.
-	Quota *Quota `json:"quota,omitempty"`
-}
-
-// Quota limits a client's concurrent usage. A zero field sets no limit.
-type Quota struct {
-	MaxKeys        int     `json:"max_keys,omitempty"`
-	MaxWaiters     int     `json:"max_waiters,omitempty"`
-	MaxConnections int     `json:"max_connections,omitempty"`
-	MaxLease       Seconds `json:"max_lease,omitempty"`
-}
-
-// ops lists the valid values of [AccessQuery.Op].
+// ops lists the valid values of a query's Op.
 var ops = []string{"acquire", "keep", "release", "query"}
 
 // Evaluate answers the query according to rules, which may be nil. It fails if the query is
@@ -82,12 +44,12 @@ func (q AccessQuery) Evaluate(rules *access.Rules) (*AccessDecision, error) {
 		}
 		d.Holder = &holder
 	}
-	d.decide(rules, holder)
+	decide(d, rules, holder)
 	if d.Holder != nil && holder != "" && !rules.Knows(holder) {
 		d.Because += fmt.Sprintf("; the rules have no client %q, so its locks are treated as anonymous", holder)
 	}
 	if quota := rules.QuotaOf(d.Identity); quota != (access.Quota{}) {
-		d.Quota = &Quota{quota.MaxKeys, quota.MaxWaiters, quota.MaxConnections, Seconds(quota.MaxLease)}
+		d.Quota = &Quota{MaxKeys: quota.MaxKeys, MaxWaiters: quota.MaxWaiters, MaxConnections: quota.MaxConnections, MaxLease: Seconds(quota.MaxLease)}
 	}
 	return d, nil
 }
@@ -129,7 +91,7 @@ func resolveIdentity(rules *access.Rules, name string) (identity string, err err
 	return "", fmt.Errorf("the access rules have no client %q; use one of %s", name, strings.Join(names, ", "))
 }
 
-func (d *AccessDecision) decide(rules *access.Rules, holder string) {
+func decide(d *AccessDecision, rules *access.Rules, holder string) {
 	rights := access.Acquire
 	switch d.Op {
 	case "query":

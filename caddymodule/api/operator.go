@@ -4,26 +4,6 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// Operator describes the requesting operator and its rights.
-type Operator struct {
-	// Name is the operator's name in the access rules.
-	Name string `json:"name"`
-	// SeesAll reports whether the operator may see all keys. Only such operators are shown other
-	// data that names clients.
-	SeesAll bool           `json:"sees_all"`
-	Allow   OperatorRights `json:"allow"`
-	// Deny takes precedence over Allow.
-	Deny OperatorRights `json:"deny"`
-}
-
-// OperatorRights lists the keys for each right. A trailing * marks a prefix. Allowing ForceRelease
-// also allows Look, and denying Look also denies ForceRelease.
-type OperatorRights struct {
-	Look         []string `json:"look"`
-	ForceRelease []string `json:"force_release"`
-	Handoff      bool     `json:"handoff"`
-}
-
 // describeOperator returns nil for an administrator.
 func (v *view) describeOperator() *Operator {
 	o := v.operator

@@ -3,35 +3,10 @@ package api
 import (
 	"time"
 
-	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
-
-// Seconds is a duration that is encoded in JSON as a number of seconds.
-type Seconds = adminapi.Seconds
-
-// Key is a lock's key in JSON. A key may contain arbitrary bytes.
-type Key = adminapi.Key
-
-// KeyOf returns the JSON form of key.
-func KeyOf(key string) Key { return adminapi.KeyOf(key) }
-
-// Source identifies the node that responded. A standby responds from its copy, which may lag by a
-// few milliseconds.
-type Source struct {
-	// Node is the node's address. It is empty for a node without peers.
-	Node string `json:"node"`
-	// Role is "active", "standby", or a transitional role.
-	Role string `json:"role"`
-	// Active is the address of the active node. It is empty if no active node is known or the node
-	// has no peers.
-	Active string `json:"active"`
-	// WaitersIncomplete reports whether waiters may be missing. A standby knows only the resendable
-	// acquires, which come from named clients.
-	WaitersIncomplete bool `json:"waiters_incomplete"`
-}
 
 func source(n Node) Source {
 	s := n.Status()
@@ -48,49 +23,8 @@ func sourceOf(s *replication.Status) Source {
 	return from
 }
 
-// Owner identifies a holder or a waiter.
-type Owner struct {
-	// Client is the ID that the client chose, if any.
-	Client string `json:"client,omitempty"`
-	// Identity is the name that the client authenticated as, if any.
-	Identity string `json:"identity,omitempty"`
-	// Address is the client's remote address.
-	Address string `json:"address"`
-	// ClientName is the name in the client's ID, if any, as "name@host" or "name". Unlike Identity,
-	// it is not verified.
-	ClientName string `json:"client_name,omitempty"`
-}
-
 func ownerOf(o lockcore.Owner) Owner {
 	return Owner{Client: o.Client, Identity: o.Identity, Address: o.Addr, ClientName: wire.ClientName(o.Client)}
-}
-
-// Lock is a key that is held or waited for.
-type Lock struct {
-	Key
-	// Hold describes the holder with the greatest token. It is nil if the key has no holder, which
-	// happens when all its waiters are disconnected.
-	*Hold
-	Waiters int `json:"waiters"`
-	// LongestWait is the age of the oldest current waiter.
-	LongestWait Seconds `json:"longest_wait"`
-	// Holders is the number of holders. Earlier releases do not send it.
-	Holders int `json:"holders,omitempty"`
-	// HoldList is set in a [Page] or a [Detail] if the key has several holders.
-	*HoldList
-}
-
-// Hold describes one current grant of a key.
-type Hold struct {
-	Token  uint64 `json:"token,string"`
-	Holder Owner  `json:"holder"`
-	// Lease is the full length of the lease.
-	Lease     Seconds `json:"lease"`
-	LeaseLeft Seconds `json:"lease_left"`
-	HeldFor   Seconds `json:"held_for"`
-	// GrantedAt is the time of the response minus HeldFor.
-	GrantedAt time.Time `json:"granted_at"`
-	Sharing
 }
 
 func lockOf(l *replication.Lock) Lock {
@@ -113,20 +47,6 @@ func locksOf(list []replication.Lock) []Lock {
 	return locks
 }
 
-// Waiter is a queued acquire.
-type Waiter struct {
-	Owner
-	Waited Seconds `json:"waited"`
-	// WaitLeft is nil if it waits without limit.
-	WaitLeft *Seconds `json:"wait_left,omitempty"`
-	// Lease is the requested lease.
-	Lease Seconds `json:"lease"`
-	// Away reports whether the waiter is disconnected, and so is skipped until it reconnects. It is
-	// always false on a standby.
-	Away bool `json:"away"`
-	Sharing
-}
-
 func waitersOf(list []replication.Waiter) []Waiter {
 	waiters := make([]Waiter, len(list))
 	for i, w := range list {
@@ -136,31 +56,4 @@ func waitersOf(list []replication.Waiter) []Waiter {
 		}
 	}
 	return waiters
-}
-
-// Detail is a key with its queue.
-type Detail struct {
-	Source
-	Lock
-	// Queue lists the first 1000 waiters in order of arrival.
-	Queue []Waiter `json:"queue"`
-	// MayForceRelease reports whether the requester may force-release the lock on the active node.
-	MayForceRelease bool `json:"may_force_release"`
-}
-
-// Page is one page of the keys that are held or waited for. The node chooses the order.
-type Page struct {
-	Source
-	Keys []Lock `json:"keys"`
-	// More reports whether there is a next page. Pass After as the parameter "after" to get it.
-	More  bool   `json:"more"`
-	After string `json:"after,omitempty"`
-}
-
-// Contended lists the most contended keys.
-type Contended struct {
-	Source
-	// Longest has the keys with the longest waits, and Crowded the keys with the most waiters.
-	Longest []Lock `json:"longest"`
-	Crowded []Lock `json:"crowded"`
 }

@@ -6,31 +6,6 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// Usage is the combined usage of all clients with one identity.
-type Usage struct {
-	// Identity is the name in the access rules. It is empty for anonymous clients.
-	Identity    string    `json:"identity"`
-	Keys        Allowance `json:"keys"`
-	Waiters     Allowance `json:"waiters"`
-	Connections Allowance `json:"connections"`
-	// MaxLease is the longest lease that the identity may request.
-	MaxLease Seconds `json:"max_lease"`
-}
-
-// Allowance is an identity's usage and limit for one resource.
-type Allowance struct {
-	Used int `json:"used"`
-	// Limit is the current limit. It depends on the usage of other identities and may be below
-	// Used.
-	Limit int `json:"limit"`
-	// Bound is the source of Limit: "limit", "quota" or "share".
-	Bound string `json:"bound"`
-	// Refused counts the requests that this limit rejected.
-	Refused uint64 `json:"refused"`
-	// Near reports whether Used is close to Limit.
-	Near bool `json:"near"`
-}
-
 // Usages lists the identities that have keys, waiters or connections on the node.
 type Usages struct {
 	Source

@@ -1,5 +1,5 @@
-// Package jsontypes defines how keys and durations appear in JSON. The admin API and the client
-// commands share it, so it imports nothing from the server.
+// Package adminapi defines the JSON of the admin API. Package caddymodule/api writes it and the
+// caddylock command reads it, so this package imports nothing of the server.
 package adminapi
 
 import (
