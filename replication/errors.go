@@ -3,8 +3,8 @@ package replication
 import (
 	"errors"
 
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -29,9 +29,9 @@ var (
 	// ErrUnderWay means that the node is handing off already.
 	ErrUnderWay = role.ErrUnderWay
 	// ErrHandoffFailed means that this node stays active.
-	ErrHandoffFailed = cluster.ErrHandoffFailed
+	ErrHandoffFailed = priority.ErrHandoffFailed
 	// ErrHandoffUnsure means that the successor did not confirm the handoff in time.
-	ErrHandoffUnsure = cluster.ErrHandoffUnsure
+	ErrHandoffUnsure = priority.ErrHandoffUnsure
 
 	// ErrCannotRecover means that the node has no loss to recover from, or that another
 	// node is the better one for it.

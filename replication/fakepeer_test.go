@@ -13,8 +13,8 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -30,7 +30,7 @@ const (
 // fakePeer is a peer that the test controls. It also acts as the node's link to that peer.
 type fakePeer struct {
 	nodetest.Link
-	events cluster.LinkEvents
+	events priority.LinkEvents
 }
 
 func (p *fakePeer) send(t *testing.T, frame []byte) {
@@ -59,11 +59,11 @@ func (noLinks) Accept(net.Conn, []byte) error { return nil }
 func (noLinks) Close()                        {}
 
 // startWithFakePeer starts a node on the given transport. The returned peer is not connected yet.
-func startWithFakePeer(t *testing.T, h *host, links cluster.Transport, settings Settings) *fakePeer {
+func startWithFakePeer(t *testing.T, h *host, links priority.Transport, settings Settings) *fakePeer {
 	t.Helper()
 	other := &fakePeer{Link: nodetest.Link{Peer: peerAddr}}
 	world := realWorld()
-	world.NewTransport = func(events cluster.LinkEvents) cluster.Transport {
+	world.NewTransport = func(events priority.LinkEvents) priority.Transport {
 		other.events = events
 		return links
 	}
@@ -88,7 +88,7 @@ func withPeer(t *testing.T, h *host) *fakePeer {
 }
 
 // startStandby starts a node that follows the returned peer.
-func startStandby(t *testing.T, h *host, links cluster.Transport) *fakePeer {
+func startStandby(t *testing.T, h *host, links priority.Transport) *fakePeer {
 	t.Helper()
 	settings := h.settings()
 	settings.Cluster = clusterOf(peerAddr, selfAddr)
@@ -259,7 +259,7 @@ func (p *fakePeer) announce(t *testing.T, at oplog.Position) {
 	message := role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Active, Generation: activeGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr}, Candidate: true, Position: at,
 	}}
-	p.sendControl(t, cluster.ControlMessage{Message: message, Abilities: upgrade.Abilities{ReadsShared: true}})
+	p.sendControl(t, priority.ControlMessage{Message: message, Abilities: upgrade.Abilities{ReadsShared: true}})
 }
 
 // sendEntries sends grants as the first entries of the peer's log.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -34,7 +34,7 @@ func FuzzPeer(f *testing.F) {
 // peerFuzzer plays two peers, which take turns, and one client.
 type peerFuzzer struct {
 	host   *host
-	events cluster.LinkEvents
+	events priority.LinkEvents
 	links  [2]*nodetest.Link // nil while the peer is disconnected
 	turn   int
 	client *asyncCaller
@@ -54,7 +54,7 @@ func newPeerFuzzer(t *testing.T, setting uint8) *peerFuzzer {
 	h := newHost(t)
 	i := &peerFuzzer{host: h}
 	world := realWorld()
-	world.NewTransport = func(events cluster.LinkEvents) cluster.Transport {
+	world.NewTransport = func(events priority.LinkEvents) priority.Transport {
 		i.events = events
 		return noLinks{}
 	}

@@ -16,8 +16,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
@@ -236,7 +236,7 @@ func (h *host) connect() *nodetest.Caller {
 	return nodetest.NewCaller(h.tb, client)
 }
 
-func realWorld() World { return World{Runtime: env.Real(), NewTransport: cluster.NetworkTransport} }
+func realWorld() World { return World{Runtime: env.Real(), NewTransport: priority.NetworkTransport} }
 
 func parseToken(t testing.TB, token string) uint64 {
 	t.Helper()

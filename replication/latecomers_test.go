@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/reconcile"
+	"github.com/caddylock/caddylock/replication/internal/priority"
+	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -24,7 +24,7 @@ func TestSavedLocksAreSentOnlyToPeersThatRestoreThem(t *testing.T) {
 		settings.Cluster = clusterOf(peerAddr, selfAddr)
 		other := startWithFakePeer(t, h, noLinks{}, settings)
 		other.events.Up(other)
-		other.sendControl(t, cluster.ControlMessage{
+		other.sendControl(t, priority.ControlMessage{
 			Message: role.Message{Heartbeat: &role.Heartbeat{
 				Role: role.Active, Generation: leaderGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr},
 			}},

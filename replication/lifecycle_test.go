@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -266,7 +266,7 @@ func TestPeerCanConnectDuringStart(t *testing.T) {
 		for range rounds() / 10 {
 			h := newHost(t)
 			world := realWorld()
-			world.NewTransport = func(cluster.LinkEvents) cluster.Transport { return noLinks{} }
+			world.NewTransport = func(priority.LinkEvents) priority.Transport { return noLinks{} }
 			h.replaceNode(world)
 			h.connect().Send(wire.PeerPrefix)
 			settings := h.settings()

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -101,7 +101,7 @@ func TestFlappingPeerDoesNotFloodLog(t *testing.T) {
 			Role: role.Standby, Peers: []string{selfAddr, peerAddr, fmt.Sprintf("elsewhere:%d", i)},
 		}})
 	}
-	if lines := h.logs.Len() - before; lines < 10 || lines > 2*cluster.MaxRoleLines {
+	if lines := h.logs.Len() - before; lines < 10 || lines > 2*priority.MaxRoleLines {
 		t.Errorf("got %d lines for 5000 changes, want at least 10 and at most twice the limit", lines)
 	}
 	if !h.warned("lines-left-out") {

@@ -7,8 +7,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/journal"
@@ -80,7 +80,7 @@ func (n *Node) prepareEngine(ctx context.Context, s *Settings) (*quorum.Engine, 
 		return nil, err
 	}
 	q := n.newQuorum()
-	q.Begin(s.Cluster, cluster.Switch{Generation: n.store.LastBound(), Quorum: member})
+	q.Begin(s.Cluster, priority.Switch{Generation: n.store.LastBound(), Quorum: member})
 	return q, nil
 }
 
@@ -132,16 +132,16 @@ func (n *Node) startEngine(ctx context.Context, restored *quorum.Engine) {
 }
 
 // loadCopy fills the tables with the locks that this node had before it was configured for a quorum.
-func (n *Node) loadCopy() cluster.Switch {
+func (n *Node) loadCopy() priority.Switch {
 	stored, saved := n.store.LastBound(), n.store.Saved()
 	if saved == nil {
-		return cluster.Switch{Generation: stored}
+		return priority.Switch{Generation: stored}
 	}
 	n.store.Restore(saved)
-	return cluster.Switch{Generation: stored, Position: oplog.Position{Generation: saved.Generation, Index: saved.Index}}
+	return priority.Switch{Generation: stored, Position: oplog.Position{Generation: saved.Generation, Index: saved.Index}}
 }
 
-func (n *Node) beginQuorum(from cluster.Switch) {
+func (n *Node) beginQuorum(from priority.Switch) {
 	q := n.newQuorum()
 	q.Begin(n.clusterConfig, from)
 	n.runQuorum(q)

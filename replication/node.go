@@ -7,14 +7,14 @@ import (
 
 	"github.com/caddylock/caddylock/replication/internal/agreement"
 	"github.com/caddylock/caddylock/replication/internal/audit"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
-	"github.com/caddylock/caddylock/replication/internal/logship"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/priority"
+	"github.com/caddylock/caddylock/replication/internal/priority/logship"
+	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/internal/quota"
-	"github.com/caddylock/caddylock/replication/internal/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -37,7 +37,7 @@ type Node struct {
 	reconciler *reconcile.Reconciler
 	store      *store.Store
 	sessions   *session.Server
-	cluster    *cluster.Controller
+	cluster    *priority.Controller
 
 	// quorum is nil unless it runs in place of cluster.
 	quorum atomic.Pointer[quorum.Engine]
@@ -58,7 +58,7 @@ type Node struct {
 
 // NewNode returns a node that has not started. It holds no resources yet.
 func NewNode() *Node {
-	return NewNodeIn(World{Runtime: env.Real(), NewTransport: cluster.NetworkTransport})
+	return NewNodeIn(World{Runtime: env.Real(), NewTransport: priority.NetworkTransport})
 }
 
 // NewNodeIn is NewNode for the simulator.
@@ -76,7 +76,7 @@ func NewNodeIn(w World) *Node {
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Sender: n.sender, Trail: n.trail, Denials: n.denials,
 		Journal: n.store.Journal, Flush: (*recorders)(n).Flush,
 	})
-	n.cluster = cluster.New(cluster.Parts{
+	n.cluster = priority.New(priority.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub,
 		Sender: n.sender, Receiver: logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),
 		Reconciler: n.reconciler, Store: n.store, Clients: n.sessions,

@@ -12,8 +12,8 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -24,7 +24,7 @@ import (
 // claimUpgraded sends the heartbeat of a standby that reads shared locks.
 func (p *fakePeer) claimUpgraded(t *testing.T, h *host, oldPeers ...string) {
 	t.Helper()
-	p.sendControl(t, cluster.ControlMessage{
+	p.sendControl(t, priority.ControlMessage{
 		Message:   role.Message{Heartbeat: &role.Heartbeat{Role: role.Standby, Peers: h.cluster.Peers}},
 		Abilities: upgrade.Abilities{ReadsShared: true, OldPeers: oldPeers},
 	})

@@ -8,9 +8,9 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/reconcile"
+	"github.com/caddylock/caddylock/replication/internal/priority"
+	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -211,7 +211,7 @@ func TestHealingDelaysClientsOnlyWhileItLasts(t *testing.T) {
 	for name, end := range map[string]func(*testing.T, *host, *fakePeer){
 		"the grants arrive": func(t *testing.T, h *host, p *fakePeer) { p.sendGrants(t, h) },
 		"the link breaks":   func(_ *testing.T, _ *host, p *fakePeer) { p.disconnect() },
-		"it times out":      func(*testing.T, *host, *fakePeer) { time.Sleep(cluster.MaxHealing) },
+		"it times out":      func(*testing.T, *host, *fakePeer) { time.Sleep(priority.MaxHealing) },
 	} {
 		bubbleRun(t, name, func(t *testing.T) {
 			h := patientHost(t)
@@ -223,7 +223,7 @@ func TestHealingDelaysClientsOnlyWhileItLasts(t *testing.T) {
 				c.expect(t, "Q 0 ")
 				other.disconnect()
 				other.connect(t, h)
-				time.Sleep(2 * cluster.MaxHealing)
+				time.Sleep(2 * priority.MaxHealing)
 			}
 		})
 	}

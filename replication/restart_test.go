@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -239,7 +239,7 @@ func TestReloadNeverLowersStoredGeneration(t *testing.T) {
 		starting.storage = savedStorage(t)
 		before := stored(starting)
 		world := realWorld()
-		world.NewTransport = func(cluster.LinkEvents) cluster.Transport { return noLinks{} }
+		world.NewTransport = func(priority.LinkEvents) priority.Transport { return noLinks{} }
 		starting.replaceNode(world)
 		settings := starting.settings()
 		settings.Cluster = clusterOf(peerAddr, selfAddr)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/peer"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -44,8 +44,8 @@ func (w *deferredRuntime) runDeferred() {
 func startCold(t *testing.T, h *host, runtime env.Runtime) {
 	t.Helper()
 	world := World{Runtime: runtime}
-	var events cluster.LinkEvents
-	world.NewTransport = func(e cluster.LinkEvents) cluster.Transport {
+	var events priority.LinkEvents
+	world.NewTransport = func(e priority.LinkEvents) priority.Transport {
 		events = e
 		return noLinks{}
 	}

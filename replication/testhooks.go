@@ -5,8 +5,8 @@ import (
 	"net"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -17,7 +17,7 @@ import (
 // World replaces the surroundings of a node.
 type World struct {
 	Runtime      env.Runtime
-	NewTransport func(cluster.LinkEvents) cluster.Transport
+	NewTransport func(priority.LinkEvents) priority.Transport
 	// Observers see every decision, after the node's own.
 	Observers []shards.Observer
 	// LogTail is how many bytes of the replication log are kept; 0 means the default.

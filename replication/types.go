@@ -4,8 +4,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/audit"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/events"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -56,12 +56,12 @@ const TokenNotice = session.ExpiryNotice
 
 // The types that describe the cluster.
 type (
-	Status          = cluster.Status
-	Peer            = cluster.Peer
-	RoleTransitions = cluster.RoleTransitions
-	Durations       = cluster.Durations
-	QuorumStatus    = cluster.QuorumStatus
-	Recovery        = cluster.Recovery
+	Status          = priority.Status
+	Peer            = priority.Peer
+	RoleTransitions = priority.RoleTransitions
+	Durations       = priority.Durations
+	QuorumStatus    = priority.QuorumStatus
+	Recovery        = priority.Recovery
 )
 
 // The types that describe locks.

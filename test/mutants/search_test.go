@@ -22,7 +22,7 @@ var nodeSuites = []suite{
 	{"replication/internal/sim", onlyStories},
 	{"replication", onlyStories},
 	{"replication/internal/session", inProcess},
-	{"replication/internal/cluster", inProcess},
+	{"replication/internal/priority", inProcess},
 	{"replication", inProcess},
 	{"replication/internal/sim", onlySeeds},
 }

@@ -11,9 +11,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/priority"
+	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -31,7 +31,7 @@ const (
 
 // Parts are the parts of a node that the engine drives.
 type Parts struct {
-	cluster.Parts
+	priority.Parts
 	Dir    journal.Dir
 	Budget journal.Budget
 	// DropDelayed closes the connections whose replies wait at the gate.
@@ -56,7 +56,7 @@ type Engine struct {
 	Roster
 	// running is true from Start until Stop or Detach.
 	running, stopping bool
-	transport         cluster.Transport
+	transport         priority.Transport
 
 	raft       *raft.RawNode
 	raftLogger raftLogger

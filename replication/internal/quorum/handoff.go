@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -199,13 +199,13 @@ func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
 func (e *Engine) chooseSuccessor(to string) (*Peer, error) {
 	switch p := e.PeerAt(to); {
 	case to == e.Config.Advertise:
-		return nil, cluster.NoSuccessorError(to + " is this node, and active already")
+		return nil, priority.NoSuccessorError(to + " is this node, and active already")
 	case p != nil && e.obstacle(p) == "":
 		return p, nil
 	case p != nil:
-		return nil, cluster.NoSuccessorError(to + " cannot take over: it " + e.obstacle(p))
+		return nil, priority.NoSuccessorError(to + " cannot take over: it " + e.obstacle(p))
 	case to != "":
-		return nil, cluster.NoSuccessorError(fmt.Sprintf("%s cannot take over: it is not among the peers, which are %s", to, strings.Join(e.Config.Peers, " ")))
+		return nil, priority.NoSuccessorError(fmt.Sprintf("%s cannot take over: it is not among the peers, which are %s", to, strings.Join(e.Config.Peers, " ")))
 	case e.successor() != nil:
 		return e.successor(), nil
 	}
@@ -213,7 +213,7 @@ func (e *Engine) chooseSuccessor(to string) (*Peer, error) {
 	for _, p := range e.Listed() {
 		obstacles = append(obstacles, p.Addr+" "+e.obstacle(p))
 	}
-	return nil, cluster.NoSuccessorError("no other node can take over: " + strings.Join(obstacles, "; "))
+	return nil, priority.NoSuccessorError("no other node can take over: " + strings.Join(obstacles, "; "))
 }
 
 // AwaitHandoff waits for the result of a handoff, and returns the new active node.
@@ -225,9 +225,9 @@ func (e *Engine) AwaitHandoff(ctx context.Context) (active string, err error) {
 	case !e.running:
 		return "", env.ErrStopped
 	case e.handoffs.current != nil || e.view.active == "":
-		return "", cluster.ErrHandoffUnsure
+		return "", priority.ErrHandoffUnsure
 	case e.lead != nil:
-		return "", cluster.ErrHandoffFailed
+		return "", priority.ErrHandoffFailed
 	}
 	return e.view.active, nil
 }

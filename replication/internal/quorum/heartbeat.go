@@ -3,8 +3,8 @@ package quorum
 import (
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -12,7 +12,7 @@ import (
 // message is a control message. Its heartbeat also makes sense to a node in another mode or of an
 // earlier release: that node sends its clients here, and does not become active.
 type message struct {
-	cluster.ControlMessage
+	priority.ControlMessage
 	Raft *Status `json:"Raft,omitempty"`
 }
 
@@ -20,15 +20,15 @@ type message struct {
 type announced struct {
 	role                     role.Role
 	active                   string
-	mode                     cluster.ModeMessage
+	mode                     priority.ModeMessage
 	cluster, node            uint64
 	term, leader, generation uint64
 	stopping, failing        bool
 	members                  int
 }
 
-func (e *Engine) modeMessage() cluster.ModeMessage {
-	m := cluster.ModeMessage{
+func (e *Engine) modeMessage() priority.ModeMessage {
+	m := priority.ModeMessage{
 		WantsQuorum: e.Env.Options().Quorum, InQuorum: true, QuorumFormed: e.Log.Formed(),
 		Quorum: e.Log.Identity().Cluster, EndedQuorum: e.view.endedQuorum,
 	}

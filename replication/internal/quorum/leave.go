@@ -7,8 +7,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
@@ -103,7 +103,7 @@ func (e *Engine) evaluateLeaving() {
 
 // Detach stops the engine if the node may leave the quorum, and returns what the next engine needs to
 // go on. The caller then closes the links. The journal stays valid until that engine replaces it.
-func (e *Engine) Detach() (s cluster.Switch, ok bool) {
+func (e *Engine) Detach() (s priority.Switch, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.running || !e.mayLeave() {

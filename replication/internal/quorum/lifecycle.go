@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/internal/cluster"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/journal"
@@ -29,7 +29,7 @@ func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, e
 }
 
 // Begin starts without a log. The tables hold this node's copy of the locks, which may found a cluster.
-func (e *Engine) Begin(cfg config.Cluster, from cluster.Switch) {
+func (e *Engine) Begin(cfg config.Cluster, from priority.Switch) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.Config, e.view.moves = cfg, from.Moves
@@ -150,6 +150,6 @@ func (e *Engine) CloseLinks() { e.transport.Close() }
 func (e *Engine) CheckStopped() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return errors.Join(env.CheckNone("links", cluster.CountNetworkLinks(&e.linksByConn)), e.alarm.CheckStopped(), e.roundAlarm.CheckStopped(),
+	return errors.Join(env.CheckNone("links", priority.CountNetworkLinks(&e.linksByConn)), e.alarm.CheckStopped(), e.roundAlarm.CheckStopped(),
 		e.view.endAlarm.CheckStopped())
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication/internal/agreement"
-	"github.com/caddylock/caddylock/replication/internal/logship"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 )
 
 // A Raft message travels as the cluster's ID in eight bytes and the library's encoding, cut into

@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
@@ -18,7 +18,7 @@ var ErrCannotRecover = errors.New("cannot recover")
 
 // Recover founds a cluster of this node alone, with every entry that it has. The node takes a new ID
 // at its configured address. With dryRun it only describes the result.
-func (e *Engine) Recover(dryRun bool, by string) (r cluster.Recovery, err error) {
+func (e *Engine) Recover(dryRun bool, by string) (r priority.Recovery, err error) {
 	err = fmt.Errorf("%w: this node is stopping", ErrCannotRecover)
 	e.handleChange(func() {
 		if err = e.checkRecovery(); err == nil && !dryRun {
@@ -29,7 +29,7 @@ func (e *Engine) Recover(dryRun bool, by string) (r cluster.Recovery, err error)
 			return
 		}
 		stats := e.Shards.Stats()
-		r = cluster.Recovery{Gone: e.MissingVoters(), Held: stats.Holders, Waiting: stats.Waiting, LastContact: e.view.lastContact}
+		r = priority.Recovery{Gone: e.MissingVoters(), Held: stats.Holders, Waiting: stats.Waiting, LastContact: e.view.lastContact}
 		if dryRun {
 			r.Pending = int(e.Log.UnappliedDecisions())
 			return

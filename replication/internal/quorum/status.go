@@ -6,22 +6,22 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/caddylock/caddylock/replication/internal/cluster"
+	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // Status returns the current status.
-func (e *Engine) Status() cluster.Status {
+func (e *Engine) Status() priority.Status {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	v := &e.view
 	if !e.running {
-		return cluster.Status{Moves: v.moves}
+		return priority.Status{Moves: v.moves}
 	}
 	e.Now = max(e.Now, e.Env.Now())
-	s := cluster.Status{
+	s := priority.Status{
 		Role: v.role, Since: v.since, Generation: v.generation, Active: v.active, IsCopy: e.lead == nil, Moves: v.moves,
 		Position: stream.Position{Generation: e.Log.State().Generation, Number: e.Log.State().Decisions},
 		Journal:  e.journalStatus(), Replication: "quorum", Quorum: e.quorumStatus(),
@@ -62,9 +62,9 @@ func (e *Engine) whyNotSwitched() string {
 	return ""
 }
 
-func (e *Engine) quorumStatus() *cluster.QuorumStatus {
+func (e *Engine) quorumStatus() *priority.QuorumStatus {
 	voters := e.Voters()
-	q := &cluster.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.Reachable(voters), Needed: MajorityOf(voters)}
+	q := &priority.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.Reachable(voters), Needed: MajorityOf(voters)}
 	if len(voters) == 0 {
 		q.Needed = len(e.Config.Peers)
 	}
@@ -78,8 +78,8 @@ func (e *Engine) quorumStatus() *cluster.QuorumStatus {
 	return q
 }
 
-func (e *Engine) peerStatus(addr string) cluster.Peer {
-	s := cluster.Peer{Address: addr, This: addr == e.Config.Advertise, HeldOff: e.handoffs.holdOffs.Left(addr, e.Now)}
+func (e *Engine) peerStatus(addr string) priority.Peer {
+	s := priority.Peer{Address: addr, This: addr == e.Config.Advertise, HeldOff: e.handoffs.holdOffs.Left(addr, e.Now)}
 	p, status := e.PeerAt(addr), e.OwnStatus()
 	switch {
 	case p == nil:
@@ -104,7 +104,7 @@ func (e *Engine) peerStatus(addr string) cluster.Peer {
 }
 
 // describeProgress fills in how far a node is. p is nil for this node.
-func (e *Engine) describeProgress(s *cluster.Peer, p *Peer, status *Status) {
+func (e *Engine) describeProgress(s *priority.Peer, p *Peer, status *Status) {
 	active := e.PeerAt(e.view.active)
 	switch {
 	case s.Role == "" || status.Failing || status.Node == 0:

@@ -1,4 +1,4 @@
-// Package cluster runs a node's part in its cluster. It feeds events to the role machine and applies
+// Package priority runs a node's part in its cluster. It feeds events to the role machine and applies
 // the machine's outputs. A single node is a cluster of one.
 //
 //	peers ─► links.go ─► frames.go ─┬─► controller.go ◄─► role.Machine
@@ -21,4 +21,4 @@
 // take it themselves because a timer or a goroutine runs them. The lock order of a node is: the
 // controller, a connection's requests, a link's output, a shard, and then the log and the outboxes.
 // Nothing waits for a socket under any of them.
-package cluster
+package priority

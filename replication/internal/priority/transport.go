@@ -1,10 +1,10 @@
-package cluster
+package priority
 
 import (
 	"net"
 
 	"github.com/caddylock/caddylock/internal/peer"
-	"github.com/caddylock/caddylock/replication/internal/logship"
+	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 )
 
 // Transport maintains a link to each peer. The simulator replaces the network with its own.

@@ -1,4 +1,4 @@
-package cluster
+package priority
 
 import (
 	"sync"
@@ -13,10 +13,10 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/agreement"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
-	"github.com/caddylock/caddylock/replication/internal/logship"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/priority/logship"
+	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/quota"
-	"github.com/caddylock/caddylock/replication/internal/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
