@@ -25,7 +25,7 @@ type Batcher struct {
 	round uint64
 	due   bool
 	// calls counts the calls of Record that wait for it.
-	calls int
+	requests int
 	// batches has at least one element while the tables lead. The last one is open.
 	batches []batch
 	// decisions counts the decisions since the founding, including those that are not committed.
@@ -55,7 +55,7 @@ func (b *Batcher) Record(effects []lockcore.Effect) (round uint64, waits bool) {
 	}
 	if waits {
 		b.due = true
-		b.calls++
+		b.requests++
 	}
 	return b.round, waits
 }
@@ -79,7 +79,7 @@ func (b *Batcher) Due() bool {
 func (b *Batcher) Requests() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.calls
+	return b.requests
 }
 
 // Round returns the number of the current round.
@@ -101,7 +101,7 @@ func (b *Batcher) SkipTo(round uint64) {
 func (b *Batcher) Take(stamp func() (at lockcore.Instant, generation uint64), propose func(data []byte)) (round uint64) {
 	b.mu.Lock()
 	taken := b.batches
-	round, b.round, b.due, b.calls = b.round, b.round+1, false, 0
+	round, b.round, b.due, b.requests = b.round, b.round+1, false, 0
 	b.batches = []batch{{data: make([]byte, headSize, len(taken[0].data))}}
 	b.mu.Unlock()
 	at, generation := stamp()

@@ -13,12 +13,12 @@ import (
 // maxEpochDrift is the step of the leader's wall clock at which it records its epoch again.
 const maxEpochDrift = 100 * time.Millisecond
 
-// realTime is what this process knows about the log time.
-type realTime struct {
+// clockState is what this process knows about the log time.
+type clockState struct {
 	// followed is the last generation of which it applied a batch while that leader was in office.
-	followed uint64
+	followedGeneration uint64
 	// recorded is the epoch that it last recorded as the leader.
-	recorded int64
+	recordedEpoch int64
 }
 
 // noteEpoch takes the epoch from a batch, before the batch's generation is applied. An epoch holds
@@ -29,12 +29,12 @@ func (s *State) noteEpoch(generation uint64, decisions []byte) {
 	}
 }
 
-// followTime moves the stopped clock to the log time. current reports whether that time comes from
+// updateClock moves the stopped clock to the log time. current reports whether that time comes from
 // the current leader.
-func (l *Log) followTime(current bool) {
-	followed := l.realTime.followed == l.state.Generation
+func (l *Log) updateClock(current bool) {
+	followed := l.clock.followedGeneration == l.state.Generation
 	if current {
-		l.realTime.followed = l.state.Generation
+		l.clock.followedGeneration = l.state.Generation
 	}
 	if l.mode == leading {
 		return
@@ -52,9 +52,9 @@ func (l *Log) followTime(current bool) {
 // checkWallClock follows a step of the wall clock.
 func (l *Log) checkWallClock() {
 	switch {
-	case l.mode == leading && time.Duration(l.Shards.Epoch()-l.realTime.recorded).Abs() > maxEpochDrift:
-		l.realTime.recorded = l.Shards.RecordEpoch()
+	case l.mode == leading && time.Duration(l.Shards.Epoch()-l.clock.recordedEpoch).Abs() > maxEpochDrift:
+		l.clock.recordedEpoch = l.Shards.RecordEpoch()
 	case l.mode == following && l.state.Epoch != 0:
-		l.followTime(false)
+		l.updateClock(false)
 	}
 }

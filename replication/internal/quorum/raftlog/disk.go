@@ -43,9 +43,9 @@ type disk struct {
 	writingSince lockcore.Instant
 
 	// quick reports whether the last write took at most quickWrite. The next one then waits in
-	// quickWork for the goroutine that caused it.
-	quick     bool
-	quickWork func()
+	// inlineWrite for the goroutine that caused it.
+	quick       bool
+	inlineWrite func()
 
 	// needsRewrite reports whether appending to the journal would not give the log in memory.
 	needsRewrite bool
@@ -72,15 +72,15 @@ func (l *Log) pendingRecord() entriesRecord {
 func (l *Log) Flush() {
 	switch s := l.snapshotting; {
 	case l.writing, l.closed, l.halted:
-	case s != nil && (!s.addingShards || s.finished && (l.needsRewrite || s.version != l.version)):
+	case s != nil && (!s.shardsBegun || s.shardsDone && (l.needsRewrite || s.tableVersion != l.tableVersion)):
 		l.abandonSnapshot()
-	case s != nil && s.finished && l.state.Decisions >= s.decided:
+	case s != nil && s.shardsDone && l.state.Decisions >= s.decided:
 		l.commitSnapshot()
 	case l.needsRewrite:
 		if s == nil && l.mode == following && l.retryAt <= l.Env.Now() {
 			l.beginRewrite()
 		}
-	case s != nil && (s.rewrites || !s.finished && l.files.Appended() > l.Budget.SegmentLimit(l.Shards.Items())):
+	case s != nil && (s.rewrites || !s.shardsDone && l.files.Appended() > l.Budget.SegmentLimit(l.Shards.Items())):
 	default:
 		compacts := s == nil && l.mode != unloaded && l.compactionDue()
 		if l.mustSync || compacts {
@@ -120,7 +120,7 @@ func (l *Log) writePending(compacts bool) {
 		}
 	})
 	if l.quick && !compacts {
-		l.quickWork = run
+		l.inlineWrite = run
 	} else {
 		l.Env.GoToDisk(run)
 	}
@@ -129,14 +129,14 @@ func (l *Log) writePending(compacts bool) {
 // Unlock releases the mutex, and then does the write that is too quick for a goroutine of its own.
 // Use it after Flush.
 func (l *Log) Unlock() {
-	run := l.takeQuickWork()
+	run := l.takeInlineWrite()
 	if l.Mutex.Unlock(); run != nil {
 		run()
 	}
 }
 
-func (l *Log) takeQuickWork() (run func()) {
-	run, l.quickWork = l.quickWork, nil
+func (l *Log) takeInlineWrite() (run func()) {
+	run, l.inlineWrite = l.inlineWrite, nil
 	return run
 }
 
@@ -147,8 +147,8 @@ func (l *Log) respond(responses *[]*pb.Message) {
 	}
 }
 
-// write runs work with the files in the background. It calls done under the mutex if that succeeds.
-func (l *Log) write(work func() error, done func()) { l.Env.GoToDisk(l.newWrite(work, done)) }
+// startWrite runs work with the files in the background. It calls done under the mutex if that succeeds.
+func (l *Log) startWrite(work func() error, done func()) { l.Env.GoToDisk(l.newWrite(work, done)) }
 
 func (l *Log) newWrite(work func() error, done func()) (run func()) {
 	l.writing, l.writingSince = true, l.Env.Now()
@@ -182,7 +182,7 @@ func (l *Log) newWork(work func() error, done func(error)) (run func()) {
 		}
 		done(err)
 		l.Listener.Progressed()
-		if next := l.takeQuickWork(); next != nil {
+		if next := l.takeInlineWrite(); next != nil {
 			l.Env.GoToDisk(next) // The caller has other work, and a busy log would never let it return.
 		}
 	}

@@ -88,8 +88,8 @@ func (s *State) metadata() *pb.SnapshotMetadata {
 	return &pb.SnapshotMetadata{Index: new(s.Index), Term: new(s.Term), ConfState: pb.EnsureConfState(conf)}
 }
 
-// change replaces Members, because snapshots share the old slice.
-func (s *State) change(c *pb.ConfChange) {
+// changeMembers replaces Members, because snapshots share the old slice.
+func (s *State) changeMembers(c *pb.ConfChange) {
 	s.Ended = s.Ended || c.GetNodeId() == EndID && c.GetType() == pb.ConfChangeRemoveNode
 	s.Members = slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.Node == c.GetNodeId() })
 	if c.GetType() != pb.ConfChangeRemoveNode {
@@ -136,7 +136,7 @@ type hardState struct{ term, vote, commit uint64 }
 // entriesRecord is a record of entries that is being built.
 type entriesRecord []byte
 
-var entriesHeadAt = len(journal.NewRecord(nil))
+var payloadStart = len(journal.NewRecord(nil))
 
 func newEntriesRecord(buf []byte) entriesRecord {
 	return append(journal.NewRecord(buf), make([]byte, headSize)...)
@@ -153,7 +153,7 @@ func (r entriesRecord) with(entries []*pb.Entry) entriesRecord {
 }
 
 func (r entriesRecord) finish(h hardState) []byte {
-	putHead(r[entriesHeadAt:], kindEntries, h.term, h.vote, h.commit)
+	putHead(r[payloadStart:], kindEntries, h.term, h.vote, h.commit)
 	return r
 }
 

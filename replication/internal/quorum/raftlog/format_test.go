@@ -55,7 +55,7 @@ func learnerEntry(index, term, node uint64, addr string) *pb.Entry {
 }
 
 func recordOf(h hardState, entries ...*pb.Entry) []byte {
-	return newEntriesRecord(nil).with(entries).finish(h)[entriesHeadAt:]
+	return newEntriesRecord(nil).with(entries).finish(h)[payloadStart:]
 }
 
 // sampleRecords are the log of testdata/quorum-1. Its snapshot has the lock "old". A new leader replaces

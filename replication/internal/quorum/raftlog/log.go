@@ -50,9 +50,9 @@ type Log struct {
 	state    State
 	mode     tableMode
 	replayer store.Replayer
-	realTime realTime
+	clock    clockState
 	// version counts how often the tables were replaced.
-	version uint64
+	tableVersion uint64
 	// memberAddedAt is the entry that added the last learner, which needs a snapshot that lists it.
 	memberAddedAt uint64
 	// halted reports whether the log has met data that it cannot use. It stays so until a restart.
@@ -78,7 +78,7 @@ func (l *Log) Restore(c journal.Contents) error {
 	if err != nil {
 		return err
 	}
-	l.begin(head.identity, head.state)
+	l.resetMemory(head.identity, head.state)
 	for _, record := range append([][]byte{head.entries}, c.Log...) {
 		if l.hard, err = readEntries(record, l.restoreEntry); err != nil {
 			return err
@@ -104,20 +104,20 @@ func (l *Log) Reset(id Identity, s State) {
 	if len(s.Members) > 0 {
 		s.Index, s.Term = foundingIndex, 1
 	}
-	l.begin(id, s)
+	l.resetMemory(id, s)
 	l.mode, l.halted = following, false
 	l.setMarks(func(int) uint64 { return 0 })
 	l.Shards.StopClock(s.Time)
 }
 
-func (l *Log) begin(id Identity, s State) {
+func (l *Log) resetMemory(id Identity, s State) {
 	l.identity, l.state, l.hard = id, s, hardState{term: s.Term, commit: s.Index}
 	l.memory, l.memberAddedAt = raft.NewMemoryStorage(), 0
 	l.dropIncoming()
 	if s.Index > 0 {
 		_ = l.memory.ApplySnapshot(&pb.Snapshot{Metadata: s.metadata()}) // It fails only for an older one.
 	}
-	l.version++
+	l.tableVersion++
 	l.responses, l.inFlight, l.needsRewrite = nil, nil, true
 }
 

@@ -29,13 +29,13 @@ type snapshotJob struct {
 	// rewrites reports whether the new epoch lacks a predecessor, so that entries have to wait.
 	rewrites bool
 	// state, version and head describe the log when the epoch began.
-	state   State
-	version uint64
-	head    [][]byte
-	file    *journal.Snapshot
+	state        State
+	tableVersion uint64
+	head         [][]byte
+	file         *journal.Snapshot
 
-	// addingShards reports whether the second step has begun, and finished whether it is over.
-	addingShards, finished bool
+	// shardsBegun reports whether the second step has begun, and finished whether it is over.
+	shardsBegun, shardsDone bool
 	// decided is the last decision that a leading table reflected, and items counts the locks.
 	decided uint64
 	items   int
@@ -46,7 +46,7 @@ func (l *Log) newSnapshotJob() *snapshotJob {
 	entries := newEntriesRecord(nil).with(l.entriesAfter(l.state.Index)).finish(l.hard)
 	l.entryBytes = 0
 	l.snapshotting = &snapshotJob{
-		state: l.state, version: l.version,
+		state: l.state, tableVersion: l.tableVersion,
 		head: [][]byte{jsonRecord(kindIdentity, l.identity), jsonRecord(kindState, l.state), entries},
 	}
 	return l.snapshotting
@@ -57,7 +57,7 @@ func (l *Log) beginRewrite() {
 	job := l.newSnapshotJob()
 	job.rewrites, l.needsRewrite = true, false
 	l.inFlight, l.responses, l.pending, l.mustSync = append(l.inFlight, l.responses...), nil, nil, false
-	l.write(func() error {
+	l.startWrite(func() error {
 		l.files.Restart()
 		job.file = l.files.NewSnapshot()
 		return nil
@@ -78,7 +78,7 @@ func (l *Log) rotate(job *snapshotJob) error {
 
 // addShards writes the snapshot beside the entries that follow.
 func (l *Log) addShards(job *snapshotJob) {
-	job.addingShards = true
+	job.shardsBegun = true
 	var decided uint64
 	var items int
 	l.inBackground(func() error {
@@ -92,7 +92,7 @@ func (l *Log) addShards(job *snapshotJob) {
 		})
 		return job.file.Finish()
 	}, func(err error) {
-		job.decided, job.items, job.finished = decided, items, true
+		job.decided, job.items, job.shardsDone = decided, items, true
 		if err != nil {
 			l.fail(err)
 		}
@@ -103,7 +103,7 @@ func (l *Log) addShards(job *snapshotJob) {
 func (l *Log) abandonSnapshot() {
 	job := l.snapshotting
 	l.snapshotting, l.needsRewrite = nil, true
-	l.write(func() error {
+	l.startWrite(func() error {
 		if job.file != nil {
 			job.file.Abandon()
 		}
@@ -115,7 +115,7 @@ func (l *Log) commitSnapshot() {
 	job := l.snapshotting
 	l.Budget.NoteSnapshot(job.file.Size(), job.items)
 	limit := l.Budget.SegmentLimit(job.items)
-	l.write(func() error {
+	l.startWrite(func() error {
 		if err := job.file.Commit(); err != nil {
 			return err
 		}
@@ -127,12 +127,12 @@ func (l *Log) commitSnapshot() {
 		// Keep entries for a follower that lags, but not beyond the previous snapshot.
 		_ = l.memory.Compact(min(job.state.Index, max(l.snapshotState.Index, l.Listener.Slowest()))) // It fails if they are gone already.
 		if l.snapshotState = job.state; job.rewrites {
-			l.rewritten()
+			l.finishRewrite()
 		}
 	})
 }
 
-func (l *Log) rewritten() {
+func (l *Log) finishRewrite() {
 	if l.err != nil {
 		l.Env.Log().Info("the journal can be written again", zap.String("event", "journal-resumed"))
 	}

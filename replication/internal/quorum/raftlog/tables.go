@@ -47,7 +47,7 @@ func (l *Log) Apply(e *pb.Entry) (wasBatch bool, change *pb.ConfChange) {
 		}
 	}
 	if wasBatch = change == nil && len(e.GetData()) > 0; wasBatch {
-		l.followTime(e.GetTerm() == l.hard.term)
+		l.updateClock(e.GetTerm() == l.hard.term)
 	}
 	return wasBatch, change
 }
@@ -60,7 +60,7 @@ func (l *Log) apply(s *State, e *pb.Entry, toTables bool) (change *pb.ConfChange
 		if e.GetType() != pb.EntryConfChange || proto.Unmarshal(e.GetData(), change) != nil || change.GetNodeId() == 0 {
 			return nil, errMalformed
 		}
-		s.change(change)
+		s.changeMembers(change)
 		return change, nil
 	}
 	if len(e.GetData()) == 0 {
@@ -103,7 +103,7 @@ func (l *Log) Lead() {
 	l.mode = leading
 	l.Batcher.reset(l.state.Decisions)
 	l.Shards.LeadClock()
-	l.realTime.recorded = l.Shards.RecordEpoch()
+	l.clock.recordedEpoch = l.Shards.RecordEpoch()
 }
 
 // Follow undoes Lead for suspended tables. It drops the decisions that are not applied yet. Some of
@@ -128,7 +128,7 @@ func (l *Log) setMarks(mark func(shard int) uint64) {
 
 func (l *Log) unload() {
 	l.mode = unloaded
-	l.version++
+	l.tableVersion++
 	l.Shards.Clear()
 }
 
@@ -172,11 +172,11 @@ func (l *Log) load(state State, next records, upTo uint64) (err error) {
 		l.unload()
 		return err
 	}
-	return l.follow(loaded, state, upTo)
+	return l.adoptLoaded(loaded, state, upTo)
 }
 
-// follow takes up the tables that a loader has filled, and applies the entries after their state.
-func (l *Log) follow(loaded *loader, state State, upTo uint64) (err error) {
+// adoptLoaded takes up the tables that a loader has filled, and applies the entries after their state.
+func (l *Log) adoptLoaded(loaded *loader, state State, upTo uint64) (err error) {
 	l.setMarks(func(shard int) uint64 { return loaded.marks[shard] })
 	l.replayer.Owners = loaded.owners
 	var entries []*pb.Entry
@@ -192,7 +192,7 @@ func (l *Log) follow(loaded *loader, state State, upTo uint64) (err error) {
 	}
 	l.state, l.mode = state, following
 	l.Shards.StopClock(state.Time)
-	l.followTime(false)
+	l.updateClock(false)
 	return nil
 }
 

@@ -99,7 +99,7 @@ func (o *Outgoing) open() (err error) {
 	if err == nil && (head.identity != o.identity || head.state.Index != o.index) {
 		err = errReplaced
 	}
-	o.piece = appendWithLength(o.piece, jsonRecord(kindState, head.state)[entriesHeadAt:])
+	o.piece = appendWithLength(o.piece, jsonRecord(kindState, head.state)[payloadStart:])
 	o.bytes = shards.Count*lengthSize + o.file.PayloadBytes(shards.Count)
 	return err
 }
@@ -218,7 +218,7 @@ func (l *Log) install(s *pb.Snapshot) {
 		err = errors.New("its locks have not arrived")
 	}
 	if err == nil {
-		err = l.follow(&in.loader, *in.state, s.GetMetadata().GetIndex())
+		err = l.adoptLoaded(&in.loader, *in.state, s.GetMetadata().GetIndex())
 	}
 	if err != nil {
 		l.halt(fmt.Errorf("loading the leader's snapshot: %w", err))
