@@ -9,24 +9,25 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
-// maxBatch is the size at which the next decisions begin another batch.
+// maxBatch is the size in bytes at which a batch is full.
 const maxBatch = 256 << 10
 
-// Batcher collects the leader's decisions into rounds. A reply waits until its round is committed,
-// even if it changed nothing, because only that proves that the node was still the leader.
+// Batcher collects the leader's decisions into rounds. A round is one or more batches that the leader
+// proposes together. Every reply waits until its round is committed, even if the request changed nothing,
+// because only a commit proves that the node was still the leader.
 //
-// Its methods may be called concurrently, also under a shard's mutex.
+// Its methods may be called concurrently, and with a shard's mutex held.
 type Batcher struct {
 	// MaxBatch replaces maxBatch, unless it is 0.
 	MaxBatch int
 
 	mu sync.Mutex
-	// round numbers the round that is being collected. due reports whether anything waits for it.
+	// round is the number of the current round. due reports whether the leader must propose it.
 	round uint64
 	due   bool
-	// calls counts the calls of Record that wait for it.
+	// requests counts the calls of Record that wait for the current round.
 	requests int
-	// batches has at least one element while the tables lead. The last one is open.
+	// batches are those of the current round. Record appends to the last one. A leader always has one.
 	batches []batch
 	// decisions counts the decisions since the founding, including those that are not committed.
 	decisions uint64
@@ -37,8 +38,8 @@ type batch struct {
 	decisions uint64
 }
 
-// Record adds the effects to the current round, and returns its number. waits reports whether they
-// need it.
+// Record adds the decisions among the effects to the current round, and returns the round's number. waits
+// reports whether the effects include a decision or a reply, which must wait for that round.
 func (b *Batcher) Record(effects []lockcore.Effect) (round uint64, waits bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -68,7 +69,7 @@ func (b *Batcher) RequestRound() (round uint64) {
 	return b.round
 }
 
-// Due reports whether anything waits for the current round.
+// Due reports whether a decision, a reply or a caller of RequestRound waits for the current round.
 func (b *Batcher) Due() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -89,15 +90,16 @@ func (b *Batcher) Round() uint64 {
 	return b.round
 }
 
-// SkipTo continues the numbers of the rounds after the given one.
+// SkipTo ensures that the current round has a greater number than the given one.
 func (b *Batcher) SkipTo(round uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.round = max(b.round, round+1)
 }
 
-// Take ends the current round, and passes the data of its entries to propose, which owns them from
-// then on. stamp is called after the round's last decision, so no lease of a follower ends early.
+// Take ends the current round and returns its number. It passes each batch to propose, which may keep the
+// data. It calls stamp for the batches' time only after the round's last decision, because an earlier time
+// would make leases end early on the followers.
 func (b *Batcher) Take(stamp func() (at lockcore.Instant, generation uint64), propose func(data []byte)) (round uint64) {
 	b.mu.Lock()
 	taken := b.batches
@@ -112,13 +114,14 @@ func (b *Batcher) Take(stamp func() (at lockcore.Instant, generation uint64), pr
 	return round
 }
 
-// reset drops the current round. decisions is the count to go on from, or 0 if the tables follow.
+// reset discards the current round and sets the count of decisions. A follower passes 0.
 func (b *Batcher) reset(decisions uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.batches, b.due, b.decisions = []batch{{data: make([]byte, headSize)}}, false, decisions
 }
 
+// decided returns the number of decisions in the leader's tables, or 0 on a follower.
 func (b *Batcher) decided() uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -17,42 +17,44 @@ import (
 const (
 	// retryInterval is the pause after a failed access to the journal.
 	retryInterval = time.Second
-	// quickWrite is the time up to which a write and its sync cost about as much as waking a goroutine.
+	// quickWrite is the longest write and sync that cost no more than waking a goroutine.
 	quickWrite = 50 * time.Microsecond
 	// maxIdleRecord is the largest buffer that is kept for the next write.
 	maxIdleRecord = 1 << 20
 )
 
-// disk is the state of the journal. One write is under way at a time, and takes everything that has
-// collected as one record. So a power loss can tear only the last one.
+// disk is the part of a Log that writes the journal. It runs one write at a time, and each write puts all
+// pending entries into one record. A power loss can therefore tear only the last record.
 type disk struct {
-	// files belongs to the write under way, if there is one.
+	// Only the running write may use files, if a write is running.
 	files *journal.Files
 	// ioMu is read-locked during background work, so that Close can wait for it.
 	ioMu   sync.RWMutex
 	closed bool
 
-	// pending has the entries for the next write, and responses wait for it.
+	// pending collects the entries for the next write, and spare is a buffer for reuse. mustSync reports
+	// whether that write is needed. responses are held until it has finished.
 	pending, spare entriesRecord
 	mustSync       bool
 	responses      []*pb.Message
-	// inFlight has the responses that wait for the write or the rewrite under way.
+	// inFlight has the responses that are held until the running write or rewrite has finished.
 	inFlight []*pb.Message
 	writing  bool
-	// writingSince is the start of the write under way.
+	// writingSince is when the running write began.
 	writingSince lockcore.Instant
 
-	// quick reports whether the last write took at most quickWrite. The next one then waits in
-	// inlineWrite for the goroutine that caused it.
+	// quick reports whether the last write took at most quickWrite. If so, Flush puts the next write into
+	// inlineWrite, and Unlock runs it on the caller's goroutine.
 	quick       bool
 	inlineWrite func()
 
-	// needsRewrite reports whether appending to the journal would not give the log in memory.
+	// needsRewrite reports whether the journal differs from the log in memory in a way that appending
+	// cannot repair.
 	needsRewrite bool
 	snapshotting *snapshotJob
-	// snapshotState is the state in the snapshot on the disk.
+	// snapshotState is the state of the last snapshot that was committed to the disk.
 	snapshotState State
-	// entryBytes estimates the memory of the entries since the last snapshot began.
+	// entryBytes estimates the memory of the entries that were appended since the last snapshot began.
 	entryBytes int64
 
 	err     error
@@ -67,8 +69,8 @@ func (l *Log) pendingRecord() entriesRecord {
 	return l.pending
 }
 
-// Flush starts the next write, unless one is under way. Call it after any other method, and whenever
-// the log has progressed.
+// Flush starts the next write to the journal, unless one is running. Call it after every change to the
+// log, and after [Listener.Progressed].
 func (l *Log) Flush() {
 	switch s := l.snapshotting; {
 	case l.writing, l.closed, l.halted:
@@ -81,6 +83,7 @@ func (l *Log) Flush() {
 			l.beginRewrite()
 		}
 	case s != nil && (s.rewrites || !s.shardsDone && l.files.Appended() > l.Budget.SegmentLimit(l.Shards.Items())):
+		// New entries wait for the snapshot, because it begins a new journal or the segment is full.
 	default:
 		compacts := s == nil && l.mode != unloaded && l.compactionDue()
 		if l.mustSync || compacts {
@@ -91,7 +94,8 @@ func (l *Log) Flush() {
 	}
 }
 
-// writePending writes and syncs the pending entries with the hard state.
+// writePending writes and syncs the pending entries and the hard state. If compacts is set, it then starts
+// a snapshot.
 func (l *Log) writePending(compacts bool) {
 	record := l.pendingRecord().finish(l.hard)
 	l.inFlight, l.responses, l.pending, l.mustSync = l.responses, nil, nil, false
@@ -126,8 +130,8 @@ func (l *Log) writePending(compacts bool) {
 	}
 }
 
-// Unlock releases the mutex, and then does the write that is too quick for a goroutine of its own.
-// Use it after Flush.
+// Unlock releases the mutex, and then runs the write that Flush has left in inlineWrite, if any. A caller
+// of Flush must release the mutex with it.
 func (l *Log) Unlock() {
 	run := l.takeInlineWrite()
 	if l.Mutex.Unlock(); run != nil {
@@ -147,9 +151,11 @@ func (l *Log) respond(responses *[]*pb.Message) {
 	}
 }
 
-// startWrite runs work with the files in the background. It calls done under the mutex if that succeeds.
+// startWrite runs work in the background, with exclusive use of the files. If work succeeds, it calls done
+// under the mutex. Otherwise it marks the journal as failed.
 func (l *Log) startWrite(work func() error, done func()) { l.Env.GoToDisk(l.newWrite(work, done)) }
 
+// newWrite is like startWrite, but returns the write for the caller to run.
 func (l *Log) newWrite(work func() error, done func()) (run func()) {
 	l.writing, l.writingSince = true, l.Env.Now()
 	return l.newWork(work, func(err error) {
@@ -166,7 +172,7 @@ func (l *Log) inBackground(work func() error, done func(error)) {
 	l.Env.GoToDisk(l.newWork(work, done))
 }
 
-// newWork returns a function that runs work without the mutex, and done with it.
+// newWork returns a function that runs work without the mutex, and then done with the mutex held.
 func (l *Log) newWork(work func() error, done func(error)) (run func()) {
 	return func() {
 		l.ioMu.RLock()
@@ -183,24 +189,25 @@ func (l *Log) newWork(work func() error, done func(error)) (run func()) {
 		done(err)
 		l.Listener.Progressed()
 		if next := l.takeInlineWrite(); next != nil {
-			l.Env.GoToDisk(next) // The caller has other work, and a busy log would never let it return.
+			l.Env.GoToDisk(next) // Running it here could keep the caller in a busy log forever.
 		}
 	}
 }
 
-// fail holds all responses back until a rewrite has succeeded. After a failed sync, the content of
-// the file is unknown.
+// fail records a journal error, and holds back all responses until a rewrite has succeeded. The log cannot
+// simply retry, because a file's content is unknown after a failed sync.
 func (l *Log) fail(err error) {
 	l.err, l.needsRewrite, l.retryAt = err, true, l.Env.Now().Add(retryInterval)
 	l.Env.RepeatLog().Error("cannot use the journal: this node does not count for the majority", zap.String("event", "quorum-journal-failed"), zap.Error(err))
 }
 
+// halt is like fail for an error that a rewrite cannot repair. The log stops applying and writing.
 func (l *Log) halt(err error) {
 	l.halted = true
 	l.fail(errors.Join(err, errors.New("restart this node")))
 }
 
-// Tick retries failed work. Call it regularly.
+// Tick follows steps of the wall clock, and retries a failed load of the tables. Call it regularly.
 func (l *Log) Tick() {
 	l.checkWallClock()
 	if l.retryAt <= l.Env.Now() {
@@ -211,12 +218,12 @@ func (l *Log) Tick() {
 // Err returns why the journal cannot be used, or nil.
 func (l *Log) Err() error { return l.err }
 
-// Writable reports whether new entries go to the journal without waiting for a rewrite.
+// Writable reports whether the log can append to the journal, which it cannot before or during a rewrite.
 func (l *Log) Writable() bool {
 	return !l.needsRewrite && (l.snapshotting == nil || !l.snapshotting.rewrites)
 }
 
-// WritingFor returns how long the write under way has taken, or 0.
+// WritingFor returns how long the running write has taken so far, or 0 if none is running.
 func (l *Log) WritingFor() time.Duration {
 	if !l.writing {
 		return 0
@@ -233,8 +240,8 @@ func (l *Log) Status() store.JournalStatus {
 	return status
 }
 
-// Close waits for the disk and closes the files. Entries that were not synced may be lost, as in a
-// crash. The listener is not called again.
+// Close waits for running disk work and closes the files. Entries that were not synced may be lost, as in
+// a crash. The log does not call the listener again.
 func (l *Log) Close() {
 	l.ioMu.Lock()
 	defer l.ioMu.Unlock()

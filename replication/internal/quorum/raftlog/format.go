@@ -14,22 +14,23 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// The first byte of a journal record is its kind.
+// The first byte of a journal record is its kind. The two parts of the journal have these records:
 //
 //	snapshot:  identity, state, entries, one record for each shard (see package store)
 //	log:       entries
 //
-// Every version must stay readable, and peers of the neighbouring release read states and batches.
+// Every version of this format must stay readable. States and batches also go to peers, which may run the
+// previous or the next release.
 const (
-	// An identity and a state are JSON.
+	// An [Identity] and a [State] are encoded as JSON.
 	kindIdentity = 'Q'
 	kindState    = 'T'
-	// A record of entries has the term, the vote and the commit index in eight bytes each. Then
-	// each entry has its index, term, type and length as varints, and its data. An entry replaces
-	// all earlier ones from its index on.
+	// A record of entries begins with the term, the vote and the commit index, in eight bytes each. Each
+	// entry follows as four varints (index, term, type, length) and its data. An entry replaces all
+	// earlier entries with the same or a greater index.
 	kindEntries = 'L'
-	// A batch has its instant, its generation and the number of its decisions in eight bytes each,
-	// and then the decisions.
+	// A batch is the data of an entry. It begins with its time, its generation and the number of its
+	// decisions, in eight bytes each. The decisions follow.
 	kindBatch = 'D'
 
 	headSize = 1 + 3*8
@@ -39,7 +40,8 @@ var errMalformed = errors.New("a record of the quorum's log is invalid")
 
 // Identity names the owner of a log.
 type Identity struct {
-	// Cluster grows with each founding. It is 0 until the node founds or joins a cluster.
+	// Cluster is the cluster's ID. A later founding has a greater one. It is 0 until the node founds or
+	// joins a cluster.
 	Cluster uint64 `json:"cluster"`
 	// Node is the Raft ID, and Address the node's name in the peers list.
 	Node    uint64 `json:"node"`
@@ -54,7 +56,7 @@ type Member struct {
 	Voter bool `json:"voter"`
 }
 
-// State is the state machine apart from the tables, after the entry at Index.
+// State is everything that the entries up to Index determine, apart from the lock tables.
 type State struct {
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
@@ -62,18 +64,19 @@ type State struct {
 	Time lockcore.Instant `json:"time"`
 	// Epoch is the wall time at which the log time would have been zero, in Unix nanoseconds, or 0.
 	Epoch int64 `json:"epoch,omitempty"`
-	// Generation is the greatest one of any token.
+	// Generation is the greatest generation of any token.
 	Generation uint64 `json:"generation"`
 	// Decisions counts the decisions since the founding.
 	Decisions uint64   `json:"decisions"`
 	Members   []Member `json:"members"`
-	// Origin is the position of the copy with which the tables began.
+	// Origin is the position that the founder's copy of the locks had before the founding.
 	Origin oplog.Position `json:"origin"`
-	// Ended reports whether the quorum has committed its end, after which no leader decides.
+	// Ended reports whether the entry that ends the quorum is applied. No leader decides after it.
 	Ended bool `json:"ended,omitempty"`
 }
 
-// EndID is no node's ID, because those are odd. The change that removes it ends the quorum.
+// EndID marks the end of a quorum: the leader proposes to remove the member with this ID. No node has it,
+// because the IDs of nodes are odd.
 const EndID = 2
 
 func (s *State) metadata() *pb.SnapshotMetadata {
@@ -88,7 +91,7 @@ func (s *State) metadata() *pb.SnapshotMetadata {
 	return &pb.SnapshotMetadata{Index: new(s.Index), Term: new(s.Term), ConfState: pb.EnsureConfState(conf)}
 }
 
-// changeMembers replaces Members, because snapshots share the old slice.
+// changeMembers applies a change of members. It copies Members, because snapshots share the old slice.
 func (s *State) changeMembers(c *pb.ConfChange) {
 	s.Ended = s.Ended || c.GetNodeId() == EndID && c.GetType() == pb.ConfChangeRemoveNode
 	s.Members = slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.Node == c.GetNodeId() })
@@ -97,7 +100,7 @@ func (s *State) changeMembers(c *pb.ConfChange) {
 	}
 }
 
-// Owns reports whether a journal is a quorum's log.
+// Owns reports whether this package wrote the journal. Otherwise package store did.
 func Owns(c journal.Contents) bool { return len(c.Snapshot) > 0 && c.Snapshot[0][0] == kindIdentity }
 
 func jsonRecord(kind byte, value any) []byte {
@@ -112,7 +115,7 @@ func readJSON(record []byte, kind byte, into any) error {
 	return nil
 }
 
-// putHead fills in the start of a record of entries, or of a batch.
+// putHead writes the kind and the three numbers with which a record of entries or a batch begins.
 func putHead(buf []byte, kind byte, a, b, c uint64) {
 	buf[0] = kind
 	for i, v := range [...]uint64{a, b, c} {
@@ -157,7 +160,8 @@ func (r entriesRecord) finish(h hardState) []byte {
 	return r
 }
 
-// readEntries calls add for each entry of a record. The entries do not point into it.
+// readEntries calls add for each entry of a record, and returns the record's hard state. It copies the
+// entries' data, so the caller may reuse the record.
 func readEntries(record []byte, add func(*pb.Entry) error) (hardState, error) {
 	head, rest, err := readHead(record, kindEntries)
 	for err == nil && len(rest) > 0 {
@@ -178,7 +182,7 @@ func readEntries(record []byte, add func(*pb.Entry) error) (hardState, error) {
 	return hardState{head[0], head[1], head[2]}, err
 }
 
-// snapshotHead is the records of a snapshot before its shards.
+// snapshotHead holds the three records that precede the shards in a snapshot.
 type snapshotHead struct {
 	identity Identity
 	state    State
@@ -186,7 +190,7 @@ type snapshotHead struct {
 	entries []byte
 }
 
-// records returns one record of a snapshot after the other, and then [io.EOF].
+// records returns the next record of a snapshot on each call, and [io.EOF] after the last one.
 type records func() ([]byte, error)
 
 func recordsOf(all [][]byte) records {

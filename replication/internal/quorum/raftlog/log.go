@@ -21,23 +21,23 @@ type Parts struct {
 	Batcher *Batcher
 	Dir     journal.Dir
 	Budget  journal.Budget
-	// Mutex guards the log. Its background work takes it to report back.
+	// Mutex guards the log. Background work locks it before it reports its result.
 	Mutex    sync.Locker
 	Listener Listener
 }
 
-// Listener is called with the mutex held.
+// Listener receives the results of the log's disk work. The log calls it with the mutex held.
 type Listener interface {
-	// Stored returns the responses of a message that was passed to [Log.Append].
+	// Stored delivers the responses of messages that were passed to [Log.Append] and are now synced.
 	Stored(responses []*pb.Message)
-	// Progressed ends each report of the background work.
+	// Progressed is called after each piece of background work, whether it succeeded or failed.
 	Progressed()
-	// Slowest returns the last entry of the follower that lags the most.
+	// Slowest returns the last index of the follower that lags most. Compaction keeps later entries.
 	Slowest() (index uint64)
 }
 
-// foundingIndex is the index of a new cluster's snapshot. No entry has it, so every other node begins
-// with a snapshot.
+// foundingIndex is the index of a new cluster's first snapshot. No entry has this index, so the founder
+// must send a snapshot to every other node.
 const foundingIndex = 1
 
 // Log is the Raft log of one node.
@@ -51,27 +51,30 @@ type Log struct {
 	mode     tableMode
 	replayer store.Replayer
 	clock    clockState
-	// version counts how often the tables were replaced.
+	// tableVersion grows whenever the tables or the log are replaced, which voids a snapshot in progress.
 	tableVersion uint64
-	// memberAddedAt is the entry that added the last learner, which needs a snapshot that lists it.
+	// memberAddedAt is the index of the entry that added the newest learner. Raft on that learner rejects
+	// an older snapshot, because it does not list the learner.
 	memberAddedAt uint64
-	// halted reports whether the log has met data that it cannot use. It stays so until a restart.
+	// halted reports whether the log has stopped at data that it cannot use. Only Reset clears it.
 	halted bool
 
 	disk
-	// outgoing are the snapshots that are being sent. incoming is nil unless one is arriving.
+	// outgoing are the snapshots that this node is sending. incoming is the one that it is receiving, or
+	// nil.
 	outgoing []*Outgoing
 	incoming *Incoming
 }
 
-// New returns a log that needs Restore or Reset.
+// New returns a log. Call Restore or Reset before using it.
 func New(p Parts) *Log {
 	l := &Log{Parts: p, replayer: store.Replayer{Shards: p.Shards}}
 	l.files = journal.NewFiles(p.Dir)
 	return l
 }
 
-// Restore takes up a journal that [Owns] accepts. After an error the log needs Reset.
+// Restore loads the log and the tables from a journal that [Owns] accepts. After an error, the caller must
+// call Reset.
 func (l *Log) Restore(c journal.Contents) error {
 	next := recordsOf(c.Snapshot)
 	head, err := readSnapshotHead(next)
@@ -98,7 +101,8 @@ func (l *Log) restoreEntry(e *pb.Entry) error {
 	return l.memory.Append([]*pb.Entry{e})
 }
 
-// Reset begins an empty log. The tables keep their content, which the given state describes.
+// Reset discards the log and begins an empty one. It leaves the tables as they are, and s must describe
+// them. If s has members, the tables become the first snapshot of a new cluster.
 func (l *Log) Reset(id Identity, s State) {
 	s.Index, s.Term, s.Decisions, s.Ended = 0, 0, 0, false
 	if len(s.Members) > 0 {
@@ -110,18 +114,20 @@ func (l *Log) Reset(id Identity, s State) {
 	l.Shards.StopClock(s.Time)
 }
 
+// resetMemory replaces the log in memory with one that starts after s, and schedules a rewrite.
 func (l *Log) resetMemory(id Identity, s State) {
 	l.identity, l.state, l.hard = id, s, hardState{term: s.Term, commit: s.Index}
 	l.memory, l.memberAddedAt = raft.NewMemoryStorage(), 0
 	l.dropIncoming()
 	if s.Index > 0 {
-		_ = l.memory.ApplySnapshot(&pb.Snapshot{Metadata: s.metadata()}) // It fails only for an older one.
+		_ = l.memory.ApplySnapshot(&pb.Snapshot{Metadata: s.metadata()}) // It fails only if the storage has a newer snapshot.
 	}
 	l.tableVersion++
 	l.responses, l.inFlight, l.needsRewrite = nil, nil, true
 }
 
-// ApplyUncommitted applies the rest of the log to the tables. Only Reset may follow.
+// ApplyUncommitted applies all remaining entries to the tables, committed or not. Afterwards the caller
+// must reset or close the log, because Raft may still replace those entries.
 func (l *Log) ApplyUncommitted() error {
 	if l.mode != following || l.halted {
 		return errors.Join(errors.New("its locks are not loaded"), l.err)
@@ -156,8 +162,8 @@ func (l *Log) Identity() Identity { return l.identity }
 // State returns the state after the last applied entry. The caller must not change it.
 func (l *Log) State() *State { return &l.state }
 
-// Formed reports whether the cluster has committed an entry. Until then no client has had a reply
-// from it, and the node may still join another one. A sole voter needs no other node's consent.
+// Formed reports whether the cluster has committed an entry, or has only one member. A cluster that is not
+// formed has answered no client, so the node may still leave it for another one.
 func (l *Log) Formed() bool { return l.hard.commit > foundingIndex || len(l.state.Members) == 1 }
 
 // Last returns the index of the last entry, which may not be on the disk yet.
@@ -172,7 +178,8 @@ func (l *Log) LastTerm() uint64 {
 	return term
 }
 
-// Append handles Raft's [pb.MsgStorageAppend]. The listener gets its responses once it is synced.
+// Append adds the hard state, the snapshot and the entries of a [pb.MsgStorageAppend] to the log. The
+// listener receives the message's responses after Flush has synced them.
 func (l *Log) Append(m *pb.Message) {
 	if m.Term != nil {
 		l.mustSync = l.mustSync || m.GetTerm() != l.hard.term || m.GetVote() != l.hard.vote
@@ -191,7 +198,8 @@ func (l *Log) Append(m *pb.Message) {
 	l.responses = append(l.responses, m.GetResponses()...)
 }
 
-// Storage returns the log for a new Raft node, which starts after [Log.State].
+// Storage returns the log as storage for a new [raft.RawNode]. That node must treat all entries up to
+// [Log.State] as applied.
 func (l *Log) Storage() raft.Storage { return storage{l.memory, l} }
 
 type storage struct {

@@ -7,41 +7,48 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// The entries since the last snapshot may take 1/entriesDivisor of the memory for locks, or minEntryBytes.
-// A follower that lags can double that. Each needs entryOverhead bytes beside its data.
+// The log takes a snapshot when the entries since the last one use more than 1/entriesDivisor of the
+// memory for locks, and more than minEntryBytes. Entries that it keeps for a lagging follower can double
+// that amount. An entry uses entryOverhead bytes in addition to its data.
 const (
 	entriesDivisor = 6
 	minEntryBytes  = 1 << 20
 	entryOverhead  = 160
 )
 
-// compactionDue reports whether a new member, the disk or the memory needs a new snapshot.
+// compactionDue reports whether the log needs a new snapshot: because a learner was added, the journal has
+// outgrown its budget, or the entries use too much memory.
 func (l *Log) compactionDue() bool {
 	memory := l.Env.Options().Memory
 	return l.snapshotState.Index < l.memberAddedAt || l.Budget.Due(l.files, l.Shards.Items()) ||
 		memory > 0 && l.entryBytes > max(memory/entriesDivisor, minEntryBytes)
 }
 
-// snapshotJob is a snapshot on its way to the disk. It goes through these steps:
+// snapshotJob is a snapshot that the log is writing to the journal. It has four steps:
 //
-//	begin a new epoch ─► add the shards ─► wait for their decisions to be committed ─► commit
+//  1. Begin a new epoch of the journal (see package journal).
+//  2. Write the shards.
+//  3. Wait until Raft has committed every decision in them.
+//  4. Commit the file, which replaces the previous snapshot.
 type snapshotJob struct {
-	// rewrites reports whether the new epoch lacks a predecessor, so that entries have to wait.
+	// rewrites reports whether the snapshot begins a new journal. New entries must then wait for step 4.
 	rewrites bool
-	// state, version and head describe the log when the epoch began.
+	// state, tableVersion and head describe the log at step 1.
 	state        State
 	tableVersion uint64
 	head         [][]byte
 	file         *journal.Snapshot
 
-	// shardsBegun reports whether the second step has begun, and finished whether it is over.
+	// shardsBegun and shardsDone report whether step 2 has begun and ended.
 	shardsBegun, shardsDone bool
-	// decided is the last decision that a leading table reflected, and items counts the locks.
+	// decided is the number of decisions that step 3 waits for. It is 0 if this node did not lead during
+	// step 2. items counts the holders and waiters in the snapshot.
 	decided uint64
 	items   int
 }
 
-// newSnapshotJob captures the log in memory. The caller writes no later entry to the current epoch.
+// newSnapshotJob starts a snapshot of the log in memory, including its unapplied entries. The caller must
+// write all later entries to the journal's next epoch.
 func (l *Log) newSnapshotJob() *snapshotJob {
 	entries := newEntriesRecord(nil).with(l.entriesAfter(l.state.Index)).finish(l.hard)
 	l.entryBytes = 0
@@ -52,7 +59,7 @@ func (l *Log) newSnapshotJob() *snapshotJob {
 	return l.snapshotting
 }
 
-// beginRewrite starts a journal that has everything in memory.
+// beginRewrite replaces the journal with a new one, written from the log in memory.
 func (l *Log) beginRewrite() {
 	job := l.newSnapshotJob()
 	job.rewrites, l.needsRewrite = true, false
@@ -64,7 +71,8 @@ func (l *Log) beginRewrite() {
 	}, func() { l.addShards(job) })
 }
 
-// rotate syncs the seal, or else a power loss could make the journal look damaged.
+// rotate begins the journal's next epoch and creates the job's file. It syncs the seal of the old epoch,
+// because a power loss could otherwise make the journal look damaged.
 func (l *Log) rotate(job *snapshotJob) error {
 	err := l.files.Rotate()
 	if err == nil {
@@ -76,7 +84,8 @@ func (l *Log) rotate(job *snapshotJob) error {
 	return err
 }
 
-// addShards writes the snapshot beside the entries that follow.
+// addShards writes the snapshot's head and shards in the background. Unless this is a rewrite, the log
+// goes on appending entries meanwhile.
 func (l *Log) addShards(job *snapshotJob) {
 	job.shardsBegun = true
 	var decided uint64
@@ -99,7 +108,8 @@ func (l *Log) addShards(job *snapshotJob) {
 	})
 }
 
-// abandonSnapshot leaves the epoch without a snapshot, which only a rewrite can make up for.
+// abandonSnapshot discards the unfinished snapshot and schedules a rewrite, because the journal cannot
+// rotate again while its current epoch has no snapshot.
 func (l *Log) abandonSnapshot() {
 	job := l.snapshotting
 	l.snapshotting, l.needsRewrite = nil, true
@@ -111,6 +121,7 @@ func (l *Log) abandonSnapshot() {
 	}, func() {})
 }
 
+// commitSnapshot makes the finished snapshot valid, and then frees the entries that it replaces.
 func (l *Log) commitSnapshot() {
 	job := l.snapshotting
 	l.Budget.NoteSnapshot(job.file.Size(), job.items)
@@ -122,9 +133,9 @@ func (l *Log) commitSnapshot() {
 		return l.files.Trim(limit)
 	}, func() {
 		if l.snapshotting = nil; l.needsRewrite {
-			return // The log in memory may be another one by now.
+			return // The log in memory may have been replaced meanwhile.
 		}
-		// Keep entries for a follower that lags, but not beyond the previous snapshot.
+		// Keep the entries that a lagging follower needs, unless they precede the previous snapshot.
 		_ = l.memory.Compact(min(job.state.Index, max(l.snapshotState.Index, l.Listener.Slowest()))) // It fails if they are gone already.
 		if l.snapshotState = job.state; job.rewrites {
 			l.finishRewrite()
@@ -132,6 +143,7 @@ func (l *Log) commitSnapshot() {
 	})
 }
 
+// finishRewrite clears the journal's error, and releases the responses that waited for the rewrite.
 func (l *Log) finishRewrite() {
 	if l.err != nil {
 		l.Env.Log().Info("the journal can be written again", zap.String("event", "journal-resumed"))

@@ -21,19 +21,21 @@ import (
 type tableMode uint8
 
 const (
-	// following tables reflect exactly the applied entries, or more committed ones by their marks.
+	// following means that the tables contain the applied entries. A shard that was loaded from a snapshot
+	// may also contain later committed decisions, up to its mark.
 	following tableMode = iota
-	// leading tables decide, so they reflect each batch before it is proposed.
+	// leading means that the tables make the decisions, so they contain each batch before it is proposed.
 	leading
-	// unloaded tables are empty until the snapshot can be read again, or are being filled by an [Incoming].
+	// unloaded means that the tables lack the locks. Either an [Incoming] is filling them, or they are
+	// empty until the log can read its snapshot again.
 	unloaded
 )
 
-// Apply applies a committed entry. It reports whether that was a batch, and returns any change of
-// members for Raft.
+// Apply applies a committed entry, and reports whether it held a batch. If it held a change of members,
+// Apply returns the change, which the caller must pass to Raft.
 func (l *Log) Apply(e *pb.Entry) (wasBatch bool, change *pb.ConfChange) {
 	if e.GetIndex() <= l.state.Index || l.halted {
-		return false, nil // A snapshot has overtaken it.
+		return false, nil // A snapshot already covers the entry, or the log has halted.
 	}
 	change, err := l.apply(&l.state, e, l.mode == following)
 	if err != nil {
@@ -52,7 +54,7 @@ func (l *Log) Apply(e *pb.Entry) (wasBatch bool, change *pb.ConfChange) {
 	return wasBatch, change
 }
 
-// apply advances a state by one entry, and the tables too if asked.
+// apply advances s by one entry. If toTables is set, it also applies the entry's decisions to the tables.
 func (l *Log) apply(s *State, e *pb.Entry, toTables bool) (change *pb.ConfChange, err error) {
 	s.Index, s.Term = e.GetIndex(), e.GetTerm()
 	if e.GetType() != pb.EntryNormal {
@@ -79,10 +81,10 @@ func (l *Log) apply(s *State, e *pb.Entry, toTables bool) (change *pb.ConfChange
 	return nil, err
 }
 
-// Position says what the tables reflect, so that tests can compare them.
+// Position says which decisions the tables contain, so that tests can compare the tables of two nodes.
 type Position struct {
 	Cluster, Term, Decisions uint64
-	// Exact reports whether the tables have the applied decisions of a formed cluster, and no others.
+	// Exact reports whether the cluster is formed, and the tables contain exactly the applied decisions.
 	Exact bool
 }
 
@@ -95,10 +97,12 @@ func (l *Log) Position() Position {
 // Loaded reports whether the tables have the locks.
 func (l *Log) Loaded() bool { return l.mode != unloaded }
 
-// CanLead reports whether the tables reflect the whole log, and the journal takes entries.
+// CanLead reports whether the caller may call Lead: the tables have applied every entry, and the log can
+// append to the journal.
 func (l *Log) CanLead() bool { return l.mode == following && l.Writable() && l.state.Index == l.Last() }
 
-// Lead lets the tables run ahead of the log, and their clock run on from the log time.
+// Lead prepares the tables to make decisions, which puts them ahead of the log. It starts their clock at
+// the log time.
 func (l *Log) Lead() {
 	l.mode = leading
 	l.Batcher.reset(l.state.Decisions)
@@ -106,8 +110,9 @@ func (l *Log) Lead() {
 	l.clock.recordedEpoch = l.Shards.RecordEpoch()
 }
 
-// Follow undoes Lead for suspended tables. It drops the decisions that are not applied yet. Some of
-// them may still be committed, and are then applied like any other.
+// Follow undoes Lead. The caller must have suspended the shards. If the tables contain decisions that the
+// log has not applied, Follow reloads the tables without them. Raft may still commit some of those
+// decisions, and Apply then applies them like any other.
 func (l *Log) Follow() {
 	if l.Batcher.decided() == l.state.Decisions {
 		l.mode = following
@@ -158,7 +163,8 @@ func (l *Log) loadFromDisk() error {
 	return l.load(head.state, file.Next, l.state.Index)
 }
 
-// load replaces the tables and the state by a snapshot and the entries after it, up to an index.
+// load replaces the tables and the state with a snapshot, and then applies the entries up to index upTo.
+// next returns the snapshot's shards.
 func (l *Log) load(state State, next records, upTo uint64) (err error) {
 	l.unload()
 	loaded := &loader{set: l.Shards}
@@ -175,7 +181,8 @@ func (l *Log) load(state State, next records, upTo uint64) (err error) {
 	return l.adoptLoaded(loaded, state, upTo)
 }
 
-// adoptLoaded takes up the tables that a loader has filled, and applies the entries after their state.
+// adoptLoaded makes the tables that a loader has filled follow the log. state is the state of their
+// snapshot. It applies the entries after that state, up to index upTo.
 func (l *Log) adoptLoaded(loaded *loader, state State, upTo uint64) (err error) {
 	l.setMarks(func(shard int) uint64 { return loaded.marks[shard] })
 	l.replayer.Owners = loaded.owners

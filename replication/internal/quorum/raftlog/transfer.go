@@ -14,15 +14,16 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// The data of a snapshot for a peer are the state and the shards, each after its length in four
-// bytes. Raft sees only the metadata. The data go from the leader's disk to the follower's tables one
-// shard at a time, and neither side holds the mutex for that.
+// A snapshot for a peer consists of the state record and the shard records. Each record follows its
+// length, which takes lengthSize bytes. The leader reads these data from its disk and the follower loads
+// them into its tables shard by shard, both without the mutex. Raft sees only the metadata.
 const lengthSize = 4
 
-// errReplaced means that the snapshot on the disk is not the one that Raft was told of.
+// errReplaced means that a newer snapshot has replaced the one that Raft wanted to send.
 var errReplaced = errors.New("a later snapshot has replaced it")
 
-// snapshotForPeer describes the snapshot on the disk, if a follower can go on from it.
+// snapshotForPeer returns the metadata of the snapshot on the disk. It tells Raft to try later during a
+// rewrite, or if the snapshot is older than the entries in memory or than the newest learner.
 func (l *Log) snapshotForPeer() (*pb.Snapshot, error) {
 	first, _ := l.memory.FirstIndex()
 	if !l.Writable() || l.snapshotState.Index < max(first-1, l.memberAddedAt, foundingIndex) {
@@ -36,30 +37,31 @@ type Outgoing struct {
 	log      *Log
 	identity Identity
 	index    uint64
-	// reading reports whether the fields below belong to the background work.
+	// reading reports whether a Read is running. Only that Read may use the fields below meanwhile.
 	reading, closed bool
 
 	file *journal.SnapshotReader
-	// shards and bytes count what is not read yet.
+	// shards and bytes count what remains to be read.
 	shards int
 	bytes  int64
 	piece  []byte
 }
 
-// NewOutgoing returns a reader for a snapshot that Raft wants to send. Close it.
+// NewOutgoing returns a reader for a snapshot that Raft wants to send. The caller must close it.
 func (l *Log) NewOutgoing(s *pb.Snapshot) *Outgoing {
 	o := &Outgoing{log: l, identity: l.identity, index: s.GetMetadata().GetIndex(), shards: shards.Count}
 	l.outgoing = append(l.outgoing, o)
 	return o
 }
 
-// Read reads about size bytes in the background. Unless Close comes first, it then calls done with
-// them and with the number of bytes that follow. The piece is valid until the next Read.
+// Read reads the next piece of about size bytes in the background. It then calls done under the mutex with
+// the piece and the number of bytes that remain, unless Close was called meanwhile. The piece is valid
+// until the next Read.
 func (o *Outgoing) Read(size int, done func(piece []byte, left int64, err error)) {
 	o.reading = true
 	o.log.inBackground(func() error { return o.readPiece(size) }, func(err error) {
 		if err != nil && !errors.Is(err, errReplaced) && o.log.Writable() {
-			o.log.fail(err) // The rewrite replaces a damaged snapshot.
+			o.log.fail(err) // This causes a rewrite, which replaces the damaged snapshot.
 		}
 		if o.reading = false; o.closed {
 			o.Close()
@@ -108,7 +110,7 @@ func appendWithLength(buf, record []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(buf, uint32(len(record))), record...)
 }
 
-// Close frees the file, at once or after the Read under way.
+// Close closes the snapshot's file. If a Read is running, the file is closed when that Read ends.
 func (o *Outgoing) Close() {
 	if o.closed = true; !o.reading {
 		o.closeFile()
@@ -135,9 +137,9 @@ type Incoming struct {
 	loader loader
 }
 
-// BeginIncoming empties the tables for a snapshot, because two copies of the locks may not fit into
-// the memory. It returns nil if the tables are in use, or the journal could not bring them back.
-// Call EndIncoming once Raft has handled the snapshot, or the transfer has failed.
+// BeginIncoming empties the tables to receive a snapshot, because two copies of the locks may not fit into
+// memory. It returns nil if the tables lead or are unloaded, or if the node could not reload them from its
+// journal. Call EndIncoming once Raft has handled the snapshot, or the transfer has failed.
 func (l *Log) BeginIncoming() *Incoming {
 	if l.mode != following || !l.Writable() {
 		return nil
@@ -147,7 +149,7 @@ func (l *Log) BeginIncoming() *Incoming {
 	return l.incoming
 }
 
-// EndIncoming loads the node's own locks again, unless Raft has accepted the snapshot.
+// EndIncoming ends the transfer. Unless Raft has accepted the snapshot, it reloads the node's own locks.
 func (l *Log) EndIncoming() {
 	l.dropIncoming()
 	l.reload()
@@ -199,7 +201,7 @@ func (in *Incoming) addRecord(record []byte) error {
 	return in.state.read(record)
 }
 
-// Finish returns the snapshot for Raft, after the last Add.
+// Finish checks that all data have arrived, and returns the snapshot's metadata for Raft.
 func (in *Incoming) Finish() (*pb.Snapshot, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -209,7 +211,8 @@ func (in *Incoming) Finish() (*pb.Snapshot, error) {
 	return &pb.Snapshot{Metadata: in.state.metadata()}, nil
 }
 
-// install replaces the log by the snapshot that Raft has accepted. The tables have it already.
+// install replaces the log with the snapshot that Raft has accepted. The [Incoming] has already loaded the
+// snapshot's locks into the tables.
 func (l *Log) install(s *pb.Snapshot) {
 	l.needsRewrite = true
 	in := l.takeIncoming()
