@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"bytes"
@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -20,7 +22,7 @@ type allocFreeClient struct {
 	token []byte
 }
 
-func newAllocFreeClient(t *testing.T, n *Node, id string) *allocFreeClient {
+func newAllocFreeClient(t *testing.T, n *replication.Node, id string) *allocFreeClient {
 	c := &allocFreeClient{t: t, wrote: make(chan struct{}, 1)}
 	conn, err := n.Open(c)
 	if err != nil {
@@ -68,15 +70,15 @@ func (c *allocFreeClient) expect(reply string) {
 // This covers all work for a request except the system calls. It must not run in parallel with
 // other tests. The key is longer than one byte because Go does not allocate one-byte strings.
 func TestRequestsDoNotAllocate(t *testing.T) {
-	t.Run("alone", func(t *testing.T) { requestsDoNotAllocate(t, startedHost(t).node, 0) })
+	t.Run("alone", func(t *testing.T) { requestsDoNotAllocate(t, hosttest.StartedHost(t).Node, 0) })
 	t.Run("with a standby", func(t *testing.T) {
-		h := patientHost(t)
-		withPeer(t, h).catchUp(t, h.node)
-		quiet := h.settings() // heartbeats allocate
-		quiet.Options.Heartbeat, quiet.Cluster = time.Minute, clusterOf(selfAddr, peerAddr)
-		h.node.Reconfigure(quiet)
-		requestsDoNotAllocate(t, h.node, 1)
-		if h.node.Status().Position.Number == 0 {
+		h := hosttest.PatientHost(t)
+		hosttest.WithPeer(t, h).CatchUp(t, h.Node)
+		quiet := h.Settings() // heartbeats allocate
+		quiet.Options.Heartbeat, quiet.Cluster = time.Minute, hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
+		h.Node.Reconfigure(quiet)
+		requestsDoNotAllocate(t, h.Node, 1)
+		if h.Node.Status().Position.Number == 0 {
 			t.Fatal("the node does not record entries for the standby")
 		}
 	})
@@ -84,7 +86,7 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 
 // requestsDoNotAllocate checks each kind of request. tombstones is 1 if a rejected release leaves a
 // tombstone, which allocates its key.
-func requestsDoNotAllocate(t *testing.T, n *Node, tombstones float64) {
+func requestsDoNotAllocate(t *testing.T, n *replication.Node, tombstones float64) {
 	a, b := newAllocFreeClient(t, n, "anna............"), newAllocFreeClient(t, n, "berta...........")
 	for what, dialogue := range map[string][][2]string{
 		"a free key": {

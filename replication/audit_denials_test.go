@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -7,24 +7,26 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 func TestRepeatedDenialsAreSummarized(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
 		core, trail := observer.New(zap.InfoLevel)
 		h := auditedHost(t, core)
-		other := h.connect()
+		other := h.Connect()
 		tries := 0
 		for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-			backup := h.connect() // a program in a restart loop
-			backup.Call(fmt.Sprintf("H anna.......%05d 1 %s", tries, backupToken))
+			backup := h.Connect() // a program in a restart loop
+			backup.Call(fmt.Sprintf("H anna.......%05d 1 %s", tries, hosttest.BackupToken))
 			backup.Call("A 1 0 payroll")
 			backup.HangUp()
 			tries++
 		}
 		other.Call("A 1 0 payroll")
-		h.mustStop()
+		h.MustStop()
 		counted, lines := 0, 0
 		for _, line := range trail.FilterMessage("denied").All() {
 			fields := line.ContextMap()
@@ -48,16 +50,16 @@ func TestRepeatedDenialsAreSummarized(t *testing.T) {
 func TestAuditTrailNamesEveryDeniedKey(t *testing.T) {
 	t.Parallel()
 	const keys = 3000 // three times the kinds of denials that the trail tracks
-	bubble(t, func(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
 		core, trail := observer.New(zap.InfoLevel)
 		h := auditedHost(t, core)
-		backup := h.connect()
-		backup.Call("H anna............ 1 " + backupToken)
+		backup := h.Connect()
+		backup.Call("H anna............ 1 " + hosttest.BackupToken)
 		for i := range keys {
 			backup.Call(fmt.Sprintf("A 1 0 payroll/%d", i))
 			backup.Call(fmt.Sprintf("A 1 0 payroll/%d", i))
 		}
-		h.mustStop()
+		h.MustStop()
 		lines := make(map[any]int)
 		for _, line := range trail.All() {
 			lines[line.ContextMap()["key"]]++
@@ -76,27 +78,27 @@ func TestDenialsOfUnknownClientsAreSummarized(t *testing.T) {
 	t.Parallel()
 	const maxAnonymousKinds = 100 // the limit of package audit
 	const tries = 10 * maxAnonymousKinds
-	for name, try := range map[string]func(h *host, i int){
-		"new client IDs": func(h *host, i int) {
-			stranger := h.connectFrom(fmt.Sprintf("192.0.2.1:%d", 1+i))
-			stranger.exchange(fmt.Sprintf("H stranger-%08d 1 not-an-access-token-of-any\n", i))
-			stranger.hangUp()
+	for name, try := range map[string]func(h *hosttest.Host, i int){
+		"new client IDs": func(h *hosttest.Host, i int) {
+			stranger := h.ConnectFrom(fmt.Sprintf("192.0.2.1:%d", 1+i))
+			stranger.Exchange(fmt.Sprintf("H stranger-%08d 1 not-an-access-token-of-any\n", i))
+			stranger.HangUp()
 		},
-		"new keys": func(h *host, i int) {
-			stranger := h.connectFrom(fmt.Sprintf("192.0.2.1:%d", 1+i))
-			stranger.exchange(fmt.Sprintf("A 1 0 payroll/%d\n", i))
-			stranger.hangUp()
+		"new keys": func(h *hosttest.Host, i int) {
+			stranger := h.ConnectFrom(fmt.Sprintf("192.0.2.1:%d", 1+i))
+			stranger.Exchange(fmt.Sprintf("A 1 0 payroll/%d\n", i))
+			stranger.HangUp()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bubble(t, func(t *testing.T) {
+			hosttest.Bubble(t, func(t *testing.T) {
 				core, trail := observer.New(zap.InfoLevel)
 				h := auditedHost(t, core)
 				for i := range tries {
 					try(h, i)
 				}
-				h.mustStop()
+				h.MustStop()
 				lines := trail.FilterMessage("denied").All()
 				counted := 0
 				for _, line := range lines {

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"testing"
@@ -6,27 +6,29 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // fillAuditTrail adds lines until the trail is full. Its log must be failing.
-func (h *host) fillAuditTrail() {
-	for !h.node.trail.Full() {
-		h.node.AuditRefusal(Requester{}, "filler", nil)
+func fillAuditTrail(h *hosttest.Host) {
+	for !h.Node.Parts().Trail.Full() {
+		h.Node.AuditRefusal(replication.Requester{}, "filler", nil)
 	}
 }
 
 // blockedOnAudit returns a host whose audit trail is full and a caller whose acquire waits for it.
-func blockedOnAudit(t *testing.T) (*host, *nodetest.Caller) {
+func blockedOnAudit(t *testing.T) (*hosttest.Host, *nodetest.Caller) {
 	t.Helper()
 	full, core := newDisk()
 	full.setFails(true)
 	t.Cleanup(func() { full.setFails(false) })
 	h := auditedHost(t, core)
-	h.options.Access = nil
-	h.reload()
-	h.fillAuditTrail()
-	c := h.connect()
+	h.Options.Access = nil
+	h.Reload()
+	fillAuditTrail(h)
+	c := h.Connect()
 	c.Expect("P\nA 30 try k", "P") // The ping is answered once the acquire has had to wait.
 	return h, c
 }
@@ -34,11 +36,11 @@ func blockedOnAudit(t *testing.T) (*host, *nodetest.Caller) {
 // The reply lets the client try another node.
 func TestShutdownRejectsRequestBlockedOnAudit(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
 		h, c := blockedOnAudit(t)
 		reply := make(chan string)
 		go func() { reply <- c.Receive() }()
-		h.mustStop()
+		h.MustStop()
 		if got := <-reply; got != "E A not-ready k" {
 			t.Errorf("got %q, want not-ready", got)
 		}
@@ -49,10 +51,10 @@ func TestShutdownRejectsRequestBlockedOnAudit(t *testing.T) {
 func TestRemovingAuditTrailUnblocksRequests(t *testing.T) {
 	t.Parallel()
 	h, c := blockedOnAudit(t)
-	h.audit = nil
-	h.reload()
+	h.Audit = nil
+	h.Reload()
 	nodetest.TokenOf(t, c.Receive())
-	h.connect().Acquire("30", "another")
+	h.Connect().Acquire("30", "another")
 }
 
 // Unknown clients can reconnect without limit, so their denials must not be queued.
@@ -61,14 +63,14 @@ func TestUnknownClientsAddNothingToFullAuditTrail(t *testing.T) {
 	full, core := newDisk()
 	full.setFails(true)
 	t.Cleanup(func() { full.setFails(false) })
-	h := newHost(t)
-	h.options.Access, h.audit = officeRules(), zap.New(core)
-	h.start()
-	h.connect().Expect("H stranger-stranger 1 not-an-access-token-of-any", "E H denied -")
-	h.fillAuditTrail()
-	_, before := h.node.trail.Progress()
-	h.connect().Expect("H stranger-stranger 2 not-an-access-token-of-any", "E H not-ready -")
-	if _, after := h.node.trail.Progress(); after != before {
+	h := hosttest.NewHost(t)
+	h.Options.Access, h.Audit = hosttest.OfficeRules(), zap.New(core)
+	h.Start()
+	h.Connect().Expect("H stranger-stranger 1 not-an-access-token-of-any", "E H denied -")
+	fillAuditTrail(h)
+	_, before := h.Node.Parts().Trail.Progress()
+	h.Connect().Expect("H stranger-stranger 2 not-an-access-token-of-any", "E H not-ready -")
+	if _, after := h.Node.Parts().Trail.Progress(); after != before {
 		t.Errorf("got %d new lines, want 0", after-before)
 	}
 }

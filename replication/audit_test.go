@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"bytes"
@@ -17,17 +17,19 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // auditedHost starts a node that writes its audit trail to core.
-func auditedHost(tb testing.TB, core zapcore.Core) *host {
-	h := newHost(tb)
-	h.options.Access = officeRules()
-	h.audit = zap.New(core)
-	h.start()
+func auditedHost(tb testing.TB, core zapcore.Core) *hosttest.Host {
+	h := hosttest.NewHost(tb)
+	h.Options.Access = hosttest.OfficeRules()
+	h.Audit = zap.New(core)
+	h.Start()
 	return h
 }
 
@@ -88,12 +90,12 @@ func (d *disk) count(event string) (lines int) {
 
 func TestAuditTrailRecordsEveryLockEvent(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
 		core, trail := observer.New(zap.InfoLevel)
 		h := auditedHost(t, core)
-		backup, janitor := h.connect(), h.connect()
-		backup.Call("H anna............ 1 " + backupToken)
-		janitor.Call("H bert............ 1 " + janitorToken)
+		backup, janitor := h.Connect(), h.Connect()
+		backup.Call("H anna............ 1 " + hosttest.BackupToken)
+		janitor.Call("H bert............ 1 " + hosttest.JanitorToken)
 		backup.Call("R " + backup.Acquire("30", "backup/a") + " backup/a")
 		janitor.Call("R " + backup.Acquire("30", "backup/b") + " backup/b")
 		backup.Call("A#5 30 0 backup/c")
@@ -104,14 +106,14 @@ func TestAuditTrailRecordsEveryLockEvent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := h.node.ForceReleaseFor("backup/e", token, Requester{User: "olga", Addr: "192.0.2.9:1"}); err != nil {
+		if _, err := h.Node.ForceReleaseFor("backup/e", token, replication.Requester{User: "olga", Addr: "192.0.2.9:1"}); err != nil {
 			t.Fatal(err)
 		}
 		backup.Call("A 30 0 payroll")
-		h.options.Access = nil
-		h.reload()
-		_, _ = h.node.Handoff(t.Context(), HandoffRequest{By: Requester{User: "olga"}})
-		h.mustStop()
+		h.Options.Access = nil
+		h.Reload()
+		_, _ = h.Node.Handoff(t.Context(), replication.HandoffRequest{By: replication.Requester{User: "olga"}})
+		h.MustStop()
 		var got []string
 		for i, line := range trail.All() {
 			fields := line.ContextMap()
@@ -149,7 +151,7 @@ func burst(t *testing.T, addr string, clients, times int) (ended <-chan struct{}
 				return
 			}
 			c := nodetest.NewCaller(t, sock)
-			c.Call(fmt.Sprintf("H anna.........%03d 1 %s", i, backupToken))
+			c.Call(fmt.Sprintf("H anna.........%03d 1 %s", i, hosttest.BackupToken))
 			var lines strings.Builder
 			for n := range times {
 				fmt.Fprintf(&lines, "A#%d 3600 try backup/%d\nC %d backup/%d\n", n+1, i, n+1, i)
@@ -175,33 +177,33 @@ func TestAuditTrailSurvivesFullDiskAndReload(t *testing.T) {
 	one.fails, one.room = true, 50_000 // a few hundred lines
 	other, otherCore := newDisk()
 	h := auditedHost(t, core)
-	addr := h.listen()
+	addr := h.Listen()
 	done := burst(t, addr, clients, times)
-	nodetest.Eventually(t, "clients wait for the disk", func() bool { return one.hasFailed() && h.node.trail.Full() })
+	nodetest.Eventually(t, "clients wait for the disk", func() bool { return one.hasFailed() && h.Node.Parts().Trail.Full() })
 	if sock, err := net.Dial("tcp", addr); err != nil {
 		t.Error(err)
 	} else {
 		nodetest.NewCaller(t, sock).Expect("P", "P")
 	}
-	if written, added := h.node.trail.Progress(); added-written > audit.MaxPending+4*clients {
+	if written, added := h.Node.Parts().Trail.Progress(); added-written > audit.MaxPending+4*clients {
 		t.Errorf("got %d queued lines, want about the limit", added-written)
 	}
 	one.setFails(false)
 	nodetest.Eventually(t, "writing resumes", func() bool { return one.count("granted") > 2000 })
-	h.audit = zap.New(otherCore)
-	h.reload()
+	h.Audit = zap.New(otherCore)
+	h.Reload()
 	for finished := false; !finished; {
-		_, before := h.node.trail.Progress()
+		_, before := h.Node.Parts().Trail.Progress()
 		select {
 		case <-done:
 			finished = true
 		case <-time.After(nodetest.Timeout):
-			if _, added := h.node.trail.Progress(); added == before {
+			if _, added := h.Node.Parts().Trail.Progress(); added == before {
 				t.Fatal("the burst has stalled")
 			}
 		}
 	}
-	h.mustStop()
+	h.MustStop()
 	for _, event := range []string{"granted", "cancelled"} {
 		if got := one.count(event) + other.count(event); got != clients*times {
 			t.Errorf("got %d lines for event %s, want %d", got, event, clients*times)
@@ -214,21 +216,21 @@ func TestAuditTrailSurvivesFullDiskAndReload(t *testing.T) {
 
 func TestStuckAuditTrailIsLogged(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
 		full, core := newDisk()
 		full.setFails(true)
 		h := auditedHost(t, core)
 		time.Sleep(2 * session.HousekeepingInterval)
-		if !h.warned("audit-stuck") {
+		if !h.Warned("audit-stuck") {
 			t.Error("no warning about the stuck trail")
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := h.node.AwaitAudit(ctx); err == nil {
+		if err := h.Node.AwaitAudit(ctx); err == nil {
 			t.Error("AwaitAudit returned nil, want an error")
 		}
-		h.mustStop()
-		if !h.warned("audit-lost") {
+		h.MustStop()
+		if !h.Warned("audit-lost") {
 			t.Error("no warning about the lost lines")
 		}
 		time.Sleep(time.Second)
@@ -247,22 +249,22 @@ func (blockedLog) Sync() error { return nil }
 
 func TestReloadReplacesBlockedAuditLog(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
 		hung := blockedLog{make(chan struct{})}
 		defer close(hung.unblock)
 		h := auditedHost(t, zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), hung, zap.InfoLevel))
-		backup := h.connect()
-		backup.Call("H anna............ 1 " + backupToken)
+		backup := h.Connect()
+		backup.Call("H anna............ 1 " + hosttest.BackupToken)
 		backup.Acquire("3600", "backup/a")
 		time.Sleep(time.Minute)
 		good, core := newDisk()
-		h.audit = zap.New(core)
-		h.reload()
+		h.Audit = zap.New(core)
+		h.Reload()
 		time.Sleep(2 * session.HousekeepingInterval)
 		if good.count("began") != 1 || good.count("granted") != 1 {
 			t.Errorf("want one began and one granted line in the new log, got\n%s", &good.text)
 		}
-		if err := h.stop(); err != nil || good.count("ended") != 1 {
+		if err := h.Stop(); err != nil || good.count("ended") != 1 {
 			t.Errorf("stop returned %v; want nil and one ended line, got\n%s", err, &good.text)
 		}
 	})

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"bytes"
@@ -12,7 +12,9 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -29,21 +31,21 @@ func BenchmarkPipelinedPairs(b *testing.B) {
 	b.Run("alone", func(b *testing.B) { benchmarkPipelinedPairs(b, false, nil, nil) })
 	b.Run("recorded", func(b *testing.B) { benchmarkPipelinedPairs(b, true, nil, nil) })
 	b.Run("watched", func(b *testing.B) {
-		benchmarkPipelinedPairs(b, false, func(e *Event) bool { return strings.HasPrefix(e.Key, "other/") }, nil)
+		benchmarkPipelinedPairs(b, false, func(e *replication.Event) bool { return strings.HasPrefix(e.Key, "other/") }, nil)
 	})
 	b.Run("ruled", func(b *testing.B) {
 		all := access.Grant{Right: access.Acquire, Prefix: true}
-		benchmarkPipelinedPairs(b, false, nil, func(s *Settings) { s.Options.Access = access.NewRules([]access.Grant{all}, nil) })
+		benchmarkPipelinedPairs(b, false, nil, func(s *replication.Settings) { s.Options.Access = access.NewRules([]access.Grant{all}, nil) })
 	})
-	for _, mode := range []JournalMode{JournalOn, JournalFsync} {
+	for _, mode := range []replication.JournalMode{replication.JournalOn, replication.JournalFsync} {
 		b.Run("journaled-"+mode.String(), func(b *testing.B) {
-			benchmarkPipelinedPairs(b, false, nil, func(s *Settings) { s.Journal, s.Options.Journal = JournalIn(b.TempDir()), mode })
+			benchmarkPipelinedPairs(b, false, nil, func(s *replication.Settings) { s.Journal, s.Options.Journal = replication.JournalIn(b.TempDir()), mode })
 		})
 	}
 }
 
-func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*Event) bool, change func(*Settings)) {
-	n, settings := NewNode(), Settings{Options: DefaultOptions(), Storage: newFakeStorage(), Log: zap.NewNop()}
+func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*replication.Event) bool, change func(*replication.Settings)) {
+	n, settings := replication.NewNode(), replication.Settings{Options: replication.DefaultOptions(), Storage: hosttest.NewFakeStorage(), Log: zap.NewNop()}
 	if change != nil {
 		change(&settings)
 	}
@@ -52,9 +54,9 @@ func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*Event) bool
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = n.Shutdown(context.Background()) })
-	n.sender.StartLog(n.Status().Generation, 1, oplog.Position{}, records)
+	n.Parts().Sender.StartLog(n.Status().Generation, 1, oplog.Position{}, records)
 	if wants != nil {
-		b.Cleanup(n.Watch(Watch{Buffer: 1, Wants: wants}).Close)
+		b.Cleanup(n.Watch(replication.Watch{Buffer: 1, Wants: wants}).Close)
 	}
 	sock := new(nodetest.ScriptedConn)
 	c, err := n.Open(sock)
@@ -94,13 +96,13 @@ func releasesOf(grants []byte) []byte {
 func BenchmarkAudit(b *testing.B) {
 	for _, audited := range []bool{false, true} {
 		b.Run(fmt.Sprint("audit=", audited), func(b *testing.B) {
-			h := newHost(b)
+			h := hosttest.NewHost(b)
 			if audited {
 				encoder := zapcore.NewJSONEncoder(zap.NewProductionEncoderConfig())
-				h.audit = zap.New(zapcore.NewCore(encoder, zapcore.AddSync(io.Discard), zap.InfoLevel))
+				h.Audit = zap.New(zapcore.NewCore(encoder, zapcore.AddSync(io.Discard), zap.InfoLevel))
 			}
-			h.start()
-			s := h.listen()
+			h.Start()
+			s := h.Listen()
 			sock, err := net.Dial("tcp", s)
 			if err != nil {
 				b.Fatal(err)

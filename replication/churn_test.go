@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -17,7 +19,7 @@ import (
 // the single-threaded simulator cannot.
 type churn struct {
 	t       *testing.T
-	nodes   []*clusterNode
+	nodes   []*hosttest.ClusterNode
 	holders [4]atomic.Int32
 	grants  atomic.Int64
 	over    atomic.Bool
@@ -41,17 +43,17 @@ var churnSteps = []churnStep{
 
 func TestClusterChangesUnderLoadLoseNoLock(t *testing.T) {
 	t.Parallel()
-	w := &churn{t: t, nodes: newCluster(t, 3, func(o *Options) {
+	w := &churn{t: t, nodes: hosttest.NewCluster(t, 3, func(o *replication.Options) {
 		// A slow node must not be declared dead.
 		o.Sync, o.FailureTimeout = true, 5*time.Second
 	})}
 	for _, n := range w.nodes {
-		n.start()
+		n.Start()
 	}
 	w.active()
 	var working sync.WaitGroup
 	for i := range 8 {
-		c := newLockClient(t, w.nodes)
+		c := hosttest.NewLockClient(t, w.nodes)
 		working.Go(func() { w.work(c, i) })
 		working.Go(func() { w.work(c, i+1) })
 	}
@@ -95,11 +97,11 @@ func (w *churn) use(c *client.Client, key int) error {
 }
 
 // active returns the active node once all others are in sync.
-func (w *churn) active() (active *clusterNode) {
+func (w *churn) active() (active *hosttest.ClusterNode) {
 	w.t.Helper()
 	nodetest.Eventually(w.t, "a node is active, and the others are in sync", func() bool {
-		i := slices.IndexFunc(w.nodes, func(n *clusterNode) bool {
-			return n.node.Serving() && len(n.node.Status().Synced) == len(w.nodes)-1
+		i := slices.IndexFunc(w.nodes, func(n *hosttest.ClusterNode) bool {
+			return n.Node.Serving() && len(n.Node.Status().Synced) == len(w.nodes)-1
 		})
 		if i >= 0 {
 			active = w.nodes[i]
@@ -110,34 +112,34 @@ func (w *churn) active() (active *clusterNode) {
 }
 
 func (w *churn) handOff() {
-	if _, err := w.active().node.Handoff(context.Background(), HandoffRequest{}); err != nil {
+	if _, err := w.active().Node.Handoff(context.Background(), replication.HandoffRequest{}); err != nil {
 		w.t.Error(err)
 	}
 }
 
 func (w *churn) crash() {
 	n := w.active()
-	n.kill()
-	n.start()
+	n.Kill()
+	n.Start()
 }
 
 func (w *churn) restart() {
 	n := w.active()
-	n.stop()
-	n.start()
+	n.Stop()
+	n.Start()
 }
 
 func (w *churn) reorder() {
-	w.reconfigure(func(n *clusterNode) { n.peers = append(slices.Clone(n.peers[1:]), n.peers[0]) })
+	w.reconfigure(func(n *hosttest.ClusterNode) { n.Peers = append(slices.Clone(n.Peers[1:]), n.Peers[0]) })
 }
 
 func (w *churn) toggleSync() {
-	w.reconfigure(func(n *clusterNode) { n.options.Sync = !n.options.Sync })
+	w.reconfigure(func(n *hosttest.ClusterNode) { n.Options.Sync = !n.Options.Sync })
 }
 
-func (w *churn) reconfigure(change func(*clusterNode)) {
+func (w *churn) reconfigure(change func(*hosttest.ClusterNode)) {
 	for _, n := range w.nodes {
 		change(n)
-		n.node.Reconfigure(n.settings())
+		n.Node.Reconfigure(n.Settings())
 	}
 }

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -7,49 +7,51 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 )
 
 func TestConflictIsCountedAndReported(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	other := withPeer(t, h)
-	lost := parseToken(t, h.connect().Acquire("60", "k"))
-	theirs := grantedElsewhere(h)
+	h := hosttest.PatientHost(t)
+	other := hosttest.WithPeer(t, h)
+	lost := hosttest.ParseToken(t, h.Connect().Acquire("60", "k"))
+	theirs := hosttest.GrantedElsewhere(h)
 	theirs.Owner = &lockcore.Owner{Addr: "10.0.0.9:1"}
-	other.claimActive(t, h)
-	other.sendGrants(t, h, theirs)
-	watcher := h.node.Watch(Watch{Notable: true, Wants: func(e *Event) bool { return e.Kind == EventConflict }})
+	other.ClaimActive(t, h)
+	other.SendGrants(t, h, theirs)
+	watcher := h.Node.Watch(replication.Watch{Notable: true, Wants: func(e *replication.Event) bool { return e.Kind == replication.EventConflict }})
 	defer watcher.Close()
 	e := <-watcher.C
 	if e.Key != "k" || e.Token != theirs.Token || e.Owner != *theirs.Owner || e.LostToken != lost || e.LostOwner.Addr == "" {
 		t.Errorf("got event %+v, want token %d kept and %d lost", e, theirs.Token, lost)
 	}
-	if count := h.node.Stats().Conflicts; count != 1 {
+	if count := h.Node.Stats().Conflicts; count != 1 {
 		t.Errorf("got %d conflicts, want 1", count)
 	}
 }
 
 func TestConflictEventsAreLimited(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	other := withPeer(t, h)
-	holder := h.connect()
+	h := hosttest.PatientHost(t)
+	other := hosttest.WithPeer(t, h)
+	holder := h.Connect()
 	const keys = 3 * reconcile.MaxConflictLines
 	grants := make([]lockcore.Held, keys)
 	for i := range grants {
 		key := fmt.Sprint("k", i)
 		holder.Acquire("60", key)
 		grants[i] = lockcore.Held{Key: []byte(key), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
-		grants[i].Token = lockcore.Token(h.node.Status().Generation+2, 1, uint64(i)+1)
+		grants[i].Token = lockcore.Token(h.Node.Status().Generation+2, 1, uint64(i)+1)
 	}
-	other.claimActive(t, h)
-	other.sendGrants(t, h, grants...)
-	if count := h.node.Stats().Conflicts; count != keys {
+	other.ClaimActive(t, h)
+	other.SendGrants(t, h, grants...)
+	if count := h.Node.Stats().Conflicts; count != keys {
 		t.Errorf("got %d conflicts, want %d", count, keys)
 	}
-	watcher := h.node.Watch(Watch{Notable: true, Wants: func(e *Event) bool { return e.Kind == EventConflict }})
+	watcher := h.Node.Watch(replication.Watch{Notable: true, Wants: func(e *replication.Event) bool { return e.Kind == replication.EventConflict }})
 	defer watcher.Close()
 	if got := len(watcher.C); got != reconcile.MaxConflictLines {
 		t.Errorf("got %d events, want %d", got, reconcile.MaxConflictLines)
@@ -59,29 +61,29 @@ func TestConflictEventsAreLimited(t *testing.T) {
 // The peer's lock has already replaced the local one, so the next link would find no conflict.
 func TestConflictIsReportedOnceIfLinkEndsAfterGrants(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(*host){
-		"the link breaks":    func(*host) {},
-		"the peer is silent": func(h *host) { time.Sleep(2 * h.options.FailureTimeout) },
-		"the node leaves the cluster": func(h *host) {
-			h.cluster = Cluster{}
-			h.reload()
+	for name, end := range map[string]func(*hosttest.Host){
+		"the link breaks":    func(*hosttest.Host) {},
+		"the peer is silent": func(h *hosttest.Host) { time.Sleep(2 * h.Options.FailureTimeout) },
+		"the node leaves the cluster": func(h *hosttest.Host) {
+			h.Cluster = replication.Cluster{}
+			h.Reload()
 		},
-		"the node stops": func(h *host) {
+		"the node stops": func(h *hosttest.Host) {
 			over, cancel := context.WithCancel(context.Background())
 			cancel()
-			_ = h.node.Shutdown(over)
+			_ = h.Node.Shutdown(over)
 		},
 	} {
-		bubbleRun(t, name, func(t *testing.T) {
-			h := newHost(t)
-			other := withStandbys(t, h, peerAddr)[0]
-			h.connectAsync().acquire(t, "60", "k")
-			theirs := grantedElsewhere(h)
-			other.claimActive(t, h)
-			other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &theirs))
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := hosttest.NewHost(t)
+			other := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
+			h.ConnectAsync().Acquire(t, "60", "k")
+			theirs := hosttest.GrantedElsewhere(h)
+			other.ClaimActive(t, h)
+			other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &theirs))
 			end(h)
-			other.disconnect()
-			if got := h.node.Stats().Conflicts; got != 1 {
+			other.Disconnect()
+			if got := h.Node.Stats().Conflicts; got != 1 {
 				t.Errorf("got %d conflicts, want 1", got)
 			}
 		})
@@ -90,21 +92,21 @@ func TestConflictIsReportedOnceIfLinkEndsAfterGrants(t *testing.T) {
 
 func TestConflictLogLimitResetsEveryMinute(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		other, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		other, c := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0], h.ConnectAsync()
 		for minute := 1; minute <= 3; minute++ {
 			var grants []lockcore.Held
 			for i := range uint64(reconcile.MaxConflictLines + 5) {
-				theirs := grantedElsewhere(h)
+				theirs := hosttest.GrantedElsewhere(h)
 				theirs.Key, theirs.Token = fmt.Appendf(nil, "%d/%d", minute, i), theirs.Token+i
-				c.acquire(t, "60", string(theirs.Key))
+				c.Acquire(t, "60", string(theirs.Key))
 				grants = append(grants, theirs)
 			}
-			other.claimActive(t, h)
-			other.sendGrants(t, h, grants...)
-			other.claimStandby(t, h)
-			if named, limited := h.logged("conflict"), h.logged("conflicts-left-out"); named != minute*reconcile.MaxConflictLines || limited != minute {
+			other.ClaimActive(t, h)
+			other.SendGrants(t, h, grants...)
+			other.ClaimStandby(t, h)
+			if named, limited := h.Logged("conflict"), h.Logged("conflicts-left-out"); named != minute*reconcile.MaxConflictLines || limited != minute {
 				t.Fatalf("after %d minutes: got %d conflict lines and %d limit lines, want the limit reached once a minute", minute, named, limited)
 			}
 			time.Sleep(time.Minute)

@@ -1,16 +1,17 @@
-package replication
+package replication_test
 
 import (
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 )
 
 // reconnectNotices takes the received lines and counts the requests to reconnect.
-func (c *asyncCaller) reconnectNotices() (times int) {
-	for _, line := range c.take() {
+func reconnectNotices(c *hosttest.AsyncCaller) (times int) {
+	for _, line := range c.Take() {
 		if strings.HasPrefix(line, "M - ") {
 			times++
 		}
@@ -20,20 +21,20 @@ func (c *asyncCaller) reconnectNotices() (times int) {
 
 func TestOldConnectionsAreReplacedGradually(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
-		h.options.MaxConnectionAge = time.Hour
-		h.start()
-		all := make([]*asyncCaller, 50)
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		h.Options.MaxConnectionAge = time.Hour
+		h.Start()
+		all := make([]*hosttest.AsyncCaller, 50)
 		for i := range all {
-			all[i] = h.connectAsync()
-			all[i].write("P\n")
+			all[i] = h.ConnectAsync()
+			all[i].Write("P\n")
 		}
 		replaced := make(map[time.Duration]int)
 		first, total := time.Hour, 0
 		for began := time.Now(); time.Since(began) < time.Hour+4*session.HousekeepingInterval; time.Sleep(session.HousekeepingInterval) {
 			for _, c := range all {
-				if c.reconnectNotices() > 0 {
+				if reconnectNotices(c) > 0 {
 					minute := time.Since(began).Truncate(time.Minute)
 					replaced[minute]++
 					first, total = min(first, minute), total+1
@@ -44,7 +45,7 @@ func TestOldConnectionsAreReplacedGradually(t *testing.T) {
 			t.Errorf("got replacements by age %v, want all, spread over the last 12 minutes", replaced)
 		}
 		for i, c := range all {
-			if !c.isDisconnected() {
+			if !c.IsDisconnected() {
 				t.Errorf("connection %d is still open", i)
 			}
 		}
@@ -54,20 +55,20 @@ func TestOldConnectionsAreReplacedGradually(t *testing.T) {
 // Otherwise all connections older than the new limit would be replaced in the same second.
 func TestMaxConnectionAgeCountsFromReload(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		c := h.connectAsync()
-		c.write("P\n")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c := h.ConnectAsync()
+		c.Write("P\n")
 		time.Sleep(61 * time.Minute)
-		h.options.MaxConnectionAge = time.Hour
-		h.reload()
+		h.Options.MaxConnectionAge = time.Hour
+		h.Reload()
 		time.Sleep(40 * time.Minute)
-		h.reload()
-		if c.reconnectNotices() > 0 {
+		h.Reload()
+		if reconnectNotices(c) > 0 {
 			t.Error("the connection was replaced 40 minutes after the reload")
 		}
 		time.Sleep(20*time.Minute + 4*session.HousekeepingInterval)
-		if c.reconnectNotices() != 1 || !c.isDisconnected() {
+		if reconnectNotices(c) != 1 || !c.IsDisconnected() {
 			t.Error("the connection was not replaced an hour after the reload")
 		}
 	})
@@ -75,20 +76,20 @@ func TestMaxConnectionAgeCountsFromReload(t *testing.T) {
 
 func TestWaiterKeepsPlaceWhenConnectionIsReplaced(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
-		h.options.MaxConnectionAge = time.Minute
-		h.start()
-		holder, waiter := h.connectAsync(), h.connectAsync()
-		holder.send("A 86400 try k")
-		waiter.write("H anna............ 1\nA#1 30 0 k\n")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		h.Options.MaxConnectionAge = time.Minute
+		h.Start()
+		holder, waiter := h.ConnectAsync(), h.ConnectAsync()
+		holder.Send("A 86400 try k")
+		waiter.Write("H anna............ 1\nA#1 30 0 k\n")
 		notices := 0
-		for !waiter.isDisconnected() {
-			waiter.write("P\n")
+		for !waiter.IsDisconnected() {
+			waiter.Write("P\n")
 			time.Sleep(time.Second)
-			notices += waiter.reconnectNotices()
+			notices += reconnectNotices(waiter)
 		}
-		if _, waiting := h.count(); notices != 1 || waiting != 1 {
+		if _, waiting := h.Count(); notices != 1 || waiting != 1 {
 			t.Errorf("got %d notices and %d waiters, want one of each", notices, waiting)
 		}
 	})
@@ -96,16 +97,16 @@ func TestWaiterKeepsPlaceWhenConnectionIsReplaced(t *testing.T) {
 
 func TestReplacedConnectionClosesOnceIdle(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
-		h.options.MaxConnectionAge = time.Minute
-		h.start()
-		c := h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		h.Options.MaxConnectionAge = time.Minute
+		h.Start()
+		c := h.ConnectAsync()
 		answers := 0
 		speak := func() (notices int) {
-			c.write("P\n")
+			c.Write("P\n")
 			time.Sleep(session.HousekeepingInterval / 2)
-			for _, line := range c.take() {
+			for _, line := range c.Take() {
 				if line == "P" {
 					answers++
 				} else {
@@ -122,11 +123,11 @@ func TestReplacedConnectionClosesOnceIdle(t *testing.T) {
 			speak()
 			sent++
 		}
-		if answers != sent || c.isDisconnected() {
-			t.Errorf("got %d replies to %d requests, disconnected = %t; want all answered", answers, sent, c.isDisconnected())
+		if answers != sent || c.IsDisconnected() {
+			t.Errorf("got %d replies to %d requests, disconnected = %t; want all answered", answers, sent, c.IsDisconnected())
 		}
 		time.Sleep(3 * session.HousekeepingInterval)
-		if !c.isDisconnected() {
+		if !c.IsDisconnected() {
 			t.Error("the idle connection is still open")
 		}
 	})
@@ -135,18 +136,18 @@ func TestReplacedConnectionClosesOnceIdle(t *testing.T) {
 // The node first asks the client to reconnect.
 func TestConnectionClosesWhenCertificateExpires(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := hostWithRules(t, officeRules())
-		c := h.connectWithCertificate(certificate{"backup", time.Now().Add(time.Hour)})
-		c.write("A 86400 try backup/db\n")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.HostWithRules(t, hosttest.OfficeRules())
+		c := h.ConnectWithCertificate(hosttest.Certificate{Name: "backup", Until: time.Now().Add(time.Hour)})
+		c.Write("A 86400 try backup/db\n")
 		time.Sleep(time.Hour - 2*session.HousekeepingInterval)
-		if got := c.take(); len(got) != 1 || !strings.HasPrefix(got[0], "A ") || c.isDisconnected() {
-			t.Fatalf("before the expiry: got %q, disconnected = %t; want only a grant", got, c.isDisconnected())
+		if got := c.Take(); len(got) != 1 || !strings.HasPrefix(got[0], "A ") || c.IsDisconnected() {
+			t.Fatalf("before the expiry: got %q, disconnected = %t; want only a grant", got, c.IsDisconnected())
 		}
 		time.Sleep(5 * session.HousekeepingInterval)
-		if c.reconnectNotices() != 1 || !c.isDisconnected() {
+		if reconnectNotices(c) != 1 || !c.IsDisconnected() {
 			t.Error("want one notice and a disconnect after the expiry")
 		}
-		h.expectHeld(1)
+		h.ExpectHeld(1)
 	})
 }

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"strings"
@@ -6,23 +6,29 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 )
+
+// startTimeout repeats the unexported constant of package session.
+const startTimeout = time.Second
 
 // endings are the ways in which the first connection of the client anna can end.
 var endings = []struct {
 	name string
-	end  func(h *host, c *asyncCaller)
+	end  func(h *hosttest.Host, c *hosttest.AsyncCaller)
 }{
-	{"hang-up", func(_ *host, c *asyncCaller) { c.hangUp() }},
-	{"half-close", func(_ *host, c *asyncCaller) { c.closeWrite() }},
-	{"malformed line", func(_ *host, c *asyncCaller) { c.write("nonsense\n") }},
-	{"own give-up", func(_ *host, c *asyncCaller) { c.write("X 1\n") }},
-	{"give-up", func(h *host, _ *asyncCaller) {
-		h.connectAsync().send("H anna............ 2 "+backupToken, "X 1").hangUp()
+	{"hang-up", func(_ *hosttest.Host, c *hosttest.AsyncCaller) { c.HangUp() }},
+	{"half-close", func(_ *hosttest.Host, c *hosttest.AsyncCaller) { c.CloseWrite() }},
+	{"malformed line", func(_ *hosttest.Host, c *hosttest.AsyncCaller) { c.Write("nonsense\n") }},
+	{"own give-up", func(_ *hosttest.Host, c *hosttest.AsyncCaller) { c.Write("X 1\n") }},
+	{"give-up", func(h *hosttest.Host, _ *hosttest.AsyncCaller) {
+		h.ConnectAsync().Send("H anna............ 2 "+hosttest.BackupToken, "X 1").HangUp()
 	}},
-	{"silence", func(h *host, _ *asyncCaller) { time.Sleep(h.options.ClientTimeout + session.HousekeepingInterval) }},
-	{"kill", func(h *host, _ *asyncCaller) { h.kill() }},
+	{"silence", func(h *hosttest.Host, _ *hosttest.AsyncCaller) {
+		time.Sleep(h.Options.ClientTimeout + session.HousekeepingInterval)
+	}},
+	{"kill", func(h *hosttest.Host, _ *hosttest.AsyncCaller) { h.Kill() }},
 }
 
 // The connection has a lock, waiters, delayed replies and buffered requests. They keep it open
@@ -31,27 +37,27 @@ func TestConnectionEndedTwiceFreesResourcesOnce(t *testing.T) {
 	t.Parallel()
 	for _, first := range endings {
 		for _, second := range endings {
-			bubbleRun(t, first.name+" and "+second.name, func(t *testing.T) {
-				h := patientHost(t)
-				h.options.Sync, h.options.Access, h.options.ClientTimeout = true, officeRules(), time.Second
-				standby := withStandbys(t, h, peerAddr)[0]
-				c := h.connectAsync().send("H anna............ 1 "+backupToken, "A 30 0 backup/k", "A#1 30 0 backup/k", "A 30 0 backup/k")
-				queries := times(20, "Q public/"+strings.Repeat("k", 1000))
-				c.send(queries...)
-				h.beginHandoff()
-				c.send(queries...).send("A 30 0 backup/buffered").expect(t, "H ")
-				if m := h.node.Memory(); m.Requests == 0 || m.Replies == 0 || m.Waiters == 0 {
+			hosttest.BubbleRun(t, first.name+" and "+second.name, func(t *testing.T) {
+				h := hosttest.PatientHost(t)
+				h.Options.Sync, h.Options.Access, h.Options.ClientTimeout = true, hosttest.OfficeRules(), time.Second
+				standby := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
+				c := h.ConnectAsync().Send("H anna............ 1 "+hosttest.BackupToken, "A 30 0 backup/k", "A#1 30 0 backup/k", "A 30 0 backup/k")
+				queries := hosttest.Times(20, "Q public/"+strings.Repeat("k", 1000))
+				c.Send(queries...)
+				h.BeginHandoff()
+				c.Send(queries...).Send("A 30 0 backup/buffered").Expect(t, "H ")
+				if m := h.Node.Memory(); m.Requests == 0 || m.Replies == 0 || m.Waiters == 0 {
 					t.Fatalf("got memory %+v, want requests, replies and waiters to use some", m)
 				}
 
-				for _, end := range []func(*host, *asyncCaller){first.end, second.end} {
+				for _, end := range []func(*hosttest.Host, *hosttest.AsyncCaller){first.end, second.end} {
 					end(h, c)
 					synctest.Wait()
-					h.check()
+					h.Check()
 				}
-				standby.disconnect()
-				h.checkIdle()
-				h.expectHeld(1)
+				standby.Disconnect()
+				h.CheckIdle()
+				h.ExpectHeld(1)
 			})
 		}
 	}
@@ -59,30 +65,30 @@ func TestConnectionEndedTwiceFreesResourcesOnce(t *testing.T) {
 
 func TestHangUpRemovesAllWaiters(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		c := h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c := h.ConnectAsync()
 		for _, key := range []string{"a", "b", "c"} {
-			c.send(times(manyAcquires, "A 30 0 "+key)...).expect(t, "A ")
+			c.Send(hosttest.Times(hosttest.ManyAcquires, "A 30 0 "+key)...).Expect(t, "A ")
 		}
-		c.hangUp()
-		h.checkIdle()
+		c.HangUp()
+		h.CheckIdle()
 	})
 }
 
 // The handler waits for the release while the node starts. The race detector checks both.
 func TestReleaseSentBeforeStartSurvivesHalfClose(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		release := h.connectAsync().acquire(t, "600", "k")
-		h.mustStop()
-		h.replaceNode(realWorld())
-		c := h.connectAsync().send(release)
-		c.closeWrite()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		release := h.ConnectAsync().Acquire(t, "600", "k")
+		h.MustStop()
+		h.ReplaceNode(hosttest.RealWorld())
+		c := h.ConnectAsync().Send(release)
+		c.CloseWrite()
 		time.Sleep(startTimeout + time.Millisecond)
-		h.start()
-		c.expect(t, release)
-		h.checkIdle()
+		h.Start()
+		c.Expect(t, release)
+		h.CheckIdle()
 	})
 }

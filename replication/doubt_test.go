@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -30,44 +32,44 @@ var losses = map[string]func(*memdisk.Dir){
 }
 
 // hostAfterLoss returns a started host that has lost a lock.
-func hostAfterLoss(t *testing.T, mode JournalMode, lose func(*memdisk.Dir)) *journalHost {
+func hostAfterLoss(t *testing.T, mode replication.JournalMode, lose func(*memdisk.Dir)) *journalHost {
 	h := newJournalHost(t, mode)
-	h.options.MaxLease = time.Minute
-	h.start().connect().Acquire("60", "last")
-	h.kill()
+	h.Options.MaxLease = time.Minute
+	h.start().Connect().Acquire("60", "last")
+	h.Kill()
 	lose(h.disk)
 	return h.start()
 }
 
 func (h *journalHost) expectNoGrant() {
-	h.tb.Helper()
-	if reply := h.connect().Call("A 60 try last"); !strings.Contains(reply, "not-ready") {
-		h.tb.Errorf("got %q, want not-ready", reply)
+	h.TB.Helper()
+	if reply := h.Connect().Call("A 60 try last"); !strings.Contains(reply, "not-ready") {
+		h.TB.Errorf("got %q, want not-ready", reply)
 	}
 }
 
 func (h *journalHost) restart() {
-	h.mustStop()
+	h.MustStop()
 	h.start()
 }
 
 func TestDefaultModeServesAfterLossAndReportsItUntilRecovery(t *testing.T) {
 	t.Parallel()
 	for name, lose := range losses {
-		bubbleRun(t, name, func(t *testing.T) {
-			h := hostAfterLoss(t, JournalOn, lose)
-			h.connect().Acquire("60", "last")
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := hostAfterLoss(t, replication.JournalOn, lose)
+			h.Connect().Acquire("60", "last")
 			time.Sleep(2 * time.Minute)
 			h.restart()
-			if d := h.node.Status().Doubt; d == nil || d.Waits() || !h.warned("locks-in-doubt") {
-				t.Fatalf("got the doubt %+v and the warnings %q", d, h.warnings())
+			if d := h.Node.Status().Doubt; d == nil || d.Waits() || !h.Warned("locks-in-doubt") {
+				t.Fatalf("got the doubt %+v and the warnings %q", d, h.Warnings())
 			}
-			if _, err := h.node.Recover(RecoveryRequest{}); err != nil {
+			if _, err := h.Node.Recover(replication.RecoveryRequest{}); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
 			h.image().withoutPower().expect(t)
-			if _, err := h.node.Recover(RecoveryRequest{}); !errors.Is(err, ErrCannotRecover) {
+			if _, err := h.Node.Recover(replication.RecoveryRequest{}); !errors.Is(err, replication.ErrCannotRecover) {
 				t.Errorf("got %v from a second recovery", err)
 			}
 		})
@@ -77,18 +79,18 @@ func TestDefaultModeServesAfterLossAndReportsItUntilRecovery(t *testing.T) {
 func TestFsyncGrantsNothingForMaxLeaseAfterLoss(t *testing.T) {
 	t.Parallel()
 	for name, lose := range losses {
-		bubbleRun(t, name, func(t *testing.T) {
-			h := hostAfterLoss(t, JournalFsync, lose)
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := hostAfterLoss(t, replication.JournalFsync, lose)
 			h.expectNoGrant()
 			// The lost lock may have the earlier max_lease.
-			h.options.MaxLease, h.options.Journal = time.Minute/2, JournalOn
+			h.Options.MaxLease, h.Options.Journal = time.Minute/2, replication.JournalOn
 			h.restart()
 			time.Sleep(time.Minute - time.Second)
-			if h.node.Serving() {
+			if h.Node.Serving() {
 				t.Error("the node serves before max_lease has passed")
 			}
 			time.Sleep(3 * time.Second)
-			h.connect().Acquire("30", "last")
+			h.Connect().Acquire("30", "last")
 			h.image().expect(t, "last")
 		})
 	}
@@ -97,15 +99,15 @@ func TestFsyncGrantsNothingForMaxLeaseAfterLoss(t *testing.T) {
 func TestWaitCoversEarlierMaxLeaseUntilThatHasPassed(t *testing.T) {
 	t.Parallel()
 	for uptime, want := range map[time.Duration]time.Duration{time.Minute: 5 * time.Minute, 6 * time.Minute: time.Minute} {
-		bubble(t, func(t *testing.T) {
-			h := newJournalHost(t, JournalFsync)
-			h.options.MaxLease = 5 * time.Minute
-			h.start().options.MaxLease = time.Minute
-			h.reload()
+		hosttest.Bubble(t, func(t *testing.T) {
+			h := newJournalHost(t, replication.JournalFsync)
+			h.Options.MaxLease = 5 * time.Minute
+			h.start().Options.MaxLease = time.Minute
+			h.Reload()
 			time.Sleep(uptime)
-			h.kill()
+			h.Kill()
 			losses["a missing snapshot"](h.disk)
-			if got := h.start().node.Status().Doubt; got == nil || got.Wait != want {
+			if got := h.start().Node.Status().Doubt; got == nil || got.Wait != want {
 				t.Errorf("after %s: got the doubt %+v, want a wait of %s", uptime, got, want)
 			}
 		})
@@ -114,17 +116,17 @@ func TestWaitCoversEarlierMaxLeaseUntilThatHasPassed(t *testing.T) {
 
 func TestUnreadableGenerationIsNotTakenForAFirstStart(t *testing.T) {
 	t.Parallel()
-	h := newJournalHost(t, JournalOff)
-	h.storage.put("generation", "")
+	h := newJournalHost(t, replication.JournalOff)
+	h.Storage.Put("generation", "")
 	h.image().expectLoss(t)
 }
 
 func TestFsyncGrantsNothingIfItCannotEvenNoteItsFailure(t *testing.T) {
 	t.Parallel()
-	h := newJournalHost(t, JournalFsync)
+	h := newJournalHost(t, replication.JournalFsync)
 	h.disk.Before(func(op, _ string) {
 		if h.disk.FailAll(nil); op == "open" {
-			h.disk.FailAll(errBroken)
+			h.disk.FailAll(hosttest.ErrBroken)
 		}
 	})
 	h.start().expectNoGrant()
@@ -132,28 +134,28 @@ func TestFsyncGrantsNothingIfItCannotEvenNoteItsFailure(t *testing.T) {
 
 func TestRecoveryEndsTheWaitUnlessItIsADryRun(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := hostAfterLoss(t, JournalFsync, losses["a flipped bit"])
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hostAfterLoss(t, replication.JournalFsync, losses["a flipped bit"])
 		for _, dryRun := range []bool{true, false} {
 			h.expectNoGrant()
-			if r, err := h.node.Recover(RecoveryRequest{DryRun: dryRun}); err != nil || !strings.Contains(r.Doubt.Cause, "segment-0") {
+			if r, err := h.Node.Recover(replication.RecoveryRequest{DryRun: dryRun}); err != nil || !strings.Contains(r.Doubt.Cause, "segment-0") {
 				t.Fatalf("got %+v, %v", r, err)
 			}
 			synctest.Wait()
 		}
-		h.connect().Acquire("60", "last")
+		h.Connect().Acquire("60", "last")
 	})
 }
 
 func TestDoubtSurvivesPowerLossAtAnyPointOfTheStart(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newJournalHost(t, JournalFsync).start()
-		h.connect().Acquire("60", "last")
-		h.kill()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalFsync).start()
+		h.Connect().Acquire("60", "last")
+		h.Kill()
 		losses["an empty segment"](h.disk)
 		for i, point := range crashPoints(t, h.image()) {
-			if next := point.withoutPower().host(t).start(); next.node.Status().Doubt == nil {
+			if next := point.withoutPower().host(t).start(); next.Node.Status().Doubt == nil {
 				t.Errorf("the doubt is gone at point %d", i)
 			}
 		}
@@ -163,18 +165,18 @@ func TestDoubtSurvivesPowerLossAtAnyPointOfTheStart(t *testing.T) {
 func TestOnlyUnsyncedJournalIsInDoubtAfterReboot(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		mode           JournalMode
+		mode           replication.JournalMode
 		stops, inDoubt bool
-	}{{JournalOn, false, true}, {JournalOn, true, false}, {JournalFsync, false, false}} {
+	}{{replication.JournalOn, false, true}, {replication.JournalOn, true, false}, {replication.JournalFsync, false, false}} {
 		h := newJournalHost(t, c.mode).start()
 		h.grantAndRelease()
 		if c.stops {
-			h.storage.breakAt("store", "state", fails)
-			h.mustStop()
+			h.Storage.BreakAt("store", "state", hosttest.Fails)
+			h.MustStop()
 		}
 		next := h.image().withoutPower().host(t)
 		next.reboots++
-		if d := next.start().node.Status().Doubt; (d != nil) != c.inDoubt || !next.node.Serving() {
+		if d := next.start().Node.Status().Doubt; (d != nil) != c.inDoubt || !next.Node.Serving() {
 			t.Errorf("%+v: got the doubt %+v", c, d)
 		}
 	}
@@ -182,31 +184,31 @@ func TestOnlyUnsyncedJournalIsInDoubtAfterReboot(t *testing.T) {
 
 func TestNodeGrantsNothingWhileItCannotDropItsJournal(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newJournalHost(t, JournalOn).start()
-		token := h.connect().Acquire("600", "last")
-		h.disk.FailAll(errBroken)
-		c := h.connect()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOn).start()
+		token := h.Connect().Acquire("600", "last")
+		h.disk.FailAll(hosttest.ErrBroken)
+		c := h.Connect()
 		c.Send("R "+token+" last", "A 600 try last")
 		if got := c.ReadToEnd(); len(got) > 0 {
 			t.Errorf("got the replies %q, which a crash would undo", got)
 		}
 		synctest.Wait()
 		h.expectNoGrant()
-		if got := h.node.Status().Journal; !got.Stalled || !strings.Contains(got.Error, errBroken.Error()) {
+		if got := h.Node.Status().Journal; !got.Stalled || !strings.Contains(got.Error, hosttest.ErrBroken.Error()) {
 			t.Errorf("got the status %+v", got)
 		}
 		h.disk.FailAll(nil)
 		time.Sleep(2 * time.Second)
-		h.connect().Acquire("600", "new")
+		h.Connect().Acquire("600", "new")
 		h.image().expect(t, "last", "new")
 	})
 }
 
 func TestNodeAnswersPingsAndStopsWhileItsDiskHangs(t *testing.T) {
 	t.Parallel()
-	h := newJournalHost(t, JournalOn)
-	h.options.FailureTimeout, h.options.Heartbeat = 100*time.Millisecond, 20*time.Millisecond
+	h := newJournalHost(t, replication.JournalOn)
+	h.Options.FailureTimeout, h.Options.Heartbeat = 100*time.Millisecond, 20*time.Millisecond
 	h.start()
 	thawed := make(chan struct{})
 	defer close(thawed)
@@ -215,23 +217,23 @@ func TestNodeAnswersPingsAndStopsWhileItsDiskHangs(t *testing.T) {
 		hangs.Store(true)
 		<-thawed
 	})
-	h.connect().Send("A 600 try k")
+	h.Connect().Send("A 600 try k")
 	nodetest.Eventually(t, "the write hangs", hangs.Load)
-	if reply := h.connect().Call("P"); reply != "P" {
+	if reply := h.Connect().Call("P"); reply != "P" {
 		t.Errorf("got %q, want a pong", reply)
 	}
 	nodetest.Eventually(t, "the node stops granting", func() bool {
-		h.node.store.Journal.Housekeep()
-		return !h.node.Serving()
+		h.Node.Parts().Store.Journal.Housekeep()
+		return !h.Node.Serving()
 	})
 	h.expectNoGrant()
-	h.reload()
-	if got := h.node.Status().Journal; !got.Stalled || got.Error == "" || !h.warned("disk-stalled") {
-		t.Errorf("got the status %+v and the warnings %q", got, h.warnings())
+	h.Reload()
+	if got := h.Node.Status().Journal; !got.Stalled || got.Error == "" || !h.Warned("disk-stalled") {
+		t.Errorf("got the status %+v and the warnings %q", got, h.Warnings())
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := h.node.Shutdown(ctx); !errors.Is(err, ErrDiskHangs) {
+	if err := h.Node.Shutdown(ctx); !errors.Is(err, replication.ErrDiskHangs) {
 		t.Errorf("got %v, want the error for a disk that hangs", err)
 	}
 }
@@ -239,17 +241,17 @@ func TestNodeAnswersPingsAndStopsWhileItsDiskHangs(t *testing.T) {
 // The snapshot is written only by the goroutine that wants to reply, as if the other one were slow.
 func TestNoReplyLeavesBeforeTheFirstSnapshot(t *testing.T) {
 	t.Parallel()
-	for _, mode := range []JournalMode{JournalOn, JournalFsync} {
-		bubble(t, func(t *testing.T) {
-			h := newJournalHost(t, JournalOff).start()
-			c := h.connect()
+	for _, mode := range []replication.JournalMode{replication.JournalOn, replication.JournalFsync} {
+		hosttest.Bubble(t, func(t *testing.T) {
+			h := newJournalHost(t, replication.JournalOff).start()
+			c := h.Connect()
 			c.Acquire("600", "inherited")
 			h.holdsBack.Store(true)
 			h.setMode(mode)
 			h.holdsBack.Store(false)
 			c.Acquire("600", "new")
 			crashed := h.image()
-			if mode == JournalFsync {
+			if mode == replication.JournalFsync {
 				crashed = crashed.withoutPower()
 			}
 			crashed.expect(t, "inherited", "new")

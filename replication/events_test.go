@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -7,10 +7,16 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
+// maxRecent repeats the unexported constant of package events.
+const maxRecent = 150
+
 // pendingEvents drains w without blocking. It appends "end" if w is closed.
-func pendingEvents(w *Watcher) (all []string) {
+func pendingEvents(w *replication.Watcher) (all []string) {
 	for {
 		select {
 		case e, ok := <-w.C:
@@ -26,24 +32,24 @@ func pendingEvents(w *Watcher) (all []string) {
 
 func TestWatcherReceivesEvents(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		early := h.node.Watch(Watch{Buffer: 100})
-		ann, bob := h.connectAsync(), h.connectAsync()
-		ann.send("A 10 0 k")
-		bob.send("A 10 0 k")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		early := h.Node.Watch(replication.Watch{Buffer: 100})
+		ann, bob := h.ConnectAsync(), h.ConnectAsync()
+		ann.Send("A 10 0 k")
+		bob.Send("A 10 0 k")
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		lock, _, _ := h.node.Lock("k")
-		if _, err := h.node.ForceRelease("k", lock.Token); err != nil {
+		lock, _, _ := h.Node.Lock("k")
+		if _, err := h.Node.ForceRelease("k", lock.Token); err != nil {
 			t.Error(err)
 		}
 		all := []string{"role  active", "granted k", "expired k", "granted k", "forced k"}
 		if got := pendingEvents(early); !slices.Equal(got, all) {
 			t.Errorf("got %q, want %q", got, all)
 		}
-		late := h.node.Watch(Watch{Buffer: 100})
-		filtered := h.node.Watch(Watch{Wants: func(e *Event) bool { return e.Kind == EventForced }})
+		late := h.Node.Watch(replication.Watch{Buffer: 100})
+		filtered := h.Node.Watch(replication.Watch{Wants: func(e *replication.Event) bool { return e.Kind == replication.EventForced }})
 		if got := pendingEvents(filtered); !slices.Equal(got, []string{"forced k"}) {
 			t.Errorf("filtered watcher: got %q, want only the forced release", got)
 		}
@@ -52,8 +58,8 @@ func TestWatcherReceivesEvents(t *testing.T) {
 		}
 		late.Close()
 		late.Close()
-		h.mustStop()
-		for _, w := range []*Watcher{early, late, h.node.Watch(Watch{Buffer: 1})} {
+		h.MustStop()
+		for _, w := range []*replication.Watcher{early, late, h.Node.Watch(replication.Watch{Buffer: 1})} {
 			if got := pendingEvents(w); len(got) == 0 || got[len(got)-1] != "end" || w.Slow() {
 				t.Errorf("after the shutdown: got %q, want a regular end", got)
 			}
@@ -63,9 +69,9 @@ func TestWatcherReceivesEvents(t *testing.T) {
 
 func TestSlowWatcherIsDropped(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	slow, quick := h.node.Watch(Watch{Buffer: 1}), h.node.Watch(Watch{Buffer: 10 * maxRecent})
-	client := h.connect()
+	h := hosttest.StartedHost(t)
+	slow, quick := h.Node.Watch(replication.Watch{Buffer: 1}), h.Node.Watch(replication.Watch{Buffer: 10 * maxRecent})
+	client := h.Connect()
 	for i := range 2 * maxRecent {
 		client.Acquire("60", fmt.Sprint(i))
 	}

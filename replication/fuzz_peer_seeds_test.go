@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"math"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/role"
@@ -31,9 +33,9 @@ func (s script) then(steps ...byte) script { return append(slices.Clip(s), steps
 
 // heartbeat returns a heartbeat of the peer in role r.
 func heartbeat(r role.Role, change func(*role.Heartbeat)) role.Message {
-	h := &role.Heartbeat{Role: r, Generation: seedGeneration, Peers: []string{selfAddr, peerAddr, secondPeerAddr}, Hears: []string{selfAddr}, Candidate: true}
+	h := &role.Heartbeat{Role: r, Generation: seedGeneration, Peers: []string{hosttest.SelfAddr, hosttest.PeerAddr, hosttest.SecondPeerAddr}, Hears: []string{hosttest.SelfAddr}, Candidate: true}
 	if r == role.Active {
-		h.Active = peerAddr
+		h.Active = hosttest.PeerAddr
 	}
 	if change != nil {
 		change(h)
@@ -70,7 +72,7 @@ func (s script) snapshot(index, token uint64) script {
 	held := seedLock(token)
 	waiting := lockcore.Waiting{Key: held.Key, Owner: seedOwner, Tag: 2, Lease: time.Minute, Left: lockcore.Forever}
 	s = s.frame(oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: seedGeneration, Index: index, LogID: 5}))
-	home := NewNode().shards.Of(held.Key).Index()
+	home := replication.NewNode().Parts().Shards.Of(held.Key).Index()
 	for shard := range shards.Count {
 		chunk := oplog.AppendSnapshotHead(nil, &oplog.SnapshotFrame{
 			Generation: seedGeneration, Index: index, Shard: shard, First: true, Last: true,
@@ -101,7 +103,7 @@ func activePeerSeeds() []peerSeed {
 	active := script{}.control(heartbeat(role.Active, nil))
 	// Only the second peer reports that the first one is active.
 	reported := script{switchPeer}.control(heartbeat(role.Standby, func(h *role.Heartbeat) {
-		h.Active, h.Hears = peerAddr, []string{selfAddr, peerAddr}
+		h.Active, h.Hears = hosttest.PeerAddr, []string{hosttest.SelfAddr, hosttest.PeerAddr}
 	})).then(switchPeer)
 	return []peerSeed{
 		{active.snapshot(0, seedToken).grant(1).handoff(1).then(clientAsks, timePasses), peerFirst | peerUp},
@@ -121,7 +123,9 @@ func fetchSeeds() []peerSeed {
 
 // standbyPeerSeeds let the peer follow the node and accept a failback.
 func standbyPeerSeeds() (seeds []peerSeed) {
-	first := func(h *role.Heartbeat) { h.Peers = []string{peerAddr, selfAddr, secondPeerAddr} }
+	first := func(h *role.Heartbeat) {
+		h.Peers = []string{hosttest.PeerAddr, hosttest.SelfAddr, hosttest.SecondPeerAddr}
+	}
 	joined := script{}.control(heartbeat(role.Standby, first)).then(timePasses).frame(oplog.AppendJoin(nil, seedJoin))
 	for _, index := range []uint64{0, 1, math.MaxUint64} {
 		ack := oplog.AppendAck(nil, oplog.AckFrame{Generation: seedJoin.Generation, Index: index, Complete: true})
@@ -148,7 +152,7 @@ func invalidMessageSeeds() (seeds []peerSeed) {
 		func(h *role.Heartbeat) { h.Generation, h.Seen = math.MaxUint64, math.MaxUint64 },
 		func(h *role.Heartbeat) { h.Timeout = 1 },
 		func(h *role.Heartbeat) {
-			h.HeldOff = map[string]time.Duration{selfAddr: math.MinInt64, peerAddr: math.MaxInt64}
+			h.HeldOff = map[string]time.Duration{hosttest.SelfAddr: math.MinInt64, hosttest.PeerAddr: math.MaxInt64}
 		},
 		func(h *role.Heartbeat) { h.Role, h.Active, h.Peers = "king", "nowhere:1", nil },
 		func(h *role.Heartbeat) { h.Position.Index, h.Position.Generation = math.MaxUint64, seedGeneration },

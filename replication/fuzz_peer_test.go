@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -25,7 +26,7 @@ func FuzzPeer(f *testing.F) {
 		f.Add([]byte(seed.script), seed.setting)
 	}
 	f.Fuzz(func(t *testing.T, script []byte, setting uint8) {
-		bubble(t, func(t *testing.T) {
+		hosttest.Bubble(t, func(t *testing.T) {
 			newPeerFuzzer(t, setting).run(script)
 		})
 	})
@@ -33,11 +34,11 @@ func FuzzPeer(f *testing.F) {
 
 // peerFuzzer plays two peers, which take turns, and one client.
 type peerFuzzer struct {
-	host   *host
+	host   *hosttest.Host
 	events priority.LinkEvents
 	links  [2]*nodetest.Link // nil while the peer is disconnected
 	turn   int
-	client *asyncCaller
+	client *hosttest.AsyncCaller
 	// greatest is the greatest token that the client was granted.
 	greatest uint64
 }
@@ -51,31 +52,31 @@ const (
 
 // newPeerFuzzer starts a node and connects the first peer. The second connects on its first turn.
 func newPeerFuzzer(t *testing.T, setting uint8) *peerFuzzer {
-	h := newHost(t)
+	h := hosttest.NewHost(t)
 	i := &peerFuzzer{host: h}
-	world := realWorld()
+	world := hosttest.RealWorld()
 	world.NewTransport = func(events priority.LinkEvents) priority.Transport {
 		i.events = events
-		return noLinks{}
+		return hosttest.NoLinks{}
 	}
-	h.replaceNode(world)
-	h.options.Sync = setting&syncReplication != 0
-	h.options.FailbackDelay = h.options.Heartbeat
-	settings := h.settings()
-	settings.Cluster = clusterOf(selfAddr, peerAddr, secondPeerAddr)
+	h.ReplaceNode(world)
+	h.Options.Sync = setting&syncReplication != 0
+	h.Options.FailbackDelay = h.Options.Heartbeat
+	settings := h.Settings()
+	settings.Cluster = hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr, hosttest.SecondPeerAddr)
 	if setting&peerFirst != 0 {
-		settings.Cluster = clusterOf(peerAddr, selfAddr, secondPeerAddr)
+		settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr, hosttest.SecondPeerAddr)
 	}
-	if err := h.node.Start(context.Background(), settings); err != nil {
+	if err := h.Node.Start(context.Background(), settings); err != nil {
 		t.Fatal(err)
 	}
-	i.client = h.connectAsync()
+	i.client = h.ConnectAsync()
 	if setting&peerUp == 0 {
 		i.killPeers()
 		i.mustServe()
 	}
 	i.reconnect(nil)
-	i.refuse(secondPeerAddr)
+	i.refuse(hosttest.SecondPeerAddr)
 	return i
 }
 
@@ -87,7 +88,7 @@ func (i *peerFuzzer) killPeers() {
 			i.links[turn] = nil
 		}
 	}
-	i.refuse(peerAddr, secondPeerAddr)
+	i.refuse(hosttest.PeerAddr, hosttest.SecondPeerAddr)
 }
 
 // refuse reports refused dials for addrs.
@@ -96,7 +97,7 @@ func (i *peerFuzzer) refuse(addrs ...string) {
 		for _, addr := range addrs {
 			i.events.DialFailed(addr, peer.Refused, syscall.ECONNREFUSED)
 		}
-		time.Sleep(i.host.options.Heartbeat)
+		time.Sleep(i.host.Options.Heartbeat)
 	}
 	synctest.Wait()
 }
@@ -106,7 +107,7 @@ func (i *peerFuzzer) reconnect(why error) {
 	if old := i.links[i.turn]; old != nil {
 		i.events.Down(old, why)
 	}
-	link := &nodetest.Link{Peer: []string{peerAddr, secondPeerAddr}[i.turn]}
+	link := &nodetest.Link{Peer: []string{hosttest.PeerAddr, hosttest.SecondPeerAddr}[i.turn]}
 	i.links[i.turn] = link
 	i.events.Up(link)
 	synctest.Wait()
@@ -128,7 +129,7 @@ func (i *peerFuzzer) run(script []byte) {
 		script = script[1:]
 		switch {
 		case length == timePasses:
-			time.Sleep(i.host.options.Heartbeat)
+			time.Sleep(i.host.Options.Heartbeat)
 		case length == linkBreaks:
 			i.reconnect(io.EOF)
 		case length == switchPeer:
@@ -136,7 +137,7 @@ func (i *peerFuzzer) run(script []byte) {
 				i.reconnect(nil)
 			}
 		case length == clientAsks:
-			i.client.write("A 1 1 k\nA 60 try held\nQ k\n")
+			i.client.Write("A 1 1 k\nA 60 try held\nQ k\n")
 		default:
 			if length >= longFrame && len(script) > 0 {
 				length = (length-longFrame)<<8 | int(script[0])
@@ -149,10 +150,10 @@ func (i *peerFuzzer) run(script []byte) {
 		synctest.Wait()
 		i.drain()
 	}
-	i.host.check()
+	i.host.Check()
 	i.killPeers()
 	i.mustServe()
-	i.host.check()
+	i.host.Check()
 }
 
 // send sends a frame from the current peer and reconnects if the node rejects it.
@@ -173,7 +174,7 @@ func (i *peerFuzzer) drain() {
 		pulls := 0
 		for link != nil && len(i.events.Pull(link, nil, most)) > 0 {
 			if pulls++; pulls == often {
-				i.host.tb.Fatal("the node never stops sending")
+				i.host.TB.Fatal("the node never stops sending")
 			}
 		}
 	}
@@ -181,28 +182,28 @@ func (i *peerFuzzer) drain() {
 
 // mustServe fails the test unless the node soon grants a key with a greater token than before.
 func (i *peerFuzzer) mustServe() {
-	i.host.tb.Helper()
+	i.host.TB.Helper()
 	key := fmt.Sprintf("fresh-%d", i.greatest)
 	for range 100 {
-		i.client.hangUp()
-		i.client = i.host.connectAsync()
-		i.client.write("A 60 try " + key + "\n")
-		time.Sleep(i.host.options.FailureTimeout)
+		i.client.HangUp()
+		i.client = i.host.ConnectAsync()
+		i.client.Write("A 60 try " + key + "\n")
+		time.Sleep(i.host.Options.FailureTimeout)
 		synctest.Wait()
-		for _, line := range i.client.take() {
+		for _, line := range i.client.Take() {
 			if !strings.HasPrefix(line, "A ") {
 				continue
 			}
 			var token uint64
 			if _, err := fmt.Sscanf(line, "A %d "+key, &token); err != nil {
-				i.host.tb.Fatalf("%q: %v", line, err)
+				i.host.TB.Fatalf("%q: %v", line, err)
 			}
 			if token <= i.greatest || lockcore.TokenGeneration(token) >= lockcore.MaxGeneration {
-				i.host.tb.Errorf("after token %d: got %d of generation %d, want a greater token and generations left", i.greatest, token, lockcore.TokenGeneration(token))
+				i.host.TB.Errorf("after token %d: got %d of generation %d, want a greater token and generations left", i.greatest, token, lockcore.TokenGeneration(token))
 			}
 			i.greatest = token
 			return
 		}
 	}
-	i.host.tb.Fatalf("the node is alone but grants no key: %+v", i.host.node.Status())
+	i.host.TB.Fatalf("the node is alone but grants no key: %+v", i.host.Node.Status())
 }

@@ -1,10 +1,12 @@
-package replication
+package replication_test
 
 import (
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 // FuzzSession interprets its input as the actions of two clients. The node must not panic, hang or
@@ -17,7 +19,7 @@ func FuzzSession(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, script []byte, size uint8) {
-		bubble(t, func(t *testing.T) {
+		hosttest.Bubble(t, func(t *testing.T) {
 			newSessionFuzzer(t).run(script, 1+int(size))
 		})
 	})
@@ -36,17 +38,17 @@ var sessionSeeds = []string{
 
 // sessionFuzzer plays two clients that take turns.
 type sessionFuzzer struct {
-	host    *host
-	callers [2]*asyncCaller
+	host    *hosttest.Host
+	callers [2]*hosttest.AsyncCaller
 	turn    int
 }
 
 func newSessionFuzzer(t *testing.T) *sessionFuzzer {
-	h := newHost(t)
-	h.options.MaxKeys, h.options.MaxWaitersPerKey = 4, 4
-	h.options.MaxLease = time.Minute
-	h.start()
-	return &sessionFuzzer{host: h, callers: [2]*asyncCaller{h.connectAsync(), h.connectAsync()}}
+	h := hosttest.NewHost(t)
+	h.Options.MaxKeys, h.Options.MaxWaitersPerKey = 4, 4
+	h.Options.MaxLease = time.Minute
+	h.Start()
+	return &sessionFuzzer{host: h, callers: [2]*hosttest.AsyncCaller{h.ConnectAsync(), h.ConnectAsync()}}
 }
 
 // run plays a script. It sends the text between control bytes in pieces of the given size.
@@ -61,11 +63,11 @@ func (s *sessionFuzzer) run(script []byte, size int) {
 		for piece < min(size, len(script)) && !isControl(script[piece]) {
 			piece++
 		}
-		s.callers[s.turn].write(string(script[:piece]))
+		s.callers[s.turn].Write(string(script[:piece]))
 		script = script[piece:]
 		synctest.Wait()
 	}
-	s.host.check()
+	s.host.Check()
 	s.finish()
 }
 
@@ -76,8 +78,8 @@ func (s *sessionFuzzer) control(b byte) {
 	case '{', '}':
 		s.turn = int(b-'{') / 2
 	case '~':
-		s.callers[s.turn].hangUp()
-		s.callers[s.turn] = s.host.connectAsync()
+		s.callers[s.turn].HangUp()
+		s.callers[s.turn] = s.host.ConnectAsync()
 	case '!':
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -87,12 +89,12 @@ func (s *sessionFuzzer) control(b byte) {
 // finish disconnects the clients and lets all leases and grace periods expire.
 func (s *sessionFuzzer) finish() {
 	for _, c := range s.callers {
-		c.hangUp()
+		c.HangUp()
 	}
-	time.Sleep(s.host.options.MaxLease + s.host.options.ReconnectGrace)
+	time.Sleep(s.host.Options.MaxLease + s.host.Options.ReconnectGrace)
 	synctest.Wait()
-	s.host.check()
-	if !s.host.isEmpty() {
-		s.host.tb.Error("the node is not empty after all clients left and all leases expired")
+	s.host.Check()
+	if !s.host.IsEmpty() {
+		s.host.TB.Error("the node is not empty after all clients left and all leases expired")
 	}
 }

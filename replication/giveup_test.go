@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -13,23 +14,15 @@ import (
 // there.
 type giveUpRace struct {
 	tb       testing.TB
-	host     *host
+	host     *hosttest.Host
 	id, key  string
 	old, new *nodetest.Caller
 }
 
-// rounds returns how often to repeat a race.
-func rounds() int {
-	if testing.Short() {
-		return 50
-	}
-	return 400
-}
-
-func newGiveUpRace(h *host, round int) *giveUpRace {
+func newGiveUpRace(h *hosttest.Host, round int) *giveUpRace {
 	r := &giveUpRace{
-		tb: h.tb, host: h, id: fmt.Sprintf("racer-%016d", round), key: fmt.Sprintf("key-%d", round),
-		old: h.connect(), new: h.connect(),
+		tb: h.TB, host: h, id: fmt.Sprintf("racer-%016d", round), key: fmt.Sprintf("key-%d", round),
+		old: h.Connect(), new: h.Connect(),
 	}
 	r.old.Call("H " + r.id + " 1")
 	r.new.Call("H " + r.id + " 2")
@@ -71,8 +64,8 @@ func holding(q string) string {
 
 func TestAcquireIsGrantedBeforeGiveUpOrNever(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	for i := range rounds() {
+	h := hosttest.StartedHost(t)
+	for i := range hosttest.RaceRounds() {
 		r := newGiveUpRace(h, i)
 		r.run("A#1 30 0 "+r.key, "P", "P")
 		before := strings.Fields(r.new.Call("Q " + r.key))[1]
@@ -83,14 +76,14 @@ func TestAcquireIsGrantedBeforeGiveUpOrNever(t *testing.T) {
 		r.new.Expect("C#2 1 "+r.key, "C#2 1 "+r.key)
 		r.new.Expect("Q "+r.key, "Q 0 0 0 "+r.key)
 	}
-	h.check()
+	h.Check()
 }
 
 func TestWaiterIsNotGrantedAfterGiveUp(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	holder := h.connect()
-	for i := range rounds() {
+	h := hosttest.StartedHost(t)
+	holder := h.Connect()
+	for i := range hosttest.RaceRounds() {
 		r := newGiveUpRace(h, i)
 		token := holder.Acquire("30", r.key)
 		r.run("A#1 30 0 "+r.key, "A 30 0 "+r.key, "A#2 30 0 "+r.key)
@@ -102,26 +95,26 @@ func TestWaiterIsNotGrantedAfterGiveUp(t *testing.T) {
 		r.new.Call("C#9 2 " + r.key)
 		r.new.Expect("Q "+r.key, "Q 0 0 0 "+r.key)
 	}
-	h.check()
+	h.Check()
 }
 
 func TestReleaseIsAppliedBeforeGiveUpOrNever(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	for i := range rounds() {
+	h := hosttest.StartedHost(t)
+	for i := range hosttest.RaceRounds() {
 		r := newGiveUpRace(h, i)
 		token := r.new.Acquire("30", r.key)
 		r.run("P", "R "+token+" "+r.key, "K "+token+" 1 "+r.key)
 	}
-	h.check()
+	h.Check()
 }
 
 func TestHelloIsServedBeforeGiveUpOrNever(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	for i := range rounds() {
+	h := hosttest.StartedHost(t)
+	for i := range hosttest.RaceRounds() {
 		id, key := fmt.Sprintf("racer-%016d", i), fmt.Sprintf("key-%d", i)
-		late, now := h.connect(), h.connect()
+		late, now := h.Connect(), h.Connect()
 		now.Call("H " + id + " 2")
 		var sending sync.WaitGroup
 		sending.Go(func() { _, _ = late.Conn.Write([]byte("H " + id + " 3\nA#1 30 0 " + key + "\n")) })

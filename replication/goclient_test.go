@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -10,15 +10,17 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 // singleNode starts a node without a cluster configuration and connects the Go client to it.
-func singleNode(t *testing.T) (*clusterNode, *client.Client) {
+func singleNode(t *testing.T) (*hosttest.ClusterNode, *client.Client) {
 	t.Helper()
-	n := newCluster(t, 1, nil)[0]
-	n.peers, n.options = nil, DefaultOptions()
-	n.start()
-	c, err := client.New([]string{n.addr})
+	n := hosttest.NewCluster(t, 1, nil)[0]
+	n.Peers, n.Options = nil, replication.DefaultOptions()
+	n.Start()
+	c, err := client.New([]string{n.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +28,7 @@ func singleNode(t *testing.T) (*clusterNode, *client.Client) {
 		if err := c.Close(context.Background()); err != nil {
 			t.Error(err)
 		}
-		n.stop()
+		n.Stop()
 	})
 	return n, c
 }
@@ -67,7 +69,7 @@ func TestOneHolderAtATimeWhileConnectionsDrop(t *testing.T) {
 		work.Go(func() {
 			for round := range 20 {
 				if i == 0 && round%5 == 4 {
-					node.dropConns()
+					node.DropConns()
 				}
 				err := c.Do(t.Context(), "contended", func(ctx context.Context) error {
 					defer inside.Add(-1)
@@ -93,8 +95,8 @@ func TestLockSurvivesPlannedRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node.stop()
-	node.start()
+	node.Stop()
+	node.Start()
 	if err := l.Renew(t.Context(), time.Minute); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -21,7 +23,7 @@ func holdTargets(t *testing.T, c *nodetest.Caller, keys int) (token uint64) {
 		c.Acquire("3600", fmt.Sprintf("shared/%d", i))
 	}
 	for i := range 1000 {
-		token = parseToken(t, c.Acquire("3600", fmt.Sprintf("other/%d", i)))
+		token = hosttest.ParseToken(t, c.Acquire("3600", fmt.Sprintf("other/%d", i)))
 	}
 	return token
 }
@@ -44,12 +46,12 @@ func TestTokenGuesserIsDisconnected(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			h := startedHost(t)
-			token := holdTargets(t, h.connect(), test.keys)
+			h := hosttest.StartedHost(t)
+			token := holdTargets(t, h.Connect(), test.keys)
 			if test.up {
 				token -= 990
 			}
-			sock := nodetest.DialTCP(t, h.listen())
+			sock := nodetest.DialTCP(t, h.Listen())
 			var tries strings.Builder
 			for i := range 900 {
 				_, _ = fmt.Fprintf(&tries, test.request+"\n", token, i%test.keys)
@@ -66,14 +68,14 @@ func TestTokenGuesserIsDisconnected(t *testing.T) {
 			if want := session.MaxGuesses + test.keys + 1; len(got) != want || got[want-1] != guessingReply {
 				t.Errorf("got %d lines ending in %q, want %d ending in the reason", len(got), got[max(0, len(got)-1):], want)
 			}
-			h.expectHeld(1000 + test.keys)
-			if s := h.node.Stats(); s.WrongTokens != session.MaxGuesses || s.WrongTokenCuts != 1 {
+			h.ExpectHeld(1000 + test.keys)
+			if s := h.Node.Stats(); s.WrongTokens != session.MaxGuesses || s.WrongTokenCuts != 1 {
 				t.Errorf("got %d wrong tokens and %d disconnects, want the limit and 1", s.WrongTokens, s.WrongTokenCuts)
 			}
-			if !h.warned("token-guessing") {
+			if !h.Warned("token-guessing") {
 				t.Error("no warning about the disconnect")
 			}
-			if all := h.node.Denials(); len(all) == 0 || all[0].Reason != DeniedGuess || all[0].Addr == "" {
+			if all := h.Node.Denials(); len(all) == 0 || all[0].Reason != replication.DeniedGuess || all[0].Addr == "" {
 				t.Errorf("got denials %+v, want a guess with an address", all)
 			}
 		})
@@ -84,58 +86,58 @@ func TestTokenGuesserIsDisconnected(t *testing.T) {
 func TestManyLostLocksAreNotGuesses(t *testing.T) {
 	t.Parallel()
 	const keys = 20_000
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		paused, other := h.connectAsync(), h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		paused, other := h.ConnectAsync(), h.ConnectAsync()
 		lines := acquireAll(t, paused, keys)
 		time.Sleep(2 * time.Second)
 		for range 2 {
 			taken := acquireAll(t, other, keys)
 			for i, line := range taken {
-				other.write(fmt.Sprintf("R %s k%d\n", nodetest.TokenOf(t, line), i))
-				if i%maxUnsent == 0 {
+				other.Write(fmt.Sprintf("R %s k%d\n", nodetest.TokenOf(t, line), i))
+				if i%hosttest.MaxUnsent == 0 {
 					synctest.Wait()
 				}
 			}
 			synctest.Wait()
-			other.take()
+			other.Take()
 		}
 		acquireAll(t, other, keys)
 		for i, line := range lines {
 			token := nodetest.TokenOf(t, line)
-			paused.write(fmt.Sprintf("K %s 60 k%d\nR %s k%d\n", token, i, token, i))
-			if i%maxUnsent == 0 {
+			paused.Write(fmt.Sprintf("K %s 60 k%d\nR %s k%d\n", token, i, token, i))
+			if i%hosttest.MaxUnsent == 0 {
 				synctest.Wait()
-				paused.take()
+				paused.Take()
 			}
 		}
 		synctest.Wait()
-		paused.take()
+		paused.Take()
 		expectNoGuesses(t, h, paused)
 	})
 }
 
 // acquireAll acquires keys with a lease of one second and returns the replies.
-func acquireAll(t *testing.T, c *asyncCaller, keys int) (lines []string) {
+func acquireAll(t *testing.T, c *hosttest.AsyncCaller, keys int) (lines []string) {
 	t.Helper()
 	for i := range keys {
-		c.write(fmt.Sprintf("A 1 try k%d\n", i))
-		if i%maxUnsent == 0 {
+		c.Write(fmt.Sprintf("A 1 try k%d\n", i))
+		if i%hosttest.MaxUnsent == 0 {
 			synctest.Wait()
-			lines = append(lines, c.take()...)
+			lines = append(lines, c.Take()...)
 		}
 	}
 	synctest.Wait()
-	return append(lines, c.take()...)
+	return append(lines, c.Take()...)
 }
 
-func expectNoGuesses(t *testing.T, h *host, c *asyncCaller) {
+func expectNoGuesses(t *testing.T, h *hosttest.Host, c *hosttest.AsyncCaller) {
 	t.Helper()
-	c.send("P")
-	if got := c.take(); len(got) != 1 || got[0] != "P" {
+	c.Send("P")
+	if got := c.Take(); len(got) != 1 || got[0] != "P" {
 		t.Errorf("got %q, want P", got)
 	}
-	if s := h.node.Stats(); s.WrongTokens > 0 {
+	if s := h.Node.Stats(); s.WrongTokens > 0 {
 		t.Errorf("got %d wrong tokens, want 0", s.WrongTokens)
 	}
 }
@@ -143,21 +145,21 @@ func expectNoGuesses(t *testing.T, h *host, c *asyncCaller) {
 // Many workers of one client take turns, and each outlasts its lease.
 func TestRepeatedlyLostLockIsNotAGuess(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		c, other := h.connectAsync(), h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c, other := h.ConnectAsync(), h.ConnectAsync()
 		const workers = 900
 		for i := range workers {
-			c.write(fmt.Sprintf("A#%d 0.005 0 hot\n", i+1))
-			other.write("A 0.005 0 hot\n")
+			c.Write(fmt.Sprintf("A#%d 0.005 0 hot\n", i+1))
+			other.Write("A 0.005 0 hot\n")
 		}
 		time.Sleep(2 * workers * 5 * time.Millisecond)
 		synctest.Wait()
-		for _, line := range c.take() {
-			c.write(fmt.Sprintf("K %s 1 hot\nR %s hot\n", nodetest.TokenOf(t, line), nodetest.TokenOf(t, line)))
+		for _, line := range c.Take() {
+			c.Write(fmt.Sprintf("K %s 1 hot\nR %s hot\n", nodetest.TokenOf(t, line), nodetest.TokenOf(t, line)))
 		}
 		synctest.Wait()
-		if got := len(c.take()); got != 2*workers {
+		if got := len(c.Take()); got != 2*workers {
 			t.Errorf("got %d replies, want %d", got, 2*workers)
 		}
 		expectNoGuesses(t, h, c)
@@ -169,8 +171,8 @@ func TestRepeatedlyLostLockIsNotAGuess(t *testing.T) {
 func TestResentReleasesAreNotGuesses(t *testing.T) {
 	t.Parallel()
 	for _, heldBefore := range []bool{false, true} {
-		h := startedHost(t)
-		c := h.connect()
+		h := hosttest.StartedHost(t)
+		c := h.Connect()
 		var releases []string
 		for range 2000 {
 			line := fmt.Sprintf("R %s hot", c.Acquire("60", "hot"))
@@ -180,9 +182,9 @@ func TestResentReleasesAreNotGuesses(t *testing.T) {
 		if heldBefore { // Then the old tokens have the holder's generation, and look like guesses.
 			c.Acquire("60", "hot")
 		}
-		h.mustStop()
-		h.start()
-		if c = h.connect(); !heldBefore {
+		h.MustStop()
+		h.Start()
+		if c = h.Connect(); !heldBefore {
 			c.Acquire("60", "hot")
 		}
 		for _, line := range releases {
@@ -194,23 +196,23 @@ func TestResentReleasesAreNotGuesses(t *testing.T) {
 
 func TestBufferedGuessesAreCounted(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
-		c := h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		c := h.ConnectAsync()
 		for i := range uint64(300) {
-			c.write(fmt.Sprintf("R %d k\n", lockcore.Token(lockcore.MaxGeneration, 0, 1000-i)))
+			c.Write(fmt.Sprintf("R %d k\n", lockcore.Token(lockcore.MaxGeneration, 0, 1000-i)))
 		}
-		c.write("A 60 60 k\n")
+		c.Write("A 60 60 k\n")
 		time.Sleep(startTimeout)
 		synctest.Wait()
-		h.start()
+		h.Start()
 		synctest.Wait()
-		got := slices.DeleteFunc(c.take(), func(line string) bool { return strings.HasPrefix(line, "M ") })
+		got := slices.DeleteFunc(c.Take(), func(line string) bool { return strings.HasPrefix(line, "M ") })
 		if len(got) != session.MaxGuesses+2 || got[len(got)-1] != guessingReply {
 			t.Errorf("got %d lines ending in %q, want a disconnect at the limit", len(got), got[max(0, len(got)-3):])
 		}
-		if !c.isDisconnected() || !h.isEmpty() {
-			t.Errorf("disconnected = %t, node empty = %t; want both", c.isDisconnected(), h.isEmpty())
+		if !c.IsDisconnected() || !h.IsEmpty() {
+			t.Errorf("disconnected = %t, node empty = %t; want both", c.IsDisconnected(), h.IsEmpty())
 		}
 	})
 }
@@ -218,9 +220,9 @@ func TestBufferedGuessesAreCounted(t *testing.T) {
 // With one request at a time, an event loop serves the connection.
 func TestUnpipelinedGuesserGetsReason(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	token := holdTargets(t, h.connect(), 1)
-	sock := nodetest.DialTCP(t, h.listen())
+	h := hosttest.StartedHost(t)
+	token := holdTargets(t, h.Connect(), 1)
+	sock := nodetest.DialTCP(t, h.Listen())
 	c := nodetest.NewCaller(t, sock)
 	for i := range uint64(session.MaxGuesses + 1) {
 		c.Expect(fmt.Sprintf("K %d 1 shared/0", token-i), "E K taken shared/0")
@@ -234,9 +236,9 @@ func TestLostSharedLocksOfOneKeyAreNotGuesses(t *testing.T) {
 	t.Parallel()
 	for next, code := range map[string]string{"Q k": "not-held", "A 600 try k": "taken", "A 600/* try k": "taken"} {
 		for _, restart := range []bool{false, true} {
-			bubbleRun(t, fmt.Sprintf("%s, restart %t", next, restart), func(t *testing.T) {
-				h := startedHost(t)
-				c := h.connect()
+			hosttest.BubbleRun(t, fmt.Sprintf("%s, restart %t", next, restart), func(t *testing.T) {
+				h := hosttest.StartedHost(t)
+				c := h.Connect()
 				tokens := make([]string, 5000) // More than a table remembers.
 				for i := range tokens {
 					tokens[i] = c.Acquire("1/*", "k")
@@ -244,16 +246,16 @@ func TestLostSharedLocksOfOneKeyAreNotGuesses(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				if restart {
 					c.HangUp()
-					h.mustStop()
-					h.start()
+					h.MustStop()
+					h.Start()
 					time.Sleep(time.Minute)
 				}
-				c = h.connect()
+				c = h.Connect()
 				c.Call(next)
 				for _, token := range tokens {
 					c.Expect("R "+token+" k", "E R "+code+" k")
 				}
-				expectNoGuesses(t, h, h.connectAsync())
+				expectNoGuesses(t, h, h.ConnectAsync())
 			})
 		}
 	}
@@ -262,18 +264,18 @@ func TestLostSharedLocksOfOneKeyAreNotGuesses(t *testing.T) {
 func TestGuessesAtARestoredExclusiveLockCount(t *testing.T) {
 	t.Parallel()
 	for name, first := range map[string]int{"below": -2 * session.MaxGuesses, "above": 1} {
-		bubbleRun(t, name, func(t *testing.T) {
-			h := startedHost(t)
-			c := h.connect()
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := hosttest.StartedHost(t)
+			c := h.Connect()
 			for i := range 2 * session.MaxGuesses {
 				c.Acquire("1", fmt.Sprint(i))
 			}
-			token := parseToken(t, c.Acquire("600", "k"))
+			token := hosttest.ParseToken(t, c.Acquire("600", "k"))
 			c.HangUp()
-			h.mustStop()
-			h.start()
+			h.MustStop()
+			h.Start()
 			time.Sleep(time.Minute)
-			c = h.connect()
+			c = h.Connect()
 			for i := range session.MaxGuesses + 1 {
 				c.Expect(fmt.Sprintf("R %d k", int64(token)+int64(first+i)), "E R taken k")
 			}
@@ -286,9 +288,9 @@ func TestGuessesAtARestoredExclusiveLockCount(t *testing.T) {
 
 func TestGuessesAboveSharedTokensCount(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	c := h.connect()
-	token := parseToken(t, c.Acquire("600/*", "k"))
+	h := hosttest.StartedHost(t)
+	c := h.Connect()
+	token := hosttest.ParseToken(t, c.Acquire("600/*", "k"))
 	for i := range uint64(session.MaxGuesses + 1) {
 		c.Expect(fmt.Sprintf("R %d k", token+1+i), "E R taken k")
 	}

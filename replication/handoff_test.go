@@ -1,35 +1,34 @@
-package replication
+package replication_test
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
-// manyAcquires is more than a table removes from its queues in one call.
-const manyAcquires = 1100
-
-func times(count int, line string) []string { return slices.Repeat([]string{line}, count) }
+// maxBufferedBytes repeats the unexported constant of package session.
+const maxBufferedBytes = 1 << 20
 
 func TestHalfCloseRejectsBufferedAcquiresAtOnce(t *testing.T) {
 	t.Parallel()
-	for _, acquires := range []int{1, manyAcquires} {
-		bubble(t, func(t *testing.T) {
-			h := patientHost(t)
-			standby := withStandbys(t, h, peerAddr)[0]
-			h.beginHandoff()
-			c := h.connectAsync().send(times(acquires, "A 30 0 k")...)
-			h.check()
-			c.closeWrite()
-			c.expect(t, times(acquires, "E A not-ready k")...)
-			h.checkIdle()
-			standby.disconnect()
-			if !h.isEmpty() {
+	for _, acquires := range []int{1, hosttest.ManyAcquires} {
+		hosttest.Bubble(t, func(t *testing.T) {
+			h := hosttest.PatientHost(t)
+			standby := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
+			h.BeginHandoff()
+			c := h.ConnectAsync().Send(hosttest.Times(acquires, "A 30 0 k")...)
+			h.Check()
+			c.CloseWrite()
+			c.Expect(t, hosttest.Times(acquires, "E A not-ready k")...)
+			h.CheckIdle()
+			standby.Disconnect()
+			if !h.IsEmpty() {
 				t.Error("the client that left was granted the key")
 			}
 		})
@@ -38,22 +37,22 @@ func TestHalfCloseRejectsBufferedAcquiresAtOnce(t *testing.T) {
 
 func TestFailedHandoffProcessesBufferedRequestsAtOnce(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		standby := withStandbys(t, h, peerAddr)[0]
-		callers := []*asyncCaller{h.connectAsync(), h.connectAsync(), h.connectAsync()}
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		standby := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
+		callers := []*hosttest.AsyncCaller{h.ConnectAsync(), h.ConnectAsync(), h.ConnectAsync()}
 		for range 3 {
-			h.beginHandoff()
+			h.BeginHandoff()
 			for _, c := range callers {
-				c.send("Q#1 a", "Q#2 b").expect(t)
+				c.Send("Q#1 a", "Q#2 b").Expect(t)
 			}
-			standby.disconnect()
+			standby.Disconnect()
 			for _, c := range callers {
-				c.expect(t, "Q#1 ", "Q#2 ")
+				c.Expect(t, "Q#1 ", "Q#2 ")
 			}
-			standby.connect(t, h)
+			standby.Connect(t, h)
 		}
-		if got := h.node.Status().Moves.FailedHandoffs; got != 3 {
+		if got := h.Node.Status().Moves.FailedHandoffs; got != 3 {
 			t.Errorf("got %d failed handoffs, want 3", got)
 		}
 	})
@@ -61,19 +60,19 @@ func TestFailedHandoffProcessesBufferedRequestsAtOnce(t *testing.T) {
 
 func TestBufferedAcquiresEndIndividuallyWithTheirWaits(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		withStandbys(t, h, peerAddr)
-		h.beginHandoff()
-		c := h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		hosttest.WithStandbys(t, h, hosttest.PeerAddr)
+		h.BeginHandoff()
+		c := h.ConnectAsync()
 		for range 2 {
-			c.send("A 30 3 third", "A 30 1 first", "A 30 2 second", "A 30 4 fourth")
+			c.Send("A 30 3 third", "A 30 1 first", "A 30 2 second", "A 30 4 fourth")
 			for _, key := range []string{"first", "second", "third", "fourth"} {
 				time.Sleep(time.Second - time.Millisecond)
-				c.expect(t)
+				c.Expect(t)
 				time.Sleep(time.Millisecond)
-				c.expect(t, "E A not-ready "+key)
-				h.check()
+				c.Expect(t, "E A not-ready "+key)
+				h.Check()
 			}
 		}
 	})
@@ -81,23 +80,23 @@ func TestBufferedAcquiresEndIndividuallyWithTheirWaits(t *testing.T) {
 
 func TestFullRequestBufferResumesAfterFailedHandoff(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
 		const queries = 2 * maxBufferedBytes / wire.MaxKey
-		h := patientHost(t)
-		h.options.MaxOutbox = 8 * maxBufferedBytes
-		standby, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
+		h := hosttest.PatientHost(t)
+		h.Options.MaxOutbox = 8 * maxBufferedBytes
+		standby, c := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0], h.ConnectAsync()
 		for range 2 {
-			h.beginHandoff()
-			c.send(times(queries, "Q "+strings.Repeat("k", wire.MaxKey))...)
-			if got := h.node.Memory().Requests; got < maxBufferedBytes || got > maxBufferedBytes+2*largeInbox {
+			h.BeginHandoff()
+			c.Send(hosttest.Times(queries, "Q "+strings.Repeat("k", wire.MaxKey))...)
+			if got := h.Node.Memory().Requests; got < maxBufferedBytes || got > maxBufferedBytes+2*hosttest.LargeInbox {
 				t.Errorf("got %d buffered bytes, want about %d", got, maxBufferedBytes)
 			}
-			standby.disconnect()
-			c.expect(t, times(queries, "Q 0 ")...)
-			if got := h.node.Memory().Requests; got != 0 {
+			standby.Disconnect()
+			c.Expect(t, hosttest.Times(queries, "Q 0 ")...)
+			if got := h.Node.Memory().Requests; got != 0 {
 				t.Errorf("got %d buffered bytes after the replies, want 0", got)
 			}
-			standby.connect(t, h)
+			standby.Connect(t, h)
 		}
 	})
 }
@@ -106,37 +105,37 @@ func TestWaitersThatLeaveDuringFailedHandoffGetNoGrant(t *testing.T) {
 	t.Parallel()
 	// A buffered request keeps the connection open after the client has left.
 	for name, last := range map[string]string{"nothing is buffered": "P", "a release is buffered": "R 1 k"} {
-		bubbleRun(t, name, func(t *testing.T) {
-			h := patientHost(t)
-			standby := withStandbys(t, h, peerAddr)[0]
-			h.connectAsync().acquire(t, "1", "k")
-			leaving := []*asyncCaller{h.connectAsync().send("A 30 0 k"), h.connectAsync().send(times(manyAcquires, "A 30 0 k")...), h.connectAsync().send("A 30 0 k")}
-			staying := h.connectAsync().send("A 30 0 k")
-			h.beginHandoff()
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := hosttest.PatientHost(t)
+			standby := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
+			h.ConnectAsync().Acquire(t, "1", "k")
+			leaving := []*hosttest.AsyncCaller{h.ConnectAsync().Send("A 30 0 k"), h.ConnectAsync().Send(hosttest.Times(hosttest.ManyAcquires, "A 30 0 k")...), h.ConnectAsync().Send("A 30 0 k")}
+			staying := h.ConnectAsync().Send("A 30 0 k")
+			h.BeginHandoff()
 			for _, c := range leaving {
-				c.send(last).hangUp()
+				c.Send(last).HangUp()
 			}
 			time.Sleep(2 * time.Second)
-			standby.disconnect()
-			staying.expect(t, "A ")
+			standby.Disconnect()
+			staying.Expect(t, "A ")
 		})
 	}
 }
 
 func TestHandoffRedirectsNonResendableAcquires(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		standby := withStandbys(t, h, peerAddr)[0]
-		var waiters []*asyncCaller
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		standby := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
+		var waiters []*hosttest.AsyncCaller
 		for _, key := range []string{"a", "b", "c"} {
-			h.connectAsync().acquire(t, "30", key)
-			waiters = append(waiters, h.connectAsync().send("A#1 30 0 "+key, "A#2 30 0 "+key))
+			h.ConnectAsync().Acquire(t, "30", key)
+			waiters = append(waiters, h.ConnectAsync().Send("A#1 30 0 "+key, "A#2 30 0 "+key))
 		}
-		h.beginHandoff()
-		standby.takeOver(t, h)
+		h.BeginHandoff()
+		standby.TakeOver(t, h)
 		for _, c := range waiters {
-			c.expect(t, "M#1 "+peerAddr, "M#2 "+peerAddr)
+			c.Expect(t, "M#1 "+hosttest.PeerAddr, "M#2 "+hosttest.PeerAddr)
 		}
 	})
 }
@@ -144,33 +143,33 @@ func TestHandoffRedirectsNonResendableAcquires(t *testing.T) {
 // Both calls also poll once a second, which would hide a lost wake-up.
 func TestHandoffAndShutdownReturnWhenHandoffEnds(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		standby := withStandbys(t, h, peerAddr)[0]
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		standby := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
 		began, result := time.Now(), make(chan error)
 		for range 2 {
 			go func() {
-				_, err := h.node.Handoff(t.Context(), HandoffRequest{})
+				_, err := h.Node.Handoff(t.Context(), replication.HandoffRequest{})
 				result <- err
 			}()
 			synctest.Wait()
-			standby.disconnect()
-			if err := <-result; !errors.Is(err, ErrHandoffFailed) {
+			standby.Disconnect()
+			if err := <-result; !errors.Is(err, replication.ErrHandoffFailed) {
 				t.Errorf("Handoff returned %v, want ErrHandoffFailed", err)
 			}
-			standby.connect(t, h)
+			standby.Connect(t, h)
 		}
 		if late := time.Since(began); late != 0 {
 			t.Errorf("Handoff returned %s late", late)
 		}
 	})
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		standby := withStandbys(t, h, peerAddr)[0]
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		standby := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
 		began, result := time.Now(), make(chan error)
-		go func() { result <- h.stop() }()
+		go func() { result <- h.Stop() }()
 		synctest.Wait()
-		standby.takeOver(t, h)
+		standby.TakeOver(t, h)
 		if err := <-result; err != nil || time.Since(began) != 0 {
 			t.Errorf("Shutdown returned %v, %s late", err, time.Since(began))
 		}

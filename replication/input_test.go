@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"io"
@@ -9,8 +9,13 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
+
+// maxReplyRatio repeats the unexported constant of package session.
+const maxReplyRatio = 16
 
 // conversation contains many kinds of requests and a malformed line.
 const conversation = "H anna............ 1\r\nA#1 30 0 orders/42\nQ orders/42\nA 0.5 try  two words \n" +
@@ -19,16 +24,16 @@ const conversation = "H anna............ 1\r\nA#1 30 0 orders/42\nQ orders/42\nA
 // replies writes the pieces to a new node one by one and returns its replies. Virtual time makes
 // the tokens reproducible.
 func replies(t *testing.T, pieces ...string) (lines []string) {
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		c := h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c := h.ConnectAsync()
 		for _, piece := range pieces {
-			c.write(piece)
+			c.Write(piece)
 			synctest.Wait()
 		}
-		lines = c.take()
-		h.check()
-		if !c.isDisconnected() {
+		lines = c.Take()
+		h.Check()
+		if !c.IsDisconnected() {
 			t.Error("the connection is still open after a malformed line")
 		}
 	})
@@ -59,15 +64,15 @@ func TestBytewiseInputGetsSameReplies(t *testing.T) {
 
 func TestServeClearsEarlierDeadline(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
 		client, server := nodetest.Pipe()
 		_ = server.SetDeadline(time.Now().Add(3 * time.Second))
-		h.serve(server)
-		c := h.newAsyncCaller(client)
+		h.Serve(server)
+		c := h.NewAsyncCaller(client)
 		time.Sleep(time.Hour)
-		c.send("P")
-		if line, _ := c.next(); line != "P" {
+		c.Send("P")
+		if line, _ := c.Next(); line != "P" {
 			t.Errorf("after an hour: got %q, want P", line)
 		}
 	})
@@ -79,7 +84,7 @@ func TestLineLimitAppliesToLargeReads(t *testing.T) {
 		wire.MaxLine:     "E malformed key too long",
 		wire.MaxLine + 1: "E malformed " + string(wire.ErrLineTooLong),
 	} {
-		c := startedHost(t).connect()
+		c := hosttest.StartedHost(t).Connect()
 		// The pings grow the inbox, so that the line arrives in one read.
 		pings := strings.Repeat("P\n", 2*wire.MaxLine)
 		line := "Q " + strings.Repeat("k", length-len("Q \n"))
@@ -99,11 +104,11 @@ func TestLineLimitAppliesToLargeReads(t *testing.T) {
 // The outbox must hold the replies to all requests of one read.
 func TestReadingClientNeverOverflowsOutbox(t *testing.T) {
 	t.Parallel()
-	for _, most := range []int{LeastMaxOutbox, maxReplyRatio * largeInbox} {
-		h := newHost(t)
-		h.options.MaxOutbox = most
-		h.start()
-		c := nodetest.NewCaller(t, nodetest.DialTCP(t, h.listen()))
+	for _, most := range []int{replication.LeastMaxOutbox, maxReplyRatio * hosttest.LargeInbox} {
+		h := hosttest.NewHost(t)
+		h.Options.MaxOutbox = most
+		h.Start()
+		c := nodetest.NewCaller(t, nodetest.DialTCP(t, h.Listen()))
 		const requests = 1 << 15
 		go c.Send(strings.Repeat("Q k\n", requests-1) + "Q k")
 		for i := range requests {
@@ -116,30 +121,30 @@ func TestReadingClientNeverOverflowsOutbox(t *testing.T) {
 
 // forEachReader runs test with a socket read by an event loop and one read by a goroutine, each
 // with and without TLS. raw is the client's TCP socket.
-func forEachReader(t *testing.T, test func(t *testing.T, h *host, client halfCloser, raw *net.TCPConn)) {
+func forEachReader(t *testing.T, test func(t *testing.T, h *hosttest.Host, client hosttest.HalfCloser, raw *net.TCPConn)) {
 	secure := newTLS()
 	for name, hidden := range map[string]bool{"an event loop": false, "a goroutine": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := startedHost(t)
+			h := hosttest.StartedHost(t)
 			raw, sock := narrowPair(t)
 			if hidden {
-				h.serve(struct{ halfCloser }{sock})
+				h.Serve(struct{ hosttest.HalfCloser }{sock})
 			} else {
-				h.serve(sock)
+				h.Serve(sock)
 			}
 			test(t, h, raw, raw)
 		})
 		t.Run(name+", with TLS", func(t *testing.T) {
 			t.Parallel()
-			h := startedHost(t)
+			h := hosttest.StartedHost(t)
 			raw, sock := narrowPair(t)
 			below := net.Conn(sock)
 			if hidden {
 				below = struct{ net.Conn }{sock}
 			}
 			secured, above := secure(t, raw, below)
-			h.serve(above)
+			h.Serve(above)
 			test(t, h, secured, raw)
 		})
 	}
@@ -147,7 +152,7 @@ func forEachReader(t *testing.T, test func(t *testing.T, h *host, client halfClo
 
 func TestHalfCloseTerminatesLastLine(t *testing.T) {
 	t.Parallel()
-	forEachReader(t, func(t *testing.T, h *host, client halfCloser, _ *net.TCPConn) {
+	forEachReader(t, func(t *testing.T, h *hosttest.Host, client hosttest.HalfCloser, _ *net.TCPConn) {
 		c := nodetest.NewCaller(t, client)
 		release := "R " + c.Acquire("30", "k") + " k"
 		c.Expect("P", "P") // An event loop takes over after the first request.
@@ -158,7 +163,7 @@ func TestHalfCloseTerminatesLastLine(t *testing.T) {
 		if got, err := io.ReadAll(c.Reader); string(got) != release+"\n" || err != nil {
 			t.Errorf("got %q, %v; want the release confirmed", got, err)
 		}
-		if !h.isEmpty() {
+		if !h.IsEmpty() {
 			t.Error("the lock is still held")
 		}
 	})
@@ -167,30 +172,30 @@ func TestHalfCloseTerminatesLastLine(t *testing.T) {
 // A line that looks complete may have been truncated.
 func TestBrokenConnectionDropsUnterminatedLine(t *testing.T) {
 	t.Parallel()
-	forEachReader(t, func(t *testing.T, h *host, client halfCloser, raw *net.TCPConn) {
+	forEachReader(t, func(t *testing.T, h *hosttest.Host, client hosttest.HalfCloser, raw *net.TCPConn) {
 		c := nodetest.NewCaller(t, client)
 		token := c.Acquire("30", "k")
 		c.Expect("P", "P")
 		if _, err := io.WriteString(client, "R "+token+" k"); err != nil {
 			t.Fatal(err)
 		}
-		if client == halfCloser(raw) {
+		if client == hosttest.HalfCloser(raw) {
 			_ = raw.SetLinger(0)
 			_ = raw.Close() // a reset
 		} else {
 			_ = raw.CloseWrite() // without a TLS close_notify
 		}
-		h.served.Wait()
-		h.expectHeld(1)
+		h.Served.Wait()
+		h.ExpectHeld(1)
 	})
 }
 
 func TestFirstOfSeveralRequestErrorsIsReported(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.MaxKeyBytes = 8
-	h.start()
-	h.connect().Expect("A 99999999 x k", "E A bad-lease k")
-	h.connect().Expect("A 0 0 a-long-key", "E A bad-key a-long-key")
-	h.connect().Expect("A 0 x k", "E A bad-lease k")
+	h := hosttest.NewHost(t)
+	h.Options.MaxKeyBytes = 8
+	h.Start()
+	h.Connect().Expect("A 99999999 x k", "E A bad-lease k")
+	h.Connect().Expect("A 0 0 a-long-key", "E A bad-key a-long-key")
+	h.Connect().Expect("A 0 x k", "E A bad-lease k")
 }

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -9,14 +9,19 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
+// maxListedWaiters repeats the unexported constant of package shards.
+const maxListedWaiters = 1000
+
 // listAll returns the sorted keys of all pages of a listing.
-func listAll(t *testing.T, n *Node, l Listing) (keys []string) {
+func listAll(t *testing.T, n *replication.Node, l replication.Listing) (keys []string) {
 	t.Helper()
 	for more := true; more; {
-		var locks []Lock
+		var locks []replication.Lock
 		var err error
 		if locks, more, err = n.Locks(t.Context(), l); err != nil {
 			t.Fatal(err)
@@ -35,19 +40,19 @@ func listAll(t *testing.T, n *Node, l Listing) (keys []string) {
 
 func TestListingHonorsContext(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	h.connect().Acquire("60", "order/1")
+	h := hosttest.StartedHost(t)
+	h.Connect().Acquire("60", "order/1")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if locks, _, err := h.node.Locks(ctx, Listing{Limit: 1}); !errors.Is(err, context.Canceled) {
+	if locks, _, err := h.Node.Locks(ctx, replication.Listing{Limit: 1}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %d keys, %v; want context.Canceled", len(locks), err)
 	}
 }
 
 func TestPagesListEveryKeyOnce(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	holder, waiter := h.connect(), h.connect()
+	h := hosttest.StartedHost(t)
+	holder, waiter := h.Connect(), h.Connect()
 	var all, orders, waited []string
 	for i := range 1000 {
 		key := fmt.Sprintf("order/%d", i)
@@ -63,23 +68,23 @@ func TestPagesListEveryKeyOnce(t *testing.T) {
 			waiter.Send("A 60 0 " + key)
 		}
 	}
-	nodetest.Eventually(t, "all acquires wait", func() bool { return h.node.Stats().Waiting == len(waited) })
+	nodetest.Eventually(t, "all acquires wait", func() bool { return h.Node.Stats().Waiting == len(waited) })
 	yes, no := true, false
 	for _, limit := range []int{1, 7, 999, 1000, 5000} {
 		for _, c := range []struct {
 			name string
-			l    Listing
+			l    replication.Listing
 			want []string
 		}{
-			{"all", Listing{}, all},
-			{"orders", Listing{Prefix: "order/"}, orders},
-			{"held", Listing{Held: &yes}, all},
-			{"not held", Listing{Held: &no}, nil},
-			{"waited for", Listing{Waiting: &yes}, waited},
-			{"nothing", Listing{Prefix: "x"}, nil},
+			{"all", replication.Listing{}, all},
+			{"orders", replication.Listing{Prefix: "order/"}, orders},
+			{"held", replication.Listing{Held: &yes}, all},
+			{"not held", replication.Listing{Held: &no}, nil},
+			{"waited for", replication.Listing{Waiting: &yes}, waited},
+			{"nothing", replication.Listing{Prefix: "x"}, nil},
 		} {
 			c.l.Limit = limit
-			got := listAll(t, h.node, c.l)
+			got := listAll(t, h.Node, c.l)
 			slices.Sort(c.want)
 			if !slices.Equal(got, c.want) {
 				t.Errorf("%s, limit %d: got %d keys, want %d", c.name, limit, len(got), len(c.want))
@@ -90,16 +95,16 @@ func TestPagesListEveryKeyOnce(t *testing.T) {
 
 func TestInspectionShowsHoldersAndWaiters(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		ann, bob, cem := h.connectAsync(), h.connectAsync(), h.connectAsync()
-		ann.send("H ann-ann-ann-ann-ann 1", "A#1 30 0 deploy")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		ann, bob, cem := h.ConnectAsync(), h.ConnectAsync(), h.ConnectAsync()
+		ann.Send("H ann-ann-ann-ann-ann 1", "A#1 30 0 deploy")
 		time.Sleep(5 * time.Second)
-		bob.send("A 20 10 deploy", "A 20 0 deploy", "A 20 0 other", "A 20 0 other")
+		bob.Send("A 20 10 deploy", "A 20 0 deploy", "A 20 0 other", "A 20 0 other")
 		time.Sleep(time.Second)
-		cem.send("A 20 0 other", "A 20 0 other")
+		cem.Send("A 20 0 other", "A 20 0 other")
 
-		lock, queue, ok := h.node.Lock("deploy")
+		lock, queue, ok := h.Node.Lock("deploy")
 		if !ok || lock.Holder.Client != "ann-ann-ann-ann-ann" || lock.Lease != 30*time.Second || lock.Left != 24*time.Second ||
 			lock.Age != 6*time.Second || lock.Waiters != 2 || lock.Waited != time.Second {
 			t.Errorf("got lock %+v, %t; want ann's, 6s old, with 2 waiters", lock, ok)
@@ -107,17 +112,17 @@ func TestInspectionShowsHoldersAndWaiters(t *testing.T) {
 		if len(queue) != 2 || queue[0].Left != 9*time.Second || queue[1].Left != lockcore.Forever || queue[0].Lease != 20*time.Second {
 			t.Errorf("got queue %+v, want bob's two acquires", queue)
 		}
-		if _, _, ok := h.node.Lock("unused"); ok {
+		if _, _, ok := h.Node.Lock("unused"); ok {
 			t.Error("Lock found a key that was never used")
 		}
-		longest, crowded := h.node.Contended(1)
+		longest, crowded := h.Node.Contended(1)
 		if len(crowded) != 1 || crowded[0].Key != "other" || crowded[0].Waiters != 3 || len(longest) != 1 || longest[0].Waited != time.Second {
 			t.Errorf("got most waiters %+v and longest wait %+v, want 3 for other and 1s", crowded, longest)
 		}
-		if longest, crowded := h.node.Contended(0); len(longest)+len(crowded) > 0 {
+		if longest, crowded := h.Node.Contended(0); len(longest)+len(crowded) > 0 {
 			t.Error("Contended(0) returned locks")
 		}
-		stats := h.node.Stats()
+		stats := h.Node.Stats()
 		if stats.Held != 2 || stats.Waiting != 5 || stats.Contended != 2 || stats.LongestWait != time.Second || stats.Connections != 3 {
 			t.Errorf("got stats %+v, want 2 contended locks, 5 waiters and 3 connections", stats)
 		}
@@ -126,14 +131,14 @@ func TestInspectionShowsHoldersAndWaiters(t *testing.T) {
 
 func TestInspectionTruncatesLongQueue(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	holder, waiter := h.connect(), h.connect()
+	h := hosttest.StartedHost(t)
+	holder, waiter := h.Connect(), h.Connect()
 	holder.Acquire("60", "k")
 	for range maxListedWaiters + 5 {
 		waiter.Send("A 60 0 k")
 	}
 	waiter.Expect("P", "P")
-	if lock, queue, _ := h.node.Lock("k"); lock.Waiters != maxListedWaiters+5 || len(queue) != maxListedWaiters {
+	if lock, queue, _ := h.Node.Lock("k"); lock.Waiters != maxListedWaiters+5 || len(queue) != maxListedWaiters {
 		t.Errorf("got %d of %d waiters, want all but 5", len(queue), lock.Waiters)
 	}
 }

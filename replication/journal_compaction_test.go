@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"bytes"
@@ -8,14 +8,16 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
-// smallJournal makes a node compact its journal after about a hundred pairs.
+// SmallJournal makes a node compact its journal after about a hundred pairs.
 const smallJournal = 4 << 10
 
-func compactingHost(t *testing.T, mode JournalMode) *journalHost {
+func compactingHost(t *testing.T, mode replication.JournalMode) *journalHost {
 	h := newJournalHost(t, mode)
 	h.small = smallJournal
 	return h.start()
@@ -29,7 +31,7 @@ func churnKey(c *nodetest.Caller, key string, pairs int) {
 
 func TestCompactionUnderLoadKeepsEveryAnsweredDecision(t *testing.T) {
 	t.Parallel()
-	for _, mode := range []JournalMode{JournalOn, JournalFsync} {
+	for _, mode := range []replication.JournalMode{replication.JournalOn, replication.JournalFsync} {
 		h := compactingHost(t, mode)
 		type probe struct {
 			image
@@ -39,13 +41,13 @@ func TestCompactionUnderLoadKeepsEveryAnsweredDecision(t *testing.T) {
 		probes := make([][]probe, 4)
 		var clients sync.WaitGroup
 		for i := range probes {
-			c, key := h.connect(), fmt.Sprint("k", i)
+			c, key := h.Connect(), fmt.Sprint("k", i)
 			clients.Go(func() {
 				for range 5 {
 					churnKey(c, key, 40)
 					released := h.image()
 					token := c.Acquire("600", key)
-					probes[i] = append(probes[i], probe{released, key, 0}, probe{h.image(), key, parseToken(t, token)})
+					probes[i] = append(probes[i], probe{released, key, 0}, probe{h.image(), key, hosttest.ParseToken(t, token)})
 					c.Call("R " + token + " " + key)
 					// A segment is preallocated to twice its records.
 					if size := h.diskBytes(); size > 14*smallJournal {
@@ -57,14 +59,14 @@ func TestCompactionUnderLoadKeepsEveryAnsweredDecision(t *testing.T) {
 		clients.Wait()
 		for _, ofClient := range probes {
 			for _, p := range ofClient {
-				if mode == JournalFsync {
+				if mode == replication.JournalFsync {
 					p.image = p.withoutPower()
 				}
 				next := p.host(t).start()
-				if got := locksOf(next.node)[p.key].Token; got != p.token || next.warned("journal-damaged") {
-					t.Errorf("journal %s: %s has the token %d, want %d; got the warnings %q", mode, p.key, got, p.token, next.warnings())
+				if got := locksOf(next.Node)[p.key].Token; got != p.token || next.Warned("journal-damaged") {
+					t.Errorf("journal %s: %s has the token %d, want %d; got the warnings %q", mode, p.key, got, p.token, next.Warnings())
 				}
-				next.kill()
+				next.Kill()
 			}
 		}
 	}
@@ -81,13 +83,13 @@ func (h *journalHost) holdUp(op, name string) (resume func()) {
 			<-resumed
 		}
 	})
-	c := h.connect()
-	h.tb.Cleanup(resume)
+	c := h.Connect()
+	h.TB.Cleanup(resume)
 	// This is enough for a compaction, but no reply has to wait for it yet.
 	for h.logBytes() <= 2*smallJournal {
 		churnKey(c, "churn", 1)
 	}
-	nodetest.Eventually(h.tb, "the compaction is blocked", blocked.Load)
+	nodetest.Eventually(h.TB, "the compaction is blocked", blocked.Load)
 	return resume
 }
 
@@ -104,7 +106,7 @@ func (h *journalHost) logBytes() (size int) {
 func TestGrantsGoOnWhileSnapshotWaitsForDisk(t *testing.T) {
 	t.Parallel()
 	for _, op := range []string{"sync", "rename"} {
-		h := compactingHost(t, JournalOn)
+		h := compactingHost(t, replication.JournalOn)
 		resume := h.holdUp(op, "snapshot.new")
 		h.grantAndRelease()
 		h.image().expect(t, "held")
@@ -114,8 +116,8 @@ func TestGrantsGoOnWhileSnapshotWaitsForDisk(t *testing.T) {
 
 func TestJournalShrinksWithItsState(t *testing.T) {
 	t.Parallel()
-	h := compactingHost(t, JournalOn)
-	c := h.connect()
+	h := compactingHost(t, replication.JournalOn)
+	c := h.Connect()
 	tokens := make([]string, 3000)
 	for i := range tokens {
 		tokens[i] = c.Acquire("600", fmt.Sprint("a/key/of/some/length/", i))
@@ -128,7 +130,7 @@ func TestJournalShrinksWithItsState(t *testing.T) {
 	}
 	nodetest.Eventually(t, "the journal has shrunk, and the status has its size", func() bool {
 		size := h.diskBytes()
-		return size <= 14*smallJournal && h.node.Status().Journal.Bytes == int64(size)
+		return size <= 14*smallJournal && h.Node.Status().Journal.Bytes == int64(size)
 	})
 	h.image().expect(t)
 }

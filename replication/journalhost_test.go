@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/memdisk"
 )
 
 // journalHost is a host whose node has a journal in memory.
 type journalHost struct {
-	*host
+	*hosttest.Host
 	disk *memdisk.Dir
 	// reboots counts the starts of the machine after its first.
 	reboots uint64
@@ -26,22 +28,22 @@ type journalHost struct {
 	tablesAhead time.Duration
 }
 
-func newJournalHost(tb testing.TB, mode JournalMode) *journalHost {
-	h := &journalHost{host: newHost(tb), disk: new(memdisk.Dir)}
-	h.options.Journal = mode
+func newJournalHost(tb testing.TB, mode replication.JournalMode) *journalHost {
+	h := &journalHost{Host: hosttest.NewHost(tb), disk: new(memdisk.Dir)}
+	h.Options.Journal = mode
 	return h
 }
 
 func (h *journalHost) start() *journalHost {
-	h.tb.Helper()
+	h.TB.Helper()
 	if err := h.tryStart(); err != nil {
-		h.tb.Fatalf("starting the node: %v", err)
+		h.TB.Fatalf("starting the node: %v", err)
 	}
 	return h
 }
 
 func (h *journalHost) tryStart() error {
-	world, settings := realWorld(), h.settings()
+	world, settings := hosttest.RealWorld(), h.Settings()
 	world.SmallJournal, settings.Journal = h.small, h.disk
 	world.Runtime.Boot = 1 + h.reboots
 	world.Runtime.Go = func(f func()) {
@@ -51,22 +53,22 @@ func (h *journalHost) tryStart() error {
 			go f()
 		}
 	}
-	h.replaceNode(world)
+	h.ReplaceNode(world)
 	if h.tablesAhead != 0 {
-		h.node.shards.StopClock(h.node.env.Now() + lockcore.Instant(h.tablesAhead))
-		h.node.shards.StartClock()
+		h.Node.Parts().Shards.StopClock(h.Node.Parts().Env.Now() + lockcore.Instant(h.tablesAhead))
+		h.Node.Parts().Shards.StartClock()
 	}
-	return h.node.Start(context.Background(), settings)
+	return h.Node.Start(context.Background(), settings)
 }
 
 // image is what a crash leaves on a host's disk.
 type image struct {
 	disk    *memdisk.Dir
-	storage *fakeStorage
+	storage *hosttest.FakeStorage
 }
 
 // image returns the files as they are now. The node goes on, because Kill would write its backlog.
-func (h *journalHost) image() image { return image{h.disk.Fork(), h.storage.copy()} }
+func (h *journalHost) image() image { return image{h.disk.Fork(), h.Storage.Copy()} }
 
 // withoutPower drops all writes that were not synced.
 func (i image) withoutPower() image {
@@ -77,8 +79,8 @@ func (i image) withoutPower() image {
 
 // host returns a host with a copy of these files. Its node is not started.
 func (i image) host(tb testing.TB) *journalHost {
-	h := newJournalHost(tb, JournalOn)
-	h.disk, h.storage = i.disk.Fork(), i.storage.copy()
+	h := newJournalHost(tb, replication.JournalOn)
+	h.disk, h.Storage = i.disk.Fork(), i.storage.Copy()
 	return h
 }
 
@@ -86,10 +88,10 @@ func (i image) host(tb testing.TB) *journalHost {
 func (i image) expect(tb testing.TB, keys ...string) {
 	tb.Helper()
 	h := i.host(tb).start()
-	defer h.kill()
-	expectKeys(tb, h.node, keys...)
-	if doubt := h.node.Status().Doubt; doubt != nil || h.warned("journal-damaged") {
-		tb.Errorf("got the doubt %+v and the warnings %q, want no loss", doubt, h.warnings())
+	defer h.Kill()
+	expectKeys(tb, h.Node, keys...)
+	if doubt := h.Node.Status().Doubt; doubt != nil || h.Warned("journal-damaged") {
+		tb.Errorf("got the doubt %+v and the warnings %q, want no loss", doubt, h.Warnings())
 	}
 }
 
@@ -97,19 +99,19 @@ func (i image) expect(tb testing.TB, keys ...string) {
 func (i image) expectLoss(tb testing.TB) {
 	tb.Helper()
 	h := i.host(tb).start()
-	defer h.kill()
-	if expectKeys(tb, h.node); h.node.Status().Doubt == nil {
+	defer h.Kill()
+	if expectKeys(tb, h.Node); h.Node.Status().Doubt == nil {
 		tb.Error("the node is not in doubt")
 	}
 }
 
-func locksOf(n *Node) map[string]lockcore.Held {
+func locksOf(n *replication.Node) map[string]lockcore.Held {
 	locks := map[string]lockcore.Held{}
 	n.Walk(func(h *lockcore.Held) { locks[string(h.Key)] = *h }, func(*lockcore.Waiting) {})
 	return locks
 }
 
-func expectKeys(tb testing.TB, n *Node, want ...string) {
+func expectKeys(tb testing.TB, n *replication.Node, want ...string) {
 	tb.Helper()
 	if got := slices.Sorted(maps.Keys(locksOf(n))); !slices.Equal(got, want) {
 		tb.Errorf("got the locks %q, want %q", got, want)
@@ -118,15 +120,15 @@ func expectKeys(tb testing.TB, n *Node, want ...string) {
 
 // grantAndRelease leaves the key "held" locked. The release of "released" is in the log.
 func (h *journalHost) grantAndRelease() {
-	c := h.connect()
+	c := h.Connect()
 	token := c.Acquire("600", "released")
 	c.Acquire("600", "held")
 	c.Call("R " + token + " released")
 }
 
-func (h *journalHost) setMode(mode JournalMode) {
-	h.options.Journal = mode
-	h.reload()
+func (h *journalHost) setMode(mode replication.JournalMode) {
+	h.Options.Journal = mode
+	h.Reload()
 }
 
 func (h *journalHost) diskBytes() (size int) {
@@ -140,11 +142,11 @@ func (h *journalHost) diskBytes() (size int) {
 
 // spyConn calls a function before each write to the client.
 type spyConn struct {
-	halfCloser
+	hosttest.HalfCloser
 	beforeWrite func()
 }
 
 func (c spyConn) Write(b []byte) (int, error) {
 	c.beforeWrite()
-	return c.halfCloser.Write(b)
+	return c.HalfCloser.Write(b)
 }

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"bytes"
@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
@@ -16,25 +18,25 @@ import (
 // A node of an earlier release would merge them without knowing which ones were released since.
 func TestSavedLocksAreSentOnlyToPeersThatRestoreThem(t *testing.T) {
 	t.Parallel()
-	storage := savedStorage(t)
+	storage := hosttest.SavedStorage(t)
 	for _, restores := range []bool{false, true} {
-		h := newHost(t)
-		h.storage = storage.copy()
-		settings := h.settings()
-		settings.Cluster = clusterOf(peerAddr, selfAddr)
-		other := startWithFakePeer(t, h, noLinks{}, settings)
-		other.events.Up(other)
-		other.sendControl(t, priority.ControlMessage{
+		h := hosttest.NewHost(t)
+		h.Storage = storage.Copy()
+		settings := h.Settings()
+		settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
+		other := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, settings)
+		other.Events.Up(other)
+		other.SendControl(t, priority.ControlMessage{
 			Message: role.Message{Heartbeat: &role.Heartbeat{
-				Role: role.Active, Generation: leaderGeneration, Active: peerAddr, Peers: []string{peerAddr, selfAddr},
+				Role: role.Active, Generation: hosttest.LeaderGeneration, Active: hosttest.PeerAddr, Peers: []string{hosttest.PeerAddr, hosttest.SelfAddr},
 			}},
 			MergeMessage: reconcile.Message{MergesSaved: restores},
 		})
-		sent := other.events.Pull(other, nil, 1<<20)
+		sent := other.Events.Pull(other, nil, 1<<20)
 		if got := bytes.Contains(sent, []byte(`C{"Stored":`)); got != restores {
 			t.Errorf("peer restores = %t, but locks sent = %t:\n%q", restores, got, sent)
 		}
-		if !h.storage.has("state") {
+		if !h.Storage.Has("state") {
 			t.Errorf("peer restores = %t: the state file was deleted before the node had a copy", restores)
 		}
 	}
@@ -43,28 +45,28 @@ func TestSavedLocksAreSentOnlyToPeersThatRestoreThem(t *testing.T) {
 // The history may come from an earlier process and lack later decisions.
 func TestDecisionHistoryFromBrokenLinkIsDiscarded(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		other := startStandby(t, h, noLinks{})
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		other := hosttest.StartStandby(t, h, hosttest.NoLinks{})
 		adopted := func() bool {
 			synctest.Wait()
-			h.node.reconciler.DropHistory()
-			h.node.reconciler.InheritHistory()
-			return h.node.reconciler.HasHistory()
+			h.Node.Parts().Reconciler.DropHistory()
+			h.Node.Parts().Reconciler.InheritHistory()
+			return h.Node.Parts().Reconciler.HasHistory()
 		}
-		offer := oplog.AppendControl(nil, role.Message{Offer: &role.Offer{ID: 1, Generation: leaderGeneration}})
+		offer := oplog.AppendControl(nil, role.Message{Offer: &role.Offer{ID: 1, Generation: hosttest.LeaderGeneration}})
 		decisions := oplog.AppendControl(nil, reconcile.Message{History: &reconcile.HistoryPart{FirstGeneration: 1, MinGeneration: 1}})
-		other.send(t, decisions)
-		other.send(t, offer)
+		other.SendFrame(t, decisions)
+		other.SendFrame(t, offer)
 		if !adopted() {
 			t.Error("the offer did not adopt the history")
 		}
-		other.send(t, decisions)
-		other.send(t, offer) // The next offer must replace this history too.
-		other.send(t, decisions)
-		other.events.Down(other, nil)
-		other.lead(t, h)
-		other.send(t, offer)
+		other.SendFrame(t, decisions)
+		other.SendFrame(t, offer) // The next offer must replace this history too.
+		other.SendFrame(t, decisions)
+		other.Events.Down(other, nil)
+		other.Lead(t, h)
+		other.SendFrame(t, offer)
 		if adopted() {
 			t.Error("the offer adopted the history from an earlier link")
 		}
@@ -84,22 +86,22 @@ func TestSavedLocksAreRestoredIfTheyFitBesideLaterGrants(t *testing.T) {
 		{"later writer", "/*", "/1", true, false},
 		{"later reader", "/1", "/*", true, false},
 	}
-	nodes := newCluster(t, 2, func(o *Options) { o.FailureTimeout = time.Minute })
+	nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.FailureTimeout = time.Minute })
 	active, late := nodes[0], nodes[1]
-	late.start()
-	active.start()
-	awaitSettled(t, active, late)
-	active.stop()
-	awaitSettled(t, late)
-	saver, tokens := late.caller(), make(map[string]string)
+	late.Start()
+	active.Start()
+	hosttest.AwaitSettled(t, active, late)
+	active.Stop()
+	hosttest.AwaitSettled(t, late)
+	saver, tokens := late.Caller(), make(map[string]string)
 	for _, c := range cases {
 		tokens[c.key] = saver.Acquire("600"+c.saved, c.key)
 	}
 	saver.HangUp()
-	late.stop()
-	active.start()
-	awaitSettled(t, active)
-	caller := active.caller()
+	late.Stop()
+	active.Start()
+	hosttest.AwaitSettled(t, active)
+	caller := active.Caller()
 	for _, c := range cases {
 		for limit := range strings.FieldsSeq(c.later) {
 			if token := caller.Acquire("600"+limit, c.key); c.released {
@@ -107,8 +109,8 @@ func TestSavedLocksAreRestoredIfTheyFitBesideLaterGrants(t *testing.T) {
 			}
 		}
 	}
-	late.start()
-	awaitSettled(t, active, late)
+	late.Start()
+	hosttest.AwaitSettled(t, active, late)
 	for _, c := range cases {
 		if got := caller.Call("K " + tokens[c.key] + " 600 " + c.key); strings.HasPrefix(got, "K ") != c.restored {
 			t.Errorf("got %q, want restored = %t", got, c.restored)

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -11,73 +11,78 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
+// lingerTime repeats the unexported constant of package session.
+const lingerTime = 500 * time.Millisecond
+
 func TestNodeStartsOnlyOnce(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	if err := h.node.Start(context.Background(), h.settings()); !errors.Is(err, ErrStarted) {
+	h := hosttest.StartedHost(t)
+	if err := h.Node.Start(context.Background(), h.Settings()); !errors.Is(err, replication.ErrStarted) {
 		t.Errorf("second Start returned %v, want ErrStarted", err)
 	}
-	c := h.connect()
+	c := h.Connect()
 	c.Expect("P", "P")
-	h.mustStop()
-	if err := h.node.Start(context.Background(), h.settings()); err == nil {
+	h.MustStop()
+	if err := h.Node.Start(context.Background(), h.Settings()); err == nil {
 		t.Error("Start after Shutdown returned nil, want an error")
 	}
 }
 
 func TestStartRejectsInvalidOptions(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	settings := h.settings()
+	h := hosttest.NewHost(t)
+	settings := h.Settings()
 	settings.Options.MaxKeys = 0
-	if err := h.node.Start(context.Background(), settings); err == nil || !strings.Contains(err.Error(), "max_keys") {
+	if err := h.Node.Start(context.Background(), settings); err == nil || !strings.Contains(err.Error(), "max_keys") {
 		t.Errorf("Start returned %v, want an error about max_keys", err)
 	}
-	h.start()
+	h.Start()
 }
 
 // A listener can accept connections before the node starts. This also tests for data races.
 func TestEarlyConnectionIsServedAfterStart(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
-		early := h.connect()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		early := h.Connect()
 		early.Expect("A 30 0 k", "E A not-ready k")
-		h.start()
+		h.Start()
 		early.Acquire("30", "k")
 	})
 }
 
 func TestShutdownIsIdempotent(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	h.connect().Acquire("30", "k")
+	h := hosttest.StartedHost(t)
+	h.Connect().Acquire("30", "k")
 	for range 2 {
-		h.mustStop()
+		h.MustStop()
 	}
-	h.start()
-	h.expectHeld(1)
+	h.Start()
+	h.ExpectHeld(1)
 }
 
 func TestShutdownWithoutStartSavesNothing(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
-		c := h.connect()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		c := h.Connect()
 		c.Send("A 30 0 k")
 		stopped := make(chan error)
-		go func() { stopped <- h.stop() }()
+		go func() { stopped <- h.Stop() }()
 		if got := c.Receive(); got != "E A not-ready k" {
 			t.Errorf("got %q, want not-ready", got)
 		}
 		if err := <-stopped; err != nil {
 			t.Fatal(err)
 		}
-		if h.storage.has("state") || h.storage.has("generation") {
+		if h.Storage.Has("state") || h.Storage.Has("generation") {
 			t.Error("a node that never started wrote to the storage")
 		}
 	})
@@ -85,28 +90,28 @@ func TestShutdownWithoutStartSavesNothing(t *testing.T) {
 
 func TestServeAfterShutdownRejectsClient(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	h.mustStop()
+	h := hosttest.StartedHost(t)
+	h.MustStop()
 	client, server := nodetest.Pipe()
 	served := make(chan error)
-	go func() { served <- h.node.Serve(server) }()
+	go func() { served <- h.Node.Serve(server) }()
 	c := nodetest.NewCaller(t, client)
 	c.Expect("A 30 0 k", "E A not-ready k")
 	c.HangUp()
-	if err := <-served; !errors.Is(err, ErrStopped) {
+	if err := <-served; !errors.Is(err, replication.ErrStopped) {
 		t.Errorf("Serve returned %v, want ErrStopped", err)
 	}
 }
 
 func TestClientOverConnectionLimitGetsNotReady(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.MaxConnections = 1
-	h.start()
-	h.connect().Expect("P", "P")
+	h := hosttest.NewHost(t)
+	h.Options.MaxConnections = 1
+	h.Start()
+	h.Connect().Expect("P", "P")
 	client, server := nodetest.Pipe()
 	served := make(chan error)
-	go func() { served <- h.node.Serve(server) }()
+	go func() { served <- h.Node.Serve(server) }()
 	c := nodetest.NewCaller(t, client)
 	c.Send("H anna............ 1", "A#7 30 0 k")
 	for _, want := range []string{"H lock/1 standby ? ", "E#7 A not-ready k"} {
@@ -115,7 +120,7 @@ func TestClientOverConnectionLimitGetsNotReady(t *testing.T) {
 		}
 	}
 	c.HangUp()
-	if err := <-served; !errors.Is(err, ErrTooManyConnections) {
+	if err := <-served; !errors.Is(err, replication.ErrTooManyConnections) {
 		t.Errorf("Serve returned %v, want ErrTooManyConnections", err)
 	}
 }
@@ -124,23 +129,23 @@ func TestClientOverConnectionLimitGetsNotReady(t *testing.T) {
 // per client may be held as well.
 func TestShutdownUnderLoadKeepsEveryLock(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
+	h := hosttest.StartedHost(t)
 	const clients = 16
 	var working sync.WaitGroup
 	granted := make([]map[string]string, clients)
 	for i := range clients {
-		c := h.connect()
+		c := h.Connect()
 		granted[i] = make(map[string]string)
 		working.Go(func() { acquireUntilStopped(c, string(rune('a'+i)), granted[i]) })
 	}
-	nodetest.Eventually(t, "the clients hold locks", func() bool { held, _ := h.count(); return held > 10*clients })
+	nodetest.Eventually(t, "the clients hold locks", func() bool { held, _ := h.Count(); return held > 10*clients })
 	var stopping sync.WaitGroup
 	for range 3 {
-		stopping.Go(func() { _ = h.node.Shutdown(context.Background()) })
+		stopping.Go(func() { _ = h.Node.Shutdown(context.Background()) })
 	}
 	stopping.Wait()
 	working.Wait()
-	h.start()
+	h.Start()
 	compareHeld(t, h, granted)
 }
 
@@ -161,8 +166,8 @@ func acquireUntilStopped(c *nodetest.Caller, name string, granted map[string]str
 	}
 }
 
-func compareHeld(t *testing.T, h *host, granted []map[string]string) {
-	c, want := h.connect(), 0
+func compareHeld(t *testing.T, h *hosttest.Host, granted []map[string]string) {
+	c, want := h.Connect(), 0
 	for _, of := range granted {
 		want += len(of)
 		for key, token := range of {
@@ -171,7 +176,7 @@ func compareHeld(t *testing.T, h *host, granted []map[string]string) {
 			}
 		}
 	}
-	if held, _ := h.count(); held < want || held > want+len(granted) {
+	if held, _ := h.Count(); held < want || held > want+len(granted) {
 		t.Errorf("got %d locks, want %d plus at most one per client", held, want)
 	}
 }
@@ -179,19 +184,19 @@ func compareHeld(t *testing.T, h *host, granted []map[string]string) {
 // One client never reads, and another never closes.
 func TestShutdownHonorsDeadline(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		stuck := h.connectAsync()
-		stuck.stopReading()
-		stuck.write("P\n")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		stuck := h.ConnectAsync()
+		stuck.StopReading()
+		stuck.Write("P\n")
 		stays, server := nodetest.Pipe()
-		h.serve(server)
+		h.Serve(server)
 		synctest.Wait()
 
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		start := time.Now()
-		if err := h.node.Shutdown(ctx); err != nil {
+		if err := h.Node.Shutdown(ctx); err != nil {
 			t.Error(err)
 		}
 		if took := time.Since(start); took > 2*time.Second {
@@ -203,15 +208,15 @@ func TestShutdownHonorsDeadline(t *testing.T) {
 
 func TestShutdownWithCanceledContextReturnsAtOnce(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
 		client, server := nodetest.Pipe()
-		h.serve(server)
+		h.Serve(server)
 		synctest.Wait()
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		start := time.Now()
-		_ = h.node.Shutdown(ctx)
+		_ = h.Node.Shutdown(ctx)
 		if took := time.Since(start); took > 0 {
 			t.Errorf("Shutdown took %s, want 0s", took)
 		}
@@ -221,10 +226,10 @@ func TestShutdownWithCanceledContextReturnsAtOnce(t *testing.T) {
 
 func TestDrainIsBoundedIfClientNeverCloses(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
 		client, server := nodetest.Pipe()
-		h.serve(server)
+		h.Serve(server)
 		sent := make(chan struct{})
 		go func() {
 			defer close(sent)
@@ -236,7 +241,7 @@ func TestDrainIsBoundedIfClientNeverCloses(t *testing.T) {
 		}
 		<-sent
 		start := time.Now()
-		h.served.Wait()
+		h.Served.Wait()
 		if took := time.Since(start); took > lingerTime {
 			t.Errorf("Serve returned %s after the final reply, want at most the drain time", took)
 		}
@@ -246,10 +251,10 @@ func TestDrainIsBoundedIfClientNeverCloses(t *testing.T) {
 
 func TestConnectionWithoutHalfCloseEndsAfterFinalReply(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
+	h := hosttest.StartedHost(t)
 	client, server := net.Pipe()
 	served := make(chan error)
-	go func() { served <- h.node.Serve(server) }()
+	go func() { served <- h.Node.Serve(server) }()
 	c := nodetest.NewCaller(t, client)
 	if got := c.Call("nonsense"); !strings.HasPrefix(got, "E malformed ") {
 		t.Errorf("got %q, want E malformed", got)
@@ -262,27 +267,27 @@ func TestConnectionWithoutHalfCloseEndsAfterFinalReply(t *testing.T) {
 // This is a test for the race detector.
 func TestPeerCanConnectDuringStart(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		for range rounds() / 10 {
-			h := newHost(t)
-			world := realWorld()
-			world.NewTransport = func(priority.LinkEvents) priority.Transport { return noLinks{} }
-			h.replaceNode(world)
-			h.connect().Send(wire.PeerPrefix)
-			settings := h.settings()
-			settings.Cluster = clusterOf(selfAddr, peerAddr)
-			if err := h.node.Start(context.Background(), settings); err != nil {
+	hosttest.Bubble(t, func(t *testing.T) {
+		for range hosttest.RaceRounds() / 10 {
+			h := hosttest.NewHost(t)
+			world := hosttest.RealWorld()
+			world.NewTransport = func(priority.LinkEvents) priority.Transport { return hosttest.NoLinks{} }
+			h.ReplaceNode(world)
+			h.Connect().Send(wire.PeerPrefix)
+			settings := h.Settings()
+			settings.Cluster = hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
+			if err := h.Node.Start(context.Background(), settings); err != nil {
 				t.Fatal(err)
 			}
-			h.kill()
+			h.Kill()
 		}
 	})
 }
 
 // closeObserver is a transport that records how many clients are connected when it is closed.
 type closeObserver struct {
-	noLinks
-	node      func() *Node
+	hosttest.NoLinks
+	node      func() *replication.Node
 	connected int
 }
 
@@ -292,11 +297,11 @@ func (l *closeObserver) Close() { l.connected = l.node().Stats().Connections }
 // during that time.
 func TestStoppingStandbyClosesLinksBeforeClients(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	links := &closeObserver{node: func() *Node { return h.node }}
-	startStandby(t, h, links)
-	h.connect().Expect("P", "P")
-	h.mustStop()
+	h := hosttest.PatientHost(t)
+	links := &closeObserver{node: func() *replication.Node { return h.Node }}
+	hosttest.StartStandby(t, h, links)
+	h.Connect().Expect("P", "P")
+	h.MustStop()
 	if links.connected != 1 {
 		t.Errorf("got %d clients when the links closed, want 1", links.connected)
 	}

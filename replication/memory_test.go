@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -8,11 +8,16 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
+
+// reserveDivisor repeats the unexported constant of package quota.
+const reserveDivisor = 16
 
 // smallMemory fits a few thousand locks.
 const smallMemory = 4 << 20
@@ -30,10 +35,10 @@ func fill(c *nodetest.Caller, format string, most int) (granted int, refusal str
 
 func TestMemoryLimitsKeys(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.Memory = smallMemory
-	h.start()
-	p := h.connect()
+	h := hosttest.NewHost(t)
+	h.Options.Memory = smallMemory
+	h.Start()
+	p := h.Connect()
 	for _, c := range []struct {
 		format      string
 		least, most int
@@ -43,52 +48,52 @@ func TestMemoryLimitsKeys(t *testing.T) {
 			t.Errorf("got %d keys like %.10s, then %.40q; want too-many-keys at the memory limit", granted, c.format, refusal)
 		}
 	}
-	if use := h.node.Memory(); use.KeysBound != BoundMemory || use.Keys > 12_000 || use.Locks > smallMemory*11/10 || use.Connections == 0 {
+	if use := h.Node.Memory(); use.KeysBound != replication.BoundMemory || use.Keys > 12_000 || use.Locks > smallMemory*11/10 || use.Connections == 0 {
 		t.Errorf("got memory %+v, want keys bound by memory", use)
 	}
 	// Some memory is reserved for waiters and connections.
 	p.Send("A 30 0 1")
-	other := h.connect()
+	other := h.Connect()
 	other.Expect("P", "P")
-	h.awaitWaiters(1)
-	h.options.FixedMaxKeys = true
-	h.reload()
+	h.AwaitWaiters(1)
+	h.Options.FixedMaxKeys = true
+	h.Reload()
 	if granted, refusal := fill(other, "more/%d", 1000); granted < 1000 {
 		t.Errorf("with explicit max_keys: got %d keys, then %q; want 1000", granted, refusal)
 	}
-	h.check()
+	h.Check()
 }
 
 func TestMemoryLimitsWaitersAndConnections(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.Memory = smallMemory
-	h.start()
-	h.connect().Acquire("30", "k")
-	c := h.connectAsync()
+	h := hosttest.NewHost(t)
+	h.Options.Memory = smallMemory
+	h.Start()
+	h.Connect().Acquire("30", "k")
+	c := h.ConnectAsync()
 	var burst strings.Builder
 	for i := range 10_500 {
 		fmt.Fprintf(&burst, "A#%d 30 0 k\n", i+1)
 	}
-	c.write(burst.String())
+	c.Write(burst.String())
 	var refusal string
 	nodetest.Eventually(t, "an acquire is rejected", func() (refused bool) {
-		refusal, refused = c.next()
+		refusal, refused = c.Next()
 		return refused
 	})
 	if !strings.HasSuffix(refusal, " A too-many-waiters k") {
 		t.Errorf("got %q, want too-many-waiters", refusal)
 	}
-	if _, waiting := h.count(); waiting < 5000 || waiting > 12_000 {
+	if _, waiting := h.Count(); waiting < 5000 || waiting > 12_000 {
 		t.Errorf("got %d waiters, want 5000 to 12000", waiting)
 	}
 	served := 0
 	for ; served < 1000; served++ {
-		other := h.connectAsync()
-		other.write("Q k\n")
+		other := h.ConnectAsync()
+		other.Write("Q k\n")
 		var answer string
 		nodetest.Eventually(t, "a connection is answered", func() (answered bool) {
-			answer, answered = other.next()
+			answer, answered = other.Next()
 			return answered
 		})
 		if answer == "E Q not-ready k" {
@@ -102,48 +107,48 @@ func TestMemoryLimitsWaitersAndConnections(t *testing.T) {
 
 func TestStandbyMemoryLimitsKeys(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	h.options.Memory = 100 * smallMemory
-	other := withPeer(t, h)
-	other.sendControl(t, logship.MemoryMessage{Memory: new(int64(smallMemory))})
-	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.node.Status().Generation}))
-	granted, refusal := fill(h.connect(), "%01024d", 10_000)
+	h := hosttest.PatientHost(t)
+	h.Options.Memory = 100 * smallMemory
+	other := hosttest.WithPeer(t, h)
+	other.SendControl(t, logship.MemoryMessage{Memory: new(int64(smallMemory))})
+	other.SendFrame(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.Node.Status().Generation}))
+	granted, refusal := fill(h.Connect(), "%01024d", 10_000)
 	if !strings.HasPrefix(refusal, "E A too-many-keys ") || granted < 2000 || granted > 4000 {
 		t.Errorf("got %d keys, then %.40q; want 2000 to 4000, then too-many-keys", granted, refusal)
 	}
-	if use := h.node.Memory(); use.Standbys != smallMemory || use.KeysBound != BoundStandbyMemory {
+	if use := h.Node.Memory(); use.Standbys != smallMemory || use.KeysBound != replication.BoundStandbyMemory {
 		t.Errorf("got memory %+v, want keys bound by the standby", use)
 	}
 }
 
 func TestRejectedConnectionFreesMemory(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.MaxConnections = 1
-	h.start()
-	h.connect().Expect("P", "P")
-	rejected := h.connectAsync()
-	rejected.write(strings.Repeat("Q k\n", 1000))
+	h := hosttest.NewHost(t)
+	h.Options.MaxConnections = 1
+	h.Start()
+	h.Connect().Expect("P", "P")
+	rejected := h.ConnectAsync()
+	rejected.Write(strings.Repeat("Q k\n", 1000))
 	nodetest.Eventually(t, "the client is answered", func() bool {
-		_, answered := rejected.next()
+		_, answered := rejected.Next()
 		return answered
 	})
-	rejected.hangUp()
-	nodetest.Eventually(t, "the reply memory is freed", func() bool { return h.node.Memory().Replies == 0 })
+	rejected.HangUp()
+	nodetest.Eventually(t, "the reply memory is freed", func() bool { return h.Node.Memory().Replies == 0 })
 }
 
 // Such a standby is about to drop its copy. It would block new keys on every attempt to catch up.
 func TestFarTooSmallStandbyDoesNotLimitKeys(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	h.options.Memory = 100 * smallMemory
-	other := withPeer(t, h)
-	c := h.connect()
+	h := hosttest.PatientHost(t)
+	h.Options.Memory = 100 * smallMemory
+	other := hosttest.WithPeer(t, h)
+	c := h.Connect()
 	if granted, refusal := fill(c, "%01024d", 7000); refusal != "" {
 		t.Fatalf("got %d keys, then %.40q; want 7000", granted, refusal)
 	}
-	other.sendControl(t, logship.MemoryMessage{Memory: new(int64(smallMemory))})
-	other.send(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.node.Status().Generation}))
+	other.SendControl(t, logship.MemoryMessage{Memory: new(int64(smallMemory))})
+	other.SendFrame(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.Node.Status().Generation}))
 	if granted, refusal := fill(c, "more/%01000d", 1000); refusal != "" {
 		t.Errorf("got %d more keys, then %.40q; want 1000", granted, refusal)
 	}
@@ -151,20 +156,20 @@ func TestFarTooSmallStandbyDoesNotLimitKeys(t *testing.T) {
 
 func TestSmallestConnectedStandbyLimitsMemory(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		standbys := withStandbys(t, h, "medium:1", "small:1", "large:1")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		standbys := hosttest.WithStandbys(t, h, "medium:1", "small:1", "large:1")
 		rooms := []int64{2 << 30, 1 << 30, 3 << 30}
 		for i, p := range standbys {
-			p.sendControl(t, logship.MemoryMessage{Memory: &rooms[i]})
+			p.SendControl(t, logship.MemoryMessage{Memory: &rooms[i]})
 		}
 		for _, smallest := range []int{1, 0, 2} {
-			if got := h.node.Memory().Standbys; got != rooms[smallest] {
+			if got := h.Node.Memory().Standbys; got != rooms[smallest] {
 				t.Errorf("the limit is %d bytes, want %d", got, rooms[smallest])
 			}
-			standbys[smallest].disconnect()
+			standbys[smallest].Disconnect()
 		}
-		if got := h.node.Memory().Standbys; got != 0 {
+		if got := h.Node.Memory().Standbys; got != 0 {
 			t.Errorf("without standbys the limit is %d bytes, want none", got)
 		}
 	})
@@ -173,29 +178,29 @@ func TestSmallestConnectedStandbyLimitsMemory(t *testing.T) {
 // The standby reports that it has no copy, and still takes over when the active node dies.
 func TestStandbyDropsCopyThatExceedsMemory(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 2, nil)
+	nodes := hosttest.NewCluster(t, 2, nil)
 	active, standby := nodes[0], nodes[1]
-	active.options.FixedMaxKeys = true // Ignore the standby's memory, as earlier releases do.
-	standby.options.Memory = 1 << 20
-	active.start()
-	standby.start()
-	awaitSettled(t, active, standby)
-	c := newLockClient(t, nodes)
+	active.Options.FixedMaxKeys = true // Ignore the standby's memory, as earlier releases do.
+	standby.Options.Memory = 1 << 20
+	active.Start()
+	standby.Start()
+	hosttest.AwaitSettled(t, active, standby)
+	c := hosttest.NewLockClient(t, nodes)
 	for i := range 3000 {
 		if _, err := c.Acquire(t.Context(), fmt.Sprint(i, strings.Repeat("k", 1000)), client.WithLease(time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	nodetest.Eventually(t, "the standby drops its copy", func() bool {
-		return standby.node.Memory().Locks == 0 && len(active.node.Status().Synced) == 0
+		return standby.Node.Memory().Locks == 0 && len(active.Node.Status().Synced) == 0
 	})
-	for _, p := range standby.node.Status().Peers {
+	for _, p := range standby.Node.Status().Peers {
 		if p.This && (p.Synced || !strings.Contains(p.Trouble, "not enough memory")) {
 			t.Errorf("got standby status %+v, want out of sync for lack of memory", p)
 		}
 	}
-	active.kill()
-	nodetest.Eventually(t, "the standby serves", standby.node.Serving)
+	active.Kill()
+	nodetest.Eventually(t, "the standby serves", standby.Node.Serving)
 	if _, err := c.Acquire(context.Background(), "another key"); err != nil {
 		t.Error(err)
 	}
@@ -204,14 +209,14 @@ func TestStandbyDropsCopyThatExceedsMemory(t *testing.T) {
 // Otherwise the stale file would be restored at the next start of the cluster.
 func TestStateFileIsDeletedEvenIfCopyIsTooLarge(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 2, nil)
+	nodes := hosttest.NewCluster(t, 2, nil)
 	active, standby := nodes[0], nodes[1]
-	active.options.FixedMaxKeys = true
-	standby.options.Memory = 1 << 20
-	active.start()
-	standby.start()
-	awaitSettled(t, active, standby)
-	c := newLockClient(t, nodes)
+	active.Options.FixedMaxKeys = true
+	standby.Options.Memory = 1 << 20
+	active.Start()
+	standby.Start()
+	hosttest.AwaitSettled(t, active, standby)
+	c := hosttest.NewLockClient(t, nodes)
 	acquire := func(key string) {
 		t.Helper()
 		if _, err := c.Acquire(t.Context(), key, client.WithLease(time.Hour)); err != nil {
@@ -219,30 +224,30 @@ func TestStateFileIsDeletedEvenIfCopyIsTooLarge(t *testing.T) {
 		}
 	}
 	acquire("stored")
-	active.stop()
-	standby.stop()
-	active.start()
+	active.Stop()
+	standby.Stop()
+	active.Start()
 	for i := range 3000 {
 		acquire(fmt.Sprint(i, strings.Repeat("k", 1000)))
 	}
-	standby.start()
-	nodetest.Eventually(t, "the state file is deleted", func() bool { return !standby.storage.has("state") })
+	standby.Start()
+	nodetest.Eventually(t, "the state file is deleted", func() bool { return !standby.Storage.Has("state") })
 }
 
 func TestStandbyAnnouncesNewMemoryLimit(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 2, nil)
+	nodes := hosttest.NewCluster(t, 2, nil)
 	active, standby := nodes[0], nodes[1]
-	standby.options.Memory = 1 << 20
-	active.start()
-	standby.start()
-	awaitSettled(t, active, standby)
+	standby.Options.Memory = 1 << 20
+	active.Start()
+	standby.Start()
+	hosttest.AwaitSettled(t, active, standby)
 	for _, more := range []int64{2 << 20, 0} {
-		if got := active.node.Memory().Standbys; got != standby.options.Memory {
-			t.Errorf("got a standby limit of %d bytes, want %d", got, standby.options.Memory)
+		if got := active.Node.Memory().Standbys; got != standby.Options.Memory {
+			t.Errorf("got a standby limit of %d bytes, want %d", got, standby.Options.Memory)
 		}
-		standby.options.Memory = more
-		standby.node.Reconfigure(standby.settings())
-		nodetest.Eventually(t, "the active node has the new limit", func() bool { return active.node.Memory().Standbys == more })
+		standby.Options.Memory = more
+		standby.Node.Reconfigure(standby.Settings())
+		nodetest.Eventually(t, "the active node has the new limit", func() bool { return active.Node.Memory().Standbys == more })
 	}
 }

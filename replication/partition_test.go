@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"bufio"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -87,20 +88,20 @@ func (f *fenced) increment(token uint64) {
 
 func TestFencingLosesNoUpdateAcrossPartitions(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 3, nil)
+	nodes := hosttest.NewCluster(t, 3, nil)
 	var network peerNetwork
 	for _, n := range nodes {
-		n.dial = network.dialFrom(n.addr)
-		n.start()
+		n.Dial = network.dialFrom(n.Addr)
+		n.Start()
 	}
-	awaitSettled(t, nodes[0], nodes[1], nodes[2])
+	hosttest.AwaitSettled(t, nodes[0], nodes[1], nodes[2])
 	var resource fenced
 	var grants atomic.Int64
 	var over atomic.Bool
 	defer over.Store(true) // After a failure, the workers would spin on their closed clients.
 	var working sync.WaitGroup
 	for range 6 {
-		c := newLockClient(t, nodes)
+		c := hosttest.NewLockClient(t, nodes)
 		working.Go(func() {
 			for !over.Load() {
 				// A grant whose reply was lost expires with its lease.
@@ -115,10 +116,10 @@ func TestFencingLosesNoUpdateAcrossPartitions(t *testing.T) {
 	for range 3 {
 		network.partition()
 		nodetest.Eventually(t, "all nodes are active", func() bool {
-			return nodes[0].node.Serving() && nodes[1].node.Serving() && nodes[2].node.Serving()
+			return nodes[0].Node.Serving() && nodes[1].Node.Serving() && nodes[2].Node.Serving()
 		})
 		network.heal()
-		awaitSettled(t, nodes[0], nodes[1], nodes[2])
+		hosttest.AwaitSettled(t, nodes[0], nodes[1], nodes[2])
 		before := grants.Load()
 		nodetest.Eventually(t, "grants resume", func() bool { return grants.Load() > before+100 })
 	}
@@ -133,20 +134,20 @@ func TestFencingLosesNoUpdateAcrossPartitions(t *testing.T) {
 // runs alone, because it keeps two cores busy.
 func TestStopRightAfterPartitionHealsLosesNoLock(t *testing.T) {
 	const many = 30_000
-	nodes := newCluster(t, 2, nil)
+	nodes := hosttest.NewCluster(t, 2, nil)
 	var network peerNetwork
 	for _, n := range nodes {
-		n.dial = network.dialFrom(n.addr)
-		n.start()
+		n.Dial = network.dialFrom(n.Addr)
+		n.Start()
 	}
-	awaitSettled(t, nodes[0], nodes[1])
+	hosttest.AwaitSettled(t, nodes[0], nodes[1])
 	network.partition()
-	nodetest.Eventually(t, "both nodes are active", func() bool { return nodes[0].node.Serving() && nodes[1].node.Serving() })
+	nodetest.Eventually(t, "both nodes are active", func() bool { return nodes[0].Node.Serving() && nodes[1].Node.Serving() })
 	for _, n := range nodes {
-		n.options.FailureTimeout = time.Minute // leaves a busy machine time to send and merge the grants
-		n.node.Reconfigure(n.settings())
+		n.Options.FailureTimeout = time.Minute // leaves a busy machine time to send and merge the grants
+		n.Node.Reconfigure(n.Settings())
 	}
-	sock := nodetest.DialTCP(t, nodes[1].addr)
+	sock := nodetest.DialTCP(t, nodes[1].Addr)
 	go func() {
 		for i := range many {
 			fmt.Fprintf(sock, "A 3000 0 %0300d\n", i)
@@ -159,13 +160,13 @@ func TestStopRightAfterPartitionHealsLosesNoLock(t *testing.T) {
 	}
 	sock.Close()
 	network.heal()
-	for nodes[1].node.Status().Active != nodes[0].addr { // Spin, to stop it while it sends its grants.
+	for nodes[1].Node.Status().Active != nodes[0].Addr { // Spin, to stop it while it sends its grants.
 		runtime.Gosched()
 	}
-	nodes[1].stopWithin(time.Minute)
+	nodes[1].StopWithin(time.Minute)
 	lost := 0
 	for i := range many {
-		if _, _, held := nodes[0].node.Lock(fmt.Sprintf("%0300d", i)); !held {
+		if _, _, held := nodes[0].Node.Lock(fmt.Sprintf("%0300d", i)); !held {
 			lost++
 		}
 	}

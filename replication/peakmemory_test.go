@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -12,6 +12,8 @@ import (
 	"time"
 	"weak"
 
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -55,10 +57,10 @@ func peakDuring(before int64, f func()) (growth int64) {
 }
 
 // killAndFree kills a node, and waits until its stopped timers no longer keep its locks in memory.
-func killAndFree(n *clusterNode) {
-	locks := weak.Make(n.node.shards)
-	n.kill()
-	nodetest.Eventually(n.t, "the killed node is freed", func() bool {
+func killAndFree(n *hosttest.ClusterNode) {
+	locks := weak.Make(n.Node.Parts().Shards)
+	n.Kill()
+	nodetest.Eventually(n.T, "the killed node is freed", func() bool {
 		runtime.GC()
 		return locks.Value() == nil
 	})
@@ -94,58 +96,58 @@ func TestPeakMemoryOfFullNode(t *testing.T) {
 			if mode == "quorum" {
 				size = 3
 			}
-			nodes := newCluster(t, size, func(o *Options) {
+			nodes := hosttest.NewCluster(t, size, func(o *replication.Options) {
 				o.Memory, o.Sync, o.Quorum, o.FailureTimeout = budget, mode == "sync", mode == "quorum", 10*time.Second
 			})
 			for _, n := range nodes {
 				// These sizes are constant in a real node, and small beside its budget.
-				n.journal, n.smallJournal, n.logTail = journal.OSDir(t.TempDir()), budget/32, int(budget/16)
+				n.Journal, n.SmallJournal, n.LogTail = journal.OSDir(t.TempDir()), budget/32, int(budget/16)
 			}
 			empty := heapNow()
-			startAll(t, nodes)
-			first, last, c := nodes[0], nodes[size-1], nodes[0].caller()
+			hosttest.StartAll(t, nodes)
+			first, last, c := nodes[0], nodes[size-1], nodes[0].Caller()
 			acquire := func(from int) []string {
 				return callMany(c, func(i int) string { return fmt.Sprintf("A 3600 try key/%012d", from+i) })
 			}
 			grants := acquire(0)
-			for n := len(grants); first.node.Memory().Locks < budget*9/10; n += len(grants) {
+			for n := len(grants); first.Node.Memory().Locks < budget*9/10; n += len(grants) {
 				acquire(n)
 			}
-			held := first.node.Stats().Held
-			hasAll := func(n *clusterNode) {
-				nodetest.Eventually(t, n.addr+" has all locks", func() bool { return n.node.Stats().Held == held })
+			held := first.Node.Stats().Held
+			hasAll := func(n *hosttest.ClusterNode) {
+				nodetest.Eventually(t, n.Addr+" has all locks", func() bool { return n.Node.Stats().Held == held })
 			}
 			hasAll(last)
 
 			expect("a compaction, for each node with its locks", peakDuring(empty, func() {
 				for range effort.Of(1, 2) {
-					old, _ := os.Stat(first.journal.Path("snapshot"))
+					old, _ := os.Stat(first.Journal.Path("snapshot"))
 					nodetest.Eventually(t, "the snapshot is replaced", func() bool {
 						callMany(c, func(i int) string {
 							return fmt.Sprintf("K %s 3600 key/%012d", strings.Fields(grants[i])[1], i)
 						})
-						current, err := os.Stat(first.journal.Path("snapshot"))
+						current, err := os.Stat(first.Journal.Path("snapshot"))
 						return err == nil && !os.SameFile(old, current)
 					})
 				}
 			})/int64(size), 1.5)
 
 			killAndFree(last)
-			last.journal, last.storage = journal.OSDir(t.TempDir()), newFakeStorage()
+			last.Journal, last.Storage = journal.OSDir(t.TempDir()), hosttest.NewFakeStorage()
 			expect("a join, for both nodes with the new copy", peakDuring(heapNow(), func() {
-				last.start()
+				last.Start()
 				hasAll(last)
-				awaitSettled(t, first, nodes[1:]...)
+				hosttest.AwaitSettled(t, first, nodes[1:]...)
 			}), 1.5)
 
 			for _, n := range nodes {
 				killAndFree(n)
 			}
 			if mode != "quorum" {
-				first.peers = nil // It restores its locks without waiting for the other node.
+				first.Peers = nil // It restores its locks without waiting for the other node.
 			}
 			expect("a restart, with the locks", peakDuring(heapNow(), func() {
-				first.start()
+				first.Start()
 				hasAll(first)
 			}), 2)
 			killAndFree(first)

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -8,20 +8,22 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // queueUp queues n acquires of key, spread over several connections. It returns the caller of each.
-func queueUp(h *host, n, connections int, key string) []*asyncCaller {
-	callers := make([]*asyncCaller, connections)
+func queueUp(h *hosttest.Host, n, connections int, key string) []*hosttest.AsyncCaller {
+	callers := make([]*hosttest.AsyncCaller, connections)
 	for i := range callers {
-		callers[i] = h.connectAsync()
+		callers[i] = h.ConnectAsync()
 	}
-	inLine := make([]*asyncCaller, n)
+	inLine := make([]*hosttest.AsyncCaller, n)
 	for i := range inLine {
 		inLine[i] = callers[i%connections]
-		inLine[i].write(fmt.Sprintf("A#%d 30 0 %s\n", i+1, key))
+		inLine[i].Write(fmt.Sprintf("A#%d 30 0 %s\n", i+1, key))
 		synctest.Wait()
 	}
 	return inLine
@@ -30,15 +32,15 @@ func queueUp(h *host, n, connections int, key string) []*asyncCaller {
 func TestTenThousandWaitersAreServedInOrder(t *testing.T) {
 	t.Parallel()
 	const waiters, connections = 10_000, 100
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		holder := h.connectAsync()
-		holder.send("A 30 0 k")
-		granted, _ := holder.next()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		holder := h.ConnectAsync()
+		holder.Send("A 30 0 k")
+		granted, _ := holder.Next()
 		for i, c := range queueUp(h, waiters, connections, "k") {
-			holder.send("R " + nodetest.TokenOf(t, granted) + " k")
+			holder.Send("R " + nodetest.TokenOf(t, granted) + " k")
 			var ok bool
-			if granted, ok = c.next(); !ok || !strings.HasPrefix(granted, fmt.Sprintf("A#%d ", i+1)) {
+			if granted, ok = c.Next(); !ok || !strings.HasPrefix(granted, fmt.Sprintf("A#%d ", i+1)) {
 				t.Fatalf("waiter %d: got %q, want its grant", i+1, granted)
 			}
 		}
@@ -47,11 +49,11 @@ func TestTenThousandWaitersAreServedInOrder(t *testing.T) {
 
 func TestWaitersCauseNoWorkBeforeTheirTurn(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
-		h.options.ClientTimeout = time.Hour // The callers do not ping.
-		work := h.countWork()
-		h.start()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		h.Options.ClientTimeout = time.Hour // The callers do not ping.
+		work := countWork(h)
+		h.Start()
 		inAMinute := func() int64 {
 			before := work.Load()
 			time.Sleep(time.Minute)
@@ -59,16 +61,16 @@ func TestWaitersCauseNoWorkBeforeTheirTurn(t *testing.T) {
 			return work.Load() - before
 		}
 		idle := inAMinute()
-		holder := h.connectAsync()
-		holder.send("A 3600 0 k")
-		granted, _ := holder.next()
+		holder := h.ConnectAsync()
+		holder.Send("A 3600 0 k")
+		granted, _ := holder.Next()
 		queueUp(h, 10_000, 100, "k")
 		// A timer on the boundary may fall into either minute.
 		if busy := inAMinute(); busy > idle+1 {
 			t.Errorf("got %d wake-ups a minute with waiters, want %d as without", busy, idle)
 		}
 		before := work.Load()
-		holder.send("R " + nodetest.TokenOf(t, granted) + " k")
+		holder.Send("R " + nodetest.TokenOf(t, granted) + " k")
 		if woken := work.Load() - before; woken != 1 {
 			t.Errorf("got %d wake-ups for a release, want 1", woken)
 		}
@@ -76,8 +78,8 @@ func TestWaitersCauseNoWorkBeforeTheirTurn(t *testing.T) {
 }
 
 // countWork counts the timers that fire and the goroutines that start. Call it before start.
-func (h *host) countWork() *atomic.Int64 {
-	done, runtime := new(atomic.Int64), &h.node.env.Runtime
+func countWork(h *hosttest.Host) *atomic.Int64 {
+	done, runtime := new(atomic.Int64), &h.Node.Parts().Env.Runtime
 	counted := func(f func()) func() {
 		return func() {
 			done.Add(1)
@@ -93,21 +95,21 @@ func (h *host) countWork() *atomic.Int64 {
 func TestSimultaneousExpiriesGrantAllWaiters(t *testing.T) {
 	t.Parallel()
 	const keys = 5_000
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		holder, waiter := h.connectAsync(), h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		holder, waiter := h.ConnectAsync(), h.ConnectAsync()
 		for i := range keys {
-			holder.write(fmt.Sprintf("A 10 0 key/%d\n", i))
+			holder.Write(fmt.Sprintf("A 10 0 key/%d\n", i))
 			synctest.Wait()
-			waiter.write(fmt.Sprintf("A 10 0 key/%d\n", i))
+			waiter.Write(fmt.Sprintf("A 10 0 key/%d\n", i))
 			synctest.Wait()
 		}
-		if got := len(holder.take()); got != keys {
+		if got := len(holder.Take()); got != keys {
 			t.Fatalf("%d locks granted, want %d", got, keys)
 		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if got := len(waiter.take()); got != keys {
+		if got := len(waiter.Take()); got != keys {
 			t.Errorf("%d locks handed over, want %d", got, keys)
 		}
 	})
@@ -115,22 +117,22 @@ func TestSimultaneousExpiriesGrantAllWaiters(t *testing.T) {
 
 func TestUnlimitedWaitLastsAYear(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
-		h.options.MaxLease = LongestMaxLease
-		h.start()
-		h.node.env.Stop() // A year of ticks and housekeeping would take too long.
-		holder, waiter := h.connectAsync(), h.connectAsync()
-		holder.send("A 63072000 0 k")
-		granted, _ := holder.next()
-		waiter.write("A 30 0 k\n")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		h.Options.MaxLease = replication.LongestMaxLease
+		h.Start()
+		h.Node.Parts().Env.Stop() // A year of ticks and housekeeping would take too long.
+		holder, waiter := h.ConnectAsync(), h.ConnectAsync()
+		holder.Send("A 63072000 0 k")
+		granted, _ := holder.Next()
+		waiter.Write("A 30 0 k\n")
 		time.Sleep(365 * 24 * time.Hour)
-		if line, ok := waiter.next(); ok {
+		if line, ok := waiter.Next(); ok {
 			t.Fatalf("got %q within the year, want no reply", line)
 		}
-		h.node.state.ExtendClockLease(h.node.env.Now(), time.Now(), time.Second) // as a tick would
-		holder.send("R " + nodetest.TokenOf(t, granted) + " k")
-		if line, _ := waiter.next(); !strings.HasPrefix(line, "A ") {
+		h.Node.Parts().State.ExtendClockLease(h.Node.Parts().Env.Now(), time.Now(), time.Second) // as a tick would
+		holder.Send("R " + nodetest.TokenOf(t, granted) + " k")
+		if line, _ := waiter.Next(); !strings.HasPrefix(line, "A ") {
 			t.Errorf("got %q after a year, want a grant", line)
 		}
 	})

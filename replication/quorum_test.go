@@ -1,150 +1,118 @@
-package replication
+package replication_test
 
 import (
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 func TestQuorumKeepsLocksThroughFailoverAndFailback(t *testing.T) {
 	t.Parallel()
-	nodes := startQuorum(t, 3)
-	h := holdLocks(t, nodes, 200) // Enough for several compactions.
-	nodes[0].losePower()
-	awaitSettled(t, nodes[1], nodes[2])
-	h.acquire()
-	nodes[0].start()
-	awaitSettled(t, nodes[0], nodes[1:]...)
-	h.acquire()
+	nodes := hosttest.StartQuorum(t, 3)
+	h := hosttest.HoldLocks(t, nodes, 200) // Enough for several compactions.
+	nodes[0].LosePower()
+	hosttest.AwaitSettled(t, nodes[1], nodes[2])
+	h.Acquire()
+	nodes[0].Start()
+	hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
+	h.Acquire()
 	for _, n := range nodes {
-		h.expectHeldAt(n)
+		h.ExpectHeldAt(n)
 	}
 }
 
 func TestQuorumKeepsLocksWhenAllNodesLosePower(t *testing.T) {
 	t.Parallel()
-	nodes := startQuorum(t, 3)
-	h := holdLocks(t, nodes, 100)
+	nodes := hosttest.StartQuorum(t, 3)
+	h := hosttest.HoldLocks(t, nodes, 100)
 	for _, n := range nodes {
-		n.losePower()
+		n.LosePower()
 	}
-	startAll(t, nodes[1:])
-	h.acquire()
-	h.expectHeldAt(nodes[1])
+	hosttest.StartAll(t, nodes[1:])
+	h.Acquire()
+	h.ExpectHeldAt(nodes[1])
 }
 
 func TestQuorumHandsOffAtPlannedStop(t *testing.T) {
 	t.Parallel()
-	nodes := startQuorum(t, 3)
-	h := holdLocks(t, nodes, 3)
-	stopped := nodes[0].node
-	nodes[0].stop()
+	nodes := hosttest.StartQuorum(t, 3)
+	h := hosttest.HoldLocks(t, nodes, 3)
+	stopped := nodes[0].Node
+	nodes[0].Stop()
 	if got := stopped.Status().Moves.Handoffs.Count; got == 0 {
 		t.Error("the node stopped without a handoff")
 	}
-	awaitSettled(t, nodes[1], nodes[2])
-	h.expectHeldAt(nodes[1])
+	hosttest.AwaitSettled(t, nodes[1], nodes[2])
+	h.ExpectHeldAt(nodes[1])
 }
 
 func TestNodeThatLostItsDiskCatchesUpBeforeItVotes(t *testing.T) {
 	t.Parallel()
-	nodes := startQuorum(t, 3)
-	h := holdLocks(t, nodes, 50)
-	nodes[0].loseDisk()
-	nodes[0].start()
-	awaitSettled(t, nodes[0], nodes[1:]...)
-	nodes[0].awaitVoters(3)
-	h.acquire()
-	h.expectHeldAt(nodes[0])
+	nodes := hosttest.StartQuorum(t, 3)
+	h := hosttest.HoldLocks(t, nodes, 50)
+	nodes[0].LoseDisk()
+	nodes[0].Start()
+	hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
+	nodes[0].AwaitVoters(3)
+	h.Acquire()
+	h.ExpectHeldAt(nodes[0])
 }
 
 func TestTwoEmptyNodesAreNoMajorityUntilRecovery(t *testing.T) {
 	t.Parallel()
-	nodes := startQuorum(t, 3)
-	h := holdLocks(t, nodes, 5)
-	if _, err := nodes[2].node.Recover(RecoveryRequest{}); !errors.Is(err, ErrCannotRecover) {
+	nodes := hosttest.StartQuorum(t, 3)
+	h := hosttest.HoldLocks(t, nodes, 5)
+	if _, err := nodes[2].Node.Recover(replication.RecoveryRequest{}); !errors.Is(err, replication.ErrCannotRecover) {
 		t.Errorf("recovery beside an active node: got %v, want ErrCannotRecover", err)
 	}
-	h.expectHeldAt(nodes[2])
+	h.ExpectHeldAt(nodes[2])
 	for _, n := range nodes[:2] {
-		n.loseDisk()
+		n.LoseDisk()
 	}
 	for _, n := range nodes[:2] {
-		n.start()
+		n.Start()
 	}
 	for _, n := range nodes {
-		n.awaitStatus("has no majority", func(s Status) bool { return len(s.Linked) == 2 && !s.Quorum.Majority && s.Quorum.Trouble != "" })
-		n.caller().Expect("A 10 try other", "E A not-ready other")
+		n.AwaitStatus("has no majority", func(s replication.Status) bool {
+			return len(s.Linked) == 2 && !s.Quorum.Majority && s.Quorum.Trouble != ""
+		})
+		n.Caller().Expect("A 10 try other", "E A not-ready other")
 	}
 	for _, dryRun := range []bool{true, false} {
-		r, err := nodes[2].node.Recover(RecoveryRequest{DryRun: dryRun})
-		if err != nil || r.Held != 5 || !slices.Equal(r.Gone, nodes[0].peers[:2]) || r.LastContact.IsZero() {
+		r, err := nodes[2].Node.Recover(replication.RecoveryRequest{DryRun: dryRun})
+		if err != nil || r.Held != 5 || !slices.Equal(r.Gone, nodes[0].Peers[:2]) || r.LastContact.IsZero() {
 			t.Fatalf("dry run %t: got %+v, %v; want 5 locks and the first two nodes", dryRun, r, err)
 		}
 	}
-	awaitSettled(t, nodes[0], nodes[1:]...)
-	h.acquire()
-	h.expectHeldAt(nodes[0])
-}
-
-func TestRunningClusterSwitchesBetweenModes(t *testing.T) {
-	t.Parallel()
-	nodes := startAll(t, newJournaledCluster(t, 3, nil))
-	h := holdLocks(t, nodes, 20)
-	for _, mode := range []string{"quorum", "sync", "quorum", "async"} {
-		for _, n := range nodes {
-			n.options.Sync, n.options.Quorum = mode == "sync", mode == "quorum"
-			n.mustReload()
-			h.acquire()
-		}
-		for _, n := range nodes {
-			n.awaitStatus("runs "+mode, func(s Status) bool { return s.Replication == mode && s.Switching == "" })
-		}
-		awaitSettled(t, nodes[0], nodes[1:]...)
-		h.acquire()
-		for _, n := range nodes {
-			h.expectHeldAt(n)
-		}
-	}
-}
-
-// A rolling update waits for each restarted node, and relies on it while the next one is down.
-func TestNodeRestartedIntoQuorumKeepsACopyUntilTheSwitch(t *testing.T) {
-	t.Parallel()
-	nodes := startAll(t, newJournaledCluster(t, 3, nil))
-	h := holdLocks(t, nodes, 5)
-	for _, n := range slices.Backward(nodes) {
-		n.stop()
-		h.acquire()
-		n.options.Quorum = true
-		n.start()
-		awaitSettled(t, nodes[0], nodes[1:]...)
-		h.expectHeldAt(n)
-	}
-	nodes[0].awaitVoters(3)
+	hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
+	h.Acquire()
+	h.ExpectHeldAt(nodes[0])
 }
 
 func TestReloadsAddAndRemoveVoters(t *testing.T) {
 	t.Parallel()
-	nodes := newJournaledCluster(t, 4, withQuorum)
-	all := nodes[0].peers
-	setPeers := func(peers []string, nodes ...*clusterNode) {
+	nodes := hosttest.NewJournaledCluster(t, 4, hosttest.WithQuorum)
+	all := nodes[0].Peers
+	setPeers := func(peers []string, nodes ...*hosttest.ClusterNode) {
 		for _, n := range nodes {
-			if n.peers = peers; n.node != nil {
-				n.mustReload()
+			if n.Peers = peers; n.Node != nil {
+				n.MustReload()
 			}
 		}
 	}
 	setPeers(all[:3], nodes[:3]...)
-	startAll(t, nodes[:3])
-	h := holdLocks(t, nodes, 50)
+	hosttest.StartAll(t, nodes[:3])
+	h := hosttest.HoldLocks(t, nodes, 50)
 	setPeers(all, nodes[:3]...)
-	nodes[3].start()
-	nodes[3].awaitVoters(4)
-	h.expectHeldAt(nodes[3])
-	nodes[1].stop()
+	nodes[3].Start()
+	nodes[3].AwaitVoters(4)
+	h.ExpectHeldAt(nodes[3])
+	nodes[1].Stop()
 	setPeers([]string{all[0], all[2], all[3]}, nodes[0], nodes[2], nodes[3])
-	nodes[3].awaitVoters(3)
-	nodes[2].kill()
-	h.acquire()
+	nodes[3].AwaitVoters(3)
+	nodes[2].Kill()
+	h.Acquire()
 }

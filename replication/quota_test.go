@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -11,93 +11,86 @@ import (
 	"weak"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
-func (h *host) usage(identity string) Usage {
-	for _, u := range h.node.Usages() {
-		if u.Identity == identity {
-			return u
-		}
-	}
-	return Usage{Identity: identity}
-}
-
 func TestFairShareLeavesKeysForOthers(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.MaxKeys, h.options.Access = 80, teams()
-	h.start()
-	greedy := h.connectAs("team-a")
+	h := hosttest.NewHost(t)
+	h.Options.MaxKeys, h.Options.Access = 80, hosttest.Teams()
+	h.Start()
+	greedy := h.ConnectAs("team-a")
 	granted, refusal := fill(greedy, "k/%d", 100)
 	if granted != 70 || !strings.HasPrefix(refusal, "E A too-many-keys ") {
 		t.Errorf("got %d of 80 keys, then %q; want 70, then too-many-keys", granted, refusal)
 	}
 	greedy.HangUp()
-	if u := h.usage("team-a").Keys; u != (Allowance{Used: 70, Limit: 70, Bound: BoundShare, Refused: 1}) || !u.Near() {
+	if u := h.Usage("team-a").Keys; u != (replication.Allowance{Used: 70, Limit: 70, Bound: replication.BoundShare, Refused: 1}) || !u.Near() {
 		t.Errorf("got key usage %+v, want the fair share of 70 used up", u)
 	}
-	if granted, _ := fill(h.connectAs("team-b"), "l/%d", 100); granted != 9 {
+	if granted, _ := fill(h.ConnectAs("team-b"), "l/%d", 100); granted != 9 {
 		t.Errorf("team-b got %d of the remaining 10 keys, want 9", granted)
 	}
-	if granted, _ := fill(h.connect(), "m/%d", 100); granted != 1 {
+	if granted, _ := fill(h.Connect(), "m/%d", 100); granted != 1 {
 		t.Errorf("anonymous clients got %d keys, want 1", granted)
 	}
-	h.check()
+	h.Check()
 }
 
 func TestNoFairShareWithoutRules(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.MaxKeys = 80
-	h.start()
-	if granted, _ := fill(h.connect(), "k/%d", 100); granted != 80 {
+	h := hosttest.NewHost(t)
+	h.Options.MaxKeys = 80
+	h.Start()
+	if granted, _ := fill(h.Connect(), "k/%d", 100); granted != 80 {
 		t.Errorf("got %d keys, want all 80", granted)
 	}
-	if usages := h.node.Usages(); usages != nil {
+	if usages := h.Node.Usages(); usages != nil {
 		t.Errorf("got usages %+v, want none", usages)
 	}
-	h.check()
+	h.Check()
 }
 
 func TestFairShareLeavesMemoryForOthers(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.Memory, h.options.Access = smallMemory, teams()
-	h.start()
-	greedy := h.connectAs("team-a")
+	h := hosttest.NewHost(t)
+	h.Options.Memory, h.Options.Access = smallMemory, hosttest.Teams()
+	h.Start()
+	greedy := h.ConnectAs("team-a")
 	granted, refusal := fill(greedy, "%01024d", 100_000)
 	if granted < 1500 || !strings.HasPrefix(refusal, "E A too-many-keys ") {
 		t.Errorf("got %d keys, then %.40q; want at least 1500, then too-many-keys", granted, refusal)
 	}
-	if u := h.usage("team-a").Keys; !u.Near() || u.Bound != BoundShare {
+	if u := h.Usage("team-a").Keys; !u.Near() || u.Bound != replication.BoundShare {
 		t.Errorf("got key usage %+v, want the fair share used up", u)
 	}
-	if use := h.node.Memory(); use.Taken > use.Limit*15/16 {
+	if use := h.Node.Memory(); use.Taken > use.Limit*15/16 {
 		t.Errorf("got memory %+v, want a sixteenth left", use)
 	}
-	if granted, refusal := fill(h.connectAs("team-b"), "%0900d", 100); granted < 100 {
+	if granted, refusal := fill(h.ConnectAs("team-b"), "%0900d", 100); granted < 100 {
 		t.Errorf("team-b got %d keys, then %.40q; want 100", granted, refusal)
 	}
-	h.check()
+	h.Check()
 }
 
 func TestGrantNeverExceedsKeyQuota(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.Access = teams(quotaFor("team-a", access.Quota{MaxKeys: 2}))
-	h.start()
-	a, other, b := h.connectAs("team-a"), h.connectAs("team-a"), h.connectAs("team-b")
+	h := hosttest.NewHost(t)
+	h.Options.Access = hosttest.Teams(hosttest.QuotaFor("team-a", access.Quota{MaxKeys: 2}))
+	h.Start()
+	a, other, b := h.ConnectAs("team-a"), h.ConnectAs("team-a"), h.ConnectAs("team-b")
 	x, y := b.Acquire("30", "x"), b.Acquire("30", "y")
 	token := nodetest.TokenOf(t, a.Call("A#1 30 try 1"))
 	// Both acquires are first in their queues. The first grant exhausts the quota of team-a.
 	other.Send("A#1 30 0 x", "A#2 30 0 y")
-	next := h.connectAs("team-b")
-	nodetest.Eventually(t, "team-a has two waiters", func() bool { return h.usage("team-a").Waiters.Used == 2 })
+	next := h.ConnectAs("team-b")
+	nodetest.Eventually(t, "team-a has two waiters", func() bool { return h.Usage("team-a").Waiters.Used == 2 })
 	next.Send("A#7 30 0 y")
-	nodetest.Eventually(t, "team-b has a waiter", func() bool { return h.usage("team-b").Waiters.Used == 1 })
+	nodetest.Eventually(t, "team-b has a waiter", func() bool { return h.Usage("team-b").Waiters.Used == 1 })
 	b.Expect("R "+x+" x", "R "+x+" x")
 	nodetest.TokenOf(t, other.Receive())
 	b.Expect("R "+y+" y", "R "+y+" y")
@@ -109,29 +102,29 @@ func TestGrantNeverExceedsKeyQuota(t *testing.T) {
 	// At its quota, a client can still resend an acquire and renew.
 	a.Expect("A#1 30 try 1", "A#1 "+token+" 1")
 	a.Expect("K "+token+" 60 1", "K "+token+" 1")
-	if u := h.usage("team-a").Keys; u != (Allowance{Used: 2, Limit: 2, Bound: BoundQuota, Refused: 2}) {
+	if u := h.Usage("team-a").Keys; u != (replication.Allowance{Used: 2, Limit: 2, Bound: replication.BoundQuota, Refused: 2}) {
 		t.Errorf("got key usage %+v, want 2 of 2 used and 2 rejected", u)
 	}
 	for _, key := range []string{"y", "z"} {
-		if !slices.ContainsFunc(h.node.Denials(), func(d Denial) bool {
-			return d.Reason == DeniedQuota && d.Identity == "team-a" && d.Key == key
+		if !slices.ContainsFunc(h.Node.Denials(), func(d replication.Denial) bool {
+			return d.Reason == replication.DeniedQuota && d.Identity == "team-a" && d.Key == key
 		}) {
-			t.Errorf("no denial of %s in %+v", key, h.node.Denials())
+			t.Errorf("no denial of %s in %+v", key, h.Node.Denials())
 		}
 	}
-	h.check()
+	h.Check()
 }
 
 func TestReducedQuotaKeepsHeldLocks(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.Access = teams()
-	h.start()
-	a := h.connectAs("team-a")
+	h := hosttest.NewHost(t)
+	h.Options.Access = hosttest.Teams()
+	h.Start()
+	a := h.ConnectAs("team-a")
 	tokens := []string{a.Acquire("30", "1"), a.Acquire("30", "2"), a.Acquire("30", "3")}
-	h.options.Access = teams(quotaFor("team-a", access.Quota{MaxKeys: 2, MaxLease: 20 * time.Second}))
-	h.reload()
-	if u := h.usage("team-a"); u.Keys.Used != 3 || u.Keys.Limit != 2 || u.MaxLease != 20*time.Second {
+	h.Options.Access = hosttest.Teams(hosttest.QuotaFor("team-a", access.Quota{MaxKeys: 2, MaxLease: 20 * time.Second}))
+	h.Reload()
+	if u := h.Usage("team-a"); u.Keys.Used != 3 || u.Keys.Limit != 2 || u.MaxLease != 20*time.Second {
 		t.Errorf("got usage %+v, want 3 of 2 keys and a lease limit of 20s", u)
 	}
 	a.Expect("K "+tokens[0]+" 21 1", "E K bad-lease 1")
@@ -141,97 +134,97 @@ func TestReducedQuotaKeepsHeldLocks(t *testing.T) {
 	a.Expect("A 20 try 4", "E A too-many-keys 4")
 	a.Expect("R "+tokens[1]+" 2", "R "+tokens[1]+" 2")
 	a.Acquire("20", "4")
-	h.check()
+	h.Check()
 }
 
 func TestNewQuotaCountsExistingLocks(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	c, waiter := h.connect(), h.connect()
+	h := hosttest.StartedHost(t)
+	c, waiter := h.Connect(), h.Connect()
 	c.Acquire("30", "1")
 	c.Acquire("30", strings.Repeat("long", 20))
 	waiter.Send("A 30 0 1")
-	nodetest.Eventually(t, "an acquire waits", func() bool { return h.node.Stats().Waiting == 1 })
-	h.options.Access = teams(quotaFor("", access.Quota{MaxKeys: 2}))
-	h.reload()
-	if u := h.usage(""); u.Keys.Used != 2 || u.Waiters.Used != 1 {
+	nodetest.Eventually(t, "an acquire waits", func() bool { return h.Node.Stats().Waiting == 1 })
+	h.Options.Access = hosttest.Teams(hosttest.QuotaFor("", access.Quota{MaxKeys: 2}))
+	h.Reload()
+	if u := h.Usage(""); u.Keys.Used != 2 || u.Waiters.Used != 1 {
 		t.Errorf("got anonymous usage %+v, want 2 keys and 1 waiter", u)
 	}
 	c.Expect("A 30 try 2", "E A too-many-keys 2")
-	h.check()
-	h.options.Access = nil
-	h.reload()
+	h.Check()
+	h.Options.Access = nil
+	h.Reload()
 	c.Acquire("30", "2")
-	h.check()
+	h.Check()
 }
 
 func TestWaitersAreLimitedPerIdentityAndInTotal(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.MaxWaiters, h.options.Access = 16, teams(quotaFor("team-b", access.Quota{MaxWaiters: 1}))
-	h.start()
-	h.connect().Acquire("30", "k")
-	a, b := h.connectAs("team-a"), h.connectAs("team-b")
+	h := hosttest.NewHost(t)
+	h.Options.MaxWaiters, h.Options.Access = 16, hosttest.Teams(hosttest.QuotaFor("team-b", access.Quota{MaxWaiters: 1}))
+	h.Start()
+	h.Connect().Acquire("30", "k")
+	a, b := h.ConnectAs("team-a"), h.ConnectAs("team-b")
 	for i := range 14 {
 		a.Send(fmt.Sprintf("A#%d 30 0 k", i+1))
 	}
 	a.Expect("A#15 30 0 k", "E#15 A too-many-waiters k")
 	b.Send("A#1 30 0 k")
 	b.Expect("A#2 30 0 k", "E#2 A too-many-waiters k")
-	if a, b := h.usage("team-a").Waiters, h.usage("team-b").Waiters; a.Used != 14 || a.Refused != 1 || b.Used != 1 || b.Bound != BoundQuota {
+	if a, b := h.Usage("team-a").Waiters, h.Usage("team-b").Waiters; a.Used != 14 || a.Refused != 1 || b.Used != 1 || b.Bound != replication.BoundQuota {
 		t.Errorf("got waiter usage %+v and %+v, want 14 and 1 used", a, b)
 	}
-	h.options.Access = nil
-	h.reload()
+	h.Options.Access = nil
+	h.Reload()
 	a.Send("A#15 30 0 k") // There is no fair share without rules.
-	nodetest.Eventually(t, "the waiter limit is reached", func() bool { return h.node.Stats().Waiting == 16 })
+	nodetest.Eventually(t, "the waiter limit is reached", func() bool { return h.Node.Stats().Waiting == 16 })
 	b.Expect("A#3 30 0 k", "E#3 A too-many-waiters k")
-	h.check()
+	h.Check()
 }
 
 // A long-running node may see many identities.
 func TestUnusedAccountIsFreed(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.Access = teams()
-	h.start()
-	a := h.connectAs("team-a")
+	h := hosttest.NewHost(t)
+	h.Options.Access = hosttest.Teams()
+	h.Start()
+	a := h.ConnectAs("team-a")
 	token := a.Acquire("30", "k")
-	h.options.Access = access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, nil)
-	h.reload()
+	h.Options.Access = access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, nil)
+	h.Reload()
 	a.HangUp()
-	account := weak.Make(h.node.ledger.Of("team-a").(*quota.Account))
+	account := weak.Make(h.Node.Parts().Ledger.Of("team-a").(*quota.Account))
 	counted := func() bool {
 		runtime.GC()
 		return account.Value() != nil
 	}
-	nodetest.Eventually(t, "the connection is closed", func() bool { return h.node.Stats().Connections == 0 })
-	if !counted() || h.usage("team-a").Keys.Used != 1 {
-		t.Errorf("got usages %+v, want 1 key for team-a", h.node.Usages())
+	nodetest.Eventually(t, "the connection is closed", func() bool { return h.Node.Stats().Connections == 0 })
+	if !counted() || h.Usage("team-a").Keys.Used != 1 {
+		t.Errorf("got usages %+v, want 1 key for team-a", h.Node.Usages())
 	}
 	number, _ := strconv.ParseUint(token, 10, 64)
-	if _, err := h.node.ForceRelease("k", number); err != nil {
+	if _, err := h.Node.ForceRelease("k", number); err != nil {
 		t.Fatal(err)
 	}
-	other := h.connect()
+	other := h.Connect()
 	nodetest.Eventually(t, "the account is freed", func() bool {
 		other.Call("A 30 try k") // The table's last effects refer to their owners.
 		return !counted()
 	})
-	h.check()
+	h.Check()
 }
 
 func TestQuotaUsageSurvivesFailover(t *testing.T) {
 	t.Parallel()
-	limited := team("team-a")
+	limited := hosttest.Team("team-a")
 	limited.Quota.MaxKeys = 3
 	rules := access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, []access.Client{limited})
-	nodes := newCluster(t, 2, func(o *Options) { o.Access = rules })
+	nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.Access = rules })
 	active, standby := nodes[0], nodes[1]
-	active.start()
-	standby.start()
-	awaitSettled(t, active, standby)
-	c := newLockClient(t, nodes, client.WithAccessToken(accessToken("team-a")))
+	active.Start()
+	standby.Start()
+	hosttest.AwaitSettled(t, active, standby)
+	c := hosttest.NewLockClient(t, nodes, client.WithAccessToken(hosttest.AccessToken("team-a")))
 	locks := make([]*client.Lock, 3)
 	for i := range locks {
 		var err error
@@ -239,8 +232,8 @@ func TestQuotaUsageSurvivesFailover(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	keysOf := func(n *clusterNode) int {
-		for _, u := range n.node.Usages() {
+	keysOf := func(n *hosttest.ClusterNode) int {
+		for _, u := range n.Node.Usages() {
 			if u.Identity == "team-a" {
 				return u.Keys.Used
 			}
@@ -248,8 +241,8 @@ func TestQuotaUsageSurvivesFailover(t *testing.T) {
 		return 0
 	}
 	nodetest.Eventually(t, "the standby counts the keys", func() bool { return keysOf(standby) == 3 })
-	active.kill()
-	nodetest.Eventually(t, "the standby serves", standby.node.Serving)
+	active.Kill()
+	nodetest.Eventually(t, "the standby serves", standby.Node.Serving)
 	if _, err := c.TryAcquire(t.Context(), "one more"); err == nil {
 		t.Error("the client exceeded its quota after the failover")
 	}
@@ -259,7 +252,7 @@ func TestQuotaUsageSurvivesFailover(t *testing.T) {
 	if _, err := c.TryAcquire(t.Context(), "one more"); err != nil {
 		t.Errorf("acquire after a release: %v", err)
 	}
-	if err := standby.node.Check(); err != nil {
+	if err := standby.Node.Check(); err != nil {
 		t.Error(err)
 	}
 }

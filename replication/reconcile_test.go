@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
@@ -15,70 +16,62 @@ import (
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
-// grantedElsewhere returns a lock that another node granted in a greater generation.
-func grantedElsewhere(h *host) lockcore.Held {
-	return lockcore.Held{
-		Key: []byte("k"), Token: lockcore.Token(h.node.Status().Generation+2, 1, 1),
-		Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour,
-	}
-}
-
 // A holder from the other active node must be able to renew, and its key must not be granted again.
 func TestClientsWaitForRivalGrants(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		other := withRival(t, h)
-		generation := h.node.Status().Generation
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		other := hosttest.WithRival(t, h)
+		generation := h.Node.Status().Generation
 		held := lockcore.Held{
 			Key: []byte("k"), Token: lockcore.Token(generation-2, 1, 1), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour,
 		}
 
-		holder, newcomer := h.connectAsync(), h.connectAsync()
-		holder.send(fmt.Sprintf("K %d 60 k", held.Token), "P").expect(t, "P")
-		newcomer.send("A 60 try k", "P").expect(t, "P")
-		other.sendGrants(t, h, held)
-		holder.expect(t, fmt.Sprintf("K %d k", held.Token))
-		newcomer.expect(t, "T k")
+		holder, newcomer := h.ConnectAsync(), h.ConnectAsync()
+		holder.Send(fmt.Sprintf("K %d 60 k", held.Token), "P").Expect(t, "P")
+		newcomer.Send("A 60 try k", "P").Expect(t, "P")
+		other.SendGrants(t, h, held)
+		holder.Expect(t, fmt.Sprintf("K %d k", held.Token))
+		newcomer.Expect(t, "T k")
 	})
 }
 
 // The other active node may be gone again.
 func TestWaitForRivalGrantsTimesOut(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	withRival(t, h)
-	c := h.connect()
+	h := hosttest.PatientHost(t)
+	hosttest.WithRival(t, h)
+	c := h.Connect()
 	c.Acquire("60", "k")
 }
 
 // A holder may switch to this node before the other node's grants arrive.
 func TestLockReleasedBeforeMergeIsNotMerged(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	other := withPeer(t, h)
-	held := grantedElsewhere(h)
-	h.connect().Expect(fmt.Sprintf("R %d k", held.Token), "E R not-held k")
-	other.claimActive(t, h)
-	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
-	other.join(t, h.node)
-	h.connect().Acquire("60", "k")
+	h := hosttest.PatientHost(t)
+	other := hosttest.WithPeer(t, h)
+	held := hosttest.GrantedElsewhere(h)
+	h.Connect().Expect(fmt.Sprintf("R %d k", held.Token), "E R not-held k")
+	other.ClaimActive(t, h)
+	other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	other.Join(t, h.Node)
+	h.Connect().Acquire("60", "k")
 }
 
 // A client that knows a lock's token must not end the lock by releasing another key that it has
 // rights to.
 func TestTombstoneAppliesOnlyToItsKey(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	h.options.Access = access.NewRules([]access.Grant{{Right: access.Acquire, Key: "mine"}}, nil)
-	other := withPeer(t, h)
-	held := grantedElsewhere(h)
-	c := h.connect()
+	h := hosttest.PatientHost(t)
+	h.Options.Access = access.NewRules([]access.Grant{{Right: access.Acquire, Key: "mine"}}, nil)
+	other := hosttest.WithPeer(t, h)
+	held := hosttest.GrantedElsewhere(h)
+	c := h.Connect()
 	c.Expect(fmt.Sprintf("R %d k", held.Token), "E R denied k")
 	c.Expect(fmt.Sprintf("R %d mine", held.Token), "E R not-held mine")
-	other.claimActive(t, h)
-	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
-	if lock, _, _ := h.node.Lock("k"); lock.Token != held.Token {
+	other.ClaimActive(t, h)
+	other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	if lock, _, _ := h.Node.Lock("k"); lock.Token != held.Token {
 		t.Errorf("got lock %+v, want the other node's", lock)
 	}
 }
@@ -86,33 +79,33 @@ func TestTombstoneAppliesOnlyToItsKey(t *testing.T) {
 // After a partition a node still has locks that were released on the other side.
 func TestRivalTombstoneReleasesLock(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	other := withPeer(t, h)
-	holder, next := h.connect(), h.connect()
-	token := parseToken(t, holder.Acquire("60", "k"))
+	h := hosttest.PatientHost(t)
+	other := hosttest.WithPeer(t, h)
+	holder, next := h.Connect(), h.Connect()
+	token := hosttest.ParseToken(t, holder.Acquire("60", "k"))
 	next.Send("A 60 60 k")
 	next.Expect("P", "P")
-	other.claimActive(t, h)
-	other.sendControl(t, reconcile.Message{Released: []reconcile.Tombstone{{Token: token, Key: []byte("k")}, {Token: token, Key: []byte("unknown")}}})
-	other.join(t, h.node)
-	if got := parseToken(t, nodetest.TokenOf(t, next.ReceiveReply())); got <= token {
+	other.ClaimActive(t, h)
+	other.SendControl(t, reconcile.Message{Released: []reconcile.Tombstone{{Token: token, Key: []byte("k")}, {Token: token, Key: []byte("unknown")}}})
+	other.Join(t, h.Node)
+	if got := hosttest.ParseToken(t, nodetest.TokenOf(t, next.ReceiveReply())); got <= token {
 		t.Errorf("got token %d, want more than %d", got, token)
 	}
 }
 
 func TestKeyRegrantedByRivalKeepsNewHolder(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	other := withPeer(t, h)
-	token := parseToken(t, h.connect().Acquire("60", "k"))
-	next := h.connect()
+	h := hosttest.PatientHost(t)
+	other := hosttest.WithPeer(t, h)
+	token := hosttest.ParseToken(t, h.Connect().Acquire("60", "k"))
+	next := h.Connect()
 	next.Send("A 60 1 k")
 	next.Expect("P", "P")
-	granted := grantedElsewhere(h)
-	other.claimActive(t, h)
-	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted))
-	other.sendControl(t, reconcile.Message{Released: []reconcile.Tombstone{{Token: token, Key: []byte("k")}}})
-	other.join(t, h.node)
+	granted := hosttest.GrantedElsewhere(h)
+	other.ClaimActive(t, h)
+	other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted))
+	other.SendControl(t, reconcile.Message{Released: []reconcile.Tombstone{{Token: token, Key: []byte("k")}}})
+	other.Join(t, h.Node)
 	if got := next.ReceiveReply(); got != "T k" {
 		t.Errorf("waiter: got %q, want T", got)
 	}
@@ -120,30 +113,30 @@ func TestKeyRegrantedByRivalKeepsNewHolder(t *testing.T) {
 
 // sendPostponedGrant sends a grant while the node cannot decide, so that it waits for the next tick.
 // It needs a bubble.
-func (p *fakePeer) sendPostponedGrant(t *testing.T, h *host, held *lockcore.Held) {
+func sendPostponedGrant(p *hosttest.FakePeer, t *testing.T, h *hosttest.Host, held *lockcore.Held) {
 	t.Helper()
 	synctest.Wait()
-	h.node.state.Set(service.Status{Mode: service.Frozen})
-	p.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, held))
-	h.node.state.Set(service.Status{Mode: service.Deciding})
+	h.Node.Parts().State.Set(service.Status{Mode: service.Frozen})
+	p.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, held))
+	h.Node.Parts().State.Set(service.Status{Mode: service.Deciding})
 }
 
 // While the node cannot decide, it postpones grants and tombstones and keeps their order.
 func TestPostponedTombstonesApplyAfterGrants(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		other := withPeer(t, h)
-		token := parseToken(t, h.connect().Acquire("60", "k"))
-		granted := grantedElsewhere(h)
-		other.claimActive(t, h)
-		other.sendPostponedGrant(t, h, &granted)
-		other.sendControl(t, reconcile.Message{Released: []reconcile.Tombstone{{Token: token, Key: []byte("k")}}})
-		if lock, _, _ := h.node.Lock("k"); lock.Token != token {
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		other := hosttest.WithPeer(t, h)
+		token := hosttest.ParseToken(t, h.Connect().Acquire("60", "k"))
+		granted := hosttest.GrantedElsewhere(h)
+		other.ClaimActive(t, h)
+		sendPostponedGrant(other, t, h, &granted)
+		other.SendControl(t, reconcile.Message{Released: []reconcile.Tombstone{{Token: token, Key: []byte("k")}}})
+		if lock, _, _ := h.Node.Lock("k"); lock.Token != token {
 			t.Errorf("got lock %+v, want the old one until the merge", lock)
 		}
-		time.Sleep(2 * h.options.Heartbeat)
-		if lock, _, _ := h.node.Lock("k"); lock.Token != granted.Token {
+		time.Sleep(2 * h.Options.Heartbeat)
+		if lock, _, _ := h.Node.Lock("k"); lock.Token != granted.Token {
 			t.Errorf("got lock %+v, want the other node's", lock)
 		}
 	})
@@ -152,37 +145,37 @@ func TestPostponedTombstonesApplyAfterGrants(t *testing.T) {
 // The other node missed the release and sends the lock as held.
 func TestLockReleasedDuringPartitionIsNotMerged(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	other := withPeer(t, h)
-	c := h.connect()
-	token := parseToken(t, c.Acquire("60", "k"))
-	other.catchUp(t, h.node)
-	other.events.Down(other, nil)
+	h := hosttest.PatientHost(t)
+	other := hosttest.WithPeer(t, h)
+	c := h.Connect()
+	token := hosttest.ParseToken(t, c.Acquire("60", "k"))
+	other.CatchUp(t, h.Node)
+	other.Events.Down(other, nil)
 	c.Expect(fmt.Sprintf("R %d k", token), fmt.Sprintf("R %d k", token))
-	other.events.Up(other)
-	other.claimActive(t, h)
+	other.Events.Up(other)
+	other.ClaimActive(t, h)
 	held := lockcore.Held{Key: []byte("k"), Token: token, Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
-	other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
-	other.join(t, h.node)
-	h.connect().Acquire("60", "k")
+	other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+	other.Join(t, h.Node)
+	h.Connect().Acquire("60", "k")
 }
 
 // Otherwise a stop right after a partition heals would lose this node's grants.
 func TestShutdownWaitsUntilGrantsAreMerged(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	other := withPeer(t, h)
-	other.events.Down(other, nil)
-	settings := h.settings()
-	settings.Cluster = clusterOf(peerAddr, selfAddr)
-	h.node.Reconfigure(settings)
-	other.lead(t, h)
-	h.node.BeginShutdown()
-	if !h.node.Leaving() {
+	h := hosttest.PatientHost(t)
+	other := hosttest.WithPeer(t, h)
+	other.Events.Down(other, nil)
+	settings := h.Settings()
+	settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
+	h.Node.Reconfigure(settings)
+	other.Lead(t, h)
+	h.Node.BeginShutdown()
+	if !h.Node.Leaving() {
 		t.Error("the shutdown does not wait for the merge")
 	}
-	other.send(t, oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: leaderGeneration, Resume: true}))
-	if h.node.Leaving() {
+	other.SendFrame(t, oplog.AppendBegin(nil, oplog.BeginFrame{ID: 1, Generation: hosttest.LeaderGeneration, Resume: true}))
+	if h.Node.Leaving() {
 		t.Error("the shutdown still waits after the merge")
 	}
 }
@@ -190,17 +183,17 @@ func TestShutdownWaitsUntilGrantsAreMerged(t *testing.T) {
 // An operator may remove the peer as soon as the partition heals.
 func TestGrantsOfRemovedPeerAreMerged(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		other := withPeer(t, h)
-		granted := grantedElsewhere(h)
-		other.claimActive(t, h)
-		other.sendPostponedGrant(t, h, &granted)
-		settings := h.settings()
-		settings.Cluster = clusterOf(selfAddr, "another:7301")
-		h.node.Reconfigure(settings)
-		time.Sleep(2 * h.options.Heartbeat)
-		if lock, _, _ := h.node.Lock("k"); lock.Token != granted.Token {
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		other := hosttest.WithPeer(t, h)
+		granted := hosttest.GrantedElsewhere(h)
+		other.ClaimActive(t, h)
+		sendPostponedGrant(other, t, h, &granted)
+		settings := h.Settings()
+		settings.Cluster = hosttest.ClusterOf(hosttest.SelfAddr, "another:7301")
+		h.Node.Reconfigure(settings)
+		time.Sleep(2 * h.Options.Heartbeat)
+		if lock, _, _ := h.Node.Lock("k"); lock.Token != granted.Token {
 			t.Errorf("got lock %+v, want the other node's", lock)
 		}
 	})
@@ -208,21 +201,21 @@ func TestGrantsOfRemovedPeerAreMerged(t *testing.T) {
 
 func TestHealingDelaysClientsOnlyWhileItLasts(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(*testing.T, *host, *fakePeer){
-		"the grants arrive": func(t *testing.T, h *host, p *fakePeer) { p.sendGrants(t, h) },
-		"the link breaks":   func(_ *testing.T, _ *host, p *fakePeer) { p.disconnect() },
-		"it times out":      func(*testing.T, *host, *fakePeer) { time.Sleep(priority.MaxHealing) },
+	for name, end := range map[string]func(*testing.T, *hosttest.Host, *hosttest.FakePeer){
+		"the grants arrive": func(t *testing.T, h *hosttest.Host, p *hosttest.FakePeer) { p.SendGrants(t, h) },
+		"the link breaks":   func(_ *testing.T, _ *hosttest.Host, p *hosttest.FakePeer) { p.Disconnect() },
+		"it times out":      func(*testing.T, *hosttest.Host, *hosttest.FakePeer) { time.Sleep(priority.MaxHealing) },
 	} {
-		bubbleRun(t, name, func(t *testing.T) {
-			h := patientHost(t)
-			other, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := hosttest.PatientHost(t)
+			other, c := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0], h.ConnectAsync()
 			for range 3 {
-				other.claimActive(t, h)
-				c.send("Q k").expect(t)
+				other.ClaimActive(t, h)
+				c.Send("Q k").Expect(t)
 				end(t, h, other)
-				c.expect(t, "Q 0 ")
-				other.disconnect()
-				other.connect(t, h)
+				c.Expect(t, "Q 0 ")
+				other.Disconnect()
+				other.Connect(t, h)
 				time.Sleep(2 * priority.MaxHealing)
 			}
 		})
@@ -231,25 +224,25 @@ func TestHealingDelaysClientsOnlyWhileItLasts(t *testing.T) {
 
 func TestKillDuringHealingLeaksNothing(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		withStandbys(t, h, peerAddr)[0].claimActive(t, h)
-		h.connectAsync().send("A 30 0 k", "Q k").expect(t)
-		h.kill()
-		h.checkIdle()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0].ClaimActive(t, h)
+		h.ConnectAsync().Send("A 30 0 k", "Q k").Expect(t)
+		h.Kill()
+		h.CheckIdle()
 	})
 }
 
 func TestTombstoneAppliesToRivalOfSameGeneration(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		other, c := withStandbys(t, h, peerAddr)[0], h.connectAsync()
-		theirs := grantedElsewhere(h)
-		theirs.Token = lockcore.Token(h.node.Status().Generation, 1, 1)
-		c.send(fmt.Sprintf("R %d k", theirs.Token)).expect(t, "E R not-held k")
-		other.claimActive(t, h)
-		other.sendGrants(t, h, theirs)
-		c.acquire(t, "60", "k")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		other, c := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0], h.ConnectAsync()
+		theirs := hosttest.GrantedElsewhere(h)
+		theirs.Token = lockcore.Token(h.Node.Status().Generation, 1, 1)
+		c.Send(fmt.Sprintf("R %d k", theirs.Token)).Expect(t, "E R not-held k")
+		other.ClaimActive(t, h)
+		other.SendGrants(t, h, theirs)
+		c.Acquire(t, "60", "k")
 	})
 }

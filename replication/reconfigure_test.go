@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -7,35 +7,37 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // The limits change repeatedly, but the clients always stay within them.
 func TestReconfigureUnderLoadRejectsNothing(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
+	h := hosttest.StartedHost(t)
 	var working sync.WaitGroup
 	done := make(chan struct{})
 	for i := range 8 {
-		c := h.connect()
+		c := h.Connect()
 		working.Go(func() { workUntil(t, c, done, fmt.Sprintf("key/%d", i%4)) })
 	}
 	for i := range 300 {
-		h.options.MaxLease = time.Duration(31+i%2) * time.Second
-		h.options.MaxKeys = 100 + i%2
-		h.options.MaxWaitersPerKey = 10 + i%2
-		h.options.MaxConnections = 100 + i%2
-		h.options.MaxKeyBytes = 10 + i%2
-		h.options.MaxOutbox = LeastMaxOutbox + i%2
-		h.options.ReconnectGrace = time.Duration(i%2) * time.Second
-		h.reload()
+		h.Options.MaxLease = time.Duration(31+i%2) * time.Second
+		h.Options.MaxKeys = 100 + i%2
+		h.Options.MaxWaitersPerKey = 10 + i%2
+		h.Options.MaxConnections = 100 + i%2
+		h.Options.MaxKeyBytes = 10 + i%2
+		h.Options.MaxOutbox = replication.LeastMaxOutbox + i%2
+		h.Options.ReconnectGrace = time.Duration(i%2) * time.Second
+		h.Reload()
 	}
 	close(done)
 	working.Wait()
-	if !h.isEmpty() {
+	if !h.IsEmpty() {
 		t.Error("the node is not empty after all releases")
 	}
-	h.check()
+	h.Check()
 }
 
 // workUntil acquires and releases a contended key until done is closed.

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"bytes"
@@ -14,29 +14,17 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
-// savedStorage returns the storage of a node that stopped with one lock and one waiter.
-func savedStorage(t *testing.T) *fakeStorage {
-	t.Helper()
-	h := startedHost(t)
-	holder, waiter := h.connect(), h.connect()
-	holder.Acquire("600", "k")
-	waiter.Call("H anna............ 1")
-	waiter.Send("A#1 30 0 k")
-	h.awaitWaiters(1)
-	h.mustStop()
-	return h.storage
-}
-
 func TestDamagedStateFileIsSetAside(t *testing.T) {
 	t.Parallel()
-	storage := savedStorage(t)
-	whole := []byte(storage.get("state"))
+	storage := hosttest.SavedStorage(t)
+	whole := []byte(storage.Get("state"))
 	damaged := [][]byte{{}, []byte("{}"), []byte("caddylock state 2\n"), bytes.Repeat([]byte{0xff}, 100)}
 	for length := range whole {
 		damaged = append(damaged, whole[:length])
@@ -52,26 +40,26 @@ func TestDamagedStateFileIsSetAside(t *testing.T) {
 }
 
 // startsEmpty checks that a node sets a damaged state file aside and serves without it.
-func startsEmpty(t *testing.T, storage *fakeStorage, file []byte) {
+func startsEmpty(t *testing.T, storage *hosttest.FakeStorage, file []byte) {
 	t.Helper()
-	h := newHost(t)
-	h.storage = storage.copy()
-	h.storage.put("state", string(file))
-	h.start()
-	defer h.kill()
+	h := hosttest.NewHost(t)
+	h.Storage = storage.Copy()
+	h.Storage.Put("state", string(file))
+	h.Start()
+	defer h.Kill()
 	switch {
-	case !h.node.Serving() || !h.isEmpty():
+	case !h.Node.Serving() || !h.IsEmpty():
 		t.Errorf("file %q: want an empty node that serves", file)
-	case !h.warned("state-unreadable"):
-		t.Errorf("file %q: got warnings %q, want one about the file", file, h.warnings())
-	case h.storage.has("state") || h.storage.get("state.unreadable") != string(file):
+	case !h.Warned("state-unreadable"):
+		t.Errorf("file %q: got warnings %q, want one about the file", file, h.Warnings())
+	case h.Storage.Has("state") || h.Storage.Get("state.unreadable") != string(file):
 		t.Errorf("file %q was not set aside", file)
 	}
 }
 
 func TestStateFileOfLaterReleaseIsSetAside(t *testing.T) {
 	t.Parallel()
-	startsEmpty(t, newFakeStorage(), []byte("caddylock state 3\nof another form"))
+	startsEmpty(t, hosttest.NewFakeStorage(), []byte("caddylock state 3\nof another form"))
 	if _, err := store.Decode([]byte("caddylock state 12\n")); !errors.Is(err, store.ErrLaterState) {
 		t.Errorf("got %v, want the error for a later format", err)
 	}
@@ -79,15 +67,15 @@ func TestStateFileOfLaterReleaseIsSetAside(t *testing.T) {
 
 func TestNodeStartsIfDamagedStateCannotBeSetAside(t *testing.T) {
 	t.Parallel()
-	for _, at := range []operation{{"store", "state.unreadable"}, {"delete", "state"}} {
-		h := newHost(t)
-		h.storage.put("state", "damaged")
-		h.storage.breakAt(at.op, at.key, fails)
-		h.start()
-		if got := h.storage.get("state"); got != "damaged" {
+	for _, at := range []hosttest.Operation{{Op: "store", Key: "state.unreadable"}, {Op: "delete", Key: "state"}} {
+		h := hosttest.NewHost(t)
+		h.Storage.Put("state", "damaged")
+		h.Storage.BreakAt(at.Op, at.Key, hosttest.Fails)
+		h.Start()
+		if got := h.Storage.Get("state"); got != "damaged" {
 			t.Errorf("after a failed %v: got file %q, want it unchanged", at, got)
 		}
-		h.connect().Acquire("30", "k")
+		h.Connect().Acquire("30", "k")
 	}
 }
 
@@ -109,17 +97,17 @@ func TestStateWithInvalidRecordIsNotRestored(t *testing.T) {
 			s.Waiting = append(s.Waiting, lockcore.Waiting{Key: []byte(key), Owner: anna, Tag: 1, Lease: time.Minute, Left: time.Minute})
 		}
 		spoil(s)
-		h := newHost(t)
-		h.storage.put("generation", "946684801")
-		h.storage.put("state", string(encodeAsIs(s)))
-		h.start()
-		if !h.node.Serving() || !h.isEmpty() {
+		h := hosttest.NewHost(t)
+		h.Storage.Put("generation", "946684801")
+		h.Storage.Put("state", string(encodeAsIs(s)))
+		h.Start()
+		if !h.Node.Serving() || !h.IsEmpty() {
 			t.Errorf("%s: want an empty node that serves", name)
 		}
-		if !h.warned("state-not-restored") {
-			t.Errorf("%s: got warnings %q, want one about the saved locks", name, h.warnings())
+		if !h.Warned("state-not-restored") {
+			t.Errorf("%s: got warnings %q, want one about the saved locks", name, h.Warnings())
 		}
-		h.check()
+		h.Check()
 	}
 }
 
@@ -140,19 +128,19 @@ func encodeAsIs(s *store.State) []byte {
 
 func TestOnlyALaterGenerationOutdatesTheStateFile(t *testing.T) {
 	t.Parallel()
-	storage := savedStorage(t)
-	written, err := strconv.ParseUint(storage.get("generation"), 10, 64)
+	storage := hosttest.SavedStorage(t)
+	written, err := strconv.ParseUint(storage.Get("generation"), 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
 	later := fmt.Sprint(written + 1)
 	for _, last := range []string{later, "1", "", "99999999999999999999", "0x7", fmt.Sprint(written, "0")} {
-		h := newHost(t)
-		h.storage = storage.copy()
-		h.storage.put("generation", last)
-		h.start()
-		if lost := h.node.Status().Doubt != nil; h.isEmpty() != lost || lost != (last == later) {
-			t.Errorf("stored generation %q: got empty = %t and in doubt = %t", last, h.isEmpty(), lost)
+		h := hosttest.NewHost(t)
+		h.Storage = storage.Copy()
+		h.Storage.Put("generation", last)
+		h.Start()
+		if lost := h.Node.Status().Doubt != nil; h.IsEmpty() != lost || lost != (last == later) {
+			t.Errorf("stored generation %q: got empty = %t and in doubt = %t", last, h.IsEmpty(), lost)
 		}
 	}
 }
@@ -161,33 +149,33 @@ func TestOnlyALaterGenerationOutdatesTheStateFile(t *testing.T) {
 func TestStorageChangeRightBeforeStopLosesNothing(t *testing.T) {
 	t.Parallel()
 	for range 50 {
-		h := startedHost(t)
-		c := h.connect()
+		h := hosttest.StartedHost(t)
+		c := h.Connect()
 		c.Acquire("30", "k")
 		c.HangUp()
-		h.storage = newFakeStorage()
-		h.reload()
-		h.mustStop()
-		h.start()
-		h.expectHeld(1)
+		h.Storage = hosttest.NewFakeStorage()
+		h.Reload()
+		h.MustStop()
+		h.Start()
+		h.ExpectHeld(1)
 	}
 }
 
 func TestPrefixSeparatesNodesInStorage(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	settings := h.settings()
+	h := hosttest.NewHost(t)
+	settings := h.Settings()
 	settings.Prefix = "a/"
-	if err := h.node.Start(context.Background(), settings); err != nil {
+	if err := h.Node.Start(context.Background(), settings); err != nil {
 		t.Fatal(err)
 	}
-	h.connect().Acquire("30", "k")
-	h.mustStop()
-	if !h.storage.has("a/state") || !h.storage.has("a/generation") {
+	h.Connect().Acquire("30", "k")
+	h.MustStop()
+	if !h.Storage.Has("a/state") || !h.Storage.Has("a/generation") {
 		t.Error("the files are not under the node's prefix")
 	}
-	h.start()
-	if !h.isEmpty() {
+	h.Start()
+	if !h.IsEmpty() {
 		t.Error("the state of another node was restored")
 	}
 }
@@ -195,22 +183,22 @@ func TestPrefixSeparatesNodesInStorage(t *testing.T) {
 func TestHundredThousandLocksSurviveRestart(t *testing.T) {
 	t.Parallel()
 	const locks = 100_000
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		c := h.connectAsync()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c := h.ConnectAsync()
 		var lines strings.Builder
 		for i := range locks {
 			fmt.Fprintf(&lines, "A 600 0 key/%d\n", i)
 		}
-		c.write(lines.String())
+		c.Write(lines.String())
 		synctest.Wait()
-		h.mustStop()
+		h.MustStop()
 		time.Sleep(time.Minute)
-		h.start()
-		if held, _ := h.count(); held != locks || h.node.ledger.Keys.Used() != locks {
-			t.Errorf("%d locks are held, %d counted, want %d", held, h.node.ledger.Keys.Used(), locks)
+		h.Start()
+		if held, _ := h.Count(); held != locks || h.Node.Parts().Ledger.Keys.Used() != locks {
+			t.Errorf("%d locks are held, %d counted, want %d", held, h.Node.Parts().Ledger.Keys.Used(), locks)
 		}
-		h.check()
+		h.Check()
 	})
 }
 
@@ -218,35 +206,35 @@ func TestHundredThousandLocksSurviveRestart(t *testing.T) {
 // neither active nor a standby yet must keep the value that it loaded.
 func TestReloadNeverLowersStoredGeneration(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		stored := func(h *host) uint64 {
-			generation, err := strconv.ParseUint(h.storage.get("generation"), 10, 64)
+	hosttest.Bubble(t, func(t *testing.T) {
+		stored := func(h *hosttest.Host) uint64 {
+			generation, err := strconv.ParseUint(h.Storage.Get("generation"), 10, 64)
 			if err != nil {
 				t.Error(err)
 			}
 			return generation
 		}
-		standby := patientHost(t)
-		startStandby(t, standby, noLinks{})
-		nodetest.Eventually(t, "the generation is stored", func() bool { return standby.storage.has("generation") })
-		standby.node.store.RequestBound()
+		standby := hosttest.PatientHost(t)
+		hosttest.StartStandby(t, standby, hosttest.NoLinks{})
+		nodetest.Eventually(t, "the generation is stored", func() bool { return standby.Storage.Has("generation") })
+		standby.Node.Parts().Store.RequestBound()
 		synctest.Wait()
-		if got := stored(standby); got != leaderGeneration {
-			t.Errorf("a standby of generation %d stored %d", uint64(leaderGeneration), got)
+		if got := stored(standby); got != hosttest.LeaderGeneration {
+			t.Errorf("a standby of generation %d stored %d", uint64(hosttest.LeaderGeneration), got)
 		}
 
-		starting := patientHost(t)
-		starting.storage = savedStorage(t)
+		starting := hosttest.PatientHost(t)
+		starting.Storage = hosttest.SavedStorage(t)
 		before := stored(starting)
-		world := realWorld()
-		world.NewTransport = func(priority.LinkEvents) priority.Transport { return noLinks{} }
-		starting.replaceNode(world)
-		settings := starting.settings()
-		settings.Cluster = clusterOf(peerAddr, selfAddr)
-		if err := starting.node.Start(context.Background(), settings); err != nil {
+		world := hosttest.RealWorld()
+		world.NewTransport = func(priority.LinkEvents) priority.Transport { return hosttest.NoLinks{} }
+		starting.ReplaceNode(world)
+		settings := starting.Settings()
+		settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
+		if err := starting.Node.Start(context.Background(), settings); err != nil {
 			t.Fatal(err)
 		}
-		starting.node.store.RequestBound()
+		starting.Node.Parts().Store.RequestBound()
 		synctest.Wait()
 		if got := stored(starting); got != before {
 			t.Errorf("a starting node stored generation %d, want %d", got, before)
@@ -256,13 +244,13 @@ func TestReloadNeverLowersStoredGeneration(t *testing.T) {
 
 func TestShutdownReportsFailureToStoreGeneration(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		h.connect().Acquire("600", "k")
-		h.storage.breakAt("store", "generation", fails)
-		h.node.store.RequestBound()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		h.Connect().Acquire("600", "k")
+		h.Storage.BreakAt("store", "generation", hosttest.Fails)
+		h.Node.Parts().Store.RequestBound()
 		synctest.Wait()
-		if h.stop() == nil {
+		if h.Stop() == nil {
 			t.Error("Shutdown returned nil, although the lock cannot be restored")
 		}
 	})

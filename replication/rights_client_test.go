@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -25,19 +26,19 @@ type batchClient struct {
 }
 
 // connect opens a new connection to n and sends the hello.
-func (a *batchClient) connect(n *clusterNode) {
+func (a *batchClient) connect(n *hosttest.ClusterNode) {
 	a.t.Helper()
 	near, far := nodetest.Pipe()
 	a.conn = nodetest.NewCaller(a.t, near)
-	sock := certified{halfCloser: far}
+	sock := hosttest.Certified{HalfCloser: far}
 	if a.certificate != "" {
-		sock.certificate = certificate{name: a.certificate}
+		sock.Certificate = hosttest.Certificate{Name: a.certificate}
 	}
-	n.serve(sock)
+	n.Serve(sock)
 	a.number++
 	hello := fmt.Sprintf("H %s %d", a.id, a.number)
 	if a.token != "" {
-		hello += " " + accessToken(a.token)
+		hello += " " + hosttest.AccessToken(a.token)
 	}
 	answer := a.conn.Call(hello)
 	if a.rejected = answer == "E H denied -"; !a.rejected && !strings.HasPrefix(answer, "H lock/1 ") {
@@ -76,7 +77,7 @@ func (a *batchClient) receiveAll(first, count int) []outcome {
 	return all
 }
 
-// catchUp receives all replies that the node has produced so far.
+// CatchUp receives all replies that the node has produced so far.
 func (a *batchClient) catchUp() {
 	a.t.Helper()
 	last := a.nextTag(1)

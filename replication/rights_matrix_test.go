@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -123,7 +125,7 @@ func (m *matrix) compare(a *batchClient, request string, cells []*cell, answers 
 
 // acquireLocks lets the holders acquire their cells where permitted. team-b also acquires the keys
 // in queues.
-func (m *matrix) acquireLocks(n *clusterNode) {
+func (m *matrix) acquireLocks(n *hosttest.ClusterNode) {
 	m.t.Helper()
 	for j, h := range m.holders[:4] {
 		h.connect(n)
@@ -151,13 +153,13 @@ func (m *matrix) wait(a *batchClient) {
 }
 
 // free force-releases the keys in queues and checks which waiters get them.
-func (m *matrix) free(n *clusterNode) {
+func (m *matrix) free(n *hosttest.ClusterNode) {
 	m.t.Helper()
 	for _, a := range m.clients {
 		for _, c := range m.queues[a] {
 			var token uint64
 			_, _ = fmt.Sscan(c.token, &token)
-			if _, err := n.node.ForceRelease(c.key, token); err != nil {
+			if _, err := n.Node.ForceRelease(c.key, token); err != nil {
 				m.t.Fatal(err)
 			}
 			c.held = false
@@ -196,13 +198,13 @@ func (m *matrix) leave(a *batchClient) {
 }
 
 // reload replaces the access rules of n.
-func reload(n *clusterNode, rules *access.Rules) {
-	n.options.Access = rules
-	n.node.Reconfigure(n.settings())
+func reload(n *hosttest.ClusterNode, rules *access.Rules) {
+	n.Options.Access = rules
+	n.Node.Reconfigure(n.Settings())
 }
 
 // connect reconnects the clients and checks which hellos are accepted.
-func (m *matrix) connect(n *clusterNode) {
+func (m *matrix) connect(n *hosttest.ClusterNode) {
 	m.t.Helper()
 	for _, a := range m.clients {
 		a.connect(n)
@@ -214,7 +216,7 @@ func (m *matrix) connect(n *clusterNode) {
 
 // enqueue connects the clients and queues them behind team-b. After a restart or on another node,
 // this resends the same acquires.
-func (m *matrix) enqueue(n *clusterNode) {
+func (m *matrix) enqueue(n *hosttest.ClusterNode) {
 	m.t.Helper()
 	m.connect(n)
 	for _, a := range m.clients {
@@ -224,14 +226,14 @@ func (m *matrix) enqueue(n *clusterNode) {
 
 // patientWith sets the rules, and a failure timeout so long that a slow machine causes neither a
 // failover nor buffered requests.
-func patientWith(rules *access.Rules) func(*Options) {
-	return func(o *Options) { o.Access, o.FailureTimeout = rules, 20*time.Second }
+func patientWith(rules *access.Rules) func(*replication.Options) {
+	return func(o *replication.Options) { o.Access, o.FailureTimeout = rules, 20*time.Second }
 }
 
 func TestRightsMatrixOnSingleNode(t *testing.T) {
 	m := newMatrix(t)
 	m.strict = true
-	n := startCluster(t, 1, patientWith(strictRules()))[0]
+	n := hosttest.StartCluster(t, 1, patientWith(strictRules()))[0]
 	m.connect(n)
 	m.acquireLocks(n)
 	m.askAll()
@@ -239,7 +241,7 @@ func TestRightsMatrixOnSingleNode(t *testing.T) {
 
 func TestRightsMatrixAfterReload(t *testing.T) {
 	m := newMatrix(t)
-	n := startCluster(t, 1, patientWith(openRules()))[0]
+	n := hosttest.StartCluster(t, 1, patientWith(openRules()))[0]
 	m.acquireLocks(n)
 	m.enqueue(n)
 	reload(n, strictRules())
@@ -253,30 +255,30 @@ func TestRightsMatrixAfterReload(t *testing.T) {
 
 func TestRightsMatrixAfterRestart(t *testing.T) {
 	m := newMatrix(t)
-	n := startCluster(t, 1, patientWith(openRules()))[0]
+	n := hosttest.StartCluster(t, 1, patientWith(openRules()))[0]
 	m.acquireLocks(n)
 	m.enqueue(n)
-	n.stop()
-	n.options.Access, m.strict = strictRules(), true
-	n.start()
-	awaitSettled(t, n)
+	n.Stop()
+	n.Options.Access, m.strict = strictRules(), true
+	n.Start()
+	hosttest.AwaitSettled(t, n)
 	m.enqueue(n)
 	m.free(n)
 	m.askAll()
 }
 
 // twoNodes starts an active node with the open rules and a standby with the strict ones.
-func (m *matrix) twoNodes() (active, standby *clusterNode) {
+func (m *matrix) twoNodes() (active, standby *hosttest.ClusterNode) {
 	m.t.Helper()
-	nodes := newCluster(m.t, 2, patientWith(openRules()))
-	nodes[1].options.Access = strictRules()
-	nodes[0].start()
-	nodes[1].start()
-	awaitSettled(m.t, nodes[0], nodes[1])
+	nodes := hosttest.NewCluster(m.t, 2, patientWith(openRules()))
+	nodes[1].Options.Access = strictRules()
+	nodes[0].Start()
+	nodes[1].Start()
+	hosttest.AwaitSettled(m.t, nodes[0], nodes[1])
 	m.acquireLocks(nodes[0])
 	m.enqueue(nodes[0])
 	nodetest.Eventually(m.t, "the standby has all locks", func() bool {
-		return nodes[0].node.Status().Position == nodes[1].node.Status().Position
+		return nodes[0].Node.Status().Position == nodes[1].Node.Status().Position
 	})
 	return nodes[0], nodes[1]
 }
@@ -284,8 +286,8 @@ func (m *matrix) twoNodes() (active, standby *clusterNode) {
 func TestRightsMatrixAfterFailover(t *testing.T) {
 	m := newMatrix(t)
 	active, standby := m.twoNodes()
-	active.kill()
-	awaitSettled(t, standby)
+	active.Kill()
+	hosttest.AwaitSettled(t, standby)
 	m.strict = true
 	m.enqueue(standby)
 	m.free(standby)
@@ -295,10 +297,10 @@ func TestRightsMatrixAfterFailover(t *testing.T) {
 func TestRightsMatrixAfterHandoff(t *testing.T) {
 	m := newMatrix(t)
 	active, standby := m.twoNodes()
-	if _, err := active.node.Handoff(t.Context(), HandoffRequest{Keep: time.Hour}); err != nil {
+	if _, err := active.Node.Handoff(t.Context(), replication.HandoffRequest{Keep: time.Hour}); err != nil {
 		t.Fatal(err)
 	}
-	awaitSettled(t, standby)
+	hosttest.AwaitSettled(t, standby)
 	m.strict = true
 	m.enqueue(standby)
 	m.free(standby)
@@ -309,7 +311,7 @@ func TestRightsMatrixAfterHandoff(t *testing.T) {
 func TestRightsMatrixOnStandby(t *testing.T) {
 	m := newMatrix(t)
 	active, standby := m.twoNodes()
-	m.active, m.strict = active.addr, true
+	m.active, m.strict = active.Addr, true
 	m.connect(standby)
 	m.askAll()
 	reload(active, strictRules())

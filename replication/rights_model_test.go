@@ -1,10 +1,11 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
 	"strings"
 
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 // The identities of the matrix. The open rules allow everything. The strict rules do not know
@@ -85,7 +86,7 @@ func strictRules() *access.Rules {
 	}
 	policy := access.Policy{Grants: global.Grants, Denials: global.Denials}
 	for _, name := range []string{teamA, teamB} {
-		c := team(name)
+		c := hosttest.Team(name)
 		c.Grants, c.Denials = block.Grants, block.Denials
 		policy.Clients = append(policy.Clients, c)
 	}
@@ -94,7 +95,7 @@ func strictRules() *access.Rules {
 
 func openRules() *access.Rules {
 	return access.NewRules([]access.Grant{rights("arq").grant("")},
-		[]access.Client{team(teamA), team(teamB), team(former)})
+		[]access.Client{hosttest.Team(teamA), hosttest.Team(teamB), hosttest.Team(former)})
 }
 
 // principal is the identity of a client. unknown is set if the rules do not know its access token.

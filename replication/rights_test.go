@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/session"
@@ -26,33 +27,33 @@ func shared(right access.Right) access.Grant {
 // them, and onlooker may query them.
 func twoTeams(global ...access.Grant) *access.Rules {
 	return access.NewRules(global, []access.Client{
-		team("team-a", shared(access.Acquire)), team("team-b", shared(access.Acquire)),
-		team("janitor", shared(access.Release)), team("onlooker", shared(access.Query)),
+		hosttest.Team("team-a", shared(access.Acquire)), hosttest.Team("team-b", shared(access.Acquire)),
+		hosttest.Team("janitor", shared(access.Release)), hosttest.Team("onlooker", shared(access.Query)),
 	})
 }
 
 func TestGuessedTokenDoesNotReleaseForeignLock(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, twoTeams())
-	holder, other := h.connectAs("team-a"), h.connectAs("team-b")
+	h := hosttest.HostWithRules(t, twoTeams())
+	holder, other := h.ConnectAs("team-a"), h.ConnectAs("team-b")
 	token := holder.Acquire("60", "shared/db")
 	for i := range 20 {
 		other.Acquire("60", fmt.Sprintf("shared/%d", i))
 	}
-	own := parseToken(t, other.Acquire("60", "shared/own"))
-	for guess := own; guess >= parseToken(t, token); guess-- {
+	own := hosttest.ParseToken(t, other.Acquire("60", "shared/own"))
+	for guess := own; guess >= hosttest.ParseToken(t, token); guess-- {
 		want := "E R taken shared/db"
-		if guess == parseToken(t, token) {
+		if guess == hosttest.ParseToken(t, token) {
 			want = "E R denied shared/db"
 		}
 		other.Expect(fmt.Sprintf("R %d shared/db", guess), want)
 	}
 	other.Expect("K "+token+" 0.001 shared/db", "E K denied shared/db")
 	holder.Expect("K "+token+" 60 shared/db", "K "+token+" shared/db")
-	if got := h.logs.FilterMessage("access denied").Len(); got != 2 {
+	if got := h.Logs.FilterMessage("access denied").Len(); got != 2 {
 		t.Errorf("%d denials are logged, want 2", got)
 	}
-	if got := h.node.Stats().Refused[wire.CodeDenied]; got != 2 {
+	if got := h.Node.Stats().Refused[wire.CodeDenied]; got != 2 {
 		t.Errorf("%d denials are counted, want 2", got)
 	}
 	holder.Expect("R "+token+" shared/db", "R "+token+" shared/db")
@@ -63,17 +64,17 @@ func TestReleaseAndRenewRightsByIdentity(t *testing.T) {
 	t.Parallel()
 	all := []string{"team-a", "team-b", "janitor", "onlooker", ""}
 	enders := map[string][]string{"team-a": {"team-a", "janitor"}, "janitor": {"janitor"}, "": all}
-	h := hostWithRules(t, twoTeams(shared(access.Acquire)))
+	h := hosttest.HostWithRules(t, twoTeams(shared(access.Acquire)))
 	for holder, may := range enders {
 		for _, identity := range all {
 			for _, request := range []string{"K %s 0.5 %s", "R %s %s"} {
 				key := fmt.Sprintf("shared/%s, %s, %c", holder, identity, request[0])
-				token := h.connectAs(holder).Acquire("60", key)
+				token := h.ConnectAs(holder).Acquire("60", key)
 				want := fmt.Sprintf("E %c denied %s", request[0], key)
 				if slices.Contains(may, identity) {
 					want = fmt.Sprintf("%c %s %s", request[0], token, key)
 				}
-				h.connectAs(identity).Expect(fmt.Sprintf(request, token, key), want)
+				h.ConnectAs(identity).Expect(fmt.Sprintf(request, token, key), want)
 			}
 		}
 	}
@@ -82,12 +83,12 @@ func TestReleaseAndRenewRightsByIdentity(t *testing.T) {
 // Queries and the status page reveal the token.
 func TestQueryRightDoesNotAllowRelease(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, twoTeams(shared(access.Query)))
-	holder := h.connectAs("team-a")
+	h := hosttest.HostWithRules(t, twoTeams(shared(access.Query)))
+	holder := h.ConnectAs("team-a")
 	token := holder.Acquire("60", "shared/db")
-	seen, _, _ := h.node.Lock("shared/db")
+	seen, _, _ := h.Node.Lock("shared/db")
 	for _, identity := range []string{"onlooker", ""} {
-		onlooker := h.connectAs(identity)
+		onlooker := h.ConnectAs(identity)
 		fields := strings.Fields(onlooker.Call("Q shared/db"))
 		if fields[1] != token || fmt.Sprint(seen.Token) != token {
 			t.Fatalf("%q: got tokens %s and %d, want %s", identity, fields[1], seen.Token, token)
@@ -101,32 +102,32 @@ func TestQueryRightDoesNotAllowRelease(t *testing.T) {
 // Otherwise such a lock could only expire.
 func TestLockOfRemovedIdentityIsReleasedByToken(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, twoTeams())
-	token := h.connectAs("team-a").Acquire("60", "shared/db")
-	other := h.connectAs("team-b")
+	h := hosttest.HostWithRules(t, twoTeams())
+	token := h.ConnectAs("team-a").Acquire("60", "shared/db")
+	other := h.ConnectAs("team-b")
 	other.Expect("R "+token+" shared/db", "E R denied shared/db")
-	h.options.Access = access.NewRules(nil, []access.Client{team("team-b", shared(access.Acquire))})
-	h.reload()
+	h.Options.Access = access.NewRules(nil, []access.Client{hosttest.Team("team-b", shared(access.Acquire))})
+	h.Reload()
 	other.Expect("R "+token+" shared/db", "R "+token+" shared/db")
 }
 
 // New locks belong to the identity. The client can still end its earlier locks and waiters.
 func TestReloadAssignsIdentityToOpenConnections(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	a, b := h.connectAs("team-a"), h.connectAs("team-b")
+	h := hosttest.StartedHost(t)
+	a, b := h.ConnectAs("team-a"), h.ConnectAs("team-b")
 	before, next := a.Acquire("60", "shared/before"), b.Acquire("60", "shared/next")
 	a.Send("A#7 60 60 shared/next")
 	a.Expect("P", "P")
-	h.options.Access = twoTeams()
-	h.reload()
+	h.Options.Access = twoTeams()
+	h.Reload()
 	after := a.Acquire("60", "shared/after")
 	b.Expect("R "+after+" shared/after", "E R denied shared/after")
 	a.Expect("K "+after+" 60 shared/after", "K "+after+" shared/after")
 	b.Expect("K "+before+" 60 shared/before", "K "+before+" shared/before")
 	a.Expect("C#8 7 shared/next", "C#8 7 shared/next")
 	b.Expect("R "+next+" shared/next", "R "+next+" shared/next")
-	if lock, _, held := h.node.Lock("shared/next"); held {
+	if lock, _, held := h.Node.Lock("shared/next"); held {
 		t.Errorf("a cancelled acquire holds the key: %+v", lock)
 	}
 }
@@ -134,15 +135,15 @@ func TestReloadAssignsIdentityToOpenConnections(t *testing.T) {
 // Housekeeping applies the new rules before the client's next request does.
 func TestHousekeepingAssignsNewIdentity(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		a, b := h.connectAs("team-a"), h.connectAs("team-b")
-		h.options.Access = twoTeams()
-		h.reload()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		a, b := h.ConnectAs("team-a"), h.ConnectAs("team-b")
+		h.Options.Access = twoTeams()
+		h.Reload()
 		time.Sleep(2 * session.HousekeepingInterval)
 		token := a.Acquire("60", "shared/db")
 		b.Expect("R "+token+" shared/db", "E R denied shared/db")
-		if got := h.usage("team-a").Keys.Used; got != 1 {
+		if got := h.Usage("team-a").Keys.Used; got != 1 {
 			t.Errorf("got %d keys for team-a, want 1", got)
 		}
 	})
@@ -151,46 +152,46 @@ func TestHousekeepingAssignsNewIdentity(t *testing.T) {
 // This holds even if the rules still contain the old name.
 func TestRenamedIdentityKeepsLocksOfItsConnection(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, twoTeams())
-	a, b := h.connectAs("team-a"), h.connectAs("team-b")
+	h := hosttest.HostWithRules(t, twoTeams())
+	a, b := h.ConnectAs("team-a"), h.ConnectAs("team-b")
 	token := a.Acquire("60", "shared/db")
-	renamed := team("team-a", shared(access.Acquire))
+	renamed := hosttest.Team("team-a", shared(access.Acquire))
 	renamed.Name = "team-a-eu"
-	h.options.Access = access.NewRules(nil, []access.Client{
-		renamed, team("team-b", shared(access.Acquire)), {Name: "team-a", Tokens: []access.TokenHash{hashOf("of the rest of team a")}},
+	h.Options.Access = access.NewRules(nil, []access.Client{
+		renamed, hosttest.Team("team-b", shared(access.Acquire)), {Name: "team-a", Tokens: []access.TokenHash{hosttest.HashOf("of the rest of team a")}},
 	})
-	h.reload()
+	h.Reload()
 	b.Expect("R "+token+" shared/db", "E R denied shared/db")
 	a.Expect("K "+token+" 60 shared/db", "K "+token+" shared/db")
 	a.Expect("R "+token+" shared/db", "R "+token+" shared/db")
-	h.check()
+	h.Check()
 }
 
 // Under its new name it is a different client.
 func TestRenamedIdentityLosesPlaceOnReconnect(t *testing.T) {
 	t.Parallel()
 	for _, renamed := range []bool{false, true} {
-		h := hostWithRules(t, twoTeams())
-		first, hello := h.connect(), "H a-client-of-team-a %d "+accessToken("team-a")
+		h := hosttest.HostWithRules(t, twoTeams())
+		first, hello := h.Connect(), "H a-client-of-team-a %d "+hosttest.AccessToken("team-a")
 		first.Call(fmt.Sprintf(hello, 1))
-		holder, second := h.connectAs("team-b"), h.connectAs("team-b")
+		holder, second := h.ConnectAs("team-b"), h.ConnectAs("team-b")
 		token := holder.Acquire("60", "shared/db")
 		for _, c := range []*nodetest.Caller{first, second} {
 			c.Send("A#1 60 60 shared/db")
 			c.Expect("P", "P")
 		}
 		if renamed {
-			a := team("team-a", shared(access.Acquire))
+			a := hosttest.Team("team-a", shared(access.Acquire))
 			a.Name = "team-a-eu"
-			h.options.Access = access.NewRules(nil, []access.Client{a, team("team-b", shared(access.Acquire))})
-			h.reload()
+			h.Options.Access = access.NewRules(nil, []access.Client{a, hosttest.Team("team-b", shared(access.Acquire))})
+			h.Reload()
 		}
 		first.HangUp()
 		nodetest.Eventually(t, "the waiter is disconnected", func() bool {
-			_, queue, _ := h.node.Lock("shared/db")
+			_, queue, _ := h.Node.Lock("shared/db")
 			return queue[0].Away
 		})
-		again := h.connect()
+		again := h.Connect()
 		again.Call(fmt.Sprintf(hello, 2))
 		again.Send("X 1", "A#1 60 60 shared/db")
 		again.Receive()
@@ -206,13 +207,13 @@ func TestRenamedIdentityLosesPlaceOnReconnect(t *testing.T) {
 
 func TestLockKeepsIdentityAcrossRestart(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, twoTeams())
-	token := h.connectAs("team-a").Acquire("60", "shared/db")
-	h.mustStop()
-	h.start()
-	h.connectAs("team-b").Expect("R "+token+" shared/db", "E R denied shared/db")
-	h.connectAs("").Expect("K "+token+" 1 shared/db", "E K denied shared/db")
-	h.connectAs("team-a").Expect("R "+token+" shared/db", "R "+token+" shared/db")
+	h := hosttest.HostWithRules(t, twoTeams())
+	token := h.ConnectAs("team-a").Acquire("60", "shared/db")
+	h.MustStop()
+	h.Start()
+	h.ConnectAs("team-b").Expect("R "+token+" shared/db", "E R denied shared/db")
+	h.ConnectAs("").Expect("K "+token+" 1 shared/db", "E K denied shared/db")
+	h.ConnectAs("team-a").Expect("R "+token+" shared/db", "R "+token+" shared/db")
 }
 
 // The release of an unknown lock applies once the lock is merged, but only if it came from the
@@ -222,15 +223,15 @@ func TestEarlyReleaseOfRivalLockNeedsRight(t *testing.T) {
 	for identity, ends := range map[string]bool{"team-a": true, "janitor": true, "team-b": false} {
 		t.Run(identity, func(t *testing.T) {
 			t.Parallel()
-			h := patientHost(t)
-			h.options.Access = twoTeams()
-			other := withPeer(t, h)
-			held := grantedElsewhere(h)
+			h := hosttest.PatientHost(t)
+			h.Options.Access = twoTeams()
+			other := hosttest.WithPeer(t, h)
+			held := hosttest.GrantedElsewhere(h)
 			held.Key, held.Owner = []byte("shared/db"), &lockcore.Owner{Identity: "team-a"}
-			h.connectAs(identity).Expect(fmt.Sprintf("R %d shared/db", held.Token), "E R not-held shared/db")
-			other.claimActive(t, h)
-			other.send(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
-			if _, _, is := h.node.Lock("shared/db"); is == ends {
+			h.ConnectAs(identity).Expect(fmt.Sprintf("R %d shared/db", held.Token), "E R not-held shared/db")
+			other.ClaimActive(t, h)
+			other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &held))
+			if _, _, is := h.Node.Lock("shared/db"); is == ends {
 				t.Errorf("held = %t, want the opposite", is)
 			}
 		})
@@ -240,21 +241,21 @@ func TestEarlyReleaseOfRivalLockNeedsRight(t *testing.T) {
 // The other node did not know the holder, so it could not check the right itself.
 func TestRivalTombstoneReleasesOnlyLocksOfItsIdentity(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	h.options.Access = twoTeams(shared(access.Acquire))
-	other := withPeer(t, h)
+	h := hosttest.PatientHost(t)
+	h.Options.Access = twoTeams(shared(access.Acquire))
+	other := hosttest.WithPeer(t, h)
 	locks := map[string]uint64{}
 	for _, identity := range []string{"team-a", "team-b", ""} {
-		locks[identity] = parseToken(t, h.connectAs(identity).Acquire("60", "shared/"+identity))
+		locks[identity] = hosttest.ParseToken(t, h.ConnectAs(identity).Acquire("60", "shared/"+identity))
 	}
-	other.claimActive(t, h)
+	other.ClaimActive(t, h)
 	var msg reconcile.Message
 	for identity, token := range locks {
 		msg.Claimed = append(msg.Claimed, reconcile.Tombstone{Token: token, Key: []byte("shared/" + identity), By: "team-b"})
 	}
-	other.sendControl(t, msg)
+	other.SendControl(t, msg)
 	for identity := range locks {
-		if _, _, held := h.node.Lock("shared/" + identity); held != (identity == "team-a") {
+		if _, _, held := h.Node.Lock("shared/" + identity); held != (identity == "team-a") {
 			t.Errorf("lock of %q: held = %t, want the opposite", identity, held)
 		}
 	}
@@ -264,18 +265,18 @@ func TestRivalTombstoneReleasesOnlyLocksOfItsIdentity(t *testing.T) {
 func TestEarlyReleaseOfSavedLockNeedsRight(t *testing.T) {
 	t.Parallel()
 	for identity, dropped := range map[string]bool{"team-a": true, "janitor": true, "team-b": false} {
-		h := patientHost(t)
-		h.options.Access = twoTeams()
-		h.start()
-		h.node.reconciler.StartHistory(1, 1)
-		h.connectAs(identity).Expect("R 77 shared/db", "E R not-held shared/db")
+		h := hosttest.PatientHost(t)
+		h.Options.Access = twoTeams()
+		h.Start()
+		h.Node.Parts().Reconciler.StartHistory(1, 1)
+		h.ConnectAs(identity).Expect("R 77 shared/db", "E R not-held shared/db")
 		var latecomer reconcile.Peer
 		latecomer.BeginSaved(&reconcile.Message{SavedGeneration: 1})
 		saved := lockcore.Held{Key: []byte("shared/db"), Token: 77, Owner: &lockcore.Owner{Identity: "team-a"}, Lease: time.Hour, Left: time.Hour}
-		if err := h.node.reconciler.MergeGrants(&latecomer, oplog.AppendHeld(nil, &saved)); err != nil {
+		if err := h.Node.Parts().Reconciler.MergeGrants(&latecomer, oplog.AppendHeld(nil, &saved)); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, held := h.node.Lock("shared/db"); held == dropped {
+		if _, _, held := h.Node.Lock("shared/db"); held == dropped {
 			t.Errorf("release by %q: lock dropped = %t, want the opposite", identity, !held)
 		}
 	}
@@ -284,14 +285,14 @@ func TestEarlyReleaseOfSavedLockNeedsRight(t *testing.T) {
 // Otherwise an acquire in flight could be granted on a connection that the client no longer reads.
 func TestGiveUpReachesConnectionFromBeforeRules(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		before, after := h.connect(), h.connect()
-		before.Call("H client-of-team-a 1 " + accessToken("team-a"))
-		h.options.Access = twoTeams()
-		h.reload()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		before, after := h.Connect(), h.Connect()
+		before.Call("H client-of-team-a 1 " + hosttest.AccessToken("team-a"))
+		h.Options.Access = twoTeams()
+		h.Reload()
 		time.Sleep(2 * session.HousekeepingInterval)
-		after.Call("H client-of-team-a 2 " + accessToken("team-a"))
+		after.Call("H client-of-team-a 2 " + hosttest.AccessToken("team-a"))
 		after.Expect("X 1", "X 1")
 		if line, err := before.Reader.ReadString('\n'); err != io.EOF {
 			t.Errorf("old connection: got %q, %v; want EOF", line, err)
@@ -299,8 +300,8 @@ func TestGiveUpReachesConnectionFromBeforeRules(t *testing.T) {
 		after.HangUp()
 		time.Sleep(2 * session.ClientRetention)
 		// Connection number 1 is free again only if the client was forgotten, under both identities.
-		for _, token := range []string{"", " " + accessToken("team-a")} {
-			h.connectAsync().send("H client-of-team-a 1"+token).expect(t, "H lock/1 ")
+		for _, token := range []string{"", " " + hosttest.AccessToken("team-a")} {
+			h.ConnectAsync().Send("H client-of-team-a 1"+token).Expect(t, "H lock/1 ")
 		}
 	})
 }

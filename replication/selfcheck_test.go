@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 // ownPort controls what happens when a node dials its own address.
@@ -16,13 +18,13 @@ type ownPort struct {
 }
 
 // startWithSelfCheck starts a node that can reach itself but not its peer.
-func startWithSelfCheck(t *testing.T, h *host) *ownPort {
+func startWithSelfCheck(t *testing.T, h *hosttest.Host) *ownPort {
 	t.Helper()
-	port, settings := new(ownPort), h.settings()
+	port, settings := new(ownPort), h.Settings()
 	settings.TurnedAway = port.turnedAway.Load
-	settings.Cluster = clusterOf(selfAddr, peerAddr)
+	settings.Cluster = hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
 	settings.Cluster.Dial = func(_ context.Context, addr string) (net.Conn, error) {
-		if addr != selfAddr || port.closed.Load() {
+		if addr != hosttest.SelfAddr || port.closed.Load() {
 			return nil, syscall.ECONNREFUSED
 		}
 		near, far := net.Pipe()
@@ -32,12 +34,12 @@ func startWithSelfCheck(t *testing.T, h *host) *ownPort {
 			return near, nil
 		}
 		go func() {
-			_ = h.node.Serve(far)
+			_ = h.Node.Serve(far)
 			_ = far.Close()
 		}()
 		return near, nil
 	}
-	if err := h.node.Start(t.Context(), settings); err != nil {
+	if err := h.Node.Start(t.Context(), settings); err != nil {
 		t.Fatal(err)
 	}
 	return port
@@ -47,12 +49,12 @@ func startWithSelfCheck(t *testing.T, h *host) *ownPort {
 // nodes would keep handing off to each other. The threshold resets after a quiet period.
 func TestSelfCheckBacksOffAfterOutages(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
 		port := startWithSelfCheck(t, h)
-		defer h.mustStop()
-		timeout := h.options.FailureTimeout
-		noticed := func() int { return h.logs.FilterMessage("this node does not answer at its own address").Len() }
+		defer h.MustStop()
+		timeout := h.Options.FailureTimeout
+		noticed := func() int { return h.Logs.FilterMessage("this node does not answer at its own address").Len() }
 		outage := func(lasts time.Duration) (reported bool) {
 			before := noticed()
 			port.closed.Store(true)
@@ -82,12 +84,12 @@ func TestSelfCheckBacksOffAfterOutages(t *testing.T) {
 // At its connection limit, the process rejects the self-check like any other connection.
 func TestFullNodePassesSelfCheck(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
 		port := startWithSelfCheck(t, h)
-		defer h.mustStop()
-		timeout := h.options.FailureTimeout
-		noticed := func() int { return h.logs.FilterMessage("this node does not answer at its own address").Len() }
+		defer h.MustStop()
+		timeout := h.Options.FailureTimeout
+		noticed := func() int { return h.Logs.FilterMessage("this node does not answer at its own address").Len() }
 		time.Sleep(3 * timeout)
 		port.full.Store(true)
 		time.Sleep(20 * timeout)

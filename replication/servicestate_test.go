@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -21,13 +22,13 @@ import (
 // that connects meanwhile must not look for another node.
 func TestFrozenNodeReportsActiveRole(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		standby := withStandbys(t, h, peerAddr)[0]
-		for i, change := range []func(){func() {}, h.beginHandoff, standby.disconnect} {
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		standby := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
+		for i, change := range []func(){func() {}, h.BeginHandoff, standby.Disconnect} {
 			change()
-			c := h.connect()
-			c.Expect(fmt.Sprint("H anna............ ", i+1), fmt.Sprint("H lock/1 active - ", h.node.Status().Generation))
+			c := h.Connect()
+			c.Expect(fmt.Sprint("H anna............ ", i+1), fmt.Sprint("H lock/1 active - ", h.Node.Status().Generation))
 			c.HangUp()
 		}
 	})
@@ -35,13 +36,13 @@ func TestFrozenNodeReportsActiveRole(t *testing.T) {
 
 func TestFirstNoticeNamesActiveNode(t *testing.T) {
 	t.Parallel()
-	h := patientHost(t)
-	h.cluster = clusterOf(peerAddr, selfAddr)
-	other := startWithFakePeer(t, h, noLinks{}, h.settings())
-	c := h.connect()
+	h := hosttest.PatientHost(t)
+	h.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
+	other := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, h.Settings())
+	c := h.Connect()
 	c.Expect("P", "P")
-	other.lead(t, h)
-	if got, want := c.Receive(), fmt.Sprintf("M %s %d", peerAddr, uint64(leaderGeneration)); got != want {
+	other.Lead(t, h)
+	if got, want := c.Receive(), fmt.Sprintf("M %s %d", hosttest.PeerAddr, uint64(hosttest.LeaderGeneration)); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -50,23 +51,23 @@ func TestFirstNoticeNamesActiveNode(t *testing.T) {
 // timeout is.
 func TestRequestsResumeAfterClockRecheck(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := patientHost(t)
-		h.start()
-		h.connectAsync().acquire(t, "0.05", "held")
-		waiter := h.connectAsync().send("A 30 0 held")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		h.Start()
+		h.ConnectAsync().Acquire(t, "0.05", "held")
+		waiter := h.ConnectAsync().Send("A 30 0 held")
 
-		recheck := h.node.state.RecheckClock
-		h.node.state.RecheckClock = func() {}
-		h.node.state.CheckWallClock(time.Now().Add(24 * time.Hour))
-		newcomer := h.connectAsync().send("A 30 0 free")
-		time.Sleep(h.options.Heartbeat / 2) // The lease is over, but the next tick is not due.
-		waiter.expect(t)
-		newcomer.expect(t)
+		recheck := h.Node.Parts().State.RecheckClock
+		h.Node.Parts().State.RecheckClock = func() {}
+		h.Node.Parts().State.CheckWallClock(time.Now().Add(24 * time.Hour))
+		newcomer := h.ConnectAsync().Send("A 30 0 free")
+		time.Sleep(h.Options.Heartbeat / 2) // The lease is over, but the next tick is not due.
+		waiter.Expect(t)
+		newcomer.Expect(t)
 
 		recheck()
-		waiter.expect(t, "A ")
-		newcomer.expect(t, "A ")
+		waiter.Expect(t, "A ")
+		newcomer.Expect(t, "A ")
 	})
 }
 
@@ -74,29 +75,29 @@ func TestRequestsResumeAfterClockRecheck(t *testing.T) {
 // or a redirect would send its client away from the new active node.
 func TestTryWaitsWhileTablesArePromoted(t *testing.T) {
 	t.Parallel()
-	for name, promote := range map[string]func(*fakePeer){
-		"failover": func(p *fakePeer) {
-			p.events.Down(p, io.EOF)
-			p.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
+	for name, promote := range map[string]func(*hosttest.FakePeer){
+		"failover": func(p *hosttest.FakePeer) {
+			p.Events.Down(p, io.EOF)
+			p.Events.DialFailed(hosttest.PeerAddr, peer.Refused, syscall.ECONNREFUSED)
 		},
-		"handoff": func(p *fakePeer) {
-			for _, m := range []role.Message{{Offer: &role.Offer{ID: 1, Generation: activeGeneration}}, {TakeOver: 1}} {
-				_ = p.events.Frame(p, oplog.AppendControl(nil, m))
+		"handoff": func(p *hosttest.FakePeer) {
+			for _, m := range []role.Message{{Offer: &role.Offer{ID: 1, Generation: hosttest.ActiveGeneration}}, {TakeOver: 1}} {
+				_ = p.Events.Frame(p, oplog.AppendControl(nil, m))
 			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHost(t)
-			active, c := startSyncedStandby(t, h), h.connect()
+			h := hosttest.NewHost(t)
+			active, c := hosttest.StartSyncedStandby(t, h), h.Connect()
 			var promoting sync.WaitGroup
 			defer promoting.Wait()
 
 			// The promotion blocks at this shard, while the shard of the key stays available.
-			blocked := h.node.shards.At((h.node.shards.Of([]byte("k")).Index() + 1) % shards.Count)
+			blocked := h.Node.Parts().Shards.At((h.Node.Parts().Shards.Of([]byte("k")).Index() + 1) % shards.Count)
 			blocked.With(0, func(*lockcore.Table, lockcore.Instant) {
 				promoting.Go(func() { promote(active) })
-				nodetest.Eventually(t, "the node is frozen", func() bool { return h.node.state.Mode() == service.Frozen })
+				nodetest.Eventually(t, "the node is frozen", func() bool { return h.Node.Parts().State.Mode() == service.Frozen })
 				c.Send("A 30 try k")
 				c.Expect("P", "P")
 			})

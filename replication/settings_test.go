@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -12,66 +12,68 @@ import (
 
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/agreement"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // pair is a cluster of two nodes that are linked in memory. It needs a bubble.
-type pair [2]*host
+type pair [2]*hosttest.Host
 
-func startPair(t *testing.T, change func(i int, settings *Settings)) *pair {
+func startPair(t *testing.T, change func(i int, settings *replication.Settings)) *pair {
 	t.Helper()
-	p := &pair{newHost(t), newHost(t)}
+	p := &pair{hosttest.NewHost(t), hosttest.NewHost(t)}
 	for i := range p {
-		p.configure(t, i, (*Node).startForTest, change)
+		p.configure(t, i, startForTest, change)
 	}
 	time.Sleep(5 * time.Second)
 	for i, h := range p {
-		if peer := h.node.Status().Peers[1-i]; !peer.Linked {
+		if peer := h.Node.Status().Peers[1-i]; !peer.Linked {
 			t.Fatalf("after five seconds node %d has no link: %+v", i, peer)
 		}
 	}
 	return p
 }
 
-func (n *Node) startForTest(settings Settings) {
+func startForTest(n *replication.Node, settings replication.Settings) {
 	if err := n.Start(context.Background(), settings); err != nil {
 		panic(err)
 	}
 }
 
 // configure passes the configuration of node i to apply, which starts or reconfigures it.
-func (p *pair) configure(t *testing.T, i int, apply func(*Node, Settings), change func(i int, settings *Settings)) {
+func (p *pair) configure(t *testing.T, i int, apply func(*replication.Node, replication.Settings), change func(i int, settings *replication.Settings)) {
 	t.Helper()
-	settings := p[i].settings()
-	settings.Cluster = clusterOf(selfAddr, peerAddr)
+	settings := p[i].Settings()
+	settings.Cluster = hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
 	settings.Cluster.Advertise = settings.Cluster.Peers[i]
 	settings.Cluster.Dial = p.dial
 	if change != nil {
 		change(i, &settings)
 	}
-	apply(p[i].node, settings)
+	apply(p[i].Node, settings)
 }
 
 func (p *pair) dial(_ context.Context, addr string) (net.Conn, error) {
-	to := p[slices.Index([]string{selfAddr, peerAddr}, addr)]
-	if to.node.Status().Role == "" {
+	to := p[slices.Index([]string{hosttest.SelfAddr, hosttest.PeerAddr}, addr)]
+	if to.Node.Status().Role == "" {
 		return nil, syscall.ECONNREFUSED
 	}
 	client, server := nodetest.Pipe()
-	to.serve(server)
+	to.Serve(server)
 	return client, nil
 }
 
 func (p *pair) stop() {
 	for _, h := range p {
-		h.mustStop()
+		h.MustStop()
 	}
 }
 
 // trouble returns the problem that the status of node i reports for its peer.
-func (p *pair) trouble(i int) string { return p[i].node.Status().Peers[1-i].Trouble }
+func (p *pair) trouble(i int) string { return p[i].Node.Status().Peers[1-i].Trouble }
 
 // differences returns the differences in settings that node i has logged. An empty string means
 // that the settings agree again.
@@ -80,7 +82,7 @@ func (p *pair) differences(i int) (logged []string) {
 		event, _ := e.ContextMap()["event"].(string)
 		return strings.HasPrefix(event, "settings-")
 	}
-	for _, e := range p[i].logs.Filter(isOne).All() {
+	for _, e := range p[i].Logs.Filter(isOne).All() {
 		differences, _ := e.ContextMap()["differences"].(string)
 		logged = append(logged, differences)
 	}
@@ -90,10 +92,10 @@ func (p *pair) differences(i int) (logged []string) {
 // A node without access rules serves any client as soon as it becomes active.
 func TestPeerWithoutAccessRulesIsReported(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		with := func(i int, settings *Settings) {
+	hosttest.Bubble(t, func(t *testing.T) {
+		with := func(i int, settings *replication.Settings) {
 			if i == 0 {
-				settings.Options.Access = officeRules()
+				settings.Options.Access = hosttest.OfficeRules()
 			}
 		}
 		p := startPair(t, with)
@@ -101,15 +103,15 @@ func TestPeerWithoutAccessRulesIsReported(t *testing.T) {
 		time.Sleep(agreement.SettingsTolerance)
 		want := []string{"access rules (this node has none)", "no access rules (it would allow everything)"}
 		for i := range p {
-			if got := p.trouble(i); !strings.Contains(got, want[1-i]) || !p[i].node.Status().Peers[1-i].Differs {
+			if got := p.trouble(i); !strings.Contains(got, want[1-i]) || !p[i].Node.Status().Peers[1-i].Differs {
 				t.Errorf("node %d: got trouble %q, want the difference in access rules", i, got)
 			}
 		}
-		p.configure(t, 1, (*Node).Reconfigure, func(_ int, settings *Settings) { settings.Options.Access = officeRules() })
+		p.configure(t, 1, (*replication.Node).Reconfigure, func(_ int, settings *replication.Settings) { settings.Options.Access = hosttest.OfficeRules() })
 		time.Sleep(time.Second)
 		synctest.Wait()
 		for i := range p {
-			if got := p.trouble(i); got != "" || p[i].node.Status().Peers[1-i].Differs {
+			if got := p.trouble(i); got != "" || p[i].Node.Status().Peers[1-i].Differs {
 				t.Errorf("node %d with equal rules: got trouble %q, want none", i, got)
 			}
 			if got := p.differences(i); !slices.Equal(got, []string{want[1-i], ""}) {
@@ -123,16 +125,16 @@ func TestPeerWithoutAccessRulesIsReported(t *testing.T) {
 // differ permanently.
 func TestRollingReloadReportsNoDifference(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		p := startPair(t, func(i int, settings *Settings) { settings.Options.Memory = int64(i+1) << 30 })
+	hosttest.Bubble(t, func(t *testing.T) {
+		p := startPair(t, func(i int, settings *replication.Settings) { settings.Options.Memory = int64(i+1) << 30 })
 		defer p.stop()
 		for range 5 {
 			for i := range p {
-				p.configure(t, i, (*Node).Reconfigure, func(_ int, settings *Settings) { settings.Options.MaxLease++ })
+				p.configure(t, i, (*replication.Node).Reconfigure, func(_ int, settings *replication.Settings) { settings.Options.MaxLease++ })
 				time.Sleep(agreement.SettingsTolerance * 4 / 5)
 			}
-			p[0].options.MaxLease++
-			p[1].options.MaxLease++
+			p[0].Options.MaxLease++
+			p[1].Options.MaxLease++
 		}
 		for i := range p {
 			if got := p.differences(i); got != nil || p.trouble(i) != "" {
@@ -145,10 +147,10 @@ func TestRollingReloadReportsNoDifference(t *testing.T) {
 // A secret is rotated in three rounds, during which each node also knows its peer's secret.
 func TestAccessRulesAreComparedDuringSecretRotation(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
 		secrets := []string{"a secret of this test", "a different secret of this test"}
-		rules := officeRules()
-		p := startPair(t, func(i int, settings *Settings) {
+		rules := hosttest.OfficeRules()
+		p := startPair(t, func(i int, settings *replication.Settings) {
 			settings.Options.Access = rules
 			settings.Cluster.Secrets = secrets
 			if i == 1 {
@@ -162,7 +164,7 @@ func TestAccessRulesAreComparedDuringSecretRotation(t *testing.T) {
 				t.Errorf("node %d: got trouble %q, want none", i, got)
 			}
 		}
-		p.configure(t, 0, (*Node).Reconfigure, func(_ int, settings *Settings) {
+		p.configure(t, 0, (*replication.Node).Reconfigure, func(_ int, settings *replication.Settings) {
 			settings.Options.Access = access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, nil)
 			settings.Cluster.Secrets = secrets
 		})
@@ -178,13 +180,13 @@ func TestAccessRulesAreComparedDuringSecretRotation(t *testing.T) {
 // Each setting that affects clients is reported under its name in the configuration.
 func TestEveryDifferingSettingIsNamed(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		p := startPair(t, func(i int, settings *Settings) {
+	hosttest.Bubble(t, func(t *testing.T) {
+		p := startPair(t, func(i int, settings *replication.Settings) {
 			if o := &settings.Options; i == 1 {
 				o.MaxLease, o.ReconnectGrace, o.ClientTimeout, o.MaxConnectionAge = time.Hour, time.Second, time.Minute, time.Hour
 				o.MaxKeys, o.FixedMaxKeys, o.MaxConnections, o.FixedMaxConnections = 7, true, 8, true
-				o.MaxWaitersPerKey, o.MaxWaiters, o.MaxKeyBytes, o.MaxOutbox, o.Sync = 9, 11, 10, LeastMaxOutbox, true
-				o.Revoked = newTestCA(t).revoke()
+				o.MaxWaitersPerKey, o.MaxWaiters, o.MaxKeyBytes, o.MaxOutbox, o.Sync = 9, 11, 10, replication.LeastMaxOutbox, true
+				o.Revoked = hosttest.NewCA(t).Revoke()
 			}
 		})
 		defer p.stop()

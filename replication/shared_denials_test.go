@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -13,10 +14,10 @@ import (
 // node reviews them does not matter.
 func TestDeniedWriterUnblocksNoDeniedReader(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, teams())
+	h := hosttest.HostWithRules(t, hosttest.Teams())
 	conns := make([]*nodetest.Caller, 50)
 	for i := range conns {
-		conns[i] = h.connectAs("team-a")
+		conns[i] = h.ConnectAs("team-a")
 		conns[i].Acquire("600/*", fmt.Sprint(i))
 		conns[i].Expect(fmt.Sprintf("A 600 0 %d\nP", i), "P")
 	}
@@ -26,8 +27,8 @@ func TestDeniedWriterUnblocksNoDeniedReader(t *testing.T) {
 		}
 		c.Expect("P", "P")
 	}
-	h.options.Access = access.NewRules(nil, nil)
-	h.reload()
+	h.Options.Access = access.NewRules(nil, nil)
+	h.Reload()
 	for _, c := range conns {
 		for range len(conns) + 1 {
 			if got := c.Receive(); !strings.HasPrefix(got, "E A denied ") {
@@ -39,8 +40,8 @@ func TestDeniedWriterUnblocksNoDeniedReader(t *testing.T) {
 
 func TestQuotaDenialOfReaderBehindOwnWriterIsReported(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, teams(quotaFor("team-a", access.Quota{MaxKeys: 2})))
-	c := h.connectAs("team-a")
+	h := hosttest.HostWithRules(t, hosttest.Teams(hosttest.QuotaFor("team-a", access.Quota{MaxKeys: 2})))
+	c := h.ConnectAs("team-a")
 	release := "R " + c.Acquire("600", "k") + " k"
 	c.Expect(strings.Repeat("A 600/* 0 k\n", 3)+release, release)
 	nodetest.TokenOf(t, c.Receive())
@@ -49,7 +50,7 @@ func TestQuotaDenialOfReaderBehindOwnWriterIsReported(t *testing.T) {
 		t.Fatalf("got %q, want too-many-keys", got)
 	}
 	c.Expect("P", "P")
-	if all := h.node.Denials(); len(all) != 1 || all[0].Limit != "max_keys" || all[0].Op.Name() != "acquire" {
+	if all := h.Node.Denials(); len(all) != 1 || all[0].Limit != "max_keys" || all[0].Op.Name() != "acquire" {
 		t.Errorf("got denials %+v, want one of an acquire by max_keys", all)
 	}
 }

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -41,57 +43,57 @@ func (w *deferredRuntime) runDeferred() {
 }
 
 // startCold starts a node whose only peer is down and waits until its role is active.
-func startCold(t *testing.T, h *host, runtime env.Runtime) {
+func startCold(t *testing.T, h *hosttest.Host, runtime env.Runtime) {
 	t.Helper()
-	world := World{Runtime: runtime}
+	world := replication.World{Runtime: runtime}
 	var events priority.LinkEvents
 	world.NewTransport = func(e priority.LinkEvents) priority.Transport {
 		events = e
-		return noLinks{}
+		return hosttest.NoLinks{}
 	}
-	h.replaceNode(world)
-	settings := h.settings()
-	settings.Options.Heartbeat = ShortestHeartbeat
-	settings.Cluster = clusterOf(selfAddr, peerAddr)
-	if err := h.node.Start(context.Background(), settings); err != nil {
+	h.ReplaceNode(world)
+	settings := h.Settings()
+	settings.Options.Heartbeat = replication.ShortestHeartbeat
+	settings.Cluster = hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
+	if err := h.Node.Start(context.Background(), settings); err != nil {
 		t.Fatal(err)
 	}
-	events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
-	nodetest.Eventually(t, "the node is active", func() bool { return h.node.Status().Role == role.Active })
+	events.DialFailed(hosttest.PeerAddr, peer.Refused, syscall.ECONNREFUSED)
+	nodetest.Eventually(t, "the node is active", func() bool { return h.Node.Status().Role == role.Active })
 }
 
 func TestNodeStoppedDuringStartNeverServes(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := hosttest.NewHost(t)
 	w := &deferredRuntime{Runtime: env.Real()}
 	w.Go = w.deferGo
 	startCold(t, h, w.Runtime)
-	h.mustStop()
+	h.MustStop()
 	w.runDeferred()
-	if h.node.Serving() {
+	if h.Node.Serving() {
 		t.Error("the node serves after its shutdown")
 	}
 }
 
 func TestNodeStoppedDuringStartKeepsSavedLocks(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	h.connect().Acquire("30", "k")
-	h.mustStop()
-	h.storage.breakAt("store", "generation", hangs)
+	h := hosttest.StartedHost(t)
+	h.Connect().Acquire("30", "k")
+	h.MustStop()
+	h.Storage.BreakAt("store", "generation", hosttest.Hangs)
 	startCold(t, h, env.Real())
-	nodetest.Eventually(t, "the storage hangs", func() bool { return h.storage.hanging.Load() > 0 })
-	h.storage.repair()
-	h.mustStop()
-	h.start()
-	h.expectHeld(1)
+	nodetest.Eventually(t, "the storage hangs", func() bool { return h.Storage.Hanging.Load() > 0 })
+	h.Storage.Repair()
+	h.MustStop()
+	h.Start()
+	h.ExpectHeld(1)
 }
 
 // A starting node may be paused while it stores its generation, and a peer may become active in
 // that time.
 func TestPauseDuringStartIsNoticedBeforeServing(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := hosttest.NewHost(t)
 	w := &deferredRuntime{Runtime: env.Real()}
 	w.Go = w.deferGo
 	var paused atomic.Int64
@@ -103,8 +105,8 @@ func TestPauseDuringStartIsNoticedBeforeServing(t *testing.T) {
 	startCold(t, h, w.Runtime)
 	paused.Store(int64(time.Hour))
 	w.runDeferred()
-	nodetest.Eventually(t, "the node serves", h.node.Serving)
-	for _, line := range h.logs.All() {
+	nodetest.Eventually(t, "the node serves", h.Node.Serving)
+	for _, line := range h.Logs.All() {
 		switch {
 		case strings.HasPrefix(line.Message, "this node was paused"):
 			return

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"maps"
@@ -9,6 +9,8 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/session/outbox"
@@ -18,10 +20,10 @@ import (
 
 func TestEveryTableRefusalIsCounted(t *testing.T) {
 	t.Parallel()
-	n := NewNode()
+	n := replication.NewNode()
 	want := make(map[wire.Code]uint64)
 	for why := lockcore.Refusal(1); why <= lockcore.NotResent; why++ {
-		s := n.shards.At(0)
+		s := n.Parts().Shards.At(0)
 		s.Lock(0)
 		s.Commit([]lockcore.Effect{{Kind: lockcore.Refused, Refusal: why}}, shards.Cause{})
 		want[outbox.CodeOf(why)]++
@@ -34,18 +36,18 @@ func TestEveryTableRefusalIsCounted(t *testing.T) {
 
 func TestStatsCountDecisions(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		ann, bob := h.connectAsync(), h.connectAsync()
-		ann.send("A 10 0 k", "A 10 try k", "A 10 0 short", "R 1 k", "R 1 free", "A 0 0 k")
-		granted, _ := ann.next()
-		bob.send("A 10 0 k", "A 10 0 short", "nonsense")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		ann, bob := h.ConnectAsync(), h.ConnectAsync()
+		ann.Send("A 10 0 k", "A 10 try k", "A 10 0 short", "R 1 k", "R 1 free", "A 0 0 k")
+		granted, _ := ann.Next()
+		bob.Send("A 10 0 k", "A 10 0 short", "nonsense")
 		time.Sleep(2 * time.Second)
-		ann.send("R " + nodetest.TokenOf(t, granted) + " k")
+		ann.Send("R " + nodetest.TokenOf(t, granted) + " k")
 		time.Sleep(9 * time.Second)
 		synctest.Wait()
 
-		s := h.node.Stats()
+		s := h.Node.Stats()
 		want := map[wire.Code]uint64{wire.CodeTaken: 1, wire.CodeNotHeld: 1, wire.CodeBadLease: 1, "malformed": 1}
 		if !maps.Equal(s.Refused, want) {
 			t.Errorf("got rejections %v, want %v", s.Refused, want)
@@ -62,15 +64,15 @@ func TestStatsCountDecisions(t *testing.T) {
 // The unread reply does not fill the outbox, but it stays unread for too long.
 func TestStatsCountClientsThatDoNotRead(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
 		time.Sleep(time.Second)
-		c := h.connectAsync()
-		c.stopReading()
-		c.write("P\n")
-		time.Sleep(h.options.ClientTimeout + 2*session.HousekeepingInterval)
+		c := h.ConnectAsync()
+		c.StopReading()
+		c.Write("P\n")
+		time.Sleep(h.Options.ClientTimeout + 2*session.HousekeepingInterval)
 		synctest.Wait()
-		if s := h.node.Stats(); s.Overflows != 1 || s.Connections != 0 {
+		if s := h.Node.Stats(); s.Overflows != 1 || s.Connections != 0 {
 			t.Errorf("got %d overflows and %d connections, want 1 and 0", s.Overflows, s.Connections)
 		}
 	})
@@ -78,14 +80,14 @@ func TestStatsCountClientsThatDoNotRead(t *testing.T) {
 
 func TestStatsCountABufferedAcquireAsRejected(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		h.node.state.Set(service.Status{Mode: service.Frozen})
-		c := h.connectAsync()
-		c.write("A 60 1 k\n")
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		h.Node.Parts().State.Set(service.Status{Mode: service.Frozen})
+		c := h.ConnectAsync()
+		c.Write("A 60 1 k\n")
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		if got, s := c.take(), h.node.Stats(); !slices.Equal(got, []string{"E A not-ready k"}) || s.TimedOut != 0 || s.Refused["not-ready"] != 1 {
+		if got, s := c.Take(), h.Node.Stats(); !slices.Equal(got, []string{"E A not-ready k"}) || s.TimedOut != 0 || s.Refused["not-ready"] != 1 {
 			t.Errorf("got replies %q, %d timeouts and the rejections %v, want one not-ready", got, s.TimedOut, s.Refused)
 		}
 	})

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -17,7 +19,8 @@ import (
 type stuckStorage struct{ released chan struct{} }
 
 func (s stuckStorage) Store(context.Context, string, []byte) error { return s.wait() }
-func (s stuckStorage) Delete(context.Context, string) error        { return s.wait() }
+
+func (s stuckStorage) Delete(context.Context, string) error { return s.wait() }
 
 func (s stuckStorage) Load(context.Context, string) ([]byte, error) { return nil, s.wait() }
 
@@ -28,21 +31,21 @@ func (s stuckStorage) wait() error {
 
 func TestStuckStorageCannotBlockStartOrShutdown(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := newHost(t)
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
 		storage := stuckStorage{make(chan struct{})}
 		defer close(storage.released)
 		begun := time.Now()
-		if err := h.node.Start(t.Context(), Settings{Options: DefaultOptions(), Storage: storage, Log: h.log}); err != nil {
+		if err := h.Node.Start(t.Context(), replication.Settings{Options: replication.DefaultOptions(), Storage: storage, Log: h.Log}); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(begun); took > store.Timeout || !h.node.Serving() {
-			t.Errorf("after %s: serving = %t, want true within the storage timeout", took, h.node.Serving())
+		if took := time.Since(begun); took > store.Timeout || !h.Node.Serving() {
+			t.Errorf("after %s: serving = %t, want true within the storage timeout", took, h.Node.Serving())
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		begun = time.Now()
-		err := h.node.Shutdown(ctx)
+		err := h.Node.Shutdown(ctx)
 		if took := time.Since(begun); took > 3*time.Second || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Shutdown took %s and returned %v, want DeadlineExceeded within 3s", took, err)
 		}
@@ -51,21 +54,21 @@ func TestStuckStorageCannotBlockStartOrShutdown(t *testing.T) {
 
 func TestEveryStorageFailureIsRetried(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
 		for failure := 1; failure <= 3; failure++ {
 			time.Sleep(5 * store.RetryInterval / 2) // The retry timer fires with nothing to do.
-			h.storage = newFakeStorage()
-			h.storage.breakAt("store", "generation", fails)
-			h.reload()
+			h.Storage = hosttest.NewFakeStorage()
+			h.Storage.BreakAt("store", "generation", hosttest.Fails)
+			h.Reload()
 			time.Sleep(5 * store.RetryInterval / 2)
-			if h.node.Status().StorageError == "" {
+			if h.Node.Status().StorageError == "" {
 				t.Fatalf("failure %d is not in the status", failure)
 			}
-			h.storage.repair()
+			h.Storage.Repair()
 			time.Sleep(store.RetryInterval)
 			synctest.Wait()
-			if got := h.node.Status().StorageError; got != "" || !h.storage.has("generation") {
+			if got := h.Node.Status().StorageError; got != "" || !h.Storage.Has("generation") {
 				t.Fatalf("failure %d was not retried: the status says %q", failure, got)
 			}
 		}
@@ -75,23 +78,23 @@ func TestEveryStorageFailureIsRetried(t *testing.T) {
 // The retry goroutine does not make these writes, so only its timer can wake it.
 func TestStorageFailureAtRoleChangeIsRetried(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(*testing.T, *host, *fakePeer){
-		"standby": func(t *testing.T, h *host, p *fakePeer) { p.lead(t, h) },
-		"active": func(_ *testing.T, _ *host, p *fakePeer) {
-			p.events.DialFailed(peerAddr, peer.Refused, syscall.ECONNREFUSED)
+	for name, change := range map[string]func(*testing.T, *hosttest.Host, *hosttest.FakePeer){
+		"standby": func(t *testing.T, h *hosttest.Host, p *hosttest.FakePeer) { p.Lead(t, h) },
+		"active": func(_ *testing.T, _ *hosttest.Host, p *hosttest.FakePeer) {
+			p.Events.DialFailed(hosttest.PeerAddr, peer.Refused, syscall.ECONNREFUSED)
 		},
 	} {
-		bubbleRun(t, name, func(t *testing.T) {
-			h := patientHost(t)
-			h.cluster = clusterOf(peerAddr, selfAddr)
-			other := startWithFakePeer(t, h, noLinks{}, h.settings())
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := hosttest.PatientHost(t)
+			h.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
+			other := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, h.Settings())
 			time.Sleep(5 * store.RetryInterval / 2)
-			h.storage.breakAt("store", "generation", fails)
+			h.Storage.BreakAt("store", "generation", hosttest.Fails)
 			change(t, h, other)
-			nodetest.Eventually(t, "the write fails", func() bool { return h.node.Status().StorageError != "" })
-			h.storage.repair()
+			nodetest.Eventually(t, "the write fails", func() bool { return h.Node.Status().StorageError != "" })
+			h.Storage.Repair()
 			time.Sleep(store.RetryInterval)
-			if !h.storage.has("generation") {
+			if !h.Storage.Has("generation") {
 				t.Error("the write was not retried")
 			}
 		})
@@ -100,21 +103,21 @@ func TestStorageFailureAtRoleChangeIsRetried(t *testing.T) {
 
 func TestFailedSaveStillClosesEverything(t *testing.T) {
 	t.Parallel()
-	for _, how := range []fault{fails, hangs} {
-		bubble(t, func(t *testing.T) {
-			h := newHost(t)
-			h.cluster = clusterOf(selfAddr, peerAddr)
-			h.start() // The bubble fails if the dialing goroutine leaks.
-			nodetest.Eventually(t, "the node is active", h.node.Serving)
+	for _, how := range []hosttest.Fault{hosttest.Fails, hosttest.Hangs} {
+		hosttest.Bubble(t, func(t *testing.T) {
+			h := hosttest.NewHost(t)
+			h.Cluster = hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
+			h.Start() // The bubble fails if the dialing goroutine leaks.
+			nodetest.Eventually(t, "the node is active", h.Node.Serving)
 			for _, key := range []string{"a", "b"} {
-				h.connectAsync().acquire(t, "600", key)
-				h.node.Watch(Watch{Buffer: 10})
+				h.ConnectAsync().Acquire(t, "600", key)
+				h.Node.Watch(replication.Watch{Buffer: 10})
 			}
-			h.storage.breakAt("store", "state", how)
-			if h.stop() == nil {
+			h.Storage.BreakAt("store", "state", how)
+			if h.Stop() == nil {
 				t.Errorf("the storage %s, but Shutdown returned nil", how)
 			}
-			h.checkIdle()
+			h.CheckIdle()
 		})
 	}
 }

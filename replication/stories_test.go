@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 // TestStories plays the stories in testdata/stories, each as a subtest named after its title.
@@ -54,10 +56,10 @@ func playFile(t *testing.T, file string) {
 // story plays a scripted conversation with a node in virtual time. See testdata/stories/README.md.
 type story struct {
 	t    *testing.T
-	host *host
-	// holdStart keeps the first caller from starting the node.
-	holdStart bool
-	callers   map[string]*asyncCaller
+	host *hosttest.Host
+	// startDecided reports whether the node was started or is held back. If not, the first caller starts it.
+	startDecided bool
+	callers      map[string]*hosttest.AsyncCaller
 	// tokens holds the values of $names. newest is the greatest of them.
 	tokens map[string]string
 	newest uint64
@@ -102,8 +104,8 @@ var steps = []struct {
 }
 
 func play(t *testing.T, lines []storyLine) {
-	bubble(t, func(t *testing.T) {
-		s := &story{t: t, host: newHost(t), callers: make(map[string]*asyncCaller), tokens: make(map[string]string)}
+	hosttest.Bubble(t, func(t *testing.T) {
+		s := &story{t: t, host: hosttest.NewHost(t), callers: make(map[string]*hosttest.AsyncCaller), tokens: make(map[string]string)}
 		// Instant 0 means "never" in some places, and a real node never sees it.
 		time.Sleep(time.Millisecond)
 		for _, line := range lines {
@@ -111,7 +113,7 @@ func play(t *testing.T, lines []storyLine) {
 			s.step(line.text)
 		}
 		s.expectNoReplies()
-		s.host.check()
+		s.host.Check()
 	})
 }
 
@@ -135,29 +137,30 @@ func (s *story) fail(format string, args ...any) {
 func (s *story) expectNoReplies() {
 	s.t.Helper()
 	for name, c := range s.callers {
-		if lines := c.take(); len(lines) > 0 {
+		if lines := c.Take(); len(lines) > 0 {
 			s.fail("before this step, %s got unexpected lines:\n%s", name, strings.Join(lines, "\n"))
 		}
 	}
 }
 
 // caller returns the named caller. On first use it connects, starting the node if necessary.
-func (s *story) caller(name string) *asyncCaller {
+func (s *story) caller(name string) *hosttest.AsyncCaller {
 	if s.callers[name] == nil {
-		if s.host.node.phase == unstarted && !s.holdStart {
-			s.host.start()
+		if !s.startDecided && !s.host.HasStopped() {
+			s.startDecided = true
+			s.host.Start()
 		}
-		s.callers[name] = s.host.connectAsync()
+		s.callers[name] = s.host.ConnectAsync()
 	}
 	return s.callers[name]
 }
 
 func (s *story) callerSends(args []string) {
-	s.caller(args[0]).write(s.expand(args[1]) + "\n")
+	s.caller(args[0]).Write(s.expand(args[1]) + "\n")
 }
 
 func (s *story) callerSendsText(args []string) {
-	s.caller(args[0]).write(strings.Repeat(s.expand(s.unquoted(args[2])), s.times(args[1])))
+	s.caller(args[0]).Write(strings.Repeat(s.expand(s.unquoted(args[2])), s.times(args[1])))
 }
 
 func (s *story) callerReads(args []string) { s.reads(args[0], args[1]) }
@@ -173,7 +176,7 @@ func (s *story) callerReadsText(args []string) {
 
 // reads checks the caller's next line against want.
 func (s *story) reads(name, want string) {
-	line, ok := s.caller(name).next()
+	line, ok := s.caller(name).Next()
 	switch {
 	case !ok:
 		s.fail("%s got nothing, want %q", name, s.expand(want))
@@ -204,7 +207,7 @@ func (s *story) unquoted(quoted string) string {
 
 func (s *story) callerIsDisconnected(args []string) {
 	s.expectNoReplies()
-	if !s.caller(args[0]).isDisconnected() {
+	if !s.caller(args[0]).IsDisconnected() {
 		s.fail("%s's connection is still open", args[0])
 	}
 }
@@ -213,13 +216,13 @@ func (s *story) callerConnects(args []string) { s.caller(args[0]) }
 
 func (s *story) callerHangsUp(args []string) {
 	s.expectNoReplies()
-	s.caller(args[0]).hangUp()
+	s.caller(args[0]).HangUp()
 	delete(s.callers, args[0])
 }
 
-func (s *story) callerClosesWrite(args []string)    { s.caller(args[0]).closeWrite() }
-func (s *story) callerStopsReading(args []string)   { s.caller(args[0]).stopReading() }
-func (s *story) callerResumesReading(args []string) { s.caller(args[0]).resumeReading() }
+func (s *story) callerClosesWrite(args []string)    { s.caller(args[0]).CloseWrite() }
+func (s *story) callerStopsReading(args []string)   { s.caller(args[0]).StopReading() }
+func (s *story) callerResumesReading(args []string) { s.caller(args[0]).ResumeReading() }
 
 func (s *story) timePasses(args []string) {
 	s.expectNoReplies()

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"slices"
@@ -6,43 +6,46 @@ import (
 	"strings"
 	"testing/synctest"
 	"time"
+
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 // This file has the story steps for the node and its storage.
 
 func (s *story) nodeIsNotStarted([]string) {
 	s.expectNoReplies()
-	if s.host.node.phase == stopped {
-		s.host.replaceNode(realWorld())
+	if s.host.HasStopped() {
+		s.host.ReplaceNode(hosttest.RealWorld())
 	}
-	s.holdStart = true
+	s.startDecided = true
 }
 
 func (s *story) nodeStarts([]string) {
 	s.expectNoReplies()
-	s.holdStart = false
-	s.host.start()
+	s.startDecided = true
+	s.host.Start()
 }
 
 func (s *story) nodeIsReconfigured([]string) {
 	s.expectNoReplies()
-	s.host.node.Reconfigure(s.host.settings())
+	s.host.Node.Reconfigure(s.host.Settings())
 }
 
 func (s *story) nodeStops([]string) {
 	s.expectNoReplies()
-	_ = s.host.stop()
+	_ = s.host.Stop()
 	s.hangUpAll()
 }
 
 // nodeBeginsToStop shuts the node down in the background.
 func (s *story) nodeBeginsToStop([]string) {
-	go func() { _ = s.host.stop() }()
+	go func() { _ = s.host.Stop() }()
 }
 
 func (s *story) nodeIsKilled([]string) {
 	s.expectNoReplies()
-	s.host.kill()
+	s.host.Kill()
 	s.hangUpAll()
 }
 
@@ -51,38 +54,38 @@ func (s *story) hangUpAll() {
 	synctest.Wait()
 	s.expectNoReplies()
 	for name, c := range s.callers {
-		if !c.isDisconnected() {
+		if !c.IsDisconnected() {
 			s.fail("%s's connection is still open", name)
 		}
-		c.hangUp()
+		c.HangUp()
 		delete(s.callers, name)
 	}
 }
 
 func (s *story) nodeHoldsNothing([]string) {
-	held, waiting := s.host.count()
-	if used := s.host.node.ledger.Keys.Used(); held != 0 || waiting != 0 || used != 0 {
+	held, waiting := s.host.Count()
+	if used := s.host.Node.Parts().Ledger.Keys.Used(); held != 0 || waiting != 0 || used != 0 {
 		s.fail("got %d locks, %d waiters and %d counted keys, want none", held, waiting, used)
 	}
 }
 
 func (s *story) storageBreaks(args []string) {
-	s.host.storage.breakAt(args[1], args[2], fault(args[0]))
+	s.host.Storage.BreakAt(args[1], args[2], hosttest.Fault(args[0]))
 }
 
-func (s *story) storageWorks([]string) { s.host.storage.repair() }
+func (s *story) storageWorks([]string) { s.host.Storage.Repair() }
 
-func (s *story) storageIsLost([]string) { s.host.storage = newFakeStorage() }
+func (s *story) storageIsLost([]string) { s.host.Storage = hosttest.NewFakeStorage() }
 
 func (s *story) storageHas(args []string) {
-	if want := args[0] == ""; s.host.storage.has(args[1]) != want {
+	if want := args[0] == ""; s.host.Storage.Has(args[1]) != want {
 		s.fail("%s exists = %t, want the opposite", args[1], !want)
 	}
 }
 
 func (s *story) logWarns(args []string) {
-	if !s.host.warned(args[0]) {
-		s.fail("the warning is missing, got %q", s.host.warnings())
+	if !s.host.Warned(args[0]) {
+		s.fail("the warning is missing, got %q", s.host.Warnings())
 	}
 }
 
@@ -90,17 +93,17 @@ func (s *story) logWarns(args []string) {
 func (s *story) optionsAre(args []string) {
 	for _, option := range strings.Split(args[0], ", ") {
 		name, value, _ := strings.Cut(option, " ")
-		if !setOption(&s.host.options, name, value) {
+		if !setOption(&s.host.Options, name, value) {
 			s.fail("invalid option %q", option)
 		}
 	}
-	if err := s.host.options.Validate(); err != nil {
+	if err := s.host.Options.Validate(); err != nil {
 		s.fail("%v", err)
 	}
 }
 
 // setOption sets one option by its name in the configuration.
-func setOption(o *Options, name, value string) bool {
+func setOption(o *replication.Options, name, value string) bool {
 	numbers := map[string]*int{
 		"max_keys": &o.MaxKeys, "max_waiters_per_key": &o.MaxWaitersPerKey, "max_waiters": &o.MaxWaiters,
 		"max_connections": &o.MaxConnections,

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -24,10 +25,10 @@ const (
 // some expire. No key may ever have two holders, and the node must end up empty.
 func TestMutualExclusionUnderStress(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.ReconnectGrace = 100 * time.Millisecond
-	h.start()
-	s := &stress{tb: t, addr: h.listen(), end: time.Now().Add(stressTime())}
+	h := hosttest.NewHost(t)
+	h.Options.ReconnectGrace = 100 * time.Millisecond
+	h.Start()
+	s := &stress{tb: t, addr: h.Listen(), end: time.Now().Add(stressTime())}
 	for i := range s.resources {
 		s.resources[i].key = fmt.Sprintf("key/%d", i)
 	}
@@ -37,8 +38,8 @@ func TestMutualExclusionUnderStress(t *testing.T) {
 	}
 	running.Wait()
 	s.report()
-	nodetest.Eventually(t, "the node is empty", h.isEmpty)
-	h.check()
+	nodetest.Eventually(t, "the node is empty", h.IsEmpty)
+	h.Check()
 }
 
 func stressTime() time.Duration {

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"bytes"
@@ -15,13 +15,15 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 func TestHalfClosedConnectionGetsAllReplies(t *testing.T) {
 	t.Parallel()
-	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
-		sock := connect(startedHost(t))
+	withAndWithoutTLS(t, func(t *testing.T, connect func(h *hosttest.Host) hosttest.HalfCloser) {
+		sock := connect(hosttest.StartedHost(t))
 		if _, err := io.WriteString(sock, "A 30 0 k\nA 30 try k\nP\n"); err != nil {
 			t.Fatal(err)
 		}
@@ -35,8 +37,8 @@ func TestHalfClosedConnectionGetsAllReplies(t *testing.T) {
 
 func TestLateReaderGetsAllReplies(t *testing.T) {
 	t.Parallel()
-	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
-		h := startedHost(t)
+	withAndWithoutTLS(t, func(t *testing.T, connect func(h *hosttest.Host) hosttest.HalfCloser) {
+		h := hosttest.StartedHost(t)
 		for requests := 125; requests <= 4000; requests *= 2 {
 			sock := connect(h)
 			if _, err := io.WriteString(sock, strings.Repeat("Q "+strings.Repeat("k", 200)+"\n", requests)); err != nil {
@@ -54,10 +56,10 @@ func TestLateReaderGetsAllReplies(t *testing.T) {
 // One TLS record can hold more requests than the outbox can hold replies.
 func TestOneLargeReadDoesNotOverflowOutbox(t *testing.T) {
 	t.Parallel()
-	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
-		h := newHost(t)
-		h.options.MaxOutbox = LeastMaxOutbox
-		h.start()
+	withAndWithoutTLS(t, func(t *testing.T, connect func(h *hosttest.Host) hosttest.HalfCloser) {
+		h := hosttest.NewHost(t)
+		h.Options.MaxOutbox = replication.LeastMaxOutbox
+		h.Start()
 		nodetest.NewCaller(t, connect(h)).Acquire("300", "k") // makes the replies long
 		c := nodetest.NewCaller(t, connect(h))
 		const requests = 1 << 15
@@ -73,8 +75,8 @@ func TestOneLargeReadDoesNotOverflowOutbox(t *testing.T) {
 // Closing a socket with unread bytes resets it, and a reset discards the client's unread replies.
 func TestFinalReplyReachesClientThatStillSends(t *testing.T) {
 	t.Parallel()
-	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
-		h := startedHost(t)
+	withAndWithoutTLS(t, func(t *testing.T, connect func(h *hosttest.Host) hosttest.HalfCloser) {
+		h := hosttest.StartedHost(t)
 		for range 20 {
 			sock := connect(h)
 			if _, err := sock.Write(append([]byte("P\nnonsense\n"), bytes.Repeat([]byte("A 30 0 k\n"), 1<<15)...)); err != nil {
@@ -85,7 +87,7 @@ func TestFinalReplyReachesClientThatStillSends(t *testing.T) {
 				t.Fatalf("got %q, %v; want P and E malformed", got, err)
 			}
 		}
-		if !h.isEmpty() {
+		if !h.IsEmpty() {
 			t.Error("a request after the malformed line was processed")
 		}
 	})
@@ -93,10 +95,10 @@ func TestFinalReplyReachesClientThatStillSends(t *testing.T) {
 
 func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	h.options.ClientTimeout = time.Second
-	h.start()
-	addr := h.listen()
+	h := hosttest.NewHost(t)
+	h.Options.ClientTimeout = time.Second
+	h.Start()
+	addr := h.Listen()
 	flooding, other := nodetest.DialTCP(t, addr), nodetest.NewCaller(t, nodetest.DialTCP(t, addr))
 	floodErr := make(chan error)
 	go func() { floodErr <- flood(flooding) }()
@@ -121,19 +123,19 @@ func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 // must not block that handler, and must still get its grants in order.
 func TestGrantsQueueForSlowReader(t *testing.T) {
 	t.Parallel()
-	withAndWithoutTLS(t, func(t *testing.T, connect func(h *host) halfCloser) {
+	withAndWithoutTLS(t, func(t *testing.T, connect func(h *hosttest.Host) hosttest.HalfCloser) {
 		const keys = 1000
-		key := func(i int) string { return fmt.Sprintf("%0*d", DefaultOptions().MaxKeyBytes, i) }
-		h := newHost(t)
-		h.options.MaxOutbox = 2 * keys * wire.MaxLine
-		h.start()
+		key := func(i int) string { return fmt.Sprintf("%0*d", replication.DefaultOptions().MaxKeyBytes, i) }
+		h := hosttest.NewHost(t)
+		h.Options.MaxOutbox = 2 * keys * wire.MaxLine
+		h.Start()
 		waiter, holder := nodetest.NewCaller(t, connect(h)), nodetest.NewCaller(t, connect(h))
 		tokens := make([]string, keys)
 		for i := range keys {
 			tokens[i] = holder.Acquire("300", key(i))
 			waiter.Send("A 300 300 " + key(i))
 		}
-		h.awaitWaiters(keys)
+		h.AwaitWaiters(keys)
 		for i := range keys {
 			release := "R " + tokens[i] + " " + key(i)
 			holder.Expect(release, release)
@@ -158,18 +160,18 @@ func flood(sock net.Conn) error {
 
 func TestResetConnectionLeavesNoWaiter(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	addr := h.listen()
+	h := hosttest.StartedHost(t)
+	addr := h.Listen()
 	holder, waiter := nodetest.NewCaller(t, nodetest.DialTCP(t, addr)), nodetest.DialTCP(t, addr)
 	holder.Acquire("30", "k")
 	if _, err := io.WriteString(waiter, "A 30 0 k\n"); err != nil {
 		t.Fatal(err)
 	}
-	h.awaitWaiters(1)
+	h.AwaitWaiters(1)
 	_ = waiter.SetLinger(0)
 	_ = waiter.Close()
-	h.awaitWaiters(0)
-	h.check()
+	h.AwaitWaiters(0)
+	h.Check()
 }
 
 // prefetchedConn is a connection whose first bytes were already read, as by a layer4 matcher.
@@ -192,7 +194,7 @@ func (a *prefetchedConn) Read(p []byte) (int, error) {
 func TestPrefetchedBytesAreProcessedFirst(t *testing.T) {
 	t.Parallel()
 	const before, after = 5000, 100
-	h := startedHost(t)
+	h := hosttest.StartedHost(t)
 	client, server := nodetest.TCPPair(t)
 	var requests [before + after]string
 	for i := range requests {
@@ -202,7 +204,7 @@ func TestPrefetchedBytesAreProcessedFirst(t *testing.T) {
 	if _, err := io.WriteString(client, strings.Join(requests[before:], "")); err != nil {
 		t.Fatal(err)
 	}
-	h.serve(&prefetchedConn{server, []byte(strings.Join(requests[:before], ""))})
+	h.Serve(&prefetchedConn{server, []byte(strings.Join(requests[:before], ""))})
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(client, got); err != nil || string(got) != want {
 		t.Errorf("got %.100q, %v; want the replies in order", got, err)
@@ -226,10 +228,10 @@ func (*unreadLog) Sync() error { return nil }
 func TestBlockedLogDoesNotBlockOtherClients(t *testing.T) {
 	t.Parallel()
 	log := &unreadLog{make(chan struct{}, 1), make(chan struct{})}
-	h := newHost(t)
-	h.log = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), log, zap.WarnLevel))
-	h.start()
-	addr := h.listen()
+	h := hosttest.NewHost(t)
+	h.Log = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), log, zap.WarnLevel))
+	h.Start()
+	addr := h.Listen()
 	other, bad := nodetest.NewCaller(t, nodetest.DialTCP(t, addr)), nodetest.NewCaller(t, nodetest.DialTCP(t, addr))
 	for range 2 { // The event loop takes over after the first request.
 		other.Expect("P", "P")

@@ -5,11 +5,17 @@ import (
 	"net"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/audit"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/priority"
+	"github.com/caddylock/caddylock/replication/internal/priority/logship"
+	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
+	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // This file has the hooks for the simulator and for tests. They may change in any release.
@@ -101,4 +107,21 @@ func (n *Node) QuorumPosition() raftlog.Position {
 		return q.Position()
 	}
 	return raftlog.Position{}
+}
+
+// Parts are the parts of a node that their own tests inspect or drive directly.
+type Parts struct {
+	Env        *env.Env
+	State      *service.State
+	Ledger     *quota.Ledger
+	Shards     *shards.Set
+	Trail      *audit.Trail
+	Sender     *logship.Sender
+	Reconciler *reconcile.Reconciler
+	Store      *store.Store
+}
+
+// Parts returns the node's parts. Their types are internal.
+func (n *Node) Parts() Parts {
+	return Parts{n.env, n.state, n.ledger, n.shards, n.trail, n.sender, n.reconciler, n.store}
 }

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"crypto/tls"
@@ -8,26 +8,27 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // withAndWithoutTLS runs test over plain TCP and over TLS. Its connections have small buffers.
-func withAndWithoutTLS(t *testing.T, test func(t *testing.T, connect func(h *host) halfCloser)) {
+func withAndWithoutTLS(t *testing.T, test func(t *testing.T, connect func(h *hosttest.Host) hosttest.HalfCloser)) {
 	secure := newTLS()
 	t.Run("without TLS", func(t *testing.T) {
 		t.Parallel()
-		test(t, func(h *host) halfCloser {
+		test(t, func(h *hosttest.Host) hosttest.HalfCloser {
 			client, sock := narrowPair(t)
-			h.serve(sock)
+			h.Serve(sock)
 			return client
 		})
 	})
 	t.Run("with TLS", func(t *testing.T) {
 		t.Parallel()
-		test(t, func(h *host) halfCloser {
+		test(t, func(h *hosttest.Host) hosttest.HalfCloser {
 			client, sock := narrowPair(t)
 			secured, above := secure(t, client, sock)
-			h.serve(above)
+			h.Serve(above)
 			return secured
 		})
 	})

@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"slices"
@@ -6,14 +6,16 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // expiringRules lets backup acquire every key with an access token that expires after rest.
 func expiringRules(rest time.Duration) *access.Rules {
-	token := hashOf(backupToken)
+	token := hosttest.HashOf(hosttest.BackupToken)
 	return access.NewRules(nil, []access.Client{{
 		Name: "backup", Tokens: []access.TokenHash{token}, Ends: map[access.TokenHash]time.Time{token: time.Now().Add(rest)},
 		Grants: []access.Grant{{Right: access.Acquire, Prefix: true}},
@@ -22,40 +24,40 @@ func expiringRules(rest time.Duration) *access.Rules {
 
 func TestAccessTokenExpiresOnOpenConnections(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
 		const rest = 10 * time.Second
-		h := newHost(t)
-		h.options.Access = expiringRules(rest)
-		h.start()
-		c := h.connectAsync()
-		c.send("H anna............ 1 " + backupToken + "\nA#1 60 try k\nA#2 60 0 k")
-		if got := c.take(); len(got) != 2 || nodetest.TokenOf(t, got[1]) == "" {
+		h := hosttest.NewHost(t)
+		h.Options.Access = expiringRules(rest)
+		h.Start()
+		c := h.ConnectAsync()
+		c.Send("H anna............ 1 " + hosttest.BackupToken + "\nA#1 60 try k\nA#2 60 0 k")
+		if got := c.Take(); len(got) != 2 || nodetest.TokenOf(t, got[1]) == "" {
 			t.Fatalf("before the expiry: got %q, want a hello reply and a grant", got)
 		}
 		time.Sleep(rest + 2*session.HousekeepingInterval)
-		c.send("A 60 try other")
-		if got := c.take(); !slices.Equal(got, []string{"E#2 A denied k", "E A denied other"}) {
+		c.Send("A 60 try other")
+		if got := c.Take(); !slices.Equal(got, []string{"E#2 A denied k", "E A denied other"}) {
 			t.Errorf("after the expiry: got %q, want two denials", got)
 		}
-		again := h.connectAsync()
-		again.send("H anna............ 2 " + backupToken)
-		if got := again.take(); !slices.Equal(got, []string{"E H denied -"}) {
+		again := h.ConnectAsync()
+		again.Send("H anna............ 2 " + hosttest.BackupToken)
+		if got := again.Take(); !slices.Equal(got, []string{"E H denied -"}) {
 			t.Errorf("new connection: got %q, want the hello denied", got)
 		}
-		for _, d := range h.node.Denials() {
-			if d.Reason != DeniedEndedToken || d.Identity != "backup" {
+		for _, d := range h.Node.Denials() {
+			if d.Reason != replication.DeniedEndedToken || d.Identity != "backup" {
 				t.Errorf("denial of %c: got %+v, want backup's expired token", d.Op, d)
 			}
 		}
-		h.check()
+		h.Check()
 	})
 }
 
 func TestAccessTokenExpiredBeforeStartIsDenied(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, expiringRules(0))
-	h.connect().Expect("H anna............ 1 "+backupToken, "E H denied -")
-	if got := h.node.Stats().Refused[wire.CodeDenied]; got != 1 {
+	h := hosttest.HostWithRules(t, expiringRules(0))
+	h.Connect().Expect("H anna............ 1 "+hosttest.BackupToken, "E H denied -")
+	if got := h.Node.Stats().Refused[wire.CodeDenied]; got != 1 {
 		t.Errorf("got %d denials, want 1", got)
 	}
 }

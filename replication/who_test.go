@@ -1,4 +1,4 @@
-package replication
+package replication_test
 
 import (
 	"testing"
@@ -7,15 +7,16 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 const helloWithName = "H nightly-sync.web3.7Qe2mVtKx0Yp4LrWc9sNda 1"
 
 func TestWhoNamesLongestStandingHolder(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		h := startedHost(t)
-		named, unnamed := h.connect(), h.connect()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		named, unnamed := h.Connect(), h.Connect()
 		named.Call(helloWithName)
 		unnamed.Call("H 7Qe2mVtKx0Yp4LrWc9sNda 1")
 		unnamed.Expect("K 0 who k", "W 0 0 0 - k")
@@ -31,12 +32,12 @@ func TestWhoNamesLongestStandingHolder(t *testing.T) {
 
 func TestWhoNeedsQueryAndIsDeniedQuietly(t *testing.T) {
 	t.Parallel()
-	h := hostWithRules(t, twoTeams())
-	h.connectAs("onlooker").Expect("K 0 who shared/db", "W 0 0 0 - shared/db")
+	h := hosttest.HostWithRules(t, twoTeams())
+	h.ConnectAs("onlooker").Expect("K 0 who shared/db", "W 0 0 0 - shared/db")
 	for _, identity := range []string{"team-a", "janitor"} {
-		h.connectAs(identity).Expect("K#1 0 who shared/db", "E#1 K denied shared/db")
+		h.ConnectAs(identity).Expect("K#1 0 who shared/db", "E#1 K denied shared/db")
 	}
-	logged, listed, counted := h.logged("access-denied"), len(h.node.Denials()), h.node.Stats().Refused[wire.CodeDenied]
+	logged, listed, counted := h.Logged("access-denied"), len(h.Node.Denials()), h.Node.Stats().Refused[wire.CodeDenied]
 	if logged != 0 || listed != 0 || counted != 0 {
 		t.Errorf("%d denials are logged, %d listed and %d counted; want none", logged, listed, counted)
 	}
@@ -44,11 +45,11 @@ func TestWhoNeedsQueryAndIsDeniedQuietly(t *testing.T) {
 
 func TestLogNamesDisconnectedClient(t *testing.T) {
 	t.Parallel()
-	h := startedHost(t)
-	c := h.connect()
+	h := hosttest.StartedHost(t)
+	c := h.Connect()
 	c.Call(helloWithName)
 	c.Call("please")
-	if got := h.logs.FilterField(zap.String("client_name", "nightly-sync@web3")).Len(); got != 1 {
+	if got := h.Logs.FilterField(zap.String("client_name", "nightly-sync@web3")).Len(); got != 1 {
 		t.Errorf("%d log lines have the client's name, want 1", got)
 	}
 }

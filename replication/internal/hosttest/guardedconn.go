@@ -1,4 +1,4 @@
-package replication
+package hosttest
 
 import (
 	"crypto/tls"
@@ -10,24 +10,25 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
 // guardedConn fails the test if the node uses the connection after Serve has returned it to its
 // owner.
 type guardedConn struct {
-	halfCloser
+	HalfCloser
 	tb       testing.TB
 	returned atomic.Bool
 }
 
-type halfCloser interface {
+type HalfCloser interface {
 	net.Conn
 	CloseWrite() error
 }
 
 func (l *guardedConn) SyscallConn() (syscall.RawConn, error) {
-	c, is := l.halfCloser.(syscall.Conn)
+	c, is := l.HalfCloser.(syscall.Conn)
 	if !is {
 		return nil, errors.ErrUnsupported
 	}
@@ -46,21 +47,21 @@ func (r guardedRawConn) Write(f func(fd uintptr) bool) error {
 }
 
 func (l *guardedConn) ClientCertificate() access.Certificate {
-	if c, is := l.halfCloser.(Certified); is {
+	if c, is := l.HalfCloser.(replication.Certified); is {
 		return c.ClientCertificate()
 	}
 	return nil
 }
 
 func (l *guardedConn) Layers() (above *tls.Conn, below *net.Conn) {
-	if c, is := l.halfCloser.(eventloop.Layered); is {
+	if c, is := l.HalfCloser.(eventloop.Layered); is {
 		return c.Layers()
 	}
 	return nil, nil
 }
 
 func (l *guardedConn) Buffered() int {
-	if c, is := l.halfCloser.(interface{ Buffered() int }); is {
+	if c, is := l.HalfCloser.(interface{ Buffered() int }); is {
 		return c.Buffered()
 	}
 	return 0
@@ -74,20 +75,20 @@ func (l *guardedConn) check(call string) {
 
 func (l *guardedConn) Read(b []byte) (int, error) {
 	l.check("Read")
-	return l.halfCloser.Read(b)
+	return l.HalfCloser.Read(b)
 }
 
 func (l *guardedConn) Write(b []byte) (int, error) {
 	l.check("Write")
-	return l.halfCloser.Write(b)
+	return l.HalfCloser.Write(b)
 }
 
 func (l *guardedConn) SetReadDeadline(t time.Time) error {
 	l.check("SetReadDeadline")
-	return l.halfCloser.SetReadDeadline(t)
+	return l.HalfCloser.SetReadDeadline(t)
 }
 
 func (l *guardedConn) SetDeadline(t time.Time) error {
 	l.check("SetDeadline")
-	return l.halfCloser.SetDeadline(t)
+	return l.HalfCloser.SetDeadline(t)
 }

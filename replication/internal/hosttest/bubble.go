@@ -1,4 +1,4 @@
-package replication
+package hosttest
 
 import (
 	"runtime"
@@ -11,10 +11,10 @@ import (
 // raceDetector reports whether the tests were built with the race detector.
 var raceDetector bool
 
-// bubble runs a test in virtual time. The race detector crashes when two cores run the timers of
+// Bubble runs a test in virtual time. The race detector crashes when two cores run the timers of
 // one bubble, while event loops need two cores. With the race detector the test therefore skips
 // itself on several cores, and .ci/race runs it again with -cpu 1.
-func bubble(t *testing.T, test func(t *testing.T)) {
+func Bubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	if raceDetector && runtime.GOMAXPROCS(0) > 1 {
 		t.Skip("with the race detector this needs -cpu 1: https://github.com/golang/go/issues/78156")
@@ -25,8 +25,8 @@ func bubble(t *testing.T, test func(t *testing.T)) {
 	})
 }
 
-// bubbleRun runs a subtest in virtual time.
-func bubbleRun(t *testing.T, name string, test func(t *testing.T)) {
+// BubbleRun runs a subtest in virtual time.
+func BubbleRun(t *testing.T, name string, test func(t *testing.T)) {
 	t.Helper()
-	t.Run(name, func(t *testing.T) { bubble(t, test) })
+	t.Run(name, func(t *testing.T) { Bubble(t, test) })
 }

@@ -1,5 +1,5 @@
 //go:build race
 
-package replication
+package hosttest
 
 func init() { raceDetector = true }

@@ -1,0 +1,200 @@
+package hosttest
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// ClusterNode is a node that listens on a loopback port and has real links to its peers.
+type ClusterNode struct {
+	T        *testing.T
+	Addr     string
+	Peers    []string
+	Options  replication.Options
+	Storage  *FakeStorage
+	Log      *zap.Logger
+	Node     *replication.Node
+	listener net.Listener
+	serving  sync.WaitGroup
+	// Journal is nil unless the test gives the node one. SmallJournal is World.SmallJournal.
+	Journal      replication.JournalDir
+	SmallJournal int64
+	// Old is World.Old, and LogTail World.LogTail.
+	Old     bool
+	LogTail int
+	// Dial connects to peers. If it is nil, the node uses TCP.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+
+	mu    sync.Mutex
+	socks map[net.Conn]struct{}
+}
+
+// NewCluster returns nodes that are not started.
+func NewCluster(t *testing.T, size int, change func(*replication.Options)) []*ClusterNode {
+	options := replication.DefaultOptions()
+	options.Heartbeat, options.FailureTimeout = 50*time.Millisecond, 500*time.Millisecond
+	options.FailbackDelay = 200 * time.Millisecond
+	if change != nil {
+		change(&options)
+	}
+	nodes := make([]*ClusterNode, size)
+	var peers []string
+	for range nodes {
+		peers = append(peers, ports.Free(t))
+	}
+	for i := range nodes {
+		nodes[i] = &ClusterNode{T: t, Addr: peers[i], Peers: peers, Options: options, Storage: NewFakeStorage(), Log: zap.NewNop()}
+	}
+	t.Cleanup(func() {
+		for _, n := range nodes {
+			n.Kill()
+		}
+	})
+	return nodes
+}
+
+// StartCluster starts all nodes and waits until the first is active and the others are in sync.
+func StartCluster(t *testing.T, size int, change func(*replication.Options)) []*ClusterNode {
+	t.Helper()
+	nodes := NewCluster(t, size, change)
+	for _, n := range nodes {
+		n.Start()
+	}
+	AwaitSettled(t, nodes[0], nodes[1:]...)
+	return nodes
+}
+
+func (n *ClusterNode) Settings() replication.Settings {
+	log := n.Log
+	if os.Getenv("CLUSTER_LOG") != "" {
+		log = zaptest.NewLogger(n.T, zaptest.Level(zapcore.DebugLevel)).Named(n.Addr)
+	}
+	settings := replication.Settings{Options: n.Options, Storage: n.Storage, Journal: n.Journal, Log: log}
+	if n.Peers != nil {
+		settings.Cluster = replication.Cluster{Advertise: n.Addr, Peers: n.Peers, Secrets: []string{"a secret of this test"}, Dial: n.Dial}
+	}
+	return settings
+}
+
+func (n *ClusterNode) Start() {
+	n.T.Helper()
+	world := RealWorld()
+	world.Old, world.SmallJournal, world.LogTail = n.Old, n.SmallJournal, n.LogTail
+	n.Node = replication.NewNodeIn(world)
+	n.socks = make(map[net.Conn]struct{})
+	if err := n.Node.Start(context.Background(), n.Settings()); err != nil {
+		n.T.Fatal(err)
+	}
+	var err error
+	if n.listener, err = net.Listen("tcp", n.Addr); err != nil {
+		n.T.Fatal(err)
+	}
+	listener := n.listener
+	n.serving.Go(func() {
+		for sock, err := listener.Accept(); err == nil; sock, err = listener.Accept() {
+			n.Serve(sock)
+		}
+	})
+}
+
+func (n *ClusterNode) Serve(sock net.Conn) {
+	n.mu.Lock()
+	n.socks[sock] = struct{}{}
+	n.mu.Unlock()
+	node := n.Node
+	n.serving.Go(func() {
+		_ = node.Serve(sock)
+		sock.Close()
+		n.mu.Lock()
+		delete(n.socks, sock)
+		n.mu.Unlock()
+	})
+}
+
+// Stop shuts the node down gracefully.
+func (n *ClusterNode) Stop() {
+	n.T.Helper()
+	n.StopWithin(5 * time.Second)
+}
+
+// StopWithin is like stop, with another limit.
+func (n *ClusterNode) StopWithin(limit time.Duration) {
+	n.T.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	if err := n.Node.Shutdown(ctx); err != nil {
+		n.T.Error(err)
+	}
+	n.close()
+}
+
+// Kill simulates a crash of the node.
+func (n *ClusterNode) Kill() {
+	if n.Node == nil {
+		return
+	}
+	n.Node.Kill()
+	n.close()
+}
+
+func (n *ClusterNode) close() {
+	if n.listener != nil { // nil after a failed start
+		n.listener.Close()
+	}
+	n.DropConns()
+	n.serving.Wait()
+	awaitIdle(n.T, n.Node)
+	n.Node = nil
+}
+
+func (n *ClusterNode) Caller() *nodetest.Caller {
+	return nodetest.NewCaller(n.T, nodetest.DialTCP(n.T, n.Addr))
+}
+
+// DropConns closes all connections that the node has accepted.
+func (n *ClusterNode) DropConns() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for sock := range n.socks {
+		sock.Close()
+	}
+}
+
+// AwaitSettled waits until active serves and all standbys are in sync.
+func AwaitSettled(t *testing.T, active *ClusterNode, standbys ...*ClusterNode) {
+	t.Helper()
+	nodetest.Eventually(t, fmt.Sprintf("%s is active with %d in sync", active.Addr, len(standbys)), func() bool {
+		s := active.Node.Status()
+		for _, n := range standbys {
+			if !slices.Contains(s.Synced, n.Addr) {
+				return false
+			}
+		}
+		return active.Node.Serving() && s.Active == active.Addr
+	})
+}
+
+func NewLockClient(t *testing.T, nodes []*ClusterNode, options ...client.Option) *client.Client {
+	t.Helper()
+	c, err := client.New(nodes[0].Peers, options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close(context.Background()) })
+	return c
+}
