@@ -26,8 +26,6 @@ type options struct {
 	// serverCores is a CPU list for taskset, or "" for all cores.
 	serverCores string
 	moves       int
-	// These are the paths of the pictures.
-	plot, curves, headline string
 }
 
 // comparer runs the selected measurements and prints their results.
@@ -63,16 +61,11 @@ type table struct {
 	rows []*row
 }
 
-// isMeasured reports whether there is something to plot.
-func (t table) isMeasured() bool {
-	return slices.ContainsFunc(t.rows, func(r *row) bool { return r.err == nil })
-}
-
-// compare runs a comparison, prints its tables, and returns them.
-func (c *comparer) compare(ctx context.Context, comp comparison) (tables []table, err error) {
+// compare runs a comparison and prints its tables.
+func (c *comparer) compare(ctx context.Context, comp comparison) (err error) {
 	scenarios := slices.DeleteFunc(slices.Clone(comp.scenarios), func(s scenario) bool { return !c.run.MatchString(s.name) })
 	if len(scenarios) == 0 {
-		return nil, nil
+		return nil
 	}
 	var rows []row
 	for _, k := range installed(comp.kinds...) {
@@ -83,7 +76,7 @@ func (c *comparer) compare(ctx context.Context, comp comparison) (tables []table
 	for _, s := range scenarios {
 		t := table{scenario: s}
 		if t.load, err = load.ParseWorkload(path.Base(s.name)); err != nil {
-			return nil, err
+			return err
 		}
 		for _, r := range rows {
 			r.load = r.kind.closestWorkload(t.load)
@@ -94,12 +87,11 @@ func (c *comparer) compare(ctx context.Context, comp comparison) (tables []table
 		}
 		c.begin(s.name)
 		if err := c.alternate(ctx, t.rows, c.slice); err != nil {
-			return nil, err
+			return err
 		}
 		c.print(t)
-		tables = append(tables, t)
 	}
-	return tables, nil
+	return nil
 }
 
 // start starts a service. The caller must close it even after an error.

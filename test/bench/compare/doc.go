@@ -1,5 +1,5 @@
 // Command compare puts the same load on caddylock, Redis, etcd and a bare echo server, and prints
-// and plots the results:
+// the results:
 //
 //	go run -C test/bench/compare .
 //
@@ -76,7 +76,7 @@
 //
 // # Growth
 //
-// In grow/, a curve should be flat or rise with the echo server's curve. The slices are a quarter as
+// In grow/, the cost should stay flat or rise with the echo server's. The slices are a quarter as
 // long, because CPU time varies less than throughput. A node reserves many descriptors, so with
 // ulimit -n below 27,000 the tables end before ten thousand clients.
 //

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"gonum.org/v1/plot"
-
 	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/test/bench/internal/procstat"
 )
@@ -76,11 +74,11 @@ func upTo(last, first, factor int) (sizes []int) {
 	return append(sizes, last)
 }
 
-// grow runs the grow/ measurements and returns their panels.
-func (c *comparer) grow(ctx context.Context) (panels []panel, err error) {
+// grow runs the grow/ measurements and prints their tables.
+func (c *comparer) grow(ctx context.Context) error {
 	files, err := procstat.DescriptorLimit()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	// A lock server reserves up to five eighths of its descriptors for other uses.
 	c.clients = min(c.clients, files/8*3)
@@ -92,14 +90,13 @@ func (c *comparer) grow(ctx context.Context) (panels []panel, err error) {
 		for _, size := range g.sizes {
 			rows, err := c.growTo(ctx, g, size)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			steps = append(steps, rows)
 		}
 		c.printGrowth(g, steps)
-		panels = append(panels, g.panel(steps))
 	}
-	return panels, nil
+	return nil
 }
 
 // growTo measures one size. It starts new services, so that no state remains from other sizes.
@@ -172,22 +169,4 @@ func sizeText(size int) string {
 		return strconv.Itoa(size)
 	}
 	return strconv.FormatFloat(scaled, 'f', -1, 64) + unit
-}
-
-// panel returns the plot of the results.
-func (g growth) panel(steps [][]*row) panel {
-	p := panel{unit: "µs of server CPU for a pair", title: g.parameter}
-	for _, size := range g.sizes {
-		p.ticks = append(p.ticks, plot.Tick{Value: float64(size), Label: sizeText(size)})
-	}
-	for i, first := range steps[0] {
-		l := line{kind: first.kind}
-		for n, rows := range steps {
-			if rows[i].err == nil {
-				l.points = append(l.points, point{float64(g.sizes[n]), rows[i].cpuPerPair()})
-			}
-		}
-		p.lines = append(p.lines, l)
-	}
-	return p
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"image/color"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -12,8 +11,7 @@ import (
 
 // kind is a product in one configuration.
 type kind struct {
-	name  string
-	color color.RGBA
+	name string
 	// program is the executable to look for in PATH, or "" if this program plays the server. debian
 	// is the Debian package that contains it.
 	program, debian string
@@ -25,27 +23,20 @@ type kind struct {
 	controllable bool
 }
 
-// The colours are distinguishable from each other, on both white and black pages.
 var (
 	echoKind = kind{
-		name: "bare echo", color: color.RGBA{0x8c, 0x8c, 0x8c, 0xff},
-		start: startEcho, noLocks: true,
+		name: "bare echo", start: startEcho, noLocks: true,
 	}
 	caddylockKind = kind{
-		name: "caddylock", color: color.RGBA{0x3b, 0x82, 0xf6, 0xff},
-		start: startCaddylock, controllable: true,
+		name: "caddylock", start: startCaddylock, controllable: true,
 	}
 	// collectingKind labels a second row of caddylockKind's server.
-	collectingKind = kind{
-		name: "caddylock collecting garbage", color: color.RGBA{0x1e, 0x40, 0xaf, 0xff},
-	}
-	redisKind = kind{
-		name: "Redis", color: color.RGBA{0xe5, 0x48, 0x4d, 0xff},
-		program: redisProgram, debian: "redis-server", start: startRedis,
+	collectingKind = kind{name: "caddylock collecting garbage"}
+	redisKind      = kind{
+		name: "Redis", program: redisProgram, debian: "redis-server", start: startRedis,
 	}
 	persistentRedisKind = kind{
-		name: "Redis, appendfsync everysec", color: color.RGBA{0xd9, 0x7a, 0x06, 0xff},
-		program: redisProgram, debian: "redis-server", start: startPersistentRedis("everysec"),
+		name: "Redis, appendfsync everysec", program: redisProgram, debian: "redis-server", start: startPersistentRedis("everysec"),
 	}
 	redisWithoutSyncKind = kind{
 		name: "Redis, appendfsync no", program: redisProgram, debian: "redis-server", start: startPersistentRedis("no"),
@@ -57,8 +48,7 @@ var (
 		name: "Redis Sentinel", program: redisProgram, debian: "redis-server", start: startRedisWithSentinels,
 	}
 	etcdKind = kind{
-		name: "etcd", color: color.RGBA{0x2f, 0x9e, 0x44, 0xff},
-		program: etcdProgram, debian: "etcd-server", start: startEtcd,
+		name: "etcd", program: etcdProgram, debian: "etcd-server", start: startEtcd,
 	}
 )
 

@@ -36,8 +36,8 @@ func libraries() []library {
 	}
 }
 
-// compareLibraries runs the library/ measurements, prints their tables, and returns them.
-func (c *comparer) compareLibraries(ctx context.Context) (tables []table, err error) {
+// compareLibraries runs the library/ measurements and prints their tables.
+func (c *comparer) compareLibraries(ctx context.Context) (err error) {
 	for _, callers := range []int{maxCallers, 1} {
 		t := table{scenario: scenario{
 			name:  fmt.Sprint("library/", callers),
@@ -47,12 +47,11 @@ func (c *comparer) compareLibraries(ctx context.Context) (tables []table, err er
 			continue
 		}
 		if t.rows, err = c.measureLibraries(ctx, callers); err != nil {
-			return nil, err
+			return err
 		}
 		c.printLibraries(t)
-		tables = append(tables, t)
 	}
-	return tables, nil
+	return nil
 }
 
 func (c *comparer) measureLibraries(ctx context.Context, callers int) (rows []*row, err error) {

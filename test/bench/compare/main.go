@@ -10,7 +10,6 @@ import (
 	"os/signal"
 	"regexp"
 	"runtime"
-	"slices"
 	"syscall"
 	"time"
 
@@ -56,9 +55,6 @@ func parseFlags() (o options, err error) {
 	flag.IntVar(&o.clients, "clients", load.MaxConns, "greatest number of connections in grow/")
 	flag.StringVar(&o.serverCores, "server-cores", "", "taskset `list` of the servers' cores (default all)")
 	flag.IntVar(&o.moves, "moves", 5, "number of repetitions of crash and handoff")
-	flag.StringVar(&o.plot, "plot", "comparison.svg", "`file` for the plot of the single-node measurements")
-	flag.StringVar(&o.curves, "curves", "growth.svg", "`file` for the plot of grow/ and tail")
-	flag.StringVar(&o.headline, "headline", "headline.svg", "`file` for the bar chart of library/ and 8x64")
 	flag.Parse()
 	if min(o.rounds, o.locks, o.clients, o.moves) < 1 || o.slice <= 0 {
 		return o, errors.New("-rounds, -slice, -locks, -clients and -moves must be above 0")
@@ -88,28 +84,18 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	}
 	c := &comparer{options: o, out: out, dir: dir}
 	c.printIntro()
-	all, err := c.compareLibraries(ctx)
-	if err != nil {
+	if err := c.compareLibraries(ctx); err != nil {
 		return err
 	}
-	for i, comp := range comparisons(cert) {
-		tables, err := c.compare(ctx, comp)
-		if err != nil {
+	for _, comp := range comparisons(cert) {
+		if err := c.compare(ctx, comp); err != nil {
 			return err
 		}
-		all = append(all, tables...)
-		if i > 0 || !slices.ContainsFunc(tables, table.isMeasured) {
-			continue
-		}
-		if err := writePlot(c.plot, tables); err != nil {
-			return err
-		}
-		_, _ = fmt.Fprintf(out, "\nThese are plotted in %s.\n", c.plot)
 	}
-	if err := c.drawHeadline(all); err != nil {
+	if err := c.grow(ctx); err != nil {
 		return err
 	}
-	if err := c.drawCurves(ctx); err != nil {
+	if err := c.tail(ctx); err != nil {
 		return err
 	}
 	if err := c.memory(ctx); err != nil {

@@ -1,17 +1,11 @@
 package main
 
 import (
-	"encoding/xml"
-	"errors"
-	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/caddylock/caddylock/internal/load"
 )
 
 func TestMain(m *testing.M) {
@@ -45,8 +39,6 @@ func TestEverythingIsMeasured(t *testing.T) {
 				locks:   10_000,
 				clients: 20,
 				moves:   1,
-				plot:    filepath.Join(t.TempDir(), "plot.svg"),
-				curves:  filepath.Join(t.TempDir(), "curves.svg"),
 			}, &out)
 			t.Log(&out)
 			if err != nil {
@@ -71,29 +63,10 @@ func TestServersArePinnedToCores(t *testing.T) {
 			err := run(t.Context(), options{
 				run: regexp.MustCompile("^" + name + "$"), rounds: 1, slice: 20 * time.Millisecond, serverCores: cores,
 				locks: 1000, clients: 20, moves: 1,
-				plot: filepath.Join(t.TempDir(), "plot.svg"), curves: filepath.Join(t.TempDir(), "curves.svg"),
 			}, &out)
 			if (err == nil) != works {
 				t.Errorf("%s on core %s: %v\n%s", name, cores, err, &out)
 			}
-		}
-	}
-}
-
-func TestPlotHasAllLabels(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "plot.svg")
-	samples := []*sample{{Result: load.Result{Pairs: 100, Elapsed: time.Second}, cpu: time.Millisecond}}
-	err := writePlot(file, []table{{
-		scenario: scenario{short: "1 connection"},
-		rows:     []*row{{kind: caddylockKind, samples: samples}, {kind: etcdKind, err: io.EOF}},
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := textOf(t, file)
-	for _, want := range []string{"1 connection", caddylockKind.name, etcdKind.name} {
-		if !strings.Contains(text, want) {
-			t.Errorf("the plot lacks %q in its text %q", want, text)
 		}
 	}
 }
@@ -107,29 +80,6 @@ func TestMissingProductsAreReported(t *testing.T) {
 	for _, k := range []kind{redisKind, etcdKind} {
 		if !strings.Contains(out.String(), k.name+" is skipped") {
 			t.Errorf("the output does not say that %s is missing:\n%s", k.name, &out)
-		}
-	}
-}
-
-// textOf returns the text in an SVG file.
-func textOf(t *testing.T, file string) string {
-	t.Helper()
-	image, err := os.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer image.Close()
-	var text strings.Builder
-	for tokens := xml.NewDecoder(image); ; {
-		token, err := tokens.Token()
-		if errors.Is(err, io.EOF) {
-			return text.String()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if chars, ok := token.(xml.CharData); ok {
-			text.Write(chars)
 		}
 	}
 }

@@ -7,8 +7,6 @@ import (
 	"math"
 	"time"
 
-	"gonum.org/v1/plot"
-
 	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -22,11 +20,10 @@ const (
 
 var tailWorkload = load.Workload{Connections: 64, InFlight: 1}
 
-// tail measures acquire latency at half the peak rate of the slowest service, and returns its
-// panel.
-func (c *comparer) tail(ctx context.Context) ([]panel, error) {
+// tail measures acquire latency at half the peak rate of the slowest service.
+func (c *comparer) tail(ctx context.Context) error {
 	if !c.begin("tail") {
-		return nil, nil
+		return nil
 	}
 	var (
 		rows     []*row
@@ -47,35 +44,16 @@ func (c *comparer) tail(ctx context.Context) ([]panel, error) {
 	}
 	interval = time.Duration(2 * float64(time.Second) * float64(tailWorkload.Connections) / rate)
 	if err := c.alternate(ctx, rows, tailSlices*c.slice); err != nil {
-		return nil, err
+		return err
 	}
 	c.printTail(rows)
-	return []panel{tailPanel(rows)}, nil
+	return nil
 }
 
 var percentiles = []float64{50, 99, 99.9, 99.99}
 
 func (r *row) percentile(p float64) figures {
 	return collect(r.samples, func(s *sample) float64 { return micros(s.sinceDue.Quantile(p / 100)) })
-}
-
-// tailPanel plots the percentiles on an axis that spaces 99, 99.9 and 99.99 evenly.
-func tailPanel(rows []*row) panel {
-	drawn := panel{unit: "µs until an acquire is granted", title: "percentile, at half load"}
-	at := func(p float64) float64 { return 100 / (100 - p) }
-	for _, p := range percentiles {
-		drawn.ticks = append(drawn.ticks, plot.Tick{Value: at(p), Label: fmt.Sprint(p)})
-	}
-	for _, r := range rows {
-		l := line{kind: r.kind}
-		for _, p := range percentiles {
-			if r.err == nil {
-				l.points = append(l.points, point{at(p), r.percentile(p)})
-			}
-		}
-		drawn.lines = append(drawn.lines, l)
-	}
-	return drawn
 }
 
 func (c *comparer) printTail(rows []*row) {
