@@ -287,10 +287,10 @@ func TestDocumentedOpenSSLCommandsRevoke(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed")
 	}
-	blocks := captures("(?s)```\\w*\n(.*?)```", readFile(t, "../docs/operate/revocation.md"))
+	blocks := captures("(?s)```\\w*\n(.*?)```", readFile(t, "../docs/operate/tls.md"))
 	i := slices.IndexFunc(blocks, func(block string) bool { return strings.Contains(block, "-gencrl") })
 	if i < 1 {
-		t.Fatal("docs/operate/revocation.md lacks a block with crl.cnf followed by one with the openssl commands")
+		t.Fatal("docs/operate/tls.md lacks a block with crl.cnf followed by one with the openssl commands")
 	}
 	config, commands := blocks[i-1], blocks[i]
 
