@@ -62,7 +62,7 @@ func TestAccessPageRuns(t *testing.T) {
 	r.env = append(r.env, "TEAM_B_TOKEN_SHA256="+strings.Repeat("b", 64), "JANITOR_TOKEN_SHA256="+strings.Repeat("c", 64))
 	r.save("Caddyfile", merge(server, r.block(page, "client team-a")))
 	r.run("caddy start")
-	for line := range strings.Lines(r.block(page, "caddy lock may")) {
+	for line := range strings.Lines(r.block(page, "caddylock may")) {
 		command, answer, _ := strings.Cut(strings.TrimSpace(line), "# ")
 		r.expect("set +e; "+command+"; echo exit $?", "^exit "+map[string]string{"yes": "0", "no": "1"}[answer]+"$")
 	}
@@ -70,11 +70,11 @@ func TestAccessPageRuns(t *testing.T) {
 
 func TestTLSAndRevocationPagesRun(t *testing.T) {
 	t.Parallel()
-	const tls, revocation = "docs/operate/tls.md", "docs/operate/revocation.md"
+	const tls = "docs/operate/tls.md"
 	r := newReader(t)
 	r.save("Caddyfile", readFile(t, repository, "caddymodule/testdata/tls-internal.caddyfile"))
 	r.run("caddy start")
-	r.expect(r.block(tls, "caddy lock run demo"), "^locked$")
+	r.expect(r.block(tls, "caddylock run demo"), "^locked$")
 
 	if !strings.Contains(r.run("openssl req -help || true"), "-CAkey") {
 		t.Skip("the remaining steps need OpenSSL 3")
@@ -84,8 +84,8 @@ func TestTLSAndRevocationPagesRun(t *testing.T) {
 	r.save("Caddyfile", mutual)
 	r.expect(r.block(tls, "--cert"), "^locked$")
 
-	r.save("crl.cnf", r.block(revocation, "default_ca"))
-	r.run(r.block(revocation, "-gencrl") + "cp clients-crl.pem /etc/caddy")
-	r.save("Caddyfile", merge(mutual, r.block(revocation, "crl_file")))
+	r.save("crl.cnf", r.block(tls, "default_ca"))
+	r.run(r.block(tls, "-gencrl") + "cp clients-crl.pem /etc/caddy")
+	r.save("Caddyfile", merge(mutual, r.block(tls, "crl_file")))
 	r.expect("set +e\n"+r.block(tls, "--cert")+"echo exit $?", "(?s)revoked.*^exit 77$")
 }
