@@ -36,7 +36,7 @@ func TestCaddylock(t *testing.T) {
 		"has commands of its own":               (*installation).testOwnCommands,
 		"uses the name that the user typed":     (*installation).testNames,
 		"finds the server's program":            (*installation).testServerLookup,
-		"explains a missing server's program":   (*installation).testWithoutServer,
+		"works without the server's program":    (*installation).testWithoutServer,
 		"passes signals to a forwarded command": (*installation).testForwardedSignal,
 		"runs the examples of the manual":       (*installation).testManual,
 		"keeps signals ignored":                 (*installation).testIgnoredSignals,
@@ -47,7 +47,7 @@ func TestCaddylock(t *testing.T) {
 
 // installation has a running server, and a directory with caddylock and caddylock-server.
 type installation struct {
-	*operator
+	*adminShell
 	clientPath, serverPath string
 	// searchDir is the only directory in PATH. It starts empty.
 	searchDir string
@@ -106,9 +106,10 @@ func (in *installation) testSize() {
 
 // The help includes every flag and its default.
 func (in *installation) testHelp() {
-	sys := cli.NewSystem("caddylock")
-	for _, cmd := range append(commands.Client(sys), serverCommands(sys)...) {
-		in.expectSame(0, cmd.Name(), "--help")
+	for _, cmd := range commands.NewProgram(cli.NewSystem("caddylock"), "").Commands() {
+		if cmd.GroupID != "" {
+			in.expectSame(0, cmd.Name(), "--help")
+		}
 	}
 	in.expect(in.clientPath, "help status", 0, "caddylock status --watch")
 }
@@ -167,7 +168,7 @@ func (in *installation) testOwnCommands() {
 	in.expect(in.clientPath, "", cli.ExitUsage, "caddylock: missing command")
 	in.expect(in.clientPath, "lock run k --try -- true", cli.ExitUsage, `leave out "lock"`)
 	in.expect(in.clientPath, "lock status", cli.ExitUsage, `leave out "lock"`)
-	in.expect(in.clientPath, "reload --config Caddyfile", cli.ExitUsage, "run 'caddylock-server reload'")
+	in.expect(in.clientPath, "reload --config Caddyfile", cli.ExitUsage, "'caddylock-server reload'")
 	in.expect(in.clientPath, "aquire k --try", cli.ExitUsage, "did you mean acquire?")
 }
 
@@ -182,27 +183,42 @@ func (in *installation) testNames() {
 }
 
 func (in *installation) testServerLookup() {
+	const ls = "ls a/ --config Caddyfile"
+	in.must(os.WriteFile(filepath.Join(in.dir, "Caddyfile"), []byte("{\n\tadmin "+in.admin+"\n}\n"), 0o600))
+	in.acquire("a/held")
 	in.writeExecutable("other", "#!/bin/sh\necho \"from PATH: $*\"; exit 9\n")
 	in.must(os.Symlink(filepath.Join(in.dir, "other"), filepath.Join(in.searchDir, "caddylock-server")))
-	in.expect(in.clientPath, "access-token", 0, "token_sha256")
-	in.must(os.Remove(in.serverPath))
-	in.expect(in.clientPath, "ls a/ --json", 9, "from PATH: lock ls a/ --json\n")
+	in.expect(in.clientPath, ls, 0, "a/held")
+	in.expect(in.clientPath, "__complete show --config Caddyfile a", 0, "a/held\n:4\n")
+	caddy := filepath.Join(in.dir, "caddy")
+	in.must(os.Rename(in.serverPath, caddy))
+	in.expect(in.clientPath, "may a query k --config caddy.json", 0, "yes: a may query k")
+	in.expect(in.clientPath, "may a take k --config Caddyfile", cli.ExitUsage, "caddylock may: unknown operation")
+	in.must(os.Remove(caddy))
+	in.expect(in.clientPath, ls, 9, "from PATH: lock "+ls+"\n")
 }
 
 func (in *installation) testWithoutServer() {
 	in.must(os.Remove(in.serverPath))
-	in.expect(in.clientPath, "ping", 0, "active")
-	in.expect(in.clientPath, "status", cli.ExitNotFound, "caddylock status: this command needs caddylock-server")
-	in.expect(in.clientPath, "__complete show k", 0, ":4\n")
+	in.writeExecutable("caddy", "#!/bin/sh\nexit 1\n") // a caddy without the plugin
+	in.acquire("held")
+	in.expect(in.clientPath, "status --address "+in.admin+" --config Caddyfile", 0, "active")
+	in.expect(in.clientPath, "ls --config caddy.json", 0, "held")
+	in.expect(in.clientPath, "ls --config caddy", cli.ExitUsage, "pass --adapter")
+	in.expect(in.clientPath, "access-token", 0, "token_sha256")
+	for _, args := range []string{"status -c Caddyfile", "status -c a.caddyfile", "status -c a -a caddyfile", "may a query k -c caddy.json"} {
+		in.expect(in.clientPath, args, cli.ExitNotFound, "pass --address")
+	}
+	in.expect(in.clientPath, "__complete show -c Caddyfile k", 0, ":4\n")
 	in.writeExecutable("caddylock-server", "\x00")
-	in.expect(in.clientPath, "status", cli.ExitNoExec, "caddylock-server cannot be executed")
-	in.expect(in.clientPath, "__complete show k", 0, ":4\n")
+	in.expect(in.clientPath, "status -c Caddyfile", cli.ExitNoExec, "caddylock-server cannot be executed")
+	in.expect(in.clientPath, "__complete show -c Caddyfile k", 0, ":4\n")
 }
 
 func (in *installation) testForwardedSignal() {
 	in.must(os.Remove(in.serverPath))
 	in.writeExecutable("caddylock-server", "#!/bin/sh\ntrap 'exit 9' TERM; echo begun >out; read line\n")
-	cmd := in.command(in.clientPath, "events")
+	cmd := in.command(in.clientPath, "events", "--config", "Caddyfile")
 	_, err := cmd.StdinPipe() // The script blocks on it.
 	in.must(err)
 	in.must(cmd.Start())
@@ -235,12 +251,4 @@ func (in *installation) testManual() {
 		in.t.Errorf("got exit code %d and stderr %q, want success and a released lock", code, stderr)
 	}
 	wantParts(in.t, stdout, "locked with token", "deploy/prod held")
-}
-
-func TestCaddylockListsEveryServerCommand(t *testing.T) {
-	t.Parallel()
-	got := commands.NewProgram(cli.NewSystem("caddylock"), "").UsageString()
-	if want := Tree().UsageString(); got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
 }

@@ -2,20 +2,37 @@ package command
 
 import (
 	"cmp"
-	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 
+	"github.com/caddylock/caddylock/caddymodule"
+	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-// readConfig adapts a configuration file to JSON as Caddy would, but without logging. The file "-"
-// is standard input.
+// decide answers a query according to the access rules in a configuration file.
+func decide(sys *cli.System, file, adapter string, q adminapi.AccessQuery) (*adminapi.AccessDecision, error) {
+	config, err := readConfig(sys, file, adapter)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := caddymodule.RulesIn(config)
+	if err != nil {
+		return nil, cli.UsageErrorf("%s: %w", file, err)
+	}
+	answer, err := api.AccessQuery(q).Evaluate(rules)
+	if err != nil {
+		return nil, cli.UsageErrorf("%w", err)
+	}
+	return answer, nil
+}
+
+// readConfig adapts a configuration file to JSON as Caddy would, but without logging.
 func readConfig(sys *cli.System, file, adapterName string) ([]byte, error) {
-	text, err := readFile(sys, file)
+	text, err := sys.ReadFile(file)
 	if err != nil {
 		return nil, cli.UsageErrorf("reading the configuration: %w", err)
 	}
@@ -32,13 +49,6 @@ func readConfig(sys *cli.System, file, adapterName string) ([]byte, error) {
 		return nil, cli.UsageErrorf("%s: %w", file, err)
 	}
 	return config, nil
-}
-
-func readFile(sys *cli.System, file string) ([]byte, error) {
-	if file == "-" {
-		return io.ReadAll(sys.Stdin)
-	}
-	return os.ReadFile(file)
 }
 
 // adapterFor chooses the adapter by file name, as Caddy does. It returns "" for JSON.

@@ -1,9 +1,5 @@
-// Package command implements "caddy lock". Importing it registers the command with Caddy.
+// Package command makes the subcommands of caddylock available as "caddy lock". Importing it
+// registers them with Caddy. Their code is in packages [commands] and [operator].
 //
-//	caddy lock run deploy/prod -- ./deploy.sh
-//
-// The client subcommands come from package [commands]. This package adds the operator subcommands,
-// which use Caddy's admin endpoint (admin.go). Each has a file of its name.
-//
-// The tests of this package run both "caddy lock" and caddylock as processes against a real server.
+// The tests of this package run both programs as processes against a real server.
 package command

@@ -118,5 +118,5 @@ func TestProcessHandoffEndsWithASignal(t *testing.T) {
 func TestProcessHandoffHasHelp(t *testing.T) {
 	s := newShell(t)
 	out, _ := s.want(0, "handoff", "--help")
-	wantParts(t, out, "caddy lock handoff --to", "Exit codes", "Examples", "--address")
+	wantParts(t, out, "caddylock handoff --to", "Exit codes", "Examples", "--address")
 }

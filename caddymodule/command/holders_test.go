@@ -17,7 +17,7 @@ import (
 )
 
 // share makes a new client on the host web3 hold a key n times, and returns the last token.
-func (o *operator) share(name, limit, key string, n int) (token string) {
+func (o *adminShell) share(name, limit, key string, n int) (token string) {
 	o.t.Helper()
 	conn, err := net.Dial("tcp", o.addr)
 	if err != nil {
@@ -36,7 +36,7 @@ func (o *operator) share(name, limit, key string, n int) (token string) {
 }
 
 // expectAdmin runs an operator command, and checks its exit code and parts of its output.
-func (o *operator) expectAdmin(code int, args string, parts ...string) (stdout string) {
+func (o *adminShell) expectAdmin(code int, args string, parts ...string) (stdout string) {
 	o.t.Helper()
 	stdout, stderr := o.wantAdmin(code, strings.Fields(args)...)
 	wantParts(o.t, stdout+stderr, parts...)
@@ -81,42 +81,4 @@ func TestProcessForceReleaseEndsOnlyTheChosenHolders(t *testing.T) {
 	o.expectAdmin(0, "force-release doc --yes --all", "force-released 3 locks on doc")
 	o.expectAdmin(0, "show doc", "held by ", "waiters   0")
 	o.expectAdmin(0, "show doc2", `held by   "sync@web3" at `, "kind      shared")
-}
-
-func TestChosenNameCannotPassForIdentity(t *testing.T) {
-	t.Parallel()
-	for _, name := range []string{"billing", "billing@corp"} {
-		verified, namesake := api.Owner{Identity: name}, api.Owner{ClientName: name}
-		if holderName(&verified) == holderName(&namesake) || ownerText(&verified) == ownerText(&namesake) {
-			t.Errorf("the identity and the name %s look the same", name)
-		}
-		got, err := withoutNamesakes([]api.Lock{{Hold: &api.Hold{Holder: namesake}}, {Hold: &api.Hold{Holder: verified}}}, name)
-		if err != nil || len(got) != 1 || got[0].Holder != verified {
-			t.Errorf("--holder %s selects %d locks, %v; want only the identity's", name, len(got), err)
-		}
-	}
-}
-
-func TestDenialWarningHasAddressOfAnonymousClient(t *testing.T) {
-	t.Parallel()
-	wantParts(t, denialWarning(&api.Denial{Owner: api.Owner{ClientName: "sync@web3", Address: "192.0.2.1:5"}}), `"sync@web3" at 192.0.2.1:5 `)
-}
-
-func TestHolderFlagMatchesWholeNames(t *testing.T) {
-	t.Parallel()
-	o := &api.Owner{Identity: "team", ClientName: "sync@web3"}
-	for text, want := range map[string]bool{
-		"sync": true, "sync@": true, "sync@web3": true, "team:sync@web3": true, holderName(o): true,
-		"": false, "@": false, "syn": false, "sync@web": false, "web3": false, "other:sync@web3": false,
-	} {
-		if got := hasName(o, text); got != want {
-			t.Errorf("%q: got %t, want %t", text, got, want)
-		}
-	}
-}
-
-func TestStatusNamesOlderPeer(t *testing.T) {
-	t.Parallel()
-	old := api.Peer{Address: "b:7301", Linked: true, Role: "standby", BlocksShared: true, CopyWithheld: true}
-	wantParts(t, new(screen).peerWarnings([]api.Peer{old})+peerState(&old).text, "shared locks are refused until b:7301 is upgraded", "no copy")
 }

@@ -16,42 +16,41 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
-// operator is a shell against a lock server whose Caddy has an admin endpoint.
-type operator struct {
+// adminShell is a shell against a lock server whose Caddy has an admin endpoint.
+type adminShell struct {
 	*shell
 	server *exec.Cmd
 }
 
-func newOperator(t *testing.T) *operator {
+func newOperator(t *testing.T) *adminShell {
 	t.Helper()
-	o := &operator{shell: newShell(t)}
+	o := &adminShell{shell: newShell(t)}
 	o.admin = ports.Free(t)
 	// The raw connections in these tests do not ping while they wait.
 	o.server = o.serveWith(`"client_timeout":"1h"`)
 	return o
 }
 
-func (o *operator) wantAdmin(code int, args ...string) (stdout, stderr string) {
+func (o *adminShell) wantAdmin(code int, args ...string) (stdout, stderr string) {
 	o.t.Helper()
 	return o.want(code, append(args, "--address", o.admin)...)
 }
 
 // acquire returns the token.
-func (o *operator) acquire(key string) string {
+func (o *adminShell) acquire(key string) string {
 	o.t.Helper()
 	token, _ := o.want(0, "acquire", key, "--lease", "1h")
 	return strings.TrimSpace(token)
 }
 
 // addWaiter starts a process that waits for a held key and exits once it is granted.
-func (o *operator) addWaiter(key string) {
+func (o *adminShell) addWaiter(key string) {
 	o.t.Helper()
 	cmd := o.caddy("lock", "acquire", key)
 	if err := cmd.Start(); err != nil {
@@ -247,7 +246,7 @@ func TestProcessKeysCannotControlTerminal(t *testing.T) {
 }
 
 // wantPlain checks that text has only printable characters and newlines.
-func (o *operator) wantPlain(text string, args ...string) {
+func (o *adminShell) wantPlain(text string, args ...string) {
 	o.t.Helper()
 	if plain := printable(strings.ReplaceAll(text, "\n", "")); plain != strings.ReplaceAll(text, "\n", "") {
 		o.t.Errorf("caddy lock %q: got %q", args, text)
@@ -256,7 +255,7 @@ func (o *operator) wantPlain(text string, args ...string) {
 
 // events starts "caddy lock events", waits for its first event, and returns the name of its output
 // file.
-func (o *operator) events(args ...string) (file string) {
+func (o *adminShell) events(args ...string) (file string) {
 	o.t.Helper()
 	file = "events"
 	out, err := os.Create(filepath.Join(o.dir, file))
@@ -298,16 +297,6 @@ func TestProcessEventsReconnectAfterRestart(t *testing.T) {
 		o.want(0, "run", "second", "--", "true")
 		return strings.Contains(o.read(events), " second ")
 	})
-}
-
-// Every new stream would replay the event, so no later event would ever be printed.
-func TestOversizedEventIsFatal(t *testing.T) {
-	t.Parallel()
-	e := &events{sys: cli.NewSystem("caddylock"), admin: &adminClient{address: "there"}}
-	stream := "data: " + strings.Repeat("x", maxEventLine) + "\n"
-	if err := e.printStream(t.Context(), io.NopCloser(strings.NewReader(stream))); err == nil || !strings.Contains(err.Error(), "too long") {
-		t.Errorf("got %v, want a 'too long' error", err)
-	}
 }
 
 func TestProcessListExitsQuietlyOnClosedPipe(t *testing.T) {
@@ -360,19 +349,8 @@ func TestProcessServerExplainsUnknownEventKind(t *testing.T) {
 	wantParts(t, stderr, "choose from granted")
 }
 
-// Without a timeout, status --watch would keep showing a stale, healthy status.
-func TestHangingAdminEndpointTimesOut(t *testing.T) {
-	t.Parallel()
-	for name, reply := range map[string]string{"before its answer": "", "within it": "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{"} {
-		a := &adminClient{address: fixedServer(t, reply), timeout: 50 * time.Millisecond}
-		if err := a.get(t.Context(), "/lock/status", nil, new(api.Status)); cli.ExitCode(err) != cli.ExitUnavailable || !strings.Contains(err.Error(), "did not respond within 50ms") {
-			t.Errorf("caddy hangs %s: got %v, want a timeout", name, err)
-		}
-	}
-}
-
 func TestProcessDenialsListsDeniedRequests(t *testing.T) {
-	o := &operator{shell: newShell(t)}
+	o := &adminShell{shell: newShell(t)}
 	o.admin = ports.Free(t)
 	o.server = o.serveWith(`"access":{"allow":{"query":["probe"]}}`)
 	if out, stderr := o.wantAdmin(0, "denials"); out != "" || !strings.Contains(stderr, "nothing was denied") {
@@ -387,4 +365,17 @@ func TestProcessDenialsListsDeniedRequests(t *testing.T) {
 		t.Errorf("got %s (%v), want one no-right denial", out, err)
 	}
 	o.wantAdmin(cli.ExitUsage, "denials", "payroll")
+}
+
+func TestProcessStatusLeadsWithUnreachableNodes(t *testing.T) {
+	s := newShell(t)
+	admin, _ := adminEndpoint(t, http.StatusOK, `{"node": "a:1", "role": "active", "active": "a:1", "peers": [
+		{"address": "a:1", "this": true, "role": "active", "synced": true},
+		{"address": "b:1", "error": "dial tcp: connection refused"},
+		{"address": "c:1"}]}`)
+	out, _ := s.want(0, "status", "--address", admin)
+	if want := "2 of 3 nodes are unreachable"; !strings.HasPrefix(out, want) {
+		t.Errorf("got\n%swant it to start with %q", out, want)
+	}
+	wantParts(t, out, "\na:1 is active\n", "serving clients\n", "  unreachable\n", "\nb:1 is unreachable (dial tcp: connection refused)\n")
 }

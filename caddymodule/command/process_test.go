@@ -329,7 +329,7 @@ func TestProcessHelpHasExamplesAndExitCodes(t *testing.T) {
 	for _, name := range []string{"run", "acquire", "release", "keep", "query", "bench",
 		"status", "ls", "show", "force-release", "events", "handoff", "recover"} {
 		out, _ := s.want(0, name, "--help")
-		if !strings.Contains(out, "caddy lock "+name) || !strings.Contains(out, "Exit codes") || !strings.Contains(out, "Examples") {
+		if !strings.Contains(out, "caddylock "+name) || !strings.Contains(out, "Exit codes") || !strings.Contains(out, "Examples") {
 			t.Errorf("caddy lock %s --help: got %q", name, out)
 		}
 	}

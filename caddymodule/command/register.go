@@ -10,6 +10,8 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/commands"
+	"github.com/caddylock/caddylock/client/cmd/operator"
+	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
 func init() {
@@ -20,24 +22,16 @@ func init() {
 		CobraFunc: func(lock *cobra.Command) {
 			sys := cli.NewSystem(cmp.Or(os.Getenv(cli.NameVariable), cli.ProgramName()+" lock"))
 			sys.Exit = exitThroughCaddy
-			sys.SetUp(lock, append(commands.Client(sys), serverCommands(sys)...)...)
+			sys.SetUp(lock, append(commands.Client(sys), operator.Commands(sys, &operator.Caddy{
+				AdminAddress: func(file, adapter string) (string, error) {
+					return caddycmd.DetermineAdminAPIAddress("", nil, file, adapter)
+				},
+				Decide: func(file, adapter string, q adminapi.AccessQuery) (*adminapi.AccessDecision, error) {
+					return decide(sys, file, adapter, q)
+				},
+			})...)...)
 		},
 	})
-}
-
-// Tree returns the commands of caddylock, with the full help of the commands that it forwards to
-// the server's program. It is the source of the manual pages.
-func Tree() *cobra.Command {
-	sys := cli.NewSystem("caddylock")
-	return commands.NewRoot(sys, "", serverCommands(sys))
-}
-
-// serverCommands returns the commands that only the server's program has.
-func serverCommands(sys *cli.System) []*cobra.Command {
-	return []*cobra.Command{
-		newAccessToken(sys), newStatus(sys), newList(sys), newShow(sys), newForceRelease(sys),
-		newEvents(sys), newDenials(sys), newMay(sys), newHandoff(sys), newDrain(sys), newRecover(sys),
-	}
 }
 
 // exitThroughCaddy returns an error that makes Caddy's Main exit with code. Main maps every error

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/commands"
 	"github.com/caddylock/caddylock/test/executable"
 )
 
@@ -79,7 +80,7 @@ func (s *shell) inShell(name, script string) *exec.Cmd {
 
 // Users copy this example, and not every shell runs an EXIT trap after a signal.
 func TestProcessAcquireExampleReleasesAfterSignal(t *testing.T) {
-	acquire, _, err := Tree().Find([]string{"acquire"})
+	acquire, _, err := commands.NewProgram(cli.NewSystem("caddylock"), "").Find([]string{"acquire"})
 	if err != nil {
 		t.Fatal(err)
 	}

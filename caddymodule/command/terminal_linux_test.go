@@ -229,7 +229,7 @@ func setWidth(t *testing.T, terminal *os.File, width uint16) {
 
 // screenOf runs a subcommand on a terminal with 60 columns and returns its output and exit code. It
 // enters types at the confirmation prompt.
-func (o *operator) screenOf(env []string, types string, args ...string) (shown string, code int) {
+func (o *adminShell) screenOf(env []string, types string, args ...string) (shown string, code int) {
 	o.t.Helper()
 	cmd := o.caddy(append(append([]string{"lock"}, args...), "--address", o.admin)...)
 	cmd.Env = append(append(cmd.Env, "TERM=xterm", "NO_COLOR="), env...)

@@ -13,7 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
-	"github.com/caddylock/caddylock/caddymodule/command"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/commands"
 )
 
 func main() {
@@ -31,7 +32,7 @@ func write(dir string) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
-	root := command.Tree()
+	root := commands.NewProgram(cli.NewSystem("caddylock"), "")
 	convert(root)
 	return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "caddylock", Manual: "caddylock manual"}, dir)
 }

@@ -2,9 +2,8 @@
 //
 //	caddylock run deploy/prod -- ./deploy.sh
 //
-// It has the client commands of "caddy lock" and contains neither Caddy nor the lock server. For
-// operator commands such as status, it executes caddylock-server. Run "caddylock --help" for the
-// list of commands.
+// It also has the operator commands, such as status and handoff, but contains neither Caddy nor the
+// lock server. Run "caddylock --help" for the list of commands.
 package main
 
 import (

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -30,7 +31,7 @@ type System struct {
 	StopNotify func(c chan<- os.Signal)
 	// Exit returns an error that ends the process with code.
 	Exit func(code int) error
-	// root is the command that Name stands for.
+	// root is the top-level command, such as "caddylock".
 	root *cobra.Command
 	// running is the name of the subcommand, once it has started.
 	running string
@@ -76,6 +77,14 @@ func (s *System) Getenv(name string) string {
 		}
 	}
 	return ""
+}
+
+// ReadFile is like os.ReadFile, but the name "-" stands for standard input.
+func (s *System) ReadFile(name string) ([]byte, error) {
+	if name == "-" {
+		return io.ReadAll(s.Stdin)
+	}
+	return os.ReadFile(name)
 }
 
 // Print writes text to standard output. It reports a closed pipe as a failure.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// SetUp makes root the command that s.Name stands for, and adds the subcommands to it.
+// SetUp makes root the top-level command, and adds the subcommands to it.
 func (s *System) SetUp(root *cobra.Command, subcommands ...*cobra.Command) {
 	s.root = root
 	root.Short, root.Long = Summary, longHelp
@@ -22,11 +22,9 @@ func (s *System) SetUp(root *cobra.Command, subcommands ...*cobra.Command) {
 	root.SetErr(s.Stderr)
 	root.SetFlagErrorFunc(s.flagError)
 	root.AddCommand(subcommands...)
-	s.rename(root)
 	for _, cmd := range subcommands {
 		cmd.SuggestFor = commandSynonyms[cmd.Name()]
 		cmd.Flags().SortFlags = false // Keep related flags together in the help.
-		s.rename(cmd)
 	}
 }
 

@@ -14,16 +14,16 @@ import (
 )
 
 const acquireHelp = `Acquires the lock KEY and prints its token. The lock stays held until its lease
-expires or "caddy lock release" releases it. Only "caddy lock keep" renews it.
-Use this in scripts that cannot run under "caddy lock run".
+expires or "caddylock release" releases it. Only "caddylock keep" renews it.
+Use this in scripts that cannot run under "caddylock run".
 
 With --and, it prints one line for each key, in the order given.
 
 ` + cli.ExitHelp
 
 const acquireExample = `
-  token=$(caddy lock acquire deploy/prod --lease 10m --wait 30s) || exit
-  trap 'caddy lock release deploy/prod "$token"' EXIT
+  token=$(caddylock acquire deploy/prod --lease 10m --wait 30s) || exit
+  trap 'caddylock release deploy/prod "$token"' EXIT
   trap 'exit 1' INT TERM HUP`
 
 func newAcquire(sys *cli.System) *cobra.Command {

@@ -42,9 +42,9 @@ Ctrl+C stops the run and prints the results so far.
 ` + cli.ExitHelp
 
 const benchExample = `
-  caddy lock bench
-  caddy lock bench --workload 8x64 --workload contended8 --duration 10s
-  caddy lock bench --addr lock1,lock2,lock3 --workload 8x1 --duration 2m`
+  caddylock bench
+  caddylock bench --workload 8x64 --workload contended8 --duration 10s
+  caddylock bench --addr lock1,lock2,lock3 --workload 8x1 --duration 2m`
 
 func newBench(sys *cli.System) *cobra.Command {
 	b := &bench{sys: sys, duration: defaultBench}

@@ -17,7 +17,7 @@ the exit code is 79, and the error says whether the key has a new holder.
 ` + cli.ExitHelp
 
 const keepExample = `
-  caddy lock keep deploy/prod "$token" --lease 10m`
+  caddylock keep deploy/prod "$token" --lease 10m`
 
 func newKeep(sys *cli.System) *cobra.Command {
 	var c *connection

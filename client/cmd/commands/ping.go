@@ -25,9 +25,9 @@ endpoint nor an access token.
 
 It also serves as a health check:
 
-  caddy lock ping           liveness: passes even while the server starts, stops
+  caddylock ping           liveness: passes even while the server starts, stops
                             or has too many connections
-  caddy lock ping --ready   readiness: passes on the active node, and on a standby
+  caddylock ping --ready   readiness: passes on the active node, and on a standby
                             that is in sync with it. In a quorum, the standby
                             must also be a voter
 
@@ -39,9 +39,9 @@ Exit codes:
   128+n  ended by signal n while it waited`
 
 const pingExample = `
-  caddy lock ping
-  caddy lock ping --addr lock-a:7301,lock-b:7301,lock-c:7301
-  caddy lock ping --ready --addr 127.0.0.1:7301 --unavailable-after 2s`
+  caddylock ping
+  caddylock ping --addr lock-a:7301,lock-b:7301,lock-c:7301
+  caddylock ping --ready --addr 127.0.0.1:7301 --unavailable-after 2s`
 
 func newPing(sys *cli.System) *cobra.Command {
 	p := &ping{sys: sys}
@@ -125,7 +125,7 @@ func (s serverState) checkReady(addr string) error {
 	case s.role == 0:
 		return fmt.Errorf("%s is not ready", addr)
 	case s.behind:
-		return fmt.Errorf("%s is not ready: it is not in sync, or not a voter of its quorum; see 'caddy lock status' if that lasts", addr)
+		return fmt.Errorf("%s is not ready: it is not in sync, or not a voter of its quorum; see 'caddylock status' if that lasts", addr)
 	}
 	return nil
 }

@@ -9,12 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/operator"
 )
 
 // The groups of commands in the help of caddylock.
 const (
-	clientGroup = "client"
-	serverGroup = "server"
+	clientGroup   = "client"
+	operatorGroup = "operator"
 )
 
 // Client returns the commands that connect to the lock port.
@@ -27,11 +28,6 @@ func Client(sys *cli.System) []*cobra.Command {
 // NewProgram returns the root command of caddylock. An empty version stands for the one that Go
 // recorded in the binary.
 func NewProgram(sys *cli.System, version string) *cobra.Command {
-	return NewRoot(sys, version, forwardedCommands(sys))
-}
-
-// NewRoot is like [NewProgram], with the given operator commands.
-func NewRoot(sys *cli.System, version string, operator []*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
 		Use: sys.Name + " <command>", Version: cmp.Or(version, builtVersion()),
 		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: sys.Name},
@@ -39,7 +35,7 @@ func NewRoot(sys *cli.System, version string, operator []*cobra.Command) *cobra.
 	root.Flags().Bool("version", false, "print the version") // Cobra's own flag would take -v.
 	sys.SetUp(root, slices.Concat(
 		group(root, clientGroup, "Client Commands:", Client(sys)),
-		group(root, serverGroup, "Operator Commands (these need "+serverProgram+"):", operator),
+		group(root, operatorGroup, "Operator Commands:", operator.Commands(sys, nil)),
 		[]*cobra.Command{newVersion(sys, root.Version)},
 	)...)
 	root.Flags().SetInterspersed(false) // Report an unknown command, not the flags after it.
@@ -54,7 +50,7 @@ func rejectUnknown(root *cobra.Command, args []string) error {
 	case "lock":
 		return cli.UsageErrorf(`unknown command "lock"; leave out "lock", as in '%s acquire KEY'`, root.DisplayName())
 	case "adapt", "fmt", "hash-password", "list-modules", "reload", "start", "stop", "validate":
-		return cli.UsageErrorf("%q is a command of the server; run '%s %s'", name, serverProgram, name)
+		return cli.UsageErrorf("%q is a command of the server; run 'caddy %[1]s', or 'caddylock-server %[1]s' if you installed a package", name)
 	}
 	return cli.RejectUnknown(root, args)
 }

@@ -29,9 +29,9 @@ keys in this form.
 ` + cli.ExitHelp
 
 const queryExample = `
-  caddy lock query deploy/prod reports/daily
-  caddy lock query --who deploy/prod
-  caddy lock query --json deploy/prod`
+  caddylock query deploy/prod reports/daily
+  caddylock query --who deploy/prod
+  caddylock query --json deploy/prod`
 
 func newQuery(sys *cli.System) *cobra.Command {
 	q := &query{sys: sys}

@@ -17,8 +17,8 @@ new holder. With access rules, releasing another client's lock needs "allow rele
 ` + cli.ExitHelp
 
 const releaseExample = `
-  caddy lock release deploy/prod "$token"
-  caddy lock release deploy/prod - <token.txt`
+  caddylock release deploy/prod "$token"
+  caddylock release deploy/prod - <token.txt`
 
 func newRelease(sys *cli.System) *cobra.Command {
 	var c *connection

@@ -52,17 +52,17 @@ const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended i
   128+n  ended by signal n while it waited for the lock`
 
 const runExample = `
-  caddy lock run deploy/prod -- ./deploy.sh --fast
-  caddy lock run reports/daily --try -- sh -c 'make report && make send'
-  caddy lock run database --shared -- ./backup.sh
-  caddy lock run encoders --limit 5 -- ./encode.sh
-  caddy lock run accounts/alice --and accounts/bob -- ./transfer.sh
+  caddylock run deploy/prod -- ./deploy.sh --fast
+  caddylock run reports/daily --try -- sh -c 'make report && make send'
+  caddylock run database --shared -- ./backup.sh
+  caddylock run encoders --limit 5 -- ./encode.sh
+  caddylock run accounts/alice --and accounts/bob -- ./transfer.sh
 
   # In a crontab. Cron's default PATH has only /usr/bin and /bin.
   PATH=/usr/local/bin:/usr/bin:/bin
-  */5 * * * * LOCK_ADDR=lock1,lock2 caddy lock run sync --wait 1m -- /usr/local/bin/sync
+  */5 * * * * LOCK_ADDR=lock1,lock2 caddylock run sync --wait 1m -- /usr/local/bin/sync
   # Once a night, on only one of the machines that have this line.
-  0 3 * * * LOCK_ADDR=lock1,lock2 caddy lock run report --try --at-least 5m --quiet -- /usr/local/bin/report`
+  0 3 * * * LOCK_ADDR=lock1,lock2 caddylock run report --try --at-least 5m --quiet -- /usr/local/bin/report`
 
 func newRun(sys *cli.System) *cobra.Command {
 	r := &run{sys: sys, grace: defaultGrace}

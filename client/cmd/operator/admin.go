@@ -1,0 +1,217 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+const adminExitHelp = `Exit codes:
+  0   success
+  64  usage error
+  69  the admin endpoint is unreachable, or Caddy runs no lock server
+  70  other error
+  77  rejected, for example because the node is not active
+  79  the key is not held
+  128+n  ended by signal n`
+
+const (
+	// maxResponse limits the size of a response in bytes.
+	maxResponse = 64 << 20
+	// defaultAdminTimeout bounds read-only requests. Searching millions of keys takes seconds.
+	defaultAdminTimeout = 15 * time.Second
+)
+
+// adminClient sends requests to Caddy's admin endpoint.
+type adminClient struct {
+	address, config, adapter string
+	sys                      *cli.System
+	// caddy is nil in a program without Caddy.
+	caddy *Caddy
+	// timeout bounds get.
+	timeout time.Duration
+	// resolved reports whether address is final.
+	resolved bool
+}
+
+// addAdminFlags declares the flags that select the admin endpoint.
+func addAdminFlags(cmd *cobra.Command, sys *cli.System, caddy *Caddy) *adminClient {
+	a := &adminClient{sys: sys, caddy: caddy, timeout: defaultAdminTimeout}
+	flags := cmd.Flags()
+	flags.StringVar(&a.address, "address", "", addressUsage)
+	flags.StringVarP(&a.config, "config", "c", "", "configuration `file` to read the admin address from, unless --address is set")
+	flags.StringVarP(&a.adapter, "adapter", "a", "", "`name` of the config adapter to apply to --config")
+	return a
+}
+
+// open sends a request and returns the response body. path must already be encoded.
+func (a *adminClient) open(ctx context.Context, method, path string, query url.Values) (io.ReadCloser, error) {
+	if err := a.resolve(); err != nil {
+		return nil, err
+	}
+	if len(query) > 0 {
+		path += "?" + query.Encode()
+	}
+	resp, err := a.send(ctx, method, path)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case err != nil:
+		return nil, a.unreachable(err)
+	case resp.StatusCode < http.StatusBadRequest:
+		return resp.Body, nil
+	}
+	defer func() { _ = resp.Body.Close() }()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), a.unreachable(err))
+	}
+	return nil, a.explain(resp.StatusCode, body)
+}
+
+// send makes one request on a new connection, without a proxy. It sets the headers Host and Origin
+// as Caddy's own commands do, because the endpoint checks them.
+func (a *adminClient) send(ctx context.Context, method, path string) (*http.Response, error) {
+	network, addr, err := splitAddress(a.address)
+	if err != nil {
+		return nil, err
+	}
+	origin, header := "http://127.0.0.1", http.Header{}
+	if !strings.HasPrefix(network, "unix") {
+		origin = "http://" + addr
+		header.Set("Origin", origin)
+	}
+	req, err := http.NewRequestWithContext(ctx, method, origin+path, nil)
+	if err != nil {
+		return nil, fmt.Errorf("making request: %w", err)
+	}
+	req.Header = header
+	client := http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, addr)
+		},
+	}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, fmt.Errorf("performing request: %w", err)
+	}
+	return resp, nil
+}
+
+// get sends a GET request with a timeout and decodes the response.
+func (a *adminClient) get(ctx context.Context, path string, query url.Values, into any) error {
+	if err := a.resolve(); err != nil {
+		return err
+	}
+	timedOut := cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s did not respond within %s", a.address, a.timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, timedOut)
+	defer cancel()
+	return a.do(ctx, http.MethodGet, path, query, into)
+}
+
+// do sends a request and decodes the response.
+func (a *adminClient) do(ctx context.Context, method, path string, query url.Values, into any) error {
+	body, err := a.open(ctx, method, path, query)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }()
+	err = json.NewDecoder(io.LimitReader(body, maxResponse)).Decode(into)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil:
+		return a.badResponse(err)
+	}
+	return nil
+}
+
+func (a *adminClient) badResponse(err error) error {
+	return fmt.Errorf("reading the response from caddy at %s: %w", a.address, err)
+}
+
+// noSuchPath starts the API's error for an unknown path. It is the same in all releases and must
+// not change.
+const noSuchPath = "there is nothing at this path"
+
+var errEarlierRelease = errors.New("runs an earlier release without this command; restart it with this release")
+
+// unreachable explains why a request got no response.
+func (a *adminClient) unreachable(err error) error {
+	if strings.HasPrefix(a.address, "unix/") && errors.Is(err, os.ErrPermission) {
+		return cli.ExitErrorf(cli.ExitUnavailable, "cannot connect to caddy at %s: permission denied; run this with sudo or as caddy's user", a.address)
+	}
+	if strings.Contains(err.Error(), "malformed HTTP") {
+		return cli.ExitErrorf(cli.ExitUnavailable, "%s is not Caddy's admin endpoint and may be a lock port; set the endpoint with --address or --config", a.address)
+	}
+	return cli.ExitErrorf(cli.ExitUnavailable, "cannot reach Caddy's admin endpoint at %s; check that Caddy is running, or set --address or --config (%w)", a.address, err)
+}
+
+// explain converts an error response to a message with an exit code.
+func (a *adminClient) explain(status int, response []byte) error {
+	var body struct {
+		Error string `json:"error"`
+	}
+	fromPlugin := json.Unmarshal(response, &body) == nil && body.Error != ""
+	if !fromPlugin {
+		body.Error = fmt.Sprintf("status %d", status)
+	}
+	code := cli.ExitOther
+	switch status {
+	case http.StatusConflict, http.StatusForbidden:
+		code = cli.ExitRefused
+	case http.StatusBadRequest:
+		code = cli.ExitUsage
+	case http.StatusServiceUnavailable:
+		code = cli.ExitUnavailable
+	case http.StatusNotFound:
+		if !fromPlugin {
+			return cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s does not include the lock plugin", a.address)
+		}
+		if strings.HasPrefix(body.Error, noSuchPath) {
+			return cli.ExitErrorf(cli.ExitOther, "caddy at %s %w", a.address, errEarlierRelease)
+		}
+		code = cli.ExitNotHeld
+	}
+	return cli.ExitErrorf(code, "caddy at %s: %s", a.address, body.Error)
+}
+
+// forceRelease ends the lock with this key and token, and returns its last state.
+func (a *adminClient) forceRelease(ctx context.Context, key, token string) (*adminapi.Lock, error) {
+	released := new(adminapi.Lock)
+	if err := a.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "token": {token}}, released); err != nil {
+		return nil, err
+	}
+	if released.Hold == nil {
+		return nil, a.badResponse(errors.New("the holder is missing"))
+	}
+	return released, nil
+}
+
+// keyPath takes the key as a query parameter, because "//" and ".." in a path would be cleaned.
+const keyPath = "/lock/keys/"
+
+// lock fetches a key's holder and queue.
+func (a *adminClient) lock(ctx context.Context, key string) (lock *adminapi.Detail, err error) {
+	lock = new(adminapi.Detail)
+	err = a.get(ctx, keyPath, url.Values{"key": {key}}, lock)
+	if cli.ExitCode(err) == cli.ExitNotHeld && strings.Contains(key, ellipsis) {
+		return nil, cli.ExitErrorf(cli.ExitNotHeld, "%w; %s marks a key that was shortened for the terminal: '%s ls | cat' shows full keys", err, ellipsis, a.sys.Name)
+	}
+	return lock, err
+}

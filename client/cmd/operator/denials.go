@@ -1,0 +1,80 @@
+package operator
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+const denialsHelp = `Lists each client's most recently denied requests, newest first, with a count and
+one of these reasons:
+
+  no-right                  the access rules do not allow the request
+  unknown-access-token      no client in the rules has this access token
+  ended-access-token        the access token has expired
+  revoked-certificate       the client's certificate was revoked
+  lock-of-another-identity  another client holds the lock, and this one may not release it
+  wrong-token               the client is guessing fencing tokens
+  quota                     the client has reached its quota
+
+Each node keeps its own list since its start, with ten entries per identity, or per
+address for anonymous clients.
+
+` + adminExitHelp
+
+const denialsExample = `
+  caddylock denials
+  caddylock denials --json | jq -r 'select(.reason == "unknown-access-token").address'`
+
+func newDenials(sys *cli.System, caddy *Caddy) *cobra.Command {
+	d := &denials{sys: sys}
+	cmd := sys.Subcommand("denials [flags]", "Lists recently denied requests", denialsHelp, denialsExample, d.run)
+	cmd.Flags().BoolVar(&d.json, "json", false, "print a JSON object for each denial")
+	d.admin = addAdminFlags(cmd, sys, caddy)
+	return cmd
+}
+
+type denials struct {
+	sys   *cli.System
+	admin *adminClient
+	json  bool
+}
+
+func (d *denials) run(ctx context.Context, args []string) error {
+	if len(args) > 0 {
+		return cli.UsageErrorf("unexpected argument %q", args[0])
+	}
+	var all adminapi.Denials
+	if err := d.admin.get(ctx, "/lock/denials", nil, &all); err != nil {
+		return err
+	}
+	screen := newScreen(d.sys)
+	if d.json {
+		return screen.print(jsonLines(all.Denials))
+	}
+	if len(all.Denials) == 0 {
+		d.sys.PrintStderr("nothing was denied since the server was started")
+		return nil
+	}
+	return screen.print(screen.table(denialRows(all.Denials)...))
+}
+
+func denialRows(all []adminapi.Denial) [][]cell {
+	rows := [][]cell{cells("KEY", "OP", "CLIENT", "REASON", "TIMES", "LAST")}
+	for i := range all {
+		d := &all[i]
+		key := ""
+		if d.Raw() != "" {
+			key = cli.QuoteKey(d.Raw())
+		}
+		rows = append(rows, cells(key, printable(d.Op), ownerText(&d.Owner), printable(strings.TrimSpace(d.Reason+" "+d.Limit)),
+			strconv.Itoa(d.Count), d.Last.Local().Format(time.DateTime)))
+	}
+	return rows
+}

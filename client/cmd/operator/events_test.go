@@ -1,0 +1,52 @@
+package operator
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+// Every stream begins with the recent events. Two events can have the same time.
+func TestEventsArePrintedOnceAcrossStreams(t *testing.T) {
+	t.Parallel()
+	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	e := &events{sys: &cli.System{Stdout: out, Stderr: out}, admin: new(adminClient), json: true}
+	const streams = 3
+	history := ""
+	for i := range streams {
+		for _, key := range []int{2 * i, 2*i + 1} {
+			history += fmt.Sprintf(`data: {"event":"forced","time":"2026-01-01T00:00:0%dZ","key":"%d"}`+"\n", i, key)
+		}
+		if err := e.printStream(t.Context(), io.NopCloser(strings.NewReader(history))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	printed, err := os.ReadFile(out.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key := range 2 * streams {
+		if times := strings.Count(string(printed), fmt.Sprintf(`"key":"%d"`, key)); times != 1 {
+			t.Errorf("event %d is printed %d times:\n%s", key, times, printed)
+		}
+	}
+}
+
+// Every new stream would replay the event, so no later event would ever be printed.
+func TestOversizedEventIsFatal(t *testing.T) {
+	t.Parallel()
+	e := &events{sys: cli.NewSystem("caddylock"), admin: &adminClient{address: "there"}}
+	stream := "data: " + strings.Repeat("x", maxEventLine) + "\n"
+	if err := e.printStream(t.Context(), io.NopCloser(strings.NewReader(stream))); err == nil || !strings.Contains(err.Error(), "too long") {
+		t.Errorf("got %v, want a 'too long' error", err)
+	}
+}

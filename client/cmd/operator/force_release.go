@@ -1,0 +1,169 @@
+package operator
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"golang.org/x/term"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+const forceHelp = `Ends the lock on KEY without its holder's consent. The next waiter gets the key, with
+a new token. The server logs the requester.
+
+The holder finds out only when it renews or releases the lock, and may keep writing
+until then. Stop it first if you can. A resource that checks fencing tokens is safe.
+
+On a terminal, the command shows the holder and asks for confirmation. In a script,
+pass the --token that "caddylock show" prints, or --yes for any current holder.
+
+If KEY has several holders, choose one with --token, or all of them with --all.
+
+--holder releases all locks of one client. KEY is then an optional prefix, unless
+--exact is set. Give the client's identity, ID or address, or its own name as
+NAME@HOST, or as NAME@ for any host.
+
+It uses the admin endpoint of the active node.
+
+` + adminExitHelp
+
+const forceExample = `
+  caddylock force-release deploy/prod
+  caddylock force-release deploy/prod --token 1928545113132236801
+  caddylock force-release shared/ --holder team-b
+  caddylock force-release catalog --exact --holder nightly-sync@web3
+  caddylock force-release catalog --all`
+
+func newForceRelease(sys *cli.System, caddy *Caddy) *cobra.Command {
+	f := &forceRelease{sys: sys}
+	cmd := sys.Subcommand("force-release KEY [flags]", "Releases a lock without its holder's consent", forceHelp, forceExample, f.run)
+	f.flags = cmd.Flags()
+	cmd.Flags().StringVar(&f.token, "token", "", "release the lock only if it has this `token`")
+	cmd.Flags().StringVar(&f.holder, "holder", "", "release all locks of the client `NAME`")
+	cmd.Flags().BoolVar(&f.exact, "exact", false, "with --holder, KEY is one key and not a prefix")
+	cmd.Flags().BoolVar(&f.all, "all", false, "release the locks of all holders of KEY")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
+	f.admin = addAdminFlags(cmd, sys, caddy)
+	cmd.ValidArgsFunction = f.admin.completeKey
+	return cmd
+}
+
+type forceRelease struct {
+	sys   *cli.System
+	admin *adminClient
+	flags *pflag.FlagSet
+	token string
+	// holder, if set, selects all locks of one client.
+	holder          string
+	all, exact, yes bool
+}
+
+func (f *forceRelease) run(ctx context.Context, args []string) error {
+	switch {
+	case f.all && (f.flags.Changed("holder") || f.flags.Changed("token")):
+		return cli.UsageErrorf("--all cannot be combined with --token or --holder")
+	case f.flags.Changed("holder"):
+		return f.runForHolder(ctx, args)
+	}
+	key, err := cli.OneKey(args)
+	if err != nil {
+		return err
+	}
+	if f.flags.Changed("token") { // Reject an empty token, which is probably an unset variable.
+		if _, err := cli.ParseToken(f.token); err != nil {
+			return err
+		}
+	} else if !f.canConfirm() {
+		return cli.UsageErrorf("cannot ask for confirmation without a terminal; pass the holder's --token, or --yes")
+	}
+	if f.token != "" {
+		return f.releaseOne(ctx, key, f.token)
+	}
+	lock, err := f.confirmHolders(ctx, key)
+	switch {
+	case err != nil:
+		return err
+	case lock.Holders > 1:
+		return f.releaseThrough(ctx, key, wire.FormatToken(lock.Token))
+	}
+	return f.releaseOne(ctx, key, wire.FormatToken(lock.Token))
+}
+
+// releaseThrough releases the holders up to a token, and so none that came after the confirmation.
+func (f *forceRelease) releaseThrough(ctx context.Context, key, token string) error {
+	var released adminapi.Released
+	if err := f.admin.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "through": {token}}, &released); err != nil {
+		return err
+	}
+	return newScreen(f.sys).print(fmt.Sprintf("force-released %s on %s\n", cli.Count(released.Count, "lock", "locks"), cli.QuoteKey(key)))
+}
+
+func (f *forceRelease) releaseOne(ctx context.Context, key, token string) error {
+	released, err := f.admin.forceRelease(ctx, key, token)
+	if err != nil {
+		return err
+	}
+	next := "no waiters"
+	if released.Holders > 1 {
+		next = cli.Count(released.Holders-1, "other holder keeps", "other holders keep") + " the key"
+	} else if released.Waiters > 0 {
+		next = cli.Count(released.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
+	}
+	return newScreen(f.sys).print(fmt.Sprintf("force-released %s, held by %s; %s\n", cli.QuoteKey(key), ownerText(&released.Holder), next))
+}
+
+// canConfirm reports whether --yes is set or there is a terminal to prompt on.
+func (f *forceRelease) canConfirm() bool { return f.yes || term.IsTerminal(int(f.sys.Stdin.Fd())) }
+
+// confirmHolders returns the key's current state, once the user has confirmed the release.
+func (f *forceRelease) confirmHolders(ctx context.Context, key string) (*adminapi.Detail, error) {
+	lock, err := f.admin.lock(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	if lock.Hold == nil {
+		return nil, cli.ExitErrorf(cli.ExitNotHeld, "%q is not held; all its waiters are disconnected", key)
+	}
+	preview, question := describe(&lock.Lock, lock.WaitersIncomplete), "Force-release this lock?"
+	if lock.Holders > 1 {
+		preview += "\n" + newScreen(f.sys).holderTable(&lock.Lock, maxPreviewLocks)
+		question = fmt.Sprintf("Force-release all %d locks?", lock.Holders)
+	}
+	switch {
+	case lock.Holders > 1 && !f.all:
+		_ = newScreen(f.sys).print(preview) // The refusal matters more than a failure to print.
+		return nil, cli.ExitErrorf(cli.ExitRefused, "%q has %d holders, so nothing was changed; choose with --token, --exact --holder, or --all", key, lock.Holders)
+	case f.yes:
+		return lock, nil
+	}
+	_, _ = f.sys.Stderr.WriteString(preview)
+	return lock, confirm(f.sys, ctx, question)
+}
+
+// confirm fails unless the answer is yes.
+func confirm(sys *cli.System, ctx context.Context, question string) error {
+	_, _ = fmt.Fprintf(sys.Stderr, "%s [y/N] ", question)
+	answer := make(chan string, 1)
+	go func() { // Abandoned if ctx ends, because the process then exits.
+		line, _ := bufio.NewReader(sys.Stdin).ReadString('\n')
+		answer <- line
+	}()
+	select {
+	case line := <-answer:
+		if word := strings.ToLower(strings.TrimSpace(line)); word == "y" || word == "yes" {
+			return nil
+		}
+		return cli.ExitErrorf(cli.ExitRefused, "nothing was changed")
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,103 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+const day = 24 * time.Hour
+
+// formatDuration formats a duration with at most two units.
+func formatDuration[D time.Duration | adminapi.Seconds](duration D) string {
+	switch d := time.Duration(duration); {
+	case d < time.Second:
+		return d.Round(time.Millisecond).String()
+	case d < time.Minute:
+		return d.Truncate(100 * time.Millisecond).String()
+	case d < time.Hour:
+		return twoUnits(d, time.Minute, "m", time.Second, "s")
+	case d < day:
+		return twoUnits(d, time.Hour, "h", time.Minute, "m")
+	default:
+		return twoUnits(d, day, "d", time.Hour, "h")
+	}
+}
+
+func twoUnits(d, large time.Duration, largeName string, small time.Duration, smallName string) string {
+	text := fmt.Sprintf("%d%s", d/large, largeName)
+	if rest := d % large / small; rest > 0 {
+		text += fmt.Sprintf("%02d%s", rest, smallName)
+	}
+	return text
+}
+
+// printable escapes untrusted text, so that it cannot control the terminal.
+func printable(text string) string { return wire.Printable(text) }
+
+func jsonLines[T any](objects []T) string {
+	var text strings.Builder
+	for _, object := range objects {
+		text.Write(cli.JSONLine(object))
+	}
+	return text.String()
+}
+
+// printableLines is like printable but keeps line breaks.
+func printableLines(text string) string {
+	lines := strings.Split(text, "\n")
+	for i := range lines {
+		lines[i] = printable(lines[i])
+	}
+	return strings.Join(lines, "\n")
+}
+
+// clientLabel joins a client's identity and its own name, as one field. The name is always in
+// quotes, so that it cannot pass for an identity.
+func clientLabel(o *adminapi.Owner) string {
+	switch {
+	case o.ClientName == "":
+		return o.Identity
+	case o.Identity == "":
+		return `"` + o.ClientName + `"`
+	}
+	return o.Identity + `:"` + o.ClientName + `"`
+}
+
+// ownerText formats a client's identity, its name or else its ID, and its address.
+func ownerText(o *adminapi.Owner) string {
+	names := clientLabel(o)
+	if o.ClientName == "" {
+		names = strings.TrimSpace(names + " " + o.Client)
+	}
+	if names != "" {
+		return printable(names + " at " + o.Address)
+	}
+	return printable(o.Address)
+}
+
+// holderName returns a client's identity and name, or its address if it has neither.
+func holderName(o *adminapi.Owner) string { return cmp.Or(clientLabel(o), o.Address) }
+
+// kindText formats the kind of a lock as one field.
+func kindText(s adminapi.Sharing) string {
+	if s.Kind == adminapi.KindSemaphore {
+		return fmt.Sprintf("1-of-%d", s.MaxHolders)
+	}
+	return printable(cmp.Or(s.Kind, adminapi.KindExclusive))
+}
+
+func isShared(s adminapi.Sharing) bool { return kindText(s) != adminapi.KindExclusive }
+
+// atLeast returns the prefix for a count that may be a lower bound.
+func atLeast(lowerBound bool) string {
+	if lowerBound {
+		return "at least "
+	}
+	return ""
+}

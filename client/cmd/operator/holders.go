@@ -1,0 +1,85 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// holdsOf returns the holders that a response lists.
+func holdsOf(l *adminapi.Lock) []adminapi.Hold {
+	switch {
+	case l.HoldList != nil:
+		return l.Holds
+	case l.Hold != nil:
+		return []adminapi.Hold{*l.Hold}
+	}
+	return nil
+}
+
+// fetchRemainingHolds completes a lock's list of holders. It leaves out later grants, because a
+// busy key would otherwise never reach its last page.
+func (a *adminClient) fetchRemainingHolds(ctx context.Context, l *adminapi.Lock) error {
+	for l.Hold != nil && l.HoldList != nil && l.MoreHolds && len(l.Holds) > 0 {
+		after := l.Holds[len(l.Holds)-1].Token
+		var next adminapi.Detail
+		err := a.get(ctx, keyPath, url.Values{"key": {l.Raw()}, "after": {wire.FormatToken(after)}}, &next)
+		if err != nil && cli.ExitCode(err) != cli.ExitNotHeld {
+			return err
+		}
+		holds := slices.DeleteFunc(holdsOf(&next.Lock), func(h adminapi.Hold) bool { return h.Token <= after || h.Token > l.Token })
+		l.Holds = append(l.Holds, holds...)
+		l.MoreHolds = len(holds) > 0 && next.HoldList != nil && next.MoreHolds
+	}
+	return nil
+}
+
+// isOwner reports whether text is the client's identity, its ID, or its address with or without the
+// port.
+func isOwner(o *adminapi.Owner, text string) bool {
+	host, _, _ := net.SplitHostPort(o.Address)
+	return text != "" && slices.Contains([]string{o.Identity, o.Client, o.Address, host}, text)
+}
+
+// hasName reports whether text is the name that the client chose, as name@host, name@ or name. The
+// text may have the identity and the quotes that clientLabel adds.
+func hasName(o *adminapi.Owner, text string) bool {
+	text = strings.Trim(strings.TrimPrefix(text, o.Identity+":"), `"`)
+	name, _, _ := strings.Cut(o.ClientName, "@")
+	return name != "" && slices.Contains([]string{o.ClientName, name + "@", name}, text)
+}
+
+// holderTable lists up to limit of a key's holders, and says how many are left out.
+func (s *screen) holderTable(l *adminapi.Lock, limit int) string {
+	holds := holdsOf(l)
+	shown := holds[:min(len(holds), limit)]
+	rows := [][]cell{cells("TOKEN", "HOLDER", "KIND", "HELD", "LEFT")}
+	for _, h := range shown {
+		rows = append(rows, cells(wire.FormatToken(h.Token), ownerText(&h.Holder), kindText(h.Sharing), formatDuration(h.HeldFor), formatDuration(h.LeaseLeft)))
+	}
+	text := s.clientTable(rows, func(i int) *adminapi.Owner { return &shown[i].Holder })
+	if len(shown) < len(holds) || l.HoldList != nil && l.MoreHolds {
+		text += fmt.Sprintf("and %d more; '%s show --all' lists them\n", l.Holders-len(shown), s.program)
+	}
+	return text
+}
+
+// clientTable formats a table with a client in the second column. If the terminal is too narrow, it
+// drops the addresses of named clients before it shortens their names.
+func (s *screen) clientTable(rows [][]cell, client func(i int) *adminapi.Owner) string {
+	if !s.fits(rows) {
+		for i, row := range rows[1:] {
+			if o := client(i); o.ClientName != "" {
+				row[1].text = printable(clientLabel(o))
+			}
+		}
+	}
+	return s.table(rows...)
+}

@@ -1,0 +1,45 @@
+package operator
+
+import (
+	"testing"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+func TestChosenNameCannotPassForIdentity(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"billing", "billing@corp"} {
+		verified, namesake := adminapi.Owner{Identity: name}, adminapi.Owner{ClientName: name}
+		if holderName(&verified) == holderName(&namesake) || ownerText(&verified) == ownerText(&namesake) {
+			t.Errorf("the identity and the name %s look the same", name)
+		}
+		got, err := withoutNamesakes([]adminapi.Lock{{Hold: &adminapi.Hold{Holder: namesake}}, {Hold: &adminapi.Hold{Holder: verified}}}, name)
+		if err != nil || len(got) != 1 || got[0].Holder != verified {
+			t.Errorf("--holder %s selects %d locks, %v; want only the identity's", name, len(got), err)
+		}
+	}
+}
+
+func TestDenialWarningHasAddressOfAnonymousClient(t *testing.T) {
+	t.Parallel()
+	wantParts(t, denialWarning(&adminapi.Denial{Owner: adminapi.Owner{ClientName: "sync@web3", Address: "192.0.2.1:5"}}), `"sync@web3" at 192.0.2.1:5 `)
+}
+
+func TestHolderFlagMatchesWholeNames(t *testing.T) {
+	t.Parallel()
+	o := &adminapi.Owner{Identity: "team", ClientName: "sync@web3"}
+	for text, want := range map[string]bool{
+		"sync": true, "sync@": true, "sync@web3": true, "team:sync@web3": true, holderName(o): true,
+		"": false, "@": false, "syn": false, "sync@web": false, "web3": false, "other:sync@web3": false,
+	} {
+		if got := hasName(o, text); got != want {
+			t.Errorf("%q: got %t, want %t", text, got, want)
+		}
+	}
+}
+
+func TestStatusNamesOlderPeer(t *testing.T) {
+	t.Parallel()
+	old := adminapi.Peer{Address: "b:7301", Linked: true, Role: "standby", BlocksShared: true, CopyWithheld: true}
+	wantParts(t, new(screen).peerWarnings([]adminapi.Peer{old})+peerState(&old).text, "shared locks are refused until b:7301 is upgraded", "no copy")
+}

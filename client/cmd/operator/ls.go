@@ -1,0 +1,177 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+const (
+	defaultListLimit = 1000
+	// pageSize is the number of keys per request.
+	pageSize = 1000
+)
+
+const listHelp = `Lists the keys that begin with PREFIX and are held or waited for, with their holders
+and numbers of waiters. On a terminal the table is shortened to fit. Keys are quoted
+as described in "caddylock query --help".
+
+A key with several holders has a row for each of the first ten, or for each that
+matches --holder. A name in quotes is the client's own choice, and is not verified.
+
+It uses one node's admin endpoint. A standby may lag by a few milliseconds.
+
+` + adminExitHelp
+
+const listExample = `
+  caddylock ls
+  caddylock ls orders/ --waiting
+  caddylock ls --json --limit 1000000 | jq -r .key`
+
+func newList(sys *cli.System, caddy *Caddy) *cobra.Command {
+	l := &list{sys: sys, limit: defaultListLimit}
+	cmd := sys.Subcommand("ls [PREFIX] [flags]", "Lists keys that are held or waited for", listHelp, listExample, l.run)
+	cmd.Flags().BoolVar(&l.waiting, "waiting", false, "only keys with waiters")
+	cmd.Flags().StringVar(&l.holder, "holder", "", "only keys held by the client `NAME`: its identity, name, ID or address")
+	cmd.Flags().IntVar(&l.limit, "limit", l.limit, "maximum number of keys")
+	cmd.Flags().BoolVar(&l.json, "json", false, "print a JSON object for each key, in no order")
+	l.admin = addAdminFlags(cmd, sys, caddy)
+	cmd.ValidArgsFunction = l.admin.completeKey
+	return cmd
+}
+
+type list struct {
+	sys     *cli.System
+	admin   *adminClient
+	waiting bool
+	holder  string
+	limit   int
+	json    bool
+}
+
+func (l *list) run(ctx context.Context, args []string) error {
+	prefix, err := cli.OptionalPrefix(args)
+	switch {
+	case err != nil:
+		return err
+	case l.limit < 1:
+		return cli.UsageErrorf("--limit is %d; it must be at least 1", l.limit)
+	}
+	query := url.Values{"prefix": {prefix}}
+	if l.waiting {
+		query.Set("waiting", "true")
+	}
+	screen := newScreen(l.sys)
+	var all []adminapi.Lock
+	var source adminapi.Source
+	more, err := l.pages(ctx, query, func(from adminapi.Source, keys []adminapi.Lock) error {
+		source = from
+		if !l.json {
+			all = append(all, keys...)
+			return nil
+		}
+		return screen.print(jsonLines(keys))
+	})
+	if err != nil {
+		return err
+	}
+	if len(all) > 0 {
+		slices.SortFunc(all, func(a, b adminapi.Lock) int { return cmp.Compare(a.Raw(), b.Raw()) })
+		err = screen.print(screen.table(lockRows(all)...))
+	}
+	if err == nil && source.WaitersIncomplete {
+		l.sys.PrintStderr("a standby does not know all waiters; for the full list ask the active node " + source.Active)
+	}
+	if more {
+		l.sys.PrintStderr("there are more keys; give a PREFIX, or a --limit above " + strconv.Itoa(l.limit))
+	}
+	return err
+}
+
+// pages calls visit for each page of matching keys, up to the limit. more reports whether the limit
+// ended the listing.
+func (l *list) pages(ctx context.Context, query url.Values, visit func(adminapi.Source, []adminapi.Lock) error) (more bool, err error) {
+	size := pageSize
+	for left := l.limit; left > 0; {
+		if l.holder == "" {
+			size = min(left, pageSize)
+		}
+		query.Set("limit", strconv.Itoa(size))
+		var page adminapi.Page
+		if err := l.admin.get(ctx, "/lock/keys", query, &page); err != nil {
+			return false, err
+		}
+		found, err := l.filterByHolder(ctx, page.Keys)
+		if err != nil {
+			return false, err
+		}
+		if len(found) > left {
+			return true, visit(page.Source, found[:left])
+		}
+		if err := visit(page.Source, found); err != nil || !page.More || len(page.Keys) == 0 {
+			return false, err
+		}
+		left -= len(found)
+		query.Set("after", page.After)
+	}
+	return true, nil
+}
+
+// filterByHolder applies --holder. The results describe only that client's locks, so that a script
+// cannot pick up another holder's token.
+func (l *list) filterByHolder(ctx context.Context, keys []adminapi.Lock) (found []adminapi.Lock, err error) {
+	if l.holder == "" {
+		return keys, nil
+	}
+	for _, key := range keys {
+		if err := l.admin.fetchRemainingHolds(ctx, &key); err != nil {
+			return nil, err
+		}
+		holds := slices.DeleteFunc(holdsOf(&key), func(h adminapi.Hold) bool { return !isOwner(&h.Holder, l.holder) && !hasName(&h.Holder, l.holder) })
+		if len(holds) == 0 {
+			continue
+		}
+		if key.HoldList != nil {
+			key.Hold, key.Holds = &holds[len(holds)-1], holds
+		}
+		found = append(found, key)
+	}
+	return found, nil
+}
+
+func lockRows(locks []adminapi.Lock) [][]cell {
+	rows := [][]cell{cells("KEY", "HOLDER", "HELD", "LEFT", "KIND", "WAITERS", "LONGEST")}
+	for i := range locks {
+		rows = append(rows, keyRows(&locks[i])...)
+	}
+	if !slices.ContainsFunc(locks, func(l adminapi.Lock) bool { return l.Hold != nil && isShared(l.Sharing) }) {
+		return withoutColumn(rows, "KIND")
+	}
+	return rows
+}
+
+// keyRows returns a row for each listed holder of a key, and one that counts the others. The first
+// row has the waiters.
+func keyRows(l *adminapi.Lock) (rows [][]cell) {
+	key, holds := cli.QuoteKey(l.Raw()), holdsOf(l)
+	for _, h := range holds {
+		rows = append(rows, cells(key, printable(holderName(&h.Holder)), formatDuration(h.HeldFor), formatDuration(h.LeaseLeft), kindText(h.Sharing), "", ""))
+	}
+	switch others := l.Holders - len(holds); {
+	case len(holds) == 0:
+		rows = append(rows, cells(key, "none", "", "", "", "", ""))
+	case others > 0 && (l.HoldList == nil || l.MoreHolds):
+		rows = append(rows, cells(key, "and "+strconv.Itoa(others)+" more", "", "", "", "", ""))
+	}
+	if l.Waiters > 0 {
+		rows[0][5].text, rows[0][6].text = strconv.Itoa(l.Waiters), formatDuration(l.LongestWait)
+	}
+	return rows
+}

@@ -1,0 +1,129 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+const showHelp = `Shows the holders of KEY and its waiters in queue order, up to 1000 of each. If the
+key has neither, the exit code is 79.
+
+A name in quotes is the client's own choice, and is not verified.
+
+It uses one node's admin endpoint. A standby may lag by a few milliseconds.
+
+` + adminExitHelp
+
+const showExample = `
+  caddylock show deploy/prod
+  caddylock show --json deploy/prod`
+
+func newShow(sys *cli.System, caddy *Caddy) *cobra.Command {
+	s := &show{sys: sys}
+	cmd := sys.Subcommand("show KEY [flags]", "Shows a key's holder and waiters", showHelp, showExample, s.run)
+	cmd.Flags().BoolVar(&s.json, "json", false, "print a JSON object")
+	cmd.Flags().BoolVar(&s.all, "all", false, "list every holder")
+	s.admin = addAdminFlags(cmd, sys, caddy)
+	cmd.ValidArgsFunction = s.admin.completeKey
+	return cmd
+}
+
+type show struct {
+	sys       *cli.System
+	admin     *adminClient
+	json, all bool
+}
+
+func (s *show) run(ctx context.Context, args []string) error {
+	key, err := cli.OneKey(args)
+	if err != nil {
+		return err
+	}
+	lock, err := s.admin.lock(ctx, key)
+	if err == nil && s.all {
+		err = s.admin.fetchRemainingHolds(ctx, &lock.Lock)
+	}
+	if err != nil {
+		return err
+	}
+	screen := newScreen(s.sys)
+	if s.json {
+		return screen.print(string(cli.JSONLine(lock)))
+	}
+	text := describe(&lock.Lock, lock.WaitersIncomplete)
+	if lock.Role != "active" {
+		text += "source    " + sourceText(&lock.Source) + "\n"
+	}
+	if lock.Holders > 1 {
+		text += "\n" + screen.holderTable(&lock.Lock, math.MaxInt)
+	}
+	if len(lock.Queue) > 0 {
+		text += "\n" + screen.waiterTable(lock)
+	}
+	if more := lock.Waiters - len(lock.Queue); more > 0 {
+		text += fmt.Sprintf("and %d more\n", more)
+	}
+	return screen.print(text)
+}
+
+// describe formats a lock on a few lines. incomplete means that there may be more waiters.
+func describe(l *adminapi.Lock, incomplete bool) string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "key       %s\n", cli.QuoteKey(l.Raw()))
+	switch {
+	case l.Hold == nil:
+		text.WriteString("held by   none (all waiters are disconnected)\n")
+	case l.Holders > 1:
+		fmt.Fprintf(&text, "holders   %d\n", l.Holders)
+	default:
+		since := time.Now().Add(-time.Duration(l.HeldFor)).Format(time.DateTime)
+		fmt.Fprintf(&text, "held by   %s\n", ownerText(&l.Holder))
+		if isShared(l.Sharing) {
+			fmt.Fprintf(&text, "kind      %s\n", kindText(l.Sharing))
+		}
+		fmt.Fprintf(&text, "since     %s (%s)\n", since, formatDuration(l.HeldFor))
+		fmt.Fprintf(&text, "lease     %s, of which %s is left\n", formatDuration(l.Lease), formatDuration(l.LeaseLeft))
+		fmt.Fprintf(&text, "token     %d\n", l.Token)
+	}
+	if incomplete && l.Waiters == 0 {
+		text.WriteString("waiters   only the active node knows\n")
+	} else {
+		fmt.Fprintf(&text, "waiters   %s%d\n", atLeast(incomplete), l.Waiters)
+	}
+	return text.String()
+}
+
+// waiterTable lists the queue. It shows the kinds unless all acquires are exclusive.
+func (s *screen) waiterTable(l *adminapi.Detail) string {
+	rows := waiterRows(l.Queue)
+	if (l.Hold == nil || !isShared(l.Sharing)) && !slices.ContainsFunc(l.Queue, func(w adminapi.Waiter) bool { return isShared(w.Sharing) }) {
+		rows = withoutColumn(rows, "KIND")
+	}
+	return s.clientTable(rows, func(i int) *adminapi.Owner { return &l.Queue[i].Owner })
+}
+
+func waiterRows(queue []adminapi.Waiter) [][]cell {
+	rows := [][]cell{cells("TURN", "WAITER", "WAITED", "TIMES OUT IN", "LEASE", "KIND")}
+	for i, w := range queue {
+		row := cells(strconv.Itoa(i+1), ownerText(&w.Owner), formatDuration(w.Waited), "never", formatDuration(w.Lease), kindText(w.Sharing))
+		if w.WaitLeft != nil {
+			row[3].text = formatDuration(*w.WaitLeft)
+		}
+		if w.Away {
+			row[0].text += " disconnected"
+			row[0].colour = yellow
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}

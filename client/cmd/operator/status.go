@@ -1,0 +1,181 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+const (
+	// refresh is the polling interval of --watch.
+	refresh = time.Second
+	// contendedLimit is the number of keys in the status.
+	contendedLimit = "5"
+)
+
+const statusHelp = `Shows the health of the cluster, the numbers of locks and waiters, and the keys with
+the longest waits.
+
+It uses one node's admin endpoint, and shows the peers as that node sees them. Only
+the active node knows the lag of every standby.
+
+The exit code is 0 whenever the node responds, even if it reports a problem. For a
+health check, use "caddylock ping --ready".
+
+` + adminExitHelp
+
+const statusExample = `
+  caddylock status
+  caddylock status --watch
+  caddylock status --json --address 10.0.0.1:2019`
+
+func newStatus(sys *cli.System, caddy *Caddy) *cobra.Command {
+	s := &status{sys: sys}
+	cmd := sys.Subcommand("status [flags]", "Shows the cluster's health and the most contended keys", statusHelp, statusExample, s.run)
+	cmd.Flags().BoolVar(&s.json, "json", false, "print a JSON object, without the keys")
+	cmd.Flags().BoolVarP(&s.watch, "watch", "w", false, "refresh every second, until Ctrl+C")
+	s.admin = addAdminFlags(cmd, sys, caddy)
+	return cmd
+}
+
+type status struct {
+	sys         *cli.System
+	admin       *adminClient
+	json, watch bool
+}
+
+func (s *status) run(ctx context.Context, args []string) error {
+	if len(args) > 0 {
+		return cli.UsageErrorf("unexpected argument %q; select the node with --address", args[0])
+	}
+	screen := newScreen(s.sys)
+	text, err := s.render(ctx, screen)
+	if err != nil {
+		return err
+	}
+	if !s.watch {
+		return screen.print(text)
+	}
+	screen.scrollUp()
+	for err = screen.repaint(text); err == nil && sleep(ctx, refresh); {
+		screen = newScreen(s.sys) // The terminal may have been resized.
+		err = s.redraw(ctx, screen)
+	}
+	return err
+}
+
+// redraw refreshes the screen. It shows a failed request and carries on, because Caddy may be
+// restarting.
+func (s *status) redraw(ctx context.Context, screen *screen) error {
+	text, err := s.render(ctx, screen)
+	switch {
+	case err == nil:
+		return screen.repaint(text)
+	case ctx.Err() != nil:
+		return nil
+	case screen.width > 0:
+		return screen.repaint(screen.wrap(printable(err.Error()) + "\n"))
+	}
+	s.sys.PrintStderr(err.Error())
+	return nil
+}
+
+func (s *status) render(ctx context.Context, screen *screen) (string, error) {
+	var state adminapi.Status
+	if err := s.admin.get(ctx, "/lock/status", nil, &state); err != nil {
+		return "", err
+	}
+	if s.json {
+		return string(cli.JSONLine(state)), nil
+	}
+	var contended adminapi.Contended
+	if err := s.admin.get(ctx, "/lock/contended", url.Values{"limit": {contendedLimit}}, &contended); err != nil {
+		return "", err
+	}
+	var denied adminapi.Denials
+	_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // Earlier releases lack this endpoint.
+	text := screen.warn(clusterAlert(&state)) + screen.wrap(overview(&state)) + screen.durabilityWarnings(&state) +
+		screen.limitWarnings(state.NearLimits) + screen.tokenWarnings(state.TokenEnds, time.Now()) +
+		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&state, screen.program))
+	if len(state.Peers) > 0 {
+		text += "\n" + screen.table(peerRows(&state)...) + screen.peerWarnings(state.Peers)
+	}
+	if len(contended.Longest) > 0 {
+		text += "\n" + screen.table(lockRows(contended.Longest)...)
+	}
+	return text, nil
+}
+
+func overview(s *adminapi.Status) string {
+	var text strings.Builder
+	text.WriteString(sourceText(&s.Source))
+	fmt.Fprintf(&text, "\ngeneration %d, up for %s", s.Generation, formatDuration(s.Uptime))
+	if s.Version != "" {
+		text.WriteString(", version " + printable(s.Version))
+	}
+	text.WriteString(modesText(s))
+	fmt.Fprintf(&text, "\n%s held, ", cli.Count(s.Held, "key is", "keys are"))
+	if s.Holders > s.Held {
+		fmt.Fprintf(&text, "%d holders, ", s.Holders)
+	}
+	if s.WaitingIsLeast && s.Waiting == 0 {
+		text.WriteString("waiters known only to the active node")
+	} else {
+		text.WriteString(atLeast(s.WaitingIsLeast) + cli.Count(s.Waiting, "waiter", "waiters"))
+	}
+	if s.LongestWait > 0 {
+		text.WriteString(" (longest wait " + formatDuration(s.LongestWait) + ")")
+	}
+	fmt.Fprintf(&text, ", %s\n", cli.Count(s.Connections, "connection", "connections"))
+	text.WriteString(connectionSummary(s))
+	text.WriteString(keyCapacity(s))
+	return text.String()
+}
+
+// connectionSummary shows which clients use the connections, once 80% of the limit is reached.
+func connectionSummary(s *adminapi.Status) string {
+	if s.Crowd == nil || s.Connections*5 < s.Limits.MaxConnections*4 {
+		return ""
+	}
+	c := s.Crowd
+	text := fmt.Sprintf("near the limit of %d connections: %d not yet authorized", s.Limits.MaxConnections, c.WithoutRight)
+	if c.BusiestNetwork != "" {
+		text += fmt.Sprintf(", %d from %s", c.FromNetwork, printable(c.BusiestNetwork))
+	}
+	if c.BusiestIdentity != "" {
+		text += fmt.Sprintf(", %d by %s", c.OfIdentity, printable(c.BusiestIdentity))
+	}
+	return text + "\n"
+}
+
+// keyCapacity describes the key limit and its source. Earlier releases do not report it.
+func keyCapacity(s *adminapi.Status) string {
+	switch l := &s.Limits; l.KeysLimitedBy {
+	case "":
+		return ""
+	case adminapi.BoundMaxKeys:
+		return fmt.Sprintf("capacity: %d keys (%s)\n", l.Keys, l.KeysLimitedBy)
+	case adminapi.BoundStandbyMemory:
+		return fmt.Sprintf("capacity: about %d keys, limited by a standby's memory; see that node's status\n", l.Keys)
+	default:
+		return fmt.Sprintf("capacity: about %d keys (%s); %d of %d MB used, based on %s\n",
+			l.Keys, printable(l.KeysLimitedBy), s.Memory/1e6, l.Memory/1e6, memorySource(l.MemoryFrom))
+	}
+}
+
+func memorySource(from string) string {
+	switch from {
+	case "cgroup":
+		return "the cgroup's limit"
+	case "machine":
+		return "the machine's memory"
+	}
+	return printable(from)
+}
