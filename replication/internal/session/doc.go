@@ -8,7 +8,8 @@
 //
 // registry.go and identities.go limit the connections, and clients.go numbers those of one client.
 // principal.go applies the access rules and revocation lists to a connection, and rulechange.go
-// applies new ones. guesses.go detects clients that guess fencing tokens.
+// applies new ones. guesses.go detects clients that guess fencing tokens. pipe.go stands in for the
+// socket of a client inside the process.
 //
 // # Vocabulary
 //
