@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/internal/harness"
+	"github.com/caddylock/caddylock/replication"
 )
 
 var errDisconnected = errors.New("disconnected by the test")
@@ -24,7 +25,7 @@ type endpoint struct {
 	mu sync.Mutex
 	// outageOver is nil unless the client is disconnected.
 	outageOver chan struct{}
-	pipes      []*pipe
+	conns      []*watchedConn
 }
 
 func (e *endpoint) Attach(view harness.Client) { e.view = view }
@@ -61,9 +62,9 @@ func (e *endpoint) tryDial() (_ net.Conn, outageOver <-chan struct{}) {
 	if e.outageOver != nil {
 		return nil, e.outageOver
 	}
-	p := newPipe(e.server.node.Serve)
-	e.pipes = append(e.pipes, p)
-	return p, nil
+	conn := watch(e.server.node.Connect(replication.Caller{}))
+	e.conns = append(e.conns, conn)
+	return conn, nil
 }
 
 // disconnect starts an outage, and waits until both sides have noticed it.
@@ -72,14 +73,15 @@ func (e *endpoint) disconnect() {
 	if e.outageOver == nil {
 		e.outageOver = make(chan struct{})
 	}
-	pipes := e.pipes
-	e.pipes = nil
+	conns := e.conns
+	e.conns = nil
 	e.mu.Unlock()
-	for _, p := range pipes {
-		_ = p.serverEnd.Close()
+	for _, c := range conns {
+		_ = c.MemoryConn.Close()
 	}
-	for _, p := range pipes {
-		p.users.Wait()
+	for _, c := range conns {
+		_ = c.Wait() // The client receives a rejection as a reply.
+		c.closed.Wait()
 	}
 }
 
@@ -92,27 +94,21 @@ func (e *endpoint) reconnect() {
 	}
 }
 
-// pipe is the client's end of an in-memory connection.
-type pipe struct {
-	net.Conn
-	serverEnd net.Conn
-	// users counts the sides that still use the connection.
-	users     sync.WaitGroup
-	closeOnce sync.Once
+// watchedConn notes when the client closes its connection.
+type watchedConn struct {
+	replication.MemoryConn
+	markClosed func()
+	closed     sync.WaitGroup
 }
 
-func newPipe(serve func(net.Conn) error) *pipe {
-	p := new(pipe)
-	p.Conn, p.serverEnd = net.Pipe()
-	p.users.Add(1)
-	p.users.Go(func() {
-		_ = serve(p.serverEnd) // The client receives a rejection as a reply.
-		_ = p.serverEnd.Close()
-	})
-	return p
+func watch(conn replication.MemoryConn) *watchedConn {
+	c := &watchedConn{MemoryConn: conn}
+	c.closed.Add(1)
+	c.markClosed = sync.OnceFunc(c.closed.Done)
+	return c
 }
 
-func (p *pipe) Close() error {
-	defer p.closeOnce.Do(p.users.Done)
-	return p.Conn.Close()
+func (c *watchedConn) Close() error {
+	defer c.markClosed()
+	return c.MemoryConn.Close()
 }
