@@ -19,6 +19,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -248,7 +249,7 @@ func TestProcessKeysCannotControlTerminal(t *testing.T) {
 // wantPlain checks that text has only printable characters and newlines.
 func (o *adminShell) wantPlain(text string, args ...string) {
 	o.t.Helper()
-	if plain := printable(strings.ReplaceAll(text, "\n", "")); plain != strings.ReplaceAll(text, "\n", "") {
+	if plain := wire.Printable(strings.ReplaceAll(text, "\n", "")); plain != strings.ReplaceAll(text, "\n", "") {
 		o.t.Errorf("caddy lock %q: got %q", args, text)
 	}
 }

@@ -37,7 +37,7 @@ func TestProcessRecoverExplainsErrors(t *testing.T) {
 		answer, want string
 	}{
 		{http.StatusConflict, cli.ExitRefused, `{"error":"cannot recover the quorum: it has a majority"}`, "it has a majority"},
-		{http.StatusNotFound, cli.ExitOther, `{"error":"` + noSuchPath + `"}`, "an earlier release"},
+		{http.StatusNotFound, cli.ExitOther, `{"error":"there is nothing at this path"}`, "an earlier release"},
 		{http.StatusOK, cli.ExitOther, `{}`, "does not describe the requested recovery"},
 	} {
 		admin, _ := adminEndpoint(t, c.status, c.answer)

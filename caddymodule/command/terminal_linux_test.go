@@ -313,6 +313,7 @@ func TestProcessWatchingRepaintsUntilInterrupted(t *testing.T) {
 	screen := o.startOnTerminal(cmd)
 	var text strings.Builder
 	buffer := make([]byte, 4096)
+	const home = "\x1b[H" // starts each screen
 	for strings.Count(text.String(), home) < 3 {
 		n, err := screen.Read(buffer)
 		if err != nil {

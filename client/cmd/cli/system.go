@@ -21,7 +21,7 @@ const NameVariable = "LOCK_INVOKED_AS"
 
 // System holds the process resources that subcommands use. Tests substitute their own.
 type System struct {
-	// Name is the text that the user typed before the subcommand, such as "caddy lock".
+	// Name is the text that the user typed before the subcommand, such as "caddylock".
 	Name                  string
 	Stdin, Stdout, Stderr *os.File
 	// Args and Environ have the format of os.Args and os.Environ.

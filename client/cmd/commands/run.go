@@ -79,7 +79,7 @@ func newRun(sys *cli.System) *cobra.Command {
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atMost, Minimum: time.Millisecond, Zero: "omit --at-most to run without a time limit"},
 		"at-most", "terminate the command after this time, and exit with 124")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.grace}, "grace", "how long the command has between TERM and KILL")
-	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "leave LOCK_ACCESS_TOKEN and LOCK_SECRET in the command's environment, for a nested caddy lock")
+	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "leave LOCK_ACCESS_TOKEN and LOCK_SECRET in the command's environment, for a nested caddylock")
 	r.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }

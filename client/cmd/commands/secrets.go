@@ -15,7 +15,7 @@ import (
 
 const (
 	accessTokenVariable = settings.AccessTokenVariable
-	// withheldVariable tells a nested "caddy lock" that the wrapper removed the access token.
+	// withheldVariable tells a nested caddylock that the wrapper removed the access token.
 	withheldVariable = "LOCK_WITHHELD"
 )
 

@@ -2,7 +2,7 @@
 //
 // # Vocabulary
 //
-//   - wrapper: the process of "caddylock run" or "caddy lock run".
+//   - wrapper: the process of "caddylock run".
 //   - command: the program that the wrapper runs.
 //   - group: the process group that the command leads. It includes the command's descendants,
 //     unless they leave it.
