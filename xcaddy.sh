@@ -1,9 +1,10 @@
 #!/bin/sh
-# Builds Caddy with the lock plugin, from this folder, with pinned versions.
+# Builds the server (Caddy with the lock plugin) and the caddylock command, from this folder, with
+# pinned versions.
 #
-#   ./xcaddy.sh                builds ./caddy, for this system unless GOOS and
-#                              GOARCH name another one
-#   ./xcaddy.sh run [args…]    builds it when needed, then runs it with the
+#   ./xcaddy.sh                builds ./caddy and ./caddylock, for this system
+#                              unless GOOS and GOARCH name another one
+#   ./xcaddy.sh run [args…]    builds them when needed, then runs caddy with the
 #                              arguments given; it serves caddyfile.example
 #                              unless they name another configuration
 #
@@ -70,9 +71,10 @@ warn_of_old_go() {
 	echo "xcaddy.sh: warning: this caddy is built with Go $have, which may have known vulnerabilities that Go $GO fixes. $why, and build again." >&2
 }
 
-# up_to_date succeeds if ./caddy is newer than all its sources.
+# up_to_date succeeds if both programs exist and ./caddy, which is built last, is newer than all
+# sources.
 up_to_date() {
-	[ -x "$here/caddy" ] &&
+	[ -x "$here/caddy" ] && { [ -x "$here/caddylock" ] || [ -x "$here/caddylock.exe" ]; } &&
 		[ -z "$(find "$here" -newer "$here/caddy" \
 			\( -name '*.go' ! -name '*_test.go' -o -name go.mod -o -name go.sum -o -name xcaddy.sh \
 			-o -path '*/statuspage/page/*' \) \
@@ -89,11 +91,14 @@ names_config() {
 	return 1
 }
 
+# is_clean succeeds if this directory is a git checkout without changes.
+is_clean() { [ -e "$here/.git" ] && [ -z "$(git -C "$here" status --porcelain 2>&1)" ]; }
+
 # plugin_module prints xcaddy's --with argument. A clean checkout is built as the published module,
 # so the binary knows its version and contains no local paths. A directory with changes or without
 # git is built as it is, with the version "(devel)".
 plugin_module() {
-	if [ -e "$here/.git" ] && [ -z "$(git -C "$here" status --porcelain 2>&1)" ]; then
+	if is_clean; then
 		echo "$MODULE@$(git -C "$here" rev-parse HEAD)"
 	else
 		# xcaddy needs a version even for a directory. It never looks up v0.0.0.
@@ -110,11 +115,18 @@ get_module_from_here() {
 		"GIT_CONFIG_KEY_$n=url.$here.insteadOf" "GIT_CONFIG_VALUE_$n=https://$MODULE"
 }
 
+# build_command builds ./caddylock with the flags that xcaddy uses for ./caddy, and the same version.
+build_command() {
+	if is_clean; then vcs=true; else vcs=false; fi
+	(cd "$here" && CGO_ENABLED=${CGO_ENABLED:-0} go build -trimpath -buildvcs=$vcs -ldflags '-w -s' -o ./ ./client/cmd/caddylock)
+}
+
 build() {
 	choose_go
 	tools=$(mktemp -d)
 	trap 'rm -rf "$tools"' EXIT INT TERM
-	echo "Building Caddy $CADDY with caddy-l4 $CADDY_L4 and the lock plugin; the first time takes a few minutes." >&2
+	echo "Building caddylock, and Caddy $CADDY with caddy-l4 $CADDY_L4 and the lock plugin; the first time takes a few minutes." >&2
+	build_command || fail "the build of caddylock failed; see the message above"
 	# xcaddy itself runs on this machine, even when cross-compiling.
 	GOOS=$(go env GOHOSTOS) GOARCH=$(go env GOHOSTARCH) GOBIN="$tools" \
 		go install "github.com/caddyserver/xcaddy/cmd/xcaddy@$XCADDY" ||
@@ -125,13 +137,13 @@ build() {
 		fail "the build failed; see the message above"
 	rm -rf "$tools"
 	trap - EXIT INT TERM
+	echo "Built the server $here/caddy and the command $here/caddylock$(go env GOEXE)" >&2
 	warn_of_old_go
 }
 
 case "${1-}" in
 "")
 	build
-	echo "Built $here/caddy" >&2
 	;;
 run)
 	shift

@@ -12,7 +12,8 @@ import (
 )
 
 // fakeGo replaces the go command. Its release is $INSTALLED, and it can fetch others if $FETCHES is
-// set. The xcaddy that it installs writes the release in use to the output file.
+// set. The xcaddy that it installs writes the release in use to the output file, and so does
+// its build.
 const fakeGo = `#!/bin/sh
 release=$INSTALLED
 chosen=${GOTOOLCHAIN:-$DEFAULT}
@@ -22,6 +23,7 @@ esac
 case "$*" in
 "env GOVERSION") echo "go$release" ;;
 "env GOTOOLCHAIN") echo "$chosen" ;;
+build*) echo "$release" >caddylock ;;
 install*) printf '#!/bin/sh\necho "%s" >"$4"\n' "$release" >"$GOBIN/xcaddy"; chmod +x "$GOBIN/xcaddy" ;;
 esac
 `
@@ -31,6 +33,7 @@ esac
 func build(t *testing.T, dir string, environ []string) (release, output string) {
 	t.Helper()
 	_ = os.Remove(filepath.Join(dir, "caddy"))
+	_ = os.Remove(filepath.Join(dir, "caddylock"))
 	cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"))
 	cmd.Env = append([]string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), "DEFAULT=local"}, environ...)
 	out, err := cmd.CombinedOutput()
@@ -40,6 +43,9 @@ func build(t *testing.T, dir string, environ []string) (release, output string) 
 	built, _ := os.ReadFile(filepath.Join(dir, "caddy"))
 	if (err == nil) != (len(built) > 0) {
 		t.Errorf("%q: the exit status (%v) does not match the binary (%q): %s", environ, err, built, out)
+	}
+	if command, _ := os.ReadFile(filepath.Join(dir, "caddylock")); string(command) != string(built) {
+		t.Errorf("%q: caddylock is built with %q and caddy with %q", environ, command, built)
 	}
 	return strings.TrimSpace(string(built)), string(out)
 }

@@ -55,8 +55,9 @@ compile() {
 	local bin=$work/bin/$1 name=github.com/caddyserver/caddy/v2.CustomBinaryName=caddylock-server
 	[ ! -d "$bin" ] || return 0
 	say "compiling for $1"
-	quietly go build -buildvcs=true -ldflags '-w -s' -o "$bin/" "$CLIENT"
 	XCADDY_GO_BUILD_FLAGS="-ldflags '-w -s -X $name'" quietly ./xcaddy.sh
+	mkdir -p "$bin"
+	mv "caddylock$(go env GOEXE)" "$bin"
 	mv caddy "$bin/caddylock-server$(go env GOEXE)"
 }
 
