@@ -2,7 +2,7 @@
 //
 //	xcaddy build --with github.com/caddylock/caddylock
 //
-// The Caddy modules are in package caddymodule, and the "caddy lock" commands in package command.
+// The Caddy modules are in package caddymodule. Package command adds the subcommands of caddylock.
 // This package also registers the standard modules of caddy-l4, which provide the listeners.
 package caddylock
 

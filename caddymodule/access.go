@@ -57,7 +57,7 @@ type AccessClient struct {
 	// Certificate fields that identify the client. One matching entry is enough.
 	Certificates []CertificateField `json:"certificates,omitempty"`
 
-	// The SHA-256 hashes of the client's access tokens, in hexadecimal, as printed by `caddy lock
+	// The SHA-256 hashes of the client's access tokens, in hexadecimal, as printed by `caddylock
 	// access-token`. An expiry may follow a hash, as in "… until 2027-03-31". It is either a date,
 	// meaning the end of that day in UTC, or a time such as 2027-03-31T12:00:00Z. Placeholders are
 	// expanded.

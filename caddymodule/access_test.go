@@ -207,7 +207,7 @@ func TestAccessBlockErrors(t *testing.T) {
 		{client("certificate common_name x"), "access client 'backup' has the unknown certificate field 'common_name'; use one such as subject.common_name"},
 		{client("certificate subject.common_name \"\""), "has the certificate field subject.common_name without a value"},
 		{client("certificate fingerprint abc"), "has the certificate fingerprint 'abc'; write a SHA-256, 64 hexadecimal digits"},
-		{client("token_sha256 " + accessToken), "access client 'backup' has a token_sha256 that is not a SHA-256 hash; write 64 hexadecimal digits, as 'caddy lock access-token' prints them beside a token"},
+		{client("token_sha256 " + accessToken), "access client 'backup' has a token_sha256 that is not a SHA-256 hash; write 64 hexadecimal digits, as 'caddylock access-token' prints them beside a token"},
 		{client("token_sha256 {env.LOCK_TEST_EMPTY}"), "token_sha256 has {env.LOCK_TEST_EMPTY}, which is empty"},
 		{"access {\nallow query *\nclient x {\n" + known + "}\nclient x {\n" + known + "}\n}", "access has the client 'x' twice; merge the two blocks"},
 		{"access {\nclient \"two words\" {\n" + known + "}\n}", "access client 'two words' has an invalid name; use 1 to 64 visible characters without spaces"},

@@ -48,7 +48,7 @@ func parseTokenHash(repl *caddy.Replacer, text string) (hash access.TokenHash, e
 	}
 	digits, ok := clientcert.ParseSHA256(text)
 	if !ok {
-		return hash, expiry, errors.New("has a token_sha256 that is not a SHA-256 hash; write 64 hexadecimal digits, as 'caddy lock access-token' prints them beside a token")
+		return hash, expiry, errors.New("has a token_sha256 that is not a SHA-256 hash; write 64 hexadecimal digits, as 'caddylock access-token' prints them beside a token")
 	}
 	if _, err = hex.Decode(hash[:], []byte(digits)); err != nil || date+expandedDate == "" {
 		return hash, expiry, err

@@ -38,7 +38,7 @@ func TestRuleCredentialAndQuotaErrors(t *testing.T) {
 		{"access {\nallow query *\nclient team-* {\nmax_keys 1\n}\n}", "access client 'team-*' has no credential, and a client block cannot cover several clients; use 'quota team-* { … }'"},
 
 		{client(token + " till 2027-03-31"), "option token_sha256 has the date '2027-03-31' among its values; write until before it, as in 'until 2027-03-31'"},
-		{client("token_sha256"), "option token_sha256 has no value; add the hash that 'caddy lock access-token' prints"},
+		{client("token_sha256"), "option token_sha256 has no value; add the hash that 'caddylock access-token' prints"},
 		{client("token_sha256 until 2027-03-31"), "option token_sha256 has no value"},
 		{client(token + " until"), "option token_sha256 has 0 values after until; write one date there, such as 'until 2027-03-31'"},
 		{client(token + " until 31 March 2027"), "has 3 values after until; write one date there"},

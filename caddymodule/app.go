@@ -43,7 +43,7 @@ func init() {
 // A reload applies new options immediately, including to open connections, and keeps all locks.
 //
 // Build Caddy with the package `github.com/caddylock/caddylock`, which includes the layer4 modules,
-// the status page and the `caddy lock` commands.
+// the status page and the `caddylock` commands.
 //
 // See https://github.com/caddylock/caddylock/blob/main/docs/reference/configuration.md for the manual.
 type App struct {

@@ -138,7 +138,7 @@ func readTokens(d *caddyfile.Dispenser, c *AccessClient) error {
 		hashes, end = hashes[:at], " "+until+" "+hashes[at+1]
 	}
 	if len(hashes) == 0 {
-		return errors.New("has no value; add the hash that 'caddy lock access-token' prints, such as '" + example + "'")
+		return errors.New("has no value; add the hash that 'caddylock access-token' prints, such as '" + example + "'")
 	}
 	for _, hash := range hashes {
 		if _, err := input.End(hash); err == nil {

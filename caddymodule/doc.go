@@ -46,10 +46,10 @@
 //
 //	api                  HTTP API behind the admin routes and the status page
 //	statuspage           the lock_status HTTP handler
-//	command, load        the caddy lock commands, and the load generator of caddy lock bench
-//	claim                exclusive claims on listen addresses
-//	inuse                the interface to the leak checks
+//	command              registers the subcommands of caddylock with Caddy
+//	load                 the public API of the load generator
 //	internal/admission   the gate, which limits and evicts connections
+//	internal/claim       exclusive claims on listen addresses
 //	internal/clientcert  matching client certificates against access rules
 //	internal/limits      open file and memory limits
 //	internal/listeners   analysis of Caddy's servers and routes

@@ -12,6 +12,8 @@ readonly nodes=(1 2 3)
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 readonly root
 caddy=${CADDY:-$root/caddy}
+caddylock=$root/caddylock
+[[ -z ${CADDY:-} ]] || caddylock=caddylock
 folder=
 temporary=
 declare -A pids=()
@@ -21,7 +23,7 @@ fail() {
 	exit 1
 }
 
-# build builds ./caddy if it is missing or older than its sources.
+# build builds ./caddy and ./caddylock if they are missing or older than their sources.
 build() {
 	if [[ -z ${CADDY:-} ]]; then
 		# "run" builds when needed, and "--help" runs nothing.
@@ -135,17 +137,17 @@ explain() {
 		  export LOCK_ADDR=$addrs
 
 		  # Run a job under a lock. A second job waits for the first.
-		  $caddy lock run jobs/demo -- sh -c 'echo "token \$LOCK_TOKEN"; sleep 30'
+		  $caddylock run jobs/demo -- sh -c 'echo "token \$LOCK_TOKEN"; sleep 30'
 
 		  # Show the cluster's status, then force-release the lock.
-		  $caddy lock status --address $(admin_of 1)
-		  $caddy lock force-release jobs/demo --address $(admin_of 1)
+		  $caddylock status --address $(admin_of 1)
+		  $caddylock force-release jobs/demo --address $(admin_of 1)
 
 		  # Crash the active node while the job runs. The second node takes over.
 		  kill -KILL ${pids[1]}
 
 		  # Or hand off to the second node, and keep it active for ten minutes.
-		  $caddy lock handoff --address $(admin_of 1) --to 127.0.0.1:7302 --for 10m
+		  $caddylock handoff --address $(admin_of 1) --to 127.0.0.1:7302 --for 10m
 
 		  # Restart the first node.
 		  XDG_DATA_HOME=$folder/1/data XDG_CONFIG_HOME=$folder/1/config \\

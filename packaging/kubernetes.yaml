@@ -141,7 +141,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [caddy, lock, drain]
+                command: [caddylock, drain]
           resources:
             requests:
               cpu: 500m

@@ -50,7 +50,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} has no standby in sync, so a crash can lose its locks. Do not
-            restart it. Bring another node back; `caddy lock status` shows what is wrong.
+            restart it. Bring another node back; `caddylock status` shows what is wrong.
 
       - alert: CaddyLockMajorityLost
         # A single node that is cut off is no outage, and fires CaddyLockPeerDown.
@@ -62,7 +62,7 @@ groups:
           summary: >-
             No lock server reaches a majority of the voters, so no locks are granted. Start the
             nodes that are down, or fix the network. If they are gone for good, read
-            `caddy lock recover --help`.
+            `caddylock recover --help`.
 
       - alert: CaddyLockNoSpareVoter
         expr: >-
@@ -75,7 +75,7 @@ groups:
           summary: >-
             {{ $labels.instance }} reaches only the voters that a majority needs, so one more
             failure stops the service. Do not restart any of them. Bring another node back;
-            `caddy lock status` shows what is wrong.
+            `caddylock status` shows what is wrong.
 
       - alert: CaddyLockSwitchPending
         expr: max by (job) (caddy_lock_replication_switching) == 1
@@ -85,7 +85,7 @@ groups:
         annotations:
           summary: >-
             The configured replication mode is not in force, so its guarantees do not apply yet.
-            `caddy lock status` says what the switch is waiting for.
+            `caddylock status` says what the switch is waiting for.
 
       - alert: CaddyLockPeerDown
         expr: caddy_lock_peer_up == 0
@@ -106,7 +106,7 @@ groups:
           summary: >-
             {{ $labels.peer }} and {{ $labels.instance }} differ in their access rules, limits or
             secret. Clients will notice when the active node changes, and a node without access
-            rules serves anyone. `caddy lock status` shows the difference. Give all nodes the same
+            rules serves anyone. `caddylock status` shows the difference. Give all nodes the same
             options.
 
       - alert: CaddyLockSharedLocksBlocked
@@ -120,7 +120,7 @@ groups:
         annotations:
           summary: >-
             Clients are refused shared locks, because a node runs a release without them.
-            `caddy lock status` names it. Upgrade or stop that node.
+            `caddylock status` names it. Upgrade or stop that node.
 
       - alert: CaddyLockCopyWithheld
         expr: max by (job, peer) (caddy_lock_peer_copy_withheld) == 1
@@ -150,7 +150,7 @@ groups:
           summary: >-
             Repeated failovers to {{ $labels.instance }}. Find the node that crashes or becomes
             unreachable, and meanwhile keep it from becoming active with
-            `caddy lock handoff --for 1h`.
+            `caddylock handoff --for 1h`.
 
       - alert: CaddyLockDecisionsLost
         expr: >-
@@ -173,7 +173,7 @@ groups:
           summary: >-
             {{ $labels.instance }} cannot write Caddy's data directory. If it is the last node to
             stop, all locks are lost unless its journal works. Fix this before you restart it;
-            `caddy lock status` shows the error.
+            `caddylock status` shows the error.
 
       - alert: CaddyLockJournalFails
         expr: caddy_lock_journal_writable == 0
@@ -183,7 +183,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} cannot write its journal, so a crash would lose its copy of the
-            locks. Free space in Caddy's data directory, or fix the error that `caddy lock status`
+            locks. Free space in Caddy's data directory, or fix the error that `caddylock status`
             shows. The node retries by itself.
 
       - alert: CaddyLockDiskStalled
@@ -194,7 +194,7 @@ groups:
         annotations:
           summary: >-
             The disk of {{ $labels.instance }} hangs or fails, so that node takes no part in grants.
-            `caddy lock status` names the directory. The node resumes when the disk works again.
+            `caddylock status` names the directory. The node resumes when the disk works again.
 
       - alert: CaddyLockLocksInDoubt
         expr: caddy_lock_locks_in_doubt == 1
@@ -203,8 +203,8 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            {{ $labels.instance }} may have lost locks that clients still hold. `caddy lock status`
-            says why, and whether the node grants locks. `caddy lock recover` accepts the loss.
+            {{ $labels.instance }} may have lost locks that clients still hold. `caddylock status`
+            says why, and whether the node grants locks. `caddylock recover` accepts the loss.
 
       - alert: CaddyLockHandoffsFail
         expr: round(increase(caddy_lock_failed_handoffs_total[30m])) > 3
@@ -227,7 +227,7 @@ groups:
         annotations:
           summary: >-
             A client has been waiting for a lock for {{ $value | humanizeDuration }}.
-            `caddy lock ls --waiting` lists the keys, and `caddy lock show KEY` shows the holders.
+            `caddylock ls --waiting` lists the keys, and `caddylock show KEY` shows the holders.
 
       - alert: CaddyLockHoldersDie
         expr: round(sum by (job) (increase(caddy_lock_expired_leases_total{awaited="true"}[15m]))) > 10
@@ -248,7 +248,7 @@ groups:
           summary: >-
             Requests are rejected with {{ $labels.code }}. not-ready means that no node can grant
             locks. The other codes mean that max_keys, max_waiters_per_key, max_waiters or the
-            memory limit is reached; `caddy lock status` shows which. Find the client responsible
+            memory limit is reached; `caddylock status` shows which. Find the client responsible
             before you raise a limit.
 
       - alert: CaddyLockClientNearLimit
@@ -262,7 +262,7 @@ groups:
           summary: >-
             {{ with $labels.identity }}{{ . }} uses{{ else }}Anonymous clients use{{ end }}
             {{ $value | humanizePercentage }} of the allowed {{ $labels.of }}. Requests over the
-            limit are rejected. Check for unreleased locks with `caddy lock ls`, or raise the quota
+            limit are rejected. Check for unreleased locks with `caddylock ls`, or raise the quota
             in the access rules.
 
       - alert: CaddyLockDenies

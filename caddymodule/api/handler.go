@@ -137,7 +137,7 @@ func (h *Handler) LogRefusal(r *http.Request, err error) {
 
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	methods := h.endpoint(r.URL.EscapedPath())
-	if methods == nil { // "caddy lock" matches the start of this message to detect an older server.
+	if methods == nil { // caddylock matches the start of this message to detect an older server.
 		return errorf(http.StatusNotFound, "there is nothing at this path; ask for status, keys, keys/…, browse, contended, usages, denials, may or events")
 	}
 	serve := methods[r.Method]

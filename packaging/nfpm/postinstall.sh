@@ -66,7 +66,7 @@ upgrade() {
 	fi
 	# A stopping node hands off too, but only drain waits for a standby that is catching up. Without
 	# a standby, drain fails and the restart saves the locks.
-	if output=$(caddylock-server lock drain --address "unix/$SOCKET" 2>/dev/null); then
+	if output=$(caddylock drain --address "unix/$SOCKET" 2>/dev/null); then
 		say "$output"
 	fi
 	launch restart

@@ -9,6 +9,9 @@ import (
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/commands"
 )
 
 var (
@@ -87,12 +90,11 @@ func checkInvocation(words []string) error {
 	return nil
 }
 
-// commandTree returns a program's commands. caddylock accepts every command of "caddy lock".
+// commandTree returns a program's commands.
 func commandTree(program string) *cobra.Command {
 	root := &cobra.Command{Use: program, Version: "any"}
 	if program == "caddylock" {
-		caddycmd.Commands()["lock"].CobraFunc(root)
-		root.AddCommand(&cobra.Command{Use: "version"})
+		root = commands.NewProgram(cli.NewSystem(program), "")
 	} else {
 		for name, registered := range caddycmd.Commands() {
 			command := &cobra.Command{Use: name}

@@ -9,17 +9,23 @@ import (
 	_ "github.com/caddyserver/caddy/v2/modules/standard"
 
 	_ "github.com/caddylock/caddylock"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/commands"
 )
 
 const module = "github.com/caddylock/caddylock"
 
 // Under the name caddy, the test binary is the program that xcaddy builds with this module alone.
+// Under the name caddylock, it is that command.
 func TestMain(m *testing.M) {
-	if filepath.Base(os.Args[0]) == "caddy" {
+	switch name := filepath.Base(os.Args[0]); name {
+	case "caddy":
 		caddycmd.Main()
-		return
+	case "caddylock":
+		os.Exit(cli.ExitCode(commands.NewProgram(cli.NewSystem(name), "").Execute()))
+	default:
+		m.Run()
 	}
-	m.Run()
 }
 
 func must(t *testing.T, err error) {

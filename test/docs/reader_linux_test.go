@@ -17,7 +17,8 @@ import (
 // scriptTimeout ends a script that hangs.
 const scriptTimeout = 2 * time.Minute
 
-// A reader follows the manual in an empty home directory, with caddy and the system's tools.
+// A reader follows the manual in an empty home directory, with caddy, caddylock and the system's
+// tools.
 type reader struct {
 	t    *testing.T
 	home string
@@ -32,6 +33,7 @@ func newReader(t *testing.T) *reader {
 	self, err := os.Executable()
 	must(t, err)
 	must(t, os.Symlink(self, filepath.Join(home, "caddy")))
+	must(t, os.Symlink(self, filepath.Join(home, "caddylock")))
 	return &reader{
 		t: t, home: home,
 		env: []string{"HOME=" + home, "PATH=" + home + ":/usr/bin:/bin", "LOCK_ADDR=" + locks, "CADDY_ADMIN=" + admin},

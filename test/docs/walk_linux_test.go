@@ -1,7 +1,6 @@
 package docs
 
 import (
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -18,28 +17,19 @@ func TestReadmeTakesFirstLock(t *testing.T) {
 	r := newReader(t)
 	r.save("Caddyfile", readFile(t, repository, "caddyfile.example"))
 	r.run("caddy start")
-	r.expect(r.block("README.md", "./caddy lock run"), locked)
-
-	// The packages have their own tests, so the client that "go install" names stands in for them.
-	client := regexp.MustCompile(`go install (\S+)@latest`).FindStringSubmatch(readFile(t, repository, "README.md"))
-	if client == nil {
-		t.Fatal("README.md has no go install command")
-	}
-	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", r.home, client[1])
-	build.Stderr = t.Output()
-	must(t, build.Run())
+	r.expect(r.block("README.md", "./caddylock run"), locked)
 	r.expect(regexp.MustCompile(`(?m)^caddylock .*`).FindString(r.block("README.md", "apt install")), locked)
 }
 
 func TestSharedLocksPageRuns(t *testing.T) {
 	t.Parallel()
-	const page, alias = "docs/use/shared-locks.md", `caddylock() { caddy lock "$@"; }; `
+	const page = "docs/use/shared-locks.md"
 	r := newReader(t)
 	r.save("Caddyfile", readFile(t, repository, "caddyfile.example"))
 	r.run("caddy start")
-	r.expect(alias+r.block(page, "--shared"), `held by backup .*\nrefused with 75\nwriting$`)
-	r.expect(alias+r.block(page, "--limit"), `(encoding [a-d]\n){4}`)
-	r.expect(alias+r.block(page, "--and"), `^accounts/bob has \d+, accounts/alice has \d+$`)
+	r.expect(r.block(page, "--shared"), `held by backup .*\nrefused with 75\nwriting$`)
+	r.expect(r.block(page, "--limit"), `(encoding [a-d]\n){4}`)
+	r.expect(r.block(page, "--and"), `^accounts/bob has \d+, accounts/alice has \d+$`)
 }
 
 func TestConfigurationPageRuns(t *testing.T) {

@@ -69,7 +69,7 @@ func TestPageShowsJournalAndQuorum(t *testing.T) {
 	p.await("#cluster", "in sync, not a voter yet")
 
 	p.run(`Object.assign(window.edit.quorum, { reachable: 1, majority: false, error: "a voter is down" })`)
-	p.await("#verdict", "✕", "No majority", "1 of 2 voters and needs 2", "Quorum: a voter is down.", "caddy lock recover")
+	p.await("#verdict", "✕", "No majority", "1 of 2 voters and needs 2", "Quorum: a voter is down.", "caddylock recover")
 	p.screenshot("no-majority")
 
 	p.run(`window.edit = { active: "", quorum: { voters: 0, reachable: 0, needed: 3, majority: false, error: "the first start needs all nodes" } }`)

@@ -1,7 +1,7 @@
 import { nameText } from "./clients.js";
 import { count, duration } from "./format.js";
 
-// The cluster's health in an operator's terms. "caddy lock status" uses the same terms. See
+// The cluster's health in an operator's terms. "caddylock status" uses the same terms. See
 // command/status_cluster.go.
 
 // The fraction of a limit at which the page warns.
@@ -71,7 +71,7 @@ export function assessHealth(status) {
 	}
 	if (quorum && !quorum.majority) {
 		const text = `This node reaches ${quorum.reachable} of ${quorum.voters} voters and needs ${quorum.needed}, so it grants no locks.`;
-		const advice = 'Bring the other voters back. If they are gone for good, see "caddy lock recover --help".';
+		const advice = 'Bring the other voters back. If they are gone for good, see "caddylock recover --help".';
 		return { level: "bad", headline: "No majority", notes: [{ text }, { text: advice }, ...problems] };
 	}
 	if (status.doubt && (status.doubt.wait > 0 || active)) {
@@ -157,7 +157,7 @@ function doubtProblems({ doubt, quorum }) {
 	const text = doubt.wait > 0
 		? `This node grants nothing for another ${duration(doubt.wait)}, because lost locks may last so long.`
 		: "The keys of lost locks can be granted again while their holders still work.";
-	return [{ text, detail: doubt.cause }, { text: 'To accept the loss, see "caddy lock recover".' }];
+	return [{ text, detail: doubt.cause }, { text: 'To accept the loss, see "caddylock recover".' }];
 }
 
 function journalProblems({ journal, quorum }) {

@@ -129,7 +129,7 @@ func TestProcessScalesWithoutRestarts(t *testing.T) {
 		}
 	}
 	c.await(func() error {
-		if status := first.run("caddy", "lock", "status"); strings.Contains(status, "unreachable") {
+		if status := first.run("caddylock", "status"); strings.Contains(status, "unreachable") {
 			return errors.New(status)
 		}
 		return nil
@@ -143,7 +143,7 @@ func TestProcessQuorumShrinksInOneUpgrade(t *testing.T) {
 	token := first.run("caddylock", "acquire", "hello", "--lease=10m")
 	c.scale(render(t, "--set=replication=quorum,replicas=3"))
 	c.await(func() error {
-		if status := first.run("caddy", "lock", "status"); !strings.Contains(status, "3 of 3 voters") {
+		if status := first.run("caddylock", "status"); !strings.Contains(status, "3 of 3 voters") {
 			return errors.New(status)
 		}
 		return nil

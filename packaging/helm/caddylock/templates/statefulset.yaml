@@ -97,7 +97,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [caddy, lock, drain, --wait, {{ div .Values.terminationGracePeriodSeconds 2 }}s]
+                command: [caddylock, drain, --wait, {{ div .Values.terminationGracePeriodSeconds 2 }}s]
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             # Kubernetes does not update a subPath, so other changes wait for the rolling update.
