@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // leakedConn stands for a closed connection that left a waiter or a delayed reply behind.
-type leakedConn struct{ logship.DelayedReplies }
+type leakedConn struct{ service.DelayedReplies }
 
 func (*leakedConn) DelayedBytes() int { return 1 }
 
@@ -37,8 +37,8 @@ func TestCheckIdleNamesEachKindOfLeak(t *testing.T) {
 		"timers":                        acquire,
 		"waiters of closed connections": func(n *Node) { acquire(n); acquire(n) },
 		"bytes of delayed replies": func(n *Node) {
-			n.sender.Gate.Advance(0)
-			n.sender.Gate.AddWaiter(&logship.AckWaiter{Replies: &leakedConn{}}, 1)
+			n.state.Gate.Advance(0)
+			n.state.Gate.AddWaiter(&service.GateWaiter{Replies: &leakedConn{}}, 1)
 		},
 	} {
 		n := NewNode()

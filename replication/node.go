@@ -69,11 +69,11 @@ func NewNodeIn(w World) *Node {
 	n.ledger.Configure(e.Options())
 	n.denials = audit.NewDenials(n.trail)
 	n.shards = shards.New(e, n.state, n.ledger)
-	n.sender = logship.NewSender(e, log, n.shards, &n.ledger.Memory)
+	n.sender = logship.NewSender(e, log, n.shards, &n.ledger.Memory, &n.state.Gate)
 	n.reconciler = reconcile.New(e, n.shards, n.trail, n.hub)
 	n.store = store.New(e, n.shards, log)
 	n.sessions = session.NewServer(session.Parts{
-		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Sender: n.sender, Trail: n.trail, Denials: n.denials,
+		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Trail: n.trail, Denials: n.denials,
 		Journal: n.store.Journal, Flush: (*recorders)(n).Flush,
 	})
 	n.cluster = priority.New(priority.Parts{

@@ -157,7 +157,7 @@ func withSyncStandby(t *testing.T, h *hosttest.Host) *hosttest.FakePeer {
 // awaitDelayedReply waits until a reply waits for an acknowledgement.
 func awaitDelayedReply(t *testing.T, n *replication.Node) {
 	t.Helper()
-	nodetest.Eventually(t, "a reply is delayed", func() bool { return n.Parts().Sender.Gate.CheckIdle() != nil })
+	nodetest.Eventually(t, "a reply is delayed", func() bool { return n.Parts().State.Gate.CheckIdle() != nil })
 }
 
 // Indexes restart with each log. A reply that was still unsent when its log ended must not wait
@@ -207,7 +207,7 @@ func TestDelayedRepliesAreNotSentAfterKill(t *testing.T) {
 	awaitDelayedReply(t, h.Node)
 	h.Kill()
 	other.Events.Down(other, nil)
-	if !h.Node.Parts().Sender.Gate.Active() {
+	if !h.Node.Parts().State.Gate.Active() {
 		t.Error("a grant that no standby has was cleared for sending")
 	}
 }

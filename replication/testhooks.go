@@ -85,7 +85,7 @@ func (n *Node) Walk(held func(*lockcore.Held), waiting func(*lockcore.Waiting)) 
 // Check verifies the invariants of the tables, and that every counter matches what it counts.
 // Clients may be active, but they wait while it visits every lock.
 func (n *Node) Check() error {
-	return errors.Join(n.shards.Check(), n.sessions.Check(), n.sender.Gate.Check())
+	return errors.Join(n.shards.Check(), n.sessions.Check(), n.state.Gate.Check())
 }
 
 // CheckIdle is Check for a node whose clients have all disconnected. They may have left only locks
@@ -94,7 +94,7 @@ func (n *Node) Check() error {
 func (n *Node) CheckIdle() error {
 	n.lifecycleMu.Lock()
 	defer n.lifecycleMu.Unlock()
-	err := errors.Join(n.Check(), n.sessions.CheckIdle(), n.shards.CheckIdle(), n.sender.Gate.CheckIdle())
+	err := errors.Join(n.Check(), n.sessions.CheckIdle(), n.shards.CheckIdle(), n.state.Gate.CheckIdle())
 	if n.phase == stopped {
 		err = errors.Join(err, n.hub.CheckStopped(), n.engine().CheckStopped(), n.shards.CheckStopped())
 	}

@@ -7,7 +7,7 @@
 //	             ├── snapshots ─► transfer.go ◄─► raftlog
 //	             └── Raft messages ─► engine.go ◄─► raft.RawNode
 //	                                    │    └─────► raftlog ─► journal, shards
-//	shards ─► raftlog.Batcher ─► leader.go ─► AckGate ─► replies
+//	shards ─► raftlog.Batcher ─► leader.go ─► Gate ─► replies
 //
 // # Vocabulary
 //

@@ -170,8 +170,8 @@ func (e *Engine) advance() {
 		e.Env.SetAlarm(&e.alarm, max(e.due().Until(e.Now), time.Millisecond))
 	}
 	e.sendOutgoing()
-	if e.committedRound > e.Sender.Gate.Acked() {
-		e.Sender.Gate.Advance(e.committedRound)
+	if e.committedRound > e.State.Gate.Acked() {
+		e.State.Gate.Advance(e.committedRound)
 		e.signalChange()
 	}
 }

@@ -180,7 +180,7 @@ func (e *Engine) beginLeadership() {
 func (e *Engine) endLeadership() {
 	e.setService(service.Status{Mode: service.Frozen})
 	e.Shards.Suspend()
-	e.Sender.Gate.Advance(e.committedRound)
+	e.State.Gate.Advance(e.committedRound)
 	e.DropDelayed()
 	if dequeued := e.Shards.Demote(); len(dequeued) > 0 {
 		e.Env.Go(func() { e.Clients.Requeue(dequeued) })

@@ -50,7 +50,7 @@ func (e *Engine) Start(cfg config.Cluster) {
 	e.view.since, e.view.leaderlessSince, e.view.endAlarm.Func = e.lastWall, e.Now, e.tick
 	e.committedRound = e.Sender.IndexBase()
 	e.batcher.SkipTo(e.committedRound)
-	e.Sender.Gate.Advance(e.committedRound)
+	e.State.Gate.Advance(e.committedRound)
 	e.State.SetSharedAllowed(true) // Every release with this package knows shared locks.
 	e.setService(service.Status{Mode: service.Buffering})
 	e.Agreement.Configure(cfg)

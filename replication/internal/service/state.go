@@ -1,5 +1,6 @@
 // Package service answers one question: may this node decide about locks now, and if not, what
-// happens to a request? Package cluster writes the [State]. Packages shards and session read it.
+// happens to a request? The running engine writes the [State], and packages shards and session read
+// it. Its [Gate] says when the reply to a decision may leave.
 //
 //	                  promote               handoff, or pause
 //	start ─► Buffering ──────► Deciding ◄───────────────────► Frozen
@@ -13,8 +14,8 @@
 // # The clock lease
 //
 // A process can be paused without noticing, and another node can take over meanwhile. So Deciding
-// is valid only until an instant, which each tick of the role machine extends. After that instant
-// the node decides nothing until the role machine has checked the clocks.
+// is valid only until an instant, which each tick of the engine extends. After that instant
+// the node decides nothing until the engine has checked the clocks.
 //
 // # Invariants
 //
@@ -59,6 +60,8 @@ type Status struct {
 type State struct {
 	// RecheckClock is called when the clock lease turns out to have ended. It must not block.
 	RecheckClock func()
+	// Gate is open until an engine advances it.
+	Gate Gate
 
 	status        atomic.Pointer[Status]
 	inSync        atomic.Bool
@@ -73,6 +76,7 @@ type State struct {
 func NewState() *State {
 	s := &State{RecheckClock: func() {}}
 	s.Set(Status{Mode: Buffering})
+	s.Gate.Advance(GateOpen)
 	return s
 }
 

@@ -36,7 +36,7 @@ func (c *Conn) Deliver(e *lockcore.Effect, requester shards.Receiver, index uint
 		c.deliverToWaiter(e, by, index)
 		return
 	}
-	if c.server.Sender.Gate.Active() {
+	if c.server.State.Gate.Active() {
 		if !c.batch.delayed {
 			c.out.WaitFrom(outbox.IndexUnknown)
 		}
@@ -55,7 +55,7 @@ func (c *Conn) Deliver(e *lockcore.Effect, requester shards.Receiver, index uint
 
 // deliverToWaiter queues a reply that another connection caused, or a timer if by is nil.
 func (c *Conn) deliverToWaiter(e *lockcore.Effect, by *Conn, index uint64) {
-	if c.server.Sender.Gate.Active() {
+	if c.server.State.Gate.Active() {
 		c.out.WaitFrom(index)
 	}
 	switch mustFlush := c.out.AddEffect(e); {

@@ -9,7 +9,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
+	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -22,7 +22,7 @@ func deliver(c *Conn, requester shards.Receiver, index uint64) {
 // expectReplies acknowledges an index and checks how many replies were written in total.
 func (h *harness) expectReplies(socket *nodetest.ScriptedConn, c *Conn, acked uint64, want int) {
 	h.t.Helper()
-	h.Sender.Gate.Advance(acked)
+	h.State.Gate.Advance(acked)
 	_ = c.out.Flush()
 	c.out.BetweenWrites(func() {
 		if got := bytes.Count(socket.Output, []byte("\n")); got != want {
@@ -36,7 +36,7 @@ func TestBatchRepliesAreDelayedTogether(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	socket, c := h.open()
-	h.Sender.Gate.Advance(5)
+	h.State.Gate.Advance(5)
 	deliver(c, c, 6)
 	deliver(c, nil, 7)
 	deliver(c, c, 8)
@@ -55,11 +55,11 @@ func TestBatchStaysDelayedWhileStandbysChange(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	socket, c := h.open()
-	h.Sender.Gate.Advance(5)
+	h.State.Gate.Advance(5)
 	for _, index := range []uint64{6, 7} {
 		deliver(c, c, index)
-		h.expectReplies(socket, c, logship.GateOpen, 0)
-		h.Sender.Gate.Advance(6)
+		h.expectReplies(socket, c, service.GateOpen, 0)
+		h.State.Gate.Advance(6)
 	}
 	c.endBatch()
 	h.expectReplies(socket, c, 6, 0)
@@ -70,7 +70,7 @@ func TestDelayedRepliesDoNotDisconnectClient(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.configure(func(o *config.Options) { o.MaxOutbox = config.LeastMaxOutbox })
-	h.Sender.Gate.Advance(0)
+	h.State.Gate.Advance(0)
 	socket, conn := h.open()
 	socket.Input = []byte("A 30 0 k\n")
 	for !conn.backlogged() && conn.Step() {
@@ -87,7 +87,7 @@ func TestDelayedRepliesApplyBackpressure(t *testing.T) {
 	const queries = 1 << 14
 	h := newHarness(t)
 	h.configure(func(o *config.Options) { o.MaxOutbox = config.LeastMaxOutbox })
-	h.Sender.Gate.Advance(0)
+	h.State.Gate.Advance(0)
 	c, conn := h.serve(nodetest.TCPPair(t))
 	c.Send("A 300 0 k")
 	nodetest.Eventually(t, "the grant is delayed", func() bool { return conn.out.DelayedBytes() > 0 })
@@ -99,7 +99,7 @@ func TestDelayedRepliesApplyBackpressure(t *testing.T) {
 		neighbour.Send("P")
 		neighbour.Receive()
 	}
-	h.Sender.Gate.Advance(1)
+	h.State.Gate.Advance(1)
 	nodetest.TokenOf(t, c.Receive())
 	for i := range queries {
 		if got := c.Receive(); !strings.HasPrefix(got, "Q ") {

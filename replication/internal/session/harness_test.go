@@ -39,10 +39,10 @@ func newHarness(t *testing.T) *harness {
 	p.Ledger.Configure(e.Options())
 	p.Denials = audit.NewDenials(p.Trail)
 	p.Shards = shards.New(e, p.State, p.Ledger)
-	p.Sender = logship.NewSender(e, new(oplog.Log), p.Shards, &p.Ledger.Memory)
-	p.Shards.Journal, p.Flush = p.Sender, p.Sender.Flush
+	sender := logship.NewSender(e, new(oplog.Log), p.Shards, &p.Ledger.Memory, &p.State.Gate)
+	p.Shards.Journal, p.Flush = sender, sender.Flush
 	p.Shards.Tokens.Start(1, 0, e.Wall(), 0)
-	p.Sender.StartLog(1, 1, oplog.Position{}, true)
+	sender.StartLog(1, 1, oplog.Position{}, true)
 	p.State.ExtendClockLease(e.Now(), e.Wall(), time.Hour)
 	h := &harness{Server: NewServer(p), t: t}
 	h.thaw()
@@ -52,7 +52,7 @@ func newHarness(t *testing.T) *harness {
 		nodetest.Await(t, "the sessions have ended", h.served.Wait)
 		h.freeze()
 		h.check()
-		if err := errors.Join(h.CheckIdle(), h.Shards.CheckIdle(), h.Sender.Gate.CheckIdle()); err != nil {
+		if err := errors.Join(h.CheckIdle(), h.Shards.CheckIdle(), h.State.Gate.CheckIdle()); err != nil {
 			t.Error(err)
 		}
 	})
@@ -117,7 +117,7 @@ func (h *harness) open() (*nodetest.ScriptedConn, *Conn) {
 
 func (h *harness) check() {
 	h.t.Helper()
-	if err := errors.Join(h.Check(), h.Shards.Check(), h.Sender.Gate.Check()); err != nil {
+	if err := errors.Join(h.Check(), h.Shards.Check(), h.State.Gate.Check()); err != nil {
 		h.t.Error(err)
 	}
 }

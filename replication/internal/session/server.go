@@ -14,7 +14,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/audit"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/session/outbox"
@@ -27,7 +26,6 @@ type Parts struct {
 	State   *service.State
 	Ledger  *quota.Ledger
 	Shards  *shards.Set
-	Sender  *logship.Sender
 	Trail   *audit.Trail
 	Denials *audit.Denials
 	// Flush sends the decisions of a batch of requests to the other nodes.
@@ -63,7 +61,7 @@ type Server struct {
 func NewServer(p Parts) *Server {
 	return &Server{
 		Parts: p, Conns: newRegistry(p.Env, &p.Ledger.Memory), started: make(chan struct{}),
-		outboxes: outbox.Shared{Env: p.Env, Memory: &p.Ledger.Memory, Gate: &p.Sender.Gate, Journal: p.Journal},
+		outboxes: outbox.Shared{Env: p.Env, Memory: &p.Ledger.Memory, Gate: &p.State.Gate, Journal: p.Journal},
 	}
 }
 

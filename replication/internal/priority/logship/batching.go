@@ -32,7 +32,7 @@ func (s *Sender) Flush() { s.notify(Conn.Send) }
 // notify signals new entries to the followers. It uses sendNow if a round should start.
 func (s *Sender) notify(sendNow func(Conn)) {
 	signal := Conn.WakeSoon
-	if s.Gate.Active() && !s.batching.roundInFlight.Load() && s.batching.batchFull(s.log.Last()) {
+	if s.gate.Active() && !s.batching.roundInFlight.Load() && s.batching.batchFull(s.log.Last()) {
 		signal = sendNow
 	}
 	for _, l := range *s.listed.Load() {

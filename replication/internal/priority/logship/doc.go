@@ -2,7 +2,7 @@
 //
 //	      active node                                        standby
 //	shards ─► oplog.Log ─► Sender ── snapshots, entries ─► Receiver ─► shards
-//	replies ◄── AckGate ◄────┘ ◄──────── acknowledgements ────┘
+//	replies ◄── gate ◄───────┘ ◄──────── acknowledgements ────┘
 //
 // # Vocabulary
 //

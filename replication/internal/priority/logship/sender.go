@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
@@ -24,19 +25,19 @@ type SenderListener interface {
 type Sender struct {
 	// Listener must be set before the first peer joins.
 	Listener SenderListener
-	Gate     AckGate
 
 	env    *env.Env
 	log    *oplog.Log
 	shards *shards.Set
 	memory *quota.Memory
+	gate   *service.Gate
 
 	recording atomic.Bool
 	logID     uint64
 	// base is the copy with which this log began. A peer with that copy needs only the log.
 	base oplog.Position
 	// indexBase is the number of entries in this node's earlier logs. It keeps the indexes at the
-	// Gate growing, and changes only while no shard decides.
+	// gate growing, and changes only while no shard decides.
 	indexBase uint64
 
 	peers       []string
@@ -55,8 +56,8 @@ var (
 )
 
 // NewSender returns a sender that records nothing yet.
-func NewSender(e *env.Env, log *oplog.Log, set *shards.Set, memory *quota.Memory) *Sender {
-	s := &Sender{env: e, log: log, shards: set, memory: memory, followers: make(map[string]*Link)}
+func NewSender(e *env.Env, log *oplog.Log, set *shards.Set, memory *quota.Memory, gate *service.Gate) *Sender {
+	s := &Sender{env: e, log: log, shards: set, memory: memory, gate: gate, followers: make(map[string]*Link)}
 	s.relist()
 	return s
 }
@@ -92,10 +93,10 @@ func (s *Sender) EndLog() oplog.Position {
 	return s.Position()
 }
 
-// IndexBase returns the last index that a reply has waited for at the Gate. Call it after EndLog.
+// IndexBase returns the last index that a reply has waited for at the gate. Call it after EndLog.
 func (s *Sender) IndexBase() uint64 { return s.indexBase }
 
-// SkipTo continues after the indexes that another part has used at the Gate.
+// SkipTo continues after the indexes that another part has used at the gate.
 func (s *Sender) SkipTo(index uint64) { s.indexBase = max(s.indexBase, index) }
 
 // Position returns the end of the log.
@@ -210,7 +211,7 @@ func (s *Sender) relist() {
 
 // advanceGate releases the replies that all standbys in sync have acknowledged.
 func (s *Sender) advanceGate() {
-	acked := GateOpen
+	acked := service.GateOpen
 	if s.env.Options().Sync {
 		for _, l := range *s.listed.Load() {
 			if l.InSync() {
@@ -218,7 +219,7 @@ func (s *Sender) advanceGate() {
 			}
 		}
 	}
-	s.Gate.Advance(acked)
+	s.gate.Advance(acked)
 	s.finishRound()
 }
 

@@ -45,7 +45,7 @@ func TestFollowerGoesFromSnapshotsToInSync(t *testing.T) {
 	n, l := newActiveNode(), newLink("a")
 	expect := func(after string, want followerState) {
 		t.Helper()
-		if gated := n.sender.Gate.Active(); !l.follower.is(want) || gated != (want == inSync) {
+		if gated := n.sender.gate.Active(); !l.follower.is(want) || gated != (want == inSync) {
 			t.Fatalf("after %s: got state %d, replies delayed = %t; want state %d", after, l.follower.state.Load(), gated, want)
 		}
 	}

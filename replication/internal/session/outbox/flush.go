@@ -67,7 +67,7 @@ func (o *Outbox) tryLockWrites() bool {
 // unlockWrites admits the next writer, and schedules a flush for the replies that await standbys.
 func (o *Outbox) unlockWrites() {
 	<-o.writeLock
-	if index := o.awaitedIndex(); index != 0 && !o.shared.Gate.AddWaiter(&o.ackWaiter, index) {
+	if index := o.awaitedIndex(); index != 0 && !o.shared.Gate.AddWaiter(&o.gateWaiter, index) {
 		o.FlushAsync()
 	}
 	o.listener.Wake()

@@ -19,15 +19,15 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
 // Shared is common to all outboxes of a node.
 type Shared struct {
 	Env    *env.Env
 	Memory *quota.Memory
-	Gate   *logship.AckGate
+	Gate   *service.Gate
 	// Journal may be nil.
 	Journal Journal
 
@@ -55,10 +55,10 @@ type Listener interface {
 
 // Outbox holds the unwritten replies of a connection. Its methods may be called concurrently.
 type Outbox struct {
-	shared    *Shared
-	socket    *eventloop.Socket
-	listener  Listener
-	ackWaiter logship.AckWaiter
+	shared     *Shared
+	socket     *eventloop.Socket
+	listener   Listener
+	gateWaiter service.GateWaiter
 
 	mu  sync.Mutex
 	buf []byte
@@ -91,7 +91,7 @@ const (
 // New returns an empty outbox.
 func New(shared *Shared, socket *eventloop.Socket, listener Listener) *Outbox {
 	o := &Outbox{shared: shared, socket: socket, listener: listener, writeLock: make(chan struct{}, 1)}
-	o.ackWaiter.Replies = o
+	o.gateWaiter.Replies = o
 	return o
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
 // fakeConn is the socket and the listener of an outbox.
@@ -35,7 +35,7 @@ func newOutbox(limit int) (*Outbox, *fakeConn) {
 	e, conn := env.New(env.Real()), new(fakeConn)
 	e.Go = func(f func()) { f() }
 	e.SetOptions(config.Options{MaxOutbox: limit})
-	shared := &Shared{Env: e, Memory: new(quota.Memory), Gate: new(logship.AckGate)}
+	shared := &Shared{Env: e, Memory: new(quota.Memory), Gate: new(service.Gate)}
 	return New(shared, eventloop.NewSocket(conn), conn), conn
 }
 

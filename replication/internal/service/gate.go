@@ -1,4 +1,4 @@
-package logship
+package service
 
 import (
 	"fmt"
@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/caddylock/caddylock/replication/internal/env"
 )
 
 // GateOpen is the acknowledged index while no reply has to wait for a standby.
@@ -17,19 +15,19 @@ const GateOpen uint64 = math.MaxUint64
 // others costs more in total, but lets Advance return sooner.
 const maxInlineFlushes = 64
 
-// AckGate delays replies until every standby in sync has acknowledged the change. Its methods may
-// be called concurrently.
-type AckGate struct {
+// Gate delays a reply until other nodes have acknowledged its decision. The engine that runs gives each
+// decision an index, and advances the gate. Its methods may be called concurrently.
+type Gate struct {
 	acked atomic.Uint64
 
 	mu      sync.Mutex
-	waiters []*AckWaiter
+	waiters []*GateWaiter
 }
 
-// AckWaiter is a connection's place at the gate.
-type AckWaiter struct {
+// GateWaiter is a connection's place at the gate.
+type GateWaiter struct {
 	Replies DelayedReplies
-	// index is the awaited entry, or 0. It is guarded by AckGate.mu.
+	// index is the awaited entry, or 0. It is guarded by Gate.mu.
 	index uint64
 }
 
@@ -43,14 +41,14 @@ type DelayedReplies interface {
 }
 
 // Active reports whether replies have to wait for standbys.
-func (g *AckGate) Active() bool { return g.acked.Load() != GateOpen }
+func (g *Gate) Active() bool { return g.acked.Load() != GateOpen }
 
-// Acked returns the index that all standbys in sync have acknowledged.
-func (g *AckGate) Acked() uint64 { return g.acked.Load() }
+// Acked returns the index up to which replies may leave.
+func (g *Gate) Acked() uint64 { return g.acked.Load() }
 
 // AddWaiter flushes the replies once the index is acknowledged. It returns false, and does
 // nothing, if it already is.
-func (g *AckGate) AddWaiter(w *AckWaiter, index uint64) bool {
+func (g *Gate) AddWaiter(w *GateWaiter, index uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if index <= g.acked.Load() {
@@ -64,11 +62,11 @@ func (g *AckGate) AddWaiter(w *AckWaiter, index uint64) bool {
 }
 
 // Advance releases the replies that wait for entries up to acked.
-func (g *AckGate) Advance(acked uint64) {
+func (g *Gate) Advance(acked uint64) {
 	var released []DelayedReplies
 	g.mu.Lock()
 	g.acked.Store(acked)
-	g.waiters = slices.DeleteFunc(g.waiters, func(w *AckWaiter) bool {
+	g.waiters = slices.DeleteFunc(g.waiters, func(w *GateWaiter) bool {
 		if w.index > acked {
 			return false
 		}
@@ -87,7 +85,7 @@ func (g *AckGate) Advance(acked uint64) {
 }
 
 // Check verifies that no connection waits for an acknowledgement that has arrived.
-func (g *AckGate) Check() error {
+func (g *Gate) Check() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, w := range g.waiters {
@@ -99,12 +97,15 @@ func (g *AckGate) Check() error {
 }
 
 // CheckIdle verifies that no reply waits after all clients have disconnected.
-func (g *AckGate) CheckIdle() error {
+func (g *Gate) CheckIdle() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	size := 0
 	for _, w := range g.waiters {
 		size += w.Replies.DelayedBytes()
 	}
-	return env.CheckNone("bytes of delayed replies", size)
+	if size != 0 {
+		return fmt.Errorf("no-leak: bytes of delayed replies: %d left, want 0", size)
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package logship
+package service
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 
 func TestCheckFindsWaiterForAcknowledgedIndex(t *testing.T) {
 	t.Parallel()
-	var g AckGate
-	g.AddWaiter(new(AckWaiter), 1)
+	var g Gate
+	g.AddWaiter(new(GateWaiter), 1)
 	nodetest.ExpectLeakFound(t, g.Check, func() { g.acked.Store(1) }, "is acknowledged")
 }
