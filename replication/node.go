@@ -86,7 +86,7 @@ func NewNodeIn(w World) *Node {
 	})
 	n.state.RecheckClock = func() { n.engine().RecheckClock() }
 	n.store.Journal.OnStalled = n.state.RecheckClock
-	n.shards.Journal = (*recorders)(n)
+	n.shards.Recorder = (*recorders)(n)
 	n.journalBudget.SmallState = w.SmallJournal
 	n.shards.Observers = append([]shards.Observer{(*observers)(n)}, w.Observers...)
 	n.shards.Tokens.OnNearlyFull = n.store.RequestBound

@@ -8,7 +8,7 @@ import (
 // recorders passes the shards' decisions to the logs that keep them.
 type recorders Node
 
-// Record implements [shards.Journal].
+// Record implements [shards.Recorder].
 func (n *recorders) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
 	if q := n.quorum.Load(); q != nil {
 		return q.Record(effects, batched)

@@ -54,7 +54,7 @@ type round struct {
 	doubted bool
 }
 
-// Record implements [shards.Journal]. The index is the round that the replies must wait for.
+// Record implements [shards.Recorder]. The index is the round that the replies must wait for.
 func (e *Engine) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
 	round, waits := e.batcher.Record(effects)
 	if waits && !batched && !e.roundInFlight.Load() && e.flushPending.CompareAndSwap(false, true) {

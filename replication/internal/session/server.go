@@ -31,7 +31,7 @@ type Parts struct {
 	// Flush sends the decisions of a batch of requests to the other nodes.
 	Flush func()
 	// Journal may be nil.
-	Journal outbox.Journal
+	Journal outbox.Committer
 }
 
 // Server serves all client connections of a node. Its methods may be called concurrently.

@@ -77,7 +77,7 @@ func (set *Set) startClock(publish bool) {
 	})
 }
 
-// RecordEpoch adds the Epoch of a running clock to the journal, and returns it.
+// RecordEpoch passes the Epoch of a running clock to the recorder, and returns it.
 func (set *Set) RecordEpoch() (epoch int64) {
 	s, epoch := set.At(0), set.Epoch()
 	s.Replay(func(*lockcore.Table) { s.recordClock(epoch, 0) })
@@ -86,7 +86,7 @@ func (set *Set) RecordEpoch() (epoch int64) {
 
 // recordClock bypasses the observers, because the entry is about no lock. The caller holds the mutex.
 func (s *Shard) recordClock(epoch int64, outage time.Duration) {
-	s.set.Journal.Record([]lockcore.Effect{oplog.ClockEffect(s.anyKey(), epoch, outage)}, false)
+	s.set.Recorder.Record([]lockcore.Effect{oplog.ClockEffect(s.anyKey(), epoch, outage)}, false)
 }
 
 // anyKey returns a key that belongs to the shard.

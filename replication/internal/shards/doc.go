@@ -1,7 +1,7 @@
 // Package shards holds a node's 64 lock tables, each with its mutex and its timer. It publishes
 // every decision without knowing about connections, peers or logs.
 //
-//	Shard.Lock ─► lockcore.Table ─► Shard.Commit ─┬─► Journal   (replication log)
+//	Shard.Lock ─► lockcore.Table ─► Shard.Commit ─┬─► Recorder  (the running engine)
 //	 may decide?     decides                      ├─► Observers (audit, events, reconcile)
 //	                                              └─► Receivers (client connections)
 //

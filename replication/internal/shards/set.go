@@ -16,8 +16,8 @@ const Count = 64
 
 // Set is all shards of a node. Its methods may be called concurrently.
 type Set struct {
-	// Journal and Observers must be set before the first decision.
-	Journal   Journal
+	// Recorder and Observers must be set before the first decision.
+	Recorder  Recorder
 	Observers []Observer
 
 	env    *env.Env

@@ -20,8 +20,8 @@ type Receiver interface {
 	MayReleaseAny(key []byte) bool
 }
 
-// Journal records decisions for the standbys.
-type Journal interface {
+// Recorder takes the decisions that other nodes, or a restart, must know.
+type Recorder interface {
 	// Record appends the effects that change a table. It returns the index of the last entry and
 	// whether it added any. If batched is set, the requester sends the entries later.
 	Record(effects []lockcore.Effect, batched bool) (index uint64, added bool)
@@ -84,7 +84,7 @@ func (s *Shard) Lock(now lockcore.Instant) (at lockcore.Instant, mayDecide bool)
 // Unlock releases the mutex when the table has decided nothing.
 func (s *Shard) Unlock() { s.mu.Unlock() }
 
-// Commit publishes the effects and releases the mutex. It reports whether the journal has grown.
+// Commit publishes the effects and releases the mutex. It reports whether the recorder has added any.
 func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
 	recorded = s.Publish(effects, cause)
 	s.setAlarm()
@@ -98,7 +98,7 @@ func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
 
 // Publish records, counts and answers the effects, and keeps the mutex for another decision.
 func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) {
-	index, recorded := s.set.Journal.Record(effects, cause.Requester != nil)
+	index, recorded := s.set.Recorder.Record(effects, cause.Requester != nil)
 	for _, o := range s.set.Observers {
 		o.Observe(s.index, effects, cause)
 	}

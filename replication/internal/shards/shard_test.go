@@ -9,9 +9,9 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
-type noJournal struct{}
+type noRecorder struct{}
 
-func (noJournal) Record([]lockcore.Effect, bool) (uint64, bool) { return 0, false }
+func (noRecorder) Record([]lockcore.Effect, bool) (uint64, bool) { return 0, false }
 
 // stubConn is a connection that discards its replies.
 type stubConn struct{ Receiver }
@@ -25,7 +25,7 @@ func decidingSet(t testing.TB) *Set {
 	state.Set(service.Status{Mode: service.Deciding})
 	state.ExtendClockLease(e.Now(), e.Wall(), lockcore.Forever)
 	set := New(e, state, ledger)
-	set.Journal = noJournal{}
+	set.Recorder = noRecorder{}
 	t.Cleanup(set.Suspend)
 	return set
 }

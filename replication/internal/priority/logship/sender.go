@@ -108,7 +108,7 @@ func (s *Sender) Position() oplog.Position {
 // Base returns the position of the copy with which the log began.
 func (s *Sender) Base() oplog.Position { return s.base }
 
-// Record implements [shards.Journal]. Shards call it concurrently.
+// Record implements [shards.Recorder]. Shards call it concurrently.
 func (s *Sender) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
 	if !s.recording.Load() {
 		return 0, false

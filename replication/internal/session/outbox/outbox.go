@@ -29,13 +29,13 @@ type Shared struct {
 	Memory *quota.Memory
 	Gate   *service.Gate
 	// Journal may be nil.
-	Journal Journal
+	Journal Committer
 
 	BytesWritten atomic.Uint64
 }
 
-// Journal keeps decisions across a crash.
-type Journal interface {
+// Committer is the part of the journal that replies wait for.
+type Committer interface {
 	// Commit waits until all decisions so far are written. If it returns false, their replies must
 	// not leave.
 	Commit() bool
