@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"path"
 	"slices"
-	"strings"
 	"testing"
 	"testing/fstest"
 )
@@ -31,19 +30,41 @@ func TestBrokenLinksAreFound(t *testing.T) {
 	}
 }
 
-func TestReadmeListsEveryPage(t *testing.T) {
+func TestEveryPageIsInAnIndex(t *testing.T) {
 	t.Parallel()
-	pages, err := fs.Glob(repository, "docs/*.md")
+	pages, err := fs.Glob(repository, "docs/*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("got %d pages and error %v, want some pages", len(pages), err)
 	}
-	_, table, _ := strings.Cut(readFile(t, repository, "README.md"), "\n## Documentation\n")
-	listed := linkTargets(table)
-	for _, page := range pages {
-		if !slices.Contains(listed, page) {
-			t.Errorf("README.md does not list %s under Documentation", page)
+	outsideSections, err := fs.Glob(repository, "docs/*.md")
+	must(t, err)
+	for _, page := range append(pages, outsideSections...) {
+		for _, index := range indexesOf(page) {
+			if !linksTo(t, index, page) {
+				t.Errorf("%s does not list %s", index, page)
+			}
 		}
 	}
+}
+
+// indexesOf returns the pages that must list a page of the manual.
+func indexesOf(page string) []string {
+	switch {
+	case page == "docs/README.md":
+		return []string{"README.md"}
+	case path.Base(page) == "README.md":
+		return []string{"README.md", "docs/README.md"}
+	default:
+		return []string{path.Join(path.Dir(page), "README.md")}
+	}
+}
+
+// linksTo reports whether index has a link to the top of page.
+func linksTo(t *testing.T, index, page string) bool {
+	t.Helper()
+	return slices.ContainsFunc(linkTargets(readFile(t, repository, index)), func(target string) bool {
+		return path.Join(path.Dir(index), target) == page
+	})
 }
 
 // brokenLinks returns "page: target" for each broken link in all Markdown files.
