@@ -18,7 +18,7 @@ func TestReadmeTakesFirstLock(t *testing.T) {
 	r.save("Caddyfile", readFile(t, repository, "caddyfile.example"))
 	r.run("caddy start")
 	r.expect(r.block("README.md", "./caddylock run"), locked)
-	r.expect(regexp.MustCompile(`(?m)^caddylock .*`).FindString(r.block("README.md", "apt install")), locked)
+	r.expect(regexp.MustCompile(`(?m)^caddylock run .*`).FindString(r.block("docs/start/install.md", "apt install")), locked)
 }
 
 func TestSharedLocksPageRuns(t *testing.T) {
