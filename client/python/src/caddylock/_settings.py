@@ -153,7 +153,7 @@ def _access_token(source: str, token: object) -> str:
     if not re.fullmatch("[!-~]{24,256}", token):
         raise ValueError(
             f"{source} is not an access token; write 24 to 256 visible characters, "
-            "as 'caddy lock access-token' prints them"
+            "as 'caddylock access-token' prints them"
         )
     return token
 

@@ -23,6 +23,6 @@ function checkToken(source: string, given: unknown): string {
   const token = typeof given === "string" ? pastedValue("LOCK_ACCESS_TOKEN", given) : "";
   if (/^[!-~]{24,256}$/.test(token)) return token;
   throw new TypeError(
-    `${source} must be 24 to 256 visible characters, as 'caddy lock access-token' prints them`,
+    `${source} must be 24 to 256 visible characters, as 'caddylock access-token' prints them`,
   );
 }

@@ -33,7 +33,7 @@ export function tryTerms(options: unknown): Terms {
 export function requestTerms(options: unknown): Terms {
   const given = checkOptions(options, REQUEST_OPTIONS);
   if (given.steal) {
-    throw new TypeError("steal is not supported; an operator can run 'caddy lock force-release'");
+    throw new TypeError("steal is not supported; an operator can run 'caddylock force-release'");
   }
   if (given.ifAvailable && given.wait !== undefined && given.wait !== 0) {
     throw new TypeError("ifAvailable does not wait; leave out either wait or ifAvailable");
