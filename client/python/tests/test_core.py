@@ -24,9 +24,9 @@ class Stage:
 
     def advance(self, seconds):
         core, end = self.core, self.core.now + seconds
-        while core.changed or core.timers.due <= end:
-            if core.changed:
-                self.serve(core.changed.popitem()[0])
+        while core.pool.changed or core.timers.due <= end:
+            if core.pool.changed:
+                self.serve(core.pool.changed.popitem()[0])
             else:
                 core.now = max(core.now, core.timers.due)
                 core.timers.fire(core.now)
@@ -50,7 +50,7 @@ class Stage:
         return operation
 
     def acquire(self, **options):
-        return self.start(Acquire(self.core, b"k", Terms(options)))
+        return self.start(Acquire(self.core.holds, b"k", Terms(options)))
 
     def hold(self, **options):
         acquire = self.acquire(**options)
@@ -87,7 +87,7 @@ def test_a_refusal_of_outdated_credentials_replaces_the_connection(tmp_path, cod
     file.touch(0o600)
     file.write_text("a" * 24)
     stage = Stage(access_token_file=file)
-    acquire, old = stage.acquire(), list(stage.core.connections)
+    acquire, old = stage.acquire(), list(stage.core.pool.connections)
     stage.advance(60)
     file.write_text("b" * 24)
     for _ in old:
@@ -202,10 +202,10 @@ def test_times_round_up(seconds, field):
 def test_hellos_go_one_at_a_time_but_do_not_wait_for_a_silent_server():
     core = Core(Settings("a,b,c", {}), 0)
     core.timers.fire(0)
-    first, second, third = core.connections
-    for connection in core.connections:
+    first, second, third = core.pool.connections
+    for connection in core.pool.connections:
         connection.hello()
-    assert [bool(c.out) for c in core.connections] == [True, False, False]
+    assert [bool(c.out) for c in core.pool.connections] == [True, False, False]
     core.now = 0.1
     core.timers.fire(core.now)
     assert (second.number, third.number) == (2, 0)
@@ -247,7 +247,7 @@ def test_the_tag_of_a_final_renewal_stays_in_its_range():
 
 def disturb(stage, dice, operations):
     core = stage.core
-    connection = dice.choice([*core.connections, None])
+    connection = dice.choice([*core.pool.connections, None])
     hold = dice.choice([*core.holds.values(), None])
     match dice.randrange(9):
         case 0:
@@ -277,4 +277,5 @@ def test_close_answers_every_caller_after_random_faults():
         core.close()
         stage.advance(5)
         assert all(operation.reported for operation in operations), seed
-        assert not any([core.operations, core.holds, core.connections, core.router.waiting]), seed
+        left = [core.operations, core.holds, core.pool.connections, core.router.waiting]
+        assert not any(left), seed

@@ -99,8 +99,8 @@ class BaseClient:
 
     def _prepare(self, keys: list[bytes], terms: Terms) -> tuple[Runner, Acquisition]:
         runner = self._runner()
-        core = runner.core
-        made = Acquire(core, keys[0], terms) if len(keys) == 1 else AcquireAll(core, keys, terms)
+        held = runner.core.holds
+        made = Acquire(held, keys[0], terms) if len(keys) == 1 else AcquireAll(held, keys, terms)
         hook = self._settings.hook
         made.caller = Caller(self, self._flow(), Trace(hook) if hook else None)
         return runner, made

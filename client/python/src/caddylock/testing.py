@@ -80,7 +80,7 @@ class FakeServer:
 
         def disconnect() -> None:
             self._outages += 1
-            for connection in [c for core in self._cores for c in core.connections]:
+            for connection in [c for core in self._cores for c in core.pool.connections]:
                 connection.close(_OUTAGE)
 
         self._run(disconnect)
@@ -111,13 +111,13 @@ class FakeServer:
         table = self._table
         for core in self._cores:
             core.now = table.now
-        while table.replies or any(c.changed or c.timers.due <= c.now for c in self._cores):
+        while table.replies or any(c.pool.changed or c.timers.due <= c.now for c in self._cores):
             replies, table.replies = table.replies, []
             for connection, line in replies:
                 connection.receive(line)
             for core in self._cores:
                 core.timers.fire(core.now)
-                changed, core.changed = core.changed, {}
+                changed, core.pool.changed = core.pool.changed, {}
                 for connection in changed:
                     self._serve(connection)
         self._cores = [core for core in self._cores if not core.closed]

@@ -1,8 +1,18 @@
 """The client's behaviour, without sockets, threads or clocks.
 
-A runner owns a `Core` and never enters it twice at once. It sets `Core.now`, then starts an
-operation, feeds a connection or fires the timers. Afterwards it serves `Core.changed` and sleeps
-until `Core.timers.due`.
+A module imports only those after it in this picture, even for types. It reaches upwards through
+a callback, or through a small protocol that it declares.
 
-    Acquire, Release, Renewal, ... -> Request -> Router -> Link -> Connection
+    assembly     core
+    locks        acquire > renewal > release > hold > caller
+    requests     replay, queries > request > operation
+    routing      history, router > link > connection
+    basics       context > identity > timers, wire
+
+The shared state grows with the layers. A `Context` has the time and the ID, a `Session` adds the
+routes and the operations, and a `Core` adds the locks.
+
+A runner owns a `Core` and never enters it twice at once. It sets `Core.now`, then starts an
+operation, feeds a connection or fires the timers. Afterwards it serves `Core.pool.changed` and
+sleeps until `Core.timers.due`.
 """

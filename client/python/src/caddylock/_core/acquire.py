@@ -5,23 +5,19 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING
 
+from .._arguments import Terms
 from .._errors import TOO_LONG, AcquireCancelled, LockError, LockTimeout, Unavailable
 from . import wire
 from .caller import Caller
 from .connection import Attempt, Connection
 from .history import Abandoned
-from .hold import Hold
+from .hold import Hold, Holds
 from .operation import Group, Operation
 from .queries import Lookup
 from .release import Cancel, ReleaseHold
 from .renewal import Renewal
 from .request import LATE, Request
-
-if TYPE_CHECKING:
-    from .._arguments import Terms
-    from .core import Core
 
 # An acquire that has waited on a connection for this long treats its break as a new outage.
 _STABLE_AFTER = 1.0
@@ -76,9 +72,10 @@ class Acquire(Acquisition, Request):
     _decided = False  # The final reply has arrived.
     _last: Connection | None = None  # It carries the current attempt, or carried the grant.
 
-    def __init__(self, core: Core, key: bytes, terms: Terms, provisional: bool = False) -> None:
+    def __init__(self, table: Holds, key: bytes, terms: Terms, provisional: bool = False) -> None:
         """A provisional key waits for later ones. It is always renewed, and has no bounds yet."""
-        super().__init__(core, key)
+        super().__init__(table.core, key)
+        self._table = table
         self.terms = terms
         self._provisional = provisional
         self._lease = terms.lease if provisional else max(terms.lease, terms.at_least)
@@ -96,7 +93,7 @@ class Acquire(Acquisition, Request):
         super().begin()
 
     def _warn_of_reentry(self) -> None:
-        holds, settings = self.core.holds_by_key.get(self.key), self.core.settings
+        holds, settings = self._table.by_key.get(self.key), self.core.settings
         if not holds or not self.terms.wait or settings.warned_of_reentry:
             return
         own = [h.limit for h in holds if h.caller.flow == self.caller.flow and not h.fate]
@@ -152,7 +149,7 @@ class Acquire(Acquisition, Request):
             self.core.history.abandon(self._record())
             self.give_up = ()  # After a refusal, however, an earlier attempt may still wait.
         self._last = None
-        lookup = Lookup(attempt.connection, self.key)
+        lookup = Lookup(self.core, attempt.connection, self.key)
         # An older server reads the limit as part of the lease. It does not know "who" either.
         maybe_old = reply.code == "bad-lease" and self.terms.limit > 1
         if maybe_old or (reply.kind == b"T" and self.terms.holder_lookup):
@@ -167,13 +164,13 @@ class Acquire(Acquisition, Request):
         holder = lookup.holder()
         waited = f"not granted within {self.terms.wait:g} s: " if self.terms.wait else ""
         message = f"{self.action()}: {waited}{holder or 'the key is held'}"
-        if self.key in self.core.holds_by_key:
+        if self.key in self._table.by_key:
             message += f"; it is held by this client, and {_NOT_REENTRANT}"
         return self.rejection(reply, detail) or LockTimeout(message, wire.text(self.key), holder)
 
     def _granted(self, token: int, earliest: float) -> None:
         terms = self.terms
-        hold = Hold(self.core, self.key, token, terms.lease, terms.renew or self._provisional)
+        hold = Hold(self._table, self.key, token, terms.lease, terms.renew or self._provisional)
         hold.caller, hold.limit = self.caller, terms.limit
         if self.give_up:
             hold.abandoned = self._record()
@@ -231,8 +228,9 @@ class AcquireAll(Acquisition):
     _step: Acquire | None = None
     _wait_until = inf
 
-    def __init__(self, core: Core, keys: list[bytes], terms: Terms) -> None:
-        super().__init__(core)
+    def __init__(self, table: Holds, keys: list[bytes], terms: Terms) -> None:
+        super().__init__(table.core)
+        self._table = table
         self.terms = terms
         self._keys = keys
 
@@ -243,7 +241,7 @@ class AcquireAll(Acquisition):
 
     def _acquire_next(self) -> None:
         key = self._keys[len(self.holds)]
-        self._step = step = Acquire(self.core, key, self.terms, provisional=key != self._keys[-1])
+        self._step = step = Acquire(self._table, key, self.terms, provisional=key != self._keys[-1])
         step.caller, step.wait_until = self.caller, self._wait_until
         self._after(step, lambda: self._acquired(step))
 

@@ -3,20 +3,56 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Container, Iterable
 from math import inf
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from .._errors import rejection
 from . import wire
-
-if TYPE_CHECKING:
-    from .link import Link
-    from .request import Request
+from .context import Context
 
 _MAX_HELLOS = 10
 _MAX_GRANTS = 1024
 _MAX_GIVEN_UP = 1024  # Forgetting an entry only costs a redundant X.
+
+
+class Sender(Protocol):
+    """The request that waits for the reply to an attempt."""
+
+    kind: bytes
+    key: bytes
+
+    def replied(self, attempt: Attempt, reply: wire.Reply) -> None: ...
+    def unanswered(self, attempt: Attempt) -> None: ...
+    def restart_search(self) -> None: ...
+
+
+class Dialler(Protocol):
+    """The link that opened a connection, and that opens the next one to its address."""
+
+    address: str
+    error: Exception | str
+
+    def connected(self, connection: Connection, active_address: str) -> None: ...
+    def disconnected(self, connection: Connection) -> None: ...
+    def replace(self, connection: Connection, *, keep_using: bool) -> None: ...
+
+
+class RoleObserver(Protocol):
+    """Is told what a connection learns about the active node after its hello."""
+
+    def notice(self, connection: Connection, address: str, generation: int) -> None: ...
+    def mark_active(self, connection: Connection) -> None: ...
+
+
+class Pool:
+    """The connections of one client. Dicts serve as ordered sets."""
+
+    def __init__(self, held: Container[int], on_copy: Callable[[], None]) -> None:
+        self.held = held  # the tokens of the client's locks
+        self.on_copy = on_copy  # called when another process turns out to use the client's ID
+        self.connections: dict[Connection, None] = {}
+        self.changed: dict[Connection, None] = {}  # new, closed, or with lines to write
 
 
 class Attempt:
@@ -24,7 +60,7 @@ class Attempt:
 
     __slots__ = ("connection", "epoch", "not_before", "request", "sent", "tag")
 
-    def __init__(self, request: Request, connection: Connection, tag: int, sent: float) -> None:
+    def __init__(self, request: Sender, connection: Connection, tag: int, sent: float) -> None:
         self.request = request
         self.connection = connection
         self.tag = tag
@@ -36,9 +72,11 @@ class Attempt:
 class Connection:
     """The runner dials it, calls `hello` and `receive`, writes `out`, and closes it on `error`."""
 
-    def __init__(self, link: Link) -> None:
+    def __init__(self, core: Context, pool: Pool, link: Dialler, observer: RoleObserver) -> None:
+        self.core = core
+        self._pool = pool
         self.link = link
-        self.core = core = link.core
+        self._observer = observer
         self.address = link.address
         self.out: list[bytes] = []
         self.error: Exception | str = ""
@@ -65,13 +103,13 @@ class Connection:
         self._last_echo = -inf
         self._ping: tuple[int, float] | None = None  # the oldest one without a reply
         self._next_ping = self._silence_deadline = inf
-        core.connections[self] = core.changed[self] = None
+        pool.connections[self] = pool.changed[self] = None
         core.timers.set(self, self.dial_deadline)
 
     def write(self, line: bytes) -> None:
         """Queue a line for the runner."""
         self.out.append(line)
-        self.core.changed[self] = None
+        self._pool.changed[self] = None
 
     def hello(self, access_token: str = "") -> None:
         """Name the client, once the transport is up."""
@@ -109,7 +147,7 @@ class Connection:
             self.close(str(error))
         # Notices come last, because a node sends its remaining replies after them.
         for address, generation in notices:
-            self.core.router.notice(self, address, generation)
+            self._observer.notice(self, address, generation)
 
     def _handle_line(self, line: bytes, notices: list[tuple[str, int]]) -> None:
         if line[:2] == b"M " and (notice := wire.NOTICE.fullmatch(line)):
@@ -124,7 +162,7 @@ class Connection:
         elif reply.kind == b"P" and self._ping and reply.tag == self._ping[0]:
             self._last_echo, self._ping = max(self._last_echo, self._ping[1]), None
         elif reply.kind == b"A" and reply.fields[0] not in self._grants:
-            if (token := int(reply.fields[0])) not in self.core.holds:
+            if (token := int(reply.fields[0])) not in self._pool.held:
                 self.write(b"R#%d %d %b\n" % (self.core.new_tag(), token, reply.key))
 
     def _handle_hello(self, reply: wire.Reply) -> None:
@@ -138,7 +176,7 @@ class Connection:
             self.core.timers.set(self, self._next_ping)
             self.link.connected(self, wire.text(address))
         elif reply.code == "client-in-use" and identity.is_shared(self.number):
-            self.core.become_new_client()
+            self._pool.on_copy()
         elif reply.code == "client-in-use" and self._hellos < _MAX_HELLOS:
             self.hello(self._access_token)  # A connection with a greater number overtook this one.
         elif reply.code:
@@ -165,7 +203,7 @@ class Connection:
         if not self.active and attempt.epoch == self.epoch:
             # An older standby answers bad-lease itself if it cannot parse the request.
             if not reply.retryable and reply.code != "bad-lease":
-                self.core.router.mark_active(self)
+                self._observer.mark_active(self)
         request.replied(attempt, reply)
         if self.draining:
             self.drain()
@@ -219,15 +257,15 @@ class Connection:
 
     def close(self, error: Exception | str) -> None:
         """End the connection and fail its pending attempts."""
-        if self not in self.core.connections:
+        if self not in self._pool.connections:
             return
         self.error = error
-        self.core.changed[self] = None
+        self._pool.changed[self] = None
         self.core.timers.clear(self)
         self.core.identity.dequeue(self._send_hello, self.number)
         self.core.identity.connection_ended(self._accepted_as)
         self.link.disconnected(self)
-        self.core.connections.pop(self, None)
+        self._pool.connections.pop(self, None)
         self._grants.clear()
         pending, self.pending = self.pending, {}
         for attempt in pending.values():

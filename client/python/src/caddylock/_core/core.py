@@ -1,64 +1,41 @@
-"""The state of one client, and its shutdown."""
+"""The assembly of one client, and its shutdown."""
 
 from __future__ import annotations
 
-import itertools
 import logging
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING
 
 from .._errors import CLOSED, ClientClosed
+from .._settings import Settings
 from . import wire
 from .caller import Block
-from .connection import Connection
+from .connection import Connection, Pool
 from .history import History
-from .hold import Hold
-from .identity import Identity
-from .operation import Operation
+from .hold import Hold, Holds
+from .operation import Operation, Session
 from .release import RELEASE_TIMEOUT, ReleaseHold
-from .router import Router
-from .timers import Sleeper, Timers
-
-if TYPE_CHECKING:
-    from .._settings import Settings
+from .renewal import tend
+from .replay import Replay
+from .timers import Sleeper
 
 _COPIED = "another process uses this client's ID"
 
 _log = logging.getLogger("caddylock")
 
 
-class Core:
-    """One client ID with its connections, operations and locks. Dicts serve as ordered sets."""
+class Core(Session):
+    """One client ID with its connections, operations and locks."""
 
     def __init__(self, settings: Settings, now: float) -> None:
-        self.settings = settings
-        self.now = now
-        self._created = now
-        self._last_tag = 0
-        self.turns = itertools.count()
-        self.timers = Timers()
-        self.identity = Identity(settings.new_id, self.timers, lambda: self.now)
-        self.connections: dict[Connection, None] = {}
-        self.changed: dict[Connection, None] = {}  # new, closed, or with lines to write
-        self.operations: dict[Operation, None] = {}
-        self.holds: dict[int, Hold] = {}
-        self.holds_by_key: dict[bytes, list[Hold]] = {}
-        self.closing = self.closed = False
+        self.holds = Holds(self, tend)
+        super().__init__(settings, now, Pool(self.holds, self.become_new_client), self._replay)
         self.closers: list[Close] = []
         self._close_by = inf
-        self.history = History(self)
-        self.router = Router(self)
 
-    def new_tag(self) -> int:
-        """Return a tag that this client has not used."""
-        self._last_tag += 1
-        return self._last_tag
-
-    def new_acquire_tag(self) -> int:
-        """Return a tag from the clock. Copies of a process would count alike, and share grants."""
-        self._last_tag = max(self._last_tag + 1, int((self.now - self._created) * 1e9))
-        return self._last_tag
+    def _replay(self, active: Connection) -> None:
+        if (lines := self.history.begin_replay(active)) is not None:
+            Replay(self, active, lines).wake()
 
     def become_new_client(self) -> None:
         """Leave the ID, with its locks and their cleanup, to the other process that uses it."""
@@ -69,7 +46,7 @@ class Core:
         for operation in list(self.operations):
             operation.disown()
         self.history = History(self)
-        for connection in list(self.connections):
+        for connection in list(self.pool.connections):
             connection.close(_COPIED)
 
     def renew_all(self) -> None:
@@ -85,7 +62,7 @@ class Core:
 
         Bytes may have been lost or half written, so this treats every connection as broken.
         """
-        for connection in list(self.connections):
+        for connection in list(self.pool.connections):
             connection.close("the client was interrupted")
         self.router.usable = []
         for operation in list(self.operations):
@@ -145,7 +122,7 @@ class Core:
             operation.fail(self.router.unavailable("close"))
         for link in self.router.links():
             link.stop(CLOSED)
-        for connection in list(self.connections):
+        for connection in list(self.pool.connections):
             connection.close(CLOSED)
         for closer in self.closers:
             closer.report()
@@ -161,6 +138,7 @@ class Close(Operation):
 
     def __init__(self, core: Core, is_stuck: Callable[[Block], bool] = lambda _: False) -> None:
         super().__init__(core)
+        self._target = core
         self._is_stuck = is_stuck
 
     def cannot_wait_for(self, hold: Hold) -> bool:
@@ -168,8 +146,8 @@ class Close(Operation):
         return any(map(self._is_stuck, hold.caller.blocks.copy()))
 
     def start(self) -> None:
-        if self.core.closed:
+        if self._target.closed:
             self.report()
         else:
-            self.core.closers.append(self)
-            self.core.close()
+            self._target.closers.append(self)
+            self._target.close()

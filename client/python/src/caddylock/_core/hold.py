@@ -1,11 +1,10 @@
-"""The state of a granted lock."""
+"""The state of granted locks."""
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING
 
 from .._errors import (
     CLOSED,
@@ -19,13 +18,9 @@ from .._errors import (
 )
 from . import wire
 from .caller import Caller
-from .release import ReleaseHold
-from .renewal import Renewal
-
-if TYPE_CHECKING:
-    from .connection import Connection
-    from .core import Core
-    from .history import Abandoned
+from .connection import Connection
+from .history import Abandoned
+from .operation import Operation, Session
 
 LOSSES = {
     **NOT_HELD,
@@ -49,12 +44,13 @@ class Hold:
     abandoned: Abandoned | None = None
     keep_until = -inf  # Every lease must reach this instant.
     release_at = inf
-    renewals: tuple[Renewal, ...] = ()  # Only the first is being sent.
+    renewals: tuple[Operation, ...] = ()  # Only the first is being sent.
     in_transit: tuple[Connection, ...] = ()  # They may still carry renewals.
     shortest_in_transit = inf
 
-    def __init__(self, core: Core, key: bytes, token: int, lease: float, renews: bool) -> None:
-        self.core = core
+    def __init__(self, holds: Holds, key: bytes, token: int, lease: float, renews: bool) -> None:
+        self._holds = holds
+        self.core = core = holds.core
         self.key = key
         self.token = token
         self.lease = lease
@@ -76,8 +72,7 @@ class Hold:
             self.renew_at = now
         elif self.renews:
             self.renew_at = earliest + self.lease / 3
-        self.core.holds[self.token] = self
-        self.core.holds_by_key.setdefault(self.key, []).append(self)
+        self._holds.add(self)
         self.schedule()
         return guessed
 
@@ -134,16 +129,7 @@ class Hold:
 
     def wake(self) -> None:
         """Renew or end the lock, if that is due."""
-        fate = self.fate_at(self.core.now)
-        if fate == "at-most":
-            ReleaseHold(self).start()
-        elif fate:
-            self.end(fate)
-        elif self.core.now >= self.renew_at and not self.renewals:
-            renewal = Renewal(self)
-            renewal.survives_close = True
-            renewal.start()
-        self.schedule()
+        self._holds.tend(self)
 
     def dismiss(self) -> None:
         """Tell the holder that the client is closing."""
@@ -160,18 +146,12 @@ class Hold:
             self.failure = self._cause()
         for renewal in self.renewals:
             renewal.finish(self.error(self.fate))
-        if core.holds.pop(self.token, None):
-            self._unlist()
+        if self._holds.remove(self):
             self._report_end()
         self._notify()
         self._listeners = []
         if core.closing:
             core.timers.set(core, core.now)
-
-    def _unlist(self) -> None:
-        others = [hold for hold in self.core.holds_by_key.pop(self.key, ()) if hold is not self]
-        if others:
-            self.core.holds_by_key[self.key] = others
 
     def _report_end(self) -> None:
         loss = self.error(self.fate) if self.fate in LOSSES else None
@@ -183,3 +163,25 @@ class Hold:
     def _notify(self) -> None:
         while self._listeners and self.taken_away():
             self._listeners.pop()()
+
+
+class Holds(dict[int, Hold]):
+    """The locks of a session, by token."""
+
+    def __init__(self, core: Session, tend: Callable[[Hold], None]) -> None:
+        self.core = core
+        self.tend = tend  # sends the renewal or the release that is due
+        self.by_key: dict[bytes, list[Hold]] = {}
+
+    def add(self, hold: Hold) -> None:
+        """List a lock."""
+        self[hold.token] = hold
+        self.by_key.setdefault(hold.key, []).append(hold)
+
+    def remove(self, hold: Hold) -> bool:
+        """Unlist a lock, and report whether it was listed."""
+        if not self.pop(hold.token, None):
+            return False
+        if others := [other for other in self.by_key.pop(hold.key, ()) if other is not hold]:
+            self.by_key[hold.key] = others
+        return True

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import logging
 from math import inf
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-from .connection import Connection
+from .connection import Connection, Pool, RoleObserver
+from .context import Context
 from .timers import jitter
-
-if TYPE_CHECKING:
-    from .core import Core
 
 REDIAL_INTERVAL = 3.0
 MIN_REDIAL_INTERVAL = 0.2  # applies while a request needs a connection
@@ -18,11 +16,23 @@ MIN_REDIAL_INTERVAL = 0.2  # applies while a request needs a connection
 _log = logging.getLogger("caddylock")
 
 
+class LinkObserver(RoleObserver, Protocol):
+    """Is also told when a link gains, loses or fails to get a connection."""
+
+    def connected(self, connection: Connection, active_address: str) -> None: ...
+    def disconnected(self, connection: Connection) -> None: ...
+    def dial_failed(self, link: Link) -> None: ...
+
+
 class Link:
     """Maintains a connection to one address."""
 
-    def __init__(self, core: Core, address: str, first_dial: float) -> None:
+    def __init__(
+        self, core: Context, pool: Pool, observer: LinkObserver, address: str, first_dial: float
+    ) -> None:
         self.core = core
+        self._pool = pool
+        self._observer = observer
         self.address = address
         self.connection: Connection | None = None
         self.error: Exception | str = ""
@@ -44,7 +54,7 @@ class Link:
             return
         self._dial_at = now + jitter(REDIAL_INTERVAL)
         self._earliest_dial = now + jitter(MIN_REDIAL_INTERVAL)
-        self._dialling = Connection(self)
+        self._dialling = Connection(self.core, self._pool, self, self._observer)
 
     def _schedule(self, at: float) -> None:
         self._dial_at = at
@@ -76,7 +86,7 @@ class Link:
         self.error, self.failed_dials = "", 0
         self._dial_at = self._earliest_dial - MIN_REDIAL_INTERVAL + jitter(REDIAL_INTERVAL)
         _log.debug("connected to %s", self.address)
-        self.core.router.connected(connection, active_address)
+        self._observer.connected(connection, active_address)
 
     def disconnected(self, connection: Connection) -> None:
         """Plan the next dial. The first break in a redial interval is redialled at once."""
@@ -89,13 +99,13 @@ class Link:
             self.failed_dials += 1
             if not repeated:
                 _log.info("cannot connect to %s: %s", self.address, self.error)
-            self.core.router.dial_failed(self)
+            self._observer.dial_failed(self)
         else:
             self.connection = None
             if now - self._last_quick_redial >= REDIAL_INTERVAL:
                 self._dial_at = self._last_quick_redial = now
             _log.info("connection to %s lost: %s", self.address, self.error)
-            self.core.router.disconnected(connection)
+            self._observer.disconnected(connection)
         self._schedule(self._dial_at)
 
     def stop(self, reason: str) -> None:

@@ -1,15 +1,36 @@
-"""The unit of work that a caller waits for."""
+"""The unit of work that a caller waits for, and the session in which it runs."""
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Sequence
 from math import inf
-from typing import TYPE_CHECKING
 
 from .._errors import CLOSED, ClientClosed, LockError
+from .._settings import Settings
+from .connection import Connection, Pool
+from .context import Context
+from .history import History
+from .router import Router
 
-if TYPE_CHECKING:
-    from .core import Core
+
+class Session(Context):
+    """A context with the routes to the servers, and with the operations that use them."""
+
+    def __init__(
+        self, settings: Settings, now: float, pool: Pool, on_active: Callable[[Connection], None]
+    ) -> None:
+        super().__init__(settings, now)
+        self.pool = pool
+        self.router = Router(self, pool, on_active)
+        self.history = History(self)
+        self.turns = itertools.count()
+        self.operations: dict[Operation, None] = {}
+        self.closing = False
+
+    def wake(self) -> None:
+        """Go on closing. Each operation or lock that ends while `closing` asks for this call."""
+        raise NotImplementedError
 
 
 class Operation:
@@ -24,7 +45,7 @@ class Operation:
     error: LockError | None = None
     on_report: Callable[[], object] | None = None
 
-    def __init__(self, core: Core) -> None:
+    def __init__(self, core: Session) -> None:
         self.core = core
 
     def start(self) -> None:
@@ -93,7 +114,7 @@ class Group(Operation):
     survives_close = True
 
     def __init__(
-        self, core: Core, make: Callable[[], Sequence[Operation]], patience: float = inf
+        self, core: Session, make: Callable[[], Sequence[Operation]], patience: float = inf
     ) -> None:
         super().__init__(core)
         self._make = make

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING
 
 from .._errors import NOT_HELD, LockError
 from . import wire
 from .connection import Attempt
 from .history import Abandoned
+from .hold import Hold
+from .operation import Session
 from .request import LATE, Request
-
-if TYPE_CHECKING:
-    from .core import Core
-    from .hold import Hold
 
 RELEASE_TIMEOUT = 5.0
 # By default a server keeps a silent waiter for client_timeout plus reconnect_grace.
@@ -41,7 +38,7 @@ class Release(_Cleanup):
 
     kind, verb = b"R", "release"
 
-    def __init__(self, core: Core, key: bytes, token: int) -> None:
+    def __init__(self, core: Session, key: bytes, token: int) -> None:
         super().__init__(core, key)
         self.token = token
 
@@ -144,7 +141,7 @@ class Cancel(_Cleanup):
     kind, verb = b"C", "cancel the acquire of"
     outlasts_refusal = True
 
-    def __init__(self, core: Core, acquire: Abandoned) -> None:
+    def __init__(self, core: Session, acquire: Abandoned) -> None:
         super().__init__(core, acquire.key)
         self._target = acquire.tag
         self.prefer = acquire.last

@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import logging
 from math import inf
-from typing import TYPE_CHECKING
 
 from .._errors import NOT_HELD, LockError, LockReleased, Refused
 from . import wire
 from .connection import Attempt
+from .hold import Hold
+from .operation import Session
+from .release import ReleaseHold
 from .request import MAX_IN_TRANSIT, RETRY_INTERVAL, Request
-
-if TYPE_CHECKING:
-    from .core import Core
-    from .hold import Hold
 
 
 class RenewToken(Request):
@@ -21,7 +19,7 @@ class RenewToken(Request):
 
     kind, verb = b"K", "renew"
 
-    def __init__(self, core: Core, key: bytes, token: int, lease: float) -> None:
+    def __init__(self, core: Session, key: bytes, token: int, lease: float) -> None:
         super().__init__(core, key)
         self.token = token
         self.lease = lease
@@ -53,7 +51,7 @@ class Renewal(RenewToken):
     def wake(self) -> None:
         hold = self._hold
         if hold.fate_at(self.core.now):
-            hold.wake()
+            tend(hold)
             self.finish(hold.error(hold.fate))
         elif self._began is not None:
             super().wake()
@@ -125,3 +123,17 @@ class Renewal(RenewToken):
         if hold.renewals:
             self.core.timers.set(hold.renewals[0], self.core.now)
         hold.schedule()
+
+
+def tend(hold: Hold) -> None:
+    """Renew or end a lock, if that is due."""
+    fate = hold.fate_at(hold.core.now)
+    if fate == "at-most":
+        ReleaseHold(hold).start()
+    elif fate:
+        hold.end(fate)
+    elif hold.core.now >= hold.renew_at and not hold.renewals:
+        renewal = Renewal(hold)
+        renewal.survives_close = True
+        renewal.start()
+    hold.schedule()

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 from math import inf
-from typing import TYPE_CHECKING
 
 from .._errors import LockError, rejection
 from . import wire
 from .connection import Attempt, Connection
-from .operation import Operation
+from .operation import Operation, Session
 from .timers import jitter
-
-if TYPE_CHECKING:
-    from .core import Core
 
 RETRY_INTERVAL = 0.2
 MAX_IN_TRANSIT = 256
@@ -48,7 +44,7 @@ class Request(Operation):
     _pause_until = -inf
     _actives_seen = 0
 
-    def __init__(self, core: Core, key: bytes) -> None:
+    def __init__(self, core: Session, key: bytes) -> None:
         self.core = core
         self.key = key
 
@@ -207,8 +203,8 @@ class Probe(Request):
 
     reply: wire.Reply | None = None
 
-    def __init__(self, connection: Connection, key: bytes) -> None:
-        super().__init__(connection.core, key)
+    def __init__(self, core: Session, connection: Connection, key: bytes) -> None:
+        super().__init__(core, key)
         self.prefer = connection
 
     def replied(self, attempt: Attempt, reply: wire.Reply) -> None:

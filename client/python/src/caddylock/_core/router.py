@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import logging
 import re
+from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING
 
 from .._errors import ClientRefused, Refused, Unavailable
 from . import wire
+from .connection import Connection, Pool
+from .context import Context
 from .link import MIN_REDIAL_INTERVAL, Link
-
-if TYPE_CHECKING:
-    from .connection import Connection
-    from .core import Core
-    from .request import Request
+from .timers import Sleeper
 
 # The client ignores an older active node for this long after it last saw the newest generation.
 # The newer node may never return, and one live node must be enough.
@@ -29,14 +27,16 @@ _log = logging.getLogger("caddylock")
 class Router:
     """Tracks the links and decides which connections get requests."""
 
-    def __init__(self, core: Core) -> None:
+    def __init__(self, core: Context, pool: Pool, on_active: Callable[[Connection], None]) -> None:
         self._core = core
+        self._pool = pool
+        self._on_active = on_active  # gets each new connection to an active node
         addresses = core.settings.addresses
         if len(addresses) == 1:  # One broken connection must not stall all requests.
             addresses = addresses * 2
-        self.configured = [Link(core, address, core.now) for address in addresses]
+        self.configured = [Link(core, pool, self, address, core.now) for address in addresses]
         self.usable: list[Connection] = []
-        self.waiting: dict[Request, None] = {}  # woken when the routes change
+        self.waiting: dict[Sleeper, None] = {}  # woken when the routes change
         self.actives_found = 0
         self._extra: Link | None = None  # leads to an address that only a server named
         self._extra_first_dial = -inf
@@ -105,7 +105,7 @@ class Router:
         self._refresh()
 
     def _close_tie_losers(self, winner: Connection) -> None:
-        for other in list(self._core.connections):
+        for other in list(self._pool.connections):
             tied = other.active and other.generation == winner.generation
             if tied and other.address > winner.address and other.pending:
                 other.close(_MOVED)
@@ -118,7 +118,7 @@ class Router:
 
     def _found_active(self, connection: Connection) -> None:
         self.actives_found += 1
-        self._core.history.replay_if_needed(connection)
+        self._on_active(connection)
 
     def _note_generation(self, source: Connection, address: str, generation: int) -> None:
         if generation >= self._generation:
@@ -128,7 +128,7 @@ class Router:
         if self._generation:
             _log.info("%s to %s (generation %d)", _MOVED, address, generation)
         self._generation, self._reported = generation, address
-        for other in list(self._core.connections):
+        for other in list(self._pool.connections):
             if other is not source and other.address != address and other.pending:
                 other.close(_MOVED)  # A superseded node may never reply.
 
@@ -189,7 +189,7 @@ class Router:
         now = self._core.now
         if self._extra_first_dial <= now:  # A server may name many addresses in quick succession.
             self._extra_first_dial = max(now, self._extra_first_dial + MIN_REDIAL_INTERVAL)
-        self._extra = Link(self._core, address, self._extra_first_dial)
+        self._extra = Link(self._core, self._pool, self, address, self._extra_first_dial)
         return True
 
     def _unreachable(self, address: str) -> None:

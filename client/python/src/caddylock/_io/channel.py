@@ -7,14 +7,12 @@ import socket
 import ssl
 import threading
 from contextlib import suppress
-from selectors import EVENT_READ, EVENT_WRITE
-from typing import TYPE_CHECKING, Any, cast
+from selectors import EVENT_READ, EVENT_WRITE, BaseSelector
+from typing import Any, cast
 
 from .. import _addresses
 from .._core.connection import Connection
-
-if TYPE_CHECKING:
-    from .engine import Engine
+from .runner import Runner
 
 _READ_SIZE = 1 << 16  # more than a TLS record, so that no data stays hidden inside OpenSSL
 _MAX_UNSENT = 64 << 20
@@ -26,9 +24,10 @@ _Target = tuple[int, Any]  # an address family and a socket address
 class Channel:
     """Resolves, connects, shakes hands, and then moves bytes."""
 
-    def __init__(self, engine: Engine, connection: Connection) -> None:
-        self._engine = engine
-        self._core = engine.core
+    def __init__(self, runner: Runner, selector: BaseSelector, connection: Connection) -> None:
+        self._runner = runner
+        self._selector = selector
+        self._core = runner.core
         self._connection = connection
         self._socket: socket.socket | None = None
         self.fd = -1
@@ -65,9 +64,9 @@ class Channel:
             found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
         except (OSError, ValueError) as error:
             reason = f"cannot resolve the host: {error}"
-            self._engine.post(lambda: self._connection.close(reason))
+            self._runner.post(lambda: self._connection.close(reason))
         else:
-            self._engine.post(lambda: self._connect([(item[0], item[4]) for item in found]))
+            self._runner.post(lambda: self._connect([(item[0], item[4]) for item in found]))
 
     def _connect(self, targets: list[_Target]) -> None:
         self.close()
@@ -96,7 +95,7 @@ class Channel:
 
     def _watch(self, events: int) -> None:
         if events != self._events:
-            selector = self._engine.selector
+            selector = self._selector
             (selector.modify if self._events else selector.register)(self.fd, events, self)
             self._events = events
 
@@ -105,7 +104,7 @@ class Channel:
         if not self._socket or self._connection.error:
             return
         if self._unsent:
-            self._core.changed[self._connection] = None
+            self._core.pool.changed[self._connection] = None
         try:
             if not self._open:
                 self._establish(self._socket)
@@ -116,7 +115,7 @@ class Channel:
         except (OSError, ValueError) as error:
             self._fail(error)
             return
-        self._core.now = self._engine.clock()
+        self._core.now = self._runner.clock()
         if data:
             self._connection.receive(data)
         else:
@@ -186,7 +185,7 @@ class Channel:
         """Stop watching the socket and close it."""
         if self._socket:
             with suppress(KeyError, ValueError):
-                self._engine.selector.unregister(self.fd)
+                self._selector.unregister(self.fd)
         self.close_socket()
 
     def close_socket(self) -> None:

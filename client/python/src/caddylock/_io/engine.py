@@ -71,7 +71,7 @@ class Engine(Runner):
         core.now = self.clock()
         if self._mid_step:
             core.recover()
-            core.changed.update(dict.fromkeys(self._channels))
+            core.pool.changed.update(dict.fromkeys(self._channels))
         self._mid_step = True
         # Replies come before timers, so that a pause of this process does not look like silence.
         for key, _ in events:
@@ -95,7 +95,7 @@ class Engine(Runner):
             self.core.renew_all()
 
     def _flush(self) -> None:
-        changed = self.core.changed
+        changed = self.core.pool.changed
         while changed:
             connection = next(iter(changed))
             del changed[connection]
@@ -106,7 +106,7 @@ class Engine(Runner):
             elif channel:
                 channel.flush()
             elif not connection.error:
-                self._channels[connection] = channel = Channel(self, connection)
+                self._channels[connection] = channel = Channel(self, self.selector, connection)
                 channel.dial()
 
     def _due(self) -> float:

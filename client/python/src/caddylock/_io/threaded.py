@@ -117,7 +117,7 @@ class ThreadEngine(Engine):
             self._mid_step = True
             channel.ready()
         self._mid_step = False
-        if self._due() < self._asleep_until or core.changed or core.operations:
+        if self._due() < self._asleep_until or core.pool.changed or core.operations:
             self._ring()
 
     def close(self) -> None:

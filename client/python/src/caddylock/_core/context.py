@@ -1,0 +1,28 @@
+"""The state that every layer shares."""
+
+from .._settings import Settings
+from .identity import Identity
+from .timers import Timers
+
+
+class Context:
+    """A client's settings, time, ID and tags."""
+
+    def __init__(self, settings: Settings, now: float) -> None:
+        self.settings = settings
+        self.now = now
+        self._created = now
+        self._last_tag = 0
+        self.timers = Timers()
+        self.identity = Identity(settings.new_id, self.timers, lambda: self.now)
+        self.closed = False
+
+    def new_tag(self) -> int:
+        """Return a tag that this client has not used."""
+        self._last_tag += 1
+        return self._last_tag
+
+    def new_acquire_tag(self) -> int:
+        """Return a tag from the clock. Copies of a process would count alike, and share grants."""
+        self._last_tag = max(self._last_tag + 1, int((self.now - self._created) * 1e9))
+        return self._last_tag
