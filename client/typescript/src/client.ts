@@ -1,10 +1,11 @@
 import { acquire } from "./core/acquire.js";
+import { Core } from "./core/core.js";
 import type { HeldLock } from "./core/lock.js";
 import { acquireAll, type HeldLocks } from "./core/multilock.js";
 import { Release } from "./core/release.js";
 import { Repeatable, refusal } from "./core/repeatable.js";
 import type { Runtime } from "./core/runtime.js";
-import { Session } from "./core/session.js";
+import type { Session } from "./core/session.js";
 import { codeOf, formatTime, type Reply, type Request } from "./core/wire.js";
 import { ClientClosedError, LockRefusedError, LockTimeoutError } from "./errors.js";
 import { checkCallback, checkResult } from "./input/callback.js";
@@ -36,6 +37,7 @@ import type {
 export class LockClient implements AsyncDisposable {
   /** The name under which others see this client, such as `nightly-sync@web3`. */
   readonly name: string;
+  readonly #core: Core;
   readonly #session: Session;
 
   /**
@@ -61,7 +63,8 @@ export class LockClient implements AsyncDisposable {
   ) {
     const settings = parseSettings(addresses, options, names);
     this.name = nameInId(settings.id);
-    this.#session = new Session(settings, runtime ?? new NodeRuntime(settings.tls));
+    this.#core = new Core(settings, runtime ?? new NodeRuntime(settings.tls));
+    this.#session = this.#core.session;
   }
 
   /**
@@ -191,7 +194,7 @@ export class LockClient implements AsyncDisposable {
    * The locks that are left then expire.
    */
   close(): Promise<void> {
-    return this.#session.close();
+    return this.#core.close();
   }
 
   /** Closes the client at the end of `await using`. */
@@ -213,8 +216,8 @@ export class LockClient implements AsyncDisposable {
     session.beginCall();
     try {
       const lock = Array.isArray(key)
-        ? await acquireAll(session, sortedKeys(key), terms)
-        : await acquire(session, checkKey(key), terms);
+        ? await acquireAll(this.#core.locks, sortedKeys(key), terms)
+        : await acquire(this.#core.locks, checkKey(key), terms);
       lock.handOut(terms.atMost);
       return lock;
     } catch (error) {

@@ -2,13 +2,13 @@ import { LockRefusedError, LockTimeoutError, LockUnavailableError } from "../err
 import { secondsHint } from "../input/seconds.js";
 import type { Terms } from "../input/terms.js";
 import { quote } from "../text.js";
-import { type Attempts, Cancel } from "./cancel.js";
+import { Cancel } from "./cancel.js";
 import type { Call, Connection } from "./connection.js";
-import { HeldLock } from "./lock.js";
+import { HeldLock, type LockTable } from "./lock.js";
 import { MAX_OLD_CONNECTIONS, Operation } from "./operation.js";
+import type { Attempts } from "./replay.js";
 import { Reporter } from "./reporter.js";
 import { NO_REPLY } from "./router.js";
-import type { Session } from "./session.js";
 import { acquireArgs, codeOf, type Reply } from "./wire.js";
 
 /** A connection that breaks after an acquire has waited on it this long begins a new outage. */
@@ -18,21 +18,23 @@ const LOOKUP_TIMEOUT = 500;
 const OWN_LOCK = "it is held by this client, and locks are not reentrant";
 
 /** Acquires one key, and reports that to the hook. */
-export function acquire(session: Session, key: string, terms: Terms): Promise<HeldLock> {
-  if (terms.wait > 0 && session.heldKeys.excludes(key, terms.limit)) {
+export function acquire(table: LockTable, key: string, terms: Terms): Promise<HeldLock> {
+  const { session } = table;
+  if (terms.wait > 0 && table.keys.excludes(key, terms.limit)) {
     session.warnOnce("nested", `waiting for ${quote(key)}, but ${OWN_LOCK}`);
   }
   const reporter = session.settings.hook && new Reporter(session.settings, session.clock, key);
-  const granted = awaitGrant(session, key, terms, reporter);
+  const granted = awaitGrant(table, key, terms, reporter);
   if (reporter) granted.catch((error) => reporter.emit("acquire", reporter.began, error));
   return granted;
 }
 
 /** Starts over if a grant after a wait had expired when it arrived, or may have. */
-async function awaitGrant(session: Session, key: string, terms: Terms, reporter?: Reporter) {
+async function awaitGrant(table: LockTable, key: string, terms: Terms, reporter?: Reporter) {
+  const { session } = table;
   const waitUntil = session.clock.now() + terms.wait;
   for (;;) {
-    const acquisition = new Acquisition(session, key, terms, waitUntil);
+    const acquisition = new Acquisition(table, key, terms, waitUntil);
     const lock = await acquisition.run();
     // Without this renewal, a process that was paused could work alongside the next holder.
     if (lock.lease.guessed) await lock.lease.confirm(terms.signal);
@@ -60,13 +62,13 @@ class Acquisition extends Operation {
   #due = Infinity;
 
   constructor(
-    session: Session,
+    private readonly table: LockTable,
     private readonly key: string,
     private readonly terms: Terms,
     private readonly waitUntil: number,
   ) {
-    super(session, session.turns.A++, terms.signal);
-    this.#tag = session.identity.nextAcquireTag();
+    super(table.session, table.session.turns.A++, terms.signal);
+    this.#tag = table.session.identity.nextAcquireTag();
     this.#lease = Math.max(terms.lease, terms.atLeast);
   }
 
@@ -116,7 +118,7 @@ class Acquisition extends Operation {
   }
 
   #granted(call: Call, token: string): HeldLock {
-    const lock = new HeldLock(this.session, token, this.terms, this.#attempts(call.connection));
+    const lock = new HeldLock(this.table, token, this.terms, this.#attempts(call.connection));
     lock.lease.start(call.notBefore, call.received, this.waited);
     return lock;
   }
@@ -135,7 +137,7 @@ class Acquisition extends Operation {
     }
     this.session.replay.abandon(this.#attempts(connection));
     this.#oldConnections = [];
-    const own = this.session.heldKeys.excludes(this.key, this.terms.limit);
+    const own = this.table.keys.excludes(this.key, this.terms.limit);
     const hint = own ? OWN_LOCK : secondsHint("wait", this.terms.wait);
     const who = this.terms.holderLookup ? await this.#askWho(connection) : undefined;
     return new LockTimeoutError(this.key, who?.kind === "W" ? who.holder : null, hint);

@@ -1,21 +1,12 @@
 import { messageOf, quote } from "../text.js";
 import type { Connection } from "./connection.js";
 import { Repeatable } from "./repeatable.js";
+import type { Attempts } from "./replay.js";
 import { NO_REPLY } from "./router.js";
 import type { Session } from "./session.js";
 
 /** How long a server keeps a silent waiter by default: client_timeout plus reconnect_grace. */
 const WAITER_EXPIRY = 20_000;
-
-/** The attempts of one acquire, as far as a cancel needs to know them. */
-export interface Attempts {
-  readonly key: string;
-  readonly tag: number;
-  readonly lease: number;
-  /** The connections of the earlier attempts that got no reply. */
-  readonly oldConnections: readonly number[];
-  readonly last: Connection | undefined;
-}
 
 /** Removes an acquire from the server, whether it waits there or was granted. */
 export class Cancel extends Repeatable {

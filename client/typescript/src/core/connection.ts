@@ -2,10 +2,10 @@ import { LockRefusedError } from "../errors.js";
 import { quote } from "../text.js";
 import { ChurnMap } from "./churnmap.js";
 import { Timer } from "./clock.js";
+import type { Context } from "./context.js";
 import type { Greeter } from "./identity.js";
-import type { Link } from "./link.js";
+import { Ring } from "./ring.js";
 import type { Receiver, Transport } from "./runtime.js";
-import type { Session } from "./session.js";
 import { Sleeper } from "./sleeper.js";
 import {
   answers,
@@ -24,6 +24,41 @@ import {
 const MAX_HELLOS = 10;
 /** Limits the remembered X requests. Forgetting one only costs a redundant X. */
 const MAX_GIVEN_UP = 1024;
+const MAX_RECENT_GRANTS = 2048;
+
+/** The link that opened a connection, and that opens the next one to its address. */
+export interface Dialer {
+  readonly address: string;
+  error: Error | undefined;
+  connected(connection: Connection, activeAddress: string): void;
+  disconnected(connection: Connection, error: Error): void;
+  dialFailed(error: Error): void;
+  replace(connection: Connection): void;
+  replaceNow(connection: Connection): void;
+}
+
+/** Is told what a connection learns about its server after the hello. */
+export interface ServerObserver {
+  handleNotice(connection: Connection, address: string, generation: number): void;
+  handleRetryable(connection: Connection, reply: Reply): void;
+  replaceOutdated(connection: Connection): void;
+  markActive(connection: Connection): void;
+}
+
+/** What the connections of one client share. */
+export class Pool {
+  /** All connections, including the dialing and the draining ones. */
+  readonly connections = new Set<Connection>();
+  /** The tokens delivered last. They distinguish a duplicate reply from a stray grant. */
+  readonly recentGrants = new Ring<string>(MAX_RECENT_GRANTS);
+
+  constructor(
+    /** Reports whether a token belongs to one of the client's locks. */
+    readonly isHeld: (token: string) => boolean,
+    /** Runs when a refused hello shows that another process uses the client's ID. */
+    readonly onCopy: (refused: Connection) => void,
+  ) {}
+}
 
 /** One request on one connection. If it is done and has no reply, none can arrive any more. */
 export class Call {
@@ -79,18 +114,20 @@ export class Connection implements Receiver, Greeter {
   #silenceDeadline = Infinity;
 
   constructor(
-    private readonly session: Session,
-    readonly link: Link,
+    private readonly context: Context,
+    private readonly pool: Pool,
+    readonly link: Dialer,
+    private readonly observer: ServerObserver,
   ) {
-    session.clock.set(this.#timer, session.clock.now() + session.settings.dialTimeout);
-    session.router.connections.add(this);
-    this.#tlsContext = session.settings.tls?.context();
-    this.#transport = session.runtime.dial(link.address, this);
+    context.clock.set(this.#timer, context.clock.now() + context.settings.dialTimeout);
+    pool.connections.add(this);
+    this.#tlsContext = context.settings.tls?.context();
+    this.#transport = context.runtime.dial(link.address, this);
   }
 
   /** Sends a request, and calls wake when the call is done. On a closed connection it is done. */
   send(request: Request, wake: () => void): Call {
-    const call = new Call(this, request, this.session.clock.now(), ++this.#sequence, wake);
+    const call = new Call(this, request, this.context.clock.now(), ++this.#sequence, wake);
     if (this.state === "open") this.pending.set(request.tag, call);
     else call.done = true;
     this.post(request);
@@ -104,7 +141,7 @@ export class Connection implements Receiver, Greeter {
 
   /** Sends a request once, and returns its reply if that arrives in time. */
   async roundTrip(request: Request, timeout: number, signal?: AbortSignal) {
-    const sleeper = new Sleeper(this.session.clock, signal);
+    const sleeper = new Sleeper(this.context.clock, signal);
     const call = this.send(request, sleeper.wake);
     if (!call.done) await sleeper.sleep(call.sent + timeout);
     this.forget(call);
@@ -141,22 +178,22 @@ export class Connection implements Receiver, Greeter {
     if (this.state === "closed") return;
     const wasOpen = this.state === "open";
     this.state = "closed";
-    this.session.clock.clear(this.#timer);
-    this.session.router.connections.delete(this);
+    this.context.clock.clear(this.#timer);
+    this.pool.connections.delete(this);
     this.#transport.close();
-    this.session.identity.endHello(this);
-    if (wasOpen) this.session.identity.disconnected(this.#id);
+    this.context.identity.endHello(this);
+    if (wasOpen) this.context.identity.disconnected(this.#id);
     if (wasOpen) this.link.disconnected(this, error);
     else this.link.dialFailed(error);
     for (const call of this.pending.values()) this.#finish(call);
   }
 
   onOpen(): void {
-    if (this.state === "dialing") this.session.identity.queueHello(this);
+    if (this.state === "dialing") this.context.identity.queueHello(this);
   }
 
   sendHello(id: string, number: number): void {
-    const token = this.session.settings.accessToken?.();
+    const token = this.context.settings.accessToken?.();
     this.#accessToken = token;
     this.#id = id;
     this.number = number;
@@ -164,7 +201,7 @@ export class Connection implements Receiver, Greeter {
   }
 
   onData(chunk: string): void {
-    const now = this.session.clock.now();
+    const now = this.context.clock.now();
     const text = this.#partialLine + chunk;
     this.#silenceDeadline = Infinity;
     let start = 0;
@@ -189,7 +226,7 @@ export class Connection implements Receiver, Greeter {
     } else if ("key" in message) {
       this.#handleReply(message, now);
     } else if (message.kind === "notice") {
-      this.session.router.handleNotice(this, message.address, message.generation);
+      this.observer.handleNotice(this, message.address, message.generation);
     } else if (message.kind === "P" && message.tag === this.#unansweredPing?.tag) {
       this.#lastEcho = Math.max(this.#lastEcho, this.#unansweredPing.sent);
       this.#unansweredPing = undefined;
@@ -199,11 +236,11 @@ export class Connection implements Receiver, Greeter {
   #handleHello(message: Message, now: number): void {
     if (message.kind === "H") {
       this.state = "open";
-      this.session.identity.endHello(this);
+      this.context.identity.endHello(this);
       this.active = message.active;
       this.generation = message.generation;
-      this.#nextPing = now + this.session.settings.pingInterval;
-      this.session.clock.set(this.#timer, this.#nextPing);
+      this.#nextPing = now + this.context.settings.pingInterval;
+      this.context.clock.set(this.#timer, this.#nextPing);
       this.link.connected(this, message.address);
     } else if (message.kind !== "E") {
       return;
@@ -218,8 +255,8 @@ export class Connection implements Receiver, Greeter {
 
   /** A greater number has overtaken the hello. It came from this client, or else from a copy. */
   #repeatHello(): void {
-    const { identity } = this.session;
-    if (identity.provesCopy(this.number)) this.session.becomeNewClient(this);
+    const { identity } = this.context;
+    if (identity.provesCopy(this.number)) this.pool.onCopy(this);
     identity.endHello(this);
     this.onOpen();
   }
@@ -229,32 +266,39 @@ export class Connection implements Receiver, Greeter {
       ? this.pending.get(reply.tag)
       : this.pending.values().find(({ request }) => answers(reply, request));
     if (!call) {
-      if (reply.kind === "A") this.session.releaseStray(this, reply.key, reply.token);
+      if (reply.kind === "A") this.#releaseStray(reply.key, reply.token);
       return;
     }
     if (!answers(reply, call.request)) {
       this.close(new Error("a reply does not match the request with its tag"));
       return;
     }
-    if (reply.kind === "A") this.session.recentGrants.add(reply.token);
+    if (reply.kind === "A") this.pool.recentGrants.add(reply.token);
     call.reply = reply;
     call.received = now;
     this.#lastEcho = Math.max(this.#lastEcho, call.sent);
-    call.notBefore = this.session.runtime.instant ? now : this.#lastEcho;
+    call.notBefore = this.context.runtime.instant ? now : this.#lastEcho;
     call.outdated = rejectsCredentials(codeOf(reply)) && this.#isOutdated();
     this.#finish(call);
     if (call.outdated) {
-      this.session.router.replaceOutdated(this);
+      this.observer.replaceOutdated(this);
     } else if (isRetryable(reply)) {
-      this.session.router.handleRetryable(this, reply);
+      this.observer.handleRetryable(this, reply);
     } else if (!this.active && call.sequence > this.#inactiveSequence) {
       // An older standby answers bad-lease itself if it cannot parse the request.
-      if (codeOf(reply) !== "bad-lease") this.session.router.markActive(this);
+      if (codeOf(reply) !== "bad-lease") this.observer.markActive(this);
     }
   }
 
+  /** Releases a grant that no call waits for, unless it repeats an earlier reply. */
+  #releaseStray(key: string, token: string): void {
+    if (this.pool.recentGrants.has(token) || this.pool.isHeld(token)) return;
+    this.post({ op: "R", tag: this.context.identity.nextTag(), args: token, key });
+    this.context.log("debug", `releasing a grant of ${quote(key)} that no call waits for`);
+  }
+
   #isOutdated(): boolean {
-    const { accessToken, tls } = this.session.settings;
+    const { accessToken, tls } = this.context.settings;
     return accessToken?.() !== this.#accessToken || tls?.context() !== this.#tlsContext;
   }
 
@@ -265,7 +309,7 @@ export class Connection implements Receiver, Greeter {
   }
 
   #tick(): void {
-    const { clock, settings } = this.session;
+    const { clock, settings } = this.context;
     const now = clock.now();
     if (this.state === "dialing") {
       this.close(new Error(`no connection within ${settings.dialTimeout} ms`));
@@ -280,8 +324,8 @@ export class Connection implements Receiver, Greeter {
   }
 
   #ping(now: number): void {
-    const { pingInterval, pingTimeout } = this.session.settings;
-    const tag = this.session.identity.nextTag();
+    const { pingInterval, pingTimeout } = this.context.settings;
+    const tag = this.context.identity.nextTag();
     this.#transport.write(`P#${tag}\n`);
     this.#unansweredPing ??= { tag, sent: now };
     this.#nextPing = now + pingInterval;

@@ -1,13 +1,27 @@
-import { LockLostError, LockRefusedError } from "../errors.js";
+import { LockLostError, LockRefusedError, type LossReason } from "../errors.js";
 import type { Terms } from "../input/terms.js";
 import { messageOf, quote } from "../text.js";
 import { Timer } from "./clock.js";
-import type { HeldLock } from "./lock.js";
-import { MAX_OLD_CONNECTIONS, RETRY_INTERVAL } from "./operation.js";
+import { MAX_OLD_CONNECTIONS } from "./operation.js";
 import { Repeatable } from "./repeatable.js";
+import type { Reporter } from "./reporter.js";
+import { RETRY_INTERVAL } from "./router.js";
 import type { Session } from "./session.js";
 import { Sleeper } from "./sleeper.js";
 import { formatTime, isNotHeld } from "./wire.js";
+
+/** The lock that a lease keeps alive. */
+export interface Leased {
+  readonly key: string;
+  readonly wireToken: string;
+  readonly reporter: Reporter | undefined;
+  /** Unlike ended, reading live ends a lock whose time is up. */
+  readonly live: boolean;
+  readonly ended: boolean;
+  readonly failure: Error | undefined;
+  readonly reason: Error;
+  lose(reason: LossReason): void;
+}
 
 /** The deadline and the renewals of one lock. */
 export class Lease {
@@ -37,7 +51,7 @@ export class Lease {
 
   constructor(
     private readonly session: Session,
-    private readonly lock: HeldLock,
+    private readonly lock: Leased,
     private readonly terms: Terms,
   ) {
     this.length = terms.lease;
@@ -126,7 +140,7 @@ export class Lease {
     const oldDeadline = this.deadline;
     const began = this.session.clock.now();
     const requested = Math.max(length, this.keepUntil - began);
-    const renewal = new Renewal(this.session, this.lock, requested, signal);
+    const renewal = new Renewal(this.session, this.lock, this, requested, signal);
     this.#renewal = renewal;
     // A shorter renewal in transit could arrive later, and shorten the lease unnoticed.
     const overtaking = requested > this.#unansweredLength;
@@ -166,14 +180,15 @@ class Renewal extends Repeatable {
 
   constructor(
     session: Session,
-    private readonly lock: HeldLock,
+    private readonly lock: Leased,
+    private readonly lease: Lease,
     private readonly length: number,
     signal: AbortSignal | undefined,
   ) {
     super(session, "K", lock.key, `${lock.wireToken} ${formatTime(length)}`, signal);
-    this.#oldDeadline = lock.lease.deadline;
+    this.#oldDeadline = lease.deadline;
     this.duringClose = this.duringRefusal = true;
-    this.attemptTimeout = Math.max(1, Math.min(this.attemptTimeout, lock.lease.length / 6));
+    this.attemptTimeout = Math.max(1, Math.min(this.attemptTimeout, lease.length / 6));
   }
 
   async send(): Promise<void> {
@@ -193,7 +208,7 @@ class Renewal extends Repeatable {
   /** While a renewal may have been executed, the earlier of the two deadlines applies. */
   protected override countAttempt(delta: 1 | -1): void {
     super.countAttempt(delta);
-    const { lease } = this.lock;
+    const { lease } = this;
     const earlier = Math.min(lease.deadline, this.clock.now() + this.length);
     lease.setDeadline(this.attempts === 0 ? this.#oldDeadline : earlier);
   }

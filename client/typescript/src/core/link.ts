@@ -1,13 +1,20 @@
 import { jitter, Timer } from "./clock.js";
-import { Connection } from "./connection.js";
-import type { Session } from "./session.js";
+import { Connection, type Dialer, type Pool, type ServerObserver } from "./connection.js";
+import type { Context } from "./context.js";
 
 const REDIAL_INTERVAL = 3000;
 /** Replaces REDIAL_INTERVAL while an operation needs a connection. */
 export const MIN_REDIAL_INTERVAL = 200;
 
+/** Is also told when a link gains, loses or fails to get a connection. */
+export interface LinkObserver extends ServerObserver {
+  connected(connection: Connection, activeAddress: string): void;
+  disconnected(connection: Connection): void;
+  dialFailed(link: Link): void;
+}
+
 /** Maintains a connection to one address. */
-export class Link {
+export class Link implements Dialer {
   /** The connection that takes requests. It is undefined while the link is down. */
   connection: Connection | undefined;
   /** The last failure since the link was connected. */
@@ -25,15 +32,17 @@ export class Link {
   #stopped = false;
 
   constructor(
-    private readonly session: Session,
+    private readonly context: Context,
+    private readonly pool: Pool,
+    private readonly observer: LinkObserver,
     readonly address: string,
   ) {}
 
   /** Schedules the next dial. */
   dialAt(instant: number): void {
     this.#newest = undefined;
-    if (instant <= this.session.clock.now()) this.#dial();
-    else if (!this.#stopped) this.session.clock.set(this.#timer, instant);
+    if (instant <= this.context.clock.now()) this.#dial();
+    else if (!this.#stopped) this.context.clock.set(this.#timer, instant);
   }
 
   /** Asks a link that has failed to dial as soon as it may. */
@@ -47,7 +56,7 @@ export class Link {
   replace(connection: Connection): void {
     if (connection !== this.#newest) return;
     const earliest = this.#lastReplacement + jitter(MIN_REDIAL_INTERVAL);
-    this.#lastReplacement = Math.max(earliest, this.session.clock.now());
+    this.#lastReplacement = Math.max(earliest, this.context.clock.now());
     this.dialAt(earliest);
   }
 
@@ -60,7 +69,7 @@ export class Link {
 
   stop(reason: Error): void {
     this.#stopped = true;
-    this.session.clock.clear(this.#timer);
+    this.context.clock.clear(this.#timer);
     if (this.connection) this.connection.draining = true;
     this.#newest?.close(reason);
   }
@@ -70,14 +79,14 @@ export class Link {
     this.connection = connection;
     this.error = undefined;
     this.failedDials = 0;
-    this.session.router.connected(connection, activeAddress);
-    this.session.log("debug", `connected to the lock server ${this.address}`);
+    this.observer.connected(connection, activeAddress);
+    this.context.log("debug", `connected to the lock server ${this.address}`);
   }
 
   /** Redials at once, but only once in each REDIAL_INTERVAL. */
   disconnected(connection: Connection, error: Error): void {
     if (this.#stopped) return;
-    const now = this.session.clock.now();
+    const now = this.context.clock.now();
     if (connection === this.#newest) {
       const immediate = now - this.#lastImmediateRedial >= REDIAL_INTERVAL;
       if (immediate) this.#lastImmediateRedial = now;
@@ -86,7 +95,7 @@ export class Link {
     if (connection === this.connection) {
       this.connection = undefined;
       this.#noteFailure("lost the connection", error);
-      this.session.router.disconnected(connection);
+      this.observer.disconnected(connection);
     }
   }
 
@@ -95,23 +104,23 @@ export class Link {
     this.failedDials++;
     // The pause counts from the failure. Node cannot exit during a dial, so dials that time out
     // must not follow each other directly.
-    this.dialAt(this.session.clock.now() + jitter(REDIAL_INTERVAL));
+    this.dialAt(this.context.clock.now() + jitter(REDIAL_INTERVAL));
     this.#noteFailure("cannot connect", error);
-    this.session.router.dialFailed(this);
+    this.observer.dialFailed(this);
   }
 
   #noteFailure(event: string, error: Error): void {
     if (error.message !== this.error?.message) {
-      this.session.log("info", `${event} to the lock server ${this.address}: ${error.message}`);
+      this.context.log("info", `${event} to the lock server ${this.address}: ${error.message}`);
     }
     this.error = error;
-    this.failedAt = this.session.clock.now();
+    this.failedAt = this.context.clock.now();
   }
 
   #dial(): void {
     if (this.#stopped) return;
-    this.session.clock.clear(this.#timer);
-    this.#earliestDial = this.session.clock.now() + jitter(MIN_REDIAL_INTERVAL);
-    this.#newest = new Connection(this.session, this);
+    this.context.clock.clear(this.#timer);
+    this.#earliestDial = this.context.clock.now() + jitter(MIN_REDIAL_INTERVAL);
+    this.#newest = new Connection(this.context, this.pool, this, this.observer);
   }
 }

@@ -9,16 +9,27 @@ import { secondsHint } from "../input/seconds.js";
 import { callSignal, type Terms } from "../input/terms.js";
 import { positiveTime } from "../input/values.js";
 import type { CallOptions, Lock, LockMode } from "../types.js";
-import type { Attempts } from "./cancel.js";
-import { Lease } from "./lease.js";
+import { ChurnMap } from "./churnmap.js";
+import { HeldKeys } from "./heldkeys.js";
+import { Lease, type Leased } from "./lease.js";
 import { logFailedRelease, Release } from "./release.js";
+import type { Attempts } from "./replay.js";
 import type { Reporter } from "./reporter.js";
 import type { Session } from "./session.js";
 
 const NO_RENEWAL = "no renewal ran in time: the event loop was blocked, or the process was paused";
 
+/** The locks that a session holds. */
+export class LockTable {
+  /** The locks by the tags of their acquires. */
+  readonly byTag = new ChurnMap<number, HeldLock>();
+  readonly keys = new HeldKeys();
+
+  constructor(readonly session: Session) {}
+}
+
 /** Implements Lock. It creates its signal and its errors only on demand, because they are slow. */
-export class HeldLock implements Lock {
+export class HeldLock implements Lock, Leased {
   readonly key: string;
   readonly mode: LockMode;
   /** Whether the client has stopped keeping the key. The holder may have been told earlier. */
@@ -29,6 +40,7 @@ export class HeldLock implements Lock {
   onEnd: (() => void) | undefined;
 
   readonly #session: Session;
+  readonly #table: LockTable;
   readonly #lease: Lease;
   readonly #attempts: Attempts;
   /** The client ID that acquired the lock. */
@@ -46,19 +58,21 @@ export class HeldLock implements Lock {
   #inBlock = false;
 
   constructor(
-    session: Session,
+    table: LockTable,
     readonly wireToken: string,
     terms: Terms,
     attempts: Attempts,
   ) {
+    const { session } = table;
     this.key = attempts.key;
     this.mode = terms.limit === 1 ? "exclusive" : "shared";
     this.#lease = new Lease(session, this, terms);
     this.#session = session;
+    this.#table = table;
     this.#attempts = attempts;
     this.#owner = session.identity.id;
-    session.locks.set(attempts.tag, this);
-    session.heldKeys.add(this.key, terms.limit);
+    table.byTag.set(attempts.tag, this);
+    table.keys.add(this.key, terms.limit);
   }
 
   // A public field would lead serializers to the session, which has the access token.
@@ -144,7 +158,7 @@ export class HeldLock implements Lock {
 
   detach(): void {
     if (!this.live) return;
-    this.#session.locks.delete(this.#attempts.tag); // an exit must not release it any more
+    this.#table.byTag.delete(this.#attempts.tag); // an exit must not release it any more
     this.#end();
   }
 
@@ -275,11 +289,11 @@ export class HeldLock implements Lock {
   #end(failure?: Error): void {
     this.ended = true;
     this.lease.stop();
-    this.#session.heldKeys.remove(this.key);
+    this.#table.keys.remove(this.key);
     this.#reporter?.ended(failure instanceof LockLostError ? failure : undefined);
     if (this.#inBlock) this.#session.endTask();
     this.tell(failure);
     // This comes last, so that the exit hook finds the lock if a listener calls process.exit.
-    this.#session.locks.delete(this.#attempts.tag);
+    this.#table.byTag.delete(this.#attempts.tag);
   }
 }

@@ -3,15 +3,15 @@ import { quote } from "../text.js";
 import type { CallOptions, MultiLock } from "../types.js";
 import { unwatch, watch } from "./abort.js";
 import { acquire } from "./acquire.js";
-import type { HeldLock } from "./lock.js";
-import type { Session } from "./session.js";
+import type { HeldLock, LockTable } from "./lock.js";
 
 /** Acquires all of the sorted keys within one wait, or none. */
 export async function acquireAll(
-  session: Session,
+  table: LockTable,
   keys: readonly string[],
   terms: Terms,
 ): Promise<HeldLocks> {
+  const { session } = table;
   terms.signal?.throwIfAborted();
   // The controller first interrupts the acquires, and later signals the end of the MultiLock.
   const controller = new AbortController();
@@ -25,7 +25,7 @@ export async function acquireAll(
     for (const key of keys) {
       const wait = Math.max(0, waitUntil - session.clock.now());
       const provisional = key === keys.at(-1) ? {} : { renew: true, atLeast: 0 };
-      const lock = await acquire(session, key, { ...terms, ...provisional, wait, signal });
+      const lock = await acquire(table, key, { ...terms, ...provisional, wait, signal });
       lock.onEnd = () => controller.abort(lock.reason);
       locks.push(lock);
     }

@@ -1,11 +1,11 @@
 import { ClientClosedError } from "../errors.js";
 import { jitter } from "./clock.js";
 import type { Connection } from "./connection.js";
+import { RETRY_INTERVAL } from "./router.js";
 import type { Session } from "./session.js";
 import { Sleeper } from "./sleeper.js";
 
-/** The pause between the attempts of an operation, after IMMEDIATE_RETRIES without one. */
-export const RETRY_INTERVAL = 200;
+/** After this many retries, an operation pauses for RETRY_INTERVAL between its attempts. */
 const IMMEDIATE_RETRIES = 2;
 /** A sleep that ends this much too late shows that the event loop was blocked. */
 const STALL = 500;

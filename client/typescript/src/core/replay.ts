@@ -1,9 +1,8 @@
-import type { Attempts } from "./cancel.js";
 import { jitter } from "./clock.js";
 import type { Connection } from "./connection.js";
-import { RETRY_INTERVAL } from "./operation.js";
+import type { Context } from "./context.js";
 import { Ring } from "./ring.js";
-import type { Session } from "./session.js";
+import { RETRY_INTERVAL } from "./router.js";
 import { Sleeper } from "./sleeper.js";
 import { codeOf, type Reply, type Request } from "./wire.js";
 
@@ -15,6 +14,16 @@ const BATCH = 64;
 const PAUSE = 1;
 /** How long a replay goes on with a node that is silent or not ready. */
 const REPLAY_TIMEOUT = 30_000;
+
+/** The attempts of one acquire, as far as a cancel needs to know them. */
+export interface Attempts {
+  readonly key: string;
+  readonly tag: number;
+  readonly lease: number;
+  /** The connections of the earlier attempts that got no reply. */
+  readonly oldConnections: readonly number[];
+  readonly last: Connection | undefined;
+}
 
 type Missed = Omit<Request, "tag">;
 
@@ -33,16 +42,16 @@ export class Replay {
   #completed = 0;
   readonly #started = new WeakMap<Connection, number>();
 
-  constructor(private readonly session: Session) {}
+  constructor(private readonly context: Context) {}
 
   noteRelease(key: string, token: string): void {
-    this.#releases.add({ key, token, expires: this.session.clock.now() + RECENT_WINDOW });
+    this.#releases.add({ key, token, expires: this.context.clock.now() + RECENT_WINDOW });
   }
 
   /** Remembers a finished acquire for the length of its lease, if an attempt got no reply. */
   abandon(attempts: Attempts): void {
     if (attempts.oldConnections.length === 0) return;
-    this.#abandoned.add({ ...attempts, expires: this.session.clock.now() + attempts.lease });
+    this.#abandoned.add({ ...attempts, expires: this.context.clock.now() + attempts.lease });
   }
 
   /** Drops all requests, because the locks now belong to a copy of this process. */
@@ -65,7 +74,7 @@ export class Replay {
   }
 
   async #run(connection: Connection, change: number): Promise<void> {
-    const { clock } = this.session;
+    const { clock } = this.context;
     const deadline = clock.now() + REPLAY_TIMEOUT;
     let missed = this.#collect(connection);
     while (missed.length > 0) {
@@ -93,7 +102,7 @@ export class Replay {
 
   /** Sends each request once. A request without a reply by the deadline has undefined. */
   async #send(connection: Connection, missed: readonly Missed[], deadline: number) {
-    const { clock, identity } = this.session;
+    const { clock, identity } = this.context;
     const replies: Promise<Reply | undefined>[] = [];
     for (const [i, request] of missed.entries()) {
       if (i > 0 && i % BATCH === 0) await new Sleeper(clock).sleep(clock.now() + PAUSE);
@@ -105,7 +114,7 @@ export class Replay {
   }
 
   #unexpired<T extends { expires: number }>(ring: Ring<T>): T[] {
-    const now = this.session.clock.now();
+    const now = this.context.clock.now();
     return ring.newestFirst().filter(({ expires }) => expires > now);
   }
 }

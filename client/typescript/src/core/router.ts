@@ -1,8 +1,8 @@
 import { ClientClosedError, LockRefusedError, LockUnavailableError } from "../errors.js";
 import { endpointOf } from "../input/addresses.js";
-import type { Connection } from "./connection.js";
-import { Link, MIN_REDIAL_INTERVAL } from "./link.js";
-import type { Session } from "./session.js";
+import type { Connection, Pool } from "./connection.js";
+import type { Context } from "./context.js";
+import { Link, type LinkObserver, MIN_REDIAL_INTERVAL } from "./link.js";
 import { type Reply, rejectsCredentials } from "./wire.js";
 
 /** How long operations wait for a connection to a hinted address before they try other servers. */
@@ -12,15 +12,15 @@ const GENERATION_TIMEOUT = 15_000;
 /** The number of failed dials after which an address learned from a server is dropped. */
 const MAX_EXTRA_DIALS = 5;
 
+/** The pause before a request that keeps failing is sent again. */
+export const RETRY_INTERVAL = 200;
 export const NO_REPLY = "timed out waiting for a reply";
 const ACTIVE_CHANGED = "the active lock server changed";
 
 /** Tracks the active node, and decides which connections get requests. */
-export class Router {
+export class Router implements LinkObserver {
   /** The links to the user's addresses. A single address gets two. */
   readonly configured: readonly Link[];
-  /** All connections, including the dialing and the draining ones. */
-  readonly connections = new Set<Connection>();
   /** These callbacks run whenever the usable connections may have changed. */
   readonly watchers = new Set<() => void>();
   /** Counts the connections to an active node that have appeared. */
@@ -41,10 +41,15 @@ export class Router {
   /** The address that another node reported for a generation newer than that. */
   #reportedActive = "";
 
-  constructor(private readonly session: Session) {
-    const { addresses } = session.settings;
+  constructor(
+    private readonly context: Context,
+    private readonly pool: Pool,
+    /** Gets each new connection to an active node. */
+    private readonly onActive: (connection: Connection) => void,
+  ) {
+    const { addresses } = context.settings;
     const all = addresses.length === 1 ? [...addresses, ...addresses] : addresses;
-    this.configured = all.map((address) => new Link(session, address));
+    this.configured = all.map((address) => new Link(context, pool, this, address));
   }
 
   get links(): readonly Link[] {
@@ -66,7 +71,7 @@ export class Router {
 
   /** Like pick, but first drops outdated knowledge, and dials if no connection is usable. */
   pickOrDial(turn: number, avoid?: Connection): Connection | undefined {
-    if (this.#hintUntil !== 0 && this.session.clock.now() >= this.#hintUntil) {
+    if (this.#hintUntil !== 0 && this.context.clock.now() >= this.#hintUntil) {
       this.#hintUntil = 0;
       this.#refresh();
     }
@@ -113,7 +118,7 @@ export class Router {
 
   disconnected({ link, generation }: Connection): void {
     if (link.address === this.#hint) this.#hint = "";
-    if (generation === this.#generation) this.#generationAt = this.session.clock.now();
+    if (generation === this.#generation) this.#generationAt = this.context.clock.now();
     this.#refresh();
   }
 
@@ -169,20 +174,22 @@ export class Router {
   /** Wakes all operations, so that they notice that the client is closing. */
   wakeAll(): void {
     for (const wake of this.watchers) wake();
-    for (const { pending } of this.connections) for (const call of pending.values()) call.wake();
+    for (const { pending } of this.pool.connections) {
+      for (const call of pending.values()) call.wake();
+    }
   }
 
   close(): void {
     const reason = new ClientClosedError();
     for (const link of this.links) link.stop(reason);
-    for (const connection of this.connections) connection.close(reason);
+    for (const connection of this.pool.connections) connection.close(reason);
     this.#usable = [];
     this.wakeAll();
   }
 
   #activated(connection: Connection): void {
     this.activations++;
-    this.session.replay.startIfNeeded(connection);
+    this.onActive(connection);
   }
 
   #move(from: Connection, address: string): void {
@@ -211,7 +218,7 @@ export class Router {
     if (smallest) return active.filter((c) => c.link.address === smallest);
     const standbys = this.#current().filter((c) => !c.active);
     const hinted = standbys.filter((c) => c.link.address === this.#hint);
-    return hinted.length > 0 || this.session.clock.now() < this.#hintUntil ? hinted : standbys;
+    return hinted.length > 0 || this.context.clock.now() < this.#hintUntil ? hinted : standbys;
   }
 
   /** Directs requests to an address, unless the client is connected to a known active node. */
@@ -221,8 +228,8 @@ export class Router {
     this.#hintUntil = 0;
     const links = this.links.filter((link) => link.address === address);
     if (links.some((link) => link.connection)) return;
-    const now = this.session.clock.now();
-    this.#hintUntil = now + Math.min(HINT_TIMEOUT, this.session.settings.dialTimeout);
+    const now = this.context.clock.now();
+    this.#hintUntil = now + Math.min(HINT_TIMEOUT, this.context.settings.dialTimeout);
     if (links.length > 0) for (const link of links) link.requestDial();
     else if (endpointOf(address)) this.#addExtra(address, now);
     else this.#noteUnreachable(address);
@@ -234,7 +241,7 @@ export class Router {
     if (this.#extraDial <= now) {
       this.#extraDial = Math.max(now, this.#extraDial + MIN_REDIAL_INTERVAL);
     }
-    this.#extra = new Link(this.session, address);
+    this.#extra = new Link(this.context, this.pool, this, address);
     this.#extra.dialAt(this.#extraDial);
   }
 
@@ -245,9 +252,9 @@ export class Router {
 
   /** Records the active node of a generation. The source stays open for its remaining replies. */
   #noteGeneration(source: Connection, address: string, generation: number): void {
-    if (generation >= this.#generation) this.#generationAt = this.session.clock.now();
+    if (generation >= this.#generation) this.#generationAt = this.context.clock.now();
     if (generation <= this.#generation) return;
-    if (this.#generation !== 0) this.session.log("info", `${ACTIVE_CHANGED} to ${address}`);
+    if (this.#generation !== 0) this.context.log("info", `${ACTIVE_CHANGED} to ${address}`);
     this.#generation = generation;
     this.#reportedActive = address;
     this.#closeStale((c) => c !== source && c.link.address !== address);
@@ -255,7 +262,7 @@ export class Router {
 
   /** Closes the busy connections to superseded nodes, which may never reply. */
   #closeStale(isStale: (connection: Connection) => boolean): void {
-    for (const connection of this.connections) {
+    for (const connection of this.pool.connections) {
       if (connection.pending.size > 0 && isStale(connection)) {
         connection.close(new Error(ACTIVE_CHANGED));
       }
@@ -275,10 +282,10 @@ export class Router {
   }
 
   #expireGeneration(): void {
-    if (this.session.clock.now() - this.#generationAt < GENERATION_TIMEOUT) return;
+    if (this.context.clock.now() - this.#generationAt < GENERATION_TIMEOUT) return;
     const newest = Math.max(0, ...this.#current().map((c) => (c.active ? c.generation : 0)));
     if (newest === 0 || newest >= this.#generation) return;
-    this.session.log("warn", "using an older active lock server: the newer one is unreachable");
+    this.context.log("warn", "using an older active lock server: the newer one is unreachable");
     this.#generation = this.#confirmedGeneration = newest;
     this.#reportedActive = "";
     this.#refresh();
