@@ -12,13 +12,13 @@ import (
 	"testing"
 )
 
-// These tests compare the log calls under caddymodule/ and replication/ with docs/reference/logs.md.
+// These tests compare the log calls of the server with docs/reference/logs.md.
 
 // eachServerFile calls do for each source file that may write to the server's log. Package command
 // is excluded because it writes to the terminal.
 func eachServerFile(t *testing.T, do func(path, code string)) {
 	t.Helper()
-	include := regexp.MustCompile(`^\.\./(caddymodule|replication)/`)
+	include := regexp.MustCompile(`^\.\./(caddymodule|internal|replication)/`)
 	exclude := regexp.MustCompile(`/(sim|mutants|testdata|command)/|_test\.go$`)
 	eachFile(t, ".go", func(path, code string) {
 		if include.MatchString(path) && !exclude.MatchString(path) {
@@ -233,7 +233,7 @@ func TestDenialReasonsAreDocumented(t *testing.T) {
 	if len(reasons) < 5 {
 		t.Fatalf("found %d denial reasons, want at least 5", len(reasons))
 	}
-	for _, path := range []string{"../docs/operate/access.md", "api/denials.go", "command/denials.go", "statuspage/page/denials.js"} {
+	for _, path := range []string{"../docs/operate/access.md", "../internal/adminapi/access.go", "../client/cmd/operator/denials.go", "statuspage/page/denials.js"} {
 		text := readFile(t, path)
 		for _, reason := range reasons {
 			if !strings.Contains(text, reason) {
