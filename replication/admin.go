@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
@@ -60,12 +60,12 @@ func (n *Node) ForceRelease(key string, token uint64) (Lock, error) {
 func (n *Node) ForceReleaseFor(key string, token uint64, by Requester) (Lock, error) {
 	lock, err := n.shards.ForceRelease(key, token, by)
 	if errors.Is(err, shards.ErrNotDeciding) {
-		err = n.engine().NotActiveError()
+		err = engine.NotActiveError(n.engine().Following())
 	}
 	if err == nil && !n.store.Journal.Commit() {
 		return Lock{}, fmt.Errorf("%w: the journal has not recorded the result; look at the key again", ErrNotActive)
 	}
-	if q := n.quorum.Load(); q != nil && !errors.Is(err, ErrNotActive) && !q.AwaitCommit() {
+	if !errors.Is(err, ErrNotActive) && !n.engine().AwaitCommit() {
 		return Lock{}, fmt.Errorf("%w: no majority has confirmed the result; look at the key again", ErrNotActive)
 	}
 	return lock, err
@@ -88,21 +88,7 @@ type RecoveryRequest struct {
 // other nodes join it when they return. Do that only if they are gone for good, or else both sides
 // can grant the same key.
 func (n *Node) Recover(r RecoveryRequest) (Recovery, error) {
-	by, status, q := cmp.Or(r.By.Operator, r.By.User, r.By.Addr), n.Status(), n.quorum.Load()
-	switch {
-	case status.Doubt != nil && q == nil && status.IsCopy && status.Active != "":
-		return Recovery{}, fmt.Errorf("%w: this node has the locks of %s; recover that node", ErrCannotRecover, status.Active)
-	case status.Doubt != nil:
-		if !r.DryRun {
-			n.store.Doubts.End(strings.TrimSuffix("an operator has accepted the loss: "+by, ": "))
-			n.engine().RecheckClock()
-		}
-		stats := n.shards.Stats()
-		return Recovery{Doubt: status.Doubt, Held: stats.Holders, Waiting: stats.Waiting}, nil
-	case q == nil:
-		return Recovery{}, fmt.Errorf("%w: this node has lost no locks, and does not run replication quorum", ErrCannotRecover)
-	}
-	return q.Recover(r.DryRun, by)
+	return n.engine().Recover(r.DryRun, cmp.Or(r.By.Operator, r.By.User, r.By.Addr))
 }
 
 // RecoverQuorum is another name for Recover.

@@ -3,9 +3,8 @@ package replication
 import (
 	"errors"
 
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority"
-	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/role"
@@ -29,13 +28,13 @@ var (
 	// ErrUnderWay means that the node is handing off already.
 	ErrUnderWay = role.ErrUnderWay
 	// ErrHandoffFailed means that this node stays active.
-	ErrHandoffFailed = priority.ErrHandoffFailed
+	ErrHandoffFailed = engine.ErrHandoffFailed
 	// ErrHandoffUnsure means that the successor did not confirm the handoff in time.
-	ErrHandoffUnsure = priority.ErrHandoffUnsure
+	ErrHandoffUnsure = engine.ErrHandoffUnsure
 
 	// ErrCannotRecover means that the node has no loss to recover from, or that another
 	// node is the better one for it.
-	ErrCannotRecover = quorum.ErrCannotRecover
+	ErrCannotRecover = engine.ErrCannotRecover
 
 	// ErrNotHeld means that the key has no holder.
 	ErrNotHeld = shards.ErrNotHeld

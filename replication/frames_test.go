@@ -7,9 +7,9 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 )
 
 func TestActiveNodeRejectsMalformedFrames(t *testing.T) {
@@ -19,7 +19,7 @@ func TestActiveNodeRejectsMalformedFrames(t *testing.T) {
 		"an empty join":            {byte(oplog.Join)},
 		"an empty acknowledgement": {byte(oplog.Ack)},
 		"a waiter among grants":    oplog.AppendWaiting([]byte{byte(oplog.Grants)}, &waiter),
-		"a release of a long key":  oplog.AppendControl(nil, reconcile.Message{Released: []reconcile.Tombstone{{Token: 1, Key: make([]byte, wire.MaxKey+1)}}}),
+		"a release of a long key":  oplog.AppendControl(nil, engine.MergeMessage{Released: []engine.Tombstone{{Token: 1, Key: make([]byte, wire.MaxKey+1)}}}),
 	} {
 		hosttest.BubbleRun(t, name, func(t *testing.T) {
 			h := hosttest.PatientHost(t)

@@ -15,13 +15,7 @@ func (n *Node) Options() Options { return *n.env.Options() }
 func (n *Node) Serving() bool { return n.state.Mode() == service.Deciding }
 
 // Status returns the node's view of its cluster.
-func (n *Node) Status() Status {
-	s := n.engine().Status()
-	if s.Role != "" {
-		s.Doubt = n.store.Doubts.Current()
-	}
-	return s
-}
+func (n *Node) Status() Status { return n.engine().Status() }
 
 // Lock returns a key's lock and its first 1000 waiters. It reports whether the key is held or waited
 // for.

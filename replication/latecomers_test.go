@@ -8,10 +8,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority"
-	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -26,11 +25,11 @@ func TestSavedLocksAreSentOnlyToPeersThatRestoreThem(t *testing.T) {
 		settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
 		other := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, settings)
 		other.Events.Up(other)
-		other.SendControl(t, priority.ControlMessage{
+		other.SendControl(t, engine.ControlMessage{
 			Message: role.Message{Heartbeat: &role.Heartbeat{
 				Role: role.Active, Generation: hosttest.LeaderGeneration, Active: hosttest.PeerAddr, Peers: []string{hosttest.PeerAddr, hosttest.SelfAddr},
 			}},
-			MergeMessage: reconcile.Message{MergesSaved: restores},
+			MergeMessage: engine.MergeMessage{MergesSaved: restores},
 		})
 		sent := other.Events.Pull(other, nil, 1<<20)
 		if got := bytes.Contains(sent, []byte(`C{"Stored":`)); got != restores {
@@ -55,7 +54,7 @@ func TestDecisionHistoryFromBrokenLinkIsDiscarded(t *testing.T) {
 			return h.Node.Parts().Reconciler.HasHistory()
 		}
 		offer := oplog.AppendControl(nil, role.Message{Offer: &role.Offer{ID: 1, Generation: hosttest.LeaderGeneration}})
-		decisions := oplog.AppendControl(nil, reconcile.Message{History: &reconcile.HistoryPart{FirstGeneration: 1, MinGeneration: 1}})
+		decisions := oplog.AppendControl(nil, engine.MergeMessage{History: &engine.HistoryPart{FirstGeneration: 1, MinGeneration: 1}})
 		other.SendFrame(t, decisions)
 		other.SendFrame(t, offer)
 		if !adopted() {

@@ -70,6 +70,14 @@ func (n *Node) Start(ctx context.Context, s Settings) error {
 	return nil
 }
 
+// CheckReload returns an error if Reconfigure must not be called with these settings, because a
+// cluster with quorum replication could lose its majority. The error says what to do instead.
+func (n *Node) CheckReload(s Settings) error {
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
+	return n.engine().CheckReload(s.Cluster, &s.Options)
+}
+
 // Reconfigure applies new settings, also to open connections. A node whose address changes hands
 // off if it is active, and joins the cluster again.
 func (n *Node) Reconfigure(s Settings) {

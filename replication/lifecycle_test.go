@@ -12,8 +12,8 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -271,7 +271,7 @@ func TestPeerCanConnectDuringStart(t *testing.T) {
 		for range hosttest.RaceRounds() / 10 {
 			h := hosttest.NewHost(t)
 			world := hosttest.RealWorld()
-			world.NewTransport = func(priority.LinkEvents) priority.Transport { return hosttest.NoLinks{} }
+			world.NewTransport = func(engine.LinkEvents) engine.Transport { return hosttest.NoLinks{} }
 			h.ReplaceNode(world)
 			h.Connect().Send(wire.PeerPrefix)
 			settings := h.Settings()

@@ -9,9 +9,9 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -110,7 +110,7 @@ func TestStandbyMemoryLimitsKeys(t *testing.T) {
 	h := hosttest.PatientHost(t)
 	h.Options.Memory = 100 * smallMemory
 	other := hosttest.WithPeer(t, h)
-	other.SendControl(t, logship.MemoryMessage{Memory: new(int64(smallMemory))})
+	other.SendControl(t, engine.MemoryMessage{Memory: new(int64(smallMemory))})
 	other.SendFrame(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.Node.Status().Generation}))
 	granted, refusal := fill(h.Connect(), "%01024d", 10_000)
 	if !strings.HasPrefix(refusal, "E A too-many-keys ") || granted < 2000 || granted > 4000 {
@@ -147,7 +147,7 @@ func TestFarTooSmallStandbyDoesNotLimitKeys(t *testing.T) {
 	if granted, refusal := fill(c, "%01024d", 7000); refusal != "" {
 		t.Fatalf("got %d keys, then %.40q; want 7000", granted, refusal)
 	}
-	other.SendControl(t, logship.MemoryMessage{Memory: new(int64(smallMemory))})
+	other.SendControl(t, engine.MemoryMessage{Memory: new(int64(smallMemory))})
 	other.SendFrame(t, oplog.AppendJoin(nil, oplog.JoinFrame{ID: 1, Generation: h.Node.Status().Generation}))
 	if granted, refusal := fill(c, "more/%01000d", 1000); refusal != "" {
 		t.Errorf("got %d more keys, then %.40q; want 1000", granted, refusal)
@@ -161,7 +161,7 @@ func TestSmallestConnectedStandbyLimitsMemory(t *testing.T) {
 		standbys := hosttest.WithStandbys(t, h, "medium:1", "small:1", "large:1")
 		rooms := []int64{2 << 30, 1 << 30, 3 << 30}
 		for i, p := range standbys {
-			p.SendControl(t, logship.MemoryMessage{Memory: &rooms[i]})
+			p.SendControl(t, engine.MemoryMessage{Memory: &rooms[i]})
 		}
 		for _, smallest := range []int{1, 0, 2} {
 			if got := h.Node.Memory().Standbys; got != rooms[smallest] {

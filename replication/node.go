@@ -5,21 +5,19 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/caddylock/caddylock/replication/internal/agreement"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
-	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
-	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -33,14 +31,15 @@ type Node struct {
 	hub        *events.Hub
 	trail      *audit.Trail
 	denials    *audit.Denials
-	sender     *logship.Sender
 	reconciler *reconcile.Reconciler
 	store      *store.Store
 	sessions   *session.Server
-	cluster    *priority.Controller
 
-	// quorum is nil unless it runs in place of cluster.
-	quorum atomic.Pointer[quorum.Engine]
+	// current is the engine that runs. priority lasts as long as the node, and each quorum gets a new
+	// engine with the same parts.
+	current  atomic.Pointer[engine.Engine]
+	priority *priority.Controller
+	parts    *engine.Parts
 
 	journalBudget journal.Budget
 	// turnedAwayEarly is Settings.TurnedAway.
@@ -53,12 +52,11 @@ type Node struct {
 	lifecycleMu   sync.Mutex
 	phase         phase
 	clusterConfig Cluster
-	journalDir    JournalDir
 }
 
 // NewNode returns a node that has not started. It holds no resources yet.
 func NewNode() *Node {
-	return NewNodeIn(World{Runtime: env.Real(), NewTransport: priority.NetworkTransport})
+	return NewNodeIn(World{Runtime: env.Real(), NewTransport: engine.NetworkTransport})
 }
 
 // NewNodeIn is NewNode for the simulator.
@@ -69,24 +67,24 @@ func NewNodeIn(w World) *Node {
 	n.ledger.Configure(e.Options())
 	n.denials = audit.NewDenials(n.trail)
 	n.shards = shards.New(e, n.state, n.ledger)
-	n.sender = logship.NewSender(e, log, n.shards, &n.ledger.Memory, &n.state.Gate)
 	n.reconciler = reconcile.New(e, n.shards, n.trail, n.hub)
 	n.store = store.New(e, n.shards, log)
 	n.sessions = session.NewServer(session.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Trail: n.trail, Denials: n.denials,
-		Journal: n.store.Journal, Flush: (*recorders)(n).Flush,
+		Journal: n.store.Journal, Flush: func() { n.engine().Flush() },
 	})
-	n.cluster = priority.New(priority.Parts{
-		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub,
-		Sender: n.sender, Receiver: logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),
-		Reconciler: n.reconciler, Store: n.store, Clients: n.sessions,
-		Agreement:    agreement.NewChecker(e),
-		Upgrade:      upgrade.NewGuard(e, n.state, n.shards, w.Old),
-		NewTransport: w.NewTransport, TurnedAway: n.turnedAway, OnEnterQuorum: n.enterQuorum,
+	n.parts = &engine.Parts{
+		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub, Store: n.store, Clients: n.sessions,
+		Agreement: engine.NewAgreement(e), NewTransport: w.NewTransport,
+	}
+	n.priority = priority.New(n.parts, priority.Parts{
+		Sender:     logship.NewSender(e, log, n.shards, &n.ledger.Memory, &n.state.Gate),
+		Receiver:   logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),
+		Reconciler: n.reconciler, TurnedAway: n.turnedAway, OnEnterQuorum: n.enterQuorum, ActOld: w.Old,
 	})
+	n.setEngine(n.priority)
 	n.state.RecheckClock = func() { n.engine().RecheckClock() }
 	n.store.Journal.OnStalled = n.state.RecheckClock
-	n.shards.Recorder = (*recorders)(n)
 	n.journalBudget.SmallState = w.SmallJournal
 	n.shards.Observers = append([]shards.Observer{(*observers)(n)}, w.Observers...)
 	n.shards.Tokens.OnNearlyFull = n.store.RequestBound

@@ -5,27 +5,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
-// recorders passes the shards' decisions to the logs that keep them.
-type recorders Node
-
-// Record implements [shards.Recorder].
-func (n *recorders) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
-	if q := n.quorum.Load(); q != nil {
-		return q.Record(effects, batched)
-	}
-	n.store.Journal.Record(effects)
-	return n.sender.Record(effects, batched)
-}
-
-// Flush sends the decisions of a batch of requests to the other nodes.
-func (n *recorders) Flush() {
-	if q := n.quorum.Load(); q != nil {
-		q.Flush()
-	} else {
-		n.sender.Flush()
-	}
-}
-
 // observers passes the shards' decisions to the parts that follow them.
 type observers Node
 

@@ -13,10 +13,9 @@ import (
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority"
-	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -26,9 +25,9 @@ import (
 // claimUpgraded sends the heartbeat of a standby that reads shared locks.
 func claimUpgraded(p *hosttest.FakePeer, t *testing.T, h *hosttest.Host, oldPeers ...string) {
 	t.Helper()
-	p.SendControl(t, priority.ControlMessage{
+	p.SendControl(t, engine.ControlMessage{
 		Message:   role.Message{Heartbeat: &role.Heartbeat{Role: role.Standby, Peers: h.Cluster.Peers}},
-		Abilities: upgrade.Abilities{ReadsShared: true, OldPeers: oldPeers},
+		Abilities: engine.Abilities{ReadsShared: true, OldPeers: oldPeers},
 	})
 }
 

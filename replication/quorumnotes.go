@@ -27,7 +27,7 @@ const unknownQuorum = 1
 
 // readQuorumNote returns 0 if the note is missing.
 func (n *Node) readQuorumNote(name string) uint64 {
-	note, err := journal.ReadNote(n.journalDir, name)
+	note, err := journal.ReadNote(n.parts.Dir, name)
 	switch {
 	case len(note) == 8:
 		return binary.LittleEndian.Uint64(note)
@@ -38,14 +38,14 @@ func (n *Node) readQuorumNote(name string) uint64 {
 }
 
 func (n *Node) writeQuorumNote(name string, id uint64) error {
-	return journal.WriteNote(n.journalDir, name, binary.LittleEndian.AppendUint64(nil, id))
+	return journal.WriteNote(n.parts.Dir, name, binary.LittleEndian.AppendUint64(nil, id))
 }
 
 // rememberMembership does nothing if the node has left that quorum meanwhile.
 func (n *Node) rememberMembership(q *quorum.Engine, id uint64) {
 	n.notesMu.Lock()
 	defer n.notesMu.Unlock()
-	if n.quorum.Load() == q && id != n.cluster.EndedQuorum() {
+	if n.engine() == q && id != n.priority.EndedQuorum() {
 		_ = n.writeQuorumNote(memberNote, id) // The journal reports a failing disk.
 	}
 }
@@ -53,9 +53,9 @@ func (n *Node) rememberMembership(q *quorum.Engine, id uint64) {
 func (n *Node) rememberEndedQuorum(id uint64) {
 	n.notesMu.Lock()
 	defer n.notesMu.Unlock()
-	n.cluster.SetEndedQuorum(id)
+	n.priority.SetEndedQuorum(id)
 	err := n.writeQuorumNote(endedNote, id)
-	if removeErr := n.journalDir.Remove(memberNote); !errors.Is(removeErr, fs.ErrNotExist) {
+	if removeErr := n.parts.Dir.Remove(memberNote); !errors.Is(removeErr, fs.ErrNotExist) {
 		err = errors.Join(err, removeErr)
 	}
 	if err != nil {

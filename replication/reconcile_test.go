@@ -8,10 +8,10 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority"
-	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -86,7 +86,7 @@ func TestRivalTombstoneReleasesLock(t *testing.T) {
 	next.Send("A 60 60 k")
 	next.Expect("P", "P")
 	other.ClaimActive(t, h)
-	other.SendControl(t, reconcile.Message{Released: []reconcile.Tombstone{{Token: token, Key: []byte("k")}, {Token: token, Key: []byte("unknown")}}})
+	other.SendControl(t, engine.MergeMessage{Released: []engine.Tombstone{{Token: token, Key: []byte("k")}, {Token: token, Key: []byte("unknown")}}})
 	other.Join(t, h.Node)
 	if got := hosttest.ParseToken(t, nodetest.TokenOf(t, next.ReceiveReply())); got <= token {
 		t.Errorf("got token %d, want more than %d", got, token)
@@ -104,7 +104,7 @@ func TestKeyRegrantedByRivalKeepsNewHolder(t *testing.T) {
 	granted := hosttest.GrantedElsewhere(h)
 	other.ClaimActive(t, h)
 	other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted))
-	other.SendControl(t, reconcile.Message{Released: []reconcile.Tombstone{{Token: token, Key: []byte("k")}}})
+	other.SendControl(t, engine.MergeMessage{Released: []engine.Tombstone{{Token: token, Key: []byte("k")}}})
 	other.Join(t, h.Node)
 	if got := next.ReceiveReply(); got != "T k" {
 		t.Errorf("waiter: got %q, want T", got)
@@ -131,7 +131,7 @@ func TestPostponedTombstonesApplyAfterGrants(t *testing.T) {
 		granted := hosttest.GrantedElsewhere(h)
 		other.ClaimActive(t, h)
 		sendPostponedGrant(other, t, h, &granted)
-		other.SendControl(t, reconcile.Message{Released: []reconcile.Tombstone{{Token: token, Key: []byte("k")}}})
+		other.SendControl(t, engine.MergeMessage{Released: []engine.Tombstone{{Token: token, Key: []byte("k")}}})
 		if lock, _, _ := h.Node.Lock("k"); lock.Token != token {
 			t.Errorf("got lock %+v, want the old one until the merge", lock)
 		}

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -227,7 +227,7 @@ func TestReloadNeverLowersStoredGeneration(t *testing.T) {
 		starting.Storage = hosttest.SavedStorage(t)
 		before := stored(starting)
 		world := hosttest.RealWorld()
-		world.NewTransport = func(priority.LinkEvents) priority.Transport { return hosttest.NoLinks{} }
+		world.NewTransport = func(engine.LinkEvents) engine.Transport { return hosttest.NoLinks{} }
 		starting.ReplaceNode(world)
 		settings := starting.Settings()
 		settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)

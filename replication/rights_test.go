@@ -11,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
@@ -249,9 +250,9 @@ func TestRivalTombstoneReleasesOnlyLocksOfItsIdentity(t *testing.T) {
 		locks[identity] = hosttest.ParseToken(t, h.ConnectAs(identity).Acquire("60", "shared/"+identity))
 	}
 	other.ClaimActive(t, h)
-	var msg reconcile.Message
+	var msg engine.MergeMessage
 	for identity, token := range locks {
-		msg.Claimed = append(msg.Claimed, reconcile.Tombstone{Token: token, Key: []byte("shared/" + identity), By: "team-b"})
+		msg.Claimed = append(msg.Claimed, engine.Tombstone{Token: token, Key: []byte("shared/" + identity), By: "team-b"})
 	}
 	other.SendControl(t, msg)
 	for identity := range locks {
@@ -271,7 +272,7 @@ func TestEarlyReleaseOfSavedLockNeedsRight(t *testing.T) {
 		h.Node.Parts().Reconciler.StartHistory(1, 1)
 		h.ConnectAs(identity).Expect("R 77 shared/db", "E R not-held shared/db")
 		var latecomer reconcile.Peer
-		latecomer.BeginSaved(&reconcile.Message{SavedGeneration: 1})
+		latecomer.BeginSaved(&engine.MergeMessage{SavedGeneration: 1})
 		saved := lockcore.Held{Key: []byte("shared/db"), Token: 77, Owner: &lockcore.Owner{Identity: "team-a"}, Lease: time.Hour, Left: time.Hour}
 		if err := h.Node.Parts().Reconciler.MergeGrants(&latecomer, oplog.AppendHeld(nil, &saved)); err != nil {
 			t.Fatal(err)

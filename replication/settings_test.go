@@ -14,7 +14,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
-	"github.com/caddylock/caddylock/replication/internal/agreement"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -100,7 +100,7 @@ func TestPeerWithoutAccessRulesIsReported(t *testing.T) {
 		}
 		p := startPair(t, with)
 		defer p.stop()
-		time.Sleep(agreement.SettingsTolerance)
+		time.Sleep(engine.SettingsTolerance)
 		want := []string{"access rules (this node has none)", "no access rules (it would allow everything)"}
 		for i := range p {
 			if got := p.trouble(i); !strings.Contains(got, want[1-i]) || !p[i].Node.Status().Peers[1-i].Differs {
@@ -131,7 +131,7 @@ func TestRollingReloadReportsNoDifference(t *testing.T) {
 		for range 5 {
 			for i := range p {
 				p.configure(t, i, (*replication.Node).Reconfigure, func(_ int, settings *replication.Settings) { settings.Options.MaxLease++ })
-				time.Sleep(agreement.SettingsTolerance * 4 / 5)
+				time.Sleep(engine.SettingsTolerance * 4 / 5)
 			}
 			p[0].Options.MaxLease++
 			p[1].Options.MaxLease++
@@ -158,7 +158,7 @@ func TestAccessRulesAreComparedDuringSecretRotation(t *testing.T) {
 			}
 		})
 		defer p.stop()
-		time.Sleep(2 * agreement.SettingsTolerance)
+		time.Sleep(2 * engine.SettingsTolerance)
 		for i := range p {
 			if got := p.trouble(i); got != "" {
 				t.Errorf("node %d: got trouble %q, want none", i, got)
@@ -168,7 +168,7 @@ func TestAccessRulesAreComparedDuringSecretRotation(t *testing.T) {
 			settings.Options.Access = access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, nil)
 			settings.Cluster.Secrets = secrets
 		})
-		time.Sleep(2 * agreement.SettingsTolerance)
+		time.Sleep(2 * engine.SettingsTolerance)
 		for i := range p {
 			if got := p.trouble(i); !strings.Contains(got, "it has different access rules") {
 				t.Errorf("node %d: got trouble %q, want the difference in access rules", i, got)
@@ -190,7 +190,7 @@ func TestEveryDifferingSettingIsNamed(t *testing.T) {
 			}
 		})
 		defer p.stop()
-		time.Sleep(2 * agreement.SettingsTolerance)
+		time.Sleep(2 * engine.SettingsTolerance)
 		got := p.trouble(0)
 		for _, name := range []string{
 			"max_lease", "max_keys", "max_waiters_per_key", "max_waiters", "max_connections", "max_key_bytes", "max_outbox",

@@ -11,9 +11,9 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -46,8 +46,8 @@ func (w *deferredRuntime) runDeferred() {
 func startCold(t *testing.T, h *hosttest.Host, runtime env.Runtime) {
 	t.Helper()
 	world := replication.World{Runtime: runtime}
-	var events priority.LinkEvents
-	world.NewTransport = func(e priority.LinkEvents) priority.Transport {
+	var events engine.LinkEvents
+	world.NewTransport = func(e engine.LinkEvents) engine.Transport {
 		events = e
 		return hosttest.NoLinks{}
 	}

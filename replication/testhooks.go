@@ -6,8 +6,8 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
@@ -23,7 +23,7 @@ import (
 // World replaces the surroundings of a node.
 type World struct {
 	Runtime      env.Runtime
-	NewTransport func(priority.LinkEvents) priority.Transport
+	NewTransport func(engine.LinkEvents) engine.Transport
 	// Observers see every decision, after the node's own.
 	Observers []shards.Observer
 	// LogTail is how many bytes of the replication log are kept; 0 means the default.
@@ -103,7 +103,7 @@ func (n *Node) CheckIdle() error {
 
 // QuorumPosition says what the tables of a quorum's node reflect. It is zero in the other modes.
 func (n *Node) QuorumPosition() raftlog.Position {
-	if q := n.quorum.Load(); q != nil {
+	if q := n.runningQuorum(); q != nil {
 		return q.Position()
 	}
 	return raftlog.Position{}
@@ -123,5 +123,5 @@ type Parts struct {
 
 // Parts returns the node's parts. Their types are internal.
 func (n *Node) Parts() Parts {
-	return Parts{n.env, n.state, n.ledger, n.shards, n.trail, n.sender, n.reconciler, n.store}
+	return Parts{n.env, n.state, n.ledger, n.shards, n.trail, n.priority.Sender, n.reconciler, n.store}
 }

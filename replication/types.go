@@ -4,8 +4,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/events"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -56,12 +56,12 @@ const TokenNotice = session.ExpiryNotice
 
 // The types that describe the cluster.
 type (
-	Status          = priority.Status
-	Peer            = priority.Peer
-	RoleTransitions = priority.RoleTransitions
-	Durations       = priority.Durations
-	QuorumStatus    = priority.QuorumStatus
-	Recovery        = priority.Recovery
+	Status          = engine.Status
+	Peer            = engine.Peer
+	RoleTransitions = engine.RoleTransitions
+	Durations       = engine.Durations
+	QuorumStatus    = engine.QuorumStatus
+	Recovery        = engine.Recovery
 )
 
 // The types that describe locks.

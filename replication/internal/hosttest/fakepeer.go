@@ -14,9 +14,8 @@ import (
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority"
-	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -31,7 +30,7 @@ const (
 // FakePeer is a peer that the test controls. It also acts as the node's link to that peer.
 type FakePeer struct {
 	nodetest.Link
-	Events priority.LinkEvents
+	Events engine.LinkEvents
 }
 
 func (p *FakePeer) SendFrame(t *testing.T, frame []byte) {
@@ -62,11 +61,11 @@ func (NoLinks) Accept(net.Conn, []byte) error { return nil }
 func (NoLinks) Close() {}
 
 // StartWithFakePeer starts a node on the given transport. The returned peer is not connected yet.
-func StartWithFakePeer(t *testing.T, h *Host, links priority.Transport, settings replication.Settings) *FakePeer {
+func StartWithFakePeer(t *testing.T, h *Host, links engine.Transport, settings replication.Settings) *FakePeer {
 	t.Helper()
 	other := &FakePeer{Link: nodetest.Link{Peer: PeerAddr}}
 	world := RealWorld()
-	world.NewTransport = func(events priority.LinkEvents) priority.Transport {
+	world.NewTransport = func(events engine.LinkEvents) engine.Transport {
 		other.Events = events
 		return links
 	}
@@ -91,7 +90,7 @@ func WithPeer(t *testing.T, h *Host) *FakePeer {
 }
 
 // StartStandby starts a node that follows the returned peer.
-func StartStandby(t *testing.T, h *Host, links priority.Transport) *FakePeer {
+func StartStandby(t *testing.T, h *Host, links engine.Transport) *FakePeer {
 	t.Helper()
 	settings := h.Settings()
 	settings.Cluster = ClusterOf(PeerAddr, SelfAddr)
@@ -262,7 +261,7 @@ func (p *FakePeer) Announce(t *testing.T, at oplog.Position) {
 	message := role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Active, Generation: ActiveGeneration, Active: PeerAddr, Peers: []string{PeerAddr, SelfAddr}, Candidate: true, Position: at,
 	}}
-	p.SendControl(t, priority.ControlMessage{Message: message, Abilities: upgrade.Abilities{ReadsShared: true}})
+	p.SendControl(t, engine.ControlMessage{Message: message, Abilities: engine.Abilities{ReadsShared: true}})
 }
 
 // SendEntries sends grants as the first entries of the peer's log.

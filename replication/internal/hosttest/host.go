@@ -17,8 +17,8 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
@@ -241,7 +241,7 @@ func (h *Host) Connect() *nodetest.Caller {
 }
 
 func RealWorld() replication.World {
-	return replication.World{Runtime: env.Real(), NewTransport: priority.NetworkTransport}
+	return replication.World{Runtime: env.Real(), NewTransport: engine.NetworkTransport}
 }
 
 func ParseToken(t testing.TB, token string) uint64 {

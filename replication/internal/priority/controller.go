@@ -1,8 +1,6 @@
 package priority
 
 import (
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -10,59 +8,34 @@ import (
 	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/internal/agreement"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
-	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
-	"github.com/caddylock/caddylock/replication/internal/shards"
-	"github.com/caddylock/caddylock/replication/internal/store"
-	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// Parts are the parts of a node that the controller drives.
+// Parts are what only this engine needs.
 type Parts struct {
-	Env        *env.Env
-	State      *service.State
-	Ledger     *quota.Ledger
-	Shards     *shards.Set
-	Hub        *events.Hub
 	Sender     *logship.Sender
 	Receiver   *logship.Receiver
 	Reconciler *reconcile.Reconciler
-	Store      *store.Store
-	Upgrade    *upgrade.Guard
-	Agreement  *agreement.Checker
-	Clients    Clients
-	// NewTransport is called when the node first has peers.
-	NewTransport func(LinkEvents) Transport
 	// TurnedAway counts the connections that were evicted or rejected because of a limit.
 	TurnedAway func() uint64
 	// OnEnterQuorum runs on its own goroutine when [Controller.Detach] is likely to succeed.
 	OnEnterQuorum func()
+	// ActOld makes the node behave like a release without shared locks, for tests.
+	ActOld bool
 }
 
-// Clients is the controller's view of the client connections. Package session implements it.
-type Clients interface {
-	RetryBuffered()
-	Requeue(dequeued []lockcore.Effect)
-	AnnounceActive(addr string, generation uint64)
-	ExpectOldTokens()
-}
-
-// Controller connects the role machine to the rest of the node. Its methods may be called
-// concurrently.
+// Controller is the [engine.Engine] that connects the role machine to the rest of the node.
 type Controller struct {
+	engine.Base
 	Parts
-	// linksByConn lets a link's writer find its output without mu.
-	linksByConn    sync.Map
-	recheckPending atomic.Bool
 
-	mu sync.Mutex
 	// machine is nil before Start, after Stop, and between Detach and Attach.
 	machine *role.Machine
 	// stopping reports whether a planned stop has begun, and checksSelf whether the self-check has.
@@ -72,12 +45,9 @@ type Controller struct {
 	// pending holds the event being applied, and those that it has caused.
 	pending []role.Event
 	alarm   env.Alarm
-	// changed is closed and replaced when the result of leaving may have changed.
-	changed chan struct{}
 
-	config    config.Cluster
-	transport Transport
-	links     map[string]*link
+	config config.Cluster
+	links  map[string]*link
 	// dialErrors explain the missing links.
 	dialErrors map[string]error
 	// finalHeartbeat announces a planned stop on links that come up after Stop.
@@ -89,6 +59,7 @@ type Controller struct {
 	startup    startup
 	origin     origin
 	healing    healing
+	upgrade    *upgradeGuard
 
 	// These only serve the log and the status.
 	syncWarning syncWarning
@@ -97,17 +68,29 @@ type Controller struct {
 }
 
 // New returns a controller that has not started. It registers itself with its parts.
-func New(p Parts) *Controller {
+func New(node *engine.Parts, p Parts) *Controller {
 	c := &Controller{
-		Parts: p, changed: make(chan struct{}), links: make(map[string]*link),
+		Parts: p, upgrade: newUpgradeGuard(node.Env, node.State, node.Shards, p.ActOld), links: make(map[string]*link),
 		dialErrors: make(map[string]error), origin: origin{knew: make(map[string]uint64)},
 	}
-	c.alarm.Func = c.tick
+	c.Base.Parts, c.Tick, c.alarm.Func = node, c.tick, c.tick
 	c.startup.activated = make(chan struct{})
 	c.healing = healing{rivals: make(map[string]bool), alarm: env.Alarm{Func: c.healingTimedOut}}
 	p.Sender.Listener, p.Receiver.Listener = copyListener{c}, copyListener{c}
 	return c
 }
+
+// Record implements [engine.Engine]. It passes a decision to the journal and to the replication log.
+func (c *Controller) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
+	c.Store.Journal.Record(effects)
+	return c.Sender.Record(effects, batched)
+}
+
+// Flush implements [engine.Engine].
+func (c *Controller) Flush() { c.Sender.Flush() }
+
+// AwaitCommit implements [engine.Engine]. It returns at once, because this engine decides alone.
+func (c *Controller) AwaitCommit() bool { return true }
 
 func (c *Controller) hasPeers() bool { return len(c.config.Peers) > 1 }
 
@@ -124,7 +107,7 @@ func (c *Controller) step(event role.Event) {
 	for ; len(c.pending) > 0; c.pending = c.pending[1:] {
 		c.transitions.notePredecessor(c.machine)
 		outputs := c.machine.Step(c.observe(), c.pending[0])
-		c.Upgrade.ForgetDead(c.machine.Live)
+		c.upgrade.forgetDead(c.machine.Live)
 		c.awaitRivalGrants()
 		for i := range outputs {
 			c.apply(&outputs[i])
@@ -134,7 +117,7 @@ func (c *Controller) step(event role.Event) {
 	c.State.SetInSync(c.Receiver.Follows(c.machine.Following()))
 	if c.machine.Role() != oldRole || c.machine.Following() != oldActive {
 		c.Hub.Publish(events.Event{Kind: events.RoleChanged, Role: c.machine.Role(), Active: c.activeAddr(), Generation: c.machine.Generation()})
-		c.signalChange()
+		c.SignalChange()
 	}
 	c.Env.SetAlarm(&c.alarm, max(c.machine.Due().Until(c.Env.Now()), time.Millisecond))
 }
@@ -143,7 +126,7 @@ func (c *Controller) observe() role.Observed {
 	mono, wall := c.Env.Clock()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		Precedence: !c.isActive() && c.Upgrade.Withholding(),
+		Precedence: !c.isActive() && c.upgrade.withholding(),
 	}
 }
 
@@ -162,7 +145,7 @@ func (c *Controller) apply(o *role.Output) {
 	case role.CloseLink:
 		if l := c.links[o.Peer]; l != nil {
 			c.removeLink(l)
-			l.Close(errSilent)
+			l.Close(engine.ErrSilent)
 		}
 	case role.ForgetPeer:
 		c.configureTransport()
@@ -191,8 +174,8 @@ func (c *Controller) apply(o *role.Output) {
 
 // tick does the periodic work, and extends the clock lease.
 func (c *Controller) tick() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	if c.machine == nil || c.Env.Stopped() {
 		return
 	}
@@ -211,22 +194,6 @@ func (c *Controller) tick() {
 
 func (c *Controller) extendClockLease(from role.Observed) {
 	c.State.ExtendClockLease(from.Now, from.Wall, c.Env.Options().FailureTimeout/2)
-}
-
-// RecheckClock runs a tick soon, and then resumes the work that found the clock lease ended. It
-// does not block or need mu.
-func (c *Controller) RecheckClock() {
-	if !c.recheckPending.CompareAndSwap(false, true) {
-		return
-	}
-	c.Env.Go(func() {
-		c.recheckPending.Store(false)
-		c.tick()
-		if c.State.HasClockLease(c.Env.Now()) { // A stopped node has none, and would loop.
-			c.Shards.Resume()
-			c.Clients.RetryBuffered()
-		}
-	})
 }
 
 // MaxRoleLines bounds the role machine's log lines about one node per minute. A turbulent minute

@@ -1,5 +1,6 @@
-// Package priority runs a node's part in its cluster. It feeds events to the role machine and applies
-// the machine's outputs. A single node is a cluster of one.
+// Package priority is the engine for async and sync replication: the first reachable node of the
+// peers list is active. It feeds events to the role machine and applies the machine's outputs. A
+// single node is a cluster of one.
 //
 //	peers ─► links.go ─► frames.go ─┬─► controller.go ◄─► role.Machine
 //	                                │        │ outputs
@@ -7,18 +8,17 @@
 //	                                │   promote.go ─► service.State, shards, store
 //	                                │   follow.go
 //	                                │        ▼
-//	                                └─► logship, reconcile, upgrade
+//	                                └─► logship, reconcile, upgrade.go
 //
 // # Invariants
 //
 //  1. All outputs of one event are applied before the next event.
-//  2. Only this package writes the [service.State].
-//  3. After a start, the node stores its generation before it decides anything.
+//  2. After a start, the node stores its generation before it decides anything.
 //
 // # Locking
 //
-// Exported methods of [Controller] take its mutex. Unexported ones expect it to be held, unless they
-// take it themselves because a timer or a goroutine runs them. The lock order of a node is: the
+// Exported methods of [Controller] take its mutex, except those that pass on decisions. Unexported ones
+// expect it to be held, unless a timer or a goroutine runs them. The lock order of a node is: the
 // controller, a connection's requests, a link's output, a shard, and then the log and the outboxes.
 // Nothing waits for a socket under any of them.
 package priority

@@ -1,8 +1,10 @@
 package priority
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/store"
 )
@@ -102,5 +104,17 @@ func (c *Controller) copyFetched(l *link) {
 func (c *Controller) savedLocksArrived(generation uint64) {
 	if c.isActive() && c.Reconciler.HasHistory() {
 		c.origin.generation = max(c.origin.generation, generation)
+	}
+}
+
+// Recover implements [engine.Engine]. It ends the doubt of a node whose locks are not a copy.
+func (c *Controller) Recover(dryRun bool, by string) (engine.Recovery, error) {
+	switch s := c.Status(); {
+	case s.Doubt == nil:
+		return engine.Recovery{}, fmt.Errorf("%w: this node has lost no locks, and does not run replication quorum", engine.ErrCannotRecover)
+	case s.IsCopy && s.Active != "":
+		return engine.Recovery{}, fmt.Errorf("%w: this node has the locks of %s; recover that node", engine.ErrCannotRecover, s.Active)
+	default:
+		return c.EndDoubt(s.Doubt, dryRun, by), nil
 	}
 }

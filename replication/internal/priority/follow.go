@@ -87,7 +87,7 @@ func (c *Controller) discardLocks() {
 	c.Env.Log().Warn("discarded this node's copy of the locks", zap.String("event", "locks-forgotten"), zap.Int("shards", shards.Count))
 }
 
-// copyListener implements the listeners of package logship. They are called with mu held.
+// copyListener implements the listeners of package logship. They are called with Mu held.
 type copyListener struct{ *Controller }
 
 func (c copyListener) LinkTo(addr string) *logship.Link {
@@ -102,7 +102,7 @@ func (c copyListener) CopyAdvanced(first bool) {
 		c.retireSavedLocks()
 		c.retireUnmerged()
 		c.owesGrants = false
-		c.signalChange()
+		c.SignalChange()
 	}
 	if first || c.machine.Offered() {
 		c.step(role.CopyAdvanced{})

@@ -5,32 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
-	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/shards"
-	"github.com/caddylock/caddylock/replication/internal/store"
-	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 )
-
-// ControlMessage has the fields of all JSON messages between nodes.
-type ControlMessage struct {
-	role.Message
-	MergeMessage
-	logship.MemoryMessage
-	upgrade.Abilities
-	ModeMessage
-	// Doubt goes with every heartbeat of a node that may lack locks.
-	Doubt *store.Doubt `json:"Doubt,omitempty"`
-	// Stalled reports whether the sender's disk keeps it from granting.
-	Stalled bool `json:"Stalled,omitempty"`
-	// Settings goes with the first heartbeat on a link, and the first after each change.
-	Settings map[string]string `json:"Settings,omitempty"`
-}
-
-// MergeMessage lets ControlMessage embed two types named Message.
-type MergeMessage = reconcile.Message
 
 // send sends a message of the role machine, with the facts that the machine does not know.
 func (c *Controller) send(addr string, message role.Message) {
@@ -38,7 +17,7 @@ func (c *Controller) send(addr string, message role.Message) {
 	if l == nil {
 		return
 	}
-	msg := ControlMessage{Message: message}
+	msg := engine.ControlMessage{Message: message}
 	if msg.Offer != nil {
 		msg.Offer = new(*msg.Offer)
 		msg.Offer.Index = c.Sender.Position().Index
@@ -50,7 +29,7 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
 		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
 		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
-		msg.Abilities, msg.ModeMessage = c.Upgrade.Announcement(), c.modeMessage()
+		msg.Abilities, msg.ModeMessage = c.upgrade.announcement(), c.modeMessage()
 	}
 	l.QueueControl(msg)
 }
@@ -124,7 +103,7 @@ func (c *Controller) mergeIfActive(l *link, merge func() error) error {
 }
 
 func (c *Controller) handleControl(l *link, body []byte) error {
-	var msg ControlMessage
+	var msg engine.ControlMessage
 	if err := oplog.ReadControl(body, &msg); err != nil {
 		return err
 	}
@@ -146,12 +125,12 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 	return nil
 }
 
-func (c *Controller) handleRoleMessage(l *link, msg *ControlMessage) {
+func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 	if msg.Heartbeat != nil {
 		l.gotHeartbeat, l.mergesSaved, l.mergesJournals = true, msg.MergesSaved, msg.MergesJournals
 		l.mode, l.stalled = msg.ModeMessage, msg.Stalled
 		c.checkQuorum()
-		c.Upgrade.Heard(l.Link, msg.Abilities, c.config.Advertise)
+		c.upgrade.heard(l.Link, msg.Abilities, c.config.Advertise)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
 		c.noteStartGeneration(l.Addr(), msg.StartGeneration)
 		c.Agreement.Heard(&l.agreement, msg.Heartbeat.SecretMark, msg.Settings)
@@ -184,16 +163,16 @@ func (c *Controller) handleJoin(l *link, body []byte) error {
 func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
 	switch {
 	case join.Fetch && !c.isActive():
-		if c.Upgrade.Admit(l.Link, join, &l.withheld) {
+		if c.upgrade.admit(l, join) {
 			c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
 		}
 	case !join.Fetch && c.isActive() && join.Generation == c.machine.Generation():
 		c.grantsArrived(l) // A rival sends them before its join.
-		if c.Upgrade.Admit(l.Link, join, &l.withheld) {
+		if c.upgrade.admit(l, join) {
 			c.Sender.StartSync(l.Link, join)
 		}
 	default:
-		l.withheld.Join = nil
+		l.withheld = nil
 		c.step(role.CopyAdvanced{})
 	}
 }
@@ -201,8 +180,8 @@ func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
 // retryWithheld serves the old peers that have waited for the end of the shared locks.
 func (c *Controller) retryWithheld() {
 	for _, l := range c.sortedLinks() {
-		if l.withheld.Join != nil && c.links[l.Addr()] == l && !c.Shards.HasShared() {
-			c.serveJoin(l, *l.withheld.Join)
+		if l.withheld != nil && c.links[l.Addr()] == l && !c.Shards.HasShared() {
+			c.serveJoin(l, *l.withheld)
 		}
 	}
 }

@@ -5,124 +5,72 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// Errors of AwaitHandoff.
-var (
-	ErrHandoffFailed = errors.New("the handoff failed: this node stays active")
-	ErrHandoffUnsure = errors.New("the other node has not confirmed the handoff")
-)
-
-// RequestHandoff begins a handoff to the given node, or to the best standby if to is empty. This
-// node does not take the role back for keep.
+// RequestHandoff implements [engine.Engine].
 func (c *Controller) RequestHandoff(to string, keep time.Duration) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	request := role.HandoffRequested{To: to, Keep: keep}
 	c.step(&request)
 	switch {
 	case c.machine == nil, errors.Is(request.Err, role.ErrNotActive):
-		return c.notActiveError()
+		return engine.NotActiveError(c.following())
+	case errors.Is(request.Err, role.ErrNoSuccessor) && !c.hasPeers():
+		return engine.ErrNoPeers
 	case errors.Is(request.Err, role.ErrNoSuccessor):
-		return NoSuccessorError(c.explainNoSuccessor(to))
+		return engine.NoSuccessorError(&c.config, to, slices.Contains(c.config.Peers, to), c.obstacle)
 	}
 	return request.Err
 }
 
-// DrainStandby keeps the active role from this node for keep, and returns the active node. It does
-// nothing and returns "" unless this node follows one.
+// DrainStandby implements [engine.Engine].
 func (c *Controller) DrainStandby(keep time.Duration) (active string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.machine != nil && c.machine.Following() != "" {
-		active = c.machine.Following()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	if active = c.following(); active != "" {
 		c.step(role.Drained{For: keep})
 	}
 	return active
 }
 
-// AwaitHandoff waits for the result of a handoff, and returns the new active node.
+// AwaitHandoff implements [engine.Engine].
 func (c *Controller) AwaitHandoff(ctx context.Context) (active string, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.waitWhile(ctx, 2*c.Env.Options().FailureTimeout, c.handoffUndecided)
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	c.WaitWhile(ctx, 2*c.Env.Options().FailureTimeout, c.handoffUndecided)
 	switch {
 	case c.machine == nil:
 		return "", env.ErrStopped
 	case c.machine.Following() != "":
 		return c.machine.Following(), nil
 	case c.machine.Role() == role.Active:
-		return "", ErrHandoffFailed
+		return "", engine.ErrHandoffFailed
 	}
-	return "", ErrHandoffUnsure
+	return "", engine.ErrHandoffUnsure
 }
 
 func (c *Controller) handoffUndecided() bool {
 	return c.machine != nil && c.machine.Role() != role.Active && c.machine.Following() == ""
 }
 
-// waitWhile releases mu while the condition holds, until the timeout or the end of ctx.
-func (c *Controller) waitWhile(ctx context.Context, timeout time.Duration, condition func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for condition() && ctx.Err() == nil {
-		changed := c.changed
-		c.mu.Unlock()
-		select {
-		case <-changed:
-		case <-time.After(time.Second): // Losing the last possible successor is not signalled.
-		case <-ctx.Done():
-		}
-		c.mu.Lock()
-	}
+// Following implements [engine.Engine].
+func (c *Controller) Following() string {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	return c.following()
 }
 
-func (c *Controller) signalChange() {
-	close(c.changed)
-	c.changed = make(chan struct{})
-}
-
-// NotActiveError returns [role.ErrNotActive], with the address of the active node if it is known.
-func (c *Controller) NotActiveError() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.notActiveError()
-}
-
-func (c *Controller) notActiveError() error {
-	if c.machine != nil && c.machine.Following() != "" {
-		return fmt.Errorf("%w; %s is", role.ErrNotActive, c.machine.Following())
+func (c *Controller) following() string {
+	if c.machine == nil {
+		return ""
 	}
-	return role.ErrNotActive
-}
-
-// NoSuccessorError matches [role.ErrNoSuccessor] and gives the reason.
-type NoSuccessorError string
-
-func (e NoSuccessorError) Error() string      { return string(e) }
-func (NoSuccessorError) Is(target error) bool { return target == role.ErrNoSuccessor }
-
-func (c *Controller) explainNoSuccessor(to string) string {
-	switch {
-	case !c.hasPeers():
-		return "no other node can take over: this one has no peers"
-	case to == c.config.Advertise:
-		return to + " is this node, and active already"
-	case slices.Contains(c.config.Peers, to):
-		return to + " cannot take over: it " + c.obstacle(to)
-	case to != "":
-		return fmt.Sprintf("%s cannot take over: it is not among the peers, which are %s", to, strings.Join(c.config.Peers, " "))
-	}
-	var obstacles []string
-	for _, addr := range c.otherPeers() {
-		obstacles = append(obstacles, addr+" "+c.obstacle(addr))
-	}
-	return "no other node can take over: " + strings.Join(obstacles, "; ")
+	return c.machine.Following()
 }
 
 // obstacle says why a peer cannot take over.
@@ -132,7 +80,7 @@ func (c *Controller) obstacle(addr string) string {
 		return fmt.Sprintf("is unreachable (%v)", err)
 	case l == nil:
 		return "is unreachable"
-	case l.withheld.Join != nil:
+	case l.withheld != nil:
 		return withheldReason
 	case !l.InSync():
 		return "is still catching up"

@@ -2,17 +2,17 @@ package priority
 
 import (
 	"cmp"
-	"errors"
 	"maps"
+	"net"
 	"slices"
 
 	"github.com/caddylock/caddylock/internal/peer"
-	"github.com/caddylock/caddylock/replication/internal/agreement"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/store"
-	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -22,46 +22,59 @@ type link struct {
 	merge reconcile.Peer
 	// postponed are frames that wait until this node may decide.
 	postponed [][]byte
-	withheld  upgrade.Request
+	// withheld is an old peer's request for a copy while it waits for the end of the shared locks, or nil.
+	withheld *oplog.JoinFrame
 	// joinDue reports whether this node's join waits for the peer's first heartbeat.
 	joinDue bool
 
 	// These come from the peer's heartbeats.
 	gotHeartbeat, mergesSaved, mergesJournals, stalled bool
 	doubt                                              *store.Doubt
-	mode                                               ModeMessage
-	agreement                                          agreement.Peer
+	mode                                               engine.ModeMessage
+	agreement                                          engine.PeerAgreement
 }
 
-var errSilent = errors.New("timed out waiting for the peer")
+// AcceptPeer implements [engine.Engine]. A single node tells the peer that it has no cluster.
+func (c *Controller) AcceptPeer(conn net.Conn, first []byte) error {
+	c.Mu.Lock()
+	running, hasPeers := c.machine != nil, c.hasPeers()
+	c.Mu.Unlock()
+	switch {
+	case hasPeers:
+		return c.Base.AcceptPeer(conn, first)
+	case running:
+		return peer.Refuse(conn, first)
+	}
+	return nil
+}
 
-// linkEvents implements [LinkEvents].
+// linkEvents implements [engine.LinkEvents].
 type linkEvents struct{ *Controller }
 
-func (c linkEvents) Up(conn logship.Conn) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c linkEvents) Up(conn engine.Conn) {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	if c.machine == nil && c.finalHeartbeat == nil {
 		conn.Close(env.ErrStopped)
 		return
 	}
 	out := &logship.Link{Conn: conn}
-	c.linksByConn.Store(conn, out)
+	c.LinksByConn.Store(conn, out)
 	if c.machine == nil {
 		// This link may replace one whose last heartbeat was lost. The peer must not mistake the
 		// planned stop for a crash.
 		final := role.Message{Heartbeat: c.completeHeartbeat(*c.finalHeartbeat, conn.Addr())}
-		out.QueueControl(ControlMessage{Message: final, Abilities: c.Upgrade.Announcement()})
+		out.QueueControl(engine.ControlMessage{Message: final, Abilities: c.upgrade.announcement()})
 		return
 	}
-	c.links[conn.Addr()] = &link{Link: out, merge: reconcile.Peer{Link: out}, agreement: agreement.Peer{Addr: conn.Addr()}}
+	c.links[conn.Addr()] = &link{Link: out, merge: reconcile.Peer{Link: out}, agreement: engine.PeerAgreement{Addr: conn.Addr()}}
 	delete(c.dialErrors, conn.Addr())
 	c.step(role.LinkUp{Peer: conn.Addr()})
 }
 
-func (c linkEvents) Frame(conn logship.Conn, frame []byte) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c linkEvents) Frame(conn engine.Conn, frame []byte) error {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	l := c.currentLink(conn)
 	if l == nil {
 		return nil
@@ -70,10 +83,10 @@ func (c linkEvents) Frame(conn logship.Conn, frame []byte) error {
 	return c.handleInOrder(l, frame)
 }
 
-func (c linkEvents) Down(conn logship.Conn, _ error) {
-	c.linksByConn.Delete(conn)
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c linkEvents) Down(conn engine.Conn, _ error) {
+	c.LinksByConn.Delete(conn)
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	if l := c.currentLink(conn); l != nil {
 		c.removeLink(l)
 		c.step(role.LinkDown{Peer: conn.Addr()})
@@ -81,8 +94,8 @@ func (c linkEvents) Down(conn logship.Conn, _ error) {
 }
 
 func (c linkEvents) DialFailed(addr string, why peer.Failure, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	c.dialErrors[addr] = err
 	if why == peer.Unlisted {
 		c.step(role.Delisted{Peer: addr})
@@ -91,8 +104,8 @@ func (c linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 	}
 }
 
-func (c linkEvents) Pull(conn logship.Conn, buf []byte, limit int) []byte {
-	if out, ok := c.linksByConn.Load(conn); ok {
+func (c linkEvents) Pull(conn engine.Conn, buf []byte, limit int) []byte {
+	if out, ok := c.LinksByConn.Load(conn); ok {
 		return c.Sender.Pull(out.(*logship.Link), buf, limit)
 	}
 	return buf
@@ -100,7 +113,7 @@ func (c linkEvents) Pull(conn logship.Conn, buf []byte, limit int) []byte {
 
 // currentLink returns nil for a removed link, and for all links after Stop. So closing the links of
 // a stopped node does not release replies that no standby has acknowledged.
-func (c *Controller) currentLink(conn logship.Conn) *link {
+func (c *Controller) currentLink(conn engine.Conn) *link {
 	if l := c.links[conn.Addr()]; l != nil && l.Conn == conn && c.machine != nil {
 		return l
 	}

@@ -3,10 +3,8 @@ package priority
 import (
 	"slices"
 
-	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
-	"github.com/caddylock/caddylock/replication/internal/selfcheck"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -17,38 +15,36 @@ func (c *Controller) startMachine(lastGeneration uint64) {
 	c.transitions.since, c.transitions.predecessor = c.Env.Wall(), ""
 	c.extendClockLease(c.observe())
 	c.step(role.Started{Stored: lastGeneration})
-	if c.transport == nil && c.hasPeers() {
-		c.transport = c.NewTransport(linkEvents{c})
+	if c.Transport == nil && c.hasPeers() {
+		c.Transport = c.NewTransport(linkEvents{c})
 	}
 	if c.hasPeers() && !c.checksSelf {
 		c.checksSelf = true
-		c.Env.StartLoop(selfcheck.Node{Env: c.Env, Config: c.currentConfig, TurnedAway: c.TurnedAway, SetReachable: c.setReachable}.Run)
+		c.Env.StartLoop(c.runSelfCheck)
 	}
 	c.configureTransport()
 }
 
-func (c *Controller) currentConfig() config.Cluster {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.config
-}
-
-func (c *Controller) setReachable(reachable bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.fitness.Reachable = reachable
-	c.step(c.fitness)
+// CheckReload implements [engine.Engine]. It rejects a switch to a quorum that the node could not join.
+func (c *Controller) CheckReload(_ config.Cluster, o *config.Options) error {
+	c.Mu.Lock()
+	running := c.machine != nil
+	c.Mu.Unlock()
+	if !running || c.Env.Options().Quorum {
+		return nil
+	}
+	return c.CheckQuorumDir(o)
 }
 
 // Reconfigure applies a new cluster configuration and the current options. A node that changes its
 // address, or gains its first peer or loses its last, hands off and joins again.
 func (c *Controller) Reconfigure(cfg config.Cluster) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	mustRejoin := cfg.Advertise != c.config.Advertise || (len(cfg.Peers) > 1) != c.hasPeers()
 	if mustRejoin && c.isActive() && c.hasPeers() && c.machine.Successor() != "" {
 		c.step(&role.HandoffRequested{})
-		c.waitWhile(c.Env.Context, c.Env.Options().FailureTimeout, c.handoffUndecided)
+		c.WaitWhile(c.Env.Context, c.Env.Options().FailureTimeout, c.handoffUndecided)
 	}
 	c.config = cfg
 	c.Agreement.Configure(cfg)
@@ -67,7 +63,7 @@ func (c *Controller) Reconfigure(cfg config.Cluster) {
 func (c *Controller) rejoin() {
 	for _, l := range c.sortedLinks() {
 		c.Reconciler.ReportConflicts(&l.merge)
-		l.Close(logship.ErrReconfigured)
+		l.Close(engine.ErrReconfigured)
 	}
 	clear(c.links)
 	if c.isActive() {
@@ -89,14 +85,9 @@ func (c *Controller) roleConfig() role.Config {
 
 // configureTransport keeps links to the listed peers, and to removed ones that are still alive.
 func (c *Controller) configureTransport() {
-	if c.transport == nil {
-		return
+	if c.Transport != nil {
+		c.ConfigureTransport(&c.config, append(c.otherPeers(), c.machine.Unlisted()...))
 	}
-	o := c.Env.Options()
-	c.transport.Configure(peer.Config{
-		Self: c.config.Advertise, Peers: append(c.otherPeers(), c.machine.Unlisted()...), Secrets: c.config.Secrets, Dial: c.config.Dial,
-		Redial: o.Heartbeat, Timeout: o.FailureTimeout, Log: c.Env.Log(),
-	})
 }
 
 func (c *Controller) otherPeers() []string {

@@ -3,12 +3,11 @@ package priority
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -16,52 +15,23 @@ import (
 // A running node that is configured for quorum replication stays here, with synchronous replication,
 // until all nodes are. Then the active node stops deciding and leaves, and its standbys follow.
 
-// ModeMessage goes with every heartbeat. The JSON names are part of the peer protocol.
-type ModeMessage struct {
-	// WantsQuorum reports whether the sender is configured for quorum replication.
-	WantsQuorum bool `json:"WantsQuorum,omitempty"`
-	// InQuorum reports whether package quorum runs it, and QuorumFormed whether its cluster has
-	// committed anything.
-	InQuorum     bool `json:"InQuorum,omitempty"`
-	QuorumFormed bool `json:"QuorumFormed,omitempty"`
-	// Quorum is the ID of the sender's quorum, and EndedQuorum is the ID of the last quorum whose end it knows.
-	Quorum      uint64 `json:"Quorum,omitempty"`
-	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
-}
-
-func (c *Controller) modeMessage() ModeMessage {
-	return ModeMessage{WantsQuorum: c.Env.Options().Quorum, EndedQuorum: c.startup.endedQuorum}
+func (c *Controller) modeMessage() engine.ModeMessage {
+	return engine.ModeMessage{WantsQuorum: c.Env.Options().Quorum, EndedQuorum: c.startup.endedQuorum}
 }
 
 // SetEndedQuorum names the last quorum that this node has left. Heartbeats pass the ID on to the
 // members that missed its end.
 func (c *Controller) SetEndedQuorum(id uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	c.startup.endedQuorum = id
 }
 
 // EndedQuorum returns the ID from SetEndedQuorum, or 0.
 func (c *Controller) EndedQuorum() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	return c.startup.endedQuorum
-}
-
-// Switch passes a node between this package and package quorum. The tables keep their content.
-type Switch struct {
-	// Position says how recent the tables are, and no token has a greater Generation.
-	Position   oplog.Position
-	Generation uint64
-	// OwesGrants reports whether the node was active beside the active node of its next mode.
-	OwesGrants bool
-	// EndedQuorum is the ID of the quorum that the node leaves, or 0 if it belonged to none.
-	EndedQuorum uint64
-	// Quorum is the ID of the quorum that the node belongs to although it has lost its log, or 0.
-	Quorum uint64
-	// HeldOff is the rest of the node's own hold-off.
-	HeldOff time.Duration
-	Moves   RoleTransitions
 }
 
 // notReadyForQuorum returns the peers that are not known to be configured for it.
@@ -93,10 +63,10 @@ func (c *Controller) checkQuorum() {
 }
 
 // Detach stops the controller if the node may enter the quorum, and closes its links.
-func (c *Controller) Detach() (s Switch, ok bool) {
-	c.mu.Lock()
+func (c *Controller) Detach() (s engine.Switch, ok bool) {
+	c.Mu.Lock()
 	if !c.mayEnterQuorum() {
-		c.mu.Unlock()
+		c.Mu.Unlock()
 		return s, false
 	}
 	for _, l := range c.sortedLinks() {
@@ -106,24 +76,24 @@ func (c *Controller) Detach() (s Switch, ok bool) {
 		c.demote(false)
 	}
 	c.Receiver.Cancel()
-	s = Switch{Position: c.position(), Generation: max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()), Moves: c.transitions.counts}
-	s.HeldOff = c.machine.PeerInfo(c.config.Advertise).HeldOff
+	s = engine.Switch{Position: c.position(), Generation: max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()), Moves: c.transitions.counts}
+	s.HeldOff, s.GateIndex = c.machine.PeerInfo(c.config.Advertise).HeldOff, c.Sender.IndexBase()
 	c.Env.Log().Info("all nodes are configured for replication quorum: switching to it", zap.String("event", "quorum-entered"))
 	c.machine = nil
 	c.alarm.Stop()
-	transport := c.transport
-	c.mu.Unlock()
-	transport.Close()
+	c.Mu.Unlock()
+	c.CloseLinks()
 	return s, true
 }
 
 // Attach starts the controller on the tables of a node that has left the quorum.
-func (c *Controller) Attach(cfg config.Cluster, s Switch) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.config, c.transport, c.owesGrants, c.transitions.counts = cfg, nil, s.OwesGrants, s.Moves
+func (c *Controller) Attach(cfg config.Cluster, s engine.Switch) {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	c.config, c.Transport, c.owesGrants, c.transitions.counts = cfg, nil, s.OwesGrants, s.Moves
 	c.startup.neverJoined, c.startup.sawActive, c.startup.hasSaved, c.startup.servedBefore = false, false, false, s.Generation > 1
 	c.Agreement.Configure(cfg)
+	c.Sender.SkipTo(s.GateIndex)
 	c.Sender.Configure(cfg.Peers)
 	c.Receiver.Reset(s.Position)
 	c.setService(service.Status{Mode: service.Buffering})

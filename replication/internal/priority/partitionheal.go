@@ -66,8 +66,8 @@ func (c *Controller) grantsArrived(l *link) {
 }
 
 func (c *Controller) healingTimedOut() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	for addr := range c.healing.rivals {
 		c.healing.rivals[addr] = false
 	}

@@ -130,8 +130,7 @@ func (c *Controller) bumpGeneration(generation uint64) {
 	c.announceActive()
 }
 
-// demote turns the tables into read-only copies. Queued clients that cannot resend their acquire
-// have it buffered and retried as a new request. The caller sets the next service mode.
+// demote turns the tables into read-only copies. The caller sets the next service mode.
 func (c *Controller) demote(wasRival bool) {
 	c.State.Set(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
@@ -140,9 +139,7 @@ func (c *Controller) demote(wasRival bool) {
 	c.Receiver.Reset(c.Sender.EndLog())
 	c.tables, c.owesGrants, c.healing.merging = copied, wasRival, nil
 	c.Reconciler.DropHistory()
-	if dequeued := c.Shards.Demote(); len(dequeued) > 0 {
-		c.Env.Go(func() { c.Clients.Requeue(dequeued) })
-	}
+	c.DemoteTables()
 }
 
 // announceActive tells the clients that this node decides, if it does and they have a choice.

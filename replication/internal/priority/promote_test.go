@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 type noticeRecorder struct {
-	Clients
+	engine.Clients
 	notices []string
 }
 
@@ -39,7 +40,7 @@ func TestNoRedirectNoticeWithoutActiveNode(t *testing.T) {
 	t.Parallel()
 	state, clients := service.NewState(), new(noticeRecorder)
 	c := &Controller{
-		Parts:  Parts{State: state, Shards: new(shards.Set), Clients: clients},
+		Base:   engine.Base{Parts: &engine.Parts{State: state, Shards: new(shards.Set), Clients: clients}},
 		config: config.Cluster{Advertise: "a:1", Peers: []string{"a:1", "b:1"}},
 	}
 	for mode, want := range map[service.Mode][]string{

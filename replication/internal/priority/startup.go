@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -56,7 +56,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster) {
 	defer cancel()
 	stored, saved := c.Store.LastBound(), c.Store.Saved()
 
-	c.mu.Lock()
+	c.Mu.Lock()
 	c.config = cfg
 	c.Agreement.Configure(cfg)
 	c.Sender.Configure(cfg.Peers)
@@ -72,7 +72,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster) {
 		}
 	}
 	c.startMachine(stored)
-	c.mu.Unlock()
+	c.Mu.Unlock()
 
 	if single && !c.Env.Simulated {
 		<-c.startup.activated
@@ -109,8 +109,8 @@ func (c *Controller) activateAfterStart(generation uint64) {
 }
 
 func (c *Controller) finishActivation() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	s := &c.startup
 	defer close(s.activated)
 	if c.machine == nil || c.tables != activating {
@@ -131,7 +131,7 @@ func (c *Controller) sendSavedLocks(l *link) {
 	if c.startup.sentSaved = l.mergesSaved && (l.mergesJournals || !c.startup.fromJournal); !c.startup.sentSaved {
 		return
 	}
-	l.QueueControl(reconcile.Message{SavedGeneration: c.Receiver.Position().Generation, Downtime: max(0, c.Env.Wall().Sub(c.startup.savedAt))})
+	l.QueueControl(engine.MergeMessage{SavedGeneration: c.Receiver.Position().Generation, Downtime: max(0, c.Env.Wall().Sub(c.startup.savedAt))})
 	c.sendGrants(l)
 }
 

@@ -3,32 +3,25 @@ package priority
 import (
 	"context"
 	"errors"
-	"sync"
-	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/internal/peer"
-	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// maxStopHandoff bounds one attempt to hand off during a stop.
-const maxStopHandoff = time.Second
-
-// BeginStop announces a planned stop. An active node begins to hand off.
+// BeginStop implements [engine.Engine].
 func (c *Controller) BeginStop() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	c.stopping = true
-	c.step(role.StopRequested{Within: min(maxStopHandoff, c.Env.Options().FailureTimeout)})
+	c.step(role.StopRequested{Within: min(engine.MaxStopHandoff, c.Env.Options().FailureTimeout)})
 }
 
-// Leaving reports whether a stopping node still has a handoff to finish or grants to send.
+// Leaving implements [engine.Engine].
 func (c *Controller) Leaving() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	return c.machine != nil && c.leaving()
 }
 
@@ -42,21 +35,19 @@ func (c *Controller) leaving() bool {
 	return c.owesGrants
 }
 
-// AwaitLeaving waits a limited time for Leaving to turn false.
+// AwaitLeaving implements [engine.Engine].
 func (c *Controller) AwaitLeaving(ctx context.Context) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.waitWhile(ctx, maxStopHandoff+c.Env.Options().FailureTimeout, c.leaving)
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	c.WaitWhile(ctx, engine.MaxStopHandoff+c.Env.Options().FailureTimeout, c.leaving)
 }
 
 // Stop ends the role machine and all decisions. It reports whether this node must save the locks,
 // because no other node is known to have them.
 func (c *Controller) Stop() (mustSave bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.State.Mode() != service.Redirecting {
-		c.State.Set(service.Status{Mode: service.Refusing})
-	}
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	c.RefuseRequests()
 	if c.machine == nil {
 		return false
 	}
@@ -79,30 +70,9 @@ func (c *Controller) Stop() (mustSave bool) {
 	return mustSave
 }
 
-// CloseLinks closes the links to all peers, after Stop.
-func (c *Controller) CloseLinks() {
-	c.mu.Lock()
-	transport := c.transport
-	c.mu.Unlock()
-	if transport != nil {
-		transport.Close()
-	}
-}
-
-// CheckStopped verifies that no link or timer is left after CloseLinks.
+// CheckStopped implements [engine.Engine].
 func (c *Controller) CheckStopped() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return errors.Join(env.CheckNone("links", CountNetworkLinks(&c.linksByConn)), c.alarm.CheckStopped(), c.healing.alarm.CheckStopped())
-}
-
-// CountNetworkLinks counts the keys that are real links. A simulation need not report the end of its
-// own.
-func CountNetworkLinks(conns *sync.Map) (links int) {
-	for conn := range conns.Range {
-		if _, ok := conn.(*peer.Link); ok {
-			links++
-		}
-	}
-	return links
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	return errors.Join(c.CheckNoLinks(), c.alarm.CheckStopped(), c.healing.alarm.CheckStopped())
 }

@@ -10,5 +10,5 @@ import (
 func TestCheckStoppedFindsOpenLink(t *testing.T) {
 	t.Parallel()
 	var c Controller
-	nodetest.ExpectLeakFound(t, c.CheckStopped, func() { c.linksByConn.Store(&peer.Link{}, nil) }, "links")
+	nodetest.ExpectLeakFound(t, c.CheckStopped, func() { c.LinksByConn.Store(&peer.Link{}, nil) }, "links")
 }

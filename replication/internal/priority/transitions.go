@@ -4,41 +4,14 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// RoleTransitions counts how a node has gained and lost the active role.
-type RoleTransitions struct {
-	// Handoffs gave the role away. Each lasts from the freeze until the successor is known to be
-	// active.
-	Handoffs Durations
-	// FailedHandoffs ended without a known successor.
-	FailedHandoffs uint64
-	// Takeovers are handoffs to this node. Each lasts from the offer until the promotion.
-	Takeovers Durations
-	// Failovers last from the previous active node's last message until this node's promotion.
-	Failovers Durations
-	// Unreceived is the number of log entries lost in the last failover. It cannot include the
-	// entries after the failed node's last heartbeat.
-	Unreceived uint64
-}
-
-// Durations counts events and sums up their durations.
-type Durations struct {
-	Count uint64
-	Total time.Duration
-}
-
-// Add counts one event.
-func (d *Durations) Add(took time.Duration) {
-	d.Count++
-	d.Total += took
-}
-
 // transitionLog measures the RoleTransitions.
 type transitionLog struct {
-	counts RoleTransitions
+	counts engine.RoleTransitions
 	// since is the time of the last promotion, demotion or start.
 	since time.Time
 	// handoffAt is the start of this node's current handoff, or 0.

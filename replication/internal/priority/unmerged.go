@@ -62,8 +62,8 @@ func (c *Controller) retireUnmerged() {
 // GiveUpUnmerged is for a node that enters a quorum, which merges nothing. It raises a doubt if a
 // saved lock is still running.
 func (c *Controller) GiveUpUnmerged() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
 	h := &c.healing
 	unmerged := cmp.Or(h.unmerged, c.Store.TakeUnmerged(), new(store.State))
 	for range unmerged.Running(c.Env.Wall()) {

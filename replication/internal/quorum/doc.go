@@ -1,4 +1,4 @@
-// Package quorum runs a node of a cluster with quorum replication, in place of package cluster. The
+// Package quorum runs a node of a cluster with quorum replication, in place of package priority. The
 // Raft library of etcd elects the active node and commits its decisions. No reply leaves before a
 // majority has its decision on disk.
 //

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"cmp"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,9 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -29,34 +27,28 @@ const (
 	maxApplying = 1 << 20
 )
 
-// Parts are the parts of a node that the engine drives.
+// Parts are what only this engine needs.
 type Parts struct {
-	priority.Parts
-	Dir    journal.Dir
 	Budget journal.Budget
-	// DropDelayed closes the connections whose replies wait at the gate.
-	DropDelayed func()
 	// OnLeave runs on its own goroutine when [Engine.Detach] is likely to succeed.
 	OnLeave func()
 	// OnJoin runs on its own goroutine when the node has become part of a formed cluster.
 	OnJoin func(cluster uint64)
 }
 
-// Engine connects Raft to the rest of the node. It runs once. Its methods may be called concurrently.
+// Engine is the [engine.Engine] that connects Raft to the rest of the node. It runs once.
 type Engine struct {
+	engine.Base
 	Parts
 	batcher raftlog.Batcher
 	// roundInFlight saves a session the mutex, because the end of that round starts the next.
-	roundInFlight                atomic.Bool
-	flushPending, recheckPending atomic.Bool
-	// linksByConn lets a link's writer find its output without mu.
-	linksByConn sync.Map
+	roundInFlight atomic.Bool
+	flushPending  atomic.Bool
 
-	mu sync.Mutex
+	// Base.Mu guards the rest.
 	Roster
 	// running is true from Start until Stop or Detach.
 	running, stopping bool
-	transport         priority.Transport
 
 	raft       *raft.RawNode
 	raftLogger raftLogger
@@ -69,7 +61,7 @@ type Engine struct {
 	// lost appends.
 	probing bool
 	// departures are the snapshots that this node sends. arrival is nil unless it receives one.
-	departures map[logship.Conn]*departure
+	departures map[engine.Conn]*departure
 	arrival    *arrival
 
 	// unsettled reports whether evaluate must run for the current event.
@@ -89,17 +81,16 @@ type Engine struct {
 	hadDoubt bool
 	// leaveRequested reports whether OnLeave is pending.
 	leaveRequested bool
-	// changed is closed and replaced when a waiting caller should look again.
-	changed chan struct{}
 }
 
 // New returns an engine that needs Restore or Begin, and then Start.
-func New(p Parts) *Engine {
-	e := &Engine{Parts: p, Roster: Roster{Options: p.Env.Options}, departures: make(map[logship.Conn]*departure)}
-	e.raftLogger.env, e.batcher.MaxBatch = p.Env, p.Env.Sizes.Batch
+func New(node *engine.Parts, p Parts) *Engine {
+	e := &Engine{Parts: p, Roster: Roster{Options: node.Env.Options}, departures: make(map[engine.Conn]*departure)}
+	e.Base.Parts, e.Tick = node, e.tick
+	e.raftLogger.env, e.batcher.MaxBatch = node.Env, node.Env.Sizes.Batch
 	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush
 	e.Log = raftlog.New(raftlog.Parts{
-		Env: p.Env, Shards: p.Shards, Batcher: &e.batcher, Dir: p.Dir, Budget: p.Budget, Mutex: &e.mu, Listener: logListener{e},
+		Env: node.Env, Shards: node.Shards, Batcher: &e.batcher, Dir: node.Dir, Budget: p.Budget, Mutex: &e.Mu, Listener: logListener{e},
 	})
 	return e
 }
@@ -127,7 +118,7 @@ func (e *Engine) restartRaft() {
 // handle runs an event under the mutex, and then everything that follows from it. It reports whether
 // the engine is running.
 func (e *Engine) handle(event func()) (running bool) {
-	e.mu.Lock()
+	e.Mu.Lock()
 	defer e.Log.Unlock()
 	if !e.running {
 		return false
@@ -172,7 +163,7 @@ func (e *Engine) advance() {
 	e.sendOutgoing()
 	if e.committedRound > e.State.Gate.Acked() {
 		e.State.Gate.Advance(e.committedRound)
-		e.signalChange()
+		e.SignalChange()
 	}
 }
 
@@ -249,7 +240,7 @@ func (e *Engine) evaluate() {
 	if e.arrival == nil { // So does the next mode.
 		e.evaluateLeaving()
 	}
-	e.signalChange()
+	e.SignalChange()
 }
 
 // tick does the periodic work, and extends the clock lease.
@@ -305,22 +296,6 @@ func (e *Engine) observeClocks() {
 		e.lead.round.doubted = true
 		e.Shards.ProlongLeases()
 	}
-}
-
-// RecheckClock runs a tick soon, and then resumes the work that found the clock lease ended. It does
-// not block.
-func (e *Engine) RecheckClock() {
-	if !e.recheckPending.CompareAndSwap(false, true) {
-		return
-	}
-	e.Env.Go(func() {
-		e.recheckPending.Store(false)
-		e.tick()
-		if e.State.HasClockLease(e.Env.Now()) { // A stopped node has none, and would loop.
-			e.Shards.Resume()
-			e.Clients.RetryBuffered()
-		}
-	})
 }
 
 // logListener implements [raftlog.Listener].

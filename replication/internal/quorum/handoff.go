@@ -5,19 +5,15 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/role"
 )
-
-// maxStopHandoff bounds one attempt to hand off during a stop.
-const maxStopHandoff = time.Second
 
 // handoffs moves the active role on purpose: for an operator, a stop or a node of higher priority.
 type handoffs struct {
@@ -134,7 +130,7 @@ func (e *Engine) obstacle(p *Peer) string {
 func (e *Engine) beginHandoff(to *Peer) {
 	limit := e.Timeout()
 	if e.stopping {
-		limit = min(limit, maxStopHandoff)
+		limit = min(limit, engine.MaxStopHandoff)
 	}
 	e.handoffs.current = &handoff{to: to, began: e.Now, deadline: e.Now.Add(limit), from: e.lead, heldOffBefore: e.handoffs.holdOffs.Until(e.Config.Advertise)}
 	e.Env.Log().Info("handing off", zap.String("event", "handoff-started"), zap.String("peer", to.Addr))
@@ -161,20 +157,17 @@ func (e *Engine) holdOff(d time.Duration) {
 	e.view.nextHeartbeat = e.Now
 }
 
-// DrainStandby keeps the active role from this node for keep, and returns the active node. It does
-// nothing and returns "" unless this node follows one.
+// DrainStandby implements [engine.Engine].
 func (e *Engine) DrainStandby(keep time.Duration) (active string) {
 	e.handleChange(func() {
-		if e.lead == nil && e.view.active != "" {
-			active = e.view.active
+		if active = e.following(); active != "" {
 			e.holdOff(keep)
 		}
 	})
 	return active
 }
 
-// RequestHandoff begins a handoff to the given node, or to the best standby if to is empty. This
-// node does not take the role back for keep.
+// RequestHandoff implements [engine.Engine].
 func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
 	err := role.ErrNotActive
 	e.handleChange(func() {
@@ -183,7 +176,7 @@ func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
 		case e.handoffs.current != nil:
 			err = role.ErrUnderWay
 		case e.lead == nil || !e.lead.serving:
-			err = e.notActiveError()
+			err = engine.NotActiveError(e.following())
 		default:
 			if successor, err = e.chooseSuccessor(to); err == nil {
 				e.beginHandoff(successor)
@@ -197,51 +190,42 @@ func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
 }
 
 func (e *Engine) chooseSuccessor(to string) (*Peer, error) {
-	switch p := e.PeerAt(to); {
-	case to == e.Config.Advertise:
-		return nil, priority.NoSuccessorError(to + " is this node, and active already")
-	case p != nil && e.obstacle(p) == "":
+	p := e.PeerAt(to)
+	if to == "" {
+		p = e.successor()
+	}
+	if p != nil && e.obstacle(p) == "" {
 		return p, nil
-	case p != nil:
-		return nil, priority.NoSuccessorError(to + " cannot take over: it " + e.obstacle(p))
-	case to != "":
-		return nil, priority.NoSuccessorError(fmt.Sprintf("%s cannot take over: it is not among the peers, which are %s", to, strings.Join(e.Config.Peers, " ")))
-	case e.successor() != nil:
-		return e.successor(), nil
 	}
-	var obstacles []string
-	for _, p := range e.Listed() {
-		obstacles = append(obstacles, p.Addr+" "+e.obstacle(p))
-	}
-	return nil, priority.NoSuccessorError("no other node can take over: " + strings.Join(obstacles, "; "))
+	return nil, engine.NoSuccessorError(&e.Config, to, p != nil, func(addr string) string { return e.obstacle(e.PeerAt(addr)) })
 }
 
-// AwaitHandoff waits for the result of a handoff, and returns the new active node.
+// AwaitHandoff implements [engine.Engine].
 func (e *Engine) AwaitHandoff(ctx context.Context) (active string, err error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.waitWhile(ctx, 2*e.Timeout(), func() bool { return e.running && (e.handoffs.current != nil || e.view.active == "") })
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
+	e.WaitWhile(ctx, 2*e.Timeout(), func() bool { return e.running && (e.handoffs.current != nil || e.view.active == "") })
 	switch {
 	case !e.running:
 		return "", env.ErrStopped
 	case e.handoffs.current != nil || e.view.active == "":
-		return "", priority.ErrHandoffUnsure
+		return "", engine.ErrHandoffUnsure
 	case e.lead != nil:
-		return "", priority.ErrHandoffFailed
+		return "", engine.ErrHandoffFailed
 	}
 	return e.view.active, nil
 }
 
-// NotActiveError returns [role.ErrNotActive], with the address of the active node if it is known.
-func (e *Engine) NotActiveError() error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.notActiveError()
+// Following implements [engine.Engine].
+func (e *Engine) Following() string {
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
+	return e.following()
 }
 
-func (e *Engine) notActiveError() error {
-	if e.lead == nil && e.view.active != "" {
-		return fmt.Errorf("%w; %s is", role.ErrNotActive, e.view.active)
+func (e *Engine) following() string {
+	if e.lead != nil {
+		return ""
 	}
-	return role.ErrNotActive
+	return e.view.active
 }

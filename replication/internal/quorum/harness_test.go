@@ -18,8 +18,8 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/memdisk"
@@ -120,7 +120,7 @@ type host struct {
 	diskTime time.Duration
 	// node is nil while the host is down.
 	node   *replication.Node
-	events priority.LinkEvents
+	events engine.LinkEvents
 	logs   *observer.ObservedLogs
 	links  []*link
 }
@@ -140,7 +140,7 @@ func (h *host) start() {
 			Clock:     func() (time.Duration, time.Time) { return w.now, time.Unix(946684800, 0).Add(w.now) },
 			AfterFunc: after, Go: func(f func()) { after(0, f) }, Disk: func(f func()) { after(h.diskTime, f) }, Simulated: true,
 		},
-		NewTransport: func(events priority.LinkEvents) priority.Transport {
+		NewTransport: func(events engine.LinkEvents) engine.Transport {
 			h.events = events
 			return transport{}
 		},

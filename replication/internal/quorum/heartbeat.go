@@ -3,16 +3,15 @@ package quorum
 import (
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority"
-	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
 // message is a control message. Its heartbeat also makes sense to a node in another mode or of an
 // earlier release: that node sends its clients here, and does not become active.
 type message struct {
-	priority.ControlMessage
+	engine.ControlMessage
 	Raft *Status `json:"Raft,omitempty"`
 }
 
@@ -20,15 +19,15 @@ type message struct {
 type announced struct {
 	role                     role.Role
 	active                   string
-	mode                     priority.ModeMessage
+	mode                     engine.ModeMessage
 	cluster, node            uint64
 	term, leader, generation uint64
 	stopping, failing        bool
 	members                  int
 }
 
-func (e *Engine) modeMessage() priority.ModeMessage {
-	m := priority.ModeMessage{
+func (e *Engine) modeMessage() engine.ModeMessage {
+	m := engine.ModeMessage{
 		WantsQuorum: e.Env.Options().Quorum, InQuorum: true, QuorumFormed: e.Log.Formed(),
 		Quorum: e.Log.Identity().Cluster, EndedQuorum: e.view.endedQuorum,
 	}
@@ -78,7 +77,7 @@ func (e *Engine) sendHeartbeat(p *Peer, answers uint64) {
 	}
 	msg := &message{Raft: e.OwnStatus()}
 	msg.Raft.Term, msg.Raft.Leader, msg.Raft.Memory = e.term, e.soft.Lead, e.Ledger.Memory.CopyLimit()
-	msg.Heartbeat, msg.ModeMessage, msg.Abilities = h, e.modeMessage(), upgrade.Abilities{ReadsShared: true}
+	msg.Heartbeat, msg.ModeMessage, msg.Abilities = h, e.modeMessage(), engine.Abilities{ReadsShared: true}
 	msg.Doubt = e.Store.Doubts.Current()
 	msg.Settings = e.Agreement.UnsentSettings(&p.Link.Agreement)
 	p.Link.QueueControl(msg)

@@ -137,9 +137,9 @@ func (e *Engine) AwaitCommit() (committed bool) {
 			round = e.batcher.RequestRound()
 		}
 	})
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.waitWhile(context.Background(), 2*e.Timeout(), func() bool {
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
+	e.WaitWhile(context.Background(), 2*e.Timeout(), func() bool {
 		committed = l != nil && e.lead == l && e.committedRound >= round
 		return e.running && l != nil && e.lead == l && !committed
 	})
@@ -181,10 +181,8 @@ func (e *Engine) endLeadership() {
 	e.setService(service.Status{Mode: service.Frozen})
 	e.Shards.Suspend()
 	e.State.Gate.Advance(e.committedRound)
-	e.DropDelayed()
-	if dequeued := e.Shards.Demote(); len(dequeued) > 0 {
-		e.Env.Go(func() { e.Clients.Requeue(dequeued) })
-	}
+	e.Clients.DropDelayed()
+	e.DemoteTables()
 	if e.lead.serving && e.handoffs.current == nil && !e.leaveRequested {
 		e.Env.Log().Warn("stepping down: this node no longer leads a majority", zap.String("event", "quorum-stepped-down"), zap.Uint64("term", e.term))
 	}

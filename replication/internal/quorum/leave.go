@@ -7,8 +7,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
@@ -103,9 +103,9 @@ func (e *Engine) evaluateLeaving() {
 
 // Detach stops the engine if the node may leave the quorum, and returns what the next engine needs to
 // go on. The caller then closes the links. The journal stays valid until that engine replaces it.
-func (e *Engine) Detach() (s priority.Switch, ok bool) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func (e *Engine) Detach() (s engine.Switch, ok bool) {
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
 	if !e.running || !e.mayLeave() {
 		e.leaveRequested = false
 		return s, false
@@ -123,7 +123,7 @@ func (e *Engine) Detach() (s priority.Switch, ok bool) {
 	e.halt()
 	e.Shards.StartClock()
 	e.Ledger.Memory.SetStandbyLimit(0)
-	e.Sender.SkipTo(e.batcher.Round())
+	s.GateIndex = e.batcher.Round()
 	state := e.Log.State()
 	s.Generation, s.Moves, s.Position = max(state.Generation, e.view.generation)+1, e.view.moves, state.Origin
 	s.HeldOff = e.handoffs.holdOffs.Left(e.Config.Advertise, e.Env.Now())

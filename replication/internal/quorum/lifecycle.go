@@ -3,11 +3,9 @@ package quorum
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/journal"
@@ -16,8 +14,8 @@ import (
 // Restore takes up the log of the previous process, and reports whether its cluster is formed. After
 // an error, the journal is unusable and the caller may call Begin.
 func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, err error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
 	if err := e.Log.Restore(c); err != nil {
 		e.Shards.Clear()
 		return false, err
@@ -29,10 +27,10 @@ func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, e
 }
 
 // Begin starts without a log. The tables hold this node's copy of the locks, which may found a cluster.
-func (e *Engine) Begin(cfg config.Cluster, from priority.Switch) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.Config, e.view.moves = cfg, from.Moves
+func (e *Engine) Begin(cfg config.Cluster, from engine.Switch) {
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
+	e.Config, e.view.moves, e.committedRound = cfg, from.Moves, from.GateIndex
 	if from.HeldOff > 0 {
 		e.handoffs.holdOffs.Set(cfg.Advertise, e.Env.Now(), from.HeldOff)
 	}
@@ -43,20 +41,19 @@ func (e *Engine) Begin(cfg config.Cluster, from priority.Switch) {
 
 // Start joins the cluster. No other part may write the journal or the service state from now on.
 func (e *Engine) Start(cfg config.Cluster) {
-	e.mu.Lock()
+	e.Mu.Lock()
 	e.Configure(cfg)
 	e.running, e.handoffs.holdOffs.Self = true, e.Config.Advertise
 	e.Now, e.lastTick, e.lastWall = e.Env.Now(), e.Env.Now(), e.Env.Wall()
 	e.view.since, e.view.leaderlessSince, e.view.endAlarm.Func = e.lastWall, e.Now, e.tick
-	e.committedRound = e.Sender.IndexBase()
 	e.batcher.SkipTo(e.committedRound)
 	e.State.Gate.Advance(e.committedRound)
 	e.State.SetSharedAllowed(true) // Every release with this package knows shared locks.
 	e.setService(service.Status{Mode: service.Buffering})
 	e.Agreement.Configure(cfg)
-	e.transport = e.NewTransport(linkEvents{e})
+	e.Transport = e.NewTransport(linkEvents{e})
 	e.newRaft()
-	e.mu.Unlock()
+	e.Mu.Unlock()
 	e.tick()
 }
 
@@ -71,13 +68,13 @@ func (e *Engine) Reconfigure(cfg config.Cluster) {
 	})
 }
 
-// BeginStop announces a planned stop. An active node begins to hand off.
+// BeginStop implements [engine.Engine].
 func (e *Engine) BeginStop() { e.handleChange(func() { e.stopping = true }) }
 
-// Leaving reports whether a stopping node still has a handoff to finish.
+// Leaving implements [engine.Engine].
 func (e *Engine) Leaving() bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
 	return e.leaving()
 }
 
@@ -85,48 +82,21 @@ func (e *Engine) leaving() bool {
 	return e.running && (e.handoffs.current != nil || e.lead != nil && (e.successor() != nil || !e.drained()))
 }
 
-// AwaitLeaving waits a limited time for Leaving to turn false.
+// AwaitLeaving implements [engine.Engine].
 func (e *Engine) AwaitLeaving(ctx context.Context) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.waitWhile(ctx, maxStopHandoff+e.Timeout(), e.leaving)
-}
-
-// waitWhile releases mu while the condition holds, until the timeout or the end of ctx.
-func (e *Engine) waitWhile(ctx context.Context, timeout time.Duration, condition func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for condition() && ctx.Err() == nil {
-		if e.changed == nil {
-			e.changed = make(chan struct{})
-		}
-		changed := e.changed
-		e.mu.Unlock()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-		e.mu.Lock()
-	}
-}
-
-func (e *Engine) signalChange() {
-	if e.changed != nil {
-		close(e.changed)
-		e.changed = nil
-	}
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
+	e.WaitWhile(ctx, engine.MaxStopHandoff+e.Timeout(), e.leaving)
 }
 
 // Stop ends all decisions. It returns false, because the journal has the locks and none need saving.
 func (e *Engine) Stop() (mustSave bool) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.State.Mode() != service.Redirecting {
-		e.State.Set(service.Status{Mode: service.Refusing})
-	}
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
+	e.RefuseRequests()
 	if e.lead != nil {
 		e.Shards.Suspend()
-		e.DropDelayed()
+		e.Clients.DropDelayed()
 	}
 	e.halt()
 	return false
@@ -139,17 +109,14 @@ func (e *Engine) halt() {
 		e.roundAlarm.Stop()
 		e.view.endAlarm.Stop()
 		e.Log.Close()
-		e.signalChange()
+		e.SignalChange()
 	}
 }
 
-// CloseLinks closes the links to all peers, after Stop or Detach.
-func (e *Engine) CloseLinks() { e.transport.Close() }
-
-// CheckStopped verifies that no link or timer is left after CloseLinks.
+// CheckStopped implements [engine.Engine].
 func (e *Engine) CheckStopped() error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return errors.Join(env.CheckNone("links", priority.CountNetworkLinks(&e.linksByConn)), e.alarm.CheckStopped(), e.roundAlarm.CheckStopped(),
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
+	return errors.Join(e.CheckNoLinks(), e.alarm.CheckStopped(), e.roundAlarm.CheckStopped(),
 		e.view.endAlarm.CheckStopped())
 }

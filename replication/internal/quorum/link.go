@@ -10,9 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/caddylock/caddylock/internal/peer"
-	"github.com/caddylock/caddylock/replication/internal/agreement"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 )
 
 // A Raft message travels as the cluster's ID in eight bytes and the library's encoding, cut into
@@ -31,8 +30,8 @@ const (
 
 // Link is a connection to a peer. The caller serialises all methods except Pull.
 type Link struct {
-	logship.Conn
-	Agreement agreement.Peer
+	engine.Conn
+	Agreement engine.PeerAgreement
 	// Part replaces partSize, unless it is 0.
 	Part int
 	// Greeted reports whether a heartbeat has arrived on it.

@@ -1,20 +1,14 @@
 package quorum
 
 import (
-	"errors"
-	"net"
-
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/caddylock/caddylock/internal/peer"
-	"github.com/caddylock/caddylock/replication/internal/agreement"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 )
-
-var errSilent = errors.New("timed out waiting for the peer")
 
 // sendOutgoing sends Raft's messages.
 func (e *Engine) sendOutgoing() {
@@ -44,19 +38,19 @@ func (e *Engine) onlyAnnouncesCommit(m *pb.Message) (only bool) {
 	return only
 }
 
-// linkEvents implements [cluster.LinkEvents].
+// linkEvents implements [engine.LinkEvents].
 type linkEvents struct{ *Engine }
 
-func (e linkEvents) Up(conn logship.Conn) {
+func (e linkEvents) Up(conn engine.Conn) {
 	running := e.handleChange(func() {
 		p := e.PeerAt(conn.Addr())
 		if p == nil {
-			conn.Close(logship.ErrReconfigured)
+			conn.Close(engine.ErrReconfigured)
 			return
 		}
-		p.Link = &Link{Conn: conn, Agreement: agreement.Peer{Addr: p.Addr}, Part: e.Env.Sizes.Part}
+		p.Link = &Link{Conn: conn, Agreement: engine.PeerAgreement{Addr: p.Addr}, Part: e.Env.Sizes.Part}
 		p.Heard, p.Refused, p.Disowns, p.DialErr = e.Now, false, false, nil
-		e.linksByConn.Store(conn, p.Link)
+		e.LinksByConn.Store(conn, p.Link)
 		e.sendHeartbeat(p, 0)
 	})
 	if !running {
@@ -65,7 +59,7 @@ func (e linkEvents) Up(conn logship.Conn) {
 }
 
 // Frame ignores the frames of package logship, which a peer with another mode may send.
-func (e linkEvents) Frame(conn logship.Conn, frame []byte) (err error) {
+func (e linkEvents) Frame(conn engine.Conn, frame []byte) (err error) {
 	var r Received
 	var snapshot *arrival
 	e.handle(func() {
@@ -91,8 +85,8 @@ func (e linkEvents) Frame(conn logship.Conn, frame []byte) (err error) {
 	return err
 }
 
-func (e linkEvents) Down(conn logship.Conn, _ error) {
-	e.linksByConn.Delete(conn)
+func (e linkEvents) Down(conn engine.Conn, _ error) {
+	e.LinksByConn.Delete(conn)
 	e.handleChange(func() {
 		e.endDeparture(conn, raft.SnapshotFailure)
 		if p := e.peerOn(conn); p != nil {
@@ -109,14 +103,14 @@ func (e linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 	})
 }
 
-func (e linkEvents) Pull(conn logship.Conn, buf []byte, limit int) []byte {
-	if l, ok := e.linksByConn.Load(conn); ok {
+func (e linkEvents) Pull(conn engine.Conn, buf []byte, limit int) []byte {
+	if l, ok := e.LinksByConn.Load(conn); ok {
 		return l.(*Link).Pull(buf, limit)
 	}
 	return buf
 }
 
-func (e *Engine) peerOn(conn logship.Conn) *Peer {
+func (e *Engine) peerOn(conn engine.Conn) *Peer {
 	if p := e.PeerAt(conn.Addr()); p != nil && p.Link != nil && p.Link.Conn == conn {
 		return p
 	}
@@ -159,15 +153,4 @@ func (e *Engine) receiveRaft(p *Peer, r Received) {
 		e.probing = m.GetType() == pb.MsgHeartbeatResp
 		_ = e.raft.Step(m) // It fails only for a node that is no member.
 	}
-}
-
-// AcceptPeer serves an incoming peer connection until it ends. first is its input so far.
-func (e *Engine) AcceptPeer(conn net.Conn, first []byte) error {
-	e.mu.Lock()
-	transport := e.transport
-	e.mu.Unlock()
-	if transport != nil { // A peer that came before the start dials again.
-		_ = transport.Accept(conn, first) // The transport logs its errors.
-	}
-	return nil
 }

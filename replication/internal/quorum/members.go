@@ -34,7 +34,7 @@ func (e *Engine) membersChanged() {
 	e.configureTransport()
 }
 
-// CheckReload returns an error if the engine cannot go on with a configuration.
+// CheckReload implements [engine.Engine].
 func (e *Engine) CheckReload(cfg config.Cluster, o *config.Options) (err error) {
 	e.handle(func() { err = e.CheckConfig(cfg, o) })
 	return err

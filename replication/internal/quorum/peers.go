@@ -6,8 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/internal/peer"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 )
 
 // configureTransport keeps links to the listed nodes, and to the members that are not listed.
@@ -24,15 +23,11 @@ func (e *Engine) configureTransport() {
 	}
 	for _, p := range e.Peers {
 		if p.Link != nil && !slices.Contains(peers, p) {
-			p.Link.Close(logship.ErrReconfigured)
+			p.Link.Close(engine.ErrReconfigured)
 		}
 	}
 	e.Peers = peers
-	o := e.Env.Options()
-	e.transport.Configure(peer.Config{
-		Self: e.Config.Advertise, Peers: addrs, Secrets: e.Config.Secrets, Dial: e.Config.Dial,
-		Redial: o.Heartbeat, Timeout: o.FailureTimeout, Log: e.Env.Log(),
-	})
+	e.ConfigureTransport(&e.Config, addrs)
 }
 
 // evaluatePeers closes silent links, so that they are dialled again, and logs lives and deaths.
@@ -41,7 +36,7 @@ func (e *Engine) evaluatePeers() {
 	for _, p := range e.Peers {
 		if l := p.Link; l != nil && e.Now.Since(p.Heard) >= e.Timeout() {
 			e.dropLink(p)
-			l.Close(errSilent)
+			l.Close(engine.ErrSilent)
 		}
 		if limit := p.Status.Memory; e.Alive(p) && limit > 0 && (smallest == 0 || limit < smallest) {
 			smallest = limit

@@ -6,30 +6,30 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/internal/priority"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
 // recoveryGap skips the generations that the lost majority may have used, if the clock does not.
 const recoveryGap = 60
 
-// ErrCannotRecover means that a recovery is not needed, or not possible at this node.
-var ErrCannotRecover = errors.New("cannot recover")
-
-// Recover founds a cluster of this node alone, with every entry that it has. The node takes a new ID
-// at its configured address. With dryRun it only describes the result.
-func (e *Engine) Recover(dryRun bool, by string) (r priority.Recovery, err error) {
-	err = fmt.Errorf("%w: this node is stopping", ErrCannotRecover)
+// Recover implements [engine.Engine]. It ends the node's doubt if there is one. Otherwise it founds a
+// cluster of this node alone, with every entry that it has, under a new ID at its configured address.
+func (e *Engine) Recover(dryRun bool, by string) (r engine.Recovery, err error) {
+	if doubt := e.Status().Doubt; doubt != nil {
+		return e.EndDoubt(doubt, dryRun, by), nil
+	}
+	err = fmt.Errorf("%w: this node is stopping", engine.ErrCannotRecover)
 	e.handleChange(func() {
 		if err = e.checkRecovery(); err == nil && !dryRun {
 			err = e.Log.ApplyUncommitted()
 		}
 		if err != nil {
-			err = fmt.Errorf("%w: %w", ErrCannotRecover, err)
+			err = fmt.Errorf("%w: %w", engine.ErrCannotRecover, err)
 			return
 		}
 		stats := e.Shards.Stats()
-		r = priority.Recovery{Gone: e.MissingVoters(), Held: stats.Holders, Waiting: stats.Waiting, LastContact: e.view.lastContact}
+		r = engine.Recovery{Gone: e.MissingVoters(), Held: stats.Holders, Waiting: stats.Waiting, LastContact: e.view.lastContact}
 		if dryRun {
 			r.Pending = int(e.Log.UnappliedDecisions())
 			return

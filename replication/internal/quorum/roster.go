@@ -7,8 +7,8 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -44,7 +44,7 @@ type Peer struct {
 	// These come from its last heartbeat. Heartbeat is nil before the first, and Status is zero unless
 	// the peer runs quorum replication.
 	Heartbeat *role.Heartbeat
-	Mode      priority.ModeMessage
+	Mode      engine.ModeMessage
 	Status    Status
 	InDoubt   bool
 

@@ -7,9 +7,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -31,7 +31,7 @@ type view struct {
 	predecessor *Peer
 	// handedAt is when the predecessor was last seen handing off, or 0.
 	handedAt lockcore.Instant
-	moves    priority.RoleTransitions
+	moves    engine.RoleTransitions
 	// outage is the last reason that was logged for the lack of an active node.
 	outage string
 	ready  readiness

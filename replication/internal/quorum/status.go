@@ -6,28 +6,25 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/caddylock/caddylock/replication/internal/priority"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/stream"
 )
 
-// Status returns the current status.
-func (e *Engine) Status() priority.Status {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+// Status implements [engine.Engine].
+func (e *Engine) Status() engine.Status {
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
 	v := &e.view
 	if !e.running {
-		return priority.Status{Moves: v.moves}
+		return engine.Status{Moves: v.moves}
 	}
 	e.Now = max(e.Now, e.Env.Now())
-	s := priority.Status{
+	s := engine.Status{
 		Role: v.role, Since: v.since, Generation: v.generation, Active: v.active, IsCopy: e.lead == nil, Moves: v.moves,
 		Position: stream.Position{Generation: e.Log.State().Generation, Number: e.Log.State().Decisions},
 		Journal:  e.journalStatus(), Replication: "quorum", Quorum: e.quorumStatus(),
-	}
-	if err := e.Store.Err(); err != nil {
-		s.StorageError = err.Error()
 	}
 	if p := e.PeerAt(v.active); p != nil {
 		s.Waiting = p.Heartbeat.Waiting
@@ -37,16 +34,7 @@ func (e *Engine) Status() priority.Status {
 	for _, p := range e.ByPriority()[len(e.Listed()):] {
 		addrs = append(addrs, p.Addr)
 	}
-	for _, addr := range addrs {
-		p := e.peerStatus(addr)
-		s.Peers = append(s.Peers, p)
-		if p.Linked {
-			s.Linked = append(s.Linked, addr)
-		}
-		if e.lead != nil && p.Linked && p.Synced {
-			s.Synced = append(s.Synced, addr)
-		}
-	}
+	e.CompleteStatus(&s, addrs, e.peerStatus)
 	return s
 }
 
@@ -62,9 +50,9 @@ func (e *Engine) whyNotSwitched() string {
 	return ""
 }
 
-func (e *Engine) quorumStatus() *priority.QuorumStatus {
+func (e *Engine) quorumStatus() *engine.QuorumStatus {
 	voters := e.Voters()
-	q := &priority.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.Reachable(voters), Needed: MajorityOf(voters)}
+	q := &engine.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.Reachable(voters), Needed: MajorityOf(voters)}
 	if len(voters) == 0 {
 		q.Needed = len(e.Config.Peers)
 	}
@@ -78,8 +66,8 @@ func (e *Engine) quorumStatus() *priority.QuorumStatus {
 	return q
 }
 
-func (e *Engine) peerStatus(addr string) priority.Peer {
-	s := priority.Peer{Address: addr, This: addr == e.Config.Advertise, HeldOff: e.handoffs.holdOffs.Left(addr, e.Now)}
+func (e *Engine) peerStatus(addr string) engine.Peer {
+	s := engine.Peer{Address: addr, This: addr == e.Config.Advertise, HeldOff: e.handoffs.holdOffs.Left(addr, e.Now)}
 	p, status := e.PeerAt(addr), e.OwnStatus()
 	switch {
 	case p == nil:
@@ -104,7 +92,7 @@ func (e *Engine) peerStatus(addr string) priority.Peer {
 }
 
 // describeProgress fills in how far a node is. p is nil for this node.
-func (e *Engine) describeProgress(s *priority.Peer, p *Peer, status *Status) {
+func (e *Engine) describeProgress(s *engine.Peer, p *Peer, status *Status) {
 	active := e.PeerAt(e.view.active)
 	switch {
 	case s.Role == "" || status.Failing || status.Node == 0:
@@ -130,7 +118,7 @@ func (e *Engine) describeProgress(s *priority.Peer, p *Peer, status *Status) {
 
 // Position is for the simulator.
 func (e *Engine) Position() raftlog.Position {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
 	return e.Log.Position()
 }

@@ -40,7 +40,8 @@ func newHarness(t *testing.T) *harness {
 	p.Denials = audit.NewDenials(p.Trail)
 	p.Shards = shards.New(e, p.State, p.Ledger)
 	sender := logship.NewSender(e, new(oplog.Log), p.Shards, &p.Ledger.Memory, &p.State.Gate)
-	p.Shards.Recorder, p.Flush = sender, sender.Flush
+	p.Shards.SetRecorder(sender)
+	p.Flush = sender.Flush
 	p.Shards.Tokens.Start(1, 0, e.Wall(), 0)
 	sender.StartLog(1, 1, oplog.Position{}, true)
 	p.State.ExtendClockLease(e.Now(), e.Wall(), time.Hour)

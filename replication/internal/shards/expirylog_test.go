@@ -17,7 +17,7 @@ import (
 func TestExpiryLogIsLimitedPerClient(t *testing.T) {
 	t.Parallel()
 	set := New(env.New(env.Real()), service.NewState(), new(quota.Ledger))
-	set.Recorder = noRecorder{}
+	set.SetRecorder(noRecorder{})
 	s := set.At(0)
 	core, logs := observer.New(zapcore.InfoLevel)
 	set.env.SetLog(zap.New(core, zap.Hooks(func(zapcore.Entry) error {

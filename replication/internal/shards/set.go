@@ -3,6 +3,7 @@ package shards
 import (
 	"bytes"
 	"hash/crc32"
+	"sync/atomic"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
@@ -16,9 +17,9 @@ const Count = 64
 
 // Set is all shards of a node. Its methods may be called concurrently.
 type Set struct {
-	// Recorder and Observers must be set before the first decision.
-	Recorder  Recorder
+	// Observers must be set before the first decision.
 	Observers []Observer
+	recorder  atomic.Pointer[Recorder]
 
 	env    *env.Env
 	state  *service.State
@@ -40,6 +41,9 @@ func New(e *env.Env, state *service.State, ledger *quota.Ledger) *Set {
 	}
 	return set
 }
+
+// SetRecorder names the recorder of all later decisions. Call it before the first one.
+func (set *Set) SetRecorder(r Recorder) { set.recorder.Store(&r) }
 
 func (set *Set) limits() lockcore.Limits {
 	o, l := set.env.Options(), set.ledger

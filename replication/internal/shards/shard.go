@@ -98,7 +98,7 @@ func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
 
 // Publish records, counts and answers the effects, and keeps the mutex for another decision.
 func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) {
-	index, recorded := s.set.Recorder.Record(effects, cause.Requester != nil)
+	index, recorded := (*s.set.recorder.Load()).Record(effects, cause.Requester != nil)
 	for _, o := range s.set.Observers {
 		o.Observe(s.index, effects, cause)
 	}

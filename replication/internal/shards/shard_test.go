@@ -25,7 +25,7 @@ func decidingSet(t testing.TB) *Set {
 	state.Set(service.Status{Mode: service.Deciding})
 	state.ExtendClockLease(e.Now(), e.Wall(), lockcore.Forever)
 	set := New(e, state, ledger)
-	set.Recorder = noRecorder{}
+	set.SetRecorder(noRecorder{})
 	t.Cleanup(set.Suspend)
 	return set
 }

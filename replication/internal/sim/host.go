@@ -12,8 +12,8 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/role"
@@ -54,7 +54,7 @@ type host struct {
 type process struct {
 	host      *host
 	node      *replication.Node
-	events    priority.LinkEvents
+	events    engine.LinkEvents
 	transport *transport
 	log       *zap.Logger
 	dead      bool
@@ -137,7 +137,7 @@ func (p *process) world() replication.World {
 	return replication.World{
 		Runtime: runtime,
 		Sizes:   sizes,
-		NewTransport: func(events priority.LinkEvents) priority.Transport {
+		NewTransport: func(events engine.LinkEvents) engine.Transport {
 			p.events = events
 			p.transport = &transport{p: p}
 			return p.transport

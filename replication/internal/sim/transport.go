@@ -45,7 +45,7 @@ var (
 	errUnlisted = errors.New("no longer a peer")
 )
 
-// Configure implements cluster.Transport.
+// Configure implements engine.Transport.
 func (t *transport) Configure(cfg peer.Config) {
 	if t.closed {
 		return
@@ -73,10 +73,10 @@ func (t *transport) Configure(cfg peer.Config) {
 	}
 }
 
-// Accept implements cluster.Transport. Simulated links never arrive as client connections.
+// Accept implements engine.Transport. Simulated links never arrive as client connections.
 func (t *transport) Accept(net.Conn, []byte) error { return errRejected }
 
-// Close implements cluster.Transport.
+// Close implements engine.Transport.
 func (t *transport) Close() {
 	t.closed = true
 	for _, s := range t.slots {

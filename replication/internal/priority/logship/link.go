@@ -4,29 +4,13 @@ import (
 	"sync"
 
 	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
-// Conn is an authenticated connection to a peer, such as a [peer.Link]. It pulls its output from
-// [Sender.Pull]. Its methods never block, and all but Send may be called under any mutex.
-type Conn interface {
-	// Addr returns the peer's address.
-	Addr() string
-	// Wake signals that there is output.
-	Wake()
-	// WakeSoon signals output that may wait a moment for more.
-	WakeSoon()
-	// Send is like Wake, but may pull and write before it returns.
-	Send()
-	// Answer is like Wake, for a short answer to the frame being handled.
-	Answer()
-	// Close ends the connection soon.
-	Close(reason error)
-}
-
 // Link is a connection to a peer with its pending output.
 type Link struct {
-	Conn
+	engine.Conn
 	// ReadsShared reports whether the peer has said that it knows shared locks.
 	ReadsShared bool
 	// copyLimit is the memory that the peer has for a copy; 0 means no limit.
@@ -78,9 +62,4 @@ func (l *Link) appendQueued(buf []byte) []byte {
 		buf = peer.EndFrame(oplog.AppendAck(peer.BeginFrame(buf), l.ack), len(buf))
 	}
 	return buf
-}
-
-// MemoryMessage is a control message in which a standby announces the bytes that it has for a copy.
-type MemoryMessage struct {
-	Memory *int64 `json:"Memory,omitempty"`
 }

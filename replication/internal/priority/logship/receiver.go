@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quota"
@@ -125,7 +126,7 @@ func (r *Receiver) Fetch(l *Link) { r.request(l, oplog.JoinFrame{Fetch: true}) }
 
 func (r *Receiver) request(l *Link, join oplog.JoinFrame) {
 	if r.copyLimit = r.memory.CopyLimit(); r.copyLimit > 0 {
-		l.QueueControl(MemoryMessage{&r.copyLimit})
+		l.QueueControl(engine.MemoryMessage{Memory: &r.copyLimit})
 	}
 	r.joinID++
 	r.state, r.source, r.fetch, r.retryAt = joining, l.Addr(), join.Fetch, 0
@@ -141,7 +142,7 @@ func (r *Receiver) Configure() {
 	}
 	r.copyLimit, r.retryAt = limit, min(r.retryAt, r.env.Now())
 	if l := r.Listener.LinkTo(r.source); l != nil {
-		l.QueueControl(MemoryMessage{&limit})
+		l.QueueControl(engine.MemoryMessage{Memory: &limit})
 	}
 }
 
@@ -169,13 +170,13 @@ func (r *Receiver) advance() {
 		if r.begin.Resume {
 			r.position = r.reached() // A fetch may break off anywhere.
 		}
-		r.acknowledge(false, Conn.Answer)
+		r.acknowledge(false, engine.Conn.Answer)
 		return
 	}
 	first := r.position.SyncingGeneration != 0 || r.position.LogID != r.begin.LogID
 	r.state, r.position = following, r.reached()
 	r.Listener.CopyAdvanced(first)
-	r.acknowledge(first || r.lastAck == oplog.AckFrame{}, Conn.Answer)
+	r.acknowledge(first || r.lastAck == oplog.AckFrame{}, engine.Conn.Answer)
 }
 
 // Tick sends a pending acknowledgement and measures the lag. announced is the end of the active
@@ -184,7 +185,7 @@ func (r *Receiver) Tick(announced oplog.Position) {
 	if r.state == following {
 		r.lag.update(r.env.Now(), r.index, announced.Index)
 	}
-	r.acknowledge(true, Conn.Wake)
+	r.acknowledge(true, engine.Conn.Wake)
 }
 
 // Lag returns how many announced entries the copy lacks, and its age. It reports whether a copy is
@@ -196,7 +197,7 @@ func (r *Receiver) Lag(announced oplog.Position) (missing uint64, age time.Durat
 	return Missing(r.reached(), announced), r.env.Now().Since(r.lag.completeAt), true
 }
 
-func (r *Receiver) acknowledge(urgent bool, signal func(Conn)) {
+func (r *Receiver) acknowledge(urgent bool, signal func(engine.Conn)) {
 	l := r.Listener.LinkTo(r.source)
 	if l == nil || r.state < loading || r.fetch {
 		return

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quota"
@@ -48,12 +49,7 @@ type Sender struct {
 	batching  batching
 }
 
-// Reasons for closing a link.
-var (
-	// ErrReconfigured means that a new configuration needs a new link.
-	ErrReconfigured = errors.New("reconnecting after a configuration change")
-	errStalled      = errors.New("timed out waiting for the standby's acknowledgement")
-)
+var errStalled = errors.New("timed out waiting for the standby's acknowledgement")
 
 // NewSender returns a sender that records nothing yet.
 func NewSender(e *env.Env, log *oplog.Log, set *shards.Set, memory *quota.Memory, gate *service.Gate) *Sender {
@@ -70,7 +66,7 @@ func (s *Sender) Configure(peers []string) {
 		s.synchronous = synchronous
 		for _, l := range *s.listed.Load() {
 			s.Drop(l) // At once, so that no handoff uses the link.
-			l.Close(ErrReconfigured)
+			l.Close(engine.ErrReconfigured)
 		}
 	}
 	s.relist()
@@ -96,7 +92,7 @@ func (s *Sender) EndLog() oplog.Position {
 // IndexBase returns the last index that a reply has waited for at the gate. Call it after EndLog.
 func (s *Sender) IndexBase() uint64 { return s.indexBase }
 
-// SkipTo continues after the indexes that another part has used at the gate.
+// SkipTo continues after the indexes that the other engine has used at the gate.
 func (s *Sender) SkipTo(index uint64) { s.indexBase = max(s.indexBase, index) }
 
 // Position returns the end of the log.
@@ -114,7 +110,7 @@ func (s *Sender) Record(effects []lockcore.Effect, batched bool) (index uint64, 
 		return 0, false
 	}
 	if index, added = s.log.Record(effects); added && !batched {
-		s.notify(Conn.Wake)
+		s.notify(engine.Conn.Wake)
 	}
 	return s.indexBase + index, added
 }

@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
@@ -34,7 +34,7 @@ type history struct {
 	// returned has the peers that have been in sync since the history began.
 	returned map[string]bool
 	// offered is the active node's history from its last offer of a handoff.
-	offered []HistoryPart
+	offered []engine.HistoryPart
 }
 
 // StartHistory begins a history. Call it when this node is the first to be active after a start.
@@ -118,16 +118,6 @@ func (h *history) add(shard int, f fingerprint) {
 	}
 }
 
-// HistoryPart is a piece of the history in a [Message].
-type HistoryPart struct {
-	FirstGeneration uint64        `json:"First"`
-	MinGeneration   uint64        `json:"Oldest"`
-	Shard           uint          `json:"Shard"`
-	Age             time.Duration `json:"For,omitempty"`
-	// Decisions has eight bytes per fingerprint.
-	Decisions []byte `json:"Decided,omitempty"`
-}
-
 // SendHistory passes the history to the successor before a handoff. No shard may decide meanwhile.
 func (r *Reconciler) SendHistory(p *Peer) {
 	h := &r.history
@@ -135,7 +125,9 @@ func (r *Reconciler) SendHistory(p *Peer) {
 		return
 	}
 	send := func(shard int, decisions []byte) {
-		p.Link.QueueControl(Message{History: &HistoryPart{h.firstGeneration, h.minGeneration, uint(shard), r.env.Now().Since(h.began), decisions}})
+		p.Link.QueueControl(engine.MergeMessage{History: &engine.HistoryPart{
+			FirstGeneration: h.firstGeneration, MinGeneration: h.minGeneration, Shard: uint(shard), Age: r.env.Now().Since(h.began), Decisions: decisions,
+		}})
 	}
 	send(0, nil) // An empty history is a history too.
 	for i := range shards.Count {
@@ -152,7 +144,7 @@ func (r *Reconciler) SendHistory(p *Peer) {
 }
 
 // AddHistory collects a part of the peer's history.
-func (p *Peer) AddHistory(part *HistoryPart) {
+func (p *Peer) AddHistory(part *engine.HistoryPart) {
 	if len(p.history) < 1+shards.Count+MaxHandoffHistory/decisionsPerPart {
 		p.history = append(p.history, *part)
 	}

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
@@ -19,7 +20,7 @@ type savedLocks struct {
 }
 
 // BeginSaved notes that the peer's next grants are saved locks.
-func (p *Peer) BeginSaved(msg *Message) {
+func (p *Peer) BeginSaved(msg *engine.MergeMessage) {
 	if p.saved == nil {
 		p.saved = new(savedLocks)
 	}

@@ -2,11 +2,11 @@ package reconcile
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
@@ -42,31 +42,7 @@ type Peer struct {
 	// saved is nil unless the peer is sending its saved locks.
 	saved *savedLocks
 	// history collects the parts that the peer sends before it offers a handoff.
-	history []HistoryPart
-}
-
-// Message has the fields of a control message that belong to this package. The JSON names are part
-// of the peer protocol. Older nodes ignore them.
-type Message struct {
-	// Released and Claimed are tombstones. They are separate because a node that only knows
-	// Released would skip the check of the claimant.
-	Released []Tombstone `json:"Released,omitempty"`
-	Claimed  []Tombstone `json:"Claimed,omitempty"`
-	// Preview marks tombstones that precede the grants, and are repeated after them.
-	Preview bool `json:"Preview,omitempty"`
-
-	// StartGeneration goes with a heartbeat. It is the generation that the sender had stored before
-	// it started.
-	StartGeneration uint64 `json:"Knew,omitempty"`
-	// MergesSaved goes with a heartbeat. It says that the sender is active and has a history.
-	MergesSaved bool `json:"TakesUp,omitempty"`
-	// MergesJournals goes with MergesSaved. It says that the sender has taken over from no node.
-	MergesJournals bool `json:"TakesUpJournals,omitempty"`
-	// SavedGeneration announces that the following grants are saved locks, Downtime old.
-	SavedGeneration uint64        `json:"Stored,omitempty"`
-	Downtime        time.Duration `json:"Stopped,omitempty"`
-	// History precedes a handoff.
-	History *HistoryPart `json:"Decisions,omitempty"`
+	history []engine.HistoryPart
 }
 
 // Tracks reports whether Observe needs a grant or release of the token. The caller holds the

@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
@@ -97,15 +98,6 @@ func (r *Reconciler) wasReleased(token uint64, key []byte, holder *lockcore.Owne
 	return r.tombstones.has(token, key, r.claimantsFor(holder)...)
 }
 
-// Tombstone is a release in a [Message].
-type Tombstone struct {
-	Token uint64 `json:"Token"`
-	// Key is bytes because it need not be valid UTF-8.
-	Key []byte `json:"Key"`
-	// By is the identity of the claimant.
-	By string `json:"By,omitempty"`
-}
-
 // SendTombstones sends this node's tombstones to the active node.
 func (r *Reconciler) SendTombstones(p *Peer) { r.sendTombstones(p, false) }
 
@@ -118,21 +110,21 @@ func (r *Reconciler) PreviewTombstones(p *Peer) {
 }
 
 func (r *Reconciler) sendTombstones(p *Peer, preview bool) {
-	msg := Message{Preview: preview}
+	msg := engine.MergeMessage{Preview: preview}
 	size := 0
 	for _, t := range r.tombstones.list() {
 		switch t.by {
 		case anyIdentity:
 			continue // The receiver derives it from the identity.
 		case privileged:
-			msg.Released = append(msg.Released, Tombstone{Token: t.token, Key: []byte(t.key)})
+			msg.Released = append(msg.Released, engine.Tombstone{Token: t.token, Key: []byte(t.key)})
 		default:
-			msg.Claimed = append(msg.Claimed, Tombstone{Token: t.token, Key: []byte(t.key), By: t.by.identity()})
+			msg.Claimed = append(msg.Claimed, engine.Tombstone{Token: t.token, Key: []byte(t.key), By: t.by.identity()})
 		}
 		// The key is base64, and the rest takes up to 60 bytes.
 		if size += 60 + len(t.key)*4/3 + len(t.by); size >= tombstoneMessageSize {
 			p.Link.QueueControl(msg)
-			msg, size = Message{Preview: preview}, 0
+			msg, size = engine.MergeMessage{Preview: preview}, 0
 		}
 	}
 	if size > 0 {
@@ -143,7 +135,7 @@ func (r *Reconciler) sendTombstones(p *Peer, preview bool) {
 // MergeTombstones applies a rival's releases. They must follow its grants, or a key with a new
 // holder would pass to a waiter. A preview is only noted. After [shards.ErrNotDeciding], pass the
 // message again later.
-func (r *Reconciler) MergeTombstones(p *Peer, msg *Message) error {
+func (r *Reconciler) MergeTombstones(p *Peer, msg *engine.MergeMessage) error {
 	for _, t := range msg.Released {
 		if err := r.mergeTombstone(p, msg.Preview, t, privileged); err != nil {
 			return err
@@ -157,7 +149,7 @@ func (r *Reconciler) MergeTombstones(p *Peer, msg *Message) error {
 	return nil
 }
 
-func (r *Reconciler) mergeTombstone(p *Peer, preview bool, t Tombstone, by claimant) error {
+func (r *Reconciler) mergeTombstone(p *Peer, preview bool, t engine.Tombstone, by claimant) error {
 	if len(t.Key) > wire.MaxKey {
 		return fmt.Errorf("%w: a released key has %d bytes", oplog.ErrMalformed, len(t.Key))
 	}

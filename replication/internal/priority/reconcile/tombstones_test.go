@@ -7,6 +7,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -24,7 +25,7 @@ func TestAllTombstonesAreSentWithinMessageLimit(t *testing.T) {
 	l := &logship.Link{Conn: &nodetest.Link{}}
 	r.SendTombstones(&Peer{Link: l})
 	for frame := range nodetest.Frames(queued(l)) {
-		var msg Message
+		var msg engine.MergeMessage
 		if err := oplog.ReadControl(frame[1:], &msg); err != nil {
 			t.Fatal(err)
 		}

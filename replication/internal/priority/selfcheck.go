@@ -1,6 +1,4 @@
-// Package selfcheck tests whether clients can reach this node. A listener can fail while the process
-// lives, and such a node must not stay active.
-package selfcheck
+package priority
 
 import (
 	"context"
@@ -12,24 +10,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/internal/env"
 )
 
 // outageMemory is how long an outage lengthens the tolerance for the next one.
 const outageMemory = 10 * time.Minute
 
-// Node is the node to check.
-type Node struct {
-	Env *env.Env
-	// Config returns the current configuration.
-	Config func() config.Cluster
-	// TurnedAway counts the connections that were evicted or rejected because of a limit.
-	TurnedAway func() uint64
-	// SetReachable receives the results.
-	SetReachable func(reachable bool)
-}
-
-// selfCheck is the record of one address.
+// selfCheck records whether clients can reach this node at one address. A listener can fail while the
+// process lives, and such a node must not stay active.
 type selfCheck struct {
 	addr string
 	// lastOK is zero until the address has worked. A node may be unable to dial its own address.
@@ -53,42 +40,55 @@ func (s *selfCheck) tolerance(timeout time.Duration) time.Duration {
 	return timeout << min(s.recentOutages(), 5)
 }
 
-// Run pings the node's own address until the node stops.
-func (n Node) Run() {
+// runSelfCheck pings the node's own address until the node stops.
+func (c *Controller) runSelfCheck() {
 	var s selfCheck
 	for {
 		select {
-		case <-n.Env.Context.Done():
+		case <-c.Env.Context.Done():
 			return
-		case <-time.After(n.Env.Options().FailureTimeout / 2):
+		case <-time.After(c.Env.Options().FailureTimeout / 2):
 		}
-		cfg := n.Config()
+		cfg := c.currentConfig()
 		if cfg.Advertise != s.addr {
 			s = selfCheck{addr: cfg.Advertise}
-			n.SetReachable(true)
+			c.setReachable(true)
 		}
 		if s.addr != "" {
-			n.check(&s, &cfg)
+			c.checkSelf(&s, &cfg)
 		}
 	}
 }
 
-func (n Node) check(s *selfCheck, cfg *config.Cluster) {
-	timeout, turnedAway := n.Env.Options().FailureTimeout, n.TurnedAway()
-	switch err := ping(n.Env.Context, cfg, timeout/2); {
+func (c *Controller) checkSelf(s *selfCheck, cfg *config.Cluster) {
+	timeout, turnedAway := c.Env.Options().FailureTimeout, c.TurnedAway()
+	switch err := ping(c.Env.Context, cfg, timeout/2); {
 	case err == nil:
 		s.lastOK, s.failing = time.Now(), false
-		n.SetReachable(true)
-	case s.lastOK.IsZero(), n.Env.Stopped():
-	case n.TurnedAway() != turnedAway:
+		c.setReachable(true)
+	case s.lastOK.IsZero(), c.Env.Stopped():
+	case c.TurnedAway() != turnedAway:
 		s.lastOK = time.Now() // The node is only full, as its successor would be a moment later.
 	case time.Since(s.lastOK) > s.tolerance(timeout):
 		if !s.failing {
 			s.failing, s.outages, s.lastOutage = true, s.recentOutages()+1, time.Now()
-			n.Env.Log().Warn("this node does not answer at its own address", zap.String("event", "own-address-silent"), zap.Error(err))
+			c.Env.Log().Warn("this node does not answer at its own address", zap.String("event", "own-address-silent"), zap.Error(err))
 		}
-		n.SetReachable(false)
+		c.setReachable(false)
 	}
+}
+
+func (c *Controller) currentConfig() config.Cluster {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	return c.config
+}
+
+func (c *Controller) setReachable(reachable bool) {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	c.fitness.Reachable = reachable
+	c.step(c.fitness)
 }
 
 func ping(ctx context.Context, cfg *config.Cluster, timeout time.Duration) (err error) {

@@ -1,4 +1,4 @@
-package priority
+package engine
 
 import (
 	"encoding/json"
@@ -8,10 +8,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
-	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/store"
-	"github.com/caddylock/caddylock/replication/internal/upgrade"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -39,17 +36,17 @@ var controlMessages = []struct {
 	{role.Message{Ready: 1}, `{"Ready":1}`},
 	{role.Message{TakeOver: 1}, `{"TakeOver":1}`},
 	{role.Message{}, `{}`},
-	{reconcile.Message{Released: []reconcile.Tombstone{{Token: 1, Key: []byte("k\xff")}, {}}}, `{"Released":[{"Token":1,"Key":"a/8="},{"Token":0,"Key":null}]}`},
-	{reconcile.Message{Claimed: []reconcile.Tombstone{{Token: 1, Key: []byte("k"), By: "team-a"}, {}}}, `{"Claimed":[{"Token":1,"Key":"aw==","By":"team-a"},{"Token":0,"Key":null}]}`},
-	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, MergeMessage: reconcile.Message{StartGeneration: 1, MergesSaved: true}},
+	{MergeMessage{Released: []Tombstone{{Token: 1, Key: []byte("k\xff")}, {}}}, `{"Released":[{"Token":1,"Key":"a/8="},{"Token":0,"Key":null}]}`},
+	{MergeMessage{Claimed: []Tombstone{{Token: 1, Key: []byte("k"), By: "team-a"}, {}}}, `{"Claimed":[{"Token":1,"Key":"aw==","By":"team-a"},{"Token":0,"Key":null}]}`},
+	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, MergeMessage: MergeMessage{StartGeneration: 1, MergesSaved: true}},
 		`{"Heartbeat":{"Role":"","Generation":0,"Seen":0,"Position":{"Generation":0,"Number":0},` +
 			`"Peers":null,"Candidate":false},"Knew":1,"TakesUp":true}`},
-	{reconcile.Message{SavedGeneration: 1, Downtime: 2}, `{"Stored":1,"Stopped":2}`},
-	{reconcile.Message{History: &reconcile.HistoryPart{FirstGeneration: 1, MinGeneration: 2, Shard: 3, Age: 4, Decisions: []byte{1, 2}}},
+	{MergeMessage{SavedGeneration: 1, Downtime: 2}, `{"Stored":1,"Stopped":2}`},
+	{MergeMessage{History: &HistoryPart{FirstGeneration: 1, MinGeneration: 2, Shard: 3, Age: 4, Decisions: []byte{1, 2}}},
 		`{"Decisions":{"First":1,"Oldest":2,"Shard":3,"For":4,"Decided":"AQI="}}`},
-	{reconcile.Message{MergesJournals: true}, `{"TakesUpJournals":true}`},
-	{reconcile.Message{Preview: true}, `{"Preview":true}`},
-	{reconcile.Message{}, `{}`},
+	{MergeMessage{MergesJournals: true}, `{"TakesUpJournals":true}`},
+	{MergeMessage{Preview: true}, `{"Preview":true}`},
+	{MergeMessage{}, `{}`},
 	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, Settings: map[string]string{"max_lease": "24h0m0s", "access": "m"}},
 		`{"Heartbeat":{"Role":"","Generation":0,"Seen":0,"Position":{"Generation":0,"Number":0},` +
 			`"Peers":null,"Candidate":false},"Settings":{"access":"m","max_lease":"24h0m0s"}}`},
@@ -57,8 +54,8 @@ var controlMessages = []struct {
 		`{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true,"Quorum":2,"EndedQuorum":1}`},
 	{ControlMessage{Doubt: &store.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
-	{upgrade.Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
-	{logship.MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},
+	{Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
+	{MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},
 }
 
 func TestControlMessageEncodingIsStable(t *testing.T) {

@@ -1,4 +1,4 @@
-package agreement
+package engine
 
 import (
 	"testing"
@@ -12,8 +12,8 @@ func TestAccessMarkDependsOnSecretAndPeer(t *testing.T) {
 	marks := make(map[string]bool)
 	for _, secret := range []string{"a secret of this test", "a different secret of this test"} {
 		for _, to := range []string{"a:1", "b:1"} {
-			c := &Checker{config: config.Cluster{Advertise: "a:1", Secrets: []string{secret}}}
-			marks[c.sign(accessSetting, to, "digest")] = true
+			a := &Agreement{config: config.Cluster{Advertise: "a:1", Secrets: []string{secret}}}
+			marks[a.sign(accessSetting, to, "digest")] = true
 		}
 	}
 	if len(marks) != 4 {

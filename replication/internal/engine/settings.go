@@ -1,4 +1,4 @@
-package agreement
+package engine
 
 import (
 	"cmp"
@@ -62,8 +62,8 @@ type settingsVersion struct {
 }
 
 // UnsentSettings returns this node's settings, or nil if the peer has them.
-func (c *Checker) UnsentSettings(p *Peer) map[string]string {
-	version := settingsVersion{c.configVersion, c.env.Options()}
+func (a *Agreement) UnsentSettings(p *PeerAgreement) map[string]string {
+	version := settingsVersion{a.configVersion, a.env.Options()}
 	if p.sentSettings == version {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (c *Checker) UnsentSettings(p *Peer) map[string]string {
 	for _, s := range comparedSettings(version.options) {
 		settings[s.name] = s.value
 	}
-	settings[accessSetting] = c.sign(accessSetting, p.Addr, settings[accessSetting])
+	settings[accessSetting] = a.sign(accessSetting, p.Addr, settings[accessSetting])
 	return settings
 }
 
@@ -86,40 +86,40 @@ type mismatch struct {
 }
 
 // compareSettings logs whenever the lasting differences to a peer change. received may be nil.
-func (c *Checker) compareSettings(p *Peer, received map[string]string) {
+func (a *Agreement) compareSettings(p *PeerAgreement, received map[string]string) {
 	if received != nil {
 		p.settings = received
 	}
 	if p.settings == nil {
 		return // Older nodes send none.
 	}
-	m := c.mismatches[p.Addr]
+	m := a.mismatches[p.Addr]
 	if m == nil {
 		m = &mismatch{since: make(map[string]lockcore.Instant)}
-		c.mismatches[p.Addr] = m
+		a.mismatches[p.Addr] = m
 	}
-	differences := c.lastingDifferences(p, m)
+	differences := a.lastingDifferences(p, m)
 	if differences == m.reported {
 		return
 	}
 	if m.reported = differences; differences == "" {
-		c.env.Log().Info("a peer has the same settings again", zap.String("event", "settings-agree"), zap.String("peer", p.Addr))
+		a.env.Log().Info("a peer has the same settings again", zap.String("event", "settings-agree"), zap.String("peer", p.Addr))
 		return
 	}
-	c.env.Log().Warn("a peer has different settings, which apply when it becomes active: configure all nodes alike",
+	a.env.Log().Warn("a peer has different settings, which apply when it becomes active: configure all nodes alike",
 		zap.String("event", "settings-differ"), zap.String("peer", p.Addr), zap.String("differences", differences))
 }
 
-func (c *Checker) lastingDifferences(p *Peer, m *mismatch) string {
+func (a *Agreement) lastingDifferences(p *PeerAgreement, m *mismatch) string {
 	var lasting []string
-	now := c.env.Now()
-	for _, own := range comparedSettings(c.env.Options()) {
+	now := a.env.Now()
+	for _, own := range comparedSettings(a.env.Options()) {
 		tolerance := SettingsTolerance
 		if own.name == revocationSetting {
 			tolerance = RevocationTolerance
 		}
 		since, seen := m.since[own.name]
-		switch difference := c.difference(p, own); {
+		switch difference := a.difference(p, own); {
 		case difference == "":
 			delete(m.since, own.name)
 		case !seen:
@@ -132,16 +132,16 @@ func (c *Checker) lastingDifferences(p *Peer, m *mismatch) string {
 }
 
 // difference describes the peer's value of a setting. It returns "" if that is equal or unknown.
-func (c *Checker) difference(p *Peer, own setting) string {
+func (a *Agreement) difference(p *PeerAgreement, own setting) string {
 	theirs, noRules := p.settings[own.name], (*access.Rules)(nil).Digest
 	switch {
 	case theirs == own.value, theirs == "", own.value == "":
 		return ""
 	case own.name != accessSetting:
 		return fmt.Sprintf("a different %s (%.200s there, %s here)", own.name, theirs, own.value)
-	case p.secretDiffers, c.verify(theirs, accessSetting, p.Addr, own.value):
+	case p.secretDiffers, a.verify(theirs, accessSetting, p.Addr, own.value):
 		return "" // Marks made with an unknown secret cannot be compared.
-	case c.verify(theirs, accessSetting, p.Addr, noRules()):
+	case a.verify(theirs, accessSetting, p.Addr, noRules()):
 		return "no access rules (it would allow everything)"
 	case own.value == noRules():
 		return "access rules (this node has none)"

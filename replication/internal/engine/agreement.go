@@ -1,0 +1,59 @@
+package engine
+
+import (
+	"strings"
+
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/env"
+)
+
+// Agreement notices peers whose secret or settings differ from this node's. Heartbeats carry both, so
+// an operator learns of a difference before a failover makes it matter. The caller serialises all
+// methods.
+type Agreement struct {
+	env    *env.Env
+	config config.Cluster
+	// configVersion counts the reloads.
+	configVersion int
+	mismatches    map[string]*mismatch
+}
+
+// PeerAgreement is the comparison with one peer. It lasts as long as the link.
+type PeerAgreement struct {
+	Addr string
+
+	secretDiffers bool
+	settings      map[string]string
+	sentSettings  settingsVersion
+}
+
+// NewAgreement returns an Agreement that needs Configure.
+func NewAgreement(e *env.Env) *Agreement {
+	return &Agreement{env: e, mismatches: make(map[string]*mismatch)}
+}
+
+// Configure applies a configuration. Call it at every reload.
+func (a *Agreement) Configure(cfg config.Cluster) {
+	a.config = cfg
+	a.configVersion++
+}
+
+// SecretMark returns the mark for a heartbeat to the given peer.
+func (a *Agreement) SecretMark(to string) string { return a.sign("heartbeat", to, "") }
+
+// Heard compares the mark and the settings of a heartbeat. settings may be nil.
+func (a *Agreement) Heard(p *PeerAgreement, secretMark string, settings map[string]string) {
+	a.compareSecrets(p, secretMark)
+	a.compareSettings(p, settings)
+}
+
+// Trouble adds a linked peer's differences to its other trouble, and reports whether there are any.
+func (a *Agreement) Trouble(p *PeerAgreement, other string) (trouble string, differs bool) {
+	if trouble = other; p.secretDiffers {
+		trouble = "it uses a secret that this node does not know, so the two may fail to reconnect; give both the same secret"
+	}
+	if m := a.mismatches[p.Addr]; p.settings != nil && m.reported != "" {
+		return strings.TrimPrefix(trouble+"; it has "+m.reported+"; configure all nodes alike", "; "), true
+	}
+	return trouble, p.secretDiffers
+}

@@ -1,0 +1,95 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// The JSON names in this file are the peer protocol. Both engines read all of them, because the nodes
+// of a cluster change their mode one after another.
+
+// ControlMessage has the fields of all JSON messages between nodes.
+type ControlMessage struct {
+	role.Message
+	MergeMessage
+	MemoryMessage
+	Abilities
+	ModeMessage
+	// Doubt goes with every heartbeat of a node that may lack locks.
+	Doubt *store.Doubt `json:"Doubt,omitempty"`
+	// Stalled reports whether the sender's disk keeps it from granting.
+	Stalled bool `json:"Stalled,omitempty"`
+	// Settings goes with the first heartbeat on a link, and the first after each change.
+	Settings map[string]string `json:"Settings,omitempty"`
+}
+
+// ModeMessage goes with every heartbeat.
+type ModeMessage struct {
+	// WantsQuorum reports whether the sender is configured for quorum replication.
+	WantsQuorum bool `json:"WantsQuorum,omitempty"`
+	// InQuorum reports whether package quorum runs it, and QuorumFormed whether its cluster has
+	// committed anything.
+	InQuorum     bool `json:"InQuorum,omitempty"`
+	QuorumFormed bool `json:"QuorumFormed,omitempty"`
+	// Quorum is the ID of the sender's quorum, and EndedQuorum is the ID of the last quorum whose end it knows.
+	Quorum      uint64 `json:"Quorum,omitempty"`
+	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
+}
+
+// Abilities go with every heartbeat.
+type Abilities struct {
+	// ReadsShared reports whether the sender knows shared locks.
+	ReadsShared bool `json:"ReadsShared,omitempty"`
+	// OldPeers lists the old peers that the sender hears itself. It does not pass on reports of
+	// other nodes, or they would outlive the peer.
+	OldPeers []string `json:"OldPeers,omitempty"`
+}
+
+// MemoryMessage is a control message in which a standby announces the bytes that it has for a copy.
+type MemoryMessage struct {
+	Memory *int64 `json:"Memory,omitempty"`
+}
+
+// MergeMessage has the fields with which two nodes merge their locks. Older nodes ignore them.
+type MergeMessage struct {
+	// Released and Claimed are tombstones. They are separate because a node that only knows
+	// Released would skip the check of the claimant.
+	Released []Tombstone `json:"Released,omitempty"`
+	Claimed  []Tombstone `json:"Claimed,omitempty"`
+	// Preview marks tombstones that precede the grants, and are repeated after them.
+	Preview bool `json:"Preview,omitempty"`
+
+	// StartGeneration goes with a heartbeat. It is the generation that the sender had stored before
+	// it started.
+	StartGeneration uint64 `json:"Knew,omitempty"`
+	// MergesSaved goes with a heartbeat. It says that the sender is active and has a history.
+	MergesSaved bool `json:"TakesUp,omitempty"`
+	// MergesJournals goes with MergesSaved. It says that the sender has taken over from no node.
+	MergesJournals bool `json:"TakesUpJournals,omitempty"`
+	// SavedGeneration announces that the following grants are saved locks, Downtime old.
+	SavedGeneration uint64        `json:"Stored,omitempty"`
+	Downtime        time.Duration `json:"Stopped,omitempty"`
+	// History precedes a handoff.
+	History *HistoryPart `json:"Decisions,omitempty"`
+}
+
+// Tombstone is a release in a [MergeMessage].
+type Tombstone struct {
+	Token uint64 `json:"Token"`
+	// Key is bytes because it need not be valid UTF-8.
+	Key []byte `json:"Key"`
+	// By is the identity of the claimant.
+	By string `json:"By,omitempty"`
+}
+
+// HistoryPart is a piece of the history in a [MergeMessage].
+type HistoryPart struct {
+	FirstGeneration uint64        `json:"First"`
+	MinGeneration   uint64        `json:"Oldest"`
+	Shard           uint          `json:"Shard"`
+	Age             time.Duration `json:"For,omitempty"`
+	// Decisions has eight bytes per fingerprint.
+	Decisions []byte `json:"Decided,omitempty"`
+}
