@@ -18,29 +18,29 @@ type election struct {
 }
 
 // postponeElection gives an election under way time to end.
-func (e *Engine) postponeElection() { e.election.from = e.Now.Add(e.Timeout() / 2) }
+func (e *Engine) postponeElection() { e.election.from = e.now.Add(e.timeout() / 2) }
 
 func (e *Engine) evaluateElection() {
-	if e.soft.RaftState == raft.StateFollower && e.soft.Lead != raft.None && !e.stillLeads(e.PeerWithID(e.soft.Lead)) {
+	if e.soft.RaftState == raft.StateFollower && e.soft.Lead != raft.None && !e.stillLeads(e.peerWithID(e.soft.Lead)) {
 		_ = e.raft.ForgetLeader() // Until then the node ignores all candidates. It returns no errors.
 		return
 	}
-	rank, possible := e.Rank()
+	rank, possible := e.campaignRank()
 	if !possible || e.soft.Lead != raft.None || e.stopping {
-		if e.election.at = 0; e.soft.Lead != raft.None || e.election.from <= e.Now {
+		if e.election.at = 0; e.soft.Lead != raft.None || e.election.from <= e.now {
 			e.election.from = 0
 		}
 		return
 	}
-	e.election.from = cmp.Or(e.election.from, e.Now)
-	e.election.at = e.election.from + lockcore.Instant(rank)*lockcore.Instant(e.Timeout()/4)
-	if e.election.at <= e.Now {
+	e.election.from = cmp.Or(e.election.from, e.now)
+	e.election.at = e.election.from + lockcore.Instant(rank)*lockcore.Instant(e.timeout()/4)
+	if e.election.at <= e.now {
 		e.postponeElection()
 		_ = e.raft.Campaign() // It returns no errors.
 	}
 }
 
 // stillLeads reports whether the leader is alive, and has not said that it has stepped down.
-func (e *Engine) stillLeads(p *Peer) bool {
-	return e.Alive(p) && (p.Status.Term < e.term || p.Status.Leader == p.Status.Node)
+func (e *Engine) stillLeads(p *peerState) bool {
+	return e.alive(p) && (p.status.Term < e.term || p.status.Leader == p.status.Node)
 }

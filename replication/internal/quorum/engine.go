@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
@@ -46,7 +47,15 @@ type Engine struct {
 	flushPending  atomic.Bool
 
 	// Base.Mu guards the rest.
-	Roster
+	// config is the cluster configuration, with the defaults that configure adds.
+	config config.Cluster
+	// peers are the other nodes of the peers list and of the log, sorted by address.
+	peers   []*peerState
+	raftLog *raftlog.Log
+	// now is the time of the current event.
+	now lockcore.Instant
+	// inDoubt reports whether this node may have lost locks, and must therefore not found a cluster.
+	inDoubt bool
 	// running is true from Start until Stop or Detach.
 	running, stopping bool
 
@@ -85,11 +94,11 @@ type Engine struct {
 
 // New returns an engine that needs Restore or Begin, and then Start.
 func New(node *engine.Parts, p Parts) *Engine {
-	e := &Engine{Parts: p, Roster: Roster{Options: node.Env.Options}, departures: make(map[engine.Conn]*departure)}
+	e := &Engine{Parts: p, departures: make(map[engine.Conn]*departure)}
 	e.Base.Parts, e.Tick = node, e.tick
 	e.raftLogger.env, e.batcher.MaxBatch = node.Env, node.Env.Sizes.Batch
 	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush
-	e.Log = raftlog.New(raftlog.Parts{
+	e.raftLog = raftlog.New(raftlog.Parts{
 		Env: node.Env, Shards: node.Shards, Batcher: &e.batcher, Dir: node.Dir, Budget: p.Budget, Mutex: &e.Mu, Listener: logListener{e},
 	})
 	return e
@@ -105,7 +114,7 @@ func (e *Engine) newRaft() {
 // restartRaft replaces the Raft node by a follower with the same log, term and vote.
 func (e *Engine) restartRaft() {
 	e.raft, _ = raft.NewRawNode(&raft.Config{ // It returns no errors.
-		ID: e.Log.Identity().Node, Storage: e.Log.Storage(), Applied: e.Log.State().Index,
+		ID: e.raftLog.Identity().Node, Storage: e.raftLog.Storage(), Applied: e.raftLog.State().Index,
 		ElectionTick: ticksPerTimeout, HeartbeatTick: 1, CheckQuorum: true, PreVote: true,
 		MaxSizePerMsg: maxMessage, MaxInflightMsgs: 1024, MaxInflightBytes: uint64(cmp.Or(e.Env.Sizes.InFlight, maxInFlight)),
 		MaxCommittedSizePerReady: maxApplying,
@@ -119,7 +128,7 @@ func (e *Engine) restartRaft() {
 // the engine is running.
 func (e *Engine) handle(event func()) (running bool) {
 	e.Mu.Lock()
-	defer e.Log.Unlock()
+	defer e.raftLog.Unlock()
 	if !e.running {
 		return false
 	}
@@ -142,7 +151,7 @@ func (e *Engine) handleChange(event func()) (running bool) {
 func (e *Engine) advance() {
 	evaluated := false
 	for {
-		e.Log.Flush()
+		e.raftLog.Flush()
 		if e.raft.HasReady() {
 			e.handleReady(e.raft.Ready())
 			continue
@@ -158,7 +167,7 @@ func (e *Engine) advance() {
 	}
 	if evaluated {
 		e.sendHeartbeats()
-		e.Env.SetAlarm(&e.alarm, max(e.due().Until(e.Now), time.Millisecond))
+		e.Env.SetAlarm(&e.alarm, max(e.due().Until(e.now), time.Millisecond))
 	}
 	e.sendOutgoing()
 	if e.committedRound > e.State.Gate.Acked() {
@@ -185,7 +194,7 @@ func (e *Engine) handleReady(rd raft.Ready) {
 			voteRequests = append(voteRequests, m)
 		case m.GetTo() == raft.LocalAppendThread:
 			m.Responses = append(m.Responses, voteRequests...)
-			e.Log.Append(m)
+			e.raftLog.Append(m)
 			if m.GetSnapshot() != nil {
 				e.membersChanged()
 			}
@@ -200,7 +209,7 @@ func (e *Engine) handleReady(rd raft.Ready) {
 
 func (e *Engine) apply(entries []*pb.Entry) {
 	for _, entry := range entries {
-		wasBatch, change := e.Log.Apply(entry)
+		wasBatch, change := e.raftLog.Apply(entry)
 		switch {
 		case change != nil:
 			e.raft.ApplyConfChange(change)
@@ -209,7 +218,7 @@ func (e *Engine) apply(entries []*pb.Entry) {
 			e.batchCommitted()
 		}
 	}
-	if e.lead == nil && e.soft.RaftState == raft.StateLeader || e.Log.Err() != nil {
+	if e.lead == nil && e.soft.RaftState == raft.StateLeader || e.raftLog.Err() != nil {
 		e.unsettled = true
 	}
 }
@@ -217,7 +226,7 @@ func (e *Engine) apply(entries []*pb.Entry) {
 // route delivers the responses that Raft attaches to its local messages.
 func (e *Engine) route(responses []*pb.Message) {
 	for _, m := range responses {
-		if m.GetTo() == e.Log.Identity().Node {
+		if m.GetTo() == e.raftLog.Identity().Node {
 			_ = e.raft.Step(m) // It fails only for a node that is no member any more.
 		} else {
 			e.outgoing = append(e.outgoing, m)
@@ -246,11 +255,11 @@ func (e *Engine) evaluate() {
 // tick does the periodic work, and extends the clock lease.
 func (e *Engine) tick() {
 	e.handleChange(func() {
-		e.lastTick, e.lastWall = e.Now, e.Env.Wall()
-		e.State.ExtendClockLease(e.Now, e.lastWall, e.Timeout()/2)
-		e.Log.Tick()
-		if e.nextRaftTick <= e.Now {
-			e.nextRaftTick = e.Now.Add(e.Timeout() / ticksPerTimeout)
+		e.lastTick, e.lastWall = e.now, e.Env.Wall()
+		e.State.ExtendClockLease(e.now, e.lastWall, e.timeout()/2)
+		e.raftLog.Tick()
+		if e.nextRaftTick <= e.now {
+			e.nextRaftTick = e.now.Add(e.timeout() / ticksPerTimeout)
 			e.tickLeader()
 		}
 	})
@@ -260,13 +269,13 @@ func (e *Engine) tick() {
 func (e *Engine) due() lockcore.Instant {
 	due := min(e.nextRaftTick, e.view.nextHeartbeat)
 	for _, at := range []lockcore.Instant{e.election.at, e.handoffs.deadline()} {
-		if at > e.Now {
+		if at > e.now {
 			due = min(due, at)
 		}
 	}
-	for _, p := range e.Peers {
-		if e.Alive(p) {
-			due = min(due, p.Heard.Add(e.Timeout()))
+	for _, p := range e.peers {
+		if e.alive(p) {
+			due = min(due, p.heard.Add(e.timeout()))
 		}
 	}
 	return due
@@ -276,21 +285,21 @@ func (e *Engine) due() lockcore.Instant {
 // the messages that it is about to read are old too.
 func (e *Engine) observeClocks() {
 	mono, wall := e.Env.Clock()
-	e.Now = max(e.Now, lockcore.Instant(mono))
-	gap := max(e.Now.Since(e.lastTick), wall.Round(0).Sub(e.lastWall.Round(0)).Abs())
-	if gap <= e.Timeout()/2 {
+	e.now = max(e.now, lockcore.Instant(mono))
+	gap := max(e.now.Since(e.lastTick), wall.Round(0).Sub(e.lastWall.Round(0)).Abs())
+	if gap <= e.timeout()/2 {
 		return
 	}
-	e.Env.Log().Warn("this node was paused", zap.String("event", "paused"), zap.String("node", e.Config.Advertise),
+	e.Env.Log().Warn("this node was paused", zap.String("event", "paused"), zap.String("node", e.config.Advertise),
 		zap.String("detail", "for "+gap.Round(time.Millisecond).String()))
-	e.lastTick, e.lastWall, e.unsettled = e.Now, wall, true
-	for _, p := range e.Peers {
-		if !p.Dead {
-			p.Heard = e.Now
+	e.lastTick, e.lastWall, e.unsettled = e.now, wall, true
+	for _, p := range e.peers {
+		if !p.dead {
+			p.heard = e.now
 		}
 	}
 	if e.arrival != nil {
-		e.arrival.heard = e.Now
+		e.arrival.heard = e.now
 	}
 	if e.lead != nil {
 		e.lead.round.doubted = true
@@ -305,14 +314,14 @@ func (e logListener) Stored(responses []*pb.Message) { e.route(responses) }
 
 func (e logListener) Progressed() {
 	e.observeClocks()
-	if !e.Log.Writable() || e.lead == nil && e.soft.Lead == raft.None || e.view.failing {
+	if !e.raftLog.Writable() || e.lead == nil && e.soft.Lead == raft.None || e.view.failing {
 		e.unsettled = true
 	}
 	e.advance()
 }
 
 func (e logListener) Slowest() uint64 {
-	slowest := e.Log.State().Index
+	slowest := e.raftLog.State().Index
 	if e.soft.RaftState == raft.StateLeader {
 		e.eachProgress(func(_ uint64, match uint64, _ bool) { slowest = min(slowest, match) })
 	}

@@ -9,28 +9,28 @@ import (
 
 const mayLackLocks = " has lost data, and waits for max_lease or for 'caddylock recover' there"
 
-// WhyNotFounded returns "" if all nodes are there and none belongs to a cluster. A majority is not
+// whyNotFounded returns "" if all nodes are there and none belongs to a cluster. A majority is not
 // enough, because two nodes that have lost their disks would start over without the locks.
-func (r *Roster) WhyNotFounded() string {
-	if len(r.Config.Peers) < config.MinQuorumPeers {
+func (e *Engine) whyNotFounded() string {
+	if len(e.config.Peers) < config.MinQuorumPeers {
 		return "peers lists fewer than three nodes"
 	}
 	var reasons []string
-	if r.InDoubt {
+	if e.inDoubt {
 		reasons = append(reasons, "this node"+mayLackLocks)
 	}
-	for _, p := range r.Listed() {
+	for _, p := range e.listed() {
 		switch {
-		case !r.Present(p):
-			reasons = append(reasons, p.Addr+" is unreachable")
-		case p.Mode.QuorumFormed:
-			return "this node has no log, and waits for the majority of " + p.Addr + " to add it; if that majority is gone for good, run 'caddylock recover' there"
-		case !p.Mode.InQuorum:
-			reasons = append(reasons, p.Addr+" does not run replication quorum")
-		case !slices.Equal(p.Heartbeat.Peers, r.Config.Peers):
-			reasons = append(reasons, p.Addr+" has another peers list")
-		case p.InDoubt:
-			reasons = append(reasons, p.Addr+mayLackLocks)
+		case !e.present(p):
+			reasons = append(reasons, p.addr+" is unreachable")
+		case p.mode.QuorumFormed:
+			return "this node has no log, and waits for the majority of " + p.addr + " to add it; if that majority is gone for good, run 'caddylock recover' there"
+		case !p.mode.InQuorum:
+			reasons = append(reasons, p.addr+" does not run replication quorum")
+		case !slices.Equal(p.heartbeat.Peers, e.config.Peers):
+			reasons = append(reasons, p.addr+" has another peers list")
+		case p.inDoubt:
+			reasons = append(reasons, p.addr+mayLackLocks)
 		}
 	}
 	if reasons == nil {
@@ -39,40 +39,40 @@ func (r *Roster) WhyNotFounded() string {
 	return "the first start needs all nodes: " + strings.Join(reasons, ", ")
 }
 
-// OtherModeGoesOn reports whether a node runs another mode, and cannot switch to a quorum yet. A node
+// otherModeGoesOn reports whether a node runs another mode, and cannot switch to a quorum yet. A node
 // that was restarted with replication quorum then serves better in that mode: as the standby of an
 // active node, or because the next one needs its copy.
-func (r *Roster) OtherModeGoesOn() bool {
+func (e *Engine) otherModeGoesOn() bool {
 	var active, unwilling bool
-	for _, p := range r.Peers {
-		if p.Mode.QuorumFormed {
+	for _, p := range e.peers {
+		if p.mode.QuorumFormed {
 			return false
 		}
-		if r.Present(p) && !p.Mode.InQuorum && slices.Contains(r.Config.Peers, p.Addr) {
-			active, unwilling = active || p.ClaimsActive(), unwilling || !p.Mode.WantsQuorum
+		if e.present(p) && !p.mode.InQuorum && slices.Contains(e.config.Peers, p.addr) {
+			active, unwilling = active || p.claimsActive(), unwilling || !p.mode.WantsQuorum
 		}
 	}
-	return unwilling && (active || r.Log.State().Origin.Generation != 0)
+	return unwilling && (active || e.raftLog.State().Origin.Generation != 0)
 }
 
-// MustFound reports whether no founding has these nodes yet, and this one has the best copy.
-func (r *Roster) MustFound() bool {
-	own := r.OwnStatus()
+// mustFound reports whether no founding has these nodes yet, and this one has the best copy.
+func (e *Engine) mustFound() bool {
+	own := e.ownStatus()
 	nodes := []uint64{own.Node}
-	for _, p := range r.Listed() {
-		nodes = append(nodes, p.Status.Node)
+	for _, p := range e.listed() {
+		nodes = append(nodes, p.status.Node)
 	}
 	slices.Sort(nodes)
 	sameNodes := func(founded []uint64) bool { return slices.Equal(slices.Sorted(slices.Values(founded)), nodes) }
 	latest := own
-	for _, p := range r.Listed() {
-		theirs := p.Status.Origin
-		if own.Origin.Before(theirs) || !theirs.Before(own.Origin) && r.Priority(p.Addr) < r.Priority(r.Config.Advertise) {
+	for _, p := range e.listed() {
+		theirs := p.status.Origin
+		if own.Origin.Before(theirs) || !theirs.Before(own.Origin) && e.priority(p.addr) < e.priority(e.config.Advertise) {
 			return false
 		}
-		if p.Status.Cluster > latest.Cluster || p.Status.Cluster == latest.Cluster && p.Status.Founded != nil {
-			latest = &p.Status
+		if p.status.Cluster > latest.Cluster || p.status.Cluster == latest.Cluster && p.status.Founded != nil {
+			latest = &p.status
 		}
 	}
-	return !sameNodes(latest.Founded) && len(slices.Compact(nodes)) == len(r.Config.Peers)
+	return !sameNodes(latest.Founded) && len(slices.Compact(nodes)) == len(e.config.Peers)
 }

@@ -20,28 +20,28 @@ const founderBits = 30
 func (e *Engine) newIdentity() raftlog.Identity {
 	mono, wall := e.Env.Clock()
 	hash := fnv.New64a()
-	_, _ = fmt.Fprintln(hash, e.Config.Advertise, wall.UnixNano(), int64(mono), e.Log.Identity().Node)
-	return raftlog.Identity{Node: hash.Sum64()>>1 | 1, Address: e.Config.Advertise}
+	_, _ = fmt.Fprintln(hash, e.config.Advertise, wall.UnixNano(), int64(mono), e.raftLog.Identity().Node)
+	return raftlog.Identity{Node: hash.Sum64()>>1 | 1, Address: e.config.Advertise}
 }
 
 // resetLog begins an empty log on the tables as they are.
 func (e *Engine) resetLog(id raftlog.Identity, members []raftlog.Member) {
-	state := *e.Log.State()
+	state := *e.raftLog.State()
 	state.Members = members
-	e.Log.Reset(id, state)
+	e.raftLog.Reset(id, state)
 }
 
 // accepts reports whether this node belongs to the cluster. Until its own is formed, it joins any
 // later one that addresses it. It never returns to an earlier one under the same ID, so it can drop
 // its votes.
 func (e *Engine) accepts(cluster uint64) bool {
-	id := e.Log.Identity()
-	if cluster > id.Cluster && cluster != e.view.endedQuorum && !e.Log.Formed() {
+	id := e.raftLog.Identity()
+	if cluster > id.Cluster && cluster != e.view.endedQuorum && !e.raftLog.Formed() {
 		id.Cluster = cluster
 		e.resetLog(id, nil)
 		e.newRaft()
 	}
-	return cluster == id.Cluster && !e.Moved()
+	return cluster == id.Cluster && !e.moved()
 }
 
 // evaluateCluster founds a cluster, or gives up this node's for one that has replaced it.
@@ -50,28 +50,28 @@ func (e *Engine) evaluateCluster() {
 		return
 	}
 	if p := e.latestLeader(); p != nil && e.whyOutdatedBy(p) != "" {
-		e.joinAsNew(p.Status.Cluster, e.whyOutdatedBy(p))
+		e.joinAsNew(p.status.Cluster, e.whyOutdatedBy(p))
 		return
 	}
-	if !e.Log.Formed() && !e.stopping && e.Env.Options().Quorum && e.WhyNotFounded() == "" && e.MustFound() {
-		members, generation := []raftlog.Member{asVoter(e.Log.Identity())}, e.Log.State().Generation
-		for _, p := range e.Listed() {
-			members = append(members, raftlog.Member{Node: p.Status.Node, Address: p.Addr, Voter: true})
-			generation = max(generation, p.Status.Generation, p.Status.Cluster>>founderBits)
+	if !e.raftLog.Formed() && !e.stopping && e.Env.Options().Quorum && e.whyNotFounded() == "" && e.mustFound() {
+		members, generation := []raftlog.Member{asVoter(e.raftLog.Identity())}, e.raftLog.State().Generation
+		for _, p := range e.listed() {
+			members = append(members, raftlog.Member{Node: p.status.Node, Address: p.addr, Voter: true})
+			generation = max(generation, p.status.Generation, p.status.Cluster>>founderBits)
 		}
 		e.doubtEmptyFounding()
-		e.found(e.Log.Identity(), members, generation+1)
+		e.found(e.raftLog.Identity(), members, generation+1)
 		e.Env.Log().Info("founded the quorum with this node's locks", zap.String("event", "quorum-founded"),
-			zap.Strings("voters", e.Config.Peers), zap.Int("keys", e.Ledger.Keys.Used()))
+			zap.Strings("voters", e.config.Peers), zap.Int("keys", e.Ledger.Keys.Used()))
 	}
 }
 
 // latestLeader returns the active peer of the latest cluster and term, or nil. After a recovery, the
 // leader of the old cluster may be active too.
-func (e *Engine) latestLeader() (latest *Peer) {
-	for _, p := range e.Peers {
-		if e.Present(p) && p.Mode.InQuorum && p.ClaimsActive() &&
-			(latest == nil || cmp.Or(cmp.Compare(p.Status.Cluster, latest.Status.Cluster), cmp.Compare(p.Status.Term, latest.Status.Term)) > 0) {
+func (e *Engine) latestLeader() (latest *peerState) {
+	for _, p := range e.peers {
+		if e.present(p) && p.mode.InQuorum && p.claimsActive() &&
+			(latest == nil || cmp.Or(cmp.Compare(p.status.Cluster, latest.status.Cluster), cmp.Compare(p.status.Term, latest.status.Term)) > 0) {
 			latest = p
 		}
 	}
@@ -79,16 +79,16 @@ func (e *Engine) latestLeader() (latest *Peer) {
 }
 
 // whyOutdatedBy returns "" unless this node must not use its ID in the cluster that a peer leads.
-func (e *Engine) whyOutdatedBy(p *Peer) string {
-	own, theirs := e.Log.Identity(), &p.Status
+func (e *Engine) whyOutdatedBy(p *peerState) string {
+	own, theirs := e.raftLog.Identity(), &p.status
 	switch {
 	case own.Cluster == 0:
-	case theirs.Cluster > own.Cluster || theirs.Cluster < own.Cluster && !e.Log.Formed():
-		return p.Addr + " leads a cluster that was founded or recovered without it"
+	case theirs.Cluster > own.Cluster || theirs.Cluster < own.Cluster && !e.raftLog.Formed():
+		return p.addr + " leads a cluster that was founded or recovered without it"
 	case theirs.Cluster != own.Cluster || theirs.Term < e.term:
-	case e.Moved():
+	case e.moved():
 		return "its log belongs to " + own.Address
-	case e.Log.Formed() && theirs.Members != nil && !slices.Contains(theirs.Members, own.Node):
+	case e.raftLog.Formed() && theirs.Members != nil && !slices.Contains(theirs.Members, own.Node):
 		return "it was removed from the quorum"
 	}
 	return ""
@@ -100,16 +100,16 @@ func asVoter(id raftlog.Identity) raftlog.Member {
 
 // found makes the tables the first snapshot of a new cluster.
 func (e *Engine) found(id raftlog.Identity, members []raftlog.Member, minGeneration uint64) {
-	state := *e.Log.State()
+	state := *e.raftLog.State()
 	clock := uint64(min(max(0, e.Env.Wall().Unix()), oplog.MaxGeneration-1<<23))
-	state.Generation, state.Members = max(minGeneration, clock, e.Log.Identity().Cluster>>founderBits+1), members
+	state.Generation, state.Members = max(minGeneration, clock, e.raftLog.Identity().Cluster>>founderBits+1), members
 	id.Cluster = state.Generation<<founderBits | id.Node&(1<<founderBits-1)
-	e.Log.Reset(id, state)
+	e.raftLog.Reset(id, state)
 	e.newRaft()
 }
 
 // rejoin drops this node's log and locks. It comes back under a new ID, like a node with a new disk.
-func (e *Engine) rejoin(why string) { e.joinAsNew(e.Log.Identity().Cluster, why) }
+func (e *Engine) rejoin(why string) { e.joinAsNew(e.raftLog.Identity().Cluster, why) }
 
 // joinAsNew is like rejoin for any cluster. The node belongs to it at once, so it never serves alone.
 func (e *Engine) joinAsNew(cluster uint64, why string) {
@@ -121,6 +121,6 @@ func (e *Engine) joinAsNew(cluster uint64, why string) {
 	e.Shards.Clear()
 	id := e.newIdentity()
 	id.Cluster = cluster
-	e.Log.Reset(id, raftlog.State{Generation: e.Log.State().Generation})
+	e.raftLog.Reset(id, raftlog.State{Generation: e.raftLog.State().Generation})
 	e.newRaft()
 }

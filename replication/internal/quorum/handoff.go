@@ -26,7 +26,7 @@ type handoffs struct {
 
 // handoff freezes the tables, waits until all replies have left, and then transfers the leadership.
 type handoff struct {
-	to              *Peer
+	to              *peerState
 	began, deadline lockcore.Instant
 	// from is the leadership that ends. transferred reports whether Raft was asked to transfer it.
 	from        *leadership
@@ -46,7 +46,7 @@ func (h *handoffs) deadline() lockcore.Instant {
 }
 
 func (e *Engine) evaluateHandoff() {
-	for _, p := range e.Peers {
+	for _, p := range e.peers {
 		e.noteSync(p)
 	}
 	switch h := e.handoffs.current; {
@@ -55,45 +55,45 @@ func (e *Engine) evaluateHandoff() {
 			e.beginHandoff(to)
 		}
 	case e.lead == nil && e.activePeer() != nil:
-		e.view.moves.Handoffs.Add(e.Now.Since(h.began))
+		e.view.moves.Handoffs.Add(e.now.Since(h.began))
 		e.handoffs.current = nil
-		e.Env.Log().Info("handed off", zap.String("event", "handoff-done"), zap.String("peer", e.activePeer().Addr))
-	case h.deadline <= e.Now, e.lead != nil && (e.lead != h.from || !e.Present(h.to)):
+		e.Env.Log().Info("handed off", zap.String("event", "handoff-done"), zap.String("peer", e.activePeer().addr))
+	case h.deadline <= e.now, e.lead != nil && (e.lead != h.from || !e.present(h.to)):
 		e.failHandoff()
 	case e.lead != nil && !h.transferred && e.drained():
 		h.transferred = true
-		e.raft.TransferLeader(h.to.Status.Node)
+		e.raft.TransferLeader(h.to.status.Node)
 	}
 }
 
 // noteSync logs a standby that has caught up, unless it lagged only for a moment.
-func (e *Engine) noteSync(p *Peer) {
+func (e *Engine) noteSync(p *peerState) {
 	if !e.inSync(p) {
-		p.SyncedSince = 0
+		p.syncedSince = 0
 		return
 	}
-	if p.LastSynced == 0 || e.Now.Since(p.LastSynced) > e.Timeout() {
-		e.Env.Log().Info("a standby is in sync", zap.String("event", "standby-synced"), zap.String("peer", p.Addr))
+	if p.lastSynced == 0 || e.now.Since(p.lastSynced) > e.timeout() {
+		e.Env.Log().Info("a standby is in sync", zap.String("event", "standby-synced"), zap.String("peer", p.addr))
 	}
-	p.SyncedSince, p.LastSynced = cmp.Or(p.SyncedSince, e.Now, 1), e.Now
+	p.syncedSince, p.lastSynced = cmp.Or(p.syncedSince, e.now, 1), e.now
 }
 
 // dueSuccessor returns the peer that should be active instead of this node, or nil.
-func (e *Engine) dueSuccessor() *Peer {
+func (e *Engine) dueSuccessor() *peerState {
 	if e.lead == nil || !e.lead.serving {
 		return nil
 	}
 	if e.stopping {
 		return e.successor()
 	}
-	for _, p := range e.ByPriority() {
-		if e.Replaces(p) && e.obstacle(p) == "" && e.handoffs.notBefore <= e.Now {
+	for _, p := range e.byPriority() {
+		if e.replaces(p) && e.obstacle(p) == "" && e.handoffs.notBefore <= e.now {
 			return p
 		}
-		delay := p.Crashes.FailbackDelay(e.Now, e.Env.Options().FailbackDelay)
-		precedes := !e.heldOff(p.Addr) && (e.Priority(p.Addr) < e.Priority(e.Config.Advertise) || e.heldOff(e.Config.Advertise))
-		if precedes && e.obstacle(p) == "" && e.Now.Since(p.SyncedSince) >= delay && e.handoffs.notBefore <= e.Now &&
-			slices.Equal(p.Heartbeat.Peers, e.Config.Peers) {
+		delay := p.crashes.FailbackDelay(e.now, e.Env.Options().FailbackDelay)
+		precedes := !e.heldOff(p.addr) && (e.priority(p.addr) < e.priority(e.config.Advertise) || e.heldOff(e.config.Advertise))
+		if precedes && e.obstacle(p) == "" && e.now.Since(p.syncedSince) >= delay && e.handoffs.notBefore <= e.now &&
+			slices.Equal(p.heartbeat.Peers, e.config.Peers) {
 			return p
 		}
 	}
@@ -101,9 +101,9 @@ func (e *Engine) dueSuccessor() *Peer {
 }
 
 // successor returns the best peer that can take over, or nil. It prefers one that is not held off.
-func (e *Engine) successor() (best *Peer) {
-	for _, p := range e.Listed() {
-		if e.obstacle(p) == "" && (best == nil || e.heldOff(best.Addr) && !e.heldOff(p.Addr)) {
+func (e *Engine) successor() (best *peerState) {
+	for _, p := range e.listed() {
+		if e.obstacle(p) == "" && (best == nil || e.heldOff(best.addr) && !e.heldOff(p.addr)) {
 			best = p
 		}
 	}
@@ -111,50 +111,50 @@ func (e *Engine) successor() (best *Peer) {
 }
 
 // obstacle says why a peer cannot take over, or returns "".
-func (e *Engine) obstacle(p *Peer) string {
-	switch m := e.Member(p.Status.Node); {
-	case !e.Present(p) && p.DialErr != nil:
-		return fmt.Sprintf("is unreachable (%v)", p.DialErr)
-	case !e.Present(p):
+func (e *Engine) obstacle(p *peerState) string {
+	switch m := e.member(p.status.Node); {
+	case !e.present(p) && p.dialErr != nil:
+		return fmt.Sprintf("is unreachable (%v)", p.dialErr)
+	case !e.present(p):
 		return "is unreachable"
-	case p.Heartbeat.Stopping:
+	case p.heartbeat.Stopping:
 		return "is stopping"
-	case p.Status.Failing:
+	case p.status.Failing:
 		return "cannot write its journal"
-	case m == nil || !m.Voter || p.SyncedSince == 0:
+	case m == nil || !m.Voter || p.syncedSince == 0:
 		return "is still catching up"
 	}
 	return ""
 }
 
-func (e *Engine) beginHandoff(to *Peer) {
-	limit := e.Timeout()
+func (e *Engine) beginHandoff(to *peerState) {
+	limit := e.timeout()
 	if e.stopping {
 		limit = min(limit, engine.MaxStopHandoff)
 	}
-	e.handoffs.current = &handoff{to: to, began: e.Now, deadline: e.Now.Add(limit), from: e.lead, heldOffBefore: e.handoffs.holdOffs.Until(e.Config.Advertise)}
-	e.Env.Log().Info("handing off", zap.String("event", "handoff-started"), zap.String("peer", to.Addr))
+	e.handoffs.current = &handoff{to: to, began: e.now, deadline: e.now.Add(limit), from: e.lead, heldOffBefore: e.handoffs.holdOffs.Until(e.config.Advertise)}
+	e.Env.Log().Info("handing off", zap.String("event", "handoff-started"), zap.String("peer", to.addr))
 	e.evaluateService() // The tables must be frozen before they count as drained.
 	e.unsettled = true
 }
 
 func (e *Engine) failHandoff() {
 	h := e.handoffs.current
-	e.handoffs.current, e.handoffs.notBefore = nil, e.Now.Add(e.Timeout())
+	e.handoffs.current, e.handoffs.notBefore = nil, e.now.Add(e.timeout())
 	e.view.moves.FailedHandoffs++
 	if e.lead != nil {
-		e.raft.TransferLeader(e.Log.Identity().Node) // This cancels the transfer.
-		e.holdOff(h.heldOffBefore.Until(e.Now))
-		e.Env.Log().Warn("handoff failed: this node stays active", zap.String("event", "handoff-failed"), zap.String("peer", h.to.Addr))
+		e.raft.TransferLeader(e.raftLog.Identity().Node) // This cancels the transfer.
+		e.holdOff(h.heldOffBefore.Until(e.now))
+		e.Env.Log().Warn("handoff failed: this node stays active", zap.String("event", "handoff-failed"), zap.String("peer", h.to.addr))
 	}
 }
 
-func (e *Engine) heldOff(addr string) bool { return e.handoffs.holdOffs.Until(addr) > e.Now }
+func (e *Engine) heldOff(addr string) bool { return e.handoffs.holdOffs.Until(addr) > e.now }
 
 // holdOff replaces this node's hold-off, and announces it at once.
 func (e *Engine) holdOff(d time.Duration) {
-	e.handoffs.holdOffs.Set(e.Config.Advertise, e.Now, d)
-	e.view.nextHeartbeat = e.Now
+	e.handoffs.holdOffs.Set(e.config.Advertise, e.now, d)
+	e.view.nextHeartbeat = e.now
 }
 
 // DrainStandby implements [engine.Engine].
@@ -171,7 +171,7 @@ func (e *Engine) DrainStandby(keep time.Duration) (active string) {
 func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
 	err := role.ErrNotActive
 	e.handleChange(func() {
-		var successor *Peer
+		var successor *peerState
 		switch {
 		case e.handoffs.current != nil:
 			err = role.ErrUnderWay
@@ -189,22 +189,22 @@ func (e *Engine) RequestHandoff(to string, keep time.Duration) error {
 	return err
 }
 
-func (e *Engine) chooseSuccessor(to string) (*Peer, error) {
-	p := e.PeerAt(to)
+func (e *Engine) chooseSuccessor(to string) (*peerState, error) {
+	p := e.peerAt(to)
 	if to == "" {
 		p = e.successor()
 	}
 	if p != nil && e.obstacle(p) == "" {
 		return p, nil
 	}
-	return nil, engine.NoSuccessorError(&e.Config, to, p != nil, func(addr string) string { return e.obstacle(e.PeerAt(addr)) })
+	return nil, engine.NoSuccessorError(&e.config, to, p != nil, func(addr string) string { return e.obstacle(e.peerAt(addr)) })
 }
 
 // AwaitHandoff implements [engine.Engine].
 func (e *Engine) AwaitHandoff(ctx context.Context) (active string, err error) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	e.WaitWhile(ctx, 2*e.Timeout(), func() bool { return e.running && (e.handoffs.current != nil || e.view.active == "") })
+	e.WaitWhile(ctx, 2*e.timeout(), func() bool { return e.running && (e.handoffs.current != nil || e.view.active == "") })
 	switch {
 	case !e.running:
 		return "", env.ErrStopped

@@ -197,7 +197,7 @@ func (transport) Close()                        {}
 type link struct {
 	from    *host
 	other   *link
-	decoder quorum.Link
+	decoder quorum.Decoder
 	ended   bool
 	// stalled keeps the link from pulling frames.
 	stalled bool

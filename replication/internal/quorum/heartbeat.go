@@ -12,7 +12,7 @@ import (
 // earlier release: that node sends its clients here, and does not become active.
 type message struct {
 	engine.ControlMessage
-	Raft *Status `json:"Raft,omitempty"`
+	Raft *raftStatus `json:"Raft,omitempty"`
 }
 
 // announced is the part of a heartbeat whose change is sent at once.
@@ -28,8 +28,8 @@ type announced struct {
 
 func (e *Engine) modeMessage() engine.ModeMessage {
 	m := engine.ModeMessage{
-		WantsQuorum: e.Env.Options().Quorum, InQuorum: true, QuorumFormed: e.Log.Formed(),
-		Quorum: e.Log.Identity().Cluster, EndedQuorum: e.view.endedQuorum,
+		WantsQuorum: e.Env.Options().Quorum, InQuorum: true, QuorumFormed: e.raftLog.Formed(),
+		Quorum: e.raftLog.Identity().Cluster, EndedQuorum: e.view.endedQuorum,
 	}
 	if e.ended() {
 		m.EndedQuorum = m.Quorum
@@ -39,51 +39,51 @@ func (e *Engine) modeMessage() engine.ModeMessage {
 
 // sendHeartbeats sends heartbeats when they are due, and at once when their content has changed.
 func (e *Engine) sendHeartbeats() {
-	id, v := e.Log.Identity(), &e.view
-	v.failing = e.Failing()
+	id, v := e.raftLog.Identity(), &e.view
+	v.failing = e.diskFailing()
 	current := announced{
 		v.role, v.active, e.modeMessage(), id.Cluster, id.Node, e.term, e.soft.Lead, v.generation,
-		e.stopping, v.failing, len(e.Log.State().Members),
+		e.stopping, v.failing, len(e.raftLog.State().Members),
 	}
-	if current == v.announced && e.Now < v.nextHeartbeat {
+	if current == v.announced && e.now < v.nextHeartbeat {
 		return
 	}
-	v.announced, v.nextHeartbeat = current, e.Now.Add(e.HeartbeatInterval())
-	for _, p := range e.Peers {
-		if p.Link != nil {
+	v.announced, v.nextHeartbeat = current, e.now.Add(e.heartbeatInterval())
+	for _, p := range e.peers {
+		if p.link != nil {
 			e.sendHeartbeat(p, 0)
 		}
 	}
 }
 
-func (e *Engine) sendHeartbeat(p *Peer, answers uint64) {
+func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 	h := &role.Heartbeat{
-		Role: e.view.role, Peers: e.Config.Peers, Timeout: e.Timeout(), Stopping: e.stopping,
-		SecretMark: e.Agreement.SecretMark(p.Addr), Answers: answers, HeldOff: e.handoffs.holdOffs.Announce(e.Now, e.lead != nil),
+		Role: e.view.role, Peers: e.config.Peers, Timeout: e.timeout(), Stopping: e.stopping,
+		SecretMark: e.Agreement.SecretMark(p.addr), Answers: answers, HeldOff: e.handoffs.holdOffs.Announce(e.now, e.lead != nil),
 	}
-	if e.Log.Formed() {
+	if e.raftLog.Formed() {
 		h.Generation, h.Seen = e.view.generation, e.view.generation
 	}
-	if e.Log.Formed() || e.mayLeave() {
+	if e.raftLog.Formed() || e.mayLeave() {
 		// This holds back a node that does not vote. The leader's address would not, because that node
 		// may notice the leader's death before this one does. A node that leaves may have the best copy.
-		h.Active = e.Config.Advertise
+		h.Active = e.config.Advertise
 	}
 	if e.lead != nil {
 		h.Waiting = new(e.Ledger.Waiters.Used())
 	}
 	if current := e.handoffs.current; current != nil && current.chosen {
-		h.Chosen = current.to.Addr
+		h.Chosen = current.to.addr
 	}
-	msg := &message{Raft: e.OwnStatus()}
+	msg := &message{Raft: e.ownStatus()}
 	msg.Raft.Term, msg.Raft.Leader, msg.Raft.Memory = e.term, e.soft.Lead, e.Ledger.Memory.CopyLimit()
 	msg.Heartbeat, msg.ModeMessage, msg.Abilities = h, e.modeMessage(), engine.Abilities{ReadsShared: true}
 	msg.Doubt = e.Store.Doubts.Current()
-	msg.Settings = e.Agreement.UnsentSettings(&p.Link.Agreement)
-	p.Link.QueueControl(msg)
+	msg.Settings = e.Agreement.UnsentSettings(&p.link.agreement)
+	p.link.queueControl(msg)
 }
 
-func (e *Engine) receiveControl(p *Peer, msg *message) {
+func (e *Engine) receiveControl(p *peerState, msg *message) {
 	e.unsettled = true
 	if msg.Ask != 0 {
 		e.sendHeartbeat(p, msg.Ask)
@@ -92,17 +92,17 @@ func (e *Engine) receiveControl(p *Peer, msg *message) {
 	if h == nil || max(h.Generation, h.Seen) > oplog.MaxGeneration || msg.Raft != nil && msg.Raft.Generation > oplog.MaxGeneration {
 		return
 	}
-	if p.Heartbeat == nil || p.Dead {
-		e.Env.Log().Info("a peer is reachable", zap.String("event", "peer-alive"), zap.String("peer", p.Addr))
+	if p.heartbeat == nil || p.dead {
+		e.Env.Log().Info("a peer is reachable", zap.String("event", "peer-alive"), zap.String("peer", p.addr))
 	}
-	p.Heartbeat, p.Mode, p.Status, p.Dead, p.Link.Greeted = h, msg.ModeMessage, Status{}, false, true
-	p.InDoubt = msg.Doubt.Waits()
-	if p.Mode.InQuorum = msg.Raft != nil; p.Mode.InQuorum {
-		p.Status = *msg.Raft
+	p.heartbeat, p.mode, p.status, p.dead, p.link.greeted = h, msg.ModeMessage, raftStatus{}, false, true
+	p.inDoubt = msg.Doubt.Waits()
+	if p.mode.InQuorum = msg.Raft != nil; p.mode.InQuorum {
+		p.status = *msg.Raft
 	}
-	if own := e.Log.Identity().Cluster; own != 0 && own == p.Mode.EndedQuorum {
+	if own := e.raftLog.Identity().Cluster; own != 0 && own == p.mode.EndedQuorum {
 		e.view.endedQuorum = own
 	}
-	e.Agreement.Heard(&p.Link.Agreement, h.SecretMark, msg.Settings)
-	e.handoffs.holdOffs.Hear(p.Addr, h, e.Now, p.Addr == e.view.active && p.ClaimsActive())
+	e.Agreement.Heard(&p.link.agreement, h.SecretMark, msg.Settings)
+	e.handoffs.holdOffs.Hear(p.addr, h, e.now, p.addr == e.view.active && p.claimsActive())
 }

@@ -81,7 +81,7 @@ func (e *Engine) proposeRound() bool {
 		return false
 	}
 	e.roundInFlight.Store(true)
-	l.round, l.lastRoundAt, l.delayedUntil = round{requests: e.batcher.Requests()}, e.Now, 0
+	l.round, l.lastRoundAt, l.delayedUntil = round{requests: e.batcher.Requests()}, e.now, 0
 	var err error
 	l.round.number = e.batcher.Take(func() (lockcore.Instant, uint64) {
 		return e.Shards.Time(e.Env.Now()), e.Shards.Tokens.Generation()
@@ -103,10 +103,10 @@ func (e *Engine) delaysRound() bool {
 		return false
 	}
 	if l.delayedUntil == 0 {
-		l.delayedUntil = e.Now.Add(roundDelay)
+		l.delayedUntil = e.now.Add(roundDelay)
 		e.Env.SetAlarm(&e.roundAlarm, roundDelay)
 	}
-	return e.Now < l.delayedUntil
+	return e.now < l.delayedUntil
 }
 
 // batchCommitted counts one of this leader's batches.
@@ -139,7 +139,7 @@ func (e *Engine) AwaitCommit() (committed bool) {
 	})
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	e.WaitWhile(context.Background(), 2*e.Timeout(), func() bool {
+	e.WaitWhile(context.Background(), 2*e.timeout(), func() bool {
 		committed = l != nil && e.lead == l && e.committedRound >= round
 		return e.running && l != nil && e.lead == l && !committed
 	})
@@ -149,11 +149,11 @@ func (e *Engine) AwaitCommit() (committed bool) {
 func (e *Engine) evaluateLeadership() {
 	switch {
 	case e.soft.RaftState != raft.StateLeader:
-	case e.Failing() || !e.ReachesMajority(e.Voters()):
+	case e.diskFailing() || !e.reachesMajority(e.voters()):
 		e.resign()
-	case e.lead != nil && !e.Log.Writable():
+	case e.lead != nil && !e.raftLog.Writable():
 		e.endLeadership() // The rewrite needs tables that follow.
-	case e.lead == nil && e.Log.CanLead() && e.Log.State().Term == e.term:
+	case e.lead == nil && e.raftLog.CanLead() && e.raftLog.State().Term == e.term:
 		e.beginLeadership()
 	}
 }
@@ -161,17 +161,17 @@ func (e *Engine) evaluateLeadership() {
 // beginLeadership runs once the new leader has applied the whole log. Its first round continues the
 // time, takes a generation, and gives the holders time to renew.
 func (e *Engine) beginLeadership() {
-	state, tokens := e.Log.State(), &e.Shards.Tokens
+	state, tokens := e.raftLog.State(), &e.Shards.Tokens
 	e.setService(service.Status{Mode: service.Frozen})
 	e.lead = &leadership{term: e.term, appliedAtTick: state.Index, appliedAtLastTick: state.Index}
-	e.Log.Lead()
+	e.raftLog.Lead()
 	e.Clients.ExpectOldTokens()
-	tokens.Start(max(state.Generation, tokens.Generation())+1, e.Priority(e.Config.Advertise), e.Env.Wall(), 0)
+	tokens.Start(max(state.Generation, tokens.Generation())+1, e.priority(e.config.Advertise), e.Env.Wall(), 0)
 	e.Shards.Promote()
 	e.Shards.ProlongLeases()
 	e.batcher.RequestRound()
-	for _, p := range e.Peers {
-		p.SyncedSince = 0
+	for _, p := range e.peers {
+		p.syncedSince = 0
 	}
 }
 
@@ -188,7 +188,7 @@ func (e *Engine) endLeadership() {
 	}
 	e.lead, e.unsettled = nil, true
 	e.roundInFlight.Store(false)
-	e.Log.Follow()
+	e.raftLog.Follow()
 }
 
 // resign makes this node a follower. The library has no call for that, but a Raft node may restart
@@ -210,8 +210,8 @@ func (e *Engine) tickLeader() {
 	if l == nil {
 		return
 	}
-	l.appliedAtLastTick, l.appliedAtTick = l.appliedAtTick, e.Log.State().Index
-	if e.State.Mode() == service.Deciding && e.Shards.Items() > 0 && e.Now.Since(l.lastRoundAt) >= timeStep {
+	l.appliedAtLastTick, l.appliedAtTick = l.appliedAtTick, e.raftLog.State().Index
+	if e.State.Mode() == service.Deciding && e.Shards.Items() > 0 && e.now.Since(l.lastRoundAt) >= timeStep {
 		e.batcher.RequestRound()
 	}
 }
@@ -225,10 +225,10 @@ func (e *Engine) eachProgress(visit func(node, match uint64, streaming bool)) {
 }
 
 // inSync reports whether a peer has this leader's entries, except for the latest ones.
-func (e *Engine) inSync(p *Peer) (synced bool) {
-	if e.lead != nil && e.Present(p) && !p.Status.Failing {
+func (e *Engine) inSync(p *peerState) (synced bool) {
+	if e.lead != nil && e.present(p) && !p.status.Failing {
 		e.eachProgress(func(node, match uint64, streaming bool) {
-			synced = synced || node == p.Status.Node && streaming && match >= e.lead.appliedAtLastTick
+			synced = synced || node == p.status.Node && streaming && match >= e.lead.appliedAtLastTick
 		})
 	}
 	return synced

@@ -27,8 +27,8 @@ const endPoll = 5 * time.Millisecond
 
 // ended reports whether this node knows that its quorum has ended.
 func (e *Engine) ended() bool {
-	own := e.Log.Identity().Cluster
-	return e.Log.State().Ended || own != 0 && own == e.view.endedQuorum
+	own := e.raftLog.Identity().Cluster
+	return e.raftLog.State().Ended || own != 0 && own == e.view.endedQuorum
 }
 
 // SetEndedQuorum names the last quorum that this node has left. Call it before Start.
@@ -36,23 +36,23 @@ func (e *Engine) SetEndedQuorum(id uint64) { e.view.endedQuorum = id }
 
 // stillWantQuorum returns the peers that are not known to be configured like this node.
 func (e *Engine) stillWantQuorum() (addrs []string) {
-	for _, p := range e.ByPriority() {
-		if !e.Present(p) || p.Mode.WantsQuorum || !e.HasSameList(p) {
-			addrs = append(addrs, p.Addr)
+	for _, p := range e.byPriority() {
+		if !e.present(p) || p.mode.WantsQuorum || !e.hasSameList(p) {
+			addrs = append(addrs, p.addr)
 		}
 	}
 	return addrs
 }
 
 func (e *Engine) allWantOut() bool {
-	return !e.Env.Options().Quorum && !e.stopping && e.Contradiction() == "" && len(e.stillWantQuorum()) == 0
+	return !e.Env.Options().Quorum && !e.stopping && e.contradiction() == "" && len(e.stillWantQuorum()) == 0
 }
 
 // lagging returns the members that are not in sync with this leader.
 func (e *Engine) lagging() (addrs []string) {
-	for _, p := range e.ByPriority() {
-		if e.Member(p.Status.Node) != nil && !e.inSync(p) {
-			addrs = append(addrs, p.Addr)
+	for _, p := range e.byPriority() {
+		if e.member(p.status.Node) != nil && !e.inSync(p) {
+			addrs = append(addrs, p.addr)
 		}
 	}
 	return addrs
@@ -71,7 +71,7 @@ func (e *Engine) proposeEnd() {
 	}
 	complete := e.State.Mode() == service.Frozen && e.drained()
 	e.eachProgress(func(node, match uint64, _ bool) {
-		complete = complete && (match == e.Log.Last() || e.PeerWithID(node) == nil)
+		complete = complete && (match == e.raftLog.Last() || e.peerWithID(node) == nil)
 	})
 	if !complete {
 		e.Env.SetAlarm(&e.view.endAlarm, endPoll)
@@ -86,12 +86,12 @@ func (e *Engine) mayLeave() bool {
 		return false
 	case e.ended():
 		return true
-	case e.Log.Identity().Cluster == 0:
-		return !e.Env.Options().Quorum || e.OtherModeGoesOn()
-	case e.Log.Formed():
-		return e.allWantOut() && e.Abandoned()
+	case e.raftLog.Identity().Cluster == 0:
+		return !e.Env.Options().Quorum || e.otherModeGoesOn()
+	case e.raftLog.Formed():
+		return e.allWantOut() && e.abandoned()
 	}
-	return e.allWantOut() && !slices.ContainsFunc(e.Peers, func(p *Peer) bool { return p.Mode.QuorumFormed })
+	return e.allWantOut() && !slices.ContainsFunc(e.peers, func(p *peerState) bool { return p.mode.QuorumFormed })
 }
 
 func (e *Engine) evaluateLeaving() {
@@ -111,23 +111,23 @@ func (e *Engine) Detach() (s engine.Switch, ok bool) {
 		return s, false
 	}
 	if e.lead != nil {
-		s.OwesGrants = slices.ContainsFunc(e.Peers, func(p *Peer) bool { return e.Alive(p) && !p.Mode.InQuorum && p.ClaimsActive() })
+		s.OwesGrants = slices.ContainsFunc(e.peers, func(p *peerState) bool { return e.alive(p) && !p.mode.InQuorum && p.claimsActive() })
 		e.endLeadership()
 	}
-	formed := e.Log.Formed()
+	formed := e.raftLog.Formed()
 	if formed && !e.ended() {
 		e.Store.Doubts.Raise("the quorum ended without a majority, which may have had later locks", false)
 	}
 	// A follower may not know that its last entries were committed.
-	whole := e.Log.Loaded() && (!formed || e.Log.ApplyUncommitted() == nil)
+	whole := e.raftLog.Loaded() && (!formed || e.raftLog.ApplyUncommitted() == nil)
 	e.halt()
 	e.Shards.StartClock()
 	e.Ledger.Memory.SetStandbyLimit(0)
 	s.GateIndex = e.batcher.Round()
-	state := e.Log.State()
+	state := e.raftLog.State()
 	s.Generation, s.Moves, s.Position = max(state.Generation, e.view.generation)+1, e.view.moves, state.Origin
-	s.HeldOff = e.handoffs.holdOffs.Left(e.Config.Advertise, e.Env.Now())
-	if s.EndedQuorum = e.Log.Identity().Cluster; formed {
+	s.HeldOff = e.handoffs.holdOffs.Left(e.config.Advertise, e.Env.Now())
+	if s.EndedQuorum = e.raftLog.Identity().Cluster; formed {
 		s.Position = oplog.Position{Generation: state.Generation, Index: state.Decisions}
 		e.Env.Log().Warn("left the quorum: a partition can give a key two holders again", zap.String("event", "quorum-left"),
 			zap.String("replication", e.Env.Options().Replication()), zap.Int("keys", e.Ledger.Keys.Used()))

@@ -16,36 +16,36 @@ import (
 func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, err error) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	if err := e.Log.Restore(c); err != nil {
+	if err := e.raftLog.Restore(c); err != nil {
 		e.Shards.Clear()
 		return false, err
 	}
-	if e.Configure(cfg); e.Moved() && !e.Log.Formed() {
+	if e.configure(cfg); e.moved() && !e.raftLog.Formed() {
 		e.resetLog(e.newIdentity(), nil)
 	}
-	return e.Log.Formed(), nil
+	return e.raftLog.Formed(), nil
 }
 
 // Begin starts without a log. The tables hold this node's copy of the locks, which may found a cluster.
 func (e *Engine) Begin(cfg config.Cluster, from engine.Switch) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	e.Config, e.view.moves, e.committedRound = cfg, from.Moves, from.GateIndex
+	e.config, e.view.moves, e.committedRound = cfg, from.Moves, from.GateIndex
 	if from.HeldOff > 0 {
 		e.handoffs.holdOffs.Set(cfg.Advertise, e.Env.Now(), from.HeldOff)
 	}
 	id := e.newIdentity()
 	id.Cluster = from.Quorum
-	e.Log.Reset(id, raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position})
+	e.raftLog.Reset(id, raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position})
 }
 
 // Start joins the cluster. No other part may write the journal or the service state from now on.
 func (e *Engine) Start(cfg config.Cluster) {
 	e.Mu.Lock()
-	e.Configure(cfg)
-	e.running, e.handoffs.holdOffs.Self = true, e.Config.Advertise
-	e.Now, e.lastTick, e.lastWall = e.Env.Now(), e.Env.Now(), e.Env.Wall()
-	e.view.since, e.view.leaderlessSince, e.view.endAlarm.Func = e.lastWall, e.Now, e.tick
+	e.configure(cfg)
+	e.running, e.handoffs.holdOffs.Self = true, e.config.Advertise
+	e.now, e.lastTick, e.lastWall = e.Env.Now(), e.Env.Now(), e.Env.Wall()
+	e.view.since, e.view.leaderlessSince, e.view.endAlarm.Func = e.lastWall, e.now, e.tick
 	e.batcher.SkipTo(e.committedRound)
 	e.State.Gate.Advance(e.committedRound)
 	e.State.SetSharedAllowed(true) // Every release with this package knows shared locks.
@@ -60,11 +60,11 @@ func (e *Engine) Start(cfg config.Cluster) {
 // Reconfigure applies a configuration that [Engine.CheckReload] has accepted, and the current options.
 func (e *Engine) Reconfigure(cfg config.Cluster) {
 	e.handleChange(func() {
-		e.Configure(cfg)
-		e.handoffs.holdOffs.Self = e.Config.Advertise
+		e.configure(cfg)
+		e.handoffs.holdOffs.Self = e.config.Advertise
 		e.Agreement.Configure(cfg)
 		e.configureTransport()
-		e.view.nextHeartbeat, e.nextRaftTick = e.Now, min(e.nextRaftTick, e.Now.Add(e.Timeout()/ticksPerTimeout))
+		e.view.nextHeartbeat, e.nextRaftTick = e.now, min(e.nextRaftTick, e.now.Add(e.timeout()/ticksPerTimeout))
 	})
 }
 
@@ -86,7 +86,7 @@ func (e *Engine) leaving() bool {
 func (e *Engine) AwaitLeaving(ctx context.Context) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	e.WaitWhile(ctx, engine.MaxStopHandoff+e.Timeout(), e.leaving)
+	e.WaitWhile(ctx, engine.MaxStopHandoff+e.timeout(), e.leaving)
 }
 
 // Stop ends all decisions. It returns false, because the journal has the locks and none need saving.
@@ -108,7 +108,7 @@ func (e *Engine) halt() {
 		e.alarm.Stop()
 		e.roundAlarm.Stop()
 		e.view.endAlarm.Stop()
-		e.Log.Close()
+		e.raftLog.Close()
 		e.SignalChange()
 	}
 }

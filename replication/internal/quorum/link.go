@@ -28,18 +28,17 @@ const (
 	maxIdleBuffer = 1 << 20
 )
 
-// Link is a connection to a peer. The caller serialises all methods except Pull.
-type Link struct {
+// link is a connection to a peer. The caller serialises all methods except Pull.
+type link struct {
 	engine.Conn
-	Agreement engine.PeerAgreement
-	// Part replaces partSize, unless it is 0.
-	Part int
-	// Greeted reports whether a heartbeat has arrived on it.
-	Greeted bool
-	// parts collects an incoming message, and encoded is the buffer for an outgoing one.
-	parts, encoded []byte
-	// receiving is nil unless a snapshot is arriving.
-	receiving *incomingSnapshot
+	agreement engine.PeerAgreement
+	// partLimit replaces partSize, unless it is 0.
+	partLimit int
+	// greeted reports whether a heartbeat has arrived on it.
+	greeted bool
+	Decoder
+	// encoded is the buffer for an outgoing message.
+	encoded []byte
 	// unsent reports whether the connection must be told of new frames.
 	unsent bool
 
@@ -53,18 +52,18 @@ type Link struct {
 	drained func()
 }
 
-// PartSize returns the most bytes of a Raft message that one frame carries.
-func (l *Link) PartSize() int { return cmp.Or(l.Part, partSize) }
+// partSize returns the most bytes of a Raft message that one frame carries.
+func (l *link) partSize() int { return cmp.Or(l.partLimit, partSize) }
 
-// QueueControl adds a JSON control message.
-func (l *Link) QueueControl(msg any) {
+// queueControl adds a JSON control message.
+func (l *link) queueControl(msg any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queued, l.unsent = peer.EndFrame(oplog.AppendControl(peer.BeginFrame(l.queued), msg), len(l.queued)), true
 }
 
-// QueueRaft adds a Raft message of the given cluster. A snapshot needs BeginSnapshot instead.
-func (l *Link) QueueRaft(cluster uint64, m *pb.Message) error {
+// queueRaft adds a Raft message of the given cluster. A snapshot needs BeginSnapshot instead.
+func (l *link) queueRaft(cluster uint64, m *pb.Message) error {
 	data, err := encode(l.encoded[:0], cluster, m)
 	if err != nil {
 		return err
@@ -87,11 +86,11 @@ func encode(buf []byte, cluster uint64, m *pb.Message) ([]byte, error) {
 }
 
 // appendFrames cuts data into frames. The last one has the given kind.
-func (l *Link) appendFrames(buf, data []byte, last byte) []byte {
+func (l *link) appendFrames(buf, data []byte, last byte) []byte {
 	for len(data) > 0 {
 		size, kind := len(data), last
-		if size > l.PartSize() {
-			size, kind = l.PartSize(), framePart
+		if size > l.partSize() {
+			size, kind = l.partSize(), framePart
 		}
 		buf = peer.EndFrame(append(append(peer.BeginFrame(buf), kind), data[:size]...), len(buf))
 		data = data[size:]
@@ -99,8 +98,8 @@ func (l *Link) appendFrames(buf, data []byte, last byte) []byte {
 	return buf
 }
 
-// Pull moves about limit bytes of whole frames to buf.
-func (l *Link) Pull(buf []byte, limit int) []byte {
+// pull moves about limit bytes of whole frames to buf.
+func (l *link) pull(buf []byte, limit int) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	start := l.pulled
@@ -137,12 +136,20 @@ func isPeerMessage(m *pb.Message) bool {
 	return false
 }
 
-// Flush sends the frames that were added. It must not be called from Pull.
-func (l *Link) Flush() {
+// flush sends the frames that were added. It must not be called from Pull.
+func (l *link) flush() {
 	if l.unsent {
 		l.unsent = false
 		l.Send()
 	}
+}
+
+// Decoder assembles the Raft messages from the frames of one link. The simulator uses it too.
+type Decoder struct {
+	// parts collects the frames of an incomplete message.
+	parts []byte
+	// receiving is nil unless a snapshot is arriving.
+	receiving *incomingSnapshot
 }
 
 // Received is a Raft message, or a part of a snapshot.
@@ -158,24 +165,24 @@ type Received struct {
 
 // Receive decodes a frame. It returns no message for a frame of another kind, or for any part of a
 // message but the last. Only a snapshot is returned part by part.
-func (l *Link) Receive(frame []byte) (Received, error) {
+func (d *Decoder) Receive(frame []byte) (Received, error) {
 	kind, data := frame[0], frame[1:]
 	switch {
 	case kind != framePart && kind != frameLast:
 		return Received{}, nil
-	case l.receiving != nil:
-		return l.receiveSnapshot(data, false, kind == frameLast)
-	case int64(len(l.parts)+len(data)) > maxAssembled:
+	case d.receiving != nil:
+		return d.receiveSnapshot(data, false, kind == frameLast)
+	case int64(len(d.parts)+len(data)) > maxAssembled:
 		return Received{}, fmt.Errorf("%w: a Raft message is too long", oplog.ErrMalformed)
-	case kind == framePart || l.parts != nil:
-		data, l.parts = append(l.parts, data...), nil
+	case kind == framePart || d.parts != nil:
+		data, d.parts = append(d.parts, data...), nil
 	}
 	if s, rest := cutSnapshotHead(data); s != nil {
-		l.receiving = s
-		return l.receiveSnapshot(rest, true, kind == frameLast)
+		d.receiving = s
+		return d.receiveSnapshot(rest, true, kind == frameLast)
 	}
 	if kind == framePart {
-		l.parts = data
+		d.parts = data
 		return Received{}, nil
 	}
 	m := new(pb.Message)

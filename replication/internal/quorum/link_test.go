@@ -23,13 +23,13 @@ func appendMessage(size int) *pb.Message {
 
 // framesOf returns the frames of the messages, pulled in the smallest pieces.
 func framesOf(tb testing.TB, messages ...*pb.Message) (frames [][]byte) {
-	var l Link
+	var l link
 	for _, m := range messages {
-		if err := l.QueueRaft(9, m); err != nil {
+		if err := l.queueRaft(9, m); err != nil {
 			tb.Fatal(err)
 		}
 	}
-	for frame := l.Pull(nil, 1); len(frame) > 0; frame = l.Pull(nil, 1) {
+	for frame := l.pull(nil, 1); len(frame) > 0; frame = l.pull(nil, 1) {
 		if size := binary.BigEndian.Uint32(frame); int(size) != len(frame)-4 || size > 1+partSize {
 			tb.Fatalf("pulled %d bytes for a frame of %d", len(frame), size)
 		}
@@ -50,7 +50,7 @@ func TestFrameEncodingIsStable(t *testing.T) {
 func TestLongMessagesArriveWholeAndInOrder(t *testing.T) {
 	t.Parallel()
 	want := []*pb.Message{appendMessage(1), appendMessage(partSize), appendMessage(2 * maxIdleBuffer), appendMessage(2)}
-	var l Link
+	var l link
 	for _, frame := range framesOf(t, want...) {
 		r, err := l.Receive(frame)
 		cluster, m := r.Cluster, r.Message
@@ -77,15 +77,15 @@ func snapshotMessage(data []byte) *pb.Message {
 func TestSnapshotInPiecesHasTheBytesOfAWholeOne(t *testing.T) {
 	t.Parallel()
 	data := bytes.Repeat([]byte("0123456789"), 100)
-	l := Link{Part: 64}
-	err := l.BeginSnapshot(9, snapshotMessage(nil), int64(len(data)))
+	l := link{partLimit: 64}
+	err := l.beginSnapshot(9, snapshotMessage(nil), int64(len(data)))
 	for piece := range slices.Chunk(data, 300) {
-		l.QueueSnapshot(piece, nil)
-		err = errors.Join(err, l.QueueRaft(9, appendMessage(1)))
+		l.queueSnapshot(piece, nil)
+		err = errors.Join(err, l.queueRaft(9, appendMessage(1)))
 	}
-	l.EndSnapshot()
+	l.endSnapshot()
 	messages := [][]byte{nil}
-	for frame := range nodetest.Frames(l.Pull(nil, 1<<20)) {
+	for frame := range nodetest.Frames(l.pull(nil, 1<<20)) {
 		if messages[0] = append(messages[0], frame[1:]...); frame[0] == frameLast {
 			messages = slices.Insert(messages, 0, nil)
 		}
@@ -98,14 +98,14 @@ func TestSnapshotInPiecesHasTheBytesOfAWholeOne(t *testing.T) {
 // Garbage counts against a node's memory until the next collection.
 func TestPiecesOfASnapshotShareOneBuffer(t *testing.T) {
 	t.Parallel()
-	var l Link
-	if err := l.BeginSnapshot(9, snapshotMessage(nil), 1<<30); err != nil {
+	var l link
+	if err := l.beginSnapshot(9, snapshotMessage(nil), 1<<30); err != nil {
 		t.Fatal(err)
 	}
 	drained := 0
-	l.QueueSnapshot(make([]byte, 2*maxIdleBuffer), func() { drained++ })
-	for buf := l.Pull(nil, 1); len(buf) > 0; {
-		buf = l.Pull(buf[:0], 1)
+	l.queueSnapshot(make([]byte, 2*maxIdleBuffer), func() { drained++ })
+	for buf := l.pull(nil, 1); len(buf) > 0; {
+		buf = l.pull(buf[:0], 1)
 	}
 	if drained != 1 || cap(l.queued) < 2*maxIdleBuffer {
 		t.Errorf("the link has asked for %d more pieces and keeps %d bytes, want 1 and room for it", drained, cap(l.queued))
@@ -117,13 +117,13 @@ func TestWholeSnapshotIsReceivedInParts(t *testing.T) {
 	t.Parallel()
 	want := bytes.Repeat([]byte("0123456789"), 100)
 	for _, part := range []int{1, 7, 500, 5000} {
-		sender, receiver := Link{Part: part}, Link{}
-		if err := sender.QueueRaft(9, snapshotMessage(want)); err != nil {
+		sender, receiver := link{partLimit: part}, link{}
+		if err := sender.queueRaft(9, snapshotMessage(want)); err != nil {
 			t.Fatal(err)
 		}
 		var got []byte
 		var parts []Received
-		for frame := range nodetest.Frames(sender.Pull(nil, 1<<20)) {
+		for frame := range nodetest.Frames(sender.pull(nil, 1<<20)) {
 			r, err := receiver.Receive(frame)
 			if err != nil || len(r.Data) > part {
 				t.Fatalf("got %d bytes from a frame of %d, and the error %v", len(r.Data), part, err)
@@ -142,7 +142,7 @@ func TestWholeSnapshotIsReceivedInParts(t *testing.T) {
 		}
 	}
 	frame := framesOf(t, snapshotMessage(want))[0]
-	if _, err := new(Link).Receive(frame[:len(frame)/2]); !errors.Is(err, oplog.ErrMalformed) {
+	if _, err := new(Decoder).Receive(frame[:len(frame)/2]); !errors.Is(err, oplog.ErrMalformed) {
 		t.Errorf("half a snapshot: got %v, want ErrMalformed", err)
 	}
 }
@@ -160,7 +160,7 @@ func TestMessagesThatNoPeerSendsAreRefused(t *testing.T) {
 	} {
 		m := appendMessage(1)
 		spoil(m)
-		if got, err := new(Link).Receive(framesOf(t, m)[0]); got.Message != nil || !errors.Is(err, oplog.ErrMalformed) {
+		if got, err := new(Decoder).Receive(framesOf(t, m)[0]); got.Message != nil || !errors.Is(err, oplog.ErrMalformed) {
 			t.Errorf("%s: got %v, %v; want ErrMalformed", name, got, err)
 		}
 	}
@@ -171,12 +171,12 @@ func FuzzReceive(f *testing.F) {
 	f.Add(framesOf(f, snapshotMessage([]byte{1, 2, 3}))[0][1:])
 	f.Add([]byte{1, 2, 3})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		r, err := new(Link).Receive(append([]byte{frameLast}, data...))
+		r, err := new(Decoder).Receive(append([]byte{frameLast}, data...))
 		m := r.Message
 		if err != nil || m.GetType() == pb.MsgSnap {
 			return
 		}
-		var l Link
+		var l link
 		var again Received
 		for _, frame := range framesOf(t, m) {
 			again, err = l.Receive(frame)

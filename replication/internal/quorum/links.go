@@ -13,19 +13,19 @@ import (
 // sendOutgoing sends Raft's messages.
 func (e *Engine) sendOutgoing() {
 	for _, m := range e.outgoing {
-		switch p := e.PeerWithID(m.GetTo()); {
+		switch p := e.peerWithID(m.GetTo()); {
 		case m.GetType() == pb.MsgSnap:
 			e.sendSnapshot(p, m)
 		case e.onlyAnnouncesCommit(m):
-		case p == nil || !p.Greeted() || p.Link.QueueRaft(e.Log.Identity().Cluster, m) != nil:
+		case p == nil || !p.greeted() || p.link.queueRaft(e.raftLog.Identity().Cluster, m) != nil:
 			e.raft.ReportUnreachable(m.GetTo())
 		}
 	}
 	clear(e.outgoing)
 	e.outgoing, e.probing = e.outgoing[:0], false
-	for _, p := range e.Peers {
-		if p.Link != nil {
-			p.Link.Flush()
+	for _, p := range e.peers {
+		if p.link != nil {
+			p.link.flush()
 		}
 	}
 }
@@ -43,14 +43,14 @@ type linkEvents struct{ *Engine }
 
 func (e linkEvents) Up(conn engine.Conn) {
 	running := e.handleChange(func() {
-		p := e.PeerAt(conn.Addr())
+		p := e.peerAt(conn.Addr())
 		if p == nil {
 			conn.Close(engine.ErrReconfigured)
 			return
 		}
-		p.Link = &Link{Conn: conn, Agreement: engine.PeerAgreement{Addr: p.Addr}, Part: e.Env.Sizes.Part}
-		p.Heard, p.Refused, p.Disowns, p.DialErr = e.Now, false, false, nil
-		e.LinksByConn.Store(conn, p.Link)
+		p.link = &link{Conn: conn, agreement: engine.PeerAgreement{Addr: p.addr}, partLimit: e.Env.Sizes.Part}
+		p.heard, p.refused, p.disowns, p.dialErr = e.now, false, false, nil
+		e.LinksByConn.Store(conn, p.link)
 		e.sendHeartbeat(p, 0)
 	})
 	if !running {
@@ -67,11 +67,11 @@ func (e linkEvents) Frame(conn engine.Conn, frame []byte) (err error) {
 		if p == nil {
 			return
 		}
-		if p.Heard = e.Now; oplog.Kind(frame[0]) == oplog.Control {
+		if p.heard = e.now; oplog.Kind(frame[0]) == oplog.Control {
 			err = e.receiveControlFrame(p, frame)
 			return
 		}
-		switch r, err = p.Link.Receive(frame); {
+		switch r, err = p.link.Receive(frame); {
 		case r.Message == nil:
 		case r.Message.GetType() == pb.MsgSnap:
 			snapshot = e.admitSnapshot(p, r)
@@ -97,32 +97,32 @@ func (e linkEvents) Down(conn engine.Conn, _ error) {
 
 func (e linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 	e.handleChange(func() {
-		if p := e.PeerAt(addr); p != nil {
-			p.DialErr, p.Refused, p.Disowns = err, why == peer.Refused, why == peer.Unlisted
+		if p := e.peerAt(addr); p != nil {
+			p.dialErr, p.refused, p.disowns = err, why == peer.Refused, why == peer.Unlisted
 		}
 	})
 }
 
 func (e linkEvents) Pull(conn engine.Conn, buf []byte, limit int) []byte {
 	if l, ok := e.LinksByConn.Load(conn); ok {
-		return l.(*Link).Pull(buf, limit)
+		return l.(*link).pull(buf, limit)
 	}
 	return buf
 }
 
-func (e *Engine) peerOn(conn engine.Conn) *Peer {
-	if p := e.PeerAt(conn.Addr()); p != nil && p.Link != nil && p.Link.Conn == conn {
+func (e *Engine) peerOn(conn engine.Conn) *peerState {
+	if p := e.peerAt(conn.Addr()); p != nil && p.link != nil && p.link.Conn == conn {
 		return p
 	}
 	return nil
 }
 
-func (e *Engine) dropLink(p *Peer) {
-	p.Link = nil
-	e.raft.ReportUnreachable(p.Status.Node)
+func (e *Engine) dropLink(p *peerState) {
+	p.link = nil
+	e.raft.ReportUnreachable(p.status.Node)
 }
 
-func (e *Engine) receiveControlFrame(p *Peer, frame []byte) error {
+func (e *Engine) receiveControlFrame(p *peerState, frame []byte) error {
 	var msg message
 	err := oplog.ReadControl(frame[1:], &msg)
 	if err == nil {
@@ -132,21 +132,21 @@ func (e *Engine) receiveControlFrame(p *Peer, frame []byte) error {
 }
 
 // admits reports whether a Raft message is from the peer, for this node, and of this node's cluster.
-func (e *Engine) admits(p *Peer, r Received) bool {
-	if !p.Greeted() || r.Message.GetFrom() != p.Status.Node || r.Message.GetTo() != e.Log.Identity().Node {
+func (e *Engine) admits(p *peerState, r Received) bool {
+	if !p.greeted() || r.Message.GetFrom() != p.status.Node || r.Message.GetTo() != e.raftLog.Identity().Node {
 		return false
 	}
-	if r.Cluster > e.Log.Identity().Cluster {
+	if r.Cluster > e.raftLog.Identity().Cluster {
 		e.endArrival() // The node may join that cluster, with its own locks.
 	}
 	return e.accepts(r.Cluster)
 }
 
-func (e *Engine) receiveRaft(p *Peer, r Received) {
+func (e *Engine) receiveRaft(p *peerState, r Received) {
 	switch m := r.Message; {
 	case !e.admits(p, r):
-	case e.Log.Err() != nil: // Entries would pile up in memory.
-	case m.GetType() == pb.MsgHeartbeat && m.GetCommit() > e.Log.Last():
+	case e.raftLog.Err() != nil: // Entries would pile up in memory.
+	case m.GetType() == pb.MsgHeartbeat && m.GetCommit() > e.raftLog.Last():
 		e.endArrival()
 		e.rejoin("its log lacks entries that it had confirmed, as after restoring a backup")
 	default:

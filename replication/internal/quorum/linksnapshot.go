@@ -33,9 +33,9 @@ type outgoingSnapshot struct {
 	behind []byte
 }
 
-// BeginSnapshot adds the start of a [pb.MsgSnap] whose size bytes of data follow by QueueSnapshot. Until
+// beginSnapshot adds the start of a [pb.MsgSnap] whose size bytes of data follow by QueueSnapshot. Until
 // EndSnapshot, control messages pass it and Raft messages wait.
-func (l *Link) BeginSnapshot(cluster uint64, m *pb.Message, size int64) error {
+func (l *link) beginSnapshot(cluster uint64, m *pb.Message, size int64) error {
 	tail, err := proto.Marshal(&pb.Snapshot{Metadata: m.GetSnapshot().GetMetadata()})
 	if err != nil {
 		return err
@@ -56,16 +56,16 @@ func appendFieldHead(buf []byte, field protowire.Number, size int64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(buf, field, protowire.BytesType), uint64(size))
 }
 
-// QueueSnapshot adds the next data of the snapshot. Unless drained is nil, Pull calls it once the
+// queueSnapshot adds the next data of the snapshot. Unless drained is nil, Pull calls it once the
 // connection has taken them. It must not block.
-func (l *Link) QueueSnapshot(data []byte, drained func()) {
+func (l *link) queueSnapshot(data []byte, drained func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queued, l.drained, l.unsent = l.appendFrames(l.queued, data, framePart), drained, true
 }
 
-// EndSnapshot adds the end of the snapshot, and the messages that have waited for it.
-func (l *Link) EndSnapshot() {
+// endSnapshot adds the end of the snapshot, and the messages that have waited for it.
+func (l *link) endSnapshot() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queued = append(l.appendFrames(l.queued, l.sending.tail, frameLast), l.sending.behind...)
@@ -112,11 +112,11 @@ func cutSnapshotHead(data []byte) (s *incomingSnapshot, rest []byte) {
 }
 
 // receiveSnapshot skips the metadata after the data, because the data begin with the same facts.
-func (l *Link) receiveSnapshot(data []byte, first, last bool) (Received, error) {
-	s := l.receiving
+func (d *Decoder) receiveSnapshot(data []byte, first, last bool) (Received, error) {
+	s := d.receiving
 	data = data[:min(uint64(len(data)), s.left)]
 	if s.left -= uint64(len(data)); last {
-		l.receiving = nil
+		d.receiving = nil
 	}
 	if last && s.left > 0 {
 		return Received{}, fmt.Errorf("%w: a snapshot lacks %d bytes", oplog.ErrMalformed, s.left)

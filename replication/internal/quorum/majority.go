@@ -9,126 +9,126 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// Member returns the member with the Raft ID, or nil.
-func (r *Roster) Member(node uint64) *raftlog.Member {
-	members := r.Log.State().Members
+// member returns the member with the Raft ID, or nil.
+func (e *Engine) member(node uint64) *raftlog.Member {
+	members := e.raftLog.State().Members
 	if i := slices.IndexFunc(members, func(m raftlog.Member) bool { return m.Node == node }); i >= 0 {
 		return &members[i]
 	}
 	return nil
 }
 
-// Voters returns the members that vote.
-func (r *Roster) Voters() []raftlog.Member {
-	return slices.DeleteFunc(slices.Clone(r.Log.State().Members), func(m raftlog.Member) bool { return !m.Voter })
+// voters returns the members that vote.
+func (e *Engine) voters() []raftlog.Member {
+	return slices.DeleteFunc(slices.Clone(e.raftLog.State().Members), func(m raftlog.Member) bool { return !m.Voter })
 }
 
-// MajorityOf returns the size of a majority.
-func MajorityOf(voters []raftlog.Member) int { return len(voters)/2 + 1 }
+// majorityOf returns the size of a majority.
+func majorityOf(voters []raftlog.Member) int { return len(voters)/2 + 1 }
 
-// Reachable counts the given voters that are alive and can write their journals.
-func (r *Roster) Reachable(voters []raftlog.Member) (count int) {
+// reachable counts the given voters that are alive and can write their journals.
+func (e *Engine) reachable(voters []raftlog.Member) (count int) {
 	for _, m := range voters {
-		if p := r.PeerWithID(m.Node); m.Node == r.Log.Identity().Node && !r.Failing() && !r.Moved() || r.Alive(p) && !p.Status.Failing {
+		if p := e.peerWithID(m.Node); m.Node == e.raftLog.Identity().Node && !e.diskFailing() && !e.moved() || e.alive(p) && !p.status.Failing {
 			count++
 		}
 	}
 	return count
 }
 
-// ReachesMajority reports whether a majority of the given voters is reachable.
-func (r *Roster) ReachesMajority(voters []raftlog.Member) bool {
-	return r.Reachable(voters) >= MajorityOf(voters)
+// reachesMajority reports whether a majority of the given voters is reachable.
+func (e *Engine) reachesMajority(voters []raftlog.Member) bool {
+	return e.reachable(voters) >= majorityOf(voters)
 }
 
-// Abandoned reports whether the quorum can have no majority again, because other nodes answer at the
+// abandoned reports whether the quorum can have no majority again, because other nodes answer at the
 // addresses of too many voters.
-func (r *Roster) Abandoned() bool {
-	voters := r.Voters()
+func (e *Engine) abandoned() bool {
+	voters := e.voters()
 	left := slices.DeleteFunc(slices.Clone(voters), func(m raftlog.Member) bool {
-		p := r.PeerAt(m.Address)
-		return r.Present(p) && p.Status.Node != m.Node
+		p := e.peerAt(m.Address)
+		return e.present(p) && p.status.Node != m.Node
 	})
-	return len(left) < MajorityOf(voters)
+	return len(left) < majorityOf(voters)
 }
 
-// MissingVoters returns the addresses of the other voters that do not count for a majority now.
-func (r *Roster) MissingVoters() (addrs []string) {
-	for _, m := range r.Voters() {
-		if m.Node != r.Log.Identity().Node && r.Reachable([]raftlog.Member{m}) == 0 {
+// missingVoters returns the addresses of the other voters that do not count for a majority now.
+func (e *Engine) missingVoters() (addrs []string) {
+	for _, m := range e.voters() {
+		if m.Node != e.raftLog.Identity().Node && e.reachable([]raftlog.Member{m}) == 0 {
 			addrs = append(addrs, m.Address)
 		}
 	}
-	slices.SortFunc(addrs, func(a, b string) int { return cmp.Compare(r.Priority(a), r.Priority(b)) })
+	slices.SortFunc(addrs, func(a, b string) int { return cmp.Compare(e.priority(a), e.priority(b)) })
 	return addrs
 }
 
-// Removal says which voter runs without this node and what to do, or returns "". A voter keeps its
+// whyRemoved says which voter runs without this node and what to do, or returns "". A voter keeps its
 // links to all members of its log, so this node was probably removed.
-func (r *Roster) Removal() string {
-	for _, m := range r.Voters() {
-		if p := r.PeerAt(m.Address); p != nil && p.Disowns {
-			return p.Addr + " runs and does not list this node, so the quorum may serve without it; stop this node, or add it to the others' peers"
+func (e *Engine) whyRemoved() string {
+	for _, m := range e.voters() {
+		if p := e.peerAt(m.Address); p != nil && p.disowns {
+			return p.addr + " runs and does not list this node, so the quorum may serve without it; stop this node, or add it to the others' peers"
 		}
 	}
 	return ""
 }
 
-// WhyNoMajority returns "" if this node reaches a majority.
-func (r *Roster) WhyNoMajority() string {
-	voters := r.Voters()
+// whyNoMajority returns "" if this node reaches a majority.
+func (e *Engine) whyNoMajority() string {
+	voters := e.voters()
 	switch {
-	case r.Log.Formed() && r.ReachesMajority(voters) && !r.Moved():
+	case e.raftLog.Formed() && e.reachesMajority(voters) && !e.moved():
 		return ""
-	case r.Contradiction() != "":
-		return r.Contradiction()
-	case !r.Log.Formed():
-		return r.WhyNotFounded()
-	case r.Removal() != "":
-		return r.Removal()
+	case e.contradiction() != "":
+		return e.contradiction()
+	case !e.raftLog.Formed():
+		return e.whyNotFounded()
+	case e.whyRemoved() != "":
+		return e.whyRemoved()
 	}
-	missing := r.MissingVoters()
-	if r.Failing() {
+	missing := e.missingVoters()
+	if e.diskFailing() {
 		missing = append(missing, "this node's journal")
 	}
 	return fmt.Sprintf("%d of %d voters are reachable, and %d are needed; missing: %s",
-		r.Reachable(voters), len(voters), MajorityOf(voters), strings.Join(missing, ", "))
+		e.reachable(voters), len(voters), majorityOf(voters), strings.Join(missing, ", "))
 }
 
-// CompareLogs returns a positive number if the peer's log is ahead of this node's.
-func (r *Roster) CompareLogs(p *Peer) int {
-	if p.Status.Cluster != r.Log.Identity().Cluster {
+// compareLogs returns a positive number if the peer's log is ahead of this node's.
+func (e *Engine) compareLogs(p *peerState) int {
+	if p.status.Cluster != e.raftLog.Identity().Cluster {
 		return -1
 	}
-	return cmp.Or(cmp.Compare(p.Status.LastTerm, r.Log.LastTerm()), cmp.Compare(p.Status.LastIndex, r.Log.Last()))
+	return cmp.Or(cmp.Compare(p.status.LastTerm, e.raftLog.LastTerm()), cmp.Compare(p.status.LastIndex, e.raftLog.Last()))
 }
 
-// Rank counts the voters that should campaign before this node. It reports whether this node may
+// campaignRank counts the voters that should campaign before this node. It reports whether this node may
 // campaign, and a majority is without a leader. Call it only while this node knows none.
-func (r *Roster) Rank() (rank int, possible bool) {
-	self := r.Member(r.Log.Identity().Node)
-	if self == nil || !self.Voter || !r.Log.Writable() || r.Failing() || r.Moved() {
+func (e *Engine) campaignRank() (rank int, possible bool) {
+	self := e.member(e.raftLog.Identity().Node)
+	if self == nil || !self.Voter || !e.raftLog.Writable() || e.diskFailing() || e.moved() {
 		return 0, false
 	}
 	leaderless := 1
-	for _, m := range r.Log.State().Members {
-		p := r.PeerWithID(m.Node)
-		if !m.Voter || !r.Present(p) || p.Status.Failing || p.Status.Leader != 0 && p.Status.Cluster == r.Log.Identity().Cluster {
+	for _, m := range e.raftLog.State().Members {
+		p := e.peerWithID(m.Node)
+		if !m.Voter || !e.present(p) || p.status.Failing || p.status.Leader != 0 && p.status.Cluster == e.raftLog.Identity().Cluster {
 			continue
 		}
 		leaderless++
-		if !p.Heartbeat.Stopping && cmp.Or(r.CompareLogs(p), r.comparePriority(p)) > 0 {
+		if !p.heartbeat.Stopping && cmp.Or(e.compareLogs(p), e.comparePriority(p)) > 0 {
 			rank++
 		}
 	}
-	return rank, leaderless >= MajorityOf(r.Voters())
+	return rank, leaderless >= majorityOf(e.voters())
 }
 
 // comparePriority returns a positive number if the peer precedes this node. With different lists each
 // may come first in its own, so the addresses decide.
-func (r *Roster) comparePriority(p *Peer) int {
-	if !slices.Equal(p.Heartbeat.Peers, r.Config.Peers) {
-		return cmp.Compare(r.Config.Advertise, p.Addr)
+func (e *Engine) comparePriority(p *peerState) int {
+	if !slices.Equal(p.heartbeat.Peers, e.config.Peers) {
+		return cmp.Compare(e.config.Advertise, p.addr)
 	}
-	return r.Priority(r.Config.Advertise) - r.Priority(p.Addr)
+	return e.priority(e.config.Advertise) - e.priority(p.addr)
 }

@@ -9,40 +9,40 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// NextChange returns the next step from the members towards the peers list, or the zero member if
+// nextChange returns the next step from the members towards the peers list, or the zero member if
 // there is none.
-func (r *Roster) NextChange(inSync func(*Peer) bool) (pb.ConfChangeType, raftlog.Member) {
-	for _, m := range r.Log.State().Members {
-		if p := r.PeerAt(m.Address); r.mayJoin(p) && p.Status.Node != m.Node {
+func (e *Engine) nextChange(inSync func(*peerState) bool) (pb.ConfChangeType, raftlog.Member) {
+	for _, m := range e.raftLog.State().Members {
+		if p := e.peerAt(m.Address); e.mayJoin(p) && p.status.Node != m.Node {
 			return pb.ConfChangeRemoveNode, m // Its successor at the address shows that it is gone.
 		}
 	}
-	if !r.ListAgreed() {
+	if !e.listAgreed() {
 		return 0, raftlog.Member{}
 	}
-	for _, p := range r.Listed() {
-		switch m := r.Member(p.Status.Node); {
-		case !r.mayJoin(p):
-		case m == nil && p.Status.Members == nil: // A removed node first takes a new ID.
-			return pb.ConfChangeAddLearnerNode, raftlog.Member{Node: p.Status.Node, Address: p.Addr}
+	for _, p := range e.listed() {
+		switch m := e.member(p.status.Node); {
+		case !e.mayJoin(p):
+		case m == nil && p.status.Members == nil: // A removed node first takes a new ID.
+			return pb.ConfChangeAddLearnerNode, raftlog.Member{Node: p.status.Node, Address: p.addr}
 		case m != nil && !m.Voter && inSync(p):
 			return pb.ConfChangeAddNode, *m
 		}
 	}
-	return pb.ConfChangeRemoveNode, r.nextToRemove()
+	return pb.ConfChangeRemoveNode, e.nextToRemove()
 }
 
 // nextToRemove returns an unlisted member, or the zero member. A reachable voter goes last, and only
 // once all listed nodes vote, so that no step leaves the quorum weaker than it must.
-func (r *Roster) nextToRemove() (next raftlog.Member) {
-	voters := r.Voters()
-	allVote := !slices.ContainsFunc(r.Config.Peers, func(addr string) bool { return !slices.Contains(AddressesOf(voters), addr) })
-	for _, m := range r.Log.State().Members {
+func (e *Engine) nextToRemove() (next raftlog.Member) {
+	voters := e.voters()
+	allVote := !slices.ContainsFunc(e.config.Peers, func(addr string) bool { return !slices.Contains(addressesOf(voters), addr) })
+	for _, m := range e.raftLog.State().Members {
 		switch {
-		case slices.Contains(r.Config.Peers, m.Address):
-		case !m.Voter || r.Reachable([]raftlog.Member{m}) == 0:
+		case slices.Contains(e.config.Peers, m.Address):
+		case !m.Voter || e.reachable([]raftlog.Member{m}) == 0:
 			return m
-		case allVote && r.ReachesMajority(slices.DeleteFunc(r.Voters(), func(v raftlog.Member) bool { return v == m })):
+		case allVote && e.reachesMajority(slices.DeleteFunc(e.voters(), func(v raftlog.Member) bool { return v == m })):
 			next = m
 		}
 	}
@@ -50,45 +50,45 @@ func (r *Roster) nextToRemove() (next raftlog.Member) {
 }
 
 // mayJoin reports whether a peer is there, and belongs to no other cluster.
-func (r *Roster) mayJoin(p *Peer) bool {
-	return r.Present(p) && p.Mode.InQuorum && p.Status.Node != 0 && (p.Status.Cluster == 0 || p.Status.Cluster == r.Log.Identity().Cluster)
+func (e *Engine) mayJoin(p *peerState) bool {
+	return e.present(p) && p.mode.InQuorum && p.status.Node != 0 && (p.status.Cluster == 0 || p.status.Cluster == e.raftLog.Identity().Cluster)
 }
 
-// ListAgreed reports whether the members should follow this node's peers list. A majority of the
+// listAgreed reports whether the members should follow this node's peers list. A majority of the
 // voters must have it, or else one node's mistake could remove voters, and two leaders could undo each
 // other's changes. A node cannot have a list that omits it, so all nodes of the list are enough too.
-func (r *Roster) ListAgreed() bool {
-	voters, agreeing := r.Voters(), 0
+func (e *Engine) listAgreed() bool {
+	voters, agreeing := e.voters(), 0
 	for _, m := range voters {
-		if m.Node == r.Log.Identity().Node || r.HasSameList(r.PeerWithID(m.Node)) {
+		if m.Node == e.raftLog.Identity().Node || e.hasSameList(e.peerWithID(m.Node)) {
 			agreeing++
 		}
 	}
-	return agreeing >= MajorityOf(voters) || r.listUnanimous()
+	return agreeing >= majorityOf(voters) || e.listUnanimous()
 }
 
-func (r *Roster) listUnanimous() bool {
-	return len(r.Config.Peers) >= config.MinQuorumPeers && !slices.ContainsFunc(r.Listed(), func(p *Peer) bool { return !r.HasSameList(p) })
+func (e *Engine) listUnanimous() bool {
+	return len(e.config.Peers) >= config.MinQuorumPeers && !slices.ContainsFunc(e.listed(), func(p *peerState) bool { return !e.hasSameList(p) })
 }
 
-// HasSameList reports whether a peer is alive, and lists the same nodes as this one.
-func (r *Roster) HasSameList(p *Peer) bool {
-	return r.Alive(p) && len(Difference(p.Heartbeat.Peers, r.Config.Peers)) == 0
+// hasSameList reports whether a peer is alive, and lists the same nodes as this one.
+func (e *Engine) hasSameList(p *peerState) bool {
+	return e.alive(p) && len(difference(p.heartbeat.Peers, e.config.Peers)) == 0
 }
 
-// Replaces reports whether a peer has an agreed list that omits this node. Only a node with that list
+// replaces reports whether a peer has an agreed list that omits this node. Only a node with that list
 // can change the members, so it should lead.
-func (r *Roster) Replaces(p *Peer) bool {
-	return r.Present(p) && p.Status.ListAgreed && !slices.Contains(p.Heartbeat.Peers, r.Config.Advertise) && !r.listUnanimous()
+func (e *Engine) replaces(p *peerState) bool {
+	return e.present(p) && p.status.ListAgreed && !slices.Contains(p.heartbeat.Peers, e.config.Advertise) && !e.listUnanimous()
 }
 
-// Difference returns the addresses that only one of the lists has.
-func Difference(a, b []string) []string {
+// difference returns the addresses that only one of the lists has.
+func difference(a, b []string) []string {
 	return slices.DeleteFunc(slices.Concat(a, b), func(addr string) bool { return slices.Contains(a, addr) && slices.Contains(b, addr) })
 }
 
-// AddressesOf returns the addresses of the members.
-func AddressesOf(members []raftlog.Member) (addrs []string) {
+// addressesOf returns the addresses of the members.
+func addressesOf(members []raftlog.Member) (addrs []string) {
 	for _, m := range members {
 		addrs = append(addrs, m.Address)
 	}

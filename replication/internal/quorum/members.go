@@ -12,7 +12,7 @@ func (e *Engine) evaluateMembers() {
 	if e.lead == nil || !e.lead.serving || e.lead.changingMembers || e.handoffs.current != nil {
 		return
 	}
-	kind, m := e.NextChange(e.inSync)
+	kind, m := e.nextChange(e.inSync)
 	if m.Node == 0 || e.raft.ProposeConfChange(&pb.ConfChange{Type: kind.Enum(), NodeId: new(m.Node), Context: []byte(m.Address)}) != nil {
 		return
 	}
@@ -36,6 +36,6 @@ func (e *Engine) membersChanged() {
 
 // CheckReload implements [engine.Engine].
 func (e *Engine) CheckReload(cfg config.Cluster, o *config.Options) (err error) {
-	e.handle(func() { err = e.CheckConfig(cfg, o) })
+	e.handle(func() { err = e.checkConfig(cfg, o) })
 	return err
 }

@@ -10,20 +10,20 @@ type readiness struct {
 
 // evaluate tells the sessions what to answer a readiness probe.
 func (r *readiness) evaluate(e *Engine) {
-	active, self := e.PeerAt(e.view.active), e.Member(e.Log.Identity().Node)
+	active, self := e.peerAt(e.view.active), e.member(e.raftLog.Identity().Node)
 	switch {
-	case active != nil && !active.Mode.InQuorum:
+	case active != nil && !active.mode.InQuorum:
 		// The others have yet to switch to a quorum. A rolling restart waits for this node before it
 		// switches the next one.
 		e.State.SetInSync(true)
-	case active == nil || self == nil || !self.Voter || !e.Log.Formed() || !e.Log.Loaded() || e.Failing():
+	case active == nil || self == nil || !self.Voter || !e.raftLog.Formed() || !e.raftLog.Loaded() || e.diskFailing():
 		r.caughtUpAt = 0
 		e.State.SetInSync(false)
 	default:
-		if e.CompareLogs(active) <= 0 {
-			r.caughtUpAt = e.Now
+		if e.compareLogs(active) <= 0 {
+			r.caughtUpAt = e.now
 		}
 		// Under load, the newest entries are always on their way.
-		e.State.SetInSync(r.caughtUpAt != 0 && e.Now.Since(r.caughtUpAt) < e.Timeout())
+		e.State.SetInSync(r.caughtUpAt != 0 && e.now.Since(r.caughtUpAt) < e.timeout())
 	}
 }

@@ -22,21 +22,21 @@ func (e *Engine) Recover(dryRun bool, by string) (r engine.Recovery, err error) 
 	err = fmt.Errorf("%w: this node is stopping", engine.ErrCannotRecover)
 	e.handleChange(func() {
 		if err = e.checkRecovery(); err == nil && !dryRun {
-			err = e.Log.ApplyUncommitted()
+			err = e.raftLog.ApplyUncommitted()
 		}
 		if err != nil {
 			err = fmt.Errorf("%w: %w", engine.ErrCannotRecover, err)
 			return
 		}
 		stats := e.Shards.Stats()
-		r = engine.Recovery{Gone: e.MissingVoters(), Held: stats.Holders, Waiting: stats.Waiting, LastContact: e.view.lastContact}
+		r = engine.Recovery{Gone: e.missingVoters(), Held: stats.Holders, Waiting: stats.Waiting, LastContact: e.view.lastContact}
 		if dryRun {
-			r.Pending = int(e.Log.UnappliedDecisions())
+			r.Pending = int(e.raftLog.UnappliedDecisions())
 			return
 		}
-		id, generation := e.newIdentity(), max(e.Log.State().Generation, e.view.generation)
-		for _, p := range e.Peers {
-			generation = max(generation, p.Status.Generation, p.Status.Cluster>>founderBits)
+		id, generation := e.newIdentity(), max(e.raftLog.State().Generation, e.view.generation)
+		for _, p := range e.peers {
+			generation = max(generation, p.status.Generation, p.status.Cluster>>founderBits)
 		}
 		e.found(id, []raftlog.Member{asVoter(id)}, generation+recoveryGap)
 		e.Env.Log().Warn("an operator made this node the only voter: later decisions of the others are lost", zap.String("event", "quorum-recovered"),
@@ -49,19 +49,19 @@ func (e *Engine) checkRecovery() error {
 	switch {
 	case e.view.active != "":
 		return fmt.Errorf("%s is active, so the majority is not lost", e.view.active)
-	case !e.Log.Formed() && !e.ListsNoPeers():
+	case !e.raftLog.Formed() && !e.listsNoPeers():
 		return errors.New("this node has no log; recover a node that has one, or start all nodes to form a new quorum")
-	case e.Removal() != "":
-		return errors.New(e.Removal())
-	case e.Failing():
-		return errors.Join(errors.New("this node cannot write its journal"), e.Log.Err())
-	case e.ReachesMajority(e.Voters()) && !e.Moved():
+	case e.whyRemoved() != "":
+		return errors.New(e.whyRemoved())
+	case e.diskFailing():
+		return errors.Join(errors.New("this node cannot write its journal"), e.raftLog.Err())
+	case e.reachesMajority(e.voters()) && !e.moved():
 		return errors.New("this node reaches a majority, which is about to elect a leader")
 	}
-	for _, p := range e.Peers {
-		later := p.Mode.QuorumFormed && p.Status.Cluster > e.Log.Identity().Cluster
-		if e.Alive(p) && !p.Status.Failing && (later || e.CompareLogs(p) > 0) {
-			return fmt.Errorf("%s has a longer log; recover that node", p.Addr)
+	for _, p := range e.peers {
+		later := p.mode.QuorumFormed && p.status.Cluster > e.raftLog.Identity().Cluster
+		if e.alive(p) && !p.status.Failing && (later || e.compareLogs(p) > 0) {
+			return fmt.Errorf("%s has a longer log; recover that node", p.addr)
 		}
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 // Add a new field here. Change nothing else, because nodes of earlier releases depend on these bytes.
 func TestStatusEncodingIsStable(t *testing.T) {
 	t.Parallel()
-	got, err := json.Marshal(Status{
+	got, err := json.Marshal(raftStatus{
 		Cluster: 1, Node: 2, Term: 3, Leader: 4, LastIndex: 5, LastTerm: 6, Generation: 7, Failing: true, Memory: 8,
 		Origin: oplog.Position{Generation: 9, Index: 10}, Founded: []uint64{2, 4}, Members: []uint64{2}, ListAgreed: true,
 	})
@@ -24,7 +24,7 @@ func TestStatusEncodingIsStable(t *testing.T) {
 
 func TestDifferenceIgnoresOrder(t *testing.T) {
 	t.Parallel()
-	if got := strings.Join(Difference([]string{"a", "b", "c"}, []string{"d", "c", "a"}), " "); got != "b d" {
+	if got := strings.Join(difference([]string{"a", "b", "c"}, []string{"d", "c", "a"}), " "); got != "b d" {
 		t.Errorf("got %q, want b d", got)
 	}
 }

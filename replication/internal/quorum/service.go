@@ -28,7 +28,7 @@ type view struct {
 	lastContact     time.Time
 	leaderlessSince lockcore.Instant
 	// predecessor is the node that this one last followed. It is nil once this node is active.
-	predecessor *Peer
+	predecessor *peerState
 	// handedAt is when the predecessor was last seen handing off, or 0.
 	handedAt lockcore.Instant
 	moves    engine.RoleTransitions
@@ -50,12 +50,12 @@ type view struct {
 
 // activePeer returns the peer to which clients should go, or nil. A node that belongs to no cluster
 // yet believes any peer.
-func (e *Engine) activePeer() (active *Peer) {
-	for _, p := range e.Peers {
-		if !e.Alive(p) || !p.ClaimsActive() || e.Log.Formed() && (p.Status.Cluster != e.Log.Identity().Cluster || p.Status.Term < e.term) {
+func (e *Engine) activePeer() (active *peerState) {
+	for _, p := range e.peers {
+		if !e.alive(p) || !p.claimsActive() || e.raftLog.Formed() && (p.status.Cluster != e.raftLog.Identity().Cluster || p.status.Term < e.term) {
 			continue
 		}
-		if active == nil || p.Heartbeat.Generation > active.Heartbeat.Generation {
+		if active == nil || p.heartbeat.Generation > active.heartbeat.Generation {
 			active = p
 		}
 	}
@@ -70,7 +70,7 @@ func (e *Engine) evaluateService() {
 	} else {
 		e.serveAsFollower()
 	}
-	if generation := e.Log.State().Generation; e.Log.Formed() {
+	if generation := e.raftLog.State().Generation; e.raftLog.Formed() {
 		v.generation = max(v.generation, generation)
 	}
 	if v.generation != before.generation {
@@ -80,9 +80,9 @@ func (e *Engine) evaluateService() {
 		e.Env.Go(func() { e.Store.Follow(generation + 1) })
 	}
 	if v.active != "" {
-		v.lastContact, v.leaderlessSince = e.Env.Wall(), e.Now
+		v.lastContact, v.leaderlessSince = e.Env.Wall(), e.now
 	}
-	if (v.active == e.Config.Advertise) != (before.active == e.Config.Advertise) {
+	if (v.active == e.config.Advertise) != (before.active == e.config.Advertise) {
 		v.since = e.Env.Wall()
 	}
 	if v.role != before.role || v.active != before.active {
@@ -110,7 +110,7 @@ func (e *Engine) serveAsLeader() {
 	if !frozen && e.setService(service.Status{Mode: service.Deciding}) {
 		e.Shards.Resume()
 	}
-	if v.active != e.Config.Advertise {
+	if v.active != e.config.Advertise {
 		e.becomeActive()
 	}
 }
@@ -118,11 +118,11 @@ func (e *Engine) serveAsLeader() {
 func (e *Engine) becomeActive() {
 	v := &e.view
 	if v.handedAt != 0 {
-		v.moves.Takeovers.Add(e.Now.Since(v.handedAt))
+		v.moves.Takeovers.Add(e.now.Since(v.handedAt))
 	} else if v.predecessor != nil {
-		v.moves.Failovers.Add(e.Now.Since(v.predecessor.Heard))
+		v.moves.Failovers.Add(e.now.Since(v.predecessor.heard))
 	}
-	v.active, v.predecessor, v.handedAt = e.Config.Advertise, nil, 0
+	v.active, v.predecessor, v.handedAt = e.config.Advertise, nil, 0
 	generation := e.Shards.Tokens.Generation()
 	e.Clients.AnnounceActive(v.active, generation)
 	e.Env.Log().Info("this node is active", zap.String("event", "became-active"), zap.String("node", v.active), zap.Uint64("generation", generation))
@@ -139,28 +139,28 @@ func (e *Engine) serveAsFollower() {
 		v.role = role.Fenced
 	case e.soft.RaftState != raft.StateFollower:
 		v.role = role.Candidate
-	case !e.Log.Formed():
+	case !e.raftLog.Formed():
 		v.role = role.Starting
 	}
 	// A handoff takes milliseconds, so even a try waits for it.
-	if v.role == role.Fenced || v.handedAt != 0 && e.Now.Since(v.handedAt) < e.Timeout() && e.soft.RaftState != raft.StateFollower {
+	if v.role == role.Fenced || v.handedAt != 0 && e.now.Since(v.handedAt) < e.timeout() && e.soft.RaftState != raft.StateFollower {
 		e.setService(service.Status{Mode: service.Frozen})
 	} else {
 		e.setService(service.Status{Mode: service.Buffering})
 	}
 }
 
-func (e *Engine) follow(p *Peer) {
-	v, generation := &e.view, p.Heartbeat.Generation
-	if v.active, v.predecessor, v.handedAt = p.Addr, p, 0; p.Heartbeat.Role == role.HandingOff {
-		v.handedAt = e.Now
+func (e *Engine) follow(p *peerState) {
+	v, generation := &e.view, p.heartbeat.Generation
+	if v.active, v.predecessor, v.handedAt = p.addr, p, 0; p.heartbeat.Role == role.HandingOff {
+		v.handedAt = e.now
 	}
-	if p.Mode.InQuorum {
+	if p.mode.InQuorum {
 		v.generation = max(v.generation, generation)
 	}
-	if e.setService(service.Status{Mode: service.Redirecting, Active: p.Addr, Generation: generation}) {
-		e.Clients.AnnounceActive(p.Addr, generation)
-		e.Env.Log().Info("following the active node", zap.String("event", "following"), zap.String("peer", p.Addr), zap.Uint64("generation", generation))
+	if e.setService(service.Status{Mode: service.Redirecting, Active: p.addr, Generation: generation}) {
+		e.Clients.AnnounceActive(p.addr, generation)
+		e.Env.Log().Info("following the active node", zap.String("event", "following"), zap.String("peer", p.addr), zap.Uint64("generation", generation))
 	}
 }
 
@@ -180,14 +180,14 @@ func (e *Engine) logOutage() {
 		v.outage = ""
 		e.Env.Log().Info("the quorum has a majority", zap.String("event", "quorum-reached"))
 	}
-	if v.active != "" || e.stopping || e.Now.Since(v.leaderlessSince) < e.Timeout() && e.Contradiction() == "" {
+	if v.active != "" || e.stopping || e.now.Since(v.leaderlessSince) < e.timeout() && e.contradiction() == "" {
 		return
 	}
-	why := e.WhyNoMajority()
+	why := e.whyNoMajority()
 	if why == "" || why == v.outage {
 		return
 	}
-	if v.outage = why; e.Log.Formed() {
+	if v.outage = why; e.raftLog.Formed() {
 		e.Env.Log().Error("the quorum has no majority: this node grants no locks", zap.String("event", "quorum-lost"), zap.String("detail", why))
 	} else {
 		e.Env.Log().Warn("the quorum is not formed yet: this node grants no locks", zap.String("event", "quorum-waiting"), zap.String("detail", why))

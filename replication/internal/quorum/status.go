@@ -20,19 +20,19 @@ func (e *Engine) Status() engine.Status {
 	if !e.running {
 		return engine.Status{Moves: v.moves}
 	}
-	e.Now = max(e.Now, e.Env.Now())
+	e.now = max(e.now, e.Env.Now())
 	s := engine.Status{
 		Role: v.role, Since: v.since, Generation: v.generation, Active: v.active, IsCopy: e.lead == nil, Moves: v.moves,
-		Position: stream.Position{Generation: e.Log.State().Generation, Number: e.Log.State().Decisions},
+		Position: stream.Position{Generation: e.raftLog.State().Generation, Number: e.raftLog.State().Decisions},
 		Journal:  e.journalStatus(), Replication: "quorum", Quorum: e.quorumStatus(),
 	}
-	if p := e.PeerAt(v.active); p != nil {
-		s.Waiting = p.Heartbeat.Waiting
+	if p := e.peerAt(v.active); p != nil {
+		s.Waiting = p.heartbeat.Waiting
 	}
 	s.Switching = e.whyNotSwitched()
-	addrs := slices.Clone(e.Config.Peers)
-	for _, p := range e.ByPriority()[len(e.Listed()):] {
-		addrs = append(addrs, p.Addr)
+	addrs := slices.Clone(e.config.Peers)
+	for _, p := range e.byPriority()[len(e.listed()):] {
+		addrs = append(addrs, p.addr)
 	}
 	e.CompleteStatus(&s, addrs, e.peerStatus)
 	return s
@@ -41,7 +41,7 @@ func (e *Engine) Status() engine.Status {
 // whyNotSwitched returns "" unless this node is configured for another mode, and waits for a peer.
 func (e *Engine) whyNotSwitched() string {
 	switch o, waiting := e.Env.Options(), e.stillWantQuorum(); {
-	case o.Quorum || e.Contradiction() != "":
+	case o.Quorum || e.contradiction() != "":
 	case waiting != nil:
 		return fmt.Sprintf("replication %s begins once all nodes have it; waiting for %s", o.Replication(), strings.Join(waiting, ", "))
 	case e.lead != nil && e.lagging() != nil:
@@ -51,40 +51,40 @@ func (e *Engine) whyNotSwitched() string {
 }
 
 func (e *Engine) quorumStatus() *engine.QuorumStatus {
-	voters := e.Voters()
-	q := &engine.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.Reachable(voters), Needed: MajorityOf(voters)}
+	voters := e.voters()
+	q := &engine.QuorumStatus{Term: e.term, Voters: len(voters), Reachable: e.reachable(voters), Needed: majorityOf(voters)}
 	if len(voters) == 0 {
-		q.Needed = len(e.Config.Peers)
+		q.Needed = len(e.config.Peers)
 	}
-	active := e.PeerAt(e.view.active)
-	q.Majority = q.Reachable >= q.Needed && !e.Moved() || active != nil && active.Mode.InQuorum
-	if !q.Majority || e.Contradiction() != "" {
-		q.Trouble = cmp.Or(e.Contradiction(), e.WhyNoMajority())
-	} else if differing := Difference(AddressesOf(voters), e.Config.Peers); len(differing) > 0 && e.Log.Formed() {
+	active := e.peerAt(e.view.active)
+	q.Majority = q.Reachable >= q.Needed && !e.moved() || active != nil && active.mode.InQuorum
+	if !q.Majority || e.contradiction() != "" {
+		q.Trouble = cmp.Or(e.contradiction(), e.whyNoMajority())
+	} else if differing := difference(addressesOf(voters), e.config.Peers); len(differing) > 0 && e.raftLog.Formed() {
 		q.Trouble = "the voters differ from the peers list in " + strings.Join(differing, ", ")
 	}
 	return q
 }
 
 func (e *Engine) peerStatus(addr string) engine.Peer {
-	s := engine.Peer{Address: addr, This: addr == e.Config.Advertise, HeldOff: e.handoffs.holdOffs.Left(addr, e.Now)}
-	p, status := e.PeerAt(addr), e.OwnStatus()
+	s := engine.Peer{Address: addr, This: addr == e.config.Advertise, HeldOff: e.handoffs.holdOffs.Left(addr, e.now)}
+	p, status := e.peerAt(addr), e.ownStatus()
 	switch {
 	case p == nil:
 		s.Role = e.view.role
-	case e.Alive(p):
-		s.Role, status = p.Heartbeat.Role, &p.Status
-		s.Trouble = e.Trouble(p)
+	case e.alive(p):
+		s.Role, status = p.heartbeat.Role, &p.status
+		s.Trouble = e.trouble(p)
 	default:
-		status = &p.Status
-		if p.Link == nil && p.DialErr != nil {
-			s.Trouble = p.DialErr.Error()
+		status = &p.status
+		if p.link == nil && p.dialErr != nil {
+			s.Trouble = p.dialErr.Error()
 		}
 	}
-	if s.Linked = p != nil && p.Link != nil; s.Linked {
-		s.Trouble, s.Differs = e.Agreement.Trouble(&p.Link.Agreement, s.Trouble)
+	if s.Linked = p != nil && p.link != nil; s.Linked {
+		s.Trouble, s.Differs = e.Agreement.Trouble(&p.link.agreement, s.Trouble)
 	}
-	for _, m := range e.Voters() {
+	for _, m := range e.voters() {
 		s.Voter = s.Voter || m.Address == addr && m.Node == cmp.Or(status.Node, m.Node)
 	}
 	e.describeProgress(&s, p, status)
@@ -92,26 +92,26 @@ func (e *Engine) peerStatus(addr string) engine.Peer {
 }
 
 // describeProgress fills in how far a node is. p is nil for this node.
-func (e *Engine) describeProgress(s *engine.Peer, p *Peer, status *Status) {
-	active := e.PeerAt(e.view.active)
+func (e *Engine) describeProgress(s *engine.Peer, p *peerState, status *raftStatus) {
+	active := e.peerAt(e.view.active)
 	switch {
 	case s.Role == "" || status.Failing || status.Node == 0:
 	case e.lead != nil && p != nil:
 		s.Synced = s.Voter && e.inSync(p)
 		e.eachProgress(func(node, match uint64, _ bool) {
 			if node == status.Node {
-				s.Missing, s.Measured = e.Log.Last()-min(match, e.Log.Last()), true
+				s.Missing, s.Measured = e.raftLog.Last()-min(match, e.raftLog.Last()), true
 			}
 		})
-		if !s.Synced && p.LastSynced != 0 {
-			s.Behind = e.Now.Since(p.LastSynced)
+		if !s.Synced && p.lastSynced != 0 {
+			s.Behind = e.now.Since(p.lastSynced)
 		}
 	case e.lead != nil:
 		s.Synced = s.Role == role.Active || s.Role == role.HandingOff
-	case active != nil && active.Mode.InQuorum:
-		s.Synced = s.Voter && status.LastTerm == active.Status.Term
+	case active != nil && active.mode.InQuorum:
+		s.Synced = s.Voter && status.LastTerm == active.status.Term
 		if s.Measured = p == nil; s.Measured {
-			s.Missing = active.Status.LastIndex - min(status.LastIndex, active.Status.LastIndex)
+			s.Missing = active.status.LastIndex - min(status.LastIndex, active.status.LastIndex)
 		}
 	}
 }
@@ -120,5 +120,5 @@ func (e *Engine) describeProgress(s *engine.Peer, p *Peer, status *Status) {
 func (e *Engine) Position() raftlog.Position {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	return e.Log.Position()
+	return e.raftLog.Position()
 }

@@ -18,7 +18,7 @@ var errSnapshotStalled = errors.New("timed out waiting for the rest of the peer'
 // departure is a snapshot on its way from this node's disk to a link. It goes on if the node stops
 // leading, because the follower may need it to elect anyone.
 type departure struct {
-	link    *Link
+	link    *link
 	cluster uint64
 	message *pb.Message
 	data    *raftlog.Outgoing
@@ -27,12 +27,12 @@ type departure struct {
 }
 
 // sendSnapshot begins to send a [pb.MsgSnap], and tells Raft the result at the end.
-func (e *Engine) sendSnapshot(p *Peer, m *pb.Message) {
-	if p == nil || !p.Greeted() || e.departures[p.Link.Conn] != nil {
+func (e *Engine) sendSnapshot(p *peerState, m *pb.Message) {
+	if p == nil || !p.greeted() || e.departures[p.link.Conn] != nil {
 		e.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
 		return
 	}
-	d := &departure{link: p.Link, cluster: e.Log.Identity().Cluster, message: m, data: e.Log.NewOutgoing(m.GetSnapshot())}
+	d := &departure{link: p.link, cluster: e.raftLog.Identity().Cluster, message: m, data: e.raftLog.NewOutgoing(m.GetSnapshot())}
 	e.departures[d.link.Conn] = d
 	e.sendPiece(d)
 }
@@ -42,9 +42,9 @@ func (e *Engine) sendPiece(d *departure) {
 	if e.departures[d.link.Conn] != d {
 		return
 	}
-	d.data.Read(d.link.PartSize(), func(piece []byte, left int64, err error) {
+	d.data.Read(d.link.partSize(), func(piece []byte, left int64, err error) {
 		if err == nil && !d.begun {
-			err = d.link.BeginSnapshot(d.cluster, d.message, int64(len(piece))+left)
+			err = d.link.beginSnapshot(d.cluster, d.message, int64(len(piece))+left)
 			d.begun = err == nil
 		}
 		switch {
@@ -53,10 +53,10 @@ func (e *Engine) sendPiece(d *departure) {
 				d.link.Close(err) // Nothing else can end half a message.
 			}
 		case left > 0:
-			d.link.QueueSnapshot(piece, func() { e.Env.Go(func() { e.handle(func() { e.sendPiece(d) }) }) })
+			d.link.queueSnapshot(piece, func() { e.Env.Go(func() { e.handle(func() { e.sendPiece(d) }) }) })
 		default:
-			d.link.QueueSnapshot(piece, nil)
-			d.link.EndSnapshot()
+			d.link.queueSnapshot(piece, nil)
+			d.link.endSnapshot()
 			e.endDeparture(d.link.Conn, raft.SnapshotFinish) // The next append follows it on the link.
 		}
 	})
@@ -72,7 +72,7 @@ func (e *Engine) endDeparture(conn engine.Conn, status raft.SnapshotStatus) {
 
 // arrival is a snapshot on its way from a link into this node's tables.
 type arrival struct {
-	link *Link
+	link *link
 	term uint64
 	data *raftlog.Incoming
 	// heard is the time of its last part, and complete reports whether Raft has been given it.
@@ -82,17 +82,17 @@ type arrival struct {
 
 // admitSnapshot returns the arrival that a part belongs to, or nil if the node cannot take the
 // snapshot. The leader then learns from its next probe that it must send another one.
-func (e *Engine) admitSnapshot(p *Peer, r Received) *arrival {
+func (e *Engine) admitSnapshot(p *peerState, r Received) *arrival {
 	if r.First && e.admits(p, r) && r.Message.GetTerm() >= e.term && !e.leaveRequested {
 		e.endArrival()
-		if data := e.Log.BeginIncoming(); data != nil {
-			e.arrival = &arrival{link: p.Link, term: r.Message.GetTerm(), data: data}
+		if data := e.raftLog.BeginIncoming(); data != nil {
+			e.arrival = &arrival{link: p.link, term: r.Message.GetTerm(), data: data}
 		}
 	}
-	if e.arrival == nil || e.arrival.link != p.Link {
+	if e.arrival == nil || e.arrival.link != p.link {
 		return nil
 	}
-	e.arrival.heard = e.Now
+	e.arrival.heard = e.now
 	return e.arrival
 }
 
@@ -126,7 +126,7 @@ func (e *Engine) evaluateArrival() {
 	case a == nil:
 	case a.complete || a.term < e.term || e.peerOn(a.link.Conn) == nil:
 		e.endArrival()
-	case e.Now.Since(a.heard) >= e.Timeout():
+	case e.now.Since(a.heard) >= e.timeout():
 		a.link.Close(errSnapshotStalled)
 		e.endArrival()
 	}
@@ -135,6 +135,6 @@ func (e *Engine) evaluateArrival() {
 func (e *Engine) endArrival() {
 	if e.arrival != nil {
 		e.arrival = nil
-		e.Log.EndIncoming()
+		e.raftLog.EndIncoming()
 	}
 }

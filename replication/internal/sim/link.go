@@ -44,7 +44,7 @@ type linkEnd struct {
 	// progress records the replication frames seen on the link.
 	progress copyProgress
 	// decoder reads the frames that this end sends. message is the Raft message of the last one, or nil.
-	decoder quorum.Link
+	decoder quorum.Decoder
 	cluster uint64
 	message *pb.Message
 }
