@@ -197,5 +197,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// A node took over from one that had just entered the quorum, and its grant was lost.
 		1798274190287226470,
 		// The majority was lost before the founding was committed, so there was nothing to recover.
-		1798274826828964058)
+		1798274826828964058,
+		// The only survivor had the log, but had not yet heard of its first commit.
+		1798281310369029268)
 }()
