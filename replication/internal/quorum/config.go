@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
@@ -61,3 +62,12 @@ func (e *Engine) checkConfig(cfg config.Cluster, o *config.Options) error {
 	}
 	return nil
 }
+
+// CheckReload implements [engine.Engine].
+func (e *Engine) CheckReload(cfg config.Cluster, o *config.Options) (err error) {
+	e.handle(func() { err = e.checkConfig(cfg, o) })
+	return err
+}
+
+// timeout returns the failure timeout.
+func (e *Engine) timeout() time.Duration { return e.Env.Options().FailureTimeout }

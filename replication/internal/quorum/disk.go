@@ -24,17 +24,15 @@ func (e *Engine) evaluateDisk() {
 	}
 }
 
-// doubtEmptyFounding is called by the founder, which has the best copy of all nodes.
-func (e *Engine) doubtEmptyFounding() {
-	if s := e.raftLog.State(); s.Generation != 0 && s.Origin.Generation == 0 && s.Members == nil && !e.hadDoubt {
-		e.Store.Doubts.Raise("the nodes have served before, but none had any locks to found the quorum with", false)
-	}
-}
-
 func (e *Engine) journalStatus() store.JournalStatus {
 	status := e.raftLog.Status()
 	if status.Stalled = e.diskFailing(); status.Stalled && status.Error == "" {
 		status.Error = store.HangText(e.Dir.Path(""))
 	}
 	return status
+}
+
+// diskFailing reports whether the journal returns errors, or hangs.
+func (e *Engine) diskFailing() bool {
+	return e.raftLog.Err() != nil || e.raftLog.WritingFor() > e.timeout()
 }

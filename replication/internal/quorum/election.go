@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"cmp"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 
@@ -43,4 +44,42 @@ func (e *Engine) evaluateElection() {
 // stillLeads reports whether the leader is alive, and has not said that it has stepped down.
 func (e *Engine) stillLeads(p *peerState) bool {
 	return e.alive(p) && (p.status.Term < e.term || p.status.Leader == p.status.Node)
+}
+
+// campaignRank counts the voters that should campaign before this node. It reports whether this node may
+// campaign, and a majority is without a leader. Call it only while this node knows none.
+func (e *Engine) campaignRank() (rank int, possible bool) {
+	self := e.member(e.raftLog.Identity().Node)
+	if self == nil || !self.Voter || !e.raftLog.Writable() || e.diskFailing() || e.moved() {
+		return 0, false
+	}
+	leaderless := 1
+	for _, m := range e.raftLog.State().Members {
+		p := e.peerWithID(m.Node)
+		if !m.Voter || !e.present(p) || p.status.Failing || p.status.Leader != 0 && p.status.Cluster == e.raftLog.Identity().Cluster {
+			continue
+		}
+		leaderless++
+		if !p.heartbeat.Stopping && cmp.Or(e.compareLogs(p), e.comparePriority(p)) > 0 {
+			rank++
+		}
+	}
+	return rank, leaderless >= majorityOf(e.voters())
+}
+
+// compareLogs returns a positive number if the peer's log is ahead of this node's.
+func (e *Engine) compareLogs(p *peerState) int {
+	if p.status.Cluster != e.raftLog.Identity().Cluster {
+		return -1
+	}
+	return cmp.Or(cmp.Compare(p.status.LastTerm, e.raftLog.LastTerm()), cmp.Compare(p.status.LastIndex, e.raftLog.Last()))
+}
+
+// comparePriority returns a positive number if the peer precedes this node. With different lists each
+// may come first in its own, so the addresses decide.
+func (e *Engine) comparePriority(p *peerState) int {
+	if !slices.Equal(p.heartbeat.Peers, e.config.Peers) {
+		return cmp.Compare(e.config.Advertise, p.addr)
+	}
+	return e.priority(e.config.Advertise) - e.priority(p.addr)
 }

@@ -7,7 +7,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
@@ -250,61 +249,6 @@ func (e *Engine) evaluate() {
 		e.evaluateLeaving()
 	}
 	e.SignalChange()
-}
-
-// tick does the periodic work, and extends the clock lease.
-func (e *Engine) tick() {
-	e.handleChange(func() {
-		e.lastTick, e.lastWall = e.now, e.Env.Wall()
-		e.State.ExtendClockLease(e.now, e.lastWall, e.timeout()/2)
-		e.raftLog.Tick()
-		if e.nextRaftTick <= e.now {
-			e.nextRaftTick = e.now.Add(e.timeout() / ticksPerTimeout)
-			e.tickLeader()
-		}
-	})
-}
-
-// due returns when the next tick is needed.
-func (e *Engine) due() lockcore.Instant {
-	due := min(e.nextRaftTick, e.view.nextHeartbeat)
-	for _, at := range []lockcore.Instant{e.election.at, e.handoffs.deadline()} {
-		if at > e.now {
-			due = min(due, at)
-		}
-	}
-	for _, p := range e.peers {
-		if e.alive(p) {
-			due = min(due, p.heard.Add(e.timeout()))
-		}
-	}
-	return due
-}
-
-// observeClocks runs before every event. After a pause, everything that the node knows is old, and
-// the messages that it is about to read are old too.
-func (e *Engine) observeClocks() {
-	mono, wall := e.Env.Clock()
-	e.now = max(e.now, lockcore.Instant(mono))
-	gap := max(e.now.Since(e.lastTick), wall.Round(0).Sub(e.lastWall.Round(0)).Abs())
-	if gap <= e.timeout()/2 {
-		return
-	}
-	e.Env.Log().Warn("this node was paused", zap.String("event", "paused"), zap.String("node", e.config.Advertise),
-		zap.String("detail", "for "+gap.Round(time.Millisecond).String()))
-	e.lastTick, e.lastWall, e.unsettled = e.now, wall, true
-	for _, p := range e.peers {
-		if !p.dead {
-			p.heard = e.now
-		}
-	}
-	if e.arrival != nil {
-		e.arrival.heard = e.now
-	}
-	if e.lead != nil {
-		e.lead.round.doubted = true
-		e.Shards.ProlongLeases()
-	}
 }
 
 // logListener implements [raftlog.Listener].

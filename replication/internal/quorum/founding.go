@@ -1,48 +1,18 @@
 package quorum
 
 import (
-	"cmp"
-	"fmt"
-	"hash/fnv"
 	"slices"
+	"strings"
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
 // A cluster's ID is the generation of its founding, followed by founderBits of the founder's ID.
 const founderBits = 30
-
-// newIdentity returns an ID that no node has had. The clocks' nanoseconds take the place of random
-// numbers, which a simulation could not repeat.
-func (e *Engine) newIdentity() raftlog.Identity {
-	mono, wall := e.Env.Clock()
-	hash := fnv.New64a()
-	_, _ = fmt.Fprintln(hash, e.config.Advertise, wall.UnixNano(), int64(mono), e.raftLog.Identity().Node)
-	return raftlog.Identity{Node: hash.Sum64()>>1 | 1, Address: e.config.Advertise}
-}
-
-// resetLog begins an empty log on the tables as they are.
-func (e *Engine) resetLog(id raftlog.Identity, members []raftlog.Member) {
-	state := *e.raftLog.State()
-	state.Members = members
-	e.raftLog.Reset(id, state)
-}
-
-// accepts reports whether this node belongs to the cluster. Until its own is formed, it joins any
-// later one that addresses it. It never returns to an earlier one under the same ID, so it can drop
-// its votes.
-func (e *Engine) accepts(cluster uint64) bool {
-	id := e.raftLog.Identity()
-	if cluster > id.Cluster && cluster != e.view.endedQuorum && !e.raftLog.Formed() {
-		id.Cluster = cluster
-		e.resetLog(id, nil)
-		e.newRaft()
-	}
-	return cluster == id.Cluster && !e.moved()
-}
 
 // evaluateCluster founds a cluster, or gives up this node's for one that has replaced it.
 func (e *Engine) evaluateCluster() {
@@ -66,34 +36,6 @@ func (e *Engine) evaluateCluster() {
 	}
 }
 
-// latestLeader returns the active peer of the latest cluster and term, or nil. After a recovery, the
-// leader of the old cluster may be active too.
-func (e *Engine) latestLeader() (latest *peerState) {
-	for _, p := range e.peers {
-		if e.present(p) && p.mode.InQuorum && p.claimsActive() &&
-			(latest == nil || cmp.Or(cmp.Compare(p.status.Cluster, latest.status.Cluster), cmp.Compare(p.status.Term, latest.status.Term)) > 0) {
-			latest = p
-		}
-	}
-	return latest
-}
-
-// whyOutdatedBy returns "" unless this node must not use its ID in the cluster that a peer leads.
-func (e *Engine) whyOutdatedBy(p *peerState) string {
-	own, theirs := e.raftLog.Identity(), &p.status
-	switch {
-	case own.Cluster == 0:
-	case theirs.Cluster > own.Cluster || theirs.Cluster < own.Cluster && !e.raftLog.Formed():
-		return p.addr + " leads a cluster that was founded or recovered without it"
-	case theirs.Cluster != own.Cluster || theirs.Term < e.term:
-	case e.moved():
-		return "its log belongs to " + own.Address
-	case e.raftLog.Formed() && theirs.Members != nil && !slices.Contains(theirs.Members, own.Node):
-		return "it was removed from the quorum"
-	}
-	return ""
-}
-
 func asVoter(id raftlog.Identity) raftlog.Member {
 	return raftlog.Member{Node: id.Node, Address: id.Address, Voter: true}
 }
@@ -108,19 +50,79 @@ func (e *Engine) found(id raftlog.Identity, members []raftlog.Member, minGenerat
 	e.newRaft()
 }
 
-// rejoin drops this node's log and locks. It comes back under a new ID, like a node with a new disk.
-func (e *Engine) rejoin(why string) { e.joinAsNew(e.raftLog.Identity().Cluster, why) }
+const mayLackLocks = " has lost data, and waits for max_lease or for 'caddylock recover' there"
 
-// joinAsNew is like rejoin for any cluster. The node belongs to it at once, so it never serves alone.
-func (e *Engine) joinAsNew(cluster uint64, why string) {
-	if e.lead != nil {
-		e.endLeadership()
+// whyNotFounded returns "" if all nodes are there and none belongs to a cluster. A majority is not
+// enough, because two nodes that have lost their disks would start over without the locks.
+func (e *Engine) whyNotFounded() string {
+	if len(e.config.Peers) < config.MinQuorumPeers {
+		return "peers lists fewer than three nodes"
 	}
-	e.Env.Log().Warn("discarded this node's log: it joins the quorum as a new node", zap.String("event", "quorum-rejoined"),
-		zap.String("detail", why), zap.Int("keys", e.Ledger.Keys.Used()))
-	e.Shards.Clear()
-	id := e.newIdentity()
-	id.Cluster = cluster
-	e.raftLog.Reset(id, raftlog.State{Generation: e.raftLog.State().Generation})
-	e.newRaft()
+	var reasons []string
+	if e.inDoubt {
+		reasons = append(reasons, "this node"+mayLackLocks)
+	}
+	for _, p := range e.listed() {
+		switch {
+		case !e.present(p):
+			reasons = append(reasons, p.addr+" is unreachable")
+		case p.mode.QuorumFormed:
+			return "this node has no log, and waits for the majority of " + p.addr + " to add it; if that majority is gone for good, run 'caddylock recover' there"
+		case !p.mode.InQuorum:
+			reasons = append(reasons, p.addr+" does not run replication quorum")
+		case !slices.Equal(p.heartbeat.Peers, e.config.Peers):
+			reasons = append(reasons, p.addr+" has another peers list")
+		case p.inDoubt:
+			reasons = append(reasons, p.addr+mayLackLocks)
+		}
+	}
+	if reasons == nil {
+		return ""
+	}
+	return "the first start needs all nodes: " + strings.Join(reasons, ", ")
+}
+
+// otherModeGoesOn reports whether a node runs another mode, and cannot switch to a quorum yet. A node
+// that was restarted with replication quorum then serves better in that mode: as the standby of an
+// active node, or because the next one needs its copy.
+func (e *Engine) otherModeGoesOn() bool {
+	var active, unwilling bool
+	for _, p := range e.peers {
+		if p.mode.QuorumFormed {
+			return false
+		}
+		if e.present(p) && !p.mode.InQuorum && slices.Contains(e.config.Peers, p.addr) {
+			active, unwilling = active || p.claimsActive(), unwilling || !p.mode.WantsQuorum
+		}
+	}
+	return unwilling && (active || e.raftLog.State().Origin.Generation != 0)
+}
+
+// mustFound reports whether no founding has these nodes yet, and this one has the best copy.
+func (e *Engine) mustFound() bool {
+	own := e.ownStatus()
+	nodes := []uint64{own.Node}
+	for _, p := range e.listed() {
+		nodes = append(nodes, p.status.Node)
+	}
+	slices.Sort(nodes)
+	sameNodes := func(founded []uint64) bool { return slices.Equal(slices.Sorted(slices.Values(founded)), nodes) }
+	latest := own
+	for _, p := range e.listed() {
+		theirs := p.status.Origin
+		if own.Origin.Before(theirs) || !theirs.Before(own.Origin) && e.priority(p.addr) < e.priority(e.config.Advertise) {
+			return false
+		}
+		if p.status.Cluster > latest.Cluster || p.status.Cluster == latest.Cluster && p.status.Founded != nil {
+			latest = &p.status
+		}
+	}
+	return !sameNodes(latest.Founded) && len(slices.Compact(nodes)) == len(e.config.Peers)
+}
+
+// doubtEmptyFounding is called by the founder, which has the best copy of all nodes.
+func (e *Engine) doubtEmptyFounding() {
+	if s := e.raftLog.State(); s.Generation != 0 && s.Origin.Generation == 0 && s.Members == nil && !e.hadDoubt {
+		e.Store.Doubts.Raise("the nodes have served before, but none had any locks to found the quorum with", false)
+	}
 }

@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"time"
+
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -105,4 +107,64 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 	}
 	e.Agreement.Heard(&p.link.agreement, h.SecretMark, msg.Settings)
 	e.handoffs.holdOffs.Hear(p.addr, h, e.now, p.addr == e.view.active && p.claimsActive())
+}
+
+// raftStatus goes with every heartbeat. The JSON names are part of the peer protocol.
+type raftStatus struct {
+	Cluster uint64 `json:"Cluster"`
+	// Node is 0 while the sender must not use its ID.
+	Node uint64 `json:"Node"`
+	Term uint64 `json:"Term"`
+	// Leader is the ID of the node that the sender takes for the leader, or 0.
+	Leader uint64 `json:"Leader"`
+	// LastIndex and LastTerm identify its last entry.
+	LastIndex uint64 `json:"LastIndex"`
+	LastTerm  uint64 `json:"LastTerm"`
+	// Generation is the greatest one that it knows.
+	Generation uint64 `json:"Generation"`
+	// Failing reports whether it cannot write its journal.
+	Failing bool `json:"Failing,omitempty"`
+	// Memory is the bytes that it has for locks; 0 means no limit.
+	Memory int64 `json:"Memory,omitempty"`
+	// Origin is the position of its copy, and Founded the voters of the founding that it knows. Both
+	// are sent only until the cluster is formed.
+	Origin  oplog.Position `json:"Origin,omitzero"`
+	Founded []uint64       `json:"Founded,omitempty"`
+	// Members are the IDs of the members that it knows, once the cluster is formed. ListAgreed is its
+	// [Roster.ListAgreed]. Earlier releases send neither.
+	Members    []uint64 `json:"Members,omitempty"`
+	ListAgreed bool     `json:"ListAgreed,omitempty"`
+}
+
+// ownStatus describes this node's log. The caller adds what Raft and the ledger know.
+func (e *Engine) ownStatus() *raftStatus {
+	id, state := e.raftLog.Identity(), e.raftLog.State()
+	s := &raftStatus{
+		Cluster: id.Cluster, Node: id.Node, LastIndex: e.raftLog.Last(), LastTerm: e.raftLog.LastTerm(),
+		Generation: state.Generation, Failing: e.diskFailing(),
+	}
+	var members []uint64
+	for _, m := range state.Members {
+		members = append(members, m.Node)
+	}
+	switch {
+	case e.moved():
+		s.Node = 0
+	case e.raftLog.Formed():
+		s.Members, s.ListAgreed = members, e.listAgreed()
+	default:
+		s.Origin, s.Founded = state.Origin, members
+	}
+	return s
+}
+
+// heartbeatInterval is short enough for the peer with the shortest failure timeout.
+func (e *Engine) heartbeatInterval() time.Duration {
+	interval := e.Env.Options().Heartbeat
+	for _, p := range e.peers {
+		if p.greeted() && p.heartbeat.Timeout > 0 {
+			interval = min(interval, max(p.heartbeat.Timeout/2, 5*time.Millisecond))
+		}
+	}
+	return interval
 }

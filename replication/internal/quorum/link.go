@@ -3,29 +3,15 @@ package quorum
 import (
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"sync"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-)
-
-// A Raft message travels as the cluster's ID in eight bytes and the library's encoding, cut into
-// frames. They go only to a peer whose heartbeat says that it runs quorum replication.
-const (
-	framePart = 'r'
-	frameLast = 'R'
-
-	clusterSize = 8
-	partSize    = 128 << 10
-	// maxAssembled is the limit of the library's encoding.
-	maxAssembled = 2 << 30
-	// maxIdleBuffer is the largest buffer that is kept for reuse.
-	maxIdleBuffer = 1 << 20
 )
 
 // link is a connection to a peer. The caller serialises all methods except Pull.
@@ -120,22 +106,6 @@ func (l *link) pull(buf []byte, limit int) []byte {
 	return buf
 }
 
-// isPeerMessage reports whether a node ever sends a message of this shape. A snapshot never
-// arrives as a whole.
-func isPeerMessage(m *pb.Message) bool {
-	for i, entry := range m.GetEntries() {
-		if entry.GetIndex() != m.GetIndex()+1+uint64(i) {
-			return false
-		}
-	}
-	switch m.GetType() {
-	case pb.MsgApp, pb.MsgAppResp, pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp,
-		pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgTimeoutNow:
-		return m.GetTerm() != 0 && len(m.GetResponses()) == 0
-	}
-	return false
-}
-
 // flush sends the frames that were added. It must not be called from Pull.
 func (l *link) flush() {
 	if l.unsent {
@@ -144,50 +114,49 @@ func (l *link) flush() {
 	}
 }
 
-// Decoder assembles the Raft messages from the frames of one link. The simulator uses it too.
-type Decoder struct {
-	// parts collects the frames of an incomplete message.
-	parts []byte
-	// receiving is nil unless a snapshot is arriving.
-	receiving *incomingSnapshot
+// outgoingSnapshot is a snapshot whose data are being queued.
+type outgoingSnapshot struct {
+	// tail follows the data.
+	tail []byte
+	// behind has the frames of later Raft messages, which must not come between its parts.
+	behind []byte
 }
 
-// Received is a Raft message, or a part of a snapshot.
-type Received struct {
-	Cluster uint64
-	// Message lacks the snapshot if it is a [pb.MsgSnap]. All parts have the same one.
-	Message *pb.Message
-	// Data are the next bytes of the snapshot's data, and are valid as long as the frame. First and
-	// Last report whether the snapshot begins and ends with this part.
-	Data        []byte
-	First, Last bool
+// beginSnapshot adds the start of a [pb.MsgSnap] whose size bytes of data follow by QueueSnapshot. Until
+// EndSnapshot, control messages pass it and Raft messages wait.
+func (l *link) beginSnapshot(cluster uint64, m *pb.Message, size int64) error {
+	tail, err := proto.Marshal(&pb.Snapshot{Metadata: m.GetSnapshot().GetMetadata()})
+	if err != nil {
+		return err
+	}
+	head, err := encode(nil, cluster, &pb.Message{Type: m.Type, To: m.To, From: m.From, Term: m.Term})
+	if err != nil {
+		return err
+	}
+	dataHead := appendFieldHead(nil, fieldData, size)
+	head = append(appendFieldHead(head, fieldSnapshot, int64(len(dataHead)+len(tail))+size), dataHead...)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queued, l.sending = l.appendFrames(l.queued, head, framePart), &outgoingSnapshot{tail: tail}
+	return nil
 }
 
-// Receive decodes a frame. It returns no message for a frame of another kind, or for any part of a
-// message but the last. Only a snapshot is returned part by part.
-func (d *Decoder) Receive(frame []byte) (Received, error) {
-	kind, data := frame[0], frame[1:]
-	switch {
-	case kind != framePart && kind != frameLast:
-		return Received{}, nil
-	case d.receiving != nil:
-		return d.receiveSnapshot(data, false, kind == frameLast)
-	case int64(len(d.parts)+len(data)) > maxAssembled:
-		return Received{}, fmt.Errorf("%w: a Raft message is too long", oplog.ErrMalformed)
-	case kind == framePart || d.parts != nil:
-		data, d.parts = append(d.parts, data...), nil
-	}
-	if s, rest := cutSnapshotHead(data); s != nil {
-		d.receiving = s
-		return d.receiveSnapshot(rest, true, kind == frameLast)
-	}
-	if kind == framePart {
-		d.parts = data
-		return Received{}, nil
-	}
-	m := new(pb.Message)
-	if len(data) < clusterSize || proto.Unmarshal(data[clusterSize:], m) != nil || !isPeerMessage(m) {
-		return Received{}, fmt.Errorf("%w: invalid Raft message", oplog.ErrMalformed)
-	}
-	return Received{Cluster: binary.BigEndian.Uint64(data), Message: m}, nil
+func appendFieldHead(buf []byte, field protowire.Number, size int64) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(buf, field, protowire.BytesType), uint64(size))
+}
+
+// queueSnapshot adds the next data of the snapshot. Unless drained is nil, Pull calls it once the
+// connection has taken them. It must not block.
+func (l *link) queueSnapshot(data []byte, drained func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queued, l.drained, l.unsent = l.appendFrames(l.queued, data, framePart), drained, true
+}
+
+// endSnapshot adds the end of the snapshot, and the messages that have waited for it.
+func (l *link) endSnapshot() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queued = append(l.appendFrames(l.queued, l.sending.tail, frameLast), l.sending.behind...)
+	l.sending, l.unsent = nil, true
 }

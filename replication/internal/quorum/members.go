@@ -1,10 +1,13 @@
 package quorum
 
 import (
+	"slices"
+
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
 // evaluateMembers brings the members one step closer to the peers list.
@@ -34,8 +37,88 @@ func (e *Engine) membersChanged() {
 	e.configureTransport()
 }
 
-// CheckReload implements [engine.Engine].
-func (e *Engine) CheckReload(cfg config.Cluster, o *config.Options) (err error) {
-	e.handle(func() { err = e.checkConfig(cfg, o) })
-	return err
+// nextChange returns the next step from the members towards the peers list, or the zero member if
+// there is none.
+func (e *Engine) nextChange(inSync func(*peerState) bool) (pb.ConfChangeType, raftlog.Member) {
+	for _, m := range e.raftLog.State().Members {
+		if p := e.peerAt(m.Address); e.mayJoin(p) && p.status.Node != m.Node {
+			return pb.ConfChangeRemoveNode, m // Its successor at the address shows that it is gone.
+		}
+	}
+	if !e.listAgreed() {
+		return 0, raftlog.Member{}
+	}
+	for _, p := range e.listed() {
+		switch m := e.member(p.status.Node); {
+		case !e.mayJoin(p):
+		case m == nil && p.status.Members == nil: // A removed node first takes a new ID.
+			return pb.ConfChangeAddLearnerNode, raftlog.Member{Node: p.status.Node, Address: p.addr}
+		case m != nil && !m.Voter && inSync(p):
+			return pb.ConfChangeAddNode, *m
+		}
+	}
+	return pb.ConfChangeRemoveNode, e.nextToRemove()
+}
+
+// nextToRemove returns an unlisted member, or the zero member. A reachable voter goes last, and only
+// once all listed nodes vote, so that no step leaves the quorum weaker than it must.
+func (e *Engine) nextToRemove() (next raftlog.Member) {
+	voters := e.voters()
+	allVote := !slices.ContainsFunc(e.config.Peers, func(addr string) bool { return !slices.Contains(addressesOf(voters), addr) })
+	for _, m := range e.raftLog.State().Members {
+		switch {
+		case slices.Contains(e.config.Peers, m.Address):
+		case !m.Voter || e.reachable([]raftlog.Member{m}) == 0:
+			return m
+		case allVote && e.reachesMajority(slices.DeleteFunc(e.voters(), func(v raftlog.Member) bool { return v == m })):
+			next = m
+		}
+	}
+	return next
+}
+
+// mayJoin reports whether a peer is there, and belongs to no other cluster.
+func (e *Engine) mayJoin(p *peerState) bool {
+	return e.present(p) && p.mode.InQuorum && p.status.Node != 0 && (p.status.Cluster == 0 || p.status.Cluster == e.raftLog.Identity().Cluster)
+}
+
+// listAgreed reports whether the members should follow this node's peers list. A majority of the
+// voters must have it, or else one node's mistake could remove voters, and two leaders could undo each
+// other's changes. A node cannot have a list that omits it, so all nodes of the list are enough too.
+func (e *Engine) listAgreed() bool {
+	voters, agreeing := e.voters(), 0
+	for _, m := range voters {
+		if m.Node == e.raftLog.Identity().Node || e.hasSameList(e.peerWithID(m.Node)) {
+			agreeing++
+		}
+	}
+	return agreeing >= majorityOf(voters) || e.listUnanimous()
+}
+
+func (e *Engine) listUnanimous() bool {
+	return len(e.config.Peers) >= config.MinQuorumPeers && !slices.ContainsFunc(e.listed(), func(p *peerState) bool { return !e.hasSameList(p) })
+}
+
+// hasSameList reports whether a peer is alive, and lists the same nodes as this one.
+func (e *Engine) hasSameList(p *peerState) bool {
+	return e.alive(p) && len(difference(p.heartbeat.Peers, e.config.Peers)) == 0
+}
+
+// replaces reports whether a peer has an agreed list that omits this node. Only a node with that list
+// can change the members, so it should lead.
+func (e *Engine) replaces(p *peerState) bool {
+	return e.present(p) && p.status.ListAgreed && !slices.Contains(p.heartbeat.Peers, e.config.Advertise) && !e.listUnanimous()
+}
+
+// difference returns the addresses that only one of the lists has.
+func difference(a, b []string) []string {
+	return slices.DeleteFunc(slices.Concat(a, b), func(addr string) bool { return slices.Contains(a, addr) && slices.Contains(b, addr) })
+}
+
+// addressesOf returns the addresses of the members.
+func addressesOf(members []raftlog.Member) (addrs []string) {
+	for _, m := range members {
+		addrs = append(addrs, m.Address)
+	}
+	return addrs
 }

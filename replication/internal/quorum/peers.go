@@ -6,8 +6,96 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/role"
 )
+
+// peerState is another node.
+type peerState struct {
+	addr string
+	// link is nil while there is none, and DialErr then says why.
+	link    *link
+	dialErr error
+	// disowns reports whether it has rejected the last dial, because it does not list this node.
+	disowns bool
+	// heard is the time of its last frame. Refused reports whether its process is known to be gone.
+	heard   lockcore.Instant
+	refused bool
+	// dead reports whether its death was logged.
+	dead bool
+
+	// These come from its last heartbeat. Heartbeat is nil before the first, and Status is zero unless
+	// the peer runs quorum replication.
+	heartbeat *role.Heartbeat
+	mode      engine.ModeMessage
+	status    raftStatus
+	inDoubt   bool
+
+	// syncedSince is when it caught up with this leader, or 0 if it has not. LastSynced is when it was
+	// last seen in sync.
+	syncedSince, lastSynced lockcore.Instant
+	crashes                 role.Crashes
+}
+
+// greeted reports whether the last heartbeat is from the process at the other end of the link.
+func (p *peerState) greeted() bool { return p.link != nil && p.link.greeted }
+
+// claimsActive reports whether the peer said that it decides, in either engine.
+func (p *peerState) claimsActive() bool {
+	return p.heartbeat.Role == role.Active || p.heartbeat.Role == role.HandingOff
+}
+
+// alive reports whether a peer was heard within the failure timeout. p may be nil.
+func (e *Engine) alive(p *peerState) bool {
+	return p != nil && p.heartbeat != nil && !p.refused && e.now.Since(p.heard) < e.timeout()
+}
+
+// present reports whether a peer is alive and has described itself on the current link.
+func (e *Engine) present(p *peerState) bool { return e.alive(p) && p.greeted() }
+
+// peerAt returns the peer with the address, or nil.
+func (e *Engine) peerAt(addr string) *peerState {
+	for _, p := range e.peers {
+		if p.addr == addr {
+			return p
+		}
+	}
+	return nil
+}
+
+// peerWithID returns the peer whose last heartbeat had the Raft ID, or nil.
+func (e *Engine) peerWithID(node uint64) *peerState {
+	for _, p := range e.peers {
+		if p.status.Node == node && node != 0 {
+			return p
+		}
+	}
+	return nil
+}
+
+// listed returns the other nodes of the peers list, by priority.
+func (e *Engine) listed() (peers []*peerState) {
+	for _, addr := range e.config.Peers {
+		if p := e.peerAt(addr); p != nil {
+			peers = append(peers, p)
+		}
+	}
+	return peers
+}
+
+// byPriority returns all peers, with the unlisted members last.
+func (e *Engine) byPriority() []*peerState {
+	return slices.SortedStableFunc(slices.Values(e.peers), func(a, b *peerState) int { return e.priority(a.addr) - e.priority(b.addr) })
+}
+
+// priority returns a node's place in the peers list. Unlisted nodes come last.
+func (e *Engine) priority(addr string) int {
+	if i := slices.Index(e.config.Peers, addr); i >= 0 {
+		return i
+	}
+	return len(e.config.Peers)
+}
 
 // configureTransport keeps links to the listed nodes, and to the members that are not listed.
 func (e *Engine) configureTransport() {

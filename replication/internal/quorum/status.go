@@ -122,3 +122,20 @@ func (e *Engine) Position() raftlog.Position {
 	defer e.Mu.Unlock()
 	return e.raftLog.Position()
 }
+
+// trouble returns a live peer's most important problem, or "".
+func (e *Engine) trouble(p *peerState) string {
+	switch {
+	case !p.mode.InQuorum && e.raftLog.Formed() && p.claimsActive():
+		return "it grants locks outside the quorum, so keys can have two holders; stop it, and give it 'replication quorum'"
+	case !p.mode.InQuorum && e.raftLog.Formed():
+		return "it does not run replication quorum, so it does not vote and could become active alone; give it 'replication quorum'"
+	case p.mode.InQuorum && p.status.Node == 0:
+		return "its log belongs to another address, so it does not vote"
+	case p.status.Failing:
+		return "it cannot write its journal, so it does not count for the majority"
+	case !slices.Equal(p.heartbeat.Peers, e.config.Peers):
+		return fmt.Sprintf("the peers lists differ: this node has %v, the peer has %v", e.config.Peers, p.heartbeat.Peers)
+	}
+	return ""
+}

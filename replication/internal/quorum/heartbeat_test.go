@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"encoding/json"
-	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/replication/internal/oplog"
@@ -19,12 +18,5 @@ func TestStatusEncodingIsStable(t *testing.T) {
 		`"Origin":{"Generation":9,"Number":10},"Founded":[2,4],"Members":[2],"ListAgreed":true}`
 	if err != nil || string(got) != want {
 		t.Errorf("got %s, %v; want %s", got, err, want)
-	}
-}
-
-func TestDifferenceIgnoresOrder(t *testing.T) {
-	t.Parallel()
-	if got := strings.Join(difference([]string{"a", "b", "c"}, []string{"d", "c", "a"}), " "); got != "b d" {
-		t.Errorf("got %q, want b d", got)
 	}
 }
