@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -50,20 +49,6 @@ var dependencies = map[string][]string{
 	"internal/load":              {"client", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
 }
 
-// layers orders the parts of a node. A part may import only parts from the rows above its own.
-var layers = [][]string{
-	{"access", "arrivals", "eventloop", "journal", "oplog", "revocation", "service"},
-	{"config", "logline", "role", "stream"},
-	{"env", "peer", "quota"},
-	{"agreement", "registry", "selfcheck", "shards"},
-	{"events", "logship", "store"},
-	{"audit", "outbox", "raftlog"},
-	{"auth", "reconcile", "upgrade"},
-	{"cluster", "session"},
-	{"quorum"},
-	{"replication"},
-}
-
 func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
 	t.Parallel()
 	for name, allowed := range dependencies {
@@ -84,43 +69,56 @@ func TestPluginContainsNoTestTools(t *testing.T) {
 	}
 }
 
-func TestPartsImportOnlyLowerLayers(t *testing.T) {
-	t.Parallel()
-	layerOf := func(path string) int {
-		return slices.IndexFunc(layers, func(row []string) bool { return slices.Contains(row, filepath.Base(path)) })
+// importers returns the packages outside a tree that depend on it, even indirectly.
+func importers(all []goPackage, tree string) (found []goPackage) {
+	for _, p := range all {
+		if !p.isUnder(tree) && slices.ContainsFunc(p.Deps, func(dep string) bool { return goPackage{ImportPath: dep}.isUnder(tree) }) {
+			found = append(found, p)
+		}
 	}
-	for _, part := range nodeParts(t) {
-		own := layerOf(part.ImportPath)
-		if own < 0 {
-			t.Errorf("%s is missing from layers", part.name())
+	return found
+}
+
+// The three rules keep the engines beside each other, behind package engine:
+//
+//  1. An engine imports nothing of the other.
+//  2. No other part of the node, such as session, shards or store, imports either.
+//  3. Only the facade imports both.
+func TestOnlyTheFacadeImportsTheEngines(t *testing.T) {
+	t.Parallel()
+	node := listPackages(t, "-deps", "./replication")
+	for _, engine := range []string{"replication/internal/priority", "replication/internal/quorum"} {
+		var names []string
+		for _, p := range importers(node, engine) {
+			names = append(names, p.name())
 		}
-		for _, imported := range part.Imports {
-			if strings.HasPrefix(imported, module+"/replication") && layerOf(imported) >= own {
-				t.Errorf("%s imports %s, which is not in a lower layer", part.name(), imported)
-			}
+		if !slices.Equal(names, []string{"replication"}) {
+			t.Errorf("%q depend on %s, want only the facade", names, engine)
 		}
+	}
+}
+
+func TestClientImportsNothingOfThePlugin(t *testing.T) {
+	t.Parallel()
+	for _, p := range importers(listPackages(t, "./client/..."), "caddymodule") {
+		t.Errorf("%s depends on caddymodule", p.name())
 	}
 }
 
 // goPackage is an entry in the output of go list.
 type goPackage struct {
-	ImportPath, Dir  string
-	Standard         bool
-	Imports, GoFiles []string
+	ImportPath string
+	Standard   bool
+	Deps       []string
 }
 
 func (p goPackage) name() string             { return strings.TrimPrefix(p.ImportPath, module+"/") }
 func (p goPackage) isUnder(tree string) bool { return strings.HasPrefix(p.name()+"/", tree+"/") }
 
-func nodeParts(t *testing.T) []goPackage {
-	t.Helper()
-	return slices.DeleteFunc(listPackages(t, "-deps", "./replication"), func(p goPackage) bool { return !p.isUnder("replication") })
-}
-
 // listPackages runs go list and leaves out the standard library.
 func listPackages(t *testing.T, args ...string) (packages []goPackage) {
 	t.Helper()
-	list := exec.Command("go", append([]string{"list", "-json=ImportPath,Dir,Standard,Imports,GoFiles"}, args...)...)
+	list := exec.Command("go", append([]string{"list", "-json=ImportPath,Standard,Deps"}, args...)...)
 	list.Stderr = t.Output()
 	out, err := list.Output()
 	if err != nil {

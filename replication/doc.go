@@ -8,31 +8,34 @@
 //	…
 //	err = node.Shutdown(ctx)
 //
-// This package only wires up the parts and re-exports their types. Its subpackages are internal in
-// spirit: apart from the types named here, they may change in any release.
+// This package only wires up the parts and re-exports their types. Apart from the types named here,
+// its subpackages may change in any release. Most of them are under internal:
 //
-//	clients ◄─► session ─► shards ─► logship ◄─► peer ◄─► other nodes
-//	               │        │  │        ▲          │
-//	          read ▼        ▼  ▼        │          ▼
-//	          service.State  observers  └────── cluster ◄─► role
-//	               ▲                              │  │
-//	               └─────────── writes ───────────┘  └─► store, reconcile
+//	clients ◄─► session ─► shards ─► observers: audit, events
+//	               ▲          │ every decision
+//	          read │          ▼
+//	            service ◄── engine ◄─► peer ◄─► other nodes
+//	                          │ one of two
+//	             ┌────────────┴────────────┐
+//	          priority                   quorum
+//	  role, logship, reconcile          raftlog
+//	             │                         │
+//	             └─► store ─► journal ◄────┘
 //
 // Serving clients:
 //
-//   - session reads, checks and buffers requests, and outbox writes the replies.
-//   - registry tracks connections, and quota counts keys, waiters and memory.
-//   - auth applies the rules of access and the lists of revocation.
-//   - shards holds the lock tables. Its observers are audit, events and reconcile.
+//   - session admits connections, applies the rules of access, and checks and buffers requests. Its
+//     outbox writes the replies.
+//   - shards holds the lock tables, and quota counts keys, waiters and memory.
+//   - service says whether this node may decide about locks, and when a reply may leave.
 //
 // Being a cluster:
 //
-//   - role decides which node is active, and cluster applies its decisions.
-//   - service says whether this node may decide about locks.
-//   - logship copies the locks to standbys, in the format of oplog, over the links of peer.
-//   - reconcile merges the locks of two nodes, and store keeps them over a restart.
-//   - upgrade keeps shared locks from older peers, and selfcheck pings this node's own address.
+//   - engine is the contract of the two engines, and has what they share.
+//   - priority is the engine for async and sync replication. role decides which node is active,
+//     logship copies the locks to standbys, and reconcile merges the locks of two nodes.
+//   - quorum is the engine on Raft, and raftlog keeps its log.
+//   - store keeps the locks over a restart, in the storage and in the journal on the node's disk.
 //
-// Shared: config (options), env (clocks and loggers), eventloop (sockets), logline (log limits) and
-// arrivals (eviction order).
+// Shared: config (options), env (clocks and loggers) and oplog (the encoding of decisions).
 package replication
