@@ -8,7 +8,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// tick does the periodic work, and extends the clock lease.
+// tick runs the periodic work of the log and of Raft. It also extends the clock lease, which tells the
+// sessions that the process has not been paused.
 func (e *Engine) tick() {
 	e.handleChange(func() {
 		e.lastTick, e.lastWall = e.now, e.Env.Wall()
@@ -37,8 +38,9 @@ func (e *Engine) due() lockcore.Instant {
 	return due
 }
 
-// observeClocks runs before every event. After a pause, everything that the node knows is old, and
-// the messages that it is about to read are old too.
+// observeClocks reads the clocks before every event, and detects a pause of the process. After a pause it
+// gives the peers and the holders more time, because this node could not hear them. It also distrusts the
+// round in flight, because the answers that are waiting on the links may be out of date.
 func (e *Engine) observeClocks() {
 	mono, wall := e.Env.Clock()
 	e.now = max(e.now, lockcore.Instant(mono))

@@ -11,8 +11,8 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// configure sets the configuration. A node without an address goes by the one in its log. It gets no
-// links, because its data directory may be a copy.
+// configure sets the cluster configuration. If it has no advertise address, the node uses the address in
+// its log and links to no peer, because its data directory may be a copy of a running node's.
 func (e *Engine) configure(cfg config.Cluster) {
 	if cfg.Advertise == "" {
 		cfg = config.Cluster{Advertise: e.raftLog.Identity().Address}
@@ -23,14 +23,14 @@ func (e *Engine) configure(cfg config.Cluster) {
 	e.config = cfg
 }
 
-// moved reports whether the log belongs to another address. The node must not use its Raft ID then,
-// because its data directory may be a copy.
+// moved reports whether the log was written by a node with another address. This node must not use the
+// log's Raft ID then, because its data directory may be a copy of a running node's.
 func (e *Engine) moved() bool { return e.raftLog.Identity().Address != e.config.Advertise }
 
-// listsNoPeers reports whether the node is configured as a single one.
+// listsNoPeers reports whether the configuration names no other node.
 func (e *Engine) listsNoPeers() bool { return len(e.config.Peers) < 2 }
 
-// contradiction says how the configuration contradicts the log and what to do, or returns "".
+// contradiction returns how the configuration contradicts the log and what the operator should do, or "".
 func (e *Engine) contradiction() string {
 	switch {
 	case e.moved():
@@ -43,7 +43,8 @@ func (e *Engine) contradiction() string {
 	return ""
 }
 
-// checkConfig returns an error if the node cannot go on with a configuration.
+// checkConfig returns an error if a new configuration would let this node serve alone, change its address,
+// or lose the majority.
 func (e *Engine) checkConfig(cfg config.Cluster, o *config.Options) error {
 	switch {
 	case e.raftLog.Identity().Cluster == 0 && !o.Quorum, e.moved():

@@ -6,8 +6,9 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
-// evaluateDisk logs a disk that hangs, and ends the doubt after damage once the quorum has filled the
-// gap. A node whose doubt waits takes part in no founding, so a formed log comes from the others.
+// evaluateDisk logs a hanging disk, and calls OnJoin for a newly formed cluster. It also ends this node's
+// doubt about lost locks once the node has stored a formed log. That log must have come from the other
+// nodes, because a node that waits in doubt takes part in no founding.
 func (e *Engine) evaluateDisk() {
 	if e.diskFailing() && e.raftLog.Err() == nil {
 		e.Env.RepeatLog().Error("the disk does not answer: this node grants no locks", zap.String("event", "disk-stalled"), zap.String("directory", e.Dir.Path("")))
@@ -32,7 +33,7 @@ func (e *Engine) journalStatus() store.JournalStatus {
 	return status
 }
 
-// diskFailing reports whether the journal returns errors, or hangs.
+// diskFailing reports whether the journal has returned an error, or a write exceeds the failure timeout.
 func (e *Engine) diskFailing() bool {
 	return e.raftLog.Err() != nil || e.raftLog.WritingFor() > e.timeout()
 }

@@ -9,21 +9,21 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// election times this node's campaigns. Raft would choose a random node after a random time. Here the
-// heartbeats tell which voters lack a leader, and the best of them campaigns at once.
+// election schedules this node's campaigns. Raft alone would let a random node campaign after a random
+// delay. Here the heartbeats show which voters have no leader, and the best of them campaigns at once.
 type election struct {
-	// from is when the first voter may campaign, or 0 while no election is possible.
+	// from is when the best voter may campaign, or 0 while no election is possible.
 	from lockcore.Instant
-	// at is when this node will.
+	// at is when this node campaigns. Each better voter delays it by a quarter of the failure timeout.
 	at lockcore.Instant
 }
 
-// postponeElection gives an election under way time to end.
+// postponeElection delays the next campaign, so that a running election has time to finish.
 func (e *Engine) postponeElection() { e.election.from = e.now.Add(e.timeout() / 2) }
 
 func (e *Engine) evaluateElection() {
 	if e.soft.RaftState == raft.StateFollower && e.soft.Lead != raft.None && !e.stillLeads(e.peerWithID(e.soft.Lead)) {
-		_ = e.raft.ForgetLeader() // Until then the node ignores all candidates. It returns no errors.
+		_ = e.raft.ForgetLeader() // Raft ignores candidates while it knows a leader. It returns no errors.
 		return
 	}
 	rank, possible := e.campaignRank()
@@ -41,13 +41,14 @@ func (e *Engine) evaluateElection() {
 	}
 }
 
-// stillLeads reports whether the leader is alive, and has not said that it has stepped down.
+// stillLeads reports whether the leader p is alive, and has not announced that it stepped down.
 func (e *Engine) stillLeads(p *peerState) bool {
 	return e.alive(p) && (p.status.Term < e.term || p.status.Leader == p.status.Node)
 }
 
-// campaignRank counts the voters that should campaign before this node. It reports whether this node may
-// campaign, and a majority is without a leader. Call it only while this node knows none.
+// campaignRank counts the voters that should campaign before this node, because they have a newer log, or
+// an equal log and a higher priority. possible reports whether this node may campaign, and a majority of
+// the voters has no leader. The result is valid only while this node knows no leader.
 func (e *Engine) campaignRank() (rank int, possible bool) {
 	self := e.member(e.raftLog.Identity().Node)
 	if self == nil || !self.Voter || !e.raftLog.Writable() || e.diskFailing() || e.moved() {
@@ -67,7 +68,8 @@ func (e *Engine) campaignRank() (rank int, possible bool) {
 	return rank, leaderless >= majorityOf(e.voters())
 }
 
-// compareLogs returns a positive number if the peer's log is ahead of this node's.
+// compareLogs returns a positive number if the peer's log is ahead of this node's, and 0 if both end at
+// the same entry. A log of another cluster counts as behind.
 func (e *Engine) compareLogs(p *peerState) int {
 	if p.status.Cluster != e.raftLog.Identity().Cluster {
 		return -1
@@ -75,8 +77,8 @@ func (e *Engine) compareLogs(p *peerState) int {
 	return cmp.Or(cmp.Compare(p.status.LastTerm, e.raftLog.LastTerm()), cmp.Compare(p.status.LastIndex, e.raftLog.Last()))
 }
 
-// comparePriority returns a positive number if the peer precedes this node. With different lists each
-// may come first in its own, so the addresses decide.
+// comparePriority returns a positive number if the peer has a higher priority than this node. If their
+// peers lists differ, it compares the addresses, because each node might come first in its own list.
 func (e *Engine) comparePriority(p *peerState) int {
 	if !slices.Equal(p.heartbeat.Peers, e.config.Peers) {
 		return cmp.Compare(e.config.Advertise, p.addr)

@@ -17,35 +17,41 @@ import (
 )
 
 const (
-	// ticksPerTimeout is how often a leader sends Raft heartbeats within the failure timeout.
+	// ticksPerTimeout is how many Raft heartbeats a leader sends within one failure timeout.
 	ticksPerTimeout = 8
-	// maxMessage bounds the entries in one message, unless there is only one. It is small because Raft
-	// repeats a probe for each answered heartbeat, and large repeats fill a slow link faster than it drains.
+	// maxMessage limits the bytes of entries in one message, although a single entry may exceed it. It is
+	// small because Raft repeats a probe whenever a follower answers a heartbeat, and large probes would
+	// fill a slow link faster than it drains.
 	maxMessage = 512
-	// maxInFlight bounds the entries on their way to one follower, and maxApplying those applied at once.
+	// maxInFlight limits the bytes of entries that one follower has not acknowledged yet. maxApplying
+	// limits the bytes of entries that the node applies in one step.
 	maxInFlight = 16 << 20
 	maxApplying = 1 << 20
 )
 
-// Parts are what only this engine needs.
+// Parts are the parts that this engine needs in addition to [engine.Parts].
 type Parts struct {
 	Budget journal.Budget
-	// OnLeave runs on its own goroutine when [Engine.Detach] is likely to succeed.
+	// OnLeave is called on a new goroutine when the node may leave the quorum. It should call
+	// [Engine.Detach].
 	OnLeave func()
-	// OnJoin runs on its own goroutine when the node has become part of a formed cluster.
+	// OnJoin is called on a new goroutine when the node has become part of a formed cluster.
 	OnJoin func(cluster uint64)
 }
 
-// Engine is the [engine.Engine] that connects Raft to the rest of the node. It runs once.
+// Engine is the [engine.Engine] that connects Raft to the rest of the node. It cannot be started again
+// after it has stopped.
 type Engine struct {
 	engine.Base
 	Parts
 	batcher raftlog.Batcher
-	// roundInFlight saves a session the mutex, because the end of that round starts the next.
+	// roundInFlight reports whether a round is proposed but not committed. Sessions then skip the mutex,
+	// because the engine starts the next round by itself when that one commits.
 	roundInFlight atomic.Bool
 	flushPending  atomic.Bool
 
-	// Base.Mu guards the rest.
+	// Base.Mu guards all fields below.
+
 	// config is the cluster configuration, with the defaults that configure adds.
 	config config.Cluster
 	// peers are the other nodes of the peers list and of the log, sorted by address.
@@ -62,36 +68,39 @@ type Engine struct {
 	raftLogger raftLogger
 	soft       raft.SoftState
 	term       uint64
-	// outgoing messages and committedRound take effect at the end of advance.
+	// outgoing has the Raft messages to send, and committedRound is the last round whose replies may be
+	// sent. advance acts on both as its last step.
 	outgoing       []*pb.Message
 	committedRound uint64
-	// probing reports whether the current event is an answered heartbeat, which makes Raft look for
-	// lost appends.
+	// probing reports whether the current event is a follower's answer to a Raft heartbeat. Raft may then
+	// send an empty append to detect lost entries, and the engine must not drop that one.
 	probing bool
-	// departures are the snapshots that this node sends. arrival is nil unless it receives one.
+	// departures are the snapshots being sent. arrival is the snapshot being received, or nil.
 	departures map[engine.Conn]*departure
 	arrival    *arrival
 
-	// unsettled reports whether evaluate must run for the current event.
+	// unsettled reports whether the current event may have changed a role, so that evaluate must run.
 	unsettled         bool
 	alarm, roundAlarm env.Alarm
-	// lastTick and lastWall are the clock readings from which a pause is measured.
+	// lastTick and lastWall are the monotonic and the wall time of the last tick. observeClocks compares
+	// them with the clocks to detect a pause.
 	lastTick, nextRaftTick lockcore.Instant
 	lastWall               time.Time
 
-	// lead is nil unless the tables run ahead of the log.
+	// lead is nil unless this node is the leader and has let its tables run ahead of the log.
 	lead     *leadership
 	election election
 	handoffs handoffs
 	view     view
-	// joined is the last cluster that OnJoin was told. hadDoubt reports whether the node was ever in doubt.
+	// joined is the last cluster for which OnJoin was called. hadDoubt reports whether this engine has
+	// ever seen the node in doubt about its locks.
 	joined   uint64
 	hadDoubt bool
-	// leaveRequested reports whether OnLeave is pending.
+	// leaveRequested reports whether OnLeave was called, and Detach has not declined since.
 	leaveRequested bool
 }
 
-// New returns an engine that needs Restore or Begin, and then Start.
+// New returns an engine. Call Restore or Begin, and then Start.
 func New(node *engine.Parts, p Parts) *Engine {
 	e := &Engine{Parts: p, departures: make(map[engine.Conn]*departure)}
 	e.Base.Parts, e.Tick = node, e.tick
@@ -103,7 +112,7 @@ func New(node *engine.Parts, p Parts) *Engine {
 	return e
 }
 
-// newRaft starts a Raft node on a log that was restored or reset.
+// newRaft creates the Raft node after the log was restored or reset, and links to the log's members.
 func (e *Engine) newRaft() {
 	e.outgoing, e.election = nil, election{}
 	e.restartRaft()
@@ -123,8 +132,8 @@ func (e *Engine) restartRaft() {
 	e.soft, e.term, e.unsettled = raft.SoftState{}, e.raft.BasicStatus().GetTerm(), true
 }
 
-// handle runs an event under the mutex, and then everything that follows from it. It reports whether
-// the engine is running.
+// handle runs event under the mutex, and then calls advance to process its consequences. If the engine is
+// not running, handle does neither and returns false.
 func (e *Engine) handle(event func()) (running bool) {
 	e.Mu.Lock()
 	defer e.raftLog.Unlock()
@@ -137,7 +146,7 @@ func (e *Engine) handle(event func()) (running bool) {
 	return true
 }
 
-// handleChange is like handle for an event that can change a role.
+// handleChange is like handle, but also runs evaluate. Use it for an event that can change a role.
 func (e *Engine) handleChange(event func()) (running bool) {
 	return e.handle(func() {
 		e.unsettled = true
@@ -145,8 +154,8 @@ func (e *Engine) handleChange(event func()) (running bool) {
 	})
 }
 
-// advance runs Raft until it has nothing more to do. Peers and clients learn the results last, so
-// that a heartbeat about a new role precedes the messages of that role.
+// advance runs Raft until it has no more work. It sends heartbeats, Raft messages and replies only at the
+// end and in that order, so that a peer learns of a new role before it gets that role's messages.
 func (e *Engine) advance() {
 	evaluated := false
 	for {
@@ -184,12 +193,12 @@ func (e *Engine) handleReady(rd raft.Ready) {
 		e.postponeElection()
 	}
 	if e.lead != nil && (e.soft.RaftState != raft.StateLeader || e.term != e.lead.term) {
-		e.endLeadership() // First, because the next entries may be another leader's.
+		e.endLeadership() // This comes first, because the entries in rd may be another leader's.
 	}
 	var voteRequests []*pb.Message
 	for _, m := range rd.Messages {
 		switch {
-		case m.GetType() == pb.MsgVote: // It waits for the write of its term, which follows it in rd.
+		case m.GetType() == pb.MsgVote: // Hold it until its term is synced. That write comes later in rd.
 			voteRequests = append(voteRequests, m)
 		case m.GetTo() == raft.LocalAppendThread:
 			m.Responses = append(m.Responses, voteRequests...)
@@ -222,22 +231,22 @@ func (e *Engine) apply(entries []*pb.Entry) {
 	}
 }
 
-// route delivers the responses that Raft attaches to its local messages.
+// route delivers the responses to Raft's storage messages, either back to Raft or to a peer.
 func (e *Engine) route(responses []*pb.Message) {
 	for _, m := range responses {
 		if m.GetTo() == e.raftLog.Identity().Node {
-			_ = e.raft.Step(m) // It fails only for a node that is no member any more.
+			_ = e.raft.Step(m) // It fails only for a node that is no longer a member.
 		} else {
 			e.outgoing = append(e.outgoing, m)
 		}
 	}
 }
 
-// evaluate makes the transitions that the current state calls for.
+// evaluate checks each part of the engine's state, and makes the transitions that are due.
 func (e *Engine) evaluate() {
 	e.evaluateDisk()
 	e.evaluatePeers()
-	if e.evaluateArrival(); e.arrival == nil { // A founding needs the node's own locks.
+	if e.evaluateArrival(); e.arrival == nil { // A founding needs the node's own locks in the tables.
 		e.evaluateCluster()
 	}
 	e.evaluateLeadership()
@@ -245,7 +254,7 @@ func (e *Engine) evaluate() {
 	e.evaluateHandoff()
 	e.evaluateMembers()
 	e.evaluateService()
-	if e.arrival == nil { // So does the next mode.
+	if e.arrival == nil { // The next replication mode needs them too.
 		e.evaluateLeaving()
 	}
 	e.SignalChange()

@@ -11,10 +11,12 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// A cluster's ID is the generation of its founding, followed by founderBits of the founder's ID.
+// A cluster's ID consists of the generation of its founding, followed by the low founderBits bits of the
+// founder's Raft ID. A later founding therefore has a greater ID.
 const founderBits = 30
 
-// evaluateCluster founds a cluster, or gives up this node's for one that has replaced it.
+// evaluateCluster founds a cluster if this node is the one to do so. If an active peer shows that this
+// node's log is obsolete, it discards the log and joins that peer's cluster as a new node.
 func (e *Engine) evaluateCluster() {
 	if e.ended() {
 		return
@@ -40,7 +42,7 @@ func asVoter(id raftlog.Identity) raftlog.Member {
 	return raftlog.Member{Node: id.Node, Address: id.Address, Voter: true}
 }
 
-// found makes the tables the first snapshot of a new cluster.
+// found creates a cluster with the given members. This node's tables become its first snapshot.
 func (e *Engine) found(id raftlog.Identity, members []raftlog.Member, minGeneration uint64) {
 	state := *e.raftLog.State()
 	clock := uint64(min(max(0, e.Env.Wall().Unix()), oplog.MaxGeneration-1<<23))
@@ -52,8 +54,9 @@ func (e *Engine) found(id raftlog.Identity, members []raftlog.Member, minGenerat
 
 const mayLackLocks = " has lost data, and waits for max_lease or for 'caddylock recover' there"
 
-// whyNotFounded returns "" if all nodes are there and none belongs to a cluster. A majority is not
-// enough, because two nodes that have lost their disks would start over without the locks.
+// whyNotFounded returns why no cluster can be founded now, or "" if one can. A founding needs all listed
+// nodes, and none of them may belong to a formed cluster. A majority is not enough, because two nodes that
+// have lost their disks would found a cluster without the locks.
 func (e *Engine) whyNotFounded() string {
 	if len(e.config.Peers) < config.MinQuorumPeers {
 		return "peers lists fewer than three nodes"
@@ -82,9 +85,9 @@ func (e *Engine) whyNotFounded() string {
 	return "the first start needs all nodes: " + strings.Join(reasons, ", ")
 }
 
-// otherModeGoesOn reports whether a node runs another mode, and cannot switch to a quorum yet. A node
-// that was restarted with replication quorum then serves better in that mode: as the standby of an
-// active node, or because the next one needs its copy.
+// otherModeGoesOn reports whether this node should run the other replication mode for now, although it is
+// configured for a quorum. That is so if a listed peer still runs that mode and does not want a quorum
+// yet, and either an active peer needs this node as a standby or the next one needs its copy.
 func (e *Engine) otherModeGoesOn() bool {
 	var active, unwilling bool
 	for _, p := range e.peers {
@@ -98,7 +101,9 @@ func (e *Engine) otherModeGoesOn() bool {
 	return unwilling && (active || e.raftLog.State().Origin.Generation != 0)
 }
 
-// mustFound reports whether no founding has these nodes yet, and this one has the best copy.
+// mustFound reports whether this node must found the cluster. It must if it has the best copy of the
+// locks, and the latest founding does not have exactly the current nodes as voters. Among equal copies,
+// the node with the highest priority founds.
 func (e *Engine) mustFound() bool {
 	own := e.ownStatus()
 	nodes := []uint64{own.Node}
@@ -120,7 +125,8 @@ func (e *Engine) mustFound() bool {
 	return !sameNodes(latest.Founded) && len(slices.Compact(nodes)) == len(e.config.Peers)
 }
 
-// doubtEmptyFounding is called by the founder, which has the best copy of all nodes.
+// doubtEmptyFounding raises a doubt if the nodes have served before, but this node has no copy of the
+// locks. Only the founder calls it. The founder has the best copy, so no other node has one either.
 func (e *Engine) doubtEmptyFounding() {
 	if s := e.raftLog.State(); s.Generation != 0 && s.Origin.Generation == 0 && s.Members == nil && !e.hadDoubt {
 		e.Store.Doubts.Raise("the nodes have served before, but none had any locks to found the quorum with", false)

@@ -12,25 +12,27 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
-// A Raft message travels as the cluster's ID in eight bytes and the library's encoding, cut into
-// frames. They go only to a peer whose heartbeat says that it runs quorum replication.
+// On a link, a Raft message consists of the cluster's ID in eight bytes and the library's encoding of the
+// message. These bytes are cut into frames: the last has the kind frameLast, and all others framePart. A
+// node sends them only to a peer whose heartbeat says that it runs quorum replication.
 const (
 	framePart = 'r'
 	frameLast = 'R'
 
 	clusterSize = 8
 	partSize    = 128 << 10
-	// maxAssembled is the limit of the library's encoding.
+	// maxAssembled is the size of the largest message that the library can encode.
 	maxAssembled = 2 << 30
 	// maxIdleBuffer is the largest buffer that is kept for reuse.
 	maxIdleBuffer = 1 << 20
 )
 
-// A snapshot has the same bytes as any other message, but neither side holds all of them at once:
+// A snapshot is encoded like any other Raft message, but both sides stream it, so that neither holds all
+// of its bytes in memory. The encoding is:
 //
 //	cluster | type, to, from, term | snapshot: length | data: length | the data … | metadata
 //
-// These are the numbers of the fields in the library's encoding.
+// The constants are the numbers of these fields in the library's protocol buffers.
 const (
 	fieldType     = 1 // of a message
 	fieldSnapshot = 9 // of a message
@@ -50,7 +52,8 @@ type Decoder struct {
 // Received is a Raft message, or a part of a snapshot.
 type Received struct {
 	Cluster uint64
-	// Message lacks the snapshot if it is a [pb.MsgSnap]. All parts have the same one.
+	// Message is the Raft message. A [pb.MsgSnap] lacks its Snapshot field, and all of its parts share one
+	// Message.
 	Message *pb.Message
 	// Data are the next bytes of the snapshot's data, and are valid as long as the frame. First and
 	// Last report whether the snapshot begins and ends with this part.
@@ -58,8 +61,8 @@ type Received struct {
 	First, Last bool
 }
 
-// Receive decodes a frame. It returns no message for a frame of another kind, or for any part of a
-// message but the last. Only a snapshot is returned part by part.
+// Receive decodes a frame. It returns an ordinary Raft message with the message's last frame, and a
+// snapshot part by part. For any other frame, the result has no Message.
 func (d *Decoder) Receive(frame []byte) (Received, error) {
 	kind, data := frame[0], frame[1:]
 	switch {
@@ -87,8 +90,8 @@ func (d *Decoder) Receive(frame []byte) (Received, error) {
 	return Received{Cluster: binary.BigEndian.Uint64(data), Message: m}, nil
 }
 
-// isPeerMessage reports whether a node ever sends a message of this shape. A snapshot never
-// arrives as a whole.
+// isPeerMessage reports whether m is a valid message for one node to send to another. The library panics
+// on some of the others. A snapshot is not valid here, because Receive returns snapshots part by part.
 func isPeerMessage(m *pb.Message) bool {
 	for i, entry := range m.GetEntries() {
 		if entry.GetIndex() != m.GetIndex()+1+uint64(i) {
@@ -111,7 +114,8 @@ type incomingSnapshot struct {
 	left uint64
 }
 
-// cutSnapshotHead returns nil unless data begin with a snapshot's message, up to the start of its data.
+// cutSnapshotHead decodes a snapshot's message up to the start of its data, and returns the bytes after
+// that point. It returns nil if data begin with another message, or end too early.
 func cutSnapshotHead(data []byte) (s *incomingSnapshot, rest []byte) {
 	if len(data) < clusterSize || !bytes.HasPrefix(data[clusterSize:], snapshotStart) {
 		return nil, nil
@@ -142,7 +146,8 @@ func cutSnapshotHead(data []byte) (s *incomingSnapshot, rest []byte) {
 	return s, rest
 }
 
-// receiveSnapshot skips the metadata after the data, because the data begin with the same facts.
+// receiveSnapshot returns the next part of a snapshot. It drops the metadata at the end, because the data
+// begin with a state record that has the same facts.
 func (d *Decoder) receiveSnapshot(data []byte, first, last bool) (Received, error) {
 	s := d.receiving
 	data = data[:min(uint64(len(data)), s.left)]

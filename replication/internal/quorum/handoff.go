@@ -15,7 +15,8 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// handoffs moves the active role on purpose: for an operator, a stop or a node of higher priority.
+// handoffs is the state of planned moves of the active role. The leader hands off when an operator asks,
+// when it stops, and when a node of higher priority is ready to take the role back (a failback).
 type handoffs struct {
 	// current is nil unless a handoff from this node is under way.
 	current *handoff
@@ -24,14 +25,17 @@ type handoffs struct {
 	holdOffs  role.HoldOffs
 }
 
-// handoff freezes the tables, waits until all replies have left, and then transfers the leadership.
+// handoff is one attempt to hand off. The leader stops deciding, waits until its last round is committed,
+// and then asks Raft to transfer the leadership.
 type handoff struct {
 	to              *peerState
 	began, deadline lockcore.Instant
-	// from is the leadership that ends. transferred reports whether Raft was asked to transfer it.
+	// from is the leadership that began the handoff. transferred reports whether Raft was asked to
+	// transfer it.
 	from        *leadership
 	transferred bool
-	// chosen is the result of [role.Chooses]. heldOffBefore is the end of this node's earlier hold-off.
+	// chosen reports whether this handoff ends the successor's hold-off (see [role.Chooses]).
+	// heldOffBefore is when this node's previous hold-off ends. A failed handoff restores that one.
 	chosen        bool
 	heldOffBefore lockcore.Instant
 }
@@ -66,7 +70,8 @@ func (e *Engine) evaluateHandoff() {
 	}
 }
 
-// noteSync logs a standby that has caught up, unless it lagged only for a moment.
+// noteSync records whether a peer is in sync. It logs a peer that has caught up, unless the peer lagged
+// for less than the failure timeout.
 func (e *Engine) noteSync(p *peerState) {
 	if !e.inSync(p) {
 		p.syncedSince = 0
@@ -78,7 +83,7 @@ func (e *Engine) noteSync(p *peerState) {
 	p.syncedSince, p.lastSynced = cmp.Or(p.syncedSince, e.now, 1), e.now
 }
 
-// dueSuccessor returns the peer that should be active instead of this node, or nil.
+// dueSuccessor returns the peer to which this leader should hand off now without being asked, or nil.
 func (e *Engine) dueSuccessor() *peerState {
 	if e.lead == nil || !e.lead.serving {
 		return nil
@@ -110,7 +115,7 @@ func (e *Engine) successor() (best *peerState) {
 	return best
 }
 
-// obstacle says why a peer cannot take over, or returns "".
+// obstacle returns why a peer cannot take over, or "" if it can.
 func (e *Engine) obstacle(p *peerState) string {
 	switch m := e.member(p.status.Node); {
 	case !e.present(p) && p.dialErr != nil:
@@ -134,7 +139,7 @@ func (e *Engine) beginHandoff(to *peerState) {
 	}
 	e.handoffs.current = &handoff{to: to, began: e.now, deadline: e.now.Add(limit), from: e.lead, heldOffBefore: e.handoffs.holdOffs.Until(e.config.Advertise)}
 	e.Env.Log().Info("handing off", zap.String("event", "handoff-started"), zap.String("peer", to.addr))
-	e.evaluateService() // The tables must be frozen before they count as drained.
+	e.evaluateService() // Freeze the tables now, so that no decision follows the check in drained.
 	e.unsettled = true
 }
 
@@ -151,7 +156,8 @@ func (e *Engine) failHandoff() {
 
 func (e *Engine) heldOff(addr string) bool { return e.handoffs.holdOffs.Until(addr) > e.now }
 
-// holdOff replaces this node's hold-off, and announces it at once.
+// holdOff keeps the active role away from this node for d, and tells the peers at once. It replaces any
+// earlier hold-off.
 func (e *Engine) holdOff(d time.Duration) {
 	e.handoffs.holdOffs.Set(e.config.Advertise, e.now, d)
 	e.view.nextHeartbeat = e.now

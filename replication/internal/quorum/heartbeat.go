@@ -10,14 +10,15 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// message is a control message. Its heartbeat also makes sense to a node in another mode or of an
-// earlier release: that node sends its clients here, and does not become active.
+// message is a control message between peers. A node in another mode or of an earlier release also
+// understands its heartbeat. Such a node then redirects its clients here, and does not become active.
 type message struct {
 	engine.ControlMessage
 	Raft *raftStatus `json:"Raft,omitempty"`
 }
 
-// announced is the part of a heartbeat whose change is sent at once.
+// announced holds the facts that peers must learn without delay. A change to any of them sends a
+// heartbeat.
 type announced struct {
 	role                     role.Role
 	active                   string
@@ -67,8 +68,9 @@ func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 		h.Generation, h.Seen = e.view.generation, e.view.generation
 	}
 	if e.raftLog.Formed() || e.mayLeave() {
-		// This holds back a node that does not vote. The leader's address would not, because that node
-		// may notice the leader's death before this one does. A node that leaves may have the best copy.
+		// Naming an active node keeps a peer in another mode from becoming active. This node names itself
+		// and not the leader, because the peer may notice the leader's death first. A node that is about
+		// to leave does so too, because it may have the best copy.
 		h.Active = e.config.Advertise
 	}
 	if e.lead != nil {
@@ -109,34 +111,35 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 	e.handoffs.holdOffs.Hear(p.addr, h, e.now, p.addr == e.view.active && p.claimsActive())
 }
 
-// raftStatus goes with every heartbeat. The JSON names are part of the peer protocol.
+// raftStatus describes the sender's Raft node in every heartbeat. The JSON names are part of the peer
+// protocol.
 type raftStatus struct {
 	Cluster uint64 `json:"Cluster"`
-	// Node is 0 while the sender must not use its ID.
+	// Node is the sender's Raft ID, or 0 while it must not use that ID.
 	Node uint64 `json:"Node"`
 	Term uint64 `json:"Term"`
-	// Leader is the ID of the node that the sender takes for the leader, or 0.
+	// Leader is the Raft ID of the leader that the sender knows, or 0.
 	Leader uint64 `json:"Leader"`
-	// LastIndex and LastTerm identify its last entry.
+	// LastIndex and LastTerm identify the last entry of the sender's log.
 	LastIndex uint64 `json:"LastIndex"`
 	LastTerm  uint64 `json:"LastTerm"`
-	// Generation is the greatest one that it knows.
+	// Generation is the greatest generation in the sender's applied log.
 	Generation uint64 `json:"Generation"`
-	// Failing reports whether it cannot write its journal.
+	// Failing reports whether the sender cannot write its journal.
 	Failing bool `json:"Failing,omitempty"`
-	// Memory is the bytes that it has for locks; 0 means no limit.
+	// Memory is the sender's limit for locks in bytes; 0 means no limit.
 	Memory int64 `json:"Memory,omitempty"`
-	// Origin is the position of its copy, and Founded the voters of the founding that it knows. Both
-	// are sent only until the cluster is formed.
+	// Origin is the position of the sender's copy of the locks. Founded lists the voters of the founding
+	// that the sender has received. Both are sent only until the cluster is formed.
 	Origin  oplog.Position `json:"Origin,omitzero"`
 	Founded []uint64       `json:"Founded,omitempty"`
-	// Members are the IDs of the members that it knows, once the cluster is formed. ListAgreed is its
-	// [Roster.ListAgreed]. Earlier releases send neither.
+	// Members lists the Raft IDs of the members, and ListAgreed is the result of the sender's listAgreed.
+	// Both are sent only once the cluster is formed, and never by earlier releases.
 	Members    []uint64 `json:"Members,omitempty"`
 	ListAgreed bool     `json:"ListAgreed,omitempty"`
 }
 
-// ownStatus describes this node's log. The caller adds what Raft and the ledger know.
+// ownStatus returns this node's status without Term, Leader and Memory, which the caller adds.
 func (e *Engine) ownStatus() *raftStatus {
 	id, state := e.raftLog.Identity(), e.raftLog.State()
 	s := &raftStatus{
@@ -158,7 +161,8 @@ func (e *Engine) ownStatus() *raftStatus {
 	return s
 }
 
-// heartbeatInterval is short enough for the peer with the shortest failure timeout.
+// heartbeatInterval returns the configured interval, or a shorter one if a peer's failure timeout needs
+// it.
 func (e *Engine) heartbeatInterval() time.Duration {
 	interval := e.Env.Options().Heartbeat
 	for _, p := range e.peers {

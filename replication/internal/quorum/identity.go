@@ -11,8 +11,8 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// newIdentity returns an ID that no node has had. The clocks' nanoseconds take the place of random
-// numbers, which a simulation could not repeat.
+// newIdentity returns an identity with a Raft ID that no node has had. It hashes the clocks instead of
+// drawing a random number, so that a simulation can be repeated.
 func (e *Engine) newIdentity() raftlog.Identity {
 	mono, wall := e.Env.Clock()
 	hash := fnv.New64a()
@@ -20,16 +20,16 @@ func (e *Engine) newIdentity() raftlog.Identity {
 	return raftlog.Identity{Node: hash.Sum64()>>1 | 1, Address: e.config.Advertise}
 }
 
-// resetLog begins an empty log on the tables as they are.
+// resetLog begins an empty log, and keeps the locks in the tables.
 func (e *Engine) resetLog(id raftlog.Identity, members []raftlog.Member) {
 	state := *e.raftLog.State()
 	state.Members = members
 	e.raftLog.Reset(id, state)
 }
 
-// accepts reports whether this node belongs to the cluster. Until its own is formed, it joins any
-// later one that addresses it. It never returns to an earlier one under the same ID, so it can drop
-// its votes.
+// accepts reports whether this node belongs to the given cluster. While its own cluster is not formed, the
+// node first switches to the given one if that was founded later. It may forget its votes when it
+// switches, because it never returns to an earlier cluster under the same Raft ID.
 func (e *Engine) accepts(cluster uint64) bool {
 	id := e.raftLog.Identity()
 	if cluster > id.Cluster && cluster != e.view.endedQuorum && !e.raftLog.Formed() {
@@ -40,8 +40,8 @@ func (e *Engine) accepts(cluster uint64) bool {
 	return cluster == id.Cluster && !e.moved()
 }
 
-// latestLeader returns the active peer of the latest cluster and term, or nil. After a recovery, the
-// leader of the old cluster may be active too.
+// latestLeader returns the active peer with the latest cluster and term, or nil. Several peers can be
+// active, because the leader of the old cluster may still run after a recovery.
 func (e *Engine) latestLeader() (latest *peerState) {
 	for _, p := range e.peers {
 		if e.present(p) && p.mode.InQuorum && p.claimsActive() &&
@@ -52,7 +52,8 @@ func (e *Engine) latestLeader() (latest *peerState) {
 	return latest
 }
 
-// whyOutdatedBy returns "" unless this node must not use its ID in the cluster that a peer leads.
+// whyOutdatedBy returns why this node needs a new Raft ID to join the cluster that p leads, or "" if it
+// does not.
 func (e *Engine) whyOutdatedBy(p *peerState) string {
 	own, theirs := e.raftLog.Identity(), &p.status
 	switch {
@@ -68,10 +69,12 @@ func (e *Engine) whyOutdatedBy(p *peerState) string {
 	return ""
 }
 
-// rejoin drops this node's log and locks. It comes back under a new ID, like a node with a new disk.
+// rejoin discards this node's log and locks. The node then joins its cluster again under a new Raft ID,
+// like a node with a new disk.
 func (e *Engine) rejoin(why string) { e.joinAsNew(e.raftLog.Identity().Cluster, why) }
 
-// joinAsNew is like rejoin for any cluster. The node belongs to it at once, so it never serves alone.
+// joinAsNew is like rejoin, but joins the given cluster. The new log names that cluster from the start, so
+// the node cannot fall back to serving alone while it waits for the leader.
 func (e *Engine) joinAsNew(cluster uint64, why string) {
 	if e.lead != nil {
 		e.endLeadership()

@@ -11,26 +11,28 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
-// timeStep is how often an idle leader commits its time while there are locks. A new leader goes on
-// from the last committed instant, so a failover can lengthen a lease by this much more.
+// timeStep is how often an idle leader commits an empty batch to advance the log time, while there are
+// locks. A new leader continues from the log time, so a failover can lengthen a lease by up to timeStep in
+// addition to the outage.
 const timeStep = time.Second
 
-// leadership is the time in which this node's tables run ahead of the log.
+// leadership is the state of a leader whose tables run ahead of the log. Each such period has a new one.
 type leadership struct {
 	term uint64
-	// serving reports whether the first round is committed, and with it the generation.
+	// serving reports whether the first round is committed. That round makes the new generation durable,
+	// so the node may decide requests from then on.
 	serving bool
 	round   round
-	// expected estimates the number of concurrent requests. The next round waits for them until
-	// delayedUntil, which is 0 unless it does.
+	// expected estimates the number of concurrent requests. delayedUntil is how long the next round waits
+	// for them, or 0 if it is not waiting.
 	expected     int
 	delayedUntil lockcore.Instant
 	// lastRoundAt is when the last round began.
 	lastRoundAt lockcore.Instant
-	// appliedAtTick and appliedAtLastTick are the applied index at the last two ticks. A follower is
-	// in sync if it has the earlier one.
+	// appliedAtTick and appliedAtLastTick are the applied index at the latest Raft tick and at the one
+	// before it. A follower is in sync if it has the entries up to appliedAtLastTick.
 	appliedAtTick, appliedAtLastTick uint64
-	// changingMembers reports whether a change of members is on its way through the log.
+	// changingMembers reports whether a change of members is proposed but not applied yet.
 	changingMembers bool
 }
 
@@ -40,14 +42,15 @@ func (e *Engine) evaluateLeadership() {
 	case e.diskFailing() || !e.reachesMajority(e.voters()):
 		e.resign()
 	case e.lead != nil && !e.raftLog.Writable():
-		e.endLeadership() // The rewrite needs tables that follow.
+		e.endLeadership() // The log rewrites its journal only while the tables do not lead.
 	case e.lead == nil && e.raftLog.CanLead() && e.raftLog.State().Term == e.term:
 		e.beginLeadership()
 	}
 }
 
-// beginLeadership runs once the new leader has applied the whole log. Its first round continues the
-// time, takes a generation, and gives the holders time to renew.
+// beginLeadership lets the tables decide, once the elected leader has applied its whole log. It restarts
+// the log time, begins a new generation, and prolongs all leases so that the holders can renew them. The
+// first round replicates these changes.
 func (e *Engine) beginLeadership() {
 	state, tokens := e.raftLog.State(), &e.Shards.Tokens
 	e.setService(service.Status{Mode: service.Frozen})
@@ -63,8 +66,9 @@ func (e *Engine) beginLeadership() {
 	}
 }
 
-// endLeadership turns the tables into a copy of the log again. Their clients cannot be told whether a
-// waiting reply is true, so they are disconnected, and resend their requests.
+// endLeadership makes the tables follow the log again. It disconnects the clients whose replies wait for a
+// round, because this node cannot know whether that round will commit. Those clients resend their
+// requests.
 func (e *Engine) endLeadership() {
 	e.setService(service.Status{Mode: service.Frozen})
 	e.Shards.Suspend()
@@ -79,8 +83,8 @@ func (e *Engine) endLeadership() {
 	e.raftLog.Follow()
 }
 
-// resign makes this node a follower. The library has no call for that, but a Raft node may restart
-// from its log at any time.
+// resign makes this node a follower by restarting its Raft node from the log. The library has no call to
+// step down, but a restart is safe at any time.
 func (e *Engine) resign() {
 	if e.lead != nil {
 		e.endLeadership()
@@ -88,7 +92,7 @@ func (e *Engine) resign() {
 	e.restartRaft()
 }
 
-// tickLeader sends Raft's heartbeats, and commits the time.
+// tickLeader lets Raft send its heartbeats. On an idle leader it also requests a round every timeStep.
 func (e *Engine) tickLeader() {
 	if e.soft.RaftState != raft.StateLeader {
 		return
@@ -104,15 +108,17 @@ func (e *Engine) tickLeader() {
 	}
 }
 
-// eachProgress visits the leader's record of each member. streaming reports whether the member gets
-// new entries without being asked where its log ends.
+// eachProgress calls visit with the leader's view of each member. match is the last entry that the member
+// has stored. streaming reports whether Raft sends it new entries at once, instead of probing for the end
+// of its log or sending a snapshot.
 func (e *Engine) eachProgress(visit func(node, match uint64, streaming bool)) {
 	e.raft.WithProgress(func(node uint64, _ raft.ProgressType, p tracker.Progress) {
 		visit(node, p.Match, p.State == tracker.StateReplicate)
 	})
 }
 
-// inSync reports whether a peer has this leader's entries, except for the latest ones.
+// inSync reports whether a peer has stored all of this leader's entries, apart from those of the last one
+// or two Raft ticks.
 func (e *Engine) inSync(p *peerState) (synced bool) {
 	if e.lead != nil && e.present(p) && !p.status.Failing {
 		e.eachProgress(func(node, match uint64, streaming bool) {

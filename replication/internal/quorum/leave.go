@@ -13,16 +13,17 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
-// A node stays in its quorum, whatever its configuration, until it knows that the quorum has ended:
+// A node stays in its quorum, whatever its configuration says, until it knows that the quorum has ended. A
+// quorum ends in these steps:
 //
 //  1. All nodes are configured for another mode, and have the same peers list.
 //  2. The leader stops deciding, and waits until every member has all entries.
-//  3. It commits the end. No later leader decides.
-//  4. Each node leaves when it applies the end, or hears of it from a node that has left.
+//  3. The leader commits an entry that marks the end. No later leader decides anything.
+//  4. Each node leaves when it applies that entry, or when a peer tells it of the end.
 //
-// A quorum also ends at step 1 if too many voters have lost their logs to elect a leader.
+// If so many voters have lost their logs that no leader can be elected, the nodes leave after step 1.
 
-// endPoll is how often a frozen leader looks whether its members have all entries.
+// endPoll is how often the leader checks in step 2 whether all members have all entries.
 const endPoll = 5 * time.Millisecond
 
 // ended reports whether this node knows that its quorum has ended.
@@ -31,10 +32,12 @@ func (e *Engine) ended() bool {
 	return e.raftLog.State().Ended || own != 0 && own == e.view.endedQuorum
 }
 
-// SetEndedQuorum names the last quorum that this node has left. Call it before Start.
+// SetEndedQuorum tells the engine the ID of the last quorum that this node has left, so that it does not
+// join that one again. Call it before Start.
 func (e *Engine) SetEndedQuorum(id uint64) { e.view.endedQuorum = id }
 
-// stillWantQuorum returns the peers that are not known to be configured like this node.
+// stillWantQuorum returns the peers that delay step 1, because they are unreachable, are configured for a
+// quorum, or have another peers list.
 func (e *Engine) stillWantQuorum() (addrs []string) {
 	for _, p := range e.byPriority() {
 		if !e.present(p) || p.mode.WantsQuorum || !e.hasSameList(p) {
@@ -44,6 +47,7 @@ func (e *Engine) stillWantQuorum() (addrs []string) {
 	return addrs
 }
 
+// allWantOut reports whether step 1 is complete.
 func (e *Engine) allWantOut() bool {
 	return !e.Env.Options().Quorum && !e.stopping && e.contradiction() == "" && len(e.stillWantQuorum()) == 0
 }
@@ -58,12 +62,12 @@ func (e *Engine) lagging() (addrs []string) {
 	return addrs
 }
 
-// ending reports whether this leader must not decide, because the quorum is about to end or has.
+// ending reports whether this leader must stop deciding, because the quorum has ended or is about to end.
 func (e *Engine) ending() bool {
 	return e.ended() || e.view.endProposedBy == e.lead || e.allWantOut() && len(e.lagging()) == 0
 }
 
-// proposeEnd does steps 2 and 3.
+// proposeEnd proposes the end of the quorum (step 3) once every member has all entries (step 2).
 func (e *Engine) proposeEnd() {
 	l := e.lead
 	if l == nil || !l.serving || l.changingMembers || e.handoffs.current != nil || e.ended() || !e.ending() {
@@ -80,6 +84,7 @@ func (e *Engine) proposeEnd() {
 	}
 }
 
+// mayLeave reports whether this node may switch to another mode now.
 func (e *Engine) mayLeave() bool {
 	switch {
 	case e.stopping:
@@ -101,8 +106,9 @@ func (e *Engine) evaluateLeaving() {
 	}
 }
 
-// Detach stops the engine if the node may leave the quorum, and returns what the next engine needs to
-// go on. The caller then closes the links. The journal stays valid until that engine replaces it.
+// Detach stops the engine if the node may leave the quorum, and returns the state from which the next
+// engine continues. The caller must then close the links. The journal stays valid until the next engine
+// replaces it.
 func (e *Engine) Detach() (s engine.Switch, ok bool) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
@@ -118,7 +124,7 @@ func (e *Engine) Detach() (s engine.Switch, ok bool) {
 	if formed && !e.ended() {
 		e.Store.Doubts.Raise("the quorum ended without a majority, which may have had later locks", false)
 	}
-	// A follower may not know that its last entries were committed.
+	// Apply the uncommitted entries too, because a follower may have missed the news of their commit.
 	whole := e.raftLog.Loaded() && (!formed || e.raftLog.ApplyUncommitted() == nil)
 	e.halt()
 	e.Shards.StartClock()
@@ -135,6 +141,6 @@ func (e *Engine) Detach() (s engine.Switch, ok bool) {
 	if !whole {
 		s.Position = oplog.Position{}
 	}
-	s.Position.LogID, s.Position.SyncingGeneration = 0, s.Position.Generation // No log continues this copy.
+	s.Position.LogID, s.Position.SyncingGeneration = 0, s.Position.Generation // No replication log continues this copy.
 	return s, true
 }

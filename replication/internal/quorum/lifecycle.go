@@ -11,8 +11,8 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// Restore takes up the log of the previous process, and reports whether its cluster is formed. After
-// an error, the journal is unusable and the caller may call Begin.
+// Restore loads the log that the previous process left in the journal, and reports whether its cluster is
+// formed. After an error the journal is unusable, and the caller may call Begin instead.
 func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, err error) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
@@ -26,7 +26,8 @@ func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, e
 	return e.raftLog.Formed(), nil
 }
 
-// Begin starts without a log. The tables hold this node's copy of the locks, which may found a cluster.
+// Begin prepares a node that has no Raft log. The tables hold its copy of the locks, which becomes the
+// cluster's first snapshot if this node founds the cluster.
 func (e *Engine) Begin(cfg config.Cluster, from engine.Switch) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
@@ -39,7 +40,8 @@ func (e *Engine) Begin(cfg config.Cluster, from engine.Switch) {
 	e.raftLog.Reset(id, raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position})
 }
 
-// Start joins the cluster. No other part may write the journal or the service state from now on.
+// Start connects to the peers and starts Raft. From now on, only this engine may write the journal and set
+// the service state.
 func (e *Engine) Start(cfg config.Cluster) {
 	e.Mu.Lock()
 	e.configure(cfg)
@@ -48,7 +50,7 @@ func (e *Engine) Start(cfg config.Cluster) {
 	e.view.since, e.view.leaderlessSince, e.view.endAlarm.Func = e.lastWall, e.now, e.tick
 	e.batcher.SkipTo(e.committedRound)
 	e.State.Gate.Advance(e.committedRound)
-	e.State.SetSharedAllowed(true) // Every release with this package knows shared locks.
+	e.State.SetSharedAllowed(true) // Every release that can join a quorum knows shared locks.
 	e.setService(service.Status{Mode: service.Buffering})
 	e.Agreement.Configure(cfg)
 	e.Transport = e.NewTransport(linkEvents{e})
@@ -89,7 +91,8 @@ func (e *Engine) AwaitLeaving(ctx context.Context) {
 	e.WaitWhile(ctx, engine.MaxStopHandoff+e.timeout(), e.leaving)
 }
 
-// Stop ends all decisions. It returns false, because the journal has the locks and none need saving.
+// Stop stops the engine, so that the node decides nothing more. It always returns false, because the
+// journal already has the locks.
 func (e *Engine) Stop() (mustSave bool) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()

@@ -14,27 +14,29 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
-// link is a connection to a peer. The caller serialises all methods except Pull.
+// link queues the frames for one peer's connection, and decodes the frames from it. The caller holds the
+// engine's mutex for every method except pull.
 type link struct {
 	engine.Conn
 	agreement engine.PeerAgreement
-	// partLimit replaces partSize, unless it is 0.
+	// partLimit overrides partSize in tests, unless it is 0.
 	partLimit int
-	// greeted reports whether a heartbeat has arrived on it.
+	// greeted reports whether a heartbeat has arrived on this link.
 	greeted bool
 	Decoder
 	// encoded is the buffer for an outgoing message.
 	encoded []byte
-	// unsent reports whether the connection must be told of new frames.
+	// unsent reports whether frames were queued since the last flush.
 	unsent bool
 
 	mu sync.Mutex
-	// queued[pulled:] are the frames that the connection has not pulled yet.
+	// queued[pulled:] holds the frames that the connection has not pulled yet.
 	queued []byte
 	pulled int
-	// sending is nil unless a snapshot is being queued. Only Pull needs mu to read it.
+	// sending is nil unless a snapshot is being queued. Changing it needs both the engine's mutex and mu,
+	// so either one is enough to read it.
 	sending *outgoingSnapshot
-	// drained is called once no frame is queued. It may be nil.
+	// drained is called once, when the connection has pulled the last queued frame. It may be nil.
 	drained func()
 }
 
@@ -48,7 +50,7 @@ func (l *link) queueControl(msg any) {
 	l.queued, l.unsent = peer.EndFrame(oplog.AppendControl(peer.BeginFrame(l.queued), msg), len(l.queued)), true
 }
 
-// queueRaft adds a Raft message of the given cluster. A snapshot needs BeginSnapshot instead.
+// queueRaft adds a Raft message of the given cluster. Use beginSnapshot for a snapshot.
 func (l *link) queueRaft(cluster uint64, m *pb.Message) error {
 	data, err := encode(l.encoded[:0], cluster, m)
 	if err != nil {
@@ -94,7 +96,7 @@ func (l *link) pull(buf []byte, limit int) []byte {
 	}
 	buf = append(buf, l.queued[start:l.pulled]...)
 	if rest := l.queued[l.pulled:]; len(rest) <= l.pulled {
-		if cap(l.queued) > maxIdleBuffer && l.sending == nil { // The next piece of a snapshot reuses it.
+		if cap(l.queued) > maxIdleBuffer && l.sending == nil { // During a snapshot, the next piece reuses the buffer.
 			l.queued = nil
 		}
 		l.queued, l.pulled = append(l.queued[:0], rest...), 0
@@ -106,7 +108,7 @@ func (l *link) pull(buf []byte, limit int) []byte {
 	return buf
 }
 
-// flush sends the frames that were added. It must not be called from Pull.
+// flush tells the connection to pull the frames that were queued. It must not be called from pull.
 func (l *link) flush() {
 	if l.unsent {
 		l.unsent = false
@@ -116,14 +118,16 @@ func (l *link) flush() {
 
 // outgoingSnapshot is a snapshot whose data are being queued.
 type outgoingSnapshot struct {
-	// tail follows the data.
+	// tail is the encoded metadata, which follows the data.
 	tail []byte
-	// behind has the frames of later Raft messages, which must not come between its parts.
+	// behind holds the frames of later Raft messages until the snapshot ends, because the frames of two
+	// messages must not mix.
 	behind []byte
 }
 
-// beginSnapshot adds the start of a [pb.MsgSnap] whose size bytes of data follow by QueueSnapshot. Until
-// EndSnapshot, control messages pass it and Raft messages wait.
+// beginSnapshot queues the start of a [pb.MsgSnap] with size bytes of data, which the caller then adds
+// with queueSnapshot. Until endSnapshot, the link still sends control messages, but holds back other Raft
+// messages.
 func (l *link) beginSnapshot(cluster uint64, m *pb.Message, size int64) error {
 	tail, err := proto.Marshal(&pb.Snapshot{Metadata: m.GetSnapshot().GetMetadata()})
 	if err != nil {
@@ -145,8 +149,8 @@ func appendFieldHead(buf []byte, field protowire.Number, size int64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(buf, field, protowire.BytesType), uint64(size))
 }
 
-// queueSnapshot adds the next data of the snapshot. Unless drained is nil, Pull calls it once the
-// connection has taken them. It must not block.
+// queueSnapshot queues the next data of the snapshot. If drained is not nil, pull calls it once the
+// connection has taken them. drained must not block.
 func (l *link) queueSnapshot(data []byte, drained func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
-// sendOutgoing sends Raft's messages.
+// sendOutgoing queues Raft's messages on the links, and flushes all links.
 func (e *Engine) sendOutgoing() {
 	for _, m := range e.outgoing {
 		switch p := e.peerWithID(m.GetTo()); {
@@ -30,7 +30,8 @@ func (e *Engine) sendOutgoing() {
 	}
 }
 
-// onlyAnnouncesCommit reports whether a message says nothing that the next round or heartbeat will not.
+// onlyAnnouncesCommit reports whether m is an empty append that only carries a new commit index. The
+// engine drops such a message, because the next round or Raft heartbeat carries that index too.
 func (e *Engine) onlyAnnouncesCommit(m *pb.Message) (only bool) {
 	if m.GetType() == pb.MsgApp && len(m.GetEntries()) == 0 && !e.probing && e.lead != nil && e.lead.serving {
 		e.eachProgress(func(node, _ uint64, streaming bool) { only = only || node == m.GetTo() && streaming })
@@ -58,7 +59,8 @@ func (e linkEvents) Up(conn engine.Conn) {
 	}
 }
 
-// Frame ignores the frames of package logship, which a peer with another mode may send.
+// Frame handles a control message or a part of a Raft message. It ignores the frames of the replication
+// log, which a peer in another mode may send.
 func (e linkEvents) Frame(conn engine.Conn, frame []byte) (err error) {
 	var r Received
 	var snapshot *arrival
@@ -131,13 +133,14 @@ func (e *Engine) receiveControlFrame(p *peerState, frame []byte) error {
 	return err
 }
 
-// admits reports whether a Raft message is from the peer, for this node, and of this node's cluster.
+// admits reports whether a Raft message comes from the peer, is addressed to this node, and belongs to
+// this node's cluster. The node may switch to the message's cluster first (see accepts).
 func (e *Engine) admits(p *peerState, r Received) bool {
 	if !p.greeted() || r.Message.GetFrom() != p.status.Node || r.Message.GetTo() != e.raftLog.Identity().Node {
 		return false
 	}
 	if r.Cluster > e.raftLog.Identity().Cluster {
-		e.endArrival() // The node may join that cluster, with its own locks.
+		e.endArrival() // The node may switch to that cluster, and needs its own locks for that.
 	}
 	return e.accepts(r.Cluster)
 }
@@ -145,12 +148,12 @@ func (e *Engine) admits(p *peerState, r Received) bool {
 func (e *Engine) receiveRaft(p *peerState, r Received) {
 	switch m := r.Message; {
 	case !e.admits(p, r):
-	case e.raftLog.Err() != nil: // Entries would pile up in memory.
+	case e.raftLog.Err() != nil: // The journal has failed, so entries would pile up in memory.
 	case m.GetType() == pb.MsgHeartbeat && m.GetCommit() > e.raftLog.Last():
 		e.endArrival()
 		e.rejoin("its log lacks entries that it had confirmed, as after restoring a backup")
 	default:
 		e.probing = m.GetType() == pb.MsgHeartbeatResp
-		_ = e.raft.Step(m) // It fails only for a node that is no member.
+		_ = e.raft.Step(m) // It fails only if the sender is not a member.
 	}
 }

@@ -41,8 +41,8 @@ func (e *Engine) reachesMajority(voters []raftlog.Member) bool {
 	return e.reachable(voters) >= majorityOf(voters)
 }
 
-// abandoned reports whether the quorum can have no majority again, because other nodes answer at the
-// addresses of too many voters.
+// abandoned reports whether the quorum can never have a majority again, because too many voters have been
+// replaced by other nodes at their addresses.
 func (e *Engine) abandoned() bool {
 	voters := e.voters()
 	left := slices.DeleteFunc(slices.Clone(voters), func(m raftlog.Member) bool {
@@ -63,8 +63,8 @@ func (e *Engine) missingVoters() (addrs []string) {
 	return addrs
 }
 
-// whyRemoved says which voter runs without this node and what to do, or returns "". A voter keeps its
-// links to all members of its log, so this node was probably removed.
+// whyRemoved returns a message for the operator if a voter rejects this node as unlisted, and otherwise
+// "". A voter accepts every member in its log, so the quorum has probably removed this node.
 func (e *Engine) whyRemoved() string {
 	for _, m := range e.voters() {
 		if p := e.peerAt(m.Address); p != nil && p.disowns {
@@ -74,7 +74,7 @@ func (e *Engine) whyRemoved() string {
 	return ""
 }
 
-// whyNoMajority returns "" if this node reaches a majority.
+// whyNoMajority returns why this node reaches no majority, or "" if it reaches one.
 func (e *Engine) whyNoMajority() string {
 	voters := e.voters()
 	switch {

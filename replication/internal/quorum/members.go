@@ -10,7 +10,8 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// evaluateMembers brings the members one step closer to the peers list.
+// evaluateMembers lets the leader propose the next change that brings the members closer to the peers
+// list. Only one change is in flight at a time.
 func (e *Engine) evaluateMembers() {
 	if e.lead == nil || !e.lead.serving || e.lead.changingMembers || e.handoffs.current != nil {
 		return
@@ -37,12 +38,12 @@ func (e *Engine) membersChanged() {
 	e.configureTransport()
 }
 
-// nextChange returns the next step from the members towards the peers list, or the zero member if
-// there is none.
+// nextChange returns the next change that brings the members closer to the peers list. The member is zero
+// if no change is possible now.
 func (e *Engine) nextChange(inSync func(*peerState) bool) (pb.ConfChangeType, raftlog.Member) {
 	for _, m := range e.raftLog.State().Members {
 		if p := e.peerAt(m.Address); e.mayJoin(p) && p.status.Node != m.Node {
-			return pb.ConfChangeRemoveNode, m // Its successor at the address shows that it is gone.
+			return pb.ConfChangeRemoveNode, m // Another node answers at its address, so it is gone.
 		}
 	}
 	if !e.listAgreed() {
@@ -51,7 +52,7 @@ func (e *Engine) nextChange(inSync func(*peerState) bool) (pb.ConfChangeType, ra
 	for _, p := range e.listed() {
 		switch m := e.member(p.status.Node); {
 		case !e.mayJoin(p):
-		case m == nil && p.status.Members == nil: // A removed node first takes a new ID.
+		case m == nil && p.status.Members == nil: // A removed node must take a new ID first.
 			return pb.ConfChangeAddLearnerNode, raftlog.Member{Node: p.status.Node, Address: p.addr}
 		case m != nil && !m.Voter && inSync(p):
 			return pb.ConfChangeAddNode, *m
@@ -60,8 +61,9 @@ func (e *Engine) nextChange(inSync func(*peerState) bool) (pb.ConfChangeType, ra
 	return pb.ConfChangeRemoveNode, e.nextToRemove()
 }
 
-// nextToRemove returns an unlisted member, or the zero member. A reachable voter goes last, and only
-// once all listed nodes vote, so that no step leaves the quorum weaker than it must.
+// nextToRemove returns the next unlisted member to remove, or the zero member. Learners and unreachable
+// voters come first. A reachable voter is removed only once all listed nodes vote and a majority remains
+// reachable without it, so that no step weakens the quorum needlessly.
 func (e *Engine) nextToRemove() (next raftlog.Member) {
 	voters := e.voters()
 	allVote := !slices.ContainsFunc(e.config.Peers, func(addr string) bool { return !slices.Contains(addressesOf(voters), addr) })
@@ -77,14 +79,16 @@ func (e *Engine) nextToRemove() (next raftlog.Member) {
 	return next
 }
 
-// mayJoin reports whether a peer is there, and belongs to no other cluster.
+// mayJoin reports whether a peer is present, runs a quorum, has a Raft ID, and belongs to no other
+// cluster.
 func (e *Engine) mayJoin(p *peerState) bool {
 	return e.present(p) && p.mode.InQuorum && p.status.Node != 0 && (p.status.Cluster == 0 || p.status.Cluster == e.raftLog.Identity().Cluster)
 }
 
-// listAgreed reports whether the members should follow this node's peers list. A majority of the
-// voters must have it, or else one node's mistake could remove voters, and two leaders could undo each
-// other's changes. A node cannot have a list that omits it, so all nodes of the list are enough too.
+// listAgreed reports whether the members should follow this node's peers list. That needs a majority of
+// the voters with the same list. Otherwise one misconfigured node could remove voters, and two leaders
+// could undo each other's changes. It is also enough that all listed nodes have the list, because the
+// voters that it omits cannot be configured with it.
 func (e *Engine) listAgreed() bool {
 	voters, agreeing := e.voters(), 0
 	for _, m := range voters {
@@ -104,8 +108,8 @@ func (e *Engine) hasSameList(p *peerState) bool {
 	return e.alive(p) && len(difference(p.heartbeat.Peers, e.config.Peers)) == 0
 }
 
-// replaces reports whether a peer has an agreed list that omits this node. Only a node with that list
-// can change the members, so it should lead.
+// replaces reports whether a peer has an agreed peers list that omits this node. The leader then hands off
+// to that peer, because only a leader with the new list can change the members.
 func (e *Engine) replaces(p *peerState) bool {
 	return e.present(p) && p.status.ListAgreed && !slices.Contains(p.heartbeat.Peers, e.config.Advertise) && !e.listUnanimous()
 }

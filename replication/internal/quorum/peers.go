@@ -11,47 +11,50 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// peerState is another node.
+// peerState is what this node knows about another node.
 type peerState struct {
 	addr string
-	// link is nil while there is none, and DialErr then says why.
+	// link is nil while the peer is not connected. dialErr is the error of the last failed dial, or nil.
 	link    *link
 	dialErr error
-	// disowns reports whether it has rejected the last dial, because it does not list this node.
+	// disowns reports whether the peer rejected the last dial because it does not list this node.
 	disowns bool
-	// heard is the time of its last frame. Refused reports whether its process is known to be gone.
+	// heard is when the peer's last frame arrived. refused reports whether the last dial was refused,
+	// which shows that the peer's process is gone.
 	heard   lockcore.Instant
 	refused bool
-	// dead reports whether its death was logged.
+	// dead reports whether this node has logged the peer as stopped or unreachable.
 	dead bool
 
-	// These come from its last heartbeat. Heartbeat is nil before the first, and Status is zero unless
-	// the peer runs quorum replication.
+	// These fields come from the peer's last heartbeat. heartbeat is nil before the first one, and status
+	// is zero unless the peer runs quorum replication.
 	heartbeat *role.Heartbeat
 	mode      engine.ModeMessage
 	status    raftStatus
 	inDoubt   bool
 
-	// syncedSince is when it caught up with this leader, or 0 if it has not. LastSynced is when it was
-	// last seen in sync.
+	// syncedSince is when the peer caught up with this leader, or 0 if it is not in sync. lastSynced is
+	// when it was last seen in sync.
 	syncedSince, lastSynced lockcore.Instant
 	crashes                 role.Crashes
 }
 
-// greeted reports whether the last heartbeat is from the process at the other end of the link.
+// greeted reports whether a heartbeat has arrived on the current link. Until then, the stored heartbeat
+// may be from an earlier process at the peer's address.
 func (p *peerState) greeted() bool { return p.link != nil && p.link.greeted }
 
-// claimsActive reports whether the peer said that it decides, in either engine.
+// claimsActive reports whether the peer's last heartbeat says that it is the active node, in any mode.
 func (p *peerState) claimsActive() bool {
 	return p.heartbeat.Role == role.Active || p.heartbeat.Role == role.HandingOff
 }
 
-// alive reports whether a peer was heard within the failure timeout. p may be nil.
+// alive reports whether a peer was heard within the failure timeout, and has not refused a dial since. p
+// may be nil.
 func (e *Engine) alive(p *peerState) bool {
 	return p != nil && p.heartbeat != nil && !p.refused && e.now.Since(p.heard) < e.timeout()
 }
 
-// present reports whether a peer is alive and has described itself on the current link.
+// present reports whether a peer is alive and has sent a heartbeat on the current link.
 func (e *Engine) present(p *peerState) bool { return e.alive(p) && p.greeted() }
 
 // peerAt returns the peer with the address, or nil.
@@ -97,7 +100,8 @@ func (e *Engine) priority(addr string) int {
 	return len(e.config.Peers)
 }
 
-// configureTransport keeps links to the listed nodes, and to the members that are not listed.
+// configureTransport updates the set of peers, and tells the transport to link to them. The peers are the
+// nodes of the peers list and the members in the log.
 func (e *Engine) configureTransport() {
 	addrs := slices.Clone(e.config.Peers)
 	if !e.moved() && len(e.config.Secrets) > 0 {
@@ -118,7 +122,9 @@ func (e *Engine) configureTransport() {
 	e.ConfigureTransport(&e.config, addrs)
 }
 
-// evaluatePeers closes silent links, so that they are dialled again, and logs lives and deaths.
+// evaluatePeers closes links that have been silent for the failure timeout, so that the transport dials
+// them again, and logs the peers that have died. It also limits this node's memory for locks to the
+// smallest limit of any live peer.
 func (e *Engine) evaluatePeers() {
 	var smallest int64
 	for _, p := range e.peers {

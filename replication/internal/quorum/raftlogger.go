@@ -10,8 +10,9 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/env"
 )
 
-// raftLogger implements [raft.Logger]. It logs each kind of warning and error once a minute. It drops
-// the lower levels, because the engine logs elections and members with their addresses.
+// raftLogger implements [raft.Logger]. It logs each kind of warning and error at most once a minute. It
+// drops debug and info messages, because the engine logs elections and changes of members itself, with
+// addresses instead of Raft IDs.
 type raftLogger struct {
 	env     *env.Env
 	limiter logline.Limiter
@@ -42,7 +43,8 @@ func (l *raftLogger) Fatal(v ...any)                 { l.Panic(v...) }
 func (l *raftLogger) Fatalf(format string, v ...any) { l.Panicf(format, v...) }
 func (l *raftLogger) Panicf(format string, v ...any) { l.Panic(fmt.Sprintf(format, v...)) }
 
-// Panic must not return, because the library has found one of its invariants broken.
+// Panic logs the message and panics. It must not return, because one of the library's invariants is
+// broken.
 func (l *raftLogger) Panic(v ...any) {
 	detail := fmt.Sprint(v...)
 	l.logError(detail)

@@ -10,11 +10,13 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// recoveryGap skips the generations that the lost majority may have used, if the clock does not.
+// recoveryGap is how many generations a recovery skips at least, because the lost majority may have used
+// generations that this node has not seen.
 const recoveryGap = 60
 
-// Recover implements [engine.Engine]. It ends the node's doubt if there is one. Otherwise it founds a
-// cluster of this node alone, with every entry that it has, under a new ID at its configured address.
+// Recover implements [engine.Engine]. If the node is in doubt, Recover only ends the doubt. Otherwise it
+// founds a new cluster with this node as the only voter, under a new Raft ID at its configured address.
+// That cluster has the decisions of all entries in the node's log, committed or not.
 func (e *Engine) Recover(dryRun bool, by string) (r engine.Recovery, err error) {
 	if doubt := e.Status().Doubt; doubt != nil {
 		return e.EndDoubt(doubt, dryRun, by), nil

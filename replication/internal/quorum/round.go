@@ -9,25 +9,28 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
-// Above smallRound concurrent requests, a round waits up to roundDelay for most of them. Its messages
-// and syncs cost more than a hundred decisions.
+// With more than smallRound concurrent requests, the leader delays a round by up to roundDelay until three
+// quarters of them have arrived. Fewer rounds are faster then, because the messages and syncs of one round
+// cost more than a hundred decisions.
 const (
 	smallRound = 128
 	roundDelay = time.Millisecond
 )
 
-// round is the round in flight.
+// round describes the round that the leader has proposed last.
 type round struct {
 	number   uint64
 	requests int
-	// uncommitted counts its batches that are not applied yet. It is 0 between two rounds.
+	// uncommitted counts the round's batches that are not committed yet. It is 0 between two rounds.
 	uncommitted int
-	// doubted reports whether the process was paused meanwhile. The followers' answers may then be
-	// older than their votes for a successor.
+	// doubted reports whether the process was paused while the round was in flight. The followers may have
+	// acknowledged it and then elected another leader, so its commit releases no replies.
 	doubted bool
 }
 
-// Record implements [shards.Recorder]. The index is the round that the replies must wait for.
+// Record implements [shards.Recorder]. It adds the effects to the current round, and returns that round as
+// the index for which their replies must wait. If batched is set, the caller calls Flush afterwards.
+// Otherwise Record schedules the flush itself.
 func (e *Engine) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
 	round, waits := e.batcher.Record(effects)
 	if waits && !batched && !e.roundInFlight.Load() && e.flushPending.CompareAndSwap(false, true) {
@@ -39,15 +42,15 @@ func (e *Engine) Record(effects []lockcore.Effect, batched bool) (index uint64, 
 	return round, waits
 }
 
-// Flush starts a round for the recorded decisions, unless one is in flight. Sessions call it outside
-// of any shard.
+// Flush proposes the recorded decisions as a round, unless a round is in flight. The caller must not hold
+// a shard's mutex.
 func (e *Engine) Flush() {
 	if !e.roundInFlight.Load() {
 		e.handle(func() {})
 	}
 }
 
-// proposeRound reports whether it has begun a round.
+// proposeRound proposes the next round if it is due and none is in flight. It reports whether it did.
 func (e *Engine) proposeRound() bool {
 	l := e.lead
 	if l == nil || l.round.uncommitted > 0 || e.handoffs.transferring() || !e.batcher.Due() || e.delaysRound() {
@@ -82,7 +85,8 @@ func (e *Engine) delaysRound() bool {
 	return e.now < l.delayedUntil
 }
 
-// batchCommitted counts one of this leader's batches.
+// batchCommitted handles the commit of one of this leader's batches. After the round's last batch, it
+// marks the round as committed, and advance then releases the replies.
 func (e *Engine) batchCommitted() {
 	l := e.lead
 	if l.round.uncommitted--; l.round.uncommitted > 0 {
@@ -98,10 +102,11 @@ func (e *Engine) batchCommitted() {
 	e.committedRound, l.serving = l.round.number, true
 }
 
-// drained reports whether all decisions of the leader are committed and answered.
+// drained reports whether the leader has no round in flight, and nothing waits for the next one.
 func (e *Engine) drained() bool { return e.lead.round.uncommitted == 0 && !e.batcher.Due() }
 
-// AwaitCommit reports whether the decisions so far were committed within twice the failure timeout.
+// AwaitCommit waits until all decisions so far are committed, and reports whether they were. It gives up
+// after twice the failure timeout, or when this node stops leading.
 func (e *Engine) AwaitCommit() (committed bool) {
 	var l *leadership
 	var round uint64

@@ -14,22 +14,22 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// view is what clients, peers and operators are told about this node.
+// view is this node's role and history, as it reports them to clients, peers and operators.
 type view struct {
 	role role.Role
 	// active is the address of the active node, or empty.
 	active string
-	// generation is the greatest one that this node has had or followed.
+	// generation is the greatest generation that this node has led or followed.
 	generation uint64
 	// since is the time of the last promotion, demotion or start.
 	since time.Time
-	// lastContact is when a node was last known to be active. leaderlessSince is the same on the
-	// monotonic clock, or the start.
+	// lastContact is when this node last knew an active node. leaderlessSince is the same moment on the
+	// monotonic clock, or the engine's start if it has known none.
 	lastContact     time.Time
 	leaderlessSince lockcore.Instant
-	// predecessor is the node that this one last followed. It is nil once this node is active.
+	// predecessor is the active node that this node followed last. It is nil once this node is active.
 	predecessor *peerState
-	// handedAt is when the predecessor was last seen handing off, or 0.
+	// handedAt is when the predecessor last announced that it was handing off, or 0.
 	handedAt lockcore.Instant
 	moves    engine.RoleTransitions
 	// outage is the last reason that was logged for the lack of an active node.
@@ -38,9 +38,9 @@ type view struct {
 
 	// endedQuorum is the ID of the last quorum whose end this node has heard of, or that it has left.
 	endedQuorum uint64
-	// endProposedBy is the leadership that has proposed the end of this one.
+	// endProposedBy is the leadership that has proposed to end the current quorum, or nil.
 	endProposedBy *leadership
-	// endAlarm wakes a leader that waits to propose it.
+	// endAlarm wakes a leader that waits for the members before it proposes the end.
 	endAlarm env.Alarm
 
 	announced     announced
@@ -48,8 +48,8 @@ type view struct {
 	nextHeartbeat lockcore.Instant
 }
 
-// activePeer returns the peer to which clients should go, or nil. A node that belongs to no cluster
-// yet believes any peer.
+// activePeer returns the active peer to which this node redirects its clients, or nil. Once this node's
+// cluster is formed, that peer must belong to it and must not have an older term.
 func (e *Engine) activePeer() (active *peerState) {
 	for _, p := range e.peers {
 		if !e.alive(p) || !p.claimsActive() || e.raftLog.Formed() && (p.status.Cluster != e.raftLog.Identity().Cluster || p.status.Term < e.term) {
@@ -62,7 +62,7 @@ func (e *Engine) activePeer() (active *peerState) {
 	return active
 }
 
-// evaluateService derives the node's role, and what happens to requests.
+// evaluateService updates the node's role, and sets whether sessions decide, buffer or redirect requests.
 func (e *Engine) evaluateService() {
 	v, before := &e.view, e.view
 	if e.lead != nil {
@@ -74,7 +74,8 @@ func (e *Engine) evaluateService() {
 		v.generation = max(v.generation, generation)
 	}
 	if v.generation != before.generation {
-		// Another mode, or an earlier release, goes on from the stored bound.
+		// Store a bound for the generation, so that tokens keep growing if the node later runs another
+		// mode or an earlier release.
 		generation := v.generation
 		e.Shards.Tokens.Observe(lockcore.Token(generation, 0, 0))
 		e.Env.Go(func() { e.Store.Follow(generation + 1) })
@@ -142,7 +143,7 @@ func (e *Engine) serveAsFollower() {
 	case !e.raftLog.Formed():
 		v.role = role.Starting
 	}
-	// A handoff takes milliseconds, so even a try waits for it.
+	// A handoff takes only milliseconds, so Frozen makes even a try request wait for it.
 	if v.role == role.Fenced || v.handedAt != 0 && e.now.Since(v.handedAt) < e.timeout() && e.soft.RaftState != raft.StateFollower {
 		e.setService(service.Status{Mode: service.Frozen})
 	} else {
@@ -164,7 +165,8 @@ func (e *Engine) follow(p *peerState) {
 	}
 }
 
-// setService reports whether the status has changed.
+// setService sets how sessions treat requests, and reports whether that is a change. After a change, the
+// sessions retry their buffered requests.
 func (e *Engine) setService(status service.Status) (changed bool) {
 	if changed = e.State.Status() != status; changed {
 		e.State.Set(status)
@@ -173,7 +175,8 @@ func (e *Engine) setService(status service.Status) (changed bool) {
 	return changed
 }
 
-// logOutage explains why no node is active, once that has lasted longer than an election takes.
+// logOutage logs why no node is active, once the outage has lasted for the failure timeout. It logs a
+// contradictory configuration at once, and it logs the end of an outage.
 func (e *Engine) logOutage() {
 	v := &e.view
 	if v.active != "" && v.outage != "" {

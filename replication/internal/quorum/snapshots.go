@@ -15,18 +15,19 @@ import (
 
 var errSnapshotStalled = errors.New("timed out waiting for the rest of the peer's snapshot")
 
-// departure is a snapshot on its way from this node's disk to a link. It goes on if the node stops
-// leading, because the follower may need it to elect anyone.
+// departure is a snapshot that this node is sending from its disk to a peer. The transfer continues if
+// this node stops leading, because the follower may need the snapshot before it can vote.
 type departure struct {
 	link    *link
 	cluster uint64
 	message *pb.Message
 	data    *raftlog.Outgoing
-	// begun reports whether the link has its start.
+	// begun reports whether the start of the message is queued on the link.
 	begun bool
 }
 
-// sendSnapshot begins to send a [pb.MsgSnap], and tells Raft the result at the end.
+// sendSnapshot begins to send the snapshot for a [pb.MsgSnap]. Raft learns the result when the transfer
+// ends.
 func (e *Engine) sendSnapshot(p *peerState, m *pb.Message) {
 	if p == nil || !p.greeted() || e.departures[p.link.Conn] != nil {
 		e.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
@@ -37,7 +38,8 @@ func (e *Engine) sendSnapshot(p *peerState, m *pb.Message) {
 	e.sendPiece(d)
 }
 
-// sendPiece reads a piece, and the next one once the connection has taken it.
+// sendPiece reads the snapshot's next piece from the disk and queues it. It runs again once the connection
+// has taken that piece, so only one piece is in memory at a time.
 func (e *Engine) sendPiece(d *departure) {
 	if e.departures[d.link.Conn] != d {
 		return
@@ -50,14 +52,14 @@ func (e *Engine) sendPiece(d *departure) {
 		switch {
 		case err != nil:
 			if e.endDeparture(d.link.Conn, raft.SnapshotFailure); d.begun {
-				d.link.Close(err) // Nothing else can end half a message.
+				d.link.Close(err) // Only closing the link can cancel a partly sent message.
 			}
 		case left > 0:
 			d.link.queueSnapshot(piece, func() { e.Env.Go(func() { e.handle(func() { e.sendPiece(d) }) }) })
 		default:
 			d.link.queueSnapshot(piece, nil)
 			d.link.endSnapshot()
-			e.endDeparture(d.link.Conn, raft.SnapshotFinish) // The next append follows it on the link.
+			e.endDeparture(d.link.Conn, raft.SnapshotFinish) // The link keeps the next append behind the snapshot.
 		}
 	})
 }
@@ -70,18 +72,20 @@ func (e *Engine) endDeparture(conn engine.Conn, status raft.SnapshotStatus) {
 	}
 }
 
-// arrival is a snapshot on its way from a link into this node's tables.
+// arrival is a snapshot that this node is receiving from a peer and loading into its tables.
 type arrival struct {
 	link *link
 	term uint64
 	data *raftlog.Incoming
-	// heard is the time of its last part, and complete reports whether Raft has been given it.
+	// heard is when the latest part arrived. complete reports whether the transfer has ended, with the
+	// last part or with an invalid one.
 	heard    lockcore.Instant
 	complete bool
 }
 
-// admitSnapshot returns the arrival that a part belongs to, or nil if the node cannot take the
-// snapshot. The leader then learns from its next probe that it must send another one.
+// admitSnapshot returns the arrival to which a part of a snapshot belongs, and begins one for a first
+// part. It returns nil if the node cannot accept the snapshot now. The leader's next probe then fails, and
+// the leader sends another snapshot.
 func (e *Engine) admitSnapshot(p *peerState, r Received) *arrival {
 	if r.First && e.admits(p, r) && r.Message.GetTerm() >= e.term && !e.leaveRequested {
 		e.endArrival()
@@ -96,7 +100,8 @@ func (e *Engine) admitSnapshot(p *peerState, r Received) *arrival {
 	return e.arrival
 }
 
-// loadSnapshot loads a part without the mutex, and gives Raft the message after the last one.
+// loadSnapshot loads one part into the tables without holding the mutex. After the last part, it passes
+// the snapshot's message to Raft.
 func (e *Engine) loadSnapshot(a *arrival, r Received) error {
 	err := a.data.Add(r.Data)
 	if err == nil && !r.Last {

@@ -38,7 +38,7 @@ func (e *Engine) Status() engine.Status {
 	return s
 }
 
-// whyNotSwitched returns "" unless this node is configured for another mode, and waits for a peer.
+// whyNotSwitched returns which peers keep this node from switching to its configured mode, or "".
 func (e *Engine) whyNotSwitched() string {
 	switch o, waiting := e.Env.Options(), e.stillWantQuorum(); {
 	case o.Quorum || e.contradiction() != "":
@@ -91,7 +91,7 @@ func (e *Engine) peerStatus(addr string) engine.Peer {
 	return s
 }
 
-// describeProgress fills in how far a node is. p is nil for this node.
+// describeProgress fills in whether a node is in sync, and how far it lags. p is nil for this node.
 func (e *Engine) describeProgress(s *engine.Peer, p *peerState, status *raftStatus) {
 	active := e.peerAt(e.view.active)
 	switch {
@@ -116,14 +116,14 @@ func (e *Engine) describeProgress(s *engine.Peer, p *peerState, status *raftStat
 	}
 }
 
-// Position is for the simulator.
+// Position returns which decisions the tables contain. The simulator compares nodes with it.
 func (e *Engine) Position() raftlog.Position {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
 	return e.raftLog.Position()
 }
 
-// trouble returns a live peer's most important problem, or "".
+// trouble describes a live peer's most important problem for the operator, or returns "".
 func (e *Engine) trouble(p *peerState) string {
 	switch {
 	case !p.mode.InQuorum && e.raftLog.Formed() && p.claimsActive():
