@@ -51,7 +51,7 @@ func (e *Engine) checkRecovery() error {
 	switch {
 	case e.view.active != "":
 		return fmt.Errorf("%s is active, so the majority is not lost", e.view.active)
-	case !e.raftLog.Formed() && !e.listsNoPeers():
+	case len(e.voters()) == 0 && !e.listsNoPeers():
 		return errors.New("this node has no log; recover a node that has one, or start all nodes to form a new quorum")
 	case e.whyRemoved() != "":
 		return errors.New(e.whyRemoved())
