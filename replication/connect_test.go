@@ -12,10 +12,9 @@ import (
 	"math/big"
 	"net"
 	"net/netip"
-	"os"
+	"runtime"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -264,25 +263,32 @@ func TestConnectAppliesPipelinedRequestsAfterClose(t *testing.T) {
 	})
 }
 
-// stallingDisk blocks every sync while stall holds an open channel.
-type stallingDisk struct {
-	*memdisk.Dir
-	stall *atomic.Pointer[chan struct{}]
-}
+// slowDisk lets the other goroutines run before each sync, so that an early reply would arrive
+// first. It cannot sleep, because a goroutine that waits for a mutex stops the bubble's clock.
+type slowDisk struct{ *memdisk.Dir }
 
-func (d stallingDisk) Open(name string) (journal.File, error) {
+func (d slowDisk) Open(name string) (journal.File, error) {
 	file, err := d.Dir.Open(name)
-	return stallingFile{file, d.stall}, err
+	return slowFile{file}, err
 }
 
-type stallingFile struct {
-	journal.File
-	stall *atomic.Pointer[chan struct{}]
+// hasSynced reports whether the key would be on the disk after a loss of power.
+func (d slowDisk) hasSynced(key string) bool {
+	image := d.Fork()
+	image.LosePower(func() bool { return false })
+	for _, file := range image.Files() {
+		if strings.Contains(string(file), key) {
+			return true
+		}
+	}
+	return false
 }
 
-func (f stallingFile) Sync() error {
-	if over := f.stall.Load(); over != nil {
-		<-*over
+type slowFile struct{ journal.File }
+
+func (f slowFile) Sync() error {
+	for range 1000 {
+		runtime.Gosched()
 	}
 	return f.File.Sync()
 }
@@ -292,26 +298,28 @@ func TestConnectRepliesOnlyWhenTheGrantIsOnDisk(t *testing.T) {
 	for name, peers := range map[string][]string{"single node": {"a:1"}, "quorum": {"a:1", "b:1", "c:1"}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var stall atomic.Pointer[chan struct{}]
-				c := nodetest.NewCaller(t, runDurableNodes(t, peers, &stall).Connect(replication.Caller{}))
-				c.Acquire("60", "first")
-				over := make(chan struct{})
-				stall.Store(&over)
-				c.Send("A 60 0 second")
-				_ = c.Conn.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
-				if early, err := c.Reader.ReadString('\n'); !errors.Is(err, os.ErrDeadlineExceeded) {
-					t.Errorf("got %q, %v before the sync; want no reply", early, err)
+				node, disks := runDurableNodes(t, peers)
+				c := nodetest.NewCaller(t, node.Connect(replication.Caller{}))
+				for i := range 10 {
+					key, synced := fmt.Sprint("durable/", i), 0
+					c.Acquire("60", key)
+					for _, disk := range disks {
+						if disk.hasSynced(key) {
+							synced++
+						}
+					}
+					if synced <= len(disks)/2 {
+						t.Errorf("%s was granted while it was on %d of %d disks", key, synced, len(disks))
+					}
 				}
-				close(over)
-				nodetest.TokenOf(t, c.Receive())
 			})
 		})
 	}
 }
 
 // runDurableNodes starts a single node that syncs its journal, or a quorum. It returns the first
-// node once that is active.
-func runDurableNodes(t *testing.T, peers []string, stall *atomic.Pointer[chan struct{}]) *replication.Node {
+// node once that is active, and the disks of all.
+func runDurableNodes(t *testing.T, peers []string) (first *replication.Node, disks []slowDisk) {
 	nodes := make(map[string]*replication.Node)
 	for _, addr := range peers {
 		nodes[addr] = replication.NewNode()
@@ -326,16 +334,18 @@ func runDurableNodes(t *testing.T, peers []string, stall *atomic.Pointer[chan st
 	}
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // The last dials reach stopped nodes.
 	for _, addr := range peers {
+		disk := slowDisk{new(memdisk.Dir)}
+		disks = append(disks, disk)
 		runNode(t, nodes[addr], func(s *replication.Settings) {
 			s.Cluster = replication.Cluster{Advertise: addr, Peers: peers, Secrets: []string{"the secret of the peers"}, Dial: dial}
 			s.Options.Journal, s.Options.Quorum = replication.JournalFsync, len(peers) > 1
-			s.Journal = stallingDisk{new(memdisk.Dir), stall}
+			s.Journal = disk
 		})
 	}
 	time.Sleep(20 * time.Second)
-	first := nodes[peers[0]]
+	first = nodes[peers[0]]
 	if inQuorum := first.Status().Quorum != nil; inQuorum != (len(peers) > 1) {
 		t.Fatalf("the first of %d nodes is in a quorum: %t", len(peers), inQuorum)
 	}
-	return first
+	return first, disks
 }
