@@ -55,7 +55,7 @@ func (n *Node) Connect(caller Caller) MemoryConn {
 	conn := &clientEnd{PipeEnd: near, done: make(chan struct{})}
 	go func() {
 		defer close(conn.done)
-		defer far.Close()
+		defer func() { _ = far.Close() }()
 		var fromPeer []byte
 		if fromPeer, conn.err = n.sessions.Serve(nodeEnd{far, caller.Certificate}); fromPeer != nil {
 			conn.err = errPeerInMemory
