@@ -1,0 +1,76 @@
+package audit_test
+
+import (
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/nodetest"
+)
+
+// fillAuditTrail adds lines until the trail is full. Its log must be failing.
+func fillAuditTrail(h *hosttest.Host) {
+	for !h.Node.Parts().Trail.Full() {
+		h.Node.AuditRefusal(replication.Requester{}, "filler", nil)
+	}
+}
+
+// blockedOnAudit returns a host whose audit trail is full and a caller whose acquire waits for it.
+func blockedOnAudit(t *testing.T) (*hosttest.Host, *nodetest.Caller) {
+	t.Helper()
+	full, core := newDisk()
+	full.setFails(true)
+	t.Cleanup(func() { full.setFails(false) })
+	h := auditedHost(t, core)
+	h.Options.Access = nil
+	h.Reload()
+	fillAuditTrail(h)
+	c := h.Connect()
+	c.Expect("P\nA 30 try k", "P") // The ping is answered once the acquire has had to wait.
+	return h, c
+}
+
+// The reply lets the client try another node.
+func TestShutdownRejectsRequestBlockedOnAudit(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h, c := blockedOnAudit(t)
+		reply := make(chan string)
+		go func() { reply <- c.Receive() }()
+		h.MustStop()
+		if got := <-reply; got != "E A not-ready k" {
+			t.Errorf("got %q, want not-ready", got)
+		}
+		time.Sleep(time.Second) // The trail's writer exits after its retry delay.
+	})
+}
+
+func TestRemovingAuditTrailUnblocksRequests(t *testing.T) {
+	t.Parallel()
+	h, c := blockedOnAudit(t)
+	h.Audit = nil
+	h.Reload()
+	nodetest.TokenOf(t, c.Receive())
+	h.Connect().Acquire("30", "another")
+}
+
+// Unknown clients can reconnect without limit, so their denials must not be queued.
+func TestUnknownClientsAddNothingToFullAuditTrail(t *testing.T) {
+	t.Parallel()
+	full, core := newDisk()
+	full.setFails(true)
+	t.Cleanup(func() { full.setFails(false) })
+	h := hosttest.NewHost(t)
+	h.Options.Access, h.Audit = hosttest.OfficeRules(), zap.New(core)
+	h.Start()
+	h.Connect().Expect("H stranger-stranger 1 not-an-access-token-of-any", "E H denied -")
+	fillAuditTrail(h)
+	_, before := h.Node.Parts().Trail.Progress()
+	h.Connect().Expect("H stranger-stranger 2 not-an-access-token-of-any", "E H not-ready -")
+	if _, after := h.Node.Parts().Trail.Progress(); after != before {
+		t.Errorf("got %d new lines, want 0", after-before)
+	}
+}

@@ -1,0 +1,118 @@
+package priority_test
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// A node of an earlier release would merge them without knowing which ones were released since.
+func TestSavedLocksAreSentOnlyToPeersThatRestoreThem(t *testing.T) {
+	t.Parallel()
+	storage := hosttest.SavedStorage(t)
+	for _, restores := range []bool{false, true} {
+		h := hosttest.NewHost(t)
+		h.Storage = storage.Copy()
+		settings := h.Settings()
+		settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
+		other := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, settings)
+		other.Events.Up(other)
+		other.SendControl(t, engine.ControlMessage{
+			Message: role.Message{Heartbeat: &role.Heartbeat{
+				Role: role.Active, Generation: hosttest.LeaderGeneration, Active: hosttest.PeerAddr, Peers: []string{hosttest.PeerAddr, hosttest.SelfAddr},
+			}},
+			MergeMessage: engine.MergeMessage{MergesSaved: restores},
+		})
+		sent := other.Events.Pull(other, nil, 1<<20)
+		if got := bytes.Contains(sent, []byte(`C{"Stored":`)); got != restores {
+			t.Errorf("peer restores = %t, but locks sent = %t:\n%q", restores, got, sent)
+		}
+		if !h.Storage.Has("state") {
+			t.Errorf("peer restores = %t: the state file was deleted before the node had a copy", restores)
+		}
+	}
+}
+
+// The history may come from an earlier process and lack later decisions.
+func TestDecisionHistoryFromBrokenLinkIsDiscarded(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		other := hosttest.StartStandby(t, h, hosttest.NoLinks{})
+		adopted := func() bool {
+			synctest.Wait()
+			h.Node.Parts().Reconciler.DropHistory()
+			h.Node.Parts().Reconciler.InheritHistory()
+			return h.Node.Parts().Reconciler.HasHistory()
+		}
+		offer := oplog.AppendControl(nil, role.Message{Offer: &role.Offer{ID: 1, Generation: hosttest.LeaderGeneration}})
+		decisions := oplog.AppendControl(nil, engine.MergeMessage{History: &engine.HistoryPart{FirstGeneration: 1, MinGeneration: 1}})
+		other.SendFrame(t, decisions)
+		other.SendFrame(t, offer)
+		if !adopted() {
+			t.Error("the offer did not adopt the history")
+		}
+		other.SendFrame(t, decisions)
+		other.SendFrame(t, offer) // The next offer must replace this history too.
+		other.SendFrame(t, decisions)
+		other.Events.Down(other, nil)
+		other.Lead(t, h)
+		other.SendFrame(t, offer)
+		if adopted() {
+			t.Error("the offer adopted the history from an earlier link")
+		}
+	})
+}
+
+func TestSavedLocksAreRestoredIfTheyFitBesideLaterGrants(t *testing.T) {
+	t.Parallel()
+	cases := []struct {
+		key, saved, later  string
+		released, restored bool
+	}{
+		{"readers", "/*", "/*", false, true},
+		{"pool", "/2", "/2", false, true},
+		{"full pool", "/2", "/* /*", false, false},
+		{"pool that was used", "/2", "/2 /2", true, true},
+		{"later writer", "/*", "/1", true, false},
+		{"later reader", "/1", "/*", true, false},
+	}
+	nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.FailureTimeout = time.Minute })
+	active, late := nodes[0], nodes[1]
+	late.Start()
+	active.Start()
+	hosttest.AwaitSettled(t, active, late)
+	active.Stop()
+	hosttest.AwaitSettled(t, late)
+	saver, tokens := late.Caller(), make(map[string]string)
+	for _, c := range cases {
+		tokens[c.key] = saver.Acquire("600"+c.saved, c.key)
+	}
+	saver.HangUp()
+	late.Stop()
+	active.Start()
+	hosttest.AwaitSettled(t, active)
+	caller := active.Caller()
+	for _, c := range cases {
+		for limit := range strings.FieldsSeq(c.later) {
+			if token := caller.Acquire("600"+limit, c.key); c.released {
+				caller.Call("R " + token + " " + c.key)
+			}
+		}
+	}
+	late.Start()
+	hosttest.AwaitSettled(t, active, late)
+	for _, c := range cases {
+		if got := caller.Call("K " + tokens[c.key] + " 600 " + c.key); strings.HasPrefix(got, "K ") != c.restored {
+			t.Errorf("got %q, want restored = %t", got, c.restored)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package priority_test
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
+)
+
+// ownPort controls what happens when a node dials its own address.
+type ownPort struct {
+	closed, full atomic.Bool
+	turnedAway   atomic.Uint64
+}
+
+// startWithSelfCheck starts a node that can reach itself but not its peer.
+func startWithSelfCheck(t *testing.T, h *hosttest.Host) *ownPort {
+	t.Helper()
+	port, settings := new(ownPort), h.Settings()
+	settings.TurnedAway = port.turnedAway.Load
+	settings.Cluster = hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
+	settings.Cluster.Dial = func(_ context.Context, addr string) (net.Conn, error) {
+		if addr != hosttest.SelfAddr || port.closed.Load() {
+			return nil, syscall.ECONNREFUSED
+		}
+		near, far := net.Pipe()
+		if port.full.Load() {
+			port.turnedAway.Add(1)
+			_ = far.Close()
+			return near, nil
+		}
+		go func() {
+			_ = h.Node.Serve(far)
+			_ = far.Close()
+		}()
+		return near, nil
+	}
+	if err := h.Node.Start(t.Context(), settings); err != nil {
+		t.Fatal(err)
+	}
+	return port
+}
+
+// After each failed self-check, an outage must last longer to be reported. Otherwise overloaded
+// nodes would keep handing off to each other. The threshold resets after a quiet period.
+func TestSelfCheckBacksOffAfterOutages(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		port := startWithSelfCheck(t, h)
+		defer h.MustStop()
+		timeout := h.Options.FailureTimeout
+		noticed := func() int { return h.Logs.FilterMessage("this node does not answer at its own address").Len() }
+		outage := func(lasts time.Duration) (reported bool) {
+			before := noticed()
+			port.closed.Store(true)
+			time.Sleep(lasts)
+			port.closed.Store(false)
+			time.Sleep(2 * timeout)
+			return noticed() > before
+		}
+		// Avoid the instants of the pings, which come every timeout/2.
+		time.Sleep(2*timeout + timeout/8)
+		short, long := 3*timeout/2, 3*timeout
+		for i, want := range []bool{true, false} {
+			if outage(short) != want {
+				t.Errorf("outage %d of %s: reported = %t, want %t", i+1, short, !want, want)
+			}
+		}
+		if !outage(long) {
+			t.Errorf("an outage of %s was not reported", long)
+		}
+		time.Sleep(10 * time.Minute) // Older outages are forgotten.
+		if !outage(short) {
+			t.Errorf("an outage of %s was not reported after a quiet period", short)
+		}
+	})
+}
+
+// At its connection limit, the process rejects the self-check like any other connection.
+func TestFullNodePassesSelfCheck(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		port := startWithSelfCheck(t, h)
+		defer h.MustStop()
+		timeout := h.Options.FailureTimeout
+		noticed := func() int { return h.Logs.FilterMessage("this node does not answer at its own address").Len() }
+		time.Sleep(3 * timeout)
+		port.full.Store(true)
+		time.Sleep(20 * timeout)
+		if noticed() != 0 {
+			t.Error("a full node failed its self-check")
+		}
+		port.closed.Store(true)
+		time.Sleep(3 * timeout)
+		if noticed() != 1 {
+			t.Error("a node without a listener passed its self-check")
+		}
+	})
+}
