@@ -190,21 +190,21 @@ func (in *installation) testServerLookup() {
 	in.must(os.Symlink(filepath.Join(in.dir, "other"), filepath.Join(in.searchDir, "caddylock-server")))
 	in.expect(in.clientPath, ls, 0, "a/held")
 	in.expect(in.clientPath, "__complete show --config Caddyfile a", 0, "a/held\n:4\n")
-	caddy := filepath.Join(in.dir, "caddy")
-	in.must(os.Rename(in.serverPath, caddy))
+	in.must(os.Rename(in.serverPath, filepath.Join(in.searchDir, "caddy")))
+	in.expect(in.clientPath, ls, 9, "from PATH: lock "+ls+"\n")
+	in.must(os.Remove(filepath.Join(in.searchDir, "caddylock-server")))
 	in.expect(in.clientPath, "may a query k --config caddy.json", 0, "yes: a may query k")
 	in.expect(in.clientPath, "may a take k --config Caddyfile", cli.ExitUsage, "caddylock may: unknown operation")
-	in.must(os.Remove(caddy))
-	in.expect(in.clientPath, ls, 9, "from PATH: lock "+ls+"\n")
 }
 
 func (in *installation) testWithoutServer() {
 	in.must(os.Remove(in.serverPath))
-	in.writeExecutable("caddy", "#!/bin/sh\nexit 1\n") // a caddy without the plugin
+	in.writeExecutable("without-plugin", "#!/bin/sh\nexit 1\n")
+	in.must(os.Symlink(filepath.Join(in.dir, "without-plugin"), filepath.Join(in.searchDir, "caddy")))
 	in.acquire("held")
-	in.expect(in.clientPath, "status --address "+in.admin+" --config Caddyfile", 0, "active")
+	in.expect(in.clientPath, "status --address "+in.admin+" --config Caddyfile", 0, "1 key is held")
 	in.expect(in.clientPath, "ls --config caddy.json", 0, "held")
-	in.expect(in.clientPath, "ls --config caddy", cli.ExitUsage, "pass --adapter")
+	in.expect(in.clientPath, "ls --config without-plugin", cli.ExitUsage, "pass --adapter")
 	in.expect(in.clientPath, "access-token", 0, "token_sha256")
 	for _, args := range []string{"status -c Caddyfile", "status -c a.caddyfile", "status -c a -a caddyfile", "may a query k -c caddy.json"} {
 		in.expect(in.clientPath, args, cli.ExitNotFound, "pass --address")
