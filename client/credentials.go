@@ -65,7 +65,7 @@ func WithAccessToken(token string) Option {
 	token = input.Value(settings.AccessTokenVariable, token)
 	return func(o *options) error {
 		if !wire.IsAccessToken(token) {
-			return fmt.Errorf("WithAccessToken: expected %d to %d visible characters without spaces, as 'caddy lock access-token' prints them",
+			return fmt.Errorf("WithAccessToken: expected %d to %d visible characters without spaces, as 'caddylock access-token' prints them",
 				wire.MinAccessToken, wire.MaxAccessToken)
 		}
 		o.accessToken = settings.Fixed(token)

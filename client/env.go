@@ -33,7 +33,7 @@ func NewFromEnv(opts ...Option) (*Client, error) {
 // source returns the reader of the variables and of secret files.
 func (o *options) source() settings.Source {
 	return settings.Source{
-		Getenv: os.Getenv, Command: "caddy lock",
+		Getenv: os.Getenv, Command: "caddylock",
 		Warn: func(message string) { o.exposedFiles = append(o.exposedFiles, message) },
 	}
 }

@@ -36,7 +36,7 @@ var excludedRules = []string{
 	"G103", // unsafe: the few uses say why they are safe
 	"G104", // unchecked errors: errcheck covers them
 	"G115", // integer conversions: gosec misses bounds that are checked elsewhere
-	"G204", // commands from variables: the purpose of "caddy lock run"
+	"G204", // commands from variables: the purpose of "caddylock run"
 	"G304", // files named by variables: operators name them
 	"G404", // weak random numbers: used only to spread load; secrets come from crypto/rand
 	"G702", // as G204

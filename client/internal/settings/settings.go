@@ -32,7 +32,7 @@ type Source struct {
 	Flags map[string]string
 	// Warn reports a secret that other users can read.
 	Warn func(message string)
-	// Command is the command line's name in errors, such as "caddy lock".
+	// Command is the command line's name in errors, such as "caddylock".
 	Command string
 }
 

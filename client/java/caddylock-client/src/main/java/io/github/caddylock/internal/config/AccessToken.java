@@ -49,7 +49,7 @@ public final class AccessToken {
     if (!token.matches("\\p{Graph}{24,256}")) {
       throw new IllegalArgumentException(
           subject
-              + " is invalid; write 24 to 256 visible characters, as 'caddy lock access-token'"
+              + " is invalid; write 24 to 256 visible characters, as 'caddylock access-token'"
               + " prints them");
     }
     return token;
