@@ -29,6 +29,7 @@ var dependencies = map[string][]string{
 	"replication":                  server,
 	"replication/internal/sim":     append([]string{"test/memdisk"}, server...),
 	"replication/access":           nil,
+	"internal/adminapi":            nil,
 	"internal/arrivals":            nil,
 	"replication/journal":          nil,
 	"replication/revocation":       nil,
@@ -43,6 +44,7 @@ var dependencies = map[string][]string{
 	"client/cmd/caddylock": {
 		"client", "lockcore/wire", "internal/adminapi", "internal/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
+		"github.com/mattn/go-runewidth", "github.com/clipperhouse",
 		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29",
 	},
 	"caddymodule/api":            append([]string{"internal/adminapi"}, server...),
@@ -57,6 +59,15 @@ func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
 			if dep.name() != name && !slices.ContainsFunc(allowed, dep.isUnder) {
 				t.Errorf("%s depends on %s, want only %q and the standard library", name, dep.name(), allowed)
 			}
+		}
+	}
+}
+
+func TestClientDoesNotDependOnCaddymodule(t *testing.T) {
+	t.Parallel()
+	for _, dep := range listPackages(t, "-deps", "./client/...") {
+		if dep.isUnder("caddymodule") {
+			t.Errorf("a package of client depends on %s", dep.name())
 		}
 	}
 }
