@@ -20,9 +20,14 @@ const (
 // slow random schedules come last.
 var nodeSuites = []suite{
 	{"replication/internal/sim", onlyStories},
-	{"replication", onlyStories},
+	{"replication/internal/session", onlyStories},
 	{"replication/internal/session", inProcess},
 	{"replication/internal/priority", inProcess},
+	{"replication/internal/store", inProcess},
+	{"replication/internal/quorum", inProcess},
+	{"replication/internal/quota", inProcess},
+	{"replication/internal/audit", inProcess},
+	{"replication/internal/events", inProcess},
 	{"replication", inProcess},
 	{"replication/internal/sim", onlySeeds},
 }

@@ -154,7 +154,7 @@ func (n *ClusterNode) Kill() {
 
 func (n *ClusterNode) close() {
 	if n.listener != nil { // nil after a failed start
-		n.listener.Close()
+		_ = n.listener.Close()
 	}
 	n.DropConns()
 	n.serving.Wait()
