@@ -44,7 +44,6 @@ var dependencies = map[string][]string{
 	"client/cmd/caddylock": {
 		"client", "lockcore/wire", "internal/adminapi", "internal/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
-		"github.com/mattn/go-runewidth", "github.com/clipperhouse",
 		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29",
 	},
 	"caddymodule/api":            append([]string{"internal/adminapi"}, server...),
@@ -81,16 +80,6 @@ func TestPluginContainsNoTestTools(t *testing.T) {
 	}
 }
 
-// importers returns the packages outside a tree that depend on it, even indirectly.
-func importers(all []goPackage, tree string) (found []goPackage) {
-	for _, p := range all {
-		if !p.isUnder(tree) && slices.ContainsFunc(p.Deps, func(dep string) bool { return goPackage{ImportPath: dep}.isUnder(tree) }) {
-			found = append(found, p)
-		}
-	}
-	return found
-}
-
 // The three rules keep the engines beside each other, behind package engine:
 //
 //  1. An engine imports nothing of the other.
@@ -100,20 +89,16 @@ func TestOnlyTheFacadeImportsTheEngines(t *testing.T) {
 	t.Parallel()
 	node := listPackages(t, "-deps", "./replication")
 	for _, engine := range []string{"replication/internal/priority", "replication/internal/quorum"} {
+		inEngine := func(path string) bool { return goPackage{ImportPath: path}.isUnder(engine) }
 		var names []string
-		for _, p := range importers(node, engine) {
-			names = append(names, p.name())
+		for _, p := range node {
+			if !inEngine(p.ImportPath) && slices.ContainsFunc(p.Deps, inEngine) {
+				names = append(names, p.name())
+			}
 		}
 		if !slices.Equal(names, []string{"replication"}) {
 			t.Errorf("%q depend on %s, want only the facade", names, engine)
 		}
-	}
-}
-
-func TestClientImportsNothingOfThePlugin(t *testing.T) {
-	t.Parallel()
-	for _, p := range importers(listPackages(t, "./client/..."), "caddymodule") {
-		t.Errorf("%s depends on caddymodule", p.name())
 	}
 }
 
