@@ -12,6 +12,8 @@ import (
 type Mutant struct {
 	// Sentence describes the change.
 	Sentence string
+	// CaughtBy names the test that must fail, as "package: test". It may be empty.
+	CaughtBy string
 
 	changes []*change
 }
@@ -36,8 +38,12 @@ func Load(tb testing.TB, list string) (all []*Mutant) {
 	return all
 }
 
-// parseLine adds a file path or a patch line. It returns false for a patch line before any path.
+// parseLine adds the test's name, a file path or a patch line. It returns false for a patch line before any path.
 func (m *Mutant) parseLine(line string) bool {
+	if test, ok := strings.CutPrefix(line, "> "); ok {
+		m.CaughtBy = test
+		return true
+	}
 	kind, text := line[0], line[1:]+"\n"
 	if !strings.ContainsRune(" -+", rune(kind)) {
 		m.changes = append(m.changes, &change{file: line})

@@ -8,12 +8,15 @@ import (
 	"testing"
 )
 
-// root is the module's directory.
-const root = "../.."
+const (
+	// root is the module's directory.
+	root      = "../.."
+	faultList = "mutants.txt"
+)
 
 func load(t *testing.T) []*Mutant {
 	t.Helper()
-	return Load(t, "mutants.txt")
+	return Load(t, faultList)
 }
 
 // pkg returns the directory of the first file that the mutant changes.
