@@ -122,7 +122,7 @@ func defaultAdmin(caddyDefault, socket string, chosen bool) string {
 }
 
 func canConnect(network, addr string) bool {
-	conn, err := net.DialTimeout(network, addr, time.Second)
+	conn, err := net.DialTimeout(network, addr, time.Second) // #nosec G704 -- the address is a constant, or the operator chose it
 	if err == nil {
 		_ = conn.Close()
 	}
