@@ -138,7 +138,7 @@ func (u usage) lastingGoroutines() map[string]int {
 	return map[string]int{
 		"(*Node).runHousekeeping(": 1,
 		"(*Store).Run(":            1,
-		"selfcheck.Node.Run(":      1,
+		").runSelfCheck(":          1,
 		"(*revocations).watch(":    1,
 		"claim.drain(":             u.Addresses,
 		"(*dialler).run(":          u.peers,
