@@ -70,16 +70,16 @@ func (ls *Links) enter() bool {
 
 // authenticate runs the acceptor's handshake and returns the registered link.
 func (ls *Links) authenticate(conn net.Conn, first []byte) (*Link, error) {
-	set := ls.settings.Load()
-	if set.self == "" {
+	cfg := ls.config.Load()
+	if cfg.Self == "" {
 		return nil, errNotConfigured
 	}
-	ctx, cancel := context.WithTimeout(ls.ctx, set.timeout)
+	ctx, cancel := context.WithTimeout(ls.ctx, cfg.Timeout)
 	defer cancel()
 	ctx, evict := context.WithCancelCause(ctx)
 	done := ls.handshakes.begin(evict)
 	release := interrupt(ctx, conn)
-	hs := newHandshake(conn, first, set, ls.incarnation)
+	hs := newHandshake(conn, first, cfg, ls.incarnation)
 	c, err := hs.greet()
 	var proof string
 	if err == nil {
@@ -88,13 +88,13 @@ func (ls *Links) authenticate(conn net.Conn, first []byte) (*Link, error) {
 	inTime := release()
 	done()
 	if !inTime && context.Cause(ctx) == errBusy {
-		_ = conn.SetWriteDeadline(time.Now().Add(set.timeout))
+		_ = conn.SetWriteDeadline(time.Now().Add(cfg.Timeout))
 		err = hs.refuse(codeBusy)
 	} else if err == nil && !inTime {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		ls.logFailedAccept(set, conn, c, err, inTime)
+		ls.logFailedAccept(cfg, conn, c, err, inTime)
 		return nil, err
 	}
 	return ls.establish(hs, c, proof)
@@ -104,15 +104,15 @@ func (ls *Links) authenticate(conn net.Conn, first []byte) (*Link, error) {
 func (ls *Links) establish(hs *handshake, c caller, proof string) (*Link, error) {
 	tune(hs.conn)
 	l := newLink(ls, c.self, c.incarnation, false, hs)
-	ls.awaitOwnDial(c.self, hs.set)
+	ls.awaitOwnDial(c.self, hs.cfg)
 	// Register first, because the dialler considers the link up as soon as it sees the proof.
-	if err := ls.register(l, hs.set.self); err != nil {
+	if err := ls.register(l, hs.cfg.Self); err != nil {
 		if code, ok := registerCodes[err]; ok {
-			_ = hs.conn.SetWriteDeadline(time.Now().Add(hs.set.timeout))
+			_ = hs.conn.SetWriteDeadline(time.Now().Add(hs.cfg.Timeout))
 			_ = hs.refuse(code)
 		}
 		if err == errAddressTaken {
-			ls.logRejected(hs.set, hs.conn, c, rejectedHere(codeTaken))
+			ls.logRejected(hs.cfg, hs.conn, c, rejectedHere(codeTaken))
 		}
 		return nil, err
 	}
@@ -132,18 +132,18 @@ var registerCodes = map[error]refusal{
 
 // logFailedAccept logs a failed handshake. It skips a connection that simply closed, which may have
 // been a load balancer's health check.
-func (ls *Links) logFailedAccept(set *settings, conn net.Conn, c caller, err error, inTime bool) {
+func (ls *Links) logFailedAccept(cfg *Config, conn net.Conn, c caller, err error, inTime bool) {
 	var code refusal
 	switch {
 	case ls.ctx.Err() != nil:
 	case errors.As(err, &code) && c.incarnation == ls.incarnation:
-		ls.logRejected(set, conn, c, peerIsSelf)
+		ls.logRejected(cfg, conn, c, peerIsSelf)
 	case errors.As(err, &code):
-		ls.logRejected(set, conn, c, rejectedHere(code))
+		ls.logRejected(cfg, conn, c, rejectedHere(code))
 	case errors.Is(err, errMalformed), errors.Is(err, errLineTooLong):
-		ls.logRejected(set, conn, c, malformedHello)
+		ls.logRejected(cfg, conn, c, malformedHello)
 	case !inTime:
-		ls.logRejected(set, conn, c, handshakeTimeout)
+		ls.logRejected(cfg, conn, c, handshakeTimeout)
 	}
 }
 

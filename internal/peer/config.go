@@ -5,6 +5,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -38,44 +39,24 @@ type Config struct {
 	Log *zap.Logger
 }
 
-// settings is an immutable Config with the defaults filled in.
-type settings struct {
-	self    string
-	peers   map[string]bool
-	secrets [][]byte
-	dial    func(ctx context.Context, addr string) (net.Conn, error)
-	redial  time.Duration
-	timeout time.Duration
-	log     *zap.Logger
-}
-
-func newSettings(cfg Config) *settings {
-	s := &settings{
-		self: cfg.Self, peers: make(map[string]bool, len(cfg.Peers)),
-		dial: cfg.Dial, log: cmp.Or(cfg.Log, zap.NewNop()),
-		redial:  cmp.Or(max(cfg.Redial, 0), defaultRedial),
-		timeout: cmp.Or(max(cfg.Timeout, 0), defaultTimeout),
+// withDefaults returns a copy of c that has the defaults filled in, and lacks the ignored peers and
+// secrets. The copy is shared between goroutines and must not change.
+func (c Config) withDefaults() *Config {
+	c.Peers = slices.DeleteFunc(slices.Clone(c.Peers), func(addr string) bool { return addr == "" || addr == c.Self })
+	c.Secrets = slices.DeleteFunc(slices.Clone(c.Secrets), func(secret string) bool { return secret == "" })
+	c.Redial = cmp.Or(max(c.Redial, 0), defaultRedial)
+	c.Timeout = cmp.Or(max(c.Timeout, 0), defaultTimeout)
+	c.Log = cmp.Or(c.Log, zap.NewNop())
+	if c.Dial == nil {
+		c.Dial = dialTCP
 	}
-	for _, addr := range cfg.Peers {
-		if addr != "" && addr != cfg.Self {
-			s.peers[addr] = true
-		}
-	}
-	for _, secret := range cfg.Secrets {
-		if secret != "" {
-			s.secrets = append(s.secrets, []byte(secret))
-		}
-	}
-	if s.dial == nil {
-		s.dial = dialTCP
-	}
-	return s
+	return &c
 }
 
 // pause returns the redial interval with jitter.
-func (s *settings) pause() time.Duration {
+func (c *Config) pause() time.Duration {
 	factor := 1 - redialJitter + 2*redialJitter*rand.Float64()
-	return time.Duration(float64(s.redial) * factor)
+	return time.Duration(float64(c.Redial) * factor)
 }
 
 // Handler receives the events of all links. The calls for one link are sequential: Up, then Frame
@@ -111,18 +92,3 @@ const (
 	// Unlisted means that the peer rejected this node because it is not in its peers list.
 	Unlisted
 )
-
-// String returns the failure as one lower-case word.
-func (f Failure) String() string {
-	switch f {
-	case Silent:
-		return "silent"
-	case Refused:
-		return "refused"
-	case Rejected:
-		return "rejected"
-	case Unlisted:
-		return "unlisted"
-	}
-	return "unknown"
-}

@@ -143,8 +143,8 @@ func TestAcceptFailsBeforeConfigure(t *testing.T) {
 
 func TestConfigDefaults(t *testing.T) {
 	t.Parallel()
-	set := newSettings(Config{})
-	if set.redial != defaultRedial || set.timeout != defaultTimeout || set.log == nil || set.dial == nil {
+	set := Config{}.withDefaults()
+	if set.Redial != defaultRedial || set.Timeout != defaultTimeout || set.Log == nil || set.Dial == nil {
 		t.Errorf("got %+v, want the defaults", set)
 	}
 	for range 1000 {

@@ -60,11 +60,11 @@ const firstPause = 2 * time.Millisecond
 func (d *dialler) pause() time.Duration {
 	d.links.mu.Lock()
 	defer d.links.mu.Unlock()
-	set := d.links.settings.Load()
+	cfg := d.links.config.Load()
 	pause := d.backoff
-	if pause == 0 || pause >= set.redial {
+	if pause == 0 || pause >= cfg.Redial {
 		d.backoff = 0
-		return set.pause()
+		return cfg.pause()
 	}
 	d.backoff *= 2
 	return pause
@@ -91,7 +91,7 @@ func (d *dialler) awaitTurn() bool {
 		case free && !throttled:
 			return true
 		case throttled:
-			d.sleep(d.links.settings.Load().pause(), nil)
+			d.sleep(d.links.config.Load().pause(), nil)
 		default:
 			select {
 			case <-d.linkDown:
@@ -131,23 +131,23 @@ func (d *dialler) sleep(pause time.Duration, wake <-chan struct{}) {
 
 // attempt dials once and serves the resulting link to its end. It reports whether there was a link.
 func (d *dialler) attempt() bool {
-	set := d.links.settings.Load()
-	ctx, cancel := context.WithTimeout(d.ctx, set.timeout)
+	cfg := d.links.config.Load()
+	ctx, cancel := context.WithTimeout(d.ctx, cfg.Timeout)
 	defer cancel()
-	conn, err := d.connect(ctx, set)
+	conn, err := d.connect(ctx, cfg)
 	if err != nil {
 		reason := Silent
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			reason = Refused
 		}
-		d.logOutage(set, err)
+		d.logOutage(cfg, err)
 		d.failed(reason, err)
 		return false
 	}
 	defer closeNow(conn)
-	l, err := d.authenticate(ctx, conn, set)
+	l, err := d.authenticate(ctx, conn, cfg)
 	if err != nil {
-		d.handshakeFailed(set, err)
+		d.handshakeFailed(cfg, err)
 		return false
 	}
 	cancel()
@@ -156,12 +156,12 @@ func (d *dialler) attempt() bool {
 }
 
 // connect opens the connection. It gives up when ctx ends or when a link to the peer ends.
-func (d *dialler) connect(ctx context.Context, set *settings) (net.Conn, error) {
+func (d *dialler) connect(ctx context.Context, cfg *Config) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	d.setAbort(cancel)
 	defer d.setAbort(nil)
-	return set.dial(ctx, d.slot.addr)
+	return cfg.Dial(ctx, d.slot.addr)
 }
 
 func (d *dialler) setAbort(abort context.CancelFunc) {
@@ -189,14 +189,14 @@ func (d *dialler) beginProof() error {
 }
 
 // authenticate runs the handshake and registers the link.
-func (d *dialler) authenticate(ctx context.Context, conn net.Conn, set *settings) (*Link, error) {
+func (d *dialler) authenticate(ctx context.Context, conn net.Conn, cfg *Config) (*Link, error) {
 	done := make(chan struct{})
 	defer close(done)
 	d.setHandshake(done)
 	defer d.setHandshake(nil)
 	tune(conn)
 	release := interrupt(ctx, conn)
-	hs := newHandshake(conn, nil, set, d.links.incarnation)
+	hs := newHandshake(conn, nil, cfg, d.links.incarnation)
 	incarnation, err := hs.dial(d.slot.addr, d.beginProof)
 	if !release() && err == nil {
 		err = context.Cause(ctx)
@@ -205,27 +205,27 @@ func (d *dialler) authenticate(ctx context.Context, conn net.Conn, set *settings
 		return nil, err
 	}
 	l := newLink(d.links, d.slot.addr, incarnation, true, hs)
-	if err := d.links.register(l, set.self); err != nil {
+	if err := d.links.register(l, cfg.Self); err != nil {
 		return nil, err
 	}
 	return l, nil
 }
 
 // handshakeFailed logs and reports a failed handshake, unless the link was not wanted anyway.
-func (d *dialler) handshakeFailed(set *settings, err error) {
+func (d *dialler) handshakeFailed(cfg *Config, err error) {
 	var rejected problem
 	switch {
 	case errors.Is(err, errDuplicate), errors.Is(err, errAddressTaken),
 		errors.Is(err, errReconfigured), errors.Is(err, ErrClosed), d.ctx.Err() != nil:
 		return
 	case errors.As(err, &rejected):
-		d.links.log.peer(set.log, d.slot.addr, rejected, zap.String("self", set.self))
+		d.links.log.peer(cfg.Log, d.slot.addr, rejected, zap.String("self", cfg.Self))
 		d.failed(rejected.failure(), err)
 		return
 	case errors.Is(err, errNotPeer):
-		d.links.log.peer(set.log, d.slot.addr, otherProtocol)
+		d.links.log.peer(cfg.Log, d.slot.addr, otherProtocol)
 	default:
-		d.logOutage(set, err)
+		d.logOutage(cfg, err)
 	}
 	d.failed(Silent, err)
 }

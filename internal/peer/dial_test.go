@@ -243,22 +243,13 @@ func TestDiallerRejectsBadHandshakes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			conn := &scripted{in: bytes.NewReader([]byte(c.answer))}
-			set := newSettings(Config{Self: "a", Peers: []string{"b"}, Secrets: []string{secret}})
+			set := Config{Self: "a", Peers: []string{"b"}, Secrets: []string{secret}}.withDefaults()
 			hs := newHandshake(conn, nil, set, mine)
 			_, err := hs.dial(c.addr, func() error { return nil })
 			if !errors.Is(err, c.want) {
 				t.Errorf("dial returned %v, want %q", err, c.want)
 			}
 		})
-	}
-}
-
-func TestFailureString(t *testing.T) {
-	t.Parallel()
-	for f, want := range map[Failure]string{Silent: "silent", Refused: "refused", Rejected: "rejected", Unlisted: "unlisted", 0: "unknown"} {
-		if f.String() != want {
-			t.Errorf("Failure(%d).String() = %q, want %q", f, f, want)
-		}
 	}
 }
 

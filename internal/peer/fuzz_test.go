@@ -36,9 +36,9 @@ func FuzzAccept(f *testing.F) {
 		defer ls.Close()
 		ls.Configure(Config{Self: "a", Secrets: []string{secret}})
 		// List b without starting a dialler.
-		set := *ls.settings.Load()
-		set.peers = map[string]bool{"b": true}
-		ls.settings.Store(&set)
+		set := *ls.config.Load()
+		set.Peers = []string{"b"}
+		ls.config.Store(&set)
 		conn := &scripted{in: bytes.NewReader(input)}
 		if err := ls.Accept(conn, nil); err == nil {
 			t.Error("Accept succeeded without the secret")
@@ -57,7 +57,7 @@ func FuzzDial(f *testing.F) {
 	for _, seed := range []string{"", "PEER refused secret\n", good + "\n", good + "\nPROOF 00\n", good + "\nPEER refused secret\n", "220 smtp\r\n"} {
 		f.Add([]byte(seed))
 	}
-	set := newSettings(Config{Self: "a", Peers: []string{"b"}, Secrets: []string{secret}})
+	set := Config{Self: "a", Peers: []string{"b"}, Secrets: []string{secret}}.withDefaults()
 	f.Fuzz(func(t *testing.T, answers []byte) {
 		conn := &scripted{in: bytes.NewReader(answers)}
 		hs := newHandshake(conn, nil, set, newRandom())

@@ -20,14 +20,14 @@ var (
 type handshake struct {
 	conn        net.Conn
 	in          *bufio.Reader
-	set         *settings
+	cfg         *Config
 	incarnation string // this node's
 }
 
 // newHandshake prepares a handshake. first holds any bytes already read from conn.
-func newHandshake(conn net.Conn, first []byte, set *settings, incarnation string) *handshake {
+func newHandshake(conn net.Conn, first []byte, cfg *Config, incarnation string) *handshake {
 	in := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(first), conn), maxLine)
-	return &handshake{conn: conn, in: in, set: set, incarnation: incarnation}
+	return &handshake{conn: conn, in: in, cfg: cfg, incarnation: incarnation}
 }
 
 func (hs *handshake) send(line string) error {
@@ -43,7 +43,7 @@ func (hs *handshake) send(line string) error {
 func (hs *handshake) dial(addr string, beginProof func() error) (incarnation string, err error) {
 	helloLine := hello{
 		lowest: lowestVersion, highest: highestVersion,
-		self: hs.set.self, target: addr, incarnation: hs.incarnation, nonce: newRandom(),
+		self: hs.cfg.Self, target: addr, incarnation: hs.incarnation, nonce: newRandom(),
 	}.String()
 	if err := hs.send(helloLine); err != nil {
 		return "", fmt.Errorf("greeting the peer: %w", err)
@@ -63,7 +63,7 @@ func (hs *handshake) dial(addr string, beginProof func() error) (incarnation str
 		return "", rejectedByPeer(codeVersion)
 	case a.incarnation == hs.incarnation:
 		return "", peerIsSelf
-	case len(hs.set.secrets) == 0:
+	case len(hs.cfg.Secrets) == 0:
 		return "", noSecret
 	}
 	if err := beginProof(); err != nil {
@@ -74,7 +74,7 @@ func (hs *handshake) dial(addr string, beginProof func() error) (incarnation str
 
 // exchangeProofs sends the dialler's proof and verifies the acceptor's.
 func (hs *handshake) exchangeProofs(helloLine, answerLine string) error {
-	secret := hs.set.secrets[0]
+	secret := []byte(hs.cfg.Secrets[0])
 	if err := hs.send(proof(secret, "dial", helloLine, answerLine)); err != nil {
 		return fmt.Errorf("sending the proof: %w", err)
 	}
@@ -123,7 +123,7 @@ func (hs *handshake) greet() (c caller, err error) {
 	if c.hello, err = parseHello(c.helloLine); err != nil {
 		return c, err
 	}
-	c.listed = hs.set.peers[c.self]
+	c.listed = slices.Contains(hs.cfg.Peers, c.self)
 	if code := hs.checkHello(c.hello); code != "" {
 		return c, hs.refuse(code)
 	}
@@ -136,11 +136,11 @@ func (hs *handshake) checkHello(h hello) refusal {
 	switch {
 	case h.version() == 0:
 		return codeVersion
-	case h.self == hs.set.self || h.incarnation == hs.incarnation:
+	case h.self == hs.cfg.Self || h.incarnation == hs.incarnation:
 		return codeSameAddress
-	case h.target != hs.set.self:
+	case h.target != hs.cfg.Self:
 		return codeNotMe
-	case !hs.set.peers[h.self]:
+	case !slices.Contains(hs.cfg.Peers, h.self):
 		return codeUnknownNode
 	}
 	return ""
@@ -153,9 +153,9 @@ func (hs *handshake) verify(c caller) (own string, err error) {
 	if err != nil {
 		return "", err
 	}
-	for _, secret := range slices.Backward(hs.set.secrets) {
-		mine := proof(secret, "accept", c.helloLine, c.answerLine)
-		if sameProof(line, proof(secret, "dial", c.helloLine, c.answerLine)) {
+	for _, secret := range slices.Backward(hs.cfg.Secrets) {
+		mine := proof([]byte(secret), "accept", c.helloLine, c.answerLine)
+		if sameProof(line, proof([]byte(secret), "dial", c.helloLine, c.answerLine)) {
 			own = mine
 		}
 	}

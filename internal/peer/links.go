@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,7 @@ var ErrClosed = errors.New("the peer links are closed")
 type Links struct {
 	handler     Handler
 	incarnation string
-	settings    atomic.Pointer[settings] // replaced with mu held
+	config      atomic.Pointer[Config] // replaced with mu held
 	log         limitedLog
 	handshakes  handshakes
 	ctx         context.Context // ends with Close
@@ -32,27 +33,27 @@ type Links struct {
 func New(h Handler) *Links {
 	ls := &Links{handler: h, incarnation: newRandom(), slots: make(map[string]*slot), log: newLimitedLog(), closeGrace: closeGrace}
 	ls.ctx, ls.cancel = context.WithCancel(context.Background())
-	ls.settings.Store(newSettings(Config{}))
+	ls.config.Store(Config{}.withDefaults())
 	return ls
 }
 
 // Configure starts dialling new peers and closes the links to removed ones. A change of Self closes
 // all links. Changed secrets apply from the next handshake. Configure does not block and may be
 // called from the Handler. Calls about a removed peer may still arrive after it returns.
-func (ls *Links) Configure(cfg Config) {
-	set := newSettings(cfg)
+func (ls *Links) Configure(config Config) {
+	cfg := config.withDefaults()
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	if ls.closed {
 		return
 	}
-	renamed := ls.settings.Swap(set).self != set.self
+	renamed := ls.config.Swap(cfg).Self != cfg.Self
 	for addr, s := range ls.slots {
-		if s.listed() && (renamed || !set.peers[addr]) {
+		if s.listed() && (renamed || !slices.Contains(cfg.Peers, addr)) {
 			ls.removePeer(s, errReconfigured)
 		}
 	}
-	for addr := range set.peers {
+	for _, addr := range cfg.Peers {
 		ls.addPeer(addr)
 	}
 }

@@ -112,23 +112,23 @@ func (l *limitedLog) stranger(log *zap.Logger, remote string, p problem, fields 
 
 // logRejected logs why an incoming connection did not become a link. A stranger can claim any
 // address, so the line is limited by the claimed address only if that is in the peers list.
-func (ls *Links) logRejected(set *settings, conn net.Conn, c caller, p problem) {
+func (ls *Links) logRejected(cfg *Config, conn net.Conn, c caller, p problem) {
 	remote := remoteHost(conn)
 	var fields []zap.Field
 	if c.self != "" {
 		fields = append(fields, zap.String("claims", c.self), zap.String("dialled", c.target))
 	}
-	fields = append(fields, zap.String("self", set.self))
+	fields = append(fields, zap.String("self", cfg.Self))
 	if c.listed {
-		ls.log.peer(set.log, c.self, p, append(fields, zap.String("remote", remote))...)
+		ls.log.peer(cfg.Log, c.self, p, append(fields, zap.String("remote", remote))...)
 		return
 	}
-	ls.log.stranger(set.log, remote, p, fields...)
+	ls.log.stranger(cfg.Log, remote, p, fields...)
 }
 
 // logBadFrame logs a protocol violation by an authenticated peer.
 func (ls *Links) logBadFrame(l *Link, reason error) {
-	ls.log.peer(ls.settings.Load().log, l.addr, badFrame, zap.Error(reason))
+	ls.log.peer(ls.config.Load().Log, l.addr, badFrame, zap.Error(reason))
 }
 
 // remoteHost returns the remote address of conn without the port.
@@ -153,18 +153,18 @@ type outage struct {
 
 // logOutage logs why a peer is unreachable, once per cause. Otherwise a misconfigured node would
 // look like one whose peers are down. It skips outages shorter than Config.Timeout, such as restarts.
-func (d *dialler) logOutage(set *settings, err error) {
+func (d *dialler) logOutage(cfg *Config, err error) {
 	o := &d.outage
 	if o.since.IsZero() || o.epoch != d.dialEpoch {
 		*o = outage{since: time.Now(), epoch: d.dialEpoch}
 	}
 	cause := rootCause(err)
-	if time.Since(o.since) < set.timeout || cause == o.logged || d.ctx.Err() != nil {
+	if time.Since(o.since) < cfg.Timeout || cause == o.logged || d.ctx.Err() != nil {
 		return
 	}
 	o.logged = cause
 	if d.links.log.due(d.slot.addr, cause) {
-		unreachable.log(set.log, zap.Error(errors.New(cause)), zap.String("peer", d.slot.addr))
+		unreachable.log(cfg.Log, zap.Error(errors.New(cause)), zap.String("peer", d.slot.addr))
 	}
 }
 

@@ -42,12 +42,12 @@ func (ls *Links) register(l *Link, self string) error {
 		return ErrClosed
 	}
 	s := ls.slots[l.addr]
-	set := ls.settings.Load()
-	if s == nil || !s.listed() || set.self != self {
+	cfg := ls.config.Load()
+	if s == nil || !s.listed() || cfg.Self != self {
 		return errReconfigured
 	}
 	if old := s.link; old != nil {
-		if err := l.supersedes(old, set); err != nil {
+		if err := l.supersedes(old, cfg); err != nil {
 			return err
 		}
 		old.Close(errReplaced)
@@ -60,14 +60,14 @@ func (ls *Links) register(l *Link, self string) error {
 
 // supersedes returns nil if l replaces old, and otherwise the reason why not. Both nodes decide on
 // their own. They disagree only if just one finds old silent; then both links end and they redial.
-func (l *Link) supersedes(old *Link, set *settings) error {
+func (l *Link) supersedes(old *Link, cfg *Config) error {
 	switch {
-	case old.ended(), old.silence() > 2*set.redial:
+	case old.ended(), old.silence() > 2*cfg.Redial:
 		return nil
 	case l.incarnation != old.incarnation:
 		// The old process is alive, so this is a second process and not a restart.
 		return errAddressTaken
-	case l.outbound == old.outbound, l.outbound == (set.self < l.addr):
+	case l.outbound == old.outbound, l.outbound == (cfg.Self < l.addr):
 		return nil
 	}
 	return errDuplicate
@@ -76,8 +76,8 @@ func (l *Link) supersedes(old *Link, set *settings) error {
 // awaitOwnDial briefly delays an accepted link while this node's own handshake with the peer is in
 // progress, if that link would win. Otherwise simultaneous dials would bring a link up and down
 // within a millisecond. Only the node with the smaller address waits, so there is no deadlock.
-func (ls *Links) awaitOwnDial(addr string, set *settings) {
-	if set.self > addr {
+func (ls *Links) awaitOwnDial(addr string, cfg *Config) {
+	if cfg.Self > addr {
 		return
 	}
 	var done chan struct{}
@@ -91,7 +91,7 @@ func (ls *Links) awaitOwnDial(addr string, set *settings) {
 	}
 	select {
 	case <-done:
-	case <-time.After(min(set.redial, set.timeout/ownDialDivisor)):
+	case <-time.After(min(cfg.Redial, cfg.Timeout/ownDialDivisor)):
 	case <-ls.ctx.Done():
 	}
 }
@@ -106,7 +106,7 @@ func (ls *Links) unregister(l *Link) {
 	}
 	s.link = nil
 	s.shortLinks++
-	if l.age() >= ls.settings.Load().redial {
+	if l.age() >= ls.config.Load().Redial {
 		s.shortLinks = 0
 	}
 	if s.dialler != nil {

@@ -192,7 +192,7 @@ func (l *Link) write(buf []byte) error {
 		if l.ended() {
 			return net.ErrClosed
 		}
-		l.sock.SetWriteDeadline(time.Now().Add(l.links.settings.Load().timeout))
+		l.sock.SetWriteDeadline(time.Now().Add(l.links.config.Load().Timeout))
 		if _, err := l.sock.Write(piece); err != nil {
 			return err
 		}
