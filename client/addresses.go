@@ -60,18 +60,10 @@ func sameServer(a, b string) bool {
 	return a == b || !strings.HasPrefix(a, "unix/") && strings.EqualFold(a, b)
 }
 
-// splitNetwork splits addr into the arguments of a DialFunc.
-func splitNetwork(addr string) (network, target string) {
-	if path, ok := strings.CutPrefix(addr, "unix/"); ok {
-		return "unix", path
-	}
-	return "tcp", addr
-}
-
 // isAddr reports whether addr has the form host:port or unix/path. It is the only check of an
 // address that came from a server or is meant for a custom dialer.
 func isAddr(addr string) bool {
-	network, target := splitNetwork(addr)
+	network, target := input.SplitNetwork(addr)
 	if network == "unix" {
 		return target != ""
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const (
@@ -43,7 +45,7 @@ func (c *Client) startLink(addr string, extra bool, firstDial time.Time) *link {
 		client: c, addr: addr, extra: extra, firstDial: firstDial,
 		dialRequest: make(chan struct{}, 1), err: errNotConnected,
 	}
-	l.network, l.target = splitNetwork(addr)
+	l.network, l.target = input.SplitNetwork(addr)
 	l.ctx, l.stop = context.WithCancel(c.lifetime)
 	c.goroutines.Go(l.run)
 	return l

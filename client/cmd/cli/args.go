@@ -59,16 +59,7 @@ func OptionalPrefix(args []string) (string, error) {
 	return "", UsageErrorf("expected one prefix at most, not %d arguments", len(args))
 }
 
-// ParseAddresses parses lists of lock server addresses. Its error is a usage error.
-func ParseAddresses(lists []string) ([]string, error) {
-	addrs, err := input.Addresses(lists...)
-	if err != nil {
-		return nil, UsageErrorf("address %w", err)
-	}
-	return addrs, nil
-}
-
-// ParseAddress is like ParseAddresses for a single address.
+// ParseAddress parses the address of a lock server. Its error is a usage error.
 func ParseAddress(text string) (string, error) {
 	addr, err := input.Address(text)
 	if err != nil {

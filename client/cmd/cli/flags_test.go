@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -25,19 +23,6 @@ func TestAmbiguousAddressIsRejected(t *testing.T) {
 		if got, err := ParseAddress(text); ExitCode(err) != ExitUsage {
 			t.Errorf("%q: got %q (%v), want a usage error", text, got, err)
 		}
-	}
-}
-
-func TestAddressesAreRepeatedOrListed(t *testing.T) {
-	t.Parallel()
-	want := []string{"a:7301", "b:1", "c:7301"}
-	for _, lists := range [][]string{{"a, b:1", "c"}, {"a b:1 c"}, {"a;b:1;c"}, {"tcp://a:7301,http://b:1", "c\r\n"}} {
-		if got, err := ParseAddresses(lists); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%q: got %q (%v), want %q", lists, got, err, want)
-		}
-	}
-	if _, err := ParseAddresses([]string{"a,"}); ExitCode(err) != ExitUsage || !strings.Contains(err.Error(), `address "a,": there is no address on one side of a comma`) {
-		t.Errorf("a comma at the end: %v", err)
 	}
 }
 

@@ -25,12 +25,12 @@ func JSONLine(object any) []byte {
 	if err != nil {
 		panic(err) // The output types always marshal.
 	}
-	return append(EscapeUnprintable(line), '\n')
+	return append(escapeUnprintable(line), '\n')
 }
 
-// EscapeUnprintable escapes the unprintable characters in JSON text. JSON itself requires that only
+// escapeUnprintable escapes the unprintable characters in JSON text. JSON itself requires that only
 // for the C0 control characters.
-func EscapeUnprintable(text []byte) []byte {
+func escapeUnprintable(text []byte) []byte {
 	var escaped []byte
 	for _, r := range string(text) {
 		switch {

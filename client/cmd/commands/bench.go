@@ -80,21 +80,13 @@ func (b *bench) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	addrs, config, err := b.connection.resolve()
-	if err != nil {
-		return err
-	}
-	token, err := b.connection.accessTokenFor(addrs, config)
-	if err != nil {
-		return err
-	}
-	locks, err := b.connection.clientFor(addrs, config, token)
+	locks, servers, err := b.connection.newClient()
 	if err != nil {
 		return err
 	}
 	defer closeClient(locks)
-	dialer := benchDialer{config, token, max(b.connection.unavailableAfter, dialTimeout), b.connection.logger()}
-	results, err := b.measure(ctx, workloads, load.Service{Addrs: addrs, Dial: dialer.dial, Client: locks})
+	dialer := benchDialer{servers, max(b.connection.unavailableAfter, dialTimeout), b.connection.logger()}
+	results, err := b.measure(ctx, workloads, load.Service{Addrs: servers.addrs, Dial: dialer.dial, Client: locks})
 	b.connection.warnIfSeveralActive(locks)
 	err = cmp.Or(b.connection.explainDenied(err), lostLocksError(results))
 	if writeErr := b.write(results); writeErr != nil && err == nil {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
@@ -15,14 +14,14 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const dialTimeout = 5 * time.Second
 
 // benchDialer opens the connections of the load.
 type benchDialer struct {
-	tls     *tls.Config // nil without TLS
-	token   string      // the access token, or ""
+	target
 	timeout time.Duration
 	log     *slog.Logger
 }
@@ -30,7 +29,7 @@ type benchDialer struct {
 func (d benchDialer) dial(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
-	network, address := networkOf(addr)
+	network, address := input.SplitNetwork(addr)
 	conn, err := load.Dial(ctx, network, address, d.tls)
 	if err != nil {
 		return nil, err

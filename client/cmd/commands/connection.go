@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -60,24 +59,26 @@ func (c *connection) source() settings.Source {
 	}
 }
 
-func (c *connection) newClient() (*client.Client, error) {
-	addrs, config, err := c.resolve()
-	if err != nil {
-		return nil, err
-	}
-	token, err := c.accessTokenFor(addrs, config)
-	if err != nil {
-		return nil, err
-	}
-	return c.clientFor(addrs, config, token)
+// target says which servers to connect to, and with which credentials.
+type target struct {
+	addrs []string
+	tls   *tls.Config // nil without TLS
+	token string      // the access token, or ""
 }
 
-// clientFor returns a client for settings that are already resolved. The client reads their files
-// again for each connection.
-func (c *connection) clientFor(addrs []string, config *tls.Config, token string) (*client.Client, error) {
-	credentials := settings.Option(c.source().Follow(config, token)).(client.Option)
+// newClient returns a client and the target that it starts with. The client reads the files of the
+// credentials again for each connection.
+func (c *connection) newClient() (_ *client.Client, t target, err error) {
+	if t.addrs, t.tls, err = c.resolve(); err != nil {
+		return nil, t, err
+	}
+	if t.token, err = c.accessTokenFor(t.addrs, t.tls); err != nil {
+		return nil, t, err
+	}
+	credentials := settings.Option(c.source().Follow(t.tls, t.token)).(client.Option)
 	opts := []client.Option{credentials, client.WithUnavailableAfter(c.unavailableAfter), client.WithLogger(c.logger())}
-	return client.New(addrs, append(opts, c.options...)...)
+	locks, err := client.New(t.addrs, append(opts, c.options...)...)
+	return locks, t, err
 }
 
 // logger returns the logger for --verbose.
@@ -91,7 +92,7 @@ func (c *connection) logger() *slog.Logger {
 // withClient calls fn with a new client. Closing the client afterwards cancels its pending acquires
 // and releases its locks.
 func (c *connection) withClient(fn func(locks *client.Client) error) error {
-	locks, err := c.newClient()
+	locks, _, err := c.newClient()
 	if err != nil {
 		return err
 	}
@@ -111,12 +112,4 @@ func (c *connection) warnIfSeveralActive(locks *client.Client) {
 	if active := locks.Stats().Active; active > 1 {
 		c.sys.PrintStderr(fmt.Sprintf("warning: %d lock servers are active, and each of them grants all keys; list all nodes in peers, and check that they can reach each other", active))
 	}
-}
-
-// networkOf splits addr into the arguments of net.Dial.
-func networkOf(addr string) (network, address string) {
-	if path, ok := strings.CutPrefix(addr, "unix/"); ok {
-		return "unix", path
-	}
-	return "tcp", addr
 }

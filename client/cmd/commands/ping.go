@@ -17,6 +17,7 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const pingHelp = `Prints the role of each lock server in --addr: "ADDR active", "ADDR standby
@@ -176,7 +177,7 @@ func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (s
 }
 
 func dialOne(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
-	network, address := networkOf(addr)
+	network, address := input.SplitNetwork(addr)
 	if config == nil {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}

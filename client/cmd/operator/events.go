@@ -120,14 +120,12 @@ func (e *events) printStream(ctx context.Context, stream io.ReadCloser) error {
 	case errors.Is(lines.Err(), bufio.ErrTooLong): // Reconnecting would replay the same event.
 		return e.admin.badResponse(lines.Err())
 	case missed:
-		e.warn("missed some events because they arrive too fast; narrow them with a PREFIX or --kinds")
+		e.sys.PrintStderr("missed some events because they arrive too fast; narrow them with a PREFIX or --kinds")
 	case ctx.Err() == nil:
-		e.warn("caddy at " + e.admin.address + " closed the event stream; reconnecting")
+		e.sys.PrintStderr("caddy at " + e.admin.address + " closed the event stream; reconnecting")
 	}
 	return nil
 }
-
-func (e *events) warn(message string) { e.sys.PrintStderr(message) }
 
 func (e *events) print(screen *screen, event *adminapi.Event) error {
 	if e.json {

@@ -149,6 +149,14 @@ func hostPort(addr string) (string, error) {
 	return net.JoinHostPort(host, number), nil
 }
 
+// SplitNetwork splits host:port or unix/path into the arguments of [net.Dial].
+func SplitNetwork(addr string) (network, target string) {
+	if path, ok := strings.CutPrefix(addr, "unix/"); ok {
+		return "unix", path
+	}
+	return "tcp", addr
+}
+
 // IsElsewhere reports whether a result of [Address] may refer to another machine.
 func IsElsewhere(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
