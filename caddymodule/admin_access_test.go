@@ -11,7 +11,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -136,7 +136,7 @@ func TestTokenFromAdminAPIObeysAccessRules(t *testing.T) {
 				t.Fatalf("got %q, want a hello reply", answer)
 			}
 			token := holder.acquire("k", "60")
-			var seen api.Detail
+			var seen adminapi.Detail
 			if status, body := request(t, http.MethodGet, "http://"+admin+"/lock/keys/k"); status != http.StatusOK || json.Unmarshal([]byte(body), &seen) != nil || seen.Hold == nil || seen.Token != token {
 				t.Fatalf("want token %d, got %d %s", token, status, body)
 			}

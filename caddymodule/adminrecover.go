@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -31,7 +32,7 @@ func (a *Admin) recoverQuorum(w http.ResponseWriter, r *http.Request) error {
 		return apiError(http.StatusInternalServerError, fmt.Errorf("recovering the quorum: %w", err))
 	}
 	w.Header().Set("Content-Type", "application/json")
-	return json.NewEncoder(w).Encode(api.Recovery{
+	return json.NewEncoder(w).Encode(adminapi.Recovery{
 		DryRun: dryRun, Doubt: api.DoubtOf(result.Doubt), Gone: append([]string{}, result.Gone...),
 		Held: result.Held, Waiting: result.Waiting, Pending: result.Pending, LastContact: result.LastContact.UTC(),
 	})

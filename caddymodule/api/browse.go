@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -11,7 +12,7 @@ const maxDirectorySize = 1000
 
 // Directory is one page of keys and groups of keys, in byte order.
 type Directory struct {
-	Source
+	adminapi.Source
 	Entries []DirectoryEntry `json:"entries"`
 	// Total counts the matching keys on all pages.
 	Total int `json:"total"`
@@ -22,14 +23,14 @@ type Directory struct {
 
 // DirectoryEntry has either a lock or a group.
 type DirectoryEntry struct {
-	Lock  *Lock  `json:"lock,omitempty"`
-	Group *Group `json:"group,omitempty"`
+	Lock  *adminapi.Lock `json:"lock,omitempty"`
+	Group *Group         `json:"group,omitempty"`
 }
 
 // Group stands for two or more keys.
 type Group struct {
 	// Key is the common prefix, including the delimiter.
-	Key
+	adminapi.Key
 	Keys    int `json:"keys"`
 	Waiters int `json:"waiters"`
 }
@@ -60,7 +61,7 @@ func entriesOf(list []replication.DirectoryEntry) []DirectoryEntry {
 		if e.Keys == 1 {
 			entries[i].Lock = new(lockOf(&e.Lock))
 		} else {
-			entries[i].Group = &Group{Key: KeyOf(e.Name), Keys: e.Keys, Waiters: e.Waiters}
+			entries[i].Group = &Group{Key: adminapi.KeyOf(e.Name), Keys: e.Keys, Waiters: e.Waiters}
 		}
 	}
 	return entries

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 )
@@ -20,7 +21,7 @@ func serveDenials(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err := v.requireAllKeys("list denials"); err != nil {
 		return err
 	}
-	all := Denials{Source: source(v.node), Denials: []Denial{}}
+	all := adminapi.Denials{Source: source(v.node), Denials: []adminapi.Denial{}}
 	if node, ok := v.node.(extendedNode); ok {
 		list := node.Denials()
 		for _, d := range list[:min(limit, len(list))] {
@@ -30,9 +31,9 @@ func serveDenials(v *view, w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, all)
 }
 
-func denialOf(d *replication.Denial) Denial {
-	return Denial{
-		Reason: string(d.Reason), Limit: d.Limit, Op: d.Op.Name(), Key: KeyOf(d.Key),
+func denialOf(d *replication.Denial) adminapi.Denial {
+	return adminapi.Denial{
+		Reason: string(d.Reason), Limit: d.Limit, Op: d.Op.Name(), Key: adminapi.KeyOf(d.Key),
 		Owner: ownerOf(lockcore.Owner{Client: d.Client, Identity: d.Identity, Addr: d.Addr}),
 		Count: d.Count, First: d.First.UTC().Truncate(time.Millisecond), Last: d.Last.UTC().Truncate(time.Millisecond),
 	}

@@ -13,12 +13,12 @@
 //	DELETE /keys/{key}?through=      force-releases the key's locks up to this token
 //
 // The [Handler] does not depend on Caddy. The admin endpoint and the status page each mount one.
-// Clients can decode responses into the types of this package.
+// Package [adminapi] defines the responses that the caddylock command reads.
 //
 // # JSON
 //
 // Durations are seconds, rounded to milliseconds. Tokens and generations are strings, because
-// they do not fit a JavaScript number. A [Key] that is not valid UTF-8 is also given in base64.
+// they do not fit a JavaScript number. A key that is not valid UTF-8 is also given in base64.
 // An error is {"error": "…"}.
 //
 // # Keys in paths

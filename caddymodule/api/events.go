@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -121,7 +122,7 @@ func (s *stream) pump(ctx context.Context, ending <-chan struct{}, watcher *repl
 		case e, ok := <-watcher.C:
 			if !ok {
 				if watcher.Slow() {
-					_ = s.write(appendEvent(nil, 0, Event{Event: Missed, Time: time.Now().UTC()}))
+					_ = s.write(appendEvent(nil, 0, adminapi.Event{Event: adminapi.Missed, Time: time.Now().UTC()}))
 				}
 				return
 			}
@@ -150,7 +151,7 @@ func (s *stream) write(text []byte) error {
 	return s.control.Flush()
 }
 
-func appendEvent(text []byte, id uint64, e Event) []byte {
+func appendEvent(text []byte, id uint64, e adminapi.Event) []byte {
 	data, err := json.Marshal(e)
 	if err != nil {
 		panic(err) // An Event always marshals.
@@ -158,15 +159,15 @@ func appendEvent(text []byte, id uint64, e Event) []byte {
 	return fmt.Appendf(text, "id: %d\nevent: %s\ndata: %s\n\n", id, e.Event, data)
 }
 
-func eventOf(e *replication.Event) Event {
-	event := Event{Event: string(e.Kind), Time: e.Time.UTC().Truncate(time.Millisecond)}
+func eventOf(e *replication.Event) adminapi.Event {
+	event := adminapi.Event{Event: string(e.Kind), Time: e.Time.UTC().Truncate(time.Millisecond)}
 	if e.Kind == replication.EventRole {
-		event.RoleEvent = &RoleEvent{Role: string(e.Role), Active: e.Active, Generation: e.Generation}
+		event.RoleEvent = &adminapi.RoleEvent{Role: string(e.Role), Active: e.Active, Generation: e.Generation}
 		return event
 	}
-	event.LockEvent = &LockEvent{Key: KeyOf(e.Key), Token: e.Token, Holder: ownerOf(e.Owner), Waiters: e.Waiters, For: Seconds(e.For)}
+	event.LockEvent = &adminapi.LockEvent{Key: adminapi.KeyOf(e.Key), Token: e.Token, Holder: ownerOf(e.Owner), Waiters: e.Waiters, For: adminapi.Seconds(e.For)}
 	if e.Kind == replication.EventConflict {
-		event.Lost = &LostLock{Token: e.LostToken, Holder: ownerOf(e.LostOwner)}
+		event.Lost = &adminapi.LostLock{Token: e.LostToken, Holder: ownerOf(e.LostOwner)}
 	} else {
 		event.Sharing = sharingOf(e.Limit)
 	}

@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 )
 
 // follow reads events until its context ends. The channel is closed with the stream.
-func (s *server) follow(ctx context.Context, query string) <-chan Event {
+func (s *server) follow(ctx context.Context, query string) <-chan adminapi.Event {
 	s.t.Helper()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.http.URL+"/lock/events"+query, http.NoBody)
 	if err != nil {
@@ -33,13 +34,13 @@ func (s *server) follow(ctx context.Context, query string) <-chan Event {
 	if !resp.Close {
 		s.t.Error("connection is reusable despite its write deadline, want Connection: close")
 	}
-	events := make(chan Event)
+	events := make(chan adminapi.Event)
 	go func() {
 		defer close(events)
 		defer func() { _ = resp.Body.Close() }()
 		for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-				var e Event
+				var e adminapi.Event
 				if err := json.Unmarshal([]byte(data), &e); err != nil {
 					s.t.Errorf("%s: %v", data, err)
 				}
@@ -54,7 +55,7 @@ func (s *server) follow(ctx context.Context, query string) <-chan Event {
 }
 
 // next returns the next event of a stream, which must not end.
-func next(t *testing.T, events <-chan Event) Event {
+func next(t *testing.T, events <-chan adminapi.Event) adminapi.Event {
 	t.Helper()
 	select {
 	case e, ok := <-events:
@@ -65,10 +66,10 @@ func next(t *testing.T, events <-chan Event) Event {
 	case <-time.After(testTimeout):
 		t.Fatal("timed out waiting for an event")
 	}
-	return Event{}
+	return adminapi.Event{}
 }
 
-func wantEnd(t *testing.T, events <-chan Event) {
+func wantEnd(t *testing.T, events <-chan adminapi.Event) {
 	t.Helper()
 	late := time.After(testTimeout)
 	for {
@@ -151,7 +152,7 @@ func TestEventsEndWithTheNode(t *testing.T) {
 
 func TestEventsEndWhenTheServerShutsDown(t *testing.T) {
 	s := newServer(t)
-	streams := []<-chan Event{s.follow(t.Context(), ""), s.follow(t.Context(), ""), s.follow(t.Context(), "")}
+	streams := []<-chan adminapi.Event{s.follow(t.Context(), ""), s.follow(t.Context(), ""), s.follow(t.Context(), "")}
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if err := s.http.Config.Shutdown(ctx); err != nil {
@@ -179,7 +180,7 @@ func TestEventBurstKeepsOrderAndReportsOverflow(t *testing.T) {
 			t.Fatalf("grant %d is missing or out of order", i)
 		}
 	}
-	if !strings.Contains(rest, "event: "+Missed) {
+	if !strings.Contains(rest, "event: "+adminapi.Missed) {
 		t.Errorf("the stream does not report the overflow: it ends with %q", rest)
 	}
 }

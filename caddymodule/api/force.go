@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
@@ -59,7 +60,7 @@ func (h *Handler) releaseThrough(v *view, w http.ResponseWriter, key string, thr
 	case count == 0:
 		return errorf(http.StatusNotFound, "the key has no holder with a token up to %d", through)
 	}
-	return writeJSON(w, Released{Key: KeyOf(key), Count: count})
+	return writeJSON(w, adminapi.Released{Key: adminapi.KeyOf(key), Count: count})
 }
 
 // forceReleaseThrough ends a key's locks up to a token. Waiters that get the key meanwhile keep it,

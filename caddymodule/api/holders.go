@@ -1,14 +1,15 @@
 package api
 
 import (
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 )
 
-// holdsPerListedKey limits the holders of each key in a [Page].
+// holdsPerListedKey limits the holders of each key in a [adminapi.Page].
 const holdsPerListedKey = 10
 
-func sharingOf(limit lockcore.Limit) (s Sharing) {
+func sharingOf(limit lockcore.Limit) (s adminapi.Sharing) {
 	s.Kind, s.MaxHolders = replication.KindOf(limit)
 	return s
 }
@@ -33,7 +34,7 @@ func (v *view) holders(key string, after uint64, limit int) (page replication.Ho
 
 // addHolds adds a page of holders to a lock that has several, or to any lock if the page is not the
 // first. The holders may have changed since the lock was read, so it updates the lock to match.
-func (v *view) addHolds(lock *Lock, after uint64, limit int) {
+func (v *view) addHolds(lock *adminapi.Lock, after uint64, limit int) {
 	if lock.Holders <= 1 && after == 0 {
 		return
 	}
@@ -41,7 +42,7 @@ func (v *view) addHolds(lock *Lock, after uint64, limit int) {
 	if page.Newest.Token != 0 {
 		lock.Hold, lock.Holders = lockOf(&page.Newest).Hold, page.Newest.Holders
 	}
-	lock.HoldList = &HoldList{Holds: make([]Hold, len(page.Locks)), MoreHolds: page.More}
+	lock.HoldList = &adminapi.HoldList{Holds: make([]adminapi.Hold, len(page.Locks)), MoreHolds: page.More}
 	for i := range page.Locks {
 		lock.Holds[i] = *lockOf(&page.Locks[i]).Hold
 	}

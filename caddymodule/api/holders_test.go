@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -24,7 +25,7 @@ func (s *server) share(n int, kind client.LockOption) (tokens []uint64) {
 	return tokens
 }
 
-func (s *server) detail(query string) (d Detail) {
+func (s *server) detail(query string) (d adminapi.Detail) {
 	s.t.Helper()
 	if status := s.request(http.MethodGet, "/lock/keys/doc?"+query, &d); status != http.StatusOK {
 		s.t.Fatalf("%s: got status %d", query, status)
@@ -32,7 +33,7 @@ func (s *server) detail(query string) (d Detail) {
 	return d
 }
 
-func tokensOf(holds []Hold) (tokens []uint64) {
+func tokensOf(holds []adminapi.Hold) (tokens []uint64) {
 	for _, h := range holds {
 		tokens = append(tokens, h.Token)
 	}
@@ -55,12 +56,12 @@ func TestPagesListEveryHolderOnce(t *testing.T) {
 			t.Errorf("limit %d: got %d, want %d", limit, got[1:], want)
 		}
 	}
-	var page Page
+	var page adminapi.Page
 	s.request(http.MethodGet, "/lock/keys", &page)
 	if key := page.Keys[0]; !slices.Equal(tokensOf(key.Holds), want[:holdsPerListedKey]) || !key.MoreHolds {
 		t.Errorf("got the listed holders %+v, want the first ten", key.HoldList)
 	}
-	var status Status
+	var status adminapi.Status
 	if s.request(http.MethodGet, "/lock/status", &status); status.Held != 1 || status.Holders != 12 {
 		t.Errorf("got %d keys and %d holders, want 1 and 12", status.Held, status.Holders)
 	}
@@ -98,7 +99,7 @@ func TestForceReleaseEndsAndReportsOnlyTheNamedHolder(t *testing.T) {
 	s := newServer(t)
 	tokens := s.share(3, client.Shared())
 	path := fmt.Sprint("/lock/keys/doc?token=", tokens[1])
-	var released Lock
+	var released adminapi.Lock
 	if s.request(http.MethodDelete, path, &released); released.Token != tokens[1] {
 		t.Errorf("got the token %d, want %d", released.Token, tokens[1])
 	}
@@ -115,7 +116,7 @@ func TestForceReleaseThroughSparesLaterHolders(t *testing.T) {
 		s.addWaiter("doc", client.Limit(3))
 	}
 	for i, through := range []uint64{tokens[1], math.MaxUint64} {
-		var released Released
+		var released adminapi.Released
 		s.request(http.MethodDelete, fmt.Sprint("/lock/keys/doc?through=", through), &released)
 		if left := s.detail("").Holders; released.Count != 2+i || left != 3 || s.log.Len() != 1+i {
 			t.Fatalf("through %d: released %d with %d log lines and %d left; want %d, %d and 3", through, released.Count, s.log.Len(), left, 2+i, 1+i)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -34,7 +35,7 @@ func serveKeys(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return nil // The client is gone.
 	}
-	page := Page{Source: source(v.node), Keys: locksOf(locks), More: more}
+	page := adminapi.Page{Source: source(v.node), Keys: locksOf(locks), More: more}
 	for i := range page.Keys {
 		v.addHolds(&page.Keys[i], 0, holdsPerListedKey)
 	}
@@ -75,7 +76,7 @@ func serveContended(v *view, w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	longest, crowded := v.contended(limit)
-	return writeJSON(w, Contended{Source: source(v.node), Longest: locksOf(longest), Crowded: locksOf(crowded)})
+	return writeJSON(w, adminapi.Contended{Source: source(v.node), Longest: locksOf(longest), Crowded: locksOf(crowded)})
 }
 
 func serveKey(v *view, w http.ResponseWriter, r *http.Request) error {
@@ -95,7 +96,7 @@ func serveKey(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	detail := Detail{Source: source(v.node), Lock: lockOf(&lock), Queue: waitersOf(queue), MayForceRelease: v.mayForceRelease(key)}
+	detail := adminapi.Detail{Source: source(v.node), Lock: lockOf(&lock), Queue: waitersOf(queue), MayForceRelease: v.mayForceRelease(key)}
 	v.addHolds(&detail.Lock, after, limit)
 	if detail.Role == string(role.Standby) {
 		for i := range detail.Queue {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
@@ -32,11 +33,11 @@ func TestGetAndForceReleaseAcceptAnyKey(t *testing.T) {
 	for _, key := range hardKeys {
 		for _, path := range []string{inPath(key), inQuery(key)} {
 			lock := s.acquire(key)
-			var found Detail
+			var found adminapi.Detail
 			if status := s.request(http.MethodGet, path, &found); status != http.StatusOK || found.Raw() != key || found.Token != lock.Token() {
 				t.Fatalf("GET %s: got %d with key %q, want %q", path, status, found.Raw(), key)
 			}
-			var taken Lock
+			var taken adminapi.Lock
 			path += map[bool]string{true: "&", false: "?"}[strings.Contains(path, "?")] + fmt.Sprintf("token=%d", lock.Token())
 			if status := s.request(http.MethodDelete, path, &taken); status != http.StatusOK || taken.Raw() != key {
 				t.Fatalf("DELETE %s: got %d with key %q, want 200 with the requested key", path, status, taken.Raw())
@@ -51,7 +52,7 @@ func TestGetAndForceReleaseAcceptAnyKey(t *testing.T) {
 func TestSlashInPathNeedsNoEncoding(t *testing.T) {
 	s := newServer(t)
 	s.acquire("orders/eu/42")
-	var found Detail
+	var found adminapi.Detail
 	if status := s.request(http.MethodGet, "/lock/keys/orders/eu/42", &found); status != http.StatusOK || found.Text != "orders/eu/42" {
 		t.Errorf("status %d, %q", status, found.Text)
 	}
@@ -62,7 +63,7 @@ func TestKeyDetailHasHolderAndQueue(t *testing.T) {
 	lock := s.acquire("k")
 	s.addWaiter("k")
 	s.addWaiter("k")
-	var found Detail
+	var found adminapi.Detail
 	s.request(http.MethodGet, "/lock/keys/k", &found)
 	if found.Role != "active" || found.Token != lock.Token() || time.Duration(found.Lease) != time.Hour ||
 		found.LeaseLeft <= 0 || found.LeaseLeft > found.Lease || found.Holder.Client == "" || found.Holder.Address == "" {
@@ -81,7 +82,7 @@ func TestForceReleaseGrantsNextWaiterAndIsLogged(t *testing.T) {
 	s.wantError(http.MethodDelete, "/lock/keys/k", http.StatusBadRequest,
 		`invalid token ""; pass the token of the lock to release`)
 	s.wantError(http.MethodDelete, "/lock/keys/k?token=1", http.StatusConflict, replication.ErrTaken.Error())
-	var was Lock
+	var was adminapi.Lock
 	if status := s.request(http.MethodDelete, fmt.Sprintf("/lock/keys/k?token=%d", lock.Token()), &was); status != http.StatusOK || was.Token != lock.Token() {
 		t.Fatalf("status %d, %+v", status, was)
 	}
@@ -105,9 +106,9 @@ func TestKeysAreListedPageByPage(t *testing.T) {
 		s.acquire(key)
 	}
 	var found []string
-	for page := (Page{More: true}); page.More; {
+	for page := (adminapi.Page{More: true}); page.More; {
 		after := page.After
-		page = Page{}
+		page = adminapi.Page{}
 		if status := s.request(http.MethodGet, "/lock/keys?limit=3&after="+after, &page); status != http.StatusOK || len(page.Keys) > 3 {
 			t.Fatalf("status %d, %d keys", status, len(page.Keys))
 		}
@@ -133,7 +134,7 @@ func TestKeyFilters(t *testing.T) {
 		"?waiting=false&prefix=a%2F": {"a/1"},
 		"?held=false":                nil,
 	} {
-		var page Page
+		var page adminapi.Page
 		s.request(http.MethodGet, "/lock/keys"+query, &page)
 		var found []string
 		for _, lock := range page.Keys {
@@ -143,7 +144,7 @@ func TestKeyFilters(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", query, found, want)
 		}
 	}
-	var wanted Contended
+	var wanted adminapi.Contended
 	if s.request(http.MethodGet, "/lock/contended", &wanted); len(wanted.Longest) != 1 || len(wanted.Crowded) != 1 || wanted.Longest[0].Text != "a/2" {
 		t.Errorf("got contended keys %+v, want only a/2", wanted)
 	}
@@ -207,7 +208,7 @@ func TestStalledReaderDoesNotBlockShutdown(t *testing.T) {
 
 func TestDenialsJSON(t *testing.T) {
 	s := newServer(t)
-	var all Denials
+	var all adminapi.Denials
 	if status := s.request(http.MethodGet, "/lock/denials", &all); status != http.StatusOK || all.Denials == nil || len(all.Denials) != 0 || all.Role != "active" {
 		t.Errorf("got %d %+v, want 200 with an empty list", status, all)
 	}

@@ -12,19 +12,15 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// AccessQuery asks whether the access rules allow an operation.
-type AccessQuery adminapi.AccessQuery
-
 // ops lists the valid values of a query's Op.
 var ops = []string{"acquire", "keep", "release", "query"}
 
-// Evaluate answers the query according to rules, which may be nil. It fails if the query is
-// invalid.
-func (q AccessQuery) Evaluate(rules *access.Rules) (*AccessDecision, error) {
-	if err := q.check(); err != nil {
+// Evaluate answers a query according to rules, which may be nil. It fails if the query is invalid.
+func Evaluate(q adminapi.AccessQuery, rules *access.Rules) (*adminapi.AccessDecision, error) {
+	if err := checkQuery(q); err != nil {
 		return nil, err
 	}
-	d := &AccessDecision{Op: q.Op, Key: KeyOf(q.Key)}
+	d := &adminapi.AccessDecision{Op: q.Op, Key: adminapi.KeyOf(q.Key)}
 	if rules == nil {
 		d.Identity, d.Allowed = withoutAnonymous(q.Identity), true
 		if q.Holder != nil {
@@ -49,20 +45,20 @@ func (q AccessQuery) Evaluate(rules *access.Rules) (*AccessDecision, error) {
 		d.Because += fmt.Sprintf("; the rules have no client %q, so its locks are treated as anonymous", holder)
 	}
 	if quota := rules.QuotaOf(d.Identity); quota != (access.Quota{}) {
-		d.Quota = &Quota{MaxKeys: quota.MaxKeys, MaxWaiters: quota.MaxWaiters, MaxConnections: quota.MaxConnections, MaxLease: Seconds(quota.MaxLease)}
+		d.Quota = &adminapi.Quota{MaxKeys: quota.MaxKeys, MaxWaiters: quota.MaxWaiters, MaxConnections: quota.MaxConnections, MaxLease: adminapi.Seconds(quota.MaxLease)}
 	}
 	return d, nil
 }
 
-// withoutAnonymous maps [Anonymous] to the empty identity.
+// withoutAnonymous maps [adminapi.Anonymous] to the empty identity.
 func withoutAnonymous(name string) string {
-	if name == Anonymous {
+	if name == adminapi.Anonymous {
 		return ""
 	}
 	return name
 }
 
-func (q *AccessQuery) check() error {
+func checkQuery(q adminapi.AccessQuery) error {
 	switch {
 	case !slices.Contains(ops, q.Op):
 		return fmt.Errorf("unknown operation %q; use one of %s", q.Op, strings.Join(ops, ", "))
@@ -75,7 +71,7 @@ func (q *AccessQuery) check() error {
 }
 
 // resolveIdentity returns the identity for name. A client that is really called "anonymous" takes
-// precedence over [Anonymous].
+// precedence over [adminapi.Anonymous].
 func resolveIdentity(rules *access.Rules, name string) (identity string, err error) {
 	switch {
 	case rules.Knows(name):
@@ -83,15 +79,15 @@ func resolveIdentity(rules *access.Rules, name string) (identity string, err err
 	case withoutAnonymous(name) == "":
 		return "", nil
 	}
-	names := append(rules.Names(), Anonymous)
+	names := append(rules.Names(), adminapi.Anonymous)
 	const maxNames = 10
 	if len(names) > maxNames {
-		names = append(names[:maxNames-1], "others, or "+Anonymous)
+		names = append(names[:maxNames-1], "others, or "+adminapi.Anonymous)
 	}
 	return "", fmt.Errorf("the access rules have no client %q; use one of %s", name, strings.Join(names, ", "))
 }
 
-func decide(d *AccessDecision, rules *access.Rules, holder string) {
+func decide(d *adminapi.AccessDecision, rules *access.Rules, holder string) {
 	rights := access.Acquire
 	switch d.Op {
 	case "query":
@@ -123,14 +119,14 @@ func serveMay(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	q := AccessQuery{Identity: p.Get("identity"), Op: p.Get("op"), Key: p.Get("key")}
+	q := adminapi.AccessQuery{Identity: p.Get("identity"), Op: p.Get("op"), Key: p.Get("key")}
 	if p.Has("holder") {
 		q.Holder = new(p.Get("holder"))
 	}
 	if err := v.requireAllKeys("test the access rules"); err != nil {
 		return err
 	}
-	d, err := q.Evaluate(v.node.Options().Access)
+	d, err := Evaluate(q, v.node.Options().Access)
 	if err != nil {
 		return &Error{http.StatusBadRequest, err}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 )
@@ -47,12 +48,12 @@ func TestMayReportsDecidingRule(t *testing.T) {
 		{"team-a release shared/x former", true, `the rules have no client "former", so its locks are treated as anonymous`},
 		{"team-a query shared/x", false, "no rule allows it"},
 	} {
-		var got AccessDecision
+		var got adminapi.AccessDecision
 		status := s.request(http.MethodGet, "/lock/may?"+mayQuery(c.query), &got)
 		if status != http.StatusOK || got.Allowed != c.allowed || !strings.Contains(got.Because, c.because) {
 			t.Errorf("%s: status %d, %t, %s", c.query, status, got.Allowed, got.Because)
 		}
-		if hasQuota := strings.HasPrefix(c.query, "team-a "); hasQuota != (got.Quota != nil && *got.Quota == Quota{MaxKeys: 3, MaxLease: Seconds(time.Hour)}) {
+		if hasQuota := strings.HasPrefix(c.query, "team-a "); hasQuota != (got.Quota != nil && *got.Quota == adminapi.Quota{MaxKeys: 3, MaxLease: adminapi.Seconds(time.Hour)}) {
 			t.Errorf("%s: the quota is %+v", c.query, got.Quota)
 		}
 	}
@@ -70,7 +71,7 @@ func mayQuery(words string) string {
 
 func TestMayAllowsEverythingWithoutRules(t *testing.T) {
 	s := newServer(t)
-	var got AccessDecision
+	var got adminapi.AccessDecision
 	if status := s.request(http.MethodGet, "/lock/may?"+mayQuery("team-a acquire x"), &got); status != http.StatusOK || !got.Allowed || !strings.HasPrefix(got.Because, "there are no access rules") {
 		t.Errorf("status %d, %+v", status, got)
 	}
@@ -92,7 +93,7 @@ func TestStatusListsExpiringAccessTokens(t *testing.T) {
 	options := replication.DefaultOptions()
 	options.Access = access.NewRules(nil, []access.Client{{Name: "team-a", Tokens: []access.TokenHash{token}, Ends: map[access.TokenHash]time.Time{token: time.Now().Add(time.Hour)}}})
 	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
-	var got Status
+	var got adminapi.Status
 	if s.request(http.MethodGet, "/lock/status", &got); len(got.TokenEnds) != 1 || got.TokenEnds[0].Identity != "team-a" || got.TokenEnds[0].Ended {
 		t.Errorf("got %+v, want one unexpired token of team-a", got.TokenEnds)
 	}

@@ -1,16 +1,17 @@
 package api
 
 import (
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
 // describeOperator returns nil for an administrator.
-func (v *view) describeOperator() *Operator {
+func (v *view) describeOperator() *adminapi.Operator {
 	o := v.operator
 	if o == access.Administrator {
 		return nil
 	}
-	info := &Operator{Name: o.Name, SeesAll: o.MayOnAllKeys(access.Look)}
+	info := &adminapi.Operator{Name: o.Name, SeesAll: o.MayOnAllKeys(access.Look)}
 	info.Allow.ForceRelease, info.Allow.Look = splitByRight(o.Grants, access.ForceRelease)
 	info.Allow.Handoff = o.Handoff
 	if v.readOnly {

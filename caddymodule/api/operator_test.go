@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 )
@@ -92,7 +93,7 @@ func TestOperatorRightsMatrix(t *testing.T) {
 				t.Errorf("operator %+v, %s: got %d %v, want allowed = %t", d, request, status, resp, allowed)
 			}
 		}
-		var page Page
+		var page adminapi.Page
 		s.request(http.MethodGet, "/lock/keys", &page)
 		var listed []string
 		for _, l := range page.Keys {

@@ -3,18 +3,19 @@ package api
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
 
-func source(n Node) Source {
+func source(n Node) adminapi.Source {
 	s := n.Status()
 	return sourceOf(&s)
 }
 
-func sourceOf(s *replication.Status) Source {
-	from := Source{Role: string(s.Role), Active: s.Active, WaitersIncomplete: s.IsCopy}
+func sourceOf(s *replication.Status) adminapi.Source {
+	from := adminapi.Source{Role: string(s.Role), Active: s.Active, WaitersIncomplete: s.IsCopy}
 	for _, p := range s.Peers {
 		if p.This {
 			from.Node = p.Address
@@ -23,36 +24,36 @@ func sourceOf(s *replication.Status) Source {
 	return from
 }
 
-func ownerOf(o lockcore.Owner) Owner {
-	return Owner{Client: o.Client, Identity: o.Identity, Address: o.Addr, ClientName: wire.ClientName(o.Client)}
+func ownerOf(o lockcore.Owner) adminapi.Owner {
+	return adminapi.Owner{Client: o.Client, Identity: o.Identity, Address: o.Addr, ClientName: wire.ClientName(o.Client)}
 }
 
-func lockOf(l *replication.Lock) Lock {
-	lock := Lock{Key: KeyOf(l.Key), Waiters: l.Waiters, LongestWait: Seconds(l.Waited), Holders: l.Holders}
+func lockOf(l *replication.Lock) adminapi.Lock {
+	lock := adminapi.Lock{Key: adminapi.KeyOf(l.Key), Waiters: l.Waiters, LongestWait: adminapi.Seconds(l.Waited), Holders: l.Holders}
 	if l.Token != 0 {
-		lock.Hold = &Hold{
+		lock.Hold = &adminapi.Hold{
 			Token: l.Token, Holder: ownerOf(l.Holder), Sharing: sharingOf(l.Limit),
-			Lease: Seconds(l.Lease), LeaseLeft: Seconds(l.Left), HeldFor: Seconds(l.Age),
+			Lease: adminapi.Seconds(l.Lease), LeaseLeft: adminapi.Seconds(l.Left), HeldFor: adminapi.Seconds(l.Age),
 			GrantedAt: time.Now().Add(-l.Age).UTC().Truncate(time.Millisecond),
 		}
 	}
 	return lock
 }
 
-func locksOf(list []replication.Lock) []Lock {
-	locks := make([]Lock, len(list))
+func locksOf(list []replication.Lock) []adminapi.Lock {
+	locks := make([]adminapi.Lock, len(list))
 	for i := range list {
 		locks[i] = lockOf(&list[i])
 	}
 	return locks
 }
 
-func waitersOf(list []replication.Waiter) []Waiter {
-	waiters := make([]Waiter, len(list))
+func waitersOf(list []replication.Waiter) []adminapi.Waiter {
+	waiters := make([]adminapi.Waiter, len(list))
 	for i, w := range list {
-		waiters[i] = Waiter{Owner: ownerOf(w.Owner), Waited: Seconds(w.Age), Lease: Seconds(w.Lease), Away: w.Away, Sharing: sharingOf(w.Limit)}
+		waiters[i] = adminapi.Waiter{Owner: ownerOf(w.Owner), Waited: adminapi.Seconds(w.Age), Lease: adminapi.Seconds(w.Lease), Away: w.Away, Sharing: sharingOf(w.Limit)}
 		if w.Left != lockcore.Forever {
-			waiters[i].WaitLeft = new(Seconds(w.Left))
+			waiters[i].WaitLeft = new(adminapi.Seconds(w.Left))
 		}
 	}
 	return waiters

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -23,16 +24,16 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 	if status.Waiting != nil {
 		waiting, lowerBound = max(waiting, *status.Waiting), false
 	}
-	return writeJSON(w, Status{
+	return writeJSON(w, adminapi.Status{
 		Source:     sourceOf(&status),
 		Generation: status.Generation,
-		Version:    version(), Started: started.UTC().Truncate(time.Millisecond), Uptime: Seconds(time.Since(started)),
+		Version:    version(), Started: started.UTC().Truncate(time.Millisecond), Uptime: adminapi.Seconds(time.Since(started)),
 		Peers: peersOf(status.Peers),
-		Held:  stats.Held, Waiting: waiting, WaitingIsLeast: lowerBound, Contended: stats.Contended, LongestWait: Seconds(stats.LongestWait),
+		Held:  stats.Held, Waiting: waiting, WaitingIsLeast: lowerBound, Contended: stats.Contended, LongestWait: adminapi.Seconds(stats.LongestWait),
 		Holders: stats.Holders, Connections: stats.Connections, Crowd: v.connectionSummary(), Memory: stats.Memory.Taken,
 		Totals: totalsOf(&stats),
-		Limits: Limits{
-			MaxLease: Seconds(limits.MaxLease), MaxKeys: limits.MaxKeys, MaxWaitersPerKey: limits.MaxWaitersPerKey,
+		Limits: adminapi.Limits{
+			MaxLease: adminapi.Seconds(limits.MaxLease), MaxKeys: limits.MaxKeys, MaxWaitersPerKey: limits.MaxWaitersPerKey,
 			MaxWaiters: limits.MaxWaiters, MaxConnections: limits.MaxConnections, MaxKeyBytes: limits.MaxKeyBytes,
 			Memory: stats.Memory.Limit, MemoryFrom: limits.MemoryFrom,
 			Keys: stats.Memory.Keys, KeysLimitedBy: string(stats.Memory.KeysBound),
@@ -47,18 +48,18 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 // guesserShownFor is how long a guesser stays in the status.
 const guesserShownFor = time.Hour
 
-func (v *view) guesser(s *replication.Stats) *Guesser {
+func (v *view) guesser(s *replication.Stats) *adminapi.Guesser {
 	last := s.LastGuesser
 	if last == nil || time.Since(last.Time) > guesserShownFor || !v.seesAll() {
 		return nil
 	}
-	return &Guesser{Owner: ownerOf(last.Owner), Time: last.Time.UTC().Truncate(time.Millisecond)}
+	return &adminapi.Guesser{Owner: ownerOf(last.Owner), Time: last.Time.UTC().Truncate(time.Millisecond)}
 }
 
-func totalsOf(s *replication.Stats) Totals {
-	t := Totals{
+func totalsOf(s *replication.Stats) adminapi.Totals {
+	t := adminapi.Totals{
 		Granted: s.Granted, Released: s.Released, Forced: s.Forced, Expired: s.Expired, TimedOut: s.TimedOut,
-		Waited: Seconds(s.Waits.Sum * float64(time.Second)),
+		Waited: adminapi.Seconds(s.Waits.Sum * float64(time.Second)),
 	}
 	for _, count := range s.Refused {
 		t.Refused += count
@@ -66,15 +67,15 @@ func totalsOf(s *replication.Stats) Totals {
 	return t
 }
 
-func peersOf(list []replication.Peer) []Peer {
-	peers := make([]Peer, len(list))
+func peersOf(list []replication.Peer) []adminapi.Peer {
+	peers := make([]adminapi.Peer, len(list))
 	for i, p := range list {
-		peers[i] = Peer{
+		peers[i] = adminapi.Peer{
 			Address: p.Address, This: p.This, Role: string(p.Role), Linked: p.Linked, Synced: p.Synced,
-			HeldOff: Seconds(p.HeldOff), Error: p.Trouble, BlocksShared: p.Old, CopyWithheld: p.CopyWithheld, Voter: p.Voter,
+			HeldOff: adminapi.Seconds(p.HeldOff), Error: p.Trouble, BlocksShared: p.Old, CopyWithheld: p.CopyWithheld, Voter: p.Voter,
 		}
 		if p.Measured {
-			peers[i].Lag, peers[i].LagTime = new(p.Missing), new(Seconds(p.Behind))
+			peers[i].Lag, peers[i].LagTime = new(p.Missing), new(adminapi.Seconds(p.Behind))
 		}
 	}
 	return peers
@@ -104,13 +105,13 @@ var version = sync.OnceValue(func() string {
 })
 
 // connectionSummary returns nil unless the operator may see all keys.
-func (v *view) connectionSummary() *ConnectionSummary {
+func (v *view) connectionSummary() *adminapi.ConnectionSummary {
 	node, ok := v.node.(extendedNode)
 	if !ok || !v.seesAll() {
 		return nil
 	}
 	c := node.ConnSummary()
-	return &ConnectionSummary{
+	return &adminapi.ConnectionSummary{
 		WithoutRight: c.Evictable, BusiestNetwork: c.Network, FromNetwork: c.FromNetwork,
 		BusiestIdentity: c.Identity, OfIdentity: c.OfIdentity,
 	}
@@ -118,13 +119,13 @@ func (v *view) connectionSummary() *ConnectionSummary {
 
 // tokenExpiries returns the tokens that have expired or expire within two weeks, earliest first.
 // The list is empty unless the operator may see all keys.
-func (v *view) tokenExpiries(now time.Time) []TokenExpiry {
-	list := []TokenExpiry{}
+func (v *view) tokenExpiries(now time.Time) []adminapi.TokenExpiry {
+	list := []adminapi.TokenExpiry{}
 	if !v.seesAll() {
 		return list
 	}
 	for _, expiry := range v.node.Options().Access.TokenExpiries(time.Time{}, now.Add(replication.TokenNotice)) {
-		list = append(list, TokenExpiry{Identity: expiry.Identity, Until: expiry.End.UTC(), Ended: !now.Before(expiry.End)})
+		list = append(list, adminapi.TokenExpiry{Identity: expiry.Identity, Until: expiry.End.UTC(), Ended: !now.Before(expiry.End)})
 	}
 	return list
 }

@@ -3,17 +3,18 @@ package api
 import (
 	"net/http"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 )
 
 // Usages lists the identities that have keys, waiters or connections on the node.
 type Usages struct {
-	Source
-	Usages []Usage `json:"usages"`
+	adminapi.Source
+	Usages []adminapi.Usage `json:"usages"`
 }
 
-func allowanceOf(a replication.Allowance) Allowance {
-	return Allowance{Used: a.Used, Limit: a.Limit, Bound: string(a.Bound), Refused: a.Refused, Near: a.Near()}
+func allowanceOf(a replication.Allowance) adminapi.Allowance {
+	return adminapi.Allowance{Used: a.Used, Limit: a.Limit, Bound: string(a.Bound), Refused: a.Refused, Near: a.Near()}
 }
 
 // usages returns each identity's usage, sorted by name. It returns nil unless the operator may see
@@ -26,21 +27,21 @@ func (v *view) usages() []replication.Usage {
 	return node.Usages()
 }
 
-func usagesOf(usages []replication.Usage) []Usage {
-	list := make([]Usage, 0, len(usages))
+func usagesOf(usages []replication.Usage) []adminapi.Usage {
+	list := make([]adminapi.Usage, 0, len(usages))
 	for _, u := range usages {
-		list = append(list, Usage{
+		list = append(list, adminapi.Usage{
 			Identity: u.Identity, Keys: allowanceOf(u.Keys), Waiters: allowanceOf(u.Waiters), Connections: allowanceOf(u.Connections),
-			MaxLease: Seconds(u.MaxLease),
+			MaxLease: adminapi.Seconds(u.MaxLease),
 		})
 	}
 	return list
 }
 
-// maxNearLimits limits the length of [Status.NearLimits].
+// maxNearLimits limits the length of [adminapi.Status.NearLimits].
 const maxNearLimits = 20
 
-func (v *view) nearLimits() []Usage {
+func (v *view) nearLimits() []adminapi.Usage {
 	return usagesOf(replication.Fullest(v.usages(), maxNearLimits, (*replication.Usage).IsNear))
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 )
@@ -86,7 +87,7 @@ func TestContendedListsOnlyVisibleKeys(t *testing.T) {
 		s.addWaiter(key)
 	}
 	s.addWaiter("others")
-	var got Contended
+	var got adminapi.Contended
 	if s.request(http.MethodGet, "/lock/contended?limit=1", &got); len(got.Longest) != 1 || got.Longest[0].Text != "own/x" || len(got.Crowded) != 1 || got.Crowded[0].Text != "own/x" {
 		t.Errorf("got longest %+v and crowded %+v, want own/x in both", got.Longest, got.Crowded)
 	}

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -56,7 +56,7 @@ func TestProcessCommandsFindHoldersBeyondTheFirstPage(t *testing.T) {
 	if out := o.expectAdmin(0, "show doc --all", token, "1-of-9000"); strings.Count(out, `@web3"`) != 1502 || strings.Contains(out, " more;") {
 		t.Errorf("show --all lists %d holders, want all 1502", strings.Count(out, `@web3"`))
 	}
-	var found api.Lock
+	var found adminapi.Lock
 	out := o.expectAdmin(0, "ls --json --holder needle")
 	if err := json.Unmarshal([]byte(out), &found); err != nil || wire.FormatToken(found.Token) != token || len(found.Holds) != 1 {
 		t.Errorf("got %s, %v; want only the token %s", out, err, token)

@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -216,13 +216,13 @@ func TestProcessShowTruncatesLongQueue(t *testing.T) {
 func TestProcessOperatorCommandsPrintJSON(t *testing.T) {
 	o := newOperator(t)
 	token := o.acquire("k")
-	var status api.Status
+	var status adminapi.Status
 	out, _ := o.wantAdmin(0, "status", "--json")
 	if err := json.Unmarshal([]byte(out), &status); err != nil || status.Held != 1 || status.Role != "active" || strings.Count(out, "\n") != 1 {
 		t.Errorf("status: got %q (%v)", out, err)
 	}
 	for _, args := range [][]string{{"ls", "--json"}, {"show", "k", "--json"}} {
-		var lock api.Lock
+		var lock adminapi.Lock
 		out, _ := o.wantAdmin(0, args...)
 		if err := json.Unmarshal([]byte(out), &lock); err != nil || lock.Hold == nil || fmt.Sprint(lock.Token) != token || strings.Count(out, "\n") != 1 {
 			t.Errorf("%s: got %q (%v)", args, out, err)
@@ -360,7 +360,7 @@ func TestProcessDenialsListsDeniedRequests(t *testing.T) {
 	o.want(cli.ExitRefused, "acquire", "pay roll", "--try")
 	out, _ := o.wantAdmin(0, "denials")
 	wantParts(t, out, "KEY ", `"pay\x20roll"  acquire  `, " at 127.0.0.1:", "  no-right  1 ")
-	var denial api.Denial
+	var denial adminapi.Denial
 	out, _ = o.wantAdmin(0, "denials", "--json")
 	if err := json.Unmarshal([]byte(out), &denial); err != nil || denial.Text != "pay roll" || denial.Reason != "no-right" || denial.Count != 1 {
 		t.Errorf("got %s (%v), want one no-right denial", out, err)

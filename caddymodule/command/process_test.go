@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
 func TestProcessRunPassesLockAndReleasesIt(t *testing.T) {
@@ -298,7 +298,7 @@ func TestProcessBinaryKeySurvivesJSON(t *testing.T) {
 	s.serve()
 	for _, args := range [][]string{{"acquire", "\xff/k", "--json"}, {"query", "\xff/k", "--json"}} {
 		out, _ := s.want(0, args...)
-		var got api.Key
+		var got adminapi.Key
 		if err := json.Unmarshal([]byte(out), &got); err != nil || got.Raw() != "\xff/k" {
 			t.Errorf("caddy lock %q: got %q (%v)", args, out, err)
 		}

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
 // logins all have the password "night", with a hash that is quick to compare.
@@ -66,7 +66,7 @@ func TestOperatorSeesOnlyAllowedKeys(t *testing.T) {
 		hold(t, locks, key)
 	}
 	anna := session{t, address, "anna"}
-	var page api.Page
+	var page adminapi.Page
 	anna.get("/keys", &page)
 	if len(page.Keys) != 2 || page.More {
 		t.Errorf("got %+v, want anna's two keys", page)
@@ -85,7 +85,7 @@ func TestOperatorSeesOnlyAllowedKeys(t *testing.T) {
 			t.Errorf("anna looks at %s: %d %s", key, held, resp)
 		}
 	}
-	var chief api.Page
+	var chief adminapi.Page
 	session{t, address, "ops"}.get("/keys", &chief)
 	if len(chief.Keys) != 6 {
 		t.Errorf("got %+v, want all six keys", chief)
@@ -115,7 +115,7 @@ func TestOperatorForceReleasesOnlyAllowedKeys(t *testing.T) {
 			t.Errorf("chief force-releases %s: got %d %s, want 200", key, status, body)
 		}
 	}
-	var detail api.Detail
+	var detail adminapi.Detail
 	for key, may := range map[string]bool{"team-a/jobs/1": true, "team-a/x": false} {
 		hold(t, locks, key)
 		if anna.get("/keys/?key="+key, &detail); detail.MayForceRelease != may {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
 func TestProcessEmptyNodeIsReadyOnlyInSync(t *testing.T) {
@@ -27,7 +27,7 @@ func TestProcessEmptyNodeIsReadyOnlyInSync(t *testing.T) {
 			n.Start()
 			n.awaitReady()
 			answer, err := n.AdminRequest(Timeout, http.MethodGet, "/lock/status", "")
-			var status api.Status
+			var status adminapi.Status
 			if err != nil || json.Unmarshal([]byte(answer), &status) != nil {
 				t.Fatalf("got the status %q and the error %v", answer, err)
 			}
