@@ -7,11 +7,13 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyevents"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/claim"
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/caddymodule/internal/logqueue"
+	"github.com/caddylock/caddylock/caddymodule/internal/metrics"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/internal/logline"
 )
@@ -225,6 +227,17 @@ func (a *App) Provision(ctx caddy.Context) error {
 	a.host = acquireHost()
 	a.warnOfNoServer(ctx)
 	a.warnOfNoPeers(log)
+	return nil
+}
+
+// registerMetrics adds the collector to the configuration's registry, unless it is already there.
+// Both Admin and App call it, because Caddy replaces the admin endpoint before it provisions the
+// apps, and keeps the new endpoint even if they fail.
+func registerMetrics(ctx caddy.Context) error {
+	err := ctx.GetMetricsRegistry().Register(metrics.Collector{Node: currentNode})
+	if _, already := errors.AsType[prometheus.AlreadyRegisteredError](err); err != nil && !already {
+		return fmt.Errorf("registering the metrics: %w", err)
+	}
 	return nil
 }
 

@@ -17,14 +17,13 @@
 //
 // Configuration:
 //
-//	app.go               the app's JSON fields and lifecycle methods
+//	app.go               the app's JSON fields, lifecycle methods and metrics
 //	caddyfile*.go        Caddyfile syntax of the global lock block and its access block
-//	settings.go          defaults and validation of limits and timeouts
+//	settings.go          defaults and validation of limits and timeouts, the audit logger
 //	cluster.go           advertise, peers and secret
 //	peertls.go           peer_tls and dialling peers
 //	access*.go           rules, credentials, quotas, operators, and warnings about them
 //	revocation.go        loading and watching crl_file
-//	audit.go             the audit trail's logger
 //	placeholder.go       placeholder expansion
 //	servers.go           checks of the servers that have a lock handler
 //	openlistener.go      warnings about unprotected listeners
@@ -39,7 +38,6 @@
 //	conn.go              a layer4 connection as the node sees it
 //	admin*.go            admin routes
 //	operatorauth.go      identifying the operator behind an HTTP request
-//	metrics.go           registering the metrics
 //	inuse.go             state for the tests' leak checks
 //
 // Subpackages:

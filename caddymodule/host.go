@@ -141,6 +141,16 @@ func (h *host) remove(a *App) error {
 	return nil
 }
 
+// awaitAudit waits until the audit trail has stopped using a's log, which Caddy closes next.
+func (h *host) awaitAudit(a *App) {
+	if a.settings.audit == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), a.settings.shutdownTimeout)
+	defer cancel()
+	_ = h.node.Load().AwaitAudit(ctx) // After a timeout, the rest goes to the next log.
+}
+
 // setApps replaces the running apps and reconfigures the node if that affects its settings. The
 // caller holds mu.
 func (h *host) setApps(apps []*App) {

@@ -3,6 +3,7 @@ package caddymodule
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/config"
 )
@@ -96,4 +98,11 @@ func (a *App) resolveModes(o *replication.Options) error {
 	journal, err := option.Choice("journal", a.Journal, config.JournalModes)
 	o.Sync, o.Quorum, o.Journal = a.Replication == "sync", a.Replication == "quorum", replication.JournalMode(journal)
 	return err
+}
+
+// auditLog returns the logger lock.audit. Its lines name the node by its advertised address, or by
+// the hostname if it has none.
+func auditLog(ctx caddy.Context, advertise string) *zap.Logger {
+	hostname, _ := os.Hostname()
+	return logline.Printable(ctx.Logger()).Named("audit").With(zap.String("node", cmp.Or(advertise, hostname)))
 }
