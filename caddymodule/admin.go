@@ -159,7 +159,6 @@ func apiError(status int, err error) error { return caddy.APIError{HTTPStatus: s
 
 // Interface guards
 var (
-	_ caddy.Module      = (*Admin)(nil)
 	_ caddy.Provisioner = (*Admin)(nil)
 	_ caddy.AdminRouter = (*Admin)(nil)
 )

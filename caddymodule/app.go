@@ -305,9 +305,7 @@ func (a *App) UnmarshalJSON(data []byte) error {
 
 // Interface guards
 var (
-	_ caddy.App           = (*App)(nil)
-	_ caddy.Provisioner   = (*App)(nil)
-	_ caddy.CleanerUpper  = (*App)(nil)
-	_ caddyevents.Handler = stoppingHandler{}
-	_ caddyevents.Handler = startedHandler{}
+	_ caddy.App          = (*App)(nil)
+	_ caddy.Provisioner  = (*App)(nil)
+	_ caddy.CleanerUpper = (*App)(nil)
 )

@@ -278,6 +278,3 @@ func (h *host) shutdownLocked() error {
 
 // serve serves a connection until it closes.
 func (h *host) serve(conn net.Conn) error { return h.node.Load().Serve(conn) }
-
-// Interface guard
-var _ caddy.Destructor = (*host)(nil)

@@ -41,6 +41,7 @@ type extendedNode interface {
 	ContendedAmong(limit int, filter func(key []byte) bool) (longest, crowded []replication.Lock)
 	Denials() []replication.Denial
 	ForceReleaseFor(key string, token uint64, by replication.Requester) (replication.Lock, error)
+	Holders(key string, after uint64, limit int) replication.HolderPage
 	Usages() []replication.Usage
 }
 
@@ -106,11 +107,15 @@ func certificateSubject(r *http.Request) string {
 // ServeHTTP handles a request and writes any error as JSON.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := h.Serve(w, r); err != nil {
-		failure := err.(*Error)
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(failure.Status)
-		_ = json.NewEncoder(w).Encode(map[string]string{"error": failure.Error()})
+		WriteError(w, err.(*Error).Status, err.Error())
 	}
+}
+
+// WriteError writes an error response in the API's format.
+func WriteError(w http.ResponseWriter, status int, message string) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(map[string]string{"error": message})
 }
 
 // Serve is like ServeHTTP but leaves writing the error to the caller. The error is always an

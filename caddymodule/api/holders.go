@@ -14,16 +14,9 @@ func sharingOf(limit lockcore.Limit) (s adminapi.Sharing) {
 	return s
 }
 
-// sharingNode is a [Node] whose keys can have several holders.
-type sharingNode interface {
-	Holders(key string, after uint64, limit int) replication.HolderPage
-}
-
-var _ sharingNode = (*replication.Node)(nil)
-
 // holders returns a page of a key's holders. The caller has checked the operator's rights.
 func (v *view) holders(key string, after uint64, limit int) (page replication.HolderPage) {
-	if node, ok := v.node.(sharingNode); ok {
+	if node, ok := v.node.(extendedNode); ok {
 		return node.Holders(key, after, limit)
 	}
 	if page.Newest, _, _ = v.node.Lock(key); page.Newest.Token > after {

@@ -151,5 +151,4 @@ var (
 	_ caddy.Provisioner           = (*Handler)(nil)
 	_ caddyfile.Unmarshaler       = (*Handler)(nil)
 	_ caddyhttp.MiddlewareHandler = (*Handler)(nil)
-	_ caddyevents.Handler         = stoppingHandler{}
 )

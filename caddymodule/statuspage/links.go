@@ -76,7 +76,7 @@ func checkPageURL(page string) error {
 // serveLinks sends the configured URLs as a JSON object, keyed by node.
 func (h *Handler) serveLinks(w http.ResponseWriter, r *http.Request) {
 	if failure, ok := errors.AsType[*api.Error](h.api.Authorize(r)); ok {
-		writeError(w, failure.Status, failure.Error())
+		api.WriteError(w, failure.Status, failure.Error())
 		return
 	}
 	urls := map[string]string{}

@@ -2,7 +2,6 @@ package statuspage
 
 import (
 	"embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -50,10 +49,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.
 		w.Header().Set("Content-Type", contentType)
 		http.ServeFileFS(w, r, files, "page/"+name)
 	case strings.HasSuffix(name, "/") && !strings.HasPrefix(name, "keys/") && r.Method != http.MethodDelete:
-		writeError(w, http.StatusNotFound, "the status page is served at /; to mount it here, use handle_path /"+name+"* { lock_status }")
+		api.WriteError(w, http.StatusNotFound, "the status page is served at /; to mount it here, use handle_path /"+name+"* { lock_status }")
 	default:
 		if err := sameOrigin.Check(r); err != nil {
-			writeError(w, http.StatusForbidden, "cross-origin request rejected: "+err.Error())
+			api.WriteError(w, http.StatusForbidden, "cross-origin request rejected: "+err.Error())
 			return nil
 		}
 		h.api.ServeHTTP(w, r)
@@ -102,10 +101,4 @@ func redirect(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Location", location)
 	w.WriteHeader(http.StatusFound)
-}
-
-func writeError(w http.ResponseWriter, status int, message string) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"error": message})
 }

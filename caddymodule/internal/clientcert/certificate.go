@@ -60,8 +60,5 @@ func (c *certificate) Expires() time.Time {
 	return c.leaf.NotAfter
 }
 
-// Interface guards
-var (
-	_ access.Certificate  = (*certificate)(nil)
-	_ replication.Chained = (*certificate)(nil)
-)
+// Interface guard
+var _ replication.Chained = (*certificate)(nil)

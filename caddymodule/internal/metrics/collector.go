@@ -110,11 +110,10 @@ const maxIdentities = 50
 // identities emits the usage of identities that may need an operator's attention.
 func (s sink) identities(usages []replication.Usage) {
 	for _, u := range replication.Fullest(usages, maxIdentities, isLimited) {
-		name := u.Identity
 		for resource, a := range map[string]*replication.Allowance{"keys": &u.Keys, "waiters": &u.Waiters, "connections": &u.Connections} {
-			s.gauge(metricIdentityUsed, float64(a.Used), name, resource)
-			s.gauge(metricIdentityLimit, float64(a.Limit), name, resource)
-			s.count(metricIdentityRefusals, a.Refused, name, resource)
+			s.gauge(metricIdentityUsed, float64(a.Used), u.Identity, resource)
+			s.gauge(metricIdentityLimit, float64(a.Limit), u.Identity, resource)
+			s.count(metricIdentityRefusals, a.Refused, u.Identity, resource)
 		}
 	}
 }
