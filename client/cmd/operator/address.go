@@ -16,7 +16,7 @@ import (
 
 const (
 	defaultAdminPort = "2019"
-	addressUsage     = "`address` of Caddy's admin endpoint, not of the lock port (default localhost:" + defaultAdminPort + ")"
+	addressUsage     = "`address` of Caddy's admin endpoint, not of the lock port (default $CADDY_ADMIN, then the service's socket, then localhost:" + defaultAdminPort + ")"
 )
 
 // serviceSocket is the admin endpoint of the service that packaging/ installs. Only root and

@@ -26,7 +26,7 @@ const adminExitHelp = `Exit codes:
   69  the admin endpoint is unreachable, or Caddy runs no lock server
   70  other error
   77  rejected, for example because the node is not active
-  79  the key is not held
+  79  the key is not held (only from show and force-release)
   128+n  ended by signal n`
 
 const (
@@ -149,7 +149,9 @@ func (a *adminClient) badResponse(err error) error {
 // not change.
 const noSuchPath = "there is nothing at this path"
 
-var errEarlierRelease = errors.New("runs an earlier release without this command; restart it with this release")
+// errUnknownPath also comes from a status page, which serves the API under other paths.
+var errUnknownPath = errors.New("does not offer this command, so it is a status page or an earlier release; " +
+	"set --address to the admin endpoint, or restart caddy with this release")
 
 // unreachable explains why a request got no response.
 func (a *adminClient) unreachable(err error) error {
@@ -184,7 +186,7 @@ func (a *adminClient) explain(status int, response []byte) error {
 			return cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s does not include the lock plugin", a.address)
 		}
 		if strings.HasPrefix(body.Error, noSuchPath) {
-			return cli.ExitErrorf(cli.ExitOther, "caddy at %s %w", a.address, errEarlierRelease)
+			return cli.ExitErrorf(cli.ExitOther, "caddy at %s %w", a.address, errUnknownPath)
 		}
 		code = cli.ExitNotHeld
 	}

@@ -26,11 +26,24 @@ func TestAdminErrorsMapToExitCodes(t *testing.T) {
 		{404, `{"error":"the key is not held and has no waiters"}`, cli.ExitNotHeld, "is not held"},
 		{404, `not found`, cli.ExitUnavailable, "does not include the lock plugin"},
 		// A binary is often replaced before its process is restarted.
-		{404, `{"error":"there is nothing at this path; ask for status, keys, keys/…, contended or events"}`, cli.ExitOther, "earlier release without this command; restart it"},
+		{404, `{"error":"there is nothing at this path; ask for status, keys, keys/…, contended or events"}`, cli.ExitOther, "an earlier release; set --address to the admin endpoint, or restart caddy"},
+		// A status page gives the same answer.
+		{404, `{"error":"there is nothing at this path"}`, cli.ExitOther, "does not offer this command, so it is a status page"},
 	} {
 		err := (&adminClient{address: "localhost:2019"}).explain(c.status, []byte(c.message))
 		if code := cli.ExitCode(err); code != c.code || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%d %s: got code %d, %v; want %d, %q", c.status, c.message, code, err, c.code, c.want)
+		}
+	}
+}
+
+func TestHelpNamesDefaultAddressesAndSourcesOfExitCode79(t *testing.T) {
+	t.Parallel()
+	cmd := newStatus(new(cli.System), nil)
+	help := cmd.Long + cmd.Flags().FlagUsages()
+	for _, want := range []string{"$CADDY_ADMIN, then the service's socket, then localhost:2019", "only from show and force-release"} {
+		if !strings.Contains(help, want) {
+			t.Errorf("the help lacks %q:\n%s", want, help)
 		}
 	}
 }

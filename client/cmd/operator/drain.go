@@ -98,7 +98,7 @@ func (d *drain) try(ctx context.Context) (message string, err error) {
 		active, err = d.request(ctx, "/lock/handoff")
 	default:
 		// An upgrade drains the running release with the new binary.
-		if active, err = d.request(ctx, "/lock/drain"); errors.Is(err, errEarlierRelease) && !d.hasFor() {
+		if active, err = d.request(ctx, "/lock/drain"); errors.Is(err, errUnknownPath) && !d.hasFor() {
 			active, err = state.Active, nil
 		}
 	}
