@@ -1,7 +1,9 @@
 package load
 
 import (
+	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -34,5 +36,63 @@ func (p *Pairs) Next(c *Conn, s *Slot) error {
 	if s.Answered() == noOp || !p.stopped.Load() {
 		c.Acquire(s)
 	}
+	return nil
+}
+
+// Contest is the shared state of the connections that contend for one key.
+type Contest struct {
+	stopped  atomic.Bool
+	held     atomic.Bool
+	last     token        // token of the latest grant; guarded by held
+	released atomic.Int64 // when the latest release was sent, since epoch, or 0
+}
+
+// Stop makes every connection end after its current pair.
+func (c *Contest) Stop() { c.stopped.Store(true) }
+
+// Contender is the script of one connection in a contest. It acquires and releases the key until
+// the contest is stopped, and at least once. Its units are handovers. Each connection needs its own
+// Contender and must have one slot.
+type Contender struct {
+	contest *Contest
+	gaps    Histogram
+}
+
+// NewContender returns the script for one more connection.
+func (c *Contest) NewContender() *Contender { return &Contender{contest: c} }
+
+// Gaps returns the times from sending a release on any connection to reading the next grant on this
+// one. Read it only after the connection's Run has returned.
+func (c *Contender) Gaps() *Histogram { return &c.gaps }
+
+// Next implements [Script].
+func (c *Contender) Next(conn *Conn, s *Slot) error {
+	switch s.Answered() {
+	case wire.OpAcquire:
+		return c.granted(conn, s)
+	case wire.OpRelease:
+		conn.Count()
+	}
+	if s.Answered() == noOp || !c.contest.stopped.Load() {
+		conn.Acquire(s)
+	}
+	return nil
+}
+
+func (c *Contender) granted(conn *Conn, s *Slot) error {
+	contest := c.contest
+	if contest.held.Swap(true) {
+		return fmt.Errorf("the key %q was granted with token %s while another client held it", s.key, s.Token())
+	}
+	if !contest.last.isBelow(s.Token()) {
+		return fmt.Errorf("the key %q was granted with token %s after token %s", s.key, s.Token(), contest.last.text())
+	}
+	contest.last.set(s.Token())
+	if released := contest.released.Load(); released != 0 {
+		c.gaps.Add(conn.now - time.Duration(released))
+	}
+	contest.held.Store(false)
+	contest.released.Store(int64(sinceEpoch()))
+	conn.Release(s)
 	return nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -100,4 +101,23 @@ func (s *System) Print(text string) error {
 func (s *System) PrintStderr(message string) {
 	command := strings.TrimSpace(s.Name + " " + s.running)
 	_, _ = fmt.Fprintf(s.Stderr, "%s: %s\n", command, wire.Printable(strings.ReplaceAll(message, "\n", "; ")))
+}
+
+// untilSignal returns a context that a terminating signal cancels, with a *SignalError as its
+// cause.
+func (s *System) untilSignal() (ctx context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	signals := make(chan os.Signal, 1)
+	s.Notify(signals, TerminatingSignals()...)
+	go func() {
+		select {
+		case sig := <-signals:
+			cancel(&SignalError{Signal: sig})
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() {
+		s.StopNotify(signals)
+		cancel(nil)
+	}
 }

@@ -40,6 +40,15 @@ func addConnectionFlags(cmd *cobra.Command, sys *cli.System) *connection {
 	return c
 }
 
+// addTLSFlags declares the TLS flags, which package settings reads by name.
+func addTLSFlags(flags *pflag.FlagSet) {
+	flags.Bool("tls", false, "use TLS (or LOCK_TLS); the next four flags imply it")
+	flags.String("ca", "", "`file` with the CA certificates to trust instead of the system's (or LOCK_TLS_CA)")
+	flags.String("cert", "", "`file` with the client certificate (or LOCK_TLS_CERT)")
+	flags.String("key", "", "`file` with its private key (or LOCK_TLS_KEY)")
+	flags.String("server-name", "", "`name` in the server's certificate, if not the host dialled (or LOCK_TLS_SERVER_NAME)")
+}
+
 // resolve returns the server addresses and the TLS configuration, which is nil without TLS.
 func (c *connection) resolve() ([]string, *tls.Config, error) {
 	addrs, config, err := c.source().Servers(c.addrs)

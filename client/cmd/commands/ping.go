@@ -12,6 +12,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -213,4 +214,18 @@ func readState(lines *bufio.Reader) (state serverState, err error) {
 			}
 		}
 	}
+}
+
+// explainTLS adds a hint to errors that suggest that only one side uses TLS.
+func explainTLS(err error, config *tls.Config) error {
+	disconnected := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
+	switch {
+	case cli.Wraps[tls.RecordHeaderError](err):
+		return fmt.Errorf("%w; the server does not speak TLS: use --tls=false", err)
+	case disconnected && config == nil:
+		return fmt.Errorf("%w; the server may expect TLS: use --tls", err)
+	case disconnected:
+		return fmt.Errorf("%w; the server may not speak TLS", err)
+	}
+	return err
 }

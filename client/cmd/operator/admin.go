@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -216,4 +217,30 @@ func (a *adminClient) lock(ctx context.Context, key string) (lock *adminapi.Deta
 		return nil, cli.ExitErrorf(cli.ExitNotHeld, "%w; %s marks a key that was shortened for the terminal: '%s ls | cat' shows full keys", err, ellipsis, a.sys.Name)
 	}
 	return lock, err
+}
+
+const (
+	// completionTimeout is how long key completion may block the shell.
+	completionTimeout = time.Second
+	// maxCompletions limits the keys offered to the shell.
+	maxCompletions = 100
+)
+
+// completeKey offers the keys that are held or waited for.
+func (a *adminClient) completeKey(_ *cobra.Command, args []string, typed string) (keys []string, _ cobra.ShellCompDirective) {
+	a.timeout = completionTimeout
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	var page adminapi.Page
+	query := url.Values{"prefix": {typed}, "limit": {strconv.Itoa(maxCompletions)}}
+	if a.get(context.Background(), "/lock/keys", query, &page) != nil {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	for _, lock := range page.Keys {
+		if key := lock.Raw(); cli.QuoteKey(key) == key { // Skip keys that need quoting.
+			keys = append(keys, key)
+		}
+	}
+	return keys, cobra.ShellCompDirectiveNoFileComp
 }
