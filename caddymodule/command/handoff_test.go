@@ -42,9 +42,9 @@ func TestProcessHandoffPrintsNewActiveNode(t *testing.T) {
 		{"--address " + admin + " --to lock-b:7301 --for 30m", "POST /lock/handoff?for=30m0s&to=lock-b%3A7301"},
 		{"--address " + admin + " --to lock-b", "POST /lock/handoff?to=lock-b%3A7301"},
 	} {
-		out, _ := s.want(0, append([]string{"handoff"}, strings.Fields(c.args)...)...)
-		if out != "lock-b:7301 is active now\n" {
-			t.Errorf("handoff %s: got %q", c.args, out)
+		out, stderr := s.want(0, append([]string{"handoff"}, strings.Fields(c.args)...)...)
+		if out != "lock-b:7301 is active now\n" || stderr != "" {
+			t.Errorf("handoff %s: got stdout %q and stderr %q", c.args, out, stderr)
 		}
 		if got := <-asked; got != c.want {
 			t.Errorf("handoff %s asks %s, want %s", c.args, got, c.want)

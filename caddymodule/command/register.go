@@ -24,7 +24,11 @@ func init() {
 			sys.Exit = exitThroughCaddy
 			sys.SetUp(lock, append(commands.Client(sys), operator.Commands(sys, &operator.Caddy{
 				AdminAddress: func(file, adapter string) (string, error) {
-					return caddycmd.DetermineAdminAPIAddress("", nil, file, adapter)
+					config, err := readConfig(sys, file, adapter) // Caddy would log that it reads the file.
+					if err != nil {
+						return "", err
+					}
+					return caddycmd.DetermineAdminAPIAddress("", config, file, adapter)
 				},
 				Decide: func(file, adapter string, q adminapi.AccessQuery) (*adminapi.AccessDecision, error) {
 					return decide(sys, file, adapter, q)
