@@ -1,7 +1,7 @@
 // Package bench measures the lock server end to end. Caddy with the plugin runs in one process and
 // a load generator in another, connected over loopback. The package needs Linux. The results are
-// in docs/reference/benchmarks.md, and each benchmark's comment explains its metrics.
-// optimizations.md records which designs paid off.
+// in docs/reference/benchmarks.md and results.md, and each benchmark's comment explains its
+// metrics. optimizations.md records which designs paid off.
 //
 //	go test -run '^$' -bench EndToEnd ./test/bench     # throughput, CPU time and latency
 //	go test -run '^$' -bench Goroutines ./test/bench   # the cost of the Go client
