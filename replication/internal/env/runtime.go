@@ -3,6 +3,8 @@
 package env
 
 import (
+	"hash/fnv"
+	"os"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -94,4 +96,15 @@ func IsClosed(c <-chan struct{}) bool {
 	default:
 		return false
 	}
+}
+
+// bootID returns the value of [Runtime.Boot]. Only Linux has the file.
+func bootID() uint64 {
+	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return 0
+	}
+	hash := fnv.New64a()
+	_, _ = hash.Write(id)
+	return hash.Sum64()
 }
