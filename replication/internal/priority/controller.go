@@ -59,7 +59,8 @@ type Controller struct {
 	startup    startup
 	origin     origin
 	healing    healing
-	upgrade    *upgradeGuard
+	// peerAbilities has the last announcement of each live peer.
+	peerAbilities map[string]engine.Abilities
 
 	// These only serve the log and the status.
 	syncWarning syncWarning
@@ -70,13 +71,14 @@ type Controller struct {
 // New returns a controller that has not started. It registers itself with its parts.
 func New(node *engine.Parts, p Parts) *Controller {
 	c := &Controller{
-		Parts: p, upgrade: newUpgradeGuard(node.Env, node.State, node.Shards, p.ActOld), links: make(map[string]*link),
+		Parts: p, peerAbilities: make(map[string]engine.Abilities), links: make(map[string]*link),
 		dialErrors: make(map[string]error), origin: origin{knew: make(map[string]uint64)},
 	}
 	c.Base.Parts, c.Tick, c.alarm.Func = node, c.tick, c.tick
 	c.startup.activated = make(chan struct{})
 	c.healing = healing{rivals: make(map[string]bool), alarm: env.Alarm{Func: c.healingTimedOut}}
 	p.Sender.Listener, p.Receiver.Listener = copyListener{c}, copyListener{c}
+	c.updateSharedAllowed()
 	return c
 }
 
@@ -107,7 +109,7 @@ func (c *Controller) step(event role.Event) {
 	for ; len(c.pending) > 0; c.pending = c.pending[1:] {
 		c.transitions.notePredecessor(c.machine)
 		outputs := c.machine.Step(c.observe(), c.pending[0])
-		c.upgrade.forgetDead(c.machine.Live)
+		c.forgetDead()
 		c.awaitRivalGrants()
 		for i := range outputs {
 			c.apply(&outputs[i])
@@ -126,7 +128,7 @@ func (c *Controller) observe() role.Observed {
 	mono, wall := c.Env.Clock()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		Precedence: !c.isActive() && c.upgrade.withholding(),
+		Precedence: !c.isActive() && c.withholdsCopies(),
 	}
 }
 

@@ -29,7 +29,7 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
 		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
 		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
-		msg.Abilities, msg.ModeMessage = c.upgrade.announcement(), c.modeMessage()
+		msg.Abilities, msg.ModeMessage = c.abilities(), c.modeMessage()
 	}
 	l.QueueControl(msg)
 }
@@ -130,7 +130,7 @@ func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 		l.gotHeartbeat, l.mergesSaved, l.mergesJournals = true, msg.MergesSaved, msg.MergesJournals
 		l.mode, l.stalled = msg.ModeMessage, msg.Stalled
 		c.checkQuorum()
-		c.upgrade.heard(l.Link, msg.Abilities, c.config.Advertise)
+		c.heardAbilities(l, msg.Abilities)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
 		c.noteStartGeneration(l.Addr(), msg.StartGeneration)
 		c.Agreement.Heard(&l.agreement, msg.Heartbeat.SecretMark, msg.Settings)
@@ -163,12 +163,12 @@ func (c *Controller) handleJoin(l *link, body []byte) error {
 func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
 	switch {
 	case join.Fetch && !c.isActive():
-		if c.upgrade.admit(l, join) {
+		if c.admitJoin(l, join) {
 			c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
 		}
 	case !join.Fetch && c.isActive() && join.Generation == c.machine.Generation():
 		c.grantsArrived(l) // A rival sends them before its join.
-		if c.upgrade.admit(l, join) {
+		if c.admitJoin(l, join) {
 			c.Sender.StartSync(l.Link, join)
 		}
 	default:

@@ -64,7 +64,7 @@ func (c linkEvents) Up(conn engine.Conn) {
 		// This link may replace one whose last heartbeat was lost. The peer must not mistake the
 		// planned stop for a crash.
 		final := role.Message{Heartbeat: c.completeHeartbeat(*c.finalHeartbeat, conn.Addr())}
-		out.QueueControl(engine.ControlMessage{Message: final, Abilities: c.upgrade.announcement()})
+		out.QueueControl(engine.ControlMessage{Message: final, Abilities: c.abilities()})
 		return
 	}
 	c.links[conn.Addr()] = &link{Link: out, merge: reconcile.Peer{Link: out}, agreement: engine.PeerAgreement{Addr: conn.Addr()}}

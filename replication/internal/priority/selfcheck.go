@@ -49,7 +49,9 @@ func (c *Controller) runSelfCheck() {
 			return
 		case <-time.After(c.Env.Options().FailureTimeout / 2):
 		}
-		cfg := c.currentConfig()
+		c.Mu.Lock()
+		cfg := c.config
+		c.Mu.Unlock()
 		if cfg.Advertise != s.addr {
 			s = selfCheck{addr: cfg.Advertise}
 			c.setReachable(true)
@@ -76,12 +78,6 @@ func (c *Controller) checkSelf(s *selfCheck, cfg *config.Cluster) {
 		}
 		c.setReachable(false)
 	}
-}
-
-func (c *Controller) currentConfig() config.Cluster {
-	c.Mu.Lock()
-	defer c.Mu.Unlock()
-	return c.config
 }
 
 func (c *Controller) setReachable(reachable bool) {

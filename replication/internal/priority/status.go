@@ -44,8 +44,8 @@ func (c *Controller) peerStatus(addr string) engine.Peer {
 		Address: addr, This: addr == c.config.Advertise, Role: info.Role, Linked: l != nil, HeldOff: info.HeldOff,
 		Trouble: c.trouble(addr, info.Trouble),
 	}
-	p.Old = c.upgrade.isOld(addr)
-	if p.CopyWithheld = p.Old && addr != c.activeAddr() && c.upgrade.withholding(); p.CopyWithheld {
+	p.Old = c.isOld(addr)
+	if p.CopyWithheld = p.Old && addr != c.activeAddr() && c.withholdsCopies(); p.CopyWithheld {
 		p.Trouble = strings.TrimPrefix(p.Trouble+"; it "+withheldReason+"; upgrade it", "; ")
 	}
 	if p.Linked {

@@ -7,44 +7,24 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
-	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
-	"github.com/caddylock/caddylock/replication/internal/service"
-	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
-// upgradeGuard keeps shared locks away from old peers, whose release cannot read them:
+// The controller keeps shared locks away from old peers, whose release cannot read them:
 //
 //  1. While an old peer is known to be alive, the node accepts no new shared acquire.
 //  2. An old peer's request for a copy waits until the tables have no shared holder or waiter.
 //
 // Shared locks can still arrive from a third node while an old peer receives a copy. Package logship
 // closes the link then, and the peer's next request waits here.
-type upgradeGuard struct {
-	env    *env.Env
-	state  *service.State
-	shards *shards.Set
-	actOld bool
-	// live has the last announcement of each live peer.
-	live map[string]engine.Abilities
-}
 
-// newUpgradeGuard returns a guard that knows no peers. With actOld, which is for tests, the node behaves
-// like an old one.
-func newUpgradeGuard(e *env.Env, state *service.State, set *shards.Set, actOld bool) *upgradeGuard {
-	g := &upgradeGuard{env: e, state: state, shards: set, actOld: actOld, live: make(map[string]engine.Abilities)}
-	g.publish()
-	return g
-}
-
-// announcement returns this node's abilities.
-func (g *upgradeGuard) announcement() engine.Abilities {
-	if g.actOld {
+// abilities returns what this node announces in its heartbeats.
+func (c *Controller) abilities() engine.Abilities {
+	if c.ActOld {
 		return engine.Abilities{}
 	}
 	own := engine.Abilities{ReadsShared: true}
-	for addr, a := range g.live {
+	for addr, a := range c.peerAbilities {
 		if !a.ReadsShared {
 			own.OldPeers = append(own.OldPeers, addr)
 		}
@@ -53,34 +33,34 @@ func (g *upgradeGuard) announcement() engine.Abilities {
 	return own
 }
 
-// heard notes the abilities in a peer's heartbeat.
-func (g *upgradeGuard) heard(l *logship.Link, a engine.Abilities, self string) {
+// heardAbilities notes the abilities in a peer's heartbeat.
+func (c *Controller) heardAbilities(l *link, a engine.Abilities) {
 	// The peer may still remember the release that ran at this address before.
-	a.OldPeers = slices.DeleteFunc(a.OldPeers, func(addr string) bool { return addr == self })
-	l.ReadsShared, g.live[l.Addr()] = a.ReadsShared, a
-	g.publish()
+	a.OldPeers = slices.DeleteFunc(a.OldPeers, func(addr string) bool { return addr == c.config.Advertise })
+	l.ReadsShared, c.peerAbilities[l.Addr()] = a.ReadsShared, a
+	c.updateSharedAllowed()
 }
 
 // forgetDead forgets the peers that are no longer live.
-func (g *upgradeGuard) forgetDead(isLive func(addr string) bool) {
-	maps.DeleteFunc(g.live, func(addr string, _ engine.Abilities) bool { return !isLive(addr) })
-	g.publish()
+func (c *Controller) forgetDead() {
+	maps.DeleteFunc(c.peerAbilities, func(addr string, _ engine.Abilities) bool { return !c.machine.Live(addr) })
+	c.updateSharedAllowed()
 }
 
-func (g *upgradeGuard) publish() {
-	allowed := !g.actOld
-	for _, a := range g.live {
-		allowed = allowed && a.ReadsShared && !slices.ContainsFunc(a.OldPeers, g.isOld)
+func (c *Controller) updateSharedAllowed() {
+	allowed := !c.ActOld
+	for _, a := range c.peerAbilities {
+		allowed = allowed && a.ReadsShared && !slices.ContainsFunc(a.OldPeers, c.isOld)
 	}
-	g.state.SetSharedAllowed(allowed)
+	c.State.SetSharedAllowed(allowed)
 }
 
 // isOld reports whether a peer is alive and old. Its own word counts more than another node's.
-func (g *upgradeGuard) isOld(addr string) bool {
-	if a, ok := g.live[addr]; ok {
+func (c *Controller) isOld(addr string) bool {
+	if a, ok := c.peerAbilities[addr]; ok {
 		return !a.ReadsShared
 	}
-	for _, a := range g.live {
+	for _, a := range c.peerAbilities {
 		if slices.Contains(a.OldPeers, addr) {
 			return true
 		}
@@ -88,25 +68,25 @@ func (g *upgradeGuard) isOld(addr string) bool {
 	return false
 }
 
-// withholding reports whether this node has shared locks while an old peer is alive.
-func (g *upgradeGuard) withholding() bool { return !g.state.SharedAllowed() && g.shards.HasShared() }
+// withholdsCopies reports whether this node has shared locks while an old peer is alive.
+func (c *Controller) withholdsCopies() bool { return !c.State.SharedAllowed() && c.Shards.HasShared() }
 
-// admit reports whether the peer may have a copy now. If not, it stores the request in the link, and
+// admitJoin reports whether the peer may have a copy now. If not, it stores the request in the link, and
 // the caller tries again later.
 //
-// The peer's heartbeat precedes its request and has stopped new shared acquires. admit takes each
+// The peer's heartbeat precedes its request and has stopped new shared acquires. admitJoin takes each
 // shard's mutex after that, so it also sees an acquire that was under way.
-func (g *upgradeGuard) admit(l *link, join oplog.JoinFrame) bool {
+func (c *Controller) admitJoin(l *link, join oplog.JoinFrame) bool {
 	waited := l.withheld != nil
-	if l.ReadsShared || !g.shards.HasShared() {
+	if l.ReadsShared || !c.Shards.HasShared() {
 		if l.withheld = nil; waited {
-			g.env.Log().Info("the shared locks have ended: a peer of an older release may have a copy",
+			c.Env.Log().Info("the shared locks have ended: a peer of an older release may have a copy",
 				zap.String("event", "copy-allowed"), zap.String("peer", l.Addr()))
 		}
 		return true
 	}
 	if l.withheld = &join; !waited {
-		g.env.Log().Warn("a peer of an older release gets no copy while there are shared locks: upgrade it",
+		c.Env.Log().Warn("a peer of an older release gets no copy while there are shared locks: upgrade it",
 			zap.String("event", "copy-withheld"), zap.String("peer", l.Addr()))
 	}
 	return false
