@@ -1,5 +1,7 @@
 package journal
 
+import "cmp"
+
 // smallState is the size of a snapshot up to which the limits below are constant.
 const smallState = 8 << 20
 
@@ -27,10 +29,7 @@ func (b *Budget) unit(items int) int64 {
 	if items < b.snapshotItems {
 		state = state / int64(b.snapshotItems) * int64(items)
 	}
-	if b.SmallState != 0 {
-		return max(state, b.SmallState)
-	}
-	return max(state, smallState)
+	return max(state, cmp.Or(b.SmallState, smallState))
 }
 
 // Due reports whether it is time to rotate and to write a snapshot. items is the current number of

@@ -73,12 +73,7 @@ func (m *Machine) outdated() bool {
 			return true
 		}
 	}
-	for _, c := range m.claims() {
-		if c.certain && c.generation >= m.generation {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.claims(), func(c claim) bool { return c.certain && c.generation >= m.generation })
 }
 
 // recentlyOutbid reports whether this node bumped its generation within the last failure timeout

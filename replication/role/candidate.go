@@ -2,12 +2,6 @@ package role
 
 import "slices"
 
-func (m *Machine) becomeCandidateIfEligible() {
-	if m.eligible() {
-		m.becomeCandidate()
-	}
-}
-
 // becomeCandidate asks all peers for their log positions, so that the node can fetch the most
 // recent copy before it becomes active.
 func (m *Machine) becomeCandidate() {

@@ -101,12 +101,7 @@ func (m *Machine) askAll(until lockcore.Instant) {
 
 // awaitsAnswers reports whether a live peer has yet to answer in this round.
 func (m *Machine) awaitsAnswers() bool {
-	for _, p := range m.peers {
-		if m.live(p) && p.answered != m.round {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.peers, func(p *peer) bool { return m.live(p) && p.answered != m.round })
 }
 
 // heartbeat returns a heartbeat that describes the node now.

@@ -1,6 +1,7 @@
 package role
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -39,10 +40,8 @@ func (m *Machine) PeerInfo(addr string) PeerInfo {
 		info.Position = p.last.Position
 	}
 	if m.live(p) {
-		info.Role, info.Waiting, info.Trouble = p.last.Role, p.last.Waiting, p.listDiff
-		if info.Trouble == "" {
-			info.Trouble = selfCheckTrouble(p.last.Unreachable)
-		}
+		info.Role, info.Waiting = p.last.Role, p.last.Waiting
+		info.Trouble = cmp.Or(p.listDiff, selfCheckTrouble(p.last.Unreachable))
 	}
 	return info
 }

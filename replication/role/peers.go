@@ -122,12 +122,9 @@ func (m *Machine) live(p *peer) bool {
 func (m *Machine) liveAnywhere(p *peer) bool { return m.live(p) || m.reachedByOthers(p.addr) }
 
 func (m *Machine) reachedByOthers(addr string) bool {
-	for _, q := range m.peers {
-		if q.addr != addr && m.reaches(q) && slices.Contains(q.last.Hears, addr) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.peers, func(q *peer) bool {
+		return q.addr != addr && m.reaches(q) && slices.Contains(q.last.Hears, addr)
+	})
 }
 
 // settled reports whether the peer has announced its role or is known to be dead.

@@ -15,9 +15,7 @@ func (m *Machine) order() []string {
 	}
 	for _, p := range m.peers {
 		if m.live(p) && !slices.Equal(p.last.Peers, m.cfg.Peers) {
-			sorted := slices.Clone(m.cfg.Peers)
-			slices.Sort(sorted)
-			return sorted
+			return slices.Sorted(slices.Values(m.cfg.Peers))
 		}
 	}
 	return m.cfg.Peers
@@ -64,12 +62,7 @@ func (m *Machine) eligible() bool {
 	if _, ok := m.remoteActive(); ok || !m.candidate() || len(m.claims()) > 0 {
 		return false
 	}
-	for _, p := range m.peers {
-		if m.unknown(p) || m.yieldsTo(p) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(m.peers, m.unknown) && !slices.ContainsFunc(m.peers, m.yieldsTo)
 }
 
 // peerFirst reports whether the peer should become active instead of this node. Nodes that clients

@@ -37,16 +37,17 @@ func (m *Machine) evaluateStandby() {
 // follow follows the active node of the greatest generation. If there is none, the node becomes a
 // candidate when it is eligible.
 func (m *Machine) follow() {
-	best, ok := m.bestClaim()
-	switch {
-	case ok && (best.addr != m.following || best.generation != m.generation):
-		m.startFollowing(best)
-	case ok:
-	case m.following != "":
+	if best, ok := m.bestClaim(); ok {
+		if best.addr != m.following || best.generation != m.generation {
+			m.startFollowing(best)
+		}
+		return
+	}
+	if m.following != "" {
 		m.stopFollowing()
-		m.becomeCandidateIfEligible()
-	default:
-		m.becomeCandidateIfEligible()
+	}
+	if m.eligible() {
+		m.becomeCandidate()
 	}
 }
 

@@ -1,6 +1,7 @@
 package role
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -8,14 +9,11 @@ import (
 // Successor returns the standby that a handoff would choose now, or "" if none is in sync. It
 // prefers standbys that clients can reach, then standbys that are not held off, then priority.
 func (m *Machine) Successor() string {
-	best := m.bestStandby(func(p *peer) bool { return !p.last.Unreachable && !m.heldOff(p.addr) })
-	if best == "" {
-		best = m.bestStandby(func(p *peer) bool { return !p.last.Unreachable })
-	}
-	if best == "" {
-		best = m.bestStandby(func(*peer) bool { return true })
-	}
-	return best
+	return cmp.Or(
+		m.bestStandby(func(p *peer) bool { return !p.last.Unreachable && !m.heldOff(p.addr) }),
+		m.bestStandby(func(p *peer) bool { return !p.last.Unreachable }),
+		m.bestStandby(func(*peer) bool { return true }),
+	)
 }
 
 // bestStandby returns the in-sync candidate of the highest priority that fits, or "".

@@ -69,12 +69,9 @@ func (e *Engine) whyOutdatedBy(p *peerState) string {
 	return ""
 }
 
-// rejoin discards this node's log and locks. The node then joins its cluster again under a new Raft ID,
-// like a node with a new disk.
-func (e *Engine) rejoin(why string) { e.joinAsNew(e.raftLog.Identity().Cluster, why) }
-
-// joinAsNew is like rejoin, but joins the given cluster. The new log names that cluster from the start, so
-// the node cannot fall back to serving alone while it waits for the leader.
+// joinAsNew discards this node's log and locks. The node then joins the given cluster under a new Raft ID,
+// like a node with a new disk. The new log names that cluster from the start, so the node cannot fall back
+// to serving alone while it waits for the leader.
 func (e *Engine) joinAsNew(cluster uint64, why string) {
 	if e.lead != nil {
 		e.endLeadership()

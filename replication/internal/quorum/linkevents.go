@@ -70,7 +70,10 @@ func (e linkEvents) Frame(conn engine.Conn, frame []byte) (err error) {
 			return
 		}
 		if p.heard = e.now; oplog.Kind(frame[0]) == oplog.Control {
-			err = e.receiveControlFrame(p, frame)
+			var msg message
+			if err = oplog.ReadControl(frame[1:], &msg); err == nil {
+				e.receiveControl(p, &msg)
+			}
 			return
 		}
 		switch r, err = p.link.Receive(frame); {
@@ -124,15 +127,6 @@ func (e *Engine) dropLink(p *peerState) {
 	e.raft.ReportUnreachable(p.status.Node)
 }
 
-func (e *Engine) receiveControlFrame(p *peerState, frame []byte) error {
-	var msg message
-	err := oplog.ReadControl(frame[1:], &msg)
-	if err == nil {
-		e.receiveControl(p, &msg)
-	}
-	return err
-}
-
 // admits reports whether a Raft message comes from the peer, is addressed to this node, and belongs to
 // this node's cluster. The node may switch to the message's cluster first (see accepts).
 func (e *Engine) admits(p *peerState, r Received) bool {
@@ -151,7 +145,7 @@ func (e *Engine) receiveRaft(p *peerState, r Received) {
 	case e.raftLog.Err() != nil: // The journal has failed, so entries would pile up in memory.
 	case m.GetType() == pb.MsgHeartbeat && m.GetCommit() > e.raftLog.Last():
 		e.endArrival()
-		e.rejoin("its log lacks entries that it had confirmed, as after restoring a backup")
+		e.joinAsNew(e.raftLog.Identity().Cluster, "its log lacks entries that it had confirmed, as after restoring a backup")
 	default:
 		e.probing = m.GetType() == pb.MsgHeartbeatResp
 		_ = e.raft.Step(m) // It fails only if the sender is not a member.

@@ -16,7 +16,7 @@ func (e *Engine) evaluateMembers() {
 	if e.lead == nil || !e.lead.serving || e.lead.changingMembers || e.handoffs.current != nil {
 		return
 	}
-	kind, m := e.nextChange(e.inSync)
+	kind, m := e.nextChange()
 	if m.Node == 0 || e.raft.ProposeConfChange(&pb.ConfChange{Type: kind.Enum(), NodeId: new(m.Node), Context: []byte(m.Address)}) != nil {
 		return
 	}
@@ -40,7 +40,7 @@ func (e *Engine) membersChanged() {
 
 // nextChange returns the next change that brings the members closer to the peers list. The member is zero
 // if no change is possible now.
-func (e *Engine) nextChange(inSync func(*peerState) bool) (pb.ConfChangeType, raftlog.Member) {
+func (e *Engine) nextChange() (pb.ConfChangeType, raftlog.Member) {
 	for _, m := range e.raftLog.State().Members {
 		if p := e.peerAt(m.Address); e.mayJoin(p) && p.status.Node != m.Node {
 			return pb.ConfChangeRemoveNode, m // Another node answers at its address, so it is gone.
@@ -54,7 +54,7 @@ func (e *Engine) nextChange(inSync func(*peerState) bool) (pb.ConfChangeType, ra
 		case !e.mayJoin(p):
 		case m == nil && p.status.Members == nil: // A removed node must take a new ID first.
 			return pb.ConfChangeAddLearnerNode, raftlog.Member{Node: p.status.Node, Address: p.addr}
-		case m != nil && !m.Voter && inSync(p):
+		case m != nil && !m.Voter && e.inSync(p):
 			return pb.ConfChangeAddNode, *m
 		}
 	}

@@ -34,7 +34,8 @@ type view struct {
 	moves    engine.RoleTransitions
 	// outage is the last reason that was logged for the lack of an active node.
 	outage string
-	ready  readiness
+	// caughtUpAt is when this node last had every entry that the leader had announced, or 0.
+	caughtUpAt lockcore.Instant
 
 	// endedQuorum is the ID of the last quorum whose end this node has heard of, or that it has left.
 	endedQuorum uint64
@@ -89,7 +90,7 @@ func (e *Engine) evaluateService() {
 	if v.role != before.role || v.active != before.active {
 		e.Hub.Publish(events.Event{Kind: events.RoleChanged, Role: v.role, Active: v.active, Generation: v.generation})
 	}
-	v.ready.evaluate(e)
+	e.evaluateReadiness()
 	e.logOutage()
 }
 
@@ -197,15 +198,9 @@ func (e *Engine) logOutage() {
 	}
 }
 
-// readiness tracks whether this standby is an up-to-date voter, so that another node can be stopped
-// safely.
-type readiness struct {
-	// caughtUpAt is when this node last had every entry that the leader had announced, or 0.
-	caughtUpAt lockcore.Instant
-}
-
-// evaluate updates the answer that the sessions give to a readiness probe.
-func (r *readiness) evaluate(e *Engine) {
+// evaluateReadiness updates the answer to a readiness probe. A standby is ready if it is an up-to-date
+// voter, so that another node can be stopped safely.
+func (e *Engine) evaluateReadiness() {
 	active, self := e.peerAt(e.view.active), e.member(e.raftLog.Identity().Node)
 	switch {
 	case active != nil && !active.mode.InQuorum:
@@ -213,13 +208,13 @@ func (r *readiness) evaluate(e *Engine) {
 		// restart waits for it before it switches the next node.
 		e.State.SetInSync(true)
 	case active == nil || self == nil || !self.Voter || !e.raftLog.Formed() || !e.raftLog.Loaded() || e.diskFailing():
-		r.caughtUpAt = 0
+		e.view.caughtUpAt = 0
 		e.State.SetInSync(false)
 	default:
 		if e.compareLogs(active) <= 0 {
-			r.caughtUpAt = e.now
+			e.view.caughtUpAt = e.now
 		}
 		// Allow a lag of one failure timeout, because under load the newest entries are always in transit.
-		e.State.SetInSync(r.caughtUpAt != 0 && e.now.Since(r.caughtUpAt) < e.timeout())
+		e.State.SetInSync(e.view.caughtUpAt != 0 && e.now.Since(e.view.caughtUpAt) < e.timeout())
 	}
 }

@@ -66,11 +66,17 @@ func newConn(s *Server, socket net.Conn) *Conn {
 	now, o := s.Env.Now(), s.Env.Options()
 	c := &Conn{
 		server: s, addr: arrivals.Address(socket), socket: eventloop.NewSocket(socket),
-		wakeup: make(chan struct{}, 1), in: newInbox(), principal: newPrincipal(socket),
+		wakeup: make(chan struct{}, 1), in: newInbox(),
 		age: age{openedAt: now, jitter: rand.Float64()}, reviewed: policy{o.Access, o.Revoked},
 	}
 	c.out = outbox.New(&s.outboxes, c.socket, c)
-	c.entry = newEntry(c, socket)
+	c.entry = entry{conn: c, network: arrivals.Network(socket.RemoteAddr().String()), gate: noGate{}}
+	if gate, ok := socket.(Gated); ok {
+		c.entry.gate = gate
+	}
+	if certified, ok := socket.(Certified); ok {
+		c.principal.credentials.Certificate = certified.ClientCertificate()
+	}
 	c.buffer.alarm.Func = c.retryBuffered
 	c.step.read, c.step.flush = c.stepRead, c.stepFlush
 	c.lastRead.Store(int64(now))

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -36,14 +35,6 @@ type principal struct {
 
 	lists   *revocation.Lists
 	revoked *x509.Certificate
-}
-
-// newPrincipal returns the principal of a new connection.
-func newPrincipal(conn net.Conn) (p principal) {
-	if certified, ok := conn.(Certified); ok {
-		p.credentials.Certificate = certified.ClientCertificate()
-	}
-	return p
 }
 
 // setAccessToken replaces the access token, which may be empty. Only its hash is kept.

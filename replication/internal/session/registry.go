@@ -3,7 +3,6 @@ package session
 import (
 	"container/list"
 	"errors"
-	"net"
 	"sync"
 	"sync/atomic"
 
@@ -48,15 +47,6 @@ type entry struct {
 	closing bool
 }
 
-// newEntry returns the record for a connection on the given socket.
-func newEntry(conn *Conn, socket net.Conn) entry {
-	e := entry{conn: conn, network: arrivals.Network(socket.RemoteAddr().String()), gate: noGate{}}
-	if gate, ok := socket.(Gated); ok {
-		e.gate = gate
-	}
-	return e
-}
-
 // Registry is the set of open client connections. It enforces the connection limits and picks the
 // connection to evict. Its methods may be called concurrently.
 //
@@ -93,7 +83,6 @@ type Registry struct {
 // rules, even above max_connections. A real client needs a moment to authenticate during a flood.
 const MinEvictable = 256
 
-// newRegistry returns an empty set.
 func newRegistry(e *env.Env, memory *quota.Memory) *Registry {
 	return &Registry{env: e, memory: memory, byIdentity: make(map[string]*group), byNetwork: make(map[string]int)}
 }

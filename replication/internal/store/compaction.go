@@ -5,6 +5,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -184,15 +185,12 @@ func (r *Recorder) noteSnapshot(size int64, items int) {
 	}
 }
 
-// clock is the part of a node's environment that AddShards needs.
-type clock interface{ Now() lockcore.Instant }
-
 // AddShards adds one shard after the other to a snapshot, and returns the number of holders and
 // waiters. mark runs under the shard's mutex, and returns the number of entries that it reflects.
-func AddShards(snapshot *journal.Snapshot, set *shards.Set, c clock, mark func(shard int) uint64) (items int) {
+func AddShards(snapshot *journal.Snapshot, set *shards.Set, e *env.Env, mark func(shard int) uint64) (items int) {
 	var record []byte
 	for i := range shards.Count {
-		set.At(i).With(c.Now(), func(t *lockcore.Table, at lockcore.Instant) {
+		set.At(i).With(e.Now(), func(t *lockcore.Table, at lockcore.Instant) {
 			record = appendShard(journal.NewRecord(record), ShardImage{Shard: i, At: at, Entries: mark(i)}, t)
 			items += t.Leases() + t.Waiting()
 		})
