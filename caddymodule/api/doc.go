@@ -13,7 +13,7 @@
 //	DELETE /keys/{key}?through=      force-releases the key's locks up to this token
 //
 // The [Handler] does not depend on Caddy. The admin endpoint and the status page each mount one.
-// Package [adminapi] defines the responses that the caddylock command reads.
+// Clients can decode responses into the types of this package.
 //
 // # JSON
 //

@@ -15,8 +15,11 @@ import (
 // ops lists the valid values of a query's Op.
 var ops = []string{"acquire", "keep", "release", "query"}
 
-// Evaluate answers a query according to rules, which may be nil. It fails if the query is invalid.
-func Evaluate(q adminapi.AccessQuery, rules *access.Rules) (*adminapi.AccessDecision, error) {
+// AccessQuery asks whether the access rules allow an operation.
+type AccessQuery adminapi.AccessQuery
+
+// Evaluate answers the query according to rules, which may be nil. It fails if the query is invalid.
+func (q AccessQuery) Evaluate(rules *access.Rules) (*adminapi.AccessDecision, error) {
 	if err := checkQuery(q); err != nil {
 		return nil, err
 	}
@@ -58,7 +61,7 @@ func withoutAnonymous(name string) string {
 	return name
 }
 
-func checkQuery(q adminapi.AccessQuery) error {
+func checkQuery(q AccessQuery) error {
 	switch {
 	case !slices.Contains(ops, q.Op):
 		return fmt.Errorf("unknown operation %q; use one of %s", q.Op, strings.Join(ops, ", "))
@@ -119,14 +122,14 @@ func serveMay(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	q := adminapi.AccessQuery{Identity: p.Get("identity"), Op: p.Get("op"), Key: p.Get("key")}
+	q := AccessQuery{Identity: p.Get("identity"), Op: p.Get("op"), Key: p.Get("key")}
 	if p.Has("holder") {
 		q.Holder = new(p.Get("holder"))
 	}
 	if err := v.requireAllKeys("test the access rules"); err != nil {
 		return err
 	}
-	d, err := Evaluate(q, v.node.Options().Access)
+	d, err := q.Evaluate(v.node.Options().Access)
 	if err != nil {
 		return &Error{http.StatusBadRequest, err}
 	}

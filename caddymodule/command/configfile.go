@@ -23,7 +23,7 @@ func decide(sys *cli.System, file, adapter string, q adminapi.AccessQuery) (*adm
 	if err != nil {
 		return nil, cli.UsageErrorf("%s: %w", file, err)
 	}
-	answer, err := api.Evaluate(q, rules)
+	answer, err := api.AccessQuery(q).Evaluate(rules)
 	if err != nil {
 		return nil, cli.UsageErrorf("%w", err)
 	}

@@ -1,0 +1,55 @@
+package api
+
+import "github.com/caddylock/caddylock/internal/adminapi"
+
+// The types of the responses. Package [adminapi] documents them.
+type (
+	AccessDecision    = adminapi.AccessDecision
+	Allowance         = adminapi.Allowance
+	ConnectionSummary = adminapi.ConnectionSummary
+	Contended         = adminapi.Contended
+	Denial            = adminapi.Denial
+	Denials           = adminapi.Denials
+	Detail            = adminapi.Detail
+	Doubt             = adminapi.Doubt
+	Event             = adminapi.Event
+	Guesser           = adminapi.Guesser
+	Hold              = adminapi.Hold
+	HoldList          = adminapi.HoldList
+	Journal           = adminapi.Journal
+	Key               = adminapi.Key
+	Limits            = adminapi.Limits
+	Lock              = adminapi.Lock
+	LockEvent         = adminapi.LockEvent
+	LostLock          = adminapi.LostLock
+	Operator          = adminapi.Operator
+	OperatorRights    = adminapi.OperatorRights
+	Owner             = adminapi.Owner
+	Page              = adminapi.Page
+	Peer              = adminapi.Peer
+	Quorum            = adminapi.Quorum
+	Quota             = adminapi.Quota
+	Recovery          = adminapi.Recovery
+	Released          = adminapi.Released
+	RoleEvent         = adminapi.RoleEvent
+	Seconds           = adminapi.Seconds
+	Sharing           = adminapi.Sharing
+	Source            = adminapi.Source
+	Status            = adminapi.Status
+	TokenExpiry       = adminapi.TokenExpiry
+	Totals            = adminapi.Totals
+	Usage             = adminapi.Usage
+	Waiter            = adminapi.Waiter
+)
+
+// Special values in the responses.
+const (
+	Anonymous     = adminapi.Anonymous
+	Missed        = adminapi.Missed
+	KindExclusive = adminapi.KindExclusive
+	KindShared    = adminapi.KindShared
+	KindSemaphore = adminapi.KindSemaphore
+)
+
+// KeyOf returns the JSON form of key.
+func KeyOf(key string) Key { return adminapi.KeyOf(key) }
