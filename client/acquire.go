@@ -107,7 +107,7 @@ func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, beg
 		c.inflight.Add(-1)
 		defer c.inflight.Add(1)
 	}
-	a := acquisition{client: c, key: key, opts: o, values: ctx, began: began}
+	a := acquisition{client: c, key: key, opts: o, began: began}
 	a.searchTimeout = c.opts.unavailableAfter
 	a.call = c.newCall(wire.OpAcquire, c.newAcquireTag(began), key)
 	defer c.freeCall(a.call)
@@ -135,7 +135,6 @@ type acquisition struct {
 	client *Client
 	key    string
 	opts   lockOptions
-	values context.Context // the caller's context, for Lock.Context
 	call   *call
 	began  int64
 	// cancelAt is when to cancel the acquire in order to return by the context's deadline, or
@@ -252,7 +251,7 @@ func (a *acquisition) handleResult(ctx context.Context) (l *Lock, done bool, err
 	a.conn, a.oldConns = nil, nil
 	switch res.kind {
 	case wire.KindGranted:
-		if l, err = a.granted(res, last.identity); l != nil {
+		if l, err = a.granted(ctx, res, last.identity); l != nil {
 			l.toAbandon = a.toAbandon(oldConns, last)
 		}
 	case wire.KindTimeout:

@@ -44,10 +44,13 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 		c.discard(ctx, locks...)
 		return nil, err
 	}
+	m := &MultiLock{locks: locks}
+	m.ctx, m.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	for _, l := range locks {
 		l.enforceBounds(o.atMost)
+		l.onEnd(m.cancel)
 	}
-	return newMultiLock(ctx, locks), nil
+	return m, nil
 }
 
 func checkSortedKeys(keys []string) error {
@@ -119,15 +122,6 @@ type MultiLock struct {
 	locks  []*Lock
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-}
-
-func newMultiLock(values context.Context, locks []*Lock) *MultiLock {
-	m := &MultiLock{locks: locks}
-	m.ctx, m.cancel = context.WithCancelCause(context.WithoutCancel(values))
-	for _, l := range locks {
-		l.onEnd(m.cancel)
-	}
-	return m
 }
 
 // Locks returns the locks, sorted by key. Each has its own fencing token.

@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 // WithAtLeast keeps the key locked for at least d after the grant, however soon the work ends. With
@@ -129,25 +131,19 @@ func (l *Lock) keptUntil() int64 {
 	return l.bounds.keepUntil
 }
 
-// finalRenewal takes the place of a release. It makes the lease end with the time of WithAtLeast.
-type finalRenewal struct {
-	until int64
-	// oldConns may still carry earlier renewals, which would extend the lease if they came later.
-	oldConns []uint64
-}
-
-// finalRenewal returns the renewal for an ended lock, or nil if its key may be freed now.
-func (l *Lock) finalRenewal(ctx context.Context) *finalRenewal {
+// renewInstead turns the release of an ended lock into a final renewal, which makes the lease end
+// with the time of WithAtLeast. It does nothing if the key may be freed now.
+func (l *Lock) renewInstead(ctx context.Context, release *idempotentCall) {
 	until := l.keptUntil()
 	if until == 0 {
-		return nil
+		return
 	}
-	final := &finalRenewal{until: until}
+	release.op, release.keepUntil = wire.OpKeep, until
 	ctx, cancel := cleanupContext(ctx)
 	defer cancel()
 	if l.beginRenewal(ctx) == nil {
-		final.oldConns = l.unansweredConns
+		// Earlier renewals may still be in transit, and would extend the lease if they came later.
+		release.oldConns = l.unansweredConns
 		<-l.renewing
 	}
-	return final
 }

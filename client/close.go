@@ -37,14 +37,14 @@ func (c *Client) Close(ctx context.Context) error {
 	ctx, cancel := closeContext(ctx, locks)
 	defer cancel()
 	close(c.stopping)
-	c.router.stopAcquires()
+	for _, cn := range c.router.openConns() { // a later connection starts with noAcquires set
+		cn.stopAcquires()
+	}
 	inUse := c.endHolds(locks)
 	err := errors.Join(awaitWork(ctx, inUse), c.drain(ctx))
 	c.router.close()
 	c.goroutines.Wait()
-	for c.inflight.Load() > 0 { // brief, because every request fails by now
-		<-c.idle
-	}
+	_ = c.drain(context.Background()) // brief, because every request fails by now
 	return err
 }
 

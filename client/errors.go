@@ -206,16 +206,6 @@ func (e *UnavailableError) Unwrap() []error {
 	return errs
 }
 
-// interruptedError reports that a context ended while no server was usable.
-type interruptedError struct {
-	ctxErr      error
-	unavailable *UnavailableError
-}
-
-func (e *interruptedError) Error() string { return e.ctxErr.Error() + "; " + e.unavailable.Error() }
-
-func (e *interruptedError) Unwrap() []error { return []error{e.ctxErr, e.unavailable} }
-
 // isContextError reports whether err stems from a cancelled or expired context.
 func isContextError(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)

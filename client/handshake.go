@@ -29,10 +29,13 @@ func (l *link) handshake(ctx context.Context, raw net.Conn) (*conn, error) {
 	}
 	cn := newConn(l, raw, sock, creds)
 	err := cn.hello()
-	if creds.tls == nil {
-		return cn, explainCleartextError(err)
+	switch {
+	case creds.tls != nil:
+		err = explainExpiry(err, creds.tls)
+	case closedByServer(err): // A server that expects TLS closes the connection without a reply.
+		err = fmt.Errorf("%w (no reply: it may expect TLS)", err)
 	}
-	return cn, explainExpiry(err, creds.tls)
+	return cn, err
 }
 
 func (l *link) withServerName(config *tls.Config) *tls.Config {
@@ -133,15 +136,6 @@ func explainExpiry(err error, config *tls.Config) error {
 		if err != nil && cert.Leaf != nil && time.Now().After(cert.Leaf.NotAfter) {
 			return fmt.Errorf("%w (the client certificate expired at %s)", err, cert.Leaf.NotAfter.Format(time.RFC3339))
 		}
-	}
-	return err
-}
-
-// explainCleartextError adds the likely cause to a failed hello without TLS. A server that expects
-// TLS closes the connection without a reply.
-func explainCleartextError(err error) error {
-	if closedByServer(err) {
-		return fmt.Errorf("%w (no reply: it may expect TLS)", err)
 	}
 	return err
 }

@@ -59,10 +59,10 @@ type Lock struct {
 }
 
 // granted creates the Lock for a grant. If the client is closing, it releases the grant instead.
-func (a *acquisition) granted(res *result, owner *identity) (*Lock, error) {
+func (a *acquisition) granted(ctx context.Context, res *result, owner *identity) (*Lock, error) {
 	l := &Lock{
 		client: a.client, owner: owner, key: a.key, token: res.token,
-		lease: a.opts.lease, autoRenew: a.opts.renew || a.opts.provisional, values: a.values,
+		lease: a.opts.lease, autoRenew: a.opts.renew || a.opts.provisional, values: ctx,
 		limit: a.opts.limit, grantedAt: res.received, bounds: a.opts.boundsFrom(res.received),
 	}
 	l.startLease(a.call.req.Lease, res.notBefore, res.received, a.call.req.Wait != wire.Try)

@@ -99,23 +99,18 @@ func (s *lockSet) remove(l *Lock) {
 	l.next, l.prev = nil, nil
 }
 
-// startOwnTimers gives each new lock its own timer.
+// startOwnTimers moves the new locks to the lists of their keys, and gives each its own timer.
 func (s *lockSet) startOwnTimers() {
-	for _, l := range s.moveFresh() {
-		l.setTimer()
-	}
-}
-
-// moveFresh moves the new locks to the lists of their keys and returns them.
-func (s *lockSet) moveFresh() []*Lock {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	moved := appendList(nil, s.fresh)
 	for _, l := range moved {
 		l.sharesTimer, s.old[l.key] = false, l.linkBefore(s.old[l.key])
 	}
 	s.fresh, s.sweepSoon = nil, false
-	return moved
+	s.mu.Unlock()
+	for _, l := range moved {
+		l.setTimer()
+	}
 }
 
 func appendList(locks []*Lock, head *Lock) []*Lock {
@@ -142,10 +137,7 @@ func (s *lockSet) holds(key string, token uint64) bool {
 	return slices.ContainsFunc(s.holders(key), func(l *Lock) bool { return l.token == token })
 }
 
-// exclude reports whether the locks on key leave no room for an acquire with the limit.
-func (s *lockSet) exclude(key string, limit uint32) bool { return excludes(s.holders(key), limit) }
-
-// oldExclude is like exclude, but saves the search among the new locks.
+// oldExclude applies excludes to the locks on key. To save a search, it ignores the new locks.
 func (s *lockSet) oldExclude(key []byte, limit uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

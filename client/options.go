@@ -195,14 +195,6 @@ func WithoutRenewal() LockOption {
 	}
 }
 
-func makeLockOptions(wait time.Duration, opts []LockOption) (lockOptions, error) {
-	o := lockOptions{lease: DefaultLease, wait: wait, renew: true}
-	if len(opts) == 0 {
-		return o, nil
-	}
-	return o.with(opts)
-}
-
 // waitAfter returns the wait that remains after the given time has passed.
 func (o lockOptions) waitAfter(passed time.Duration) time.Duration {
 	if o.wait == wire.Try || o.wait == wire.Forever {
@@ -214,8 +206,12 @@ func (o lockOptions) waitAfter(passed time.Duration) time.Duration {
 // scratchOptions recycles the values that options write to, which escape to the heap.
 var scratchOptions = sync.Pool{New: func() any { return new(lockOptions) }}
 
-// with applies opts to a copy of o.
-func (o lockOptions) with(opts []LockOption) (lockOptions, error) {
+// makeLockOptions applies opts to the defaults.
+func makeLockOptions(wait time.Duration, opts []LockOption) (lockOptions, error) {
+	o := lockOptions{lease: DefaultLease, wait: wait, renew: true}
+	if len(opts) == 0 {
+		return o, nil
+	}
 	scratch := scratchOptions.Get().(*lockOptions)
 	defer scratchOptions.Put(scratch)
 	*scratch = o

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -173,7 +174,7 @@ func (p *serverPicker) sleep(ctx context.Context, c *Client, changed <-chan stru
 func (p *serverPicker) stopReason(ctx context.Context, c *Client) error {
 	if err := ctx.Err(); err != nil {
 		if c.router.pick(0, nil) == nil {
-			return &interruptedError{err, c.router.unavailable()}
+			return fmt.Errorf("%w; %w", err, c.router.unavailable())
 		}
 		return err
 	}

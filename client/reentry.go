@@ -48,7 +48,7 @@ func (cn *conn) keyHeldByClient() string {
 // checkReentry reports whether the client's own locks exclude the acquire, and warns if the acquire
 // may wait.
 func (a *acquisition) checkReentry() bool {
-	excluded := a.client.locks.exclude(a.key, a.opts.limit)
+	excluded := excludes(a.client.locks.holders(a.key), a.opts.limit)
 	if excluded && a.opts.wait != wire.Try {
 		a.client.warnOfReentry(a.key)
 	}

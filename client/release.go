@@ -151,9 +151,7 @@ func (l *Lock) sendRelease(ctx context.Context, lease time.Duration) error {
 	began := l.client.startEvent()
 	ic := idempotentCall{op: wire.OpRelease, key: l.key, token: l.token, client: l.client, owner: l.owner}
 	ic.outlastsRefusal = true
-	if final := l.finalRenewal(ctx); final != nil {
-		ic.op, ic.keepUntil, ic.oldConns = wire.OpKeep, final.until, final.oldConns
-	}
+	l.renewInstead(ctx, &ic)
 	err := ic.release(ctx, lease)
 	l.emit(EventRelease, began, err)
 	return err

@@ -253,15 +253,6 @@ func (r *router) openConns() []*conn {
 	return slices.Collect(maps.Keys(r.open))
 }
 
-// stopAcquires fails the pending and future acquires of all connections with ErrClosed.
-func (r *router) stopAcquires() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for cn := range r.open {
-		cn.stopAcquires()
-	}
-}
-
 // close stops all links. It holds r.mu so that addExtraLink cannot start another one meanwhile.
 func (r *router) close() {
 	r.mu.Lock()

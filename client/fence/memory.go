@@ -87,10 +87,7 @@ func (m *Memory) Check(resource string, token uint64) error {
 // time, so fn must not use m for that resource. Other resources are not blocked. The token stays
 // recorded even if fn fails or panics.
 func (m *Memory) Do(resource string, token uint64, fn func() error) error {
-	if err := validateToken(token); err != nil {
-		return err
-	}
-	e, err := m.lockEntry(resource)
+	e, err := m.lockEntry(resource, token)
 	if err != nil {
 		return err
 	}
@@ -121,10 +118,7 @@ func (m *Memory) DoShared(resource string, token uint64, fn func() error) error 
 }
 
 func (m *Memory) beginShared(resource string, token uint64) (*sharedCalls, error) {
-	if err := validateToken(token); err != nil {
-		return nil, err
-	}
-	e, err := m.lockEntry(resource)
+	e, err := m.lockEntry(resource, token)
 	if err != nil {
 		return nil, err
 	}
@@ -165,8 +159,11 @@ func (m *Memory) Len() int {
 	return len(m.entries)
 }
 
-// lockEntry returns the locked entry of a resource, creating it if necessary.
-func (m *Memory) lockEntry(resource string) (*entry, error) {
+// lockEntry validates a token and returns the locked entry of its resource, creating it if necessary.
+func (m *Memory) lockEntry(resource string, token uint64) (*entry, error) {
+	if err := validateToken(token); err != nil {
+		return nil, err
+	}
 	m.mu.Lock()
 	e := m.entries[resource]
 	if e == nil {

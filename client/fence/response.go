@@ -117,9 +117,6 @@ func (r *bufferedResponse) send() error {
 	replaceHeader(header, r.header)
 	r.ResponseWriter.WriteHeader(r.status)
 	replaceHeader(header, trailers)
-	if r.body.Len() == 0 {
-		return nil
-	}
 	_, err := r.body.WriteTo(r.ResponseWriter)
 	return err
 }
