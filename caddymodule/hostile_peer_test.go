@@ -26,15 +26,15 @@ type faultyPeer struct {
 
 	mu sync.Mutex
 	// used holds the links that have had their bad frame.
-	used map[*peer.Link]bool
+	used map[peer.Conn]bool
 }
 
-func (*faultyPeer) Up(*peer.Link)                          {}
-func (*faultyPeer) Frame(*peer.Link, []byte) error         { return nil }
-func (*faultyPeer) Down(*peer.Link, error)                 {}
+func (*faultyPeer) Up(peer.Conn)                           {}
+func (*faultyPeer) Frame(peer.Conn, []byte) error          { return nil }
+func (*faultyPeer) Down(peer.Conn, error)                  {}
 func (*faultyPeer) DialFailed(string, peer.Failure, error) {}
 
-func (fp *faultyPeer) Pull(link *peer.Link, buf []byte, _ int) []byte {
+func (fp *faultyPeer) Pull(link peer.Conn, buf []byte, _ int) []byte {
 	fp.mu.Lock()
 	defer fp.mu.Unlock()
 	if fp.used[link] {
@@ -73,7 +73,7 @@ func TestProcessSurvivesMalformedPeerFrames(t *testing.T) {
 		peer.AppendFrame(nil, []byte(greatestGrant)),
 		peer.AppendFrame(nil, []byte(futureJoin)),
 	}
-	fp := &faultyPeer{badFrames: badFrames, used: make(map[*peer.Link]bool)}
+	fp := &faultyPeer{badFrames: badFrames, used: make(map[peer.Conn]bool)}
 	links := peer.New(fp)
 	defer links.Close()
 	links.Configure(peer.Config{Self: other.addr, Peers: []string{h.addr}, Secrets: []string{secretText}, Redial: time.Millisecond})

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -271,7 +272,7 @@ func TestPeerCanConnectDuringStart(t *testing.T) {
 		for range hosttest.RaceRounds() / 10 {
 			h := hosttest.NewHost(t)
 			world := hosttest.RealWorld()
-			world.NewTransport = func(engine.LinkEvents) engine.Transport { return hosttest.NoLinks{} }
+			world.NewTransport = func(peer.Handler) engine.Transport { return hosttest.NoLinks{} }
 			h.ReplaceNode(world)
 			h.Connect().Send(wire.PeerPrefix)
 			settings := h.Settings()

@@ -46,8 +46,8 @@ func (w *deferredRuntime) runDeferred() {
 func startCold(t *testing.T, h *hosttest.Host, runtime env.Runtime) {
 	t.Helper()
 	world := replication.World{Runtime: runtime}
-	var events engine.LinkEvents
-	world.NewTransport = func(e engine.LinkEvents) engine.Transport {
+	var events peer.Handler
+	world.NewTransport = func(e peer.Handler) engine.Transport {
 		events = e
 		return hosttest.NoLinks{}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/audit"
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -23,7 +24,7 @@ import (
 // World replaces the surroundings of a node.
 type World struct {
 	Runtime      env.Runtime
-	NewTransport func(engine.LinkEvents) engine.Transport
+	NewTransport func(peer.Handler) engine.Transport
 	// Observers see every decision, after the node's own.
 	Observers []shards.Observer
 	// LogTail is how many bytes of the replication log are kept; 0 means the default.

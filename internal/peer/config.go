@@ -59,23 +59,40 @@ func (c *Config) pause() time.Duration {
 	return time.Duration(float64(c.Redial) * factor)
 }
 
+// Conn is a [Link] as its [Handler] sees it, or a simulation of one. It pulls its output from the
+// Handler. Its methods never block, and all but Send may be called under any mutex.
+type Conn interface {
+	// Addr returns the peer's address.
+	Addr() string
+	// Wake signals that there is output.
+	Wake()
+	// WakeSoon signals output that may wait a moment for more.
+	WakeSoon()
+	// Send is like Wake, but may pull and write before it returns.
+	Send()
+	// Answer is like Wake, for a short answer to the frame being handled.
+	Answer()
+	// Close ends the connection soon.
+	Close(reason error)
+}
+
 // Handler receives the events of all links. The calls for one link are sequential: Up, then Frame
 // for each frame, then Down exactly once. Only Pull runs concurrently with them. Calls for
 // different links or addresses may be concurrent. No call may block for long. Any call may use
-// [Link.Wake] and [Link.Close] on any link.
+// [Conn.Wake] and [Conn.Close] on any link.
 type Handler interface {
 	// Up reports a new link. It is the only link to l.Addr().
-	Up(l *Link)
+	Up(l Conn)
 	// Frame delivers a payload of 1 to MaxFrame bytes, which is valid only during the call. An
 	// error closes the link.
-	Frame(l *Link, frame []byte) error
+	Frame(l Conn, frame []byte) error
 	// Down reports that the link has ended, and why. It is the last call for the link.
-	Down(l *Link, err error)
+	Down(l Conn, err error)
 	// DialFailed reports a failed dial of a peer to which there is no link.
 	DialFailed(addr string, reason Failure, err error)
 	// Pull appends up to about limit bytes of whole frames to buf and returns it. It appends nothing
 	// if there is nothing to send. Calls for one link never overlap, and come between Up and Down.
-	Pull(l *Link, buf []byte, limit int) []byte
+	Pull(l Conn, buf []byte, limit int) []byte
 }
 
 // Failure classifies a failed dial.

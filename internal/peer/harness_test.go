@@ -241,7 +241,8 @@ func (w *recorder) check(t *testing.T) {
 	}
 }
 
-func (w *recorder) Up(l *Link) {
+func (w *recorder) Up(conn Conn) {
+	l := conn.(*Link)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[l.Addr()] != nil {
@@ -255,7 +256,8 @@ func (w *recorder) Up(l *Link) {
 	l.Wake()
 }
 
-func (w *recorder) Frame(l *Link, frame []byte) error {
+func (w *recorder) Frame(conn Conn, frame []byte) error {
+	l := conn.(*Link)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[l.Addr()] != l {
@@ -267,7 +269,8 @@ func (w *recorder) Frame(l *Link, frame []byte) error {
 	return nil
 }
 
-func (w *recorder) Down(l *Link, err error) {
+func (w *recorder) Down(conn Conn, err error) {
+	l := conn.(*Link)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[l.Addr()] != l {
@@ -288,7 +291,8 @@ func (w *recorder) DialFailed(addr string, reason Failure, err error) {
 	w.failures = append(w.failures, failure{addr, reason, err})
 }
 
-func (w *recorder) Pull(l *Link, buf []byte, max int) []byte {
+func (w *recorder) Pull(conn Conn, buf []byte, max int) []byte {
+	l := conn.(*Link)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.up[l.Addr()] != l {

@@ -197,13 +197,13 @@ type badPeer struct {
 	sentOn atomic.Pointer[peer.Link]
 }
 
-func (p *badPeer) Up(*peer.Link)                          { p.links.Add(1) }
-func (p *badPeer) Frame(*peer.Link, []byte) error         { return nil }
-func (p *badPeer) Down(*peer.Link, error)                 {}
+func (p *badPeer) Up(peer.Conn)                           { p.links.Add(1) }
+func (p *badPeer) Frame(peer.Conn, []byte) error          { return nil }
+func (p *badPeer) Down(peer.Conn, error)                  {}
 func (p *badPeer) DialFailed(string, peer.Failure, error) {}
 
-func (p *badPeer) Pull(link *peer.Link, buf []byte, _ int) []byte {
-	if p.sentOn.Swap(link) == link {
+func (p *badPeer) Pull(link peer.Conn, buf []byte, _ int) []byte {
+	if p.sentOn.Swap(link.(*peer.Link)) == link {
 		return buf
 	}
 	return append(buf, 0, 0, 0, 0)

@@ -18,7 +18,7 @@ type Base struct {
 	// Tick is the engine's periodic work, which extends the clock lease. It takes Mu.
 	Tick           func()
 	recheckPending atomic.Bool
-	// LinksByConn maps each [Conn] to the engine's link, so that its writer finds the output without Mu.
+	// LinksByConn maps each [peer.Conn] to the engine's link, so that its writer finds the output without Mu.
 	LinksByConn sync.Map
 
 	// Mu guards the fields below, and those of the engine.

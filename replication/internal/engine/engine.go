@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/env"
@@ -82,7 +83,7 @@ type Parts struct {
 	// Dir is the directory of the journal, or nil. It is set before an engine starts.
 	Dir journal.Dir
 	// NewTransport is called when an engine first has peers.
-	NewTransport func(LinkEvents) Transport
+	NewTransport func(peer.Handler) Transport
 }
 
 // Clients is an engine's view of the client connections. Package session implements it.

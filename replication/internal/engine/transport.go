@@ -18,47 +18,14 @@ type Transport interface {
 	Close()
 }
 
-// Conn is an authenticated connection to a peer, such as a [peer.Link]. It pulls its output from
-// [LinkEvents]. Its methods never block, and all but Send may be called under any mutex.
-type Conn interface {
-	// Addr returns the peer's address.
-	Addr() string
-	// Wake signals that there is output.
-	Wake()
-	// WakeSoon signals output that may wait a moment for more.
-	WakeSoon()
-	// Send is like Wake, but may pull and write before it returns.
-	Send()
-	// Answer is like Wake, for a short answer to the frame being handled.
-	Answer()
-	// Close ends the connection soon.
-	Close(reason error)
-}
-
-// Reasons for closing a [Conn].
+// Reasons for closing a [peer.Conn].
 var (
 	ErrReconfigured = errors.New("reconnecting after a configuration change")
 	ErrSilent       = errors.New("timed out waiting for the peer")
 )
 
-// LinkEvents is [peer.Handler] for the links of any transport.
-type LinkEvents interface {
-	Up(l Conn)
-	Frame(l Conn, frame []byte) error
-	Down(l Conn, err error)
-	DialFailed(addr string, why peer.Failure, err error)
-	Pull(l Conn, buf []byte, limit int) []byte
-}
-
 // NetworkTransport returns the transport over real sockets.
-func NetworkTransport(e LinkEvents) Transport { return peer.New(peerHandler{e}) }
-
-type peerHandler struct{ LinkEvents }
-
-func (h peerHandler) Up(l *peer.Link)                           { h.LinkEvents.Up(l) }
-func (h peerHandler) Frame(l *peer.Link, frame []byte) error    { return h.LinkEvents.Frame(l, frame) }
-func (h peerHandler) Down(l *peer.Link, err error)              { h.LinkEvents.Down(l, err) }
-func (h peerHandler) Pull(l *peer.Link, b []byte, n int) []byte { return h.LinkEvents.Pull(l, b, n) }
+func NetworkTransport(h peer.Handler) Transport { return peer.New(h) }
 
 // ConfigureTransport keeps links to the given peers. The caller holds Mu.
 func (b *Base) ConfigureTransport(cfg *config.Cluster, peers []string) {

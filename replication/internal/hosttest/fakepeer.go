@@ -30,7 +30,7 @@ const (
 // FakePeer is a peer that the test controls. It also acts as the node's link to that peer.
 type FakePeer struct {
 	nodetest.Link
-	Events engine.LinkEvents
+	Events peer.Handler
 }
 
 func (p *FakePeer) SendFrame(t *testing.T, frame []byte) {
@@ -65,7 +65,7 @@ func StartWithFakePeer(t *testing.T, h *Host, links engine.Transport, settings r
 	t.Helper()
 	other := &FakePeer{Link: nodetest.Link{Peer: PeerAddr}}
 	world := RealWorld()
-	world.NewTransport = func(events engine.LinkEvents) engine.Transport {
+	world.NewTransport = func(events peer.Handler) engine.Transport {
 		other.Events = events
 		return links
 	}

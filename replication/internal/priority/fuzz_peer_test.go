@@ -35,7 +35,7 @@ func FuzzPeer(f *testing.F) {
 // peerFuzzer plays two peers, which take turns, and one client.
 type peerFuzzer struct {
 	host   *hosttest.Host
-	events engine.LinkEvents
+	events peer.Handler
 	links  [2]*nodetest.Link // nil while the peer is disconnected
 	turn   int
 	client *hosttest.AsyncCaller
@@ -55,7 +55,7 @@ func newPeerFuzzer(t *testing.T, setting uint8) *peerFuzzer {
 	h := hosttest.NewHost(t)
 	i := &peerFuzzer{host: h}
 	world := hosttest.RealWorld()
-	world.NewTransport = func(events engine.LinkEvents) engine.Transport {
+	world.NewTransport = func(events peer.Handler) engine.Transport {
 		i.events = events
 		return hosttest.NoLinks{}
 	}

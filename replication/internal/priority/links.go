@@ -48,10 +48,10 @@ func (c *Controller) AcceptPeer(conn net.Conn, first []byte) error {
 	return nil
 }
 
-// linkEvents implements [engine.LinkEvents].
+// linkEvents implements [peer.Handler].
 type linkEvents struct{ *Controller }
 
-func (c linkEvents) Up(conn engine.Conn) {
+func (c linkEvents) Up(conn peer.Conn) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	if c.machine == nil && c.finalHeartbeat == nil {
@@ -72,7 +72,7 @@ func (c linkEvents) Up(conn engine.Conn) {
 	c.step(role.LinkUp{Peer: conn.Addr()})
 }
 
-func (c linkEvents) Frame(conn engine.Conn, frame []byte) error {
+func (c linkEvents) Frame(conn peer.Conn, frame []byte) error {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	l := c.currentLink(conn)
@@ -83,7 +83,7 @@ func (c linkEvents) Frame(conn engine.Conn, frame []byte) error {
 	return c.handleInOrder(l, frame)
 }
 
-func (c linkEvents) Down(conn engine.Conn, _ error) {
+func (c linkEvents) Down(conn peer.Conn, _ error) {
 	c.LinksByConn.Delete(conn)
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
@@ -104,7 +104,7 @@ func (c linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 	}
 }
 
-func (c linkEvents) Pull(conn engine.Conn, buf []byte, limit int) []byte {
+func (c linkEvents) Pull(conn peer.Conn, buf []byte, limit int) []byte {
 	if out, ok := c.LinksByConn.Load(conn); ok {
 		return c.Sender.Pull(out.(*logship.Link), buf, limit)
 	}
@@ -113,7 +113,7 @@ func (c linkEvents) Pull(conn engine.Conn, buf []byte, limit int) []byte {
 
 // currentLink returns nil for a removed link, and for all links after Stop. So closing the links of
 // a stopped node does not release replies that no standby has acknowledged.
-func (c *Controller) currentLink(conn engine.Conn) *link {
+func (c *Controller) currentLink(conn peer.Conn) *link {
 	if l := c.links[conn.Addr()]; l != nil && l.Conn == conn && c.machine != nil {
 		return l
 	}

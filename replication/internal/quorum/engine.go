@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -76,7 +77,7 @@ type Engine struct {
 	// send an empty append to detect lost entries, and the engine must not drop that one.
 	probing bool
 	// departures are the snapshots being sent. arrival is the snapshot being received, or nil.
-	departures map[engine.Conn]*departure
+	departures map[peer.Conn]*departure
 	arrival    *arrival
 
 	// unsettled reports whether the current event may have changed a role, so that evaluate must run.
@@ -102,7 +103,7 @@ type Engine struct {
 
 // New returns an engine. Call Restore or Begin, and then Start.
 func New(node *engine.Parts, p Parts) *Engine {
-	e := &Engine{Parts: p, departures: make(map[engine.Conn]*departure)}
+	e := &Engine{Parts: p, departures: make(map[peer.Conn]*departure)}
 	e.Base.Parts, e.Tick = node, e.tick
 	e.raftLogger.env, e.batcher.MaxBatch = node.Env, node.Env.Sizes.Batch
 	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush

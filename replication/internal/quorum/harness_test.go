@@ -120,7 +120,7 @@ type host struct {
 	diskTime time.Duration
 	// node is nil while the host is down.
 	node   *replication.Node
-	events engine.LinkEvents
+	events peer.Handler
 	logs   *observer.ObservedLogs
 	links  []*link
 }
@@ -140,7 +140,7 @@ func (h *host) start() {
 			Clock:     func() (time.Duration, time.Time) { return w.now, time.Unix(946684800, 0).Add(w.now) },
 			AfterFunc: after, Go: func(f func()) { after(0, f) }, Disk: func(f func()) { after(h.diskTime, f) }, Simulated: true,
 		},
-		NewTransport: func(events engine.LinkEvents) engine.Transport {
+		NewTransport: func(events peer.Handler) engine.Transport {
 			h.events = events
 			return transport{}
 		},

@@ -17,7 +17,7 @@ import (
 // link queues the frames for one peer's connection, and decodes the frames from it. The caller holds the
 // engine's mutex for every method except pull.
 type link struct {
-	engine.Conn
+	peer.Conn
 	agreement engine.PeerAgreement
 	// partLimit overrides partSize in tests, unless it is 0.
 	partLimit int

@@ -39,10 +39,10 @@ func (e *Engine) onlyAnnouncesCommit(m *pb.Message) (only bool) {
 	return only
 }
 
-// linkEvents implements [engine.LinkEvents].
+// linkEvents implements [peer.Handler].
 type linkEvents struct{ *Engine }
 
-func (e linkEvents) Up(conn engine.Conn) {
+func (e linkEvents) Up(conn peer.Conn) {
 	running := e.handleChange(func() {
 		p := e.peerAt(conn.Addr())
 		if p == nil {
@@ -61,7 +61,7 @@ func (e linkEvents) Up(conn engine.Conn) {
 
 // Frame handles a control message or a part of a Raft message. It ignores the frames of the replication
 // log, which a peer in another mode may send.
-func (e linkEvents) Frame(conn engine.Conn, frame []byte) (err error) {
+func (e linkEvents) Frame(conn peer.Conn, frame []byte) (err error) {
 	var r Received
 	var snapshot *arrival
 	e.handle(func() {
@@ -90,7 +90,7 @@ func (e linkEvents) Frame(conn engine.Conn, frame []byte) (err error) {
 	return err
 }
 
-func (e linkEvents) Down(conn engine.Conn, _ error) {
+func (e linkEvents) Down(conn peer.Conn, _ error) {
 	e.LinksByConn.Delete(conn)
 	e.handleChange(func() {
 		e.endDeparture(conn, raft.SnapshotFailure)
@@ -108,14 +108,14 @@ func (e linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 	})
 }
 
-func (e linkEvents) Pull(conn engine.Conn, buf []byte, limit int) []byte {
+func (e linkEvents) Pull(conn peer.Conn, buf []byte, limit int) []byte {
 	if l, ok := e.LinksByConn.Load(conn); ok {
 		return l.(*link).pull(buf, limit)
 	}
 	return buf
 }
 
-func (e *Engine) peerOn(conn engine.Conn) *peerState {
+func (e *Engine) peerOn(conn peer.Conn) *peerState {
 	if p := e.peerAt(conn.Addr()); p != nil && p.link != nil && p.link.Conn == conn {
 		return p
 	}

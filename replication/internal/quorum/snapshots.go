@@ -7,8 +7,8 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
@@ -64,7 +64,7 @@ func (e *Engine) sendPiece(d *departure) {
 	})
 }
 
-func (e *Engine) endDeparture(conn engine.Conn, status raft.SnapshotStatus) {
+func (e *Engine) endDeparture(conn peer.Conn, status raft.SnapshotStatus) {
 	if d := e.departures[conn]; d != nil {
 		delete(e.departures, conn)
 		d.data.Close()

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -54,7 +55,7 @@ type host struct {
 type process struct {
 	host      *host
 	node      *replication.Node
-	events    engine.LinkEvents
+	events    peer.Handler
 	transport *transport
 	log       *zap.Logger
 	dead      bool
@@ -137,7 +138,7 @@ func (p *process) world() replication.World {
 	return replication.World{
 		Runtime: runtime,
 		Sizes:   sizes,
-		NewTransport: func(events engine.LinkEvents) engine.Transport {
+		NewTransport: func(events peer.Handler) engine.Transport {
 			p.events = events
 			p.transport = &transport{p: p}
 			return p.transport

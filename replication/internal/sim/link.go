@@ -24,7 +24,7 @@ const (
 // window from the node at a time.
 const maxWindow = 32 << 10
 
-// linkEnd is one node's end of a link. It implements engine.Conn.
+// linkEnd is one node's end of a link. It implements peer.Conn.
 type linkEnd struct {
 	w     *world
 	slot  *slot
@@ -87,10 +87,10 @@ func (e *linkEnd) begin() {
 	p.call(func() { p.events.Up(e) })
 }
 
-// Addr implements engine.Conn.
+// Addr implements peer.Conn.
 func (e *linkEnd) Addr() string { return e.slot.addr }
 
-// Wake implements engine.Conn.
+// Wake implements peer.Conn.
 func (e *linkEnd) Wake() {
 	if !e.pumpScheduled && e.state != linkDown {
 		e.pumpScheduled = true
@@ -98,16 +98,16 @@ func (e *linkEnd) Wake() {
 	}
 }
 
-// WakeSoon implements engine.Conn.
+// WakeSoon implements peer.Conn.
 func (e *linkEnd) WakeSoon() { e.Wake() }
 
-// Send implements engine.Conn.
+// Send implements peer.Conn.
 func (e *linkEnd) Send() { e.Wake() }
 
-// Answer implements engine.Conn.
+// Answer implements peer.Conn.
 func (e *linkEnd) Answer() { e.Wake() }
 
-// Close implements engine.Conn.
+// Close implements peer.Conn.
 func (e *linkEnd) Close(why error) {
 	if e.closing {
 		return

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
@@ -227,7 +228,7 @@ func TestReloadNeverLowersStoredGeneration(t *testing.T) {
 		starting.Storage = hosttest.SavedStorage(t)
 		before := stored(starting)
 		world := hosttest.RealWorld()
-		world.NewTransport = func(engine.LinkEvents) engine.Transport { return hosttest.NoLinks{} }
+		world.NewTransport = func(peer.Handler) engine.Transport { return hosttest.NoLinks{} }
 		starting.ReplaceNode(world)
 		settings := starting.Settings()
 		settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)

@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/internal/peer"
 )
 
 // batching is group commit for synchronous replication. In a round, each standby receives one
@@ -21,7 +21,7 @@ type batching struct {
 const smallBatch = 128
 
 // batchFull reports whether most of the expected entries have arrived. A smaller batch leaves
-// after the short delay of engine.Conn.WakeSoon.
+// after the short delay of peer.Conn.WakeSoon.
 func (b *batching) batchFull(last uint64) bool {
 	expected := b.expectedBatch.Load()
 	return expected <= smallBatch || int64(last)-b.committed.Load() >= expected/4*3
@@ -29,11 +29,11 @@ func (b *batching) batchFull(last uint64) bool {
 
 // Flush sends the entries of a batch of requests. Sessions call it concurrently, outside of any
 // shard.
-func (s *Sender) Flush() { s.notify(engine.Conn.Send) }
+func (s *Sender) Flush() { s.notify(peer.Conn.Send) }
 
 // notify signals new entries to the followers. It uses sendNow if a round should start.
-func (s *Sender) notify(sendNow func(engine.Conn)) {
-	signal := engine.Conn.WakeSoon
+func (s *Sender) notify(sendNow func(peer.Conn)) {
+	signal := peer.Conn.WakeSoon
 	if s.gate.Active() && !s.batching.roundInFlight.Load() && s.batching.batchFull(s.log.Last()) {
 		signal = sendNow
 	}

@@ -4,13 +4,12 @@ import (
 	"sync"
 
 	"github.com/caddylock/caddylock/internal/peer"
-	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
 // Link is a connection to a peer with its pending output.
 type Link struct {
-	engine.Conn
+	peer.Conn
 	// ReadsShared reports whether the peer has said that it knows shared locks.
 	ReadsShared bool
 	// copyLimit is the memory that the peer has for a copy; 0 means no limit.

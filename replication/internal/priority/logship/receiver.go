@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
@@ -170,13 +171,13 @@ func (r *Receiver) advance() {
 		if r.begin.Resume {
 			r.position = r.reached() // A fetch may break off anywhere.
 		}
-		r.acknowledge(false, engine.Conn.Answer)
+		r.acknowledge(false, peer.Conn.Answer)
 		return
 	}
 	first := r.position.SyncingGeneration != 0 || r.position.LogID != r.begin.LogID
 	r.state, r.position = following, r.reached()
 	r.Listener.CopyAdvanced(first)
-	r.acknowledge(first || r.lastAck == oplog.AckFrame{}, engine.Conn.Answer)
+	r.acknowledge(first || r.lastAck == oplog.AckFrame{}, peer.Conn.Answer)
 }
 
 // Tick sends a pending acknowledgement and measures the lag. announced is the end of the active
@@ -185,7 +186,7 @@ func (r *Receiver) Tick(announced oplog.Position) {
 	if r.state == following {
 		r.lag.update(r.env.Now(), r.index, announced.Index)
 	}
-	r.acknowledge(true, engine.Conn.Wake)
+	r.acknowledge(true, peer.Conn.Wake)
 }
 
 // Lag returns how many announced entries the copy lacks, and its age. It reports whether a copy is
@@ -197,7 +198,7 @@ func (r *Receiver) Lag(announced oplog.Position) (missing uint64, age time.Durat
 	return Missing(r.reached(), announced), r.env.Now().Since(r.lag.completeAt), true
 }
 
-func (r *Receiver) acknowledge(urgent bool, signal func(engine.Conn)) {
+func (r *Receiver) acknowledge(urgent bool, signal func(peer.Conn)) {
 	l := r.Listener.LinkTo(r.source)
 	if l == nil || r.state < loading || r.fetch {
 		return

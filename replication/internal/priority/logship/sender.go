@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
@@ -110,7 +111,7 @@ func (s *Sender) Record(effects []lockcore.Effect, batched bool) (index uint64, 
 		return 0, false
 	}
 	if index, added = s.log.Record(effects); added && !batched {
-		s.notify(engine.Conn.Wake)
+		s.notify(peer.Conn.Wake)
 	}
 	return s.indexBase + index, added
 }
