@@ -1,6 +1,9 @@
 package lockcore
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Conn identifies a client connection. It can be any comparable value, and nil means none. The
 // table keeps it while an acquire waits for its reply, and returns it in effects.
@@ -29,6 +32,27 @@ type Owner struct {
 
 // Named returns a copy of the owner without its account.
 func (o *Owner) Named() Owner { return Owner{Client: o.Client, Identity: o.Identity, Addr: o.Addr} }
+
+// Limit is the most holders of its key that an acquire tolerates, itself included.
+type Limit uint32
+
+const (
+	// Exclusive tolerates no other holder. A table treats the limit 1 the same, and reports it as
+	// Exclusive.
+	Exclusive Limit = 0
+	// Unlimited tolerates any number of holders.
+	Unlimited Limit = math.MaxUint32
+)
+
+// Shared reports whether the limit tolerates other holders.
+func (n Limit) Shared() bool { return n > 1 }
+
+func (n Limit) normal() Limit {
+	if n.Shared() {
+		return n
+	}
+	return Exclusive
+}
 
 // Acquire asks for a key.
 type Acquire struct {
