@@ -64,18 +64,8 @@ const createTable = `CREATE TABLE IF NOT EXISTS {table} (
 )`
 
 var dialects = map[Dialect]statements{
-	Postgres: {
-		placeholder: numbered("$"),
-		schema:      createTable,
-		upsert:      upsertReturning,
-		raise:       raiseReturning,
-	},
-	SQLite: {
-		placeholder: questionMark,
-		schema:      createTable,
-		upsert:      upsertReturning,
-		raise:       raiseReturning,
-	},
+	Postgres: returning(numbered("$")),
+	SQLite:   returning(questionMark),
 	MySQL: {
 		placeholder: questionMark,
 		// Text columns would ignore case and trailing spaces. Engines other than InnoDB have no
@@ -104,6 +94,11 @@ CREATE TABLE {table} (
 	resource_name VARCHAR2(255 BYTE) NOT NULL PRIMARY KEY,
 	token NUMBER(19) NOT NULL
 )`),
+}
+
+// returning returns the statements for a database whose upsert can return the row.
+func returning(placeholder func(n int) string) statements {
+	return statements{placeholder: placeholder, schema: createTable, upsert: upsertReturning, raise: raiseReturning}
 }
 
 // standard returns the statements that every database understands.

@@ -42,10 +42,8 @@ var expired = time.Unix(1, 0)
 
 // NewSocket wraps a connection. The caller still has to close it, after Release.
 func NewSocket(conn net.Conn) *Socket {
-	s := &Socket{conn: conn}
-	if s.tryWrite = newTryWrite(conn); s.tryWrite != nil {
-		s.canTryWrite.Store(true)
-	}
+	s := &Socket{conn: conn, tryWrite: newTryWrite(conn)}
+	s.canTryWrite.Store(s.tryWrite != nil)
 	return s
 }
 

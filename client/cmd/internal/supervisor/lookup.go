@@ -54,13 +54,10 @@ func checkEnvInterpreter(name, path string) error {
 
 // rootCause returns the innermost error. The wrapping errors only repeat the command's name.
 func rootCause(err error) error {
-	for {
-		inner := errors.Unwrap(err)
-		if inner == nil {
-			return err
-		}
-		err = inner
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
 	}
+	return err
 }
 
 // maxFirstLine exceeds the longest shebang line that any system accepts.
