@@ -93,10 +93,10 @@ func (e *Engine) mayLeave() bool {
 		return true
 	case e.raftLog.Identity().Cluster == 0:
 		return !e.Env.Options().Quorum || e.otherModeGoesOn()
-	case e.raftLog.Formed():
+	case len(e.voters()) > 0: // Even if the quorum seems unformed, the news of its first commit may be late.
 		return e.allWantOut() && e.abandoned()
 	}
-	return e.allWantOut() && !slices.ContainsFunc(e.peers, func(p *peerState) bool { return p.mode.QuorumFormed })
+	return e.allWantOut() && !slices.ContainsFunc(e.peers, func(p *peerState) bool { return p.status.LastIndex > 0 })
 }
 
 func (e *Engine) evaluateLeaving() {

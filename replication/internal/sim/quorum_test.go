@@ -199,5 +199,7 @@ var quorumCorpus = func() (seeds []uint64) {
 		// The majority was lost before the founding was committed, so there was nothing to recover.
 		1798274826828964058,
 		// The only survivor had the log, but had not yet heard of its first commit.
-		1798281310369029268)
+		1798281310369029268,
+		// A node left a quorum that seemed unformed, while its leader began to decide.
+		1798284586279423769)
 }()
