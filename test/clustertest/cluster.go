@@ -57,8 +57,24 @@ func Start(tb testing.TB, config Config) *Cluster {
 		n.Start()
 	}
 	c.AwaitInSync()
+	if c.Active() != c.Nodes[0] && !strings.Contains(c.options, "failback_delay") {
+		c.awaitFailback()
+	}
 	tb.Cleanup(c.AwaitIdle)
 	return c
+}
+
+// awaitFailback waits until the first node is active. On a busy machine another one can win the
+// start, and would hand the role back in the middle of the test.
+func (c *Cluster) awaitFailback() {
+	c.tb.Helper()
+	Eventually(c.tb, func() error {
+		if active := c.Active(); active != c.Nodes[0] {
+			return fmt.Errorf("%s is active, want the first node", active.Addr)
+		}
+		return nil
+	})
+	c.AwaitInSync()
 }
 
 // New returns a cluster whose nodes are configured, but have not started.
