@@ -174,7 +174,7 @@ for (const [title, ending] of Object.entries(ENDINGS_IN_BLOCKS)) {
   test(`${title} under a callback leaves its key held`, async () => {
     await using server = await startServer();
     await using locks = new LockClient(server.address);
-    // A release of "k" would be sent before that of "plain".
+    // If the client released "k", it would do so before it releases "plain".
     const program = `
       await locks.request("k", { lease: 600_000 }, async (lock) => {
         await locks.acquire("plain", { lease: 600_000 });

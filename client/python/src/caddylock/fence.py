@@ -5,7 +5,7 @@
         guard.check(connection, "orders/42", lock.token)
         connection.execute("UPDATE orders SET status = 'shipped' WHERE id = '42'")
 
-The table, its rows and the rules are those of the guards for Go and Java, so holders in several
+The guards for Go and Java use the same table, rows and rules, so holders in several
 languages can protect one resource.
 """
 

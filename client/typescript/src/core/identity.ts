@@ -18,7 +18,7 @@ export interface Greeter {
  * copies, which are the processes that were restored from the same snapshot.
  */
 export class Identity {
-  /** Whether a connection that was accepted under this ID has ended, as those of a copy have. */
+  /** Whether the client has lost a connection under this ID. Only then can it be a copy. */
   #disconnected = false;
   readonly #created: number;
   #lastTag = 0;

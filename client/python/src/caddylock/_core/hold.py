@@ -39,7 +39,7 @@ class Hold:
     dismissed = False  # The client is closing. The holder knows, but the key may still be renewed.
     caller: Caller
     limit = 1.0  # the most holders that it tolerates
-    granted_at: float | None = None  # from the event of the acquire to that of the hold
+    granted_at: float | None = None  # the start of the hook's "hold" event
     failure: LockError | None = None  # of the renewals since the last successful one
     abandoned: Abandoned | None = None
     keep_until = -inf  # Every lease must reach this instant.

@@ -12,7 +12,7 @@ import javax.sql.DataSource;
  * Keeps the greatest fencing token of each resource in a table, and rejects smaller ones in the
  * transaction of the write. Threads may share a guard.
  *
- * <p>The table, its rows and the rules are those of the guards for Go and Python, so holders in
+ * <p>The guards for Go and Python use the same table, the same rows and the same rules. Holders in
  * several languages can protect one resource. A resource name has 1 to 255 bytes in UTF-8, and no
  * NUL.
  */

@@ -10,7 +10,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.util.HexFormat;
 
-/** The statements and rows of a token table. They must match those of the other languages. */
+/** The statements and rows of a token table. Every language must use the same ones. */
 record TokenTable(Dialect dialect, String name) {
   /** Raising a row to this token locks and reads the row without changing it. */
   static final long LOWEST_TOKEN = 1;

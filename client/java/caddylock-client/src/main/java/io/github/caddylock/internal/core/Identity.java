@@ -23,7 +23,7 @@ final class Identity {
   private Connection inTurn;
   private long lastNumber;
 
-  /** Whether a connection that was accepted under the ID has ended, as those of a copy have. */
+  /** Whether the client has lost a connection under this ID. Only then can it be a copy. */
   private boolean disconnected;
 
   Identity(Core core) {
