@@ -108,3 +108,8 @@ type memoryAddr struct{}
 
 func (memoryAddr) Network() string { return "memory" }
 func (memoryAddr) String() string  { return "memory" }
+
+// DialActive returns a connection to the active node.
+func (n *Node) DialActive(_ context.Context, caller Caller) (net.Conn, error) {
+	return n.Connect(caller), nil
+}
