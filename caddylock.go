@@ -13,5 +13,6 @@ import (
 
 	_ "github.com/caddylock/caddylock/caddymodule"
 	_ "github.com/caddylock/caddylock/caddymodule/command"
+	_ "github.com/caddylock/caddylock/caddymodule/httplock"
 	_ "github.com/caddylock/caddylock/caddymodule/statuspage"
 )

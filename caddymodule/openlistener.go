@@ -4,9 +4,11 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
+	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
@@ -15,9 +17,21 @@ var warnedListeners sync.Map
 
 // warnOfOpenListener warns if a server exposes locks or access tokens to other machines.
 func (a *App) warnOfOpenListener(server listeners.Server, log *zap.Logger) {
+	a.warnOfExposure(server.Listen, server.AdmitsAnyone(), server.AdmitsUnencrypted(), log)
+}
+
+// WarnOfOpenSite warns if the HTTP handler that is being provisioned exposes locks or access tokens
+// to other machines, as an open listener does. Call it after [NewFrontEnd].
+func WarnOfOpenSite(ctx caddy.Context) {
+	if app, err := ctx.App("lock"); err == nil {
+		site := listeners.SiteOf(ctx)
+		app.(*App).warnOfExposure(site.Listen, site.Open, site.Unencrypted, logline.Printable(ctx.Logger()))
+	}
+}
+
+func (a *App) warnOfExposure(listen []caddy.NetworkAddress, open, unencrypted bool, log *zap.Logger) {
 	rules := a.settings.options.Access
-	open, unencrypted := server.AdmitsAnyone(), server.AdmitsUnencrypted()
-	for _, addr := range server.Listen {
+	for _, addr := range listen {
 		if !listeners.IsReachable(addr) {
 			continue
 		}
@@ -34,7 +48,7 @@ func (a *App) warnOfOpenListener(server listeners.Server, log *zap.Logger) {
 				zap.String("event", "open-access"), zap.Stringer("listen", addr))
 		}
 		if unencrypted && a.Access.hasTokens() && first("clear-access-tokens") {
-			log.Warn("access tokens reach this listener unencrypted; put tls before lock in its routes",
+			log.Warn("access tokens reach this listener unencrypted; put tls before lock in its routes, or serve lock_api over HTTPS",
 				zap.String("event", "clear-access-tokens"), zap.Stringer("listen", addr))
 		}
 	}

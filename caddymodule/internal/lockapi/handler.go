@@ -1,0 +1,212 @@
+package lockapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/caddylock/caddylock/client/fence"
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+)
+
+// maxRetryAfter bounds the Retry-After of a held key, in seconds. Most holders release long before
+// their lease ends.
+const maxRetryAfter = 5
+
+// Handler serves the API at /. All its fields are required.
+type Handler struct {
+	// Dial connects to the active node. The connection must not need pings.
+	Dial func(context.Context, replication.Caller) (net.Conn, error)
+	// Caller returns the sender of a request.
+	Caller func(*http.Request) replication.Caller
+	// SentURL returns the URL of a request as it was before any rewrite.
+	SentURL func(*http.Request) *url.URL
+	// IsOwnHost reports whether the server's configuration names the host of a request.
+	IsOwnHost func(*http.Request) bool
+	// DefaultLease is the lease of an acquire that names none.
+	DefaultLease time.Duration
+}
+
+// grant is the answer to an acquire or a renewal.
+type grant struct {
+	adminapi.Key
+	Token string `json:"token"`
+	// Lease is in seconds, like all durations in answers.
+	Lease float64 `json:"lease"`
+}
+
+// state describes the holders and waiters of a key.
+type state struct {
+	adminapi.Key
+	Holders int `json:"holders"`
+	Waiters int `json:"waiters"`
+	// LeaseLeft is the longest remaining lease.
+	LeaseLeft float64 `json:"lease_left,omitempty"`
+	// Holder is the one that has had the key longest.
+	Holder *holder `json:"holder,omitempty"`
+}
+
+type holder struct {
+	Name    string    `json:"name,omitempty"`
+	Token   string    `json:"token,omitempty"`
+	Since   time.Time `json:"since"`
+	HeldFor float64   `json:"held_for"`
+}
+
+// ServeHTTP implements [http.Handler].
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if err := h.serve(w, r); err != nil {
+		w.Header().Set("Cache-Control", "no-store")
+		writeProblem(w, err)
+	}
+}
+
+// serve writes nothing if it returns an error.
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
+	if err := h.checkOrigin(r); err != nil {
+		return err
+	}
+	sent := h.SentURL(r)
+	q, err := parseRequest(r, sent)
+	if err != nil {
+		return err
+	}
+	if q.key == "" {
+		return serveOpenAPI(w, sent)
+	}
+	s := &session{dial: h.Dial, caller: h.Caller(r), clientID: clientID(q), accessToken: q.accessToken}
+	if r.Method == http.MethodPost {
+		q.lease = cmp.Or(q.lease, h.DefaultLease)
+		return serveAcquire(w, r, s, q)
+	}
+	defer s.close()
+	// A release must take effect even if its caller does not stay for the answer.
+	ctx := context.WithoutCancel(r.Context())
+	switch r.Method {
+	case http.MethodPatch:
+		return renew(ctx, w, s, q)
+	case http.MethodDelete:
+		return release(ctx, w, s, q)
+	default:
+		return query(ctx, w, s, q)
+	}
+}
+
+// serveAcquire answers an acquire and closes the session. If nobody can learn of a grant, it
+// cancels the acquire.
+func serveAcquire(w http.ResponseWriter, r *http.Request, s *session, q *request) error {
+	orphaned, err := acquire(w, r, s, q)
+	s.close()
+	if orphaned && q.idempotencyKey == "" {
+		s.inDoubt = true
+		go func() {
+			defer s.close()
+			// If this fails too, the lease ends the lock.
+			_, _ = s.do(context.WithoutCancel(r.Context()), wire.Request{Op: wire.OpCancel, Target: acquireTag, Key: []byte(q.key)})
+		}()
+	}
+	return err
+}
+
+// acquire reports whether the acquire may wait or hold the key without its caller's knowledge.
+func acquire(w http.ResponseWriter, r *http.Request, s *session, q *request) (orphaned bool, err error) {
+	ctx := r.Context()
+	reply, err := s.do(ctx, wire.Request{Op: wire.OpAcquire, Tag: acquireTag, Key: []byte(q.key), Lease: q.lease, Wait: q.wait, Limit: q.holders()})
+	switch {
+	case ctx.Err() != nil:
+		return true, newProblem(statusCallerLeft, wire.CodeNotReady, "the caller closed its side of the connection; keep it open until the answer")
+	case err != nil:
+		return s.inDoubt, err
+	case reply.Kind == wire.KindTimeout:
+		return false, conflict(ctx, s, q)
+	}
+	if q.holders() > 1 {
+		w.Header().Set(fence.ModeHeader, "shared")
+	}
+	err = writeGrant(w, q, reply.Token)
+	if r.ProtoMajor > 1 {
+		// Writing to a stream also fails if the caller has read the answer and then closed it.
+		return false, nil
+	}
+	if err == nil {
+		err = http.NewResponseController(w).Flush()
+	}
+	return err != nil && !errors.Is(err, http.ErrNotSupported), nil
+}
+
+// conflict returns the problem of an acquire that was not granted in time.
+func conflict(ctx context.Context, s *session, q *request) *problem {
+	p := newProblem(http.StatusConflict, wire.CodeTaken, "the key is in use")
+	p.retryAfter = 1
+	if p.state, _ = describe(ctx, s, q.key); p.state != nil && p.Holder != nil {
+		p.Holder.Token = "" // A script that ignores the status must not take it for its own.
+		p.retryAfter = min(int(p.LeaseLeft)+1, maxRetryAfter)
+		p.Detail = fmt.Sprintf("the key is held by %s since %s", cmp.Or(wire.DisplayName(p.Holder.Name), "a client without a name"), p.Holder.Since.Format(time.RFC3339))
+	}
+	return p
+}
+
+func renew(ctx context.Context, w http.ResponseWriter, s *session, q *request) error {
+	_, err := s.do(ctx, wire.Request{Op: wire.OpKeep, Key: []byte(q.key), Token: q.token, Lease: q.lease})
+	if err == nil {
+		_ = writeGrant(w, q, q.token)
+	}
+	return err
+}
+
+func writeGrant(w http.ResponseWriter, q *request, token uint64) error {
+	g := grant{adminapi.KeyOf(q.key), wire.FormatToken(token), seconds(q.lease)}
+	w.Header()[fence.Header] = []string{g.Token}
+	return writeJSON(w, http.StatusOK, "application/json", &g)
+}
+
+func release(ctx context.Context, w http.ResponseWriter, s *session, q *request) error {
+	reply, err := s.do(ctx, wire.Request{Op: wire.OpRelease, Key: []byte(q.key), Token: q.token})
+	releasedEarlier := s.inDoubt && (reply.Code == wire.CodeNotHeld || reply.Code == wire.CodeTaken)
+	if err != nil && !releasedEarlier {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func query(ctx context.Context, w http.ResponseWriter, s *session, q *request) error {
+	found, err := describe(ctx, s, q.key)
+	if err == nil {
+		w.Header().Set("Cache-Control", "no-store")
+		_ = writeJSON(w, http.StatusOK, "application/json", found)
+	}
+	return err
+}
+
+// describe asks for the state of a key. That takes two requests, between which the key can change.
+func describe(ctx context.Context, s *session, key string) (*state, error) {
+	queried, err := s.do(ctx, wire.Request{Op: wire.OpQuery, Key: []byte(key)})
+	if err != nil {
+		return nil, err
+	}
+	found := &state{Key: adminapi.KeyOf(key), Waiters: queried.Waiters}
+	if queried.Token == 0 {
+		return found, nil
+	}
+	who, err := s.do(ctx, wire.Request{Op: wire.OpWho, Key: []byte(key)})
+	if err != nil {
+		return nil, err
+	}
+	if found.Holders = who.Holders; who.Holders > 0 {
+		since := time.Now().Add(-who.Age).UTC().Truncate(time.Millisecond)
+		found.LeaseLeft = seconds(queried.Left)
+		found.Holder = &holder{string(who.Name), wire.FormatToken(who.Token), since, seconds(who.Age)}
+	}
+	return found, nil
+}
+
+// seconds converts a duration so that JSON shows at most three decimals.
+func seconds(d time.Duration) float64 { return float64(d.Milliseconds()) / 1000 }
