@@ -14,7 +14,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/clientcert"
+	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/test/ports"
 )

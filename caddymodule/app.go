@@ -164,6 +164,8 @@ type App struct {
 	crls *revocations
 	// servers are the configuration's servers that serve locks.
 	servers []listeners.Server
+	// hasFrontEnd reports whether an HTTP handler uses the node.
+	hasFrontEnd bool
 	// host is set while this app holds a reference to it.
 	host *host
 
@@ -209,7 +211,7 @@ func (a *App) Provision(ctx caddy.Context) error {
 	}
 	s.storage, s.log = ctx.Storage(), log
 	if a.Audit {
-		s.audit = auditLog(ctx, s.cluster.Advertise)
+		s.audit = auditLog(log, s.cluster.Advertise)
 	}
 	s.memory = limits.ReadMemory()
 	s.options.Memory, s.options.MemoryFrom = s.memory.ForClients(), s.memory.Source

@@ -9,8 +9,8 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/clientcert"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 

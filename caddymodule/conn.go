@@ -10,7 +10,7 @@ import (
 	"github.com/mholt/caddy-l4/modules/l4tls"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/admission"
-	"github.com/caddylock/caddylock/caddymodule/internal/clientcert"
+	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"

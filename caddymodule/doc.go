@@ -31,11 +31,13 @@
 // Running the node:
 //
 //	host.go              starting, reconfiguring and stopping the node
+//	retain.go            keeping the node for running requests after its configuration has stopped
 //	nodeid.go            the node's ID and lock file in Caddy's data directory
 //	claims.go            when addresses are claimed against other processes
 //	matcher.go, guard.go, handler.go
 //	                     the layer4 modules, in the order that a connection passes them
 //	conn.go              a layer4 connection as the node sees it
+//	frontend.go          how HTTP handlers use the node
 //	admin*.go            admin routes
 //	operatorauth.go      identifying the operator behind an HTTP request
 //	inuse.go             state for the tests' leak checks
@@ -48,7 +50,6 @@
 //	load                 the public API of the load generator
 //	internal/admission   the gate, which limits and evicts connections
 //	internal/claim       exclusive claims on listen addresses
-//	internal/clientcert  matching client certificates against access rules
 //	internal/limits      open file and memory limits
 //	internal/listeners   analysis of Caddy's servers and routes
 //	internal/logqueue    non-blocking logging
@@ -67,6 +68,8 @@
 //	                                                                    old options
 //	exit           event "stopping"       shut down, unlock the file    Shutdown
 //	               Stop, Cleanup          remove the app
+//
+// A single node that a [FrontEnd] retains shuts down only when that releases it.
 //
 // # Invariants
 //

@@ -6,11 +6,12 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/clientcert"
+	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -21,14 +22,19 @@ type FrontEnd struct {
 	options replication.Options
 }
 
+// byFrontEnd is the context key that tells App.Provision that a front end has caused the call.
+type byFrontEnd struct{}
+
 // NewFrontEnd makes the configuration start a node, with default options if it has no lock app. Call
 // it in Provision.
 func NewFrontEnd(ctx caddy.Context) (*FrontEnd, error) {
-	module, err := ctx.App("lock")
+	withMark := ctx.WithValue(byFrontEnd{}, true)
+	module, err := withMark.App("lock")
 	if err != nil {
 		return nil, fmt.Errorf("getting the lock app: %w", err)
 	}
 	app := module.(*App)
+	app.hasFrontEnd = true
 	return &FrontEnd{host: app.host, options: app.settings.options}, nil
 }
 
@@ -41,17 +47,25 @@ func (f *FrontEnd) Dial(ctx context.Context, caller replication.Caller) (net.Con
 	return f.host.node.Load().DialActive(ctx, caller)
 }
 
-// Retain keeps the node running until release is called, even if a reload removes it from the
-// configuration. It does not delay the shutdown when Caddy exits.
-func (f *FrontEnd) Retain() (release func()) { return func() {} }
+// Retain keeps Dial working until release is called, even if a reload removes the node from the
+// configuration or Caddy exits. Only a single node with "journal off" does not wait at an exit. Call
+// Retain before the configuration stops, and release at the latest in [caddy.OnExit], because release
+// may be what shuts the node down.
+func (f *FrontEnd) Retain() (release func()) { return f.host.retain() }
 
 // CallerOf returns the sender of a request. Behind a trusted proxy, its address is the client's IP
-// address with port 0.
+// address with port 0. A certificate that has expired since the TLS handshake is left out.
 func CallerOf(r *http.Request) replication.Caller {
 	addr, _ := netip.ParseAddrPort(r.RemoteAddr)
 	text, _ := caddyhttp.GetVar(r.Context(), caddyhttp.ClientIPVarKey).(string)
 	if ip, err := netip.ParseAddr(text); err == nil && ip != addr.Addr().WithZone("") {
 		addr = netip.AddrPortFrom(ip, 0)
 	}
-	return replication.Caller{Addr: addr, Certificate: clientcert.FromTLS(r.TLS)}
+	caller := replication.Caller{Addr: addr}
+	if certificate := clientcert.FromTLS(r.TLS); certificate != nil {
+		if end := certificate.Expires(); end.IsZero() || time.Now().Before(end) {
+			caller.Certificate = certificate
+		}
+	}
+	return caller
 }

@@ -63,6 +63,9 @@ type host struct {
 	prefix string
 	// nodeUsed reports whether node was ever started. A node cannot start twice.
 	nodeUsed bool
+	// retained counts the front ends that need the node after its last app. standIn is then among apps.
+	retained int
+	standIn  *App
 }
 
 func newHost() *host {
@@ -102,7 +105,7 @@ func (h *host) add(a *App) error {
 			return fmt.Errorf("reconfiguring the lock node: %w", err)
 		}
 		h.setApps(append(slices.Clip(h.apps), a))
-		return nil
+		return h.removeLocked(h.standIn)
 	}
 	if err := h.start(a); err != nil {
 		return nameOwner(err)
@@ -126,6 +129,13 @@ func (h *host) setRevoked(a *App, lists *revocation.Lists) {
 func (h *host) remove(a *App) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if len(h.apps) == 1 && h.apps[0] == a {
+		h.addStandIn(a)
+	}
+	return h.removeLocked(a)
+}
+
+func (h *host) removeLocked(a *App) error {
 	i := slices.Index(h.apps, a)
 	if i < 0 {
 		return nil
@@ -162,10 +172,14 @@ func (h *host) setApps(apps []*App) {
 	}
 }
 
-// shutdown stops the node while apps are still running, because the process is exiting.
+// shutdown stops the node while apps are still running, because the process is exiting. A node that
+// front ends retain stops with the last of them instead.
 func (h *host) shutdown() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if len(h.apps) > 0 && h.outlasts(newest(h.apps)) {
+		return nil
+	}
 	return h.shutdownLocked()
 }
 

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/clientcert"
+	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/replication/access"
 )
 

@@ -186,6 +186,9 @@ func (a *App) prepareCRLs() (watch func(), err error) {
 	if r == nil {
 		return func() {}, nil
 	}
+	if a.hasFrontEnd {
+		r.trusted = append(r.trusted, listeners.HTTPTrustPools(a.ctx)...)
+	}
 	lists, err := r.lists()
 	if err != nil {
 		return nil, err

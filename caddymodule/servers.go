@@ -44,18 +44,19 @@ func (a *App) addServers(ctx caddy.Context) error {
 	return nil
 }
 
-// warnOfNoServer warns if no listener has a lock handler. It must run at the end of Provision,
-// because it provisions the other apps, whose handlers use this app.
+// warnOfNoServer warns if no listener has a lock handler, unless a single node serves HTTP handlers.
+// It must run at the end of Provision, because it provisions the other apps, whose handlers use this app.
 func (a *App) warnOfNoServer(ctx caddy.Context) {
 	if len(listeners.Find(ctx)) > 0 {
 		return // A lock handler is being provisioned.
 	}
+	a.hasFrontEnd = ctx.Value(byFrontEnd{}) != nil
 	for _, name := range []string{"layer4", "http"} {
 		if _, err := ctx.AppIfConfigured(name); err != nil && !errors.Is(err, caddy.ErrNotConfigured) {
 			return // Caddy will reject the configuration.
 		}
 	}
-	if len(a.servers) == 0 {
+	if len(a.servers) == 0 && (!a.hasFrontEnd || len(a.settings.cluster.Peers) > 1) {
 		logline.Printable(ctx.Logger()).Warn("no locks are served: lock is configured, but no listener has the lock handler; add a layer4 server at an address such as :7301 with a route to lock",
 			zap.String("event", "no-listener"))
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
-	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/config"
 )
@@ -102,7 +101,7 @@ func (a *App) resolveModes(o *replication.Options) error {
 
 // auditLog returns the logger lock.audit. Its lines name the node by its advertised address, or by
 // the hostname if it has none.
-func auditLog(ctx caddy.Context, advertise string) *zap.Logger {
+func auditLog(log *zap.Logger, advertise string) *zap.Logger {
 	hostname, _ := os.Hostname()
-	return logline.Printable(ctx.Logger()).Named("audit").With(zap.String("node", cmp.Or(advertise, hostname)))
+	return log.Named("audit").With(zap.String("node", cmp.Or(advertise, hostname)))
 }

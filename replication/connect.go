@@ -45,29 +45,52 @@ type MemoryConn interface {
 //
 // Connect does not block. A full or stopped node refuses the first request, and a standby answers
 // with the address of the active node. The caller must close the connection.
-func (n *Node) Connect(caller Caller) MemoryConn {
-	var addr net.Addr = memoryAddr{}
-	if caller.Addr.IsValid() {
-		// A zone can be any text, and the address is stored with each lock.
-		addr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(caller.Addr.Addr().WithZone(""), caller.Addr.Port()))
+func (n *Node) Connect(caller Caller) MemoryConn { return n.connect(caller, false) }
+
+// DialActive is like [Node.Connect], but the connection leads to the active node, wherever that is.
+// A standby relays it, with the caller's address and certificate. The certificate must then be one
+// from the plugin's CallerOf. While no active node is known, this node buffers the requests.
+//
+// After a redirect, a not-ready or the end of the connection, dial again and resend. The connection
+// ends as soon as this node learns that another has replaced the active node, so its client need not
+// ping. Close does not block, and the requests written before it are still read.
+//
+// A stopped node still reaches the other nodes. If it has none, the error is [ErrStopped].
+func (n *Node) DialActive(ctx context.Context, caller Caller) (net.Conn, error) {
+	if conn, err := n.relaysOut.Dial(ctx, caller.Addr, caller.Certificate); conn != nil || err != nil {
+		return conn, err
 	}
-	near, far := session.NewPipe(addr, memoryAddr{})
+	return n.connect(caller, true), nil
+}
+
+func (n *Node) connect(caller Caller, supervised bool) MemoryConn {
+	near, far := session.NewPipe(session.ClientAddr(caller.Addr), session.MemoryAddr{})
 	conn := &clientEnd{PipeEnd: near, done: make(chan struct{})}
 	go func() {
 		defer close(conn.done)
 		defer func() { _ = far.Close() }()
-		var fromPeer []byte
-		if fromPeer, conn.err = n.sessions.Serve(nodeEnd{far, caller.Certificate}); fromPeer != nil {
-			conn.err = errPeerInMemory
-			_, _ = io.WriteString(far, "E malformed "+conn.err.Error()+"\n")
-		}
+		conn.err = n.serveCaller(nodeEnd{far, caller.Certificate, supervised})
 	}()
 	return conn
 }
 
+// serveRelayed serves a connection from another node's DialActive.
+func (n *Node) serveRelayed(conn session.HalfCloser, certificate access.Certificate) {
+	_ = n.serveCaller(nodeEnd{conn, certificate, true}) // The client has received the refusal.
+}
+
+func (n *Node) serveCaller(conn nodeEnd) error {
+	fromPeer, err := n.sessions.Serve(conn)
+	if fromPeer != nil {
+		err = errPeerInMemory
+		_, _ = io.WriteString(conn, "E malformed "+err.Error()+"\n")
+	}
+	return err
+}
+
 // Dialer returns [Node.Connect] as a function for the Go client's WithDialer. The function ignores
 // the address, so the client reaches only this node, and gets no lock while this node is a standby.
-// To follow the active node, write a dialer that calls Connect only for this node's address.
+// To follow the active node, use [Node.DialActive].
 func (n *Node) Dialer(caller Caller) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(context.Context, string, string) (net.Conn, error) { return n.Connect(caller), nil }
 }
@@ -87,9 +110,13 @@ func (c *clientEnd) Wait() error {
 }
 
 type nodeEnd struct {
-	*session.PipeEnd
+	session.HalfCloser
 	certificate access.Certificate
+	supervised  bool
 }
+
+// IsSupervised implements [session.Supervised].
+func (e nodeEnd) IsSupervised() bool { return e.supervised }
 
 // ClientCertificate implements [Certified].
 func (e nodeEnd) ClientCertificate() access.Certificate { return e.certificate }
@@ -97,19 +124,8 @@ func (e nodeEnd) ClientCertificate() access.Certificate { return e.certificate }
 // Write discards the replies to a client that has closed. An error would end the session before
 // it has read the client's last requests, which are often releases.
 func (e nodeEnd) Write(replies []byte) (int, error) {
-	if n, err := e.PipeEnd.Write(replies); !errors.Is(err, io.ErrClosedPipe) {
+	if n, err := e.HalfCloser.Write(replies); !errors.Is(err, io.ErrClosedPipe) {
 		return n, err
 	}
 	return len(replies), nil
-}
-
-// memoryAddr is the address of an end that has no other.
-type memoryAddr struct{}
-
-func (memoryAddr) Network() string { return "memory" }
-func (memoryAddr) String() string  { return "memory" }
-
-// DialActive returns a connection to the active node.
-func (n *Node) DialActive(_ context.Context, caller Caller) (net.Conn, error) {
-	return n.Connect(caller), nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/revocation"
 )
@@ -108,6 +109,10 @@ func (n *Node) configure(s Settings) {
 	n.ledger.Configure(&s.Options)
 	n.store.Configure(s.Storage, s.Prefix)
 	n.shards.Configure()
+	n.relaysIn.SetPeers(s.Cluster.Peers)
+	n.relaysOut.Configure(peer.Config{
+		Self: s.Cluster.Advertise, Peers: s.Cluster.Peers, Secrets: s.Cluster.Secrets, Dial: s.Cluster.Dial, Timeout: s.Options.FailureTimeout,
+	})
 }
 
 // SetRevoked replaces only the revocation lists. They apply to open connections too.
@@ -187,6 +192,7 @@ const closeTime = 500 * time.Millisecond
 func (n *Node) finishShutdown(ctx context.Context) error {
 	n.sessions.RetryBuffered() // Apply the releases that waited for a handoff that failed.
 	defer n.store.Journal.Close()
+	defer n.relaysIn.Close()
 	if mustSave := n.engine().Stop(); !mustSave {
 		n.engine().CloseLinks() // First, because the active node may be waiting for acknowledgements.
 		n.stopBackground()
@@ -210,6 +216,7 @@ func (n *Node) finishShutdown(ctx context.Context) error {
 // stopBackground answers the buffered requests, and ends the loops and the watchers.
 func (n *Node) stopBackground() {
 	n.phase = stopped
+	n.relaysOut.Stop()
 	n.sessions.RetryBuffered()
 	n.env.Stop()
 	n.hub.Close()

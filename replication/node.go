@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/relay"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -35,6 +36,8 @@ type Node struct {
 	reconciler *reconcile.Reconciler
 	store      *store.Store
 	sessions   *session.Server
+	relaysOut  relay.Dialer
+	relaysIn   relay.Server
 
 	// current is the engine that runs. priority lasts as long as the node, and each quorum gets a new
 	// engine with the same parts.
@@ -76,8 +79,9 @@ func NewNodeIn(w World) *Node {
 	})
 	n.parts = &engine.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub, Store: n.store, Clients: n.sessions,
-		Agreement: engine.NewAgreement(e), NewTransport: w.NewTransport,
+		Agreement: engine.NewAgreement(e), NewTransport: w.NewTransport, ServeRelay: n.relaysIn.Serve,
 	}
+	n.relaysIn.State, n.relaysIn.ServeClient, n.state.OnSet = n.state, n.serveRelayed, n.relaysOut.Follow
 	n.priority = priority.New(n.parts, priority.Parts{
 		Sender:     logship.NewSender(e, log, n.shards, &n.ledger.Memory, &n.state.Gate),
 		Receiver:   logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),

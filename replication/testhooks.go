@@ -70,6 +70,7 @@ func (n *Node) Kill() {
 	n.lifecycleMu.Lock()
 	defer n.lifecycleMu.Unlock()
 	if n.phase == running {
+		n.relaysIn.Close()
 		n.engine().Stop()
 		n.stopBackground()
 		n.engine().CloseLinks()
@@ -97,7 +98,7 @@ func (n *Node) CheckIdle() error {
 	defer n.lifecycleMu.Unlock()
 	err := errors.Join(n.Check(), n.sessions.CheckIdle(), n.shards.CheckIdle(), n.state.Gate.CheckIdle())
 	if n.phase == stopped {
-		err = errors.Join(err, n.hub.CheckStopped(), n.engine().CheckStopped(), n.shards.CheckStopped())
+		err = errors.Join(err, n.hub.CheckStopped(), n.engine().CheckStopped(), n.shards.CheckStopped(), env.CheckNone("relays", n.relaysIn.Count()))
 	}
 	return err
 }

@@ -22,14 +22,24 @@ var (
 
 // Accept serves an incoming connection. first holds the bytes already read, which start with
 // "PEER", and must not change during the call. The caller closes conn after Accept returns. The
-// result is nil for a link or a duplicate of one, ErrClosed after Close, and otherwise the
+// result is nil for a relay, a link or a duplicate of one, ErrClosed after Close, and otherwise the
 // handshake's error, which the caller need not log.
 func (ls *Links) Accept(conn net.Conn, first []byte) error {
 	if !ls.enter() {
 		return ErrClosed
 	}
-	defer ls.running.Done()
-	l, err := ls.authenticate(conn, first)
+	leave := sync.OnceFunc(ls.running.Done)
+	defer leave()
+	hs := newHandshake(conn, first, ls.config.Load(), ls.incarnation)
+	c, proof, err := ls.authenticate(hs)
+	if err == nil && c.relay {
+		leave() // A relay outlives the links.
+		return hs.acceptRelay(c, proof)
+	}
+	var l *Link
+	if err == nil {
+		l, err = ls.establish(hs, c, proof)
+	}
 	if errors.Is(err, errDuplicate) {
 		return nil
 	}
@@ -68,21 +78,18 @@ func (ls *Links) enter() bool {
 	return true
 }
 
-// authenticate runs the acceptor's handshake and returns the registered link.
-func (ls *Links) authenticate(conn net.Conn, first []byte) (*Link, error) {
-	cfg := ls.config.Load()
+// authenticate runs the acceptor's handshake up to this node's proof, which it returns.
+func (ls *Links) authenticate(hs *handshake) (c caller, proof string, err error) {
+	cfg, conn := hs.cfg, hs.conn
 	if cfg.Self == "" {
-		return nil, errNotConfigured
+		return c, "", errNotConfigured
 	}
 	ctx, cancel := context.WithTimeout(ls.ctx, cfg.Timeout)
 	defer cancel()
 	ctx, evict := context.WithCancelCause(ctx)
 	done := ls.handshakes.begin(evict)
 	release := interrupt(ctx, conn)
-	hs := newHandshake(conn, first, cfg, ls.incarnation)
-	c, err := hs.greet()
-	var proof string
-	if err == nil {
+	if c, err = hs.greet(); err == nil {
 		proof, err = hs.verify(c)
 	}
 	inTime := release()
@@ -95,9 +102,8 @@ func (ls *Links) authenticate(conn net.Conn, first []byte) (*Link, error) {
 	}
 	if err != nil {
 		ls.logFailedAccept(cfg, conn, c, err, inTime)
-		return nil, err
 	}
-	return ls.establish(hs, c, proof)
+	return c, proof, err
 }
 
 // establish registers the link of an authenticated dialler and sends this node's proof.

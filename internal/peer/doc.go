@@ -44,6 +44,13 @@
 // change: the hello starts with "PEER", a space and the range, and a refusal keeps its form. A
 // release may append fields to the hello and the answer. Older nodes ignore them.
 //
+// # Relays
+//
+// A dialler that appends "relay" to its hello asks for a connection that is no link. The acceptor
+// appends the same to its answer, and after the proofs passes the connection to
+// [Config.ServeRelay]. An older node's answer lacks the word. The dialler then hangs up before its
+// proof, so the link between the two stays up.
+//
 // # Competing links
 //
 // Both nodes dial while they have no link, so two links may come up at once. Both sides apply the
@@ -63,5 +70,5 @@
 //  4. The Handler is never called under a mutex that [Link.Wake] or [Link.Close] needs.
 //  5. A Wake is followed by a Pull, unless the link ends.
 //  6. After [Links.Accept] returns, its connection is unused. After [Links.Close] returns, no
-//     goroutine of the Links is running.
+//     goroutine of the Links is running, except in ServeRelay.
 package peer

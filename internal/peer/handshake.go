@@ -22,6 +22,7 @@ type handshake struct {
 	in          *bufio.Reader
 	cfg         *Config
 	incarnation string // this node's
+	relay       bool   // this node dials a relay
 }
 
 // newHandshake prepares a handshake. first holds any bytes already read from conn.
@@ -43,7 +44,7 @@ func (hs *handshake) send(line string) error {
 func (hs *handshake) dial(addr string, beginProof func() error) (incarnation string, err error) {
 	helloLine := hello{
 		lowest: lowestVersion, highest: highestVersion,
-		self: hs.cfg.Self, target: addr, incarnation: hs.incarnation, nonce: newRandom(),
+		self: hs.cfg.Self, target: addr, incarnation: hs.incarnation, nonce: newRandom(), relay: hs.relay,
 	}.String()
 	if err := hs.send(helloLine); err != nil {
 		return "", fmt.Errorf("greeting the peer: %w", err)
@@ -63,6 +64,8 @@ func (hs *handshake) dial(addr string, beginProof func() error) (incarnation str
 		return "", rejectedByPeer(codeVersion)
 	case a.incarnation == hs.incarnation:
 		return "", peerIsSelf
+	case hs.relay && !a.relay:
+		return "", errNoRelays
 	case len(hs.cfg.Secrets) == 0:
 		return "", noSecret
 	}
@@ -127,7 +130,8 @@ func (hs *handshake) greet() (c caller, err error) {
 	if code := hs.checkHello(c.hello); code != "" {
 		return c, hs.refuse(code)
 	}
-	c.answerLine = answer{version: c.version(), incarnation: hs.incarnation, nonce: newRandom()}.String()
+	c.relay = c.relay && hs.cfg.ServeRelay != nil
+	c.answerLine = answer{version: c.version(), incarnation: hs.incarnation, nonce: newRandom(), relay: c.relay}.String()
 	return c, hs.send(c.answerLine)
 }
 

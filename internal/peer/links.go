@@ -59,7 +59,7 @@ func (ls *Links) Configure(config Config) {
 }
 
 // Close writes the queued frames, closes all links, and waits for all goroutines and calls of
-// Accept. It may be called more than once, but not from the Handler.
+// Accept, except those that serve a relay. It may be called more than once, but not from the Handler.
 func (ls *Links) Close() {
 	grace, cancel := context.WithTimeout(ls.ctx, ls.closeGrace)
 	defer cancel()

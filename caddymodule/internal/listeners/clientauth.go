@@ -6,6 +6,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 )
 
@@ -33,6 +34,23 @@ func (s Server) TrustPools(ctx caddy.Context) (pools []*x509.CertPool, err error
 		}
 	}
 	return pools, nil
+}
+
+// HTTPTrustPools returns the CAs against which the HTTP servers verify client certificates. All apps
+// must have been provisioned.
+func HTTPTrustPools(ctx caddy.Context) (pools []*x509.CertPool) {
+	app, err := ctx.AppIfConfigured("http")
+	if err != nil {
+		return nil
+	}
+	for _, server := range app.(*caddyhttp.App).Servers {
+		for _, policy := range server.TLSConnPolicies {
+			if policy.TLSConfig != nil && policy.TLSConfig.ClientCAs != nil {
+				pools = append(pools, policy.TLSConfig.ClientCAs)
+			}
+		}
+	}
+	return pools
 }
 
 // clientAuths returns the settings that verify client certificates in handlers and their subroutes.

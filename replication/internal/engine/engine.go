@@ -84,6 +84,8 @@ type Parts struct {
 	Dir journal.Dir
 	// NewTransport is called when an engine first has peers.
 	NewTransport func(peer.Handler) Transport
+	// ServeRelay is [peer.Config.ServeRelay].
+	ServeRelay func(conn net.Conn, from string)
 }
 
 // Clients is an engine's view of the client connections. Package session implements it.

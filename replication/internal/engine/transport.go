@@ -31,7 +31,7 @@ func NetworkTransport(h peer.Handler) Transport { return peer.New(h) }
 func (b *Base) ConfigureTransport(cfg *config.Cluster, peers []string) {
 	o := b.Env.Options()
 	b.Transport.Configure(peer.Config{
-		Self: cfg.Advertise, Peers: peers, Secrets: cfg.Secrets, Dial: cfg.Dial,
+		Self: cfg.Advertise, Peers: peers, Secrets: cfg.Secrets, Dial: cfg.Dial, ServeRelay: b.ServeRelay,
 		Redial: o.Heartbeat, Timeout: o.FailureTimeout, Log: b.Env.Log(),
 	})
 }

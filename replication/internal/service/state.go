@@ -60,6 +60,8 @@ type Status struct {
 type State struct {
 	// RecheckClock is called when the clock lease turns out to have ended. It must not block.
 	RecheckClock func()
+	// OnSet is called with each new status, unless it is nil. It must not block.
+	OnSet func(Status)
 	// Gate is open until an engine advances it.
 	Gate Gate
 
@@ -99,7 +101,12 @@ func (s *State) Mode() Mode { return s.status.Load().Mode }
 func (s *State) Status() Status { return *s.status.Load() }
 
 // Set changes the mode.
-func (s *State) Set(status Status) { s.status.Store(&status) }
+func (s *State) Set(status Status) {
+	s.status.Store(&status)
+	if s.OnSet != nil {
+		s.OnSet(status)
+	}
+}
 
 // Ready reports whether this node is active, or a standby in sync. Another node may stop then.
 func (s *State) Ready() bool {

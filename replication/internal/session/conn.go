@@ -20,6 +20,8 @@ type Conn struct {
 	socket *eventloop.Socket
 	out    *outbox.Outbox
 	entry  entry
+	// supervised reports whether the socket is [Supervised], so that silence is no sign of death.
+	supervised bool
 	// wakeup makes a waiting handler check its condition again.
 	wakeup chan struct{}
 
@@ -76,6 +78,9 @@ func newConn(s *Server, socket net.Conn) *Conn {
 	}
 	if certified, ok := socket.(Certified); ok {
 		c.principal.credentials.Certificate = certified.ClientCertificate()
+	}
+	if socket, ok := socket.(Supervised); ok {
+		c.supervised = socket.IsSupervised()
 	}
 	c.buffer.alarm.Func = c.retryBuffered
 	c.step.read, c.step.flush = c.stepRead, c.stepFlush

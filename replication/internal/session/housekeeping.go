@@ -29,11 +29,21 @@ func (s *Server) Housekeep() {
 	}
 }
 
+// Supervised is implemented by a connection that may end by itself when its client dies. Such a
+// client need not ping.
+type Supervised interface {
+	// IsSupervised is called once.
+	IsSupervised() bool
+}
+
 // errSilent is worded for a person who types the protocol by hand.
 const errSilent wire.Malformed = "nothing was heard for too long while an acquire waited; send P every 5 seconds"
 
 // closeIfSilent closes a connection that waits for a lock but has stopped sending pings.
 func (c *Conn) closeIfSilent(now lockcore.Instant) {
+	if c.supervised {
+		return
+	}
 	if c.lastReadAt().Add(c.options().ClientTimeout) <= now && !c.aborted.Load() && c.hasWaiters() {
 		c.fence(now) // First, so that no grant follows the error.
 		c.fatalReply(errSilent)

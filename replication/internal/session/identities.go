@@ -51,7 +51,7 @@ func (r *Registry) admit(e *entry, identity string, now lockcore.Instant) (evict
 func (r *Registry) evictSilent(g *group, now lockcore.Instant, silence time.Duration) (evicted *Conn) {
 	for range min(g.conns.Len(), maxSilenceChecks) {
 		e := g.conns.Front().Value.(*entry)
-		if e.conn.lastReadAt().Add(silence) <= now {
+		if !e.conn.supervised && e.conn.lastReadAt().Add(silence) <= now {
 			r.markClosingLocked(e)
 			return e.conn
 		}

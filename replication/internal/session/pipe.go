@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"sync"
 	"time"
@@ -29,6 +30,27 @@ func NewPipe(clientAddr, serverAddr net.Addr) (client, server *PipeEnd) {
 	up, down := newPipeBuffer(), newPipeBuffer()
 	return &PipeEnd{down, up, clientAddr, serverAddr}, &PipeEnd{up, down, serverAddr, clientAddr}
 }
+
+// HalfCloser is a connection whose output can end before its input.
+type HalfCloser interface {
+	net.Conn
+	CloseWrite() error
+}
+
+// ClientAddr converts the address of a front end's client. An invalid one appears as "memory".
+func ClientAddr(addr netip.AddrPort) net.Addr {
+	if !addr.IsValid() {
+		return MemoryAddr{}
+	}
+	// A zone can be any text, and the address is stored with each lock.
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr.Addr().WithZone(""), addr.Port()))
+}
+
+// MemoryAddr is the address of an end that has no other.
+type MemoryAddr struct{}
+
+func (MemoryAddr) Network() string { return "memory" }
+func (MemoryAddr) String() string  { return "memory" }
 
 // Read returns [io.EOF] once the other end has closed and all its data has been read.
 func (p *PipeEnd) Read(data []byte) (int, error) { return p.in.read(data) }

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
@@ -31,7 +30,7 @@ func FromTLS(state *tls.ConnectionState) access.Certificate {
 // verified reports whether a CA that the listener trusts signed the certificate.
 func (c *certificate) verified() bool { return len(c.chains) > 0 }
 
-// Chains implements [replication.Chained].
+// Chains lets revocation lists apply to the certificate.
 func (c *certificate) Chains() [][]*x509.Certificate { return c.chains }
 
 // Has implements [access.Certificate].
@@ -59,6 +58,3 @@ func (c *certificate) Expires() time.Time {
 	}
 	return c.leaf.NotAfter
 }
-
-// Interface guard
-var _ replication.Chained = (*certificate)(nil)

@@ -1,0 +1,28 @@
+// Package relay carries the connections of a node's front ends to the active node.
+//
+//	standby                                           active node
+//	front end ─ stream ─┐                          ┌─ stream ─► session
+//	front end ─ stream ─┴─ Dialer ══ relay ══ Server ─ stream ─► session
+//
+// A relay is one connection to a peer's lock port, authenticated like a link. Each of its streams
+// stands for one client connection, and names that client's address and certificate. Connecting as
+// an ordinary client instead would lend the node's own certificate and address to every caller, and
+// would cost a port and a TLS handshake for each.
+//
+// # Frames
+//
+// A frame has 1 byte for its kind, 8 for its stream and 4 for the length of its payload, in big
+// endian. Only the dialler opens streams. Frames of an unknown kind or stream are ignored.
+//
+//	open   begins a stream; the payload is a header in JSON
+//	data   bytes of the lock protocol
+//	end    no more data follows in this direction
+//	ping   shows that the sender is alive
+//
+// # Invariants
+//
+//  1. Writing to a stream and closing it never block.
+//  2. Each write is one frame, so a broken connection cuts no request short.
+//  3. A stream whose reader stalls delays the others for at most stallTimeout, and then ends.
+//  4. A running node has no relay to another node than the last that it knew as active.
+package relay
