@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+	"github.com/dustin/go-humanize"
 
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
@@ -40,9 +41,9 @@ func invalidUnless(ok bool) error {
 	return errInvalid
 }
 
-// single returns an option with one value. kind describes valid values in errors. set rejects a
+// Value returns an option with one value. kind describes valid values in errors. set rejects a
 // value with errInvalid or with a more specific error.
-func single[T any](name, kind, example string, set func(into *T, value string) error) Option[T] {
+func Value[T any](name, kind, example string, set func(into *T, value string) error) Option[T] {
 	read := func(d *caddyfile.Dispenser, into *T) error {
 		if !d.NextArg() {
 			return fmt.Errorf("has no value; write %s, such as '%s %s'", kind, name, example)
@@ -65,7 +66,7 @@ func single[T any](name, kind, example string, set func(into *T, value string) e
 
 // Duration returns an option that takes a positive duration.
 func Duration[T any](name, example string, field func(*T) *caddy.Duration) Option[T] {
-	return single(name, "a duration above 0", example, func(into *T, value string) error {
+	return Value(name, "a duration above 0", example, func(into *T, value string) error {
 		d, err := input.Duration(value)
 		if err != nil {
 			return err
@@ -78,16 +79,25 @@ func Duration[T any](name, example string, field func(*T) *caddy.Duration) Optio
 
 // Number returns an option that takes a positive integer.
 func Number[T any](name, example string, field func(*T) *int) Option[T] {
-	return single(name, "a whole number above 0", example, func(into *T, value string) error {
+	return Value(name, "a whole number above 0", example, func(into *T, value string) error {
 		n, err := strconv.Atoi(input.Word(value))
 		*field(into) = n
 		return invalidUnless(err == nil && n > 0)
 	})
 }
 
+// Size returns an option that takes a positive number of bytes, such as 512, 10MB or 1GiB.
+func Size[T any](name, example string, field func(*T) *int64) Option[T] {
+	return Value(name, "a size above 0", example, func(into *T, value string) error {
+		n, err := humanize.ParseBytes(input.Word(value))
+		*field(into) = int64(n)
+		return invalidUnless(err == nil && int64(n) > 0)
+	})
+}
+
 // Text returns an option that takes one non-empty value, which errors describe as kind.
 func Text[T any](name, kind, example string, field func(*T) *string) Option[T] {
-	return single(name, kind, example, func(into *T, value string) error {
+	return Value(name, kind, example, func(into *T, value string) error {
 		*field(into) = input.Word(value)
 		return invalidUnless(*field(into) != "")
 	})
@@ -95,7 +105,7 @@ func Text[T any](name, kind, example string, field func(*T) *string) Option[T] {
 
 // Enum returns an option that takes one of the given words.
 func Enum[T any](name string, words []string, field func(*T) *string) Option[T] {
-	return single(name, alternatives(words), words[0], func(into *T, value string) error {
+	return Value(name, alternatives(words), words[0], func(into *T, value string) error {
 		*field(into) = input.Word(value)
 		return invalidUnless(slices.Contains(words, *field(into)))
 	})

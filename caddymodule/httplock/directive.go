@@ -1,0 +1,158 @@
+package httplock
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
+)
+
+func init() {
+	caddy.RegisterModule(new(Directive))
+}
+
+// Directive holds a lock around each request, which limits concurrent requests across a fleet.
+//
+// Requests wait in order of arrival. One that gets no lock in time fails with 429, and one that
+// finds no lock server with 503. A lost lock cancels its request. This is a whole configuration:
+//
+//	llm.example.com {
+//		lock /v1/* gpu {
+//			limit 4
+//			wait 30s
+//		}
+//		reverse_proxy llm:8000
+//	}
+//
+// The next handler gets the headers `Fencing-Token` and `Fencing-Mode`, and the placeholders
+// `{http.lock.token}`, `{http.lock.key}`, `{http.lock.waited}` and `{http.lock.waited_ms}`.
+//
+// See https://github.com/caddylock/caddylock/blob/main/docs/use/http-limits.md for the manual.
+type Directive struct {
+	// The key to lock. It begins with fixed text, and may go on with placeholders, as in
+	// `account/{http.auth.user.id}`. Their values are escaped, and must not be empty. Required.
+	Key string `json:"key,omitempty"`
+
+	// Put a digest of each placeholder's value in the key, so that a secret stays out of logs.
+	// Default: false.
+	Hash bool `json:"hash,omitempty"`
+
+	// How many requests may hold a key at once, up to 1000000. Default: 1.
+	Limit int `json:"limit,omitempty"`
+
+	// Let any number of shared holders hold the key, but no exclusive one. Default: false.
+	Shared bool `json:"shared,omitempty"`
+
+	// How long a request waits for the key: a duration, or `try` for not at all. Default: 30s.
+	Wait directiveWait `json:"wait,omitempty"`
+
+	// How long the key stays held after this process has died. The lock is renewed while the request
+	// runs. Default: 30s, or the `max_lease` of this process's node if that is shorter.
+	Lease caddy.Duration `json:"lease,omitempty"`
+
+	// How many requests may wait for one key, in all processes together. Default: no limit.
+	MaxQueue int `json:"max_queue,omitempty"`
+
+	// How many requests may hold or wait in this process, for all keys of this directive. Default:
+	// 20000, or more if `limit` and `max_queue` need it. It is lowered to leave half of the
+	// `max_keys` and `max_waiters` of this process's node to others.
+	MaxRequests int `json:"max_requests,omitempty"`
+
+	// The largest body, in bytes, of a request that must wait. Default: 10485760.
+	MaxBody int64 `json:"max_body,omitempty"`
+
+	// How many bytes the bodies of all waiting requests may take. Default: 268435456, or `max_body`
+	// if that is greater.
+	MaxBuffered int64 `json:"max_buffered,omitempty"`
+
+	// When a caller leaves, keep its request running and its lock held until the back end has
+	// answered. Default: false.
+	HoldUntilAnswered bool `json:"hold_until_answered,omitempty"`
+
+	// What happens to a request if no lock server answers: `refuse` it with 503, or let it `pass`
+	// without a lock. Default: `refuse`.
+	Unavailable string `json:"unavailable,omitempty"`
+
+	// The addresses of the lock servers. Placeholders such as `{env.LOCK_ADDR}` are expanded.
+	// Default: the node of this process.
+	Servers []string `json:"servers,omitempty"`
+
+	// Connect to the servers with TLS. Default: plain TCP.
+	TLS *ServerTLS `json:"tls,omitempty"`
+
+	// The access token with which this process identifies itself, also to its own node. A
+	// placeholder such as `{env.LOCK_ACCESS_TOKEN}` keeps it out of the configuration.
+	AccessToken string `json:"access_token,omitempty"`
+
+	// A file with the access token, which is read again for each connection.
+	AccessTokenFile string `json:"access_token_file,omitempty"`
+
+	limiter *requestlock.Limiter
+}
+
+// ServerTLS configures TLS to the lock servers. The files are read again for each connection.
+type ServerTLS struct {
+	// A PEM file with the CA certificates to trust. Default: the system's CAs.
+	CA string `json:"ca,omitempty"`
+
+	// The PEM file of the client certificate. Default: none.
+	Cert string `json:"cert,omitempty"`
+
+	// The PEM file of the client certificate's private key.
+	Key string `json:"key,omitempty"`
+
+	// The name to expect in the servers' certificates. Default: the host that is dialled.
+	ServerName string `json:"server_name,omitempty"`
+}
+
+// CaddyModule returns the Caddy module information.
+func (*Directive) CaddyModule() caddy.ModuleInfo {
+	return caddy.ModuleInfo{
+		ID:  "http.handlers.lock",
+		New: func() caddy.Module { return new(Directive) },
+	}
+}
+
+// Provision checks the options. Without servers, it makes the configuration start a node.
+func (d *Directive) Provision(ctx caddy.Context) error {
+	settings, err := d.settings(ctx)
+	if err == nil {
+		d.limiter, err = requestlock.New(settings)
+	}
+	if err != nil {
+		return fmt.Errorf("lock %s: %w", d.Key, err)
+	}
+	return nil
+}
+
+// Cleanup lets go of the lock servers. Requests that wait or run keep their locks.
+func (d *Directive) Cleanup() error {
+	if d.limiter != nil {
+		d.limiter.Close()
+	}
+	return nil
+}
+
+// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+func (d *Directive) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	return d.limiter.ServeHTTP(w, r, next)
+}
+
+// UnmarshalJSON accepts durations in the same formats as a Caddyfile.
+func (d *Directive) UnmarshalJSON(data []byte) error {
+	type plain Directive // has no UnmarshalJSON
+	return option.DecodeJSON(data, (*plain)(d))
+}
+
+// Interface guards
+var (
+	_ caddy.Provisioner           = (*Directive)(nil)
+	_ caddy.CleanerUpper          = (*Directive)(nil)
+	_ caddyfile.Unmarshaler       = (*Directive)(nil)
+	_ caddyhttp.MiddlewareHandler = (*Directive)(nil)
+)

@@ -1,0 +1,90 @@
+package requestkey
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+)
+
+// digestBytes is how much of a value's SHA-256 a key contains.
+const digestBytes = 16
+
+// Key returns the key of a request. If the key would be too long for the protocol, or if shorten is
+// set, its values are hashed. An error is a [caddyhttp.HandlerError].
+func (t *Template) Key(r *http.Request, repl *caddy.Replacer, shorten bool) (string, error) {
+	if !t.Varies() {
+		return t.prefix, nil
+	}
+	values := make([]string, len(t.fields))
+	for i, f := range t.fields {
+		value, known := repl.Get(f.name)
+		if !known {
+			return "", caddyhttp.Error(http.StatusInternalServerError,
+				fmt.Errorf("the lock's key needs {%s}, which no earlier handler has set", f.name))
+		}
+		if values[i] = caddy.ToString(value); isMissing(r, f.name, value, values[i]) {
+			return "", caddyhttp.Error(http.StatusBadRequest,
+				fmt.Errorf("the lock's key needs {%s}, which is empty in this request", f.name))
+		}
+	}
+	if t.hash {
+		return t.join(values, appendDigest), nil
+	}
+	if key := t.join(values, appendEscaped); len(key) <= maxKey && !shorten {
+		return key, nil
+	}
+	return t.join(values, appendShortened), nil
+}
+
+// isMissing reports whether the request has no value for a placeholder. Caddy gives some missing
+// values a text, such as the fingerprint of no certificate, which would be one key for everybody.
+func isMissing(r *http.Request, name string, value any, text string) bool {
+	if _, failed := value.(error); failed || text == "" {
+		return true
+	}
+	return strings.HasPrefix(name, "http.request.tls.client.") && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0 || text == "[]")
+}
+
+func (t *Template) join(values []string, appendValue func(key []byte, value string, separator byte) []byte) string {
+	key := append(make([]byte, 0, 128), t.prefix...)
+	for i, f := range t.fields {
+		key = append(appendValue(key, values[i], f.separator), f.after...)
+	}
+	return string(key)
+}
+
+// appendEscaped percent-escapes the separator, and all else but letters, digits and the punctuation
+// of IDs and addresses.
+func appendEscaped(key []byte, value string, separator byte) []byte {
+	for value != "" {
+		r, size := utf8.DecodeRuneInString(value)
+		if isAlphanumeric(r) || r != rune(separator) && strings.ContainsRune("-_.@+:=", r) {
+			key = append(key, value[:size]...)
+		} else {
+			for i := range size {
+				key = fmt.Appendf(key, "%%%02X", value[i])
+			}
+		}
+		value = value[size:]
+	}
+	return key
+}
+
+func isAlphanumeric(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
+
+func appendDigest(key []byte, value string, _ byte) []byte {
+	digest := sha256.Sum256([]byte(value))
+	return hex.AppendEncode(key, digest[:digestBytes])
+}
+
+// appendShortened marks the digest with %%, so that it differs from every escaped value.
+func appendShortened(key []byte, value string, _ byte) []byte {
+	return appendDigest(append(key, "%%"...), value, 0)
+}

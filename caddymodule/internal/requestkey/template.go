@@ -1,0 +1,157 @@
+// Package requestkey makes lock keys from HTTP requests, whose values come from strangers.
+//
+// A template such as account/{http.auth.user.id} begins with fixed text, so all its keys have that
+// prefix. Different values never give the same key, because each value is escaped or hashed.
+package requestkey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// QueueSuffix turns a key into the key that counts its waiters. No escaped value contains a #.
+const QueueSuffix = "#queue"
+
+// maxKey leaves room for QueueSuffix.
+const maxKey = wire.MaxKey - len(QueueSuffix)
+
+// Template is a parsed key with placeholders.
+type Template struct {
+	prefix string
+	fields []field
+	hash   bool
+}
+
+// field is a placeholder that depends on the request, and the fixed text after it.
+type field struct {
+	name, after string
+	// separator is the byte of after that marks the end of the value, so the value must not contain
+	// it. It is 0 in the last field.
+	separator byte
+}
+
+// syntax matches an escaped brace, a placeholder, or a stray brace.
+var syntax = regexp.MustCompile(`\\[{}]|\{[^{}]+\}|[{}]`)
+
+// Parse parses a template, and expands the placeholders that are the same for all requests. With
+// hash, keys contain a digest of each value. Errors are sentences without a subject.
+func Parse(text string, hash bool) (*Template, error) {
+	t := &Template{hash: hash}
+	done := 0
+	for _, span := range syntax.FindAllStringIndex(text, -1) {
+		t.addText(text[done:span[0]])
+		if err := t.addToken(text[span[0]:span[1]]); err != nil {
+			return nil, err
+		}
+		done = span[1]
+	}
+	t.addText(text[done:])
+	if err := t.findSeparators(); err != nil {
+		return nil, err
+	}
+	return t, t.check()
+}
+
+func (t *Template) addText(text string) {
+	if len(t.fields) == 0 {
+		t.prefix += text
+	} else {
+		t.fields[len(t.fields)-1].after += text
+	}
+}
+
+// addToken adds a match of syntax.
+func (t *Template) addToken(token string) error {
+	if token[0] == '\\' {
+		t.addText(token[1:])
+		return nil
+	}
+	name := strings.Trim(token, "{}")
+	switch family, _, _ := strings.Cut(name, "."); {
+	case name == "":
+		return fmt.Errorf(`has a %s that belongs to no placeholder; write \%[1]s for a literal brace`, token)
+	case family == "env", family == "file", family == "system":
+		value, _ := caddy.NewReplacer().GetString(name)
+		if value = strings.TrimSpace(value); value == "" {
+			return fmt.Errorf("has %s, which is empty or unknown; set it, or remove it", token)
+		}
+		t.addText(value)
+	case isMisspelled(name):
+		return fmt.Errorf("has %s, which is not a placeholder; write one such as {http.request.header.X-Tenant}", token)
+	default:
+		t.fields = append(t.fields, field{name: name})
+	}
+	return nil
+}
+
+// isMisspelled reports whether no request can have the placeholder. Handlers may define any name
+// outside http.request.
+func isMisspelled(name string) bool {
+	if strings.TrimSpace(name) != name {
+		return true
+	}
+	if !strings.HasPrefix(name, "http.request.") {
+		return false
+	}
+	ctx := context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))
+	repl := caddy.NewReplacer()
+	caddyhttp.PrepareRequest((&http.Request{URL: new(url.URL)}).WithContext(ctx), repl, nil, new(caddyhttp.Server))
+	_, known := repl.Get(name)
+	return !known
+}
+
+func (t *Template) findSeparators() error {
+	for i := range len(t.fields) - 1 {
+		f := &t.fields[i]
+		at := strings.IndexFunc(f.after, func(r rune) bool { return r < 0x80 && r != '%' && !isAlphanumeric(r) })
+		if at < 0 {
+			return fmt.Errorf("has no separator between {%s} and {%s}; put a / between them", f.name, t.fields[i+1].name)
+		}
+		f.separator = f.after[at]
+	}
+	return nil
+}
+
+func (t *Template) check() error {
+	switch sample := t.Sample(); {
+	case sample == "":
+		return errors.New("is empty; write a name such as gpu")
+	case t.prefix == "":
+		return fmt.Errorf("begins with a placeholder, so callers could name any key; begin it with fixed text, as in user/{%s}", t.fields[0].name)
+	case strings.ContainsAny(sample, "\x00\r\n"):
+		return errors.New("has a line break or a NUL; remove it")
+	case len(sample) > maxKey:
+		return fmt.Errorf("needs %d bytes; shorten it to %d", len(sample), maxKey)
+	}
+	return nil
+}
+
+// Sample returns a key of the template. Every request can get a key that is no longer than it.
+func (t *Template) Sample() string { return t.join(make([]string, len(t.fields)), appendShortened) }
+
+// Varies reports whether the key depends on the request.
+func (t *Template) Varies() bool { return len(t.fields) > 0 }
+
+// Covers reports whether the template varies and key has its prefix.
+func (t *Template) Covers(key string) bool {
+	return t.Varies() && len(key) > len(t.prefix) && strings.HasPrefix(key, t.prefix)
+}
+
+// Pattern returns the key or prefix of an access rule for key and the template's other keys.
+func (t *Template) Pattern(key string) string {
+	if t.Varies() {
+		return t.prefix + "*"
+	}
+	return key
+}

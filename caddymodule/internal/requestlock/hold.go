@@ -1,0 +1,103 @@
+package requestlock
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
+	"github.com/caddylock/caddylock/client"
+)
+
+// releasePatience is how long an answer waits for a release, which then goes on in the background.
+// Without that wait, the caller's next request could find its own key still held.
+const releasePatience = 250 * time.Millisecond
+
+var errQueueFull = errors.New("the queue is full (max_queue)")
+
+// hold is a request's claim on the key of one limiter.
+type hold struct {
+	limiter *Limiter
+	client  *sharedClient
+	key     string
+	// waited is the time spent acquiring, which counts against the limiter's wait.
+	waited time.Duration
+	// lock is nil while the key is not held.
+	lock *client.Lock
+	// unwatch stops reporting the end of lock as a loss.
+	unwatch func() bool
+}
+
+// compare defines the order in which requests wait for keys. Keys made from requests come first, so
+// that a request does not hold a slot that all callers share while it waits for its own caller.
+func compare(a, b *hold) int {
+	if a.key == b.key {
+		return strings.Compare(a.limiter.Servers.Addrs, b.limiter.Servers.Addrs)
+	}
+	return cmp.Or(a.rank()-b.rank(), strings.Compare(a.key, b.key))
+}
+
+// rank is 0 for a key that a request could make, and otherwise 1. A fixed key within the prefix of
+// a template has rank 0, because a key with two places in the order would allow a deadlock.
+func (h *hold) rank() int {
+	covered := h.limiter.Key.Varies()
+	if !covered {
+		usages.Range(func(_, u any) bool {
+			covered = covered || u.(*usage).key.Covers(h.key)
+			return !covered
+		})
+	}
+	if covered {
+		return 0
+	}
+	return 1
+}
+
+func (h *hold) mayWait() bool { return h.waited < h.limiter.Wait }
+
+// acquire acquires the key within wait, and reports a later loss to v.
+func (h *hold) acquire(ctx context.Context, v *visit, wait time.Duration) error {
+	began := time.Now()
+	lock, err := h.client.acquire(ctx, h.key, h.limiter.Limit, h.limiter.Lease, wait)
+	h.waited += time.Since(began)
+	if err != nil {
+		return err
+	}
+	h.lock = lock
+	h.unwatch = context.AfterFunc(lock.Context(), func() { v.abort(lock.Err()) })
+	return nil
+}
+
+// queue waits for the key for the rest of the limiter's wait. With max_queue it holds a slot of a
+// second semaphore meanwhile, which limits the waiters of all processes together.
+func (h *hold) queue(ctx context.Context, v *visit) error {
+	if l := h.limiter; l.MaxQueue > 0 {
+		slot, err := h.client.acquire(ctx, h.key+requestkey.QueueSuffix, l.MaxQueue, l.Lease, 0)
+		if errors.Is(err, client.ErrHeld) {
+			return fmt.Errorf("acquire %q: %w", h.key, errQueueFull)
+		}
+		if err != nil {
+			return err
+		}
+		defer release(slot)
+	}
+	return h.acquire(ctx, v, h.limiter.Wait-h.waited)
+}
+
+// release releases the key, if it is held.
+func (h *hold) release() {
+	if h.lock != nil {
+		h.unwatch()
+		release(h.lock)
+		h.lock = nil
+	}
+}
+
+func release(lock *client.Lock) {
+	ctx, cancel := context.WithTimeout(context.Background(), releasePatience)
+	defer cancel()
+	_ = lock.Release(ctx) // The client retries, and logs if it gives up.
+}
