@@ -4,8 +4,8 @@
 //
 //	HTTP ─► origin.go ─► request.go ─► handler.go ─► session.go ─► the active node
 //	                     fields.go         │         connects and resends
-//	                     path.go           ▼
-//	                                   problem.go
+//	                     path.go           ▼              ▲▼
+//	                                   problem.go       pool.go
 //
 // openapi.json describes the API.
 //

@@ -20,7 +20,7 @@ import (
 // their lease ends.
 const maxRetryAfter = 5
 
-// Handler serves the API at /. All its fields are required.
+// Handler serves the API at /. All its exported fields are required.
 type Handler struct {
 	// Dial connects to the active node. The connection must not need pings.
 	Dial func(context.Context, replication.Caller) (net.Conn, error)
@@ -32,6 +32,8 @@ type Handler struct {
 	IsOwnHost func(*http.Request) bool
 	// DefaultLease is the lease of an acquire that names none.
 	DefaultLease time.Duration
+
+	pool pool
 }
 
 // grant is the answer to an acquire or a renewal.
@@ -81,14 +83,20 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if q.key == "" {
 		return serveOpenAPI(w, sent)
 	}
-	s := &session{dial: h.Dial, caller: h.Caller(r), clientID: clientID(q), accessToken: q.accessToken}
+	s := h.sessionFor(r, q)
 	if r.Method == http.MethodPost {
 		q.lease = cmp.Or(q.lease, h.DefaultLease)
-		return serveAcquire(w, r, s, q)
+		orphaned, err := acquire(w, r, s, q)
+		if orphaned && q.idempotencyKey == "" {
+			go s.cancel(q.key)
+		} else {
+			s.finish(r, q)
+		}
+		return err
 	}
-	defer s.close()
+	defer s.finish(r, q)
 	// A release must take effect even if its caller does not stay for the answer.
-	ctx := context.WithoutCancel(r.Context())
+	ctx := context.Background()
 	switch r.Method {
 	case http.MethodPatch:
 		return renew(ctx, w, s, q)
@@ -99,26 +107,11 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 }
 
-// serveAcquire answers an acquire and closes the session. If nobody can learn of a grant, it
-// cancels the acquire.
-func serveAcquire(w http.ResponseWriter, r *http.Request, s *session, q *request) error {
-	orphaned, err := acquire(w, r, s, q)
-	s.close()
-	if orphaned && q.idempotencyKey == "" {
-		s.inDoubt = true
-		go func() {
-			defer s.close()
-			// If this fails too, the lease ends the lock.
-			_, _ = s.do(context.WithoutCancel(r.Context()), wire.Request{Op: wire.OpCancel, Target: acquireTag, Key: []byte(q.key)})
-		}()
-	}
-	return err
-}
-
-// acquire reports whether the acquire may wait or hold the key without its caller's knowledge.
+// acquire answers a POST. It reports whether the acquire may wait or hold the key without its caller's knowledge.
 func acquire(w http.ResponseWriter, r *http.Request, s *session, q *request) (orphaned bool, err error) {
 	ctx := r.Context()
-	reply, err := s.do(ctx, wire.Request{Op: wire.OpAcquire, Tag: acquireTag, Key: []byte(q.key), Lease: q.lease, Wait: q.wait, Limit: q.holders()})
+	s.tag++
+	reply, err := s.do(ctx, wire.Request{Op: wire.OpAcquire, Tag: s.tag, Key: []byte(q.key), Lease: q.lease, Wait: q.wait, Limit: q.holders()})
 	switch {
 	case ctx.Err() != nil:
 		return true, newProblem(statusCallerLeft, wire.CodeNotReady, "the caller closed its side of the connection; keep it open until the answer")

@@ -38,7 +38,9 @@ func keyInPath(sent, routed *url.URL) (string, error) {
 }
 
 // isClean reports whether a path has no empty segment, . or .., apart from a final slash.
-func isClean(p string) bool { return p == "/" || p != "//" && path.Clean(p) == strings.TrimSuffix(p, "/") }
+func isClean(p string) bool {
+	return p == "/" || p != "//" && path.Clean(p) == strings.TrimSuffix(p, "/")
+}
 
 // unescape decodes whole segments of a valid path, which cannot fail.
 func unescape(segments string) string {

@@ -22,13 +22,11 @@ import (
 const (
 	// patience is how long a request goes without a usable node before it fails, as in the clients.
 	patience = 5 * time.Second
-	// quotaPatience is how long a request retries at its identity's limit on connections. The
-	// connection of the caller's previous request may still be closing.
-	quotaPatience = 100 * time.Millisecond
+	// quotaPatience is how long a request retries at its identity's limit on connections. In that
+	// time every node closes its idle sessions.
+	quotaPatience = 3 * sweepInterval
 	// maxPause is the longest pause between two connections.
 	maxPause = 100 * time.Millisecond
-	// acquireTag is the tag of every acquire, because each has a client ID of its own.
-	acquireTag = 1
 )
 
 var errMoved = errors.New("the active node changed")
@@ -36,24 +34,43 @@ var errMoved = errors.New("the active node changed")
 // readers holds buffers that fit the longest reply.
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, wire.MaxLine) }}
 
-// session is the client of the lock protocol for one HTTP request. It has one connection at a time.
+// session is the client of the lock protocol for one HTTP request at a time.
 type session struct {
-	dial        func(context.Context, replication.Caller) (net.Conn, error)
-	caller      replication.Caller
-	clientID    string
-	accessToken string
+	handler  *Handler
+	from     sender
+	caller   replication.Caller
+	clientID string
+	// tag is that of the latest acquire.
+	tag uint64
 
 	// conn and replies are nil between connections.
 	conn    net.Conn
 	replies *bufio.Reader
 	// greeted reports whether the node has accepted the hello on conn.
 	greeted bool
+	// ending reports whether conn is about to close.
+	ending bool
+	// lines is the buffer for requests.
+	lines []byte
 	// number is the number of the latest connection, which is ahead of the clock by lead.
 	number, lead uint64
 	// broken has the connections that ended without an answer, and whose requests may yet arrive.
 	broken []uint64
 	// inDoubt reports whether a request may have taken effect without an answer.
 	inDoubt bool
+}
+
+// sessionFor returns the session for a request. An acquire with an Idempotency-Key gets a new one,
+// so that its repetitions have the same client ID and tag.
+func (h *Handler) sessionFor(r *http.Request, q *request) *session {
+	caller := h.Caller(r)
+	from := sender{caller.Addr, r.TLS, q.accessToken, q.name}
+	if q.idempotencyKey == "" {
+		if s := h.pool.take(from); s != nil {
+			return s
+		}
+	}
+	return &session{handler: h, from: from, caller: caller, clientID: clientID(q)}
 }
 
 // clientID returns a random client ID, or the one that all repetitions of an acquire share.
@@ -87,6 +104,9 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 			lastServed = now
 		}
 		s.close()
+		if errors.Is(err, wire.CodeTooManyConns) || errors.Is(err, wire.CodeNotReady) {
+			s.handler.pool.pause()
+		}
 		switch unserved := time.Since(lastServed); {
 		case errors.Is(err, wire.CodeTooManyConns) && unserved >= quotaPatience && !s.inDoubt:
 			return reply, refusal(wire.CodeTooManyConns)
@@ -106,7 +126,7 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 // attempt sends a request once, and connects if necessary. An error that is not a [problem] means
 // that the request should be sent again, on a new connection.
 func (s *session) attempt(ctx context.Context, r *wire.Request, giveUpAt time.Time) (wire.Reply, error) {
-	lines := make([]byte, 0, 256)
+	lines := s.lines[:0]
 	if s.conn == nil {
 		if err := s.connect(ctx, giveUpAt); err != nil {
 			return wire.Reply{}, err
@@ -120,7 +140,8 @@ func (s *session) attempt(ctx context.Context, r *wire.Request, giveUpAt time.Ti
 	}
 	_ = conn.SetDeadline(giveUpAt)
 	var reply wire.Reply
-	_, err := conn.Write(wire.AppendRequest(lines, r))
+	s.lines = wire.AppendRequest(lines, r)
+	_, err := conn.Write(s.lines)
 	if err == nil {
 		reply, err = s.receive(r)
 	}
@@ -132,10 +153,10 @@ func (s *session) attempt(ctx context.Context, r *wire.Request, giveUpAt time.Ti
 }
 
 func (s *session) connect(ctx context.Context, giveUpAt time.Time) error {
-	s.greeted = false
+	s.greeted, s.ending = false, false
 	ctx, cancel := context.WithDeadline(ctx, giveUpAt)
 	defer cancel()
-	conn, err := s.dial(ctx, s.caller)
+	conn, err := s.handler.Dial(ctx, s.caller)
 	if err != nil {
 		return err
 	}
@@ -148,7 +169,7 @@ func (s *session) connect(ctx context.Context, giveUpAt time.Time) error {
 
 // appendHello appends the lines that begin a connection.
 func (s *session) appendHello(lines []byte) []byte {
-	lines = wire.AppendRequest(lines, &wire.Request{Op: wire.OpHello, Client: []byte(s.clientID), N: s.number, AccessToken: []byte(s.accessToken)})
+	lines = wire.AppendRequest(lines, &wire.Request{Op: wire.OpHello, Client: []byte(s.clientID), N: s.number, AccessToken: []byte(s.from.accessToken)})
 	for _, number := range s.broken {
 		lines = wire.AppendRequest(lines, &wire.Request{Op: wire.OpGiveUp, N: number})
 	}
@@ -173,6 +194,8 @@ func (s *session) receive(r *wire.Request) (reply wire.Reply, err error) {
 			return reply, nil
 		case r.Wait > 0: // After a notice, only waiters get no reply.
 			return reply, errMoved
+		default:
+			s.ending = true
 		}
 	}
 }
@@ -190,10 +213,27 @@ func (s *session) errorOf(reply *wire.Reply) error {
 		return code
 	case code == wire.CodeDenied && reply.Op == wire.OpHello:
 		return newProblem(http.StatusUnauthorized, code, "the access token is unknown; check the Authorization header")
-	case code == wire.CodeDenied && s.accessToken == "" && s.caller.Certificate == nil:
+	case code == wire.CodeDenied && s.from.accessToken == "" && s.caller.Certificate == nil:
 		return newProblem(http.StatusUnauthorized, code, "the access rules do not allow this request without credentials; send Authorization: Bearer and an access token")
 	}
 	return refusal(reply.Code)
+}
+
+// finish ends a request. It keeps a sound connection if the sender can use it again.
+func (s *session) finish(r *http.Request, q *request) {
+	sound := s.conn != nil && s.greeted && !s.ending && !s.inDoubt && r.Context().Err() == nil
+	if !sound || r.Close || q.idempotencyKey != "" || !s.handler.pool.keep(s.from, s) {
+		s.close()
+	}
+}
+
+// cancel ends the latest acquire, whether it waits or holds the key, and closes the session. If no
+// node answers, the lease ends the lock.
+func (s *session) cancel(key string) {
+	s.close()
+	s.inDoubt = true
+	_, _ = s.do(context.Background(), wire.Request{Op: wire.OpCancel, Target: s.tag, Key: []byte(key)})
+	s.close()
 }
 
 // close ends the connection, if there is one. The next request opens another.
