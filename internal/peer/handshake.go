@@ -42,10 +42,10 @@ func (hs *handshake) send(line string) error {
 // dial runs the dialler's side and returns the authenticated peer's incarnation. It calls
 // beginProof before it sends its own proof, and stops if that fails.
 func (hs *handshake) dial(addr string, beginProof func() error) (incarnation string, err error) {
-	helloLine := hello{
+	helloLine := markRelay(hello{
 		lowest: lowestVersion, highest: highestVersion,
-		self: hs.cfg.Self, target: addr, incarnation: hs.incarnation, nonce: newRandom(), relay: hs.relay,
-	}.String()
+		self: hs.cfg.Self, target: addr, incarnation: hs.incarnation, nonce: newRandom(),
+	}.String(), hs.relay)
 	if err := hs.send(helloLine); err != nil {
 		return "", fmt.Errorf("greeting the peer: %w", err)
 	}
@@ -64,7 +64,7 @@ func (hs *handshake) dial(addr string, beginProof func() error) (incarnation str
 		return "", rejectedByPeer(codeVersion)
 	case a.incarnation == hs.incarnation:
 		return "", peerIsSelf
-	case hs.relay && !a.relay:
+	case hs.relay && !isRelay(answerLine):
 		return "", errNoRelays
 	case len(hs.cfg.Secrets) == 0:
 		return "", noSecret
@@ -115,6 +115,7 @@ func dialError(err error) error {
 type caller struct {
 	hello
 	listed                bool // the address that it claims is in the peers list
+	relay                 bool // it asks for a relay, and gets one
 	helloLine, answerLine string
 }
 
@@ -130,8 +131,8 @@ func (hs *handshake) greet() (c caller, err error) {
 	if code := hs.checkHello(c.hello); code != "" {
 		return c, hs.refuse(code)
 	}
-	c.relay = c.relay && hs.cfg.ServeRelay != nil
-	c.answerLine = answer{version: c.version(), incarnation: hs.incarnation, nonce: newRandom(), relay: c.relay}.String()
+	c.relay = isRelay(c.helloLine) && hs.cfg.ServeRelay != nil
+	c.answerLine = markRelay(answer{version: c.version(), incarnation: hs.incarnation, nonce: newRandom()}.String(), c.relay)
 	return c, hs.send(c.answerLine)
 }
 

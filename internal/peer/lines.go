@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -54,15 +53,14 @@ type hello struct {
 	lowest, highest    int
 	self, target       string
 	incarnation, nonce string
-	relay              bool
 }
 
 // String returns the line without its newline.
 func (h hello) String() string {
-	return markRelay(fmt.Sprintf("PEER %d-%d %s %s %s %s", h.lowest, h.highest, h.self, h.target, h.incarnation, h.nonce), h.relay)
+	return fmt.Sprintf("PEER %d-%d %s %s %s %s", h.lowest, h.highest, h.self, h.target, h.incarnation, h.nonce)
 }
 
-// parseHello parses a hello and ignores unknown fields at its end. Without a common version it parses
+// parseHello parses a hello and ignores extra fields at its end. Without a common version it parses
 // only the versions, because the rest of the line may have an unknown form.
 func parseHello(line string) (hello, error) {
 	var h hello
@@ -84,7 +82,6 @@ func parseHello(line string) (hello, error) {
 		return h, errMalformed
 	}
 	h.self, h.target, h.incarnation, h.nonce = fields[2], fields[3], fields[4], fields[5]
-	h.relay = slices.Contains(fields[6:], relayField)
 	return h, nil
 }
 
@@ -100,15 +97,14 @@ func (h hello) version() int {
 type answer struct {
 	version            int
 	incarnation, nonce string
-	relay              bool
 }
 
 // String returns the line without its newline.
 func (a answer) String() string {
-	return markRelay(fmt.Sprintf("PEER %d %s %s", a.version, a.incarnation, a.nonce), a.relay)
+	return fmt.Sprintf("PEER %d %s %s", a.version, a.incarnation, a.nonce)
 }
 
-// parseAnswer parses an answer and ignores unknown fields at its end. The error may be a refusal.
+// parseAnswer parses an answer and ignores extra fields at its end. The error may be a refusal.
 func parseAnswer(line string) (answer, error) {
 	if strings.HasPrefix(line, unavailablePrefix) {
 		return answer{}, errUnavailable
@@ -127,7 +123,7 @@ func parseAnswer(line string) (answer, error) {
 	if !ok {
 		return answer{}, errMalformed
 	}
-	return answer{version: version, incarnation: fields[2], nonce: fields[3], relay: slices.Contains(fields[4:], relayField)}, nil
+	return answer{version: version, incarnation: fields[2], nonce: fields[3]}, nil
 }
 
 // refusal is the code with which an acceptor ends a handshake.

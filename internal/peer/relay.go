@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
+	"strings"
 )
 
 // relayField ends the hello and the answer of a relay. See "Relays" in the package comment.
@@ -59,6 +61,10 @@ func (hs *handshake) acceptRelay(c caller, proof string) error {
 	hs.cfg.ServeRelay(relayConn{hs.conn, hs.in}, c.self)
 	return nil
 }
+
+// isRelay reports whether a valid hello or answer has relayField. The fields before the fifth can be
+// addresses.
+func isRelay(line string) bool { return slices.Contains(strings.Split(line, " ")[4:], relayField) }
 
 // markRelay appends relayField to the line of a relay.
 func markRelay(line string, relay bool) string {

@@ -79,7 +79,7 @@ func AwaitNoLeaks(tb testing.TB, check func() error) {
 func checkProcess(before map[string]descriptor) error {
 	u := readUsage()
 	// One connection belongs to the probe.
-	return errors.Join(u.check(), checkDescriptors(before, openDescriptors(), u.links+1))
+	return errors.Join(u.check(), checkDescriptors(before, openDescriptors(), u.links+u.count(relayWriter)+1))
 }
 
 // usage lists the resources that the lock server in this process holds. It is compared with the
@@ -129,6 +129,15 @@ var permanent = regexp.MustCompile(`created by \S+(/eventloop\.|\.init\.\d+ )`)
 // acceptedLink is the function that serves a link dialled by a peer. Each such link takes a slot.
 const acceptedLink = "(*Links).Accept("
 
+// The functions that serve a relay: one on each side, and one more on the side that accepted it. An
+// accepted relay takes a slot too.
+const (
+	relayWriter   = "(*mux).writeFrames("
+	acceptedRelay = "relay.(*Server).Serve("
+)
+
+func (u usage) count(function string) int { return strings.Count(strings.Join(u.stacks, ""), function) }
+
 // lastingGoroutines maps a function to the number of goroutines that an idle server may have in it.
 // A new goroutine that lasts as long as the server needs a line here.
 func (u usage) lastingGoroutines() map[string]int {
@@ -143,7 +152,10 @@ func (u usage) lastingGoroutines() map[string]int {
 		"claim.drain(":             u.Addresses,
 		"(*dialler).run(":          u.peers,
 		"(*Link).writeAll(":        u.links,
-		acceptedLink:               u.links,
+		acceptedLink:               u.links + u.count(acceptedRelay),
+		relayWriter:                u.peers,
+		"(*mux).readFrames(":       u.peers,
+		"(*Dialer).run(":           1,
 	}
 }
 
@@ -155,13 +167,13 @@ func (u usage) check() error {
 	if u.References > 1 {
 		errs = append(errs, fmt.Errorf("%d configurations refer to the node, want 1", u.References))
 	}
-	found, extra := matchGoroutines(u.stacks, u.lastingGoroutines())
+	_, extra := matchGoroutines(u.stacks, u.lastingGoroutines())
 	if len(extra) > 0 {
 		errs = append(errs, fmt.Errorf("%d goroutines are not in lastingGoroutines, the first:\n%s", len(extra), extra[0]))
 	}
-	if u.Slots != found[acceptedLink] || u.Pending+u.Authorized > u.Slots {
+	if u.Slots != u.count(acceptedLink) || u.Pending+u.Authorized > u.Slots {
 		errs = append(errs, fmt.Errorf("%d slots are taken (%d pending, %d authenticated), want %d for peers",
-			u.Slots, u.Pending, u.Authorized, found[acceptedLink]))
+			u.Slots, u.Pending, u.Authorized, u.count(acceptedLink)))
 	}
 	return errors.Join(errs...)
 }
