@@ -167,7 +167,7 @@ func (u usage) check() error {
 	if u.References > 1 {
 		errs = append(errs, fmt.Errorf("%d configurations refer to the node, want 1", u.References))
 	}
-	_, extra := matchGoroutines(u.stacks, u.lastingGoroutines())
+	extra := extraGoroutines(u.stacks, u.lastingGoroutines())
 	if len(extra) > 0 {
 		errs = append(errs, fmt.Errorf("%d goroutines are not in lastingGoroutines, the first:\n%s", len(extra), extra[0]))
 	}
@@ -178,10 +178,10 @@ func (u usage) check() error {
 	return errors.Join(errs...)
 }
 
-// matchGoroutines counts the goroutines in each function up to its limit, and returns the others.
-func matchGoroutines(stacks []string, limits map[string]int) (found map[string]int, extra []string) {
-	found = make(map[string]int)
-	extra = slices.DeleteFunc(slices.Clone(stacks), func(stack string) bool {
+// extraGoroutines returns the goroutines beyond the limit of each function.
+func extraGoroutines(stacks []string, limits map[string]int) []string {
+	found := make(map[string]int)
+	return slices.DeleteFunc(slices.Clone(stacks), func(stack string) bool {
 		for function, limit := range limits {
 			if found[function] < limit && strings.Contains(stack, function) {
 				found[function]++
@@ -190,7 +190,6 @@ func matchGoroutines(stacks []string, limits map[string]int) (found map[string]i
 		}
 		return false
 	})
-	return found, extra
 }
 
 // descriptor is an open file, listener or connection.

@@ -40,7 +40,7 @@ func TestNonzeroCountersAreLeaks(t *testing.T) {
 }
 
 func TestExtraLastingGoroutineIsALeak(t *testing.T) {
-	if _, extra := matchGoroutines([]string{"loop()", "loop()"}, map[string]int{"loop(": 1}); len(extra) != 1 {
+	if extra := extraGoroutines([]string{"loop()", "loop()"}, map[string]int{"loop(": 1}); len(extra) != 1 {
 		t.Errorf("got leaked goroutines %q, want one", extra)
 	}
 }

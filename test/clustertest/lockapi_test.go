@@ -1,0 +1,99 @@
+package clustertest
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// apiCluster is a cluster whose nodes all have lock_api.
+type apiCluster struct {
+	*Cluster
+	sites map[*Node]string
+}
+
+// send returns the status and the token of a request for the key "k".
+func (c apiCluster) send(ctx context.Context, n *Node, method, query, idempotencyKey string) (status int, token string) {
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+c.sites[n]+"/k?"+query, nil)
+	if err != nil {
+		c.tb.Error(err)
+		return 0, ""
+	}
+	if idempotencyKey != "" {
+		request.Header.Set("Idempotency-Key", idempotencyKey)
+	}
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return 0, ""
+	}
+	defer response.Body.Close()
+	return response.StatusCode, response.Header.Get("Fencing-Token")
+}
+
+func (c apiCluster) expect(n *Node, method, query, idempotencyKey string, want int) (token string) {
+	c.tb.Helper()
+	ctx, cancel := context.WithTimeout(c.tb.Context(), Timeout)
+	defer cancel()
+	status, token := c.send(ctx, n, method, query, idempotencyKey)
+	if status != want {
+		c.tb.Errorf("%s %s at %s: got the status %d, want %d", method, query, n.Addr, status, want)
+	}
+	return token
+}
+
+func TestProcessIdempotencyKeyWorksAcrossNodesAndAFailover(t *testing.T) {
+	t.Parallel()
+	for _, mode := range effort.Of([]string{"sync"}, []string{"sync", "quorum"}) {
+		t.Run(mode, func(t *testing.T) {
+			c := apiCluster{sites: make(map[*Node]string)}
+			c.Cluster = Start(t, Config{Options: "reconnect_grace 1m\nreplication " + mode, Configure: func(n *Node, base string) string {
+				c.sites[n] = ports.Free(t)
+				return base + fmt.Sprintf("http://%s {\nbind 127.0.0.1\nlock_api\n}\n", c.sites[n])
+			}})
+			c.AwaitReplication(mode)
+			active, standbys := c.Nodes[0], c.Nodes[1:]
+			for _, n := range c.Nodes {
+				Eventually(t, func() error {
+					if status, _ := c.send(t.Context(), n, http.MethodGet, "", ""); status != http.StatusOK {
+						return fmt.Errorf("%s answers with the status %d", n.Addr, status)
+					}
+					return nil
+				})
+			}
+			const acquire = "lease=5m&wait=5m"
+			token := c.expect(standbys[0], http.MethodPost, acquire, "holder", http.StatusOK)
+			wantSameToken := func() {
+				for _, n := range c.Running() {
+					if got := c.expect(n, http.MethodPost, acquire, "holder", http.StatusOK); got != token {
+						t.Errorf("a repetition at %s got the token %s, want %s", n.Addr, got, token)
+					}
+				}
+			}
+			wantSameToken()
+
+			// The first waiter loses its node and repeats its request. The second has no key, and stays.
+			var requests sync.WaitGroup
+			t.Cleanup(requests.Wait)
+			requests.Go(func() { c.send(t.Context(), active, http.MethodPost, acquire, "first") })
+			awaitKey(t, c.Active, "k", 1, 1)
+			requests.Go(func() { c.expect(standbys[1], http.MethodPost, acquire, "", http.StatusOK) })
+			awaitKey(t, c.Active, "k", 1, 2)
+			c.expect(active, http.MethodPatch, "lease=5m&token="+token, "", http.StatusOK) // The standbys have the queue.
+			active.Kill()
+			first := make(chan string, 1)
+			requests.Go(func() { first <- c.expect(standbys[1], http.MethodPost, acquire, "first", http.StatusOK) })
+			wantSameToken()
+			awaitKey(t, c.Active, "k", 1, 2)
+
+			c.expect(standbys[1], http.MethodDelete, "token="+token, "", http.StatusNoContent)
+			c.expect(standbys[0], http.MethodDelete, "token="+<-first, "", http.StatusNoContent)
+			requests.Wait()
+			awaitKey(t, c.Active, "k", 1, 0)
+		})
+	}
+}
