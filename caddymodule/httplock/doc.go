@@ -1,6 +1,7 @@
 // Package httplock offers locks to everything that speaks HTTP. It has two Caddy modules:
 //
-//   - http.handlers.lock holds a lock around a request.
+//   - [Directive] (http.handlers.lock) holds a lock around a request. It configures package
+//     requestlock.
 //   - [API] (http.handlers.lock_api) lets callers acquire and release locks by HTTP and JSON. It
 //     adapts package lockapi to Caddy.
 //

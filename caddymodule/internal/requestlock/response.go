@@ -89,26 +89,26 @@ func (w *response) abort(cause error) {
 }
 
 // cut interrupts reads from the caller, and writes if the answer has started. That also ends a
-// WebSocket. It goes to the server's own writer, because Caddy's wrappers are for one goroutine only.
+// WebSocket.
 func (w *response) cut() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.finished {
 		return
 	}
-	inner := w.ResponseWriter
-	for {
-		wrapper, ok := inner.(interface{ Unwrap() http.ResponseWriter })
-		if !ok {
-			break
-		}
-		inner = wrapper.Unwrap()
-	}
-	controller, past := http.NewResponseController(inner), time.Unix(1, 0)
-	_ = controller.SetReadDeadline(past)
+	past := time.Unix(1, 0)
+	_ = http.NewResponseController(w.ResponseWriter).SetReadDeadline(past)
 	if w.started {
-		_ = controller.SetWriteDeadline(past)
+		// Only the handler's goroutine may set the write deadline of Caddy's wrappers.
+		_ = http.NewResponseController(innermost(w.ResponseWriter)).SetWriteDeadline(past)
 	}
+}
+
+func innermost(w http.ResponseWriter) http.ResponseWriter {
+	if wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter }); ok {
+		return innermost(wrapper.Unwrap())
+	}
+	return w
 }
 
 // finish records that the handler has returned.

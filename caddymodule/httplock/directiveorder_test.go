@@ -1,0 +1,73 @@
+package httplock
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"testing"
+
+	"github.com/caddylock/caddylock/client/fence"
+)
+
+func TestRequestOutOfOrderGivesBackItsLaterKey(t *testing.T) {
+	// The request holds first, and then needs second, which comes earlier in the order.
+	for name, keys := range map[string]struct{ first, second, secondKey, others string }{
+		"fixed keys":                   {"b", "a", "a", ""},
+		"key from the request":         {"gpu", "user/{method}", "user/GET", ""},
+		"fixed key inside of a prefix": {"gpu", "user/admin", "user/admin", "lock /other user/{method}"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, fmt.Sprintf("route {;lock /both %s;lock %s;%s;}", keys.first, keys.second, keys.others))
+			_, finish := l.hold("/one")
+			both := l.get("/both")
+			l.awaitKey(keys.secondKey, 1, 1)
+			l.awaitKey(keys.first, 0, 0)
+			finish()
+			a := l.next("/both")
+			l.awaitKey(keys.first, 1, 0)
+			if lock, _, _ := l.node().Lock(keys.secondKey); a.Header.Get(fence.Header) != strconv.FormatUint(lock.Token, 10) {
+				t.Errorf("got %v, want the token %d", a.Header, lock.Token)
+			}
+			a.finish()
+			both.want(200)
+		})
+	}
+}
+
+func TestOppositeOrdersDoNotDeadlock(t *testing.T) {
+	l := newLab(t, "route {;lock k/{query.a};lock k/{query.b};respond 204;}")
+	var calls []*call
+	for i := range 60 {
+		calls = append(calls, l.get(fmt.Sprintf("/?a=%d&b=%d", i%3, i/3%3)))
+	}
+	for _, c := range calls {
+		c.want(http.StatusNoContent)
+	}
+}
+
+func TestRequestThatCannotRetakeItsKeyIsRefused(t *testing.T) {
+	l := newLab(t, "@b path /b /both;@a path /a /both;route {;lock @b b {;wait try;};lock @a a;}")
+	_, finishA := l.hold("/a")
+	both := l.get("/both")
+	l.awaitKey("a", 1, 1)
+	_, finishB := l.hold("/b")
+	finishA()
+	both.want(429)
+	finishB()
+}
+
+func TestSameKeyTwiceTakesTheStricterLimit(t *testing.T) {
+	for name, directives := range map[string]string{
+		"equal": "lock k;lock k", "looser": "lock k;lock k {;shared;}", "stricter": "lock k {;limit 2;};lock k {;wait try;}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, directives)
+			a, finish := l.hold("/")
+			l.awaitKey("k", 1, 0)
+			if mode := a.Header.Get(fence.ModeHeader); mode != "exclusive" {
+				t.Errorf("got the mode %q", mode)
+			}
+			finish()
+		})
+	}
+}
