@@ -55,6 +55,8 @@
 //	internal/logqueue    non-blocking logging
 //	internal/metrics     the Prometheus collector
 //	internal/option      table-driven parsing of options
+//	internal/requestkey  keys made from HTTP requests
+//	internal/requestlock locks around HTTP requests
 //
 // # Lifecycle
 //
