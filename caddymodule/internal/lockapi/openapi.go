@@ -19,7 +19,6 @@ func serveOpenAPI(w http.ResponseWriter, sent *url.URL) error {
 	if err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(bytes.Replace(openAPI, []byte(`"/locks"`), mount, 1))
+	_ = writeBody(w, http.StatusOK, "application/json", bytes.Replace(openAPI, []byte(`"/locks"`), mount, 1))
 	return nil
 }

@@ -89,11 +89,14 @@ func writeJSON(w http.ResponseWriter, status int, contentType string, value any)
 	if err != nil {
 		return err
 	}
-	body = append(body, '\n')
+	return writeBody(w, status, contentType, append(body, '\n'))
+}
+
+func writeBody(w http.ResponseWriter, status int, contentType string, body []byte) error {
 	header := w.Header()
 	header["Content-Type"] = []string{contentType}
 	header["Content-Length"] = []string{strconv.Itoa(len(body))}
 	w.WriteHeader(status)
-	_, err = w.Write(body)
+	_, err := w.Write(body)
 	return err
 }

@@ -29,7 +29,10 @@ const (
 	maxPause = 100 * time.Millisecond
 )
 
-var errMoved = errors.New("the active node changed")
+var (
+	errMoved   = errors.New("the active node changed")
+	errOverdue = errors.New("the reply is overdue")
+)
 
 // readers holds buffers that fit the longest reply.
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, wire.MaxLine) }}
@@ -46,6 +49,8 @@ type session struct {
 	// conn and replies are nil between connections.
 	conn    net.Conn
 	replies *bufio.Reader
+	// timeout closes conn if a reply is overdue. A deadline would cost a new timer for each read.
+	timeout *time.Timer
 	// greeted reports whether the node has accepted the hello on conn.
 	greeted bool
 	// ending reports whether conn is about to close.
@@ -136,9 +141,10 @@ func (s *session) attempt(ctx context.Context, r *wire.Request, giveUpAt time.Ti
 	conn := s.conn
 	if r.Wait > 0 {
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-		giveUpAt = time.Now().Add(min(r.Wait, wire.MaxWait) + patience)
+		s.timeout.Reset(min(r.Wait, wire.MaxWait) + patience)
+	} else {
+		s.timeout.Reset(time.Until(giveUpAt))
 	}
-	_ = conn.SetDeadline(giveUpAt)
 	var reply wire.Reply
 	s.lines = wire.AppendRequest(lines, r)
 	_, err := conn.Write(s.lines)
@@ -162,6 +168,7 @@ func (s *session) connect(ctx context.Context, giveUpAt time.Time) error {
 	}
 	s.conn, s.replies = conn, readers.Get().(*bufio.Reader)
 	s.replies.Reset(conn)
+	s.timeout = time.AfterFunc(patience, func() { _ = conn.Close() })
 	// The numbers come from the clock, so that they also grow from one repetition to the next.
 	s.number = max(s.number+1, uint64(time.Now().UnixMicro())+s.lead)
 	return nil
@@ -184,6 +191,8 @@ func (s *session) receive(r *wire.Request) (reply wire.Reply, err error) {
 			err = wire.ParseReply(line[:len(line)-1], &reply)
 		}
 		switch {
+		case errors.Is(err, net.ErrClosed):
+			return reply, errOverdue
 		case err != nil:
 			return reply, fmt.Errorf("reading the reply: %w", err)
 		case reply.Kind == wire.KindHello:
@@ -240,6 +249,7 @@ func (s *session) cancel(key string) {
 func (s *session) close() {
 	if s.conn != nil {
 		_ = s.conn.Close()
+		s.timeout.Stop()
 		s.replies.Reset(nil)
 		readers.Put(s.replies)
 		s.conn, s.replies = nil, nil
