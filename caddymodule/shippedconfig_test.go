@@ -39,7 +39,7 @@ func TestUncommentedExampleIsValid(t *testing.T) {
 	config := uncomment(t, string(file),
 		"max_lease ", "max_keys ", "max_connections ", "max_key_bytes ", "max_outbox ", "reconnect_grace ", "client_timeout ",
 		"max_connection_age ", "access ", "advertise ", "secret ", "peer_tls ", "trust_pool ", "client_auth ", "replication ", "heartbeat ",
-		"shutdown_timeout ", "unix//run/caddy/lock.sock", ":7302 ", "status.example.com ", "llm.example.com ", "lock.example.com ")
+		"shutdown_timeout ", "unix//run/caddy/lock.sock", ":7302 ", "status.example.com ", "lock.example.com ")
 	for _, oldnew := range [][2]string{
 		{"/etc/caddy/peers-ca.pem", ca.certFile()},
 		{"/etc/caddy/lock-a.pem", cert},
@@ -62,6 +62,14 @@ func TestUncommentedExampleIsValid(t *testing.T) {
 	if err := validate(adapted); err != nil {
 		t.Errorf("validating the example: %v", err)
 	}
+}
+
+// The example's access rules would deny the directive's key, so this test leaves them out.
+func TestExampleOfDirectiveIsValid(t *testing.T) {
+	freshDirs(t)
+	file, err := os.ReadFile("../caddyfile.example")
+	must(t, err)
+	must(t, validateCaddyfile(uncomment(t, string(file), "llm.example.com ")))
 }
 
 // The module packaging/check tests the other files in that directory.
