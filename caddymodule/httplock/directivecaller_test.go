@@ -160,6 +160,17 @@ func TestLostLockGives503IfNothingWasSent(t *testing.T) {
 	})
 }
 
+func TestLostLockEndsWaitForSecondLock(t *testing.T) {
+	l := newLab(t, "lock /both k {;lease 300ms;};lock other")
+	_, finish := l.hold("/")
+	both := l.post("/both", "prompt")
+	l.awaitKey("other", 1, 1)
+	l.lose()
+	both.want(503)
+	l.awaitKey("other", 1, 0)
+	finish()
+}
+
 func TestLostLockCutsOffStream(t *testing.T) {
 	l := newLab(t, shortLease)
 	conn := l.dial("GET / HTTP/1.1\nHOST\n\n")

@@ -22,8 +22,8 @@ func setFencing(r *http.Request, lock *client.Lock) {
 	if lock.Limit() == 1 {
 		mode = "exclusive"
 	}
-	r.Header[fence.Header] = []string{wire.FormatToken(lock.Token())}
-	r.Header[fence.ModeHeader] = []string{mode}
+	values := []string{wire.FormatToken(lock.Token()), mode}
+	r.Header[fence.Header], r.Header[fence.ModeHeader] = values[:1:1], values[1:]
 }
 
 // removeFencing removes the caller's own fencing headers and trailers. It also removes their names

@@ -12,10 +12,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// releasePatience is how long an answer waits for a release, which then goes on in the background.
-// Without that wait, the caller's next request could find its own key still held.
-const releasePatience = 250 * time.Millisecond
-
 var errQueueFull = errors.New("the queue is full (max_queue)")
 
 // hold is a request's claim on the key of one limiter.
@@ -27,8 +23,6 @@ type hold struct {
 	waited time.Duration
 	// lock is nil while the key is not held.
 	lock *client.Lock
-	// unwatch stops reporting the end of lock as a loss.
-	unwatch func() bool
 }
 
 // compare defines the order in which requests wait for keys. Keys made from requests come first, so
@@ -58,46 +52,45 @@ func (h *hold) rank() int {
 
 func (h *hold) mayWait() bool { return h.waited < h.limiter.Wait }
 
-// acquire acquires the key within wait, and reports a later loss to v.
-func (h *hold) acquire(ctx context.Context, v *visit, wait time.Duration) error {
+// acquire acquires the key within wait. A later loss aborts the visit that ctx carries.
+func (h *hold) acquire(ctx context.Context, wait time.Duration) (err error) {
 	began := time.Now()
-	lock, err := h.client.acquire(ctx, h.key, h.limiter.Limit, h.limiter.Lease, wait)
+	h.lock, err = h.client.acquire(ctx, h.key, h.limiter.Limit, h.limiter.Lease, wait)
 	h.waited += time.Since(began)
-	if err != nil {
-		return err
+	return err
+}
+
+// abortOnLoss is the hook of every client. It costs much less than watching each lock's context.
+func abortOnLoss(ctx context.Context, event client.Event) {
+	if event.Kind != client.EventHold || !errors.Is(event.Err, client.ErrLost) {
+		return
 	}
-	h.lock = lock
-	h.unwatch = context.AfterFunc(lock.Context(), func() { v.abort(lock.Err()) })
-	return nil
+	if v, ok := ctx.Value(visitKey{}).(*visit); ok {
+		v.abort(event.Err)
+	}
 }
 
 // queue waits for the key for the rest of the limiter's wait. With max_queue it holds a slot of a
 // second semaphore meanwhile, which limits the waiters of all processes together.
-func (h *hold) queue(ctx context.Context, v *visit) error {
+func (h *hold) queue(ctx context.Context) error {
 	if l := h.limiter; l.MaxQueue > 0 {
-		slot, err := h.client.acquire(ctx, h.key+requestkey.QueueSuffix, l.MaxQueue, l.Lease, 0)
+		withoutVisit := context.WithValue(ctx, visitKey{}, nil) // The loss of this slot does no harm.
+		slot, err := h.client.acquire(withoutVisit, h.key+requestkey.QueueSuffix, l.MaxQueue, l.Lease, 0)
 		if errors.Is(err, client.ErrHeld) {
 			return fmt.Errorf("acquire %q: %w", h.key, errQueueFull)
 		}
 		if err != nil {
 			return err
 		}
-		defer release(slot)
+		defer h.client.release(slot)
 	}
-	return h.acquire(ctx, v, h.limiter.Wait-h.waited)
+	return h.acquire(ctx, h.limiter.Wait-h.waited)
 }
 
 // release releases the key, if it is held.
 func (h *hold) release() {
 	if h.lock != nil {
-		h.unwatch()
-		release(h.lock)
+		h.client.release(h.lock)
 		h.lock = nil
 	}
-}
-
-func release(lock *client.Lock) {
-	ctx, cancel := context.WithTimeout(context.Background(), releasePatience)
-	defer cancel()
-	_ = lock.Release(ctx) // The client retries, and logs if it gives up.
 }

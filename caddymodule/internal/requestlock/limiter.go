@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+	"unique"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -42,8 +43,9 @@ type Settings struct {
 // up a configuration before its last requests have ended.
 type Limiter struct {
 	Settings
-	usage  *usage
-	closed atomic.Bool
+	servers unique.Handle[Servers]
+	usage   *usage
+	closed  atomic.Bool
 }
 
 // usage counts what the requests for one key template use. Limiters share it, so a reload does not
@@ -68,10 +70,10 @@ func New(s Settings) (*Limiter, error) {
 	if err := s.Servers.check(); err != nil {
 		return nil, err
 	}
-	l := &Limiter{Settings: s}
+	l := &Limiter{Settings: s, servers: unique.Make(s.Servers)}
 	u, _, _ := usages.LoadOrNew(l.usageID(), func() (caddy.Destructor, error) { return &usage{key: s.Key}, nil })
 	l.usage = u.(*usage)
-	join(s.Servers).node.Store(s.Node)
+	join(l.servers).node.Store(s.Node)
 	return l, nil
 }
 
@@ -79,7 +81,7 @@ func New(s Settings) (*Limiter, error) {
 func (l *Limiter) Close() {
 	l.closed.Store(true)
 	_, _ = usages.Delete(l.usageID())
-	leave(l.Servers)
+	leave(l.servers)
 }
 
 // ServeHTTP runs next under the request's lock.
@@ -98,7 +100,7 @@ func (l *Limiter) enter() (*sharedClient, error) {
 		l.usage.requests.Add(-1)
 		return nil, errTooManyRequests
 	}
-	shared := join(l.Servers)
+	shared := join(l.servers)
 	if err := shared.open(l.Node); err != nil {
 		l.exit()
 		return nil, err
@@ -109,9 +111,9 @@ func (l *Limiter) enter() (*sharedClient, error) {
 func (l *Limiter) exit() {
 	l.usage.requests.Add(-1)
 	if l.closed.Load() {
-		go leave(l.Servers) // Closing the client must not delay the last answer.
+		go leave(l.servers) // Closing the client must not delay the last answer.
 	} else {
-		leave(l.Servers)
+		leave(l.servers)
 	}
 }
 

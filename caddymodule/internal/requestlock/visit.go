@@ -161,7 +161,7 @@ func (v *visit) takeInOrder(h *hold, r *http.Request) (*client.Lock, error) {
 		err := v.take(h, body)
 		return h.lock, err
 	}
-	err := h.acquire(v.ctx, v, 0)
+	err := h.acquire(v.ctx, 0)
 	upgrade := slices.ContainsFunc(later, func(other *hold) bool { return compare(other, h) == 0 })
 	if errors.Is(err, client.ErrHeld) && (h.mayWait() || upgrade) {
 		err = v.retake(h, later, body)
@@ -191,7 +191,7 @@ func (v *visit) retake(h *hold, later []*hold, body *bodyBuffer) error {
 // take acquires h, and waits if it may. It tries first if waiting has a cost.
 func (v *visit) take(h *hold, body *bodyBuffer) error {
 	if body != nil || h.limiter.MaxQueue > 0 || !h.mayWait() {
-		if err := h.acquire(v.ctx, v, 0); !errors.Is(err, client.ErrHeld) || !h.mayWait() {
+		if err := h.acquire(v.ctx, 0); !errors.Is(err, client.ErrHeld) || !h.mayWait() {
 			return h.limiter.unlessPassing(err)
 		}
 	}
@@ -199,7 +199,7 @@ func (v *visit) take(h *hold, body *bodyBuffer) error {
 	if body != nil {
 		ctx = body.start()
 	}
-	err := h.queue(ctx, v)
+	err := h.queue(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

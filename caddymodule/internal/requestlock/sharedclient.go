@@ -1,0 +1,182 @@
+package requestlock
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unique"
+
+	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/caddymodule"
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/replication"
+)
+
+const (
+	// outagePatience is how long a request waits for a server once an outage is known. It covers one
+	// redial, so the first request after the server's return gets its lock.
+	outagePatience = 500 * time.Millisecond
+	// releasePatience is the longest that an answer waits for a release, which then goes on in the
+	// background. Without that wait, the caller's next request could find its own key still held.
+	releasePatience = 250 * time.Millisecond
+	// exitPatience is how long an exit waits for the requests that Caddy has just cut off.
+	exitPatience = time.Second
+)
+
+// clients has a sharedClient for each Servers that a limiter or a request refers to. Its keys are
+// handles, which are much faster to look up.
+var clients = caddy.NewUsagePool()
+
+// join returns the client for s. Pair it with leave.
+func join(s unique.Handle[Servers]) *sharedClient {
+	c, _, _ := clients.LoadOrNew(s, func() (caddy.Destructor, error) { return &sharedClient{servers: s.Value()}, nil })
+	return c.(*sharedClient)
+}
+
+func leave(s unique.Handle[Servers]) { _, _ = clients.Delete(s) }
+
+// sharedClient is a client that outlives configurations.
+type sharedClient struct {
+	servers Servers
+	// node is that of the newest limiter, or nil.
+	node atomic.Pointer[caddymodule.FrontEnd]
+	// outage is set while no server answers.
+	outage atomic.Pointer[outage]
+	// releases is shared by the releases that begin at about the same time, which saves a timer for each.
+	releases atomic.Pointer[deadline]
+
+	// open sets the fields below once, under mu.
+	mu          sync.Mutex
+	client      *client.Client
+	releaseNode func()
+	closed      chan struct{}
+}
+
+type deadline struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	set    time.Time
+}
+
+type outage struct {
+	err  error
+	over chan struct{}
+}
+
+// openClients is the set of the clients that are open or still closing.
+var openClients sync.Map
+
+// open creates the client, unless it exists.
+func (c *sharedClient) open(node *caddymodule.FrontEnd) (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.client != nil {
+		return nil
+	}
+	var dial client.DialFunc
+	if node != nil {
+		c.node.CompareAndSwap(nil, node)
+		dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return c.node.Load().Dial(ctx, replication.Caller{})
+		}
+	}
+	if c.client, err = c.servers.newClient(dial, clientLog{}); err != nil {
+		return err
+	}
+	c.closed, c.releaseNode = make(chan struct{}), func() {}
+	if node != nil {
+		c.releaseNode = sync.OnceFunc(node.Retain())
+	}
+	openClients.Store(c, nil)
+	return nil
+}
+
+// Destruct implements [caddy.Destructor].
+func (c *sharedClient) Destruct() error {
+	if c.client == nil {
+		return nil
+	}
+	if err := c.client.Close(context.Background()); err != nil {
+		warn("could not release all locks: they will expire with their leases", zap.Error(err))
+	}
+	c.releaseNode()
+	openClients.Delete(c)
+	close(c.closed)
+	return nil
+}
+
+func init() { caddy.OnExit(awaitClients) }
+
+// awaitClients lets ending requests, such as WebSockets, release their locks before the process
+// exits. Requests that still run keep theirs until the leases expire.
+func awaitClients(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exitPatience)
+	defer cancel()
+	for key := range openClients.Range {
+		c := key.(*sharedClient)
+		select {
+		case <-c.closed:
+		case <-ctx.Done():
+			c.releaseNode()
+		}
+	}
+}
+
+// acquire acquires a key. The first requests of an outage look for a server long enough to survive a
+// failover, and later ones only briefly.
+func (c *sharedClient) acquire(ctx context.Context, key string, limit int, lease, wait time.Duration) (*client.Lock, error) {
+	if o := c.outage.Load(); o != nil {
+		select {
+		case <-o.over:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(outagePatience):
+			return nil, o.err
+		}
+	}
+	waiting := client.WithoutWait()
+	if wait > 0 {
+		waiting = client.WithWait(wait)
+	}
+	lock, err := c.client.Acquire(ctx, key, client.Limit(limit), client.WithLease(lease), waiting, client.WithoutHolderLookup())
+	if isOutage(err) && ctx.Err() == nil {
+		c.beginOutage(err)
+	}
+	return lock, err
+}
+
+// release releases a lock. The client retries after a failure, and logs if it gives up.
+func (c *sharedClient) release(lock *client.Lock) {
+	d := c.releases.Load()
+	if d == nil || time.Since(d.set) > releasePatience/5 {
+		d = &deadline{set: time.Now()}
+		d.ctx, d.cancel = context.WithTimeout(context.Background(), releasePatience)
+		c.releases.Store(d)
+	}
+	_ = lock.Release(d.ctx)
+}
+
+// beginOutage keeps asking for a server in the background, until one answers or the client closes.
+func (c *sharedClient) beginOutage(err error) {
+	// Drop the key from the error, because other callers will see it.
+	if unavailable, ok := errors.AsType[*client.UnavailableError](err); ok {
+		err = unavailable
+	}
+	o := &outage{err: err, over: make(chan struct{})}
+	if !c.outage.CompareAndSwap(nil, o) {
+		return
+	}
+	warn("no lock server answers", zap.Error(err))
+	go func() {
+		for isOutage(err) {
+			_, err = c.client.Query(context.Background(), "caddylock/probe") // A denial is an answer too.
+		}
+		c.outage.Store(nil)
+		close(o.over)
+	}()
+}
