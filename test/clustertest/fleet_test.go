@@ -166,7 +166,7 @@ func awaitKey(t *testing.T, active func() *Node, key string, holders, waiters in
 	t.Helper()
 	Eventually(t, func() error {
 		answer, err := active().AdminRequest(Timeout, http.MethodGet, "/lock/keys/"+key, "")
-		if err != nil && !strings.Contains(answer, "neither held") {
+		if err != nil && !strings.Contains(answer, "not held and has no waiters") {
 			return err
 		}
 		var got adminapi.Detail
