@@ -10,6 +10,7 @@
 //	go test -run '^$' -bench Neighbour ./test/bench    # the effect of misbehaving clients
 //	go test -run '^$' -bench Cluster ./test/bench      # the cost of replication
 //	go test -run '^$' -bench Join ./test/bench         # a standby that catches up
+//	go test -run '^$' -bench HTTP ./test/bench         # the directive lock, and lock_api
 //	go test -run '^$' -bench 'Failover|Handoff|Vanished' -benchtime 1x ./test/bench
 //	go test -run '^$' -bench Soak -benchtime 1x -timeout 0 ./test/bench -bench.soak=20m
 //
@@ -44,12 +45,13 @@
 //	-bench.held=1000000   held keys in BenchmarkMemory/held and BenchmarkJoin
 //	-bench.moves=20       failovers or handoffs per benchmark
 //	-bench.soak=10s       duration of BenchmarkSoak
-//	-bench.window=10s     how long BenchmarkParked measures CPU time
+//	-bench.window=10s     how long BenchmarkParked and BenchmarkHTTPWaiting measure CPU time
+//	-bench.waiting=10000  requests that wait in BenchmarkHTTPWaiting
 //
 // This smoke test takes twenty seconds, and its figures mean little:
 //
 //	go test -run '^$' -bench . ./test/bench -bench.slice=50ms -bench.rounds=1 -bench.held=10000 \
-//		-bench.keys=100000 -bench.window=1s -bench.soak=2s -bench.moves=1
+//		-bench.keys=100000 -bench.window=1s -bench.soak=2s -bench.moves=1 -bench.waiting=500
 //
 // With CADDYLOCK_BENCH_CPUPROFILE=FILE in the environment, each lock server writes a CPU profile of
 // its whole life to FILE.PID.

@@ -29,7 +29,9 @@ var (
 	heldKeys    = flag.Int("bench.held", 1_000_000, "keys held at once by BenchmarkMemory/held and BenchmarkJoin")
 	moves       = flag.Int("bench.moves", 20, "number of failovers or handoffs per benchmark")
 	soak        = flag.Duration("bench.soak", 10*time.Second, "duration of BenchmarkSoak")
-	window      = flag.Duration("bench.window", 10*time.Second, "how long BenchmarkParked measures CPU time")
+	window      = flag.Duration("bench.window", 10*time.Second, "how long BenchmarkParked and BenchmarkHTTPWaiting measure CPU time")
+
+	waitingRequests = flag.Int("bench.waiting", 10_000, "requests that wait in BenchmarkHTTPWaiting")
 )
 
 func TestMain(m *testing.M) {

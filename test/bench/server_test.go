@@ -48,9 +48,15 @@ func startServer(b *testing.B) *process {
 // startNode starts a lock server with its own data directory.
 func startNode(b *testing.B, addr, options string, listeners ...string) *process {
 	b.Helper()
+	return startCaddy(b, addr, fmt.Sprintf(caddyfile, options, addr, strings.Join(listeners, "\n")))
+}
+
+// startCaddy is like startNode for a whole Caddyfile.
+func startCaddy(b *testing.B, addr, text string) *process {
+	b.Helper()
 	home := b.TempDir()
 	config := filepath.Join(home, "Caddyfile")
-	check(b, os.WriteFile(config, fmt.Appendf(nil, caddyfile, options, addr, strings.Join(listeners, "\n")), 0o600))
+	check(b, os.WriteFile(config, []byte(text), 0o600))
 	return startProcess(b, roleServer, addr,
 		configVariable+"="+config,
 		"XDG_DATA_HOME="+filepath.Join(home, "data"),
