@@ -58,9 +58,8 @@ type sharedClient struct {
 }
 
 type deadline struct {
-	ctx    context.Context
-	cancel context.CancelFunc
-	set    time.Time
+	ctx context.Context
+	set time.Time
 }
 
 type outage struct {
@@ -154,8 +153,9 @@ func (c *sharedClient) acquire(ctx context.Context, key string, limit int, lease
 func (c *sharedClient) release(lock *client.Lock) {
 	d := c.releases.Load()
 	if d == nil || time.Since(d.set) > releasePatience/5 {
-		d = &deadline{set: time.Now()}
-		d.ctx, d.cancel = context.WithTimeout(context.Background(), releasePatience)
+		ctx, cancel := context.WithCancel(context.Background())
+		time.AfterFunc(releasePatience, cancel)
+		d = &deadline{ctx, time.Now()}
 		c.releases.Store(d)
 	}
 	_ = lock.Release(d.ctx)

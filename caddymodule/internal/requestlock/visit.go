@@ -63,8 +63,8 @@ func (v *visit) abort(cause error) { v.response.abort(cause) }
 // end releases all that the visit has taken.
 func (v *visit) end(r *http.Request) {
 	v.ended = true
-	v.response.finish()
-	setFencing(r, nil) // Error routes run without the lock.
+	_, _ = v.response.finish() // in case of a panic
+	setFencing(r, nil)         // Error routes run without the lock.
 	for _, body := range v.bodies {
 		body.settle()
 	}
