@@ -34,7 +34,7 @@ const fleetLimit = 2
 
 // fleetSite is a format for the address, the servers line, the limit and the back end. The key "queue"
 // is for requests that the test steers, and "busy" for a steady load. Short leases are for the slots
-// that a killed proxy takes with it.
+// that a killed proxy takes with it. Idle connections to the back end would look like leaks.
 const fleetSite = `
 (limited) {
 	lock {args[0]} {args[1]} {
@@ -54,7 +54,11 @@ http://%[1]s {
 	import limited @doomed queue 3s
 	import limited @queue queue 1m
 	import limited /busy/* busy 3s
-	reverse_proxy %[4]s
+	reverse_proxy %[4]s {
+		transport http {
+			keepalive off
+		}
+	}
 }
 `
 
