@@ -52,6 +52,7 @@
 //	internal/claim       exclusive claims on listen addresses
 //	internal/limits      open file and memory limits
 //	internal/listeners   analysis of Caddy's servers and routes
+//	internal/lockapi     the HTTP API behind the lock_api handler
 //	internal/logqueue    non-blocking logging
 //	internal/metrics     the Prometheus collector
 //	internal/option      table-driven parsing of options
