@@ -72,7 +72,9 @@ func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
 		log.Warn("lowered max_connections to fit the open file limit; raise that limit (ulimit -n, LimitNOFILE)",
 			zap.String("event", "max-connections-lowered"), zap.Int("max_connections", o.MaxConnections), zap.Int("lowered_to", maxClients))
 	}
-	o.MaxConnections = min(o.MaxConnections, maxClients)
+	if o.MaxConnections > maxClients {
+		o.MaxConnections, o.UnloweredMaxConnections = maxClients, o.MaxConnections
+	}
 	timeout, err := resolveTimeout("shutdown_timeout", a.ShutdownTimeout, defaultShutdownTimeout)
 	return settings{options: o, shutdownTimeout: timeout}, err
 }

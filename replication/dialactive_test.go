@@ -334,6 +334,20 @@ func TestRelayedConnectionsCountAgainstLimitsButAreNotEvictedForSilence(t *testi
 	})
 }
 
+func TestDialActiveIsNotBoundByALimitLoweredForFiles(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		c := startTrio(t, "async", func(o *replication.Options) { o.MaxConnections, o.UnloweredMaxConnections = 1, 4 })
+		ordinary := func() *nodetest.Caller { return nodetest.NewCaller(t, c.nodes[0].Connect(replication.Caller{})) }
+		c.call(0, replication.Caller{}).Acquire("60", "local")
+		c.call(1, replication.Caller{}).Acquire("60", "relayed")
+		ordinary().Acquire("60", "ordinary")
+		ordinary().Expect("A 60 0 k", "E A not-ready k")
+		c.call(2, replication.Caller{}).Acquire("60", "last")
+		c.call(2, replication.Caller{}).Expect("A 60 0 k", "E A not-ready k")
+	})
+}
+
 func TestRelayedConnectionThatDoesNotReadLeavesOthersWorking(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {

@@ -34,6 +34,9 @@ type Options struct {
 	MaxWaiters int
 	// MaxConnections bounds the open client connections.
 	MaxConnections int
+	// UnloweredMaxConnections is MaxConnections before it was lowered to fit the open file limit, or 0.
+	// Connections of front ends need no file, and may use the difference.
+	UnloweredMaxConnections int
 	// FixedMaxConnections makes MaxConnections the only limit on connections, regardless of Memory.
 	FixedMaxConnections bool
 	// MaxKeyBytes is the length of the longest key.

@@ -88,7 +88,7 @@ func (r *Registry) Allowance(identity string) quota.Allowance {
 }
 
 func (r *Registry) allowance(identity string, g *group, o *config.Options) quota.Allowance {
-	own, free := int64(g.conns.Len()), min(int64(o.MaxConnections-r.admitted), r.memory.FreeConns())
+	own, free := int64(g.conns.Len()), min(int64(maxConns(o, r.supervised)-r.admitted), r.memory.FreeConns())
 	return quota.NewAllowance(own, access.FairShare(own+free), int64(o.Access.QuotaOf(identity).MaxConnections), g.rejected)
 }
 

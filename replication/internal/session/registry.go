@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/arrivals"
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 )
@@ -73,8 +74,10 @@ type Registry struct {
 	byIdentity            map[string]*group
 	byNetwork             map[string]int
 	admitted, closing     int
-	summary               Summary
-	summaryUntil          lockcore.Instant
+	// supervised counts the [Supervised] connections that are not closing.
+	supervised   int
+	summary      Summary
+	summaryUntil lockcore.Instant
 	// empty is nil until stop. It is closed when the last connection is removed.
 	empty chan struct{}
 }
@@ -94,7 +97,7 @@ func (r *Registry) add(e *entry) (evicted *Conn, err error) {
 	defer r.mu.Unlock()
 	if r.empty != nil {
 		err = env.ErrStopped
-	} else if r.full() {
+	} else if r.full(e) {
 		evicted, err = r.evict()
 	}
 	if err != nil {
@@ -103,14 +106,30 @@ func (r *Registry) add(e *entry) (evicted *Conn, err error) {
 	}
 	e.inOpen = r.open.PushBack(e)
 	r.byNetwork[e.network]++
+	r.supervised += e.supervised()
 	r.memory.Add(quota.ForConns, quota.ConnBytes)
 	r.enqueue(e, &r.pending)
 	return evicted, nil
 }
 
-func (r *Registry) full() bool {
+// maxConns returns the connection limit. Supervised connections have no socket, so they do not count
+// against a limit that was lowered for lack of files.
+func maxConns(o *config.Options, supervised int) int {
+	return max(o.MaxConnections, min(o.MaxConnections+supervised, o.UnloweredMaxConnections))
+}
+
+// supervised returns what the connection adds to Registry.supervised.
+func (e *entry) supervised() int {
+	if e.conn.supervised {
+		return 1
+	}
+	return 0
+}
+
+// full reports whether there is no room for a new connection.
+func (r *Registry) full(e *entry) bool {
 	o := r.env.Options()
-	open, limit := r.open.Len()-r.closing, o.MaxConnections
+	open, limit := r.open.Len()-r.closing, maxConns(o, r.supervised+e.supervised())
 	if !r.memory.ConnFits() {
 		limit = min(limit, open)
 	}
@@ -203,6 +222,7 @@ func (r *Registry) markClosingLocked(e *entry) {
 		r.unlink(e)
 		e.closing = true
 		r.closing++
+		r.supervised -= e.supervised()
 	}
 }
 
