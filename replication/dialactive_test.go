@@ -381,6 +381,11 @@ func TestDialActiveReportsAWrongSecretOnceForAllCallers(t *testing.T) {
 		if dials := c.nodes[0].accepted.Load() - before; dials != 1 {
 			t.Errorf("the standby dialled %d times, want once", dials)
 		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		if _, err := c.nodes[1].DialActive(ctx, replication.Caller{}); err == nil || !strings.Contains(err.Error(), "the secrets differ") {
+			t.Errorf("got %v for a retry at its deadline, want an error about the secrets", err)
+		}
 	})
 }
 

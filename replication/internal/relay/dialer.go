@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,6 +29,8 @@ type Dialer struct {
 	active  string
 	stopped bool
 	relays  map[string]*outgoing
+	// failed is the latest dial, if it has failed.
+	failed *outgoing
 }
 
 // Configure sets how later relays are dialled.
@@ -157,7 +160,7 @@ func (d *Dialer) open(ctx context.Context, r *outgoing, h header, onClose func()
 	select {
 	case <-r.ready:
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, cmp.Or(r.earlier, ctx.Err()) // A caller that retries until its deadline needs the cause.
 	}
 	if r.err != nil {
 		return nil, r.err

@@ -18,6 +18,8 @@ type outgoing struct {
 	ready chan struct{}
 	mux   *mux
 	err   error
+	// earlier is the error of the dial just before this one, if that went to the same peer.
+	earlier error
 	// cancel ends the dial or the relay.
 	cancel context.CancelFunc
 	// users counts the open and awaited streams. It is guarded by Dialer.mu.
@@ -39,7 +41,10 @@ func (d *Dialer) useLocked(addr string) *outgoing {
 	if r == nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		r = &outgoing{addr: addr, ready: make(chan struct{}), cancel: cancel}
-		d.relays[addr] = r
+		if d.failed != nil && d.failed.addr == addr {
+			r.earlier = d.failed.err
+		}
+		d.failed, d.relays[addr] = nil, r
 		go d.run(ctx, r, d.config)
 	}
 	r.users++
@@ -67,7 +72,9 @@ func (d *Dialer) run(ctx context.Context, r *outgoing, config peer.Config) {
 	drop := func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.drop(r)
+		if d.drop(r); r.err != nil {
+			d.failed = r
+		}
 	}
 	conn, err := peer.DialRelay(ctx, config, r.addr)
 	if err != nil {
@@ -75,8 +82,8 @@ func (d *Dialer) run(ctx context.Context, r *outgoing, config peer.Config) {
 		case <-time.After(failurePause):
 		case <-ctx.Done():
 		}
-		drop()
 		r.err = err
+		drop()
 		close(r.ready)
 		return
 	}
