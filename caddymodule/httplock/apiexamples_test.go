@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddyserver/caddy/v2"
+
 	"github.com/caddylock/caddylock/test/executable"
 )
 
@@ -104,9 +106,8 @@ func TestAPIConformsToItsOpenAPIFile(t *testing.T) {
 	if program == "" {
 		t.Skip("SCHEMATHESIS is not set; run .ci/release http")
 	}
-	l := newLab(t, "")
-	l.global = "lock {;max_lease 2s;}" // Nothing releases the generated keys.
-	l.load(apiDirectives)
+	l := newLab(t, apiDirectives)
+	defer func() { l.must(caddy.Stop()) }() // The generated locks stay held.
 	config, err := filepath.Abs("testdata/schemathesis.toml")
 	l.must(err)
 	cmd := exec.CommandContext(t.Context(), program, "--config-file", config, "run", "http://"+l.addr+"/locks/")

@@ -119,6 +119,10 @@ func readJSON(body []byte, set setter) error {
 			continue
 		case '{', '[':
 			return invalid(codeMalformed, "%.60q is an object or an array; write a string", name)
+		case 't', 'f':
+			if name == "key" || name == "name" { // A function that fails in PHP returns false.
+				return invalid(codeMalformed, "%s is %s; write a string", name, raw)
+			}
 		case '"':
 			_ = json.Unmarshal(raw, &value)
 		}

@@ -86,6 +86,7 @@ var invalidRequests = []struct {
 	{"DELETE /k", "", 400, "malformed", "token is missing"},
 	{"DELETE /k?token=null", "", 400, "malformed", "digits"},
 	{`DELETE /k {"token": 1.9285451131322368e18}`, "", 400, "malformed", "in a string"},
+	{`POST / {"key": false}`, "", 400, "malformed", "key is false"},
 	{`POST /k {"lease": [1]}`, "", 400, "malformed", "array"},
 	{`POST /k {"lease": 1} {}`, "", 400, "malformed", "not valid JSON"},
 	{"POST /k []", "Content-Type: application/json", 400, "malformed", "not a JSON object"},
