@@ -12,6 +12,9 @@
 //	DELETE /keys/{key}?token=        force-releases the lock that has this token
 //	DELETE /keys/{key}?through=      force-releases the key's locks up to this token
 //
+// With holder=, /keys and /browse select the keys of one holder: an identity, a client's ID, name or
+// host, or an address with or without its port.
+//
 // The [Handler] does not depend on Caddy. The admin endpoint and the status page each mount one.
 // Clients can decode responses into the types of this package.
 //

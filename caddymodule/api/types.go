@@ -6,8 +6,10 @@ import "github.com/caddylock/caddylock/internal/adminapi"
 type (
 	AccessDecision    = adminapi.AccessDecision
 	Allowance         = adminapi.Allowance
+	BlockedWait       = adminapi.BlockedWait
 	ConnectionSummary = adminapi.ConnectionSummary
 	Contended         = adminapi.Contended
+	Deadlock          = adminapi.Deadlock
 	Denial            = adminapi.Denial
 	Denials           = adminapi.Denials
 	Detail            = adminapi.Detail
@@ -22,6 +24,7 @@ type (
 	Lock              = adminapi.Lock
 	LockEvent         = adminapi.LockEvent
 	LostLock          = adminapi.LostLock
+	MonitoredKey      = adminapi.MonitoredKey
 	Operator          = adminapi.Operator
 	OperatorRights    = adminapi.OperatorRights
 	Owner             = adminapi.Owner
@@ -29,6 +32,7 @@ type (
 	Peer              = adminapi.Peer
 	Quorum            = adminapi.Quorum
 	Quota             = adminapi.Quota
+	ReachedLimit      = adminapi.ReachedLimit
 	Recovery          = adminapi.Recovery
 	Released          = adminapi.Released
 	RoleEvent         = adminapi.RoleEvent

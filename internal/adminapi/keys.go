@@ -55,6 +55,8 @@ type Hold struct {
 	HeldFor   Seconds `json:"held_for"`
 	// GrantedAt is the time of the response minus HeldFor.
 	GrantedAt time.Time `json:"granted_at"`
+	// Finished reports whether the holder is done, and the lock only waits out its at-least time.
+	Finished bool `json:"finished,omitempty"`
 	Sharing
 }
 

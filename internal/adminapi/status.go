@@ -35,6 +35,13 @@ type Status struct {
 	Limits Limits `json:"limits"`
 	// NearLimits lists the identities that use at least 80% of a limit, at most the 20 fullest.
 	NearLimits []Usage `json:"near_limits"`
+	// LimitsReached lists the limits that rejected something in the past hour, the latest first.
+	LimitsReached []ReachedLimit `json:"limits_reached"`
+	// Deadlocks lists up to 20 possible deadlocks, the oldest first. Only the active node finds them.
+	// One is listed only if the operator may see all its keys.
+	Deadlocks []Deadlock `json:"deadlocks"`
+	// Monitored lists the keys of the option monitor_keys that the operator may see.
+	Monitored []MonitoredKey `json:"monitored"`
 	// TokenEnds lists the access tokens that have expired or expire within two weeks.
 	TokenEnds []TokenExpiry `json:"access_token_ends"`
 	// Guesser is the last client that was disconnected for guessing tokens in the past hour.

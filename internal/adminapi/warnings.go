@@ -1,0 +1,40 @@
+package adminapi
+
+import "time"
+
+// Deadlock is a circle of clients that wait for each other. It is a hint, because the server cannot
+// know whether the thread that waits is the one that holds.
+type Deadlock struct {
+	// Lasted is how long all waits and holds of the circle have existed together.
+	Lasted Seconds `json:"lasted"`
+	// Waits lists the circle in order. Each holder is the next waiter, or a process on the same host.
+	// The last holder leads back to the first waiter.
+	Waits []BlockedWait `json:"waits"`
+}
+
+// BlockedWait is one step of a [Deadlock]: Waiter waits for the key, which Holder holds.
+type BlockedWait struct {
+	Key
+	Waiter Owner `json:"waiter"`
+	Holder Owner `json:"holder"`
+}
+
+// ReachedLimit is a limit that has rejected requests or connections.
+type ReachedLimit struct {
+	// Limit is the name of an option, such as "max_keys", or "memory", "standby_memory", "open_files"
+	// or "quota".
+	Limit string `json:"limit"`
+	// Refused counts the rejections since the process started. Last is the time of the latest.
+	Refused uint64    `json:"refused"`
+	Last    time.Time `json:"last"`
+	// Advice says in one sentence what was rejected, and what to do.
+	Advice string `json:"advice"`
+}
+
+// MonitoredKey is a key whose last grant the node remembers.
+type MonitoredKey struct {
+	Key
+	// LastGrant is nil if the node knows of no grant since the time Since.
+	LastGrant *time.Time `json:"last_grant"`
+	Since     time.Time  `json:"since"`
+}
