@@ -5,6 +5,9 @@
 //	GET    /keys/{key}               one key with its holders and its queue
 //	GET    /browse?delimiter=…       like /keys, but sorted, and grouped by prefix
 //	GET    /contended?limit=         the keys with the longest waits and the most waiters
+//	GET    /history?key=&since=…     long waits, runs, expiries and forced releases, newest first
+//	GET    /history/contended?limit= the keys with the most waiting in the last hour and day
+//	GET    /history/series           the load in the last 24 hours
 //	GET    /usages                   each identity's usage and limits
 //	GET    /denials?limit=           recently denied requests
 //	GET    /may?identity=&op=&key=   a dry run of the access rules

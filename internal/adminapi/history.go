@@ -1,0 +1,131 @@
+package adminapi
+
+import "time"
+
+// Coverage says which times a node knows about. A node remembers only what it decided itself, and
+// only since its start.
+type Coverage struct {
+	// Now is the time of the response on the node's clock.
+	Now     time.Time `json:"now"`
+	Started time.Time `json:"started"`
+	// KnownSince is when the node first became active. It is absent if it never has.
+	KnownSince time.Time `json:"known_since,omitzero"`
+	// AskBefore is the node to ask about the time before KnownSince. It is empty if this node knows
+	// of none, and then only the logs tell.
+	AskBefore string `json:"ask_before,omitempty"`
+	// Periods says which node was active when, oldest first.
+	Periods []Period `json:"periods"`
+}
+
+// Period is a time in which one node was active.
+type Period struct {
+	From time.Time `json:"from"`
+	// Until is absent if the period goes on.
+	Until time.Time `json:"until,omitzero"`
+	// This reports whether it was the responding node. If not, Node is the one to ask.
+	This bool   `json:"this"`
+	Node string `json:"node,omitempty"`
+}
+
+// History is what a node remembers about one key, or about all.
+type History struct {
+	Source
+	Coverage
+	// LongWait is the shortest wait that is recorded.
+	LongWait Seconds `json:"long_wait"`
+	// Records are sorted by their end, newest first.
+	Records []Record `json:"records"`
+	// More reports whether the limit left out older records. Pass Before as the parameter "before"
+	// to get them.
+	More   bool   `json:"more"`
+	Before uint64 `json:"before,string,omitempty"`
+	// ThinnedUntil is the end of the newest record that was dropped for lack of memory. It is absent
+	// if that is before the requested time.
+	ThinnedUntil time.Time `json:"thinned_until,omitzero"`
+	// Bytes is the memory that all records take, and MaxBytes its limit.
+	Bytes    int `json:"bytes"`
+	MaxBytes int `json:"max_bytes"`
+}
+
+// Record is a wait or a hold that has ended.
+type Record struct {
+	// Event is "wait" or "skipped" for an acquire, and "run", "expired" or "forced" for a hold. An
+	// acquire is skipped if it does not wait, and finds a holder that has had the key for long.
+	Event string `json:"event"`
+	// Outcome is "granted", "timed-out" or "cancelled" for a wait.
+	Outcome string `json:"outcome,omitempty"`
+	Key
+	// Who is the waiter or the holder. Machine is the host in its name, or else in its address.
+	Who     Owner  `json:"who"`
+	Machine string `json:"machine"`
+	Token   uint64 `json:"token,string,omitempty"`
+	Sharing
+	From  time.Time `json:"from"`
+	Until time.Time `json:"until"`
+	For   Seconds   `json:"for"`
+	// Holders lists up to eight holds that delayed an acquire most, oldest first. At least
+	// HolderCount holds overlapped it.
+	Holders     []PastHold `json:"holders,omitempty"`
+	HolderCount int        `json:"holder_count,omitempty"`
+	// Similar counts the later acquires of this key, with this outcome, that have no record of their
+	// own because they came too fast.
+	Similar int `json:"similar,omitempty"`
+	// Waiters is the length of the queue when a lease expired.
+	Waiters int `json:"waiters,omitempty"`
+	// KeptFor is how long a run's key stays held after its end, to fill its at-least time.
+	KeptFor Seconds `json:"kept_for,omitempty"`
+	// By names the operator who forced a release.
+	By string `json:"by,omitempty"`
+}
+
+// PastHold is a hold that delayed an acquire.
+type PastHold struct {
+	Holder Owner  `json:"holder"`
+	Token  uint64 `json:"token,string"`
+	Sharing
+	From  time.Time `json:"from"`
+	Until time.Time `json:"until"`
+	// End is "released", "expired" or "forced". It is "held" if the hold outlasted the acquire, and
+	// Until is then the acquire's end.
+	End string `json:"end"`
+}
+
+// MostContended ranks the keys by their total wait, longest first.
+type MostContended struct {
+	Source
+	Coverage
+	Hour []Contention `json:"hour"`
+	Day  []Contention `json:"day"`
+}
+
+// Contention sums up the ended waits for one key. Among very many keys the numbers can be too low.
+type Contention struct {
+	Key
+	TotalWait   Seconds `json:"total_wait"`
+	LongestWait Seconds `json:"longest_wait"`
+	Waits       int     `json:"waits"`
+	TimedOut    int     `json:"timed_out"`
+}
+
+// Series is the node's load in the last 24 hours.
+type Series struct {
+	Source
+	Coverage
+	// Step is the time that a point covers.
+	Step Seconds `json:"step"`
+	// Points are sorted by time, oldest first.
+	Points []Point `json:"points"`
+}
+
+// Point is the load during the step that ends at Time.
+type Point struct {
+	Time time.Time `json:"time"`
+	// Active reports whether the node was active during the step. If not, it granted nothing.
+	Active          bool    `json:"active"`
+	GrantsPerSecond float64 `json:"grants_per_second"`
+	// MeanWait is the mean wait of the grants, in seconds. It is nil if there were none.
+	MeanWait *float64 `json:"mean_wait"`
+	// Waiting and LongestWait are the peaks.
+	Waiting     int     `json:"waiting"`
+	LongestWait Seconds `json:"longest_wait"`
+}
