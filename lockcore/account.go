@@ -15,6 +15,14 @@ type Account interface {
 	ReturnWaiter()
 }
 
+// KeyLimiter is an [Account] whose limit of keys also keeps acquires out of queues.
+type KeyLimiter interface {
+	// AtKeyLimit reports whether TakeKey would fail for a key that is in use.
+	AtKeyLimit() bool
+	// NoteRefusedKey counts an acquire that was refused for that reason.
+	NoteRefusedKey()
+}
+
 // Accounts finds the account of each identity.
 type Accounts interface {
 	// Of returns the identity's account.

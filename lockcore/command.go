@@ -70,6 +70,8 @@ type Acquire struct {
 	Limit Limit
 	// ResendOnly rejects the acquire unless it already holds the key or waits for it.
 	ResendOnly bool
+	// WrongLimit rejects the acquire unless it already holds the key. If it waits, it leaves the queue.
+	WrongLimit bool
 	// Key may be reused by the caller. The table stores a copy.
 	Key []byte
 }
@@ -79,6 +81,12 @@ type Rights interface {
 	// MayEnd reports whether the client may release or renew the lock. The table calls it only if
 	// the token is right and the holder has another identity. It must not keep or change key.
 	MayEnd(holder *Owner, key []byte) bool
+}
+
+// Sender is [Rights] that can name their client for [Effect.By].
+type Sender interface {
+	// StrangerTo returns the client, or nil if holder is the client itself under an earlier identity.
+	StrangerTo(holder *Owner) *Owner
 }
 
 // Release ends the hold that has the token.
@@ -123,4 +131,7 @@ type Query struct {
 	Key  []byte
 	// Who asks for the longest-standing holder. The answer is Identified instead of Queried.
 	Who bool
+	// Limit, if it is shared, makes Who ask what blocks an acquire with that limit. That is the first
+	// waiter in line if the holders leave room.
+	Limit Limit
 }

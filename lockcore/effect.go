@@ -40,11 +40,14 @@ const (
 	// released. It has no reply.
 	Conflicted
 	// Identified answers a query with Who. Token, Owner, Limit and Age describe the longest-standing
-	// holder, which has the smallest token. They are zero if the key is free.
+	// holder, which has the smallest token. They are zero if the key is free. For a waiter, see
+	// [Query.Limit], only Token is zero.
 	Identified
 	// Evicted records that [Table.Merge] removed a shared holder. It has no reply. An exclusive holder
 	// needs no such effect, because the winner's grant replaces it.
 	Evicted
+	// Shortened follows Kept if the lease now ends early because of [Effect.By]. It has no reply.
+	Shortened
 )
 
 // Op says which command was refused.
@@ -83,6 +86,10 @@ const (
 	OtherLimit
 	// NotResent means that an acquire with ResendOnly neither holds the key nor waits for it.
 	NotResent
+	// OwnPlaces means that the owner's identity has its fair share of the key's queue.
+	OwnPlaces
+	// WrongLimit means that the caller does not allow the acquire's limit for the key.
+	WrongLimit
 )
 
 // Effect is one decision of a table. It is valid until the next call to the table.
@@ -113,7 +120,7 @@ type Effect struct {
 	// Lease is the remaining lease (Granted, Regranted, Kept), the longest one (Queried) or the
 	// requested one (Queued, Redirected).
 	Lease time.Duration
-	// Wait is the remaining wait (Queued, Redirected).
+	// Wait is the remaining wait (Queued, Redirected), or what was left of the lease (Kept with By).
 	Wait time.Duration
 	// Term is the full length of the lease (Granted, Regranted, Kept).
 	Term time.Duration
@@ -121,7 +128,7 @@ type Effect struct {
 	Waited bool
 	// Planned marks an Expired whose holder had announced it with [Keep.Final].
 	Planned bool
-	// Holders is the number of holders (Identified).
+	// Holders is the number of holders, or of waiters in line if it describes one of them (Identified).
 	Holders int32
 	// Age is how long the acquire was queued (Granted, TimedOut) or the key was held (Released,
 	// Expired, Identified).
@@ -129,10 +136,26 @@ type Effect struct {
 	// Waiters is the number of waiters (Queried), or of connected and awaited ones before the next
 	// grant (Expired).
 	Waiters int
-	// Lost is the losing lock (Conflicted). Only its Key, Token, Owner, Tag and Limit are set.
+	// Lost is the losing lock (Conflicted). Only its Key, Token, Owner, Tag and Limit are set. Other
+	// kinds keep [Effect.By] here, because a larger Effect would slow down every request.
 	Lost *Held
 }
 
 // Refuses reports whether e rejects a command of kind op. The kind matters, because a successful
 // release can also reject waiters.
 func (e *Effect) Refuses(op Op) bool { return e.Kind == Refused && e.Op == op }
+
+// By returns the client of another identity that sent the request (Released, Kept) or shortened the
+// lease (Shortened, Expired). Otherwise it returns nil. Such a Kept has an Owner. See [Sender].
+func (e *Effect) By() *Owner {
+	if e.Lost == nil || e.Kind == Conflicted {
+		return nil
+	}
+	return e.Lost.Owner
+}
+
+func (e *Effect) setBy(by *Owner) {
+	if by != nil {
+		e.Lost = &Held{Owner: by}
+	}
+}

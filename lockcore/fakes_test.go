@@ -43,6 +43,9 @@ func (a *fakeAccount) TakeKey(extra int, _ bool) bool {
 	return true
 }
 
+func (a *fakeAccount) AtKeyLimit() bool { return a.keys >= a.maxKeys }
+func (a *fakeAccount) NoteRefusedKey()  {}
+
 func (a *fakeAccount) ForceKey(extra int) {
 	a.keys++
 	a.extra += extra

@@ -56,6 +56,7 @@ func (t *Table) FollowKeep(now Instant, key []byte, token uint64, lease, left ti
 	}
 	if holder := t.holderByToken(t.locks.find(key), token); holder != nil {
 		holder.lease = lease
+		t.forgetShortening(holder)
 		t.setLeaseEnd(holder, now.Add(left))
 	}
 	return nil

@@ -103,6 +103,7 @@ const (
 func (t *Table) free(l, holder *lock, how ending) {
 	t.leases.remove(holder.place)
 	t.returnKey(holder)
+	t.forgetShortening(holder)
 	if holder == l {
 		if how == byExpiry {
 			t.expired.add(l)

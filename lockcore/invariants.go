@@ -15,6 +15,9 @@ func (t *Table) Check() error {
 	for conn, a := range t.targets.m {
 		c.targetsOf(conn, a)
 	}
+	for holder := range t.shortened.m {
+		c.assert(holder.held(), "no-leak: a lock that has ended is noted as shortened")
+	}
 	c.heaps()
 	c.sharedTotals()
 	for _, p := range t.locks.pages {

@@ -134,18 +134,13 @@ func (t *Table) acquireNow(now Instant, l *lock, a *Acquire) {
 
 // acquireHeld queues for a key that has no room, or has waiters in line.
 func (t *Table) acquireHeld(now Instant, l *lock, a *Acquire) {
-	switch {
-	case a.Wait <= 0:
+	if a.Wait <= 0 {
 		t.emit(Effect{
 			Kind: TimedOut, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag, Key: a.Key, Limit: a.Limit.normal(),
 		})
-	case t.waitersFor(l) >= t.limits.MaxWaiters || !t.waiterFits():
-		t.emit(refuse(a, TooManyWaiters))
-	default:
-		if reason := t.takeWaiter(a.Owner); reason != 0 {
-			t.emit(refuse(a, reason))
-			return
-		}
+	} else if reason := t.admitWaiter(l, a.Owner); reason != 0 {
+		t.emit(refuse(a, reason))
+	} else {
 		t.enqueue(now, l, a)
 	}
 }
@@ -160,6 +155,7 @@ func (t *Table) regrant(now Instant, holder *lock, a *Acquire) {
 	}
 	if end := now.Add(a.Lease); end > t.leaseEnd(holder) {
 		holder.lease = a.Lease
+		t.forgetShortening(holder)
 		t.setLeaseEnd(holder, end)
 	}
 	t.locks.clearOwner(holder) // First, so that a page has at most as many owners as locks.
@@ -201,14 +197,16 @@ func (t *Table) expire(now Instant, holder *lock) {
 	e := t.emitAbout(Expired, holder)
 	e.Waiters, e.Age = t.waitersInLine(l), t.ageTime(now).Since(holder.granted)
 	e.Planned = IsFinal(holder.lease)
+	e.setBy(t.shortened.m[holder].by)
 	t.free(l, holder, byExpiry)
 	t.grantNext(now, l)
 }
 
-// release removes a holder and grants the lock to the next waiters. conn may be nil.
-func (t *Table) release(now Instant, l, holder *lock, conn Conn, tag uint64) {
+// release removes a holder and grants the lock to the next waiters. conn and by may be nil.
+func (t *Table) release(now Instant, l, holder *lock, conn Conn, tag uint64, by *Owner) {
 	e := t.emitAbout(Released, holder)
 	e.Conn, e.Tag, e.Age = conn, tag, t.ageTime(now).Since(holder.granted)
+	e.setBy(by)
 	t.free(l, holder, byRelease)
 	t.grantNext(now, l)
 }

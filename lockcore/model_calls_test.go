@@ -33,6 +33,12 @@ func (m *model) acquire(now Instant, a *Acquire) []Effect {
 		m.grant(now, m.add(now, a))
 	case a.Wait == 0:
 		m.timeOut(now, m.add(now, a))
+	case waiting < m.limits.MaxWaiters && !m.mayQueueFor(key, a.Owner):
+		refused.Refusal = OwnKeys
+		m.emit(refused)
+	case waiting < m.limits.MaxWaiters && m.hasItsPlaces(key, a.Owner):
+		refused.Refusal = OwnPlaces
+		m.emit(refused)
 	case waiting < m.limits.MaxWaiters && !m.mayWait(a.Owner):
 		refused.Refusal = OwnWaiters
 		m.emit(refused)

@@ -177,6 +177,23 @@ func (m *model) mayWait(owner *Owner) bool {
 	return a.waiters < a.maxWaiters || !m.limits.Counted
 }
 
+func (m *model) mayQueueFor(key string, owner *Owner) bool {
+	return m.mayHold(owner) || slices.ContainsFunc(m.holders(key), func(a *modelAcquire) bool { return a.owner.Identity == owner.Identity })
+}
+
+func (m *model) hasItsPlaces(key string, owner *Owner) bool {
+	own, free := 0, m.limits.MaxWaiters
+	for _, a := range m.all {
+		if a.key == key && a.waits() {
+			free--
+			if a.owner.Identity == owner.Identity {
+				own++
+			}
+		}
+	}
+	return m.limits.Counted && (own >= 7*free || own > 0 && free == 1)
+}
+
 func (m *model) due() Instant {
 	if len(m.unblocked) > 0 {
 		return math.MinInt64

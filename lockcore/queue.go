@@ -20,6 +20,9 @@ type queue struct {
 	firstSkipped *waiter
 	skipped      int
 
+	// places counts the waiters by identity. It is nil until the queue is nearly full.
+	places map[string]int
+
 	lock *lock
 }
 

@@ -78,6 +78,9 @@ type Table struct {
 	shares         int
 	sharedAcquires shrinkingMap[acquireID, *lock]
 
+	// shortened has the holders whose leases another identity has shortened.
+	shortened shrinkingMap[*lock, shortening]
+
 	// acquires indexes the resendable waiters.
 	acquires shrinkingMap[acquireID, *waiter]
 	// targets maps a connection to the head of its list of reply targets.
@@ -123,6 +126,7 @@ func NewTable(tokens Tokens, quota Quota, limits Limits) *Table {
 
 		groups:         newShrinkingMap[*lock, *share](),
 		sharedAcquires: newShrinkingMap[acquireID, *lock](),
+		shortened:      newShrinkingMap[*lock, shortening](),
 	}
 }
 
@@ -160,7 +164,9 @@ func (t *Table) Tick(now Instant) []Effect {
 func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 	t.begin(now)
 	l := t.locks.find(a.Key)
-	if a.ResendOnly && !t.knows(l, a.Owner, a.Tag) {
+	if a.WrongLimit && (l == nil || t.holderByAcquire(l, a.Owner, a.Tag) == nil) {
+		t.refuseLimit(l, a)
+	} else if a.ResendOnly && !t.knows(l, a.Owner, a.Tag) {
 		t.emit(refuse(a, NotResent))
 	} else if l == nil {
 		t.acquireNew(now, a)
@@ -187,7 +193,11 @@ func (t *Table) Release(now Instant, r *Release) []Effect {
 		t.emit(Effect{Kind: Refused, Op: OpRelease, Refusal: why, Conn: r.Conn, Tag: r.Tag, Key: r.Key, Token: r.Token})
 		return t.effects
 	}
-	t.release(now, l, holder, r.Conn, r.Tag)
+	var by *Owner
+	if r.Rights != nil {
+		by = t.stranger(holder, r.Identity, r.Rights)
+	}
+	t.release(now, l, holder, r.Conn, r.Tag, by)
 	return t.effects
 }
 
@@ -200,6 +210,13 @@ func (t *Table) Keep(now Instant, k *Keep) []Effect {
 		t.emit(Effect{Kind: Refused, Op: OpKeep, Refusal: why, Conn: k.Conn, Tag: k.Tag, Key: k.Key, Token: k.Token})
 		return t.effects
 	}
+	if k.Rights != nil {
+		if by := t.stranger(holder, k.Identity, k.Rights); by != nil {
+			t.keepForStranger(now, holder, k, by)
+			return t.effects
+		}
+	}
+	t.forgetShortening(holder)
 	if holder.lease = k.Lease; k.Final {
 		holder.lease = markFinal(k.Lease)
 	}
@@ -220,7 +237,7 @@ func (t *Table) Cancel(now Instant, c *Cancel) []Effect {
 			t.dequeue(w)
 			t.grantWaiters(now, l)
 		} else if holder := t.holderByAcquire(l, c.Owner, c.Target); holder != nil {
-			t.release(now, l, holder, nil, 0)
+			t.release(now, l, holder, nil, 0, nil)
 		}
 	}
 	t.emit(Effect{Kind: Cancelled, Conn: c.Conn, Tag: c.Tag, Owner: c.Owner, Acquire: c.Target, Key: c.Key})
@@ -249,7 +266,13 @@ func (t *Table) Query(now Instant, q *Query) []Effect {
 
 func (t *Table) identify(now Instant, q *Query) {
 	e := Effect{Kind: Identified, Conn: q.Conn, Tag: q.Tag, Key: q.Key}
-	if l := t.locks.find(q.Key); l != nil && l.held() {
+	switch l := t.locks.find(q.Key); {
+	case l == nil:
+	case q.Limit.Shared() && t.hasRoom(l, q.Limit) && t.waitersInLine(l) > 0:
+		w := t.queue(l).front()
+		e.Owner, e.Limit, e.Age = w.owner, w.limit, t.ageTime(now).Since(w.queued)
+		e.Holders = int32(t.waitersInLine(l)) //nolint:gosec // the number of waiters fits an int32
+	case l.held():
 		h := t.describeHolder(now, t.holderAfter(l, 0))
 		e.Token, e.Owner, e.Limit, e.Age = h.Token, h.Owner, h.Limit, h.Age
 		e.Holders = int32(t.holderCount(l)) //nolint:gosec // the number of holders fits an int32
@@ -305,20 +328,31 @@ func (t *Table) disconnect(now Instant, conn Conn) {
 // repeat it while more is true. now is used only to fire deadlines first. Pass 0 to fire none.
 // The next command or tick grants keys to the waiters that this unblocks.
 func (t *Table) Deny(now Instant, conn Conn, denied func(key []byte) bool) (effects []Effect, more bool) {
+	return t.Review(now, conn, func(key []byte, _ Limit) Refusal {
+		if denied(key) {
+			return Denied
+		}
+		return 0
+	})
+}
+
+// Review is like [Table.Deny], but judge returns the reason to refuse a waiter, or 0.
+func (t *Table) Review(now Instant, conn Conn, judge func(key []byte, limit Limit) Refusal) (effects []Effect, more bool) {
 	t.fireDeadlines(now, false)
 	ended := 0
 	for rt := t.targets.m[conn]; rt != nil; {
 		w := rt.waiter
 		rt = rt.nextOfConn
 		l := t.lockOf(w)
+		reason := judge(t.key(l), w.limit)
 		switch {
-		case !denied(t.key(l)):
+		case reason == 0:
 			continue
 		case ended == waiterBatch:
 			return t.effects, true
 		}
 		ended++
-		t.refuseWaiter(w, Denied)
+		t.refuseWaiter(w, reason)
 		t.noteUnblocked(l)
 	}
 	return t.effects, false

@@ -78,6 +78,7 @@ func (t *Table) addWaiter(now Instant, l *lock, owner *Owner, tag uint64, limit 
 	if !l.hasWaiters() {
 		t.addQueue(l)
 	}
+	t.queue(l).countPlace(owner, 1)
 	t.waiters++
 	if limit.Shared() {
 		t.sharedWaiters++
@@ -205,6 +206,7 @@ func (t *Table) dequeue(w *waiter) {
 		t.acquires.remove(idOf(l, w.owner, w.tag))
 	}
 	t.queue(l).remove(w)
+	t.queue(l).countPlace(w.owner, -1)
 	t.returnWaiter(w.owner)
 	if w.limit.Shared() {
 		t.sharedWaiters--

@@ -22,7 +22,7 @@ func TestEveryTableRefusalIsCounted(t *testing.T) {
 	t.Parallel()
 	n := replication.NewNode()
 	want := make(map[wire.Code]uint64)
-	for why := lockcore.Refusal(1); why <= lockcore.NotResent; why++ {
+	for why := lockcore.Refusal(1); why <= lockcore.WrongLimit; why++ {
 		s := n.Parts().Shards.At(0)
 		s.Lock(0)
 		s.Commit([]lockcore.Effect{{Kind: lockcore.Refused, Refusal: why}}, shards.Cause{})

@@ -166,6 +166,10 @@ func eventOf(e *replication.Event) adminapi.Event {
 		return event
 	}
 	event.LockEvent = &adminapi.LockEvent{Key: adminapi.KeyOf(e.Key), Token: e.Token, Holder: ownerOf(e.Owner), Waiters: e.Waiters, For: adminapi.Seconds(e.For)}
+	event.ForcedBy = e.ForcedBy
+	if e.By != nil {
+		event.By = new(ownerOf(*e.By))
+	}
 	if e.Kind == replication.EventConflict {
 		event.Lost = &adminapi.LostLock{Token: e.LostToken, Holder: ownerOf(e.LostOwner)}
 	} else {

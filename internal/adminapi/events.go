@@ -21,6 +21,11 @@ type LockEvent struct {
 	Key
 	Token  uint64 `json:"token,string"`
 	Holder Owner  `json:"holder"`
+	// By is the client of another identity that released the lock ("released") or shortened its lease
+	// ("expired").
+	By *Owner `json:"by,omitempty"`
+	// ForcedBy names the operator of "forced", or else its login or its address.
+	ForcedBy string `json:"forced_by,omitempty"`
 	// Waiters is the length of the queue when the lease ended. It is set only for "expired".
 	Waiters int `json:"waiters"`
 	// For is the waiting time for "granted", and the holding time otherwise.

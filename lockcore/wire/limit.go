@@ -21,6 +21,10 @@ func parseLeaseAndLimit(field []byte, r *Request) error {
 	if r.Lease = parseTime(lease); r.Lease < time.Millisecond {
 		return CodeBadLease
 	}
+	return parseLimit(limit, r)
+}
+
+func parseLimit(limit []byte, r *Request) error {
 	s := scanner{rest: limit}
 	switch n, ok := s.number(); {
 	case string(limit) == "*":

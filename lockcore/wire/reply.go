@@ -54,7 +54,7 @@ type Reply struct {
 	Left time.Duration
 	// Waiters is the number of waiters in Q.
 	Waiters int
-	// Holders is the number of holders in W.
+	// Holders is the number of holders in W. If it is positive and Token is 0, W is about waiters instead.
 	Holders int
 	// Age and Name in W describe the longest-standing holder: the time since its grant, and its
 	// [ClientName]. An unknown name is empty here and "-" on the wire.

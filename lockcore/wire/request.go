@@ -10,7 +10,8 @@ import (
 type Request struct {
 	Op Op
 	// Limit in A is the most holders that the acquire tolerates, itself included: up to MaxLimit, or
-	// Unlimited. 0 and 1 mean an exclusive lock, for which the parser always gives 0.
+	// Unlimited. 0 and 1 mean an exclusive lock, for which the parser always gives 0. In OpWho it is
+	// the limit of the acquire whose obstacle the client asks for.
 	Limit uint32
 	// Tag is chosen by the client and repeated in the reply. Zero means no tag.
 	Tag uint64
@@ -126,6 +127,10 @@ func (s *scanner) keep(r *Request) error {
 	if token == 0 && string(lease) == whoWord {
 		r.Op = OpWho
 		return nil
+	}
+	if token == 0 && bytes.HasPrefix(lease, []byte(whoWord+"/")) {
+		r.Op = OpWho
+		return parseLimit(lease[len(whoWord+"/"):], r)
 	}
 	if token == 0 && string(lease) == readyWord {
 		r.Op = OpReady
@@ -258,7 +263,7 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	case OpCancel:
 		dst = appendNumber(dst, r.Target)
 	case OpWho:
-		dst = append(dst, " 0 "+whoWord...)
+		dst = appendLimit(append(dst, " 0 "+whoWord...), r.Limit)
 	case OpReady:
 		dst = append(dst, " 0 "+readyWord...)
 	}

@@ -13,16 +13,20 @@ type Right uint8
 
 // The rights of clients.
 const (
-	// Acquire allows a client to acquire a key, and to renew and release its own lock.
+	// Acquire allows a client to acquire a key, and to renew and release its own lock. In a [Policy],
+	// a grant or denial of it includes AcquireShared.
 	Acquire Right = 1 << iota
 	// Release allows a client to release or renew another client's lock, given its fencing token.
 	Release
 	// Query allows a client to look up a key's holder. The reply includes the fencing token.
 	Query
+	// AcquireShared is like Acquire for a lock that tolerates any number of holders, or the number that
+	// a [FixedLimit] sets.
+	AcquireShared
 )
 
 // allRights lists the single rights of clients and operators.
-var allRights = []Right{Acquire, Release, Query, Look, ForceRelease}
+var allRights = []Right{Acquire, Release, Query, AcquireShared, Look, ForceRelease}
 
 // Identity is the placeholder for the client's name in the key of a grant.
 const Identity = "{identity}"
@@ -43,7 +47,7 @@ func (g *Grant) Text() string {
 	if g.Prefix {
 		text += "*"
 	}
-	for i, right := range []string{"acquire", "release", "query"} {
+	for i, right := range []string{"acquire", "release", "query", "acquire_shared"} {
 		if g.Right&allRights[i] != 0 {
 			return right + " " + text
 		}
@@ -93,6 +97,10 @@ type Client struct {
 	// Grants give the client rights, and Denials take them away.
 	Grants, Denials []Grant
 	Quota           Quota
+	// Limits let the client use a limit of holders beside the one that is fixed for all clients.
+	Limits []FixedLimit
+
+	sharedLimits []FixedLimit
 }
 
 // TokenHash is the SHA-256 of an access token.

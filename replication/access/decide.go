@@ -13,10 +13,7 @@ type Decision struct {
 // Decide is like [Client.May], but also returns the deciding rule. identity must be known to the
 // rules, or "" for the anonymous client.
 func (r *Rules) Decide(identity string, rights Right, key []byte) Decision {
-	c, own := &r.anonymous, &Client{}
-	if i, ok := r.byName[identity]; ok && identity != "" {
-		c, own = &r.clients[i], &r.policy.Clients[i]
-	}
+	c, own := r.resolved(identity)
 	allowed := c.May(rights, key)
 	if !allowed && !(&Client{Grants: c.Grants}).May(rights, key) {
 		return Decision{}
@@ -39,6 +36,26 @@ func (r *Rules) Decide(identity string, rights Right, key []byte) Decision {
 	return Decision{}
 }
 
+// Terms is like [Client.Terms] for an identity as in [Rules.Decide].
+func (r *Rules) Terms(identity string, key []byte, limit uint32) Terms {
+	c, _ := r.resolved(identity)
+	return c.Terms(key, limit)
+}
+
+// OnlyShares reports whether AcquireShared is the only right with which an identity can release the key.
+func (r *Rules) OnlyShares(identity string, key []byte) bool {
+	c, _ := r.resolved(identity)
+	return c.May(AcquireShared, key) && !c.May(Acquire|Release, key)
+}
+
+// resolved returns an identity's client with the shared rules, and as it was configured.
+func (r *Rules) resolved(identity string) (c, own *Client) {
+	if i, ok := r.byName[identity]; ok && identity != "" {
+		return &r.clients[i], &r.policy.Clients[i]
+	}
+	return &r.anonymous, &Client{}
+}
+
 // decidedBy returns a decision by rule i, counting the client's own rules before the shared ones.
 func decidedBy(i int, own, shared []Grant, name string, allowed bool) Decision {
 	if i < len(own) {
@@ -49,9 +66,12 @@ func decidedBy(i int, own, shared []Grant, name string, allowed bool) Decision {
 
 // RightsToRelease returns the rights that allow identity to release or renew a lock of holder. Any
 // one of them is enough. They include Acquire for its own locks, and for locks whose holder is
-// anonymous or no longer in the rules.
+// anonymous or no longer in the rules. AcquireShared covers only its own.
 func (r *Rules) RightsToRelease(identity, holder string) Right {
-	if identity == holder || !r.Knows(holder) {
+	switch {
+	case identity == holder:
+		return Acquire | AcquireShared | Release
+	case !r.Knows(holder):
 		return Acquire | Release
 	}
 	return Release

@@ -26,7 +26,7 @@ func (r *Rules) Digest() string {
 // clients, clients with certificates keep their order, because the first match wins.
 //
 // Nodes of different releases compare digests, so the hashed text must not change. That text
-// includes the field names of Grant, Field, Quota, Pattern and PatternQuota.
+// includes the field names of Grant, Field, Quota, Pattern, PatternQuota and FixedLimit.
 func (r *Rules) computeDigest() string {
 	h := sha256.New()
 	r.anonymous.writeTo(h)
@@ -37,6 +37,9 @@ func (r *Rules) computeDigest() string {
 	}
 	for _, q := range sorted(r.quotas) {
 		_, _ = fmt.Fprintf(h, "quota %q\n", q)
+	}
+	for _, f := range sorted(r.policy.Limits) {
+		_, _ = fmt.Fprintf(h, "shared limit %q\n", f)
 	}
 	r.operators.writeTo(h)
 	return hex.EncodeToString(h.Sum(nil)[:8])
@@ -100,6 +103,9 @@ func (c *Client) writeTo(w io.Writer) {
 	}
 	_, _ = fmt.Fprintf(w, "client %q %+v\n%q\n%q\n%q\n%q\n",
 		c.Name, c.Quota, sorted(conditions), sorted(tokens), c.effective(), sorted(minimalGrants(c.Denials)))
+	for _, f := range sorted(c.Limits) {
+		_, _ = fmt.Fprintf(w, "limit %q\n", f)
+	}
 }
 
 // effective returns the grants that remain after denials, in canonical form.
@@ -117,7 +123,7 @@ func minimalGrants(grants []Grant) (needed []Grant) {
 	for _, right := range allRights {
 		var single []Grant
 		for _, g := range grants {
-			if g.Right&right != 0 {
+			if g.Right&right != 0 && (right != AcquireShared || !includesWith(grants, Acquire, &g)) {
 				single = append(single, Grant{Right: right, Key: g.Key, Prefix: g.Prefix})
 			}
 		}
@@ -131,6 +137,11 @@ func minimalGrants(grants []Grant) (needed []Grant) {
 		}
 	}
 	return needed
+}
+
+// includesWith reports whether one of the grants has the right on all keys of g.
+func includesWith(grants []Grant, right Right, g *Grant) bool {
+	return g.Right&right != 0 || slices.ContainsFunc(grants, func(other Grant) bool { return other.Right&right != 0 && other.includes(g) })
 }
 
 // sorted formats the values, sorts them and removes duplicates.

@@ -10,6 +10,8 @@ import (
 type Policy struct {
 	// Grants and Denials apply to all clients, named or anonymous.
 	Grants, Denials []Grant
+	// Limits fix the limit of holders of keys, for all clients.
+	Limits []FixedLimit
 	// Clients are ordered. If credentials match several clients, the first wins.
 	Clients []Client
 	// Quotas apply to the identities that match their patterns.
@@ -59,11 +61,22 @@ func (p *Policy) Rules() *Rules {
 	return r
 }
 
-// withShared returns c with the shared grants and denials appended.
+// withShared returns c with the shared rules added.
 func (p *Policy) withShared(c Client) Client {
-	c.Grants = resolve(c.Name, c.Grants, p.Grants)
-	c.Denials = resolve(c.Name, c.Denials, p.Denials)
+	c.Grants = includeShared(resolve(c.Name, c.Grants, p.Grants))
+	c.Denials = includeShared(resolve(c.Name, c.Denials, p.Denials))
+	c.Limits, c.sharedLimits = sortedLimits(c.Limits), sortedLimits(p.Limits)
 	return c
+}
+
+// includeShared extends each rule about Acquire to AcquireShared.
+func includeShared(rules []Grant) []Grant {
+	for i := range rules {
+		if rules[i].Right&Acquire != 0 {
+			rules[i].Right |= AcquireShared
+		}
+	}
+	return rules
 }
 
 // resolve joins the lists and replaces the identity placeholder.

@@ -146,7 +146,7 @@ func colourOf(e *adminapi.Event) colour {
 		return red
 	case e.Event == "role":
 		return cyan
-	case e.Event == "expired" && e.LockEvent != nil && e.Waiters > 0:
+	case e.Event == "expired" && e.LockEvent != nil && (e.Waiters > 0 || e.By != nil):
 		return yellow
 	}
 	return plain
@@ -166,6 +166,9 @@ func fitEvent(e *adminapi.Event, width int) string {
 	}
 	brief := *e.LockEvent
 	brief.Holder = adminapi.Owner{Address: holderName(&e.Holder)}
+	if e.By != nil {
+		brief.By = &adminapi.Owner{Address: holderName(e.By)}
+	}
 	text = eventText(&adminapi.Event{Event: e.Event, LockEvent: &brief})
 	if excess := runewidth.StringWidth(text) - width; excess > 0 {
 		key := cli.QuoteKey(e.Raw())
@@ -199,6 +202,14 @@ func eventText(e *adminapi.Event) string {
 	}
 	if e.Waiters > 0 {
 		text += ", " + cli.Count(e.Waiters, "waiter", "waiters")
+	}
+	switch {
+	case e.ForcedBy != "":
+		text += ", by " + printable(e.ForcedBy)
+	case e.By != nil && e.Event == "expired":
+		text += ", lease shortened by " + ownerText(e.By)
+	case e.By != nil:
+		text += ", by " + ownerText(e.By)
 	}
 	return text
 }

@@ -27,6 +27,8 @@ const (
 	DeniedCertificate DenialReason = "revoked-certificate"
 	// DeniedGuess means that the client seems to guess fencing tokens.
 	DeniedGuess DenialReason = "wrong-token"
+	// DeniedLimit means that a rule fixes another limit of holders for the key.
+	DeniedLimit DenialReason = "wrong-limit"
 	// DeniedQuota means that the request exceeds the identity's quota.
 	DeniedQuota DenialReason = "quota"
 )

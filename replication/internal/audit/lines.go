@@ -20,6 +20,7 @@ const (
 	eventInterrupted = "interrupted"
 	eventGranted     = "granted"
 	eventTakenOver   = "taken-over"
+	eventRenewed     = "renewed"
 	eventReleased    = "released"
 	eventCancelled   = "cancelled"
 	eventExpired     = "expired"
@@ -91,7 +92,11 @@ func describe(e *lockcore.Effect, following []lockcore.Effect, cause shards.Caus
 		if e.Planned {
 			return eventReleased, []zap.Field{zap.Duration("held", e.Age), zap.Bool("delayed", true)}
 		}
-		return eventExpired, []zap.Field{zap.Duration("held", e.Age), zap.Int("waiters", e.Waiters)}
+		return eventExpired, append(shards.ByFields(e.By()), zap.Duration("held", e.Age), zap.Int("waiters", e.Waiters))
+	case lockcore.Kept:
+		if e.By() != nil {
+			return eventRenewed, append(shards.ByFields(e.By()), zap.Duration("lease", e.Lease), zap.Duration("before", e.Wait))
+		}
 	case lockcore.Released:
 		return describeRelease(e, following, cause)
 	}
@@ -111,8 +116,7 @@ func describeRelease(e *lockcore.Effect, following []lockcore.Effect, cause shar
 	}
 	by := e.Conn.(shards.Receiver).Owner()
 	if by.Identity != e.Owner.Identity || by.Client != e.Owner.Client || by.Client == "" && by.Addr != e.Owner.Addr {
-		extra = append(extra, zap.String("by_identity", by.Identity), zap.String("by_client", by.Client),
-			logline.ClientNameAs("by_client_name", by.Client), zap.String("by", by.Addr))
+		extra = append(extra, shards.ByFields(by)...)
 	}
 	return eventReleased, extra
 }

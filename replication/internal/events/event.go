@@ -38,6 +38,11 @@ type Event struct {
 	Key   string
 	Token uint64
 	Owner lockcore.Owner
+	// By is the client of another identity that released the lock, or shortened the lease that expired.
+	// Otherwise it is nil.
+	By *lockcore.Owner
+	// ForcedBy names the operator of a forced release, or else its login or its address.
+	ForcedBy string
 	// Limit is how many holders the lock tolerates. It is not set for a conflict.
 	Limit lockcore.Limit
 	// For is how long the acquire waited, or how long the key was held.
@@ -56,11 +61,12 @@ type Event struct {
 }
 
 // Notable reports whether an operator should see the event: a change of role, a forced release, a
-// conflict, or a lease that expired with waiters. New watchers receive the recent notable events.
+// conflict, or a lease that expired with waiters or through another identity. New watchers receive the
+// recent notable events.
 func (e *Event) Notable() bool {
 	switch e.Kind {
 	case RoleChanged, Forced, Conflict:
 		return true
 	}
-	return e.Kind == Expired && e.Waiters > 0
+	return e.Kind == Expired && (e.Waiters > 0 || e.By != nil)
 }

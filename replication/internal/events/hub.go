@@ -184,12 +184,12 @@ func (h *Hub) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) 
 	filters, forced := *h.filters.Load(), cause.ForcedBy != nil
 	for i := range effects {
 		e := &effects[i]
-		notable := forced || e.Kind == lockcore.Expired && e.Waiters > 0 && !e.Planned
+		notable := forced || e.Kind == lockcore.Expired && (e.Waiters > 0 || e.By() != nil) && !e.Planned
 		if !notable && len(filters) == 0 || e.Echo {
 			continue
 		}
 		event := &h.scratch[shard]
-		if !event.fill(e, forced) || !notable && !slices.ContainsFunc(filters, func(w Watch) bool { return w.matches(event) }) {
+		if !event.fill(e, cause.ForcedBy) || !notable && !slices.ContainsFunc(filters, func(w Watch) bool { return w.matches(event) }) {
 			continue
 		}
 		event.Key = strings.Clone(event.Key)
@@ -198,15 +198,15 @@ func (h *Hub) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) 
 }
 
 // fill converts an effect, and reports whether there is an event for it. The key is not copied.
-func (e *Event) fill(effect *lockcore.Effect, forced bool) bool {
+func (e *Event) fill(effect *lockcore.Effect, forcedBy *shards.Operator) bool {
 	*e = Event{Key: unsafe.String(unsafe.SliceData(effect.Key), len(effect.Key)), Token: effect.Token, Limit: effect.Limit, For: effect.Age}
 	switch effect.Kind {
 	case lockcore.Granted:
 		e.Kind = Granted
 	case lockcore.Released:
 		e.Kind = Released
-		if forced {
-			e.Kind = Forced
+		if forcedBy != nil {
+			e.Kind, e.ForcedBy = Forced, cmp.Or(forcedBy.Operator, forcedBy.User, forcedBy.Addr)
 		}
 	case lockcore.Expired:
 		e.Kind, e.Waiters = Expired, effect.Waiters
@@ -217,5 +217,8 @@ func (e *Event) fill(effect *lockcore.Effect, forced bool) bool {
 		return false
 	}
 	e.Owner = effect.Owner.Named()
+	if by := effect.By(); by != nil {
+		e.By = new(by.Named())
+	}
 	return true
 }

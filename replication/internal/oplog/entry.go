@@ -175,6 +175,9 @@ func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 	case lockcore.Withdrawn, lockcore.Abandoned:
 		into.Kind = Dequeued
 		return resendable(e)
+	case lockcore.Shortened:
+		into.setShortened(e)
+		return true
 	default:
 		return false
 	}
@@ -215,6 +218,9 @@ func (e *Entry) Apply(now lockcore.Instant, t *lockcore.Table) error {
 			Key: e.Key, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining, Limit: e.Limit,
 		})
 	case Dequeued:
+		if e.isShortened() {
+			t.FollowShortened(e.Key, e.Tag, e.shortenedBy())
+		}
 		t.FollowLeave(e.Key, e.Owner, e.Tag)
 	}
 	return nil

@@ -32,12 +32,8 @@ func (a *Account) MaxLease() time.Duration { return time.Duration(a.maxLease.Loa
 func (a *Account) TakeKey(extra int, alreadyCounted bool) bool {
 	for {
 		keys := a.keys.Load()
-		own := keys
-		if alreadyCounted {
-			own++ // The node's counter includes the key, and it is free for this identity.
-		}
-		if keys >= a.maxKeys.Load() || keys >= a.ledger.Keys.fairShare(own) || a.freeLockBytes() <= 0 {
-			a.rejectedKeys.Add(1)
+		if a.atKeyLimit(keys, alreadyCounted) {
+			a.NoteRefusedKey()
 			return false
 		}
 		if a.keys.CompareAndSwap(keys, keys+1) {
@@ -46,6 +42,20 @@ func (a *Account) TakeKey(extra int, alreadyCounted bool) bool {
 		}
 	}
 }
+
+func (a *Account) atKeyLimit(keys int64, alreadyCounted bool) bool {
+	own := keys
+	if alreadyCounted {
+		own++ // The node's counter includes the key, and it is free for this identity.
+	}
+	return keys >= a.maxKeys.Load() || keys >= a.ledger.Keys.fairShare(own) || a.freeLockBytes() <= 0
+}
+
+// AtKeyLimit implements [lockcore.KeyLimiter].
+func (a *Account) AtKeyLimit() bool { return a.atKeyLimit(a.keys.Load(), true) }
+
+// NoteRefusedKey implements [lockcore.KeyLimiter].
+func (a *Account) NoteRefusedKey() { a.rejectedKeys.Add(1) }
 
 // ForceKey implements [lockcore.Account].
 func (a *Account) ForceKey(extra int) {

@@ -26,6 +26,25 @@ func (r *foreignRights) MayEnd(holder *lockcore.Owner, key []byte) bool {
 		c.principal.clientIn(rules).May(rules.RightsToRelease(c.Owner().Identity, holder.Identity), key)
 }
 
+// StrangerTo implements [lockcore.Sender].
+func (r *foreignRights) StrangerTo(holder *lockcore.Owner) *lockcore.Owner {
+	c := (*Conn)(r)
+	if slices.Contains(c.formerOwners, holder) {
+		return nil
+	}
+	return c.Owner()
+}
+
+// readerRenewsExclusive reports whether a client that may only share a key renews an exclusive lock on
+// it. It may have taken one under earlier rules.
+func (c *Conn) readerRenewsExclusive(rules *access.Rules, t *lockcore.Table, now lockcore.Instant, r *wire.Request) bool {
+	if c.principal.clientIn(rules).May(access.Acquire|access.Release, r.Key) {
+		return false
+	}
+	first := t.Holders(now, r.Key, 1)
+	return len(first) > 0 && first[0].Token == r.Token && !first[0].Limit.Shared()
+}
+
 // MayReleaseAny implements [shards.Receiver].
 func (c *Conn) MayReleaseAny(key []byte) bool {
 	rules := c.options().Access

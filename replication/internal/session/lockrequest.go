@@ -3,6 +3,7 @@ package session
 import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/audit"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
@@ -67,7 +68,8 @@ func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 		c.updateIdentity(o.Access)
 		rights = (*foreignRights)(c)
 	}
-	if !c.principal.may(o, r.Op, r.Key) {
+	verdict := c.principal.judge(o, r)
+	if verdict == access.NoRight || r.Op == wire.OpKeep && o.Access != nil && c.readerRenewsExclusive(o.Access, s.Table, at, r) {
 		s.Unlock()
 		c.deny(r, audit.DeniedRight)
 		return
@@ -78,7 +80,7 @@ func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 			c.batch.recorded = s.Publish(effects, cause) || c.batch.recorded
 		}
 	}
-	effects := c.apply(s.Table, at, r, rights)
+	effects := c.apply(s.Table, at, r, rights, verdict)
 	last := &effects[len(effects)-1]
 	refusal := last.Refusal
 	if r.Op != wire.OpAcquire && last.Refuses(lockcore.OpAcquire) {
@@ -97,11 +99,15 @@ func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 		c.reportDenial(&c.principal, r, audit.DeniedLock, "")
 	case refusal == lockcore.OwnWaiters:
 		c.reportDenial(&c.principal, r, audit.DeniedQuota, "max_waiters")
+	case refusal == lockcore.OwnPlaces:
+		c.reportDenial(&c.principal, r, audit.DeniedQuota, "max_waiters_per_key")
+	case refusal == lockcore.WrongLimit:
+		c.reportDenial(&c.principal, r, audit.DeniedLimit, "")
 	}
 }
 
 // apply passes a request to the table.
-func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, rights lockcore.Rights) []lockcore.Effect {
+func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, rights lockcore.Rights, verdict access.Verdict) []lockcore.Effect {
 	owner := c.Owner()
 	switch r.Op {
 	case wire.OpAcquire:
@@ -109,6 +115,7 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 		effects := t.Acquire(now, &lockcore.Acquire{
 			Conn: c, Owner: owner, Tag: r.Tag, Lease: r.Lease, Wait: r.Wait, Key: r.Key, Limit: limit,
 			ResendOnly: limit.Shared() && !c.server.State.SharedAllowed(),
+			WrongLimit: verdict == access.WrongLimit,
 		})
 		if effects[len(effects)-1].Kind == lockcore.Queued {
 			c.out.NoteDecision() // A client can ping to learn that it has its place.
@@ -125,7 +132,7 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 	case wire.OpCancel:
 		return t.Cancel(now, &lockcore.Cancel{Conn: c, Owner: owner, Tag: r.Tag, Target: r.Target, Key: r.Key})
 	case wire.OpQuery, wire.OpWho:
-		return t.Query(now, &lockcore.Query{Conn: c, Tag: r.Tag, Who: r.Op == wire.OpWho, Key: r.Key})
+		return t.Query(now, &lockcore.Query{Conn: c, Tag: r.Tag, Who: r.Op == wire.OpWho, Limit: lockcore.Limit(r.Limit), Key: r.Key})
 	default:
 		panic("session: no command for op " + string(rune(r.Op)))
 	}

@@ -76,22 +76,26 @@ func (p *principal) isRevoked(lists *revocation.Lists) bool {
 	return p.revoked != nil
 }
 
-// may reports whether the client may send the request. A cancel is always allowed, because it only
+// judge decides whether the client may send the request. A cancel is always allowed, because it only
 // affects the client's own acquire.
-func (p *principal) may(o *config.Options, op wire.Op, key []byte) bool {
+func (p *principal) judge(o *config.Options, r *wire.Request) access.Verdict {
+	rights := access.Query
 	switch {
-	case op == wire.OpCancel:
-		return true
+	case r.Op == wire.OpCancel:
+		return access.Allowed
 	case p.isRevoked(o.Revoked):
-		return false
+		return access.NoRight
 	case o.Access == nil:
-		return true
-	case op == wire.OpAcquire:
-		return p.clientIn(o.Access).May(access.Acquire, key)
-	case op == wire.OpRelease, op == wire.OpKeep:
-		return p.clientIn(o.Access).May(access.Acquire|access.Release, key)
+		return access.Allowed
+	case r.Op == wire.OpAcquire:
+		return p.clientIn(o.Access).JudgeAcquire(r.Key, r.Limit)
+	case r.Op == wire.OpRelease, r.Op == wire.OpKeep:
+		rights = access.Acquire | access.AcquireShared | access.Release
 	}
-	return p.clientIn(o.Access).May(access.Query, key)
+	if p.clientIn(o.Access).May(rights, r.Key) {
+		return access.Allowed
+	}
+	return access.NoRight
 }
 
 // hasAnyRight reports whether the client has any right, and returns its identity if so.

@@ -103,15 +103,24 @@ func (r *waiterReview) deferTo(s *shards.Shard) {
 	})
 }
 
+// refusals has the answer to a waiter for each verdict.
+var refusals = [...]lockcore.Refusal{access.NoRight: lockcore.Denied, access.WrongLimit: lockcore.WrongLimit}
+
 // denyWaiters removes one batch of denied waiters from a locked shard, and reports whether more
 // remain.
 func (c *Conn) denyWaiters(s *shards.Shard, p *principal) (more bool) {
 	// No lease may expire first, because that could pass the key to a denied waiter.
 	const beforeAllDeadlines lockcore.Instant = 0
 	o := c.options()
-	effects, more := s.Table.Deny(beforeAllDeadlines, c, func(key []byte) bool { return !p.may(o, wire.OpAcquire, key) })
+	effects, more := s.Table.Review(beforeAllDeadlines, c, func(key []byte, limit lockcore.Limit) lockcore.Refusal {
+		return refusals[p.judge(o, &wire.Request{Op: wire.OpAcquire, Key: key, Limit: uint32(limit)})]
+	})
 	for i := range effects {
-		if e := &effects[i]; e.Refusal == lockcore.Denied && e.Conn == lockcore.Conn(c) {
+		switch e := &effects[i]; {
+		case e.Conn != lockcore.Conn(c):
+		case e.Refusal == lockcore.WrongLimit:
+			c.reportDenial(p, &wire.Request{Op: wire.OpAcquire, Key: e.Key}, audit.DeniedLimit, "")
+		case e.Refusal == lockcore.Denied:
 			c.reportDenial(p, &wire.Request{Op: wire.OpAcquire, Key: e.Key}, audit.DeniedRight, "")
 			if p.isRevoked(o.Revoked) {
 				e.Refusal = lockcore.Revoked

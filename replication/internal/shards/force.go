@@ -3,6 +3,9 @@ package shards
 import (
 	"errors"
 
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore"
 )
 
@@ -46,4 +49,15 @@ func (set *Set) ForceRelease(key string, token uint64, by Operator) (Lock, error
 	}
 	s.Commit(effects, Cause{ForcedBy: &by})
 	return released, nil
+}
+
+// ByFields returns the log fields of a client that has changed another's lock. by may be nil.
+func ByFields(by *lockcore.Owner) []zap.Field {
+	if by == nil {
+		return nil
+	}
+	return []zap.Field{
+		zap.String("by_identity", by.Identity), zap.String("by_client", by.Client),
+		logline.ClientNameAs("by_client_name", by.Client), zap.String("by", by.Addr),
+	}
 }

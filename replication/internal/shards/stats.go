@@ -22,7 +22,7 @@ type Tally struct {
 	refused refusals
 }
 
-type refusals = [lockcore.NotResent + 1]uint64
+type refusals = [lockcore.WrongLimit + 1]uint64
 
 // Bounds are the upper bounds of a histogram's buckets. The last bucket has none.
 var Bounds = [...]time.Duration{

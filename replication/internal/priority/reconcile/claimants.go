@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"strings"
+
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -19,21 +21,37 @@ const (
 // identityClaimant may release only the locks of its own identity.
 func identityClaimant(identity string) claimant { return claimant("=" + identity) }
 
-// identity is the inverse of identityClaimant.
+// limitedClaimant is like identityClaimant, but knows that an identity that may only share the key
+// cannot release the locks that belong to none. rules may be nil.
+func limitedClaimant(rules *access.Rules, identity string, key []byte) claimant {
+	if rules != nil && rules.OnlyShares(identity, key) {
+		return claimant(readerMark + identity)
+	}
+	return identityClaimant(identity)
+}
+
+const readerMark = "~"
+
+func (c claimant) isReader() bool { return strings.HasPrefix(string(c), readerMark) }
+
+// identity is the inverse of identityClaimant and limitedClaimant.
 func (c claimant) identity() string { return string(c[1:]) }
 
 // recordedAs returns the claimants under which a release is remembered.
 func (c claimant) recordedAs() []claimant {
-	if c == privileged {
+	switch {
+	case c == privileged:
 		return []claimant{privileged}
+	case c.isReader():
+		return []claimant{identityClaimant(c.identity())}
 	}
 	return []claimant{c, anyIdentity}
 }
 
 // claimantOf returns the claimant for a refused release or renewal.
-func claimantOf(e *lockcore.Effect) claimant {
+func claimantOf(rules *access.Rules, e *lockcore.Effect) claimant {
 	if conn, ok := e.Conn.(shards.Receiver); ok && !conn.MayReleaseAny(e.Key) {
-		return identityClaimant(conn.Owner().Identity)
+		return limitedClaimant(rules, conn.Owner().Identity, e.Key)
 	}
 	return privileged
 }
@@ -48,9 +66,12 @@ func (r *Reconciler) claimantsFor(holder *lockcore.Owner) []claimant {
 }
 
 // claimantRights are an identity claimant's rights over the locks of others.
-type claimantRights struct{ rules *access.Rules }
+type claimantRights struct {
+	rules *access.Rules
+	by    claimant
+}
 
 // MayEnd implements [lockcore.Rights].
 func (r claimantRights) MayEnd(holder *lockcore.Owner, _ []byte) bool {
-	return !r.rules.Knows(holder.Identity)
+	return !r.by.isReader() && !r.rules.Knows(holder.Identity)
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
@@ -76,7 +77,7 @@ func (r *Reconciler) inShard(index int, f func()) {
 	r.shards.At(index).With(0, func(*lockcore.Table, lockcore.Instant) { f() })
 }
 
-func (h *history) record(shard int, effects []lockcore.Effect, mergedToken uint64, tokens *shards.Tokens) {
+func (h *history) record(shard int, effects []lockcore.Effect, mergedToken uint64, tokens *shards.Tokens, rules *access.Rules) {
 	for i := range effects {
 		e := &effects[i]
 		key := fingerprintOf(e.Key)
@@ -90,7 +91,7 @@ func (h *history) record(shard int, effects []lockcore.Effect, mergedToken uint6
 		case e.Kind == lockcore.Released, e.Kind == lockcore.Expired:
 			h.add(shard, key.endedToken(e.Token, privileged))
 		case e.Kind == lockcore.Refused && e.Op != lockcore.OpAcquire && e.Refusal != lockcore.Denied:
-			for _, by := range claimantOf(e).recordedAs() {
+			for _, by := range claimantOf(rules, e).recordedAs() {
 				h.add(shard, key.endedToken(e.Token, by))
 			}
 		case e.Kind == lockcore.Cancelled && !wasWaiting(e, effects[:i]):

@@ -54,7 +54,7 @@ func (r *Reconciler) Tracks(shard int, token uint64) bool {
 // Observe implements [shards.Observer].
 func (r *Reconciler) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
 	if r.history.complete.Load() {
-		r.history.record(shard, effects, cause.MergedToken, &r.shards.Tokens)
+		r.history.record(shard, effects, cause.MergedToken, &r.shards.Tokens, r.env.Options().Access)
 	} else if r.history.decisions[shard] != nil {
 		r.history.decisions[shard] = nil
 	}

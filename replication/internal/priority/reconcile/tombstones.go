@@ -90,7 +90,7 @@ func (r *Reconciler) KeepTombstones() { r.tombstones.mayBeMissed.Store(r.shards.
 func (r *Reconciler) noteUnknownRelease(e *lockcore.Effect) {
 	tokens := &r.shards.Tokens
 	if r.tombstones.mayBeMissed.Load() != 0 && !tokens.IsOwn(e.Token) && e.Token+tokenReordering > tokens.GreatestSeen() {
-		r.tombstones.add(e.Token, e.Key, claimantOf(e))
+		r.tombstones.add(e.Token, e.Key, claimantOf(r.env.Options().Access, e))
 	}
 }
 
@@ -142,7 +142,7 @@ func (r *Reconciler) MergeTombstones(p *Peer, msg *engine.MergeMessage) error {
 		}
 	}
 	for _, t := range msg.Claimed {
-		if err := r.mergeTombstone(p, msg.Preview, t, identityClaimant(t.By)); err != nil {
+		if err := r.mergeTombstone(p, msg.Preview, t, limitedClaimant(r.env.Options().Access, t.By, t.Key)); err != nil {
 			return err
 		}
 	}
@@ -162,7 +162,7 @@ func (r *Reconciler) mergeTombstone(p *Peer, preview bool, t engine.Tombstone, b
 	}
 	release := lockcore.Release{Token: t.Token, Identity: t.By, Key: t.Key}
 	if rules := r.env.Options().Access; rules != nil && by != privileged {
-		release.Rights = claimantRights{rules}
+		release.Rights = claimantRights{rules, by}
 	}
 	s := r.shards.Of(t.Key)
 	at, ok := s.Lock(r.env.Now())

@@ -52,6 +52,8 @@ var (
 		lockcore.Revoked:        wire.CodeRevoked,
 		lockcore.OtherLimit:     wire.CodeBadLimit,
 		lockcore.NotResent:      wire.CodeOldPeer,
+		lockcore.OwnPlaces:      wire.CodeTooManyWaiters,
+		lockcore.WrongLimit:     wire.CodeBadLimit,
 	}
 	ops = map[lockcore.Op]wire.Op{
 		lockcore.OpAcquire: wire.OpAcquire,

@@ -1,0 +1,98 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// FixedLimit is a rule that fixes the limit of holders that acquires of a key must state.
+type FixedLimit struct {
+	// Holders is the limit. 1 means exclusive.
+	Holders uint32
+	// Key is a key, or with Prefix the start of keys.
+	Key    string
+	Prefix bool
+}
+
+// Text returns the rule as it is written in a configuration.
+func (f *FixedLimit) Text() string { return fmt.Sprintf("limit %d %s", f.Holders, f.keys().Text()) }
+
+// keys returns a grant on the keys of the rule. Look is a right that no text names.
+func (f *FixedLimit) keys() *Grant { return &Grant{Right: Look, Key: f.Key, Prefix: f.Prefix} }
+
+// sortedLimits sorts exact keys first, then prefixes from the longest to the shortest.
+func sortedLimits(limits []FixedLimit) []FixedLimit {
+	return slices.SortedStableFunc(slices.Values(limits), func(a, b FixedLimit) int {
+		return cmp.Or(trueFirst(!a.Prefix, !b.Prefix), cmp.Compare(len(b.Key), len(a.Key)))
+	})
+}
+
+// limitFor returns the first of the sorted rules that covers the key, or nil.
+func limitFor(limits []FixedLimit, key []byte) *FixedLimit {
+	for i := range limits {
+		if limits[i].keys().covers(Look, key) {
+			return &limits[i]
+		}
+	}
+	return nil
+}
+
+// Verdict says whether the rules allow an acquire.
+type Verdict uint8
+
+// The verdicts.
+const (
+	// Allowed means that they do.
+	Allowed Verdict = iota
+	// NoRight means that the client lacks the right.
+	NoRight
+	// WrongLimit means that a rule fixes another limit for the key.
+	WrongLimit
+)
+
+// Terms are the rules that apply to one acquire.
+type Terms struct {
+	// Right is the right that the acquire needs.
+	Right Right
+	// Own and Shared are the most specific rules that fix the key's limit, in the client's block and for
+	// all clients. The acquire must have the limit of either, unless both are nil.
+	Own, Shared *FixedLimit
+}
+
+// Terms returns the rules for an acquire. limit is as in [wire.Request].
+//
+// A limit that the client chooses freely needs Acquire, because two holders with the limit 2 keep out
+// all others as an exclusive one does. A denial of AcquireShared applies to it all the same.
+func (c *Client) Terms(key []byte, limit uint32) Terms {
+	t := Terms{Right: Acquire, Own: limitFor(c.Limits, key), Shared: limitFor(c.sharedLimits, key)}
+	if limit == wire.Unlimited || limit > 1 && (t.Fixed() || !c.May(AcquireShared, key)) {
+		t.Right = AcquireShared
+	}
+	return t
+}
+
+// Fixed reports whether a rule fixes the limit.
+func (t *Terms) Fixed() bool { return t.Own != nil || t.Shared != nil }
+
+// Accepts reports whether no rule forbids the limit.
+func (t *Terms) Accepts(limit uint32) bool {
+	limit = max(1, limit)
+	return !t.Fixed() || t.Own != nil && t.Own.Holders == limit || t.Shared != nil && t.Shared.Holders == limit
+}
+
+// JudgeAcquire decides about an acquire. A nil client has no rights. It does not allocate.
+func (c *Client) JudgeAcquire(key []byte, limit uint32) Verdict {
+	if c == nil {
+		return NoRight
+	}
+	switch t := c.Terms(key, limit); {
+	case !c.May(t.Right, key):
+		return NoRight
+	case !t.Accepts(limit):
+		return WrongLimit
+	}
+	return Allowed
+}
