@@ -62,7 +62,7 @@ func WithTLSFiles(files TLSFiles) Option {
 // machine in cleartext. Surrounding white space, quotation marks and the prefix LOCK_ACCESS_TOKEN=
 // are stripped, so token may be the raw content of a file or a variable.
 func WithAccessToken(token string) Option {
-	token = input.Value(settings.AccessTokenVariable, token)
+	token = input.Token(settings.AccessTokenVariable, token)
 	return func(o *options) error {
 		if !wire.IsAccessToken(token) {
 			return fmt.Errorf("WithAccessToken: expected %d to %d visible characters without spaces, as 'caddylock access-token' prints them",

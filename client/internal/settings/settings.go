@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -121,7 +122,10 @@ func (s Source) ReadAccessToken(file string) (string, error) {
 }
 
 func (s Source) parseAccessToken(text, from string) (string, error) {
-	token := input.Value(AccessTokenVariable, text)
+	token := input.Token(AccessTokenVariable, text)
+	if slices.ContainsFunc(strings.Fields(token), wire.IsAccessToken) && !wire.IsAccessToken(token) {
+		return "", fmt.Errorf("%s has more than an access token: leave one token, and put # before other text", from)
+	}
 	if !wire.IsAccessToken(token) {
 		return "", fmt.Errorf("%s has no access token: expected %d to %d visible characters, as '%s access-token' prints them",
 			from, wire.MinAccessToken, wire.MaxAccessToken, s.Command)

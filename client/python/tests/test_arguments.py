@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from caddylock import TLS, Client, _addresses
-from caddylock._settings import from_environment
+from caddylock._settings import _read_token, from_environment
 from caddylock.testing import FakeServer
 
 
@@ -90,6 +90,14 @@ def test_options_override_variables(monkeypatch):
     monkeypatch.setenv("LOCK_ACCESS_TOKEN", f"export LOCK_ACCESS_TOKEN='{'t' * 24}'\r\n")
     expected = {"tls": None, "name": "option", "access_token": "t" * 24}
     assert from_environment({"name": "option"}) == (["127.0.0.1:7301"], expected)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_token_file_with_byte_order_mark(tmp_path, encoding):
+    path = tmp_path / "token"
+    path.touch(0o600)
+    path.write_bytes(f"\ufeff# nightly\r\n{'t' * 24}\r\n".encode(encoding))
+    assert _read_token(path) == "t" * 24
 
 
 def generator():

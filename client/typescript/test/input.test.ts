@@ -149,6 +149,16 @@ test("a token file is read at each use, and its last good token outlasts a bad o
   assert.match(warnings.join(), /^(?!.*secret).*last good.*accessTokenFile/);
 });
 
+test("a token file may be UTF-16, as PowerShell writes it", () => {
+  using directory = temporaryDirectory();
+  const accessTokenFile = join(directory.path, "token");
+  const bytes = Buffer.from(`\ufeff# nightly\r\n${"a".repeat(24)}\r\n`, "utf16le");
+  for (const content of [bytes, Buffer.from(bytes).swap16()]) {
+    writeFileSync(accessTokenFile, content, { mode: 0o600 });
+    assert.equal(parseSettings("localhost", { accessTokenFile }).accessToken?.(), "a".repeat(24));
+  }
+});
+
 test("a key of another algorithm and a truncated CA file are rejected", async () => {
   using directory = temporaryDirectory();
   await using _ = await startServer("-tls", directory.path);

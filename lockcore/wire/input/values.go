@@ -19,6 +19,19 @@ func Value(name, text string) string {
 	return unquote(trim(text))
 }
 
+// comments matches a comment to the end of its line.
+var comments = regexp.MustCompile(`(?m)(^|\s)(#|//[ \t]|;[ \t]).*`)
+
+// Token is like [Value] for an access token or its hash, and also removes comments. A single word
+// is never a comment, because a token may begin with #.
+func Token(name, text string) string {
+	value := Value(name, text)
+	if !strings.ContainsAny(value, " \t\n") {
+		return value
+	}
+	return unquote(trim(comments.ReplaceAllString(value, "")))
+}
+
 // decodeFile converts UTF-16 with a byte order mark to UTF-8, and all line endings to LF.
 func decodeFile(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(toUTF8(text), "\r\n", "\n"), "\r", "\n")

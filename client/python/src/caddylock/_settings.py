@@ -17,7 +17,7 @@ from . import _addresses, _clock, _tls
 from ._arguments import Duration, seconds
 from ._files import Reloaded, absolute, check_private
 from ._hook import Event, check_hook
-from ._text import value_of
+from ._text import decode, token_of, value_of
 from ._tls import TLS
 
 _NAME_ROOM = 40  # for the name and the host in a client ID
@@ -141,7 +141,7 @@ def _read_token(path: Path) -> str:
                 f"cannot read the access token file: {reason}; write a path, not the token itself"
             ) from None
         raise ValueError(f"cannot read the access token file {path}: {reason}") from None
-    return _access_token(f"the content of {path}", content.decode(errors="replace"))
+    return _access_token(f"the content of {path}", decode(content))
 
 
 def _access_token(source: str, token: object) -> str:
@@ -149,11 +149,11 @@ def _access_token(source: str, token: object) -> str:
         return ""
     if not isinstance(token, str):
         raise TypeError(f"{source} is of type {type(token).__name__}; write a str")
-    token = value_of("LOCK_ACCESS_TOKEN", token)
+    token = token_of("LOCK_ACCESS_TOKEN", token)
     if not re.fullmatch("[!-~]{24,256}", token):
         raise ValueError(
             f"{source} is not an access token; write 24 to 256 visible characters, "
-            "as 'caddylock access-token' prints them"
+            "as 'caddylock access-token' prints them, and put # before other text"
         )
     return token
 

@@ -1,5 +1,6 @@
 """Cleaning of pasted settings, by the rules of the command line."""
 
+import codecs
 import re
 import unicodedata
 
@@ -50,3 +51,17 @@ def value_of(variable: str, text: str) -> str:
     line = rf"(?im)^[\s\ufeff]*(?:export\s+|set\s+|\$env:)?{variable}(?:[ \t]*[=:]|[ \t])(.*)$"
     found = re.search(line, text.replace("\r", "\n"))
     return unquote(found[1] if found else text)
+
+
+def token_of(variable: str, text: str) -> str:
+    """Like value_of, but also drop comments. One word is no comment: a token may begin with #."""
+    value = value_of(variable, text.replace("\r", "\n"))
+    if not re.search(r"[ \t\n]", value):
+        return value
+    return unquote(re.sub(r"(?m)(^|\s)(#|//[ \t]|;[ \t]).*", "", value))
+
+
+def decode(content: bytes) -> str:
+    """Return the text of a file. PowerShell writes UTF-16 with a byte order mark."""
+    wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return content.decode("utf-16" if wide else "utf-8", errors="replace")

@@ -1,5 +1,5 @@
 import { fileReader, lastGood, type Origin } from "./files.js";
-import { pastedValue } from "./pasted.js";
+import { pastedToken } from "./pasted.js";
 
 /** Checks the options for an access token, and returns a function that gives the current token. */
 export function parseAccessToken(
@@ -15,14 +15,21 @@ export function parseAccessToken(
   if (accessToken !== undefined) throw new TypeError(`set either ${name} or ${fileName}, not both`);
   const read = fileReader("accessTokenFile", accessTokenFile, origin, "secret");
   const source = `the contents of ${fileName} (${accessTokenFile})`;
-  return lastGood(() => checkToken(source, read().toString()), origin);
+  return lastGood(() => checkToken(source, decode(read())), origin);
+}
+
+/** Returns the text of a file. PowerShell writes UTF-16 with a byte order mark. */
+function decode(bytes: Buffer): string {
+  if (bytes[0] === 0xff) return bytes.toString("utf16le");
+  if (bytes[0] !== 0xfe || bytes.length % 2 !== 0) return bytes.toString();
+  return Buffer.from(bytes).swap16().toString("utf16le");
 }
 
 /** Its error never contains the token. */
 function checkToken(source: string, given: unknown): string {
-  const token = typeof given === "string" ? pastedValue("LOCK_ACCESS_TOKEN", given) : "";
+  const token = typeof given === "string" ? pastedToken("LOCK_ACCESS_TOKEN", given) : "";
   if (/^[!-~]{24,256}$/.test(token)) return token;
   throw new TypeError(
-    `${source} must be 24 to 256 visible characters, as 'caddylock access-token' prints them`,
+    `${source} must be 24 to 256 visible characters, as 'caddylock access-token' prints them; put # before other text`,
   );
 }

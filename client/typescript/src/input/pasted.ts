@@ -39,3 +39,9 @@ export function pastedValue(name: string, text: string): string {
   );
   return unquote(line.exec(text)?.[1] ?? text);
 }
+
+/** Like pastedValue, but also drops comments. One word is no comment: a token may begin with #. */
+export function pastedToken(name: string, text: string): string {
+  const value = pastedValue(name, text);
+  return /\s/.test(value) ? unquote(value.replace(/(^|\s)(#|\/\/[ \t]|;[ \t]).*/gm, "")) : value;
+}

@@ -45,12 +45,12 @@ public final class AccessToken {
   }
 
   private static String parse(String text, String subject) {
-    String token = Text.value("LOCK_ACCESS_TOKEN", text);
+    String token = Text.token("LOCK_ACCESS_TOKEN", text);
     if (!token.matches("\\p{Graph}{24,256}")) {
       throw new IllegalArgumentException(
           subject
               + " is invalid; write 24 to 256 visible characters, as 'caddylock access-token'"
-              + " prints them");
+              + " prints them, and put # before other text");
     }
     return token;
   }

@@ -13,6 +13,8 @@ public final class Text {
   private static final Pattern BLANK_ENDS =
       Pattern.compile("(?U)\\A[\\s\\p{Cf}\\x00]+|[\\s\\p{Cf}\\x00]+\\z");
 
+  private static final Pattern COMMENTS = Pattern.compile("(?m)(^|\\s)(#|//[ \\t]|;[ \\t]).*");
+
   private Text() {}
 
   /**
@@ -26,6 +28,12 @@ public final class Text {
                     + "(?:[ \\t]*[=:]|[ \\t])(.*)$")
             .matcher(text);
     return unquote(line.find() ? line.group(1) : text);
+  }
+
+  /** Like {@link #value}, but drops comments. One word is no comment: a token may begin with #. */
+  static String token(String variable, String text) {
+    String value = value(variable, text);
+    return value.matches("\\S*") ? value : unquote(COMMENTS.matcher(value).replaceAll(""));
   }
 
   static String trim(String text) {
