@@ -44,7 +44,7 @@ var dependencies = map[string][]string{
 	"client/cmd/caddylock": {
 		"client", "lockcore/wire", "internal/adminapi", "internal/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
-		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29",
+		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/typo", "golang.org/x/text",
 	},
 	"caddymodule/api":            append([]string{"internal/adminapi"}, server...),
 	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},

@@ -177,17 +177,9 @@ var errInvalidName = errors.New("has an invalid name; use 1 to 64 visible charac
 // has none. Access tokens and operator logins are replaced by dummies, because their placeholders
 // often have values only in the service's environment.
 func RulesIn(config []byte) (*access.Rules, error) {
-	var parsed struct {
-		Apps struct {
-			Lock App `json:"lock"`
-		} `json:"apps"`
-	}
-	if err := json.Unmarshal(config, &parsed); err != nil {
-		return nil, fmt.Errorf("parsing it as JSON: %w; pass --adapter if it has another format", err)
-	}
-	rules := parsed.Apps.Lock.Access
+	rules, err := accessIn(config)
 	if rules == nil {
-		return nil, nil
+		return nil, err
 	}
 	for i := range rules.Clients {
 		if c := &rules.Clients[i]; len(c.TokenSHA256) > 0 {
@@ -200,4 +192,17 @@ func RulesIn(config []byte) (*access.Rules, error) {
 		}
 	}
 	return rules.rules(caddy.NewReplacer())
+}
+
+// accessIn returns the access block of a Caddy JSON configuration, or nil.
+func accessIn(config []byte) (*Access, error) {
+	var parsed struct {
+		Apps struct {
+			Lock App `json:"lock"`
+		} `json:"apps"`
+	}
+	if err := json.Unmarshal(config, &parsed); err != nil {
+		return nil, fmt.Errorf("parsing it as JSON: %w; pass --adapter if it has another format", err)
+	}
+	return parsed.Apps.Lock.Access, nil
 }

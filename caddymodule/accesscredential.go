@@ -42,7 +42,7 @@ func parseTokenHash(repl *caddy.Replacer, text string) (hash access.TokenHash, e
 	if text, err = expand(repl, "token_sha256", text); err != nil {
 		return hash, expiry, err
 	}
-	text, expandedDate := cutUntil(input.Value("token_sha256", strings.TrimRight(text, ",; \t\r\n")))
+	text, expandedDate := cutUntil(input.Token("token_sha256", strings.TrimRight(text, ",; \t\r\n")))
 	if date != "" && expandedDate != "" {
 		return hash, expiry, errors.New("has a token_sha256 with two dates, one of them in a placeholder; write one")
 	}

@@ -3,6 +3,7 @@ package caddymodule
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
@@ -58,7 +59,7 @@ func (a *Access) operators(repl *caddy.Replacer) ([]access.Operator, error) {
 	all := make([]access.Operator, len(a.Operators))
 	names, logins := make(map[string]bool), make(map[string]string)
 	for i := range a.Operators {
-		o, err := a.Operators[i].resolve(repl)
+		o, err := a.operator(repl, &a.Operators[i])
 		if err != nil {
 			return nil, fmt.Errorf("operator '%s' %w", a.Operators[i].Name, err)
 		}
@@ -77,20 +78,13 @@ func (a *Access) operators(repl *caddy.Replacer) ([]access.Operator, error) {
 	return all, nil
 }
 
-func (o *Operator) resolve(repl *caddy.Replacer) (operator access.Operator, err error) {
+func (a *Access) operator(repl *caddy.Replacer, o *Operator) (operator access.Operator, err error) {
 	operator.Name, operator.Handoff = o.Name, o.Allow.Handoff
 	if !validName.MatchString(o.Name) {
 		return operator, errInvalidName
 	}
-	for _, text := range o.Users {
-		login, err := expand(repl, "user", text)
-		if err != nil {
-			return operator, err
-		}
-		if login = strings.TrimSpace(login); login == "" {
-			return operator, errors.New("has an empty user; write a login name")
-		}
-		operator.Users = append(operator.Users, login)
+	if operator.Users, err = a.logins(repl, o); err != nil {
+		return operator, err
 	}
 	if operator.Certificates, operator.Combinations, err = resolveCertificates(o.Certificates); err != nil {
 		return operator, err
@@ -107,7 +101,41 @@ func (o *Operator) resolve(repl *caddy.Replacer) (operator access.Operator, err 
 	if operator.Denials, err = operatorGrants(repl, o.Deny.Look, o.Deny.ForceRelease); err != nil {
 		return operator, fmt.Errorf("denies %w", err)
 	}
+	operator.Denials = withOtherForms(operator.Denials)
 	return operator, nil
+}
+
+// logins returns an operator's logins without the commas of a list such as "anna, ben". A login
+// keeps its comma if another operator lists it too, because that operator may be in use.
+func (a *Access) logins(repl *caddy.Replacer, o *Operator) (logins []string, err error) {
+	for _, text := range o.Users {
+		login, err := expand(repl, "user", text)
+		if err != nil {
+			return nil, err
+		}
+		if login = strings.TrimSpace(login); login == "" {
+			return nil, errors.New("has an empty user; write a login name")
+		}
+		bare := withoutSeparator(login)
+		if bare != login && !a.isLoginOfOther(repl, o, bare) {
+			login = bare
+		}
+		if bare != "" {
+			logins = append(logins, login)
+		}
+	}
+	return logins, nil
+}
+
+func withoutSeparator(login string) string { return strings.Trim(login, ",; \t\r\n") }
+
+// isLoginOfOther reports whether an operator other than o lists the login.
+func (a *Access) isLoginOfOther(repl *caddy.Replacer, o *Operator, login string) bool {
+	return slices.ContainsFunc(a.Operators, func(other Operator) bool {
+		return other.Name != o.Name && slices.ContainsFunc(other.Users, func(text string) bool {
+			return withoutSeparator(repl.ReplaceKnown(text, "")) == login
+		})
+	})
 }
 
 func operatorGrants(repl *caddy.Replacer, look, forceRelease []string) ([]access.Grant, error) {

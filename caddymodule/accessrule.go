@@ -6,6 +6,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/caddylock/caddylock/internal/typo"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
 )
@@ -18,7 +19,18 @@ func resolveRules(repl *caddy.Replacer, allow, deny *Allowed) (grants, denials [
 	if denials, err = deny.grants(repl); err != nil {
 		return nil, nil, fmt.Errorf("denies %w", err)
 	}
-	return grants, denials, nil
+	return grants, withOtherForms(denials), nil
+}
+
+// withOtherForms adds a denial for the other Unicode form of each key. Both forms look the same, so
+// an operator can neither see which one a rule has nor type the other.
+func withOtherForms(denials []access.Grant) []access.Grant {
+	for _, denial := range denials {
+		for _, denial.Key = range typo.OtherForms(denial.Key) {
+			denials = append(denials, denial)
+		}
+	}
+	return denials
 }
 
 func (a *Allowed) grants(repl *caddy.Replacer) ([]access.Grant, error) {
@@ -56,6 +68,10 @@ func parseGrant(repl *caddy.Replacer, text string) (access.Grant, error) {
 	switch {
 	case key == "" || len(stem) > wire.MaxKey:
 		return access.Grant{}, fmt.Errorf("a key of %d bytes; the length must be 1 to %d", len(key), wire.MaxKey)
+	case strings.Contains(stem, "*") && typo.IsComment(key):
+		return access.Grant{}, fmt.Errorf("'%s', which is a key and not a comment; remove the comment, or in a Caddyfile start it with #", text)
+	case strings.Contains(stem, "* ") || strings.Contains(stem, "*,"):
+		return access.Grant{}, fmt.Errorf("'%s', which is one key with * before its end; write each key as a value of its own, without commas", text)
 	case strings.Contains(stem, "*"):
 		return access.Grant{}, fmt.Errorf("'%s'; use * only at the end, to match a prefix", text)
 	case prefix && strings.HasSuffix(stem, access.Identity):

@@ -2,9 +2,6 @@ package caddymodule
 
 import (
 	"fmt"
-	"regexp"
-	"slices"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,10 +11,6 @@ import (
 
 // maxLoggedRules limits the rules that one warning lists.
 const maxLoggedRules = 10
-
-// identityLookalike matches {identity} and the placeholders that operators mistake for it. The
-// mistaken ones are valid literal text in a key, so they only cause a warning.
-var identityLookalike = regexp.MustCompile(`(?i)\{(identity|client|client_name|clientname|client\.name|name|user|username|access\.client|lock\.identity)\}`)
 
 // warnOfIneffectiveRules logs rules and credentials that have no effect. It also runs during caddy
 // validate.
@@ -54,34 +47,4 @@ func ruleText(d *access.Decision) string {
 		text += fmt.Sprintf(" (client %s)", d.Owner)
 	}
 	return text
-}
-
-// warnOfUnusualKeys logs keys that look like special syntax but are matched literally.
-func (a *Access) warnOfUnusualKeys(log *zap.Logger) {
-	if a == nil {
-		return
-	}
-	rules := []*Allowed{&a.Allow, &a.Deny}
-	for i := range a.Clients {
-		rules = append(rules, &a.Clients[i].Allow, &a.Clients[i].Deny)
-	}
-	for _, rule := range rules {
-		for _, key := range slices.Concat(rule.Acquire, rule.Release, rule.Query) {
-			if advice := adviceForKey(key); advice != "" {
-				log.Warn("a key in the access rules looks like a mistake and is matched literally",
-					zap.String("event", "access-key-unusual"), zap.String("key", key), zap.String("advice", advice))
-			}
-		}
-	}
-}
-
-func adviceForKey(key string) string {
-	found := identityLookalike.FindString(key)
-	switch {
-	case found != "" && found != access.Identity:
-		return "use {identity} for the client's name"
-	case strings.HasPrefix(key, "!"):
-		return "use a deny rule to forbid keys"
-	}
-	return ""
 }

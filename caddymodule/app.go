@@ -157,6 +157,8 @@ type App struct {
 
 	ctx      caddy.Context
 	settings settings
+	// doubts are the unusual values that UnmarshalJSON found.
+	doubts []option.Doubt
 	// logQueue buffers the node's log lines. Each configuration has its own, so a blocked log does
 	// not delay the next configuration's log.
 	logQueue logqueue.Queue
@@ -297,12 +299,13 @@ func (h stoppingHandler) Handle(context.Context, caddy.Event) error {
 	return h.app.host.shutdown()
 }
 
-// UnmarshalJSON accepts durations in the same formats as a Caddyfile. A bare number means
-// nanoseconds, as everywhere in Caddy's JSON. A number below one millisecond is rejected, because
-// its unit was probably forgotten.
-func (a *App) UnmarshalJSON(data []byte) error {
+// UnmarshalJSON accepts durations and numbers in the same formats as a Caddyfile. A duration
+// without a unit means nanoseconds, as everywhere in Caddy's JSON. Below one millisecond it is
+// rejected, because its unit was probably forgotten.
+func (a *App) UnmarshalJSON(data []byte) (err error) {
 	type plain App // has no UnmarshalJSON
-	return option.DecodeJSON(data, (*plain)(a))
+	a.doubts, err = option.DecodeJSON(data, (*plain)(a))
+	return err
 }
 
 // Interface guards

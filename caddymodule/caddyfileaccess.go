@@ -51,7 +51,7 @@ func ruleOption[T any](name string, field func(*T) *Allowed) option.Option[T] {
 		if list == nil {
 			return fmt.Errorf("cannot be '%s'; write acquire, release or query and the keys, such as '%s'", right, example)
 		}
-		keys, err := readKeys(d, clientRights)
+		keys, err := readRuleKeys(d, name, clientRights)
 		if err != nil {
 			return err
 		}
@@ -62,6 +62,16 @@ func ruleOption[T any](name string, field func(*T) *Allowed) option.Option[T] {
 		return option.NoBlock(d, example)
 	}
 	return option.Option[T]{Name: name, Repeatable: true, Read: read}
+}
+
+// readRuleKeys is like readKeys for an allow or deny rule. The words of a comment such as "// why"
+// become keys. That gets only a warning, unless one of them would allow a whole prefix.
+func readRuleKeys(d *caddyfile.Dispenser, rule string, rights []string) ([]string, error) {
+	marker, words := option.Comment(d)
+	if rule == "allow" && slices.ContainsFunc(words, func(word string) bool { return strings.HasSuffix(word, "*") }) {
+		return nil, option.CommentError(marker)
+	}
+	return readKeys(d, rights)
 }
 
 // readKeys reads the keys of a rule. A quoted key is used literally. An unquoted key is rejected if
@@ -260,7 +270,7 @@ func readOperatorRight(d *caddyfile.Dispenser, optionName string, look, forceRel
 	if list == nil {
 		return fmt.Errorf("cannot be '%s'; write %s, such as '%s'", right, rights, example)
 	}
-	keys, err := readKeys(d, operatorRights)
+	keys, err := readRuleKeys(d, optionName, operatorRights)
 	if err != nil {
 		return err
 	}

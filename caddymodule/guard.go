@@ -53,6 +53,7 @@ type Guard struct {
 	timeout time.Duration
 	limit   int
 	log     *zap.Logger
+	doubts  []option.Doubt
 }
 
 // CaddyModule returns the Caddy module information.
@@ -78,6 +79,7 @@ func (g *Guard) Provision(ctx caddy.Context) error {
 		g.limit = min(g.limit, g.MaxConnections)
 	}
 	g.log = logline.NewBudget().Logger(logline.Printable(ctx.Logger()))
+	option.Warn(g.log, g.doubts...)
 	return nil
 }
 
@@ -167,9 +169,10 @@ func (g *Guard) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 }
 
 // UnmarshalJSON reads durations as [App.UnmarshalJSON] does.
-func (g *Guard) UnmarshalJSON(data []byte) error {
+func (g *Guard) UnmarshalJSON(data []byte) (err error) {
 	type plain Guard
-	return option.DecodeJSON(data, (*plain)(g))
+	g.doubts, err = option.DecodeJSON(data, (*plain)(g))
+	return err
 }
 
 // Interface guards

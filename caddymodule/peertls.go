@@ -20,6 +20,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 // PeerTLS configures how a node verifies its peers and which certificate it presents to them. By
@@ -61,7 +62,7 @@ func (p *PeerTLS) config(ctx caddy.Context) (*tls.Config, error) {
 	}
 	options := reverseproxy.TLSConfig{
 		CARaw:                    p.TrustPoolRaw,
-		ServerName:               p.ServerName,
+		ServerName:               input.Word(p.ServerName),
 		ClientCertificateFile:    p.ClientCertificateFile,
 		ClientCertificateKeyFile: p.ClientCertificateKeyFile,
 	}

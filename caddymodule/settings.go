@@ -64,7 +64,7 @@ func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
 		return settings{}, err
 	}
 	warnOfIneffectiveRules(o.Access, time.Now(), log)
-	a.Access.warnOfUnusualKeys(log)
+	a.warnOfTypos(caddy.NewReplacer(), log)
 	if err := a.Access.checkQuotas(o); err != nil {
 		return settings{}, err
 	}
@@ -93,11 +93,12 @@ var replicationModes = []string{"async", "sync", "quorum"}
 
 // resolveModes sets the modes of replication and of the journal.
 func (a *App) resolveModes(o *replication.Options) error {
-	if _, err := option.Choice("replication", a.Replication, replicationModes); err != nil {
+	mode, err := option.Choice("replication", a.Replication, replicationModes)
+	if err != nil {
 		return err
 	}
 	journal, err := option.Choice("journal", a.Journal, config.JournalModes)
-	o.Sync, o.Quorum, o.Journal = a.Replication == "sync", a.Replication == "quorum", replication.JournalMode(journal)
+	o.Sync, o.Quorum, o.Journal = replicationModes[mode] == "sync", replicationModes[mode] == "quorum", replication.JournalMode(journal)
 	return err
 }
 

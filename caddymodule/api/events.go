@@ -79,7 +79,7 @@ func parseWatch(r *http.Request) (replication.Watch, error) {
 	if err != nil {
 		return watch, err
 	}
-	prefix, kinds := p.Get("prefix"), strings.FieldsFunc(p.Get("kinds"), func(r rune) bool { return r == ',' })
+	prefix, kinds := p.Get("prefix"), strings.FieldsFunc(p.Get("kinds"), func(r rune) bool { return r == ',' || r == ' ' })
 	watch.Notable = len(kinds) > 0
 	for _, kind := range kinds {
 		switch {

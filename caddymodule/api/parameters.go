@@ -5,8 +5,9 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 // parameters holds a request's query parameters. Each occurs at most once.
@@ -37,7 +38,7 @@ func (p parameters) number(name string, fallback, limit int) (int, error) {
 	if text == "" {
 		return fallback, nil
 	}
-	number, err := strconv.Atoi(text)
+	number, err := input.Number(text)
 	if err != nil || number < 1 || number > limit {
 		return 0, errorf(http.StatusBadRequest, "invalid %s %q; use a number from 1 to %d", name, text, limit)
 	}

@@ -23,6 +23,9 @@ func decide(sys *cli.System, file, adapter string, q adminapi.AccessQuery) (*adm
 	if err != nil {
 		return nil, cli.UsageErrorf("%s: %w", file, err)
 	}
+	for _, warning := range caddymodule.WarningsIn(config) {
+		sys.PrintStderr("warning: " + warning)
+	}
 	answer, err := api.AccessQuery(q).Evaluate(rules)
 	if err != nil {
 		return nil, cli.UsageErrorf("%w", err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
+	"github.com/caddylock/caddylock/internal/typo"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
@@ -34,6 +35,9 @@ func ReadBlock[T any](d *caddyfile.Dispenser, into *T, options []Option[T]) erro
 		if i < 0 && last >= 0 && options[last].Secret && len(name) >= MinSecretBytes {
 			return fmt.Errorf("has a line after %s that does not start with an option; write all values of %s on one line, or repeat %s before each", options[last].Name, options[last].Name, options[last].Name)
 		}
+		if i < 0 && typo.IsComment(name) {
+			return CommentError(name)
+		}
 		if i < 0 {
 			return fmt.Errorf("has no option '%s'; %s", name, adviceForUnknown(options))
 		}
@@ -41,11 +45,31 @@ func ReadBlock[T any](d *caddyfile.Dispenser, into *T, options []Option[T]) erro
 			return fmt.Errorf("has the option %s twice; write it once", name)
 		}
 		seen[name], last = true, i
+		marker, _ := Comment(d)
 		if err := options[i].Read(d, into); err != nil {
+			if marker != "" && !options[i].Secret {
+				err = CommentError(marker)
+			}
 			return fmt.Errorf("option %s %w", name, err)
 		}
 	}
 	return nil
+}
+
+// Comment looks for a comment of another language in the rest of the line, without consuming it.
+// It returns the comment's first word, or "", and the words after it. To Caddy they are all values.
+func Comment(d *caddyfile.Dispenser) (marker string, words []string) {
+	for line := *d; line.NextArg(); {
+		if !line.Token().Quoted() && typo.IsComment(line.Val()) {
+			return line.Val(), line.RemainingArgs()
+		}
+	}
+	return "", nil
+}
+
+// CommentError returns the error for a line with a marker that [Comment] found.
+func CommentError(marker string) error {
+	return fmt.Errorf("has '%s', which does not make a comment in a Caddyfile; start a comment with #", marker)
 }
 
 // NoBlock returns an error if a block follows. instead is the line that the error suggests.

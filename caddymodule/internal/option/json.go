@@ -2,69 +2,142 @@ package option
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
-// DecodeJSON decodes a struct and rejects unknown fields. In top-level fields it accepts the
-// Caddyfile's duration formats, and a single string in place of a list.
-func DecodeJSON[T any](data []byte, into *T) error {
-	var options map[string]json.RawMessage
-	if err := json.Unmarshal(data, &options); err != nil {
-		return fmt.Errorf("reading the options: %w", err)
-	}
-	for field := range reflect.TypeFor[T]().Fields() {
-		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		raw, present := options[name]
-		if !present || name == "" {
-			continue
-		}
-		var err error
-		switch field.Type {
-		case reflect.TypeFor[caddy.Duration]():
-			options[name], err = normalizeDuration(raw)
-		case reflect.TypeFor[[]string]():
-			options[name] = normalizeList(raw)
-		}
-		if err != nil {
-			return fmt.Errorf("%s is %s: %w", name, raw, err)
-		}
-	}
-	normalized, err := json.Marshal(options)
-	if err != nil {
-		return fmt.Errorf("writing the options: %w", err)
-	}
-	return caddy.StrictUnmarshalJSON(normalized, into)
+// Doubt is a value in JSON that is valid, but probably does not mean what its author wanted.
+type Doubt struct {
+	// Path names the option, as in access.clients[0].max_keys.
+	Path, Advice string
 }
 
-// normalizeDuration converts a duration to a number of nanoseconds.
-func normalizeDuration(raw json.RawMessage) (json.RawMessage, error) {
-	var text string
-	if json.Unmarshal(raw, &text) == nil && raw[0] == '"' {
-		d, err := input.Duration(text)
-		return strconv.AppendInt(nil, int64(d), 10), err
+// Warn logs each doubt.
+func Warn(log *zap.Logger, doubts ...Doubt) {
+	for _, d := range doubts {
+		log.Warn("the value of an option looks like a mistake",
+			zap.String("event", "option-unusual"), zap.String("option", d.Path), zap.String("advice", d.Advice))
 	}
-	n, err := strconv.ParseFloat(string(raw), 64)
-	if err == nil && 0 < n && n < float64(time.Millisecond) {
-		return nil, fmt.Errorf(`a number without a unit means nanoseconds; write "%ss" for seconds`, raw)
+}
+
+// DecodeJSON decodes a struct and rejects unknown fields. At any depth, it accepts the Caddyfile's
+// formats of durations and numbers, and a single string in place of a list.
+func DecodeJSON[T any](data []byte, into *T) ([]Doubt, error) {
+	var n normalizer
+	normalized, err := n.value("", reflect.TypeFor[T](), data)
+	if err != nil {
+		return nil, err
 	}
-	if whole, fraction, _ := strings.Cut(string(raw), "."); err == nil && fraction != "" && strings.Trim(fraction, "0") == "" {
-		return json.RawMessage(whole), nil // Some encoders write every number as a float.
+	return n.doubts, caddy.StrictUnmarshalJSON(normalized, into)
+}
+
+// normalizer rewrites JSON to the forms that encoding/json accepts. It leaves a value of the wrong
+// type unchanged, for the decoder to reject.
+type normalizer struct{ doubts []Doubt }
+
+func (n *normalizer) value(path string, t reflect.Type, raw json.RawMessage) (json.RawMessage, error) {
+	switch {
+	case string(raw) == "null", t == reflect.TypeFor[json.RawMessage]():
+		return raw, nil
+	case t == reflect.TypeFor[caddy.Duration]():
+		return n.number(path, raw, n.duration)
+	case t.Kind() == reflect.Int:
+		return n.number(path, raw, func(_, text string, _ bool) (int64, error) {
+			number, err := input.Number(text)
+			return int64(number), err
+		})
+	case t.Kind() == reflect.Pointer:
+		return n.value(path, t.Elem(), raw)
+	case t.Kind() == reflect.Slice:
+		return n.list(path, t.Elem(), raw)
+	case t.Kind() == reflect.Struct:
+		return n.object(path, t, raw)
 	}
 	return raw, nil
 }
 
-// normalizeList wraps a single string in a list.
-func normalizeList(raw json.RawMessage) json.RawMessage {
-	if raw[0] != '"' {
-		return raw
+func (n *normalizer) object(path string, t reflect.Type, raw json.RawMessage) (_ json.RawMessage, err error) {
+	var options map[string]json.RawMessage
+	if json.Unmarshal(raw, &options) != nil {
+		return raw, nil
 	}
-	return append(append(json.RawMessage("["), raw...), ']')
+	fields := reflect.VisibleFields(t)
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		i := slices.IndexFunc(fields, func(f reflect.StructField) bool {
+			tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			return tag != "" && strings.EqualFold(tag, name) // The decoder ignores case too.
+		})
+		if i < 0 {
+			continue
+		}
+		if options[name], err = n.value(strings.TrimPrefix(path+"."+name, "."), fields[i].Type, options[name]); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(options)
+}
+
+func (n *normalizer) list(path string, element reflect.Type, raw json.RawMessage) (_ json.RawMessage, err error) {
+	var values []json.RawMessage
+	if raw[0] == '"' {
+		values = append(values, raw)
+	} else if json.Unmarshal(raw, &values) != nil {
+		return raw, nil
+	}
+	for i := range values {
+		if values[i], err = n.value(fmt.Sprintf("%s[%d]", path, i), element, values[i]); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(values)
+}
+
+// number converts a JSON string or number with parse. A Caddyfile rejects 0, but in JSON it is how
+// Caddy writes an option that is not set.
+func (n *normalizer) number(path string, raw json.RawMessage, parse func(path, text string, quoted bool) (int64, error)) (json.RawMessage, error) {
+	text := string(raw)
+	quoted := json.Unmarshal(raw, &text) == nil
+	number, err := parse(path, text, quoted)
+	if err != nil {
+		return nil, fmt.Errorf("%s is %s: %w", path, raw, err)
+	}
+	if number == 0 {
+		n.doubts = append(n.doubts, Doubt{path, "0 means the default, which for a quota is no limit; write a value above 0, or leave it out"})
+	}
+	return strconv.AppendInt(nil, number, 10), nil
+}
+
+// duration parses a duration with units, or an unquoted number of nanoseconds.
+func (n *normalizer) duration(path, text string, quoted bool) (int64, error) {
+	if quoted {
+		d, err := input.Duration(text)
+		return int64(d), err
+	}
+	exact, err := strconv.ParseInt(text, 10, 64)
+	if err != nil { // Some encoders write every number as a float.
+		float, err := strconv.ParseFloat(text, 64)
+		if err != nil || math.Abs(float) >= 1<<63 {
+			return 0, errors.New(`expected a duration, such as "10s" or "1m30s"`)
+		}
+		exact = int64(math.Ceil(float))
+	}
+	switch d := time.Duration(exact); {
+	case 0 < d && d < time.Millisecond:
+		return 0, fmt.Errorf(`a number without a unit means nanoseconds; write "%ss" for seconds`, text)
+	case 0 < d && d < time.Second && d%time.Millisecond != 0:
+		n.doubts = append(n.doubts, Doubt{path, fmt.Sprintf(`a number without a unit means nanoseconds, so it is %s; write "%sms" for milliseconds`, d, text)})
+	}
+	return exact, nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -80,7 +79,10 @@ func Duration[T any](name, example string, field func(*T) *caddy.Duration) Optio
 // Number returns an option that takes a positive integer.
 func Number[T any](name, example string, field func(*T) *int) Option[T] {
 	return Value(name, "a whole number above 0", example, func(into *T, value string) error {
-		n, err := strconv.Atoi(input.Word(value))
+		n, err := input.Number(value)
+		if err != nil && !errors.Is(err, input.ErrNoNumber) {
+			return err
+		}
 		*field(into) = n
 		return invalidUnless(err == nil && n > 0)
 	})
@@ -114,7 +116,7 @@ func Enum[T any](name string, words []string, field func(*T) *string) Option[T] 
 // Choice returns the index of an [Enum] option's value, which JSON may have set to any text. An empty
 // value selects the first word.
 func Choice(name, value string, words []string) (int, error) {
-	if i := slices.Index(words, cmp.Or(value, words[0])); i >= 0 {
+	if i := slices.Index(words, cmp.Or(input.Word(value), words[0])); i >= 0 {
 		return i, nil
 	}
 	return 0, fmt.Errorf("%s is '%s'; write %s", name, value, alternatives(words))

@@ -62,10 +62,7 @@ var commandSynonyms = map[string][]string{
 // explainInvalid returns the message for an invalid flag value.
 func explainInvalid(err *pflag.InvalidValueError) string {
 	reason := errors.Unwrap(err).Error()
-	switch err.GetFlag().Value.Type() {
-	case "int":
-		reason = "expected a whole number"
-	case "bool":
+	if err.GetFlag().Value.Type() == "bool" {
 		reason = "expected true or false"
 	}
 	return fmt.Sprintf("--%s is %q: %s", err.GetFlag().Name, err.GetValue(), reason)

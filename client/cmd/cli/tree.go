@@ -26,6 +26,7 @@ func (s *System) SetUp(root *cobra.Command, subcommands ...*cobra.Command) {
 	for _, cmd := range subcommands {
 		cmd.SuggestFor = commandSynonyms[cmd.Name()]
 		cmd.Flags().SortFlags = false // Keep related flags together in the help.
+		cmd.Flags().VisitAll(useDecimal)
 	}
 }
 
@@ -66,12 +67,13 @@ func (s *System) flagError(cmd *cobra.Command, err error) error {
 }
 
 // WithExitCode wraps fn to report its error as one line and an exit code, instead of the output of
-// cobra and Caddy.
+// cobra and Caddy. It first warns of arguments that look like mistakes.
 func (s *System) WithExitCode(fn func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true
 		s.running = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), s.root.CommandPath()))
 		defer s.surviveClosedPipes()()
+		s.warnOfTypos(cmd, args)
 		if code := s.report(fn(cmd, args)); code != ExitOK {
 			return s.Exit(code)
 		}

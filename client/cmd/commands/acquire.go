@@ -3,7 +3,6 @@ package commands
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -51,7 +50,6 @@ func (a *acquire) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	warnOfOddKeys(a.sys, slices.Concat(args, a.flags.and)...)
 	return req.withClient("", func(locks *client.Client) error {
 		all, err := req.acquire(ctx, locks, client.WithoutRenewal())
 		if err != nil {

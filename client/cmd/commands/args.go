@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
@@ -37,15 +36,5 @@ func readToken(sys *cli.System) (string, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("reading the token from standard input: %w", err)
 	}
-	return strings.TrimSpace(line), nil
-}
-
-// warnOfOddKeys warns if a key contains a typical copy-and-paste artefact. The key is valid, but
-// it differs from the same name typed by hand, so both could be held at once.
-func warnOfOddKeys(sys *cli.System, keys ...string) {
-	for _, key := range keys {
-		if stray := input.Stray(key, ""); stray != "" {
-			sys.PrintStderr(fmt.Sprintf("warning: the key %q contains %s, which makes it a different key", key, stray))
-		}
-	}
+	return input.Value("LOCK_TOKEN", line), nil
 }

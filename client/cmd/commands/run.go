@@ -111,7 +111,6 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	warnOfOddKeys(r.sys, req.keys...)
 	supervisor.KeepIgnoredSignals()
 	r.signals = make(chan os.Signal, maxPending)
 	r.sys.Notify(r.signals, cli.TerminatingSignals()...)

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,14 +62,19 @@ func (e *expiryValue) String() string {
 	return input.FormatEnd(e.end)
 }
 
+// durationLike matches text that is meant as a duration and not as a date.
+var durationLike = regexp.MustCompile(`^[0-9]{1,3}([.,][0-9]+)?([a-zA-Z]{1,6}[0-9]*)*$`)
+
 // Set parses a date, a time or a duration. A duration of a day or more is rounded up to midnight
 // UTC.
 func (e *expiryValue) Set(text string) (err error) {
 	now := time.Now()
-	if d, parseErr := input.Duration(text); parseErr == nil {
+	if d, durationErr := input.Duration(text); durationErr == nil {
 		if e.end = now.Add(d).UTC().Truncate(time.Second); d >= day {
 			e.end = e.end.Truncate(day).Add(day)
 		}
+	} else if durationLike.MatchString(text) {
+		return durationErr
 	} else if e.end, err = input.End(text); err != nil {
 		return err
 	}

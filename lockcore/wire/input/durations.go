@@ -3,7 +3,7 @@ package input
 import (
 	"errors"
 	"fmt"
-	"strconv"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -36,8 +36,8 @@ func Duration(text string) (time.Duration, error) {
 	if rest == "" || len(rest) > maxDurationText {
 		return 0, errNoDuration
 	}
-	if number, err := strconv.ParseFloat(rest, 64); err == nil && number != 0 && isDigit(rest[len(rest)-1]) {
-		return 0, fmt.Errorf("it needs a unit: write %ss for seconds", rest)
+	if err := checkLastUnit(rest); err != nil {
+		return 0, err
 	}
 	sign := time.Duration(1)
 	switch rest[0] {
@@ -66,7 +66,30 @@ func Duration(text string) (time.Duration, error) {
 	return sign * sum, nil
 }
 
-func isDigit(b byte) bool { return '0' <= b && b <= '9' }
+var (
+	bareNumber = regexp.MustCompile(`^[+-]?[0-9]*\.?[0-9]+$`)
+	clockTime  = regexp.MustCompile(`^[0-9]+(:[0-9]+)+$`)
+	// lastNumber matches a duration whose last number has no unit, and captures the unit before it.
+	lastNumber = regexp.MustCompile(`^[^a-z]*(?:[a-z]+[0-9. ]+)*?([a-z]+) *([0-9.]*[0-9])$`)
+)
+
+// smallerUnit maps a unit to the one that people leave out after it, as in 1h30.
+var smallerUnit = map[unit]string{units["w"]: "d", units["d"]: "h", units["h"]: "m", units["m"]: "s", units["s"]: "ms", units["ms"]: "us"}
+
+// checkLastUnit returns an error if text ends in a number without a unit. It suggests the whole
+// duration that the user probably meant.
+func checkLastUnit(text string) error {
+	last := lastNumber.FindStringSubmatch(text)
+	switch {
+	case bareNumber.MatchString(text) && strings.Trim(text, "+-0.") != "":
+		return fmt.Errorf("it needs a unit: write %ss for seconds", text)
+	case clockTime.MatchString(text):
+		return errors.New("it has colons in place of units; write units, such as 1h30m or 1m30s")
+	case last != nil && smallerUnit[units[last[1]]] != "":
+		return fmt.Errorf("%s needs a unit: write %s%s", last[2], text, smallerUnit[units[last[1]]])
+	}
+	return nil
+}
 
 var (
 	errNoDuration = errors.New("expected a duration, such as 10s or 1m30s")
@@ -90,7 +113,7 @@ func durationPart(text string) (part time.Duration, rest string, err error) {
 	case strings.HasPrefix(after, ","):
 		return 0, "", errors.New("it has a comma in it; write a point, such as 1.5h")
 	case word == "":
-		return 0, "", fmt.Errorf("%s needs a unit: write %ss for seconds", number, number)
+		return 0, "", fmt.Errorf("%s needs a unit; %s", number, unitAdvice)
 	case !known:
 		return 0, "", fmt.Errorf("there is no unit %q; %s", word, unitAdvice)
 	}

@@ -1,0 +1,139 @@
+package caddymodule
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/clientcert"
+	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/internal/typo"
+	"github.com/caddylock/caddylock/replication/access"
+)
+
+// This file finds values that load, but are probably not what their author meant. It looks at the
+// parsed configuration with its placeholders expanded, so every config adapter gets the same
+// warnings. It skips invalid values, which are rejected elsewhere.
+
+// warnOfTypos logs the likely mistakes in the app's options. It also runs during caddy validate.
+func (a *App) warnOfTypos(repl *caddy.Replacer, log *zap.Logger) {
+	for _, key := range a.Access.unusualKeys(repl) {
+		log.Warn("a key in the access rules looks like a mistake and is matched literally",
+			zap.String("event", "access-key-unusual"), zap.String("key", key), zap.String("advice", typo.InRule(key)))
+	}
+	found := slices.Concat(a.doubts, a.Access.unusualCredentials(repl))
+	for i, text := range a.Secret {
+		if secrets, err := parseSecrets(repl, []string{text}); err == nil {
+			found = appendDoubt(found, fmt.Sprintf("secret number %d", i+1), typo.InSecret(secrets[0]))
+		}
+	}
+	option.Warn(log, found...)
+}
+
+// WarningsIn describes the keys and names that look like mistakes in the access rules of a Caddy
+// JSON configuration. [RulesIn] reports the errors.
+func WarningsIn(config []byte) (warnings []string) {
+	rules, _ := accessIn(config)
+	repl := caddy.NewReplacer()
+	for _, key := range rules.unusualKeys(repl) {
+		warnings = append(warnings, fmt.Sprintf("the key %q in the access rules is used as it is: %s", key, typo.InRule(key)))
+	}
+	for _, d := range rules.unusualCredentials(repl) {
+		warnings = append(warnings, d.Path+": "+d.Advice)
+	}
+	return warnings
+}
+
+func appendDoubt(found []option.Doubt, path, advice string) []option.Doubt {
+	if advice == "" {
+		return found
+	}
+	return append(found, option.Doubt{Path: path, Advice: advice})
+}
+
+// unusualKeys returns the keys of rules for which [typo.InRule] has advice, each once.
+func (a *Access) unusualKeys(repl *caddy.Replacer) (keys []string) {
+	if a == nil {
+		return nil
+	}
+	add := func(grants []access.Grant, _ error) {
+		for _, g := range grants {
+			if g.Prefix {
+				g.Key += "*"
+			}
+			if typo.InRule(g.Key) != "" {
+				keys = append(keys, g.Key)
+			}
+		}
+	}
+	add(a.Allow.grants(repl))
+	add(a.Deny.grants(repl))
+	for _, c := range a.Clients {
+		add(c.Allow.grants(repl))
+		add(c.Deny.grants(repl))
+	}
+	for _, o := range a.Operators {
+		add(operatorGrants(repl, o.Allow.Look, o.Allow.ForceRelease))
+		add(operatorGrants(repl, o.Deny.Look, o.Deny.ForceRelease))
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// unusualCredentials checks the names, logins, certificates and hashes of clients and operators.
+func (a *Access) unusualCredentials(repl *caddy.Replacer) (found []option.Doubt) {
+	if a == nil {
+		return nil
+	}
+	for _, c := range a.Clients {
+		owner := fmt.Sprintf("client '%s'", c.Name)
+		found = appendDoubt(found, owner, typo.InName(c.Name))
+		found = append(found, unusualCertificates(owner, c.Certificates)...)
+		for _, text := range c.TokenSHA256 {
+			text, _ = expand(repl, "token_sha256", text)
+			found = appendDoubt(found, owner+" token_sha256", adviceForHash(text))
+		}
+	}
+	for _, o := range a.Operators {
+		owner := fmt.Sprintf("operator '%s'", o.Name)
+		found = appendDoubt(found, owner, typo.InName(o.Name))
+		found = append(found, unusualCertificates(owner, o.Certificates)...)
+		logins, _ := a.logins(repl, &o)
+		for _, login := range logins {
+			found = appendDoubt(found, fmt.Sprintf("%s user '%s'", owner, login), typo.InName(login))
+		}
+	}
+	return found
+}
+
+func unusualCertificates(owner string, list []CertificateField) (found []option.Doubt) {
+	for i := range list {
+		for f := &list[i]; f != nil; f = f.And {
+			check := typo.InField
+			switch {
+			case clientcert.IsNumber(f.Field):
+				check = adviceForHash
+			case strings.HasPrefix(f.Field, "san."):
+				check = typo.InName
+			}
+			found = appendDoubt(found, fmt.Sprintf("%s certificate %s '%s'", owner, f.Field, f.Value), check(f.Value))
+		}
+	}
+	return found
+}
+
+// hashPattern matches a SHA-256, with or without colons, or a comment that may contain one.
+var hashPattern = regexp.MustCompile(`#.*|(?:[[:xdigit:]]{2}:?){32}`)
+
+// adviceForHash finds a second hash, which passes for the file name in the output of sha256sum.
+func adviceForHash(text string) string {
+	hashes := slices.DeleteFunc(hashPattern.FindAllString(text, -1), func(found string) bool { return found[0] == '#' })
+	if len(hashes) > 1 {
+		return "it has several hashes, and only the first counts; write each as a value of its own"
+	}
+	return ""
+}

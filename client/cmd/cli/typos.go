@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/caddylock/caddylock/internal/typo"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+)
+
+// decimalValue makes an integer flag read numbers as the configuration does. pflag would read 010
+// as octal.
+type decimalValue struct{ pflag.Value }
+
+func (v decimalValue) Set(text string) error {
+	n, err := input.Number(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(strconv.Itoa(n))
+}
+
+func useDecimal(flag *pflag.Flag) {
+	if flag.Value.Type() == "int" {
+		flag.Value = decimalValue{flag.Value}
+	}
+}
+
+// warnOfTypos warns of arguments and flags that are valid, but probably not what the user meant.
+// The command's usage line tells which arguments are keys or prefixes.
+func (s *System) warnOfTypos(cmd *cobra.Command, args []string) {
+	_, usage, _ := strings.Cut(cmd.Use, " ")
+	for i, name := range strings.Fields(usage) {
+		if i >= len(args) {
+			break
+		}
+		switch strings.Trim(name, "[]") {
+		case "KEY":
+			s.warnOfKeys("key", typo.InKey, args[i])
+		case "KEY...":
+			s.warnOfKeys("key", typo.InKey, args[i:]...)
+		case "PREFIX":
+			s.warnOfKeys("prefix", typo.InPrefix, args[i])
+		}
+	}
+	cmd.Flags().Visit(func(flag *pflag.Flag) { s.warnOfFlag(cmd, flag) })
+}
+
+func (s *System) warnOfFlag(cmd *cobra.Command, flag *pflag.Flag) {
+	values := []string{flag.Value.String()}
+	if list, ok := flag.Value.(pflag.SliceValue); ok {
+		values = list.GetSlice()
+	}
+	if name, _ := pflag.UnquoteUsage(flag); name == "KEY" {
+		s.warnOfKeys("key", typo.InKey, values...)
+	}
+	// An unset variable in a script leaves a flag without its value, so it takes the next flag.
+	for _, value := range values {
+		if next, ok := strings.CutPrefix(value, "--"); ok && cmd.Flags().Lookup(next) != nil {
+			s.PrintStderr(fmt.Sprintf("warning: --%s took %s as its value; write the value after --%[1]s", flag.Name, value))
+		}
+	}
+}
+
+func (s *System) warnOfKeys(noun string, check func(string) string, args ...string) {
+	for _, arg := range args {
+		key := unquoteKey(arg)
+		if advice := check(key); advice != "" {
+			s.PrintStderr(fmt.Sprintf("warning: the %s %q is used as it is: %s", noun, key, advice))
+		}
+	}
+}
