@@ -94,7 +94,7 @@ func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
 	case wire.KindMoved:
 		cl.result.addr = string(r.Addr)
 	case wire.KindWho:
-		cl.result.holder = &Holder{Name: string(r.Name), Token: r.Token, Holders: r.Holders, Age: r.Age}
+		cl.result.holder = &Holder{Name: string(r.Name), Token: r.Token, Holders: r.Holders, Age: r.Age, Waiting: r.Token == 0 && r.Holders > 0}
 	}
 }
 

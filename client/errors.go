@@ -119,7 +119,7 @@ const ownLockDenied = "the client's credentials have expired, or its access rule
 
 var refusalTexts = map[wire.Code]string{
 	wire.CodeBadLease:       "the lease exceeds the max_lease of the server or of this client's quota",
-	wire.CodeBadLimit:       "the limit of holders is invalid",
+	wire.CodeBadLimit:       "the limit of holders is not the one that the access rules fix for the key",
 	wire.CodeOldPeer:        "a node of the cluster is too old for shared locks and limits; upgrade caddylock on every node",
 	wire.CodeBadWait:        "the wait is invalid",
 	wire.CodeBadKey:         "the key is invalid or longer than the server's max_key_bytes",

@@ -51,6 +51,10 @@ type Holder struct {
 	Holders int
 	// Age is the time since its grant.
 	Age time.Duration
+	// Waiting reports whether this is the first waiter instead, because only that blocks a shared
+	// acquire. Then Token is 0, Holders is the number of waiters, and Age is the time in the queue.
+	// Only a [HeldError] and [Client.Blocker] can have it set.
+	Waiting bool
 }
 
 // String returns "free", or a phrase such as "held by nightly-sync on web3 for 4 min".
@@ -61,6 +65,9 @@ func (h Holder) String() string {
 	name := "an unnamed client"
 	if h.Name != "" {
 		name = wire.DisplayName(h.Name)
+	}
+	if h.Waiting {
+		return fmt.Sprintf("blocked by an earlier waiter: %s has waited for %s", name, formatAge(h.Age))
 	}
 	return fmt.Sprintf("held by %s for %s%s", name, formatAge(h.Age), h.others())
 }
@@ -95,8 +102,27 @@ func formatAge(age time.Duration) string {
 // The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error. The refusal
 // of a server that is too old for the question also matches [errors.ErrUnsupported].
 func (c *Client) Holder(ctx context.Context, key string) (Holder, error) {
-	ic := idempotentCall{op: wire.OpWho, key: key, client: c}
+	return c.who(ctx, key, 0)
+}
+
+// Blocker is like [Client.Holder] for an acquire with the options. If the holders leave room for it, the
+// result describes the first waiter, which the acquire may not pass. An older server names the holder.
+func (c *Client) Blocker(ctx context.Context, key string, opts ...LockOption) (Holder, error) {
+	var o lockOptions
+	for _, apply := range opts {
+		if err := apply(&o); err != nil {
+			return Holder{}, err
+		}
+	}
+	return c.who(ctx, key, o.limit)
+}
+
+func (c *Client) who(ctx context.Context, key string, limit uint32) (Holder, error) {
+	ic := idempotentCall{op: wire.OpWho, key: key, limit: limit, client: c}
 	res, err := ic.runAsOp(ctx)
+	if res.code == wire.CodeBadLease && limit != 0 {
+		return c.who(ctx, key, 0)
+	}
 	if res.code == wire.CodeBadLease {
 		err = &RefusedError{Op: wire.OpWho, Key: key, Code: res.code, detail: tooOldForWho}
 	}
@@ -119,9 +145,9 @@ func WithoutHolderLookup() LockOption {
 // [ErrTimeout].
 type HeldError struct {
 	Key string
-	// Holder held the key just after the acquire failed. It is zero if the key was free by then, if
-	// the client lacks the "query" right, if the server is too old or too slow to tell, and with
-	// [WithoutHolderLookup].
+	// Holder held the key just after the acquire failed, or is the waiter that blocked it. It is zero if
+	// the key was free by then, if the client lacks the "query" right, if the server is too old or too
+	// slow to tell, and with [WithoutHolderLookup].
 	Holder Holder
 	waited bool
 	own    bool // the client's own locks exclude the acquire
@@ -155,7 +181,11 @@ func (a *acquisition) heldError(ctx context.Context, cn *conn) error {
 	if a.opts.skipLookup {
 		return err
 	}
-	if res := a.askWho(ctx, cn); res.holder != nil {
+	res := a.askWho(ctx, cn, a.opts.limit)
+	if res.code == wire.CodeBadLease && a.opts.limit != 0 {
+		res = a.askWho(ctx, cn, 0) // An older server can only name the holder.
+	}
+	if res.holder != nil {
 		err.Holder = *res.holder
 	}
 	return err
@@ -174,7 +204,7 @@ func (a *acquisition) refusedError(ctx context.Context, cn *conn, code wire.Code
 		return err
 	}
 	// An older server reads the limit as part of the lease. It does not know "who" either.
-	switch res := a.askWho(ctx, cn); {
+	switch res := a.askWho(ctx, cn, 0); {
 	case res.code == wire.CodeBadLease:
 		err.detail = tooOldForShared
 	case res.kind == 0:
@@ -183,9 +213,9 @@ func (a *acquisition) refusedError(ctx context.Context, cn *conn, code wire.Code
 	return err
 }
 
-// askWho asks the server behind cn who holds the key. The answer only improves an error message, so
-// there is one short attempt. The kind of the result is 0 if no reply arrived.
-func (a *acquisition) askWho(ctx context.Context, cn *conn) result {
+// askWho asks the server behind cn who blocks an acquire with the limit. The answer only improves an
+// error message, so there is one short attempt. The kind of the result is 0 if no reply arrived.
+func (a *acquisition) askWho(ctx context.Context, cn *conn, limit uint32) result {
 	if cn.tooOld.Load() {
 		return result{kind: wire.KindError, code: wire.CodeBadLease}
 	}
@@ -194,11 +224,11 @@ func (a *acquisition) askWho(ctx context.Context, cn *conn) result {
 	defer cancel()
 	cl := c.newCall(wire.OpWho, c.newTag(), a.key)
 	defer c.freeCall(cl)
-	cl.sent, cl.deadline = c.now(), noLimit
+	cl.req.Limit, cl.sent, cl.deadline = limit, c.now(), noLimit
 	if !cn.roundTrip(ctx, cl) {
 		return result{}
 	}
-	if cl.result.code == wire.CodeBadLease {
+	if cl.result.code == wire.CodeBadLease && limit == 0 {
 		cn.tooOld.Store(true)
 	}
 	return cl.result

@@ -28,6 +28,7 @@ type idempotentCall struct {
 	key            string
 	token          uint64
 	lease          time.Duration
+	limit          uint32        // of the acquire that OpWho is about
 	target         uint64        // the tag of the acquire to cancel
 	attemptTimeout time.Duration // for the next attempt
 	// keepUntil, if not 0, replaces lease. Each attempt requests the time left until this instant.
@@ -163,7 +164,7 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 func (ic *idempotentCall) newCall(tag uint64) *call {
 	c := ic.client
 	cl := c.newCall(ic.op, tag, ic.key)
-	cl.req.Token, cl.req.Lease, cl.req.Target = ic.token, ic.lease, ic.target
+	cl.req.Token, cl.req.Lease, cl.req.Target, cl.req.Limit = ic.token, ic.lease, ic.target, ic.limit
 	cl.sent = c.now()
 	if ic.keepUntil != 0 {
 		cl.req.Lease = max(time.Millisecond, time.Duration(ic.keepUntil-cl.sent))

@@ -101,6 +101,13 @@ func refRefuse(r Request, lease, wait string) (Request, error) {
 		r.Op = OpWho
 		return r, nil
 	}
+	if limit, ok := strings.CutPrefix(lease, "who/"); ok && r.Op == OpKeep && r.Token == 0 {
+		r.Op = OpWho
+		if r.Limit, ok = refLimit(limit); !ok {
+			return r, CodeBadLimit
+		}
+		return r, nil
+	}
 	if r.Op == OpKeep && r.Token == 0 && lease == "ready" {
 		r.Op = OpReady
 		return r, nil

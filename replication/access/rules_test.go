@@ -89,8 +89,8 @@ func TestForeignLockNeedsReleaseRight(t *testing.T) {
 		identity, holder string
 		want             Right
 	}{
-		{"a", "a", Acquire | Release}, {"a", "b", Release}, {"", "b", Release},
-		{"a", "", Acquire | Release}, {"", "", Acquire | Release}, {"a", "former", Acquire | Release},
+		{"a", "a", Acquire | AcquireShared | Release}, {"a", "b", Release}, {"", "b", Release},
+		{"a", "", Acquire | Release}, {"", "", Acquire | AcquireShared | Release}, {"a", "former", Acquire | Release},
 	} {
 		if got := rules.RightsToRelease(c.identity, c.holder); got != c.want {
 			t.Errorf("client %q, holder %q: got the rights %b, want %b", c.identity, c.holder, got, c.want)

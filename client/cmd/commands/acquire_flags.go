@@ -118,7 +118,7 @@ func (f *acquireFlags) conflict(held *client.HeldError) error {
 	case f.quiet:
 		return &cli.QuietExit{Code: f.conflictCode}
 	case f.try && known:
-		return cli.ExitErrorf(f.conflictCode, "%q is %s%s", held.Key, held.Holder, f.sharingHint())
+		return cli.ExitErrorf(f.conflictCode, "%q is %s%s", held.Key, held.Holder, f.sharingHint(held.Holder))
 	case f.try:
 		return cli.ExitErrorf(f.conflictCode, "%q is held by another client", held.Key)
 	case known:
@@ -129,8 +129,8 @@ func (f *acquireFlags) conflict(held *client.HeldError) error {
 
 // sharingHint explains a refusal that would otherwise puzzle a reader, because the named holder may
 // be a reader too.
-func (f *acquireFlags) sharingHint() string {
-	if !f.shared {
+func (f *acquireFlags) sharingHint(named client.Holder) string {
+	if !f.shared || named.Waiting {
 		return ""
 	}
 	return "; a holder or an earlier waiter does not allow another reader"

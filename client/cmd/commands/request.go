@@ -98,7 +98,7 @@ func (r *request) printNotices(ctx context.Context, locks *client.Client) {
 			if notice != "" || !awaited() {
 				continue
 			}
-			if notice = waitingNotice(ctx, locks, key); notice != "" && awaited() {
+			if notice = waitingNotice(ctx, locks, key, r.flags.options()); notice != "" && awaited() {
 				r.connection.sys.PrintStderr(notice)
 			}
 		}
@@ -106,8 +106,8 @@ func (r *request) printNotices(ctx context.Context, locks *client.Client) {
 }
 
 // waitingNotice describes the wait for key. It returns "" if the key is free or no server answers.
-func waitingNotice(ctx context.Context, locks *client.Client, key string) string {
-	switch holder, err := locks.Holder(ctx, key); {
+func waitingNotice(ctx context.Context, locks *client.Client, key string, opts []client.LockOption) string {
+	switch holder, err := locks.Blocker(ctx, key, opts...); {
 	case holder.Holders > 0:
 		return fmt.Sprintf("waiting for %q, which is %s", key, holder)
 	case errors.Is(err, client.ErrRefused):

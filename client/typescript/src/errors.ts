@@ -19,7 +19,7 @@ export class LockTimeoutError extends LockError {
   constructor(
     /** The key that was not granted. */
     readonly key: string,
-    /** The holder just after the timeout, or `null` if it is unknown. */
+    /** The holder or waiter that blocked the key afterwards, or `null` if it is unknown. */
     readonly holder: Holder | null = null,
     hint?: string,
   ) {
@@ -105,6 +105,7 @@ export class LockReleasedError extends LockError {
 
 const REFUSALS = new Map([
   ["bad-lease", "the lease exceeds the max_lease of the server or of this client's quota"],
+  ["bad-limit", "the limit of holders is not the one that the access rules fix for the key"],
   ["bad-key", "the key is longer than the server's max_key_bytes"],
   ["old-peer", "a node is too old for shared locks; upgrade caddylock on every node"],
   ["too-many-keys", "the key limit of this client or of the server is reached"],

@@ -11,8 +11,9 @@ export function messageOf(error: unknown): string {
 }
 
 /** Returns a phrase such as "held by nightly-sync on web3 for 4 min". */
-export function describeHolder({ name, age, holders }: Holder): string {
+export function describeHolder({ name, token, age, holders }: Holder): string {
   const who = name?.replace("@", " on ") ?? "an unnamed client";
+  if (!token) return `blocked by an earlier waiter: ${who} has waited for ${describeAge(age)}`;
   const others = holders > 1 ? `, and by ${holders - 1} more` : "";
   return `held by ${who} for ${describeAge(age)}${others}`;
 }

@@ -195,7 +195,11 @@ export interface KeyStatus {
   readonly waiters: number;
 }
 
-/** The longest-standing holder of a key. */
+/**
+ * The longest-standing holder of a key. In a `LockTimeoutError` it is the first waiter instead, if
+ * only that blocked a shared acquire. Then `token` is 0, `holders` is the number of waiters, and
+ * `age` is the time in the queue.
+ */
 export interface Holder {
   /** The name that its client chose, such as `nightly-sync@web3`, or `null`. */
   readonly name: string | null;

@@ -12,8 +12,8 @@ class LockError(Exception):
 class LockTimeout(LockError):
     """The key was not granted within the wait. The acquire holds nothing and has left the queue.
 
-    `holder` held `key` just afterwards. It is None if the key was free by then, or if the server
-    did not tell.
+    `holder` held `key` just afterwards, or is the waiter that blocked a shared acquire. It is None
+    if the key was free by then, or if the server did not tell.
     """
 
     def __init__(self, message: str, key: str = "", holder: Holder | None = None) -> None:
@@ -105,7 +105,7 @@ TOO_LONG = "exceeds the max_lease of the server or of this client's quota"
 
 _REFUSALS = {
     "bad-lease": f"the lease {TOO_LONG}",
-    "bad-limit": "the limit of holders is invalid",
+    "bad-limit": "the limit of holders is not the one that the access rules fix for the key",
     "bad-wait": "the wait is invalid",
     "bad-key": "the key is invalid or longer than the server's max_key_bytes",
     "old-peer": f"a node of the cluster {TOO_OLD}",

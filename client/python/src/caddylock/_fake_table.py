@@ -19,8 +19,8 @@ class _Claim:
     lease: float
     limit: float
     until: float
+    since: float
     token: int = 0
-    granted_at: float = 0
 
 
 @dataclass
@@ -62,8 +62,8 @@ class Table:
             answer = b"C " + fields[0]
         elif op == b"Q":
             answer = self._status(entry)
-        elif fields[-1] == b"who":
-            answer = self._holder(entry)
+        elif fields[-1].startswith(b"who"):
+            answer = self._blocker(entry, float(fields[-1][4:].replace(b"*", b"inf") or 1))
         else:
             answer = self._set_lease(entry, op, *fields)
         if answer:
@@ -82,7 +82,8 @@ class Table:
         until = self.now + (0 if wait == b"try" else float(wait) or inf)
         claim = entry.find(connection, tag)
         if not claim:
-            entry.waiters.append(_Claim(connection, tag, float(lease), float(limit or 1), until))
+            claim = _Claim(connection, tag, float(lease), float(limit or 1), until, self.now)
+            entry.waiters.append(claim)
         elif claim.token:
             claim.until = max(claim.until, self.now + claim.lease)
             return b"A %d" % claim.token
@@ -104,12 +105,14 @@ class Table:
         until = max((holder.until for holder in entry.holders), default=self.now)
         return b"Q %d %.3f %d" % (token, until - self.now, len(entry.waiters))
 
-    def _holder(self, entry: _Entry) -> bytes:
+    def _blocker(self, entry: _Entry, limit: float) -> bytes:
         if not entry.holders:
             return b"W 0 0 0 -"
-        first = entry.holders[0]
-        name, age = first.connection.core.settings.full_name.encode(), self.now - first.granted_at
-        return b"W %d %d %.3f %b" % (first.token, len(entry.holders), age, name)
+        has_room = len(entry.holders) < min(limit, *(holder.limit for holder in entry.holders))
+        claims = entry.waiters if has_room and entry.waiters else entry.holders
+        first = claims[0]
+        name, age = first.connection.core.settings.full_name.encode(), self.now - first.since
+        return b"W %d %d %.3f %b" % (first.token, len(claims), age, name)
 
     def _settle(self, key: bytes) -> None:
         entry = self._entries[key]
@@ -123,7 +126,7 @@ class Table:
                 and not blocked
                 and all(len(holders) < c.limit for c in (waiter, *holders))
             ):
-                waiter.token, waiter.granted_at = next(self._tokens), self.now
+                waiter.token, waiter.since = next(self._tokens), self.now
                 waiter.until = self.now + waiter.lease
                 holders.append(waiter)
                 self._reply(waiter.connection, waiter.tag, b"A %d" % waiter.token, key)

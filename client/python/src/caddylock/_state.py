@@ -22,7 +22,11 @@ class Status:
 
 @dataclass(frozen=True)
 class Holder:
-    """The longest-standing holder of a key. It prints as "held by sync on web3 for 4 min"."""
+    """The longest-standing holder of a key. It prints as "held by sync on web3 for 4 min".
+
+    In a `LockTimeout` it is the first waiter instead, if only that blocked a shared acquire. Then
+    `token` is 0, `holders` is the number of waiters, and `age` is the time in the queue.
+    """
 
     name: str
     """The holder's "name@host", or "". Clients choose their names, so a name proves nothing."""
@@ -35,6 +39,8 @@ class Holder:
 
     def __str__(self) -> str:
         name = self.name.replace("@", " on ") or "an unnamed client"
+        if not self.token:
+            return f"blocked by an earlier waiter: {name} has waited for {_format_age(self.age)}"
         others = f", and by {self.holders - 1} more" if self.holders > 1 else ""
         return f"held by {name} for {_format_age(self.age)}{others}"
 

@@ -9,7 +9,7 @@ import { MAX_OLD_CONNECTIONS, Operation } from "./operation.js";
 import type { Attempts } from "./replay.js";
 import { Reporter } from "./reporter.js";
 import { NO_REPLY } from "./router.js";
-import { acquireArgs, codeOf, type Reply } from "./wire.js";
+import { acquireArgs, codeOf, limitSuffix, type Reply } from "./wire.js";
 
 /** A connection that breaks after an acquire has waited on it this long begins a new outage. */
 const STABLE_AFTER = 1000;
@@ -139,7 +139,7 @@ class Acquisition extends Operation {
     this.#oldConnections = [];
     const own = this.table.keys.excludes(this.key, this.terms.limit);
     const hint = own ? OWN_LOCK : secondsHint("wait", this.terms.wait);
-    const who = this.terms.holderLookup ? await this.#askWho(connection) : undefined;
+    const who = this.terms.holderLookup ? await this.#askForBlocker(connection) : undefined;
     return new LockTimeoutError(this.key, who?.kind === "W" ? who.holder : null, hint);
   }
 
@@ -152,11 +152,17 @@ class Acquisition extends Operation {
     return "atLeast exceeds the max_lease of the server or of this client's quota";
   }
 
-  #askWho(connection: Connection): Promise<Reply | undefined> {
+  async #askForBlocker(connection: Connection): Promise<Reply | undefined> {
+    const reply = await this.#askWho(connection, this.terms.limit);
+    // An older server can only name the holder.
+    return this.terms.limit > 1 && codeOf(reply) === "bad-lease" ? this.#askWho(connection) : reply;
+  }
+
+  #askWho(connection: Connection, limit = 1): Promise<Reply | undefined> {
     const request = {
       op: "W",
       tag: this.session.identity.nextTag(),
-      args: "",
+      args: limitSuffix(limit),
       key: this.key,
     } as const;
     return connection.roundTrip(request, LOOKUP_TIMEOUT, this.signal);

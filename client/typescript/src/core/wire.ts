@@ -45,15 +45,19 @@ export function parseTime(seconds: string): number {
   return Math.round(Number(seconds) * 1000);
 }
 
+export function limitSuffix(limit: number): string {
+  return limit === 1 ? "" : `/${limit === Infinity ? "*" : limit}`;
+}
+
 export function acquireArgs(lease: number, limit: number, wait: number): string {
-  const holders = limit === 1 ? "" : `/${limit === Infinity ? "*" : limit}`;
+  const holders = limitSuffix(limit);
   if (wait === Infinity) return `${formatTime(lease)}${holders} 0`;
   return `${formatTime(lease)}${holders} ${wait > 0 ? formatTime(wait) : "try"}`;
 }
 
 export function formatRequest({ op, tag, args, key, final }: Request): string {
   if (op === "Q") return `Q#${tag} ${key}\n`;
-  if (op === "W") return `K#${tag} 0 who ${key}\n`;
+  if (op === "W") return `K#${tag} 0 who${args} ${key}\n`;
   return `${op}#${final ? 10n ** 19n + BigInt(tag) : tag} ${args} ${key}\n`;
 }
 

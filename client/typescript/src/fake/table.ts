@@ -12,11 +12,17 @@ interface Claim {
   readonly limit: number;
   readonly timer: Timer;
   token: string;
-  grantedAt: number;
+  since: number;
 }
 
 /** The number of fields between the op and the key. */
 const FIELDS: Record<string, number> = { H: 1, A: 2, K: 2, R: 1, C: 1 };
+
+/** Returns the limit in a field such as `30/5`. */
+function limitIn(field: string): number {
+  const [, holders = "1"] = field.split("/");
+  return holders === "*" ? Infinity : Number(holders);
+}
 
 /** The locks and queues of the fake server. It trusts the client's requests to be valid. */
 export class Table {
@@ -39,8 +45,8 @@ export class Table {
       this.#acquire(this.#find(peer, tag, key) ?? this.#add(peer, tag, key, first), peer, second);
     } else if (op === "Q") {
       peer.send(`${head} ${this.#status(key)} ${key}`);
-    } else if (second === "who") {
-      peer.send(`W#${tag} ${this.#who(key)} ${key}`);
+    } else if (second.startsWith("who")) {
+      peer.send(`W#${tag} ${this.#who(key, limitIn(second))} ${key}`);
     } else if (op === "R" || op === "K") {
       const code = this.#setLease(key, first, parseTime(second));
       peer.send(code ? `E#${tag} ${op} ${code} ${key}` : `${head} ${first} ${key}`);
@@ -72,11 +78,11 @@ export class Table {
   }
 
   #add(peer: Peer, tag: string, key: string, terms: string): Claim {
-    const [seconds = "", holders = "1"] = terms.split("/");
-    const lease = parseTime(seconds);
-    const limit = holders === "*" ? Infinity : Number(holders);
+    const lease = parseTime(terms.split("/")[0] ?? "");
+    const limit = limitIn(terms);
+    const since = this.clock.now();
     const timer = new Timer(() => this.#timeOut(claim));
-    const claim: Claim = { peer, key, tag, lease, limit, timer, token: "", grantedAt: 0 };
+    const claim: Claim = { peer, key, tag, lease, limit, timer, token: "", since };
     this.#claims.set(key, [...this.#of(key), claim]);
     return claim;
   }
@@ -95,7 +101,7 @@ export class Table {
       const together = [...this.#holders(key), waiter];
       if (together.some((claim) => claim.limit < together.length)) return;
       waiter.token = String(++this.#lastToken);
-      waiter.grantedAt = this.clock.now();
+      waiter.since = this.clock.now();
       this.#grant(waiter);
     }
   }
@@ -136,11 +142,14 @@ export class Table {
     return `${tokens.at(-1) ?? 0} ${formatTime(left)} ${this.#waiters(key).length}`;
   }
 
-  #who(key: string): string {
-    const holders = this.#holders(key).sort((a, b) => a.grantedAt - b.grantedAt);
-    const [oldest] = holders;
+  #who(key: string, limit: number): string {
+    const holders = this.#holders(key).sort((a, b) => a.since - b.since);
+    const waiters = this.#waiters(key);
+    const hasRoom = holders.every((claim) => holders.length < Math.min(limit, claim.limit));
+    const claims = hasRoom && waiters.length > 0 ? waiters : holders;
+    const [oldest] = claims;
     if (!oldest) return "0 0 0 -";
-    const age = formatTime(this.clock.now() - oldest.grantedAt);
-    return `${oldest.token} ${holders.length} ${age} ${nameInId(oldest.peer.client)}`;
+    const age = formatTime(this.clock.now() - oldest.since);
+    return `${oldest.token || 0} ${claims.length} ${age} ${nameInId(oldest.peer.client)}`;
   }
 }

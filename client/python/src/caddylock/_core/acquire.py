@@ -149,13 +149,24 @@ class Acquire(Acquisition, Request):
             self.core.history.abandon(self._record())
             self.give_up = ()  # After a refusal, however, an earlier attempt may still wait.
         self._last = None
-        lookup = Lookup(self.core, attempt.connection, self.key)
         # An older server reads the limit as part of the lease. It does not know "who" either.
         maybe_old = reply.code == "bad-lease" and self.terms.limit > 1
         if maybe_old or (reply.kind == b"T" and self.terms.holder_lookup):
-            self._after(lookup, lambda: self.fail(self._denial(reply, lookup)))
+            self._look_up(attempt, reply, 1 if maybe_old else self.terms.limit)
         else:
-            self.fail(self._denial(reply, lookup))
+            self.fail(self._denial(reply, Lookup(self.core, attempt.connection, self.key)))
+
+    def _look_up(self, attempt: Attempt, reply: wire.Reply, limit: float) -> None:
+        lookup = Lookup(self.core, attempt.connection, self.key)
+        lookup.limit = limit
+
+        def proceed() -> None:
+            if limit > 1 and lookup.too_old():
+                self._look_up(attempt, reply, 1)  # An older server can only name the holder.
+            else:
+                self.fail(self._denial(reply, lookup))
+
+        self._after(lookup, proceed)
 
     def _denial(self, reply: wire.Reply, lookup: Lookup) -> LockError:
         detail = lookup.too_old()

@@ -28,9 +28,11 @@ class Who(Request):
 
     kind, verb = b"W", "query the holder of"
     reply: wire.Reply | None = None
+    limit: float = 1
+    """The limit of the acquire whose obstacle the server should name."""
 
     def encode(self, tag: int) -> bytes:
-        return b"K#%d 0 who %b\n" % (tag, self.key)
+        return b"K#%d 0 who%b %b\n" % (tag, wire.limit(self.limit), self.key)
 
     def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
         self.reply = reply

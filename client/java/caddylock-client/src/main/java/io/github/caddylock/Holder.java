@@ -6,6 +6,9 @@ import java.time.Duration;
 /**
  * The longest-standing holder of a key.
  *
+ * <p>In a {@link LockTimeoutException} it is the first waiter instead, if only that blocked a
+ * shared acquire. Then the token is 0, and the other numbers describe the queue.
+ *
  * @param name its {@link LockClient#name}, or empty; clients choose their names, so it proves
  *     nothing
  * @param token its fencing token
@@ -17,6 +20,9 @@ public record Holder(String name, long token, int holders, Duration age) impleme
   @Override
   public String toString() {
     String client = name.isEmpty() ? "an unnamed client" : name.replace("@", " on ");
+    if (token == 0) {
+      return "blocked by an earlier waiter: " + client + " has waited for " + roundedAge();
+    }
     String others = holders > 1 ? ", and by " + (holders - 1) + " more" : "";
     return "held by " + client + " for " + roundedAge() + others;
   }

@@ -17,10 +17,12 @@ final class FakeKey {
 
   private record Hold(Request request, long since, Timer expiry) {}
 
+  private record Waiting(Request request, long since) {}
+
   private final Reactor reactor;
   private final LongSupplier tokens;
   private final TreeMap<Long, Hold> holders = new TreeMap<>();
-  private final List<Request> queue = new ArrayList<>();
+  private final List<Waiting> queue = new ArrayList<>();
 
   FakeKey(Reactor reactor, LongSupplier tokens) {
     this.reactor = reactor;
@@ -28,13 +30,13 @@ final class FakeKey {
   }
 
   void acquire(Request request, long wait) {
-    queue.add(request);
+    queue.add(new Waiting(request, reactor.now()));
     grantWaiters();
     new Timer(reactor, () -> timeOut(request)).after(wait);
   }
 
   void cancel(String id) {
-    queue.removeIf(request -> request.id.equals(id));
+    queue.removeIf(waiting -> waiting.request.id.equals(id));
     holders.values().removeIf(hold -> hold.request.id.equals(id));
     grantWaiters();
   }
@@ -70,9 +72,14 @@ final class FakeKey {
   }
 
   /** Returns the fields of a W reply. */
-  String oldestHolder() {
+  String blocker(int limit) {
     if (holders.isEmpty()) {
       return "0 0 0 -";
+    }
+    if (admits(limit) && !queue.isEmpty()) {
+      Waiting first = queue.get(0);
+      String age = Wire.time(reactor.now() - first.since);
+      return "0 " + queue.size() + " " + age + " " + first.request.clientName;
     }
     Hold oldest = holders.firstEntry().getValue();
     return "%s %s %s %s"
@@ -84,15 +91,15 @@ final class FakeKey {
   }
 
   private void timeOut(Request request) {
-    if (queue.remove(request)) {
+    if (queue.removeIf(waiting -> waiting.request == request)) {
       request.onEnd.accept(0L);
       grantWaiters();
     }
   }
 
   private void grantWaiters() {
-    while (!queue.isEmpty() && admits(queue.get(0))) {
-      Request request = queue.remove(0);
+    while (!queue.isEmpty() && admits(queue.get(0).request.limit)) {
+      Request request = queue.remove(0).request;
       long token = tokens.getAsLong();
       holders.put(
           token, new Hold(request, reactor.now(), new Timer(reactor, () -> release(token))));
@@ -101,8 +108,8 @@ final class FakeKey {
     }
   }
 
-  private boolean admits(Request request) {
-    return holders.size() < request.limit
+  private boolean admits(int limit) {
+    return holders.size() < limit
         && holders.values().stream().allMatch(hold -> holders.size() < hold.request.limit);
   }
 }

@@ -64,8 +64,8 @@ final class FakeSession implements Transport {
   }
 
   private void acquire(String[] fields) {
-    String[] lease = (fields[1] + "/1").split("/");
-    int limit = lease[1].equals("*") ? LockOptions.UNLIMITED : Integer.parseInt(lease[1]);
+    long lease = nanos(fields[1].split("/")[0]);
+    int limit = limitIn(fields[1]);
     long wait =
         switch (fields[2]) {
           case "try" -> 0;
@@ -76,13 +76,17 @@ final class FakeSession implements Transport {
         token -> reply(token == 0 ? "T" + tag(fields) : fields[0] + " " + token, fields[3]);
     keys.apply(fields[3])
         .acquire(
-            new FakeKey.Request(clientId + tag(fields), clientName, nanos(lease[0]), limit, onEnd),
-            wait);
+            new FakeKey.Request(clientId + tag(fields), clientName, lease, limit, onEnd), wait);
+  }
+
+  private static int limitIn(String field) {
+    String limit = (field + "/1").split("/")[1];
+    return limit.equals("*") ? LockOptions.UNLIMITED : Integer.parseInt(limit);
   }
 
   private void keep(String[] fields) {
-    if (fields[2].equals("who")) {
-      reply("W" + tag(fields), keys.apply(fields[3]).oldestHolder(), fields[3]);
+    if (fields[2].startsWith("who")) {
+      reply("W" + tag(fields), keys.apply(fields[3]).blocker(limitIn(fields[2])), fields[3]);
     } else {
       withToken(fields, (key, token) -> key.renew(token, nanos(fields[2])));
     }

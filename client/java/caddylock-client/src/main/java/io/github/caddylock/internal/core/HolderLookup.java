@@ -9,21 +9,32 @@ import java.util.function.Consumer;
 final class HolderLookup extends Operation {
   private static final long TIMEOUT = 500 * Timer.MILLISECOND;
 
+  private final int limit;
   private final Consumer<Reply> onEnd;
   private Call call;
 
-  private HolderLookup(Core core, String key, Consumer<Reply> onEnd) {
+  private HolderLookup(Core core, String key, int limit, Consumer<Reply> onEnd) {
     super(core, key);
+    this.limit = limit;
     this.onEnd = onEnd;
   }
 
-  /** Passes the reply to {@code onEnd}, or null if there is none. */
-  static void start(Core core, Connection connection, String key, Consumer<Reply> onEnd) {
+  /** Asks who blocks an acquire with the limit. {@code onEnd} gets the reply, or null. */
+  static void start(
+      Core core, Connection connection, String key, int limit, Consumer<Reply> onEnd) {
     if (connection.tooOld) {
       onEnd.accept(null);
-    } else {
-      new HolderLookup(core, key, onEnd).startOn(connection);
+      return;
     }
+    Consumer<Reply> orHolder =
+        reply -> {
+          if (limit > 1 && reply != null && reply.isBadLease()) {
+            start(core, connection, key, 1, onEnd); // An older server can only name the holder.
+          } else {
+            onEnd.accept(reply);
+          }
+        };
+    new HolderLookup(core, key, limit, orHolder).startOn(connection);
   }
 
   @Override
@@ -32,10 +43,10 @@ final class HolderLookup extends Operation {
         connection.send(
             'W',
             core.nextTag(),
-            "0 who ",
+            "0 who" + Wire.limitSuffix(limit) + " ",
             key,
             (sent, reply) -> {
-              connection.tooOld |= reply != null && reply.isBadLease();
+              connection.tooOld |= limit == 1 && reply != null && reply.isBadLease();
               end(reply);
             });
     return TIMEOUT;

@@ -46,6 +46,7 @@ final class Refusals {
     return switch (reply.code) {
       case "bad-lease" -> "the lease" + OVER_MAX_LEASE;
       case "bad-key" -> "the key is longer than the server's max_key_bytes";
+      case "bad-limit" -> "the access rules fix another limit of holders for the key";
       case "old-peer" -> TOO_OLD_FOR_LIMITS;
       case "too-many-keys" -> "the key limit of this client or of the server is reached";
       case "too-many-waiters" -> "the waiter limit of the key, client or server is reached";

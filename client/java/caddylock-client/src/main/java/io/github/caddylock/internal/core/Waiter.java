@@ -105,7 +105,7 @@ final class Waiter extends Operation {
                     lookup == null ? null : lookup.holder,
                     core.grants.exclude(key, options.limit())));
     if (options.looksUpHolder()) {
-      HolderLookup.start(core, connection, key, fail);
+      HolderLookup.start(core, connection, key, options.limit(), fail);
     } else {
       fail.accept(null);
     }
@@ -126,6 +126,7 @@ final class Waiter extends Operation {
           core,
           connection,
           key,
+          1,
           lookup -> {
             String reason =
                 lookup == null ? tooLong + ", or " + Refusals.TOO_OLD_FOR_LIMITS : tooLong;
